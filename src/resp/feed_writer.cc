@@ -2,6 +2,7 @@
 #include "resp/feed_writer.h"
 
 #include <algorithm>
+#include <set>
 
 #include "base/large_block.h"
 #include "base/log.h"
@@ -35,6 +36,45 @@ Bytes encoded(const Object& stream) {
   if (text->size() < LargeBlock::kLeast) return Bytes(std::move(text));
   const std::shared_ptr<LargeBlock> block = LargeBlock::copy_of(*text);
   return {block, {block->data(), block->size()}};
+}
+
+// The slots in which a database other than `db` has keys.
+SlotSet slots_of_others(const Keyspace& keyspace, DbId db) {
+  SlotSet slots;
+  for (DbId other = 0; other < kDbCount; ++other) {
+    if (other == db || keyspace.size(other) == 0) continue;
+    for (size_t slot = 0; slot < slots.size(); ++slot) {
+      if (keyspace.size_of_slot(other, static_cast<SlotId>(slot)) > 0) slots.set(slot);
+    }
+  }
+  return slots;
+}
+
+// Lists the keys in these slots. False: erasing them costs more than copying `bytes` of a stream.
+bool list_keys(const Keyspace& keyspace, DbId db, const SlotSet& slots, size_t bytes,
+               std::vector<std::string>* keys) {
+  constexpr size_t kBytesPerErase = 180;  // 1.2 us a key, against 7 ns a byte
+  size_t cost = 0;
+  for (size_t slot = 0; slot < slots.size(); ++slot) {
+    if (slots[slot]) cost += kBytesPerErase * keyspace.size_of_slot(db, static_cast<SlotId>(slot));
+  }
+  for (size_t slot = 0; slot < slots.size() && cost <= bytes; ++slot) {
+    if (!slots[slot]) continue;
+    keyspace.visit_slot(db, static_cast<SlotId>(slot), [&](const Object& object) {
+      cost += object.key().size();
+      if (cost <= bytes) keys->emplace_back(object.key());
+    });
+  }
+  return cost <= bytes;
+}
+
+// A follower that resumed before this entry would keep the keys of these slots. No version lets one
+// resume across a map of databases (Follower::go_on_behind), so the map is logged again, unchanged.
+void empty_slots(Shard& shard, const SlotSet& slots) {
+  if (slots.none()) return;
+  const DbMap& map = shard.keyspace().db_map();
+  shard.emit(Effect::map_databases(std::string(map.begin(), map.end())));
+  for (const SlotRange& range : ranges_of(slots)) shard.emit(Effect::empty(slots_image(range)));
 }
 
 }  // namespace
@@ -160,6 +200,67 @@ void FeedWriter::after(Shard& shard) noexcept {
     shard.emit(Effect::set_feeds(encode_feeds(left)));
   }
   writes_ = false;
+}
+
+// --- flushes ---
+
+void FeedWriter::flush(Shard& shard, const Effect& effect, bool followed) {
+  if (shard.keyspace().feeds().empty() || !flush_around_streams(shard, effect, followed)) {
+    shard.emit(effect);
+  }
+}
+
+// Empties whole slots, which takes no time, and erases keys one by one in slots where something has
+// to stay. False: nothing was emitted, because copying the streams is cheap, or cheaper than this.
+bool FeedWriter::flush_around_streams(Shard& shard, const Effect& effect, bool followed) {
+  constexpr size_t kCheapBytes = 1 << 20, kFewKeys = 4096;  // either takes a few milliseconds
+  Keyspace& keyspace = shard.keyspace();
+  const DbId db = effect.db;
+  SlotRange range{0, kSlotCount - 1};
+  const bool whole_database = effect.type == EffectType::kFlushDb;
+  if (!whole_database && !parse_slots_image(effect.value, &range)) return false;
+  const SlotSet slots = slot_set({range}), held = slots & shards_.slots_of(shard);
+  SlotSet by_key = slots & slots_of_others(keyspace, db);
+  std::set<std::string> streams;
+  size_t bytes = 0;
+  messages_.clear();
+  kept_.clear();
+  for (const Feed& feed : keyspace.feeds()) {
+    add_message(keyspace, feed);
+    if (feed.db != db) continue;
+    visit_streams(keyspace, feed, held, [&](const std::string& key, const Object& stream) {
+      streams.insert(key);
+      by_key.set(slot_of(key));
+      if (!stream.cold()) bytes += Stream::of(stream).bytes();
+    });
+  }
+  // Redis has no command that empties slots, so a follower has to be sent each key.
+  if (whole_database && (followed || keyspace.size(db) <= kFewKeys)) by_key = slots;
+  std::vector<std::string> keys;
+  if (bytes < kCheapBytes || shard.entry_bytes() > kMostEntry ||
+      !list_keys(keyspace, db, by_key, std::min(bytes, kMostKept), &keys)) {
+    return false;
+  }
+  describe(shard, effect);
+  change_.commands_left_out = false;
+  writes_ = true;  // readers get one message for all of these effects
+  try {
+    empty_slots(shard, slots & ~by_key);
+    for (const std::string& name : keys) {
+      const KeyRef key = keyspace.key(name);
+      if (!streams.contains(name)) {
+        shard.emit(Effect::erase(db, key));
+      } else if (keyspace.find(db, key)->expire_at_ms() != 0) {
+        shard.emit(Effect::set_expiry(db, key, 0));
+      }
+    }
+  } catch (...) {
+    writes_ = false;
+    throw;
+  }
+  writes_ = false;
+  after(shard);
+  return true;
 }
 
 // --- slots that come and go ---

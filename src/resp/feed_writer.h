@@ -48,6 +48,11 @@ class FeedWriter final : public ChangeFeed {
   void before(Shard& shard, const Effect& effect) override;
   void after(Shard& shard) noexcept override;
 
+  // Emits `effect`, which empties a database or slots. The streams of feeds survive it by being
+  // copied into its entry; where that would take long, other effects remove the keys around them
+  // instead. `followed`: the log is being turned into commands for a follower.
+  void flush(Shard& shard, const Effect& effect, bool followed);
+
  private:
   struct Message {
     const Feed* feed;         // of the keyspace
@@ -69,6 +74,7 @@ class FeedWriter final : public ChangeFeed {
 
   void add_message(Keyspace& keyspace, const Feed& feed);
   void keep_streams(Shard& shard, DbId db, const SlotSet& emptied);
+  bool flush_around_streams(Shard& shard, const Effect& effect, bool followed);
   void before_hold(Shard& shard, const Effect& effect);
   void after_hold(Shard& shard);
   bool describe(Shard& shard, const Effect& effect);

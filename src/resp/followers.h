@@ -25,6 +25,8 @@ class Followers {
   void add(std::shared_ptr<Follower> follower, uint64_t client);
   // The one with that stream; null: it is not known (any more).
   std::shared_ptr<Follower> find(std::string_view id) const;
+  // There are none, neither connected nor waited for.
+  bool empty() const { return known_.empty(); }
   bool is_connected(const Follower& follower) const;
   // It has a connection, and that of this client is of somebody else: it follows one who follows.
   bool is_another(const Follower& follower, const ClientConn& asks, uint16_t port) const;

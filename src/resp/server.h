@@ -259,6 +259,7 @@ class Server {
   void look_each_turn(const Session& session, Answered answered) {
     lookers_[session.id()] = std::move(answered);
   }
+  FeedWriter& feeds() { return feeds_; }
 
   // --- following a Redis (in following.cc) ---
   RedisSource& source() { return *source_; }

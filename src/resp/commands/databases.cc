@@ -5,6 +5,7 @@
 // a key that has expired is in no listing, though DBSIZE counts it until it is erased, as Redis's
 // does; emptying a database that is empty changes nothing.
 #include <algorithm>
+#include <bitset>
 #include <limits>
 #include <string>
 #include <vector>
@@ -13,6 +14,7 @@
 #include "resp/commands/families.h"
 #include "resp/commands/type_names.h"
 #include "resp/context.h"
+#include "resp/followers.h"
 #include "resp/server.h"
 #include "resp/session.h"
 #include "store/glob.h"
@@ -260,15 +262,16 @@ bool feeds_fit(CommandContext& c) {
 
 void flush(CommandContext& c, DbId db) {
   c.observe_database(db);  // "it is empty now" must hold even if it was empty before
+  const bool followed = !c.server.followers().empty();
   for (Shard* shard : c.server.shards().served()) {
     const Keyspace& keyspace = shard->keyspace();
     if (keyspace.shown_size(db) == 0) continue;
     if (keyspace.holdings().part.role == MovePart::kNone) {
-      CommandContext::emit_on(*shard, Effect::flush_db(db));
+      c.server.feeds().flush(*shard, Effect::flush_db(db), followed);
       continue;
     }
     for (const HeldSlots& held : std::vector(keyspace.holdings().slots)) {
-      CommandContext::emit_on(*shard, Effect::empty(slots_image(held.slots)));
+      c.server.feeds().flush(*shard, Effect::empty(slots_image(held.slots)), followed);
     }
   }
 }
@@ -284,7 +287,16 @@ void flushdb_command(CommandContext& c) {
 void flushall_command(CommandContext& c) {
   std::vector<SlotId> slots;
   if (!check_flush_mode(c) || !feeds_fit(c) || !begin_within(c, &slots)) return;
-  for (int db = 0; db < kDbCount; ++db) flush(c, static_cast<DbId>(db));
+  // A database with a feed's stream is flushed fastest when the others are empty, so it comes last.
+  std::bitset<kDbCount> has_feed;
+  for (Shard* shard : c.server.shards().served()) {
+    for (const Feed& feed : shard->keyspace().feeds()) has_feed.set(feed.db);
+  }
+  for (const bool last : {false, true}) {
+    for (DbId db = 0; db < kDbCount; ++db) {
+      if (has_feed[db] == last) flush(c, db);
+    }
+  }
   c.server.tracking().flushed();
   c.reply.ok();
 }

@@ -122,6 +122,33 @@ TEST_CASE("feeds: groups of consumers are there from the start, and stay when al
   CHECK(waits.received().find("sadd") != std::string::npos);
 }
 
+TEST_CASE("feeds: a flush leaves a large stream where it is") {
+  for (const std::string keys : {"10", "5000"}) {
+    for (const std::string flush : {"FLUSHALL", "FLUSHDB"}) {
+      CAPTURE(keys + " " + flush);
+      Fed f;
+      f.run({"XADD", "changes", "*", "large", std::string(2 << 20, 'v')});
+      f.run({"EXPIRE", "changes", "1000"});
+      f.run({"MSET", "order:1", "v", "{changes}neighbour", "v", "both", "v"});
+      f.run({"COPY", "both", "both", "DB", "1"});
+      f.run({"EVAL", "for i = 1, ARGV[1] do redis.call('SET', i, i) end", "0", keys});
+      const auto stream = [&f] {
+        return &Stream::of(*f.keyspace().find(0, f.keyspace().key("changes")));
+      };
+      const Stream* before = stream();
+      const Seq seq = f.shard().last_seq();
+      CHECK(f.run({flush}) == "+OK\r\n");
+      CHECK(stream() == before);
+      CHECK(f.shard().last_seq() == seq + 1);
+      CHECK(f.keyspace().size(0) == 1);
+      CHECK(f.keyspace().size(1) == (flush == "FLUSHDB" ? 1 : 0));
+      CHECK(f.run({"TTL", "changes"}) == ":-1\r\n");
+      CHECK(after_restart(f) == contents(f.keyspace()));
+      CHECK(f.told() == (flush == "FLUSHDB" ? "set flushdb " : "set flushdb flushdb "));
+    }
+  }
+}
+
 TEST_CASE("feeds: bounds") {
   Fed f({"MAXLEN", "100", "VALUES", "60"});
   f.run({"SET", "order:1", std::string(100, 'v')});
