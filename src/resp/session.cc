@@ -331,6 +331,8 @@ bool Session::end_block(std::string_view error) {
 }
 
 void Session::unblock() {
+  if (blocked_slot_ && query_buffer_bytes() > 0) slot_refused(*blocked_slot_);
+  blocked_slot_.reset();
   server_.reactor().cancel(block_timer_);
   block_timer_ = 0;
   block_reason_ = BlockReason::kNone;

@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -165,6 +166,8 @@ class Session final : public ClientConn {
   // Requests that came together keep their order: those behind one that was refused because its
   // slot was not served are refused too, though the slot may be served by now.
   void slot_refused(int slot) { refused_slots_.push_back(slot); }
+  // The blocked request counts as refused however its wait ends, unless this is set to none again.
+  void refuse_when_unblocked(std::optional<int> slot) { blocked_slot_ = slot; }
   bool refuses_slot(int slot) const {
     return !refused_slots_.empty() &&
            std::ranges::find(refused_slots_, slot) != refused_slots_.end();
@@ -214,7 +217,8 @@ class Session final : public ClientConn {
   std::function<void()> on_block_timeout_;
 
   std::unique_ptr<KeyWait> key_wait_;
-  std::vector<int> refused_slots_;  // of the input that is being run
+  std::vector<int> refused_slots_;   // of the input that is being run
+  std::optional<int> blocked_slot_;  // see refuse_when_unblocked()
 
   int64_t received_ns_ = 0;
   int64_t waits_since_ns_ = 0;           // the first request of the buffer; 0: it does not wait

@@ -145,7 +145,7 @@ struct Append {
 
 // Until what was trimmed is room. The records are kept here meanwhile, and answered when they are
 // on stable media.
-void append_later(CommandContext& c, WalDevice* device, const Append& append) {
+void append_later(CommandContext& c, WalDevice* device, const Append& append, int pipeline) {
   struct Waiting {
     Append append;
     std::vector<std::string> records;
@@ -163,6 +163,7 @@ void append_later(CommandContext& c, WalDevice* device, const Append& append) {
     session.reply.error(waiting->last == 0 ? "UNBLOCKED client unblocked before there was room"
                                            : "UNBLOCKED client unblocked: the records may be kept");
   });
+  session.refuse_when_unblocked(pipeline);
   const auto look = [&server = c.server, device, name = std::string(c.args[2]), waiting,
                      answers](Session& of) {
     const auto answer = [&](const std::string& error) {
@@ -183,6 +184,7 @@ void append_later(CommandContext& c, WalDevice* device, const Append& append) {
       device->turn_end();
     }
     if (shard.commit_seq() < waiting->last) return false;
+    of.refuse_when_unblocked(std::nullopt);
     if (answers) {
       of.reply.integer(static_cast<int64_t>(waiting->last - waiting->records.size() + 1));
     }
@@ -208,7 +210,7 @@ void append(CommandContext& c) {
     c.session.slot_refused(pipeline);
     return c.fail(refusal);
   }
-  if (comes) return append_later(c, device, append);
+  if (comes) return append_later(c, device, append, pipeline);
   const Seq last = device->append(append.records, c.now_ms);
   const Seq first = last - append.records.size() + 1;
   // What a lost primary had answered too early would be gone, and nobody would hear of it.

@@ -152,6 +152,33 @@ TEST_CASE("wal: an append waits for room that is being made") {
   }
 }
 
+TEST_CASE("wal: appends behind one that waits for room share its fate") {
+  for (const std::string end : {"TIMEOUT", "ERROR", "room"}) {
+    for (const bool alone : {false, true}) {
+      CAPTURE(end);
+      CAPTURE(alone);
+      SimDisk disk(1);
+      World world(disk);
+      REQUIRE(world.run({"WAL", "CREATE", "z", "SIZE", "16mb"}) == "+OK\r\n");
+      const std::string id = number(world.run({"CLIENT", "ID"})), large(900000, 'r');
+      TestClient& other = world.f.connect();
+      while (begins(world.append("z", {}, {large}), ":")) {
+      }
+      // The device stands still while only the server runs, so the trimmed room does not come yet.
+      world.f.connect().send({"WAL", "TRIM", "z", "10"});
+      world.f.advance_ms(10);
+      world.f.client().send(World::words("z", {}, {large}));
+      if (!alone) world.f.client().send(World::words("z", {}, {"behind it"}));
+      world.f.advance_ms(100);
+      if (end != "room") REQUIRE(other.run({"CLIENT", "UNBLOCK", id, end}) == ":1\r\n");
+      const std::string replies = world.replies(alone ? 1 : 2);
+      CAPTURE(replies);
+      CHECK(std::ranges::count(replies, end == "room" ? ':' : '-') == (alone ? 1 : 2));
+      CHECK(begins(world.append("z", {}, {"sent when that was known"}), ":"));
+    }
+  }
+}
+
 TEST_CASE("wal: AFTER appends only behind the last record") {
   SimDisk disk(1);
   std::string last;
