@@ -5,9 +5,11 @@
 #include <fcntl.h>
 #include <linux/fiemap.h>
 #include <linux/fs.h>
+#include <linux/magic.h>
 #include <sys/file.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -47,7 +49,19 @@ struct Lacking {
   bool shared;  // else a hole
 };
 
+// Whether writing to what SEEK_HOLE finds would gain any room. tmpfs calls reserved room a hole
+// until it is written. ZFS reserves nothing, and compresses zeros into holes again.
+bool holes_lack_room(int fd) {
+  constexpr int64_t kZfsMagic = 0x2fc12fc1;
+  struct statfs system {};
+  struct stat file {};
+  if (::fstatfs(fd, &system) != 0 || ::fstat(fd, &file) != 0) return true;
+  if (system.f_type == TMPFS_MAGIC) return file.st_blocks * S_BLKSIZE < file.st_size;
+  return system.f_type != kZfsMagic;
+}
+
 std::optional<Lacking> next_hole(int fd, uint64_t offset, uint64_t end) {
+  if (!holes_lack_room(fd)) return {};
   const off_t hole = ::lseek(fd, static_cast<off_t>(offset), SEEK_HOLE);
   if (hole < 0 || static_cast<uint64_t>(hole) >= end) return {};
   const off_t data = ::lseek(fd, hole, SEEK_DATA);

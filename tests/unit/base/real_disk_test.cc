@@ -9,6 +9,7 @@
 #include <linux/io_uring.h>
 #include <linux/seccomp.h>
 #include <sys/ioctl.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -128,6 +129,18 @@ TEST_CASE("real disk: a copy gets the room that it lacks") {
   }
   ::close(clone);
   ::close(other);
+}
+
+TEST_CASE("real disk: room that is reserved on tmpfs is no hole") {
+  const int fd = ::memfd_create("data", 0);
+  REQUIRE(fd >= 0);
+  const auto file = RealDisk().open("/proc/self/fd/" + std::to_string(fd), {});
+  REQUIRE(file.ok());
+  REQUIRE(file.value()->truncate(kSize).ok());
+  CHECK(file.value()->first_hole(0).value() == 0);
+  REQUIRE(file.value()->reserve(kSize).ok());
+  CHECK(file.value()->first_hole(0).value() == kSize);
+  ::close(fd);
 }
 
 }  // namespace holdfast::real_disk_test
