@@ -208,6 +208,9 @@ void describe_backup(CLI::App& app, Parsed& out) {
   out.restore_command->add_flag("--exact", out.restore.exact,
                                 "Replace them, and delete keys that the backup does not have");
   add_path(*out.export_command, "FILE", out.restore.export_path, "The file to make");
+  out.export_command->add_flag(
+      "--no-field-expiry", out.restore.no_field_expiry,
+      "Leave out when hash fields expire, for Valkey and Redis before 7.4");
 }
 
 void describe(CLI::App& app, Parsed& out) {

@@ -198,13 +198,21 @@ Result<int> Restore::run() {
   if (const Status started = scratch.start(); !started.ok()) return started;
   const Result<int> restored = restore(scratch.choice());
   if (has_failed(restored)) return restored;
+  const Result<int64_t> expiring = scratch.count_expiring_hashes();
   const std::string unfinished = command_.export_path + ".part";
-  Status saved = scratch.save(unfinished);
+  Status saved = scratch.save(unfinished, !command_.no_field_expiry);
   if (saved.ok()) saved = disk_.rename(unfinished, command_.export_path);
   if (!saved.ok()) return saved;
   const std::string upto = command_.entry != 0 ? "up to entry " + std::to_string(command_.entry)
                                                : "as of " + moment_text(moment_ms_);
   std::printf("%s: %s\n", command_.export_path.c_str(), upto.c_str());
+  if (!expiring.ok() || expiring.value() > 0) {
+    std::printf("hashes with fields that expire: %s. %s\n",
+                expiring.ok() ? std::to_string(expiring.value()).c_str() : "not known",
+                command_.no_field_expiry
+                    ? "In this file those fields never expire."
+                    : "They need Redis 7.4 or later; for other servers use --no-field-expiry.");
+  }
   return restored;
 }
 

@@ -13,9 +13,10 @@ struct RestoreCommand {
   std::string moment;  // as people write it; empty: the newest that there is
   uint64_t entry = 0;  // of the one shard's log, in place of that; 0: not given
   ServerChoice server;
-  bool replace = false;     // keys that the server has already
-  bool exact = false;       // and delete all that it has besides
-  std::string export_path;  // an RDB file, and no server; empty: a server
+  bool replace = false;          // keys that the server has already
+  bool exact = false;            // and delete all that it has besides
+  std::string export_path;       // an RDB file, and no server; empty: a server
+  bool no_field_expiry = false;  // the file leaves out when hash fields expire
 };
 
 // Both print to standard output and error, and return the exit code.

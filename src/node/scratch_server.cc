@@ -17,6 +17,7 @@
 #include "base/random.h"
 #include "base/real_disk.h"
 #include "node/copy_stream.h"
+#include "node/shard_finder.h"
 
 namespace holdfast {
 
@@ -86,18 +87,17 @@ ServerChoice ScratchServer::choice() const {
   return server;
 }
 
-Status ScratchServer::save(const std::string& path) const {
+Status ScratchServer::save(const std::string& path, bool field_expiry) const {
   RealDisk disk;
   auto file = disk.open(path, {.create = true});
   Status status = file.ok() ? file.value()->truncate(0) : file.status();
   if (!status.ok()) return status;
-  const Result<Credentials> credentials = choice().credentials();
-  if (!credentials.ok()) return credentials.status();
-  RespClient client(credentials.value());
-  status = client.connect("127.0.0.1", port_);
-  if (status.ok())
-    status =
-        client.ask({"REPLCONF", "rdb-only", "1", "capa", "eof", "capa", "field-expiry"}).status();
+  const auto connected = connect_to(choice());
+  if (!connected.ok()) return connected.status();
+  RespClient& client = *connected.value();
+  std::vector<std::string> terms = {"REPLCONF", "rdb-only", "1", "capa", "eof"};
+  if (field_expiry) terms.insert(terms.end(), {"capa", "field-expiry"});
+  status = client.ask(terms).status();
   if (status.ok()) status = client.send("*1\r\n$4\r\nSYNC\r\n");
   if (!status.ok()) return status;
   uint64_t size = 0;
@@ -107,6 +107,31 @@ Status ScratchServer::save(const std::string& path) const {
     return file.value()->write_at(at, {part.data(), part.size()});
   });
   return status.ok() ? file.value()->sync() : status;
+}
+
+Result<int64_t> ScratchServer::count_expiring_hashes() const {
+  // The first byte of a dump is its RDB type, which is 24 for such a hash.
+  constexpr const char* kCountSome = R"(
+      redis.call('SELECT', ARGV[1])
+      local page, count = redis.call('SCAN', ARGV[2], 'COUNT', 1000, 'TYPE', 'hash'), 0
+      for _, key in ipairs(page[2]) do
+        if (redis.call('DUMP', key) or ''):byte() == 24 then count = count + 1 end
+      end
+      return {page[1], count})";
+  const auto client = connect_to(choice());
+  if (!client.ok()) return client.status();
+  int64_t count = 0;
+  for (int db = 0; db < kDbCount; ++db) {
+    std::string cursor = "0";
+    do {
+      const auto page = client.value()->ask({"EVAL", kCountSome, "0", std::to_string(db), cursor});
+      if (!page.ok()) return page.status();
+      if (page.value().error()) return Status::unavailable(page.value().text);
+      cursor = page.value().elements[0].text;
+      count += page.value().elements[1].number;
+    } while (cursor != "0");
+  }
+  return count;
 }
 
 }  // namespace holdfast

@@ -22,8 +22,10 @@ class ScratchServer {
   Status start();
   ServerChoice choice() const;
   const std::string& directory() const { return directory_; }  // goes with it
-  // All that it has, as an RDB file.
-  Status save(const std::string& path) const;
+  // All that it has, as an RDB file. `field_expiry`: with the times at which hash fields expire.
+  Status save(const std::string& path, bool field_expiry = true) const;
+  // How many hashes have fields that expire.
+  Result<int64_t> count_expiring_hashes() const;
 
  private:
   Status make_configuration();

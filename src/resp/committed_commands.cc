@@ -12,6 +12,12 @@ namespace holdfast {
 
 namespace {
 
+// The scripts that make hash fields expire do nothing on a server that lacks the commands.
+constexpr std::string_view kWarnOfExpiry =
+    "if redis.pcall('HPEXPIREAT').err:find('Unknown') then redis.log(redis.LOG_WARNING,\n"
+    "'Hash fields from Holdfast lose their expiry on this server: Redis 7.4 or later keeps it') "
+    "end";
+
 void put_note(std::string_view name, const LogPosition& at, int64_t clock_ms, std::string* out) {
   out->append(name).append(position_text(at)).append(":");
   out->append(std::to_string(clock_ms)).append("\r\n");
@@ -49,6 +55,7 @@ std::string_view CommittedCommands::lost() const {
 
 void CommittedCommands::take(size_t most, int* db, std::string* out) {
   if (std::exchange(completes_copy_, false) && !copy_->expiries().empty()) {
+    warn_of_expiry(out);
     out->append(copy_->expiries());
     *db = -1;  // whichever that was
   }
@@ -81,7 +88,7 @@ int CommittedCommands::put(const Effect& effect, Seq seq, int* db) {
     case EffectType::kRemember:
     case EffectType::kHold:
     case EffectType::kFeeds:
-    case EffectType::kEmpty:  // of slots that are another shard's by now
+    case EffectType::kEmpty:  // slots that moved away, or a flush that no follower reads
       return 0;
     case EffectType::kMapDatabases:
       return map_databases(effect.value);
@@ -96,7 +103,15 @@ int CommittedCommands::put(const Effect& effect, Seq seq, int* db) {
   const int number = logical(effect.db);
   const bool selects = std::exchange(*db, number) != number;
   if (selects) append_command(&commands_, {"SELECT", std::to_string(number)});
-  return effects_.append(effect, &commands_) + (selects ? 1 : 0);
+  const int count = effects_.append(effect, &commands_) + (selects ? 1 : 0);
+  return effects_.scripted_expiry() && warn_of_expiry(&commands_) ? count + 1 : count;
+}
+
+// Appends the warning, unless this follower has had it.
+bool CommittedCommands::warn_of_expiry(std::string* out) {
+  if (std::exchange(warned_, true)) return false;
+  append_command(out, {"EVAL", kWarnOfExpiry, "0"});
+  return true;
 }
 
 // What is on its way from or to another shard is nobody's business, either.

@@ -50,12 +50,14 @@ class CommittedCommands {
   void take_entry(const EntryHeader& header, std::string_view entry, int* db, std::string* out);
   int put(const Effect& effect, Seq seq, int* db);
   int map_databases(std::string_view map);
+  bool warn_of_expiry(std::string* out);
   bool has(const Effect& effect, Seq seq) const;
   int logical(DbId physical) const;
 
   Shard& shard_;
   LogReader log_;
   EffectCommands effects_;
+  bool warned_ = false;  // see warn_of_expiry()
   DbMap map_;
   const Seq shaped_at_;
   const CommandsWanted wanted_;

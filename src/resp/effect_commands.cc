@@ -189,6 +189,7 @@ void EffectCommands::put_expiries(std::string_view key, const std::vector<FieldE
   constexpr size_t kMostInScript = 1000;
   for (size_t i = 0; i < expiries.size();) {
     const bool persists = expiries[i].at_ms == 0;
+    scripted_expiry_ |= !persists;
     begin_script(persists ? kPersistFields : kExpireFields, key);
     const size_t end_at = std::min(i + kMostInScript, expiries.size());
     for (; i < end_at && (expiries[i].at_ms == 0) == persists; ++i) {

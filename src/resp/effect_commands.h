@@ -31,6 +31,8 @@ class EffectCommands {
   // Adds commands that set expiries of fields of a hash, which the follower has without them.
   int append_expiries(std::string_view key, const std::vector<FieldExpiry>& expiries,
                       std::string* out);
+  // Whether the expiry of a field was ever put into a script.
+  bool scripted_expiry() const { return scripted_expiry_; }
 
  private:
   void begin(std::string_view name, std::string_view key) {
@@ -63,6 +65,7 @@ class EffectCommands {
   void claim(std::string_view key, std::string_view group, Reader& operands);
 
   const bool fields_expire_;
+  bool scripted_expiry_ = false;
   std::string* out_ = nullptr;
   int count_ = 0;
   std::vector<std::string_view> words_;
