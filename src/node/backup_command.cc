@@ -47,6 +47,8 @@ class Backup {
 
   Status begin();
   Result<std::vector<ShardFinder::Found>> find();
+  Status note_server(const std::vector<ShardFinder::Found>& shards);
+  Result<Address> primary(ShardId shard);
   Status list_shards();
   Status look_for_shards();
   std::unique_ptr<ShardBackup> start(ShardId shard, std::optional<BackupPart> part);
@@ -145,10 +147,27 @@ Status Backup::begin() {
 Result<std::vector<ShardFinder::Found>> Backup::find() {
   auto found = finder_.find();
   if (!found.ok()) return found;
-  const Result<BackupOrigin> origin = ask_origin(found.value(), credentials_);
-  if (!origin.ok()) return Status::unavailable(origin.status().message());
-  const Status noted = note_origin(disk_, command_.directory, origin.value(), clock_.wall_ms());
+  const Status noted = note_server(found.value());
   return noted.ok() ? found : noted;
+}
+
+// kInvalid: the directory belongs to another server.
+Status Backup::note_server(const std::vector<ShardFinder::Found>& shards) {
+  const Result<BackupOrigin> origin = ask_origin(shards, credentials_);
+  if (!origin.ok()) return Status::unavailable(origin.status().message());
+  return note_origin(disk_, command_.directory, origin.value(), clock_.wall_ms());
+}
+
+// Called by a shard's thread before each connection. Nothing is copied from stores that the
+// directory does not know: the thread waits until look_for_shards() accepts them or ends the
+// backup.
+Result<Address> Backup::primary(ShardId shard) {
+  Result<Address> address = finder_.primary(shard);
+  if (!address.ok() || !command_.follow) return address;
+  const Result<BackupOrigin> origin = ask_origin({{shard, address.value()}}, credentials_);
+  if (!origin.ok()) return origin.status();
+  const Status same = check_origin(disk_, command_.directory, origin.value());
+  return same.ok() ? address : same;
 }
 
 // Which shards there are belongs to each moment. What was read so far is of those before.
@@ -164,8 +183,11 @@ Status Backup::list_shards() {
 // Shards come and go while a cluster grows and shrinks.
 Status Backup::look_for_shards() {
   looked_ns_ = clock_.mono_ns();
-  const auto found = find();
+  const auto found = finder_.find();
   if (!found.ok()) return {};
+  if (const Status noted = note_server(found.value()); !noted.ok()) {
+    return noted.code() == Code::kInvalid ? noted : Status();
+  }
   std::set<ShardId> there;
   for (const ShardFinder::Found& one : found.value()) there.insert(one.shard);
   std::erase_if(shards_, [&](const Pulled& shard) { return !there.contains(shard.now->shard()); });
@@ -183,7 +205,7 @@ std::unique_ptr<ShardBackup> Backup::start(ShardId shard, std::optional<BackupPa
       shard_directory(command_.directory, shard) + "/" + moment_as_name(clock_.wall_ms());
   return std::make_unique<ShardBackup>(
       disk_,
-      ShardBackup::Work{shard, [this, shard] { return finder_.primary(shard); }, credentials_,
+      ShardBackup::Work{shard, [this, shard] { return primary(shard); }, credentials_,
                         command_.bytes_per_second, command_.follow, directory, std::move(part)});
 }
 

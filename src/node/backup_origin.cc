@@ -67,20 +67,10 @@ std::vector<std::string> newest_lines(std::string_view text, int64_t moment_ms) 
 }
 
 Status note_server(Disk& disk, const std::string& directory, const BackupOrigin& origin) {
+  if (const Status same = check_origin(disk, directory, origin); !same.ok()) return same;
   const std::string path = directory + std::string(kServerFile);
   const Result<std::string> text = read_if_there(disk, path);
   if (!text.ok()) return text.status();
-  const std::vector<std::string_view> words = kinds::split_words(text.value());
-  const bool known = words.empty() || std::ranges::any_of(origin.stores, [&](const auto& store) {
-                       return std::find(words.begin() + 1, words.end(), store) != words.end();
-                     });
-  if (!known) {
-    return Status::invalid(directory + " has the backup of " + std::string(words[0]) + ", and " +
-                           origin.address +
-                           " is another server: name another directory. If it has taken the "
-                           "place of that one, remove " +
-                           path + " first");
-  }
   std::string line = origin.address;
   for (const std::string& store : origin.stores) line += " " + store;
   line += "\n";
@@ -129,6 +119,25 @@ Result<BackupOrigin> ask_origin(const std::vector<ShardFinder::Found>& shards,
   origin.stores.assign(stores.begin(), stores.end());
   origin.besides.assign(besides.begin(), besides.end());
   return origin;
+}
+
+Status check_origin(Disk& disk, const std::string& directory, const BackupOrigin& origin) {
+  if (origin.stores.empty()) return {};
+  const std::string path = directory + std::string(kServerFile);
+  const Result<std::string> text = read_if_there(disk, path);
+  if (!text.ok()) return text.status();
+  const std::vector<std::string_view> words = kinds::split_words(text.value());
+  const bool known = words.empty() || std::ranges::any_of(origin.stores, [&](const auto& store) {
+                       return std::find(words.begin() + 1, words.end(), store) != words.end();
+                     });
+  if (!known) {
+    return Status::invalid(directory + " has the backup of " + std::string(words[0]) + ", and " +
+                           origin.address +
+                           " is another server: name another directory. If it has taken the "
+                           "place of that one, remove " +
+                           path + " first");
+  }
+  return {};
 }
 
 Status note_origin(Disk& disk, const std::string& directory, const BackupOrigin& origin,

@@ -29,6 +29,8 @@ struct BackupOrigin {
 // Asks the primaries of all shards.
 Result<BackupOrigin> ask_origin(const std::vector<ShardFinder::Found>& shards,
                                 const Credentials& credentials);
+// kInvalid: the directory belongs to another one. It only reads, so any thread may call it.
+Status check_origin(Disk& disk, const std::string& directory, const BackupOrigin& origin);
 // Writes down what was told, as of that time. kInvalid: the directory belongs to another one.
 Status note_origin(Disk& disk, const std::string& directory, const BackupOrigin& origin,
                    int64_t now_ms);

@@ -196,6 +196,58 @@ def test_fields_that_expire_hinder_no_redis():
                 Client(redis.port) as older:
             wait_for("it has read it", lambda: older("DBSIZE") == 1)
             check_equal(older("HGETALL", "h"), ours("HGETALL", "h"))
+            check_equal((part / "log").read_text().count("lose their expiry"), 1)
+        file = os.path.join(directory, "dump.rdb")
+        said = holdfast("export", directory, file)
+        check("fields that expire: 1." in said and "--no-field-expiry" in said, said)
+        theirs("FLUSHALL")
+        holdfast("import", file, "--port", other.port)
+        check_equal(theirs(*question), ours(*question))
+        said = holdfast("export", directory, file, "--no-field-expiry")
+        check("fields that expire: 1." in said and "never expire" in said, said)
+        with Redis("--dir", directory) as redis, Client(redis.port) as older:
+            wait_for("it has read it", lambda: older("DBSIZE") == 1)
+            check_equal(older("HGETALL", "h"), ours("HGETALL", "h"))
+
+
+def test_following_ends_when_the_store_is_replaced():
+    port, = free_ports(1)
+    with tempfile.TemporaryDirectory() as directory:
+        with Server(f"resp.port={port}") as server, server.client() as c:
+            c("SET", "k", "v")
+            following = Following(directory, port)
+            wait_for("a whole copy", lambda: newest_ms(directory) > 0)
+        with Server(f"resp.port={port}") as server, server.client() as c:
+            try:
+                check_equal(following.process.wait(30), 69)
+            finally:
+                said = following.end()
+            check("is another server" in said, said)
+            holdfast("restore", directory, "--port", port)
+            check_equal(c("GET", "k"), b"v")
+
+
+def test_a_flush_around_a_large_feed_is_in_the_backup():
+    for attached in (True, False):
+        with Server() as server, server.client() as c, Server() as other, \
+                other.client() as theirs, tempfile.TemporaryDirectory() as directory:
+            c("FEED", "CREATE", "changes", "MATCH", "*")
+            c.pipeline([("SET", f"k{i}", "v" * 300) for i in range(5000)])
+            following = Following(directory, server.port)
+            wait_for("a whole copy", lambda: newest_ms(directory) > 0)
+            if not attached:
+                following.end()
+                server.kill()  # so that it forgets its follower
+                server.start()
+            with server.client() as ours:
+                ours("FLUSHALL")
+                end, digest = now_ms(ours), ours("DEBUG", "DIGEST")
+            if not attached:
+                following = Following(directory, server.port)
+            wait_for("the rest", lambda: newest_ms(directory) > end)
+            check_equal("a new copy" in following.end(), not attached)
+            holdfast("restore", directory, "--port", other.port)
+            check_equal((theirs("KEYS", "*"), theirs("DEBUG", "DIGEST")), ([b"changes"], digest))
 
 
 def test_just_what_there_was():
