@@ -61,6 +61,9 @@ class ClusterWriter {
     json_.field("commit_p99_us", told.commit_p99_us);
     json_.field("memory_bytes", told.memory_bytes);
     json_.field("disk_bytes", told.disk_bytes);
+    if (told.more && told.more->device_bytes > 0) {
+      json_.field("disk_free_bytes", told.more->device_free_bytes);
+    }
   }
 
   void shard(const Shard& shard) {

@@ -8,6 +8,7 @@
 
 #include "base/random.h"
 #include "base/sha.h"
+#include "gateway/gateway.h"
 #include "node/known_status.h"
 #include "resp/server.h"
 #include "resp/server_figures.h"
@@ -42,9 +43,13 @@ std::string address_of(const Server& server) {
   return known.empty() && !own.empty() ? own[0].to_string() : known;
 }
 
-Dashboard::Hooks hooks_of(Server& server, std::function<PeerNet*()> net) {
+Dashboard::Hooks hooks_of(Server& server, Gateway* gateway, std::function<PeerNet*()> net) {
   Dashboard::Hooks hooks;
-  hooks.own = [figures = std::make_shared<ServerFigures>(server)] { return figures->take(); };
+  hooks.own = [of_server = std::make_shared<ServerFigures>(server), gateway] {
+    Figures figures = of_server->take();
+    if (gateway != nullptr) add_gateway(*gateway, &figures);
+    return figures;
+  };
   hooks.net = std::move(net);
   hooks.address = [&server] { return address_of(server); };
   const auto map = [&server]() -> const ClusterMap* {
@@ -74,6 +79,15 @@ Dashboard::Hooks hooks_of(Server& server, std::function<PeerNet*()> net) {
 
 }  // namespace
 
+void add_gateway(Gateway& gateway, Figures* figures) {
+  figures->clients += gateway.clients().all().size();
+  if (!figures->more) figures->more = MoreFigures{};
+  auto& links = figures->more->links;
+  for (const Backend* link : gateway.context().backends) {
+    if (link->connected() && links.size() < MoreFigures::kMaxLinks) ++links[link->address()];
+  }
+}
+
 std::string dashboard_url(const Address& http, const std::string& address) {
   const Result<Address> own = Address::parse(address);
   if (!own.ok()) return {};
@@ -87,9 +101,9 @@ Dashboard::Dashboard(Reactor& reactor, NodeId self, Hooks hooks)
     : hooks_(std::move(hooks)),
       exchange_(reactor, self, {[this] { return own(); }, hooks_.net, hooks_.serves_data}) {}
 
-Dashboard::Dashboard(Server& server, std::function<PeerNet*()> net)
-    : Dashboard(server.reactor(), server.options().cluster_node, hooks_of(server, std::move(net))) {
-}
+Dashboard::Dashboard(Server& server, Gateway* gateway, std::function<PeerNet*()> net)
+    : Dashboard(server.reactor(), server.options().cluster_node,
+                hooks_of(server, gateway, std::move(net))) {}
 
 Figures Dashboard::own() const {
   Figures figures = hooks_.own();

@@ -15,6 +15,7 @@
 
 namespace holdfast {
 
+class Gateway;
 class Server;
 
 class Dashboard {
@@ -32,8 +33,8 @@ class Dashboard {
 
   // The reactor outlives it. `self`: this node's number.
   Dashboard(Reactor& reactor, NodeId self, Hooks hooks);
-  // Of a server, which outlives it. `net`: as in Hooks.
-  Dashboard(Server& server, std::function<PeerNet*()> net);
+  // Of a server and the gateway in its process, if any; both outlive it. `net`: as in Hooks.
+  Dashboard(Server& server, Gateway* gateway, std::function<PeerNet*()> net);
 
   // Answers there from now on. The server goes before the dashboard, and is not used by it later.
   void open(HttpServer& http);
@@ -52,6 +53,8 @@ class Dashboard {
   FiguresExchange exchange_;
 };
 
+// Adds the clients of a gateway, and its connections to nodes.
+void add_gateway(Gateway& gateway, Figures* figures);
 // Where others reach what listens at `http` on a node that they reach at `address`; empty: nowhere.
 std::string dashboard_url(const Address& http, const std::string& address);
 // src/node/dashboard.html

@@ -54,7 +54,9 @@ void FiguresExchange::each_second() {
 void FiguresExchange::tell(PeerNet& net, NodeId node) const {
   const PeerLink* link = net.link(node);
   if (link == nullptr || !link->has(kFeatureFigures)) return;
-  net.send({0, 0, net.self(), {node, 0}, told_.at(self_).figures});
+  Figures figures = told_.at(self_).figures;
+  if (!link->has(kFeatureMoreFigures)) figures.more.reset();
+  net.send({0, 0, net.self(), {node, 0}, std::move(figures)});
 }
 
 void FiguresExchange::add_point() {

@@ -40,7 +40,7 @@ Dashboard::Hooks GatewayProcess::dashboard_hooks() {
   hooks.own = [this] {
     Figures figures;
     figures.commands = static_cast<uint64_t>(gateway_->ops_per_second());
-    figures.clients = gateway_->clients().all().size();
+    add_gateway(*gateway_, &figures);
     if (system_.facts.memory_used) figures.memory_bytes = system_.facts.memory_used();
     return figures;
   };

@@ -370,8 +370,9 @@ Status Node::make_server() {
   server_ = std::make_unique<Server>(reactor_, system_.net, system_.random, options_, *shards_,
                                      std::move(hooks));
   server_->on_log_failure([this](const Status& failure) { log_failed(failure); });
-  dashboard_ = std::make_unique<Dashboard>(
-      *server_, [this] { return agent_ != nullptr ? agent_->net() : group_->net(); });
+  dashboard_ = std::make_unique<Dashboard>(*server_, system_.gateway, [this] {
+    return agent_ != nullptr ? agent_->net() : group_->net();
+  });
   look_for_problems();
   hand_over_when_full(
       reactor_, [this] { return all_shards(); }, server_->alive());

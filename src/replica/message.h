@@ -7,7 +7,9 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -265,6 +267,13 @@ struct SlowCommand {
   uint64_t took_us = 0;
   std::string text;  // its first words
 };
+// The part of Figures that is sent only to nodes that offered kFeatureMoreFigures.
+struct MoreFigures {
+  static constexpr size_t kMaxLinks = 1024;
+  uint64_t device_bytes = 0, device_free_bytes = 0;  // of its file system; both 0: not known
+  // The connections of its gateway, by the address of the node that counts them as clients.
+  std::map<std::string, uint64_t> links;
+};
 // Of one node, in the last second.
 struct Figures {
   static constexpr size_t kMaxProblems = 32;
@@ -281,6 +290,7 @@ struct Figures {
   std::vector<ShardFigures> shards;
   std::vector<std::string> problems;
   std::vector<SlowCommand> slow;  // the newest first
+  std::optional<MoreFigures> more = {};
 };
 
 using MessageBody =

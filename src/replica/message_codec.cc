@@ -456,6 +456,15 @@ Bytes bulk_of(const Figures& body) {
     put_varint(bytes, slow.took_us);
     put_bytes(bytes, slow.text);
   }
+  if (body.more) {
+    put_varint(bytes, body.more->device_bytes);
+    put_varint(bytes, body.more->device_free_bytes);
+    put_varint(bytes, body.more->links.size());
+    for (const auto& [address, count] : body.more->links) {
+      put_bytes(bytes, address);
+      put_varint(bytes, count);
+    }
+  }
   return shared(std::move(bytes));
 }
 bool take_bulk(Figures& body, const Bytes& bulk) {
@@ -476,6 +485,16 @@ bool take_bulk(Figures& body, const Bytes& bulk) {
     slow.took_us = in.number();
     slow.text = in.text(Figures::kMaxText);
   }
+  if (in.done()) return true;
+  MoreFigures more;
+  more.device_bytes = in.number();
+  more.device_free_bytes = in.number();
+  for (uint64_t left = in.at_most(MoreFigures::kMaxLinks); left > 0; --left) {
+    const std::string address(in.text(Figures::kMaxText));
+    in.require(more.links.empty() || more.links.rbegin()->first < address);
+    more.links[address] = in.number();
+  }
+  body.more = std::move(more);
   return in.done();
 }
 

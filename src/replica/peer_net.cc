@@ -37,7 +37,7 @@ PeerNet::PeerNet(Reactor& reactor, Net& net, Random& random, LinkIdentity identi
                PeerConnShared(kReadBufferBytes)},
       alive_(std::make_shared<PeerNet*>(this)) {
   context_.identity.features |= kFeaturePublished | kFeatureBusy | kFeatureMoves | kFeatureFigures |
-                                kFeatureFeeds | kFeatureDevices;
+                                kFeatureFeeds | kFeatureDevices | kFeatureMoreFigures;
   if (options.lz4) context_.identity.features |= kFeatureLz4;
 }
 

@@ -38,6 +38,7 @@ inline constexpr uint32_t kFeatureMoves = 8;      // the receiver knows moves, a
 inline constexpr uint32_t kFeatureFeeds = 32;     // the receiver knows logs and states with feeds
 inline constexpr uint32_t kFeatureFigures = 16;   // the receiver knows Figures
 inline constexpr uint32_t kFeatureDevices = 64;   // the receiver knows maps with devices
+inline constexpr uint32_t kFeatureMoreFigures = 128;  // the receiver knows Figures::more
 
 // What a handshake has settled.
 struct LinkSession {

@@ -57,6 +57,10 @@ Figures ServerFigures::take() {
   figures.memory_bytes = server_.memory_used();
   const std::vector<Shard*>& shards = server_.shards().all();
   if (!shards.empty()) figures.disk_bytes = room_taken(shards[0]->engine());  // they share it
+  if (Disk* disk = server_.hooks().disk; disk != nullptr) {
+    const DiskRoom room = disk->room(server_.options().data_dir);
+    figures.more = MoreFigures{room.bytes, room.free_bytes, {}};
+  }
   Histogram commits;
   for (Shard* shard : server_.hosted_shards()) {
     const Histogram& all = shard->traces().commit_ns();

@@ -6,7 +6,7 @@ import urllib.request
 
 from browser import Browser
 from cluster import Cluster
-from harness import Server, check, check_equal, free_ports, main, wait_for
+from harness import Client, Server, check, check_equal, free_ports, main, wait_for
 
 HTML = "<img src=x onerror=\"document.title='taken'\">"
 PRIMARY = "document.querySelector('#shards .leads')?.firstChild.data"
@@ -93,6 +93,14 @@ def test_every_coordinator_tells_the_same():
                     not problems and all(n[2] for n in nodes) and
                     facts("c2") == facts("c3") == (shards, nodes, decisions, problems))
         wait_for("all coordinators tell the same", agreed)
+
+        def clients():
+            status = told(url(cluster, "c1"))
+            return [n.get("clients") for n in status["nodes"] + status["gateways"]]
+        with cluster.client("s1"), cluster.client("g1"), cluster.client("g1"):
+            wait_for("the gateway's links are no clients", lambda: clients() == [1, 0, 0, 2])
+        wait_for("free room is told", lambda: all(
+            n.get("disk_free_bytes") for n in told(url(cluster, "c1"))["nodes"]))
         for name in ("s1", "g1"):  # the browser is sent on
             check_equal(told(url(cluster, name))["kind"], "cluster", name)
         for name in cluster.coordinators():
@@ -106,13 +114,18 @@ def test_every_coordinator_tells_the_same():
 
 
 def test_a_single_server_shows_itself():
-    port, = free_ports(1)
-    with Browser() as browser, Server(f"http.port={port}", "http.password=s3cret") as server:
+    port, gateway = free_ports(2)
+    with Browser() as browser, Server(f"http.port={port}", "http.password=s3cret",
+                                      f"gateway.port={gateway}") as server:
         with server.client() as c:
             c.pipeline([["SET", f"k{i}", "v"] for i in range(100)])
         browser.open(f"http://me:s3cret@127.0.0.1:{port}")
         browser.wait("its keys are shown", "document.getElementById('sums').textContent"
                      ".includes('Keys100')")
+        with Client(gateway) as one, Client(gateway), Client(gateway):
+            one("GET", "k1")
+            browser.wait("clients and free room are shown", "/Clients3Memory.*Free[0-9]/.test("
+                         "document.getElementById('sums').textContent)")
         check_equal(browser.value("document.getElementById('health').textContent"), "All is well")
         server.kill()
         browser.wait("it says that it is old",

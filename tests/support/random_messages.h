@@ -139,6 +139,7 @@ class RandomMessages {
     }
   }
   void fill(Figures& b) {
+    if (random_.one_in(2)) b.more = MoreFigures{number(), number(), {{text(20), number()}}};
     b.url = text(40);
     for (uint64_t* one : {&b.commands, &b.clients, &b.commit_median_us, &b.commit_p99_us,
                           &b.memory_bytes, &b.disk_bytes}) {
@@ -247,6 +248,10 @@ class MessageText {
     }
   }
   void show(const Figures& b) {
+    if (b.more) {
+      add(b.more->device_bytes, b.more->device_free_bytes);
+      for (const auto& [address, count] : b.more->links) add(address, count);
+    }
     add(b.url, b.commands, b.clients, b.commit_median_us, b.commit_p99_us, b.memory_bytes,
         b.disk_bytes);
     for (const ShardFigures& one : b.shards) add(uint64_t{one.shard}, one.last, one.keys);
