@@ -9,6 +9,7 @@
 #include <set>
 
 #include "gateway/gateway.h"
+#include "gateway/map_poller.h"
 #include "gateway/reply_framer.h"
 #include "tests/support/fake_node.h"
 
@@ -238,6 +239,30 @@ TEST_CASE(
   // Only where a write may have been done, was sent again and refused, and a later one on its key,
   // sent again with it, was not: that is an accident here, where nodes refuse one of six.
   CHECK(closed < acknowledged / 100);
+}
+
+TEST_CASE("gateway: its own pauses do not count against a node that it connects to") {
+  constexpr int64_t kPauseMs = 1500;  // longer than a node has to answer a new connection
+  SimWorld sim;
+  sim.net.set_latency(20'000, 20'000);
+  FakeNode node(sim, 7001, [](const auto&) { return "+OK\r\n"; });
+  SimNodeReactor reactor(sim.reactor);
+  Options options;
+  options.resp_port = 7000;
+  Gateway gateway(reactor, sim.net, sim.random, options, GatewayHooks{});
+  REQUIRE(gateway.listen().ok());
+  ClusterMap map = map_of_one(node.address());
+  map.revision = 1;
+  gateway.set_map(std::move(map), true);
+  Peer client(std::move(sim.net.connect(gateway.addresses()[0]).value()));
+  client.send(encoded({"SET", "k", "v"}));
+  // The gateway runs for less than a round trip at a time.
+  for (int i = 0; i < 40 && client.received.size() < 5; ++i) {
+    reactor.pause_for(kPauseMs * kNsPerMs);
+    sim.net.pause("127.0.0.1", kPauseMs * kNsPerMs);
+    sim.run_for(kPauseMs + 10);
+  }
+  CHECK(client.received == "+OK\r\n");
 }
 
 }  // namespace holdfast::gateway_faults_test
