@@ -6,12 +6,11 @@ the other one prints, and both must then decide alike about every command that t
 """
 import pathlib
 import re
-import socket
 import subprocess
 import tempfile
 import time
 
-from harness import (Client, Failed, ReplyError, Server, check, check_equal, info, main)
+from harness import (Client, Failed, ReplyError, Server, check, check_equal, info, free_ports, main)
 
 SECRET = "2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b"  # of "secret"
 
@@ -19,9 +18,7 @@ SECRET = "2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b"  # o
 class Redis:
     def __init__(self, *options):
         self.directory = tempfile.TemporaryDirectory(prefix="holdfast-acl-")
-        with socket.socket() as probe:
-            probe.bind(("127.0.0.1", 0))
-            self.port = probe.getsockname()[1]
+        self.port, = free_ports(1)
         self.process = subprocess.Popen(
             ["redis-server", "--port", str(self.port), "--save", "", "--appendonly", "no",
              "--dir", self.directory.name, *options], stdout=subprocess.DEVNULL)

@@ -4,6 +4,7 @@ A test file defines functions test_*; run.sh calls main(globals()), which runs e
 a test and the closing "N passed, N failed".
 """
 import contextlib
+import itertools
 import os
 import pathlib
 import random
@@ -208,20 +209,24 @@ class Client:
         self.close()
 
 
+def shuffled_ports():
+    """Of two files that run.sh runs at a time, one gets the even ports and one the odd."""
+    lane = os.environ.get("HOLDFAST_TEST_LANE")
+    ports = range(10000 + int(lane), 32000, 2) if lane else range(10000, 32000)
+    return itertools.cycle(random.sample(ports, len(ports)))
+
+
+PORTS = shuffled_ports()
+
+
 def free_ports(count):
     """Not of those that the kernel gives to connections: one could have it while a server that was
     there restarts."""
-    sockets = []
-    while len(sockets) < count:
-        one = socket.socket()
-        try:
-            one.bind(("127.0.0.1", random.randrange(10000, 32000)))
-            sockets.append(one)
-        except OSError:
-            one.close()
-    ports = [s.getsockname()[1] for s in sockets]
-    for s in sockets:
-        s.close()
+    ports = []
+    while len(ports) < count:
+        with socket.socket() as probe, contextlib.suppress(OSError):
+            probe.bind(("127.0.0.1", next(PORTS)))
+            ports.append(probe.getsockname()[1])
     return ports
 
 

@@ -4,12 +4,11 @@ A step is (client number, arguments...), run one after the other; replies must b
 A step may begin with a word of its own: ("sleep", seconds), ("resp3", client).
 """
 import os
-import socket
 import subprocess
 import tempfile
 import time
 
-from harness import Client, Server, check
+from harness import Client, Server, check, free_ports
 
 
 class Redis:
@@ -18,9 +17,7 @@ class Redis:
 
     def __enter__(self):
         self.directory = tempfile.TemporaryDirectory()
-        with socket.socket() as s:
-            s.bind(("127.0.0.1", 0))
-            self.port = s.getsockname()[1]
+        self.port, = free_ports(1)
         self.start()
         return self
 
