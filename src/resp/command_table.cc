@@ -184,8 +184,12 @@ const Command* CommandTable::find_full(std::string_view name) const {
 
 std::vector<std::string_view> flag_names(const CommandSpec& spec) {
   std::vector<std::string_view> names;
+  uint32_t flags = spec.flags;
+  for (const KeySpec& key : spec.keys) {
+    if (key.has_keys() && key.find != KeySpec::kRange) flags |= kMovableKeys;
+  }
   for (const Named& flag : kFlagNames) {
-    if ((spec.flags & flag.bit) != 0) names.push_back(flag.name);
+    if ((flags & flag.bit) != 0) names.push_back(flag.name);
   }
   return names;
 }
