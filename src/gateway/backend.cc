@@ -1,12 +1,12 @@
 // See backend.h.
 #include "gateway/backend.h"
 
-#include <array>
 #include <utility>
 
 #include "base/assert.h"
 #include "base/log.h"
 #include "resp/append_command.h"
+#include "resp/hello.h"
 
 namespace holdfast {
 namespace {
@@ -15,31 +15,14 @@ constexpr std::string_view kAskingFirst = "*1\r\n$6\r\nASKING\r\n";
 
 }  // namespace
 
+std::string encode_command(std::initializer_list<std::string_view> words) {
+  std::string bytes;
+  append_command(&bytes, words);
+  return bytes;
+}
+
 Backend::Backend(BackendContext& context, std::string address, BackendOptions options)
     : context_(context), address_(std::move(address)), options_(std::move(options)) {
-  if (options_.protocol == 3) {
-    std::vector<std::string_view> words = {"HELLO", "3"};
-    const std::string_view user =
-        options_.user.empty() ? "default" : std::string_view(options_.user);
-    if (!options_.password.empty()) words.insert(words.end(), {"AUTH", user, options_.password});
-    append_command(&greeting_, words);
-    greetings_ = 1;
-  } else if (!options_.password.empty()) {
-    std::vector<std::string_view> words = {"AUTH"};
-    if (!options_.user.empty()) words.push_back(options_.user);
-    words.push_back(options_.password);
-    append_command(&greeting_, words);
-    greetings_ = 1;
-  }
-  greeting_ += options_.setup;
-  greetings_ += options_.setup_replies;
-  // Before it has answered, nobody knows that a node is there: a proxy may have taken the
-  // connection. What is lost then would look as if it had ended the node.
-  if (greetings_ == 0) {
-    append_command(&greeting_, std::array{std::string_view("PING")});
-    greetings_ = 1;
-    any_greeting_ = true;
-  }
   self_ = context_.backends.insert(context_.backends.end(), this);
 }
 
@@ -79,7 +62,19 @@ void Backend::send(Call& call, std::string_view bytes, bool asking, std::string_
     }
   }
   call.preludes_left = call.preludes;
+  call.prelude_errors.clear();
+  if (call.runs_scripts && !std::exchange(named_, true)) {
+    // Unlike CLIENT SETNAME, HELLO is allowed to every user.
+    queue_.append(
+        encode_command({"HELLO", std::to_string(options_.protocol), "SETNAME", kGatewayName}));
+    ++call.preludes_left;
+  }
   if (!head.empty()) queue_.append(head);
+  if (call.caching != Caching::kUnsaid && call.number == 0) {
+    queue_.append(
+        encode_command({"CLIENT", "CACHING", call.caching == Caching::kYes ? "YES" : "NO"}));
+    ++call.preludes_left;
+  }
   if (asking) {
     queue_.append(kAskingFirst);
     ++call.preludes_left;
@@ -133,14 +128,40 @@ void Backend::flush() {
 void Backend::on_writable() {
   if (state_ == State::kConnecting) {
     state_ = State::kGreeting;
-    greetings_left_ = greetings_;
-    greeting_sent_ = 0;
+    write_greeting();
   }
   if (state_ == State::kGreeting) {
     send_greeting();
   } else {
     flush_soon();
   }
+}
+
+void Backend::write_greeting() {
+  greeting_.clear();
+  greeting_sent_ = 0;
+  greetings_left_ = options_.setup_replies;
+  const auto add = [this](std::initializer_list<std::string_view> words) {
+    append_command(&greeting_, words);
+    ++greetings_left_;
+  };
+  const bool logs_in = options_.logs_in || !options_.password.empty();
+  if (logs_in && options_.protocol == 3) {
+    add({"HELLO", "3", "AUTH", options_.user.empty() ? "default" : options_.user,
+         options_.password});
+  } else if (options_.protocol == 3) {
+    add({"HELLO", "3"});
+  } else if (logs_in && options_.user.empty()) {
+    add({"AUTH", options_.password});
+  } else if (logs_in) {
+    add({"AUTH", options_.user, options_.password});
+  }
+  if (options_.database != 0) add({"SELECT", std::to_string(options_.database)});
+  greeting_ += options_.setup;
+  // Before it has answered, nobody knows that a node is there: a proxy may have taken the
+  // connection. What is lost then would look as if it had ended the node.
+  any_greeting_ = greetings_left_ == 0;
+  if (any_greeting_) add({"PING"});
 }
 
 void Backend::send_greeting() {
@@ -210,7 +231,9 @@ bool Backend::take(std::string_view bytes, int64_t now_ns) {
     const bool done = outcome == ReplyFramer::Outcome::kDone;
     const std::string_view piece = bytes.substr(0, used);
     bytes.remove_prefix(used);
-    if (framer_.kind() == '>') {
+    const bool monitored =
+        first_ == nullptr && connected() && framer_.kind() == '+' && options_.on_push;
+    if (framer_.kind() == '>' || monitored) {
       if (!options_.on_push) continue;
       kept_.append(piece);
       if (done) options_.on_push(std::exchange(kept_, {}));
@@ -241,25 +264,23 @@ Call* Backend::pop() {
 void Backend::take_prelude(Call& call, std::string_view piece, bool done) {
   if (framer_.kind() == '-' && kept_.size() < kMaxErrorBytes) kept_.append(piece);
   if (!done) return;
-  if (framer_.kind() == '-' && prelude_error_.empty()) prelude_error_ = kept_;
+  if (framer_.kind() == '-') {
+    call.prelude_errors.emplace_back(call.preludes_left, error_in(kept_));
+  }
   kept_.clear();
   --call.preludes_left;
 }
 
 // An error is looked at before anybody sees it. True: the call was refused, and is over here.
 bool Backend::take_error(Call& call) {
-  std::string_view line(kept_);
-  line.remove_prefix(1);
-  while (!line.empty() && (line.back() == '\r' || line.back() == '\n')) line.remove_suffix(1);
+  std::string_view line = error_in(kept_);
   NodeRefusal refusal = classify_refusal(line);
   // Of a transaction: why it was discarded was said when the command was queued.
-  if (refusal.kind == RefusalKind::kNone && !prelude_error_.empty() &&
+  if (refusal.kind == RefusalKind::kNone && !call.prelude_errors.empty() &&
       line.starts_with("EXECABORT")) {
-    refusal = classify_refusal(prelude_error_);
-    if (refusal.kind != RefusalKind::kNone) {
-      line = std::string_view(prelude_error_).substr(1);
-      while (!line.empty() && (line.back() == '\r' || line.back() == '\n')) line.remove_suffix(1);
-    }
+    const std::string& reason = call.prelude_errors.front().second;
+    refusal = classify_refusal(reason);
+    if (refusal.kind != RefusalKind::kNone) line = reason;
   }
   if (refusal.kind == RefusalKind::kNone && call.lost && refused_this_time(line)) {
     refusal.kind = RefusalKind::kLater;
@@ -273,7 +294,6 @@ bool Backend::take_error(Call& call) {
     call.sink->on_refused(call, refusal, line);
   }
   kept_.clear();
-  prelude_error_.clear();
   return true;
 }
 
@@ -290,7 +310,7 @@ void Backend::take_piece(Call& call, std::string_view piece, bool done, int64_t 
     return;
   }
   pop();
-  prelude_error_.clear();
+  if (call.selects >= 0 && !call.failed) options_.database = call.selects;
   call.answered_ns = now_ns;
   context_.stats.answer_us.record(static_cast<uint64_t>((now_ns - call.started_ns) / 1000));
   if (call.sink == nullptr) {
@@ -316,7 +336,7 @@ void Backend::close(std::string_view reason) {
   conn_.reset();
   framer_ = {};
   kept_.clear();
-  prelude_error_.clear();
+  named_ = false;
   write_wanted_ = false;
   // One that worked may be tried again at once.
   if (!was_ready) not_before_ns_ = context_.reactor.clock().mono_ns() + kBackoffNs;

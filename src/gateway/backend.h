@@ -29,6 +29,12 @@ namespace holdfast {
 
 class Backend;
 
+std::string encode_command(std::initializer_list<std::string_view> words);
+// The text of an error reply, without "-" and line end; empty for any other reply.
+inline std::string_view error_in(std::string_view reply) {
+  return reply.starts_with('-') ? reply.substr(1, reply.find('\r') - 1) : std::string_view();
+}
+
 struct GatewayStats {
   Counter commands = 0;
   Counter forwarded = 0;  // commands sent to nodes, parts of split ones each
@@ -69,14 +75,16 @@ struct BackendContext {
 struct BackendOptions {
   int protocol = 2;
   std::string user;      // empty: default
-  std::string password;  // empty: it authenticates with nothing
-  std::string setup;     // commands to be sent once it is connected
+  std::string password;  // empty: it authenticates with nothing, unless `logs_in`
+  bool logs_in = false;
+  int database = 0;
+  std::string setup;  // commands to be sent once it is connected
   uint32_t setup_replies = 0;
   bool may_be_silent = false;  // commands that wait go over it
   bool quiet = false;          // that it broke is told by its owner
   // It is one client's own: if the node refuses it, that is the answer to what is sent over it.
   bool answers_refusal = false;
-  // RESP3 pushes; null: they are dropped.
+  // RESP3 pushes and the lines of MONITOR; null: they are dropped.
   std::function<void(std::string_view push)> on_push;
   std::function<void()> on_ready;  // it is connected, perhaps again
   // It broke, with or without commands on it.
@@ -91,6 +99,7 @@ class Backend final : public ConnHandler {
   Backend& operator=(const Backend&) = delete;
 
   const std::string& address() const { return address_; }
+  int database() const { return options_.database; }
 
   // False: the last attempt to connect failed a moment ago.
   bool may_send(int64_t now_ns) const { return now_ns >= not_before_ns_; }
@@ -142,6 +151,7 @@ class Backend final : public ConnHandler {
   static constexpr size_t kReadsPerTurn = 4;
 
   void connect();
+  void write_greeting();
   void send_greeting();
   void greeted();
   void flush_soon();
@@ -156,7 +166,7 @@ class Backend final : public ConnHandler {
 
   BackendContext& context_;
   const std::string address_;
-  const BackendOptions options_;
+  BackendOptions options_;
   std::list<Backend*>::iterator self_;  // among the context's
   State state_ = State::kClosed;
   std::unique_ptr<Conn> conn_;
@@ -164,9 +174,8 @@ class Backend final : public ConnHandler {
   int64_t not_before_ns_ = 0;
   std::string greeting_;
   size_t greeting_sent_ = 0;
-  uint32_t greetings_ = 0;  // answers to it
-  uint32_t greetings_left_ = 0;
-  bool any_greeting_ = false;  // an error is one, too
+  uint32_t greetings_left_ = 0;  // answers to the greeting that are still to come
+  bool any_greeting_ = false;    // an error is one, too
   std::string refusal_;  // the line with which the node refused this connection; empty: it did not
 
   SendQueue queue_;
@@ -175,8 +184,8 @@ class Backend final : public ConnHandler {
   size_t unanswered_ = 0;
   uint64_t answered_ = 0;  // position behind the last answered call
   ReplyFramer framer_;
-  std::string kept_;           // an error, a greeting or a push in the making
-  std::string prelude_error_;  // the first among the answers before the one that counts
+  std::string kept_;    // an error, a greeting or a push in the making
+  bool named_ = false;  // see kGatewayName
   bool flush_pending_ = false;
   bool write_wanted_ = false;
   bool suspected_ = false;

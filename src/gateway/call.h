@@ -9,6 +9,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/types.h"
@@ -52,6 +53,17 @@ struct Fanout {
   size_t not_seen = 0;
 };
 
+// What a connection of a session's own is for. A session has at most one of each kind to a node.
+enum class LinkUse : uint8_t {
+  kCommands,
+  kLogin,  // tries a password, so it logs in as nobody
+  kKill,   // SCRIPT KILL: a busy node would refuse the SELECT or CLIENT TRACKING of a greeting
+  kMonitor,
+};
+
+// What CLIENT CACHING has said about the next command.
+enum class Caching : uint8_t { kUnsaid, kYes, kNo };
+
 // Plain fields of a call: set back all at once.
 struct CallState {
   ReplySink* sink = nullptr;
@@ -70,6 +82,10 @@ struct CallState {
   uint64_t next_number = 0;  // that the session's next write would have had when this was made
   uint32_t preludes = 0;     // answers before the one that counts: of MULTI and what it queues
   uint32_t preludes_left = 0;
+  uint32_t preludes_owed = 0;  // the client still waits for the answers to so many, the last ones
+  int selects = -1;            // SELECT: the database that its connection is in if it succeeds
+  LinkUse use = LinkUse::kCommands;
+  Caching caching = Caching::kUnsaid;
   uint16_t attempts = 0;
   uint16_t times_lost = 0;  // connections that ended with it on them, and maybe because of it
   SlotId slot = 0;
@@ -86,6 +102,7 @@ struct CallState {
   bool failed = false;      // the answer is an error
   bool fails_fast = false;  // it is not worth waiting for
   bool runs_scripts = false;
+  bool asks_outcome = false;  // see GatewaySession::ask_outcome
 };
 
 struct Call : CallState {
@@ -93,6 +110,8 @@ struct Call : CallState {
   std::string reply;               // kept until its turn comes; of a call that waits: why
   std::string hint;                // where MOVED or ASK said that it should go
   std::unique_ptr<Fanout> fanout;  // null: it has no parts
+  // Preludes that were answered with an error, by their distance from the answer that counts.
+  std::vector<std::pair<uint32_t, std::string>> prelude_errors;
 
   // As new, with the buffers that it has.
   void recycle();
@@ -113,6 +132,7 @@ inline void Call::recycle() {
   static_cast<CallState&>(*this) = {};
   bytes.reset();
   if (!hint.empty()) hint.clear();
+  if (prelude_errors.capacity() > 0) prelude_errors = decltype(prelude_errors)();
   if (fanout != nullptr) fanout.reset();
   if (reply.capacity() > kKeep) {
     std::string().swap(reply);

@@ -7,6 +7,10 @@
 
 namespace holdfast::here {
 
+void no_cluster(GatewaySession& session, CommandArgs) {
+  session.answer_error("ERR This instance has cluster support disabled");
+}
+
 void cluster_info(GatewaySession& session, CommandArgs) {
   const std::string text =
       "cluster_enabled:1\r\n" + cluster_info_text(session.gateway().topology().map());

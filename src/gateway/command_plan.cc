@@ -126,10 +126,25 @@ constexpr Row kRows[] = {
 
     {"lolwut", any()},
     {"lastsave", any()},
+    {"module|list", any()},
+    {"acl|getuser", any()},
+    {"acl|dryrun", any()},
+    {"acl|users", all(Merge::kUnion, false)},
+    {"acl|list", all(Merge::kUnion, false)},
+    {"acl|log", all(Merge::kConcat, false)},
+    {"memory|stats", all(Merge::kFigures, false)},
+    {"memory|doctor", all(Merge::kTexts, false)},
+    {"memory|malloc-stats", all(Merge::kTexts, false)},
+    {"memory|purge", all(Merge::kOk, false)},
+    {"latency|latest", all(Merge::kConcat, false)},
+    {"latency|history", all(Merge::kConcat, false)},
+    {"latency|reset", all(Merge::kSum, false)},
+    {"latency|doctor", all(Merge::kTexts, false)},
+    {"latency|graph", all(Merge::kTexts, false)},
 
     {"quit", own(here::quit, true)},
     {"reset", own(here::reset, true)},
-    {"select", own(here::select)},
+    {"select", own(here::select, true)},
     {"auth", own(here::auth, true)},
     {"hello", own(here::hello, true)},
     {"readonly", own(here::nothing)},
@@ -138,14 +153,14 @@ constexpr Row kRows[] = {
     {"client|tracking", own(here::client_tracking, true)},
     {"client|getredir", own(here::client_getredir)},
     {"client|trackinginfo", of_connection()},
-    {"client|caching", of_connection()},
+    {"client|caching", own(here::client_caching)},
     {"config|set", own(here::config_set)},
     {"config|resetstat", own(here::config_resetstat)},
     {"slowlog|get", own(here::empty_list)},
     {"slowlog|len", own(here::zero)},
     {"slowlog|reset", own(here::nothing)},
-    {"latency|reset", own(here::zero)},
-    {"latency|latest", own(here::empty_list)},
+    {"latency|histogram", own(here::latency_histogram)},
+    {"monitor", own(here::monitor, true)},
     {"cluster|info", own(here::cluster_info)},
     {"cluster|slots", own(here::cluster_slots)},
     {"cluster|shards", own(here::cluster_shards)},
@@ -169,8 +184,8 @@ constexpr Row kRows[] = {
     {"waitaof", own(here::wait, true)},
 };
 
-// These work on all keys of a node, or on a node.
-constexpr std::string_view kNever[] = {"move", "swapdb"};
+// These need several databases, which a cluster does not have.
+constexpr std::string_view kOfDatabases[] = {"move", "swapdb"};
 
 CommandPlan plan_by_row(const Command& command) {
   CommandPlan plan;
@@ -192,7 +207,8 @@ CommandPlan plan_by_row(const Command& command) {
   }
   const bool keys = std::any_of(spec.keys.begin(), spec.keys.end(),
                                 [](const KeySpec& key) { return key.has_keys(); });
-  const bool never = std::find(std::begin(kNever), std::end(kNever), spec.name) != std::end(kNever);
+  const bool never = std::find(std::begin(kOfDatabases), std::end(kOfDatabases), spec.name) !=
+                     std::end(kOfDatabases);
   if (!keys || never) return plan;
   const KeySpec& first = spec.keys[0];
   const bool one = first.find == KeySpec::kRange && first.first == first.last && first.first > 0 &&
@@ -201,6 +217,23 @@ CommandPlan plan_by_row(const Command& command) {
   plan.key = one ? static_cast<uint8_t>(first.first) : 0;
   plan.writes = !command.has(kReadonly);
   plan.waits = command.has(kBlocking);
+  return plan;
+}
+
+// Where one server has all keys, nothing is split or merged: the command goes there as it came.
+CommandPlan for_one_server(const Command& command, CommandPlan plan) {
+  const std::string& name = command.full_name;
+  if (command.spec.handler.on_caller != nullptr) return plan;
+  if (name.starts_with("cluster|") || name == "asking") return own(here::no_cluster);
+  if (name.starts_with("slowlog|")) return any();
+  if (plan.here == here::info || plan.here == here::unwatch) {
+    plan.in_multi = true;
+    plan.writes = false;
+  }
+  const bool merged = plan.merge != Merge::kNone && !plan.waits;
+  if (merged || std::ranges::find(kOfDatabases, name) != std::end(kOfDatabases)) {
+    return {.route = CommandRoute::kKeys, .alone = plan.alone, .writes = plan.writes};
+  }
   return plan;
 }
 
@@ -216,10 +249,11 @@ CommandPlans::CommandPlans(const CommandTable& commands) : plans_(commands.id_co
 void CommandPlans::plan(const Command& command) {
   const auto* row = std::find_if(std::begin(kRows), std::end(kRows),
                                  [&](const Row& r) { return r.name == command.full_name; });
-  CommandPlan& plan = plans_[command.id];
+  CommandPlan& plan = plans_[command.id][0];
   plan = row != std::end(kRows) ? row->plan : plan_by_row(command);
   if (!command.subcommands.empty() && plan.route == CommandRoute::kRefused)
     plan.route = CommandRoute::kContainer;
+  plans_[command.id][1] = for_one_server(command, plan);
 }
 
 }  // namespace holdfast

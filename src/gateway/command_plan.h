@@ -50,6 +50,8 @@ enum class Merge : uint8_t {
   kRandom,   // one of those that are not null
   kScan,     // the cursor of the next step
   kInfo,     // the gateway's own text with totals
+  kFigures,  // maps of numbers, name by name
+  kTexts,    // each node's text under its address
 };
 
 struct CommandPlan {
@@ -69,11 +71,14 @@ struct CommandPlan {
 class CommandPlans {
  public:
   explicit CommandPlans(const CommandTable& commands);
-  const CommandPlan& of(const Command& command) const { return plans_[command.id]; }
+  // `unsharded`: one server has all keys (Topology::unsharded).
+  const CommandPlan& of(const Command& command, bool unsharded = false) const {
+    return plans_[command.id][unsharded ? 1 : 0];
+  }
 
  private:
   void plan(const Command& command);
-  std::vector<CommandPlan> plans_;  // by Command::id
+  std::vector<std::array<CommandPlan, 2>> plans_;  // by Command::id
 };
 
 // Handlers of what is answered here (own_commands.cc, cluster_commands.cc, ...).
@@ -87,6 +92,10 @@ void nothing(GatewaySession& session, CommandArgs args);
 void config_set(GatewaySession& session, CommandArgs args);
 void role(GatewaySession& session, CommandArgs args);
 void client_tracking(GatewaySession& session, CommandArgs args);
+void client_caching(GatewaySession& session, CommandArgs args);
+void monitor(GatewaySession& session, CommandArgs args);
+void latency_histogram(GatewaySession& session, CommandArgs args);
+void no_cluster(GatewaySession& session, CommandArgs args);
 void client_getredir(GatewaySession& session, CommandArgs args);
 void config_resetstat(GatewaySession& session, CommandArgs args);
 void empty_list(GatewaySession& session, CommandArgs args);

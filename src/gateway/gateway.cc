@@ -35,6 +35,7 @@ Gateway::Gateway(Reactor& reactor, Net& net, Random& random, Options& options, G
   append_command(&tag_head_, words);
   tag_head_[1] = '5';  // the rest is each write's own
   tag_scratch_ = tag_head_;
+  topology_.unsharded = options_.mode != Mode::kGateway && options_.cluster_coordinators.empty();
   context_.queue_limit = options_.gateway_queue_bytes;
   context_.silence_ns = std::max<int64_t>(1000, options_.cluster_failure_timeout_ms) * 1'000'000;
   context_.on_trouble = [this](const std::string& address) { trouble(address); };
@@ -90,7 +91,7 @@ std::string Gateway::why_not_ready() {
       return backend->connected() && backend->address() == node->address;
     });
     if (reached) continue;
-    shared(*node, 2, 0).open(clock().mono_ns());
+    shared(*node, 2, 0, 0).open(clock().mono_ns());
     return "it is not connected to " + node->address;
   }
   return {};
@@ -153,10 +154,13 @@ void Gateway::every_100ms() {
 
 // --- nodes ---
 
-Backend& Gateway::shared(GatewayNode& node, int protocol, uint64_t session) {
-  auto& backends = node.shared[protocol == 3 ? 1 : 0];
+Backend& Gateway::shared(GatewayNode& node, int protocol, int database, uint64_t session) {
+  const auto index = static_cast<size_t>(database);
+  if (index >= node.shared.size()) node.shared.resize(index + 1);
+  auto& backends = node.shared[index][protocol == 3 ? 1 : 0];
   if (backends.empty()) {
-    const BackendOptions options = to_nodes(protocol);
+    BackendOptions options = to_nodes(protocol);
+    options.database = database;
     for (int i = 0; i < options_.gateway_connections; ++i) {
       backends.push_back(std::make_unique<Backend>(context_, node.address, options));
     }
@@ -269,6 +273,8 @@ void Gateway::map_changed(uint64_t generation_before) {
 }
 
 void Gateway::moved(SlotId slot, std::string_view address) {
+  // A member of a group is told of each new primary just once. A late redirect must not undo that.
+  if (map_is_told_ && topology_.unsharded) return;
   if (!address.empty()) {
     const uint64_t before = topology_.generation();
     topology_.learn(topology_.moved_with(slot), topology_.node(address));
@@ -323,12 +329,18 @@ void Gateway::retry_all() {
 
 std::string Gateway::merge(const GatewaySession& session, Merge how, const Call& whole,
                            std::span<const std::string_view> answers) {
-  if (how == Merge::kInfo) {
-    const std::string text = info_text(whole.fanout->words, answers);
-    const bool verbatim = session.protocol() == 3;
-    const size_t size = text.size() + (verbatim ? 4 : 0);
-    return (verbatim ? "=" : "$") + std::to_string(size) + "\r\n" + (verbatim ? "txt:" : "") +
-           text + "\r\n";
+  if (how == Merge::kInfo)
+    return text_reply(info_text(whole.fanout->words, answers), session.protocol());
+  if (how == Merge::kTexts) {
+    std::string text;
+    for (size_t i = 0; i < answers.size(); ++i) {
+      const GatewayNode* node = topology_.owner(whole.fanout->parts[i]->slot);
+      ReplyElement said;
+      if (node == nullptr || !ReplyCursor(answers[i]).next(&said)) continue;
+      text.append("# " + node->address + "\n").append(said.text).append("\n");
+    }
+    const bool all_failed = std::ranges::all_of(whole.fanout->parts, &Call::failed);
+    return all_failed ? std::string(answers[0]) : text_reply(text, session.protocol());
   }
   if (how != Merge::kScan || answers[0].starts_with("-")) {
     return merge_answers(how, answers, whole.fanout->order, random_);

@@ -97,12 +97,20 @@ class Gateway {
   std::string& scratch() { return scratch_; }
   // Nodes that a coordinator told of know writes again by their numbers.
   bool numbers_writes() const { return map_is_told_; }
+  // False until the first map shows whether there is one server or a cluster behind this gateway.
+  bool knows_shape() const {
+    return map_is_told_ || learned_revision_ > 0 ||
+           (options_.gateway_seeds.empty() && !topology_.unsharded);
+  }
+  int highest_database = 0;  // that a node has let the gateway's own user select
   // How every TAG of this gateway begins; its scratch buffer begins with it too.
   const std::string& tag_head() const { return tag_head_; }
   std::string& tag_scratch() { return tag_scratch_; }
 
   // The connection for the session's commands to that node.
-  Backend& shared(GatewayNode& node, int protocol, uint64_t session);
+  Backend& shared(GatewayNode& node, int protocol, int database, uint64_t session);
+  // How the gateway connects as its own user.
+  BackendOptions to_nodes(int protocol) const;
   // A slot whose node answers what any node can.
   SlotId any_slot() const;
   // One slot of each node that has some; never empty.
@@ -141,7 +149,6 @@ class Gateway {
   void map_changed(uint64_t generation_before);
   void trouble(const std::string& address);
   void retire_nodes(int64_t now_ns);
-  BackendOptions to_nodes(int protocol) const;
   int64_t retired_ns() const { return map_is_told_ ? kRetiredToldNs : kRetiredNs; }
   void relief();
 

@@ -15,6 +15,7 @@ namespace {
 struct Totals {
   size_t nodes = 0;
   uint64_t memory = 0, max_memory = 0;
+  std::string policy = "noeviction";                        // unless any node evicts
   std::map<std::string, std::array<uint64_t, 3>> keyspace;  // keys, expires, avg_ttl weighted
   std::vector<std::string> problems;
 };
@@ -51,6 +52,7 @@ void add_node(const std::string& node, std::string_view text, Totals* totals) {
     const std::string_view name = line.substr(0, colon), value = line.substr(colon + 1);
     if (name == "used_memory") totals->memory += number(value);
     if (name == "maxmemory") totals->max_memory += number(value);
+    if (name == "maxmemory_policy" && value != "noeviction") totals->policy = value;
     if (name.starts_with("db")) add_keyspace(name, value, totals);
     if (name.starts_with("problem") && name != "problems") {
       totals->problems.push_back(node + ": " + std::string(value));
@@ -94,7 +96,7 @@ std::string Gateway::info_text(const std::vector<std::string>& sections,
                     .process = hooks_.process,
                     .run_id = run_id_,
                     .start_wall_ms = start_wall_ms_,
-                    .cluster = true,
+                    .cluster = !topology_.unsharded,
                     .role = "gateway"},
                    text);
   }
@@ -122,7 +124,7 @@ std::string Gateway::info_text(const std::vector<std::string>& sections,
     text.section("Memory");
     text.number("used_memory", totals.memory);
     text.number("maxmemory", totals.max_memory);
-    text.line("maxmemory_policy", "noeviction");
+    text.line("maxmemory_policy", totals.policy);
     text.number("gateway_used_memory", hooks_.memory_used ? hooks_.memory_used() : 0);
   }
   if (wants("persistence")) {
@@ -193,7 +195,7 @@ std::string Gateway::info_text(const std::vector<std::string>& sections,
   }
   if (wants("cluster")) {
     text.section("Cluster");
-    text.number("cluster_enabled", 1);
+    text.number("cluster_enabled", topology_.unsharded ? 0 : 1);
   }
   if (wants("keyspace")) {
     text.section("Keyspace");
@@ -230,7 +232,7 @@ void info(GatewaySession& session, CommandArgs args) {
   const bool of_nodes = std::ranges::any_of(
       std::array<std::string_view, 4>{"health", "memory", "keyspace", "gateway"},
       [&](std::string_view name) { return info_wanted(name, true, true, asked); });
-  if (!of_nodes || session.transaction.open) {
+  if (!of_nodes) {
     const std::string text = session.gateway().info_text(sections, {});
     return session.answer([&](ReplyWriter& reply) { reply.verbatim("txt", text); });
   }

@@ -1,6 +1,8 @@
 // See merge.h.
 #include "gateway/merge.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <charconv>
 #include <map>
@@ -132,6 +134,40 @@ std::string least(std::span<const std::string_view> parts) {
       parts, {}, [](std::string_view part) { return number_of(part.substr(1)); }));
 }
 
+// One figure of MEMORY STATS, or a map of them. Counts are added up; ratios, and counts that are
+// `averaged`, give their mean.
+std::string figures(std::span<const std::string_view> parts, bool averaged, int depth) {
+  constexpr int kMostDepth = 2;
+  std::vector<ReplyCursor> cursors;
+  std::vector<ReplyElement> headers;
+  std::string out;
+  if (depth < kMostDepth && open_arrays(parts, &cursors, &headers)) {
+    std::vector<std::string_view> names;  // in the order of the nodes
+    std::map<std::string_view, std::vector<std::string_view>> values;
+    for (ReplyCursor& cursor : cursors) {
+      for (auto name = cursor.next_whole(); !name.empty(); name = cursor.next_whole()) {
+        if (!values.contains(name)) names.push_back(name);
+        values[name].push_back(cursor.next_whole());
+      }
+    }
+    append_header(&out, headers[0].kind, names.size() * (headers[0].kind == '%' ? 1 : 2));
+    for (const std::string_view name : names) {
+      out.append(name).append(figures(values[name], name.ends_with("-per-key\r\n"), depth + 1));
+    }
+    return out;
+  }
+  if (parts[0].starts_with(':') && !averaged) return sum(parts);
+  double mean = 0;
+  ReplyElement element;
+  for (const std::string_view part : parts) {
+    if (!ReplyCursor(part).next(&element)) return std::string(kNotUnderstood);
+    mean += std::strtod(std::string(element.text).c_str(), nullptr) / double(parts.size());
+  }
+  if (element.kind == ':') return fmt::format(":{:.0f}\r\n", mean);
+  return element.kind == ',' ? fmt::format(",{}\r\n", mean)
+                             : text_reply(fmt::format("{}", mean), 2);
+}
+
 std::string one_of(std::span<const std::string_view> parts, Random& random) {
   std::vector<std::string_view> some;
   for (const std::string_view part : parts) {
@@ -165,7 +201,10 @@ std::string merge_answers(Merge merge, std::span<const std::string_view> parts,
     case Merge::kGather:
       return gather(parts, order);
     case Merge::kConcat:
+      if (parts[0].starts_with('+')) return std::string(parts[0]);  // ACL LOG RESET
       return concatenate(parts, false);
+    case Merge::kFigures:
+      return figures(parts, false, 0);
     case Merge::kUnion:
       return concatenate(parts, true);
     case Merge::kRandom:
@@ -173,6 +212,11 @@ std::string merge_answers(Merge merge, std::span<const std::string_view> parts,
     default:
       return std::string(parts[0]);
   }
+}
+
+std::string text_reply(const std::string& text, int protocol) {
+  return protocol == 3 ? fmt::format("={}\r\ntxt:{}\r\n", text.size() + 4, text)
+                       : fmt::format("${}\r\n{}\r\n", text.size(), text);
 }
 
 std::string_view answer_within(std::string_view answer, std::vector<SlotRange>* elsewhere) {

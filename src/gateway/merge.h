@@ -35,4 +35,7 @@ void split_cursor(uint64_t cursor, uint64_t* of_node, SlotId* slot);
 // Empty: this is no answer to SCAN, or its cursor is too large.
 std::string merge_scan(std::string_view answer, SlotId slot, int next_slot);
 
+// A text for people, as INFO answers it.
+std::string text_reply(const std::string& text, int protocol);
+
 }  // namespace holdfast

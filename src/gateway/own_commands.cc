@@ -8,6 +8,7 @@
 #include "gateway/gateway.h"
 #include "resp/caller.h"
 #include "resp/client_line.h"
+#include "resp/commands/latency.h"
 #include "resp/errors.h"
 #include "resp/hello.h"
 #include "store/key.h"
@@ -18,36 +19,32 @@ namespace {
 
 bool is(std::string_view arg, std::string_view word) { return equals_ignoring_case(arg, word); }
 
-// In constant time for one length: how much of a guess was right must not show.
-bool same_secret(std::string_view a, std::string_view b) {
-  unsigned difference = a.size() == b.size() ? 0 : 1;
-  for (size_t i = 0; i < a.size() && i < b.size(); ++i) {
-    difference |= static_cast<unsigned char>(a[i]) ^ static_cast<unsigned char>(b[i]);
-  }
-  return difference == 0;
-}
-
-// The user default is checked here.
-bool authenticate_default(GatewaySession& session, std::string_view password) {
-  const std::string& wanted = session.gateway().options().resp_password;
-  if (!wanted.empty() && !same_secret(password, wanted)) return false;
-  if (session.has_own_user()) session.set_user({}, {});
-  session.authenticated = true;
-  return true;
+// Runs code that servers use too; what it replies is the client's answer.
+void as_caller(GatewaySession& session, CommandArgs args, const std::function<void(Caller&)>& run) {
+  session.answer([&](ReplyWriter& reply) {
+    Caller c(session, *session.last_command, args, reply, session.gateway().clock().wall_ms());
+    run(c);
+  });
 }
 
 }  // namespace
 
 ClientFacts GatewaySession::facts() const {
   ClientFacts facts = facts_of_any(*this);
-  const std::pair<bool, char> flags[] = {
-      {transaction.open, 'x'},  {subscribed(), 'P'},     {waits_for_others() && !subscribed(), 'b'},
-      {tracking(), 't'},        {closing(), 'c'},        {conn().peer().is_unix(), 'U'},
-      {settings.no_evict, 'e'}, {settings.no_touch, 'T'}};
+  const std::pair<bool, char> flags[] = {{monitors_, 'O'},
+                                         {transaction.open, 'x'},
+                                         {subscribed(), 'P'},
+                                         {waits_for_others() && !subscribed() && !monitors_, 'b'},
+                                         {tracking(), 't'},
+                                         {closing(), 'c'},
+                                         {conn().peer().is_unix(), 'U'},
+                                         {settings.no_evict, 'e'},
+                                         {settings.no_touch, 'T'}};
   for (const auto& [is_set, flag] : flags) {
     if (is_set) facts.flags.push_back(flag);
   }
   if (facts.flags.empty()) facts.flags = "N";
+  facts.db = database_;
   facts.redirect = tracking() ? 0 : -1;
   facts.user = has_own_user() ? std::string_view(user_) : "default";
   facts.channels = subscription_count(0);
@@ -67,56 +64,45 @@ void quit(GatewaySession& session, CommandArgs) {
 }
 
 void reset(GatewaySession& session, CommandArgs) {
-  session.reset_transaction();
-  session.end_watching();
-  if (session.has_subscriber()) session.subscriber().leave_all();
-  session.stop_tracking();
-  session.set_user({}, {});
-  session.settings = {};
-  session.authenticated = session.gateway().open_to_all();
-  session.set_protocol(2);
+  session.reset();
   session.answer([](ReplyWriter& reply) { reply.simple("RESET"); });
 }
 
 void select(GatewaySession& session, CommandArgs args) {
   int64_t db;
   if (!parse_int64(args[1], &db)) return session.answer_error(errors::kNotInteger);
-  if (db != 0) return session.answer_error("ERR SELECT is not allowed in cluster mode");
-  session.answer_ok();
+  if (db != 0 && !session.gateway().topology().unsharded) {
+    return session.answer_error("ERR SELECT is not allowed in cluster mode");
+  }
+  if (db < 0 || db > INT32_MAX) return session.answer_error(errors::kDbIndex);
+  session.select(static_cast<int>(db));
 }
 
 void auth(GatewaySession& session, CommandArgs args) {
   if (args.size() > 3) return session.answer_error(errors::kSyntax);
   if (args.size() == 2 && session.gateway().open_to_all())
     return session.answer_error(errors::kNoPassword);
-  const std::string_view user = args.size() == 3 ? args[1] : "default";
-  if (user == "default") {
-    if (!authenticate_default(session, args.back())) {
-      return session.answer_error(errors::kWrongPass);
-    }
-    return session.answer_ok();
-  }
-  session.authenticate_at_nodes(user, args.back());
+  if (session.log_in(args.size() == 3 ? args[1] : "default", args.back())) session.answer_ok();
 }
 
 void hello(GatewaySession& session, CommandArgs args) {
-  session.answer([&](ReplyWriter& reply) {
-    Caller c(session, *session.last_command, args, reply, session.gateway().clock().wall_ms());
-    Hello wanted;
-    if (!parse_hello(c, &wanted)) return;
-    if (wanted.user && *wanted.user != "default") {
-      return c.fail(
-          "ERR HELLO with another user than default is not possible through a gateway: send AUTH "
-          "first");
-    }
-    if (wanted.user && !authenticate_default(session, wanted.password)) {
-      return c.fail(errors::kWrongPass);
-    }
-    if (!session.authenticated) return c.fail(errors::kHelloNeedsAuth);
-    if (wanted.name) session.settings.name = *wanted.name;
-    if (wanted.protocol != 0) session.set_protocol(static_cast<int>(wanted.protocol));
-    reply_greeting(c, "standalone", "master");
-  });
+  Hello wanted;
+  bool parsed = false;
+  as_caller(session, args, [&](Caller& c) { parsed = parse_hello(c, &wanted); });
+  if (!parsed || (wanted.user && !session.log_in(*wanted.user, wanted.password))) return;
+  if (!session.authenticated) return session.answer_error(errors::kHelloNeedsAuth);
+  if (wanted.name) session.settings.name = *wanted.name;
+  if (wanted.protocol != 0) session.set_protocol(static_cast<int>(wanted.protocol));
+  as_caller(session, args, [](Caller& c) { reply_greeting(c, "standalone", "master"); });
+}
+
+void monitor(GatewaySession& session, CommandArgs args) {
+  if (session.permitted(*session.last_command, args)) session.start_monitor();
+}
+
+void latency_histogram(GatewaySession& session, CommandArgs args) {
+  as_caller(session, args,
+            [&](Caller& c) { reply_latency_histograms(c, session.gateway().calls()); });
 }
 
 // Nothing is to be done: reads always go to primaries, and there is no slow log here.
@@ -137,14 +123,30 @@ void client_tracking(GatewaySession& session, CommandArgs args) {
     return session.answer_ok();
   }
   if (!is(args[2], "on")) return session.answer_error(errors::kSyntax);
-  const bool redirects = std::any_of(args.begin(), args.end(), [](std::string_view arg) {
-    return is(arg, "redirect") || is(arg, "optin") || is(arg, "optout");
-  });
+  bool redirects = false;
+  Caching opts = Caching::kUnsaid;
+  for (size_t i = 3; i < args.size(); ++i) {
+    if (is(args[i], "redirect")) redirects = true;
+    if (is(args[i], "optin")) opts = Caching::kYes;
+    if (is(args[i], "optout")) opts = Caching::kNo;
+    if (is(args[i], "prefix")) ++i;
+  }
   if (session.protocol() != 3 || redirects) {
     return session.answer_error(
-        "ERR CLIENT TRACKING through a gateway needs RESP3, without REDIRECT, OPTIN and OPTOUT");
+        "ERR CLIENT TRACKING through a gateway needs RESP3 (HELLO 3), without REDIRECT");
   }
-  session.start_tracking();
+  session.start_tracking(opts);
+}
+
+// The word travels with the next command, to whichever node that goes. If it is wrong, a node says
+// why.
+void client_caching(GatewaySession& session, CommandArgs args) {
+  const bool yes = is(args[2], "yes");
+  if ((yes || is(args[2], "no")) && session.set_caching(yes ? Caching::kYes : Caching::kNo)) {
+    return session.answer_ok();
+  }
+  session.forward(session.take_call(), session.gateway().any_slot(), session.raw(),
+                  {.writes = false});
 }
 
 void client_getredir(GatewaySession& session, CommandArgs) {

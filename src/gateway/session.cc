@@ -1,5 +1,5 @@
 // See session.h: input, answers in order, closing. What a command does is in session_dispatch.cc,
-// sending and sending again in session_retry.cc.
+// sending and sending again in session_retry.cc, connections of its own in session_links.cc.
 #include "gateway/session.h"
 
 #include <algorithm>
@@ -63,10 +63,16 @@ void GatewaySession::run_here(const Command& command, CommandArgs args) {
 
 bool GatewaySession::waits_for_others() const {
   const bool waits = !idle() && last_command != nullptr && last_command->has(kBlocking);
-  return waits || subscribed() || subscribing_;
+  return waits || subscribed() || subscribing_ || monitors_;
 }
 
 size_t GatewaySession::process(std::string_view input) {
+  const size_t used = run_requests(input);
+  if (transaction.unanswered > 0) answer_queued();
+  return used;
+}
+
+size_t GatewaySession::run_requests(std::string_view input) {
   std::vector<std::string_view>& args = gateway_.args();
   const Options& options = gateway_.options();
   now_ns_ = gateway_.clock().mono_ns();
@@ -91,13 +97,13 @@ size_t GatewaySession::process(std::string_view input) {
       case RequestParser::Outcome::kCommand:
         break;
     }
-    const bool ran = execute(args, input.substr(used, at - used));
+    const bool ran = execute(args, input.substr(used, at - used), at == input.size());
     if (input[used] != '*') parser_.forget_inline();
     if (!ran) {
       parser_.reset();
       return used;
     }
-    end_skipping();
+    end_command();
     used = at;
     if (in_flight_ >= kMaxInFlight) wants_idle_ = true;
   }
@@ -120,6 +126,7 @@ Call& GatewaySession::take_call() {
   call->started_ns = call->sent_ns = now_ns_;
   call->silent = settings.reply_mode != ReplyMode::kOn;
   call->command = last_command;
+  call->caching = caching_;
   call->next_number = next_number_;
   return *call;
 }
@@ -143,9 +150,17 @@ void GatewaySession::on_reply(Call& call, std::string_view piece, bool done) {
     call.done = true;
     return close_unknown("its node does not remember the answer");
   }
+  if (done && call.failed && !call.asks_outcome && &call != question_) {
+    gateway_.calls().count_error(error_code(error_in(piece)));
+  }
+  std::string of_exec;
+  if ((call.preludes > 0 || call.asks_outcome) && !call.streamed && call.reply.empty()) {
+    of_exec = begin_exec_answer(call, piece);
+    piece = of_exec;
+  }
   uint64_t of_this = 0;  // bytes of this answer that are here
-  if (&call == permission_call_) {
-    permission_.append(piece);
+  if (&call == question_) {
+    verdict_->append(piece);
   } else if (&call == first_ && !call.silent) {
     if (!std::exchange(call.streamed, true)) answer_start_ = output.position();
     output.append(piece);
@@ -156,9 +171,8 @@ void GatewaySession::on_reply(Call& call, std::string_view piece, bool done) {
     kept_bytes_ += piece.size();
     of_this = call.reply.size();
   }
-  if (done && call.failed && piece.starts_with('-')) {
-    gateway_.calls().count_error(error_code(piece.substr(1)));
-  }
+  // A node that refused CLIENT CACHING YES will not tell when this answer gets old.
+  if (done && call.caching == Caching::kYes && !call.prelude_errors.empty()) forget_caches();
   if (done) settle(call);
   check_answers(of_this);
 }
@@ -182,16 +196,7 @@ void GatewaySession::settle(Call& call) {
   if (!waiting_.empty()) note_overtaking(call);
   call.bytes.reset();
   call.done = true;
-  if (&call == auth_call_) {
-    auth_call_ = nullptr;
-    drop_own_links();
-    if (!call.failed) set_user(std::move(auth_user_), std::move(auth_password_));
-  }
-  if (&call == permission_call_) permission_call_ = nullptr;
-  if (&call == tracking_call_) {
-    tracking_call_ = nullptr;
-    if (!call.failed) tracking_has_begun();
-  }
+  if (&call == question_) question_ = nullptr;
   if (call.part_of != nullptr) {
     part_settled(call);
   } else if (&call == first_) {
@@ -301,10 +306,8 @@ Subscriber& GatewaySession::subscriber() {
 }
 
 void GatewaySession::topology_changed() {
-  if (tracking()) {
-    forget_caches();  // what changes at another node is not told by the one that was asked
-    listen_everywhere();
-  }
+  forget_caches();  // what changes at another node is not told by the one that was asked
+  listen_everywhere();
   if (subscriber_ != nullptr && !closing()) subscriber_->place_all();
 }
 
@@ -327,7 +330,7 @@ void GatewaySession::check_answers(uint64_t of_this) {
 }
 
 void GatewaySession::check(int64_t now_ms) {
-  if (tracking() && !closing()) listen_everywhere();
+  if (confirmation_ == nullptr) listen_everywhere();
   check_limits(now_ms);
 }
 

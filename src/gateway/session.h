@@ -19,6 +19,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -41,6 +42,9 @@ struct GatewayTransaction {
   bool writes = false;
   int slot = -1;  // of its keys; -1: none yet
   uint32_t count = 0;
+  // The last commands, whose QUEUED is held back while more input is at hand: if EXEC is part of
+  // that input, the client gets the node's answers to them.
+  uint32_t unanswered = 0;
   bool scripts = false;
   std::string bytes;
 };
@@ -78,17 +82,27 @@ class GatewaySession final : public ClientConn, public ReplySink {
   std::string_view raw() const { return raw_; }  // of the command that is being run
   const CommandPlan& plan() const { return *plan_; }
 
-  // Commands go over connections of this session's own: they watch keys, or are another user's.
-  void authenticate_at_nodes(std::string_view user, std::string_view password);
-  // What CLIENT TRACKING ON says, if a node takes it: the node's answer is the client's.
-  void start_tracking();
+  // A node's answer to a question that the current command depends on. Null: the node is being
+  // asked, the handler must return without an effect, and the command runs again when the answer
+  // is there. `how` says which connection the question takes.
+  const std::string* consult(const std::string& question, const CallState& how);
+  // True if the nodes let this client run the command. Otherwise it is refused, or will run again.
+  bool permitted(const Command& command, CommandArgs args);
+  // True if the password is right. Otherwise the command is refused, or will run again.
+  bool log_in(std::string_view user, std::string_view password);
+  void select(int database);
+  // `opts`: the word that CLIENT CACHING takes in this mode.
+  void start_tracking(Caching opts);
+  // False: that word does not fit the mode of tracking.
+  bool set_caching(Caching word);
+  void start_monitor();
+  void reset();
+  // For a connection of this client's own, as its user.
+  BackendOptions link_options(int protocol) const;
   bool has_own_user() const { return !user_.empty(); }
-  const std::string& user() const { return user_; }
-  const std::string& password() const { return password_; }
-  void set_user(std::string user, std::string password);
   void stop_tracking();
   bool tracking() const { return !tracking_.empty(); }
-  void set_watching(SlotId slot);
+  void set_watching(std::string_view key);
   void end_watching();
   void drop_watch();
   void exec();
@@ -139,6 +153,7 @@ class GatewaySession final : public ClientConn, public ReplySink {
 
   struct OwnLink {
     GatewayNode* node;
+    LinkUse use;
     std::unique_ptr<Backend> backend;
   };
 
@@ -152,7 +167,8 @@ class GatewaySession final : public ClientConn, public ReplySink {
     return closing() || may_run() || query_buffer_bytes() < kMaxStalledBytes;
   }
   bool answered() const override { return first_ == nullptr && idle() && may_run(); }
-  bool is_idle() const override { return idle() && !subscribed(); }
+  bool is_idle() const override { return idle() && !subscribed() && !monitors_; }
+  size_t run_requests(std::string_view input);
   void protocol_error();
   // `of_this`: bytes of the answer in the making, which do not count: one large one is not a client
   // that does not read.
@@ -168,10 +184,10 @@ class GatewaySession final : public ClientConn, public ReplySink {
   void free_calls();
   void close_unknown(std::string_view reason);
   // session_dispatch.cc
-  bool execute(CommandArgs args, std::string_view raw);
+  bool execute(CommandArgs args, std::string_view raw, bool last);
   bool refuse(const Command* command, std::string_view text);
-  void end_skipping();
-  void ask_permission(CommandArgs args);
+  void end_command();
+  void refuse_as_told(const Command& command, std::string_view error);
   bool run_plan(const Command& command, const CommandPlan& plan, CommandArgs args);
   bool traceable(const Command& command, const CommandPlan& plan, CommandArgs args);
   bool one_slot(const Command& command, CommandArgs args, int* slot);
@@ -197,10 +213,17 @@ class GatewaySession final : public ClientConn, public ReplySink {
   void end_lost_script(Call& call);
   void answer_unwatched(Call& call);
   void note_overtaking(const Call& done);
-  Backend* own_link(GatewayNode& node, bool tracking_begins = false);
+  // transaction_commands.cc
+  void answer_queued();
+  std::string begin_exec_answer(Call& call, std::string_view piece);
+  void ask_outcome(Call& call);
+  // session_links.cc
+  Backend* own_link(GatewayNode& node, LinkUse use = LinkUse::kCommands);
+  void drop_links(const std::function<bool(const OwnLink&)>& which);
   void drop_own_links();
-  void tracking_has_begun();
-  void listen_everywhere(bool tracking_begins = false);
+  void listen_everywhere();
+  void confirm_when_listening();
+  void link_settled();
   void forget_caches();
   void push_behind_answers(std::string_view frame);
   bool own_mode() const { return watching() || tracking() || has_own_user(); }
@@ -228,15 +251,19 @@ class GatewaySession final : public ClientConn, public ReplySink {
   uint64_t generation_ = 0;   // of the topology, when something was sent last
 
   std::string user_, password_;  // empty: the gateway's own
-  Call* auth_call_ = nullptr;
-  std::string auth_user_, auth_password_;
-  Call* permission_call_ = nullptr;
-  std::string permission_;  // what a node answered about the command that comes next
-  Call* tracking_call_ = nullptr;
-  std::string wanted_tracking_;
+  int database_ = 0;
+  // What nodes have answered to the questions of the current command; see consult().
+  std::map<std::string, std::string> verdicts_;
+  Call* question_ = nullptr;
+  std::string* verdict_ = nullptr;  // where the answer to question_ goes
+  Call* confirmation_ = nullptr;    // see confirm_when_listening()
+  bool monitors_ = false;
+  Caching caching_opts_ = Caching::kUnsaid;  // kYes with OPTIN, kNo with OPTOUT
+  Caching caching_ = Caching::kUnsaid;
   std::string tracking_;            // CLIENT TRACKING ON ..., all that the client has sent
   uint32_t tracking_commands_ = 0;  // how many these are
   int watched_slot_ = -1;
+  std::string watched_key_;  // any of them
   bool watch_lost_ = false;
   uint64_t written_parts_ = 0;          // of the slots: a bit for each that a write went to
   const Backend* last_sent_ = nullptr;  // that try_send() used
@@ -253,6 +280,7 @@ class GatewaySession final : public ClientConn, public ReplySink {
 
 template <typename Write>
 void GatewaySession::answer(Write&& write) {
+  if (transaction.unanswered > 0) answer_queued();
   if (first_ == nullptr) {
     const uint64_t start = output.position();
     write(reply);

@@ -1,7 +1,6 @@
 // GatewaySession: what becomes of one command: its checks, as Redis makes them and in Redis's
 // words, then the way that its plan says.
 #include <algorithm>
-#include <charconv>
 #include <map>
 
 #include "base/log.h"
@@ -10,6 +9,7 @@
 #include "gateway/session.h"
 #include "gateway/waits.h"
 #include "resp/append_command.h"
+#include "resp/commands/collection_scan.h"
 #include "resp/errors.h"
 #include "resp/unknown_command.h"
 #include "store/key.h"
@@ -29,6 +29,11 @@ bool allowed_while_subscribed(std::string_view name) {
   return name.ends_with("subscribe") || name == "ping" || name == "quit" || name == "reset";
 }
 
+// Subcommands of CLIENT do not use up a CLIENT CACHING.
+bool is_of_client(const Command* command) {
+  return command != nullptr && command->full_name.starts_with("client|");
+}
+
 bool runs_in_multi(const CommandPlan& plan) {
   return plan.here == here::multi || plan.here == here::exec || plan.here == here::discard ||
          plan.here == here::watch || plan.here == here::quit || plan.here == here::reset;
@@ -41,13 +46,10 @@ bool needs_permission(const Command& command, const CommandPlan& plan) {
          (command.spec.categories & kCatDangerous) != 0;
 }
 
-// Of what ACL DRYRUN answers; empty: it is allowed.
-std::string denial_in(std::string_view answer) {
-  if (answer.starts_with("+")) return {};
-  const size_t line = answer.find("\r\n");
-  if (answer.starts_with("-")) return std::string(answer.substr(1, line - 1));
-  const std::string_view text = answer.substr(line + 2);
-  return "NOPERM " + std::string(text.substr(0, text.find("\r\n")));
+// What becomes of the command depends on whether one server or a cluster is behind the gateway.
+bool needs_shape(const Command& command, const CommandPlan& plan) {
+  return plan.route != CommandRoute::kHere || plan.here == here::select ||
+         plan.here == here::watch || command.full_name.starts_with("cluster|");
 }
 
 }  // namespace
@@ -60,8 +62,49 @@ bool GatewaySession::refuse(const Command* command, std::string_view text) {
   return true;
 }
 
-// False: not now; the request stays in the buffer.
-bool GatewaySession::execute(CommandArgs args, std::string_view raw) {
+// Clients do not expect MULTI or SELECT to fail for want of a node. The commands that follow must
+// not run outside of their transaction or in another database, so the connection ends.
+void GatewaySession::refuse_as_told(const Command& command, std::string_view error) {
+  refuse(&command, error);
+  const bool sets_state = command.full_name == "multi" || command.full_name == "select";
+  if (sets_state && classify_refusal(error).kind != RefusalKind::kNone) close_after_reply();
+}
+
+const std::string* GatewaySession::consult(const std::string& question, const CallState& how) {
+  const auto [verdict, is_new] = verdicts_.try_emplace(question);
+  if (!is_new) return &verdict->second;
+  Call& call = take_call();
+  call.command = nullptr;
+  call.caching = Caching::kUnsaid;
+  call.silent = true;
+  call.of_gateway = how.of_gateway;
+  call.own_link = !how.of_gateway;
+  call.use = how.use;
+  call.selects = how.selects;
+  question_ = &call;
+  verdict_ = &verdict->second;
+  wants_idle_ = true;
+  forward(call, gateway_.any_slot(), question, {.writes = false});
+  return nullptr;
+}
+
+bool GatewaySession::permitted(const Command& command, CommandArgs args) {
+  const std::string& user = has_own_user() ? user_ : gateway_.options().gateway_user;
+  std::vector<std::string_view> words = {"ACL", "DRYRUN", user};
+  if (user.empty()) words.back() = "default";
+  words.insert(words.end(), args.begin(), args.end());
+  std::string question;
+  append_command(&question, words);
+  const std::string* verdict = consult(question, {.of_gateway = true});
+  if (verdict == nullptr) return false;
+  ReplyElement said;
+  if (ReplyCursor(*verdict).next(&said) && said.kind == '+') return true;
+  refuse_as_told(command, (said.is_error() ? "" : "NOPERM ") + std::string(said.text));
+  return false;
+}
+
+// False: not now; the request stays in the buffer. `last`: no more input is at hand.
+bool GatewaySession::execute(CommandArgs args, std::string_view raw, bool last) {
   const CommandArgs request = args;
   const Command* command = gateway_.commands().find(args[0]);
   traced_ = command != nullptr && command->traces_another(args);
@@ -91,7 +134,13 @@ bool GatewaySession::execute(CommandArgs args, std::string_view raw) {
                                "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET "
                                "are allowed in this context");
   }
-  const CommandPlan& plan = gateway_.plans().of(*command);
+  const CommandPlan& plan = gateway_.plans().of(*command, gateway_.topology().unsharded);
+  if (!gateway_.knows_shape() && needs_shape(*command, plan)) {
+    // Like any command, the question waits for the first map until gateway.retry_ms is over.
+    if (consult(encode_command({"PING"}), {.of_gateway = true}) == nullptr) return false;
+    refuse_as_told(*command, errors::kNotServed);
+    return true;
+  }
   if (traced_ && !traceable(*command, plan, args)) return refuse(command, kNotTraceable);
   const bool queues = transaction.open && !runs_in_multi(plan);
   const uint64_t generation = gateway_.topology().generation();
@@ -103,13 +152,10 @@ bool GatewaySession::execute(CommandArgs args, std::string_view raw) {
     const bool moved = std::exchange(generation_, generation) != generation;
     if (moved && watching()) drop_own_links();  // EXEC may go to another node than WATCH did
   }
-  if (has_own_user() && !queues && needs_permission(*command, plan)) {
-    if (permission_.empty()) {
-      ask_permission(args);
-      return false;
-    }
-    const std::string denial = denial_in(std::exchange(permission_, {}));
-    if (!denial.empty()) return refuse(command, denial);
+  // A client that waits for each QUEUED is told of a missing right now, others together with EXEC.
+  if (has_own_user() && (queues ? last : needs_permission(*command, plan)) &&
+      !permitted(*command, args)) {
+    return question_ == nullptr;
   }
   const bool plain = raw[0] == '*' && raw.size() > 1 && raw[1] > '0' && raw[1] <= '9';
   if (!plain) {
@@ -125,8 +171,12 @@ bool GatewaySession::execute(CommandArgs args, std::string_view raw) {
   return true;
 }
 
-// CLIENT REPLY SKIP holds for one command, be it refused.
-void GatewaySession::end_skipping() {
+// CLIENT REPLY SKIP and CLIENT CACHING hold for one command, even if it is refused.
+void GatewaySession::end_command() {
+  if (!verdicts_.empty()) verdicts_.clear();
+  if (caching_ != Caching::kUnsaid && !transaction.open && !is_of_client(last_command)) {
+    caching_ = Caching::kUnsaid;
+  }
   if (settings.reply_mode == ReplyMode::kSkipNext) {
     settings.reply_mode = ReplyMode::kSkip;
   } else if (settings.reply_mode == ReplyMode::kSkip) {
@@ -138,7 +188,7 @@ bool GatewaySession::run_plan(const Command& command, const CommandPlan& plan, C
   plan_ = &plan;
   switch (plan.route) {
     case CommandRoute::kOneKey:
-      return to_slot(slot_of(args[plan.key]), true, plan, args);
+      return to_slot(gateway_.topology().slot_for(args[plan.key]), true, plan, args);
     case CommandRoute::kChannel:
     case CommandRoute::kDevice:
       return to_slot(slot_of(args[plan.key]), false, plan, args);
@@ -167,7 +217,7 @@ bool GatewaySession::run_plan(const Command& command, const CommandPlan& plan, C
       } else {
         run_here(command, args);
       }
-      return true;
+      return question_ == nullptr;
     default:
       return refuse(&command, "ERR '" + command.full_name +
                                   "' is not possible through a gateway: ask a node");
@@ -186,8 +236,8 @@ bool GatewaySession::traceable(const Command& command, const CommandPlan& plan, 
 bool GatewaySession::one_slot(const Command& command, CommandArgs args, int* slot) {
   std::vector<FoundKey>& keys = gateway_.found_keys();
   keys.clear();
-  *slot = -1;
-  if (!find_keys(command.spec, args, &keys)) return true;
+  *slot = gateway_.topology().unsharded ? 0 : -1;
+  if (*slot == 0 || !find_keys(command.spec, args, &keys)) return true;
   for (const FoundKey& key : keys) {
     const int of_key = slot_of(args[key.index]);
     if (*slot >= 0 && of_key != *slot) return false;
@@ -201,7 +251,8 @@ bool GatewaySession::has_room(SlotId slot) { return has_room(gateway_.topology()
 
 bool GatewaySession::has_room(GatewayNode* node) {
   if (node == nullptr) return true;
-  Backend& backend = own_mode() ? *own_link(*node) : gateway_.shared(*node, protocol(), id());
+  Backend& backend =
+      own_mode() ? *own_link(*node) : gateway_.shared(*node, protocol(), database_, id());
   if (!backend.full()) return true;
   throttled_ = true;
   gateway_.throttle(*this, backend);
@@ -234,6 +285,8 @@ void GatewaySession::forward(Call& call, SlotId slot, std::string_view bytes,
   call.slot = slot;
   call.read_only = !plan.writes;
   if (call.command != nullptr && call.command->has(kNoMandatoryKeys)) call.runs_scripts = true;
+  if (call.caching != Caching::kUnsaid && is_of_client(call.command))
+    call.caching = Caching::kUnsaid;
   if (plan.writes) note_written(slot);
   append(&call);
   send(call, bytes);
@@ -257,6 +310,7 @@ Call& GatewaySession::add_part(Fanout& fanout, SlotId slot, const CommandPlan& p
   part.slot = slot;
   part.read_only = !plan.writes;
   part.own_link = plan.waits;
+  if (plan.merge == Merge::kAnyOk) part.use = LinkUse::kKill;
   if (plan.writes) note_written(slot);
   fanout.parts.push_back(&part);
   ++fanout.left;
@@ -346,7 +400,6 @@ bool GatewaySession::split(const CommandPlan& plan, CommandArgs args) {
     return refuse(last_command,
                   "ERR wrong number of arguments for '" + last_command->full_name + "' command");
   }
-  if (gateway_.topology().unsharded) return to_slot(gateway_.any_slot(), false, plan, args);
   struct Part {
     SlotId slot;
     std::vector<size_t> keys;
@@ -385,13 +438,9 @@ bool GatewaySession::split(const CommandPlan& plan, CommandArgs args) {
 bool GatewaySession::scan(const CommandPlan& plan, CommandArgs args) {
   uint64_t cursor = 0, of_node = 0;
   SlotId slot = 0;
-  const auto [end, error] =
-      std::from_chars(args[1].data(), args[1].data() + args[1].size(), cursor);
-  if (error != std::errc() || end != args[1].data() + args[1].size()) {
-    return refuse(last_command, errors::kInvalidCursor);
-  }
+  if (!parse_cursor(args[1], &cursor)) return refuse(last_command, errors::kInvalidCursor);
   split_cursor(cursor, &of_node, &slot);
-  const bool by_slots = gateway_.numbers_writes() && !gateway_.topology().unsharded;
+  const bool by_slots = gateway_.numbers_writes();
   if (cursor == 0) slot = by_slots ? SlotId{0} : gateway_.slots_of_all().front();
   if (by_slots && (cursor == 0 || ScanCursor::names_slot(cursor))) {
     of_node = (cursor == 0 ? ScanCursor::at_slot(0) : cursor) | ScanCursor::kInOrder;
@@ -413,9 +462,13 @@ bool GatewaySession::scan(const CommandPlan& plan, CommandArgs args) {
 
 bool GatewaySession::queue(const Command& command, const CommandPlan& plan, CommandArgs args) {
   const bool possible = plan.in_multi && plan.route != CommandRoute::kRefused;
-  if (!possible || command.has(kNoMulti)) {
-    return refuse(&command, "ERR '" + command.full_name +
-                                "' is not possible inside a transaction through a gateway");
+  if (command.has(kNoMulti))
+    return refuse(&command, "ERR Command not allowed inside a transaction");
+  if (!possible) {
+    return refuse(
+        &command,
+        "ERR '" + command.full_name +
+            "' is not possible inside a transaction through a gateway: send it before MULTI");
   }
   int slot = -1;
   const bool keyed = goes_by_keys(plan) || plan.route == CommandRoute::kSplit;
@@ -431,7 +484,7 @@ bool GatewaySession::queue(const Command& command, const CommandPlan& plan, Comm
   transaction.writes = transaction.writes || plan.writes;
   transaction.scripts = transaction.scripts || command.has(kNoMandatoryKeys);
   ++transaction.count;
-  answer([](ReplyWriter& to) { to.simple("QUEUED"); });
+  ++transaction.unanswered;
   return true;
 }
 

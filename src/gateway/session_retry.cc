@@ -13,10 +13,11 @@
 namespace holdfast {
 namespace {
 
-// The keys of a call that has one command; empty when it has several, or none is found.
+// The keys of a call that has one command; empty when it has several, runs a script, or none is
+// found.
 std::vector<std::string_view> keys_of(const Call& call) {
   std::vector<std::string_view> keys;
-  if (call.preludes > 0 || call.command == nullptr) return keys;
+  if (call.preludes > 0 || call.runs_scripts || call.command == nullptr) return keys;
   RequestParser parser;
   std::vector<std::string_view> args;
   std::vector<FoundKey> found;
@@ -31,8 +32,16 @@ std::vector<std::string_view> keys_of(const Call& call) {
   return keys;
 }
 
+// A node that refuses data still answers other commands, and those overtake nothing.
+bool uses_data(const Call& call) {
+  constexpr uint32_t kOfData =
+      kWrite | kReadonly | kNoMandatoryKeys | kRunsQueue | kPubSub | kOnWal | kOnVolume;
+  return call.command != nullptr &&
+         ((call.command->spec.flags & kOfData) != 0 || call.command->spec.keys[0].has_keys());
+}
+
 bool share_a_key(const Call& a, const Call& b) {
-  if (a.slot != b.slot) return false;
+  if (a.slot != b.slot || !uses_data(a) || !uses_data(b)) return false;
   const std::vector<std::string_view> of_a = keys_of(a), of_b = keys_of(b);
   if (of_a.empty() || of_b.empty()) return true;  // who knows
   return std::any_of(of_a.begin(), of_a.end(), [&of_b](std::string_view key) {
@@ -42,111 +51,10 @@ bool share_a_key(const Call& a, const Call& b) {
 
 }  // namespace
 
-// `tracking_begins`: the client has nothing cached yet.
-Backend* GatewaySession::own_link(GatewayNode& node, bool tracking_begins) {
-  for (const OwnLink& link : own_links_) {
-    if (link.node == &node) return link.backend.get();
-  }
-  BackendOptions options;
-  options.protocol = protocol();
-  options.user = has_own_user() ? user_ : gateway_.options().gateway_user;
-  options.password = has_own_user() ? password_ : gateway_.options().gateway_password;
-  if (auth_call_ != nullptr) {  // it brings its own
-    options.user = options.password = {};
-    options.protocol = 2;
-  }
-  options.may_be_silent = true;
-  options.answers_refusal = true;
-  if (tracking() && auth_call_ == nullptr) {
-    options.setup = tracking_;
-    options.setup_replies = tracking_commands_;
-    options.on_push = [this](std::string_view frame) { push_behind_answers(frame); };
-    options.on_ready = [this, first = tracking_begins]() mutable {
-      if (!std::exchange(first, false)) forget_caches();  // until now it could not tell
-    };
-  }
-  options.on_break = [this] {
-    if (watching()) watch_lost_ = true;
-    forget_caches();
-  };
-  auto backend = std::make_unique<Backend>(gateway_.context(), node.address, std::move(options));
-  own_links_.push_back({&node, std::move(backend)});
-  return own_links_.back().backend.get();
-}
-
-// They may be in the middle of a callback: they go at the end of the turn.
-void GatewaySession::drop_own_links() {
-  if (watching()) watch_lost_ = true;
-  if (!own_links_.empty()) forget_caches();
-  for (OwnLink& link : own_links_) old_links_.push_back(std::move(link.backend));
-  own_links_.clear();
-  if (!old_links_.empty()) gateway_.clean_later(*this);
-}
-
-void GatewaySession::set_user(std::string user, std::string password) {
-  user_ = std::move(user);
-  password_ = std::move(password);
-  authenticated = true;
-  drop_own_links();
-}
-
-void GatewaySession::start_tracking() {
-  wanted_tracking_ = raw_;
-  Call& call = take_call();
-  call.own_link = true;
-  tracking_call_ = &call;
-  CommandPlan plan;
-  plan.writes = false;
-  wants_idle_ = true;
-  forward(call, gateway_.any_slot(), raw_, plan);
-}
-
-void GatewaySession::tracking_has_begun() {
-  if (tracking_.find(wanted_tracking_) != std::string::npos) return;
-  const std::string all = tracking_ + wanted_tracking_;
-  const uint32_t commands = tracking_commands_ + 1;
-  stop_tracking();
-  tracking_ = all;
-  tracking_commands_ = commands;
-  listen_everywhere(commands == 1);
-}
-
-void GatewaySession::stop_tracking() {
-  tracking_.clear();
-  tracking_commands_ = 0;
-  drop_own_links();
-}
-
-// Broadcasts come without a command: there is a connection to each primary, and again when it
-// broke.
-void GatewaySession::listen_everywhere(bool tracking_begins) {
-  const int64_t now_ns = gateway_.clock().mono_ns();
-  for (GatewayNode* node : gateway_.topology().primaries()) {
-    own_link(*node, tracking_begins)->open(now_ns);
-  }
-}
-
-// Nobody has told the client what changed meanwhile.
-void GatewaySession::forget_caches() {
-  if (tracking() && protocol() == 3) push_behind_answers(">2\r\n$10\r\ninvalidate\r\n_\r\n");
-}
-
-// An answer that is kept until its turn may hold the value that this says is old. A command that
-// waits is alone, and may wait for ever.
-void GatewaySession::push_behind_answers(std::string_view frame) {
-  const bool waits = first_ != nullptr && first_ == last_ && first_->own_link;
-  if (first_ == nullptr || waits || closing()) return push(frame);
-  Call& call = take_call();
-  call.reply = frame;
-  call.done = true;
-  kept_bytes_ += frame.size();
-  append(&call);
-  check_answers(frame.size());
-}
-
-void GatewaySession::set_watching(SlotId slot) {
+void GatewaySession::set_watching(std::string_view key) {
   if (watched_slot_ < 0) watch_lost_ = false;
-  watched_slot_ = slot;
+  watched_slot_ = gateway_.topology().slot_for(key);
+  watched_key_ = key;
 }
 
 void GatewaySession::end_watching() {
@@ -157,6 +65,9 @@ void GatewaySession::end_watching() {
 // A write that the nodes know again: its keys say which shard remembers it. Only nodes that a
 // coordinator told of are asked to.
 void GatewaySession::give_number(Call& call, const CommandPlan& plan) {
+  // TAG and CLIENT CACHING both have to stand right before the command. Without a NO the client
+  // only gets a needless invalidation, but without a YES it would miss one.
+  if (call.caching == Caching::kYes) return;
   if (plan.writes && gateway_.numbers_writes()) call.number = next_number_++;
 }
 
@@ -188,9 +99,9 @@ bool GatewaySession::try_send(Call& call, std::string_view bytes, std::string* w
     *why = "CLUSTERDOWN Hash slot not served";
     return false;
   }
-  const bool own = call.own_link || own_mode() || auth_call_ != nullptr;
-  Backend& backend =
-      own && !call.of_gateway ? *own_link(*node) : gateway_.shared(*node, protocol(), id());
+  const bool own = call.own_link || own_mode();
+  Backend& backend = own && !call.of_gateway ? *own_link(*node, call.use)
+                                             : gateway_.shared(*node, protocol(), database_, id());
   if (!backend.may_send(now_ns_)) {
     *why = "CLUSTERDOWN node " + node->address + ": it cannot be reached";
     return false;
@@ -233,6 +144,7 @@ void GatewaySession::on_refused(Call& call, const NodeRefusal& refusal, std::str
   call.hint = refusal.address;
   if (refusal.kind == RefusalKind::kMoved) {
     ++context.stats.moved;
+    if (watching()) watch_lost_ = true;  // EXEC may go to another node than WATCH does
     gateway_.moved(refusal.slot, refusal.address);
   } else if (refusal.kind == RefusalKind::kAsk) {
     ++context.stats.asked;
@@ -246,7 +158,7 @@ void GatewaySession::on_refused(Call& call, const NodeRefusal& refusal, std::str
 void GatewaySession::on_lost(Call& call) {
   --in_flight_;
   if (closing()) return;
-  if (&call == permission_call_) permission_.clear();
+  if (&call == question_) verdict_->clear();
   if (call.streamed) return close_now("the connection to a node broke within an answer");
   if (call.watched && call.read_only) {
     kept_bytes_ -= call.reply.size();
@@ -261,6 +173,7 @@ void GatewaySession::on_lost(Call& call) {
     call.done = true;
     return close_unknown("the connection to its node broke");
   }
+  if (call.watched) ask_outcome(call);
   call.lost = !call.read_only;
   wait_for_retry(call, RefusalKind::kLater, "CLUSTERDOWN the connection to the node broke");
   call.hint.clear();

@@ -6,7 +6,6 @@
 #include "base/notify_class.h"
 #include "gateway/gateway.h"
 #include "gateway/session.h"
-#include "resp/append_command.h"
 #include "resp/errors.h"
 #include "store/key.h"
 
@@ -15,13 +14,6 @@ namespace {
 
 constexpr std::string_view kOn[] = {"subscribe", "psubscribe", "ssubscribe"};
 constexpr std::string_view kOff[] = {"unsubscribe", "punsubscribe", "sunsubscribe"};
-
-std::string command(std::string_view word, std::string_view name) {
-  std::string bytes;
-  const std::string_view words[] = {word, name};
-  append_command(&bytes, words);
-  return bytes;
-}
 
 Subscriber::Kind kind_of(std::string_view name) {
   if (name[0] == 'p') return Subscriber::kPattern;
@@ -57,13 +49,7 @@ Subscriber::Link& Subscriber::link(GatewayNode& node) {
   if (link != nullptr) return *link;
   link = std::make_unique<Link>();
   link->node = &node;
-  BackendOptions options;
-  options.protocol = 3;
-  options.user = session_.has_own_user() ? session_.user() : gateway_.options().gateway_user;
-  options.password =
-      session_.has_own_user() ? session_.password() : gateway_.options().gateway_password;
-  options.may_be_silent = true;
-  options.answers_refusal = true;
+  BackendOptions options = session_.link_options(3);
   Link* self = link.get();
   options.on_push = [this, self](std::string_view frame) { on_push(*self, frame); };
   options.on_break = [this, self] { link_broke(*self); };
@@ -80,7 +66,7 @@ void Subscriber::place(Kind kind, const std::string& name) {
       continue;
     }
     at.placed[{kind, name}] = false;
-    at.backend->send_plain(command(kOn[kind], name));
+    at.backend->send_plain(encode_command({kOn[kind], name}));
   }
 }
 
@@ -92,7 +78,7 @@ void Subscriber::place_all() {
       const std::vector<GatewayNode*> wanted = nodes_for(kind, name);
       const bool stays = subscriptions_[kind].contains(name) &&
                          std::find(wanted.begin(), wanted.end(), at->node) != wanted.end();
-      if (!stays) at->backend->send_plain(command(kOff[kind], name));
+      if (!stays) at->backend->send_plain(encode_command({kOff[kind], name}));
       return !stays;
     });
   }
@@ -268,9 +254,9 @@ namespace here {
 void subscribe(GatewaySession& session, CommandArgs args) {
   const Subscriber::Kind kind = kind_of(session.last_command->spec.name);
   std::vector<std::string> names(args.begin() + 1, args.end());
-  if (session.transaction.open) return session.answer_error("ERR not possible inside MULTI");
+  const Topology& topology = session.gateway().topology();
   for (const std::string& name : names) {
-    if (kind == Subscriber::kShard && slot_of(name) != slot_of(names[0])) {
+    if (kind == Subscriber::kShard && topology.slot_for(name) != topology.slot_for(names[0])) {
       return session.answer_error(errors::kCrossSlot);
     }
   }

@@ -65,6 +65,7 @@ void Topology::learn(const SlotRange& slots, GatewayNode& node) {
 }
 
 SlotRange Topology::moved_with(SlotId slot) const {
+  if (unsharded) return {0, kSlotCount - 1};
   const auto move =
       std::ranges::find_if(map_.moves, [slot](const Move& each) { return each.slots.has(slot); });
   return move == map_.moves.end() ? SlotRange{slot, slot} : move->slots;

@@ -21,6 +21,7 @@
 #include "base/types.h"
 #include "gateway/backend.h"
 #include "replica/cluster_map.h"
+#include "store/key.h"
 
 namespace holdfast {
 
@@ -35,7 +36,7 @@ struct GatewayNode {
   bool leads = false;      // a shard, by the map, which may be a device
   SlotId first_slot = 0;   // of those that it serves
   int64_t retired_ns = 0;  // since when it serves none, with commands on its connections
-  std::vector<std::unique_ptr<Backend>> shared[2];  // RESP2, RESP3
+  std::vector<std::array<std::vector<std::unique_ptr<Backend>>, 2>> shared;  // [database][RESP3]
 };
 
 class Topology {
@@ -72,6 +73,8 @@ class Topology {
   bool complete() const { return unowned_ == 0; }
   // One node has all slots and knows nothing of them: keys of different slots may go together.
   bool unsharded = false;
+  // The slot by which a key is routed and its commands are kept in order.
+  SlotId slot_for(std::string_view key) const { return unsharded ? SlotId{0} : slot_of(key); }
 
  private:
   void find_primaries();

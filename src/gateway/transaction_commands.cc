@@ -1,12 +1,10 @@
-// MULTI, EXEC, WATCH, WAIT and AUTH of other users: what goes to one node as a whole, or over a
+// MULTI, EXEC, WATCH and WAIT: what goes to one node as a whole, or over a
 // connection of the session's own.
 //
 // What is queued stays here until EXEC, which sends all of it at once: until then nothing has
 // happened anywhere, so that a node that is lost meanwhile costs nothing.
 #include "gateway/gateway.h"
-#include "resp/append_command.h"
 #include "resp/errors.h"
-#include "store/key.h"
 
 namespace holdfast {
 namespace {
@@ -16,36 +14,6 @@ constexpr std::string_view kExec = "*1\r\n$4\r\nEXEC\r\n";
 constexpr std::string_view kUnwatch = "*1\r\n$7\r\nUNWATCH\r\n";
 
 }  // namespace
-
-void GatewaySession::authenticate_at_nodes(std::string_view user, std::string_view password) {
-  auth_user_ = user;
-  auth_password_ = password;
-  drop_own_links();
-  Call& call = take_call();
-  auth_call_ = &call;
-  CommandPlan plan;
-  plan.writes = false;
-  wants_idle_ = true;  // everything behind it is that user's
-  forward(call, gateway_.any_slot(), raw_, plan);
-}
-
-// What the gateway answers itself no node sees, nor could one refuse a MULTI before its queue runs:
-// they know the user's rights, and are asked before.
-void GatewaySession::ask_permission(CommandArgs args) {
-  std::vector<std::string_view> words = {"ACL", "DRYRUN", user_};
-  words.insert(words.end(), args.begin(), args.end());
-  std::string& bytes = gateway_.scratch();
-  bytes.clear();
-  append_command(&bytes, words);
-  Call& call = take_call();
-  call.command = nullptr;
-  call.silent = call.of_gateway = true;
-  permission_call_ = &call;
-  CommandPlan plan;
-  plan.writes = false;
-  wants_idle_ = true;
-  forward(call, gateway_.any_slot(), bytes, plan);
-}
 
 namespace here {
 
@@ -57,9 +25,9 @@ void multi(GatewaySession& session, CommandArgs) {
 
 void discard(GatewaySession& session, CommandArgs) {
   if (!session.transaction.open) return session.answer_error("ERR DISCARD without MULTI");
+  session.answer_ok();
   session.reset_transaction();
   session.drop_watch();
-  session.answer_ok();
 }
 
 void exec(GatewaySession& session, CommandArgs) {
@@ -70,14 +38,15 @@ void exec(GatewaySession& session, CommandArgs) {
 void watch(GatewaySession& session, CommandArgs args) {
   if (session.transaction.open)
     return session.answer_error("ERR WATCH inside MULTI is not allowed");
-  SlotId slot = slot_of(args[1]);
+  const Topology& topology = session.gateway().topology();
+  const SlotId slot = topology.slot_for(args[1]);
   for (const std::string_view key : args.subspan(1)) {
-    if (slot_of(key) != slot) return session.answer_error(errors::kCrossSlot);
+    if (topology.slot_for(key) != slot) return session.answer_error(errors::kCrossSlot);
   }
   if (session.watching() && session.watched_slot() != slot) {
     return session.answer_error(errors::kCrossSlot);
   }
-  session.set_watching(slot);
+  session.set_watching(args[1]);
   CommandPlan plan;
   plan.writes = false;
   session.forward(session.take_call(), slot, session.raw(), plan);
@@ -110,6 +79,7 @@ void GatewaySession::drop_watch() {
 void GatewaySession::exec() {
   GatewayTransaction queued = std::move(transaction);
   transaction = {};
+  transaction.unanswered = queued.unanswered;  // they precede any answer that is given here
   if (queued.spoiled) {
     drop_watch();
     return answer_error("EXECABORT Transaction discarded because of previous errors.");
@@ -123,8 +93,7 @@ void GatewaySession::exec() {
     end_watching();
     return answer([](ReplyWriter& to) { to.null_array(); });
   }
-  if (queued.count == 0) {
-    drop_watch();
+  if (queued.count == 0 && !watching()) {
     return answer([](ReplyWriter& to) { to.array(0); });
   }
   std::string unit;
@@ -132,6 +101,7 @@ void GatewaySession::exec() {
   unit.append(kMulti).append(queued.bytes).append(kExec);
   Call& call = take_call();
   call.preludes = queued.count + 1;
+  call.preludes_owed = std::exchange(transaction.unanswered, 0);
   call.watched = watching();
   call.runs_scripts = queued.scripts;
   CommandPlan plan;
@@ -139,10 +109,53 @@ void GatewaySession::exec() {
   const int slot = queued.slot >= 0 ? queued.slot
                    : watching()     ? watched_slot_
                                     : gateway_.any_slot();
-  if (queued.slot >= 0 && !watching()) give_number(call, plan);
+  if (queued.slot >= 0) give_number(call, plan);
   if (watching()) wants_idle_ = true;
   forward(call, static_cast<SlotId>(slot), unit, plan);
   end_watching();
+}
+
+void GatewaySession::answer_queued() {
+  answer([count = std::exchange(transaction.unanswered, 0)](ReplyWriter& to) {
+    for (uint32_t i = 0; i < count; ++i) to.simple("QUEUED");
+  });
+}
+
+// What the client gets for the first piece of EXEC's answer. The answers to queued commands that
+// were held back come first. If the node refused a command that is answered already, EXEC says why.
+std::string GatewaySession::begin_exec_answer(Call& call, std::string_view piece) {
+  std::string text, outcome(piece);
+  if (call.asks_outcome && error_in(piece) == errors::kNotInteger) {
+    outcome = protocol() == 3 ? "_\r\n" : "*-1\r\n";
+    call.failed = false;
+  }
+  std::map<uint32_t, std::string_view> refused;
+  if (piece.starts_with("-EXECABORT Transaction discarded")) {
+    for (const auto& [distance, error] : call.prelude_errors) {
+      if (classify_refusal(error).kind == RefusalKind::kNone) refused[distance] = error;
+    }
+  }
+  if (!refused.empty() && refused.rbegin()->first > call.preludes_owed) {
+    outcome =
+        "-EXECABORT Transaction discarded because of: " + std::string(refused.rbegin()->second) +
+        "\r\n";
+  }
+  for (uint32_t distance = call.preludes_owed; distance > 0; --distance) {
+    const auto error = refused.find(distance);
+    text += error == refused.end() ? "+QUEUED\r\n" : "-" + std::string(error->second) + "\r\n";
+  }
+  return text + outcome;
+}
+
+// An EXEC that depends on WATCH cannot be sent again, because the watch ended with its connection.
+// A write that always fails goes in its place, under the same number. If the transaction was
+// carried out, the node gives its remembered answer. If not, the node remembers the failure, so a
+// late copy cannot run, and the client is answered as if a watched key had changed.
+void GatewaySession::ask_outcome(Call& call) {
+  call.bytes = keep_bytes(encode_command({"EXPIRE", watched_key_, "never"}));
+  call.preludes = 0;
+  call.watched = call.runs_scripts = false;
+  call.asks_outcome = call.of_gateway = true;
 }
 
 }  // namespace holdfast

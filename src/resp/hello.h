@@ -10,6 +10,10 @@
 
 namespace holdfast {
 
+// The name that a gateway gives its connection before it sends a script over it. The node then
+// knows that the client means the whole cluster by FLUSHALL, KEYS and the like.
+constexpr std::string_view kGatewayName = "holdfast-gateway";
+
 struct Hello {
   int64_t protocol = 0;  // 0: as it is
   std::optional<std::string_view> user;

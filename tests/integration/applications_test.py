@@ -1,12 +1,19 @@
 """Real applications, unmodified, on the default settings: job queues with their workers, sessions
-of web applications, locks, and what programs do with their client libraries."""
+of web applications, locks, and what programs do with their client libraries.
+
+HOLDFAST_ROUNDS: how often each job queue also runs at a group's gateway.port while the primary is
+killed (0).
+"""
+import concurrent.futures
 import importlib.util
+import os
 import shutil
 
 import redis
 
-from harness import ROOT, Server, Skipped, check_equal, main, run
+from harness import ROOT, Server, Skipped, check_equal, main, run, wait_for
 from node_packages import node
+from replication_test import Group
 
 APPLICATIONS = ROOT / "tests/integration/apps"
 
@@ -22,6 +29,19 @@ def application(name, interpreter="/usr/bin/python3"):
         check_equal(out.strip().splitlines()[-1], f"{name}: ok")
         for db in (0, 1):
             check_equal(redis.Redis(port=server.port, db=db).dbsize(), 0, f"keys left in {db}")
+
+
+def job_queue(name, interpreter="/usr/bin/python3"):
+    application(name, interpreter)
+    for turn in range(int(os.environ.get("HOLDFAST_ROUNDS", "0"))):
+        with Group(gateway_ports=True) as group, concurrent.futures.ThreadPoolExecutor() as pool:
+            port = group.gateways[group.primary() % 3 + 1]
+            out = pool.submit(run, interpreter, name, port, cwd=APPLICATIONS)
+            gateway = redis.Redis(port=port)
+            wait_for("jobs", lambda: out.done() or gateway.info("commandstats").get(
+                "cmdstat_exec", {"calls": 0})["calls"] > 30 + 20 * (turn % 4))
+            group.servers[group.primary()].kill()
+            check_equal(out.result().strip().splitlines()[-1], f"{name}: ok")
 
 
 def test_bullmq_over_ioredis():
@@ -54,17 +74,17 @@ def test_python_redis():
 
 def test_rq():
     need(importlib.util.find_spec("rq"), "python3-rq")
-    application("rq_app.py")
+    job_queue("rq_app.py")
 
 
 def test_celery():
     need(importlib.util.find_spec("celery"), "python3-celery")
-    application("celery_app.py")
+    job_queue("celery_app.py")
 
 
 def test_sidekiq():
     need(shutil.which("sidekiq"), "ruby-sidekiq")
-    application("sidekiq_app.rb", interpreter="ruby")
+    job_queue("sidekiq_app.rb", interpreter="ruby")
 
 
 if __name__ == "__main__":

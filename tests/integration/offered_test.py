@@ -372,10 +372,6 @@ MASKS = [
 # What a gateway answers otherwise, by the reason that its users are given (docs/GATEWAY.md).
 KNOWN = {
     "Rules for users are each node's own": """
-        ACL USERS
-        ACL LIST
-        ACL GETUSER default
-        ACL DRYRUN default GET a
         ACL LOG
         CLIENT KILL USER nobody""",
     "It keeps no data: INFO has its own figures, and the keys of all nodes": """

@@ -23,16 +23,18 @@ FAILOVERS = int(os.environ.get("HOLDFAST_FAILOVERS", "5"))
 class Group:
     """Servers 1..count, each with its place for the others and for clients."""
 
-    def __init__(self, *sets, count=3):
+    def __init__(self, *sets, count=3, gateway_ports=False):
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="holdfast-group-"))
-        ports = free_ports(2 * count)
+        ports = free_ports(3 * count)
         self.ports = {n: ports[count + n - 1] for n in range(1, count + 1)}
+        self.gateways = {n: ports[-n] for n in self.ports if gateway_ports}
         members = " ".join(f"{n}=127.0.0.1:{ports[n - 1]}/{self.ports[n]}" for n in self.ports)
         self.servers = {}
         for n, port in self.ports.items():
             self.servers[n] = Server(
                 "cluster.replication=raft", f"cluster.members={members}", f"cluster.node={n}",
-                f"resp.port={port}", *sets, directory=self.directory / str(n), wait=False)
+                f"resp.port={port}", *([f"gateway.port={ports[-n]}"] if gateway_ports else []),
+                *sets, directory=self.directory / str(n), wait=False)
         for server in self.servers.values():
             server.wait_ready()
 

@@ -1,4 +1,6 @@
 // LATENCY and SLOWLOG: which events and which calls were slow.
+#include "resp/commands/latency.h"
+
 #include <algorithm>
 #include <string>
 #include <vector>
@@ -131,8 +133,7 @@ void latency_doctor_command(CommandContext& c) {
 }
 
 // Counts per power of two of microseconds, cumulative, as Redis shows them.
-void reply_histogram(CommandContext& c, const Command& command) {
-  const Histogram& histogram = *c.server.stats().calls.of(command).latency_ns;
+void reply_histogram(Caller& c, const Command& command, const Histogram& histogram) {
   std::vector<std::pair<uint64_t, uint64_t>> points;
   uint64_t before = 0;
   for (uint64_t usec = 1; before < histogram.count(); usec *= 2) {
@@ -153,23 +154,33 @@ void reply_histogram(CommandContext& c, const Command& command) {
   }
 }
 
-void latency_histogram_command(CommandContext& c) {
+}  // namespace
+
+void reply_latency_histograms(Caller& c, const CallStats& stats) {
+  const CommandTable& commands = c.client.clients().commands();
   std::vector<const Command*> shown;
   const auto add = [&](const Command& command) {
-    const CallStats& stats = c.server.stats().calls;
     if (stats.of(command).latency_ns != nullptr) shown.push_back(&command);
     for (const auto& sub : command.subcommands) {
       if (stats.of(*sub).latency_ns != nullptr) shown.push_back(sub.get());
     }
   };
   if (c.argc() == 2) {
-    for (const auto& command : c.server.commands().commands()) add(*command);
+    for (const auto& command : commands.commands()) add(*command);
   }
   for (size_t i = 2; i < c.argc(); ++i) {
-    if (const Command* command = c.server.commands().find_full(c.args[i])) add(*command);
+    if (const Command* command = commands.find_full(c.args[i])) add(*command);
   }
   c.reply.map(shown.size());
-  for (const Command* command : shown) reply_histogram(c, *command);
+  for (const Command* command : shown) {
+    reply_histogram(c, *command, *stats.of(*command).latency_ns);
+  }
+}
+
+namespace {
+
+void latency_histogram_command(CommandContext& c) {
+  reply_latency_histograms(c, c.server.stats().calls);
 }
 
 void latency_help_command(Caller& c) {

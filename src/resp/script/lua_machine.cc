@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/double_text.h"
 #include "base/log.h"
+#include "resp/hello.h"
 #include "resp/redis_source.h"
 #include "resp/script/lua_reply.h"
 #include "resp/script/redis_library.h"
@@ -334,6 +335,17 @@ std::string LuaMachine::refusal(const Command& command) const {
 
 std::string LuaMachine::refusal_of_keys(const Command& command) {
   const Route route = server_.route_of_keys(command, args_);
+  const bool on_all_keys = (command.spec.categories & kCatKeyspace) != 0 &&
+                           (command.has(kWrite) || command.has(kReadonly)) &&
+                           !command.spec.keys[0].has_keys();
+  if (on_all_keys && run_->context->session.settings.name == kGatewayName) {
+    for (SlotId slot = 0; slot < kSlotCount; ++slot) {
+      if (server_.shards().serving(slot) != nullptr) continue;
+      return "'" + command.full_name +
+             "' is not possible inside a script through a gateway, because the keys are on several "
+             "nodes: send it as a command of its own";
+    }
+  }
   if (route.slot == Route::kNoSlot) return {};
   constexpr const char* kOtherSlot =
       "Script attempted to access keys that do not hash to the same slot";

@@ -36,6 +36,8 @@ try:
     until("the worker", inspect.ping)  # over the broker's fanout exchange
     results = [tasks.add.delay(i, 1) for i in range(150)]
     assert [get(r) for r in results] == list(range(1, 151))
+    until("each ran once", lambda: [stats["total"] for stats in (inspect.stats() or {}).values()]
+          == [{"celery_tasks.add": 150}])
     assert get(celery.chain(tasks.add.s(1, 2), tasks.add.s(4), tasks.add.s(8))()) == 15
     group = celery.group(tasks.add.s(i, i) for i in range(20))()
     assert group.get(timeout=30) == [2 * i for i in range(20)]

@@ -684,7 +684,8 @@ TEST_CASE("gateway: a node's refusal of a client's own connection is the answer"
     return args[0] == "AUTH" ? "-WRONGPASS gone\r\n" : "+OK\r\n";
   };
   client->send(encoded({"AUTH", "bob", "pw"}));
-  REQUIRE(w.gets(*client, "+a AUTH bob\r\n"));
+  REQUIRE(w.gets(*client, "+OK\r\n"));
+  CHECK(w.a.seen == std::vector<std::string>{"AUTH bob pw"});
   client->received.clear();
   w.a.set_script(script);
   client->send(encoded({"GET", key_of('a', 1)}));
@@ -727,6 +728,65 @@ TEST_CASE("gateway: a client that tracks otherwise from now on forgets what it h
   client->send(encoded({"CLIENT", "TRACKING", "ON", "NOLOOP"}));
   w.sim.run_for(100);
   CHECK(client->received.find(forget) != std::string::npos);
+}
+
+TEST_CASE("gateway: CLIENT TRACKING ON is confirmed only when every primary tracks") {
+  World w;
+  auto client = w.client();
+  const auto ok = [](const std::vector<std::string>&) -> std::string { return "+OK\r\n"; };
+  w.a.set_script(ok);
+  w.b.set_script([](const std::vector<std::string>&) { return std::string(); });
+  client->send(encoded({"HELLO", "3"}));
+  REQUIRE(w.sim.run_until([&] { return client->received.ends_with("*0\r\n"); }));
+  client->received.clear();
+  client->send(encoded({"CLIENT", "TRACKING", "ON", "BCAST"}));
+  w.sim.run_for(300);
+  CHECK(client->received.empty());
+  SUBCASE("the slow one answers") {
+    w.b.set_script(ok);
+    CHECK(w.gets(*client, "+OK\r\n"));
+  }
+  SUBCASE("one that stays silent costs the cache when it is back") {
+    REQUIRE(w.sim.run_until([&] { return !client->received.empty(); }));
+    w.sim.run_for(300);
+    CHECK(std::exchange(client->received, {}).starts_with("+OK\r\n"));
+    w.b.set_script(ok);
+    CHECK(w.gets(*client, ">2\r\n$10\r\ninvalidate\r\n_\r\n"));
+  }
+}
+
+TEST_CASE("gateway: after a lost EXEC that depends on WATCH, the node is asked what became of it") {
+  for (const bool carried_out : {true, false}) {
+    World w;
+    auto client = w.client();
+    const std::string key = key_of('a', 1);
+    w.a.set_script([&](const std::vector<std::string>& args) -> std::string {
+      if (args[0] == "EXPIRE") return "-ERR value is not an integer or out of range\r\n";
+      if (args[0] != "EXEC") return args[0] == "INCR" ? "+QUEUED\r\n" : "+OK\r\n";
+      w.a.mute = true;
+      return carried_out ? "*1\r\n:1\r\n" : "";
+    });
+    client->send(encoded({"WATCH", key}) + "MULTI\r\n" + encoded({"INCR", key}) + "EXEC\r\n");
+    w.sim.run_for(100);
+    REQUIRE(std::exchange(w.a.mute, false));
+    w.a.cut(false);
+    CHECK(w.gets(*client, std::string("+OK\r\n+OK\r\n+QUEUED\r\n") +
+                              (carried_out ? "*1\r\n:1\r\n" : "*-1\r\n")));
+    CHECK(std::ranges::count(w.a.seen, "EXEC") == 1);
+  }
+}
+
+TEST_CASE("gateway: nothing runs in the wrong database when no node answers a SELECT") {
+  World w;
+  ClusterMap map = map_of_one(w.a.address());
+  map.revision = 2;
+  w.gateway->set_map(map, true);
+  w.a.cut(true);
+  auto client = w.client();
+  client->send("SELECT 1\r\nSET k v\r\n");
+  w.sim.run_for(w.options.gateway_retry_ms + 500);
+  CHECK(client->received.starts_with("-CLUSTERDOWN"));
+  CHECK(client->closed);
 }
 
 }  // namespace holdfast::gateway_test

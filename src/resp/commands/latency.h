@@ -1,0 +1,11 @@
+// LATENCY HISTOGRAM, which servers and gateways each answer from their own figures.
+#pragma once
+
+#include "resp/call_stats.h"
+#include "resp/caller.h"
+
+namespace holdfast {
+
+void reply_latency_histograms(Caller& c, const CallStats& stats);
+
+}  // namespace holdfast
