@@ -133,6 +133,8 @@ void ReplicaCore::on(const Message& message, const Heartbeat& heartbeat) {
   if (!promise_durable() || disk_stalled(now_)) return;  // no copy can be counted on: look dead
   granted_ns_ = now_;
   send(message.from, HeartbeatOk{heartbeat.round, acknowledged(), matched_});
+  // Only a LogMatch restores trust, and a leader that sees no entry missing sends none unasked.
+  if (!trusted_ && trust_from_ == 0) send(message.from, PrepareReject{});
 }
 
 void ReplicaCore::on(const Message& message, const LogMatch& match) {

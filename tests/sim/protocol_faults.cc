@@ -274,6 +274,8 @@ bool ProtocolWorld::converged() {
   for (const Member& member : core.members()) {
     SimReplica* replica = find(member);
     if (replica == nullptr || replica->core()->committed() != core.committed()) return false;
+    // A member that does not count yet is a fault that has not ended.
+    if (!replica->trusted() || replica->core()->durable() != core.last().seq) return false;
   }
   return true;
 }

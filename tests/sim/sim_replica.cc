@@ -110,6 +110,7 @@ void SimReplica::wipe(StoreId store) {
   self_.store = store;
   hard_ = {};
   most_promised_ = 0;
+  acknowledged_ = 0;  // a new store is a new member, and owes nothing of the old one
   trusted_ = true;
   durable_ = {};
   if (!world_.coordinated()) durable_.base_members = world_.first_members();

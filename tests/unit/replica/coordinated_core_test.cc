@@ -406,6 +406,21 @@ TEST_CASE("replica core: trust comes back with a word given after the loss, and 
   CHECK(f.take<PrepareOk>().back().durable == 5);
 }
 
+TEST_CASE("replica core: an untrusted member asks for a LogMatch even if no entry is missing") {
+  CoreFixture f(3);
+  f.start_coordinated(untrusted(f, 4, 2));
+  const LogSlice next = entries_behind(f.core->last(), 4, 1);
+  f.receive(2, 4, Prepare{next.previous, next.entries, 0});
+  f.receive(2, 4, Heartbeat{1, 0});
+  CHECK(f.take<PrepareReject>().size() == 1);
+  f.receive(2, 4, LogMatch{1, {next.last, {}}, 0});
+  f.receive(2, 4, LogMatch{2, {next.last, {}}, f.take<MatchPoint>().at(0).asks});
+  f.receive(2, 4, Heartbeat{2, 0});
+  CHECK(f.take<PrepareReject>().empty());
+  f.receive(2, 4, Prepare{next.last, nullptr, 0});
+  CHECK(f.core->trusted());
+}
+
 TEST_CASE("replica core: a leader of a later epoch needs no asking") {
   CoreFixture f(3);
   f.start_coordinated(untrusted(f, 4, 2));
