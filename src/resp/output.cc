@@ -136,8 +136,9 @@ void Output::hold_from(uint64_t position, const CommitPoint& what) {
 }
 
 bool Output::waits_for(const Shard& shard) const {
-  return std::any_of(holds_.begin(), holds_.end(),
-                     [&shard](const Hold& hold) { return hold.what.shard == &shard; });
+  return std::any_of(holds_.begin(), holds_.end(), [&shard](const Hold& hold) {
+    return hold.what.shard == &shard && !hold.what.committed();
+  });
 }
 
 size_t Output::gather(std::span<iovec> parts, uint64_t most) const {

@@ -152,6 +152,19 @@ TEST_CASE("cluster server: of a shard that is hosted no more nothing stays in me
   CHECK(f.run({"DBSIZE"}) == ":2\r\n");
 }
 
+TEST_CASE("cluster server: a committed reply is sent although its shard serves no more") {
+  ClusterFixture f(2);
+  f.engine(0).hold();
+  const auto client = f.connect();
+  client->send({"SET", f.key(0), "v"});
+  client->send({"SET", f.key(1), "v"});
+  f.advance_ms(10);
+  f.shard(1).replica()->step(LeftOut{5});
+  f.engine(0).stop_holding();
+  f.advance_ms(10);
+  CHECK(client->received() == "+OK\r\n+OK\r\n");
+}
+
 TEST_CASE("cluster server: a shard whose log is far behind holds up its own writers only") {
   ClusterFixture f(2);
   f.engine(0).hold();
