@@ -383,7 +383,11 @@ std::string ClusterCore::suspicion(const ClusterShard& shard, const Shard& state
   }
   const ReplicaReport* replica = replica_report(primary, shard.id);
   if (replica != nullptr && replica->stalled) return of_node(primary.node) + "'s device stalls";
-  if (now_ - state.since_ns < kSettleNs) return {};
+  // A report from before the view had time to settle says nothing against it.
+  const auto is_current = [&](const Member& member) {
+    return fresh(member) && nodes_.at(member.node).heard_ns - state.since_ns >= kSettleNs;
+  };
+  if (!is_current(primary)) return {};
   if (replica == nullptr || replica->role != Role::kPrimary || replica->epoch != view.epoch) {
     return of_node(primary.node) + " does not lead";
   }
@@ -393,7 +397,7 @@ std::string ClusterCore::suspicion(const ClusterShard& shard, const Shard& state
   uint32_t deaf = 0;
   for (const Member& member : view.members) {
     const ReplicaReport* other = replica_report(member, shard.id);
-    if (member != primary && other != nullptr && fresh(member) && !other->hears_leader) ++deaf;
+    if (member != primary && other != nullptr && is_current(member) && !other->hears_leader) ++deaf;
   }
   return deaf >= view.fence_quorum() ? "nobody hears " + of_node(primary.node) : std::string();
 }

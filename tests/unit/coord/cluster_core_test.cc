@@ -170,6 +170,18 @@ TEST_CASE("cluster core: it says what does not go on, and why") {
         std::string::npos);
 }
 
+TEST_CASE("cluster core: a new primary is not judged by a report from before its view") {
+  ClusterCore::Options options;
+  options.suspect_ns = 5000 * kMs;
+  World world(options);
+  for (const NodeId id : {11U, 12U, 13U}) world.add(id);
+  world.lead();
+  while (world.committed.shards.empty() || world.record(1).active.epoch == 0) world.run(10);
+  world.nodes[world.primary(1)].up = false;
+  world.run(500);
+  CHECK(world.record(1).allocated == 1);
+}
+
 TEST_CASE("cluster core: a primary that stalls, or does not lead, or is not heard, is replaced") {
   for (const int fault : {0, 1, 2}) {
     CAPTURE(fault);
