@@ -9,7 +9,8 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kInOrderNs = 150'000'000;  // before the others the last primary is given so long
+// The last primary has this long to commit what it has before the other members are fenced.
+constexpr int64_t kInOrderNs = ReplicaOptions().handover_ns + 50 * ReplicaOptions::kMs;
 
 }  // namespace
 

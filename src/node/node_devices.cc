@@ -33,7 +33,10 @@ std::unique_ptr<DevicesOf<Kind>> NodeDevices::make(const char* directory, Device
         std::make_unique<DiskEngine>(system_.reactor, system_.disk, system_.random, path, disk);
     auto device =
         std::make_unique<Kind>(system_.reactor, std::move(engine), bytes, shard_options(shard));
-    device->shard().on_outdated(start_anew_);
+    device->shard().on_outdated([this, &copy = device->shard()](std::string_view why) {
+      if (agent_ == nullptr || !agent_->is_left_out(copy)) return start_anew_(why);
+      outdated_.insert(copy.id());
+    });
     return device;
   };
   return std::make_unique<DevicesOf<Kind>>(system_.reactor, system_.disk,
@@ -105,6 +108,7 @@ Status NodeDevices::drop(Devices& of_kind, const std::string& name) {
   shard.on_outdated({});
   shard.replica()->step(LeftOut{shard.epoch() + 1});
   agent_->drop(shard.id());
+  outdated_.erase(shard.id());
   return of_kind.drop(name);
 }
 
@@ -117,6 +121,9 @@ void NodeDevices::look_at(const ClusterMap& map) {
       const bool ended = shard == nullptr && device.shard().id() <= map.last_shard;
       const bool left = agent_->has_kept(map.revision) && agent_->is_left_out(device.shard());
       if (ended || left) return dropped.push_back(name);
+      if (outdated_.contains(device.shard().id()) && !agent_->is_left_out(device.shard())) {
+        return start_anew_("an outdated copy is needed again");
+      }
       if (shard == nullptr || shard->device.bytes == device.bytes()) return;
       // Only this node has led since it was smaller: nobody else was sent anything for the new
       // size.

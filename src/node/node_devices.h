@@ -8,6 +8,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -57,6 +58,8 @@ class NodeDevices {
   StoreId store_ = 0;
   // Of each volume and WAL device, as the last map had it: who led, and how large it was.
   std::map<ShardId, std::pair<Epoch, uint64_t>> seen_;
+  // Copies that were left out with uncommitted writes. They are dropped once the map is kept.
+  std::set<ShardId> outdated_;
   const std::unique_ptr<WalDevices> wal_;
   const std::unique_ptr<Volumes> volumes_;
 };

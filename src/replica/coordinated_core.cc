@@ -1,6 +1,8 @@
 // See coordinated_core.h.
 #include "replica/coordinated_core.h"
 
+#include <utility>
+
 #include "base/assert.h"
 #include "base/mutant.h"
 
@@ -37,6 +39,7 @@ void CoordinatedCore::fence(const Message& message) {
     send(message.from, Stale{epoch()});
     return;
   }
+  if (commits_first(message)) return;
   if (message.epoch > epoch() && !mutant(Mutant::kTestifyUnfenced)) promise(message.epoch, 0);
   if (leading()) return;  // a late copy of the fence that made it candidate
   const int64_t left = mutant(Mutant::kForgetLease) ? 0 : lease_left_ns();
@@ -48,6 +51,22 @@ void CoordinatedCore::fence(const Message& message) {
   } else {
     send_when_promised(message.from, ok);
   }
+}
+
+// A primary that is fenced with uncommitted entries has to restart its node, so it puts the fence
+// off until they are committed. That is safe: to everybody else the fence is just a late message.
+bool CoordinatedCore::commits_first(const Message& fence) {
+  if (fence.epoch == epoch() || !serving() || committed() == last()) return false;
+  if (std::exchange(fenced_epoch_, epoch()) != epoch()) fenced_ns_ = now();
+  if (now() - fenced_ns_ >= options().handover_ns) return false;
+  fence_ = fence;
+  take_no_proposals();
+  return true;
+}
+
+void CoordinatedCore::policy_committed() {
+  check_handover();
+  if (fence_ && committed() == last()) fence(*std::exchange(fence_, {}));
 }
 
 void CoordinatedCore::form(const Message& message, const View& view) {
@@ -85,6 +104,7 @@ void CoordinatedCore::policy_durable_start() {
 }
 
 void CoordinatedCore::policy_tick() {
+  if (fence_) fence(*std::exchange(fence_, {}));
   const bool waits = role() == Role::kCandidate && start_durable();
   if (waits && now() - ready_sent_ns_ >= options().heartbeat_ns) policy_durable_start();
 }
@@ -101,9 +121,7 @@ void CoordinatedCore::activate_view(const View& view) {
   activate();
 }
 
-// Who is fenced with effects that are not committed has to start anew.
 void CoordinatedCore::policy_handover() {
-  if (committed() != last()) return;
   const Member to = handing_over()->to;
   send(kCoordinatorMember, HandedOver{to});
 }

@@ -12,6 +12,8 @@
 // A primary that restarts never leads its epoch again: its log may lack what it acknowledged.
 #pragma once
 
+#include <optional>
+
 #include "replica/replica_core.h"
 
 namespace holdfast {
@@ -28,10 +30,11 @@ class CoordinatedCore final : public ReplicaCore {
   bool policy_message(const Message& message) override;
   void policy_handover() override;
   void policy_durable_start() override;
-  void policy_committed() override { check_handover(); }
+  void policy_committed() override;
   void policy_learner(const Member& learner) override;
 
   void fence(const Message& message);
+  bool commits_first(const Message& fence);
   void form(const Message& message, const View& view);
   void activate_view(const View& view);
   void adopt(const View& view);
@@ -40,6 +43,9 @@ class CoordinatedCore final : public ReplicaCore {
   View view_;
   Member learner_;
   int64_t ready_sent_ns_ = kNever;
+  std::optional<Message> fence_;  // put off by commits_first()
+  Epoch fenced_epoch_ = 0;        // the last epoch in which a fence was put off
+  int64_t fenced_ns_ = 0;         // when that epoch's first fence came
 };
 
 }  // namespace holdfast

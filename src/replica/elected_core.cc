@@ -190,11 +190,13 @@ void ElectedCore::policy_change(const Membership& to) {
   }
   if (alone()) end_alone();
   append_own(EntryKind::kMembers, encode_membership(to));
+  if (!is_voter()) take_no_proposals();  // it resigns before later entries could be committed
 }
 
 // A leader that was removed goes when that is committed; the furthest member follows it at once.
 void ElectedCore::policy_committed() {
   if (mutant(Mutant::kMembersAtCommit)) adopt();
+  check_handover();
   if (is_voter() || configs_.back().seq > committed().seq) return;
   const Peer* best = nullptr;
   Member next;

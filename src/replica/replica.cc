@@ -13,6 +13,17 @@ namespace {
 
 constexpr int64_t kTickMs = 20;
 
+// Whether the core may append an entry of its own, or give up the lead because all is committed.
+// For both it has to know of the entries that its owner has gathered in this turn. Even during a
+// handover there may be some: a read logs the erasure of an expired key.
+bool needs_all_entries(const ReplicaCore& core, const Event& event) {
+  if (const auto* received = std::get_if<Received>(&event)) {
+    return core.hands_over() || std::holds_alternative<Fence>(received->message.body);
+  }
+  if (std::holds_alternative<Written>(event)) return core.hands_over();
+  return std::holds_alternative<ChangeMembers>(event) || std::holds_alternative<HandOver>(event);
+}
+
 }  // namespace
 
 Replica::Replica(Reactor& reactor, Engine& engine, Random& random, ReplicaOwner& owner,
@@ -63,7 +74,7 @@ void Replica::step(const Event& event) {
     events_.push_back(event);
     return;
   }
-  if (std::holds_alternative<ChangeMembers>(event)) owner_.before_own_entry();
+  if (needs_all_entries(*core_, event)) owner_.before_own_entry();
   acting_ = true;
   handle(event);
   while (!events_.empty() && !failed_) {

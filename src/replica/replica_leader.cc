@@ -382,8 +382,9 @@ void ReplicaCore::answer_reads() {
   if (ask && confirmed == round_ && !disk_stalled(now_)) beat();
 }
 
+// A leader that is deposed with uncommitted entries has to restart its node.
 void ReplicaCore::check_handover() {
-  if (!handover_) return;
+  if (!handover_ || committed_ != last()) return;
   const auto peer = peers_.find(handover_->to);
   const bool has_all = peer == peers_.end() ? handover_->to == self() && durable_ == last().seq
                                             : peer->second.durable == last().seq;

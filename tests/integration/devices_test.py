@@ -8,9 +8,11 @@ import random
 import shutil
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from cluster import Cluster
 from harness import ReplyError, check, check_equal, free_ports, main, wait_for
+from shapes_test import Shape
 from volume_test import Nbd, keep_a_database
 from wal_test import append, everything, fields
 
@@ -116,6 +118,65 @@ def test_wal_through_failovers():
         wait_for("no files", lambda: not any(
             list((cluster.servers[n].directory / "data" / "devices").iterdir())
             for n in cluster.storage()))
+
+
+def restarts(cluster, name):
+    return cluster.servers[name].log().count("starting anew")
+
+
+def test_planned_changes_restart_no_node():
+    def write(*command):
+        with cluster.client("g1", timeout=20) as c:
+            while not ending.is_set():
+                c(*command)
+
+    with Cluster("cluster.failure_timeout_ms=5000", coordinators=1, gateways=1) as cluster, \
+            ThreadPoolExecutor(9) as pool:
+        cluster.healthy()
+        cluster.admin("WAL", "CREATE", "log", "SIZE", "64mb")
+        cluster.admin("VOLUME", "CREATE", "disk", "1mb")
+        cluster.healthy()
+        fence = cluster.ask("g1", "VOLUME", "OPEN", "disk", "test")
+        ending, shape = threading.Event(), Shape(cluster)
+        writers = [pool.submit(write, *command) for command in 3 * [
+            ("INCR", "count"), ("WAL", "APPEND", "log", "RECORDS", 1, "x"),
+            ("VOLUME", "WRITE", "disk", 0, "x", "FENCE", fence)]]
+        try:
+            for shard in shape.shards():
+                epoch = cluster.epoch(shard)
+                cluster.admin("SHARD", "FAILOVER", shard)
+                wait_for("the next view", lambda s=shard, e=epoch: cluster.epoch(s) > e)
+            for shape.copies in (1, 2):
+                cluster.admin("SHARD", "COPIES", shape.copies)
+                shape.settled()
+        finally:
+            ending.set()
+        check_equal([name for name in cluster.storage() if restarts(cluster, name)], [])
+        for writer in writers:
+            writer.result()
+
+
+def test_a_primary_that_is_left_out_with_uncommitted_writes():
+    with Cluster(coordinators=1, relay=True) as cluster:
+        cluster.healthy()
+        cluster.admin("WAL", "CREATE", "log", "SIZE", "16mb")
+        cluster.healthy()
+        shard, shape = shard_of(cluster, "log"), Shape(cluster)
+        old = cluster.primary(shard)
+        before = restarts(cluster, old)
+        with cluster.client(old) as c:
+            cluster.relay("isolate", cluster.id(old))
+            c.send("WAL", "APPEND", "log", "RECORDS", 1, "x")
+            shape.copies = 2
+            wait_for("another primary", lambda: cluster.view(shard)["primary"] != cluster.id(old))
+            cluster.admin("SHARD", "COPIES", 2)
+            shape.settled()
+            for name in cluster.storage():  # so that the map is the first news that it gets
+                cluster.relay("isolate", cluster.id(name))
+            cluster.relay("heal", cluster.id(old))
+            devices = cluster.servers[old].directory / "data" / "devices"
+            wait_for("the copy to be dropped", lambda: not list(devices.iterdir()))
+        check_equal(restarts(cluster, old), before, "restarts")
 
 
 def test_a_full_log_is_trimmed_on_all_copies():

@@ -14,7 +14,7 @@ import redis
 from redis.cluster import RedisCluster
 
 from cluster import Cluster
-from harness import BINARY, ReplyError, Skipped, check, info, main, run, wait_for
+from harness import BINARY, Skipped, check, info, main, run, wait_for
 from node_packages import NODE_DIRECTORY, install
 
 logging.getLogger("redis.cluster").disabled = True  # it tells of every MOVED
@@ -67,16 +67,6 @@ class Shape:
     def shards(self):
         return {view["shard"]: view for view in self.cluster.admin("VIEW", "LIST")["views"]}
 
-    def ask(self, *command):
-        def attempt():
-            try:
-                return (self.cluster.admin(*command),)
-            except ReplyError as e:
-                if "another decision" not in str(e) and "view" not in str(e):
-                    raise
-                return None
-        return wait_for(f"an answer to {command}", attempt)[0]
-
     def next(self):
         shards = self.shards()
         having = [n for n, view in shards.items() if view["slots"]]
@@ -92,8 +82,7 @@ class Shape:
                 return self.next()
             return "SHARD", "HANDOVER", one, self.random.choice(others)
         if kind == "copies":
-            self.copies = self.random.choice([n for n in (1, 2, 3) if n != self.copies])
-            return "SHARD", "COPIES", self.copies
+            return "SHARD", "COPIES", self.random.choice([n for n in (1, 2, 3) if n != self.copies])
         if kind == "split":
             return "SHARD", "SPLIT", one
         if kind == "join":
@@ -103,11 +92,15 @@ class Shape:
         if kind == "leave":
             return "SHARD", "LEAVE", one
         if kind == "back":
-            name, self.away = self.away, None
-            return "NODE", self.how, name, "OFF"
-        self.away = 11 + self.random.randrange(NODES)
-        self.how = "LEAVE" if kind == "away" else "DRAIN"
-        return "NODE", self.how, self.away
+            return "NODE", self.how, self.away, "OFF"
+        return "NODE", "LEAVE" if kind == "away" else "DRAIN", 11 + self.random.randrange(NODES)
+
+    def ask(self, *command):
+        self.cluster.ask("c1", *command)
+        if command[0] == "NODE":
+            self.how, self.away = command[1], None if "OFF" in command else command[2]
+        elif command[1] == "COPIES":
+            self.copies = command[2]
 
     @staticmethod
     def members(view):
@@ -129,23 +122,19 @@ class Shape:
             return True
         wait_for("the cluster to have its shape", look, 120)
 
-    def refused(self, asked):
-        if asked[0] == "NODE":
-            self.away = None
-
     def restore(self):
         """As it was at first, for the comparison of what it takes."""
         if self.away:
-            self.ask("NODE", self.how, self.away, "OFF")
+            self.cluster.admin("NODE", self.how, self.away, "OFF")
             self.away = None
         self.copies = 3
-        self.ask("SHARD", "COPIES", 3)
+        self.cluster.admin("SHARD", "COPIES", 3)
         self.settled()
         having = [n for n, view in self.shards().items() if view["slots"]]
         for shard in having[NODES:]:
-            self.ask("SHARD", "LEAVE", shard)
+            self.cluster.admin("SHARD", "LEAVE", shard)
         for _ in range(NODES - len(having)):
-            self.ask("SHARD", "JOIN")
+            self.cluster.admin("SHARD", "JOIN")
         self.settled()
 
 
@@ -174,16 +163,16 @@ class IoRedis:
 
 
 def change(shape, counters, n):
-    asked = shape.next()
-    for counter in counters:
-        counter.doing = f"{n} " + " ".join(map(str, asked))
-    began = time.monotonic()
-    try:
+    def attempt():
+        asked = shape.next()
+        for counter in counters:
+            counter.doing = f"{n} " + " ".join(map(str, asked))
         shape.ask(*asked)
-        shape.settled()
-    except ReplyError as e:  # its shape allows no such change
-        shape.refused(asked)
-        print(f"        {asked}: {e}")
+        return True
+
+    began = time.monotonic()
+    wait_for("a change that the present shape allows", attempt)
+    shape.settled()
     print(f"        {counters[0].doing}: {time.monotonic() - began:.1f} s, "
           f"{memory(shape.cluster):.0f} MB, {sum(len(c.errors) for c in counters)} errors",
           flush=True)

@@ -88,7 +88,7 @@ TEST_CASE("view change: in order, the last primary is fenced first, and nobody w
   CHECK(std::get<Send>(c.actions[0]).message.to == kA);
   c.actions.clear();
   SUBCASE("it answers") { c.testify(kA, {4, 7, 1}); }
-  SUBCASE("it does not") { c.tick(151 * kMs); }
+  SUBCASE("it does not") { c.tick(551 * kMs); }
   const auto fences = std::ranges::count_if(c.actions, [](const ViewChange::Action& action) {
     return std::holds_alternative<Send>(action) && std::get<Send>(action).message.to != kA;
   });
@@ -103,7 +103,7 @@ TEST_CASE("view change: in order, who answers before the last primary ends the w
   Change c;
   c.change.begin({kA, kB, kC}, 2, kB, c.now, &c.actions, true);
   c.decide();
-  c.tick(151 * kMs);
+  c.tick(551 * kMs);
   c.actions.clear();
   c.testify(kC, {4, 7, 1});
   const auto fenced = [&c](const Member& member) {

@@ -182,6 +182,32 @@ TEST_CASE("coordinated core: who hands over to itself has everything committed f
   CHECK(f.core->accepting(f.now));
 }
 
+TEST_CASE("coordinated core: a primary that is fenced first commits what it has, if it can") {
+  CoreFixture f(3);
+  f.start_coordinated();
+  f.lead_view(1, 2);
+  f.acknowledge(2);
+  f.propose(3);
+  f.take<FenceOk>();
+  f.receive(0, 2, Fence{});
+  CHECK_FALSE(f.core->accepting(f.now));
+  CHECK(f.core->serving());
+  SUBCASE("it is committed") {
+    f.acknowledge(2);
+    CHECK(f.core->committed() == f.core->last());
+    CHECK(f.take<FenceOk>().size() == 1);
+  }
+  SUBCASE("nobody takes it any more") {
+    f.tick(450 * kMs);
+    CHECK(f.take<FenceOk>().empty());
+    f.tick(100 * kMs);
+    CHECK(f.take<FenceOk>().size() == 1);
+    CHECK(f.core->committed() != f.core->last());
+  }
+  CHECK(f.core->epoch() == 2);
+  CHECK(f.core->role() == Role::kFenced);
+}
+
 TEST_CASE("replica core: a learner that is none any more keeps nothing that is not committed") {
   CoreFixture f(3);
   f.start_coordinated();

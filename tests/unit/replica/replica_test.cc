@@ -1,0 +1,27 @@
+// Replica: a primary that gives up the lead on request commits all of its writes first.
+#include "replica/replica.h"
+
+#include <doctest/doctest.h>
+
+#include "tests/support/disk_group.h"
+
+namespace holdfast::replica_test {
+
+TEST_CASE("replica: a planned change of the primary restarts nobody") {
+  DiskGroup group(1);
+  group.check_same();
+  DiskGroup::Node& old = group.primary();
+  group.put("key", "value");  // in the same turn as the change
+  SUBCASE("a handover") { old.shard().replica()->step(HandOver{group.backup().core().self()}); }
+  SUBCASE("the primary is removed") {
+    Membership rest = old.core().membership();
+    std::erase(rest.voters, old.core().self());
+    old.shard().replica()->step(ChangeMembers{rest});
+    CHECK_FALSE(old.shard().accepts_writes());
+  }
+  REQUIRE(group.until([&old] { return !old.shard().serves(); }));
+  CHECK(old.starts == 1);
+  CHECK(group.value(group.primary(), "key") == "value");
+}
+
+}  // namespace holdfast::replica_test
