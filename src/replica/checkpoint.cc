@@ -181,6 +181,7 @@ void Checkpoint::forget_slice() {
   give_back(large_);
   give_back(put_off_);
   give_back(large_image_);
+  give_back(start_.state);
   value_.reset();
 }
 

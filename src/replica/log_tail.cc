@@ -79,6 +79,15 @@ void LogTail::trim() {
   }
 }
 
+void LogTail::evict(Seq upto) {
+  constexpr int kMostSlices = 1024;
+  upto = std::min(upto, on_device_);
+  for (int i = 0; i < kMostSlices && !recent_.empty() && recent_.front().last.seq <= upto; ++i) {
+    recent_bytes_ -= recent_.front().entries.size();
+    recent_.pop_front();
+  }
+}
+
 void LogTail::on_device(Seq upto) {
   HF_ASSERT(upto <= last().seq);
   on_device_ = std::max(on_device_, upto);

@@ -66,6 +66,8 @@ class LogTail {
     memory_bytes_ = memory_bytes;
     trim();
   }
+  // Drops entries up to there from memory if they are on the device; a limited number per call.
+  void evict(Seq upto);
   // Everything so far is replaced by a state that contains the log up to this.
   void reset(const LogSummary& log);
 

@@ -2,6 +2,7 @@
 #include "replica/replica.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/assert.h"
 #include "base/log.h"
@@ -59,8 +60,19 @@ void Replica::tick_later() {
     if (alive.expired()) return;
     ticking_ = false;
     step(Tick{});
+    evict_old_entries();
     tick_later();
   });
+}
+
+// Entries that were committed seconds ago are rarely wanted again, and the device has them.
+void Replica::evict_old_entries() {
+  constexpr int64_t kAgeNs = 5000 * ReplicaOptions::kMs;
+  if (now_ns() - aged_ns_ >= kAgeNs) {
+    aged_ns_ = now_ns();
+    old_ = std::exchange(aging_, core_->committed().seq);
+  }
+  if (!followed_) core_->evict_log(old_);
 }
 
 void Replica::end() {
@@ -90,6 +102,7 @@ void Replica::handle(const Event& event) {
   core_->step(event, now_ns(), &actions);
   lease_end_ns_ = core_->lease_end_ns();
   if (std::holds_alternative<SnapshotInstalled>(event)) logged_ = core_->last().seq;
+  if (const auto* log = std::get_if<LogFollowed>(&event)) followed_ = log->followed;
   for (Action& action : actions) perform(action);
   if (std::holds_alternative<ChangeMembers>(event)) {
     owner_.after_own_entry();

@@ -54,6 +54,7 @@ class Replica final : public LogSource {
  private:
   int64_t now_ns() const { return reactor_.clock().boot_ns(); }
   void tick_later();
+  void evict_old_entries();
   void handle(const Event& event);
   void perform(Action& action);
   void append(const AppendLog& append);
@@ -74,6 +75,10 @@ class Replica final : public LogSource {
   LogGroup proposed_;         // of the step that runs
   std::deque<Event> events_;  // that came while actions were done
   bool acting_ = false;
+  int64_t aged_ns_ = 0;    // when the next two were last moved on
+  Seq aging_ = 0;          // was committed then
+  Seq old_ = 0;            // was committed the time before
+  bool followed_ = false;  // as LogFollowed says
   bool ticking_ = false;
   int64_t lease_end_ns_ = ReplicaCore::kNever;  // the core's, asked for once an event
   Seq logged_ = 0;                              // given to the engine

@@ -218,6 +218,7 @@ class ReplicaCore {
   const LogPosition& last() const { return tail_.last(); }
   const LogTail& tail() const { return tail_; }
   void forget_log() { tail_.keep(0); }  // as far as it is on the device
+  void evict_log(Seq upto) { tail_.evict(upto); }
   const LogPosition& committed() const { return committed_; }
   Seq durable() const { return durable_; }
   bool trusted() const { return trusted_; }

@@ -25,7 +25,7 @@ struct ReplicaHooks {
 class ReplicaOwner {
  public:
   virtual ~ReplicaOwner() = default;
-  // The core is about to append an entry of its own: those of this turn go first.
+  // The core may append an entry of its own, or step down: the entries of this turn go first.
   virtual void before_own_entry() = 0;
   // It has, or has not: the next entry follows core().last().
   virtual void after_own_entry() = 0;

@@ -497,7 +497,7 @@ void Shard::end() {
   checkpoint_.begin_tracking(0);  // forgets what it had listed
   keyspace_.clear();
   traces_ = {};
-  pending_ = {};
+  std::string().swap(pending_);  // an assignment would keep the buffer
   submitted_.clear();
   free_memory();
 }

@@ -138,12 +138,14 @@ class Shape:
         self.settled()
 
 
-def memory(cluster):
-    """Megabytes of all storage nodes."""
+def memory(cluster, logs=True):
+    """Megabytes of all storage nodes, with or without the newest entries of their logs."""
     total = 0
     for name in cluster.storage():
         with cluster.client(name, timeout=20) as c:
-            total += int(info(c)["used_memory"])
+            fields = info(c)
+        total += int(fields["used_memory"])
+        total -= 0 if logs else int(fields["mem_replication_backlog"])
     return total / 1e6
 
 
@@ -198,7 +200,7 @@ def test_no_client_notices_changes():
         ioredis = IoRedis(cluster.ports["s2"])
         for counter in counters:
             counter.start()
-        before = memory(cluster)
+        before, bare = memory(cluster), memory(cluster, logs=False)
         for n in range(CHANGES):
             change(shape, counters, n)
         shape.restore()
@@ -213,6 +215,9 @@ def test_no_client_notices_changes():
               f"{[c.slowest for c in counters]}; {before:.1f} MB, then {memory(cluster):.1f} MB")
         check(not errors, "\n".join(errors[:40]))
         wait_for("the memory to come back", lambda: memory(cluster) < 1.1 * before, 30)
+        # Logs that were full at the beginning must not hide a leak.
+        wait_for(f"the memory without logs to be near {bare:.1f} MB",
+                 lambda: memory(cluster, logs=False) < 1.1 * bare, 30)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-// Replica: a primary that gives up the lead on request commits all of its writes first.
+// Replica: planned changes of the primary, and how long entries stay in memory.
 #include "replica/replica.h"
 
 #include <doctest/doctest.h>
@@ -22,6 +22,22 @@ TEST_CASE("replica: a planned change of the primary restarts nobody") {
   REQUIRE(group.until([&old] { return !old.shard().serves(); }));
   CHECK(old.starts == 1);
   CHECK(group.value(group.primary(), "key") == "value");
+}
+
+TEST_CASE("replica: old entries leave memory unless the log is followed") {
+  DiskGroup group(1);
+  DiskGroup::Node& away = group.backup();
+  group.stop(away);
+  Replica& replica = *group.primary().shard().replica();
+  group.put("key", "value");
+  replica.step(LogFollowed{true});
+  group.step(11'000);
+  CHECK(replica.core().tail().memory() > 0);
+  replica.step(LogFollowed{false});
+  group.step(100);
+  CHECK(replica.core().tail().memory() == 0);
+  group.start(away);
+  group.check_same();
 }
 
 }  // namespace holdfast::replica_test
