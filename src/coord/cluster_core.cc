@@ -520,6 +520,13 @@ void ClusterCore::begin(const ClusterShard& shard, Shard& state, std::vector<Mem
   state.next.clear();
   if (preferred != state.wished) state.wished_until_ns = 0;
   wish(of_shard(shard.id) + ": " + why);
+  // A learner that has nothing yet may be receiving a snapshot, which ends with the view. If the
+  // next primary sent its log instead, the learner's node would have to restart. So the copy is
+  // dropped now, and planned again afterwards.
+  Member& learner = wished_.shard(shard.id)->learner;
+  const ReplicaReport* learns = replica_report(learner, shard.id);
+  const bool empty = learns == nullptr || learns->committed == 0;
+  if (empty && std::ranges::find(members, learner) == members.end()) learner = {};
   const uint32_t quorum = majority(members.size());
   ViewChange::Actions done;
   const bool in_order = suspicion(shard, state).empty();

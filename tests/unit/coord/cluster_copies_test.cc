@@ -144,6 +144,23 @@ TEST_CASE("cluster copies: the only copy moves by way of two") {
   CHECK(cluster.world.record(1).active.members.size() == 1);
 }
 
+TEST_CASE("cluster copies: a learner that has nothing yet begins again after a change of views") {
+  Cluster cluster(1, 3);
+  World& world = cluster.world;
+  cluster.add(14);
+  world.behind = {14};
+  REQUIRE(cluster.order(LeaveNode{12}).ok());
+  cluster.run(1000);
+  REQUIRE(world.committed.shard(1)->learner.node == 14);
+  ClusterCore::Actions actions;
+  REQUIRE(world.core.hand_over(1, 13, world.now, &actions).ok());
+  world.take(actions);
+  world.commit();
+  CHECK_FALSE(world.committed.shard(1)->learner.valid());
+  cluster.run(1000);
+  CHECK(world.committed.shard(1)->learner.node == 14);
+}
+
 TEST_CASE("cluster copies: a learner is waited for, and another one chosen when it is gone") {
   Cluster cluster(1, 3);
   World& world = cluster.world;
