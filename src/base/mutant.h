@@ -78,6 +78,8 @@ enum class Mutant {
   kTellMapWithoutLease,  // I19
   kTakeOlderMap,         // I40
   kDoAgain,              // I42
+  kForgetUndoStep,       // U1
+  kLogUndoneEffects,     // S5
   // Of slots that move, likewise.
   kOfMoves = 300,       //
   kServeGiven,          // M2

@@ -22,6 +22,10 @@ class LargeValues {
   void note(const Effect& effect, Seq seq, uint64_t at) {
     if (effect.value.size() >= LogGroup::kLarge || !found_.empty()) look_at(effect, seq, at);
   }
+  // The newest entry, `seq`, has been emptied.
+  void forget(Seq seq) {
+    while (!found_.empty() && found_.back().seq == seq) found_.pop_back();
+  }
   // What was found, in order; the next group begins.
   std::vector<LogGroup::Large> take() { return std::exchange(found_, {}); }
 

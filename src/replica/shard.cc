@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/large_block.h"
 #include "base/log.h"
+#include "base/mutant.h"
 #include "base/probe_room.h"
 #include "replica/repairs.h"
 #include "replica/replica.h"
@@ -102,7 +103,11 @@ void Shard::emit(const Effect& effect) {
   if (feeds) feed_->before(*this, effect);
   if (!writer_.open()) begin_entry(EntryKind::kEffects);
   emitted_ = true;
-  if (observer_ != nullptr) observer_->before(*this, effect, last_.seq);
+  if (undoable_) {
+    undo_.save(effect, last_.seq);
+  } else if (observer_ != nullptr) {
+    observer_->before(*this, effect, last_.seq);
+  }
   // Data and log would say different things if this were left half way.
   const bool emptied = [&]() noexcept {
     writer_.add(effect);
@@ -146,6 +151,25 @@ Status Shard::trim_log(Seq upto) {
   trimmed_ = at.value();
   trims_left_ = 2;
   return {};
+}
+
+void Shard::keep_effects() {
+  undoable_ = false;
+  if (!emitted_) return;
+  if (EffectObserver* observer = observer_) {  // which may sign off meanwhile
+    undo_.visit([&](const Effect& effect) { observer->before(*this, effect, last_.seq); });
+  }
+  undo_.keep();
+}
+
+// The entry stays, empty: the reply and the table of erases wait for its seq.
+void Shard::undo_effects() {
+  undoable_ = false;
+  if (!emitted_) return;
+  undo_.take_back();
+  if (mutant(Mutant::kLogUndoneEffects)) return;
+  writer_.drop_effects();  // S5
+  large_values_.forget(last_.seq);
 }
 
 Seq Shard::end_command() {

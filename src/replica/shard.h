@@ -16,6 +16,7 @@
 //       committed waits.
 //   S4  after the first engine error nothing is emitted or committed any more: on_failure tells
 //       the node once, and the node stops.
+//   S5  effects that were undone are in no entry.
 //
 // Threads: the reactor's only.
 #pragma once
@@ -41,6 +42,7 @@
 #include "replica/write_traces.h"
 #include "store/effect.h"
 #include "store/keyspace.h"
+#include "store/undo.h"
 
 namespace holdfast {
 
@@ -87,7 +89,8 @@ struct RecoveryReport {
   int64_t milliseconds = 0;
 };
 
-// Told of every effect that this replica emits as primary, before it is applied.
+// Told of every effect that this replica emits as primary, before it is applied. Of effects that
+// can be undone it is told when they are kept, and as much as Undo::visit() says.
 class EffectObserver {
  public:
   virtual ~EffectObserver() = default;
@@ -196,6 +199,15 @@ class Shard final : private ReplicaOwner {
   bool has_emitted() const { return emitted_; }  // since begin_command()
   size_t entry_bytes() const { return writer_.size(); }
   bool entry_is_full() const { return entry_bytes() > kMaxEntryBytes; }
+  // What the command emits from here on is provisional, until one of the next two is called.
+  // REQUIRES: begin_command() without a `run`, and nothing was emitted since.
+  void begin_undoable() {
+    HF_ASSERT(!writer_.open());
+    undoable_ = true;
+  }
+  void keep_effects();
+  void undo_effects();
+  const Undo& undo() const { return undo_; }
   // Its entry's seq, 0 when the command emitted nothing.
   Seq end_command();
   // The same of what the server does by itself; its trace says so. `what`: a literal.
@@ -380,6 +392,7 @@ class Shard final : private ReplicaOwner {
   EntryWriter writer_{&pending_};  // open between commands, too, while others may share the entry
   uint64_t run_ = 0;               // as given to begin_command()
   bool emitted_ = false;
+  bool undoable_ = false;
   bool moves_slots_ = false;  // the command is begin_move()'s
   std::shared_ptr<const bool> lives_ = std::make_shared<const bool>(true);
   std::map<const LogReader*, Seq> log_readers_;  // and what each has read
@@ -389,6 +402,7 @@ class Shard final : private ReplicaOwner {
   WriteTraces traces_;
   RecoveryReport recovery_;
   uint64_t loaded_bytes_ = 0;  // that nobody was told of yet
+  Undo undo_{keyspace_};
 };
 
 // Opens the engine. In a group, what is damaged and can be had from the others is given up, as

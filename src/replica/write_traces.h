@@ -11,7 +11,9 @@
 #include <array>
 #include <cstdint>
 #include <deque>
+#include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/metrics.h"
@@ -55,6 +57,16 @@ struct SlowWrite {
   int64_t took_ns() const { return group.committed_ns - write.received_ns; }
 };
 
+// A transaction or script that failed and was undone. The log has only an empty entry of it.
+struct UndoneWrite {
+  static constexpr size_t kMostKeys = 64, kMostErrorBytes = 256;
+
+  Seq seq = 0;
+  int64_t wall_ms = 0;
+  std::string error;
+  std::vector<std::pair<DbId, uint64_t>> keys = {};  // database and hash of the first ones
+};
+
 // Of the steps from a group's slowest write to its commit, in nanoseconds, since the start.
 struct StepTimes {
   Histogram logged;     // from its arrival until it was handed to the engine and the backups
@@ -66,6 +78,7 @@ class WriteTraces {
  public:
   static constexpr size_t kWrites = 8192;
   static constexpr size_t kGroups = 2048;
+  static constexpr size_t kUndone = 128;
 
   // In order of seq. Commands that share an entry are one write: from the first one's start until
   // the last one is applied.
@@ -102,6 +115,12 @@ class WriteTraces {
   const WriteTrace* write(Seq seq) const;
   const GroupTrace* group_of(Seq seq) const;
 
+  void undid(UndoneWrite write) {
+    if (undone_.size() == kUndone) undone_.pop_back();
+    undone_.push_front(std::move(write));
+  }
+  const std::deque<UndoneWrite>& undone() const { return undone_; }  // newest first
+
   // Of each group whose slowest write took that long, that write is kept, the newest `most`.
   // `slower_than_us` < 0: of none.
   void keep_slow(int64_t slower_than_us, uint64_t most);
@@ -118,6 +137,7 @@ class WriteTraces {
   int64_t slowest_received_ns_ = 0;
   std::deque<GroupTrace> groups_;  // oldest first
   std::deque<SlowWrite> slow_;
+  std::deque<UndoneWrite> undone_;
   Histogram commit_ns_;
   StepTimes steps_;
   int64_t slower_than_us_ = -1;

@@ -27,6 +27,13 @@ void DirtyKeys::add_flush(DbId db, Seq seq) {
   flushed_at_ = std::max(flushed_at_, seq);
 }
 
+void DirtyKeys::rewind(const Mark& to) {
+  HF_ASSERT(to.odd == odd_ && to.count <= count_);
+  changed_.chunks.resize(to.chunks);
+  if (to.chunks > 0) changed_.chunks.back().resize(to.last_bytes);
+  count_ = to.count;
+}
+
 std::string_view DirtyKeys::take(DbId* db, RecordRef* ref) {
   HF_ASSERT(count_ > 0);
   Keys& keys = overtaken_.empty() ? changed_ : overtaken_;

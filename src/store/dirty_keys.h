@@ -31,6 +31,17 @@ class DirtyKeys {
     add_to(overtaken_, db, key, ref);
   }
   void add_flush(DbId db, Seq seq);
+  // rewind() forgets the keys that were added since mark(). REQUIRES: only add() was called since.
+  struct Mark {
+    size_t chunks = 0, last_bytes = 0;
+    uint64_t count = 0;
+    bool odd = false;
+  };
+  Mark mark() const {
+    const auto& chunks = changed_.chunks;
+    return {chunks.size(), chunks.empty() ? 0 : chunks.back().size(), count_, odd_};
+  }
+  void rewind(const Mark& to);
   bool empty() const { return count_ == 0; }
   uint64_t size() const { return count_; }
   // Takes the next key out. The view lives until the next call. REQUIRES: !empty().

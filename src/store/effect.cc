@@ -260,6 +260,14 @@ bool EntryWriter::share(std::string_view value) {
   return true;
 }
 
+void EntryWriter::drop_effects() {
+  HF_ASSERT(open_);
+  out_->resize(start_ + kEntryHeaderBytes);
+  shared_.resize(first_shared_);
+  shared_bytes_ = shared_before_;
+  header_.effects = 0;
+}
+
 uint32_t EntryWriter::end() {
   HF_ASSERT(open_);
   open_ = false;

@@ -117,6 +117,8 @@ class EntryWriter {
   void add(const Effect& effect);
   // What an entry of another kind than kEffects holds.
   void add_bytes(std::string_view bytes);
+  // Empties the open entry.
+  void drop_effects();
   // Gives the entry's crc, which the next one has to name.
   uint32_t end();
 

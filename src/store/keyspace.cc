@@ -206,16 +206,43 @@ Object* Keyspace::overwrite(DbId db, const KeyRef& key, Object** place, Object* 
   Object* old = *place;
   if (old->expire_at_ms() != 0) leave_heap(db, key.slot, old);
   if (may_track_fields(*old)) forget_fields(db, key.slot, old);
-  fresh->inherit_place(*old);
+  fresh->set_version(old->version());
   discard(old);
   *place = fresh;
   if (fresh->expire_at_ms() != 0) enter_heap(db, key.slot, fresh);
   return fresh;
 }
 
-// A large collection is freed in slices.
+// Takes the object out of its table and its heaps.
+void Keyspace::unlink(DbId db, const KeyRef& key, Object** place) {
+  Object* object = *place;
+  if (object->expire_at_ms() != 0) leave_heap(db, key.slot, object);
+  if (may_track_fields(*object)) forget_fields(db, key.slot, object);
+  databases_[db].slots[key.slot].table.erase(key, place);
+  --databases_[db].size;
+}
+
+Object* Keyspace::exchange(DbId db, const KeyRef& key, Object* object) noexcept {
+  Object** place = slot(db, key.slot).table.find(key);
+  Object* old = place == nullptr ? nullptr : *place;
+  if (old != nullptr) {
+    unlink(db, key, place);
+    if (old->cold()) --cold_count_;
+  }
+  if (object != nullptr) {
+    insert(db, key, object);
+    if (may_track_fields(*object)) track_fields(db, key.slot, object);
+    if (object->cold()) ++cold_count_;
+  }
+  return old;
+}
+
 void Keyspace::discard(Object* object) {
   if (object->cold()) --cold_count_;
+  dispose(object);
+}
+
+void Keyspace::dispose(Object* object) {
   const bool large = object->is_collection() && !object->cold() &&
                      collection_type(object->type()).size(object->collection()) > kFreedAtOnce;
   if (!large) {
@@ -322,18 +349,14 @@ void Keyspace::erase(DbId db, const KeyRef& key, Seq seq) {
   Seq& erased = erased_[filter_place(db, key)];
   erased = std::max(erased, seq);
   database.last_change = std::max(database.last_change, seq);
-  SlotTable& table = slot(db, key.slot).table;
-  Object** place = table.find(key);
+  Object** place = slot(db, key.slot).table.find(key);
   if (place == nullptr) {
     note_dirty(db, key.bytes, 0);
     return;
   }
   Object* object = *place;
   if (!object->dirty()) note_dirty(db, key.bytes, object->take_ref());
-  if (object->expire_at_ms() != 0) leave_heap(db, key.slot, object);
-  if (may_track_fields(*object)) forget_fields(db, key.slot, object);
-  table.erase(key, place);
-  --database.size;
+  unlink(db, key, place);
   discard(object);
 }
 

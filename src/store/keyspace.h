@@ -179,6 +179,14 @@ class Keyspace {
     feeds_at_ = seq;
   }
 
+  // --- taking changes back: called by store/undo.cc only ---
+  // Gives the key another object, or none, and returns the one that it had, or null. This does not
+  // count as a change (K1).
+  Object* exchange(DbId db, const KeyRef& key, Object* object) noexcept;
+  // Frees an object that is in no table; a large collection in slices, by collect_garbage().
+  void dispose(Object* object);
+  DirtyKeys* dirty_keys() const { return dirty_; }
+
   // --- checkpoints ---
   // From now on changed keys and dropped databases are listed. Owned by the caller; null turns it
   // off.
@@ -270,6 +278,7 @@ class Keyspace {
   void insert(DbId db, const KeyRef& key, Object* object);
   void replace(DbId db, const KeyRef& key, Object** place, Object* object);
   Object* overwrite(DbId db, const KeyRef& key, Object** place, Object* fresh);
+  void unlink(DbId db, const KeyRef& key, Object** place);
   void discard(Object* object);
   void note_change(DbId db, Object* object, Seq seq);
   void note_dirty(DbId db, std::string_view key, RecordRef ref) {

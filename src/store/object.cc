@@ -139,6 +139,27 @@ void Object::destroy(Object* object) {
   std::free(object->block());
 }
 
+Object* Object::copy_of(const Object& object, Collection collection) {
+  HF_ASSERT(object.encoding() != Encoding::kLarge);
+  const bool embedded = object.encoding() == Encoding::kEmbedded;
+  const size_t size = embedded ? object.value_size_ : kPointerPayload;
+  Object* copy = allocate(object.key(), size, object.expire_at_ms(), object.has_prefix());
+  copy->word_ = object.word_;
+  copy->access_ = object.access_;
+  copy->value_size_ = object.value_size_;
+  if (object.encoding() == Encoding::kRaw) {
+    RawString* raw = allocate_raw(object.raw()->size);
+    raw->size = raw->capacity;
+    std::memcpy(raw->data, object.raw()->data, raw->size);
+    store_fixed(copy->payload(), raw);
+  } else if (object.is_collection() && !object.cold()) {
+    copy->set_collection(collection);
+  } else {
+    std::memcpy(copy->payload(), object.payload(), size);
+  }
+  return copy;
+}
+
 Collection Object::destroy_around_collection(Object* object) {
   const Collection value = object->collection();
   std::free(object->block());
@@ -294,11 +315,6 @@ RecordRef Object::take_ref() {
   return taken;
 }
 
-void Object::inherit_place(const Object& old) {
-  constexpr uint64_t kTaken = kPlaceMask | kRef | kDirty | kOddList;
-  word_ = (word_ & ~kTaken) | (old.word_ & kTaken);
-}
-
 void Object::copy_header_from(const Object& other) {
   set_encoding(other.encoding());
   value_size_ = other.value_size_;
@@ -308,7 +324,8 @@ void Object::copy_header_from(const Object& other) {
 void Object::inherit_rest(const Object& other) {
   set_type(other.type());
   access_ = other.access_;
-  inherit_place(other);
+  set_version(other.version());
+  set_flag(kInParts, other.saved_in_parts());
   set_flag(kEdited, other.has_flag(kEdited));
   set_flag(kUsed, other.used());
   if (has_prefix() && other.has_prefix()) prefix()->heap_index = other.heap_index();
@@ -339,6 +356,19 @@ Object* Object::into_prefixed(Object* old, int64_t expire_at_ms) {
   object->copy_header_from(*old);
   std::memcpy(object->payload(), old->payload(), size);
   std::free(old->block());  // not destroy: the raw value, if any, lives on
+  return object;
+}
+
+Object* Object::into_shorter(Object* old, uint64_t size) {
+  if (old->encoding() == Encoding::kRaw && size >= old->raw()->capacity / 2) {
+    old->raw()->size = size;
+    return old;
+  }
+  IntScratch scratch;
+  const std::string_view value = old->string(scratch).substr(0, size);  // shared, if it is large
+  Object* object = create_string(old->key(), value, old->expire_at_ms());
+  object->inherit_rest(*old);
+  destroy(old);
   return object;
 }
 

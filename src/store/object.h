@@ -82,6 +82,9 @@ class Object {
   static Object* create_cold(std::string_view key, ObjectType type, uint64_t size,
                              int64_t expire_at_ms);
   static void destroy(Object* object);
+  // An equal object that is in no heap. If `object` has a collection in memory, the copy takes over
+  // `collection` in its place. REQUIRES: it is no large string.
+  static Object* copy_of(const Object& object, Collection collection);
   // Frees the object and gives its collection. REQUIRES: is_collection(), !cold().
   static Collection destroy_around_collection(Object* object);
 
@@ -152,14 +155,22 @@ class Object {
   // `capacity` bytes, or with a prefix that holds `expire_at_ms`. A raw value is moved, not copied.
   static Object* into_raw(Object* object, uint64_t capacity);
   static Object* into_prefixed(Object* object, int64_t expire_at_ms);
+  // With the first `size` bytes of its value. REQUIRES: size > kMaxEmbedded.
+  static Object* into_shorter(Object* object, uint64_t size);
   // Without its value, which takes `size` bytes in its record. REQUIRES: has_ref(), !cold().
   static Object* into_cold(Object* object, uint64_t size);
   // With its value again. REQUIRES: cold(), the type being the object's.
   static Object* into_warm(Object* object, std::string_view value);
   static Object* into_warm(Object* object, Collection value);
 
-  // Takes over mod_seq or ref, and whether it is dirty, from the object that this one replaces.
-  void inherit_place(const Object& old);
+  // What log and checkpoints know an object by: its mod_seq or ref, and whether it is dirty. An
+  // object takes it over from the one that it replaces.
+  enum class Version : uint64_t {};
+  Version version() const { return Version{word_ & kVersion}; }
+  void set_version(Version to) { word_ = (word_ & ~kVersion) | static_cast<uint64_t>(to); }
+  // For store/undo.h, and of no meaning once the entry mod_seq() has ended.
+  bool saved_in_parts() const { return has_flag(kInParts); }
+  void set_saved_in_parts(bool on) { set_flag(kInParts, on); }
 
   // Bytes allocated for key, value and header; of a large collection an estimate.
   size_t memory() const;
@@ -174,7 +185,8 @@ class Object {
   static constexpr uint64_t kPlaceMask = (1ULL << 48) - 1;
   static constexpr uint64_t kPrefix = 1ULL << kFlagsAt, kDirty = kPrefix << 1,
                             kEdited = kPrefix << 2, kRef = kPrefix << 3, kOddList = kPrefix << 4,
-                            kUsed = kPrefix << 5;
+                            kUsed = kPrefix << 5, kInParts = kPrefix << 6;
+  static constexpr uint64_t kVersion = kPlaceMask | kRef | kDirty | kOddList;
   static constexpr uint16_t kLongKey = 0xffff;
 
   Object() = default;

@@ -41,6 +41,7 @@ struct RandomReplica {
     const uint64_t effects = 1 + random.below(4);
     ++run;
     shard.begin_command(1000, run);
+    if (run % 3 == 0) undo_some();
     for (uint64_t i = 0; i < effects; ++i) {
       random_effect(random);
       if (i == 1) {
@@ -50,6 +51,15 @@ struct RandomReplica {
     }
     shard.end_command();
     keyspace.collect_garbage(1000);
+  }
+
+  // Effects that are taken back at once: every test of checkpoints, snapshots and power cuts has to
+  // come out as if they had never been.
+  void undo_some() {
+    SeededRandom random(run);
+    shard.begin_undoable();
+    for (uint64_t i = 1 + random.below(8); i > 0; --i) random_effect(random, 3000, true);
+    shard.undo_effects();
   }
 
   // Values on their way while the commands that follow change and erase their keys.
@@ -64,7 +74,7 @@ struct RandomReplica {
   }
 
   void random_effect(Random& random) { random_effect(random, cold ? 300 : 40); }
-  void random_effect(Random& random, uint64_t longest) {
+  void random_effect(Random& random, uint64_t longest, bool keys_only = false) {
     const auto db = static_cast<DbId>(random.below(3));
     std::string name = "key:" + std::to_string(random.below(60));
     KeyRef key = keyspace.key(name);
@@ -78,7 +88,7 @@ struct RandomReplica {
       for (size_t at = 0; at + 8 <= value.size(); at += 8) store_fixed(&value[at], random.next());
     }
     const auto expiry = static_cast<int64_t>(random.below(2) * (5000 + random.below(1000)));
-    const uint64_t what = random.below(100);
+    const uint64_t what = keys_only ? 6 + random.below(94) : random.below(100);
     if (what < 2) return shard.emit(Effect::flush_db(db));
     if (what < 4) return swap_databases(random);
     if (what < 5) return change_library(random);

@@ -160,6 +160,10 @@ class Stream {
                      int64_t delivered_ms, uint64_t deliveries);
   static void acknowledge(StreamGroup& group, const StreamId& id);
 
+  // See edit_notes.h.
+  void note_edit(EffectType type, Reader& operands, std::string& note) const;
+  void revert_edit(EffectType type, Reader& note);
+
   // Takes over a block that is StreamBlock::valid(); false when it does not fit behind the others.
   bool append_block(const StreamId& id, char* data);
   // Frees about so many entries and what belongs to them; true when the stream is empty of all.
@@ -175,6 +179,7 @@ class Stream {
   // The block is about to change; its bytes are counted again behind that.
   void begin_change(const StreamId& id, const StreamBlock& block);
   void drop_block(const StreamId& id, const StreamBlock& block);
+  void cut_newest();
   void find_first_id();
 
   StreamId last_id_;

@@ -240,6 +240,11 @@ void StreamBlock::set_dead(const Entry& entry) {
   pack_.replace_integer(entry.at, (entry.same_fields ? kSameFields : 0) | kDead);
 }
 
+void StreamBlock::cut_last() {
+  pack_.erase(prev(end()), UINT32_MAX);
+  count(-1, 0);
+}
+
 void StreamBlock::mark_dead(const Entry& entry) {
   // The head last: its numbers may change their length.
   set_dead(entry);

@@ -99,6 +99,8 @@ class StreamBlock {
   // --- changing ---
   // REQUIRES: fits() or a block without entries; the id is above those of all live entries.
   void append(const StreamId& id, const StreamPairs& pairs);
+  // The opposite of append(). REQUIRES: the last entry is live.
+  void cut_last();
   // REQUIRES: the entry is live.
   void mark_dead(const Entry& entry);
   // All live entries up to and with this one; gives how many.
