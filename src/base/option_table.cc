@@ -422,6 +422,10 @@ constexpr std::array kTable = {
         "gateway.queue_bytes", "", "bytes", kAtStart,
         "Commands waiting on one connection to a node, above which their clients are not read."),
 
+    row<YesNo<&O::transaction_rollback>>(
+        "transaction.rollback", "transaction-rollback", "", kRuntime,
+        "yes: a transaction or script that fails is undone. no: its earlier writes stay, as in "
+        "Redis, unless the transaction contains ATOMIC. Give all nodes the same value."),
     row<Integer<&O::script_busy_ms, 0, kMaxBytes>>(
         "script.busy_ms", "busy-reply-threshold", "ms", kRuntime,
         "A script that runs for longer lets other clients be answered, with BUSY, and can be ended "

@@ -125,6 +125,7 @@ constexpr Row kRows[] = {
     {"volume|drop", own(here::ask_coordinator)},
 
     {"lolwut", any()},
+    {"atomic", any()},
     {"lastsave", any()},
     {"module|list", any()},
     {"acl|getuser", any()},

@@ -37,21 +37,22 @@ enum class CommandRoute : uint8_t {
 
 enum class Merge : uint8_t {
   kNone,
-  kSum,      // of integers
-  kAllTrue,  // arrays of 0 and 1, element by element
-  kSums,     // arrays of name and integer: the integers are added
-  kLeast,    // integers, or arrays of them: the least of each place
-  kOk,       // OK if all are, else the first error
-  kAnyOk,    // OK if any is, else the first error
-  kFirst,    // the first answer, if there is no error
-  kGather,   // elements in the order of the keys
-  kConcat,   // arrays, one behind the other
-  kUnion,    // the same, each element once
-  kRandom,   // one of those that are not null
-  kScan,     // the cursor of the next step
-  kInfo,     // the gateway's own text with totals
-  kFigures,  // maps of numbers, name by name
-  kTexts,    // each node's text under its address
+  kSum,       // of integers
+  kAllTrue,   // arrays of 0 and 1, element by element
+  kSums,      // arrays of name and integer: the integers are added
+  kLeast,     // integers, or arrays of them: the least of each place
+  kOk,        // OK if all are, else the first error
+  kAnyOk,     // OK if any is, else the first error
+  kFirst,     // the first answer, if there is no error
+  kShortest,  // the shortest answer: "no" rather than "yes", and none rather than either
+  kGather,    // elements in the order of the keys
+  kConcat,    // arrays, one behind the other
+  kUnion,     // the same, each element once
+  kRandom,    // one of those that are not null
+  kScan,      // the cursor of the next step
+  kInfo,      // the gateway's own text with totals
+  kFigures,   // maps of numbers, name by name
+  kTexts,     // each node's text under its address
 };
 
 struct CommandPlan {

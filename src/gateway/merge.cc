@@ -196,6 +196,8 @@ std::string merge_answers(Merge merge, std::span<const std::string_view> parts,
       return element_by_element(parts, kBoth);
     case Merge::kSums:
       return element_by_element(parts, kAdd);
+    case Merge::kShortest:
+      return std::string(std::ranges::min(parts, {}, &std::string_view::size));
     case Merge::kLeast:
       return least(parts);
     case Merge::kGather:

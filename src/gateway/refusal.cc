@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "base/net.h"
+#include "resp/errors.h"
 
 namespace holdfast {
 namespace {
@@ -41,6 +42,7 @@ NodeRefusal classify_refusal(std::string_view line) {
 }
 
 bool refused_this_time(std::string_view line) {
+  if (line.starts_with(errors::kUndone)) return false;
   const std::string_view code = take_word(&line);
   return code == "OOM" || code == "MISCONF" || code == "NOPERM" || code == "NOAUTH" ||
          code == "EXECABORT";

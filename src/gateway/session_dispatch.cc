@@ -46,6 +46,14 @@ bool needs_permission(const Command& command, const CommandPlan& plan) {
          (command.spec.categories & kCatDangerous) != 0;
 }
 
+// Rollback is done by the nodes, so a client that asks for it is told yes only if all primaries do.
+constexpr CommandPlan kAskForRollback{
+    .route = CommandRoute::kAll, .merge = Merge::kShortest, .alone = true, .writes = false};
+bool asks_for_rollback(const Command& command, CommandArgs args) {
+  return command.has(kAdmin) && command.full_name == "config|get" && args.size() == 3 &&
+         lower_case(args[2]).starts_with("transaction");
+}
+
 // What becomes of the command depends on whether one server or a cluster is behind the gateway.
 bool needs_shape(const Command& command, const CommandPlan& plan) {
   return plan.route != CommandRoute::kHere || plan.here == here::select ||
@@ -134,7 +142,9 @@ bool GatewaySession::execute(CommandArgs args, std::string_view raw, bool last) 
                                "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET "
                                "are allowed in this context");
   }
-  const CommandPlan& plan = gateway_.plans().of(*command, gateway_.topology().unsharded);
+  const CommandPlan& plan = asks_for_rollback(*command, args)
+                                ? kAskForRollback
+                                : gateway_.plans().of(*command, gateway_.topology().unsharded);
   if (!gateway_.knows_shape() && needs_shape(*command, plan)) {
     // Like any command, the question waits for the first map until gateway.retry_ms is over.
     if (consult(encode_command({"PING"}), {.of_gateway = true}) == nullptr) return false;

@@ -66,6 +66,7 @@ enum CommandFlag : uint32_t {
   kOnVolume = 1 << 23,
   // Each shard that serves does its part, whatever slot the key has. COMMAND does not tell of it.
   kOnAllShards = 1 << 24,
+  kRollsBack = 1 << 25,  // ATOMIC; COMMAND does not tell of it
 };
 
 // ACL categories that do not follow from the flags (those that do: read, write, admin, dangerous,

@@ -94,6 +94,8 @@ class CommandContext : public Caller {
   Object* find_write(DbId db, const KeyRef& key) { return find(db, key, command.reads_values); }
   // With its value, for a command that is not marked as one that reads values.
   Object* find_value(const KeyRef& key) { return find(db_, key, true); }
+  // Erases what has expired of the key.
+  void expire(DbId db, const KeyRef& key) { find(db, key, false); }
   // True for null and for an object of this type; else replies WRONGTYPE.
   bool expect_type(const Object* object, ObjectType type);
   // The reply shows (or depends on) every key of the database.

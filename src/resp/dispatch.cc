@@ -44,6 +44,13 @@ bool may_write(uint32_t flags) {
   return script || (flags & kWrite) != 0;
 }
 
+// What another server has carried out is applied here as it was there, whatever the setting says.
+bool rolls_back(const Session& session, const Command& command, const Options& options) {
+  if (!command.has(kRunsQueue) && !command.has(kNoMandatoryKeys)) return false;
+  return (options.transaction_rollback && session.source == nullptr) ||
+         (session.effective_flags(command) & kRollsBack) != 0;
+}
+
 }  // namespace
 
 // What is going to be refused in any case need not wait, and CLIENT UNPAUSE must get through.
@@ -203,11 +210,16 @@ void Server::execute(Session& session, const ParsedRequest& request,
   }
   if (tag.given() && answer_again(context, route, tag)) return;
   if (tag.given() && called->has(kBlocking) && !take_over_wait(session, tag)) return;
-  const bool alone = tag.given() || request.traced || called != command;
+  const bool undoable = rolls_back(session, *called, options_);
+  const bool alone = tag.given() || request.traced || called != command || undoable;
   begin_entries(context, route, alone ? 0 : request_run_);
   deliveries_.begin(session);
   CallTimes times{session.received_ns(), *clock_ns};
-  run(context, clock_ns);
+  if (undoable) {
+    run_undoable(context, route, clock_ns);
+  } else {
+    run(context, clock_ns);
+  }
   times.applied_ns = *clock_ns;
   if (tag.given()) remember_outcome(context, route, tag, start);
   if (session.source != nullptr && !session.in_multi() && is_stream(session)) {
@@ -370,6 +382,33 @@ void Server::run(CommandContext& context, int64_t* clock_ns) {
   if (monitored && !runs_again) show_to_monitors(context);
 }
 
+void Server::run_undoable(CommandContext& context, const Route& route, int64_t* clock_ns) {
+  constexpr uint64_t kLeastUndoBytes = 16 << 20;
+  const uint64_t most_bytes =
+      options_.memory_limit == 0
+          ? memory_for_one()
+          : std::clamp<uint64_t>(options_.memory_limit / 4, kLeastUndoBytes, memory_for_one());
+  Shard* const own = route.everywhere ? nullptr : &context.shard();
+  rollback_.begin(route.everywhere ? std::span(shards_.all()) : std::span(&own, 1), most_bytes);
+  const int db = context.session.state.db;
+  const Counter expired_keys = stats_.expired_keys;
+  const ReplyWriter::Mark start = context.reply.mark();
+  run(context, clock_ns);
+  const std::optional<std::string> error = context.reply.error_at(start);
+  if (!error) return rollback_.keep();
+
+  const std::vector<Rollback::Key> keys = rollback_.undo(*error);
+  context.session.state.db = db;
+  stats_.expired_keys = expired_keys;
+  if (keys.empty()) return;
+  ++(context.command.has(kRunsQueue) ? stats_.undone_transactions : stats_.undone_scripts);
+  // The error may tell that a key has expired. That must stay true on a node with a slower clock.
+  for (const Rollback::Key& key : keys) {
+    context.bind_all(*key.shard);
+    context.expire(key.db, shards_.key(key.bytes));
+  }
+}
+
 // What was written before the end stays, as after any other error within a command. What changes
 // data does not throw half way (Shard::emit).
 void Server::answer_thrown(CommandContext& context, uint64_t start) {
@@ -403,6 +442,7 @@ void Server::run_nested(CommandContext& outer, ReplyWriter& reply, const Command
   } else if (follows()) {
     reason = refusal_of_follower(outer.session, command, command.spec.flags);
   }
+  if (rollback_.active() && reason.empty()) reason = rollback_.refusal(command);
   if (!reason.empty()) {
     ++stats_.calls.of(command).rejected;
     reply.error(reason);

@@ -66,6 +66,8 @@ inline constexpr std::string_view kStoreRemoved =
     "MISCONF The files of data.dir were removed or moved while the server uses them: commands that "
     "write are refused. See its log.";
 
+// The beginning of what EXEC answers after a rollback. Unlike other aborts, it has run.
+inline constexpr std::string_view kUndone = "EXECABORT Transaction undone";
 inline constexpr std::string_view kEntryFull =
     "ERR this transaction or script has written 1 GiB already, which is the most that is logged as "
     "one; write in smaller parts";

@@ -378,6 +378,8 @@ void own_stats(Server& s, InfoText& t) {
                  .denied_key = stats.acl_denied_key,
                  .denied_channel = stats.acl_denied_channel},
                 t);
+  t.number("undone_transactions", stats.undone_transactions);
+  t.number("undone_scripts", stats.undone_scripts);
   t.number("replies_held", stats.replies_held);
   t.number("writes_paused", stats.writes_paused);
 }

@@ -1,6 +1,8 @@
 // See pubsub.h.
 #include "resp/pubsub.h"
 
+#include "base/codec.h"
+#include "resp/client_conn.h"
 #include "store/glob.h"
 #include "store/object.h"
 
@@ -74,10 +76,42 @@ uint64_t PubSub::send(std::string_view word, const Channel& to, std::string_view
     append_bulk(message, &bytes);
     return bytes;
   });
+  return deliver(to, push);
+}
+
+uint64_t PubSub::deliver(const Channel& to, Push& push) {
   uint64_t sent = 0;
-  for (const Subscriptions* one : to.subscribers)
-    sent += deliveries_.push(one->client, push) ? 1 : 0;
+  for (const Subscriptions* one : to.subscribers) {
+    if (holds_ ? !one->client.closing() : deliveries_.push(one->client, push)) ++sent;
+  }
   return sent;
+}
+
+void PubSub::hold_back(SubscriptionKind kind, std::string_view channel, std::string_view message) {
+  held_.reserve(held_.size() + 1 + 2 * kMaxVarintBytes + channel.size() + message.size());
+  put_fixed(held_, kind);
+  put_bytes(held_, channel);
+  put_bytes(held_, message);
+}
+
+void PubSub::release() {
+  holds_ = false;
+  if (held_.empty()) return;
+  for (Reader in(held_); !in.at_end();) {
+    const auto kind = in.fixed<SubscriptionKind>();
+    const std::string_view channel = in.sized_bytes(), message = in.sized_bytes();
+    if (kind == SubscriptionKind::kShard) {
+      publish_to_shard_channel(channel, message);
+    } else {
+      publish(channel, message);
+    }
+  }
+  drop_held();
+}
+
+void PubSub::drop_held() {
+  holds_ = false;
+  std::string().swap(held_);
 }
 
 uint64_t PubSub::publish(std::string_view channel, std::string_view message) {
@@ -97,17 +131,18 @@ uint64_t PubSub::publish(std::string_view channel, std::string_view message) {
       append_bulk(message, &bytes);
       return bytes;
     });
-    for (const Subscriptions* one : subscribed.subscribers) {
-      sent += deliveries_.push(one->client, push) ? 1 : 0;
-    }
+    sent += deliver(subscribed, push);
   }
+  if (holds_ && sent > 0) hold_back(SubscriptionKind::kChannel, channel, message);
   return sent;
 }
 
 uint64_t PubSub::publish_to_shard_channel(std::string_view channel, std::string_view message) {
   const Table& channels = table(SubscriptionKind::kShard);
   const auto found = channels.find(channel);
-  return found == channels.end() ? 0 : send("smessage", found->second, message);
+  if (found == channels.end()) return 0;
+  if (holds_) hold_back(SubscriptionKind::kShard, channel, message);
+  return send("smessage", found->second, message);
 }
 
 void PubSub::publish_event(NotifyMask classes, int logical_db, std::string_view event,

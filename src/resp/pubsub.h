@@ -90,18 +90,29 @@ class PubSub {
   void publish_event(NotifyMask classes, int logical_db, std::string_view event,
                      std::string_view key);
 
+  // From hold() on, messages are counted as usual but wait here, until they are released or
+  // dropped.
+  void hold() { holds_ = true; }
+  void release();
+  void drop_held();
+  size_t held_bytes() const { return held_.size(); }
+
   const Table& channels(SubscriptionKind kind) const { return tables_[static_cast<size_t>(kind)]; }
   size_t subscribers(SubscriptionKind kind, std::string_view name) const;
 
  private:
   Table& table(SubscriptionKind kind) { return tables_[static_cast<size_t>(kind)]; }
   uint64_t send(std::string_view word, const Channel& to, std::string_view message);
+  uint64_t deliver(const Channel& to, Push& push);
+  void hold_back(SubscriptionKind kind, std::string_view channel, std::string_view message);
   void remove(SubscriptionKind kind, const Subscriptions::Place& place);
 
   const uint64_t seed_;
   Deliveries& deliveries_;
   std::array<Table, kSubscriptionKinds> tables_;
   std::string event_channel_;  // kept, so that an event allocates nothing
+  bool holds_ = false;
+  std::string held_;  // (kind, channel, message)...
 };
 
 }  // namespace holdfast

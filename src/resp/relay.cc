@@ -37,6 +37,13 @@ void Relay::settle(const Dependency& depends_on) {
   if (first && depends_on.committed()) send_committed();
 }
 
+void Relay::drop_pending() {
+  for (; unsettled_ > 0; --unsettled_) {
+    bytes_ -= waiting_.back().message.text->size();
+    waiting_.pop_back();
+  }
+}
+
 void Relay::send_committed() {
   HF_ASSERT(!pending());
   std::erase_if(waiting_, [this](const Waiting& one) {

@@ -35,6 +35,7 @@ class Relay {
   bool pending() const { return unsettled_ > 0; }
   // What was added since the last call waits for `depends_on`, or leaves at once.
   void settle(const Dependency& depends_on);
+  void drop_pending();
   // Once a turn, when nothing is pending.
   void send_committed();
 

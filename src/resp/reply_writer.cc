@@ -53,6 +53,14 @@ void ReplyWriter::error(std::string_view text, bool counted) {
   line('-', text);
 }
 
+std::optional<std::string> ReplyWriter::error_at(const Mark& mark) const {
+  if (error_count_ == mark.errors) return {};
+  std::string reply;
+  out_->copy_from(mark.position, &reply);
+  if (!reply.starts_with('-')) return {};
+  return reply.substr(1, reply.find('\r') - 1);
+}
+
 void ReplyWriter::bulk(const Bytes& bytes) {
   number('$', static_cast<int64_t>(bytes.size()));
   out_->append_shared(bytes);

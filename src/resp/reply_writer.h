@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -59,6 +60,13 @@ class ReplyWriter {
   // Errors written so far, and the first word of the last one: for statistics.
   uint64_t error_count() const { return error_count_; }
   const std::string& last_error_code() const { return last_error_code_; }
+  // The text of the reply that began at the mark, if it is an error. One that only contains errors
+  // is none.
+  struct Mark {
+    uint64_t position, errors;
+  };
+  Mark mark() const { return {out_->position(), error_count_}; }
+  std::optional<std::string> error_at(const Mark& mark) const;
 
  private:
   void line(char kind, std::string_view text);

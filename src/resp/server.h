@@ -44,6 +44,7 @@
 #include "resp/latency.h"
 #include "resp/pubsub.h"
 #include "resp/relay.h"
+#include "resp/rollback.h"
 #include "resp/route.h"
 #include "resp/session.h"
 #include "resp/slowlog.h"
@@ -69,6 +70,8 @@ struct ServerStats {
   Counter writes_paused = 0;        // turns from which on commands that write waited for the log
   Counter messages_from_nodes = 0;  // published there
   Counter replies_held = 0;         // replies that waited for a commit
+  Counter undone_transactions = 0;  // that had written
+  Counter undone_scripts = 0;
   Counter peak_memory = 0;
 };
 
@@ -248,6 +251,7 @@ class Server {
   // effects into the entry of `outer`. Counted, timed and shown to monitors like any other.
   void run_nested(CommandContext& outer, ReplyWriter& reply, const Command& command,
                   std::span<const std::string_view> args, bool in_script);
+  const Rollback& rollback() const { return rollback_; }
   WatchedKeys& watched_keys() { return watched_keys_; }
   BlockedKeys& blocked_keys() { return blocked_keys_; }
   Migrations& migrations() { return *migrations_; }
@@ -483,6 +487,7 @@ class Server {
   // Replies with the reason. A transaction that the command was meant for can't be executed then.
   void refuse(Session& session, const Command* command, std::string_view reason);
   void run(CommandContext& context, int64_t* clock_ns);
+  void run_undoable(CommandContext& context, const Route& route, int64_t* clock_ns);
   // Answers what the handler threw.
   void answer_thrown(CommandContext& context, uint64_t start);
   void record_call(CommandContext& context, uint64_t errors_before, int64_t start_ns,
@@ -517,6 +522,7 @@ class Server {
   Deliveries deliveries_;
   PubSub pubsub_;
   Relay relay_{hooks_.publish};
+  Rollback rollback_{pubsub_, relay_};
   Tracking tracking_;
   const int64_t start_wall_ms_;
   std::string run_id_;

@@ -38,6 +38,8 @@ void Server::trace_reply(CommandContext& context, const CommitPoint& wrote, cons
   if (!wants_reply(session, &context.command)) return;
   TracedCall call{&context.shard(), context.slot(), wrote.seq, 0, times, std::move(reply)};
   call.saw = context.observed().of(call.shard);
+  const auto& undone = call.shard->traces().undone();
+  call.undone = !undone.empty() && undone.front().seq == wrote.seq;
   if (context.observed().committed()) {
     reply_trace(session.reply, call, clock().mono_ns());
     session.flush_soon();

@@ -84,6 +84,7 @@ void reply_trace(ReplyWriter& reply, const TracedCall& call, int64_t answered_ns
   if (!call.shard->replica()->core().alone())
     facts.number("node", call.shard->replica()->core().self().node);
   if (call.wrote != 0) facts.number("seq", call.wrote);
+  if (call.undone) facts.number("undone", 1);
   if (call.wrote == 0 && call.waited) facts.number("waited_for", call.saw);
   const WriteTrace times{call.wrote,           0, {}, call.times.received_ns, call.times.started_ns,
                          call.times.applied_ns};

@@ -25,6 +25,7 @@ struct TracedCall {
   CallTimes times;
   std::string reply;    // encoded
   bool waited = false;  // for the commit of what it saw
+  bool undone = false;  // it failed, and its writes were taken back
 };
 // `answered_ns`: now.
 void reply_trace(ReplyWriter& reply, const TracedCall& call, int64_t answered_ns);

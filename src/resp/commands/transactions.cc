@@ -1,7 +1,8 @@
-// Transactions: MULTI, EXEC, DISCARD, WATCH, UNWATCH.
+// Transactions: MULTI, EXEC, DISCARD, WATCH, UNWATCH, ATOMIC.
 //
 // EXEC runs its queue as one command, so that all effects are one entry of the log: after a crash
-// all of them are there or none. A command of the queue that fails undoes nothing, as in Redis.
+// all of them are there or none. A command of the queue that fails undoes nothing, as in Redis,
+// unless rollback was asked for (resp/rollback.h).
 #include "resp/commands/transactions.h"
 
 #include <string>
@@ -47,6 +48,12 @@ void unwatch(CommandContext& c) {
   c.reply.ok();
 }
 
+// ATOMIC works through its flag, which EXEC sees before it runs the queue.
+void atomic(CommandContext& c) {
+  if (c.outer() == nullptr) return c.fail("ERR ATOMIC without MULTI");
+  c.reply.ok();
+}
+
 }  // namespace
 
 void discard_transaction(Server& server, Session& session) {
@@ -88,9 +95,20 @@ void exec_command(CommandContext& c) {
     return c.reply.null_array();
   }
   c.server.watched_keys().unwatch_all(transaction);
+  const uint64_t start = c.reply.output().position();
   c.reply.array(transaction.commands().size());
+  size_t number = 0;
   for (const Transaction::Queued& queued : transaction.commands()) {
+    ++number;
+    const ReplyWriter::Mark mark = c.reply.mark();
     run_queued(c, *queued.command, transaction.args(queued));
+    if (!c.server.rollback().active()) continue;
+    if (const std::optional<std::string> error = c.reply.error_at(mark)) {
+      c.reply.output().rewind(start);
+      c.fail(std::string(errors::kUndone) + " because of command " + std::to_string(number) + " (" +
+             queued.command->full_name + "): " + *error);
+      break;
+    }
   }
   discard_transaction(c.server, c.session);
 }
@@ -126,6 +144,15 @@ constexpr CommandSpec kCommands[] = {
      .since = "1.2.0",
      .complexity = "Depends on commands in the transaction",
      .summary = "Executes all commands in a transaction."},
+    {.name = "atomic",
+     .arity = 1,
+     .flags = kAnyTime | kFast | kRollsBack,
+     .categories = kCatTransaction,
+     .handler = atomic,
+     .group = "transactions",
+     .since = "0.1.0",
+     .complexity = "O(1)",
+     .summary = "Makes the transaction undo its writes if one of its commands fails."},
     {.name = "discard",
      .arity = 1,
      .flags = kAnyTime | kFast | kAllowBusy,

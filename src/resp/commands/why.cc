@@ -130,6 +130,29 @@ void reply_change(CommandContext& c, const Change& change) {
   facts.end();
 }
 
+// Writes of the key that never reached the log; nothing is said if there were none.
+void undone_facts(CommandContext& c, CountedFacts& facts, size_t wanted) {
+  const std::pair key(c.db(), c.key(1).hash);
+  std::vector<const UndoneWrite*> found;
+  for (const UndoneWrite& write : c.shard().traces().undone()) {
+    if (write.seq > c.shard().commit_seq() || found.size() == wanted) continue;
+    if (std::ranges::find(write.keys, key) != write.keys.end()) found.push_back(&write);
+  }
+  if (found.empty()) return;
+  facts.name("undone");
+  c.reply.array(found.size());
+  for (const UndoneWrite* undone : found) {
+    CountedFacts each(c.reply);
+    each.number("seq", undone->seq);
+    each.number("time_ms", static_cast<uint64_t>(undone->wall_ms));
+    if (const WriteTrace* write = c.shard().traces().write(undone->seq)) {
+      origin_facts(c.server, each, *write);
+    }
+    each.text("error", undone->error);
+    each.end();
+  }
+}
+
 // WHY key [count]
 void why_command(CommandContext& c) {
   int64_t wanted = 10;
@@ -150,6 +173,7 @@ void why_command(CommandContext& c) {
   facts.name("writes");
   c.reply.array(search.changes().size());
   for (const Change& change : search.changes()) reply_change(c, change);
+  undone_facts(c, facts, static_cast<size_t>(wanted));
   facts.end();
 }
 

@@ -143,6 +143,7 @@ TEST_CASE("options: a value other than the default round-trips") {
       {"gateway.connections", "2"},
       {"gateway.retry_ms", "100"},
       {"gateway.queue_bytes", "1048576"},
+      {"transaction.rollback", "yes"},
       {"script.busy_ms", "100"},
       {"slowlog.slower_than_us", "-1"},
       {"slowlog.max_len", "0"},
