@@ -13,9 +13,15 @@ constexpr int64_t kCalmMs = 60'000;
 constexpr int64_t kStepMs = 100;
 constexpr uint64_t kIdleCheckpoints = 30;  // between two looks, with nothing new to be covered
 
+void expect_nothing_undone(std::string_view bytes, const std::string& where) {
+  if (bytes.find(Workload::kUndone) == std::string_view::npos) return;
+  throw Violation("C15: a value of an undone transaction is in " + where);
+}
+
 std::map<std::string, uint64_t> hashes_of(const Keyspace& keyspace) {
   std::map<std::string, uint64_t> hashes;
   for (const auto& [key, value] : contents(keyspace)) {
+    expect_nothing_undone(value, key.second);
     hashes[std::to_string(key.first) + " " + key.second] = std::hash<std::string>()(value);
   }
   return hashes;
@@ -59,6 +65,13 @@ void ClusterWorld::look_at_log(const ClusterNode& node, Shard& shard, const Repl
     throw Violation("C2: " + node.host() + " committed another entry " +
                     std::to_string(committed.seq) + " of shard " + std::to_string(shard.id()) +
                     " than was committed before");
+  }
+  while (seen.searched < committed.seq) {
+    if (!core.tail().in_memory(++seen.searched)) continue;  // to read the disk would change the run
+    const Result<LogSlice> slice = core.tail().slice(seen.searched, 1 << 20);
+    if (!slice.ok()) continue;
+    expect_nothing_undone(*slice.value().entries.together(), "the log of " + node.host());
+    seen.searched = std::clamp(slice.value().last.seq, seen.searched, committed.seq);
   }
   if (core.serving() && core.epoch() > seen.newest_epoch) {
     if (seen.newest_epoch != 0) mark("failovers");

@@ -16,7 +16,8 @@ ClusterWorld::ClusterWorld(uint64_t seed)
     : seed_(seed),
       random_(seed),
       net_(reactor_, random_),
-      workload_(std::make_unique<Workload>(random_, seed >= kMoving && seed % 2 == 0)) {
+      workload_(
+          std::make_unique<Workload>(random_, seed >= kMoving && seed % 2 == 0, rolls_back())) {
   if (seed < kClusters) {
     make_group();
   } else {
@@ -285,6 +286,7 @@ void ClusterWorld::run() {
   if (!wrong.empty()) throw Violation("C1: " + wrong);
   if (workload_->undecided()) mark("histories without a verdict");
   marks_["acknowledged"] += workload_->acknowledged();
+  marks_["transactions and scripts undone"] += workload_->undone();
   marks_["refused"] += workload_->refused();
   marks_["refused: the device is full"] += workload_->refused_by_full_device();
   marks_["unknown outcomes"] += workload_->unknown();

@@ -34,6 +34,8 @@
 //       but where the coordinators say what is missing
 //   C11 a log of an application has what that was answered (log_writer.h)
 //   C14 a feed tells all changes, each once (feed_reader.h)
+//   C15 what an undone transaction wrote is in no keyspace, so in no feed, and in no log, which
+//       is what backups and followers are made from
 //   C9  what coordinators tell of the map is never older than what they told (coordinator_client.h)
 // A broken oracle throws Violation.
 #pragma once
@@ -148,6 +150,7 @@ class ClusterWorld {
   void look();
   void look_at(const ClusterNode& node, Shard& shard);
   void look_at_log(const ClusterNode& node, Shard& shard, const ReplicaCore& core);
+  bool rolls_back() const { return seed_ % 5 < 2; }  // by the setting; otherwise by ATOMIC
   void compare_contents(const ClusterNode& node, Shard& shard);
   void watch_checkpoints(const ClusterNode& node, const Shard& shard);
   void look_at_map();
@@ -194,6 +197,7 @@ class ClusterWorld {
     Told told;                          // C7
     std::map<Epoch, View> views;        // C8
     Epoch newest_epoch = 0;
+    Seq searched = 0;    // C15
     Epoch last_led = 0;  // what describe() tells of
   };
   std::map<ShardId, Seen> seen_;

@@ -69,6 +69,7 @@ const std::vector<std::string> kMarks = {
     "stalled disks",
     "stopped in order",
     "suffixes truncated",
+    "transactions and scripts undone",
     "unknown outcomes",
     "views",
     "wall clock steps",

@@ -40,7 +40,8 @@ std::vector<Value> values_of(const Reply& reply) {
 
 }  // namespace
 
-Workload::Workload(Random& random, bool one_slot) : random_(random), one_slot_(one_slot) {
+Workload::Workload(Random& random, bool one_slot, bool rollback)
+    : random_(random), one_slot_(one_slot), rollback_(rollback) {
   const auto some = [&](uint64_t most) { return random_.below(most + 1); };
   add("register", ObjectKind::kRegister, 2 + some(4), 1);
   add("group", ObjectKind::kRegister, some(2), 3);
@@ -202,7 +203,21 @@ Asked Workload::ask_transaction(uint32_t client) {
     const history::KeyId key = lists_[random_.below(lists_.size())].first;
     steps.push_back(random_.one_in(2) ? Step::append(key, next_value_++) : Step::read(key));
   }
-  return transaction(client, steps);
+  Asked asked = transaction(client, steps);
+  if (fails_next()) make_fail(&asked, lists_[0].second);
+  return asked;
+}
+
+// Adds a write to `list`, and behind it a command that fails on a list, to a transaction.
+void Workload::make_fail(Asked* asked, const std::string& list) {
+  auto& requests = asked->requests;
+  requests.insert(requests.end() - 1, {{"RPUSH", list, std::string(kUndone)}, {"INCR", list}});
+  if (!rollback_) requests.insert(requests.end() - 1, std::vector<std::string>{"ATOMIC"});
+  asked->answered = [this, inner = asked->answered](std::span<const Reply> got) {
+    if (!got.back().error()) unexpected(got.back());
+    if (got.back().text.starts_with("EXECABORT Transaction undone")) ++undone_;
+    inner(got);
+  };
 }
 
 Asked Workload::transaction(uint32_t client, const std::vector<Step>& steps) {
@@ -257,6 +272,7 @@ Asked Workload::stir() {
       words = {"EVAL",    "redis.call('incr',KEYS[1]); return redis.call('rpush',KEYS[2],ARGV[1])",
                "2",       key + "n",
                key + "l", number};
+      if (fails_next()) return failing_script(key);
       break;
     default:
       words = {"LTRIM", key + "l", "-10", "-1"};
@@ -275,6 +291,34 @@ Asked Workload::stir() {
     }
   };
   return {{std::move(words)}, answered};
+}
+
+// Changes all keys that are stirred under this tag, and ends with an error.
+Asked Workload::failing_script(const std::string& tag) {
+  const std::string script = R"(
+      local k, v = KEYS[1], ARGV[1]
+      redis.call('incr', k .. 'n')
+      redis.call('set', k .. 's', v)
+      redis.call('hset', k .. 'h', 'f1', v)
+      redis.call('zpopmin', k .. 'z', 3)
+      redis.call('zadd', k .. 'z', 1, v)
+      redis.call('xadd', k .. 'x', 'MAXLEN', 2, '*', 'f', v)
+      redis.call('setrange', k .. 'b', 10, v)
+      redis.call('lpush', k .. 'l', v)
+      redis.call('del', k .. 'b', k .. 'h')
+      return redis.error_reply('ERR on purpose'))";
+  Asked asked;
+  asked.requests = {{"EVAL", script, "1", tag, std::string(kUndone)}};
+  if (!rollback_) asked.requests = {{"MULTI"}, {"ATOMIC"}, asked.requests[0], {"EXEC"}};
+  asked.answered = [this](std::span<const Reply> got) {
+    const Reply& reply = got.back();
+    if (reply.text.ends_with("on purpose")) {
+      ++undone_;
+    } else if (!refused(reply) && !outcome_unknown(reply)) {
+      unexpected(reply);
+    }
+  };
+  return asked;
 }
 
 // --- answers ---

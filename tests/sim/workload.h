@@ -32,8 +32,12 @@ struct Asked {
 class Workload {
  public:
   // Draws how many objects there are and what is asked how often. `random` outlives it.
-  // `one_slot`: that all of them are in.
-  Workload(Random& random, bool one_slot);
+  // `one_slot`: that all of them are in. `rollback`: the nodes have transaction.rollback on.
+  Workload(Random& random, bool one_slot, bool rollback);
+
+  // One in three transactions and scripts fails, after writing this.
+  static constexpr std::string_view kUndone = "was undone";
+  uint64_t undone() const { return undone_; }
 
   Asked next(uint32_t client);
   // Of an object that others write often.
@@ -76,6 +80,9 @@ class Workload {
   Asked ask_transaction(uint32_t client);
   Asked transaction(uint32_t client, const std::vector<history::Step>& steps);
   Asked stir();
+  bool fails_next() { return ++may_fail_ % 3 == 0; }
+  void make_fail(Asked* asked, const std::string& list);
+  Asked failing_script(const std::string& tag);
   Asked read(uint32_t client, const Object& object);
   Asked read_whole(uint32_t client, const Object& object);
   void note_refusal(const Reply& reply);
@@ -83,7 +90,8 @@ class Workload {
   void take_transaction(history::TransactionId id, std::span<const Reply> replies);
 
   Random& random_;
-  const bool one_slot_;
+  const bool one_slot_, rollback_;
+  uint64_t may_fail_ = 0, undone_ = 0;
   history::History history_;
   history::TransactionHistory transactions_;
   std::vector<Object> objects_;
