@@ -19,6 +19,7 @@ copies    a copy of all data from Redis, to Redis and from its file, beside a Re
           SETs beside a backup
 wal       logs for applications, beside fio and the log alone
 few       durable SETs of 1 to 16 clients, one at a time, beside Redis with appendfsync always
+rollback  processor time of a transaction with transaction.rollback and without; not by default
 against   this build beside another one, --against PROGRAM: processor time a command, and memory;
           not by default
 
@@ -40,7 +41,7 @@ import subprocess
 import sys
 import tempfile
 
-from benchmark.against import against
+from benchmark.against import against, rollback
 from benchmark.copies import copies
 from benchmark.few import few
 from benchmark.gateway import gateway
@@ -57,8 +58,9 @@ from benchmark.tls import tls
 from benchmark.wal import wal
 
 SECTIONS = {s.__name__: s for s in (volatile, durable, suite, gateway, replicated, restart, latency,
-                                    memory, large, scrape, tls, copies, wal, few, against)}
-RUNS = {"large": 3, "few": 9, "against": 11}  # of the others: 5
+                                    memory, large, scrape, tls, copies, wal, few, rollback,
+                                    against)}
+RUNS = {"large": 3, "few": 9, "rollback": 11, "against": 11}  # of the others: 5
 
 
 def parse() -> argparse.Namespace:
@@ -68,7 +70,8 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--durable", dest="section", action="append_const", const="durable",
                         help="the same as --section durable")
     parser.add_argument("--against", metavar="PROGRAM", help="another holdfast: section against")
-    parser.add_argument("--runs", type=int, help="default: 5; large 3, few 9, against 11 pairs")
+    parser.add_argument("--runs", type=int,
+                        help="default: 5; large 3, few 9, rollback and against 11 pairs")
     parser.add_argument("--requests", type=int, default=2_000_000,
                         help="of a pipelined case; the others do a share of it")
     parser.add_argument("--keys", type=int, default=1_000_000)
@@ -92,7 +95,7 @@ def parse() -> argparse.Namespace:
     if options.against and not options.section:
         options.section = ["against"]
     elif not options.section:
-        options.section = ["volatile", "durable", "suite"] if options.only else list(SECTIONS)[:-1]
+        options.section = ["volatile", "durable", "suite"] if options.only else list(SECTIONS)[:-2]
         if options.skip_memory and not options.only:
             options.section.remove("memory")
     return options

@@ -1,4 +1,5 @@
 """Section against: this build beside another program, by the server's processor time a command.
+Section rollback: this build with and without transaction.rollback, by the same measure.
 
 Other work on the machine changes that much less than the time that passes. A copy of the same
 program shows what is noise. Quicker: --only "SET P=16" --runs 5 --requests 400000 --keys 100000.
@@ -12,11 +13,11 @@ from benchmark.memory import resident
 from benchmark.servers import ROOT, Rival, benchmark, fail, fill, start_holdfast
 from benchmark.speed import Case, load_all, turns, wanted
 
-TESTS = ["set", "get", "incr", "lpush", "lpop", "hset", "sadd", "zadd", "mset"]
+TESTS = ["set", "get", "incr", "lpush", "lpop", "hset", "sadd", "zadd", "mset", "multi"]
 # Commands in a pipeline: share of --requests. So many take about as long.
 PIPELINES = {16: 0.25, 1: 0.05}
 CASES: list[Case] = [(f"{test.upper()} P={p}", ["-t", test, "-P", str(p)],
-                      share * (0.2 if test == "mset" else 1))
+                      share * (0.2 if test in ("mset", "multi") else 1))
                      for p, share in PIPELINES.items() for test in TESTS]
 
 
@@ -42,11 +43,11 @@ def us_a_command(server: Rival, args: list[str], requests: int, keys: int) -> fl
     return (server.processor_s() - before) / requests * 1e6
 
 
-def compare(servers: list[Rival], options: argparse.Namespace) -> None:
+def compare(servers: list[Rival], options: argparse.Namespace, cases: list[Case]) -> None:
     head = f"{'us a command':<16}{'this':>9}{'other':>9}{'ratio':>8}{'95 % interval':>16}"
     print(head + "\n" + "-" * len(head), flush=True)
     load_all(servers, options)
-    for name, args, share in wanted(CASES, options.only):
+    for name, args, share in wanted(cases, options.only):
         used: dict[str, list[float]] = {server.name: [] for server in servers}
         for server in turns(servers, options.runs):
             used[server.name].append(
@@ -55,6 +56,21 @@ def compare(servers: list[Rival], options: argparse.Namespace) -> None:
         mean, low, high = interval([a / b for a, b in zip(ours, theirs)])
         print(f"{name:<16}{statistics.median(ours):>9.2f}{statistics.median(theirs):>9.2f}"
               f"{mean:>8.3f}{low:>9.3f}-{high:.3f}", flush=True)
+
+
+def rollback(options: argparse.Namespace, directory: pathlib.Path) -> None:
+    print("\nrollback: the server's processor time for MULTI, SET, INCR, HSET, EXEC with "
+          f"transaction.rollback (this) and without (other); {options.runs} pairs of runs")
+    if options.runs < 2:
+        fail("--section rollback wants two --runs or more: an interval has two ends")
+    for durable in (True, False):
+        print(f"\nengine {'disk, durable' if durable else 'mem'}\n")
+        servers = [start_holdfast(directory, durable,
+                                  [*options.holdfast_set, f"transaction.rollback={on}"],
+                                  f"{on}-{durable}") for on in ("yes", "no")]
+        compare(servers, options, [case for case in CASES if case[0].startswith("MULTI")])
+        for server in servers:
+            server.stop()
 
 
 def against(options: argparse.Namespace, directory: pathlib.Path) -> None:
@@ -75,7 +91,7 @@ def against(options: argparse.Namespace, directory: pathlib.Path) -> None:
     for durable in (True, False):
         print(f"\nengine {'disk, durable' if durable else 'mem'}\n")
         servers = [start(name, durable) for name in programs]
-        compare(servers, options)
+        compare(servers, options, CASES)
         for server in servers:
             server.stop()
     if options.only or options.skip_memory:

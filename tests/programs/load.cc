@@ -51,7 +51,7 @@ struct Options {
 // Stands for a number below -r, another one each time.
 constexpr std::string_view kRandom = "__rand_int__";
 
-Words command(const Options& options) {
+Words command(const Options& options, const std::string& name) {
   const std::string any(kRandom), value(options.bytes, 'x');
   std::map<std::string, Words> tests = {
       {"ping_inline", {"PING"}},
@@ -76,11 +76,11 @@ Words command(const Options& options) {
       {"wal_append", {"WAL", "APPEND", "load", "RECORDS", "1", value}},
   };
   for (int i = 0; i < 10; ++i) tests["mset"].insert(tests["mset"].end(), {"key:" + any, value});
-  const auto found = tests.find(options.test);
+  const auto found = tests.find(name);
   if (found != tests.end()) return found->second;
   std::string known;
   for (const auto& test : tests) known += " " + test.first;
-  fail("no test '" + options.test + "'; there are" + known);
+  fail("no test '" + name + "'; there are multi" + known);
 }
 
 std::string encoded(const Words& words) {
@@ -89,6 +89,15 @@ std::string encoded(const Words& words) {
     out += "$" + std::to_string(word.size()) + "\r\n" + word + "\r\n";
   }
   return out;
+}
+
+// One request of the test. That of "multi" is a transaction of three writes, with five answers.
+std::string request_of(const Options& options) {
+  if (options.test == "ping_inline") return "PING\r\n";
+  if (options.test != "multi") return encoded(command(options, options.test));
+  std::string writes;
+  for (const char* name : {"set", "incr", "hset"}) writes += encoded(command(options, name));
+  return encoded({"MULTI"}) + writes + encoded({"EXEC"});
 }
 
 // Counts whole answers in a stream that comes in pieces.
@@ -180,7 +189,7 @@ class Client {
         batch_[place + digit] = static_cast<char>('0' + number % 10);
       }
     }
-    awaited_ = options.pipeline + (options.wait > 0);
+    awaited_ = options.pipeline * (options.test == "multi" ? 5 : 1) + (options.wait > 0);
     sent_ = Clock::now();
     for (std::string_view left = batch_; !left.empty();) {
       const ssize_t wrote = ssl_ == nullptr
@@ -227,8 +236,7 @@ struct Outcome {
 
 Outcome run(const Options& options) {
   const int epoll = epoll_create1(0);
-  const std::string request =
-      options.test == "ping_inline" ? "PING\r\n" : encoded(command(options));
+  const std::string request = request_of(options);
   SSL_CTX* const tls = options.tls ? SSL_CTX_new(TLS_client_method()) : nullptr;
   std::vector<Client> clients;
   clients.reserve(static_cast<size_t>(options.clients));
