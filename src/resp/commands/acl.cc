@@ -219,58 +219,48 @@ constexpr uint32_t kPlain = kNoScript | kLoading | kStale;
 constexpr uint32_t kPrivileged = kPlain | kAdmin;
 constexpr std::string_view kPerUser = "O(N). Where N is the number of configured users.";
 
-constexpr CommandSpec row(std::string_view name, int arity, uint32_t flags, Handler handler,
-                          std::string_view complexity, std::string_view summary,
-                          std::string_view syntax = {}, std::string_view since = "6.0.0") {
-  return {.name = name,
-          .arity = arity,
-          .flags = flags,
-          .handler = handler,
-          .group = "server",
-          .since = since,
-          .complexity = complexity,
-          .summary = summary,
-          .syntax = syntax};
-}
-
 constexpr CommandSpec kSubcommands[] = {
-    row("cat", -2, kPlain, categories, "O(1) since the categories and commands are a fixed set.",
-        "Lists the ACL categories, or the commands inside a category.", "[category]"),
-    row("deluser", -3, kPrivileged, delete_users,
-        "O(1) amortized time considering the typical user.",
-        "Deletes ACL users, and terminates their connections.", "username [username ...]"),
-    row("dryrun", -4, kPrivileged, dry_run, "O(1).",
+    kServerRows.row("cat", -2, kPlain, {}, categories, "6.0.0",
+                    "O(1) since the categories and commands are a fixed set.",
+                    "Lists the ACL categories, or the commands inside a category.", "[category]"),
+    kServerRows.row("deluser", -3, kPrivileged, {}, delete_users, "6.0.0",
+                    "O(1) amortized time considering the typical user.",
+                    "Deletes ACL users, and terminates their connections.",
+                    "username [username ...]"),
+    kServerRows.row(
+        "dryrun", -4, kPrivileged, {}, dry_run, "7.0.0", "O(1).",
         "Simulates the execution of a command by a user, without executing the command.",
-        "username command [arg [arg ...]]", "7.0.0"),
-    row("genpass", -2, kPlain, generate_password, "O(1)",
+        "username command [arg [arg ...]]"),
+    kServerRows.row(
+        "genpass", -2, kPlain, {}, generate_password, "6.0.0", "O(1)",
         "Generates a pseudorandom, secure password that can be used to identify ACL users.",
         "[bits]"),
-    row("getuser", 3, kPrivileged, get_user,
+    kServerRows.row(
+        "getuser", 3, kPrivileged, {}, get_user, "6.0.0",
         "O(N). Where N is the number of password, command and pattern rules that the user has.",
         "Lists the ACL rules of a user.", "username"),
-    row("help", 2, kLoading | kStale, help, "O(1)",
-        "Returns helpful text about the different subcommands."),
-    row("list", 2, kPrivileged, list, kPerUser, "Dumps the effective rules in ACL file format."),
-    row("load", 2, kPrivileged, load, kPerUser, "Reloads the rules from the configured ACL file."),
-    row("log", -2, kPrivileged, log, "O(N) with N being the number of entries shown.",
-        "Lists recent security events generated due to ACL rules.", "[count | RESET]"),
-    row("save", 2, kPrivileged, save, kPerUser,
-        "Saves the effective ACL rules in the configured ACL file."),
-    row("setuser", -3, kPrivileged, set_user, "O(N). Where N is the number of rules provided.",
-        "Creates and modifies an ACL user and its rules.", "username [rule [rule ...]]"),
-    row("users", 2, kPrivileged, users, kPerUser, "Lists all ACL users."),
-    row("whoami", 2, kPlain, who_am_i, "O(1)",
-        "Returns the authenticated username of the current connection."),
+    kServerRows.help(help, "6.0.0"),
+    kServerRows.row("list", 2, kPrivileged, {}, list, "6.0.0", kPerUser,
+                    "Dumps the effective rules in ACL file format."),
+    kServerRows.row("load", 2, kPrivileged, {}, load, "6.0.0", kPerUser,
+                    "Reloads the rules from the configured ACL file."),
+    kServerRows.row("log", -2, kPrivileged, {}, log, "6.0.0",
+                    "O(N) with N being the number of entries shown.",
+                    "Lists recent security events generated due to ACL rules.", "[count | RESET]"),
+    kServerRows.row("save", 2, kPrivileged, {}, save, "6.0.0", kPerUser,
+                    "Saves the effective ACL rules in the configured ACL file."),
+    kServerRows.row("setuser", -3, kPrivileged, {}, set_user, "6.0.0",
+                    "O(N). Where N is the number of rules provided.",
+                    "Creates and modifies an ACL user and its rules.",
+                    "username [rule [rule ...]]"),
+    kServerRows.row("users", 2, kPrivileged, {}, users, "6.0.0", kPerUser, "Lists all ACL users."),
+    kServerRows.row("whoami", 2, kPlain, {}, who_am_i, "6.0.0", "O(1)",
+                    "Returns the authenticated username of the current connection."),
 };
 
 constexpr CommandSpec kCommands[] = {
-    {.name = "acl",
-     .arity = -2,
-     .group = "server",
-     .since = "6.0.0",
-     .complexity = "Depends on subcommand.",
-     .summary = "A container for Access List Control commands.",
-     .subcommands = kSubcommands},
+    kServerRows.container("acl", kSubcommands, "6.0.0",
+                          "A container for Access List Control commands."),
 };
 
 }  // namespace

@@ -197,21 +197,6 @@ void help(Caller& c) {
 constexpr uint32_t kPlain = kNoScript | kLoading | kStale;
 constexpr uint32_t kPrivileged = kPlain | kAdmin;
 
-constexpr CommandSpec row(std::string_view name, int arity, uint32_t flags, Handler handler,
-                          std::string_view since, std::string_view complexity,
-                          std::string_view summary, std::string_view syntax = {}) {
-  return {.name = name,
-          .arity = arity,
-          .flags = flags,
-          .categories = kCatConnection,
-          .handler = handler,
-          .group = "connection",
-          .since = since,
-          .complexity = complexity,
-          .summary = summary,
-          .syntax = syntax};
-}
-
 constexpr std::string_view kAllClients = "O(N) where N is the number of client connections";
 constexpr std::string_view kAllPaused = "O(N) Where N is the number of paused clients";
 constexpr std::string_view kSomeUnblock = "O(log N) where N is the number of client connections";
@@ -222,57 +207,62 @@ constexpr std::string_view kKillSyntax =
     "[ADDR ip:port] | [LADDR ip:port] | [SKIPME <YES | NO>] | [MAXAGE maxage] ...]>>";
 
 constexpr CommandSpec kSubcommands[] = {
-    row("caching", 3, kPlain, client_caching, "6.0.0", "O(1)",
-        "Instructs the server whether to track the keys in the next request.", "<YES | NO>"),
-    row("getname", 2, kPlain, get_name, "2.6.9", "O(1)", "Returns the name of the connection."),
-    row("getredir", 2, kPlain, client_getredir, "6.0.0", "O(1)",
+    kConnectionRows.row("caching", 3, kPlain, {}, client_caching, "6.0.0", "O(1)",
+                        "Instructs the server whether to track the keys in the next request.",
+                        "<YES | NO>"),
+    kConnectionRows.row("getname", 2, kPlain, {}, get_name, "2.6.9", "O(1)",
+                        "Returns the name of the connection."),
+    kConnectionRows.row(
+        "getredir", 2, kPlain, {}, client_getredir, "6.0.0", "O(1)",
         "Returns the client ID to which the connection's tracking notifications are redirected."),
-    row("help", 2, kLoading | kStale, help, "5.0.0", "O(1)",
-        "Returns helpful text about the different subcommands."),
-    row("id", 2, kPlain, id, "5.0.0", "O(1)", "Returns the unique client ID of the connection."),
-    row("info", 2, kPlain, info, "6.2.0", "O(1)", "Returns information about the connection."),
-    row("kill", -3, kPrivileged, kill_clients, "2.4.0", kAllClients, "Terminates open connections.",
-        kKillSyntax),
-    row("import-source", 3, kPrivileged, import_source, "8.1.0", "O(1)",
-        "Marks this connection as one that brings data from elsewhere.", "<ON | OFF>"),
-    row("list", -2, kPrivileged, list, "2.4.0", kAllClients, "Lists open connections.",
+    kConnectionRows.help(help, "5.0.0"),
+    kConnectionRows.row("id", 2, kPlain, {}, id, "5.0.0", "O(1)",
+                        "Returns the unique client ID of the connection."),
+    kConnectionRows.row("info", 2, kPlain, {}, info, "6.2.0", "O(1)",
+                        "Returns information about the connection."),
+    kConnectionRows.row("kill", -3, kPrivileged, {}, kill_clients, "2.4.0", kAllClients,
+                        "Terminates open connections.", kKillSyntax),
+    kConnectionRows.row("import-source", 3, kPrivileged, {}, import_source, "8.1.0", "O(1)",
+                        "Marks this connection as one that brings data from elsewhere.",
+                        "<ON | OFF>"),
+    kConnectionRows.row(
+        "list", -2, kPrivileged, {}, list, "2.4.0", kAllClients, "Lists open connections.",
         "[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID client-id [client-id ...]]"),
-    row("no-evict", 3, kPrivileged, no_evict, "7.0.0", "O(1)",
-        "Sets the client eviction mode of the connection.", "<ON | OFF>"),
-    row("no-touch", 3, kPlain, no_touch, "7.2.0", "O(1)",
+    kConnectionRows.row("no-evict", 3, kPrivileged, {}, no_evict, "7.0.0", "O(1)",
+                        "Sets the client eviction mode of the connection.", "<ON | OFF>"),
+    kConnectionRows.row(
+        "no-touch", 3, kPlain, {}, no_touch, "7.2.0", "O(1)",
         "Controls whether commands sent by the client affect the LRU/LFU of accessed keys.",
         "<ON | OFF>"),
-    row("pause", -3, kPrivileged, pause, "2.9.50", "O(1)", "Suspends commands processing.",
-        "timeout [WRITE | ALL]"),
-    row("reply", 3, kPlain, reply_mode, "3.2.0", "O(1)",
-        "Instructs the server whether to reply to commands.", "<ON | OFF | SKIP>"),
-    row("setinfo", 4, kPlain, set_info, "7.2.0", "O(1)",
-        "Sets information specific to the client or connection.",
-        "<LIB-NAME libname | LIB-VER libver>"),
-    row("setname", 3, kPlain, set_name, "2.6.9", "O(1)", "Sets the connection name.",
-        "connection-name"),
-    row("tracking", -3, kPlain, client_tracking, "6.0.0",
+    kConnectionRows.row("pause", -3, kPrivileged, {}, pause, "2.9.50", "O(1)",
+                        "Suspends commands processing.", "timeout [WRITE | ALL]"),
+    kConnectionRows.row("reply", 3, kPlain, {}, reply_mode, "3.2.0", "O(1)",
+                        "Instructs the server whether to reply to commands.", "<ON | OFF | SKIP>"),
+    kConnectionRows.row("setinfo", 4, kPlain, {}, set_info, "7.2.0", "O(1)",
+                        "Sets information specific to the client or connection.",
+                        "<LIB-NAME libname | LIB-VER libver>"),
+    kConnectionRows.row("setname", 3, kPlain, {}, set_name, "2.6.9", "O(1)",
+                        "Sets the connection name.", "connection-name"),
+    kConnectionRows.row(
+        "tracking", -3, kPlain, {}, client_tracking, "6.0.0",
         "O(1). Some options may introduce additional complexity.",
         "Controls server-assisted client-side caching for the connection.",
         "<ON | OFF> [REDIRECT client-id] [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] "
         "[OPTOUT] [NOLOOP]"),
-    row("trackinginfo", 2, kPlain, client_tracking_info, "6.2.0", "O(1)",
+    kConnectionRows.row(
+        "trackinginfo", 2, kPlain, {}, client_tracking_info, "6.2.0", "O(1)",
         "Returns information about server-assisted client-side caching for the connection."),
-    row("unblock", -3, kPrivileged, unblock, "5.0.0", kSomeUnblock,
+    kConnectionRows.row(
+        "unblock", -3, kPrivileged, {}, unblock, "5.0.0", kSomeUnblock,
         "Unblocks a client blocked by a blocking command from a different connection.",
         "client-id [TIMEOUT | ERROR]"),
-    row("unpause", 2, kPrivileged, unpause, "6.2.0", kAllPaused,
-        "Resumes processing commands from paused clients."),
+    kConnectionRows.row("unpause", 2, kPrivileged, {}, unpause, "6.2.0", kAllPaused,
+                        "Resumes processing commands from paused clients."),
 };
 
 constexpr CommandSpec kCommands[] = {
-    {.name = "client",
-     .arity = -2,
-     .group = "connection",
-     .since = "2.4.0",
-     .complexity = "Depends on subcommand.",
-     .summary = "A container for client connection commands.",
-     .subcommands = kSubcommands},
+    kConnectionRows.container("client", kSubcommands, "2.4.0",
+                              "A container for client connection commands."),
 };
 
 }  // namespace

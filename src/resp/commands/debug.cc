@@ -274,14 +274,8 @@ void debug(CommandContext& c) {
 }
 
 constexpr CommandSpec kCommands[] = {
-    {.name = "debug",
-     .arity = -2,
-     .flags = kAdmin | kNoScript | kLoading | kStale,
-     .handler = debug,
-     .group = "server",
-     .since = "1.0.0",
-     .complexity = "Depends on subcommand.",
-     .summary = "A container for debugging commands."},
+    kServerRows.row("debug", -2, kAdmin | kNoScript | kLoading | kStale, {}, debug, "1.0.0",
+                    "Depends on subcommand.", "A container for debugging commands."),
 };
 
 }  // namespace

@@ -4,7 +4,7 @@
 #include <span>
 #include <string_view>
 
-#include "resp/command.h"
+#include "resp/commands/rows.h"
 
 namespace holdfast {
 
@@ -15,35 +15,20 @@ inline constexpr uint32_t kManagesDevices = kAdmin | kNoScript | kNoMulti;
 constexpr CommandSpec device_row(std::string_view name, int arity, uint32_t flags, Handler handler,
                                  std::string_view complexity, std::string_view summary,
                                  std::string_view syntax = {}) {
-  CommandSpec row = {.name = name,
-                     .arity = arity,
-                     .flags = flags,
-                     .handler = handler,
-                     .group = "server",
-                     .since = "0.1.0",  // of Holdfast
-                     .complexity = complexity,
-                     .summary = summary,
-                     .syntax = syntax};
+  CommandSpec row =
+      kServerRows.row(name, arity, flags, {}, handler, "0.1.0", complexity, summary, syntax);
   if ((flags & (kOnWal | kOnVolume)) != 0) row.keys = {KeySpec::range(kKeyNotKey, 2, 2)};
   return row;
 }
 
-constexpr CommandSpec device_help(Handler handler) {
-  return device_row("help", 2, kLoading | kStale, handler, "O(1)",
-                    "Returns helpful text about the different subcommands.");
-}
+constexpr CommandSpec device_help(Handler handler) { return kServerRows.help(handler, "0.1.0"); }
 
 constexpr CommandSpec device_container(std::string_view name, uint32_t flags,
                                        std::string_view summary,
                                        std::span<const CommandSpec> subcommands) {
-  return {.name = name,
-          .arity = -2,
-          .flags = flags,
-          .group = "server",
-          .since = "0.1.0",
-          .complexity = "Depends on subcommand.",
-          .summary = summary,
-          .subcommands = subcommands};
+  CommandSpec row = kServerRows.container(name, subcommands, "0.1.0", summary);
+  row.flags = flags;
+  return row;
 }
 
 }  // namespace holdfast

@@ -129,45 +129,32 @@ void restore_command(CommandContext& c) {
 }
 
 constexpr CommandSpec kCommands[] = {
-    {"dump",
-     2,
-     kReadonly,
-     kCatKeyspace,
-     {KeySpec::range(kKeyRO | kKeyAccess, 1, 1)},
-     dump_command,
-     "generic",
-     "2.6.0",
-     "O(1) to access the key and additional O(N*M) to serialize it, where N is the number of Redis "
-     "objects composing the value and M their average size. For small string values the time "
-     "complexity is thus O(1)+O(1*M) where M is small, so simply O(1).",
-     "Return a serialized version of the value stored at the specified key.",
-     "key"},
-    {"restore",
-     -4,
-     kWrite | kDenyOom,
-     kCatKeyspace | kCatDangerous,
-     {KeySpec::range(kKeyOW | kKeyUpdate, 1, 1)},
-     restore_command,
-     "generic",
-     "2.6.0",
-     "O(1) to create the new key and additional O(N*M) to reconstruct the serialized value, where "
-     "N is the number of Redis objects composing the value and M their average size. For small "
-     "string values the time complexity is thus O(1)+O(1*M) where M is small, so simply O(1). "
-     "However for sorted set values the complexity is O(N*M*log(N)) because inserting values into "
-     "sorted sets is O(log(N)).",
-     "Create a key using the provided serialized value, previously obtained using DUMP.",
-     "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]"},
-    {.name = "restore-asking",
-     .arity = -4,
-     .flags = kWrite | kDenyOom | kAsking,
-     .categories = kCatKeyspace | kCatDangerous,
-     .keys = {KeySpec::range(kKeyOW | kKeyUpdate, 1, 1)},
-     .handler = restore_command,
-     .group = "server",
-     .since = "3.0.0",
-     .complexity = "As of RESTORE.",
-     .summary = "An internal command for migrating keys in a cluster.",
-     .syntax = "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]"},
+    kGenericRows.row(
+        "dump", 2, kReadonly, {KeySpec::range(kKeyRO | kKeyAccess, 1, 1)}, dump_command, "2.6.0",
+        "O(1) to access the key and additional O(N*M) to serialize it, where N is the number of "
+        "Redis "
+        "objects composing the value and M their average size. For small string values the time "
+        "complexity is thus O(1)+O(1*M) where M is small, so simply O(1).",
+        "Return a serialized version of the value stored at the specified key.", "key"),
+    kGenericRows.in(kCatKeyspace | kCatDangerous)
+        .row("restore", -4, kWrite | kDenyOom, {KeySpec::range(kKeyOW | kKeyUpdate, 1, 1)},
+             restore_command, "2.6.0",
+             "O(1) to create the new key and additional O(N*M) to reconstruct the serialized "
+             "value, where "
+             "N is the number of Redis objects composing the value and M their average size. For "
+             "small "
+             "string values the time complexity is thus O(1)+O(1*M) where M is small, so simply "
+             "O(1). "
+             "However for sorted set values the complexity is O(N*M*log(N)) because inserting "
+             "values into "
+             "sorted sets is O(log(N)).",
+             "Create a key using the provided serialized value, previously obtained using DUMP.",
+             "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]"),
+    kServerRows.in(kCatKeyspace | kCatDangerous)
+        .row("restore-asking", -4, kWrite | kDenyOom | kAsking,
+             {KeySpec::range(kKeyOW | kKeyUpdate, 1, 1)}, restore_command, "3.0.0",
+             "As of RESTORE.", "An internal command for migrating keys in a cluster.",
+             "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]"),
 };
 
 }  // namespace

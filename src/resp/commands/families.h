@@ -4,7 +4,7 @@
 
 #include <span>
 
-#include "resp/command.h"
+#include "resp/commands/rows.h"
 
 namespace holdfast {
 

@@ -139,144 +139,105 @@ void geopos_command(CommandContext& c) {
 constexpr OptionArguments kStoring[] = {{"count", 1}, {"store", 1}, {"storedist", 1}};
 
 constexpr CommandSpec kCommands[] = {
-    {"geoadd",
-     -5,
-     kWrite | kDenyOom,
-     kCatGeo,
-     {KeySpec::range(kKeyRW | kKeyUpdate, 1, 1)},
-     geoadd_command,
-     "geo",
-     "3.2.0",
-     "O(log(N)) for each item added, where N is the number of elements in the sorted set.",
-     "Add one or more geospatial items in the geospatial index represented using a sorted set",
-     "key [NX | XX] [CH] longitude:double latitude:double member [longitude:double latitude:double "
-     "member ...]"},
-    {"geodist",
-     -4,
-     kReadonly,
-     kCatGeo,
-     {KeySpec::range(kKeyRO | kKeyAccess, 1, 1)},
-     geodist_command,
-     "geo",
-     "3.2.0",
-     "O(log(N))",
-     "Returns the distance between two members of a geospatial index",
-     "key member1 member2 [M | KM | FT | MI]"},
-    {"geohash",
-     -2,
-     kReadonly,
-     kCatGeo,
-     {KeySpec::range(kKeyRO | kKeyAccess, 1, 1)},
-     geohash_command,
-     "geo",
-     "3.2.0",
-     "O(log(N)) for each member requested, where N is the number of elements in the sorted set.",
-     "Returns members of a geospatial index as standard geohash strings",
-     "key member [member ...]"},
-    {"geopos",
-     -2,
-     kReadonly,
-     kCatGeo,
-     {KeySpec::range(kKeyRO | kKeyAccess, 1, 1)},
-     geopos_command,
-     "geo",
-     "3.2.0",
-     "O(N) where N is the number of members requested.",
-     "Returns longitude and latitude of members of a geospatial index",
-     "key member [member ...]"},
-    {"georadius",
-     -6,
-     kWrite | kDenyOom | kMovableKeys,
-     kCatGeo,
-     {KeySpec::range(kKeyRO | kKeyAccess, 1, 1), KeySpec::option(kKeyOW | kKeyUpdate, "STORE", 6),
-      KeySpec::option(kKeyOW | kKeyUpdate, "STOREDIST", 6)},
-     georadius_command,
-     "geo",
-     "3.2.0",
-     "O(N+log(M)) where N is the number of elements inside the bounding box of the circular area "
-     "delimited by center and radius and M is the number of items inside the index.",
-     "Query a sorted set representing a geospatial index to fetch members matching a given maximum "
-     "distance from a point",
-     "key longitude:double latitude:double radius:double <M | KM | FT | MI> [WITHCOORD] [WITHDIST] "
-     "[WITHHASH] [COUNT count [ANY]] [ASC | DESC] [STORE key] [STOREDIST key]",
-     {},
-     kStoring},
-    {"georadius_ro",
-     -6,
-     kReadonly,
-     kCatGeo,
-     {KeySpec::range(kKeyRO | kKeyAccess, 1, 1)},
-     georadius_ro_command,
-     "geo",
-     "3.2.10",
-     "O(N+log(M)) where N is the number of elements inside the bounding box of the circular area "
-     "delimited by center and radius and M is the number of items inside the index.",
-     "A read-only variant for GEORADIUS",
-     "key longitude:double latitude:double radius:double <M | KM | FT | MI> [WITHCOORD] [WITHDIST] "
-     "[WITHHASH] [COUNT count [ANY]] [ASC | DESC]"},
-    {"georadiusbymember",
-     -5,
-     kWrite | kDenyOom | kMovableKeys,
-     kCatGeo,
-     {KeySpec::range(kKeyRO | kKeyAccess, 1, 1), KeySpec::option(kKeyOW | kKeyUpdate, "STORE", 5),
-      KeySpec::option(kKeyOW | kKeyUpdate, "STOREDIST", 5)},
-     georadiusbymember_command,
-     "geo",
-     "3.2.0",
-     "O(N+log(M)) where N is the number of elements inside the bounding box of the circular area "
-     "delimited by center and radius and M is the number of items inside the index.",
-     "Query a sorted set representing a geospatial index to fetch members matching a given maximum "
-     "distance from a member",
-     "key member radius:double <M | KM | FT | MI> [WITHCOORD] [WITHDIST] [WITHHASH] [COUNT count "
-     "[ANY]] [ASC | DESC] [STORE key] [STOREDIST key]",
-     {},
-     kStoring},
-    {"georadiusbymember_ro",
-     -5,
-     kReadonly,
-     kCatGeo,
-     {KeySpec::range(kKeyRO | kKeyAccess, 1, 1)},
-     georadiusbymember_ro_command,
-     "geo",
-     "3.2.10",
-     "O(N+log(M)) where N is the number of elements inside the bounding box of the circular area "
-     "delimited by center and radius and M is the number of items inside the index.",
-     "A read-only variant for GEORADIUSBYMEMBER",
-     "key member radius:double <M | KM | FT | MI> [WITHCOORD] [WITHDIST] [WITHHASH] [COUNT count "
-     "[ANY]] [ASC | DESC]"},
-    {"geosearch",
-     -7,
-     kReadonly,
-     kCatGeo,
-     {KeySpec::range(kKeyRO | kKeyAccess, 1, 1)},
-     geosearch_command,
-     "geo",
-     "6.2.0",
-     "O(N+log(M)) where N is the number of elements in the grid-aligned bounding box area around "
-     "the shape provided as the filter and M is the number of items inside the shape",
-     "Query a sorted set representing a geospatial index to fetch members inside an area of a box, "
-     "a circle or a polygon.",
-     "key <<FROMMEMBER member | FROMLONLAT longitude:double latitude:double> <BYRADIUS "
-     "radius:double <M | KM | FT | MI> | BYBOX width:double height:double <M | KM | FT | MI>> | "
-     "BYPOLYGON num-vertices:integer longitude:double latitude:double [longitude:double "
-     "latitude:double ...]> [ASC "
-     "| DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]"},
-    {"geosearchstore",
-     -8,
-     kWrite | kDenyOom,
-     kCatGeo,
-     {KeySpec::range(kKeyOW | kKeyUpdate, 1, 1), KeySpec::range(kKeyRO | kKeyAccess, 2, 2)},
-     geosearchstore_command,
-     "geo",
-     "6.2.0",
-     "O(N+log(M)) where N is the number of elements in the grid-aligned bounding box area around "
-     "the shape provided as the filter and M is the number of items inside the shape",
-     "Query a sorted set representing a geospatial index to fetch members inside an area of a box, "
-     "a circle or a polygon, and store the result in another key.",
-     "destination source <<FROMMEMBER member | FROMLONLAT longitude:double latitude:double> "
-     "<BYRADIUS radius:double <M | KM | FT | MI> | BYBOX width:double height:double <M | KM | FT | "
-     "MI>> | BYPOLYGON num-vertices:integer longitude:double latitude:double [longitude:double "
-     "latitude:double ...]> [ASC | DESC] [COUNT count [ANY]] [STOREDIST]"},
+    kGeoRows.row(
+        "geoadd", -5, kWrite | kDenyOom, {KeySpec::range(kKeyRW | kKeyUpdate, 1, 1)},
+        geoadd_command, "3.2.0",
+        "O(log(N)) for each item added, where N is the number of elements in the sorted set.",
+        "Add one or more geospatial items in the geospatial index represented using a sorted set",
+        "key [NX | XX] [CH] longitude:double latitude:double member [longitude:double "
+        "latitude:double "
+        "member ...]"),
+    kGeoRows.row("geodist", -4, kReadonly, {KeySpec::range(kKeyRO | kKeyAccess, 1, 1)},
+                 geodist_command, "3.2.0", "O(log(N))",
+                 "Returns the distance between two members of a geospatial index",
+                 "key member1 member2 [M | KM | FT | MI]"),
+    kGeoRows.row(
+        "geohash", -2, kReadonly, {KeySpec::range(kKeyRO | kKeyAccess, 1, 1)}, geohash_command,
+        "3.2.0",
+        "O(log(N)) for each member requested, where N is the number of elements in the sorted set.",
+        "Returns members of a geospatial index as standard geohash strings",
+        "key member [member ...]"),
+    kGeoRows.row("geopos", -2, kReadonly, {KeySpec::range(kKeyRO | kKeyAccess, 1, 1)},
+                 geopos_command, "3.2.0", "O(N) where N is the number of members requested.",
+                 "Returns longitude and latitude of members of a geospatial index",
+                 "key member [member ...]"),
+    kGeoRows.row("georadius", -6, kWrite | kDenyOom | kMovableKeys,
+                 {KeySpec::range(kKeyRO | kKeyAccess, 1, 1),
+                  KeySpec::option(kKeyOW | kKeyUpdate, "STORE", 6),
+                  KeySpec::option(kKeyOW | kKeyUpdate, "STOREDIST", 6)},
+                 georadius_command, "3.2.0",
+                 "O(N+log(M)) where N is the number of elements inside the bounding box of the "
+                 "circular area "
+                 "delimited by center and radius and M is the number of items inside the index.",
+                 "Query a sorted set representing a geospatial index to fetch members matching a "
+                 "given maximum "
+                 "distance from a point",
+                 "key longitude:double latitude:double radius:double <M | KM | FT | MI> "
+                 "[WITHCOORD] [WITHDIST] "
+                 "[WITHHASH] [COUNT count [ANY]] [ASC | DESC] [STORE key] [STOREDIST key]",
+                 {}, kStoring),
+    kGeoRows.row("georadius_ro", -6, kReadonly, {KeySpec::range(kKeyRO | kKeyAccess, 1, 1)},
+                 georadius_ro_command, "3.2.10",
+                 "O(N+log(M)) where N is the number of elements inside the bounding box of the "
+                 "circular area "
+                 "delimited by center and radius and M is the number of items inside the index.",
+                 "A read-only variant for GEORADIUS",
+                 "key longitude:double latitude:double radius:double <M | KM | FT | MI> "
+                 "[WITHCOORD] [WITHDIST] "
+                 "[WITHHASH] [COUNT count [ANY]] [ASC | DESC]"),
+    kGeoRows.row("georadiusbymember", -5, kWrite | kDenyOom | kMovableKeys,
+                 {KeySpec::range(kKeyRO | kKeyAccess, 1, 1),
+                  KeySpec::option(kKeyOW | kKeyUpdate, "STORE", 5),
+                  KeySpec::option(kKeyOW | kKeyUpdate, "STOREDIST", 5)},
+                 georadiusbymember_command, "3.2.0",
+                 "O(N+log(M)) where N is the number of elements inside the bounding box of the "
+                 "circular area "
+                 "delimited by center and radius and M is the number of items inside the index.",
+                 "Query a sorted set representing a geospatial index to fetch members matching a "
+                 "given maximum "
+                 "distance from a member",
+                 "key member radius:double <M | KM | FT | MI> [WITHCOORD] [WITHDIST] [WITHHASH] "
+                 "[COUNT count "
+                 "[ANY]] [ASC | DESC] [STORE key] [STOREDIST key]",
+                 {}, kStoring),
+    kGeoRows.row("georadiusbymember_ro", -5, kReadonly, {KeySpec::range(kKeyRO | kKeyAccess, 1, 1)},
+                 georadiusbymember_ro_command, "3.2.10",
+                 "O(N+log(M)) where N is the number of elements inside the bounding box of the "
+                 "circular area "
+                 "delimited by center and radius and M is the number of items inside the index.",
+                 "A read-only variant for GEORADIUSBYMEMBER",
+                 "key member radius:double <M | KM | FT | MI> [WITHCOORD] [WITHDIST] [WITHHASH] "
+                 "[COUNT count "
+                 "[ANY]] [ASC | DESC]"),
+    kGeoRows.row(
+        "geosearch", -7, kReadonly, {KeySpec::range(kKeyRO | kKeyAccess, 1, 1)}, geosearch_command,
+        "6.2.0",
+        "O(N+log(M)) where N is the number of elements in the grid-aligned bounding box area "
+        "around "
+        "the shape provided as the filter and M is the number of items inside the shape",
+        "Query a sorted set representing a geospatial index to fetch members inside an area of a "
+        "box, "
+        "a circle or a polygon.",
+        "key <<FROMMEMBER member | FROMLONLAT longitude:double latitude:double> <BYRADIUS "
+        "radius:double <M | KM | FT | MI> | BYBOX width:double height:double <M | KM | FT | MI>> | "
+        "BYPOLYGON num-vertices:integer longitude:double latitude:double [longitude:double "
+        "latitude:double ...]> [ASC "
+        "| DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]"),
+    kGeoRows.row(
+        "geosearchstore", -8, kWrite | kDenyOom,
+        {KeySpec::range(kKeyOW | kKeyUpdate, 1, 1), KeySpec::range(kKeyRO | kKeyAccess, 2, 2)},
+        geosearchstore_command, "6.2.0",
+        "O(N+log(M)) where N is the number of elements in the grid-aligned bounding box area "
+        "around "
+        "the shape provided as the filter and M is the number of items inside the shape",
+        "Query a sorted set representing a geospatial index to fetch members inside an area of a "
+        "box, "
+        "a circle or a polygon, and store the result in another key.",
+        "destination source <<FROMMEMBER member | FROMLONLAT longitude:double latitude:double> "
+        "<BYRADIUS radius:double <M | KM | FT | MI> | BYBOX width:double height:double <M | KM | "
+        "FT | "
+        "MI>> | BYPOLYGON num-vertices:integer longitude:double latitude:double [longitude:double "
+        "latitude:double ...]> [ASC | DESC] [COUNT count [ANY]] [STOREDIST]"),
 };
 
 }  // namespace

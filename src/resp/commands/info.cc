@@ -78,28 +78,11 @@ void lolwut_command(CommandContext& c) {
 }
 
 constexpr CommandSpec kCommands[] = {
-    {"info",
-     -1,
-     kLoading | kStale,
-     kCatDangerous,
-     {},
-     info_command,
-     "server",
-     "1.0.0",
-     "O(1)",
-     "Returns information and statistics about the server.",
-     "[section [section ...]]"},
-    {"lolwut",
-     -1,
-     kReadonly | kFast,
-     0,
-     {},
-     lolwut_command,
-     "server",
-     "5.0.0",
-     {},
-     "Displays computer art and the Redis version",
-     "[VERSION version]"},
+    kServerRows.in(kCatDangerous)
+        .row("info", -1, kLoading | kStale, {}, info_command, "1.0.0", "O(1)",
+             "Returns information and statistics about the server.", "[section [section ...]]"),
+    kServerRows.row("lolwut", -1, kReadonly | kFast, {}, lolwut_command, "5.0.0", {},
+                    "Displays computer art and the Redis version", "[VERSION version]"),
 };
 
 }  // namespace

@@ -121,20 +121,15 @@ constexpr int kMoved = kKeyRW | kKeyAccess | kKeyDelete;
 constexpr OptionArguments kOptionArguments[] = {{"auth", 1}, {"auth2", 2}};
 
 constexpr CommandSpec kCommands[] = {
-    {.name = "migrate",
-     .arity = -6,
-     .flags = kWrite | kMovableKeys | kBlocking | kNoScript | kNoMulti,
-     .categories = kCatKeyspace | kCatDangerous,
-     .keys = {KeySpec::range(kMoved, kKey, kKey),
+    kGenericRows.in(kCatKeyspace | kCatDangerous)
+        .row("migrate", -6, kWrite | kMovableKeys | kBlocking | kNoScript | kNoMulti,
+             {KeySpec::range(kMoved, kKey, kKey),
               KeySpec::all_behind(kMoved | kKeyIncomplete, "KEYS", kOptions)},
-     .handler = migrate,
-     .group = "generic",
-     .since = "2.6.0",
-     .complexity = "O(N) where N is the size of the values",
-     .summary = "Transfers keys to another server.",
-     .syntax = "host port key destination-db timeout [COPY] [REPLACE] "
-               "[AUTH password | AUTH2 username password] [KEYS key [key ...]]",
-     .options = kOptionArguments},
+             migrate, "2.6.0", "O(N) where N is the size of the values",
+             "Transfers keys to another server.",
+             "host port key destination-db timeout [COPY] [REPLACE] "
+             "[AUTH password | AUTH2 username password] [KEYS key [key ...]]",
+             {}, kOptionArguments),
 };
 
 }  // namespace

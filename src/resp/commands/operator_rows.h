@@ -4,7 +4,7 @@
 #include <span>
 #include <string_view>
 
-#include "resp/command.h"
+#include "resp/commands/rows.h"
 
 namespace holdfast {
 
@@ -16,15 +16,8 @@ inline constexpr uint32_t kOperatorChange = kOperatorLook | kNoMulti;
 constexpr CommandSpec operator_row(std::string_view name, int arity, uint32_t flags,
                                    Handler handler, std::string_view summary,
                                    std::string_view syntax = {}) {
-  return {.name = name,
-          .arity = arity,
-          .flags = flags,
-          .handler = handler,
-          .group = "cluster",
-          .since = "0.1.0",  // of Holdfast: Redis has none of this
-          .complexity = "O(N) where N is the number of what is shown",
-          .summary = summary,
-          .syntax = syntax};
+  return kClusterRows.row(name, arity, flags, {}, handler, "0.1.0",
+                          "O(N) where N is the number of what is shown", summary, syntax);
 }
 
 constexpr CommandSpec operator_help(Handler handler) {
@@ -34,13 +27,7 @@ constexpr CommandSpec operator_help(Handler handler) {
 
 constexpr CommandSpec operator_container(std::string_view name, std::string_view summary,
                                          std::span<const CommandSpec> subcommands) {
-  return {.name = name,
-          .arity = -2,
-          .group = "cluster",
-          .since = "0.1.0",
-          .complexity = "Depends on subcommand.",
-          .summary = summary,
-          .subcommands = subcommands};
+  return kClusterRows.container(name, subcommands, "0.1.0", summary);
 }
 
 }  // namespace holdfast

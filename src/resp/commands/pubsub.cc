@@ -137,39 +137,26 @@ constexpr uint32_t kListen = kPubSub | kNoScript | kLoading | kStale;
 constexpr uint32_t kSend = kPubSub | kLoading | kStale | kFast | kMayReplicate;
 constexpr uint32_t kAsk = kPubSub | kLoading | kStale;
 
-constexpr CommandSpec row(std::string_view name, int arity, uint32_t flags, Handler handler,
-                          std::string_view since, std::string_view complexity,
-                          std::string_view summary, std::string_view syntax = {},
-                          KeySpec keys = {}) {
-  return {.name = name,
-          .arity = arity,
-          .flags = flags,
-          .keys = {keys},
-          .handler = handler,
-          .group = "pubsub",
-          .since = since,
-          .complexity = complexity,
-          .summary = summary,
-          .syntax = syntax};
-}
-
 constexpr CommandSpec kSubcommands[] = {
-    row("channels", -2, kAsk, channels_subcommand, "2.8.0",
+    kPubSubRows.row(
+        "channels", -2, kAsk, {}, channels_subcommand, "2.8.0",
         "O(N) where N is the number of active channels, and assuming constant time pattern "
         "matching (relatively short channels and patterns)",
         "List active channels", "[pattern:pattern]"),
-    row("help", 2, kLoading | kStale, help_subcommand, "6.2.0", "O(1)",
-        "Show helpful text about the different subcommands"),
-    row("numpat", 2, kAsk, numpat_subcommand, "2.8.0", "O(1)",
-        "Get the count of unique patterns pattern subscriptions"),
-    row("numsub", -2, kAsk, numsub_subcommand, "2.8.0",
-        "O(N) for the NUMSUB subcommand, where N is the number of requested channels",
-        "Get the count of subscribers for channels", "[channel [channel ...]]"),
-    row("shardchannels", -2, kAsk, shardchannels_subcommand, "7.0.0",
+    kPubSubRows.row("help", 2, kLoading | kStale, {}, help_subcommand, "6.2.0", "O(1)",
+                    "Show helpful text about the different subcommands"),
+    kPubSubRows.row("numpat", 2, kAsk, {}, numpat_subcommand, "2.8.0", "O(1)",
+                    "Get the count of unique patterns pattern subscriptions"),
+    kPubSubRows.row("numsub", -2, kAsk, {}, numsub_subcommand, "2.8.0",
+                    "O(N) for the NUMSUB subcommand, where N is the number of requested channels",
+                    "Get the count of subscribers for channels", "[channel [channel ...]]"),
+    kPubSubRows.row(
+        "shardchannels", -2, kAsk, {}, shardchannels_subcommand, "7.0.0",
         "O(N) where N is the number of active shard channels, and assuming constant time pattern "
         "matching (relatively short shard channels).",
         "List active shard channels", "[pattern:pattern]"),
-    row("shardnumsub", -2, kAsk, shardnumsub_subcommand, "7.0.0",
+    kPubSubRows.row(
+        "shardnumsub", -2, kAsk, {}, shardnumsub_subcommand, "7.0.0",
         "O(N) for the SHARDNUMSUB subcommand, where N is the number of requested shard channels",
         "Get the count of subscribers for shard channels", "[shardchannel [shardchannel ...]]"),
 };
@@ -177,44 +164,41 @@ constexpr CommandSpec kSubcommands[] = {
 constexpr KeySpec kShardChannels = KeySpec::range(kKeyNotKey, 1, -1);
 
 constexpr CommandSpec kCommands[] = {
-    row("subscribe", -2, kListen, subscribe_command, "2.0.0",
-        "O(N) where N is the number of channels to subscribe to.",
-        "Listen for messages published to the given channels", "channel [channel ...]"),
-    row("unsubscribe", -1, kListen, unsubscribe_command, "2.0.0",
-        "O(N) where N is the number of clients already subscribed to a channel.",
-        "Stop listening for messages posted to the given channels", "[channel [channel ...]]"),
-    row("psubscribe", -2, kListen, psubscribe_command, "2.0.0",
-        "O(N) where N is the number of patterns the client is already subscribed to.",
-        "Listen for messages published to channels matching the given patterns",
-        "pattern:pattern [pattern ...]"),
-    row("punsubscribe", -1, kListen, punsubscribe_command, "2.0.0",
+    kPubSubRows.row("subscribe", -2, kListen, {}, subscribe_command, "2.0.0",
+                    "O(N) where N is the number of channels to subscribe to.",
+                    "Listen for messages published to the given channels", "channel [channel ...]"),
+    kPubSubRows.row("unsubscribe", -1, kListen, {}, unsubscribe_command, "2.0.0",
+                    "O(N) where N is the number of clients already subscribed to a channel.",
+                    "Stop listening for messages posted to the given channels",
+                    "[channel [channel ...]]"),
+    kPubSubRows.row("psubscribe", -2, kListen, {}, psubscribe_command, "2.0.0",
+                    "O(N) where N is the number of patterns the client is already subscribed to.",
+                    "Listen for messages published to channels matching the given patterns",
+                    "pattern:pattern [pattern ...]"),
+    kPubSubRows.row(
+        "punsubscribe", -1, kListen, {}, punsubscribe_command, "2.0.0",
         "O(N+M) where N is the number of patterns the client is already subscribed and M is the "
         "number of total patterns subscribed in the system (by any client).",
         "Stop listening for messages posted to channels matching the given patterns",
         "[pattern:pattern [pattern ...]]"),
-    row("ssubscribe", -2, kListen, ssubscribe_command, "7.0.0",
-        "O(N) where N is the number of shard channels to subscribe to.",
-        "Listen for messages published to the given shard channels",
-        "shardchannel [shardchannel ...]", kShardChannels),
-    row("sunsubscribe", -1, kListen, sunsubscribe_command, "7.0.0",
-        "O(N) where N is the number of clients already subscribed to a shard channel.",
-        "Stop listening for messages posted to the given shard channels",
-        "[shardchannel [shardchannel ...]]", kShardChannels),
-    row("publish", 3, kSend, publish_command, "2.0.0",
+    kPubSubRows.row("ssubscribe", -2, kListen, {kShardChannels}, ssubscribe_command, "7.0.0",
+                    "O(N) where N is the number of shard channels to subscribe to.",
+                    "Listen for messages published to the given shard channels",
+                    "shardchannel [shardchannel ...]"),
+    kPubSubRows.row("sunsubscribe", -1, kListen, {kShardChannels}, sunsubscribe_command, "7.0.0",
+                    "O(N) where N is the number of clients already subscribed to a shard channel.",
+                    "Stop listening for messages posted to the given shard channels",
+                    "[shardchannel [shardchannel ...]]"),
+    kPubSubRows.row(
+        "publish", 3, kSend, {}, publish_command, "2.0.0",
         "O(N+M) where N is the number of clients subscribed to the receiving channel and M is the "
         "total number of subscribed patterns (by any client).",
         "Post a message to a channel", "channel message"),
-    row("spublish", 3, kSend, spublish_command, "7.0.0",
+    kPubSubRows.row(
+        "spublish", 3, kSend, {KeySpec::range(kKeyNotKey, 1, 1)}, spublish_command, "7.0.0",
         "O(N) where N is the number of clients subscribed to the receiving shard channel.",
-        "Post a message to a shard channel", "shardchannel message",
-        KeySpec::range(kKeyNotKey, 1, 1)),
-    {.name = "pubsub",
-     .arity = -2,
-     .group = "pubsub",
-     .since = "2.8.0",
-     .complexity = "Depends on subcommand.",
-     .summary = "A container for Pub/Sub commands",
-     .subcommands = kSubcommands},
+        "Post a message to a shard channel", "shardchannel message"),
+    kPubSubRows.container("pubsub", kSubcommands, "2.8.0", "A container for Pub/Sub commands"),
 };
 
 }  // namespace

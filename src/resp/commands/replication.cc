@@ -98,33 +98,17 @@ void replica_of(CommandContext& c) {
 }
 
 constexpr CommandSpec kCommands[] = {
-    {.name = "role",
-     .arity = 1,
-     .flags = kNoScript | kLoading | kStale | kFast,
-     .categories = kCatAdmin | kCatDangerous,
-     .handler = role,
-     .group = "server",
-     .since = "2.8.12",
-     .complexity = "O(1)",
-     .summary = "Returns the replication role."},
-    {.name = "replicaof",
-     .arity = 3,
-     .flags = kAdmin | kNoScript | kStale | kNoAsyncLoading,
-     .handler = replica_of,
-     .group = "server",
-     .since = "5.0.0",
-     .complexity = "O(1)",
-     .summary = "Configures a server as replica of another, or promotes it to a master.",
-     .syntax = "<host port | NO ONE>"},
-    {.name = "slaveof",
-     .arity = 3,
-     .flags = kAdmin | kNoScript | kStale | kNoAsyncLoading,
-     .handler = replica_of,
-     .group = "server",
-     .since = "1.0.0",
-     .complexity = "O(1)",
-     .summary = "Sets a Redis server as a replica of another, or promotes it to being a master.",
-     .syntax = "<host port | NO ONE>"},
+    kServerRows.in(kCatAdmin | kCatDangerous)
+        .row("role", 1, kNoScript | kLoading | kStale | kFast, {}, role, "2.8.12", "O(1)",
+             "Returns the replication role."),
+    kServerRows.row("replicaof", 3, kAdmin | kNoScript | kStale | kNoAsyncLoading, {}, replica_of,
+                    "5.0.0", "O(1)",
+                    "Configures a server as replica of another, or promotes it to a master.",
+                    "<host port | NO ONE>"),
+    kServerRows.row(
+        "slaveof", 3, kAdmin | kNoScript | kStale | kNoAsyncLoading, {}, replica_of, "1.0.0",
+        "O(1)", "Sets a Redis server as a replica of another, or promotes it to being a master.",
+        "<host port | NO ONE>"),
 };
 
 }  // namespace

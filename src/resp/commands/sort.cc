@@ -280,31 +280,21 @@ constexpr std::string_view kComplexity =
 constexpr OptionArguments kOptions[] = {{"limit", 2}, {"store", 1}, {"by", 1}, {"get", 1}};
 
 constexpr CommandSpec kCommands[] = {
-    {"sort",
-     -2,
-     kWrite | kDenyOom | kMovableKeys,
-     kSorted,
-     {KeySpec::range(kKeyRO | kKeyAccess, 1, 1), KeySpec::option(kKeyOW | kKeyUpdate, "STORE", 2)},
-     sort_command,
-     "generic",
-     "1.0.0",
-     kComplexity,
-     "Sort the elements in a list, set or sorted set",
-     "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA] "
-     "[STORE destination]",
-     {},
-     kOptions},
-    {"sort_ro",
-     -2,
-     kReadonly | kMovableKeys,
-     kSorted,
-     {KeySpec::range(kKeyRO | kKeyAccess, 1, 1)},
-     sort_ro_command,
-     "generic",
-     "7.0.0",
-     kComplexity,
-     "Sort the elements in a list, set or sorted set. Read-only variant of SORT.",
-     "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA]"},
+    kGenericRows.in(kSorted).row("sort", -2, kWrite | kDenyOom | kMovableKeys,
+                                 {KeySpec::range(kKeyRO | kKeyAccess, 1, 1),
+                                  KeySpec::option(kKeyOW | kKeyUpdate, "STORE", 2)},
+                                 sort_command, "1.0.0", kComplexity,
+                                 "Sort the elements in a list, set or sorted set",
+                                 "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern "
+                                 "...]] [ASC | DESC] [ALPHA] "
+                                 "[STORE destination]",
+                                 {}, kOptions),
+    kGenericRows.in(kSorted).row(
+        "sort_ro", -2, kReadonly | kMovableKeys, {KeySpec::range(kKeyRO | kKeyAccess, 1, 1)},
+        sort_ro_command, "7.0.0", kComplexity,
+        "Sort the elements in a list, set or sorted set. Read-only variant of SORT.",
+        "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] "
+        "[ALPHA]"),
 };
 
 }  // namespace
