@@ -1,89 +1,39 @@
-// See sha.h. Names of variables are those of FIPS 180-4.
+// See sha.h.
 #include "base/sha.h"
 
-#include <algorithm>
-#include <bit>
+#include <openssl/crypto.h>
+
 #include <cstring>
 
-#include "base/sha256_blocks.h"
-
 namespace holdfast {
-namespace {
 
-constexpr size_t kHashBlock = 64;
-
-// Before `end`: the length of a message of so many bytes, as its padding has it.
-void store_bits(uint8_t* end, uint64_t bytes) {
-  for (size_t i = 0; i < 8; ++i)
-    end[-1 - static_cast<int>(i)] = static_cast<uint8_t>(bytes * 8 >> (8 * i));
-}
-
-// Feeds the message, padded as both functions have it, block by block.
-template <typename Compress>
-void for_each_block(std::string_view message, Compress compress) {
-  const auto* bytes = reinterpret_cast<const uint8_t*>(message.data());
-  size_t at = 0;
-  for (; at + kHashBlock <= message.size(); at += kHashBlock) compress(bytes + at);
-
-  uint8_t tail[2 * kHashBlock] = {};
-  const size_t rest = message.size() - at;
-  if (rest > 0) std::memcpy(tail, bytes + at, rest);
-  tail[rest] = 0x80;
-  const size_t padded = rest + 9 <= kHashBlock ? kHashBlock : 2 * kHashBlock;
-  store_bits(tail + padded, message.size());
-  for (size_t i = 0; i < padded; i += kHashBlock) compress(tail + i);
-}
-
-template <size_t kWords>
-std::array<uint8_t, kWords * 4> store_big(const std::array<uint32_t, kWords>& words) {
-  std::array<uint8_t, kWords * 4> bytes;
-  for (size_t i = 0; i < bytes.size(); ++i) {
-    bytes[i] = static_cast<uint8_t>(words[i / 4] >> (24 - 8 * (i % 4)));
-  }
-  return bytes;
-}
-
-void compress_sha1(std::array<uint32_t, 5>& h, const uint8_t* block) {
-  uint32_t w[80];
-  for (size_t t = 0; t < 16; ++t) w[t] = load_big(block + 4 * t);
-  for (size_t t = 16; t < 80; ++t) w[t] = std::rotl(w[t - 3] ^ w[t - 8] ^ w[t - 14] ^ w[t - 16], 1);
-  uint32_t a = h[0], b = h[1], c = h[2], d = h[3], e = h[4];
-  for (size_t t = 0; t < 80; ++t) {
-    uint32_t f, k;
-    if (t < 20) {
-      f = (b & c) | (~b & d);
-      k = 0x5a827999;
-    } else if (t < 40) {
-      f = b ^ c ^ d;
-      k = 0x6ed9eba1;
-    } else if (t < 60) {
-      f = (b & c) | (b & d) | (c & d);
-      k = 0x8f1bbcdc;
-    } else {
-      f = b ^ c ^ d;
-      k = 0xca62c1d6;
-    }
-    const uint32_t next = std::rotl(a, 5) + f + e + k + w[t];
-    e = d;
-    d = c;
-    c = std::rotl(b, 30);
-    b = a;
-    a = next;
-  }
-  h[0] += a;
-  h[1] += b;
-  h[2] += c;
-  h[3] += d;
-  h[4] += e;
-}
-
-}  // namespace
+// OpenSSL 3 prefers its EVP functions, but they allocate for each digest and need the library's
+// global state, which is freed at exit while other threads may still sign frames.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
 
 Sha1 sha1(std::string_view message) {
-  std::array<uint32_t, 5> h = {0x67452301, 0xefcdab89, 0x98badcfe, 0x10325476, 0xc3d2e1f0};
-  for_each_block(message, [&h](const uint8_t* block) { compress_sha1(h, block); });
-  return store_big(h);
+  SHA_CTX state;
+  Sha1 digest;
+  SHA1_Init(&state);
+  SHA1_Update(&state, message.data(), message.size());
+  SHA1_Final(digest.data(), &state);
+  return digest;
 }
+
+Sha256Stream::Sha256Stream() { SHA256_Init(&state_); }
+
+void Sha256Stream::update(std::string_view bytes) {
+  SHA256_Update(&state_, bytes.data(), bytes.size());
+}
+
+Sha256 Sha256Stream::finish() {
+  Sha256 digest;
+  SHA256_Final(digest.data(), &state_);
+  return digest;
+}
+
+#pragma GCC diagnostic pop
 
 Sha256 sha256(std::string_view message) {
   Sha256Stream stream;
@@ -91,45 +41,15 @@ Sha256 sha256(std::string_view message) {
   return stream.finish();
 }
 
-void Sha256Stream::update(std::string_view bytes) {
-  const auto* at = reinterpret_cast<const uint8_t*>(bytes.data());
-  size_t left = bytes.size();
-  size_ += left;
-  if (held_ > 0) {
-    const size_t take = std::min(left, kHashBlock - held_);
-    if (take > 0) std::memcpy(held_bytes_ + held_, at, take);
-    held_ += take;
-    at += take;
-    left -= take;
-    if (held_ < kHashBlock) return;
-    sha256_blocks(state_, held_bytes_, 1);
-    held_ = 0;
-  }
-  sha256_blocks(state_, at, left / kHashBlock);
-  at += left / kHashBlock * kHashBlock;
-  held_ = left % kHashBlock;
-  if (held_ > 0) std::memcpy(held_bytes_, at, held_);
-}
-
-Sha256 Sha256Stream::finish() {
-  uint8_t tail[2 * kHashBlock] = {};
-  std::memcpy(tail, held_bytes_, held_);
-  tail[held_] = 0x80;
-  const size_t padded = held_ + 9 <= kHashBlock ? kHashBlock : 2 * kHashBlock;
-  store_bits(tail + padded, size_);
-  sha256_blocks(state_, tail, padded / kHashBlock);
-  return store_big(state_);
-}
-
 HmacSha256::HmacSha256(std::string_view key) {
-  uint8_t block[kHashBlock] = {};
-  if (key.size() > kHashBlock) {
+  uint8_t block[SHA256_CBLOCK] = {};
+  if (key.size() > SHA256_CBLOCK) {
     const Sha256 shorter = sha256(key);
     std::memcpy(block, shorter.data(), shorter.size());
   } else if (!key.empty()) {
     std::memcpy(block, key.data(), key.size());
   }
-  const std::string_view view(reinterpret_cast<const char*>(block), kHashBlock);
+  const std::string_view view(reinterpret_cast<const char*>(block), SHA256_CBLOCK);
   for (uint8_t& byte : block) byte ^= 0x36;
   inner_.update(view);
   for (uint8_t& byte : block) byte ^= 0x36 ^ 0x5c;
@@ -146,12 +66,7 @@ Sha256 HmacSha256::of(std::initializer_list<std::string_view> parts) const {
 }
 
 bool equal_in_constant_time(std::string_view a, std::string_view b) {
-  if (a.size() != b.size()) return false;
-  volatile uint8_t difference = 0;
-  for (size_t i = 0; i < a.size(); ++i) {
-    difference = static_cast<uint8_t>(difference | (a[i] ^ b[i]));
-  }
-  return difference == 0;
+  return a.size() == b.size() && CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
 }
 
 std::string to_hex(std::span<const uint8_t> bytes) {

@@ -3,8 +3,6 @@
 
 #include <doctest/doctest.h>
 
-#include "base/sha256_blocks.h"
-
 namespace holdfast::sha_test {
 
 TEST_CASE("sha: vectors of FIPS 180") {
@@ -45,16 +43,6 @@ TEST_CASE("sha: a message in parts is the message") {
     CHECK(stream.finish() == sha256(whole));
     CHECK(copy.finish() == sha256(whole));
   }
-}
-
-TEST_CASE("sha: the processor's instructions and the portable code agree") {
-  std::string blocks(64 * 9, '\0');
-  for (size_t i = 0; i < blocks.size(); ++i) blocks[i] = static_cast<char>(i * i + 13);
-  std::array<uint32_t, 8> one = {1, 2, 3, 4, 5, 6, 7, 8};
-  std::array<uint32_t, 8> other = one;
-  sha256_blocks(one, reinterpret_cast<const uint8_t*>(blocks.data()), 9);
-  sha256_blocks_portable(other, reinterpret_cast<const uint8_t*>(blocks.data()), 9);
-  CHECK(one == other);
 }
 
 TEST_CASE("sha: HMAC-SHA256 of RFC 4231") {
