@@ -3,11 +3,20 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
-#include "node/cli.h"
 #include "node/config.h"
 
 namespace holdfast {
+
+struct RunCommand {
+  std::string config_path;
+  std::vector<std::string> overrides;  // "resp.port=1", in order
+  bool empty = false;                  // without the data that a Redis left in its directory
+};
+struct CheckCommand {
+  RunCommand of;
+};
 
 // Prints to standard output; returns the exit code: 0, or 78 when a server would not start with it.
 int run_check(const RunCommand& command);

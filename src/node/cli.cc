@@ -10,12 +10,9 @@
 #include "base/net.h"
 #include "base/real_disk.h"
 #include "base/version.h"
-#include "node/check_command.h"
 #include "node/config.h"
 #include "node/exit_codes.h"
-#include "node/inspect_command.h"
 #include "node/near_words.h"
-#include "node/status_command.h"
 #include "node/typed_path.h"
 #include "resp/metrics.h"
 

@@ -27,34 +27,19 @@
 #include <vector>
 
 #include "node/backup_command.h"
+#include "node/check_command.h"
 #include "node/compare_command.h"
 #include "node/cut_over_command.h"
 #include "node/import_command.h"
+#include "node/inspect_command.h"
 #include "node/rescue_command.h"
 #include "node/reshape_command.h"
 #include "node/resp_client.h"
 #include "node/restore_command.h"
+#include "node/status_command.h"
 
 namespace holdfast {
 
-struct RunCommand {
-  std::string config_path;
-  std::vector<std::string> overrides;  // "resp.port=1", in order
-  bool empty = false;                  // without the data that a Redis left in its directory
-};
-struct CheckCommand {
-  RunCommand of;
-};
-struct StatusCommand {
-  ServerChoice server;
-  bool json = false;
-};
-struct InspectCommand {
-  std::string directory;
-  bool quiet = false;  // verify: problems and the summary only
-  bool log = false;
-  bool records = false;
-};
 struct PrintCommand {
   std::string text;  // for standard output; ends in a newline
 };

@@ -5,9 +5,14 @@
 #include <string>
 #include <string_view>
 
-#include "node/cli.h"
+#include "node/resp_client.h"
 
 namespace holdfast {
+
+struct StatusCommand {
+  ServerChoice server;
+  bool json = false;
+};
 
 // Prints to standard output; returns the exit code: 0, 69 when the server does not answer, 1 when
 // something is wrong with it or its cluster.

@@ -51,11 +51,7 @@ bool type_of_rdb(uint8_t rdb_type, ObjectType* type) {
   return false;
 }
 
-void destroy_collection(ObjectType type, Collection value) {
-  uint64_t budget = UINT64_MAX;
-  const bool done = collection_type(type).destroy_some(value, &budget);
-  HF_ASSERT(done);
-}
+void destroy_collection(ObjectType type, Collection value) { collection_type(type).destroy(value); }
 
 bool decode_collection(std::string_view bytes, const CollectionLimits& limits, ObjectType* type,
                        Collection* out) {

@@ -4,7 +4,7 @@
 
 #include <cstdint>
 
-#include "store/object.h"
+#include "store/value_type.h"
 
 namespace holdfast {
 

@@ -13,7 +13,6 @@
 
 #include "base/assert.h"
 #include "base/segmented_array.h"
-#include "store/object.h"
 
 namespace holdfast {
 
@@ -110,6 +109,7 @@ class BasicExpiryHeap {
   SegmentedArray<Item> items_;
 };
 
+class Object;
 using ExpiryHeap = BasicExpiryHeap<Object>;
 
 }  // namespace holdfast

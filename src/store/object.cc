@@ -4,7 +4,6 @@
 #include <malloc.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cstdlib>
 #include <new>
 
@@ -43,21 +42,6 @@ LargeString* make_large(std::string_view value) {
 }
 
 }  // namespace
-
-bool parse_int64(std::string_view text, int64_t* out) {
-  if (text.empty() || text.size() > 20) return false;
-  const size_t digits = text[0] == '-' ? 1 : 0;
-  if (text.size() == digits) return false;
-  if (text[digits] == '0' && text.size() > 1) return false;  // "-0" and "01" stay strings
-  const char* end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, *out);
-  return error == std::errc() && stop == end;
-}
-
-std::string_view format_int64(int64_t value, char* out) {
-  const auto [end, error] = std::to_chars(out, out + 21, value);
-  return {out, static_cast<size_t>(end - out)};
-}
 
 Object* Object::allocate(std::string_view key, size_t payload, int64_t expire_at_ms, bool prefix) {
   const bool long_key = key.size() >= kLongKey;

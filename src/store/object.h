@@ -23,37 +23,10 @@
 #include "base/codec.h"
 #include "base/large_block.h"
 #include "base/types.h"
+#include "store/integer_text.h"
+#include "store/value_type.h"
 
 namespace holdfast {
-
-enum class ObjectType : uint8_t { kString, kList, kSet, kZset, kHash, kStream };
-// kCold: the value is on the device only, in the record has_ref() names. The last ones are those of
-// collections, in Redis's words.
-enum class Encoding : uint8_t {
-  kInt,
-  kEmbedded,
-  kRaw,
-  kCold,
-  kIntset,
-  kListpack,
-  kListpackEx,  // with an expiry for each field
-  kHashtable,
-  kQuicklist,
-  kSkiplist,
-  kStream,
-  kLarge,  // a string in a block that others may hold too
-};
-
-// A collection (store/collection.h): how it is kept, and where. Owned by who holds it.
-struct Collection {
-  Encoding encoding = Encoding::kListpack;
-  void* data = nullptr;
-};
-
-// Room to print an integer value.
-struct IntScratch {
-  char bytes[24];
-};
 
 // A value too long to embed, or grown in place by APPEND, SETRANGE, SETBIT.
 struct RawString {
@@ -225,10 +198,5 @@ class Object {
   uint16_t value_size_;  // of an embedded value
 };
 static_assert(sizeof(Object) == 16);
-
-// Redis's rule for a string that is an integer: no sign but '-', no leading zero or space, fits.
-bool parse_int64(std::string_view text, int64_t* out);
-// Writes the decimal form into `out` (at least 21 bytes) and returns it.
-std::string_view format_int64(int64_t value, char* out);
 
 }  // namespace holdfast

@@ -1,8 +1,8 @@
 // See rdb_codec.h.
 #include "store/rdb_codec.h"
 
+#include "store/integer_text.h"
 #include "store/lzf.h"
-#include "store/object.h"
 
 namespace holdfast {
 namespace {

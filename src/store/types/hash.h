@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "base/random.h"
-#include "store/collection.h"
+#include "store/collection_type.h"
 #include "store/types/hash_table.h"
 #include "store/types/listpack.h"
 

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "base/codec.h"
-#include "store/collection.h"
+#include "store/collection_type.h"
 #include "store/types/listpack.h"
 
 namespace holdfast {

@@ -31,7 +31,7 @@ class HashBuilder {
       hash_into_table(&hash_, fields, limits.hash_seed);
     }
   }
-  ~HashBuilder() { destroy_collection(ObjectType::kHash, hash_); }
+  ~HashBuilder() { kHashType.destroy(hash_); }
   HashBuilder(const HashBuilder&) = delete;
   HashBuilder& operator=(const HashBuilder&) = delete;
 

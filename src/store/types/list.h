@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include "store/collection.h"
+#include "store/collection_type.h"
 #include "store/types/listpack.h"
 #include "store/types/quicklist.h"
 

@@ -26,7 +26,9 @@
 #include <cstdint>
 #include <string_view>
 
-#include "store/object.h"
+#include "base/assert.h"
+#include "base/codec.h"
+#include "store/integer_text.h"
 
 namespace holdfast {
 

@@ -354,7 +354,7 @@ std::string_view set_random(const Collection& set, Random& random, IntScratch& s
 
 SetBuilder::SetBuilder(const CollectionLimits& limits)
     : limits_(limits), set_({Encoding::kIntset, Intset::create()}) {}
-SetBuilder::~SetBuilder() { destroy_collection(ObjectType::kSet, set_); }
+SetBuilder::~SetBuilder() { kSetType.destroy(set_); }
 void SetBuilder::expect(uint64_t members) { into_table(&set_, members, limits_.hash_seed); }
 bool SetBuilder::add(std::string_view member) { return holdfast::add(&set_, member, limits_); }
 bool SetBuilder::remove(std::string_view member) { return holdfast::remove(&set_, member); }

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "base/random.h"
-#include "store/collection.h"
+#include "store/collection_type.h"
 #include "store/types/listpack.h"
 #include "store/types/set_table.h"
 

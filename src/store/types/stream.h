@@ -27,7 +27,8 @@
 #include <vector>
 
 #include "base/collection_limits.h"
-#include "store/collection.h"
+#include "store/collection_type.h"
+#include "store/object.h"
 #include "store/types/id_tree.h"
 #include "store/types/stream_block.h"
 #include "store/types/stream_id.h"

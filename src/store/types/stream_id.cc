@@ -5,7 +5,7 @@
 #include <cstdlib>
 #include <cstring>
 
-#include "store/object.h"
+#include "store/integer_text.h"
 
 namespace holdfast {
 namespace {

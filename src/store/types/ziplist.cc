@@ -2,7 +2,7 @@
 #include "store/types/ziplist.h"
 
 #include "base/codec.h"
-#include "store/object.h"
+#include "store/integer_text.h"
 
 namespace holdfast {
 namespace {

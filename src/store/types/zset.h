@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "base/double_text.h"
-#include "store/collection.h"
+#include "store/collection_type.h"
 #include "store/types/listpack.h"
 #include "store/types/zset_index.h"
 

@@ -1,0 +1,19 @@
+// Integers as Redis reads and writes them.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+namespace holdfast {
+
+// Room to print an integer value.
+struct IntScratch {
+  char bytes[24];
+};
+
+// Redis's rule for a string that is an integer: no sign but '-', no leading zero or space, fits.
+bool parse_int64(std::string_view text, int64_t* out);
+// Writes the decimal form into `out` (at least 21 bytes) and returns it.
+std::string_view format_int64(int64_t value, char* out);
+
+}  // namespace holdfast
