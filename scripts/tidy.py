@@ -39,7 +39,7 @@ BANNED_EXEMPT = {"src/node/resp_client.cc": "a blocking client, not part of the 
 
 # The largest circle of modules (a .cc with its .h) that include each other, per layer: it may only
 # shrink, and its number here with it.
-CIRCLES = {"base": 3, "engine": 2, "store": 3, "replica": 3, "resp": 8, "coord": 1, "gateway": 3,
+CIRCLES = {"base": 3, "engine": 2, "store": 3, "replica": 3, "resp": 3, "coord": 1, "gateway": 3,
            "node": 2}
 # Asserts in release builds, per layer: there may only be more.
 ASSERTS = {"base": 49, "engine": 44, "store": 64, "replica": 59, "resp": 19, "coord": 5,

@@ -138,18 +138,7 @@ void Gateway::every_100ms() {
   retire_nodes(now_ns);
   // Coordinators tell of nodes that compute; else nobody knows a cut from a long command.
   if (map_is_told_ && !topology_.unsharded) cut_nodes_->look(now_ns);
-  if (now_ns - sampled_ns_ >= 1'000'000'000) {
-    const double seconds = double(now_ns - sampled_ns_) / 1e9;
-    if (sampled_ns_ != 0) {
-      ops_per_second_ = double(context_.stats.commands - sampled_commands_) / seconds;
-      input_kbps_ = double(clients_.stats.input_bytes - sampled_input_) / seconds / 1024;
-      output_kbps_ = double(clients_.stats.output_bytes - sampled_output_) / seconds / 1024;
-    }
-    sampled_commands_ = context_.stats.commands;
-    sampled_input_ = clients_.stats.input_bytes;
-    sampled_output_ = clients_.stats.output_bytes;
-    sampled_ns_ = now_ns;
-  }
+  clients_.stats.sample(now_ns, context_.stats.commands);
 }
 
 // --- nodes ---

@@ -133,7 +133,7 @@ class Gateway {
   std::string info_text(const std::vector<std::string>& sections,
                         std::span<const std::string_view> answers);
   void reset_stats();
-  double ops_per_second() const { return ops_per_second_; }
+  double ops_per_second() const { return clients_.stats.ops_per_second; }
 
  private:
   static constexpr int64_t kTickMs = 100;
@@ -180,9 +180,6 @@ class Gateway {
   std::map<std::string, int64_t> last_report_ns_;  // of a node that made trouble
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 
-  uint64_t sampled_commands_ = 0, sampled_input_ = 0, sampled_output_ = 0;
-  int64_t sampled_ns_ = 0;
-  double ops_per_second_ = 0, input_kbps_ = 0, output_kbps_ = 0;
   int64_t ticked_ns_ = 0;
   std::unique_ptr<CutNodes> cut_nodes_;
 };

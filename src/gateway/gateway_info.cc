@@ -135,12 +135,7 @@ std::string Gateway::info_text(const std::vector<std::string>& sections,
     text.number("aof_rewrite_in_progress", 0);
   }
   if (wants("stats")) {
-    stats_section(clients_, calls_,
-                  {.commands = stats.commands,
-                   .ops_per_second = ops_per_second_,
-                   .input_kbps = input_kbps_,
-                   .output_kbps = output_kbps_},
-                  text);
+    stats_section(clients_, calls_, {.commands = stats.commands}, text);
   }
   if (wants("replication")) {
     text.section("Replication");

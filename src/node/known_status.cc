@@ -165,7 +165,7 @@ class Teller {
     }
     count_keys(&shard);
     status_.shards.push_back(std::move(shard));
-    server_.visit_devices(
+    server_.router().visit_devices(
         [this](DeviceRecord::Kind kind, const std::string& name, const Device& device) {
           ClusterStatus::Shard& own = status_.shards.emplace_back();
           own.phase = "active";

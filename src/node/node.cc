@@ -141,7 +141,7 @@ Status Node::start() {
   if (status.ok()) status = open_nbd();
   if (!status.ok()) return status;
   log_listening(addresses(), options_.resp_protected_mode,
-                server_->acl().default_user().no_password());
+                server_->front().access().acl().default_user().no_password());
   return {};
 }
 
@@ -174,7 +174,9 @@ void Node::make_network() {
   hooks.busy = [this](NodeId node) {
     if (system_.gateway != nullptr) system_.gateway->is_busy(agent_->client_address(node));
   };
-  hooks.published = [this](const Published& message) { server_->published_elsewhere(message); };
+  hooks.published = [this](const Published& message) {
+    server_->front().published_elsewhere(message);
+  };
   hooks.figures = figures;
   agent_ = std::make_unique<ClusterAgent>(system_, options_, std::move(hooks));
   left_copies_ = std::make_unique<LeftCopies>(
@@ -376,7 +378,7 @@ Status Node::make_server() {
   look_for_problems();
   hand_over_when_full(
       reactor_, [this] { return all_shards(); }, server_->alive());
-  const Status users = server_->load_users();
+  const Status users = server_->front().access().load_users();
   return users.ok() ? server_->listen() : users;
 }
 
@@ -542,7 +544,7 @@ void Node::drain_gateway(int64_t deadline_ns) {
     reactor_.run_after(kDrainPollMs, [this, deadline_ns] { drain_gateway(deadline_ns); });
     return;
   }
-  server_->stop_serving();
+  server_->front().clients().stop();
   drain(reactor_.clock().mono_ns() + kDrainMs * 1'000'000);
 }
 
@@ -557,7 +559,7 @@ void Node::drain(int64_t deadline_ns) {
   }
   const bool late = reactor_.clock().mono_ns() >= deadline_ns;
   if (late) log_warning("not everything was committed and answered in time");
-  if ((committed && (deposed || server_->drained())) || late) {
+  if ((committed && (deposed || server_->front().drained())) || late) {
     in_order_ = true;
     log_info("stopped");
     end(ExitCode::kOk, "stopped");

@@ -9,7 +9,6 @@
 #include <utility>
 #include <vector>
 
-#include "resp/script/lua_machine.h"
 #include "resp/server.h"
 
 namespace holdfast {
@@ -19,39 +18,31 @@ constexpr int64_t kLookEveryNs = 10'000'000;
 
 }  // namespace
 
-std::string_view Server::busy_error() const {
-  return running_script_ != nullptr && !running_script_->eval
-             ? "BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN "
-               "NOSAVE."
-             : "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN "
-               "NOSAVE.";
-}
-
 void Server::serve_while_busy(Session& caller) {
   const int64_t now_ns = clock().mono_ns();
   if (now_ns - served_while_busy_ns_ < kLookEveryNs) return;
   served_while_busy_ns_ = now_ns;
   // The caller's request lies in the shared buffers.
-  auto buffer =
-      std::exchange(clients_.read_buffer, std::make_unique<char[]>(Clients::kReadBufferBytes));
+  auto buffer = std::exchange(front_.clients().read_buffer,
+                              std::make_unique<char[]>(Clients::kReadBufferBytes));
   Batch batch = std::exchange(batch_, {});
-  clients_.accept_waiting();
-  for (const auto& [id, client] : clients_.all()) {
+  front_.clients().accept_waiting();
+  for (const auto& [id, client] : front_.clients().all()) {
     const bool is_source = static_cast<Session&>(*client).source != nullptr;  // it can wait
     if (client.get() != &caller && !client->closing() && !is_source) client->on_readable();
   }
   // Part of the caller's reply may be written already, and what the script told others is not held
   // yet: it stays.
   const auto waits = [&](ClientConn* client) {
-    return client == &caller || deliveries_.touched(*client);
+    return client == &caller || front_.deliveries().touched(*client);
   };
-  std::vector<ClientConn*>& to_flush = clients_.to_flush;
+  std::vector<ClientConn*>& to_flush = front_.clients().to_flush;
   const auto waiting = std::stable_partition(to_flush.begin(), to_flush.end(), std::not_fn(waits));
   const std::vector<ClientConn*> later(waiting, to_flush.end());
   to_flush.erase(waiting, to_flush.end());
-  flush_sessions();
+  front_.flush();
   to_flush.insert(to_flush.end(), later.begin(), later.end());
-  clients_.read_buffer = std::move(buffer);
+  front_.clients().read_buffer = std::move(buffer);
   batch_ = std::move(batch);
 }
 

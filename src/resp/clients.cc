@@ -8,6 +8,20 @@
 
 namespace holdfast {
 
+void ClientStats::sample(int64_t now_ns, uint64_t commands) {
+  const double seconds = double(now_ns - sampled_ns_) / 1e9;
+  if (seconds < 1) return;
+  if (sampled_ns_ != 0) {
+    ops_per_second = double(commands - sampled_commands_) / seconds;
+    input_kbps = double(input_bytes - sampled_input_) / seconds / 1024;
+    output_kbps = double(output_bytes - sampled_output_) / seconds / 1024;
+  }
+  sampled_ns_ = now_ns;
+  sampled_commands_ = commands;
+  sampled_input_ = input_bytes;
+  sampled_output_ = output_bytes;
+}
+
 Clients::Clients(Reactor& reactor, Net& net, const Options& options, Owner owner)
     : reactor_(reactor), net_(net), options_(options), owner_(std::move(owner)) {}
 

@@ -31,6 +31,14 @@ struct ClientStats {
   Counter output_bytes = 0;
   Counter query_buffer_closed = 0;
   Counter output_buffer_closed = 0;
+
+  // Over the last second. sample() is called several times a second, with the commands so far.
+  double ops_per_second = 0, input_kbps = 0, output_kbps = 0;
+  void sample(int64_t now_ns, uint64_t commands);
+
+ private:
+  int64_t sampled_ns_ = 0;
+  uint64_t sampled_commands_ = 0, sampled_input_ = 0, sampled_output_ = 0;
 };
 
 class Clients {

@@ -188,6 +188,7 @@ struct Command {
   }
   bool has(CommandFlag flag) const { return (spec.flags & flag) != 0; }
   bool on_device() const { return (spec.flags & (kOnWal | kOnVolume)) != 0; }
+  bool answers_with_pushes() const { return spec.name.ends_with("subscribe"); }
   // It is TRACE with a command behind it, and not with HELP.
   bool traces_another(std::span<const std::string_view> args) const;
   bool arity_ok(size_t argc) const {

@@ -59,7 +59,7 @@ Object* CommandContext::find(DbId db, const KeyRef& key, bool with_value) {
   if (expire_at_ms != 0 && has_passed(expire_at_ms)) {
     // "Gone because expired" is a fact only once the erase is committed, so it is logged first.
     if (!shard_->failed() && shard_->serves() && erases) {
-      server.key_expires(db, key);
+      server.front().key_event(NotifyClass::kExpired, "expired", keyspace_->logical(db), key.bytes);
       shard_->emit(Effect::erase(db, key));
       ++server.stats().expired_keys;
     }
@@ -69,7 +69,7 @@ Object* CommandContext::find(DbId db, const KeyRef& key, bool with_value) {
       hash_next_expiry_ms(object->collection()) <= now_ms) {
     if (!shard_->serves()) throw AskPrimary{};  // its fields are deleted there first
     const bool emptied = shard_->expire_fields(db, key, *object, now_ms);
-    server.fields_expired(db, key, emptied);
+    server.front().fields_expired(keyspace_->logical(db), key.bytes, emptied);
     return find(db, key, with_value);
   }
   if (!mutant(Mutant::kReadUncommitted)) observe(object->mod_seq());
@@ -115,10 +115,15 @@ void CommandContext::block_on(std::span<const std::string_view> keys, int64_t ti
 }
 
 void CommandContext::publish_event(std::string_view event, DbId db, const KeyRef& key) {
-  server.pubsub().publish_event(options_.notify_events, keyspace_->logical(db), event, key.bytes);
+  server.front().pubsub().publish_event(options_.notify_events, keyspace_->logical(db), event,
+                                        key.bytes);
 }
 
 std::string& CommandContext::operands() { return server.operands(); }
+
+void CommandContext::show_to_monitors() {
+  server.front().show_to_monitors(*this, session.state.db, in_script_);
+}
 
 Random& CommandContext::random() const { return server.random(); }
 
@@ -128,7 +133,8 @@ void CommandContext::emit(const Effect& effect) {
     shard_->emit(effect);
     return;
   }
-  if (server.tracking().watches()) server.tracking().changed(effect.key.bytes, &session);
+  if (server.front().tracking().watches())
+    server.front().tracking().changed(effect.key.bytes, &session);
   const bool may_be_new = notifies(NotifyClass::kNew) && !keyspace_->find(effect.db, effect.key);
   shard_->emit(effect);
   if (may_be_new && keyspace_->find(effect.db, effect.key) != nullptr) {

@@ -154,6 +154,7 @@ class CommandContext : public Caller {
   bool notifies(NotifyClass what) const { return (options().notify_events & mask_of(what)) != 0; }
 
   // --- for the dispatcher ---
+  void show_to_monitors();
   CommandContext* outer() const { return outer_; }
   const Dependency& observed() const { return observed_; }
   // The nested command has run; `errors`: how many error replies it gave.

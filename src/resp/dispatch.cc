@@ -15,10 +15,8 @@
 #include "resp/commands/scripting.h"
 #include "resp/commands/transactions.h"
 #include "resp/errors.h"
-#include "resp/redact.h"
 #include "resp/redis_source.h"
-#include "resp/script/functions.h"
-#include "resp/script/scripts.h"
+#include "resp/script_run.h"
 #include "resp/server.h"
 #include "resp/unknown_command.h"
 
@@ -51,15 +49,22 @@ bool rolls_back(const Session& session, const Command& command, const Options& o
          (session.effective_flags(command) & kRollsBack) != 0;
 }
 
+// CLIENT CACHING holds for one command, even a refused one, or for one transaction.
+void end_caching(Session& session, const Command* command) {
+  if (session.tracking == nullptr || !session.tracking->caching || session.in_multi()) return;
+  if (command != nullptr && command->full_name.starts_with("client|")) return;
+  session.tracking->caching = false;
+}
+
 }  // namespace
 
 // What is going to be refused in any case need not wait, and CLIENT UNPAUSE must get through.
 bool Server::paused_for(const Session& session, const Command& command,
                         std::span<const std::string_view> args) {
   if (!command.arity_ok(args.size()) || command.full_name.starts_with("client|")) return false;
-  if (needs_auth(session) && !command.has(kNoAuth)) return false;
-  if (!check_access(session, command, args).allowed()) return false;
-  if (!pause_.writes_only) return true;
+  if (front_.access().needs_auth(session) && !command.has(kNoAuth)) return false;
+  if (!front_.access().check(session, command, args).allowed()) return false;
+  if (!front_.pause().writes_only) return true;
   return (session.effective_flags(command) & (kWrite | kMayReplicate)) != 0 &&
          !declares_no_writes(*this, command, args);
 }
@@ -83,9 +88,10 @@ bool Server::waits_for_log(const Session& session, const Command* command,
 
 std::string Server::denial(Session& session, const AclDecision& access, const Command& command,
                            std::span<const std::string_view> args) {
-  record_denial(session, access, session.in_multi() ? AclContext::kMulti : AclContext::kTopLevel,
-                command, args);
-  return "NOPERM " + acl_denial_text(access, *session.state.user, command, args, false);
+  front_.access().record_denial(session, access,
+                                session.in_multi() ? AclContext::kMulti : AclContext::kTopLevel,
+                                command, args);
+  return "NOPERM " + acl_denial_text(access, *session.user, command, args, false);
 }
 
 std::string Server::refusal(Session& session, const Command& command,
@@ -94,10 +100,11 @@ std::string Server::refusal(Session& session, const Command& command,
   if (!command.arity_ok(args.size()) || !command.spec.handler) {
     return "ERR wrong number of arguments for '" + command.full_name + "' command";
   }
-  if (!command.has(kNoAuth) && needs_auth(session)) return std::string(errors::kNoAuth);
+  if (!command.has(kNoAuth) && front_.access().needs_auth(session))
+    return std::string(errors::kNoAuth);
   const bool queues = session.in_multi() && !runs_inside_multi(command);
   if (queues && command.has(kNoMulti)) return "ERR Command not allowed inside a transaction";
-  const AclDecision access = check_access(session, command, args);
+  const AclDecision access = front_.access().check(session, command, args);
   if (!access.allowed()) return denial(session, access, command, args);
   if (loading_ != nullptr && !command.has(kLoading)) return std::string(errors::kLoading);
   const uint32_t flags = session.effective_flags(command);
@@ -106,7 +113,7 @@ std::string Server::refusal(Session& session, const Command& command,
     if (!reason.empty()) return reason;
   }
   if (route.shard == nullptr || !route.shard->replica()->core().alone() || route.crosses_slots) {
-    std::string reason = not_served(session, route, flags, command, args);
+    std::string reason = router_.not_served(session.reads_backups(), route, flags, command, args);
     if (!reason.empty()) {
       const bool served =
           route.shard != nullptr && route.shard->serves() && reason != errors::kMoving;
@@ -122,7 +129,7 @@ std::string Server::refusal(Session& session, const Command& command,
   const bool needs_memory = (flags & kDenyOom) != 0 || queues;
   Shard* shard = route.shard != nullptr ? route.shard : shards_.first();
   std::string_view no_room;
-  if (needs_memory && session.source == nullptr && out_of_memory()) {
+  if (needs_memory && session.source == nullptr && memory_.out_of_memory()) {
     no_room = errors::kOutOfMemory;
   } else if ((flags & kDenyOom) != 0 && shard != nullptr && shard->engine().out_of_space()) {
     no_room = errors::kDeviceFull;
@@ -140,7 +147,8 @@ std::string Server::refusal(Session& session, const Command& command,
            "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this "
            "context";
   }
-  if (running_script_ != nullptr && !command.has(kAllowBusy)) return std::string(busy_error());
+  if (scripting_.running != nullptr && !command.has(kAllowBusy))
+    return std::string(scripting_.running->busy_error());
   return {};
 }
 
@@ -161,8 +169,8 @@ void Server::refuse(Session& session, const Command* command, std::string_view r
   }
   stats_.calls.count_error(session.reply.last_error_code());
   unexpected(session, command, reason, {});
-  finish_reply(session, nullptr, start, {});
-  Tracking::end_caching(session, command);
+  front_.finish_reply(session, nullptr, start, {});
+  end_caching(session, command);
 }
 
 void Server::execute(Session& session, const ParsedRequest& request,
@@ -196,16 +204,17 @@ void Server::execute(Session& session, const ParsedRequest& request,
     session.tag = tag;  // it is EXEC's
     session.transaction().queue(*called, args, route.slot);
     session.reply.simple("QUEUED");
-    finish_reply(session, nullptr, start, {});
+    front_.finish_reply(session, nullptr, start, {});
     return;
   }
   CommandContext context(*this, session, *called, args, route, now_ms);
   context.set_first_key(request.key, request.key_index);
   context.within = within.get();
   session.last_command = called;
-  if (running_script_ != nullptr) {  // another client's, whose entry is open: this writes nothing
+  if (scripting_.running !=
+      nullptr) {  // another client's, whose entry is open: this writes nothing
     run(context, clock_ns);
-    finish_reply(session, called, start, context.observed());
+    front_.finish_reply(session, called, start, context.observed());
     return;
   }
   if (tag.given() && answer_again(context, route, tag)) return;
@@ -213,7 +222,7 @@ void Server::execute(Session& session, const ParsedRequest& request,
   const bool undoable = rolls_back(session, *called, options_);
   const bool alone = tag.given() || request.traced || called != command || undoable;
   begin_entries(context, route, alone ? 0 : request_run_);
-  deliveries_.begin(session);
+  front_.deliveries().begin(session);
   CallTimes times{session.received_ns(), *clock_ns};
   if (undoable) {
     run_undoable(context, route, clock_ns);
@@ -230,14 +239,14 @@ void Server::execute(Session& session, const ParsedRequest& request,
   if (request.traced) {
     trace_reply(context, wrote, times, start);
   } else {
-    finish_reply(session, called, start, context.observed());
+    front_.finish_reply(session, called, start, context.observed());
   }
   settle_pushes(session);
-  Tracking::end_caching(session, called);
+  end_caching(session, called);
   // What has to follow a whole command, transaction or script, and not the parts of one, belongs
   // here: its entry is complete and new ones may be begun.
   if (std::exchange(memory_limit_changed_, false)) {
-    watch_memory();
+    memory_.watch();
     *clock_ns = clock().mono_ns();
   }
   if (blocked_keys_.any_ready()) {
@@ -273,15 +282,15 @@ CommitPoint Server::end_entries(CommandContext& context, const Route& route,
 
 // What the command had to tell to others, and to its own client behind the reply.
 void Server::settle_pushes(Session& session) {
-  deliveries_.replied();
-  tracking_.after_reply(session);
-  deliveries_.settle(session.depends_on);
-  if (relay_.pending()) relay_.settle(session.depends_on);
+  front_.deliveries().replied();
+  front_.tracking().after_reply(session);
+  front_.deliveries().settle(session.depends_on);
+  if (front_.relay().pending()) front_.relay().settle(session.depends_on);
 }
 
 void Server::serve_ready_keys() {
   const int64_t now_ms = clock().wall_ms();
-  if (paused(now_ms)) return;  // end_pause() asks again
+  if (front_.paused(now_ms)) return;  // end_pause() asks again
   while (blocked_keys_.any_ready()) {
     blocked_keys_.begin_serving();
     while (Session* session = blocked_keys_.next_to_serve()) run_again(*session, now_ms);
@@ -306,7 +315,7 @@ void Server::run_again(Session& session, int64_t now_ms) {
     int64_t clock_ns = clock().mono_ns();
     CallTimes times{clock_ns, clock_ns};
     begin_entries(context, route, 0);
-    deliveries_.begin(session);
+    front_.deliveries().begin(session);
     run(context, &clock_ns);
     times.applied_ns = clock_ns;
     if (wait.tag.given()) remember_outcome(context, route, wait.tag, start);
@@ -318,7 +327,7 @@ void Server::run_again(Session& session, int64_t now_ms) {
   if (goes_on && !wait.wants_reply) {
     session.output.rewind(start);
   } else if (goes_on) {
-    send_reply(session, start, depends_on);
+    front_.send_reply(session, start, depends_on);
   }
   settle_pushes(session);
   if (goes_on && !session.closing()) session.unblock();
@@ -354,7 +363,7 @@ void Server::key_wait_ends(Session& session, std::string_view error) {
                    object == nullptr ? keyspace.erased_at(db, key) : object->mod_seq());
   }
   session.depends_on.add(depends_on);
-  send_reply(session, start, depends_on);
+  front_.send_reply(session, start, depends_on);
 }
 
 void Server::run(CommandContext& context, int64_t* clock_ns) {
@@ -366,8 +375,8 @@ void Server::run(CommandContext& context, int64_t* clock_ns) {
   const bool runs_again = context.session.key_wait() != nullptr;
   Output& output = context.reply.output();
   const uint64_t start = output.position();
-  const uint64_t outer_end = output.end_at(start + memory_for_one());
-  if (outer_end < start + memory_for_one()) output.end_at(outer_end);
+  const uint64_t outer_end = output.end_at(start + hooks_.memory_for_one());
+  if (outer_end < start + hooks_.memory_for_one()) output.end_at(outer_end);
   try {
     command.spec.handler.run(context);
     output.end_at(outer_end);
@@ -376,18 +385,18 @@ void Server::run(CommandContext& context, int64_t* clock_ns) {
     answer_thrown(context, start);
   }
   Session& session = context.session;
-  if (session.tracking != nullptr) tracking_.remember(session, command, context.args);
+  if (session.tracking != nullptr) front_.tracking().remember(session, command, context.args);
   *clock_ns = clock().mono_ns();
   if (!context.waits()) record_call(context, errors_before, start_ns, *clock_ns);
-  if (monitored && !runs_again) show_to_monitors(context);
+  if (monitored && !runs_again) context.show_to_monitors();
 }
 
 void Server::run_undoable(CommandContext& context, const Route& route, int64_t* clock_ns) {
   constexpr uint64_t kLeastUndoBytes = 16 << 20;
-  const uint64_t most_bytes =
-      options_.memory_limit == 0
-          ? memory_for_one()
-          : std::clamp<uint64_t>(options_.memory_limit / 4, kLeastUndoBytes, memory_for_one());
+  const uint64_t most_bytes = options_.memory_limit == 0
+                                  ? hooks_.memory_for_one()
+                                  : std::clamp<uint64_t>(options_.memory_limit / 4, kLeastUndoBytes,
+                                                         hooks_.memory_for_one());
   Shard* const own = route.everywhere ? nullptr : &context.shard();
   rollback_.begin(route.everywhere ? std::span(shards_.all()) : std::span(&own, 1), most_bytes);
   const int db = context.session.state.db;
@@ -419,7 +428,7 @@ void Server::answer_thrown(CommandContext& context, uint64_t start) {
     error = errors::kUnreadable;
   } catch (const AskPrimary&) {
     const Route route{.shard = &context.shard(), .slot = context.slot()};
-    error = moved(route, context.command, context.args);
+    error = router_.moved(route, context.command, context.args);
   } catch (const ReplyTooLong&) {
     error = errors::kTooMuchMemory;
   } catch (const std::bad_alloc&) {
@@ -436,8 +445,8 @@ void Server::run_nested(CommandContext& outer, ReplyWriter& reply, const Command
   std::string reason;
   if (command.has(kWrite) && outer.has_shard() && outer.shard().entry_is_full()) {
     reason = errors::kEntryFull;
-  } else if (shards_.in_cluster() && route_of_keys(command, args).slot == Route::kNoSlot &&
-             !may_look_everywhere(command)) {
+  } else if (shards_.in_cluster() && router_.route_of_keys(command, args).slot == Route::kNoSlot &&
+             !router_.may_look_everywhere(command)) {
     reason = errors::kNotServed;
   } else if (follows()) {
     reason = refusal_of_follower(outer.session, command, command.spec.flags);
@@ -484,102 +493,6 @@ void Server::record_call(CommandContext& context, uint64_t errors_before, int64_
     latency_.record(command.has(kFast) ? "fast-command" : "command", context.now_ms / 1000,
                     took_us / 1000, options_.latency_threshold_ms);
   }
-}
-
-// False when the client wants none. What SUBSCRIBE and its kin answer are pushes, which are never
-// unwanted.
-bool Server::wants_reply(Session& session, const Command* ran) {
-  const auto pushes = [ran] { return ran != nullptr && answers_with_pushes(*ran); };
-  switch (session.settings.reply_mode) {
-    case ReplyMode::kOn:
-      return true;
-    case ReplyMode::kSkipNext:  // CLIENT REPLY SKIP itself
-      session.settings.reply_mode = ReplyMode::kSkip;
-      return false;
-    case ReplyMode::kSkip:
-      session.settings.reply_mode = ReplyMode::kOn;
-      return pushes();
-    case ReplyMode::kOff:
-      break;
-  }
-  return pushes();
-}
-
-// Holds the reply until everything it shows is committed, or drops it if the client wants none.
-// `ran`: null when the command was refused.
-void Server::finish_reply(Session& session, const Command* ran, uint64_t start,
-                          const Dependency& depends_on) {
-  if (!wants_reply(session, ran)) {
-    session.output.rewind(start);
-    return;
-  }
-  send_reply(session, start, depends_on);
-}
-
-void Server::send_reply(Session& session, uint64_t start, const Dependency& depends_on) {
-  if (!depends_on.committed()) {
-    if (depends_on.lost()) {
-      session.close_now("the log failed: the outcome is unknown");
-      return;
-    }
-    depends_on.visit([&](const CommitPoint& point) {
-      if (!point.committed()) session.output.hold_from(start, point);
-    });
-    ++stats_.replies_held;
-  }
-  session.flush_soon();
-  session.check_output_limit(start);
-}
-
-void Server::show_to_monitors(const CommandContext& context) {
-  if (monitors_.empty()) return;
-  const int64_t now_us = clock().wall_us();
-  char head[64];
-  std::snprintf(head, sizeof head, "%lld.%06lld [%d ", static_cast<long long>(now_us / 1000000),
-                static_cast<long long>(now_us % 1000000), context.session.state.db);
-  std::string line =
-      head + (context.in_script() ? "lua" : context.session.conn().peer().to_string()) + "]";
-  for (const std::string_view arg : redact(context.args)) {
-    line.push_back(' ');
-    append_quoted(arg, &line);
-  }
-  for (const uint64_t id : monitors_) {
-    Session* monitor = this->session(id);
-    if (monitor == nullptr || monitor->closing()) continue;
-    const uint64_t start = monitor->output.position();
-    monitor->reply.simple(line);
-    monitor->flush_soon();
-    monitor->check_output_limit(start);
-  }
-}
-
-void Server::count_refused(const Command* command, std::string_view reason) {
-  if (command != nullptr) ++stats_.calls.of(*command).rejected;
-  const bool coded = reason.starts_with('-');
-  stats_.calls.count_error(std::string(coded ? reason.substr(1, reason.find(' ') - 1) : "ERR"));
-}
-
-Scripts& Server::scripts() {
-  if (scripts_ == nullptr) scripts_ = std::make_unique<Scripts>(*this);
-  return *scripts_;
-}
-
-Functions& Server::functions(Shard& shard) {
-  for (const auto& hosted : hosted_) {
-    if (&hosted->shard != &shard) continue;
-    if (hosted->functions == nullptr) {
-      hosted->functions = std::make_unique<Functions>(*this, shard.keyspace());
-    }
-    return *hosted->functions;
-  }
-  HF_ASSERT(false);
-}
-
-const Functions* Server::known_functions(const Shard& shard) const {
-  for (const auto& hosted : hosted_) {
-    if (&hosted->shard == &shard) return hosted->functions.get();
-  }
-  return nullptr;
 }
 
 }  // namespace holdfast

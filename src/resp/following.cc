@@ -16,23 +16,23 @@ void Server::start_following(Net& net) {
     source_user_.apply(rule, true);
   }
   source_ = std::make_unique<RedisSource>(RedisSourceHost{
-      reactor_, net, options_, shards_, clients_,
+      reactor_, net, options_, shards_, front_.clients(),
       [this](std::unique_ptr<Conn> conn, std::shared_ptr<SourceStream> stream) -> ClientConn& {
-        auto& session = static_cast<Session&>(clients_.adopt(std::move(conn)));
-        session.state.user = &source_user_;
-        session.state.authenticated = true;
+        auto& session = static_cast<Session&>(front_.clients().adopt(std::move(conn)));
+        session.user = &source_user_;
+        session.authenticated = true;
         session.state.db = stream->at.db;
         session.settings.reply_mode = ReplyMode::kOff;
         session.source = std::move(stream);
         return session;
       },
       [this] { followers_->thaw(); }});
-  followers_ = std::make_unique<Followers>(reactor_, clients_);
+  followers_ = std::make_unique<Followers>(reactor_, front_.clients());
   failover_ = std::make_unique<Failover>(
       FailoverHost{reactor_, [this](const Follower& one) { return followers_->is_connected(one); },
                    [this](bool pauses) {
                      if (!pauses) return end_pause();
-                     pause_ = {INT64_MAX, true};
+                     front_.pause() = {INT64_MAX, true};
                    },
                    [this](Followed whom) { follow_next(std::move(whom)); }});
 }

@@ -21,7 +21,7 @@ class Finder {
   std::vector<Problem> find() {
     const std::vector<Shard*>& shards = server_.shards().all();
     if (!shards.empty()) found_ = shards[0]->engine().problems();  // they share it
-    for (const Shard* shard : server_.hosted_shards()) look_at(*shard);
+    for (const Shard* shard : server_.router().hosted_shards()) look_at(*shard);
     look_for_coordinators();
     look_at_certificate();
     look_at_source();
@@ -112,7 +112,7 @@ class Finder {
   }
 
   void look_at_memory() {
-    if (!server_.out_of_memory()) return;
+    if (!server_.memory().out_of_memory()) return;
     of_.clear();
     add("memory",
         "memory.limit is reached and nothing can be freed: commands that add data are refused "
@@ -120,7 +120,7 @@ class Finder {
   }
 
   void look_at_certificate() {
-    const CertificateLife life = server_.certificate();
+    const CertificateLife life = server_.hooks().certificate_life();
     const int64_t now_s = server_.clock().wall_ms() / 1000;
     if (!life.nears_end(now_s)) return;
     of_.clear();
@@ -157,7 +157,7 @@ std::string_view why_not_ready(const Shard& shard, int64_t now_ns) {
 
 std::string why_not_ready(Server& server) {
   if (server.loading() != nullptr) return "the store is being loaded";
-  if (server.clients().stopping()) return "it stops";
+  if (server.front().clients().stopping()) return "it stops";
   const int64_t now_ns = server.clock().boot_ns();
   if (!server.shards().in_cluster()) {
     const Shard* only = server.shards().only();
@@ -168,7 +168,7 @@ std::string why_not_ready(Server& server) {
   for (const ClusterShard& shard : map.shards) {
     const std::vector<Member>& members = shard.record.active.members;
     if (std::ranges::find(members, server.hooks().cluster_self()) == members.end()) continue;
-    const Shard* here = server.find_hosted(shard.id);
+    const Shard* here = server.router().find_hosted(shard.id);
     const std::string_view why = here == nullptr ? "not opened yet" : why_not_ready(*here, now_ns);
     if (!why.empty()) return "shard " + std::to_string(shard.id) + ": " + std::string(why);
   }

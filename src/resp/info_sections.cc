@@ -92,11 +92,11 @@ void stats_section(const Clients& clients, const CallStats& calls, const InfoSta
   t.section("Stats");
   t.number("total_connections_received", clients.stats.connections_received);
   t.number("total_commands_processed", stats.commands);
-  t.number("instantaneous_ops_per_sec", static_cast<int64_t>(stats.ops_per_second));
+  t.number("instantaneous_ops_per_sec", static_cast<int64_t>(clients.stats.ops_per_second));
   t.number("total_net_input_bytes", clients.stats.input_bytes);
   t.number("total_net_output_bytes", clients.stats.output_bytes);
-  t.real("instantaneous_input_kbps", stats.input_kbps);
-  t.real("instantaneous_output_kbps", stats.output_kbps);
+  t.real("instantaneous_input_kbps", clients.stats.input_kbps);
+  t.real("instantaneous_output_kbps", clients.stats.output_kbps);
   t.number("rejected_connections", clients.stats.connections_rejected);
   t.zeros({"sync_full", "sync_partial_ok", "sync_partial_err"});
   t.number("expired_keys", stats.expired_keys);

@@ -61,7 +61,6 @@ void clients_section(const Clients& clients, const InfoClients& counts, InfoText
 
 struct InfoStats {
   uint64_t commands = 0;
-  double ops_per_second = 0, input_kbps = 0, output_kbps = 0;
   uint64_t expired_keys = 0, evicted_keys = 0, keyspace_hits = 0, keyspace_misses = 0;
   uint64_t unexpected_errors = 0;
   uint64_t kept_targets = 0;  // connections for the next MIGRATE

@@ -23,10 +23,12 @@ namespace holdfast {
 namespace {
 
 void add_scripts(Server& s, InfoText& t) {
-  const Scripts* scripts = s.known_scripts();
+  const Scripts* scripts = s.scripting().known_scripts();
   Shard* shard = s.shards().first();
-  if (shard != nullptr && !shard->keyspace().libraries().empty()) s.functions(*shard).sync();
-  const Functions* functions = shard == nullptr ? nullptr : s.known_functions(*shard);
+  if (shard != nullptr && !shard->keyspace().libraries().empty())
+    s.scripting().functions(shard->keyspace()).sync();
+  const Functions* functions =
+      shard == nullptr ? nullptr : s.scripting().known_functions(shard->keyspace());
   const uint64_t eval = scripts == nullptr ? 0 : scripts->lua_bytes();
   const uint64_t function = functions == nullptr ? 0 : functions->lua_bytes();
   const uint64_t eval_code = scripts == nullptr ? 0 : scripts->script_bytes();
@@ -144,7 +146,7 @@ struct Persistence {
 void health_section(Server& s, InfoText& t) {
   const std::vector<Problem> problems = find_problems(s);
   t.section("Health");
-  if (const CertificateLife life = s.certificate(); life.ends_s != 0) {
+  if (const CertificateLife life = s.hooks().certificate_life(); life.ends_s != 0) {
     t.number("certificate_days_left", life.days_left(s.clock().wall_ms() / 1000));
   }
   t.number("problems", problems.size());
@@ -330,7 +332,7 @@ std::string_view role_of(const Options& options) {
 }
 
 void own_server(Server& s, InfoText& t) {
-  server_section({.clients = s.clients(),
+  server_section({.clients = s.front().clients(),
                   .process = s.hooks().process,
                   .run_id = s.run_id(),
                   .start_wall_ms = s.start_wall_ms(),
@@ -340,7 +342,7 @@ void own_server(Server& s, InfoText& t) {
 }
 
 void own_clients(Server& s, InfoText& t) {
-  InfoClients counts{.tracking = s.tracking().clients(),
+  InfoClients counts{.tracking = s.front().tracking().clients(),
                      .blocking_keys = s.blocked_keys().keys(),
                      .blocking_keys_or_gone = s.blocked_keys().keys_or_gone()};
   // Once over all: there may be many, and most are not in a cache of the processor.
@@ -350,17 +352,16 @@ void own_clients(Server& s, InfoText& t) {
     counts.with_timeout += session.waits_by_command() && session.has_block_timeout() ? 1 : 0;
     counts.listening += session.subscribed() ? 1 : 0;
   }
-  clients_section(s.clients(), counts, t);
+  clients_section(s.front().clients(), counts, t);
 }
 
 void own_stats(Server& s, InfoText& t) {
   const ServerStats& stats = s.stats();
-  const auto channels = [&s](SubscriptionKind kind) { return s.pubsub().channels(kind).size(); };
-  stats_section(s.clients(), stats.calls,
+  const auto channels = [&s](SubscriptionKind kind) {
+    return s.front().pubsub().channels(kind).size();
+  };
+  stats_section(s.front().clients(), stats.calls,
                 {.commands = stats.commands_processed,
-                 .ops_per_second = s.ops_per_second(),
-                 .input_kbps = s.input_kbps(),
-                 .output_kbps = s.output_kbps(),
                  .expired_keys = stats.expired_keys,
                  .evicted_keys = stats.evicted_keys,
                  .keyspace_hits = stats.keyspace_hits,
@@ -370,9 +371,9 @@ void own_stats(Server& s, InfoText& t) {
                  .channels = channels(SubscriptionKind::kChannel),
                  .patterns = channels(SubscriptionKind::kPattern),
                  .shard_channels = channels(SubscriptionKind::kShard),
-                 .tracked_keys = s.tracking().key_count(),
-                 .tracked_items = s.tracking().item_count(),
-                 .tracked_prefixes = s.tracking().prefix_count(),
+                 .tracked_keys = s.front().tracking().key_count(),
+                 .tracked_items = s.front().tracking().item_count(),
+                 .tracked_prefixes = s.front().tracking().prefix_count(),
                  .denied_auth = stats.acl_denied_auth,
                  .denied_command = stats.acl_denied_command,
                  .denied_key = stats.acl_denied_key,

@@ -41,10 +41,11 @@ WorkMemory work_memory(Server& server) {
   for (Shard* shard : server.shards().all()) {
     work.logs += shard->replica()->core().tail().memory();
     work.checkpoints += shard->checkpoint().memory();
-    const Functions* functions = server.known_functions(*shard);
+    const Functions* functions = server.scripting().known_functions(shard->keyspace());
     if (functions != nullptr) work.scripts += functions->lua_bytes();
   }
-  if (server.known_scripts() != nullptr) work.scripts += server.known_scripts()->lua_bytes();
+  if (server.scripting().known_scripts() != nullptr)
+    work.scripts += server.scripting().known_scripts()->lua_bytes();
   const ServerHooks& hooks = server.hooks();
   const auto add = [&work](const std::string&, const Device& device) {
     const Shard& shard = device.shard();
@@ -66,7 +67,7 @@ MemoryReport memory_report(Server& server) {
   const ServerHooks& hooks = server.hooks();
   MemoryReport report;
   static_cast<WorkMemory&>(report) = work_memory(server);
-  report.used = server.memory_used();
+  report.used = server.hooks().used_bytes();
   report.peak = std::max(report.used, server.stats().peak_memory);
   report.limit = server.options().memory_limit;
   report.startup = hooks.startup_memory;

@@ -52,9 +52,9 @@ std::string text_of(const CommandTable& commands, const SlowLogEntry& entry) {
 Figures ServerFigures::take() {
   constexpr uint64_t kNsPerUs = 1000;
   Figures figures;
-  figures.commands = static_cast<uint64_t>(server_.ops_per_second());
-  figures.clients = server_.clients().all().size();
-  figures.memory_bytes = server_.memory_used();
+  figures.commands = static_cast<uint64_t>(server_.front().clients().stats.ops_per_second);
+  figures.clients = server_.front().clients().all().size();
+  figures.memory_bytes = server_.hooks().used_bytes();
   const std::vector<Shard*>& shards = server_.shards().all();
   if (!shards.empty()) figures.disk_bytes = room_taken(shards[0]->engine());  // they share it
   if (Disk* disk = server_.hooks().disk; disk != nullptr) {
@@ -62,7 +62,7 @@ Figures ServerFigures::take() {
     figures.more = MoreFigures{room.bytes, room.free_bytes, {}};
   }
   Histogram commits;
-  for (Shard* shard : server_.hosted_shards()) {
+  for (Shard* shard : server_.router().hosted_shards()) {
     const Histogram& all = shard->traces().commit_ns();
     Histogram& before = commits_[shard->id()];
     if (all.count() < before.count()) before.reset();  // another shard of that number
@@ -71,7 +71,7 @@ Figures ServerFigures::take() {
     if (figures.shards.size() == NodeReport::kMaxReplicas) continue;
     figures.shards.push_back({shard->id(), shard->last_seq(), keys_of(shard->keyspace())});
   }
-  server_.visit_devices([&](DeviceRecord::Kind, const std::string&, const Device& device) {
+  server_.router().visit_devices([&](DeviceRecord::Kind, const std::string&, const Device& device) {
     const auto told = std::ranges::find(figures.shards, device.shard().id(), &ShardFigures::shard);
     if (told != figures.shards.end() && device.shard().id() != 0) told->keys = device.used_bytes();
   });

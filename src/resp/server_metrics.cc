@@ -122,7 +122,7 @@ void add_server_metrics(Server& server, MetricsText* text) {
   add_device(server, text);
   add_log(server.shards(), text);
   const int64_t now_ns = server.clock().boot_ns();
-  for (const Shard* shard : server.hosted_shards()) add_shard(*shard, now_ns, text);
+  for (const Shard* shard : server.router().hosted_shards()) add_shard(*shard, now_ns, text);
   add_cluster(server, text);
   add_slow(server, text);
 }

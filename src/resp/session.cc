@@ -23,10 +23,15 @@ constexpr uint64_t kSendAtOnceBytes = 64 * 1024;
 constexpr int64_t kMoveMs = 20;
 constexpr int kMostLooks = 10;
 
+bool may_be_cold(const Shards& shards, const Route& route) {
+  if (route.shard != nullptr && !route.everywhere) return route.shard->keyspace().may_be_cold();
+  return shards.any([](Shard& shard) { return shard.keyspace().may_be_cold(); });
+}
+
 }  // namespace
 
 Session::Session(Server& server, uint64_t id, std::unique_ptr<Conn> conn)
-    : ClientConn(server.clients(), id, std::move(conn)), server_(server) {}
+    : FrontClient(server.front().clients(), id, std::move(conn)), server_(server) {}
 
 Session::~Session() {
   server_.reactor().cancel(block_timer_);
@@ -86,7 +91,7 @@ bool Session::parse_batch(std::string_view input, size_t* offset) {
   args.clear();
   batch.clear();
   // Before AUTH each command may change the limits for the next.
-  const bool trusted = !server_.needs_auth(*this);
+  const bool trusted = !server_.front().access().needs_auth(*this);
   const ParserLimits limits{server_.options().resp_max_bulk_bytes, trusted};
   const size_t most = trusted ? kBatch : 1;
   while (batch.size() < most) {
@@ -175,7 +180,7 @@ size_t Session::run_requests(std::string_view input) {
     for (size_t i = 0; i < count && may_run(); ++i) {
       const ParsedRequest parsed = batch[i];
       const auto request_args = args_of(parsed);
-      const Route route = server_.route(*this, parsed.command, request_args);
+      const Route route = server_.router().route(transaction_.get(), parsed.command, request_args);
       const BlockReason reason = reason_to_wait(i, route, now_ms);
       if (reason != BlockReason::kNone) {  // the request stays in the buffer
         waits_since_ns_ = received_ns_;
@@ -228,26 +233,28 @@ BlockReason Session::reason_to_wait(size_t request, const Route& route, int64_t 
     command = command->called(args_of(parsed));
   }
   if (command == nullptr) return BlockReason::kNone;
-  if (server_.paused(now_ms) && server_.paused_for(*this, *command, args_of(parsed))) {
+  if (server_.front().paused(now_ms) && server_.paused_for(*this, *command, args_of(parsed))) {
     return BlockReason::kPause;
   }
   if (server_.waits_for_lease(*this, *command, route, parsed.end)) return BlockReason::kLease;
   if (tag.given()) of_gateway_ = true;
+  const uint32_t flags = effective_flags(*command);
   // One that waited in vain does so for all that came with it.
   if (moves_awaited_ < (of_gateway_ ? 1 : kMostLooks)) {
-    if (server_.waits_for_move(*this, *command, route) || awaits_primary(*command, route)) {
+    if (server_.router().waits_for_move(flags, *command, route) ||
+        server_.router().awaits_primary(reads_backups(), flags, *command, route)) {
       return BlockReason::kMove;
     }
     moves_awaited_ = 0;
   }
   if (server_.waits_for_log(*this, command, route)) return BlockReason::kLog;
-  if (server_.waits_for_memory(*this, command)) return BlockReason::kMemory;
-  if (!server_.may_be_cold(route) || std::exchange(values_arrived_, false)) {
+  if ((flags & kDenyOom) != 0 && server_.memory().holds_up_writes()) return BlockReason::kMemory;
+  if (!may_be_cold(server_.shards(), route) || std::exchange(values_arrived_, false)) {
     return BlockReason::kNone;
   }
   values_awaited_ = fetch_values(request);
   if (values_awaited_ == 0) return BlockReason::kNone;
-  return server_.makes_room() ? BlockReason::kRoom : BlockReason::kValues;
+  return server_.memory().makes_room() ? BlockReason::kRoom : BlockReason::kValues;
 }
 
 // Has the values read that are on the device only: those of this request, whose number it gives,

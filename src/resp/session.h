@@ -19,19 +19,16 @@
 
 #include "base/reactor.h"
 #include "resp/blocked_keys.h"
-#include "resp/client_conn.h"
 #include "resp/command.h"
 #include "resp/commit_point.h"
-#include "resp/pubsub.h"
+#include "resp/front_client.h"
 #include "resp/route.h"
-#include "resp/tracking.h"
 #include "resp/transaction.h"
 #include "store/key.h"
 #include "store/outcomes.h"
 
 namespace holdfast {
 
-class AclUser;
 class Follower;
 class Server;
 struct SourceStream;
@@ -62,11 +59,8 @@ enum class BlockReason : uint8_t {
 
 // As ClientSettings, but for what only a server has.
 struct SessionState {
-  int db = 0;  // logical number
-  bool authenticated = false;
-  bool monitor = false;
+  int db = 0;                  // logical number
   bool reads_backups = false;  // READONLY
-  AclUser* user = nullptr;     // never null in a session; Server::reset_user() sets it
 };
 
 // One request of a batch, its arguments being in Batch::args.
@@ -88,14 +82,12 @@ struct Batch {
   std::vector<ParsedRequest> requests;
 };
 
-class Session final : public ClientConn {
+class Session final : public FrontClient {
  public:
   Session(Server& server, uint64_t id, std::unique_ptr<Conn> conn);
   ~Session() override;
 
   SessionState state;
-  std::unique_ptr<Subscriptions> subscriptions;  // null: none. Changed by PubSub only
-  std::unique_ptr<ClientTracking> tracking;      // null: off. Made and ended by Tracking only
   // When the request that runs was read, though it may have waited since: Clock::mono_ns().
   int64_t received_ns() const { return received_ns_; }
   // Not null: no client, but the stream of the Redis that is followed (redis_source.h).
@@ -108,10 +100,6 @@ class Session final : public ClientConn {
   std::unique_ptr<const std::vector<SlotRange>> within;
   Dependency depends_on;  // the newest changes that any command of this session wrote or saw
 
-  bool subscribed() const { return subscriptions != nullptr; }
-  size_t subscription_count(SubscriptionKind kind) const {
-    return subscribed() ? subscriptions->count(kind) : 0;
-  }
   ClientClass client_class() const override {
     if (follower != nullptr) return ClientClass::kReplica;
     return subscribed() ? ClientClass::kPubSub : ClientClass::kNormal;
@@ -130,6 +118,8 @@ class Session final : public ClientConn {
   bool in_multi() const { return has_transaction() && transaction_->open(); }
   // Flags of the command; of EXEC with those of all that it will run.
   uint32_t effective_flags(const Command& command) const;
+  // READONLY. Only a primary tells of changes, so a client that caches must ask there.
+  bool reads_backups() const { return state.reads_backups && tracking == nullptr; }
 
   // CLIENT REPLY. A command that answers after its handler has returned asks before.
   bool wants_reply() const { return settings.reply_mode == ReplyMode::kOn; }
@@ -189,18 +179,14 @@ class Session final : public ClientConn {
   bool may_run() const override { return !closing() && !blocked(); }
   bool has_room() const override;
   bool answered() const override { return !blocked() && !resume_pending(); }
-  bool waits_for_others() const override {
-    return waits_by_command() || subscribed() || state.monitor;
-  }
+  bool waits_for_others() const override { return waits_by_command() || subscribed() || monitor; }
   bool is_idle() const override {
-    return !blocked() && !state.monitor && !subscribed() && source == nullptr &&
-           follower == nullptr;
+    return !blocked() && !monitor && !subscribed() && source == nullptr && follower == nullptr;
   }
   size_t run_requests(std::string_view input);
   BlockReason reason_to_wait(size_t request, const Route& route, int64_t now_ms);
   size_t fetch_values(size_t request);
   std::span<const std::string_view> args_of(const ParsedRequest& parsed) const;
-  bool awaits_primary(const Command& command, const Route& route) const;
   bool parse_batch(std::string_view input, size_t* offset);
   void prefetch_batch();
   template <typename KeyspaceOf>

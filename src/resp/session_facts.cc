@@ -8,7 +8,7 @@ namespace {
 
 std::string flags_of(const Session& session) {
   std::string flags;
-  if (session.state.monitor) flags.push_back('O');
+  if (session.monitor) flags.push_back('O');
   if (session.in_multi()) flags.push_back('x');
   if (session.subscribed()) flags.push_back('P');
   if (session.blocked()) flags.push_back('b');
@@ -31,7 +31,7 @@ std::string flags_of(const Session& session) {
 ClientFacts Session::facts() const {
   ClientFacts facts = facts_of_any(*this);
   facts.flags = flags_of(*this);
-  facts.user = state.user->name();
+  facts.user = user->name();
   facts.db = state.db;
   facts.channels = subscription_count(SubscriptionKind::kChannel);
   facts.patterns = subscription_count(SubscriptionKind::kPattern);

@@ -51,7 +51,7 @@ bool Server::answer_again(CommandContext& context, const Route& route, const Wri
   // Its entry may not be committed yet.
   context.observe(*route.shard, outcome.seq);
   session.depends_on.add(context.observed());
-  finish_reply(session, &context.command, start, context.observed());
+  front_.finish_reply(session, &context.command, start, context.observed());
   return true;
 }
 

@@ -15,7 +15,7 @@ namespace holdfast {
 std::string Server::trace_refusal(Session& session, const Command& command, const Route& route) {
   const Command* trace = commands_.find("trace");
   const std::string_view words[] = {"trace"};
-  const AclDecision access = check_access(session, *trace, words);
+  const AclDecision access = front_.access().check(session, *trace, words);
   if (!access.allowed()) return denial(session, access, *trace, words);
   if (session.in_multi() && !runs_inside_multi(command)) {
     return "ERR TRACE is not possible inside a transaction: TRACE EXEC traces all of it";
@@ -35,7 +35,7 @@ void Server::trace_reply(CommandContext& context, const CommitPoint& wrote, cons
   std::string reply;
   session.output.copy_from(start, &reply);
   session.output.rewind(start);
-  if (!wants_reply(session, &context.command)) return;
+  if (!Front::wants_reply(session, &context.command)) return;
   TracedCall call{&context.shard(), context.slot(), wrote.seq, 0, times, std::move(reply)};
   call.saw = context.observed().of(call.shard);
   const auto& undone = call.shard->traces().undone();
@@ -46,8 +46,8 @@ void Server::trace_reply(CommandContext& context, const CommitPoint& wrote, cons
     session.check_output_limit(start);
     return;
   }
-  send_reply(session, start,
-             context.observed());  // nothing yet; whoever loses its commit is closed
+  front_.send_reply(session, start,
+                    context.observed());  // nothing yet; whoever loses its commit is closed
   if (session.closing()) return;
   call.waited = true;
   session.block(BlockReason::kTrace, 0, {});

@@ -3,8 +3,6 @@
 
 #include <algorithm>
 
-#include "resp/server.h"
-
 namespace holdfast {
 namespace {
 
@@ -44,45 +42,45 @@ bool ClientIds::insert(uint64_t id) {
   return true;
 }
 
-Tracking::Tracking(Server& server, Deliveries& deliveries)
-    : server_(server), deliveries_(deliveries), places_(0, NameHash{server.shards().hash_seed()}) {}
+Tracking::Tracking(Reactor& reactor, const Clients& all, Deliveries& deliveries, uint64_t hash_seed)
+    : reactor_(reactor), all_(all), deliveries_(deliveries), places_(0, NameHash{hash_seed}) {}
 
 // --- on and off ---
 
-void Tracking::enable(Session& session, const ClientTracking& options) {
-  if (session.tracking == nullptr) {
+void Tracking::enable(FrontClient& client, const ClientTracking& options) {
+  if (client.tracking == nullptr) {
     ++clients_;
-    session.tracking = std::make_unique<ClientTracking>();
+    client.tracking = std::make_unique<ClientTracking>();
   }
-  std::set<std::string, std::less<>> prefixes = std::move(session.tracking->prefixes);
+  std::set<std::string, std::less<>> prefixes = std::move(client.tracking->prefixes);
   prefixes.insert(options.prefixes.begin(), options.prefixes.end());
-  *session.tracking = options;
-  session.tracking->prefixes = std::move(prefixes);
-  const NameHash hash{server_.shards().hash_seed()};
-  for (const std::string& prefix : session.tracking->prefixes) {
+  *client.tracking = options;
+  client.tracking->prefixes = std::move(prefixes);
+  const NameHash hash = places_.hash_function();
+  for (const std::string& prefix : client.tracking->prefixes) {
     Broadcasts& of_length = broadcasts_.try_emplace(prefix.size(), 0, hash).first->second;
     const auto [entry, is_new] = of_length.try_emplace(prefix);
     if (is_new) entry->second.prefix = entry->first;
-    entry->second.clients[session.id()] = &session;
+    entry->second.clients[client.id()] = &client;
   }
 }
 
-void Tracking::disable(Session& session) {
-  if (session.tracking == nullptr) return;
-  leave_broadcasts(session);
-  session.tracking = nullptr;
+void Tracking::disable(FrontClient& client) {
+  if (client.tracking == nullptr) return;
+  leave_broadcasts(client);
+  client.tracking = nullptr;
   if (--clients_ > 0) return;
   places_.clear();
   keys_.clear();
   items_ = 0;
 }
 
-void Tracking::leave_broadcasts(Session& session) {
-  for (const std::string& prefix : session.tracking->prefixes) {
+void Tracking::leave_broadcasts(FrontClient& client) {
+  for (const std::string& prefix : client.tracking->prefixes) {
     const auto of_length = broadcasts_.find(prefix.size());
     const auto found = of_length->second.find(prefix);
     Broadcast& broadcast = found->second;
-    broadcast.clients.erase(session.id());
+    broadcast.clients.erase(client.id());
     if (!broadcast.clients.empty()) continue;
     std::erase(to_send_, &broadcast);
     of_length->second.erase(found);
@@ -98,9 +96,9 @@ uint64_t Tracking::prefix_count() const {
 
 // --- what clients read ---
 
-void Tracking::remember(Session& session, const Command& command,
+void Tracking::remember(FrontClient& client, const Command& command,
                         std::span<const std::string_view> args) {
-  const ClientTracking& tracking = *session.tracking;
+  const ClientTracking& tracking = *client.tracking;
   if (tracking.broadcast || !command.has(kReadonly)) return;
   if (tracking.opt_in ? !tracking.caching : tracking.opt_out && tracking.caching) return;
   found_.clear();
@@ -112,46 +110,40 @@ void Tracking::remember(Session& session, const Command& command,
       keys_.push_back({std::string(name), {}});
       place = places_.emplace(keys_.back().name, std::prev(keys_.end())).first;
     }
-    if (place->second->clients.insert(session.id())) ++items_;
+    if (place->second->clients.insert(client.id())) ++items_;
   }
   trim();
 }
 
 void Tracking::trim() {
-  const uint64_t limit = server_.options().tracking_table_max_keys;
+  const uint64_t limit = all_.options().tracking_table_max_keys;
   if (limit == 0) return;
   for (size_t left = kTrimmedAtOnce; keys_.size() > limit; --left) {
-    if (left == 0) return server_.reactor().post([] {});  // broadcast() goes on in the next turn
+    if (left == 0) return reactor_.post([] {});  // broadcast() goes on in the next turn
     invalidate(keys_.begin(), nullptr);
   }
 }
 
-void Tracking::end_caching(Session& session, const Command* command) {
-  if (session.tracking == nullptr || !session.tracking->caching || session.in_multi()) return;
-  if (command != nullptr && command->full_name.starts_with("client|")) return;
-  session.tracking->caching = false;
-}
-
 // --- what changes ---
 
-void Tracking::changed(std::string_view key, Session* by) {
+void Tracking::changed(std::string_view key, FrontClient* by) {
   if (!broadcasts_.empty()) note_broadcast(key, by);
   if (keys_.empty()) return;
   const auto place = places_.find(key);
   if (place != places_.end()) invalidate(place->second, by);
 }
 
-void Tracking::invalidate(std::list<Key>::iterator key, const Session* by) {
+void Tracking::invalidate(std::list<Key>::iterator key, const FrontClient* by) {
   const ClientConn* caller = deliveries_.caller();
   Push message([&key](int protocol) { return invalidation_of_key(protocol, key->name); });
   key->clients.visit([&](uint64_t id) {
-    Session* session = server_.session(id);
-    if (session == nullptr || session->tracking == nullptr || session->tracking->broadcast) return;
-    if (session->tracking->no_loop && session == by) return;
-    if (session == caller) {
+    FrontClient* client = find(id);
+    if (client == nullptr || client->tracking == nullptr || client->tracking->broadcast) return;
+    if (client->tracking->no_loop && client == by) return;
+    if (client == caller) {
       for_caller_.emplace_back(key->name);
     } else {
-      send(*session, message);
+      send(*client, message);
     }
   });
   items_ -= key->clients.size();
@@ -161,12 +153,12 @@ void Tracking::invalidate(std::list<Key>::iterator key, const Session* by) {
 
 void Tracking::flushed() {
   if (clients_ == 0) return;
-  for (Session& session : server_.sessions()) {
-    if (session.tracking == nullptr) continue;
-    if (&session == deliveries_.caller()) {
+  for (FrontClient& client : all_.all_as<FrontClient>()) {
+    if (client.tracking == nullptr) continue;
+    if (&client == deliveries_.caller()) {
       for_caller_.emplace_back(std::nullopt);
     } else {
-      send_null(session);
+      send_null(client);
     }
   }
   places_.clear();
@@ -174,52 +166,52 @@ void Tracking::flushed() {
   items_ = 0;
 }
 
-void Tracking::after_reply(Session& session) {
+void Tracking::after_reply(FrontClient& client) {
   if (for_caller_.empty()) return;
   for (const std::optional<std::string>& key : std::exchange(for_caller_, {})) {
-    if (session.tracking == nullptr) continue;  // it has turned it off meanwhile
+    if (client.tracking == nullptr) continue;  // it has turned it off meanwhile
     if (!key) {
-      send_null(session);
+      send_null(client);
       continue;
     }
     Push message([&key](int protocol) { return invalidation_of_key(protocol, *key); });
-    send(session, message);
+    send(client, message);
   }
 }
 
-void Tracking::send(Session& session, Push& message) {
-  Session* to = &session;
-  if (session.tracking->redirect != 0) {
-    to = server_.session(session.tracking->redirect);
+void Tracking::send(FrontClient& client, Push& message) {
+  FrontClient* to = &client;
+  if (client.tracking->redirect != 0) {
+    to = find(client.tracking->redirect);
     if (to == nullptr || to->closing()) {
-      session.tracking->redirect_broken = true;
-      if (!session.reply.resp3()) return;
-      Push broken([&session](int protocol) {
+      client.tracking->redirect_broken = true;
+      if (!client.reply.resp3()) return;
+      Push broken([&client](int protocol) {
         std::string bytes;
         append_push_header(protocol, 2, &bytes);
         append_bulk("tracking-redir-broken", &bytes);
-        return bytes + ":" + std::to_string(session.tracking->redirect) + "\r\n";
+        return bytes + ":" + std::to_string(client.tracking->redirect) + "\r\n";
       });
-      deliveries_.push(session, broken);
+      deliveries_.push(client, broken);
       return;
     }
   }
   // RESP2 has no pushes: there the other connection must listen for messages.
-  const bool can_be_told = to->reply.resp3() || (to != &session && to->subscribed());
+  const bool can_be_told = to->reply.resp3() || (to != &client && to->subscribed());
   if (can_be_told) deliveries_.push(*to, message);
 }
 
 // The null is that of the client's own protocol, also where it redirects to another, as in Redis.
-void Tracking::send_null(Session& session) {
-  const bool resp3 = session.reply.resp3();
+void Tracking::send_null(FrontClient& client) {
+  const bool resp3 = client.reply.resp3();
   Push message(
       [resp3](int protocol) { return invalidation(protocol) + (resp3 ? "_\r\n" : "$-1\r\n"); });
-  send(session, message);
+  send(client, message);
 }
 
 // --- broadcasts ---
 
-void Tracking::note_broadcast(std::string_view key, Session* by) {
+void Tracking::note_broadcast(std::string_view key, FrontClient* by) {
   for (auto& [length, of_length] : broadcasts_) {
     if (length > key.size()) return;
     const auto found = of_length.find(key.substr(0, length));
@@ -253,14 +245,14 @@ void Tracking::send_broadcast(Broadcast& broadcast) {
     return bytes + keys;
   };
   Push to_all([&encode](int protocol) { return encode(protocol, 0); });
-  for (const auto& [id, session] : broadcast.clients) {
-    if (session->tracking->no_loop) {
+  for (const auto& [id, client] : broadcast.clients) {
+    if (client->tracking->no_loop) {
       const auto by_other = [own = id](const auto& entry) { return entry.second != own; };
       if (std::ranges::none_of(broadcast.keys, by_other)) continue;
       Push others([&encode, own = id](int protocol) { return encode(protocol, own); });
-      send(*session, others);
+      send(*client, others);
     } else {
-      send(*session, to_all);
+      send(*client, to_all);
     }
   }
   broadcast.keys.clear();

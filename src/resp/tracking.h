@@ -19,7 +19,6 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -28,24 +27,10 @@
 
 #include "resp/command.h"
 #include "resp/deliveries.h"
+#include "resp/front_client.h"
 #include "resp/pubsub.h"
 
 namespace holdfast {
-
-class Server;
-class Session;
-
-// CLIENT TRACKING's options of one session.
-struct ClientTracking {
-  uint64_t redirect = 0;  // the client that gets the invalidations; 0: this one
-  bool broadcast = false;
-  bool opt_in = false;
-  bool opt_out = false;
-  bool no_loop = false;
-  bool caching = false;                         // CLIENT CACHING was given for the next command
-  bool redirect_broken = false;                 // the other client is gone
-  std::set<std::string, std::less<>> prefixes;  // of a broadcast
-};
 
 // Ids of clients, of which there are few as a rule and many at times.
 class ClientIds {
@@ -69,28 +54,27 @@ class ClientIds {
 
 class Tracking {
  public:
-  Tracking(Server& server, Deliveries& deliveries);
+  Tracking(Reactor& reactor, const Clients& all, Deliveries& deliveries, uint64_t hash_seed);
   Tracking(const Tracking&) = delete;
   Tracking& operator=(const Tracking&) = delete;
 
   // --- CLIENT TRACKING ---
   // Turns it on, or changes its options; prefixes are added to those that there are.
-  void enable(Session& session, const ClientTracking& options);
-  void disable(Session& session);
+  void enable(FrontClient& client, const ClientTracking& options);
+  void disable(FrontClient& client);
 
   // --- called for every command ---
-  // A command of the session has run: its keys are remembered if it read them.
-  void remember(Session& session, const Command& command, std::span<const std::string_view> args);
-  // Its reply is written: tells the session itself of what it changed.
-  void after_reply(Session& session);
-  // CLIENT CACHING holds for one command, be it refused, or for one transaction.
-  static void end_caching(Session& session, const Command* command);
+  // A command of the client has run: its keys are remembered if it read them.
+  void remember(FrontClient& client, const Command& command,
+                std::span<const std::string_view> args);
+  // Its reply is written: tells the client itself of what it changed.
+  void after_reply(FrontClient& client);
 
   // --- changes ---
   // False when nobody would be told of any change.
   bool watches() const { return !keys_.empty() || !broadcasts_.empty(); }
-  // The key is about to change. `by`: the session that changes it; null for an expiry.
-  void changed(std::string_view key, Session* by);
+  // The key is about to change. `by`: the client that changes it; null for an expiry.
+  void changed(std::string_view key, FrontClient* by);
   // A whole database went away, or came: every client forgets all it has.
   void flushed();
   // Sends what was gathered. At the end of each turn.
@@ -110,23 +94,26 @@ class Tracking {
     ClientIds clients;
   };
   struct Broadcast {
-    std::string_view prefix;               // the table's
-    std::map<uint64_t, Session*> clients;  // by id, for an order that can be repeated
-    // Changed in this turn, each with the id of the session that changed it last.
+    std::string_view prefix;                   // the table's
+    std::map<uint64_t, FrontClient*> clients;  // by id, for an order that can be repeated
+    // Changed in this turn, each with the id of the client that changed it last.
     std::map<std::string, uint64_t, std::less<>> keys;
   };
   using Broadcasts = NameTable<std::string, Broadcast>;
 
-  void leave_broadcasts(Session& session);
-  void note_broadcast(std::string_view key, Session* by);
+  void leave_broadcasts(FrontClient& client);
+  void note_broadcast(std::string_view key, FrontClient* by);
   void send_broadcast(Broadcast& broadcast);
   // `by`: as for changed().
-  void invalidate(std::list<Key>::iterator key, const Session* by);
-  // To the session or to the one it redirects to, if that can be told.
-  void send(Session& session, Push& message);
-  void send_null(Session& session);
+  void invalidate(std::list<Key>::iterator key, const FrontClient* by);
+  // To the client or to the one it redirects to, if that can be told.
+  void send(FrontClient& client, Push& message);
+  void send_null(FrontClient& client);
 
-  Server& server_;
+  FrontClient* find(uint64_t id) const { return static_cast<FrontClient*>(all_.find(id)); }
+
+  Reactor& reactor_;
+  const Clients& all_;
   Deliveries& deliveries_;
   uint64_t clients_ = 0;
   uint64_t items_ = 0;
@@ -134,7 +121,7 @@ class Tracking {
   NameTable<std::string_view, std::list<Key>::iterator> places_;
   std::map<size_t, Broadcasts> broadcasts_;  // by the length of the prefix
   std::vector<Broadcast*> to_send_;          // those with keys
-  // What the session whose command runs is told of behind its reply; nothing: of everything.
+  // What the client whose command runs is told of behind its reply; nothing: of everything.
   std::vector<std::optional<std::string>> for_caller_;
   std::vector<FoundKey> found_;  // kept, so that remembering allocates little
 };

@@ -140,7 +140,7 @@ void ClusterNode::step_wall(int64_t us) {
 
 std::vector<Shard*> ClusterNode::shards() const {
   if (!running() || !keeps_data()) return {};
-  return process_->keeper->server().hosted_shards();
+  return process_->keeper->server().router().hosted_shards();
 }
 
 Shard* ClusterNode::shard(ShardId id) const {

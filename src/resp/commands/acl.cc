@@ -33,19 +33,19 @@ void fail_if(CommandContext& c, const std::string& error) {
 void who_am_i(Caller& c) { c.reply.bulk(c.client.facts().user); }
 
 void users(CommandContext& c) {
-  c.reply.array(c.server.acl().users().size());
-  for (const auto& [name, user] : c.server.acl().users()) c.reply.bulk(name);
+  c.reply.array(c.server.front().access().acl().users().size());
+  for (const auto& [name, user] : c.server.front().access().acl().users()) c.reply.bulk(name);
 }
 
 void list(CommandContext& c) {
-  c.reply.array(c.server.acl().users().size());
-  for (const auto& [name, user] : c.server.acl().users()) {
+  c.reply.array(c.server.front().access().acl().users().size());
+  for (const auto& [name, user] : c.server.front().access().acl().users()) {
     c.reply.bulk("user " + name + " " + user->describe());
   }
 }
 
 void set_user(CommandContext& c) {
-  fail_if(c, c.server.set_user(c.args[2], c.args.subspan(3), c.session));
+  fail_if(c, c.server.front().access().set_user(c.args[2], c.args.subspan(3), c.session));
 }
 
 void delete_users(CommandContext& c) {
@@ -54,7 +54,7 @@ void delete_users(CommandContext& c) {
   }
   int64_t deleted = 0;
   for (const std::string_view name : c.args.subspan(2)) {
-    deleted += c.server.delete_user(name, c.session) ? 1 : 0;
+    deleted += c.server.front().access().delete_user(name, c.session) ? 1 : 0;
   }
   c.reply.integer(deleted);
 }
@@ -69,7 +69,7 @@ void reply_selector(CommandContext& c, const AclSelector& selector) {
 }
 
 void get_user(CommandContext& c) {
-  const AclUser* user = c.server.acl().find(c.args[2]);
+  const AclUser* user = c.server.front().access().acl().find(c.args[2]);
   if (user == nullptr) return c.reply.null();
   c.reply.map(6);
   c.reply.bulk("flags");
@@ -89,7 +89,7 @@ void get_user(CommandContext& c) {
 }
 
 void dry_run(CommandContext& c) {
-  const AclUser* user = c.server.acl().find(c.args[2]);
+  const AclUser* user = c.server.front().access().acl().find(c.args[2]);
   if (user == nullptr) return c.fail("ERR User '" + std::string(c.args[2]) + "' not found");
   const std::span<const std::string_view> call = c.args.subspan(3);
   const Command* command = c.server.commands().find(call[0]);
@@ -107,12 +107,12 @@ void dry_run(CommandContext& c) {
 
 void load(CommandContext& c) {
   if (c.options().resp_acl_file.empty() || c.server.hooks().disk == nullptr) return c.fail(kNoFile);
-  fail_if(c, c.server.load_acl_file(c.session));
+  fail_if(c, c.server.front().access().load_acl_file(c.session));
 }
 
 void save(CommandContext& c) {
   if (c.options().resp_acl_file.empty() || c.server.hooks().disk == nullptr) return c.fail(kNoFile);
-  fail_if(c, c.server.save_acl_file());
+  fail_if(c, c.server.front().access().save_acl_file());
 }
 
 void categories(Caller& c) {
@@ -173,11 +173,11 @@ void log(CommandContext& c) {
   if (c.argc() > 3) return fail_subcommand(c);
   int64_t count = kShownDenials;
   if (c.argc() == 3 && c.is(2, "RESET")) {
-    c.server.acl_log().clear();
+    c.server.front().access().acl_log().clear();
     return c.reply.ok();
   }
   if (c.argc() == 3 && !c.integer(2, &count)) return;
-  const auto& entries = c.server.acl_log().entries();
+  const auto& entries = c.server.front().access().acl_log().entries();
   size_t left = std::min(static_cast<size_t>(std::max<int64_t>(count, 0)), entries.size());
   c.reply.array(left);
   for (const AclLog::Entry& entry : entries) {

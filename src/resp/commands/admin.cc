@@ -12,6 +12,7 @@
 #include "resp/commands/families.h"
 #include "resp/context.h"
 #include "resp/help.h"
+#include "resp/script_run.h"
 #include "resp/server.h"
 #include "resp/session.h"
 
@@ -20,7 +21,7 @@ namespace {
 
 void monitor(CommandContext& c) {
   if (!c.may_block()) return c.fail("ERR MONITOR isn't allowed for DENY BLOCKING client");
-  c.server.set_monitor(c.session, true);
+  c.server.front().set_monitor(c.session, true);
   c.reply.ok();
 }
 
@@ -55,8 +56,8 @@ void shutdown(CommandContext& c) {
   ShutdownWords words;
   if (!parse_shutdown(c, &words)) return c.fail();
   if (words.abort) return c.fail("ERR No shutdown in progress.");
-  const bool in_script = c.server.running_script() != nullptr;
-  if (in_script && !words.no_save) return c.fail(c.server.busy_error());
+  const bool in_script = c.server.scripting().running != nullptr;
+  if (in_script && !words.no_save) return c.fail(c.server.scripting().running->busy_error());
   // A script's turn never ends: what it wrote is in no entry yet and is gone, as after a crash.
   // What is still being loaded has not changed.
   if ((in_script || c.server.loading() != nullptr) && c.server.hooks().exit_now) {

@@ -114,7 +114,7 @@ void pause(CommandContext& c) {
   int64_t timeout_ms;
   if (!timeout_argument(c, 2, &timeout_ms)) return;
   // A pause on top of another only makes it longer or stricter, never the opposite.
-  Pause& running = c.server.pause();
+  Pause& running = c.server.front().pause();
   const bool paused = running.until_ms > c.now_ms;
   running.writes_only = writes_only && (!paused || running.writes_only);
   running.until_ms = std::max(paused ? running.until_ms : 0, c.now_ms + timeout_ms);

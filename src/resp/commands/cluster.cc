@@ -95,9 +95,9 @@ void info(CommandContext& c) {
     text.append("cluster_stats_messages_publish_").append(name).append(":");
     text.append(std::to_string(value)).append("\r\n");
   };
-  count("sent", c.server.relay().sent());
+  count("sent", c.server.front().relay().sent());
   count("received", c.server.stats().messages_from_nodes);
-  count("dropped", c.server.relay().dropped());
+  count("dropped", c.server.front().relay().dropped());
   c.reply.verbatim("txt", text);
 }
 

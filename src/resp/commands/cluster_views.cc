@@ -277,7 +277,7 @@ void reply_epoch(CommandContext& c, const Shard& shard) {
 
 // Of each replica on this node.
 void epoch(CommandContext& c) {
-  const std::vector<Shard*> all = c.server.hosted_shards();
+  const std::vector<Shard*> all = c.server.router().hosted_shards();
   c.reply.array(all.size());
   for (const Shard* shard : all) reply_epoch(c, *shard);
 }

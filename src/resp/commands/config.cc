@@ -195,11 +195,11 @@ void set_command(CommandContext& c) {
   }
   std::swap(c.server.options(), changed);
   if (const Change* moves = find_of(changes, is_address)) {
-    const Status listens = c.server.clients().listen_again();
+    const Status listens = c.server.front().clients().listen_again();
     if (!listens.ok()) {
       std::swap(c.server.options(), changed);
       if (change_tls) (void)change_tls(c.options().tls);
-      (void)c.server.clients().listen_again();
+      (void)c.server.front().clients().listen_again();
       return refuse(c, moves->name, "Unable to listen there: " + listens.message());
     }
   }
@@ -218,7 +218,7 @@ void rewrite_command(CommandContext& c) {
     return;
   }
   Options options = c.options();
-  options.users = c.server.configured_users();
+  options.users = c.server.front().access().configured_users();
   const Status status = c.server.hooks().rewrite(options);
   if (status.ok()) {
     c.reply.ok();

@@ -37,14 +37,14 @@ void quit(CommandContext& c) {
 }
 
 void reset(CommandContext& c) {
-  c.server.set_monitor(c.session, false);
+  c.server.front().set_monitor(c.session, false);
   discard_transaction(c.server, c.session);
-  c.server.pubsub().leave(c.session.subscriptions);
-  c.server.tracking().disable(c.session);
+  c.server.front().pubsub().leave(c.session.subscriptions);
+  c.server.front().tracking().disable(c.session);
   c.session.state = SessionState{};
   c.session.settings = {};
   c.session.source = nullptr;
-  c.server.reset_user(c.session);
+  c.server.front().access().reset_user(c.session);
   c.reply.set_protocol(2);
   c.reply.simple("RESET");
 }
@@ -62,14 +62,14 @@ void select(CommandContext& c) {
 
 // Replies with an error and returns false when the pair is wrong.
 bool authenticate(CommandContext& c, std::string_view user, std::string_view password) {
-  if (c.server.authenticate(c.session, user, password, c.args[0])) return true;
+  if (c.server.front().access().authenticate(c.session, user, password, c.args[0])) return true;
   c.fail(errors::kWrongPass);
   return false;
 }
 
 void auth(CommandContext& c) {
   if (c.argc() > 3) return c.fail();
-  if (c.argc() == 2 && c.server.acl().default_user().no_password())
+  if (c.argc() == 2 && c.server.front().access().acl().default_user().no_password())
     return c.fail(errors::kNoPassword);
   const bool named = c.argc() == 3;
   if (authenticate(c, named ? c.args[1] : kDefaultUser, c.args[named ? 2 : 1])) c.reply.ok();
@@ -79,7 +79,7 @@ void hello(CommandContext& c) {
   Hello wanted;
   if (!parse_hello(c, &wanted)) return;
   if (wanted.user && !authenticate(c, *wanted.user, wanted.password)) return;
-  if (c.server.needs_auth(c.session)) return c.fail(errors::kHelloNeedsAuth);
+  if (c.server.front().access().needs_auth(c.session)) return c.fail(errors::kHelloNeedsAuth);
   if (wanted.name) c.session.settings.name = *wanted.name;
   if (wanted.protocol != 0) c.reply.set_protocol(static_cast<int>(wanted.protocol));
   reply_greeting(c, c.server.shards().in_cluster() ? "cluster" : "standalone",

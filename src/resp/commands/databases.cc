@@ -227,7 +227,7 @@ void swapdb_command(CommandContext& c) {
     std::swap(map[static_cast<size_t>(first)], map[static_cast<size_t>(second)]);
     static_assert(sizeof map == kDbCount);
     c.emit(Effect::map_databases({reinterpret_cast<const char*>(map.data()), map.size()}));
-    c.server.tracking().flushed();  // the names mean other keys now
+    c.server.front().tracking().flushed();  // the names mean other keys now
   }
   c.reply.ok();
 }
@@ -280,7 +280,7 @@ void flushdb_command(CommandContext& c) {
   std::vector<SlotId> slots;
   if (!check_flush_mode(c) || !feeds_fit(c) || !begin_within(c, &slots)) return;
   flush(c, c.db());
-  c.server.tracking().flushed();
+  c.server.front().tracking().flushed();
   c.reply.ok();
 }
 
@@ -297,7 +297,7 @@ void flushall_command(CommandContext& c) {
       if (has_feed[db] == last) flush(c, db);
     }
   }
-  c.server.tracking().flushed();
+  c.server.front().tracking().flushed();
   c.reply.ok();
 }
 

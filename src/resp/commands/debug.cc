@@ -193,7 +193,7 @@ void populate(CommandContext& c) {
     const KeyRef key = c.server.shards().key(name);
     Shard* shard = c.server.shards().of_slot(key.slot);
     if (shard == nullptr || !shard->accepts_writes()) continue;
-    if (c.server.out_of_memory()) return c.fail(errors::kOutOfMemory);
+    if (c.server.memory().out_of_memory()) return c.fail(errors::kOutOfMemory);
     if (shard->entry_is_full()) return c.fail(errors::kEntryFull);
     if (shard != &c.shard()) c.bind(key.slot, *shard);
     if (c.find_write(key) != nullptr) continue;

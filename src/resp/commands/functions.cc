@@ -11,6 +11,7 @@
 #include "resp/commands/scripting.h"
 #include "resp/help.h"
 #include "resp/script/functions.h"
+#include "resp/script_run.h"
 #include "resp/server.h"
 #include "resp/session.h"
 #include "store/glob.h"
@@ -22,20 +23,22 @@ namespace {
 // The shard's functions, up to date; what they show waits for what it rests on.
 Functions& functions_of(CommandContext& c, Shard& shard) {
   c.observe(shard, shard.keyspace().libraries_at());
-  Functions& functions = c.server.functions(shard);
+  Functions& functions = c.server.scripting().functions(shard.keyspace());
   functions.sync();
   return functions;
 }
 Functions& functions_of(CommandContext& c) { return functions_of(c, c.shard()); }
 
 void call(CommandContext& c, bool read_only) {
-  c.server.show_to_monitors(c);
+  c.show_to_monitors();
   Functions& functions = functions_of(c);
   const Function* function = functions.find(c.args[1]);
   if (function == nullptr) return c.fail("ERR Function not found");
   std::span<const std::string_view> keys, args;
   if (!script_arguments(c, &keys, &args, "ERR Bad number of keys provided")) return;
-  functions.run(c, *function, read_only, keys, args);
+  if (!ScriptRun::admit(c, function->flags, read_only)) return;
+  ScriptRun run(c, function->flags, read_only, false, function->name);
+  functions.run(*function, {run, keys, args, c.reply});
 }
 
 void fcall(CommandContext& c) { call(c, false); }
@@ -187,7 +190,7 @@ void list(CommandContext& c) {
 }
 
 void stats(CommandContext& c) {
-  const ScriptRun* running = c.server.running_script();
+  const ScriptRun* running = c.server.scripting().running;
   const bool function = running != nullptr && !running->eval;
   c.reply.map(2);
   c.reply.bulk("running_script");
@@ -196,8 +199,8 @@ void stats(CommandContext& c) {
     c.reply.bulk("name");
     c.reply.bulk(running->name);
     c.reply.bulk("command");
-    c.reply.array(running->context->argc());
-    for (const std::string_view arg : running->context->args) c.reply.bulk(arg);
+    c.reply.array(running->context.argc());
+    for (const std::string_view arg : running->context.args) c.reply.bulk(arg);
     c.reply.bulk("duration_ms");
     c.reply.integer((c.server.clock().mono_ns() - running->start_ns) / 1'000'000);
   } else {
@@ -209,9 +212,11 @@ void stats(CommandContext& c) {
   c.reply.bulk("LUA");
   c.reply.map(2);
   c.reply.bulk("libraries_count");
-  c.reply.integer(static_cast<int64_t>(c.server.functions(c.shard()).libraries().size()));
+  c.reply.integer(static_cast<int64_t>(
+      c.server.scripting().functions(c.shard().keyspace()).libraries().size()));
   c.reply.bulk("functions_count");
-  c.reply.integer(static_cast<int64_t>(c.server.functions(c.shard()).count()));
+  c.reply.integer(
+      static_cast<int64_t>(c.server.scripting().functions(c.shard().keyspace()).count()));
 }
 
 void kill(CommandContext& c) { kill_script(c, false); }

@@ -37,7 +37,7 @@ void end_push(CommandContext& c, SubscriptionKind kind) {
 
 void subscribe(CommandContext& c, SubscriptionKind kind) {
   for (size_t i = 1; i < c.argc(); ++i) {
-    c.server.pubsub().subscribe(c.session, c.session.subscriptions, kind, c.args[i]);
+    c.server.front().pubsub().subscribe(c.session, c.session.subscriptions, kind, c.args[i]);
     begin_push(c);
     c.reply.bulk(c.args[i]);
     end_push(c, kind);
@@ -53,7 +53,7 @@ void unsubscribe_from_all(CommandContext& c, SubscriptionKind kind) {
   }
   while (c.session.subscription_count(kind) > 0) {
     const std::string name(c.session.subscriptions->of(kind).begin()->first);
-    c.server.pubsub().unsubscribe(c.session.subscriptions, kind, name);
+    c.server.front().pubsub().unsubscribe(c.session.subscriptions, kind, name);
     begin_push(c);
     c.reply.bulk(name);
     end_push(c, kind);
@@ -63,7 +63,7 @@ void unsubscribe_from_all(CommandContext& c, SubscriptionKind kind) {
 void unsubscribe(CommandContext& c, SubscriptionKind kind) {
   if (c.argc() == 1) return unsubscribe_from_all(c, kind);
   for (size_t i = 1; i < c.argc(); ++i) {
-    c.server.pubsub().unsubscribe(c.session.subscriptions, kind, c.args[i]);
+    c.server.front().pubsub().unsubscribe(c.session.subscriptions, kind, c.args[i]);
     begin_push(c);
     c.reply.bulk(c.args[i]);
     end_push(c, kind);
@@ -81,12 +81,12 @@ void punsubscribe_command(CommandContext& c) { unsubscribe(c, kPattern); }
 void sunsubscribe_command(CommandContext& c) { unsubscribe(c, kShard); }
 
 void publish_command(CommandContext& c) {
-  c.reply.integer(static_cast<int64_t>(c.server.publish(c.args[1], c.args[2])));
+  c.reply.integer(static_cast<int64_t>(c.server.front().publish(c.args[1], c.args[2])));
 }
 
 void spublish_command(CommandContext& c) {
-  c.reply.integer(
-      static_cast<int64_t>(c.server.pubsub().publish_to_shard_channel(c.args[1], c.args[2])));
+  c.reply.integer(static_cast<int64_t>(
+      c.server.front().pubsub().publish_to_shard_channel(c.args[1], c.args[2])));
 }
 
 // --- PUBSUB ---
@@ -94,7 +94,7 @@ void spublish_command(CommandContext& c) {
 void reply_channels(CommandContext& c, SubscriptionKind kind) {
   if (c.argc() > 3) return fail_subcommand(c);
   std::vector<std::string_view> names;
-  for (const auto& [name, channel] : c.server.pubsub().channels(kind)) {
+  for (const auto& [name, channel] : c.server.front().pubsub().channels(kind)) {
     if (c.argc() == 2 || glob_match(c.args[2], name)) names.push_back(name);
   }
   c.reply.array(names.size());
@@ -105,7 +105,7 @@ void reply_subscribers(CommandContext& c, SubscriptionKind kind) {
   c.reply.array((c.argc() - 2) * 2);
   for (size_t i = 2; i < c.argc(); ++i) {
     c.reply.bulk(c.args[i]);
-    c.reply.integer(static_cast<int64_t>(c.server.pubsub().subscribers(kind, c.args[i])));
+    c.reply.integer(static_cast<int64_t>(c.server.front().pubsub().subscribers(kind, c.args[i])));
   }
 }
 
@@ -115,7 +115,7 @@ void numsub_subcommand(CommandContext& c) { reply_subscribers(c, kChannel); }
 void shardnumsub_subcommand(CommandContext& c) { reply_subscribers(c, kShard); }
 
 void numpat_subcommand(CommandContext& c) {
-  c.reply.integer(static_cast<int64_t>(c.server.pubsub().channels(kPattern).size()));
+  c.reply.integer(static_cast<int64_t>(c.server.front().pubsub().channels(kPattern).size()));
 }
 
 void help_subcommand(Caller& c) {
@@ -205,14 +205,8 @@ constexpr CommandSpec kCommands[] = {
 
 std::span<const CommandSpec> pubsub_commands() { return kCommands; }
 
-bool answers_with_pushes(const Command& command) {
-  constexpr Handler kHandlers[] = {subscribe_command,   psubscribe_command,   ssubscribe_command,
-                                   unsubscribe_command, punsubscribe_command, sunsubscribe_command};
-  return std::ranges::find(kHandlers, command.spec.handler) != std::end(kHandlers);
-}
-
 bool allowed_while_subscribed(const Command& command) {
-  return answers_with_pushes(command) || command.full_name == "ping" ||
+  return command.answers_with_pushes() || command.full_name == "ping" ||
          command.full_name == "quit" || command.full_name == "reset";
 }
 

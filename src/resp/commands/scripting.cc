@@ -6,6 +6,7 @@
 #include "resp/commands/families.h"
 #include "resp/help.h"
 #include "resp/script/scripts.h"
+#include "resp/script_run.h"
 #include "resp/server.h"
 #include "resp/session.h"
 
@@ -29,7 +30,7 @@ bool script_arguments(CommandContext& c, std::span<const std::string_view>* keys
 }
 
 void kill_script(CommandContext& c, bool eval) {
-  ScriptRun* running = c.server.running_script();
+  ScriptRun* running = c.server.scripting().running;
   if (running == nullptr) return c.fail("NOTBUSY No scripts in execution right now.");
   if (running->wrote && !c.server.rollback().active()) {
     return c.fail(
@@ -37,7 +38,7 @@ void kill_script(CommandContext& c, bool eval) {
         "either wait the script termination or kill the server in a hard way using the SHUTDOWN "
         "NOSAVE command.");
   }
-  if (running->eval != eval) return c.fail(c.server.busy_error());
+  if (running->eval != eval) return c.fail(running->busy_error());
   running->killed = true;
   c.reply.ok();
 }
@@ -46,24 +47,31 @@ namespace {
 
 constexpr std::string_view kUnknownScript = "NOSCRIPT No matching script. Please use EVAL.";
 
+void run_script(CommandContext& c, const Script& script, bool read_only,
+                std::span<const std::string_view> keys, std::span<const std::string_view> args) {
+  if (!ScriptRun::admit(c, script.flags, read_only)) return;
+  ScriptRun run(c, script.flags, read_only, true, script.sha);
+  c.server.scripting().scripts().run(script, {run, keys, args, c.reply});
+}
+
 void eval_text(CommandContext& c, bool read_only) {
-  c.server.show_to_monitors(c);  // before the commands that it runs
+  c.show_to_monitors();  // before the commands that it runs
   std::span<const std::string_view> keys, args;
   if (!script_arguments(c, &keys, &args)) return;
   std::string error;
-  const Script* script = c.server.scripts().load(c.args[1], &error);
+  const Script* script = c.server.scripting().scripts().load(c.args[1], &error);
   if (script == nullptr) return c.fail(error);
-  c.server.scripts().run(c, *script, read_only, keys, args);
+  run_script(c, *script, read_only, keys, args);
 }
 
 void eval_known(CommandContext& c, bool read_only) {
-  c.server.show_to_monitors(c);
+  c.show_to_monitors();
   if (c.args[1].size() != 40) return c.fail(kUnknownScript);
   std::span<const std::string_view> keys, args;
   if (!script_arguments(c, &keys, &args)) return;
-  const Script* script = c.server.scripts().find(c.args[1]);
+  const Script* script = c.server.scripting().scripts().find(c.args[1]);
   if (script == nullptr) return c.fail(kUnknownScript);
-  c.server.scripts().run(c, *script, read_only, keys, args);
+  run_script(c, *script, read_only, keys, args);
 }
 
 void eval(CommandContext& c) { eval_text(c, false); }
@@ -80,8 +88,8 @@ bool declares_no_writes(Server& server, const Command& command,
   ScriptHeader header;
   if (command.spec.handler == eval) {
     if (read_script_header(args[1], &header, &error)) flags = header.flags;
-  } else if (command.spec.handler == evalsha && server.known_scripts() != nullptr) {
-    const Script* script = server.known_scripts()->find(args[1]);
+  } else if (command.spec.handler == evalsha && server.scripting().known_scripts() != nullptr) {
+    const Script* script = server.scripting().known_scripts()->find(args[1]);
     if (script != nullptr) flags = script->flags;
   }
   return (flags & kScriptNoWrites) != 0;
@@ -93,7 +101,7 @@ namespace {
 
 void load(CommandContext& c) {
   std::string error;
-  const Script* script = c.server.scripts().load(c.args[2], &error);
+  const Script* script = c.server.scripting().scripts().load(c.args[2], &error);
   if (script == nullptr) return c.fail(error);
   c.reply.bulk(script->sha);
 }
@@ -101,14 +109,14 @@ void load(CommandContext& c) {
 void exists(CommandContext& c) {
   c.reply.array(c.argc() - 2);
   for (size_t i = 2; i < c.argc(); ++i) {
-    c.reply.integer(c.server.scripts().find(c.args[i]) != nullptr ? 1 : 0);
+    c.reply.integer(c.server.scripting().scripts().find(c.args[i]) != nullptr ? 1 : 0);
   }
 }
 
 void flush(CommandContext& c) {
   const bool known = c.argc() == 2 || (c.argc() == 3 && (c.is(2, "SYNC") || c.is(2, "ASYNC")));
   if (!known) return c.fail("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
-  c.server.scripts().flush();
+  c.server.scripting().scripts().flush();
   c.reply.ok();
 }
 

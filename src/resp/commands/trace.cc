@@ -70,7 +70,7 @@ void origin_facts(const Server& server, CountedFacts& facts, const WriteTrace& w
   facts.text("command", write.command);
   facts.number("client_id", write.client);
   if (write.client == 0) return;
-  const ClientName client = server.client_name(write.client);
+  const ClientName client = server.front().client_name(write.client);
   facts.text("client", client.address);
   facts.text("client_name", client.name);
 }

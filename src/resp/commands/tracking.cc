@@ -117,7 +117,7 @@ void turn_on(CommandContext& c, ClientTracking& options) {
   if (!check_options(c, options, !prefixes.empty()) || !check_prefixes(c, prefixes)) return;
   options.prefixes.insert(prefixes.begin(), prefixes.end());
   if (options.broadcast && prefixes.empty()) options.prefixes.emplace();
-  c.server.tracking().enable(c.session, options);
+  c.server.front().tracking().enable(c.session, options);
   c.reply.ok();
 }
 
@@ -130,7 +130,7 @@ void client_tracking(CommandContext& c) {
   }
   if (c.is(2, "on")) return turn_on(c, options);
   if (!c.is(2, "off")) return c.fail();
-  c.server.tracking().disable(c.session);
+  c.server.front().tracking().disable(c.session);
   c.reply.ok();
 }
 

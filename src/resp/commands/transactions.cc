@@ -72,9 +72,9 @@ void abort_exec(Server& server, Session& session, std::string_view reason) {
 // What the user may do can have changed since the command was queued.
 static void run_queued(CommandContext& c, const Command& command,
                        std::span<const std::string_view> args) {
-  const AclDecision access = c.server.check_access(c.session, command, args);
+  const AclDecision access = c.server.front().access().check(c.session, command, args);
   if (access.allowed()) return c.server.run_nested(c, c.reply, command, args, false);
-  c.server.record_denial(c.session, access, AclContext::kMulti, command, args);
+  c.server.front().access().record_denial(c.session, access, AclContext::kMulti, command, args);
   c.fail(
       "NOPERM ACLs rules changed between the moment the transaction was accumulated and the "
       "EXEC call. This command is no longer allowed for the following reason: " +

@@ -15,7 +15,7 @@ bool bind_shard(CommandContext& c, size_t i) {
   }
   int64_t id = 0;
   if (!c.integer_between(i, 0, UINT32_MAX, &id)) return false;
-  Shard* asked = c.server.find_hosted(static_cast<ShardId>(id));
+  Shard* asked = c.server.router().find_hosted(static_cast<ShardId>(id));
   if (asked == nullptr) {
     c.fail("ERR this server does not host shard " + std::to_string(id));
     return false;

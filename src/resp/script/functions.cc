@@ -10,7 +10,6 @@
 #include "resp/script/lua_reply.h"
 #include "resp/script/lua_sandbox.h"
 #include "resp/script/redis_library.h"
-#include "resp/server.h"
 
 namespace holdfast {
 namespace {
@@ -188,13 +187,13 @@ bool read_library_header(std::string_view code, std::string* name, std::string_v
   return false;
 }
 
-Functions::Functions(Server& server, const Keyspace& keyspace)
-    : server_(server), keyspace_(keyspace) {
+Functions::Functions(const ScriptLimits& limits, const Keyspace& keyspace)
+    : limits_(limits), keyspace_(keyspace) {
   make_machine();
 }
 
 void Functions::make_machine() {
-  machine_ = std::make_unique<LuaMachine>(server_);
+  machine_ = std::make_unique<LuaMachine>(limits_);
   machine_->lock();
   lua_State* lua = machine_->lua();
   lua_newtable(lua);
@@ -322,13 +321,9 @@ void Functions::sync() {
   }
 }
 
-void Functions::run(CommandContext& c, const Function& function, bool read_only,
-                    std::span<const std::string_view> keys,
-                    std::span<const std::string_view> args) {
-  // A function that may write is refused by FCALL_RO; admit() asks by the flags alone.
-  if (!LuaMachine::admit(c, function.flags, read_only)) return;
+void Functions::run(const Function& function, const ScriptCall& call) {
   lua_rawgeti(machine_->lua(), LUA_REGISTRYINDEX, function.function);
-  machine_->run(c, function.flags, read_only, false, function.name, keys, args);
+  machine_->run(call, false, function.name);
 }
 
 }  // namespace holdfast

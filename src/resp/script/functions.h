@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "resp/script/lua_machine.h"
+#include "store/keyspace.h"
 
 namespace holdfast {
 
@@ -35,7 +36,7 @@ struct Library {
 
 class Functions {
  public:
-  Functions(Server& server, const Keyspace& keyspace);
+  Functions(const ScriptLimits& limits, const Keyspace& keyspace);
 
   // Compiles what the keyspace has and this has not. Called before anything else is asked.
   void sync();
@@ -60,8 +61,7 @@ class Functions {
   void forget_all();
 
   // Runs it as FCALL does.
-  void run(CommandContext& c, const Function& function, bool read_only,
-           std::span<const std::string_view> keys, std::span<const std::string_view> args);
+  void run(const Function& function, const ScriptCall& call);
 
   // --- for the library `redis` while a library is loaded ---
   // False at all other times: a function may have kept what can be called then only.
@@ -73,7 +73,7 @@ class Functions {
   void make_machine();
   void index(const Library& library);
 
-  Server& server_;
+  const ScriptLimits& limits_;
   const Keyspace& keyspace_;
   std::unique_ptr<LuaMachine> machine_;
   std::map<std::string, Library> libraries_;

@@ -9,8 +9,6 @@
 #include "base/version.h"
 #include "resp/script/lua_machine.h"
 #include "resp/script/lua_reply.h"
-#include "resp/server.h"
-#include "resp/session.h"
 
 namespace holdfast {
 namespace {
@@ -124,7 +122,7 @@ int RedisLibrary::pcall(lua_State* lua) { return machine_of(lua).call_command(lu
 
 int RedisLibrary::set_protocol(lua_State* lua) {
   LuaMachine& machine = machine_of(lua);
-  if (machine.run_ == nullptr) {
+  if (machine.host_ == nullptr) {
     return raise_error(lua, "redis.setresp can only be called inside a script invocation");
   }
   if (lua_gettop(lua) != 1) return raise_error(lua, "redis.setresp() requires one argument.");
@@ -135,7 +133,7 @@ int RedisLibrary::set_protocol(lua_State* lua) {
 }
 
 int RedisLibrary::set_replication(lua_State* lua) {
-  if (machine_of(lua).run_ == nullptr) {
+  if (machine_of(lua).host_ == nullptr) {
     return raise_error(lua, "redis.set_repl can only be called inside a script invocation");
   }
   if (lua_gettop(lua) != 1) return raise_error(lua, "redis.set_repl() requires one argument.");
@@ -150,17 +148,13 @@ int RedisLibrary::set_replication(lua_State* lua) {
 
 int RedisLibrary::acl_check_command(lua_State* lua) {
   LuaMachine& machine = machine_of(lua);
-  if (machine.run_ == nullptr) {
+  if (machine.host_ == nullptr) {
     return raise_error(lua, "redis.acl_check_cmd can only be called inside a script invocation");
   }
   if (!machine.take_arguments(lua)) return lua_error(lua);
-  const Command* command = machine.server_.commands().find(machine.args_[0]);
-  if (command != nullptr) command = command->called(machine.args_);
-  if (command == nullptr)
-    return raise_error(lua, "Invalid command passed to redis.acl_check_cmd()");
-  const Session& session = machine.run_->context->session;
-  const bool allowed = machine.server_.check_access(session, *command, machine.args_).allowed();
-  lua_pushboolean(lua, allowed ? 1 : 0);
+  const std::optional<bool> allowed = machine.host_->permits(machine.args_);
+  if (!allowed) return raise_error(lua, "Invalid command passed to redis.acl_check_cmd()");
+  lua_pushboolean(lua, *allowed ? 1 : 0);
   return 1;
 }
 

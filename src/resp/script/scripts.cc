@@ -4,13 +4,12 @@
 #include <lua.hpp>
 
 #include "resp/script/redis_library.h"
-#include "resp/server.h"
 
 namespace holdfast {
 namespace {
 
-std::unique_ptr<LuaMachine> make_machine(Server& server) {
-  auto machine = std::make_unique<LuaMachine>(server);
+std::unique_ptr<LuaMachine> make_machine(const ScriptLimits& limits) {
+  auto machine = std::make_unique<LuaMachine>(limits);
   RedisLibrary::add_eval_functions(*machine);
   machine->lock();
   return machine;
@@ -84,7 +83,7 @@ bool read_script_header(std::string_view text, ScriptHeader* header, std::string
   return true;
 }
 
-Scripts::Scripts(Server& server) : server_(server), machine_(make_machine(server)) {}
+Scripts::Scripts(const ScriptLimits& limits) : limits_(limits), machine_(make_machine(limits)) {}
 
 const Script* Scripts::find(std::string_view sha) const {
   Sha1 key;
@@ -113,14 +112,12 @@ const Script* Scripts::load(std::string_view text, std::string* error) {
 void Scripts::flush() {
   scripts_.clear();
   script_bytes_ = 0;
-  machine_ = make_machine(server_);
+  machine_ = make_machine(limits_);
 }
 
-void Scripts::run(CommandContext& c, const Script& script, bool read_only,
-                  std::span<const std::string_view> keys, std::span<const std::string_view> args) {
-  if (!LuaMachine::admit(c, script.flags, read_only)) return;
+void Scripts::run(const Script& script, const ScriptCall& call) {
   lua_rawgeti(machine_->lua(), LUA_REGISTRYINDEX, script.function);
-  machine_->run(c, script.flags, read_only, true, script.sha, keys, args);
+  machine_->run(call, true, script.sha);
 }
 
 }  // namespace holdfast

@@ -34,7 +34,7 @@ bool read_script_header(std::string_view text, ScriptHeader* header, std::string
 
 class Scripts {
  public:
-  explicit Scripts(Server& server);
+  explicit Scripts(const ScriptLimits& limits);
 
   // By its 40 digits, in any case; null when it is not known.
   const Script* find(std::string_view sha) const;
@@ -43,8 +43,7 @@ class Scripts {
   // Forgets all, with everything that scripts have left in memory.
   void flush();
   // Runs it as EVAL does.
-  void run(CommandContext& c, const Script& script, bool read_only,
-           std::span<const std::string_view> keys, std::span<const std::string_view> args);
+  void run(const Script& script, const ScriptCall& call);
 
   size_t count() const { return scripts_.size(); }
   size_t script_bytes() const { return script_bytes_; }
@@ -59,7 +58,7 @@ class Scripts {
     }
   };
 
-  Server& server_;
+  const ScriptLimits& limits_;
   std::unique_ptr<LuaMachine> machine_;
   std::unordered_map<Sha1, Script, Hash> scripts_;
   size_t script_bytes_ = 0;

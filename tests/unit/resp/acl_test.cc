@@ -318,7 +318,7 @@ TEST_CASE("acl: load and save") {
   put("user default on nopass ~* &* +@all\nuser bob on nopass +@all ~*\nuser joe on nopass "
       "+@all\n");
   CommandFixture f([](Options& options) { options.resp_acl_file = kPath; }, nullptr, 1, hooks);
-  REQUIRE(f.server().load_users().ok());
+  REQUIRE(f.server().front().access().load_users().ok());
   CHECK(f.run({"ACL", "USERS"}) == "*3\r\n$3\r\nbob\r\n$7\r\ndefault\r\n$3\r\njoe\r\n");
   TestClient &bob = f.connect(), &joe = f.connect();
   CHECK(bob.run({"AUTH", "bob", "x"}) == "+OK\r\n");

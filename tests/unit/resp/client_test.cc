@@ -224,10 +224,10 @@ TEST_CASE("client pause: subcommands count as what they do, and refusals do not 
 TEST_CASE("client pause: a second one never makes it shorter or weaker") {
   CommandFixture f;
   f.run({"CLIENT", "PAUSE", "5000", "ALL"});
-  const int64_t until = f.server().pause().until_ms;
+  const int64_t until = f.server().front().pause().until_ms;
   f.run({"CLIENT", "PAUSE", "10", "WRITE"});
-  CHECK(f.server().pause().until_ms == until);
-  CHECK_FALSE(f.server().pause().writes_only);
+  CHECK(f.server().front().pause().until_ms == until);
+  CHECK_FALSE(f.server().front().pause().writes_only);
 }
 
 TEST_CASE("client pause: refusals") {

@@ -569,7 +569,7 @@ TEST_CASE("cluster server: keys of all shards are evicted, each its part") {
   REQUIRE(f.run({"CONFIG", "SET", "maxmemory-policy", "allkeys-random"}) == "+OK\r\n");
   REQUIRE(f.run({"CONFIG", "SET", "maxmemory", "300000"}) == "+OK\r\n");
   f.advance_ms(2000);
-  CHECK(f.server().memory_used() <= 300000);
+  CHECK(f.server().hooks().used_bytes() <= 300000);
   for (const size_t shard : {0, 1}) {
     CHECK(f.keyspace(shard).size(0) > 50);
     CHECK(f.keyspace(shard).size(0) < 250);

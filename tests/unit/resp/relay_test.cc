@@ -58,10 +58,10 @@ TEST_CASE("relay: what is published goes to the other nodes, events and shard ch
   CHECK(r.f.run({"PUBLISH", "__keyevent@0__:set", "by hand"}) == ":0\r\n");
   CHECK(r.f.run({"EVAL", "return redis.call('PUBLISH', 'c', 'of a script')", "0"}) == ":0\r\n");
   CHECK(r.sent == RelayFixture::Sent{"c=m", "=", "c=of a script"});
-  CHECK(r.f.server().relay().sent() == 3);
+  CHECK(r.f.server().front().relay().sent() == 3);
   r.room = false;
   CHECK(r.f.run({"PUBLISH", "c", "m"}) == ":0\r\n");
-  CHECK(r.f.server().relay().dropped() == 1);
+  CHECK(r.f.server().front().relay().dropped() == 1);
 }
 
 TEST_CASE("relay: a message leaves when all is committed that its publisher wrote before") {
@@ -87,7 +87,7 @@ TEST_CASE("relay: a message of a write that is lost never leaves") {
   r.engine->fail_next(Status::from_errno("write", EIO));
   r.release_all();
   CHECK(r.sent.empty());
-  CHECK(r.f.server().relay().dropped() == 1);
+  CHECK(r.f.server().front().relay().dropped() == 1);
 }
 
 TEST_CASE("relay: what waits is bounded") {
@@ -99,7 +99,7 @@ TEST_CASE("relay: what waits is bounded") {
   for (size_t i = 0; i < Relay::kMaxWaiting + 5; ++i) many += request({"PUBLISH", "c", "m"});
   writer.send_raw(many);
   CHECK(writer.received(100).empty());
-  CHECK(r.f.server().relay().dropped() == 5);
+  CHECK(r.f.server().front().relay().dropped() == 5);
   r.release_all();
   CHECK(r.sent.size() == Relay::kMaxWaiting);
 
@@ -107,7 +107,7 @@ TEST_CASE("relay: what waits is bounded") {
   writer.send({"SET", "k", "v"});
   for (int i = 0; i < 4; ++i) writer.send({"PUBLISH", "c", std::string(10 << 20, 'm')});
   r.f.advance_ms(5000);
-  CHECK(r.f.server().relay().dropped() == 6);
+  CHECK(r.f.server().front().relay().dropped() == 6);
   r.release_all();
   CHECK(r.sent.size() == Relay::kMaxWaiting + 3);
 }
@@ -122,7 +122,7 @@ TEST_CASE("relay: however many there are, what waits for nothing is not dropped"
   r.f.advance_ms(1000);
   CHECK(r.f.run({"PUBLISH", "c", std::string(40 << 20, 'm')}) == ":0\r\n");
   CHECK(r.sent.size() == 40001);
-  CHECK(r.f.server().relay().dropped() == 0);
+  CHECK(r.f.server().front().relay().dropped() == 0);
 }
 
 TEST_CASE("relay: a message from another node comes at once, and goes no further") {
@@ -132,7 +132,7 @@ TEST_CASE("relay: a message from another node comes at once, and goes no further
   listener.run({"PSUBSCRIBE", "c*"});
   r.engine->hold();
   r.f.connect().send({"SET", "k", "v"});  // it waits for nothing here
-  r.f.reactor().post([&r] { r.f.server().published_elsewhere(published("c", "there")); });
+  r.f.reactor().post([&r] { r.f.server().front().published_elsewhere(published("c", "there")); });
   CHECK(listener.received() ==
         "*3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$5\r\nthere\r\n"
         "*4\r\n$8\r\npmessage\r\n$2\r\nc*\r\n$1\r\nc\r\n$5\r\nthere\r\n");

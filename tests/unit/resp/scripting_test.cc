@@ -230,7 +230,7 @@ TEST_CASE("eval: what a script took is given back when it has ended") {
   CommandFixture f;
   CHECK(f.run({"EVAL", "return #string.rep(ARGV[1], 20)", "0", std::string(1 << 20, 'x')}) ==
         ":20971520\r\n");
-  CHECK(f.server().known_scripts()->lua_bytes() < 5 << 20);
+  CHECK(f.server().scripting().known_scripts()->lua_bytes() < 5 << 20);
 }
 
 TEST_CASE("functions: what can be called while a library is loaded is refused later") {

@@ -104,15 +104,15 @@ TEST_CASE("tracking: the table is bounded; the keys remembered longest go first"
   CHECK(client.received().empty());
   CHECK(client.run({"GET", "d"}) == "_\r\n");
   CHECK(client.received() == invalid({"a"}));
-  CHECK(f.server().tracking().key_count() == 3);
+  CHECK(f.server().front().tracking().key_count() == 3);
   f.run({"CONFIG", "SET", "tracking-table-max-keys", "1"});
   CHECK(client.received() == invalid({"b"}) + invalid({"c"}));
   f.run({"CONFIG", "SET", "tracking-table-max-keys", "0"});
   for (int i = 0; i < 500; ++i) client.run({"GET", std::to_string(i)});
-  CHECK(f.server().tracking().key_count() == 501);
+  CHECK(f.server().front().tracking().key_count() == 501);
   CHECK(client.received().empty());
   f.run({"CONFIG", "SET", "tracking-table-max-keys", "1"});
-  CHECK(f.server().tracking().key_count() == 1);
+  CHECK(f.server().front().tracking().key_count() == 1);
   std::string told = client.received();
   CHECK(std::count(told.begin(), told.end(), '>') == 500);
 }
@@ -157,9 +157,9 @@ TEST_CASE("tracking: what INFO and CLIENT LIST tell") {
   CHECK(has("tracking_total_items:1"));
   f.run({"CLIENT", "KILL", "TYPE", "normal"});
   f.advance_ms(10);
-  CHECK(f.server().tracking().clients() == 0);
-  CHECK(f.server().tracking().prefix_count() == 0);
-  CHECK_FALSE(f.server().tracking().watches());
+  CHECK(f.server().front().tracking().clients() == 0);
+  CHECK(f.server().front().tracking().prefix_count() == 0);
+  CHECK_FALSE(f.server().front().tracking().watches());
 }
 
 TEST_CASE("tracking: a client that is gone is skipped, and one that turned it off") {

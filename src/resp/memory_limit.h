@@ -1,0 +1,95 @@
+// MemoryLimit: keeps the shards of a server within memory.limit. Values that were not used for long
+// stay on the device only, or, by memory.policy, keys are evicted. Commands that could need more
+// memory wait while some can be freed, and are refused when none can.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "base/reactor.h"
+#include "replica/eviction.h"
+#include "replica/shards.h"
+#include "resp/front.h"
+#include "resp/latency.h"
+
+namespace holdfast {
+
+class MemoryLimit {
+ public:
+  struct Host {
+    // Bytes that count against the limit. Up to `exact_above` the figure may be too high.
+    std::function<uint64_t(uint64_t exact_above)> used;
+    std::function<bool()> follows;  // another server decides which keys there are
+    std::function<void()> looked;   // commands that wait may be able to go on
+  };
+
+  // All references outlive the object.
+  MemoryLimit(Reactor& reactor, const Options& options, Shards& shards, Front& front,
+              ServerStats& stats, LatencyMonitor& latency, Host host)
+      : reactor_(reactor),
+        options_(options),
+        shards_(shards),
+        front_(front),
+        stats_(stats),
+        latency_(latency),
+        host_(std::move(host)) {}
+  ~MemoryLimit() { reactor_.cancel(timer_); }
+  MemoryLimit(const MemoryLimit&) = delete;
+  MemoryLimit& operator=(const MemoryLimit&) = delete;
+
+  void add(Shard& shard) { hosted_.push_back(std::make_unique<Hosted>(reactor_, shard)); }
+  void remove(const Shard& shard) {
+    std::erase_if(hosted_, [&shard](const auto& hosted) { return &hosted->shard == &shard; });
+  }
+  // Frees memory now, and from now on for as long as there is a limit. REQUIRES: no command runs.
+  void watch();
+
+  // Commands that add data have to wait, or are refused.
+  bool holds_up_writes() const { return over_ && can_be_freed(); }
+  bool out_of_memory() const { return over_ && !can_be_freed(); }
+  // Memory is over its limit and shrinking: values that are to be read from the device wait.
+  bool makes_room() const { return over_ && frees_; }
+
+ private:
+  struct Hosted {
+    Hosted(Reactor& reactor, Shard& its_shard) : shard(its_shard), eviction(reactor, its_shard) {}
+
+    Shard& shard;
+    Eviction eviction;
+    // Keyspace::cool_rounds() and Checkpoint::finished_count() when values were forgotten last.
+    uint64_t fruitful_round = 0;
+    uint64_t fruitful_checkpoint = 0;
+  };
+
+  bool evicts() const {
+    return options_.memory_policy != EvictionPolicy::kNone && !host_.follows();
+  }
+  bool can_be_freed() const { return !exhausted_ && (evicts() || can_cool()); }
+  bool can_cool() const {
+    return shards_.any([](Shard& shard) { return shard.cold_values().supported(); });
+  }
+  void relieve();
+  uint64_t cool_values(uint64_t used);
+  uint64_t cool_values(Hosted& hosted, uint64_t bytes, int64_t budget_us, bool* exhausted);
+  uint64_t evict_keys(uint64_t used);
+
+  Reactor& reactor_;
+  const Options& options_;
+  Shards& shards_;
+  Front& front_;
+  ServerStats& stats_;
+  LatencyMonitor& latency_;
+  const Host host_;
+  std::vector<std::unique_ptr<Hosted>> hosted_;
+  TimerId timer_ = 0;
+  bool over_ = false;
+  bool exhausted_ = false;     // and there is nothing that could be kept on the device only
+  int64_t cool_again_ns_ = 0;  // if it is exhausted
+  bool frees_ = false;         // the last look at it freed some
+};
+
+}  // namespace holdfast

@@ -1,0 +1,75 @@
+// ServerHooks: what a server learns from the process around it, and may ask of it.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <functional>
+#include <string>
+
+#include "base/disk.h"
+#include "base/options.h"
+#include "base/process.h"
+#include "replica/cluster_map.h"
+#include "replica/volume.h"
+#include "replica/wal_device.h"
+#include "resp/relay.h"
+
+namespace holdfast {
+
+// The link to another node of the group.
+struct GroupPeer {
+  bool up = false;
+  Member member;  // while it is up: with the store that the node has
+  uint64_t bytes_in = 0, bytes_out = 0, messages_in = 0, messages_out = 0;  // since the start
+  int64_t rtt_us = 0;                                                       // 0: not known
+  bool knows_feeds = false;                                                 // its version does
+};
+
+class ClusterAdmin;
+
+// All optional: without a hook the figure is 0, as in the simulation.
+struct ServerHooks {
+  std::function<void()> shutdown;                 // SHUTDOWN was asked for
+  std::function<void()> exit_now;                 // the same where nothing can be waited for
+  std::function<Status(const Options&)> rewrite;  // CONFIG REWRITE
+  // CONFIG SET of cluster.*: goes over to these options, or says why not.
+  std::function<Status(const Options&)> change_group;
+  std::function<Status(const TlsOptions&)> change_tls;  // CONFIG SET of tls.*; likewise
+  std::function<CertificateLife()> certificate;
+  std::function<uint64_t()> memory_used;         // bytes allocated now
+  std::function<std::string()> allocator_name;   // "jemalloc-5.3.0"
+  std::function<std::string()> allocator_stats;  // MEMORY MALLOC-STATS
+  std::function<AllocatorUsage()> allocator_usage;
+  std::function<void()> purge_memory;  // MEMORY PURGE
+  std::function<ProcessUsage()> process_usage;
+  ProcessFacts process;
+  // "HOST:PORT" of a member for clients; empty: unknown.
+  std::function<std::string(NodeId)> client_address;
+  // In a cluster: "HOST:PORT" of who serves a slot that is not here; empty: nobody, as is known.
+  std::function<std::string(SlotId)> moved_to;
+  // What connects to a node of the group; see GroupPeer.
+  std::function<GroupPeer(NodeId)> group_peer;
+  // A node of a cluster with coordinators: what it knows of it, and who it is; empty: none.
+  std::function<const ClusterMap*()> cluster_map;
+  std::function<Member()> cluster_self;
+  Relay::Send publish;            // to the other nodes
+  ClusterAdmin* admin = nullptr;  // of a coordinator; see Server::set_admin()
+  WalDevices* wal = nullptr;      // null: it keeps none, as below
+  Volumes* volumes = nullptr;     //
+  Disk* disk = nullptr;           // where the ACL file is; null: it can be neither read nor written
+  uint64_t startup_memory = 0;    // bytes allocated before any data was loaded
+
+  uint64_t used_bytes() const { return memory_used ? memory_used() : 0; }
+  // Bytes that a single command may take beside the data: its reply, or what its script keeps.
+  uint64_t memory_for_one() const {
+    return std::max<uint64_t>(1 << 30, process.usable_memory_bytes / 16);
+  }
+  // Without TLS the certificate's times are 0.
+  CertificateLife certificate_life() const {
+    return certificate ? certificate() : CertificateLife();
+  }
+  std::array<Devices*, 2> devices() const { return {wal, volumes}; }
+};
+
+}  // namespace holdfast
