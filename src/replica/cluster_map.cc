@@ -26,134 +26,76 @@ auto find_by_id(Items& items, Id id) -> decltype(items.data()) {
   return at == items.end() || at->id != id ? nullptr : &*at;
 }
 
-void get(Fields& in, NodeRecord& node) {
-  node.id = in.number32();
-  node.store = in.fixed<StoreId>();
-  node.address = in.text(kMaxAddress);
-  node.resp_address = in.text(kMaxAddress);
-  const auto state = in.fixed<uint8_t>();
-  in.require(state <= static_cast<uint8_t>(NodeState::kLeaving));
-  node.state = static_cast<NodeState>(state);
+void fields(Fields& io, SlotRange& range) {
+  io.number(range.first, kSlotCount - 1);
+  io.number(range.last, kSlotCount - 1);
 }
 
-void put(std::string& out, const SlotRange& range) {
-  put_varint(out, range.first);
-  put_varint(out, range.last);
-}
-void get(Fields& in, SlotRange& range) {
-  range.first = static_cast<SlotId>(in.at_most(kSlotCount - 1));
-  range.last = static_cast<SlotId>(in.at_most(kSlotCount - 1));
-}
-void put(std::string& out, const std::vector<SlotRange>& slots) {
-  put_varint(out, slots.size());
-  for (const SlotRange& range : slots) put(out, range);
-}
-void get(Fields& in, std::vector<SlotRange>& slots) {
-  slots.resize(in.count(kSlotCount));
-  for (SlotRange& range : slots) get(in, range);
-}
-
-void put_elastic(std::string& out, const ClusterMap& map) {
-  put_fixed<uint8_t>(out, map.balances ? 1 : 0);
-  put_varint(out, map.last_number);
-  put_varint(out, map.last_shard);
-  put_varint(out, map.copies);
-  for (const NodeRecord& node : map.nodes) put_bytes(out, node.zone);
-  for (const ClusterShard& shard : map.shards) {
-    put_fixed<uint8_t>(out, shard.leaves ? 1 : 0);
-    put_varint(out, shard.copies);
-    put(out, shard.learner);
-  }
-  put_varint(out, map.goals.size());
-  for (const Goal& goal : map.goals) {
-    put_varint(out, goal.id);
-    put_varint(out, goal.to);
-    put(out, goal.slots);
-  }
-  put_varint(out, map.moves.size());
-  for (const Move& move : map.moves) {
-    put_varint(out, move.id);
-    put_varint(out, move.goal);
-    put_varint(out, move.from);
-    put_varint(out, move.to);
-    put(out, move.slots);
-    put_fixed(out, move.state);
-  }
-  put_varint(out, map.coordinators.size());
-  for (const GroupMember& coordinator : map.coordinators) {
-    put_varint(out, coordinator.node);
-    put_bytes(out, coordinator.host);
-    put_varint(out, coordinator.port);
-    put_varint(out, coordinator.resp_port);
-  }
-}
-void get_elastic(Fields& in, ClusterMap& map) {
-  map.elastic = true;
-  map.balances = in.flags(1) != 0;
-  map.last_number = in.number();
-  map.last_shard = in.number32();
-  map.copies = static_cast<uint32_t>(in.at_most(kMaxMembers));
-  for (NodeRecord& node : map.nodes) node.zone = in.text(kMaxAddress);
+void elastic_fields(Fields& io, ClusterMap& map) {
+  io.flags({&map.balances});
+  io.numbers(map.last_number, map.last_shard);
+  io.number(map.copies, kMaxMembers);
+  for (NodeRecord& node : map.nodes) io.text(node.zone, kMaxAddress);
   for (ClusterShard& shard : map.shards) {
-    shard.leaves = in.flags(1) != 0;
-    shard.copies = static_cast<uint32_t>(in.at_most(kMaxMembers));
-    get(in, shard.learner);
+    io.flags({&shard.leaves});
+    io.number(shard.copies, kMaxMembers);
+    fields(io, shard.learner);
   }
-  map.goals.resize(in.count(kMaxMoves));
-  for (Goal& goal : map.goals) {
-    goal.id = in.number();
-    goal.to = in.number32();
-    get(in, goal.slots);
+  for (Goal& goal : io.list(map.goals, kMaxMoves)) {
+    io.numbers(goal.id, goal.to);
+    for (SlotRange& range : io.list(goal.slots, kSlotCount)) fields(io, range);
   }
-  map.moves.resize(in.count(kMaxMoves));
-  for (Move& move : map.moves) {
-    move.id = in.number();
-    move.goal = in.number();
-    move.from = in.number32();
-    move.to = in.number32();
-    get(in, move.slots);
-    const auto state = in.fixed<uint8_t>();
-    in.require(state <= Move::kRefused && move.slots.first <= move.slots.last);
-    move.state = static_cast<Move::State>(state);
+  for (Move& move : io.list(map.moves, kMaxMoves)) {
+    io.numbers(move.id, move.goal, move.from, move.to);
+    fields(io, move.slots);
+    io.require(move.slots.first <= move.slots.last);
+    io.fixed(move.state, Move::kRefused);
   }
-  map.coordinators.resize(in.count(GroupMember::kMost));
-  for (GroupMember& coordinator : map.coordinators) {
-    coordinator.node = in.number32();
-    coordinator.host = in.text(kMaxAddress);
-    coordinator.port = static_cast<uint16_t>(in.at_most(UINT16_MAX));
-    coordinator.resp_port = static_cast<uint16_t>(in.at_most(UINT16_MAX));
+  for (GroupMember& coordinator : io.list(map.coordinators, GroupMember::kMost)) {
+    io.number(coordinator.node);
+    io.text(coordinator.host, kMaxAddress);
+    io.number(coordinator.port, UINT16_MAX);
+    io.number(coordinator.resp_port, UINT16_MAX);
   }
 }
 
-void put_devices(std::string& out, const ClusterMap& map) {
-  put_varint(out, std::ranges::count_if(map.shards, &ClusterShard::is_device));
+void device_fields(Fields& io, ClusterMap& map) {
+  std::vector<ShardId> ids;
   for (const ClusterShard& shard : map.shards) {
-    if (!shard.is_device()) continue;
-    put_varint(out, shard.id);
-    put_fixed(out, shard.device.kind);
-    put_bytes(out, shard.device.name);
-    put_varint(out, shard.device.bytes);
+    if (shard.is_device()) ids.push_back(shard.id);
   }
-}
-void get_devices(Fields& in, ClusterMap& map) {
-  const size_t count = in.count(map.shards.size());
-  for (size_t i = 0; i < count; ++i) {
-    ClusterShard* shard = map.shard(in.number32());
-    const auto kind = in.fixed<uint8_t>();
-    in.require(shard != nullptr && shard->slots.empty() &&
-               (kind == DeviceRecord::kWal || kind == DeviceRecord::kVolume));
-    const std::string name = in.text(kMaxDeviceName);
-    const uint64_t bytes = in.number();
-    if (shard != nullptr) shard->device = {static_cast<DeviceRecord::Kind>(kind), name, bytes};
+  for (ShardId& id : io.list(ids, map.shards.size())) {
+    io.number(id);
+    ClusterShard* shard = map.shard(id);
+    if (!io.require(shard != nullptr)) return;
+    io.fixed(shard->device.kind, DeviceRecord::kVolume);
+    io.require(shard->is_device() && shard->slots.empty());
+    io.text(shard->device.name, kMaxDeviceName);
+    io.number(shard->device.bytes);
   }
 }
 
-void get(Fields& in, ClusterShard& shard) {
-  shard.id = in.number32();
-  get(in, shard.slots);
-  get(in, shard.record.active);
-  shard.record.allocated = in.number();
-  get(in, shard.record.forming);
+// All that follows the version. `for_older`: it is written for a node that knows no moves.
+void map_fields(Fields& io, ClusterMap& map, uint8_t version, bool for_older) {
+  io.number(map.revision);
+  for (NodeRecord& node : io.list(map.nodes, kMaxNodes)) {
+    io.number(node.id);
+    io.fixed(node.store);
+    io.text(node.address, kMaxAddress);
+    io.text(node.resp_address, kMaxAddress);
+    const bool too_new = for_older && node.state == NodeState::kLeaving;
+    NodeState nearest = NodeState::kDraining;
+    io.fixed(too_new ? nearest : node.state, NodeState::kLeaving);
+  }
+  for (ClusterShard& shard : io.list(map.shards, kMaxShards)) {
+    io.number(shard.id);
+    for (SlotRange& range : io.list(shard.slots, kSlotCount)) fields(io, range);
+    fields(io, shard.record.active);
+    io.number(shard.record.allocated);
+    fields(io, shard.record.forming);
+  }
+  if (version >= kVersionElastic) elastic_fields(io, map);
+  if (version >= kVersionDevices) device_fields(io, map);
 }
 
 }  // namespace
@@ -237,43 +179,23 @@ std::string encode_cluster_map(const ClusterMap& map, MapReader reader) {
   const bool elastic = map.elastic && !for_older;
   HF_ASSERT(elastic || !devices);
   std::string out;
-  put_fixed(out, devices ? kVersionDevices : elastic ? kVersionElastic : kVersion);
-  put_varint(out, map.revision);
-  put_varint(out, map.nodes.size());
-  for (const NodeRecord& node : map.nodes) {
-    put_varint(out, node.id);
-    put_fixed(out, node.store);
-    put_bytes(out, node.address);
-    put_bytes(out, node.resp_address);
-    put_fixed(out, steps_back(node.state) && for_older ? NodeState::kDraining : node.state);
-  }
-  put_varint(out, map.shards.size());
-  for (const ClusterShard& shard : map.shards) {
-    put_varint(out, shard.id);
-    put(out, shard.slots);
-    put(out, shard.record.active);
-    put_varint(out, shard.record.allocated);
-    put(out, shard.record.forming);
-  }
-  if (elastic) put_elastic(out, map);
-  if (devices) put_devices(out, map);
+  Fields io = Fields::writing(&out);
+  uint8_t version = devices ? kVersionDevices : elastic ? kVersionElastic : kVersion;
+  io.fixed(version);
+  map_fields(io, const_cast<ClusterMap&>(map), version, for_older);
   return out;
 }
 
 Result<ClusterMap> decode_cluster_map(std::string_view bytes) {
-  Fields in(bytes);
-  const auto version = in.fixed<uint8_t>();
+  Fields in = Fields::reading(bytes);
+  uint8_t version = 0;
+  in.fixed(version);
   if (version < kVersion || version > kVersionDevices) {
     return Status::corrupt("cluster map: another version");
   }
   ClusterMap map;
-  map.revision = in.number();
-  map.nodes.resize(in.count(kMaxNodes));
-  for (NodeRecord& node : map.nodes) get(in, node);
-  map.shards.resize(in.count(kMaxShards));
-  for (ClusterShard& shard : map.shards) get(in, shard);
-  if (version >= kVersionElastic) get_elastic(in, map);
-  if (version >= kVersionDevices) get_devices(in, map);
+  map.elastic = version >= kVersionElastic;
+  map_fields(in, map, version, false);
   if (!in.done()) return Status::corrupt("cluster map: not whole");
   return map;
 }

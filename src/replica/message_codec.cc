@@ -1,5 +1,4 @@
-// See message_codec.h. For each message: put() writes its fields, get() reads them in the same
-// order; those with bulk also have bulk_of() and take_bulk().
+// See message_codec.h. One function for each message both writes and reads it (field_codec.h).
 #include "replica/message_codec.h"
 
 #include <limits>
@@ -41,509 +40,247 @@ constexpr size_t kFirst = static_cast<size_t>(FrameType::kPrepare);
 
 // --- parts ---
 
-void put(std::string& out, const LogPosition& at) {
-  put_varint(out, at.epoch);
-  put_varint(out, at.seq);
-  put_fixed(out, at.crc);
-}
-void get(Fields& in, LogPosition& at) {
-  at.epoch = in.number();
-  at.seq = in.number();
-  at.crc = in.fixed<uint32_t>();
+void fields(Fields& io, LogPosition& at) {
+  io.numbers(at.epoch, at.seq);
+  io.fixed(at.crc);
 }
 
-void put(std::string& out, const LogSummary& log) {
+void fields(Fields& io, LogSummary& log) {
   HF_ASSERT(log.ended.size() <= LogSummary::kMaxEpochs);
-  put(out, log.last);
-  put_varint(out, log.ended.size());
-  for (const EpochEnd& end : log.ended) {
-    put_varint(out, end.epoch);
-    put_varint(out, end.last);
-  }
-}
-void get(Fields& in, LogSummary& log) {
-  get(in, log.last);
-  log.ended.resize(in.count(LogSummary::kMaxEpochs));
-  for (EpochEnd& end : log.ended) {
-    end.epoch = in.number();
-    end.last = in.number();
-  }
-}
-
-DbId get_db(Fields& in) {
-  const auto db = in.fixed<DbId>();
-  in.require(db < kDbCount);
-  return db;
+  fields(io, log.last);
+  for (EpochEnd& end : io.list(log.ended, LogSummary::kMaxEpochs)) io.numbers(end.epoch, end.last);
 }
 
 // --- messages without bulk ---
 
-void put(std::string& out, const PrepareOk& body) {
-  put_varint(out, body.durable);
-  put_varint(out, body.matched);
-}
-void get(Fields& in, PrepareOk& body) {
-  body.durable = in.number();
-  body.matched = in.number();
+void fields(Fields& io, PrepareOk& m) { io.numbers(m.durable, m.matched); }
+void fields(Fields& io, Heartbeat& m) { io.numbers(m.round, m.commit); }
+void fields(Fields& io, HeartbeatOk& m) { io.numbers(m.round, m.durable, m.matched); }
+void fields(Fields& io, Stale& m) { io.number(m.promised); }
+void fields(Fields& io, Form& m) { fields(io, m.view); }
+void fields(Fields& io, Activate& m) { fields(io, m.view); }
+void fields(Fields& io, HandedOver& m) { fields(io, m.to); }
+void fields(Fields& io, HandOverTo& m) { fields(io, m.to); }
+void fields(Fields& io, Vote& m) { io.flags({&m.pre, &m.granted}); }
+void fields(Fields& io, Busy& m) { io.number(m.node); }
+
+void fields(Fields& io, LogMatch& m) {
+  io.numbers(m.round, m.answers);
+  fields(io, m.log);
 }
 
-void put(std::string& out, const Heartbeat& body) {
-  put_varint(out, body.round);
-  put_varint(out, body.commit);
-}
-void get(Fields& in, Heartbeat& body) {
-  body.round = in.number();
-  body.commit = in.number();
+void fields(Fields& io, MatchPoint& m) {
+  io.numbers(m.round, m.asks);
+  fields(io, m.at);
 }
 
-void put(std::string& out, const HeartbeatOk& body) {
-  put_varint(out, body.round);
-  put_varint(out, body.durable);
-  put_varint(out, body.matched);
-}
-void get(Fields& in, HeartbeatOk& body) {
-  body.round = in.number();
-  body.durable = in.number();
-  body.matched = in.number();
+void fields(Fields& io, FenceOk& m) {
+  fields(io, m.last);
+  io.number(m.commit);
+  io.flags({&m.trusted});
+  io.number(m.lease_left_us);
 }
 
-void put(std::string& out, const LogMatch& body) {
-  put_varint(out, body.round);
-  put_varint(out, body.answers);
-  put(out, body.log);
-}
-void get(Fields& in, LogMatch& body) {
-  body.round = in.number();
-  body.answers = in.number();
-  get(in, body.log);
-}
-void put(std::string& out, const MatchPoint& body) {
-  put_varint(out, body.round);
-  put_varint(out, body.asks);
-  put(out, body.at);
-}
-void get(Fields& in, MatchPoint& body) {
-  body.round = in.number();
-  body.asks = in.number();
-  get(in, body.at);
+void fields(Fields& io, NodeReport& m) {
+  HF_ASSERT(m.replicas.size() <= NodeReport::kMaxReplicas &&
+            m.suspects.size() <= NodeReport::kMaxSuspects);
+  io.number(m.revision);
+  io.text(m.address, NodeReport::kMaxAddress);
+  io.text(m.resp_address, NodeReport::kMaxAddress);
+  for (ReplicaReport& replica : io.list(m.replicas, NodeReport::kMaxReplicas)) {
+    io.number(replica.shard);
+    io.fixed(replica.role, Role::kPoisoned);
+    io.numbers(replica.epoch, replica.last, replica.committed);
+    io.flags({&replica.accepting, &replica.stalled, &replica.hears_leader, &replica.single});
+  }
+  for (NodeId& node : io.list(m.suspects, NodeReport::kMaxSuspects)) io.number(node);
+  if (!io.goes_on(!m.zone.empty())) return;
+  io.text(m.zone, NodeReport::kMaxAddress);
+  io.require(!m.zone.empty());
 }
 
-void put(std::string& out, const Stale& body) { put_varint(out, body.promised); }
-void get(Fields& in, Stale& body) { body.promised = in.number(); }
-
-void put(std::string& out, const FenceOk& body) {
-  put(out, body.last);
-  put_varint(out, body.commit);
-  put_fixed<uint8_t>(out, body.trusted ? 1 : 0);
-  put_varint(out, body.lease_left_us);
-}
-void get(Fields& in, FenceOk& body) {
-  get(in, body.last);
-  body.commit = in.number();
-  body.trusted = in.flags(1) != 0;
-  body.lease_left_us = in.number32();
+void fields(Fields& io, VoteRequest& m) {
+  io.flags({&m.pre, &m.transfer});
+  fields(io, m.last);
 }
 
-void put(std::string& out, const Form& body) { put(out, body.view); }
-void get(Fields& in, Form& body) { get(in, body.view); }
-void put(std::string& out, const Activate& body) { put(out, body.view); }
-void get(Fields& in, Activate& body) { get(in, body.view); }
-
-void put(std::string& out, const HandedOver& body) { put(out, body.to); }
-void get(Fields& in, HandedOver& body) { get(in, body.to); }
-
-void put(std::string& out, const HandOverTo& body) { put(out, body.to); }
-void get(Fields& in, HandOverTo& body) { get(in, body.to); }
-
-constexpr uint8_t kAccepting = 1, kStalled = 2, kHearsLeader = 4, kSingle = 8;
-
-void put(std::string& out, const ReplicaReport& replica) {
-  put_varint(out, replica.shard);
-  put_fixed(out, replica.role);
-  put_varint(out, replica.epoch);
-  put_varint(out, replica.last);
-  put_varint(out, replica.committed);
-  put_fixed(out, static_cast<uint8_t>(
-                     (replica.accepting ? kAccepting : 0) | (replica.stalled ? kStalled : 0) |
-                     (replica.hears_leader ? kHearsLeader : 0) | (replica.single ? kSingle : 0)));
-}
-void get(Fields& in, ReplicaReport& replica) {
-  replica.shard = in.number32();
-  const auto role = in.fixed<uint8_t>();
-  in.require(role <= static_cast<uint8_t>(Role::kPoisoned));
-  replica.role = static_cast<Role>(role);
-  replica.epoch = in.number();
-  replica.last = in.number();
-  replica.committed = in.number();
-  const uint8_t bits = in.flags(kAccepting | kStalled | kHearsLeader | kSingle);
-  replica.accepting = (bits & kAccepting) != 0;
-  replica.stalled = (bits & kStalled) != 0;
-  replica.hears_leader = (bits & kHearsLeader) != 0;
-  replica.single = (bits & kSingle) != 0;
+void fields(Fields& io, SnapshotEnd& m) {
+  io.numbers(m.id, m.chunks, m.rows);
+  io.fixed(m.digest);
 }
 
-void put(std::string& out, const NodeReport& body) {
-  HF_ASSERT(body.replicas.size() <= NodeReport::kMaxReplicas &&
-            body.suspects.size() <= NodeReport::kMaxSuspects);
-  put_varint(out, body.revision);
-  put_bytes(out, body.address);
-  put_bytes(out, body.resp_address);
-  put_varint(out, body.replicas.size());
-  for (const ReplicaReport& replica : body.replicas) put(out, replica);
-  put_varint(out, body.suspects.size());
-  for (const NodeId node : body.suspects) put_varint(out, node);
-  if (!body.zone.empty()) put_bytes(out, body.zone);
-}
-void get(Fields& in, NodeReport& body) {
-  body.revision = in.number();
-  body.address = in.text(NodeReport::kMaxAddress);
-  body.resp_address = in.text(NodeReport::kMaxAddress);
-  body.replicas.resize(in.count(NodeReport::kMaxReplicas));
-  for (ReplicaReport& replica : body.replicas) get(in, replica);
-  body.suspects.resize(in.count(NodeReport::kMaxSuspects));
-  for (NodeId& node : body.suspects) node = in.number32();
-  if (in.done()) return;
-  body.zone = in.text(NodeReport::kMaxAddress);
-  in.require(!body.zone.empty());
+void fields(Fields& io, SnapshotOk& m) {
+  io.numbers(m.id, m.chunks);
+  io.flags({&m.installed});
 }
 
-constexpr uint8_t kPre = 1, kTransfer = 2, kGranted = 2;
-
-void put(std::string& out, const VoteRequest& body) {
-  put_fixed(out, static_cast<uint8_t>((body.pre ? kPre : 0) | (body.transfer ? kTransfer : 0)));
-  put(out, body.last);
-}
-void get(Fields& in, VoteRequest& body) {
-  const uint8_t bits = in.flags(kPre | kTransfer);
-  body.pre = (bits & kPre) != 0;
-  body.transfer = (bits & kTransfer) != 0;
-  get(in, body.last);
+void fields(Fields& io, Pull& m) {
+  io.numbers(m.move, m.stream, m.committed);
+  fields(io, m.at);
+  io.number(m.next, kSlotCount);
+  io.flags({&m.wants_libraries, &m.serves_clients});
 }
 
-void put(std::string& out, const Vote& body) {
-  put_fixed(out, static_cast<uint8_t>((body.pre ? kPre : 0) | (body.granted ? kGranted : 0)));
-}
-void get(Fields& in, Vote& body) {
-  const uint8_t bits = in.flags(kPre | kGranted);
-  body.pre = (bits & kPre) != 0;
-  body.granted = (bits & kGranted) != 0;
+void fields(Fields& io, Verdict& m) {
+  io.number(m.move);
+  io.flags({&m.taken});
 }
 
-void put(std::string& out, const SnapshotEnd& body) {
-  put_varint(out, body.id);
-  put_varint(out, body.chunks);
-  put_varint(out, body.rows);
-  put_fixed(out, body.digest);
-}
-void get(Fields& in, SnapshotEnd& body) {
-  body.id = in.number();
-  body.chunks = in.number();
-  body.rows = in.number();
-  body.digest = in.fixed<uint32_t>();
+// --- messages with bulk: one function for the fields and the bulk ---
+
+void bulk_is(const Fields& io, Bytes& bulk, Bytes& member) {
+  if (io.reads()) {
+    member = bulk;
+  } else {
+    bulk = member;
+  }
 }
 
-void put(std::string& out, const SnapshotOk& body) {
-  put_varint(out, body.id);
-  put_varint(out, body.chunks);
-  put_fixed<uint8_t>(out, body.installed ? 1 : 0);
-}
-void get(Fields& in, SnapshotOk& body) {
-  body.id = in.number();
-  body.chunks = in.number();
-  body.installed = in.flags(1) != 0;
+void bulk_is(const Fields& io, Bytes& bulk, std::string& member) {
+  if (io.reads()) {
+    member = *bulk;
+  } else {
+    bulk = std::make_shared<const std::string>(member);
+  }
 }
 
-// Those that say all by their type.
-void put(std::string&, const PrepareReject&) {}
-void get(Fields&, PrepareReject&) {}
-void put(std::string&, const Fence&) {}
-void get(Fields&, Fence&) {}
-void put(std::string&, const Ready&) {}
-void get(Fields&, Ready&) {}
-void put(std::string&, const TimeoutNow&) {}
-void get(Fields&, TimeoutNow&) {}
-void put(std::string&, const Unformed&) {}
-void get(Fields&, Unformed&) {}
-void put(std::string& out, const Busy& body) { put_varint(out, body.node); }
-void get(Fields& in, Busy& body) { body.node = in.number32(); }
-
-void put(std::string& out, const Pull& body) {
-  put_varint(out, body.move);
-  put_varint(out, body.stream);
-  put_varint(out, body.committed);
-  put(out, body.at);
-  put_varint(out, body.next);
-  put_fixed(out,
-            static_cast<uint8_t>((body.wants_libraries ? 1 : 0) | (body.serves_clients ? 2 : 0)));
-}
-void get(Fields& in, Pull& body) {
-  body.move = in.number();
-  body.stream = in.number();
-  body.committed = in.number();
-  get(in, body.at);
-  body.next = static_cast<uint32_t>(in.at_most(kSlotCount));
-  const uint8_t bits = in.flags(3);
-  body.wants_libraries = (bits & 1) != 0;
-  body.serves_clients = (bits & 2) != 0;
-}
-
-void put(std::string& out, const Verdict& body) {
-  put_varint(out, body.move);
-  put_fixed<uint8_t>(out, body.taken ? 1 : 0);
-}
-void get(Fields& in, Verdict& body) {
-  body.move = in.number();
-  body.taken = in.flags(1) != 0;
-}
-
-// --- messages with bulk ---
-
-Bytes shared(std::string bytes) { return std::make_shared<const std::string>(std::move(bytes)); }
-
-void put(std::string& out, const Prepare& body) {
-  put(out, body.previous);
-  put_varint(out, body.commit);
-}
-void get(Fields& in, Prepare& body) {
-  get(in, body.previous);
-  body.commit = in.number();
-}
-Bytes bulk_of(const Prepare& body) { return body.entries; }
-bool take_bulk(Prepare& body, const Bytes& bulk) {
-  body.entries = bulk;
-  return true;
-}
-
-void put(std::string& out, const SnapshotBegin& body) {
-  put_varint(out, body.id);
-  put(out, body.base);
-}
-void get(Fields& in, SnapshotBegin& body) {
-  body.id = in.number();
-  get(in, body.base);
-}
-Bytes bulk_of(const SnapshotBegin& body) { return shared(body.state); }
-bool take_bulk(SnapshotBegin& body, const Bytes& bulk) {
-  body.state = *bulk;
-  return true;
-}
-
-void put(std::string& out, const SnapshotChunk& body) {
-  put_varint(out, body.id);
-  put_varint(out, body.number);
-}
-void get(Fields& in, SnapshotChunk& body) {
-  body.id = in.number();
-  body.number = in.number();
-}
-Bytes bulk_of(const SnapshotChunk& body) { return body.records; }
-bool take_bulk(SnapshotChunk& body, const Bytes& bulk) {
-  body.records = bulk;
-  return true;
-}
-
-void put(std::string& out, const MapIs& body) { put_varint(out, body.revision); }
-void get(Fields& in, MapIs& body) { body.revision = in.number(); }
-Bytes bulk_of(const MapIs& body) { return body.map; }
-bool take_bulk(MapIs& body, const Bytes& bulk) {
-  body.map = bulk;
-  return true;
-}
-
-void put(std::string& out, const Published& body) { put_varint(out, body.channel_bytes); }
-void get(Fields& in, Published& body) { body.channel_bytes = in.number(); }
-Bytes bulk_of(const Published& body) { return body.text; }
-bool take_bulk(Published& body, const Bytes& bulk) {
-  if (body.channel_bytes > bulk.size()) return false;
-  body.text = bulk;
-  return true;
-}
-
-void put(std::string& out, const GetRecord& body) {
-  put_fixed(out, body.db);
-  put_varint(out, body.from);
-}
-void get(Fields& in, GetRecord& body) {
-  body.db = get_db(in);
-  body.from = in.number();
-}
-Bytes bulk_of(const GetRecord& body) { return shared(body.key); }
-bool take_bulk(GetRecord& body, const Bytes& bulk) {
-  body.key = *bulk;
-  return true;
-}
-
-void put(std::string& out, const Pulled& body) {
-  put_varint(out, body.move);
-  put_varint(out, body.stream);
-  put_varint(out, body.number);
-  put(out, body.at);
-  put_varint(out, body.next);
-  put_varint(out, body.left);
-  put_fixed<uint8_t>(out, body.given ? 1 : 0);
-  put_fixed(out, body.counts);
-}
-void get(Fields& in, Pulled& body) {
-  body.move = in.number();
-  body.stream = in.number();
-  body.number = in.number();
-  get(in, body.at);
-  body.next = static_cast<uint32_t>(in.at_most(kSlotCount));
-  body.left = in.number();
-  body.given = in.flags(1) != 0;
-  body.counts = in.fixed<uint32_t>();
-}
-Bytes bulk_of(const Pulled& body) { return body.effects; }
-bool take_bulk(Pulled& body, const Bytes& bulk) {
-  body.effects = bulk;
-  return true;
-}
-
-void put(std::string& out, const Loads& body) { put_varint(out, body.shards.size()); }
-void get(Fields& in, Loads& body) {
-  body.shards.resize(static_cast<size_t>(in.at_most(NodeReport::kMaxReplicas)));
-}
-Bytes bulk_of(const Loads& body) {
+// A bulk that consists of fields itself.
+template <typename Body>
+void bulk_has(Fields& io, Bytes& bulk, Body& m, void (*contents)(Fields&, Body&)) {
   std::string bytes;
-  for (const ShardLoad& load : body.shards) {
-    put_varint(bytes, load.shard);
-    put_varint(bytes, load.epoch);
-    put_bytes(bytes, load.holdings.encode());
-    put_varint(bytes, load.keys);
-    put_varint(bytes, load.keys_moved);
-    put_varint(bytes, load.keys_left);
-  }
-  return shared(std::move(bytes));
-}
-bool take_bulk(Loads& body, const Bytes& bulk) {
-  Fields in(*bulk);
-  for (ShardLoad& load : body.shards) {
-    load.shard = in.number32();
-    load.epoch = in.number();
-    in.require(Holdings::decode(in.text((*bulk).size()), &load.holdings));
-    load.keys = in.number();
-    load.keys_moved = in.number();
-    load.keys_left = in.number();
-  }
-  return in.done();
+  Fields inner = io.reads() ? Fields::reading(*bulk) : Fields::writing(&bytes);
+  contents(inner, m);
+  io.require(inner.done());
+  if (!io.reads()) bulk_is(io, bulk, bytes);
 }
 
-void put(std::string& out, const Figures& body) {
-  put_varint(out, body.shards.size());
-  put_varint(out, body.problems.size());
-  put_varint(out, body.slow.size());
+void fields(Fields& io, Prepare& m, Bytes& bulk) {
+  fields(io, m.previous);
+  io.number(m.commit);
+  bulk_is(io, bulk, m.entries);
 }
-void get(Fields& in, Figures& body) {
-  body.shards.resize(static_cast<size_t>(in.at_most(NodeReport::kMaxReplicas)));
-  body.problems.resize(static_cast<size_t>(in.at_most(Figures::kMaxProblems)));
-  body.slow.resize(static_cast<size_t>(in.at_most(Figures::kMaxSlow)));
+
+void fields(Fields& io, SnapshotBegin& m, Bytes& bulk) {
+  io.number(m.id);
+  fields(io, m.base);
+  bulk_is(io, bulk, m.state);
 }
-Bytes bulk_of(const Figures& body) {
-  std::string bytes;
-  put_bytes(bytes, body.url);
-  for (const uint64_t number : {body.commands, body.clients, body.commit_median_us,
-                                body.commit_p99_us, body.memory_bytes, body.disk_bytes}) {
-    put_varint(bytes, number);
-  }
-  for (const ShardFigures& shard : body.shards) {
-    put_varint(bytes, shard.shard);
-    put_varint(bytes, shard.last);
-    put_varint(bytes, shard.keys);
-  }
-  for (const std::string& problem : body.problems) put_bytes(bytes, problem);
-  for (const SlowCommand& slow : body.slow) {
-    put_varint(bytes, static_cast<uint64_t>(slow.wall_ms));
-    put_varint(bytes, slow.took_us);
-    put_bytes(bytes, slow.text);
-  }
-  if (body.more) {
-    put_varint(bytes, body.more->device_bytes);
-    put_varint(bytes, body.more->device_free_bytes);
-    put_varint(bytes, body.more->links.size());
-    for (const auto& [address, count] : body.more->links) {
-      put_bytes(bytes, address);
-      put_varint(bytes, count);
-    }
-  }
-  return shared(std::move(bytes));
+
+void fields(Fields& io, SnapshotChunk& m, Bytes& bulk) {
+  io.numbers(m.id, m.number);
+  bulk_is(io, bulk, m.records);
 }
-bool take_bulk(Figures& body, const Bytes& bulk) {
-  Fields in(*bulk);
-  body.url = in.text(Figures::kMaxText);
-  for (uint64_t* number : {&body.commands, &body.clients, &body.commit_median_us,
-                           &body.commit_p99_us, &body.memory_bytes, &body.disk_bytes}) {
-    *number = in.number();
+
+void fields(Fields& io, MapIs& m, Bytes& bulk) {
+  io.number(m.revision);
+  bulk_is(io, bulk, m.map);
+}
+
+void fields(Fields& io, Published& m, Bytes& bulk) {
+  bulk_is(io, bulk, m.text);
+  io.number(m.channel_bytes, bulk.size());
+}
+
+void fields(Fields& io, GetRecord& m, Bytes& bulk) {
+  io.fixed(m.db, DbId{kDbCount - 1});
+  io.number(m.from);
+  bulk_is(io, bulk, m.key);
+}
+
+void fields(Fields& io, Pulled& m, Bytes& bulk) {
+  io.numbers(m.move, m.stream, m.number);
+  fields(io, m.at);
+  io.number(m.next, kSlotCount);
+  io.number(m.left);
+  io.flags({&m.given});
+  io.fixed(m.counts);
+  bulk_is(io, bulk, m.effects);
+}
+
+void loads_bulk(Fields& io, Loads& m) {
+  for (ShardLoad& load : m.shards) {
+    io.numbers(load.shard, load.epoch);
+    std::string holdings = io.reads() ? "" : load.holdings.encode();
+    io.text(holdings, SIZE_MAX);
+    if (io.reads()) io.require(Holdings::decode(holdings, &load.holdings));
+    io.numbers(load.keys, load.keys_moved, load.keys_left);
   }
-  for (ShardFigures& shard : body.shards) {
-    shard.shard = in.number32();
-    shard.last = in.number();
-    shard.keys = in.number();
+}
+
+void fields(Fields& io, Loads& m, Bytes& bulk) {
+  io.count(m.shards, NodeReport::kMaxReplicas);
+  bulk_has(io, bulk, m, loads_bulk);
+}
+
+void figures_bulk(Fields& io, Figures& m) {
+  io.text(m.url, Figures::kMaxText);
+  io.numbers(m.commands, m.clients, m.commit_median_us, m.commit_p99_us, m.memory_bytes,
+             m.disk_bytes);
+  for (ShardFigures& shard : m.shards) io.numbers(shard.shard, shard.last, shard.keys);
+  for (std::string& problem : m.problems) io.text(problem, Figures::kMaxText);
+  for (SlowCommand& slow : m.slow) {
+    io.numbers(slow.wall_ms, slow.took_us);
+    io.text(slow.text, Figures::kMaxText);
   }
-  for (std::string& problem : body.problems) problem = in.text(Figures::kMaxText);
-  for (SlowCommand& slow : body.slow) {
-    slow.wall_ms = static_cast<int64_t>(in.number());
-    slow.took_us = in.number();
-    slow.text = in.text(Figures::kMaxText);
+  if (!io.goes_on(m.more.has_value())) return;
+  MoreFigures& more = m.more ? *m.more : m.more.emplace();
+  io.numbers(more.device_bytes, more.device_free_bytes);
+  std::vector<std::pair<std::string, uint64_t>> links(more.links.begin(), more.links.end());
+  for (auto& [address, count] : io.list(links, MoreFigures::kMaxLinks)) {
+    io.text(address, Figures::kMaxText);
+    io.number(count);
+    if (!io.reads()) continue;
+    io.require(more.links.empty() || more.links.rbegin()->first < address);
+    more.links[address] = count;
   }
-  if (in.done()) return true;
-  MoreFigures more;
-  more.device_bytes = in.number();
-  more.device_free_bytes = in.number();
-  for (uint64_t left = in.at_most(MoreFigures::kMaxLinks); left > 0; --left) {
-    const std::string address(in.text(Figures::kMaxText));
-    in.require(more.links.empty() || more.links.rbegin()->first < address);
-    more.links[address] = in.number();
-  }
-  body.more = std::move(more);
-  return in.done();
+}
+
+void fields(Fields& io, Figures& m, Bytes& bulk) {
+  io.count(m.shards, NodeReport::kMaxReplicas);
+  io.count(m.problems, Figures::kMaxProblems);
+  io.count(m.slow, Figures::kMaxSlow);
+  bulk_has(io, bulk, m, figures_bulk);
 }
 
 // The bulk is the image and then the key, which may be long too.
-void put(std::string& out, const RecordIs& body) {
-  put_fixed(out, body.db);
-  put(out, body.at);
-  put_varint(out, body.key.size());
-  put_fixed<uint8_t>(out, body.state);
-}
-void get(Fields& in, RecordIs& body, uint64_t* key_bytes) {
-  body.db = get_db(in);
-  get(in, body.at);
-  *key_bytes = in.number();
-  const auto state = in.fixed<uint8_t>();
-  in.require(state <= RecordIs::kThere);
-  body.state = static_cast<RecordIs::State>(state);
-}
-Bytes bulk_of(const RecordIs& body) {
-  HF_ASSERT((body.image != nullptr) == (body.state == RecordIs::kThere));
-  return shared(body.image ? std::string(*body.image) + body.key : body.key);
-}
-bool take_bulk(RecordIs& body, const Bytes& bulk, uint64_t key_bytes) {
-  const bool there = body.state == RecordIs::kThere;
-  if (key_bytes > bulk.size() || (!there && key_bytes != bulk.size())) return false;
-  const size_t image_bytes = bulk.size() - static_cast<size_t>(key_bytes);
-  body.key = bulk->substr(image_bytes);
-  if (there) body.image = bulk.cut(0, image_bytes);
-  return true;
+void fields(Fields& io, RecordIs& m, Bytes& bulk) {
+  size_t key_bytes = m.key.size();
+  io.fixed(m.db, DbId{kDbCount - 1});
+  fields(io, m.at);
+  io.number(key_bytes, bulk.size());
+  io.fixed(m.state, RecordIs::kThere);
+  const bool there = m.state == RecordIs::kThere;
+  if (io.reads()) {
+    const size_t image_bytes = bulk.size() - key_bytes;
+    io.require(there || image_bytes == 0);
+    m.key = bulk->substr(image_bytes);
+    if (there) m.image = bulk.cut(0, image_bytes);
+  } else {
+    HF_ASSERT((m.image != nullptr) == there);
+    bulk = std::make_shared<const std::string>(there ? std::string(*m.image) + m.key : m.key);
+  }
 }
 
 // --- all of them ---
 
 template <typename Body>
-concept HasBulk = requires(const Body& body) {
-  bulk_of(body);
+concept HasBulk = requires(Fields& io, Body& body, Bytes& bulk) {
+  fields(io, body, bulk);
 };
 
 template <typename Body>
-bool decode_as(std::string_view fields, const Bytes& bulk, Body& body) {
-  Fields in(fields);
-  [[maybe_unused]] uint64_t key_bytes = 0;
-  if constexpr (std::is_same_v<Body, RecordIs>) {
-    get(in, body, &key_bytes);
-    return in.done() && take_bulk(body, bulk, key_bytes);
-  } else {
-    get(in, body);
-    if constexpr (HasBulk<Body>) return in.done() && take_bulk(body, bulk);
+void message_fields(Fields& io, Body& body, Bytes& bulk) {
+  if constexpr (HasBulk<Body>) {
+    fields(io, body, bulk);
+  } else if constexpr (!std::is_empty_v<Body>) {
+    fields(io, body);
   }
+}
+
+template <typename Body>
+bool decode_as(std::string_view bytes, Bytes bulk, Body& body) {
+  Fields in = Fields::reading(bytes);
+  message_fields(in, body, bulk);
   return in.done();
 }
 
@@ -586,9 +323,9 @@ Payload encode_message(const Message& message) {
   payload.epoch = message.epoch;
   std::visit(
       [&payload]<typename Body>(const Body& body) {
-        put(payload.fields, body);
+        Fields out = Fields::writing(&payload.fields);
+        message_fields(out, const_cast<Body&>(body), payload.bulk);
         if constexpr (HasBulk<Body>) {
-          payload.bulk = bulk_of(body);
           HF_ASSERT(payload.fields.size() <= std::numeric_limits<uint16_t>::max());
           put_fixed(payload.fields, static_cast<uint16_t>(payload.fields.size()));
         } else {

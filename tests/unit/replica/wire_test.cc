@@ -332,6 +332,14 @@ TEST_CASE("wire: impossible fields") {
   CHECK(refused(FrameType::kPrepare, "\xff\xff"));
 }
 
+TEST_CASE("wire: no room is made for more items than a message may have") {
+  std::string fields;
+  put_varint(fields, UINT64_MAX / 2);
+  const Bytes bulk = std::make_shared<const std::string>();
+  CHECK(!decode_message(FrameType::kLoads, fields, bulk).ok());
+  CHECK(!decode_message(FrameType::kFigures, fields + fields + fields, bulk).ok());
+}
+
 TEST_CASE("wire: headers that do not belong here") {
   const auto refused = [](const FrameHeader& header, std::string_view payload = {}) {
     return decode_once(sealed(header, payload)) == kBroken;
