@@ -4,7 +4,7 @@
 Refuses: includes that reach up a layer or sideways, calls that pass a seam by, files without an
 opening comment, lines over 100 columns, test files without a test, commented-out tests, leftover
 work notes, documents that name paths that do not exist, options missing in conf/reference.yaml,
-larger circles of modules and fewer asserts than there were.
+larger circles of modules and fewer asserts than there were, classes with too many public methods.
 Warns (does not fail): files over 600 lines.
 """
 import argparse
@@ -44,6 +44,9 @@ CIRCLES = {"base": 3, "engine": 2, "store": 3, "replica": 3, "resp": 3, "coord":
 # Asserts in release builds, per layer: there may only be more.
 ASSERTS = {"base": 49, "engine": 44, "store": 64, "replica": 59, "resp": 19, "coord": 5,
            "gateway": 2, "node": 0}
+# Public methods of a class, overloads counted once. The exceptions may only shrink.
+MOST_METHODS = 50
+LARGE_CLASSES = {"Keyspace": 76, "Shard": 66, "GatewaySession": 51}
 
 Say = Callable[[str, int, str], None]  # path, line, what is wrong with it
 LEFTOVER = re.compile(r"\b(TODO|FIXME|XXX|HACK)\b|//.*\(later\)")
@@ -83,6 +86,18 @@ def check_source(path: str, text: str, say: Say) -> None:
                     say(path, number, f"passes a seam by: use {instead}")
     if path.startswith("src/") and path.endswith(".h") and "#pragma once" not in text:
         say(path, 1, "no #pragma once")
+
+
+def check_classes(path: str, text: str, say: Say) -> None:
+    for found in re.finditer(r"^class (\w+)[^;{]*\{\n(.*?)^\};", text, re.MULTILINE | re.DOTALL):
+        name, body = found.groups()
+        public = re.split(r"^ (?:private|protected):", body, flags=re.MULTILINE)[0]
+        methods = set(re.findall(r"^  (?!using)\w[^=(/\n]*[ &*](\w+)\(", public, re.MULTILINE))
+        count, most = len(methods - {name}), LARGE_CLASSES.get(name, MOST_METHODS)
+        if count > most:
+            say(path, 1, f"{name} has {count} public methods, {most} are allowed: split it")
+        elif count < most and name in LARGE_CLASSES:
+            say("scripts/tidy.py", 1, f"LARGE_CLASSES: {name} has {count} public methods now")
 
 
 def check_test(path: str, text: str, say: Say) -> None:
@@ -136,6 +151,7 @@ def check_ratchets(root: pathlib.Path, say: Say) -> None:
         modules = {path.rsplit(".", 1)[0] for path in texts}
         includes: dict[str, set[str]] = {module: set() for module in modules}
         for path, text in texts.items():
+            check_classes(f"src/{path}", text, say)
             module = path.rsplit(".", 1)[0]
             named = re.findall(r'^#include "(.+)\.h"', text, re.MULTILINE)
             includes[module] |= (set(named) & modules) - {module}

@@ -65,7 +65,6 @@ class RocksEngine final : public Engine {
   Seq first_logged(ShardId shard) const override;
   EngineStats stats() const override;
 
-  const StoreUuid& store_uuid() const { return store_.uuid; }
   uint64_t identity() const override {
     return load_fixed<uint64_t>(reinterpret_cast<const char*>(&store_.uuid));
   }

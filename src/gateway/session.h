@@ -109,7 +109,6 @@ class GatewaySession final : public ClientConn, public ReplySink {
   void wait_for_copies();
   bool watching() const { return watched_slot_ >= 0; }
   int watched_slot() const { return watched_slot_; }
-  bool watch_lost() const { return watch_lost_; }
   void reset_transaction() { transaction = {}; }
 
   Subscriber& subscriber();

@@ -148,7 +148,6 @@ class AclUser {
   const std::string& name() const { return name_; }
   bool enabled() const { return enabled_; }
   bool no_password() const { return no_password_; }
-  bool sanitizes_payload() const { return sanitizes_payload_; }
   const std::vector<std::string>& passwords() const { return passwords_; }  // SHA-256, hexadecimal
   const std::vector<AclSelector>& selectors() const { return selectors_; }  // the first is the root
   // True for any password when none is needed. Takes the same time wherever hashes differ.

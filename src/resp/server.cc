@@ -100,10 +100,6 @@ Server::~Server() {
   front_.clients().clear();
 }
 
-uint64_t Server::blocked_sessions() const {
-  return static_cast<uint64_t>(std::ranges::count_if(sessions(), &Session::shown_as_blocked));
-}
-
 void Server::turn_end() {
   for (Shard* shard : shards_.all()) shard->submit();
   for (Devices* devices : hooks_.devices()) {

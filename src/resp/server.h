@@ -114,7 +114,6 @@ class Server {
   Session* session(uint64_t id) const { return static_cast<Session*>(front_.clients().find(id)); }
   // False once this server is destroyed, for callbacks that may outlive it.
   std::shared_ptr<const bool> alive() const { return alive_; }
-  uint64_t blocked_sessions() const;
 
   // --- called by sessions ---
   // Runs one command: all checks, the handler, statistics, the hold of its reply. `clock_ns`:

@@ -10,6 +10,7 @@ TEST_CASE("refusal: what says nothing of a write that was sent before") {
                            "NOPERM x", "EXECABORT Transaction discarded"}) {
     CHECK(refused_this_time(line));
   }
+  CHECK_FALSE(refused_this_time("EXECABORT Transaction undone because of command 1 (incr): ERR"));
   CHECK_FALSE(refused_this_time("WRONGTYPE Operation against a key"));
   CHECK_FALSE(refused_this_time("ERR value is not an integer or out of range"));
 }

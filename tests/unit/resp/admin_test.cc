@@ -24,7 +24,7 @@ TEST_CASE("wait: no replica ever comes") {
   other.send_raw("WAIT 1 500\r\nPING\r\n");
   f.advance_ms(300);
   CHECK(other.received().empty());
-  CHECK(f.server().blocked_sessions() == 1);
+  CHECK(std::ranges::count_if(f.server().sessions(), &Session::shown_as_blocked) == 1);
   f.advance_ms(400);
   CHECK(other.received() == ":0\r\n+PONG\r\n");
   CHECK(f.run({"WAIT", "x", "0"}) == "-ERR value is not an integer or out of range\r\n");

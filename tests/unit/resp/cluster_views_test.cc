@@ -46,14 +46,14 @@ TEST_CASE("view watch: an older revision is answered at once, this one when it h
   newest->send({"VIEW", "WATCH"});
   ahead->send({"VIEW", "WATCH", "6"});
   CHECK(known->received().empty());
-  CHECK(m.f.server().blocked_sessions() == 3);
+  CHECK(std::ranges::count_if(m.f.server().sessions(), &Session::shown_as_blocked) == 3);
   m.map.revision = 6;
   m.f.advance_ms(200);
   CHECK(known->received().starts_with(kRevision6));
   CHECK(newest->received().starts_with(kRevision6));
   CHECK(ahead->received().empty());
   CHECK(known->run({"PING"}) == "+PONG\r\n");
-  CHECK(m.f.server().blocked_sessions() == 1);
+  CHECK(std::ranges::count_if(m.f.server().sessions(), &Session::shown_as_blocked) == 1);
 }
 
 TEST_CASE("view watch: it ends with its time, with CLIENT UNBLOCK, with its client") {
