@@ -45,7 +45,7 @@ bool refused_this_time(std::string_view line) {
   if (line.starts_with(errors::kUndone)) return false;
   const std::string_view code = take_word(&line);
   return code == "OOM" || code == "MISCONF" || code == "NOPERM" || code == "NOAUTH" ||
-         code == "EXECABORT";
+         code == "BUSY" || code == "EXECABORT";
 }
 
 }  // namespace holdfast

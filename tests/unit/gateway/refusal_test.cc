@@ -7,7 +7,7 @@ namespace holdfast::refusal_test {
 
 TEST_CASE("refusal: what says nothing of a write that was sent before") {
   for (const char* line : {"OOM command not allowed", "MISCONF The device is full", "NOAUTH x",
-                           "NOPERM x", "EXECABORT Transaction discarded"}) {
+                           "NOPERM x", "BUSY x", "EXECABORT Transaction discarded"}) {
     CHECK(refused_this_time(line));
   }
   CHECK_FALSE(refused_this_time("EXECABORT Transaction undone because of command 1 (incr): ERR"));
