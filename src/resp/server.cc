@@ -248,7 +248,7 @@ uint64_t Server::expire_due(Shard& shard, int64_t budget_us, bool* more) {
 
 std::string& Server::operands() {
   constexpr size_t kKept = 1 << 20;
-  if (operands_.capacity() > kKept) operands_ = std::string();
+  if (operands_.capacity() > kKept) std::string().swap(operands_);
   operands_.clear();
   return operands_;
 }
