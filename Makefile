@@ -11,7 +11,7 @@ WARN := -Wall -Wextra -Wshadow -Wconversion -Wno-sign-conversion -Werror
 CXXFLAGS := -std=c++20 -g1 -fno-omit-frame-pointer $(WARN) -Isrc -I. -isystem /usr/include/lua5.1 -MMD -MP -pthread
 LDFLAGS := -pthread $(shell command -v mold >/dev/null 2>&1 && echo -fuse-ld=mold)
 # Lua as C++: its errors are exceptions, so destructors run. Its libraries are C and call it by name.
-# What cjson takes on trust goes by src/resp/script/lua_guards.cc before.
+# What cjson takes on trust goes by src/script/lua_guards.cc before.
 LUA := -Wl,--wrap=strbuf_resize,--wrap=lua_checkstack -l:liblua5.1-cjson.a -l:liblua5.1-bitop.a -l:liblua5.1-c++.a
 LIBS := $(LUA) -levent -levent_pthreads -lssl -lcrypto -lrocksdb -lyaml-cpp -lspdlog -lfmt -lisal -luring -llz4 -lxxhash
 
@@ -36,7 +36,7 @@ CXXFLAGS += -O1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recove
 LDFLAGS += -fsanitize=fuzzer,address,undefined
 endif
 
-LAYERS := base engine store replica resp coord gateway node
+LAYERS := base engine store replica front script resp coord gateway node
 LIB_SRC := $(filter-out src/node/main.cc,$(foreach l,$(LAYERS),$(shell find src/$(l) -name '*.cc')))
 TEST_SRC := $(shell find tests/unit tests/support -name '*.cc')
 SIM_SRC := $(filter-out tests/sim/protocol_%.cc tests/sim/sim_replica.cc,$(wildcard tests/sim/*.cc))

@@ -5,8 +5,8 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "resp/append_command.h"
-#include "resp/hello.h"
+#include "front/append_command.h"
+#include "front/hello.h"
 
 namespace holdfast {
 namespace {

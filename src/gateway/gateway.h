@@ -24,15 +24,16 @@
 #include "base/process.h"
 #include "base/random.h"
 #include "base/reactor.h"
+#include "front/call_stats.h"
+#include "front/clients.h"
+#include "front/command_table.h"
 #include "gateway/backend.h"
 #include "gateway/command_plan.h"
 #include "gateway/cut_nodes.h"
 #include "gateway/map_poller.h"
 #include "gateway/session.h"
 #include "gateway/topology.h"
-#include "resp/call_stats.h"
-#include "resp/clients.h"
-#include "resp/command_table.h"
+#include "resp/all_commands.h"
 #include "resp/metrics_text.h"
 
 namespace holdfast {
@@ -156,7 +157,7 @@ class Gateway {
   Random& random_;
   GatewayHooks hooks_;
   BackendContext context_;
-  CommandTable commands_;
+  const CommandTable& commands_ = all_commands();
   CommandPlans plans_{commands_};
   CallStats calls_{commands_};
   Topology topology_;

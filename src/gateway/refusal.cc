@@ -4,7 +4,7 @@
 #include <charconv>
 
 #include "base/net.h"
-#include "resp/errors.h"
+#include "front/errors.h"
 
 namespace holdfast {
 namespace {

@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "base/log.h"
+#include "front/caller.h"
+#include "front/errors.h"
 #include "gateway/gateway.h"
 #include "gateway/merge.h"
-#include "resp/caller.h"
-#include "resp/errors.h"
 
 namespace holdfast {
 

@@ -25,11 +25,11 @@
 #include <string_view>
 #include <vector>
 
+#include "front/client_conn.h"
 #include "gateway/backend.h"
 #include "gateway/command_plan.h"
 #include "gateway/subscriber.h"
 #include "gateway/topology.h"
-#include "resp/client_conn.h"
 
 namespace holdfast {
 

@@ -4,14 +4,14 @@
 #include <map>
 
 #include "base/log.h"
+#include "front/append_command.h"
+#include "front/errors.h"
+#include "front/unknown_command.h"
 #include "gateway/gateway.h"
 #include "gateway/merge.h"
 #include "gateway/session.h"
 #include "gateway/waits.h"
-#include "resp/append_command.h"
 #include "resp/commands/collection_scan.h"
-#include "resp/errors.h"
-#include "resp/unknown_command.h"
 #include "store/key.h"
 #include "store/scan_cursor.h"
 

@@ -4,9 +4,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "front/errors.h"
 #include "gateway/gateway.h"
 #include "gateway/session.h"
-#include "resp/errors.h"
 
 namespace holdfast {
 namespace {

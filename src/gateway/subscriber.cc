@@ -4,9 +4,9 @@
 #include <algorithm>
 
 #include "base/notify_class.h"
+#include "front/errors.h"
 #include "gateway/gateway.h"
 #include "gateway/session.h"
-#include "resp/errors.h"
 #include "store/key.h"
 
 namespace holdfast {

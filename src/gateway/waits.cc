@@ -7,9 +7,9 @@
 #include <charconv>
 #include <vector>
 
+#include "front/append_command.h"
+#include "front/parser.h"
 #include "gateway/backend.h"
-#include "resp/append_command.h"
-#include "resp/parser.h"
 
 namespace holdfast {
 namespace {

@@ -6,7 +6,7 @@
 #include <fstream>
 #include <iterator>
 
-#include "resp/parser.h"
+#include "front/parser.h"
 
 namespace holdfast {
 namespace {

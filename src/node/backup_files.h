@@ -24,7 +24,7 @@
 
 #include "base/disk.h"
 #include "base/status.h"
-#include "resp/parser.h"
+#include "front/parser.h"
 #include "store/log_position.h"
 
 namespace holdfast {

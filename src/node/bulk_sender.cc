@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "base/net.h"
+#include "front/append_command.h"
 #include "node/shard_finder.h"
-#include "resp/append_command.h"
 #include "store/key.h"
 
 namespace holdfast {

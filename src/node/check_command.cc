@@ -7,10 +7,11 @@
 #include "base/option_table.h"
 #include "base/real_disk.h"
 #include "base/tls_check.h"
+#include "front/acl.h"
+#include "front/command_table.h"
 #include "node/exit_codes.h"
 #include "node/redis_data.h"
-#include "resp/acl.h"
-#include "resp/command_table.h"
+#include "resp/all_commands.h"
 
 namespace holdfast {
 namespace {
@@ -20,9 +21,8 @@ Status check_users(const Options& options) {
   if (options.resp_acl_file.empty()) return {};
   const Result<std::string> text = RealDisk().read_file(options.resp_acl_file);
   if (!text.ok()) return text.status();
-  const CommandTable commands;
   const std::string errors =
-      Acl(commands).load(text.value(), options.resp_acl_file, [](AclUser&) {});
+      Acl(all_commands()).load(text.value(), options.resp_acl_file, [](AclUser&) {});
   return errors.empty() ? Status() : Status::invalid(errors);
 }
 

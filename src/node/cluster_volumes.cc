@@ -9,7 +9,7 @@
 #include "base/log.h"
 #include "base/parse_number.h"
 #include "base/quoted.h"
-#include "resp/append_command.h"
+#include "front/append_command.h"
 
 namespace holdfast {
 namespace {

@@ -23,10 +23,11 @@
 #include "base/plain_text.h"
 #include "base/redis_settings.h"
 #include "base/sha.h"
+#include "front/acl.h"
+#include "front/command_table.h"
+#include "front/parser.h"
 #include "node/config_draft.h"
-#include "resp/acl.h"
-#include "resp/command_table.h"
-#include "resp/parser.h"
+#include "resp/all_commands.h"
 
 namespace holdfast {
 namespace {
@@ -258,8 +259,7 @@ class RedisReader {
 
   // Rules are checked where they stand, by applying them to nobody.
   struct Users {
-    CommandTable commands;
-    Acl acl{commands};
+    Acl acl{all_commands()};
     std::set<std::string> names;
   };
 

@@ -16,7 +16,7 @@
 
 #include "base/net.h"
 #include "base/real_disk.h"
-#include "resp/append_command.h"
+#include "front/append_command.h"
 
 namespace holdfast {
 namespace {

@@ -6,9 +6,9 @@
 
 #include "base/parse_number.h"
 #include "base/plain_text.h"
+#include "front/parser.h"
 #include "node/info_reply.h"
 #include "node/shard_finder.h"
-#include "resp/parser.h"
 
 namespace holdfast {
 namespace {

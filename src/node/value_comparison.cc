@@ -7,7 +7,7 @@
 
 #include "base/double_text.h"
 #include "base/parse_number.h"
-#include "resp/append_command.h"
+#include "front/append_command.h"
 
 namespace holdfast {
 namespace {

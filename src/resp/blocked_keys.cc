@@ -2,7 +2,7 @@
 #include "resp/blocked_keys.h"
 
 #include "base/assert.h"
-#include "resp/command.h"
+#include "front/command.h"
 
 namespace holdfast {
 namespace {

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "base/net.h"
-#include "resp/facts.h"
+#include "front/facts.h"
 #include "store/key.h"
 
 namespace holdfast {

@@ -22,9 +22,9 @@
 
 #include "base/options.h"
 #include "base/random.h"
+#include "front/caller.h"
+#include "front/commit_point.h"
 #include "resp/blocked_keys.h"
-#include "resp/caller.h"
-#include "resp/commit_point.h"
 #include "resp/route.h"
 #include "store/effect.h"
 #include "store/keyspace.h"

@@ -13,7 +13,7 @@
 #include <string_view>
 #include <vector>
 
-#include "resp/commit_point.h"
+#include "front/commit_point.h"
 
 namespace holdfast {
 

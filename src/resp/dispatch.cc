@@ -10,15 +10,15 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/quoted.h"
+#include "front/errors.h"
+#include "front/unknown_command.h"
 #include "replica/replica.h"
 #include "resp/commands/pubsub.h"
 #include "resp/commands/scripting.h"
 #include "resp/commands/transactions.h"
-#include "resp/errors.h"
 #include "resp/redis_source.h"
 #include "resp/script_run.h"
 #include "resp/server.h"
-#include "resp/unknown_command.h"
 
 namespace holdfast {
 namespace {

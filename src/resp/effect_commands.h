@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "base/codec.h"
-#include "resp/append_command.h"
+#include "front/append_command.h"
 #include "store/effect.h"
 #include "store/rdb_value.h"
 #include "store/types/stream_id.h"

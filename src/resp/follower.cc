@@ -6,9 +6,9 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "front/append_command.h"
 #include "replica/log_tail.h"
 #include "replica/replica.h"
-#include "resp/append_command.h"
 #include "store/rdb_key_command.h"
 #include "store/rdb_value.h"
 

@@ -18,9 +18,9 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "front/client_conn.h"
+#include "front/commit_point.h"
 #include "replica/shards.h"
-#include "resp/client_conn.h"
-#include "resp/commit_point.h"
 #include "resp/committed_commands.h"
 #include "resp/rdb_export.h"
 #include "store/rdb_file.h"

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/reactor.h"
-#include "resp/clients.h"
+#include "front/clients.h"
 #include "resp/follower.h"
 
 namespace holdfast {

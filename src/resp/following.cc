@@ -3,7 +3,7 @@
 
 #include "base/log.h"
 #include "base/quoted.h"
-#include "resp/errors.h"
+#include "front/errors.h"
 #include "resp/failover.h"
 #include "resp/followers.h"
 #include "resp/redis_source.h"

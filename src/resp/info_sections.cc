@@ -5,7 +5,7 @@
 #include <cstdio>
 
 #include "base/version.h"
-#include "resp/client_conn.h"
+#include "front/client_conn.h"
 #include "resp/memory_report.h"
 
 namespace holdfast {

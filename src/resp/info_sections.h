@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "base/process.h"
-#include "resp/call_stats.h"
-#include "resp/clients.h"
+#include "front/call_stats.h"
+#include "front/clients.h"
 
 namespace holdfast {
 

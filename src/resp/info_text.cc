@@ -15,9 +15,9 @@
 #include "resp/memory_report.h"
 #include "resp/migration.h"
 #include "resp/redis_source.h"
-#include "resp/script/functions.h"
-#include "resp/script/scripts.h"
 #include "resp/server.h"
+#include "script/functions.h"
+#include "script/scripts.h"
 
 namespace holdfast {
 namespace {

@@ -10,9 +10,9 @@
 #include "replica/volume.h"
 #include "replica/wal_device.h"
 #include "resp/feed_trim.h"
-#include "resp/script/functions.h"
-#include "resp/script/scripts.h"
 #include "resp/server.h"
+#include "script/functions.h"
+#include "script/scripts.h"
 
 namespace holdfast {
 namespace {

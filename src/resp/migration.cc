@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <optional>
 
-#include "resp/append_command.h"
-#include "resp/errors.h"
+#include "front/append_command.h"
+#include "front/errors.h"
 #include "store/rdb_value.h"
 
 namespace holdfast {

@@ -20,9 +20,9 @@
 
 #include "base/net.h"
 #include "base/reactor.h"
+#include "front/commit_point.h"
 #include "replica/shard.h"
 #include "resp/blocked_keys.h"
-#include "resp/commit_point.h"
 #include "resp/target_conn.h"
 #include "resp/transaction.h"
 #include "resp/watched_keys.h"

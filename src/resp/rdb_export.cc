@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "front/append_command.h"
 #include "replica/shard.h"
-#include "resp/append_command.h"
 #include "resp/effect_commands.h"
 #include "store/rdb_codec.h"
 #include "store/rdb_value.h"

@@ -7,8 +7,8 @@
 #include "base/log.h"
 #include "base/parse_number.h"
 #include "base/redis_settings.h"
-#include "resp/append_command.h"
-#include "resp/client_conn.h"
+#include "front/append_command.h"
+#include "front/client_conn.h"
 
 namespace holdfast {
 

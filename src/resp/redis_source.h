@@ -15,8 +15,8 @@
 #include "base/net.h"
 #include "base/options.h"
 #include "base/reactor.h"
+#include "front/clients.h"
 #include "replica/shards.h"
-#include "resp/clients.h"
 #include "resp/source_conn.h"
 
 namespace holdfast {

@@ -13,10 +13,10 @@
 #include <string_view>
 #include <vector>
 
+#include "front/command.h"
+#include "front/pubsub.h"
+#include "front/relay.h"
 #include "replica/shard.h"
-#include "resp/command.h"
-#include "resp/pubsub.h"
-#include "resp/relay.h"
 
 namespace holdfast {
 

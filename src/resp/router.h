@@ -11,8 +11,8 @@
 #include <string_view>
 #include <vector>
 
+#include "front/command.h"
 #include "replica/shards.h"
-#include "resp/command.h"
 #include "resp/route.h"
 #include "resp/server_hooks.h"
 #include "resp/transaction.h"

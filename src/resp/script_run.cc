@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "front/hello.h"
 #include "resp/redis_source.h"
 #include "resp/server.h"
 

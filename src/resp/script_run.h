@@ -10,7 +10,7 @@
 #pragma once
 
 #include "resp/context.h"
-#include "resp/script/host.h"
+#include "script/host.h"
 
 namespace holdfast {
 

@@ -29,7 +29,8 @@ Server::Server(Reactor& reactor, Net& net, Random& random, Options& options, Sha
       options_(options),
       shards_(shards),
       hooks_(std::move(hooks)),
-      front_(reactor, net, options, commands_, stats_, hooks_, shards.hash_seed(),
+      front_(reactor, net, options, commands_, stats_, hooks_.disk, hooks_.publish,
+             shards.hash_seed(),
              [this](uint64_t id, std::unique_ptr<Conn> conn) {
                return std::make_unique<Session>(*this, id, std::move(conn));
              }),

@@ -24,21 +24,22 @@
 #include "base/options.h"
 #include "base/random.h"
 #include "base/reactor.h"
+#include "front/command_table.h"
+#include "front/front.h"
+#include "front/latency.h"
+#include "front/server_stats.h"
+#include "front/slowlog.h"
 #include "replica/shards.h"
-#include "resp/command_table.h"
+#include "resp/all_commands.h"
 #include "resp/context.h"
 #include "resp/feed_writer.h"
-#include "resp/front.h"
-#include "resp/latency.h"
 #include "resp/memory_limit.h"
 #include "resp/rollback.h"
 #include "resp/router.h"
-#include "resp/script/scripting.h"
 #include "resp/server_hooks.h"
-#include "resp/server_stats.h"
 #include "resp/session.h"
-#include "resp/slowlog.h"
 #include "resp/watched_keys.h"
+#include "script/scripting.h"
 
 namespace holdfast {
 
@@ -261,7 +262,7 @@ class Server {
   ServerHooks hooks_;
   Router router_{options_, shards_, hooks_};
   std::function<void(const Status&)> on_log_failure_;
-  CommandTable commands_;
+  const CommandTable& commands_ = all_commands();
   ServerStats stats_{commands_};
   SlowLog slowlog_;
   LatencyMonitor latency_;

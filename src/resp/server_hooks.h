@@ -10,10 +10,10 @@
 #include "base/disk.h"
 #include "base/options.h"
 #include "base/process.h"
+#include "front/relay.h"
 #include "replica/cluster_map.h"
 #include "replica/volume.h"
 #include "replica/wal_device.h"
-#include "resp/relay.h"
 
 namespace holdfast {
 

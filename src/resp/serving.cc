@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "front/errors.h"
 #include "replica/replica.h"
-#include "resp/errors.h"
 #include "resp/followers.h"
 #include "resp/redis_source.h"
 #include "resp/server.h"

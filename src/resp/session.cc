@@ -7,7 +7,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "resp/errors.h"
+#include "front/errors.h"
 #include "resp/server.h"
 #include "resp/source_conn.h"
 

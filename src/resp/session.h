@@ -18,10 +18,10 @@
 #include <vector>
 
 #include "base/reactor.h"
+#include "front/command.h"
+#include "front/commit_point.h"
+#include "front/front_client.h"
 #include "resp/blocked_keys.h"
-#include "resp/command.h"
-#include "resp/commit_point.h"
-#include "resp/front_client.h"
 #include "resp/route.h"
 #include "resp/transaction.h"
 #include "store/key.h"

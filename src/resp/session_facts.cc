@@ -1,6 +1,6 @@
 // Session: what CLIENT LIST shows of it.
-#include "resp/acl_user.h"
-#include "resp/client_line.h"
+#include "front/acl_user.h"
+#include "front/client_line.h"
 #include "resp/session.h"
 
 namespace holdfast {

@@ -9,7 +9,7 @@
 #include "base/parse_number.h"
 #include "base/quoted.h"
 #include "base/types.h"
-#include "resp/append_command.h"
+#include "front/append_command.h"
 
 namespace holdfast {
 namespace {

@@ -3,7 +3,7 @@
 
 #include <cstring>
 
-#include "resp/command.h"
+#include "front/command.h"
 
 namespace holdfast {
 

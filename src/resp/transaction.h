@@ -12,7 +12,7 @@
 #include <string_view>
 #include <vector>
 
-#include "resp/commit_point.h"
+#include "front/commit_point.h"
 #include "resp/route.h"
 #include "resp/watched_keys.h"
 

@@ -16,8 +16,8 @@
 #include <utility>
 #include <vector>
 
+#include "front/commit_point.h"
 #include "replica/shards.h"
-#include "resp/commit_point.h"
 #include "resp/key_registry.h"
 #include "store/effect.h"
 

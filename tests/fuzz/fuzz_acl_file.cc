@@ -5,8 +5,9 @@
 #include <string>
 #include <string_view>
 
-#include "resp/acl.h"
-#include "resp/command_table.h"
+#include "front/acl.h"
+#include "front/command_table.h"
+#include "resp/all_commands.h"
 
 namespace {
 
@@ -17,7 +18,7 @@ void must(bool holds) {
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  static const holdfast::CommandTable commands;
+  const holdfast::CommandTable& commands = holdfast::all_commands();
   const auto nobody_minds = [](holdfast::AclUser&) {};
   holdfast::Acl acl(commands);
   const std::string_view text(reinterpret_cast<const char*>(data), size);

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "resp/parser.h"
+#include "front/parser.h"
 
 namespace {
 

@@ -7,8 +7,8 @@
 
 #include "base/option_table.h"
 #include "base/plain_text.h"
+#include "front/command_table.h"
 #include "node/config.h"
-#include "resp/command_table.h"
 
 namespace {
 

@@ -1,15 +1,15 @@
 // ACL: users, their rules, what was denied, and the file that keeps them. What rules mean is in
-// resp/acl_user.h; closing clients and the file's I/O are the server's (resp/access.cc).
+// front/acl_user.h; closing clients and the file's I/O are the server's (front/access.cc).
 #include <algorithm>
 #include <string>
 #include <vector>
 
 #include "base/random.h"
 #include "base/sha.h"
-#include "resp/client_line.h"
+#include "front/client_line.h"
+#include "front/help.h"
 #include "resp/commands/families.h"
 #include "resp/context.h"
-#include "resp/help.h"
 #include "resp/server.h"
 #include "resp/session.h"
 

@@ -6,12 +6,12 @@
 #include <string>
 
 #include "base/log.h"
+#include "front/help.h"
 #include "replica/shard.h"
 #include "resp/commands/checkpoint_wait.h"
 #include "resp/commands/copy_wait.h"
 #include "resp/commands/families.h"
 #include "resp/context.h"
-#include "resp/help.h"
 #include "resp/script_run.h"
 #include "resp/server.h"
 #include "resp/session.h"

@@ -2,11 +2,11 @@
 //
 // A session killed in this turn is gone for every command behind it, although it is freed at the
 // turn's end only.
-#include "resp/client_choice.h"
+#include "front/client_choice.h"
+#include "front/help.h"
 #include "resp/commands/families.h"
 #include "resp/commands/tracking.h"
 #include "resp/context.h"
-#include "resp/help.h"
 #include "resp/server.h"
 #include "resp/session.h"
 #include "resp/source_conn.h"

@@ -5,12 +5,12 @@
 #include <string>
 #include <vector>
 
+#include "front/facts.h"
+#include "front/help.h"
 #include "resp/cluster_replies.h"
 #include "resp/commands/families.h"
 #include "resp/commands/known_map.h"
 #include "resp/context.h"
-#include "resp/facts.h"
-#include "resp/help.h"
 #include "resp/server.h"
 #include "resp/session.h"
 #include "store/key.h"

@@ -4,15 +4,15 @@
 #include <string>
 
 #include "base/quoted.h"
+#include "front/facts.h"
+#include "front/help.h"
 #include "replica/replica.h"
 #include "resp/commands/families.h"
 #include "resp/commands/known_map.h"
 #include "resp/commands/operator_rows.h"
 #include "resp/commands/shard_moves.h"
 #include "resp/context.h"
-#include "resp/facts.h"
 #include "resp/health.h"
-#include "resp/help.h"
 #include "resp/server.h"
 #include "resp/session.h"
 

@@ -11,10 +11,10 @@
 #include "base/log.h"
 #include "base/option_table.h"
 #include "base/redis_settings.h"
-#include "resp/command_table.h"
+#include "front/command_table.h"
+#include "front/help.h"
 #include "resp/commands/families.h"
 #include "resp/context.h"
-#include "resp/help.h"
 #include "resp/server.h"
 #include "store/glob.h"
 

@@ -2,11 +2,11 @@
 #include <charconv>
 #include <string>
 
+#include "front/hello.h"
 #include "resp/commands/families.h"
 #include "resp/commands/transactions.h"
 #include "resp/context.h"
 #include "resp/copies.h"
-#include "resp/hello.h"
 #include "resp/server.h"
 #include "resp/session.h"
 

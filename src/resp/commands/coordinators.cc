@@ -3,12 +3,12 @@
 
 #include "base/net.h"
 #include "base/quoted.h"
+#include "front/facts.h"
+#include "front/help.h"
 #include "resp/commands/families.h"
 #include "resp/commands/known_map.h"
 #include "resp/commands/operator_rows.h"
-#include "resp/facts.h"
 #include "resp/health.h"
-#include "resp/help.h"
 #include "resp/server.h"
 
 namespace holdfast {

@@ -7,11 +7,11 @@
 #include <string>
 #include <vector>
 
+#include "front/help.h"
 #include "replica/replica.h"
 #include "replica/shard.h"
 #include "resp/context.h"
 #include "resp/copies.h"
-#include "resp/help.h"
 #include "resp/server.h"
 #include "resp/session.h"
 

@@ -3,8 +3,8 @@
 
 #include <algorithm>
 
+#include "front/errors.h"
 #include "resp/commands/known_map.h"
-#include "resp/errors.h"
 #include "resp/server.h"
 #include "resp/session.h"
 

@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "base/option_table.h"
+#include "front/help.h"
 #include "resp/commands/families.h"
 #include "resp/context.h"
-#include "resp/help.h"
 #include "resp/server.h"
 
 namespace holdfast {

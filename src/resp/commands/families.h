@@ -1,5 +1,5 @@
 // The command families: each is one file that ends with its rows. A new family is declared here
-// and listed in command_table.cc; a new command of a family touches the family's file only.
+// and listed in all_commands.cc; a new command of a family touches the family's file only.
 #pragma once
 
 #include <span>

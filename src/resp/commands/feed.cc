@@ -4,12 +4,12 @@
 #include <utility>
 #include <vector>
 
+#include "front/facts.h"
+#include "front/help.h"
 #include "replica/cluster_map.h"
 #include "replica/replica.h"
 #include "resp/commands/families.h"
 #include "resp/context.h"
-#include "resp/facts.h"
-#include "resp/help.h"
 #include "resp/server.h"
 #include "store/feed.h"
 #include "store/types/stream_effects.h"

@@ -7,13 +7,13 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "front/help.h"
 #include "resp/commands/families.h"
 #include "resp/commands/scripting.h"
-#include "resp/help.h"
-#include "resp/script/functions.h"
 #include "resp/script_run.h"
 #include "resp/server.h"
 #include "resp/session.h"
+#include "script/functions.h"
 #include "store/glob.h"
 #include "store/rdb_value.h"
 

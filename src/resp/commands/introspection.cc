@@ -4,11 +4,11 @@
 #include <string>
 #include <vector>
 
-#include "resp/caller.h"
-#include "resp/command_table.h"
+#include "front/caller.h"
+#include "front/command_table.h"
+#include "front/help.h"
+#include "front/syntax.h"
 #include "resp/commands/families.h"
-#include "resp/help.h"
-#include "resp/syntax.h"
 #include "store/glob.h"
 
 namespace holdfast {

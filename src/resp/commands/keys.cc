@@ -7,10 +7,10 @@
 #include <limits>
 #include <string_view>
 
+#include "front/help.h"
 #include "resp/commands/families.h"
 #include "resp/commands/type_names.h"
 #include "resp/context.h"
-#include "resp/help.h"
 #include "resp/server.h"
 
 namespace holdfast {

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "resp/errors.h"
+#include "front/errors.h"
 #include "resp/server.h"
 
 namespace holdfast {

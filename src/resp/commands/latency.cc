@@ -5,11 +5,11 @@
 #include <string>
 #include <vector>
 
-#include "resp/command_table.h"
+#include "front/command_table.h"
+#include "front/help.h"
 #include "resp/commands/families.h"
 #include "resp/commands/trace.h"
 #include "resp/context.h"
-#include "resp/help.h"
 #include "resp/server.h"
 
 namespace holdfast {

@@ -1,8 +1,8 @@
 // LATENCY HISTOGRAM, which servers and gateways each answer from their own figures.
 #pragma once
 
-#include "resp/call_stats.h"
-#include "resp/caller.h"
+#include "front/call_stats.h"
+#include "front/caller.h"
 
 namespace holdfast {
 

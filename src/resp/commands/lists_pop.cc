@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <string>
 
+#include "front/help.h"
 #include "resp/commands/lists.h"
-#include "resp/help.h"
 
 namespace holdfast {
 namespace {

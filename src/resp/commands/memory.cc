@@ -1,10 +1,10 @@
 // MEMORY: what keys and the server cost. The figures are those of resp/memory_report.h.
 #include <string>
 
-#include "resp/command_table.h"
+#include "front/command_table.h"
+#include "front/help.h"
 #include "resp/commands/families.h"
 #include "resp/context.h"
-#include "resp/help.h"
 #include "resp/memory_report.h"
 #include "resp/server.h"
 

@@ -4,12 +4,12 @@
 #include <string>
 #include <vector>
 
+#include "front/facts.h"
+#include "front/help.h"
 #include "resp/commands/families.h"
 #include "resp/commands/operator_rows.h"
 #include "resp/commands/which_shard.h"
 #include "resp/context.h"
-#include "resp/facts.h"
-#include "resp/help.h"
 #include "resp/server.h"
 #include "store/entry_text.h"
 

@@ -7,9 +7,9 @@
 #include <algorithm>
 #include <vector>
 
+#include "front/help.h"
 #include "resp/commands/families.h"
 #include "resp/context.h"
-#include "resp/help.h"
 #include "resp/server.h"
 #include "resp/session.h"
 #include "store/glob.h"

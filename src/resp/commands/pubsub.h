@@ -1,7 +1,7 @@
 // What the dispatcher asks about the pub/sub commands.
 #pragma once
 
-#include "resp/command.h"
+#include "front/command.h"
 
 namespace holdfast {
 

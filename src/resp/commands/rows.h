@@ -6,7 +6,7 @@
 #include <span>
 #include <string_view>
 
-#include "resp/command.h"
+#include "front/command.h"
 
 namespace holdfast {
 

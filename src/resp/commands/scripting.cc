@@ -3,12 +3,12 @@
 
 #include <string>
 
+#include "front/help.h"
 #include "resp/commands/families.h"
-#include "resp/help.h"
-#include "resp/script/scripts.h"
 #include "resp/script_run.h"
 #include "resp/server.h"
 #include "resp/session.h"
+#include "script/scripts.h"
 
 namespace holdfast {
 

@@ -7,6 +7,9 @@
 #include <vector>
 
 #include "base/quoted.h"
+#include "front/errors.h"
+#include "front/facts.h"
+#include "front/help.h"
 #include "replica/replica.h"
 #include "resp/commands/families.h"
 #include "resp/commands/known_map.h"
@@ -14,9 +17,6 @@
 #include "resp/commands/shard_moves.h"
 #include "resp/commands/which_shard.h"
 #include "resp/context.h"
-#include "resp/errors.h"
-#include "resp/facts.h"
-#include "resp/help.h"
 #include "resp/server.h"
 
 namespace holdfast {

@@ -7,8 +7,8 @@
 #include <type_traits>
 
 #include "base/quoted.h"
+#include "front/facts.h"
 #include "resp/commands/known_map.h"
-#include "resp/facts.h"
 #include "resp/server.h"
 
 namespace holdfast {

@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <vector>
 
+#include "front/help.h"
 #include "resp/commands/streams.h"
-#include "resp/help.h"
 
 namespace holdfast {
 namespace {

@@ -1,8 +1,8 @@
 // XINFO: what streams, groups and consumers are like.
 #include <algorithm>
 
+#include "front/help.h"
 #include "resp/commands/streams.h"
-#include "resp/help.h"
 
 namespace holdfast {
 namespace {

@@ -5,7 +5,7 @@
 #include <limits>
 #include <string>
 
-#include "resp/command_table.h"
+#include "front/command_table.h"
 
 namespace holdfast {
 namespace {

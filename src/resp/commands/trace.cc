@@ -5,11 +5,11 @@
 #include <algorithm>
 #include <vector>
 
+#include "front/help.h"
 #include "replica/replica.h"
 #include "resp/commands/families.h"
 #include "resp/commands/operator_rows.h"
 #include "resp/context.h"
-#include "resp/help.h"
 
 namespace holdfast {
 namespace {

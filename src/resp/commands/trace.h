@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
-#include "resp/command.h"
-#include "resp/facts.h"
+#include "front/command.h"
+#include "front/facts.h"
 #include "resp/server.h"
 
 namespace holdfast {

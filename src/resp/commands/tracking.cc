@@ -5,10 +5,10 @@
 #include <numeric>
 #include <vector>
 
+#include "front/tracking.h"
 #include "resp/context.h"
 #include "resp/server.h"
 #include "resp/session.h"
-#include "resp/tracking.h"
 
 namespace holdfast {
 namespace {

@@ -11,14 +11,14 @@
 #include <vector>
 
 #include "base/option_kinds.h"
+#include "front/facts.h"
+#include "front/help.h"
 #include "replica/wal_device.h"
 #include "replica/wal_marks.h"
 #include "resp/commands/device_orders.h"
 #include "resp/commands/device_rows.h"
 #include "resp/commands/families.h"
 #include "resp/context.h"
-#include "resp/facts.h"
-#include "resp/help.h"
 #include "resp/server.h"
 #include "resp/session.h"
 

@@ -4,9 +4,9 @@
 #include <span>
 #include <string_view>
 
+#include "front/help.h"
 #include "resp/blocked_keys.h"
 #include "resp/commands/zsets.h"
-#include "resp/help.h"
 
 namespace holdfast {
 namespace {

@@ -1,5 +1,6 @@
 // Every command of the table has its way through a gateway.
 #include "gateway/command_plan.h"
+#include "resp/all_commands.h"
 
 #include <doctest/doctest.h>
 
@@ -8,7 +9,7 @@
 namespace holdfast::command_plan_test {
 
 TEST_CASE("command plans: every command of the table is routed, or refused on purpose") {
-  const CommandTable commands;
+  const CommandTable& commands = all_commands();
   const CommandPlans plans(commands);
   // Containers are decided by their subcommands.
   const std::vector<std::string_view> refused = {

@@ -3,15 +3,16 @@
 
 #include <doctest/doctest.h>
 
+#include "front/append_command.h"
 #include "gateway/backend.h"
-#include "resp/append_command.h"
+#include "resp/all_commands.h"
 
 namespace holdfast::waits_test {
 
 namespace {
 
 const CommandTable& commands() {
-  static const CommandTable table;
+  const CommandTable& table = all_commands();
   return table;
 }
 

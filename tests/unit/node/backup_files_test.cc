@@ -9,8 +9,8 @@
 #include "base/codec.h"
 #include "base/random.h"
 #include "base/sim/sim_disk.h"
+#include "front/append_command.h"
 #include "node/moment.h"
-#include "resp/append_command.h"
 #include "store/entry_text.h"
 #include "store/rdb_value.h"
 

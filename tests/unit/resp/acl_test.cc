@@ -1,12 +1,13 @@
 // ACL in a server: sessions and their users, refusals, the log, the file.
-#include "resp/acl.h"
+#include "front/acl.h"
 
 #include <doctest/doctest.h>
 
 #include <string>
 
 #include "base/sim/sim_disk.h"
-#include "resp/acl_log.h"
+#include "front/acl_log.h"
+#include "resp/all_commands.h"
 #include "resp/server.h"
 #include "tests/support/command_fixture.h"
 
@@ -25,7 +26,7 @@ void nobody_leaves(AclUser& user) { FAIL(user.name()); }
 }  // namespace
 
 TEST_CASE("acl file: mistakes are told by file and line, and change nothing") {
-  const CommandTable table;
+  const CommandTable& table = all_commands();
   Acl acl(table);
   const std::string before = acl.file_text();
   const std::string end =
@@ -55,7 +56,7 @@ TEST_CASE("acl file: mistakes are told by file and line, and change nothing") {
 }
 
 TEST_CASE("acl file: as editors save it") {
-  const CommandTable table;
+  const CommandTable& table = all_commands();
   Acl acl(table);
   CHECK(acl.load("user default on >pw ~a +get\nuser bob on\n", "F", nobody_leaves) == "");
   const std::string text = acl.file_text();
@@ -69,7 +70,7 @@ TEST_CASE("acl file: as editors save it") {
 }
 
 TEST_CASE("acl file: who is gone or changed leaves, all others stay where they are") {
-  const CommandTable table;
+  const CommandTable& table = all_commands();
   Acl acl(table);
   CHECK(acl.load("user same on >x ~a (~b +get)\nuser other on\nuser gone on\n", "F",
                  nobody_leaves) == "");

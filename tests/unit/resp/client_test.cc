@@ -4,7 +4,7 @@
 #include <regex>
 #include <string>
 
-#include "resp/client_line.h"
+#include "front/client_line.h"
 #include "resp/server.h"
 #include "tests/support/command_fixture.h"
 

@@ -1,5 +1,5 @@
 // Latency spikes by event, and LATENCY.
-#include "resp/latency.h"
+#include "front/latency.h"
 
 #include <doctest/doctest.h>
 

@@ -1,5 +1,5 @@
 // Messages between the nodes of a cluster: what leaves, when, and what comes.
-#include "resp/relay.h"
+#include "front/relay.h"
 
 #include <doctest/doctest.h>
 

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "replica/checkpoint.h"
-#include "resp/script/scripts.h"
+#include "script/scripts.h"
 #include "tests/support/command_fixture.h"
 #include "tests/support/scripted_engine.h"
 

@@ -1,5 +1,5 @@
 // The slow log itself, and SLOWLOG.
-#include "resp/slowlog.h"
+#include "front/slowlog.h"
 
 #include <doctest/doctest.h>
 

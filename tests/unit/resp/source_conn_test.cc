@@ -7,7 +7,7 @@
 #include <string>
 
 #include "base/codec.h"
-#include "resp/append_command.h"
+#include "front/append_command.h"
 #include "store/rdb_value.h"
 #include "tests/support/bytes_conn.h"
 

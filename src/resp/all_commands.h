@@ -1,0 +1,10 @@
+// The table of all commands, which servers and gateways share.
+#pragma once
+
+#include "front/command_table.h"
+
+namespace holdfast {
+
+const CommandTable& all_commands();
+
+}  // namespace holdfast

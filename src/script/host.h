@@ -1,0 +1,43 @@
+// All that the Lua machine knows of the server around it.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "base/clock.h"
+#include "base/options.h"
+#include "front/reply_writer.h"
+
+namespace holdfast {
+
+struct ScriptLimits {
+  Clock& clock;
+  const Options& options;
+  uint64_t most_bytes;  // that one script may keep
+};
+
+// Serves one run of a script.
+class ScriptHost {
+ public:
+  virtual ~ScriptHost() = default;
+
+  // redis.call: runs a command, or returns why it may not. A reason with an error code of its own
+  // begins with '-'.
+  virtual std::string call(std::span<const std::string_view> args, ReplyWriter& reply) = 0;
+  // redis.acl_check_cmd; nothing if there is no such command.
+  virtual std::optional<bool> permits(std::span<const std::string_view> args) const = 0;
+  // Called now and then while the script computes. Returns the error to end it with, or nothing.
+  virtual std::string_view interrupt() = 0;
+};
+
+// One run of a script or function.
+struct ScriptCall {
+  ScriptHost& host;
+  std::span<const std::string_view> keys, args;
+  ReplyWriter& reply;
+};
+
+}  // namespace holdfast

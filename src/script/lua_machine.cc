@@ -1,0 +1,273 @@
+// See lua_machine.h. The library `redis` is in redis_library.cc.
+#include "script/lua_machine.h"
+
+#include <algorithm>
+#include <lua.hpp>
+#include <new>
+
+#include "base/assert.h"
+#include "base/double_text.h"
+#include "base/log.h"
+#include "front/hello.h"
+#include "script/lua_reply.h"
+#include "script/redis_library.h"
+
+namespace holdfast {
+namespace {
+
+char g_machine_key;  // in the registry: the LuaMachine
+
+constexpr size_t kKeptReplyBytes = 1 << 20;  // a larger reply buffer is given back
+
+// The stack is as high as before when this ends, also by an exception.
+class KeptTop {
+ public:
+  KeptTop(lua_State* lua, int top) : lua_(lua), top_(top) {}
+  KeptTop(const KeptTop&) = delete;
+  KeptTop& operator=(const KeptTop&) = delete;
+  ~KeptTop() { lua_settop(lua_, top_); }
+
+ private:
+  lua_State* const lua_;
+  const int top_;
+};
+
+// Takes back what a command has replied to its script, also after an error of Lua's.
+class ReplyTaken {
+ public:
+  explicit ReplyTaken(Output& output) : output_(output), start_(output.position()) {}
+  ReplyTaken(const ReplyTaken&) = delete;
+  ReplyTaken& operator=(const ReplyTaken&) = delete;
+  ~ReplyTaken() {
+    output_.rewind(start_);
+    if (output_.allocated_bytes() > kKeptReplyBytes) output_.clear();
+  }
+
+ private:
+  Output& output_;
+  const uint64_t start_;
+};
+
+constexpr int kHookInstructions = 100'000;
+constexpr int kRunsPerCollection = 50;
+constexpr size_t kNumberBytes = kMaxDoubleText;
+
+struct FlagName {
+  uint32_t flag;
+  std::string_view name;
+};
+constexpr FlagName kFlagNames[] = {{kScriptNoWrites, "no-writes"},
+                                   {kScriptAllowOom, "allow-oom"},
+                                   {kScriptAllowStale, "allow-stale"},
+                                   {kScriptNoCluster, "no-cluster"},
+                                   {kScriptAllowCrossSlotKeys, "allow-cross-slot-keys"}};
+
+}  // namespace
+
+uint32_t script_flag(std::string_view name) {
+  for (const FlagName& known : kFlagNames) {
+    if (known.name == name) return known.flag;
+  }
+  return 0;
+}
+
+std::vector<std::string_view> script_flag_names(uint32_t flags) {
+  std::vector<std::string_view> names;
+  for (const FlagName& known : kFlagNames) {
+    if ((flags & known.flag) != 0) names.push_back(known.name);
+  }
+  return names;
+}
+
+LuaMachine::LuaMachine(const ScriptLimits& limits) : limits_(limits), lua_(open_sandbox(&memory_)) {
+  if (lua_ == nullptr) throw std::bad_alloc();
+  lua_pushlightuserdata(lua_, &g_machine_key);
+  lua_pushlightuserdata(lua_, this);
+  lua_rawset(lua_, LUA_REGISTRYINDEX);
+  lua_newtable(lua_);
+  RedisLibrary::fill(*this);
+  lua_setglobal(lua_, "redis");
+}
+
+LuaMachine::~LuaMachine() { lua_close(lua_); }
+
+void LuaMachine::add_function(const char* name, int (*function)(lua_State*)) {
+  lua_getglobal(lua_, "redis");
+  lua_pushlightuserdata(lua_, this);
+  lua_pushcclosure(lua_, function, 1);
+  lua_setfield(lua_, -2, name);
+  lua_pop(lua_, 1);
+}
+
+void LuaMachine::lock() {
+  lua_getglobal(lua_, "redis");
+  set_protected_global(lua_, "redis");
+  lock_globals(lua_);
+}
+
+bool LuaMachine::compile(std::string_view text, const char* chunk_name) {
+  reset_environment(lua_);
+  return load_text(lua_, text, chunk_name);
+}
+
+void LuaMachine::push_strings(std::span<const std::string_view> strings) {
+  lua_createtable(lua_, static_cast<int>(strings.size()), 0);
+  int i = 0;
+  for (const std::string_view text : strings) {
+    lua_pushlstring(lua_, text.data(), text.size());
+    lua_rawseti(lua_, -2, ++i);
+  }
+}
+
+void LuaMachine::run(const ScriptCall& call, bool eval, std::string_view name) {
+  HF_ASSERT(host_ == nullptr);
+  const size_t before = memory_.used;
+  reply_.set_protocol(2);
+  reset_environment(lua_);
+  if (limits_.options.script_busy_ms > 0) {
+    lua_sethook(lua_, hook, LUA_MASKCOUNT, kHookInstructions);
+  }
+  lua_pushcfunction(lua_, describe_error);
+  lua_insert(lua_, -2);
+  const int error_function = lua_gettop(lua_) - 1;
+  const KeptTop kept(lua_, error_function - 1);
+  push_strings(call.keys);
+  if (eval) set_script_global(lua_, "KEYS");
+  push_strings(call.args);
+  if (eval) set_script_global(lua_, "ARGV");
+  host_ = &call.host;
+  const int status = protected_call(eval ? 0 : 2, 1, error_function);
+  lua_sethook(lua_, nullptr, 0, 0);
+  host_ = nullptr;
+  if (++runs_ % kRunsPerCollection == 0) lua_gc(lua_, LUA_GCSTEP, kRunsPerCollection);
+  if (status != 0) {
+    write_error(lua_, name, &call.reply);
+  } else {
+    write_value(lua_, reply_.protocol(), &call.reply);
+  }
+  constexpr size_t kMuch = 4 << 20;
+  if (memory_.used < before + kMuch) return;
+  // Lua by itself would keep as much until scripts have made more.
+  lua_settop(lua_, error_function - 1);
+  for (const char* strings : {"KEYS", "ARGV"}) {
+    if (!eval) break;
+    lua_pushnil(lua_);
+    set_script_global(lua_, strings);
+  }
+  size_t last = 0;
+  do {  // each time it halves the buffer in which it joins strings
+    last = memory_.used;
+    lua_gc(lua_, LUA_GCCOLLECT, 0);
+  } while (memory_.used < last && memory_.used > before + kMuch);
+}
+
+int LuaMachine::protected_call(int arguments, int results, int error_function) {
+  memory_.most = std::max(memory_.used, limits_.most_bytes);
+  memory_.longest_text = limits_.options.resp_max_bulk_bytes;
+  const int status = lua_pcall(lua_, arguments, results, error_function);
+  memory_.most = SIZE_MAX;
+  if (status == LUA_ERRMEM) lua_gc(lua_, LUA_GCCOLLECT, 0);  // what it had took all there was
+  return status;
+}
+
+bool LuaMachine::run_alone(int64_t limit_ms) {
+  alone_until_ns_ = limits_.clock.mono_ns() + limit_ms * 1'000'000;
+  lua_sethook(lua_, hook, LUA_MASKCOUNT, kHookInstructions);
+  lua_pushcfunction(lua_, describe_error);
+  lua_insert(lua_, -2);
+  const int error_function = lua_gettop(lua_) - 1;
+  const int status = protected_call(0, 0, error_function);
+  lua_remove(lua_, error_function);
+  lua_sethook(lua_, nullptr, 0, 0);
+  alone_until_ns_ = 0;
+  return status == 0;
+}
+
+// --- the time a script may take ---
+
+void LuaMachine::hook(lua_State* lua, lua_Debug*) {
+  lua_pushlightuserdata(lua, &g_machine_key);
+  lua_rawget(lua, LUA_REGISTRYINDEX);
+  auto* machine = static_cast<LuaMachine*>(lua_touserdata(lua, -1));
+  lua_pop(lua, 1);
+  machine->interrupt(lua);
+}
+
+void LuaMachine::interrupt(lua_State* lua) {
+  std::string_view error = host_ == nullptr ? "" : host_->interrupt();
+  if (alone_until_ns_ != 0 && limits_.clock.mono_ns() >= alone_until_ns_) {
+    error = "FUNCTION LOAD timeout";
+  }
+  if (error.empty()) return;
+  lua_sethook(lua, hook, LUA_MASKLINE, 0);  // no pcall of the script's goes on behind it
+  push_error(lua, error);
+  lua_error(lua);
+}
+
+// --- redis.call ---
+
+bool LuaMachine::take_arguments(lua_State* lua) {
+  const int count = lua_gettop(lua);
+  if (count == 0) {
+    push_error(lua, "Please specify at least one argument for this redis lib call");
+    return false;
+  }
+  args_.resize(static_cast<size_t>(count));
+  numbers_.resize(args_.size() * kNumberBytes);
+  for (int i = 0; i < count; ++i) {
+    std::string_view& arg = args_[static_cast<size_t>(i)];
+    switch (lua_type(lua, i + 1)) {
+      case LUA_TSTRING: {
+        size_t size;
+        const char* text = lua_tolstring(lua, i + 1, &size);  // lives while it is on the stack
+        arg = {text, size};
+        break;
+      }
+      case LUA_TNUMBER: {
+        // Lua's own conversion would lose digits. Whole numbers are written in full, as commands
+        // that count want them.
+        char* text = &numbers_[static_cast<size_t>(i) * kNumberBytes];
+        const lua_Number number = lua_tonumber(lua, i + 1);
+        const bool whole = number >= -0x1p63 && number < 0x1p63 &&
+                           static_cast<lua_Number>(static_cast<int64_t>(number)) == number;
+        arg =
+            whole ? format_int64(static_cast<int64_t>(number), text) : format_double(number, text);
+        break;
+      }
+      default:
+        push_error(lua, "Lua redis lib command arguments must be strings or integers");
+        return false;
+    }
+  }
+  return true;
+}
+
+int LuaMachine::call_command(lua_State* lua, bool raise) {
+  if (host_ == nullptr) {
+    push_error(lua, "redis.call/pcall can only be called inside a script invocation");
+    return lua_error(lua);
+  }
+  if (!take_arguments(lua)) return raise ? lua_error(lua) : 1;
+  const ReplyTaken taken(output_);
+  if (const std::string reason = host_->call(args_, reply_); !reason.empty()) {
+    push_error(lua, reason, true);
+    return raise ? lua_error(lua) : 1;
+  }
+  iovec parts[2];
+  std::string_view reply;
+  const size_t count = output_.gather(parts);
+  if (count == 1) {
+    reply = {static_cast<const char*>(parts[0].iov_base), parts[0].iov_len};
+  } else {
+    joined_.clear();
+    output_.copy_to(&joined_);
+    reply = joined_;
+  }
+  lua_settop(lua, 0);
+  const bool failed = reply.starts_with('-');
+  push_reply(lua, reply);
+  if (joined_.capacity() > kKeptReplyBytes) std::string().swap(joined_);
+  return failed && raise ? lua_error(lua) : 1;
+}
+
+}  // namespace holdfast

@@ -1,0 +1,88 @@
+// LuaMachine: a sandboxed Lua state with the `redis` library, and the run of one script in it.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "front/output.h"
+#include "front/reply_writer.h"
+#include "script/host.h"
+#include "script/lua_sandbox.h"
+
+struct lua_State;
+struct lua_Debug;
+
+namespace holdfast {
+
+// Flags of a script's first line, or of a function.
+enum ScriptFlag : uint32_t {
+  kScriptNoWrites = 1 << 0,
+  kScriptAllowOom = 1 << 1,
+  kScriptAllowStale = 1 << 2,
+  kScriptNoCluster = 1 << 3,
+  kScriptAllowCrossSlotKeys = 1 << 4,
+  kScriptCompat = 1 << 5,  // an EVAL script without a first line: nothing is known about it
+};
+// 0 when there is no such flag.
+uint32_t script_flag(std::string_view name);
+// "no-writes", ... in the order of the bits.
+std::vector<std::string_view> script_flag_names(uint32_t flags);
+
+class LuaMachine {
+ public:
+  explicit LuaMachine(const ScriptLimits& limits);
+  ~LuaMachine();
+  LuaMachine(const LuaMachine&) = delete;
+  LuaMachine& operator=(const LuaMachine&) = delete;
+
+  lua_State* lua() { return lua_; }
+  // Bytes that the state takes.
+  size_t memory() const { return memory_.used; }
+
+  // Adds a function to the library `redis` before lock(); upvalue 1 is the LuaMachine.
+  void add_function(const char* name, int (*function)(lua_State*));
+  void lock();
+
+  // Compiles and leaves the function on the stack; false with the message left there.
+  bool compile(std::string_view text, const char* chunk_name);
+
+  // Runs the function on top of the stack, which is taken, and writes its reply or its error.
+  // EVAL's get keys and arguments as globals, others as parameters.
+  void run(const ScriptCall& call, bool eval, std::string_view name);
+  // Runs it with no command around it and a limit on its time (a library that is loaded); false
+  // with the error, a table, left on the stack.
+  bool run_alone(int64_t limit_ms);
+
+ private:
+  friend struct RedisLibrary;
+
+  int call_command(lua_State* lua, bool raise);
+  bool take_arguments(lua_State* lua);
+  void push_strings(std::span<const std::string_view> strings);
+  // lua_pcall with a limit of what the script may take.
+  int protected_call(int arguments, int results, int error_function);
+  void interrupt(lua_State* lua);
+  static void hook(lua_State* lua, lua_Debug*);
+
+  const ScriptLimits& limits_;
+  LuaMemory memory_;
+  lua_State* lua_;
+  ScriptHost* host_ = nullptr;  // while a script runs
+  int64_t alone_until_ns_ = 0;  // 0: not run_alone
+
+  // Of redis.call, kept from call to call.
+  std::vector<std::string_view> args_;
+  std::vector<char> numbers_;
+  Output output_;
+  ReplyWriter reply_{&output_};
+  std::string joined_;  // a reply of more than one chunk
+  uint32_t runs_ = 0;
+};
+
+}  // namespace holdfast
