@@ -39,14 +39,14 @@ BANNED_EXEMPT = {"src/node/resp_client.cc": "a blocking client, not part of the 
 
 # The largest circle of modules (a .cc with its .h) that include each other, per layer: it may only
 # shrink, and its number here with it.
-CIRCLES = {"base": 3, "engine": 2, "store": 3, "replica": 3, "front": 2, "script": 2, "resp": 3,
+CIRCLES = {"base": 3, "engine": 2, "store": 3, "replica": 3, "front": 2, "script": 2, "resp": 2,
            "coord": 1, "gateway": 3, "node": 2}
 # Asserts in release builds, per layer: there may only be more.
 ASSERTS = {"base": 49, "engine": 44, "store": 64, "replica": 59, "front": 8, "script": 3,
            "resp": 18, "coord": 5, "gateway": 2, "node": 0}
 # Public methods of a class, overloads counted once. The exceptions may only shrink.
 MOST_METHODS = 50
-LARGE_CLASSES = {"Keyspace": 76, "Shard": 66, "GatewaySession": 51}
+LARGE_CLASSES = {"Keyspace": 76, "Shard": 66}
 
 Say = Callable[[str, int, str], None]  # path, line, what is wrong with it
 LEFTOVER = re.compile(r"\b(TODO|FIXME|XXX|HACK)\b|//.*\(later\)")

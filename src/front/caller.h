@@ -9,20 +9,20 @@
 #include <span>
 #include <string_view>
 
-#include "front/client_conn.h"
 #include "front/command.h"
 #include "front/errors.h"
+#include "front/front_client.h"
 #include "front/reply_writer.h"
 
 namespace holdfast {
 
 class Caller {
  public:
-  Caller(ClientConn& who, const Command& called, std::span<const std::string_view> arguments,
+  Caller(FrontClient& who, const Command& called, std::span<const std::string_view> arguments,
          ReplyWriter& reply_to, int64_t now)
       : client(who), command(called), args(arguments), reply(reply_to), now_ms(now) {}
 
-  ClientConn& client;
+  FrontClient& client;
   const Command& command;
   std::span<const std::string_view> args;  // args[0] is the command's name
   ReplyWriter& reply;

@@ -35,6 +35,8 @@ enum class ReplyMode : uint8_t { kOn, kOff, kSkipNext, kSkip };
 // What a client has set for itself, at a server and at a gateway alike; RESET puts it back.
 struct ClientSettings {
   std::string name;
+  int db = 0;                  // logical number
+  bool reads_backups = false;  // READONLY
   ReplyMode reply_mode = ReplyMode::kOn;
   bool no_evict = false;
   bool no_touch = false;

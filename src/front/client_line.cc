@@ -3,9 +3,6 @@
 
 #include <algorithm>
 
-#include "front/client_conn.h"
-#include "front/command.h"
-
 namespace holdfast {
 namespace {
 
@@ -33,24 +30,6 @@ class Line {
 
 bool is_client_text(std::string_view text) {
   return std::all_of(text.begin(), text.end(), [](char c) { return c >= '!' && c <= '~'; });
-}
-
-ClientFacts facts_of_any(const ClientConn& client) {
-  ClientFacts facts;
-  facts.id = client.id();
-  facts.conn = &client.conn();
-  facts.output = &client.output;
-  facts.type = client.client_class();
-  facts.name = client.settings.name;
-  if (client.last_command != nullptr) facts.command = client.last_command->full_name;
-  facts.library_name = client.library_name;
-  facts.library_version = client.library_version;
-  facts.created_ms = client.created_ms();
-  facts.last_active_ms = client.last_active_ms();
-  facts.protocol = client.reply.protocol();
-  facts.query_buffer_bytes = client.query_buffer_bytes();
-  facts.query_buffer_capacity = client.query_buffer_capacity();
-  return facts;
 }
 
 std::string client_line(const ClientFacts& client, int64_t now_ms) {

@@ -12,8 +12,6 @@
 
 namespace holdfast {
 
-class ClientConn;
-
 // Valid as long as the client is and does nothing.
 struct ClientFacts {
   uint64_t id = 0;
@@ -34,9 +32,6 @@ struct ClientFacts {
   size_t memory = 0;
   int64_t redirect = -1;
 };
-
-// What is the same of clients of a server and of a gateway; ClientConn::facts() adds the rest.
-ClientFacts facts_of_any(const ClientConn& client);
 
 // Ends with a line break.
 std::string client_line(const ClientFacts& client, int64_t now_ms);

@@ -26,7 +26,7 @@ Clients::Clients(Reactor& reactor, Net& net, const Options& options, Owner owner
     : reactor_(reactor), net_(net), options_(options), owner_(std::move(owner)) {}
 
 Clients::~Clients() {
-  *alive_ = false;
+  lifetime_.end();
   clear();
 }
 
@@ -109,9 +109,7 @@ ClientConn* Clients::find(uint64_t id) const {
 void Clients::resume_later(ClientConn& client) {
   to_resume_.push_back(client.id());
   if (to_resume_.size() > 1) return;
-  reactor_.post([this, alive = alive_] {
-    if (*alive) resume_all();
-  });
+  reactor_.post(lifetime_.guard([this] { resume_all(); }));
 }
 
 void Clients::resume_all() {
@@ -124,7 +122,7 @@ void Clients::free_closed(const std::function<void(ClientConn&)>& before) {
   // By index: who goes may close others.
   for (size_t i = 0; i < to_free.size(); ++i) {
     ClientConn& client = *to_free[i];
-    if (before) before(client);
+    before(client);
     all_.erase(client.id());
   }
   to_free.clear();

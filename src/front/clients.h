@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/client_listeners.h"
+#include "base/lifetime.h"
 #include "base/metrics.h"
 #include "base/net.h"
 #include "base/options.h"
@@ -119,7 +120,7 @@ class Clients {
   std::map<uint64_t, std::unique_ptr<ClientConn>> all_;
   std::vector<uint64_t> to_resume_;
   bool stopping_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // posted tasks look at it
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast

@@ -66,7 +66,11 @@ enum CommandFlag : uint32_t {
   kOnVolume = 1 << 23,
   // Each shard that serves does its part, whatever slot the key has. COMMAND does not tell of it.
   kOnAllShards = 1 << 24,
-  kRollsBack = 1 << 25,  // ATOMIC; COMMAND does not tell of it
+  kRollsBack = 1 << 25,  // ATOMIC; COMMAND does not tell of it, nor of the next two
+  kNotQueued = 1 << 26,  // runs at once between MULTI and EXEC
+  // A subscribed RESP2 client may send it. Such a client could not tell other replies from
+  // messages.
+  kWhileSubscribed = 1 << 27,
 };
 
 // ACL categories that do not follow from the flags (those that do: read, write, admin, dangerous,

@@ -76,6 +76,17 @@ inline constexpr std::string_view kUnreadable =
     "IOERR A value could not be read back from the device; it is damaged or the device fails. See "
     "the server's log.";
 
+inline constexpr std::string_view kExecAbort =
+    "EXECABORT Transaction discarded because of previous errors.";
+inline constexpr std::string_view kExecWithoutMulti = "ERR EXEC without MULTI";
+inline constexpr std::string_view kWatchInMulti = "ERR WATCH inside MULTI is not allowed";
+inline constexpr std::string_view kTraceInMulti =
+    "ERR TRACE is not possible inside a transaction: TRACE EXEC traces all of it";
+
+inline std::string wrong_arity(std::string_view command) {
+  return "ERR wrong number of arguments for '" + std::string(command) + "' command";
+}
+
 // `address`: "HOST:PORT" of who serves the slot.
 inline std::string moved(int slot, std::string_view address) {
   const Result<Address> to = Address::parse(address);

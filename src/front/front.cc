@@ -2,35 +2,44 @@
 #include "front/front.h"
 
 #include <algorithm>
+#include <cctype>
 #include <cstdio>
 
 #include "base/assert.h"
+#include "base/log.h"
 #include "base/quoted.h"
 #include "front/redact.h"
 
 namespace holdfast {
 
-Front::Front(Reactor& reactor, Net& net, const Options& options, const CommandTable& commands,
-             ServerStats& stats, Disk* disk, Relay::Send publish, uint64_t hash_seed,
-             MakeClient make)
+Front::Front(Reactor& reactor, Net& net, const Options& options, Owner owner)
     : options_(options),
-      stats_(stats),
-      clients_(
-          reactor, net, options,
-          {.name = "server",
-           .commands = commands,
-           .open_to_all = [this] { return access_.acl().default_user().no_password(); },
-           .is_user = [this](std::string_view name) { return access_.acl().find(name) != nullptr; },
-           .make =
-               [this, make = std::move(make)](uint64_t id, std::unique_ptr<Conn> conn) {
-                 auto client = make(id, std::move(conn));
-                 access_.reset_user(*client);
-                 return client;
-               }}),
-      access_(clients_, stats, disk),
-      pubsub_(hash_seed, deliveries_),
-      relay_(std::move(publish)),
-      tracking_(reactor, clients_, deliveries_, hash_seed) {}
+      stats_(owner.commands),
+      clients_(reactor, net, options,
+               {.name = owner.name,
+                .commands = owner.commands,
+                .open_to_all = [this] { return access_.acl().default_user().no_password(); },
+                .is_user =
+                    [this, any = owner.users_elsewhere](std::string_view name) {
+                      return any || access_.acl().find(name) != nullptr;
+                    },
+                .make =
+                    [this, make = std::move(owner.make)](uint64_t id, std::unique_ptr<Conn> conn) {
+                      auto client = make(id, std::move(conn));
+                      access_.reset_user(*client);
+                      return client;
+                    }}),
+      access_(clients_, stats_, owner.disk),
+      pubsub_(owner.hash_seed, deliveries_),
+      relay_(std::move(owner.publish)),
+      tracking_(reactor, clients_, deliveries_, owner.hash_seed) {}
+
+void Front::reset_stats() {
+  const uint64_t peak = stats_.peak_memory;
+  stats_ = ServerStats(clients_.commands());
+  stats_.peak_memory = peak;
+  clients_.stats = {};
+}
 
 ClientName Front::client_name(uint64_t id) const {
   if (const ClientConn* found = clients_.find(id)) {
@@ -50,35 +59,128 @@ void Front::apply_setting(std::string_view name) {
   }
 }
 
+void Front::every_100ms(int64_t now_ms) {
+  for (const auto& [id, client] : clients_.all()) client->check_limits(now_ms);
+  if (pause_.until_ms != 0 && !paused(now_ms)) end_pause();
+  clients_.stats.sample(clients_.clock().mono_ns(), stats_.commands_processed);
+}
+
+// --- the checks of a request ---
+
+namespace {
+
+constexpr size_t kShownArguments = 128;  // bytes of arguments in "unknown command"
+
+// As much of a client's word as an error shows: it ends at a zero byte, as in Redis.
+std::string_view shown(std::string_view word, size_t most = kShownArguments) {
+  return word.substr(0, std::min(most, word.find('\0')));
+}
+
+std::string unknown_command(std::span<const std::string_view> args) {
+  std::string text = "ERR unknown command '";
+  text.append(shown(args[0]));
+  text.append("', with args beginning with: ");
+  size_t used = 0;
+  for (size_t i = 1; i < args.size() && used < kShownArguments; ++i) {
+    const std::string_view arg = shown(args[i], kShownArguments - used);
+    text.append("'").append(arg).append("' ");
+    used += arg.size() + 3;  // with its quotes and the blank
+  }
+  return text;
+}
+
+std::string unknown_subcommand(const Command& command, std::string_view name) {
+  std::string container(command.spec.name);
+  for (char& c : container) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
+  return "ERR unknown subcommand '" + std::string(shown(name)) + "'. Try " + container + " HELP.";
+}
+
+// Such an error tells a client of a cluster where else to ask, or to ask otherwise.
+bool is_redirection(std::string_view reason) {
+  return reason.starts_with("MOVED ") || reason.starts_with("ASK ") ||
+         reason.starts_with("CROSSSLOT ") || reason.starts_with("CLUSTERDOWN ") ||
+         reason.starts_with("TRYAGAIN ");
+}
+
+}  // namespace
+
+// POST and Host: begin lines of HTTP. What follows them comes from a web page that a browser was
+// made to send, and must not be carried out.
+void Front::refuse_unknown(FrontClient& client, const Command* container,
+                           std::span<const std::string_view> args) {
+  if (container != nullptr) return client.refuse(nullptr, unknown_subcommand(*container, args[1]));
+  if (!equals_ignoring_case(args[0], "post") && !equals_ignoring_case(args[0], "host:")) {
+    return client.refuse(nullptr, unknown_command(args));
+  }
+  log_warning("client closed: it speaks HTTP",
+              {{"client", client.id()}, {"address", client.conn().peer().to_string()}});
+  client.close_now("HTTP");
+}
+
+std::string Front::refusal(FrontClient& client, const Command& command,
+                           std::span<const std::string_view> args) {
+  if (!command.arity_ok(args.size()) || !command.spec.handler) {
+    return errors::wrong_arity(command.full_name);
+  }
+  if (!command.has(kNoAuth) && access_.needs_auth(client)) return std::string(errors::kNoAuth);
+  if (client.queues(command) && command.has(kNoMulti)) {
+    return "ERR Command not allowed inside a transaction";
+  }
+  if (!client.user->unrestricted()) {
+    if (std::string reason = denial(client, command, args); !reason.empty()) return reason;
+  }
+  if (client.subscribed() && !client.reply.resp3() && !command.has(kWhileSubscribed)) {
+    return "ERR Can't execute '" + command.full_name +
+           "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this "
+           "context";
+  }
+  return {};
+}
+
+std::string Front::denial(FrontClient& client, const Command& command,
+                          std::span<const std::string_view> args) {
+  const AclDecision decision = access_.check(client, command, args);
+  if (decision.allowed()) return {};
+  const AclContext context = client.in_multi ? AclContext::kMulti : AclContext::kTopLevel;
+  access_.record_denial(client, decision, context, command, args);
+  return "NOPERM " + acl_denial_text(decision, *client.user, command, args, false);
+}
+
+std::string Front::note_refusal(FrontClient& client, const Command* command,
+                                std::string_view reason) {
+  if (command != nullptr) ++stats_.calls.of(*command).rejected;
+  client.multi_refused = client.in_multi;
+  if (!client.in_multi || command == nullptr || !command->has(kRunsQueue)) {
+    return std::string(reason);
+  }
+  client.discard_transaction();
+  if (is_redirection(reason)) return std::string(reason);  // as clients of a cluster expect it
+  if (reason.starts_with("ERR ")) reason.remove_prefix(4);
+  return "EXECABORT Transaction discarded because of: " + std::string(reason);
+}
+
+bool Front::log_in(Caller& call, std::string_view name, std::string_view password) {
+  if (access_.authenticate(call.client, name, password, call.args[0])) return true;
+  call.fail(errors::kWrongPass);
+  return false;
+}
+
+// --- CLIENT PAUSE ---
+
+// What is going to be refused in any case need not wait, and CLIENT UNPAUSE must get through.
+bool Front::pauses(const FrontClient& client, const Command& command,
+                   std::span<const std::string_view> args, bool writes) const {
+  if (!command.arity_ok(args.size()) || command.full_name.starts_with("client|")) return false;
+  if (access_.needs_auth(client) && !command.has(kNoAuth)) return false;
+  return (writes || !pause_.writes_only) && access_.check(client, command, args).allowed();
+}
+
+void Front::end_pause() {
+  pause_ = {};
+  for (FrontClient& client : clients_.all_as<FrontClient>()) client.pause_ended();
+}
+
 // --- replies ---
-
-// False when the client wants none. What SUBSCRIBE and its kin answer are pushes, which are never
-// unwanted.
-bool Front::wants_reply(ClientConn& client, const Command* ran) {
-  const auto pushes = [ran] { return ran != nullptr && ran->answers_with_pushes(); };
-  switch (client.settings.reply_mode) {
-    case ReplyMode::kOn:
-      return true;
-    case ReplyMode::kSkipNext:  // CLIENT REPLY SKIP itself
-      client.settings.reply_mode = ReplyMode::kSkip;
-      return false;
-    case ReplyMode::kSkip:
-      client.settings.reply_mode = ReplyMode::kOn;
-      return pushes();
-    case ReplyMode::kOff:
-      break;
-  }
-  return pushes();
-}
-
-void Front::finish_reply(ClientConn& client, const Command* ran, uint64_t start,
-                         const Dependency& depends_on) {
-  if (!wants_reply(client, ran)) {
-    client.output.rewind(start);
-    return;
-  }
-  send_reply(client, start, depends_on);
-}
 
 void Front::send_reply(ClientConn& client, uint64_t start, const Dependency& depends_on) {
   if (!depends_on.committed()) {

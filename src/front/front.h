@@ -1,5 +1,6 @@
-// Front: the clients of a server, and all that needs no data: who they are, when their replies may
-// leave, and what they are told without having asked (messages, invalidations, MONITOR).
+// Front: the clients of a server or of a gateway, and all that needs no data: who they are, which
+// commands they may send, when their replies may leave, and what they are told without having asked
+// (messages, invalidations, MONITOR).
 //
 // It runs no command and knows a shard only as something that replies wait for.
 //
@@ -38,29 +39,61 @@ struct ClientName {
 
 class Front {
  public:
-  using MakeClient =
-      std::function<std::unique_ptr<FrontClient>(uint64_t id, std::unique_ptr<Conn>)>;
+  struct Owner {
+    std::string_view name;  // "server", as a refused client is told
+    const CommandTable& commands;
+    std::function<std::unique_ptr<FrontClient>(uint64_t id, std::unique_ptr<Conn>)> make;
+    uint64_t hash_seed = 0;
+    Disk* disk = nullptr;          // where the ACL file is
+    Relay::Send publish = {};      // to other nodes
+    bool users_elsewhere = false;  // nodes know all users but "default"
+  };
 
-  // All references outlive the front. `disk`: where the ACL file is. `publish`: to other nodes.
-  Front(Reactor& reactor, Net& net, const Options& options, const CommandTable& commands,
-        ServerStats& stats, Disk* disk, Relay::Send publish, uint64_t hash_seed, MakeClient make);
+  // All references outlive the front.
+  Front(Reactor& reactor, Net& net, const Options& options, Owner owner);
 
   Clients& clients() { return clients_; }
   const Clients& clients() const { return clients_; }
   Access& access() { return access_; }
-  Pause& pause() { return pause_; }
-  bool paused(int64_t now_ms) const { return pause_.until_ms != 0 && now_ms < pause_.until_ms; }
+  ServerStats& stats() { return stats_; }
+  const ServerStats& stats() const { return stats_; }
+  void reset_stats();
   // Also of a client that left recently; empty if it is not known.
   ClientName client_name(uint64_t id) const;
   void apply_setting(std::string_view name);  // after CONFIG SET
 
-  // --- replies; `start` is where one begins in the client's output ---
-  // Holds the reply until everything it shows is committed, or drops it if the client wants none.
-  // `ran`: null if the command was refused.
-  void finish_reply(ClientConn& client, const Command* ran, uint64_t start,
-                    const Dependency& depends_on);
-  // The two halves of finish_reply(), for a reply that is written later.
-  static bool wants_reply(ClientConn& client, const Command* ran);
+  void every_100ms(int64_t now_ms);
+
+  // --- the checks of a request, in Redis's order ---
+  // The command or subcommand that `args` call; `named` is what their first word names. Null: there
+  // is none, and the client has been refused or closed.
+  static const Command* called(FrontClient& client, const Command* named,
+                               std::span<const std::string_view> args) {
+    const Command* command = named == nullptr ? nullptr : named->called(args);
+    if (command == nullptr) refuse_unknown(client, named, args);
+    return command;
+  }
+  // Why this client may not send the command; empty if it may.
+  std::string refusal(FrontClient& client, const Command& command,
+                      std::span<const std::string_view> args);
+  // Why the client's user may not run it, which is counted and logged; empty if the user may.
+  std::string denial(FrontClient& client, const Command& command,
+                     std::span<const std::string_view> args);
+  // Counts a refusal, spoils or ends the client's transaction, and gives the error to answer with.
+  std::string note_refusal(FrontClient& client, const Command* command, std::string_view reason);
+  // Replies with an error and returns false when no user here has that name and password.
+  bool log_in(Caller& call, std::string_view name, std::string_view password);
+
+  // --- CLIENT PAUSE ---
+  Pause& pause() { return pause_; }
+  bool paused(int64_t now_ms) const { return pause_.until_ms != 0 && now_ms < pause_.until_ms; }
+  // True when the command has to wait for the end of the pause. REQUIRES: paused().
+  bool pauses(const FrontClient& client, const Command& command,
+              std::span<const std::string_view> args, bool writes) const;
+  void end_pause();
+
+  // --- replies ---
+  // Holds the reply that begins at `start` of the output until everything it shows is committed.
   void send_reply(ClientConn& client, uint64_t start, const Dependency& depends_on);
   // Replies that wait for the shard may leave, or will never be known to be true.
   void committed(const Shard& shard);
@@ -91,10 +124,12 @@ class Front {
  private:
   static constexpr size_t kGoneKept = 1024;
 
+  static void refuse_unknown(FrontClient& client, const Command* container,
+                             std::span<const std::string_view> args);
   void note_if_held(ClientConn* client);
 
   const Options& options_;
-  ServerStats& stats_;
+  ServerStats stats_;
   Clients clients_;
   Access access_;
   Deliveries deliveries_;

@@ -28,6 +28,13 @@ class ClientConn;
 enum class SubscriptionKind : uint8_t { kChannel, kPattern, kShard };
 inline constexpr size_t kSubscriptionKinds = 3;
 
+// `command`: SUBSCRIBE, UNSUBSCRIBE or one of their kin, in lower case.
+inline SubscriptionKind subscription_kind(std::string_view command) {
+  if (command.starts_with('p')) return SubscriptionKind::kPattern;
+  const bool of_shard = command.starts_with("ss") || command.starts_with("sun");
+  return of_shard ? SubscriptionKind::kShard : SubscriptionKind::kChannel;
+}
+
 // Hashes names under a seed of this process, so that nobody outside can choose names that collide.
 struct NameHash {
   using is_transparent = void;

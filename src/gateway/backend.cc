@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "front/append_command.h"
-#include "front/hello.h"
+#include "front/front_client.h"
 
 namespace holdfast {
 namespace {

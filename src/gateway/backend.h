@@ -36,7 +36,6 @@ inline std::string_view error_in(std::string_view reply) {
 }
 
 struct GatewayStats {
-  Counter commands = 0;
   Counter forwarded = 0;  // commands sent to nodes, parts of split ones each
   Counter splits = 0;     // commands that were split, or sent to all shards
   Counter retries = 0;    // commands sent again

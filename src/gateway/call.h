@@ -56,8 +56,8 @@ struct Fanout {
 // What a connection of a session's own is for. A session has at most one of each kind to a node.
 enum class LinkUse : uint8_t {
   kCommands,
-  kLogin,  // tries a password, so it logs in as nobody
-  kKill,   // SCRIPT KILL: a busy node would refuse the SELECT or CLIENT TRACKING of a greeting
+  kLogin,   // tries a password, so it logs in as nobody
+  kUrgent,  // see CommandPlan::urgent; a busy node would refuse a SELECT in its greeting
   kMonitor,
 };
 

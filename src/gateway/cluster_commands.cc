@@ -52,9 +52,7 @@ void cluster_of_slot(GatewaySession& session, CommandArgs args) {
   if (!parse_int64(args[2], &slot) || slot < 0 || slot >= kSlotCount) {
     return session.answer_error("ERR Invalid slot");
   }
-  CommandPlan plan;
-  plan.writes = false;
-  session.forward(session.take_call(), static_cast<SlotId>(slot), session.raw(), plan);
+  session.forward(session.take_call(), static_cast<SlotId>(slot), session.raw(), {.writes = false});
 }
 
 }  // namespace holdfast::here

@@ -13,70 +13,45 @@ struct Row {
 
 using Here = void (*)(GatewaySession&, CommandArgs);
 
+// `handler` null: the one that servers have.
 constexpr CommandPlan own(Here handler, bool alone = false) {
-  CommandPlan plan;
-  plan.route = CommandRoute::kHere;
-  plan.here = handler;
-  plan.alone = alone;
-  plan.in_multi = false;
-  return plan;
+  return {.route = CommandRoute::kHere, .alone = alone, .in_multi = false, .here = handler};
+}
+// Inside MULTI the node that runs the transaction answers it.
+constexpr CommandPlan own_or_queued(Here handler, bool alone = false) {
+  return {.route = CommandRoute::kHere, .alone = alone, .writes = false, .here = handler};
 }
 constexpr CommandPlan split(Merge merge, bool writes, uint8_t step = 1) {
-  CommandPlan plan;
-  plan.route = CommandRoute::kSplit;
-  plan.merge = merge;
-  plan.key = 1;
-  plan.step = step;
-  plan.writes = writes;
-  return plan;
+  return {.route = CommandRoute::kSplit, .merge = merge, .key = 1, .step = step, .writes = writes};
 }
 constexpr CommandPlan all(Merge merge, bool writes) {
-  CommandPlan plan;
-  plan.route = CommandRoute::kAll;
-  plan.merge = merge;
-  plan.writes = writes;
-  plan.alone = true;
-  plan.in_multi = false;
-  return plan;
+  return {.route = CommandRoute::kAll,
+          .merge = merge,
+          .alone = true,
+          .writes = writes,
+          .in_multi = false};
 }
 constexpr CommandPlan every_slot(Merge merge, bool writes) {
   CommandPlan plan = all(merge, writes);
   plan.every_slot = true;
   return plan;
 }
-constexpr CommandPlan any() {
-  CommandPlan plan;
-  plan.route = CommandRoute::kAny;
-  plan.writes = false;
-  return plan;
-}
-// The node knows it of the connection that the client's caching is on.
-constexpr CommandPlan of_connection() {
-  CommandPlan plan = any();
-  plan.in_multi = false;
-  return plan;
-}
-// On a connection of its own: behind what makes it busy a node would not read it.
-constexpr CommandPlan to_who_is_busy() {
-  CommandPlan plan = all(Merge::kAnyOk, false);
-  plan.waits = true;
-  plan.alone = false;
-  return plan;
-}
-constexpr CommandPlan channel() {
-  CommandPlan plan;
-  plan.route = CommandRoute::kChannel;
-  plan.key = 1;
-  return plan;
-}
-constexpr CommandPlan scan() {
-  CommandPlan plan;
-  plan.route = CommandRoute::kScan;
-  plan.merge = Merge::kScan;
-  plan.writes = false;
-  plan.in_multi = false;
-  return plan;
-}
+constexpr CommandPlan kAnyNode{.route = CommandRoute::kAny, .writes = false};
+constexpr CommandPlan kOfChannel{.route = CommandRoute::kChannel, .key = 1};
+constexpr CommandPlan kScans{
+    .route = CommandRoute::kScan, .merge = Merge::kScan, .writes = false, .in_multi = false};
+// A busy node would not read it behind what makes it busy, so it has a connection of its own.
+constexpr CommandPlan kKills{.route = CommandRoute::kAll,
+                             .merge = Merge::kAnyOk,
+                             .waits = true,
+                             .urgent = true,
+                             .writes = false,
+                             .in_multi = false};
+constexpr CommandPlan kSaves{.route = CommandRoute::kAll,
+                             .merge = Merge::kOk,
+                             .alone = true,
+                             .waits = true,
+                             .writes = false};
 
 constexpr Row kRows[] = {
     {"mget", split(Merge::kGather, false)},
@@ -91,10 +66,14 @@ constexpr Row kRows[] = {
     {"randomkey", all(Merge::kRandom, false)},
     {"flushall", every_slot(Merge::kOk, true)},
     {"flushdb", every_slot(Merge::kOk, true)},
-    {"scan", scan()},
+    {"swapdb", all(Merge::kFirst, true)},
+    {"bgsave", all(Merge::kFirst, true)},
+    {"bgrewriteaof", all(Merge::kFirst, true)},
+    {"save", kSaves},
+    {"scan", kScans},
     {"info", own(here::info)},
-    {"script|kill", to_who_is_busy()},
-    {"function|kill", to_who_is_busy()},
+    {"script|kill", kKills},
+    {"function|kill", kKills},
     {"script|load", all(Merge::kFirst, false)},
     {"script|exists", all(Merge::kAllTrue, false)},
     {"script|flush", all(Merge::kOk, false)},
@@ -102,34 +81,35 @@ constexpr Row kRows[] = {
     {"function|delete", all(Merge::kOk, true)},
     {"function|flush", all(Merge::kOk, true)},
     {"function|restore", all(Merge::kOk, true)},
-    {"function|list", any()},
-    {"function|dump", any()},
-    {"function|stats", any()},
+    {"function|list", kAnyNode},
+    {"function|dump", kAnyNode},
+    {"function|stats", kAnyNode},
     {"feed|create", all(Merge::kOk, true)},
     {"feed|drop", all(Merge::kSum, true)},
     {"feed|list", all(Merge::kConcat, false)},
-    {"publish", channel()},
-    {"spublish", channel()},
+    {"publish", kOfChannel},
+    {"spublish", kOfChannel},
     {"pubsub|channels", all(Merge::kUnion, false)},
     {"pubsub|shardchannels", all(Merge::kUnion, false)},
     {"pubsub|numsub", all(Merge::kSums, false)},
     {"pubsub|shardnumsub", all(Merge::kSums, false)},
     {"pubsub|numpat", all(Merge::kSum, false)},
 
-    {"wal|list", any()},
+    {"wal|list", kAnyNode},
     {"wal|create", own(here::ask_coordinator)},
     {"wal|drop", own(here::ask_coordinator)},
-    {"volume|list", any()},
+    {"volume|list", kAnyNode},
     {"volume|create", own(here::ask_coordinator)},
     {"volume|resize", own(here::ask_coordinator)},
     {"volume|drop", own(here::ask_coordinator)},
 
-    {"lolwut", any()},
-    {"atomic", any()},
-    {"lastsave", any()},
-    {"module|list", any()},
-    {"acl|getuser", any()},
-    {"acl|dryrun", any()},
+    {"pfselftest", kAnyNode},
+    {"lolwut", kAnyNode},
+    {"atomic", kAnyNode},
+    {"lastsave", kAnyNode},
+    {"module|list", kAnyNode},
+    {"acl|getuser", kAnyNode},
+    {"acl|dryrun", kAnyNode},
     {"acl|users", all(Merge::kUnion, false)},
     {"acl|list", all(Merge::kUnion, false)},
     {"acl|log", all(Merge::kConcat, false)},
@@ -137,30 +117,29 @@ constexpr Row kRows[] = {
     {"memory|doctor", all(Merge::kTexts, false)},
     {"memory|malloc-stats", all(Merge::kTexts, false)},
     {"memory|purge", all(Merge::kOk, false)},
+    {"slowlog|get", all(Merge::kConcat, false)},
+    {"slowlog|traces", all(Merge::kConcat, false)},
+    {"slowlog|len", all(Merge::kSum, false)},
+    {"slowlog|reset", all(Merge::kOk, false)},
     {"latency|latest", all(Merge::kConcat, false)},
     {"latency|history", all(Merge::kConcat, false)},
     {"latency|reset", all(Merge::kSum, false)},
     {"latency|doctor", all(Merge::kTexts, false)},
     {"latency|graph", all(Merge::kTexts, false)},
 
-    {"quit", own(here::quit, true)},
-    {"reset", own(here::reset, true)},
+    {"quit", own(nullptr, true)},
+    {"reset", own(nullptr, true)},
     {"select", own(here::select, true)},
-    {"auth", own(here::auth, true)},
+    {"auth", own(nullptr, true)},
     {"hello", own(here::hello, true)},
     {"readonly", own(here::nothing)},
     {"readwrite", own(here::nothing)},
-    {"role", own(here::role)},
+    {"role", own_or_queued(here::role)},
     {"client|tracking", own(here::client_tracking, true)},
-    {"client|getredir", own(here::client_getredir)},
-    {"client|trackinginfo", of_connection()},
-    {"client|caching", own(here::client_caching)},
     {"config|set", own(here::config_set)},
     {"config|resetstat", own(here::config_resetstat)},
-    {"slowlog|get", own(here::empty_list)},
-    {"slowlog|len", own(here::zero)},
-    {"slowlog|reset", own(here::nothing)},
-    {"latency|histogram", own(here::latency_histogram)},
+    {"client|pause", own(here::pause, true)},
+    {"client|unpause", own(here::unpause, true)},
     {"monitor", own(here::monitor, true)},
     {"cluster|info", own(here::cluster_info)},
     {"cluster|slots", own(here::cluster_slots)},
@@ -170,23 +149,19 @@ constexpr Row kRows[] = {
     {"cluster|myid", own(here::cluster_myid)},
     {"cluster|countkeysinslot", own(here::cluster_of_slot)},
     {"cluster|getkeysinslot", own(here::cluster_of_slot)},
-    {"multi", own(here::multi)},
     {"exec", own(here::exec)},
-    {"discard", own(here::discard, true)},
+    {"discard", own(nullptr, true)},
     {"watch", own(here::watch, true)},
-    {"unwatch", own(here::unwatch, true)},
+    {"unwatch", own_or_queued(here::unwatch, true)},
     {"subscribe", own(here::subscribe, true)},
     {"psubscribe", own(here::subscribe, true)},
     {"ssubscribe", own(here::subscribe, true)},
     {"unsubscribe", own(here::unsubscribe, true)},
     {"punsubscribe", own(here::unsubscribe, true)},
     {"sunsubscribe", own(here::unsubscribe, true)},
-    {"wait", own(here::wait, true)},
-    {"waitaof", own(here::wait, true)},
+    {"wait", own_or_queued(here::wait, true)},
+    {"waitaof", own_or_queued(here::wait, true)},
 };
-
-// These need several databases, which a cluster does not have.
-constexpr std::string_view kOfDatabases[] = {"move", "swapdb"};
 
 CommandPlan plan_by_row(const Command& command) {
   CommandPlan plan;
@@ -208,9 +183,7 @@ CommandPlan plan_by_row(const Command& command) {
   }
   const bool keys = std::any_of(spec.keys.begin(), spec.keys.end(),
                                 [](const KeySpec& key) { return key.has_keys(); });
-  const bool never = std::find(std::begin(kOfDatabases), std::end(kOfDatabases), spec.name) !=
-                     std::end(kOfDatabases);
-  if (!keys || never) return plan;
+  if (!keys) return plan;
   const KeySpec& first = spec.keys[0];
   const bool one = first.find == KeySpec::kRange && first.first == first.last && first.first > 0 &&
                    first.first < 256 && !spec.keys[1].has_keys();
@@ -225,14 +198,11 @@ CommandPlan plan_by_row(const Command& command) {
 CommandPlan for_one_server(const Command& command, CommandPlan plan) {
   const std::string& name = command.full_name;
   if (command.spec.handler.on_caller != nullptr) return plan;
-  if (name.starts_with("cluster|") || name == "asking") return own(here::no_cluster);
-  if (name.starts_with("slowlog|")) return any();
-  if (plan.here == here::info || plan.here == here::unwatch) {
-    plan.in_multi = true;
-    plan.writes = false;
-  }
+  if (name.starts_with("cluster|") || name == "asking") return own_or_queued(here::no_cluster);
+  if (plan.here == here::info) return own_or_queued(here::info);
+  if (plan.urgent) plan.in_multi = true;
   const bool merged = plan.merge != Merge::kNone && !plan.waits;
-  if (merged || std::ranges::find(kOfDatabases, name) != std::end(kOfDatabases)) {
+  if (merged || plan.here == here::ask_coordinator) {
     return {.route = CommandRoute::kKeys, .alone = plan.alone, .writes = plan.writes};
   }
   return plan;

@@ -62,6 +62,7 @@ struct CommandPlan {
   uint8_t step = 1;         // kSplit: arguments a key has
   bool alone = false;       // nothing else of the session may be on its way
   bool waits = false;       // it may wait for others (BLPOP): on a connection of its own
+  bool urgent = false;      // a node that is busy or paused has to get it
   bool writes = true;       // sending it twice may do it twice
   bool in_multi = true;     // it may be queued
   bool every_slot = false;  // kAll: each slot is to be asked for once, wherever it is then
@@ -84,23 +85,17 @@ class CommandPlans {
 
 // Handlers of what is answered here (own_commands.cc, cluster_commands.cc, ...).
 namespace here {
-void quit(GatewaySession& session, CommandArgs args);
-void reset(GatewaySession& session, CommandArgs args);
 void select(GatewaySession& session, CommandArgs args);
-void auth(GatewaySession& session, CommandArgs args);
 void hello(GatewaySession& session, CommandArgs args);
 void nothing(GatewaySession& session, CommandArgs args);
 void config_set(GatewaySession& session, CommandArgs args);
 void role(GatewaySession& session, CommandArgs args);
 void client_tracking(GatewaySession& session, CommandArgs args);
-void client_caching(GatewaySession& session, CommandArgs args);
+void pause(GatewaySession& session, CommandArgs args);
+void unpause(GatewaySession& session, CommandArgs args);
 void monitor(GatewaySession& session, CommandArgs args);
-void latency_histogram(GatewaySession& session, CommandArgs args);
 void no_cluster(GatewaySession& session, CommandArgs args);
-void client_getredir(GatewaySession& session, CommandArgs args);
 void config_resetstat(GatewaySession& session, CommandArgs args);
-void empty_list(GatewaySession& session, CommandArgs args);
-void zero(GatewaySession& session, CommandArgs args);
 void cluster_info(GatewaySession& session, CommandArgs args);
 void cluster_slots(GatewaySession& session, CommandArgs args);
 void cluster_shards(GatewaySession& session, CommandArgs args);
@@ -108,9 +103,7 @@ void cluster_nodes(GatewaySession& session, CommandArgs args);
 void cluster_keyslot(GatewaySession& session, CommandArgs args);
 void cluster_myid(GatewaySession& session, CommandArgs args);
 void cluster_of_slot(GatewaySession& session, CommandArgs args);
-void multi(GatewaySession& session, CommandArgs args);
 void exec(GatewaySession& session, CommandArgs args);
-void discard(GatewaySession& session, CommandArgs args);
 void watch(GatewaySession& session, CommandArgs args);
 void unwatch(GatewaySession& session, CommandArgs args);
 void subscribe(GatewaySession& session, CommandArgs args);

@@ -17,17 +17,16 @@ Gateway::Gateway(Reactor& reactor, Net& net, Random& random, Options& options, G
       hooks_(std::move(hooks)),
       context_(reactor, net),
       start_wall_ms_(reactor.clock().wall_ms()),
-      clients_(reactor, net, options,
-               {.name = "gateway",
-                .commands = commands_,
-                .open_to_all = [this] { return open_to_all(); },
-                .is_user = [](std::string_view) { return true; },  // the nodes know them
-                .make =
-                    [this](uint64_t id, std::unique_ptr<Conn> conn) {
-                      auto session = std::make_unique<GatewaySession>(*this, id, std::move(conn));
-                      session->authenticated = open_to_all();
-                      return session;
-                    }}) {
+      front_(reactor, net, options,
+             {.name = "gateway",
+              .commands = commands_,
+              .make =
+                  [this](uint64_t id, std::unique_ptr<Conn> conn) {
+                    return std::make_unique<GatewaySession>(*this, id, std::move(conn));
+                  },
+              .hash_seed = random.next(),
+              .users_elsewhere = true}),
+      password_(options.resp_password) {
   const uint64_t number = random.next();  // as the log of a node shows it
   run_id_ = (hex16(number) + hex16(random.next()) + hex16(random.next())).substr(0, 40);
   const std::string gateway = std::to_string(number);
@@ -40,9 +39,7 @@ Gateway::Gateway(Reactor& reactor, Net& net, Random& random, Options& options, G
   context_.silence_ns = std::max<int64_t>(1000, options_.cluster_failure_timeout_ms) * 1'000'000;
   context_.on_trouble = [this](const std::string& address) { trouble(address); };
   context_.on_relief = [this](Backend&) { relief(); };
-  reactor.add_turn_end([this, alive = alive_] {
-    if (*alive) turn_end();
-  });
+  reactor.add_turn_end(lifetime_.guard([this] { turn_end(); }));
   poller_ = std::make_unique<MapPoller>(
       context_, options_.gateway_seeds, options_.gateway_user, options_.gateway_password,
       [this](MapPoller::Learned map) { learned(std::move(map)); });
@@ -52,26 +49,22 @@ Gateway::Gateway(Reactor& reactor, Net& net, Random& random, Options& options, G
 }
 
 Gateway::~Gateway() {
-  *alive_ = false;
-  clients_.clear();
+  lifetime_.end();
+  clients().clear();
   poller_.reset();
   cut_nodes_.reset();
 }
 
 void Gateway::post(std::function<void()> task) {
-  context_.reactor.post([alive = alive_, task = std::move(task)] {
-    if (*alive) task();
-  });
+  context_.reactor.post(lifetime_.guard(std::move(task)));
 }
 
 void Gateway::run_after(int64_t ms, std::function<void()> task) {
-  context_.reactor.run_after(ms, [alive = alive_, task = std::move(task)] {
-    if (*alive) task();
-  });
+  context_.reactor.run_after(ms, lifetime_.guard(std::move(task)));
 }
 
 Status Gateway::listen(const Options& where) {
-  const Status listens = clients_.listen(where);
+  const Status listens = clients().listen(where);
   if (listens.ok()) poller_->start();
   return listens;
 }
@@ -83,7 +76,7 @@ bool Gateway::drained() const {
 }
 
 std::string Gateway::why_not_ready() {
-  if (clients_.stopping()) return "it stops";
+  if (clients().stopping()) return "it stops";
   if (topology_.primaries().empty()) return "it does not know yet which nodes there are";
   if (!topology_.complete()) return "some slots have no primary";
   for (GatewayNode* node : topology_.primaries()) {
@@ -115,19 +108,23 @@ void Gateway::turn_end() {
   // By index: what is written can fail, and so put something in here again.
   for (size_t i = 0; i < context_.unflushed.size(); ++i) context_.unflushed[i]->flush();
   context_.unflushed.clear();
-  for (size_t i = 0; i < clients_.to_flush.size(); ++i) clients_.to_flush[i]->flush();
-  clients_.to_flush.clear();
+  // A server that has a gateway within it shares the options, and may have changed this one.
+  if (password_ != options_.resp_password) {
+    password_ = options_.resp_password;
+    front_.apply_setting("resp.password");
+  }
+  front_.flush();
   for (const uint64_t id : std::exchange(to_clean_, {})) {
     if (GatewaySession* found = session(id)) found->old_links_.clear();
   }
-  clients_.free_closed({});
+  front_.free_closed();
 }
 
 void Gateway::every_100ms() {
   run_after(kTickMs, [this] { every_100ms(); });
-  const int64_t now_ms = clock().wall_ms();
   const int64_t now_ns = clock().mono_ns();
-  for (GatewaySession& session : sessions()) session.check(now_ms);
+  front_.every_100ms(clock().wall_ms());
+  for (GatewaySession& session : sessions()) session.check();
   // A check may close one, whose owner may make another.
   const std::vector<Backend*> backends(context_.backends.begin(), context_.backends.end());
   const int64_t late_ns = now_ns - std::exchange(ticked_ns_, now_ns) - kTickMs * 1'000'000;
@@ -138,7 +135,6 @@ void Gateway::every_100ms() {
   retire_nodes(now_ns);
   // Coordinators tell of nodes that compute; else nobody knows a cut from a long command.
   if (map_is_told_ && !topology_.unsharded) cut_nodes_->look(now_ns);
-  clients_.stats.sample(now_ns, context_.stats.commands);
 }
 
 // --- nodes ---
@@ -174,11 +170,7 @@ SlotId Gateway::any_slot() const {
 // Shards whose node is not known count too: what asks all has to wait for them.
 std::vector<SlotId> Gateway::slots_of_all() const {
   std::vector<SlotId> slots;
-  std::vector<const GatewayNode*> seen;
-  for (const GatewayNode* node : topology_.primaries()) {
-    slots.push_back(node->first_slot);
-    seen.push_back(node);
-  }
+  for (const GatewayNode* node : topology_.primaries()) slots.push_back(node->first_slot);
   for (const ClusterShard& shard : topology_.map().shards) {
     if (shard.slots.empty()) continue;
     if (topology_.owner(shard.slots[0].first) == nullptr) slots.push_back(shard.slots[0].first);
@@ -255,10 +247,7 @@ void Gateway::map_changed(uint64_t generation_before) {
   log_info("slots are served by others now",
            {{"nodes", topology_.primaries().size()}, {"all_slots", topology_.complete()}});
   for (GatewaySession& session : sessions()) session.topology_changed();
-  if (!retrying_.empty() && !retry_posted_) {
-    retry_posted_ = true;
-    post([this] { retry_all(); });
-  }
+  if (!retrying_.empty()) retry_soon();
 }
 
 void Gateway::moved(SlotId slot, std::string_view address) {
@@ -283,12 +272,16 @@ void Gateway::retry_later(GatewaySession& session) {
     session.in_retry_list = true;
     retrying_.push_back(session.id());
   }
-  if (session.retry_at_once() && !retry_posted_) {
-    retry_posted_ = true;
-    post([this] { retry_all(); });
-  }
-  if (retry_timer_set_) return;
-  retry_timer_set_ = true;
+  if (session.retry_at_once()) retry_soon();
+  retry_in_a_while();
+}
+
+void Gateway::retry_soon() {
+  if (!std::exchange(retry_posted_, true)) post([this] { retry_all(); });
+}
+
+void Gateway::retry_in_a_while() {
+  if (std::exchange(retry_timer_set_, true)) return;
   run_after(kRetryMs, [this] {
     retry_timer_set_ = false;
     retry_all();
@@ -308,12 +301,7 @@ void Gateway::retry_all() {
       retrying_.push_back(id);
     }
   }
-  if (retrying_.empty() || retry_timer_set_) return;
-  retry_timer_set_ = true;
-  run_after(kRetryMs, [this] {
-    retry_timer_set_ = false;
-    retry_all();
-  });
+  if (!retrying_.empty()) retry_in_a_while();
 }
 
 std::string Gateway::merge(const GatewaySession& session, Merge how, const Call& whole,

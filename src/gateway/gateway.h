@@ -19,14 +19,13 @@
 #include <string>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "base/net.h"
 #include "base/options.h"
 #include "base/process.h"
 #include "base/random.h"
 #include "base/reactor.h"
-#include "front/call_stats.h"
-#include "front/clients.h"
-#include "front/command_table.h"
+#include "front/front.h"
 #include "gateway/backend.h"
 #include "gateway/command_plan.h"
 #include "gateway/cut_nodes.h"
@@ -59,9 +58,9 @@ class Gateway {
   // Opens the listeners of these options; the first failure is returned with its address.
   Status listen(const Options& where);
   Status listen() { return listen(options_); }
-  std::vector<Address> addresses() const { return clients_.addresses(); }
+  std::vector<Address> addresses() const { return front_.clients().addresses(); }
   // Stops accepting and reading; what is on its way is still answered.
-  void stop_serving() { clients_.stop(); }
+  void stop_serving() { front_.clients().stop(); }
   // Nothing is on its way any more.
   bool drained() const;
 
@@ -80,18 +79,18 @@ class Gateway {
   // --- for sessions ---
   Topology& topology() { return topology_; }
   BackendContext& context() { return context_; }
-  CallStats& calls() { return calls_; }
+  Front& front() { return front_; }
+  CallStats& calls() { return front_.stats().calls; }
   Clock& clock() { return context_.reactor.clock(); }
   Options& options() { return options_; }
   const GatewayHooks& hooks() const { return hooks_; }
   Random& random() { return random_; }
   const CommandTable& commands() const { return commands_; }
   const CommandPlans& plans() const { return plans_; }
-  bool open_to_all() const { return options_.resp_password.empty(); }
   int64_t start_wall_ms() const { return start_wall_ms_; }
   const std::string& run_id() const { return run_id_; }
-  Clients& clients() { return clients_; }
-  auto sessions() const { return clients_.all_as<GatewaySession>(); }
+  Clients& clients() { return front_.clients(); }
+  auto sessions() const { return front_.clients().all_as<GatewaySession>(); }
   // Buffers that one command at a time uses.
   std::vector<std::string_view>& args() { return args_; }
   std::vector<FoundKey>& found_keys() { return found_keys_; }
@@ -127,14 +126,13 @@ class Gateway {
   void post(std::function<void()> task);
   void run_after(int64_t ms, std::function<void()> task);
   GatewaySession* session(uint64_t id) const {
-    return static_cast<GatewaySession*>(clients_.find(id));
+    return static_cast<GatewaySession*>(front_.clients().find(id));
   }
 
   // The text of INFO; `answers`: those of the nodes to INFO, if they were asked.
   std::string info_text(const std::vector<std::string>& sections,
                         std::span<const std::string_view> answers);
-  void reset_stats();
-  double ops_per_second() const { return clients_.stats.ops_per_second; }
+  double ops_per_second() const { return front_.clients().stats.ops_per_second; }
 
  private:
   static constexpr int64_t kTickMs = 100;
@@ -152,6 +150,8 @@ class Gateway {
   void retire_nodes(int64_t now_ns);
   int64_t retired_ns() const { return map_is_told_ ? kRetiredToldNs : kRetiredNs; }
   void relief();
+  void retry_soon();
+  void retry_in_a_while();
 
   Options& options_;
   Random& random_;
@@ -159,7 +159,6 @@ class Gateway {
   BackendContext context_;
   const CommandTable& commands_ = all_commands();
   CommandPlans plans_{commands_};
-  CallStats calls_{commands_};
   Topology topology_;
   std::unique_ptr<MapPoller> poller_;
   bool map_is_told_ = false;
@@ -172,14 +171,15 @@ class Gateway {
   std::string scratch_;
   std::string tag_head_, tag_scratch_;
 
-  Clients clients_;
+  Front front_;
+  std::string password_;  // of the user "default", as the front knows it
   std::vector<uint64_t> to_clean_;
   std::vector<uint64_t> retrying_;
   std::vector<uint64_t> throttled_;
   bool retry_timer_set_ = false;
   bool retry_posted_ = false;
   std::map<std::string, int64_t> last_report_ns_;  // of a node that made trouble
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 
   int64_t ticked_ns_ = 0;
   std::unique_ptr<CutNodes> cut_nodes_;

@@ -92,7 +92,7 @@ std::string Gateway::info_text(const std::vector<std::string>& sections,
     return info_wanted(name, in_default, true, asked);
   };
   if (wants("server")) {
-    server_section({.clients = clients_,
+    server_section({.clients = clients(),
                     .process = hooks_.process,
                     .run_id = run_id_,
                     .start_wall_ms = start_wall_ms_,
@@ -116,9 +116,9 @@ std::string Gateway::info_text(const std::vector<std::string>& sections,
       counts.add_buffers(session);
       counts.blocked += session.wants_idle_ && !session.idle() ? 1 : 0;
       counts.listening += session.subscribed() ? 1 : 0;
-      counts.tracking += session.tracking() ? 1 : 0;
+      counts.tracking += session.tracking != nullptr ? 1 : 0;
     }
-    clients_section(clients_, counts, text);
+    clients_section(clients(), counts, text);
   }
   if (wants("memory")) {
     text.section("Memory");
@@ -135,7 +135,7 @@ std::string Gateway::info_text(const std::vector<std::string>& sections,
     text.number("aof_rewrite_in_progress", 0);
   }
   if (wants("stats")) {
-    stats_section(clients_, calls_, {.commands = stats.commands}, text);
+    stats_section(clients(), calls(), {.commands = front_.stats().commands_processed}, text);
   }
   if (wants("replication")) {
     text.section("Replication");
@@ -146,9 +146,9 @@ std::string Gateway::info_text(const std::vector<std::string>& sections,
     cpu_section(hooks_.process_usage ? hooks_.process_usage() : ProcessUsage{}, text);
   }
   if (info_wanted("modules", true, false, asked)) modules_section(text);
-  if (wants("commandstats", false)) commandstats_section(commands_, calls_, text);
-  if (wants("errorstats")) errorstats_section(calls_, text);
-  if (wants("latencystats", false)) latencystats_section(commands_, calls_, text);
+  if (wants("commandstats", false)) commandstats_section(commands_, calls(), text);
+  if (wants("errorstats")) errorstats_section(calls(), text);
+  if (wants("latencystats", false)) latencystats_section(commands_, calls(), text);
   if (wants("gateway")) {
     text.section("Gateway");
     text.number("gateway_map_revision", topology_.map().revision);
@@ -210,12 +210,6 @@ void Gateway::add_metrics(MetricsText* text) {
   text->add("redis_up", 1);
   text->add("redis_start_time_seconds", double(start_wall_ms_) / 1e3);
   text->add("redis_memory_used_bytes", double(hooks_.memory_used ? hooks_.memory_used() : 0));
-}
-
-void Gateway::reset_stats() {
-  context_.stats = {};
-  calls_ = CallStats(commands_);
-  clients_.stats = {};
 }
 
 namespace here {

@@ -1,72 +1,14 @@
-// What a gateway answers in its own way: the connection, its user, a few settings. What is the same
-// at a server has one handler for both (Caller).
+// What a gateway answers in its own way, or has to add to the handler that it shares with servers.
 #include <algorithm>
 
 #include "base/log.h"
 #include "base/option_table.h"
 #include "base/redis_settings.h"
-#include "front/caller.h"
-#include "front/client_line.h"
 #include "front/errors.h"
-#include "front/hello.h"
 #include "gateway/gateway.h"
-#include "resp/commands/latency.h"
-#include "store/key.h"
 #include "store/object.h"
 
-namespace holdfast {
-namespace {
-
-bool is(std::string_view arg, std::string_view word) { return equals_ignoring_case(arg, word); }
-
-// Runs code that servers use too; what it replies is the client's answer.
-void as_caller(GatewaySession& session, CommandArgs args, const std::function<void(Caller&)>& run) {
-  session.answer([&](ReplyWriter& reply) {
-    Caller c(session, *session.last_command, args, reply, session.gateway().clock().wall_ms());
-    run(c);
-  });
-}
-
-}  // namespace
-
-ClientFacts GatewaySession::facts() const {
-  ClientFacts facts = facts_of_any(*this);
-  const std::pair<bool, char> flags[] = {{monitors_, 'O'},
-                                         {transaction.open, 'x'},
-                                         {subscribed(), 'P'},
-                                         {waits_for_others() && !subscribed() && !monitors_, 'b'},
-                                         {tracking(), 't'},
-                                         {closing(), 'c'},
-                                         {conn().peer().is_unix(), 'U'},
-                                         {settings.no_evict, 'e'},
-                                         {settings.no_touch, 'T'}};
-  for (const auto& [is_set, flag] : flags) {
-    if (is_set) facts.flags.push_back(flag);
-  }
-  if (facts.flags.empty()) facts.flags = "N";
-  facts.db = database_;
-  facts.redirect = tracking() ? 0 : -1;
-  facts.user = has_own_user() ? std::string_view(user_) : "default";
-  facts.channels = subscription_count(0);
-  facts.patterns = subscription_count(1);
-  facts.shard_channels = subscription_count(2);
-  if (transaction.open) facts.queued = transaction.count;
-  facts.queued_bytes = transaction.bytes.size();
-  facts.memory = sizeof *this + query_buffer_capacity() + output.allocated_bytes();
-  return facts;
-}
-
-namespace here {
-
-void quit(GatewaySession& session, CommandArgs) {
-  session.answer_ok();
-  session.close_after_reply();
-}
-
-void reset(GatewaySession& session, CommandArgs) {
-  session.reset();
-  session.answer([](ReplyWriter& reply) { reply.simple("RESET"); });
-}
+namespace holdfast::here {
 
 void select(GatewaySession& session, CommandArgs args) {
   int64_t db;
@@ -78,34 +20,32 @@ void select(GatewaySession& session, CommandArgs args) {
   session.select(static_cast<int>(db));
 }
 
-void auth(GatewaySession& session, CommandArgs args) {
-  if (args.size() > 3) return session.answer_error(errors::kSyntax);
-  if (args.size() == 2 && session.gateway().open_to_all())
-    return session.answer_error(errors::kNoPassword);
-  if (session.log_in(args.size() == 3 ? args[1] : "default", args.back())) session.answer_ok();
-}
-
 void hello(GatewaySession& session, CommandArgs args) {
-  Hello wanted;
-  bool parsed = false;
-  as_caller(session, args, [&](Caller& c) { parsed = parse_hello(c, &wanted); });
-  if (!parsed || (wanted.user && !session.log_in(*wanted.user, wanted.password))) return;
-  if (!session.authenticated) return session.answer_error(errors::kHelloNeedsAuth);
-  if (wanted.name) session.settings.name = *wanted.name;
-  if (wanted.protocol != 0) session.set_protocol(static_cast<int>(wanted.protocol));
-  as_caller(session, args, [](Caller& c) { reply_greeting(c, "standalone", "master"); });
+  const int before = session.protocol();
+  session.run_here(args);
+  if (session.protocol() != before) session.drop_own_links();
 }
 
 void monitor(GatewaySession& session, CommandArgs args) {
-  if (session.permitted(*session.last_command, args)) session.start_monitor();
+  if (!session.permitted(*session.last_command, args) || !session.apply_here(args)) return;
+  session.confirm_when_listening();
 }
 
-void latency_histogram(GatewaySession& session, CommandArgs args) {
-  as_caller(session, args,
-            [&](Caller& c) { reply_latency_histograms(c, session.gateway().calls()); });
+// The primaries pause, which holds for everybody. The gateway pauses too, or its clients' writes
+// would wait on connections that they share with others' reads.
+void pause(GatewaySession& session, CommandArgs args) {
+  if (!session.permitted(*session.last_command, args) || !session.apply_here(args)) return;
+  session.forward_to_all(session.raw(), {.merge = Merge::kOk, .writes = false}, false);
 }
 
-// Nothing is to be done: reads always go to primaries, and there is no slow log here.
+// Paused nodes would not answer whether the user may do this. They check it when they get it.
+void unpause(GatewaySession& session, CommandArgs args) {
+  session.apply_here(args);
+  constexpr CommandPlan kPlan{.merge = Merge::kOk, .waits = true, .urgent = true, .writes = false};
+  session.forward_to_all(session.raw(), kPlan, false);
+}
+
+// Reads always go to primaries.
 void nothing(GatewaySession& session, CommandArgs) { session.answer_ok(); }
 
 void role(GatewaySession& session, CommandArgs) {
@@ -118,39 +58,16 @@ void role(GatewaySession& session, CommandArgs) {
 }
 
 void client_tracking(GatewaySession& session, CommandArgs args) {
-  if (is(args[2], "off")) {
-    session.stop_tracking();
-    return session.answer_ok();
-  }
-  if (!is(args[2], "on")) return session.answer_error(errors::kSyntax);
   bool redirects = false;
-  Caching opts = Caching::kUnsaid;
   for (size_t i = 3; i < args.size(); ++i) {
-    if (is(args[i], "redirect")) redirects = true;
-    if (is(args[i], "optin")) opts = Caching::kYes;
-    if (is(args[i], "optout")) opts = Caching::kNo;
-    if (is(args[i], "prefix")) ++i;
+    redirects = redirects || equals_ignoring_case(args[i], "redirect");
+    if (equals_ignoring_case(args[i], "prefix")) ++i;
   }
-  if (session.protocol() != 3 || redirects) {
+  if (equals_ignoring_case(args[2], "on") && (session.protocol() != 3 || redirects)) {
     return session.answer_error(
         "ERR CLIENT TRACKING through a gateway needs RESP3 (HELLO 3), without REDIRECT");
   }
-  session.start_tracking(opts);
-}
-
-// The word travels with the next command, to whichever node that goes. If it is wrong, a node says
-// why.
-void client_caching(GatewaySession& session, CommandArgs args) {
-  const bool yes = is(args[2], "yes");
-  if ((yes || is(args[2], "no")) && session.set_caching(yes ? Caching::kYes : Caching::kNo)) {
-    return session.answer_ok();
-  }
-  session.forward(session.take_call(), session.gateway().any_slot(), session.raw(),
-                  {.writes = false});
-}
-
-void client_getredir(GatewaySession& session, CommandArgs) {
-  session.answer([&](ReplyWriter& reply) { reply.integer(session.tracking() ? 0 : -1); });
+  session.change_tracking(args);
 }
 
 // Of a gateway of its own all that may change while it runs; within a server only what is the
@@ -193,22 +110,13 @@ void config_set(GatewaySession& session, CommandArgs args) {
   session.answer_ok();
 }
 
-void config_resetstat(GatewaySession& session, CommandArgs) {
-  session.gateway().reset_stats();
-  session.answer_ok();
-}
-
-void empty_list(GatewaySession& session, CommandArgs) {
-  session.answer([](ReplyWriter& reply) { reply.array(0); });
+void config_resetstat(GatewaySession& session, CommandArgs args) {
+  session.gateway().context().stats = {};
+  session.run_here(args);
 }
 
 void ask_coordinator(GatewaySession& session, CommandArgs) {
   session.answer_error(errors::ask_coordinator(session.gateway().options()));
 }
 
-void zero(GatewaySession& session, CommandArgs) {
-  session.answer([](ReplyWriter& reply) { reply.integer(0); });
-}
-
-}  // namespace here
-}  // namespace holdfast
+}  // namespace holdfast::here

@@ -14,7 +14,7 @@
 namespace holdfast {
 
 GatewaySession::GatewaySession(Gateway& gateway, uint64_t id, std::unique_ptr<Conn> conn)
-    : ClientConn(gateway.clients(), id, std::move(conn)), gateway_(gateway) {}
+    : FrontClient(gateway.front(), gateway.clients(), id, std::move(conn)), gateway_(gateway) {}
 
 GatewaySession::~GatewaySession() { free_calls(); }
 
@@ -35,11 +35,13 @@ void GatewaySession::free_calls() {
   }
 }
 
-void GatewaySession::set_protocol(int protocol) {
-  if (protocol == reply.protocol()) return;
-  reply.set_protocol(protocol);
-  aside_writer_.set_protocol(protocol);
-  drop_own_links();
+ClientFacts GatewaySession::facts() const {
+  ClientFacts facts = common_facts(waits_for_others() && !subscribed() && !monitor, false);
+  if (has_own_user()) facts.user = user_;
+  if (in_multi) facts.queued = transaction_.count;
+  facts.queued_bytes = transaction_.bytes.size();
+  facts.memory = sizeof *this + query_buffer_capacity() + output.allocated_bytes();
+  return facts;
 }
 
 void GatewaySession::answer_error(std::string_view text) {
@@ -51,24 +53,41 @@ void GatewaySession::answer_ok() {
   answer([](ReplyWriter& to) { to.ok(); });
 }
 
-void GatewaySession::run_here(const Command& command, CommandArgs args) {
-  answer([&](ReplyWriter& to) {
+void GatewaySession::run_here(CommandArgs args) {
+  const Command& command = *last_command;
+  CallStats& calls = gateway_.calls();
+  const auto run = [&](ReplyWriter& to) {
+    const uint64_t errors_before = to.error_count();
     Caller caller(*this, command, args, to, gateway_.clock().wall_ms());
     command.spec.handler.on_caller(caller);
-  });
-  gateway_.calls().ran(command, 0);
+    if (to.error_count() == errors_before) return;
+    ++calls.of(command).failed;
+    calls.count_error(to.last_error_code());
+  };
+  answer(run, &command);
+  if (question_ == nullptr) calls.ran(command, 0);
+}
+
+bool GatewaySession::apply_here(CommandArgs args) {
+  Caller caller(*this, *last_command, args, aside_writer_, gateway_.clock().wall_ms());
+  last_command->spec.handler.on_caller(caller);
+  std::string said;
+  aside_.copy_to(&said);
+  aside_.clear();
+  if (said.starts_with('-')) answer_error(error_in(said));
+  return !said.starts_with('-');
 }
 
 // --- input ---
 
 bool GatewaySession::waits_for_others() const {
   const bool waits = !idle() && last_command != nullptr && last_command->has(kBlocking);
-  return waits || subscribed() || subscribing_ || monitors_;
+  return waits || subscribed() || subscribing_ || monitor;
 }
 
 size_t GatewaySession::process(std::string_view input) {
   const size_t used = run_requests(input);
-  if (transaction.unanswered > 0) answer_queued();
+  if (transaction_.unanswered > 0) answer_queued();
   return used;
 }
 
@@ -82,7 +101,7 @@ size_t GatewaySession::run_requests(std::string_view input) {
   while (may_run()) {
     args.clear();
     size_t at = used;
-    const ParserLimits limits{options.resp_max_bulk_bytes, authenticated};
+    const ParserLimits limits{options.resp_max_bulk_bytes, !front.access().needs_auth(*this)};
     switch (parser_.parse(input, &at, &args, limits)) {
       case RequestParser::Outcome::kIncomplete:
         return at;
@@ -103,7 +122,8 @@ size_t GatewaySession::run_requests(std::string_view input) {
       parser_.reset();
       return used;
     }
-    end_command();
+    if (!verdicts_.empty()) verdicts_.clear();
+    end_command(last_command);
     used = at;
     if (in_flight_ >= kMaxInFlight) wants_idle_ = true;
   }
@@ -124,9 +144,11 @@ Call& GatewaySession::take_call() {
   call->sink = this;
   call->sequence = next_sequence_++;
   call->started_ns = call->sent_ns = now_ns_;
-  call->silent = settings.reply_mode != ReplyMode::kOn;
+  call->silent = !wants_reply();
   call->command = last_command;
-  call->caching = caching_;
+  if (tracking != nullptr && tracking->caching) {
+    call->caching = tracking->opt_in ? Caching::kYes : Caching::kNo;
+  }
   call->next_number = next_number_;
   return *call;
 }
@@ -329,9 +351,8 @@ void GatewaySession::check_answers(uint64_t of_this) {
   check_piled_up(all - std::min(all, of_this));  // it may be merged into less, or sent
 }
 
-void GatewaySession::check(int64_t now_ms) {
+void GatewaySession::check() {
   if (confirmation_ == nullptr) listen_everywhere();
-  check_limits(now_ms);
 }
 
 }  // namespace holdfast

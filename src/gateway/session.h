@@ -25,7 +25,7 @@
 #include <string_view>
 #include <vector>
 
-#include "front/client_conn.h"
+#include "front/front_client.h"
 #include "gateway/backend.h"
 #include "gateway/command_plan.h"
 #include "gateway/subscriber.h"
@@ -35,10 +35,12 @@ namespace holdfast {
 
 class Gateway;
 
+inline constexpr std::string_view kSeveralSlots =
+    "CROSSSLOT Keys in request don't hash to the same slot. A cluster runs a transaction on one "
+    "slot: give its keys a common hash tag, as in {user1}:a and {user1}:b";
+
 // What is queued between MULTI and EXEC. It goes to its node as a whole, when EXEC comes.
 struct GatewayTransaction {
-  bool open = false;
-  bool spoiled = false;
   bool writes = false;
   int slot = -1;  // of its keys; -1: none yet
   uint32_t count = 0;
@@ -49,30 +51,32 @@ struct GatewayTransaction {
   std::string bytes;
 };
 
-class GatewaySession final : public ClientConn, public ReplySink {
+class GatewaySession final : public FrontClient, public ReplySink {
  public:
   GatewaySession(Gateway& gateway, uint64_t id, std::unique_ptr<Conn> conn);
   ~GatewaySession() override;
 
+  ClientFacts facts() const override;
+  void refuse(const Command* command, std::string_view reason) override;
+  bool log_in(Caller& call, std::string_view name, std::string_view password) override;
+  void discard_transaction() override;
+  void reset() override;
+  void pause_ended() override { end_throttle(); }
+  Greeting greeting() const override { return {}; }
+
   // --- for the handlers of what is answered here ---
   Gateway& gateway() { return gateway_; }
   int protocol() const { return reply.protocol(); }
-  void set_protocol(int protocol);
-  // Adds an answer of the gateway's own: `write` is given a ReplyWriter.
+  // Adds an answer of the gateway's own: `write` is given a ReplyWriter. `ran`: see wants_reply().
   template <typename Write>
-  void answer(Write&& write);
+  void answer(Write&& write, const Command* ran = nullptr);
   void answer_error(std::string_view text);
   void answer_ok();
-  // What needs no data and no node.
-  void run_here(const Command& command, CommandArgs args);
+  // Runs the handler that servers have for the current command, which needs no data.
+  void run_here(CommandArgs args);
+  // Runs it for its effect alone. False: it has failed, and its error is the answer.
+  bool apply_here(CommandArgs args);
   bool idle() const { return in_flight_ == 0 && waiting_.empty(); }
-
-  bool authenticated = false;
-  GatewayTransaction transaction;
-  ClientFacts facts() const override;
-  ClientClass client_class() const override {
-    return subscribed() ? ClientClass::kPubSub : ClientClass::kNormal;
-  }
 
   // To the node of the slot. The answer is the client's. `call` may be prepared (take_call()).
   void forward(Call& call, SlotId slot, std::string_view bytes, const CommandPlan& plan);
@@ -88,41 +92,27 @@ class GatewaySession final : public ClientConn, public ReplySink {
   const std::string* consult(const std::string& question, const CallState& how);
   // True if the nodes let this client run the command. Otherwise it is refused, or will run again.
   bool permitted(const Command& command, CommandArgs args);
-  // True if the password is right. Otherwise the command is refused, or will run again.
-  bool log_in(std::string_view user, std::string_view password);
   void select(int database);
-  // `opts`: the word that CLIENT CACHING takes in this mode.
-  void start_tracking(Caching opts);
-  // False: that word does not fit the mode of tracking.
-  bool set_caching(Caching word);
-  void start_monitor();
-  void reset();
+  void change_tracking(CommandArgs args);
+  // Answers OK when every primary has answered the greeting of the connection that carries its
+  // invalidations or its lines of MONITOR, so that no later write goes untold.
+  void confirm_when_listening();
   // For a connection of this client's own, as its user.
   BackendOptions link_options(int protocol) const;
-  bool has_own_user() const { return !user_.empty(); }
-  void stop_tracking();
-  bool tracking() const { return !tracking_.empty(); }
-  void set_watching(std::string_view key);
-  void end_watching();
+  void drop_own_links();
+  void watch(CommandArgs keys);
   void drop_watch();
   void exec();
   void wait_for_copies();
-  bool watching() const { return watched_slot_ >= 0; }
-  int watched_slot() const { return watched_slot_; }
-  void reset_transaction() { transaction = {}; }
 
   Subscriber& subscriber();
-  size_t subscription_count(int kind) const {
-    return subscriber_ == nullptr ? 0 : subscriber_->count(static_cast<Subscriber::Kind>(kind));
-  }
-  bool subscribed() const { return subscriber_ != nullptr && subscriber_->count() > 0; }
-  // SUBSCRIBE waits for nodes; nothing else runs meanwhile.
+  // SUBSCRIBE waits for nodes and then runs again; nothing else runs meanwhile.
   void set_subscribing(bool on);
   // Out of band, between two answers.
   void push(std::string_view frame);
 
   // --- called by the gateway ---
-  void check(int64_t now_ms);
+  void check();
   bool waits_for_others() const override;
   // Sends again what waits for that. True: some of it still waits.
   bool retry(int64_t now_ns);
@@ -132,7 +122,6 @@ class GatewaySession final : public ClientConn, public ReplySink {
   void end_throttle();
   // The map has changed: subscriptions move.
   void topology_changed();
-  bool has_subscriber() const { return subscriber_ != nullptr; }
   bool in_retry_list = false;
 
   void on_reply(Call& call, std::string_view piece, bool done) override;
@@ -166,7 +155,7 @@ class GatewaySession final : public ClientConn, public ReplySink {
     return closing() || may_run() || query_buffer_bytes() < kMaxStalledBytes;
   }
   bool answered() const override { return first_ == nullptr && idle() && may_run(); }
-  bool is_idle() const override { return idle() && !subscribed() && !monitors_; }
+  bool is_idle() const override { return idle() && !subscribed() && !monitor; }
   size_t run_requests(std::string_view input);
   void protocol_error();
   // `of_this`: bytes of the answer in the making, which do not count: one large one is not a client
@@ -184,8 +173,7 @@ class GatewaySession final : public ClientConn, public ReplySink {
   void close_unknown(std::string_view reason);
   // session_dispatch.cc
   bool execute(CommandArgs args, std::string_view raw, bool last);
-  bool refuse(const Command* command, std::string_view text);
-  void end_command();
+  bool refused(const Command* command, std::string_view reason);
   void refuse_as_told(const Command& command, std::string_view error);
   bool run_plan(const Command& command, const CommandPlan& plan, CommandArgs args);
   bool traceable(const Command& command, const CommandPlan& plan, CommandArgs args);
@@ -214,18 +202,20 @@ class GatewaySession final : public ClientConn, public ReplySink {
   void note_overtaking(const Call& done);
   // transaction_commands.cc
   void answer_queued();
+  void end_watching();
   std::string begin_exec_answer(Call& call, std::string_view piece);
   void ask_outcome(Call& call);
   // session_links.cc
   Backend* own_link(GatewayNode& node, LinkUse use = LinkUse::kCommands);
   void drop_links(const std::function<bool(const OwnLink&)>& which);
-  void drop_own_links();
+  std::string tracking_command() const;
   void listen_everywhere();
-  void confirm_when_listening();
   void link_settled();
   void forget_caches();
   void push_behind_answers(std::string_view frame);
-  bool own_mode() const { return watching() || tracking() || has_own_user(); }
+  bool watching() const { return watched_slot_ >= 0; }
+  bool has_own_user() const { return !user_.empty(); }
+  bool own_mode() const { return watching() || tracking != nullptr || has_own_user(); }
 
   Gateway& gateway_;
   int64_t now_ns_ = 0;  // when the input at hand was read
@@ -250,17 +240,12 @@ class GatewaySession final : public ClientConn, public ReplySink {
   uint64_t generation_ = 0;   // of the topology, when something was sent last
 
   std::string user_, password_;  // empty: the gateway's own
-  int database_ = 0;
+  GatewayTransaction transaction_;
   // What nodes have answered to the questions of the current command; see consult().
   std::map<std::string, std::string> verdicts_;
   Call* question_ = nullptr;
   std::string* verdict_ = nullptr;  // where the answer to question_ goes
   Call* confirmation_ = nullptr;    // see confirm_when_listening()
-  bool monitors_ = false;
-  Caching caching_opts_ = Caching::kUnsaid;  // kYes with OPTIN, kNo with OPTOUT
-  Caching caching_ = Caching::kUnsaid;
-  std::string tracking_;            // CLIENT TRACKING ON ..., all that the client has sent
-  uint32_t tracking_commands_ = 0;  // how many these are
   int watched_slot_ = -1;
   std::string watched_key_;  // any of them
   bool watch_lost_ = false;
@@ -278,18 +263,19 @@ class GatewaySession final : public ClientConn, public ReplySink {
 };
 
 template <typename Write>
-void GatewaySession::answer(Write&& write) {
-  if (transaction.unanswered > 0) answer_queued();
+void GatewaySession::answer(Write&& write, const Command* ran) {
+  if (transaction_.unanswered > 0) answer_queued();
   if (first_ == nullptr) {
     const uint64_t start = output.position();
     write(reply);
-    if (settings.reply_mode != ReplyMode::kOn) output.rewind(start);
+    if (!wants_reply(ran)) output.rewind(start);
     flush_soon();
     return;
   }
+  aside_writer_.set_protocol(protocol());
   write(aside_writer_);
   Call& call = take_call();
-  if (settings.reply_mode == ReplyMode::kOn) aside_.copy_to(&call.reply);
+  if (wants_reply(ran)) aside_.copy_to(&call.reply);
   aside_.clear();
   kept_bytes_ += call.reply.size();
   call.done = true;

@@ -1,12 +1,9 @@
-// GatewaySession: what becomes of one command: its checks, as Redis makes them and in Redis's
-// words, then the way that its plan says.
+// GatewaySession: what becomes of one command: the Front's checks, then the way that its plan says.
 #include <algorithm>
 #include <map>
 
-#include "base/log.h"
 #include "front/append_command.h"
 #include "front/errors.h"
-#include "front/unknown_command.h"
 #include "gateway/gateway.h"
 #include "gateway/merge.h"
 #include "gateway/session.h"
@@ -25,24 +22,15 @@ bool goes_by_keys(const CommandPlan& plan) {
   return plan.route == CommandRoute::kOneKey || plan.route == CommandRoute::kKeys;
 }
 
-bool allowed_while_subscribed(std::string_view name) {
-  return name.ends_with("subscribe") || name == "ping" || name == "quit" || name == "reset";
-}
-
 // Subcommands of CLIENT do not use up a CLIENT CACHING.
 bool is_of_client(const Command* command) {
   return command != nullptr && command->full_name.starts_with("client|");
 }
 
-bool runs_in_multi(const CommandPlan& plan) {
-  return plan.here == here::multi || plan.here == here::exec || plan.here == here::discard ||
-         plan.here == here::watch || plan.here == here::quit || plan.here == here::reset;
-}
-
 // A node has to say whether another user than the gateway's may do it.
 bool needs_permission(const Command& command, const CommandPlan& plan) {
-  if (plan.route != CommandRoute::kHere) return false;
-  return plan.here == here::multi || command.has(kAdmin) || command.has(kPubSub) ||
+  if (plan.route != CommandRoute::kHere || plan.here == here::unpause) return false;
+  return command.full_name == "multi" || command.has(kAdmin) || command.has(kPubSub) ||
          (command.spec.categories & kCatDangerous) != 0;
 }
 
@@ -62,11 +50,14 @@ bool needs_shape(const Command& command, const CommandPlan& plan) {
 
 }  // namespace
 
-bool GatewaySession::refuse(const Command* command, std::string_view text) {
+void GatewaySession::refuse(const Command* command, std::string_view reason) {
   last_command = command;
-  if (command != nullptr) ++gateway_.calls().of(*command).rejected;
-  if (transaction.open) transaction.spoiled = true;
-  answer_error(text);
+  answer_error(front.note_refusal(*this, command, reason));
+}
+
+// For `return refused(...)`: the request is done with.
+bool GatewaySession::refused(const Command* command, std::string_view reason) {
+  refuse(command, reason);
   return true;
 }
 
@@ -97,9 +88,9 @@ const std::string* GatewaySession::consult(const std::string& question, const Ca
 }
 
 bool GatewaySession::permitted(const Command& command, CommandArgs args) {
-  const std::string& user = has_own_user() ? user_ : gateway_.options().gateway_user;
-  std::vector<std::string_view> words = {"ACL", "DRYRUN", user};
-  if (user.empty()) words.back() = "default";
+  const std::string& name = has_own_user() ? user_ : gateway_.options().gateway_user;
+  std::vector<std::string_view> words = {"ACL", "DRYRUN", name};
+  if (name.empty()) words.back() = "default";
   words.insert(words.end(), args.begin(), args.end());
   std::string question;
   append_command(&question, words);
@@ -120,27 +111,16 @@ bool GatewaySession::execute(CommandArgs args, std::string_view raw, bool last) 
     args = args.subspan(1);
     command = gateway_.commands().find(args[0]);
   }
-  if (command == nullptr && is_http(args[0])) {
-    log_warning("client closed: it speaks HTTP",
-                {{"client", id()}, {"address", conn().peer().to_string()}});
-    close_now("HTTP");
-    return true;
+  command = Front::called(*this, command, args);
+  if (command == nullptr) return true;
+  if (const std::string reason = front.refusal(*this, *command, args); !reason.empty()) {
+    return refused(command, reason);
   }
-  if (command == nullptr) return refuse(nullptr, unknown_command(args));
-  if (!command->subcommands.empty() && args.size() > 1) {
-    const Command* sub = command->subcommand(args[1]);
-    if (sub == nullptr) return refuse(command, unknown_subcommand(*command, args[1]));
-    command = sub;
-  }
-  if (!command->arity_ok(args.size()) || !command->spec.handler) {
-    return refuse(command,
-                  "ERR wrong number of arguments for '" + command->full_name + "' command");
-  }
-  if (!authenticated && !command->has(kNoAuth)) return refuse(command, errors::kNoAuth);
-  if (subscribed() && protocol() == 2 && !allowed_while_subscribed(command->spec.name)) {
-    return refuse(command, "ERR Can't execute '" + command->full_name +
-                               "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET "
-                               "are allowed in this context");
+  if (front.paused(last_active_ms_)) {
+    const bool writes = command->has(kWrite) || command->has(kMayReplicate) ||
+                        (command->has(kRunsQueue) && transaction_.writes);
+    throttled_ = front.pauses(*this, *command, args, writes);
+    if (throttled_) return false;
   }
   const CommandPlan& plan = asks_for_rollback(*command, args)
                                 ? kAskForRollback
@@ -151,10 +131,11 @@ bool GatewaySession::execute(CommandArgs args, std::string_view raw, bool last) 
     refuse_as_told(*command, errors::kNotServed);
     return true;
   }
-  if (traced_ && !traceable(*command, plan, args)) return refuse(command, kNotTraceable);
-  const bool queues = transaction.open && !runs_in_multi(plan);
+  if (traced_ && queues(*command)) return refused(command, errors::kTraceInMulti);
+  if (traced_ && !traceable(*command, plan, args)) return refused(command, kNotTraceable);
+  const bool queued = queues(*command);
   const uint64_t generation = gateway_.topology().generation();
-  if ((plan.alone && !queues) || generation_ != generation) {
+  if ((plan.alone && !queued) || generation_ != generation) {
     if (!idle()) {
       wants_idle_ = true;
       return false;
@@ -163,7 +144,7 @@ bool GatewaySession::execute(CommandArgs args, std::string_view raw, bool last) 
     if (moved && watching()) drop_own_links();  // EXEC may go to another node than WATCH did
   }
   // A client that waits for each QUEUED is told of a missing right now, others together with EXEC.
-  if (has_own_user() && (queues ? last : needs_permission(*command, plan)) &&
+  if (has_own_user() && (queued ? last : needs_permission(*command, plan)) &&
       !permitted(*command, args)) {
     return question_ == nullptr;
   }
@@ -175,23 +156,11 @@ bool GatewaySession::execute(CommandArgs args, std::string_view raw, bool last) 
   }
   raw_ = raw;
   last_command = command;
-  const bool ran = queues ? queue(*command, plan, args) : run_plan(*command, plan, args);
+  const bool ran = queued && plan.route != CommandRoute::kRefused ? queue(*command, plan, args)
+                                                                  : run_plan(*command, plan, args);
   if (!ran) return false;
-  ++gateway_.context().stats.commands;
+  ++front.stats().commands_processed;
   return true;
-}
-
-// CLIENT REPLY SKIP and CLIENT CACHING hold for one command, even if it is refused.
-void GatewaySession::end_command() {
-  if (!verdicts_.empty()) verdicts_.clear();
-  if (caching_ != Caching::kUnsaid && !transaction.open && !is_of_client(last_command)) {
-    caching_ = Caching::kUnsaid;
-  }
-  if (settings.reply_mode == ReplyMode::kSkipNext) {
-    settings.reply_mode = ReplyMode::kSkip;
-  } else if (settings.reply_mode == ReplyMode::kSkip) {
-    settings.reply_mode = ReplyMode::kOn;
-  }
 }
 
 bool GatewaySession::run_plan(const Command& command, const CommandPlan& plan, CommandArgs args) {
@@ -204,7 +173,7 @@ bool GatewaySession::run_plan(const Command& command, const CommandPlan& plan, C
       return to_slot(slot_of(args[plan.key]), false, plan, args);
     case CommandRoute::kKeys: {
       int slot;
-      if (!one_slot(command, args, &slot)) return refuse(&command, errors::kCrossSlot);
+      if (!one_slot(command, args, &slot)) return refused(&command, errors::kCrossSlot);
       if (slot < 0) return to_slot(gateway_.any_slot(), false, plan, args);
       return to_slot(static_cast<SlotId>(slot), true, plan, args);
     }
@@ -218,24 +187,24 @@ bool GatewaySession::run_plan(const Command& command, const CommandPlan& plan, C
     case CommandRoute::kScan:
       return scan(plan, args);
     case CommandRoute::kHere:
-      if (plan.here == here::exec && transaction.slot >= 0 &&
-          !has_room(static_cast<SlotId>(transaction.slot))) {
+      if (plan.here == here::exec && transaction_.slot >= 0 &&
+          !has_room(static_cast<SlotId>(transaction_.slot))) {
         return false;
       }
       if (plan.here != nullptr) {
         plan.here(*this, args);
       } else {
-        run_here(command, args);
+        run_here(args);
       }
-      return question_ == nullptr;
+      return question_ == nullptr && !subscribing_;
     default:
-      return refuse(&command, "ERR '" + command.full_name +
-                                  "' is not possible through a gateway: ask a node");
+      return refused(&command, "ERR '" + command.full_name +
+                                   "' is not possible through a gateway: ask a node");
   }
 }
 
 bool GatewaySession::traceable(const Command& command, const CommandPlan& plan, CommandArgs args) {
-  if (transaction.open || plan.waits) return false;
+  if (in_multi || plan.waits) return false;
   int slot;
   return goes_by_keys(plan) ||
          (plan.route == CommandRoute::kSplit && one_slot(command, args, &slot));
@@ -262,7 +231,7 @@ bool GatewaySession::has_room(SlotId slot) { return has_room(gateway_.topology()
 bool GatewaySession::has_room(GatewayNode* node) {
   if (node == nullptr) return true;
   Backend& backend =
-      own_mode() ? *own_link(*node) : gateway_.shared(*node, protocol(), database_, id());
+      own_mode() ? *own_link(*node) : gateway_.shared(*node, protocol(), settings.db, id());
   if (!backend.full()) return true;
   throttled_ = true;
   gateway_.throttle(*this, backend);
@@ -320,7 +289,7 @@ Call& GatewaySession::add_part(Fanout& fanout, SlotId slot, const CommandPlan& p
   part.slot = slot;
   part.read_only = !plan.writes;
   part.own_link = plan.waits;
-  if (plan.merge == Merge::kAnyOk) part.use = LinkUse::kKill;
+  if (plan.urgent) part.use = LinkUse::kUrgent;
   if (plan.writes) note_written(slot);
   fanout.parts.push_back(&part);
   ++fanout.left;
@@ -407,8 +376,7 @@ void GatewaySession::wait_for_copies() {
 
 bool GatewaySession::split(const CommandPlan& plan, CommandArgs args) {
   if ((args.size() - plan.key) % plan.step != 0) {
-    return refuse(last_command,
-                  "ERR wrong number of arguments for '" + last_command->full_name + "' command");
+    return refused(last_command, errors::wrong_arity(last_command->full_name));
   }
   struct Part {
     SlotId slot;
@@ -448,7 +416,7 @@ bool GatewaySession::split(const CommandPlan& plan, CommandArgs args) {
 bool GatewaySession::scan(const CommandPlan& plan, CommandArgs args) {
   uint64_t cursor = 0, of_node = 0;
   SlotId slot = 0;
-  if (!parse_cursor(args[1], &cursor)) return refuse(last_command, errors::kInvalidCursor);
+  if (!parse_cursor(args[1], &cursor)) return refused(last_command, errors::kInvalidCursor);
   split_cursor(cursor, &of_node, &slot);
   const bool by_slots = gateway_.numbers_writes();
   if (cursor == 0) slot = by_slots ? SlotId{0} : gateway_.slots_of_all().front();
@@ -471,30 +439,27 @@ bool GatewaySession::scan(const CommandPlan& plan, CommandArgs args) {
 // --- inside MULTI ---
 
 bool GatewaySession::queue(const Command& command, const CommandPlan& plan, CommandArgs args) {
-  const bool possible = plan.in_multi && plan.route != CommandRoute::kRefused;
-  if (command.has(kNoMulti))
-    return refuse(&command, "ERR Command not allowed inside a transaction");
-  if (!possible) {
-    return refuse(
+  if (!plan.in_multi) {
+    return refused(
         &command,
         "ERR '" + command.full_name +
             "' is not possible inside a transaction through a gateway: send it before MULTI");
   }
   int slot = -1;
   const bool keyed = goes_by_keys(plan) || plan.route == CommandRoute::kSplit;
-  if (keyed && !one_slot(command, args, &slot)) return refuse(&command, errors::kCrossSlot);
-  if (slot >= 0 && transaction.slot >= 0 && slot != transaction.slot) {
-    return refuse(&command, errors::kCrossSlot);
+  if ((keyed && !one_slot(command, args, &slot)) ||
+      (slot >= 0 && transaction_.slot >= 0 && slot != transaction_.slot)) {
+    return refused(&command, kSeveralSlots);
   }
-  if (transaction.bytes.size() + raw_.size() > gateway_.options().resp_query_buffer_bytes) {
-    return refuse(&command, "ERR this transaction is too large");
+  if (transaction_.bytes.size() + raw_.size() > gateway_.options().resp_query_buffer_bytes) {
+    return refused(&command, "ERR this transaction is too large");
   }
-  if (slot >= 0) transaction.slot = slot;
-  transaction.bytes.append(raw_);
-  transaction.writes = transaction.writes || plan.writes;
-  transaction.scripts = transaction.scripts || command.has(kNoMandatoryKeys);
-  ++transaction.count;
-  ++transaction.unanswered;
+  if (slot >= 0) transaction_.slot = slot;
+  transaction_.bytes.append(raw_);
+  transaction_.writes = transaction_.writes || plan.writes;
+  transaction_.scripts = transaction_.scripts || command.has(kNoMandatoryKeys);
+  ++transaction_.count;
+  ++transaction_.unanswered;
   return true;
 }
 

@@ -4,23 +4,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "front/errors.h"
+#include "front/append_command.h"
+#include "front/caller.h"
 #include "gateway/gateway.h"
 #include "gateway/session.h"
 
 namespace holdfast {
-namespace {
-
-// In constant time for one length: how much of a guess was right must not show.
-bool same_secret(std::string_view a, std::string_view b) {
-  unsigned difference = a.size() == b.size() ? 0 : 1;
-  for (size_t i = 0; i < a.size() && i < b.size(); ++i) {
-    difference |= static_cast<unsigned char>(a[i]) ^ static_cast<unsigned char>(b[i]);
-  }
-  return difference == 0;
-}
-
-}  // namespace
 
 BackendOptions GatewaySession::link_options(int protocol) const {
   BackendOptions options = gateway_.to_nodes(protocol);
@@ -40,7 +29,7 @@ Backend* GatewaySession::own_link(GatewayNode& node, LinkUse use) {
   }
   BackendOptions options = link_options(use == LinkUse::kCommands ? protocol() : 2);
   options.on_push = [this](std::string_view frame) {
-    if (frame.starts_with('+') ? monitors_ : tracking()) push_behind_answers(frame);
+    if (frame.starts_with('+') ? monitor : tracking != nullptr) push_behind_answers(frame);
   };
   options.on_ready = options.on_break = [this] { link_settled(); };
   if (use == LinkUse::kLogin) {
@@ -50,9 +39,9 @@ Backend* GatewaySession::own_link(GatewayNode& node, LinkUse use) {
     options.setup = encode_command({"MONITOR"});
     options.setup_replies = 1;
   } else if (use == LinkUse::kCommands) {
-    options.database = database_;
-    options.setup = tracking_;
-    options.setup_replies = tracking_commands_;
+    options.database = settings.db;
+    options.setup = tracking_command();
+    options.setup_replies = tracking != nullptr ? 1 : 0;
     options.on_ready = [this] {
       if (confirmation_ == nullptr) forget_caches();  // until now the node could not tell
       link_settled();
@@ -86,41 +75,37 @@ void GatewaySession::drop_own_links() {
 // --- user and database ---
 
 // The user "default" is checked here, all others by a node.
-bool GatewaySession::log_in(std::string_view user, std::string_view password) {
-  std::string_view error;
-  if (user == "default") {
-    if (!gateway_.open_to_all() && !same_secret(password, gateway_.options().resp_password)) {
-      error = errors::kWrongPass;
-    }
-    user = password = {};
+bool GatewaySession::log_in(Caller& call, std::string_view name, std::string_view password) {
+  if (name == "default") {
+    if (!front.log_in(call, name, password)) return false;
+    name = password = {};
   } else {
     const std::string* verdict =
-        consult(encode_command({"AUTH", user, password}), {.use = LinkUse::kLogin});
+        consult(encode_command({"AUTH", name, password}), {.use = LinkUse::kLogin});
     if (verdict == nullptr) return false;
     drop_links([](const OwnLink& link) { return link.use == LinkUse::kLogin; });
-    error = error_in(*verdict);
+    if (verdict->starts_with('-')) {
+      call.fail(error_in(*verdict));
+      return false;
+    }
+    authenticated = true;
   }
-  if (!error.empty()) {
-    answer_error(error);
-    return false;
-  }
-  if (user != user_ || password != password_) drop_own_links();
-  user_ = user;
+  if (name != user_ || password != password_) drop_own_links();
+  user_ = name;
   password_ = password;
-  authenticated = true;
   return true;
 }
 
 // The node knows how many databases there are and who may select them. It is asked over the
 // session's own connection, which keeps what it watches and tracks.
 void GatewaySession::select(int database) {
-  if (database != database_ && (own_mode() || database > gateway_.highest_database)) {
+  if (database != settings.db && (own_mode() || database > gateway_.highest_database)) {
     const std::string* verdict = consult(std::string(raw_), {.selects = database});
     if (verdict == nullptr) return;
     if (verdict->starts_with('-')) return refuse_as_told(*last_command, error_in(*verdict));
     if (!own_mode()) gateway_.highest_database = database;
   }
-  database_ = database;
+  settings.db = database;
   drop_links([database](const OwnLink& link) {
     return link.use == LinkUse::kCommands && link.backend->database() != database;
   });
@@ -128,69 +113,57 @@ void GatewaySession::select(int database) {
 }
 
 void GatewaySession::reset() {
-  if (transaction.unanswered > 0) answer_queued();
-  reset_transaction();
-  end_watching();
-  if (has_subscriber()) subscriber().leave_all();
-  monitors_ = false;
-  stop_tracking();
   user_ = password_ = {};
-  database_ = 0;
-  settings = {};
-  authenticated = gateway_.open_to_all();
-  set_protocol(2);
+  drop_own_links();
+  if (subscriber_ != nullptr) subscriber_->place_all();
 }
 
 // --- what nodes tell without being asked ---
 
-void GatewaySession::start_tracking(Caching opts) {
-  const std::string* verdict = consult(std::string(raw_), {});
-  if (verdict == nullptr) return;
-  if (verdict->starts_with('-')) return answer_error(error_in(*verdict));
-  caching_opts_ = opts;
-  if (!tracking_.ends_with(raw_)) {
-    drop_own_links();
-    // Prefixes add up, and the options of the last command hold.
-    if (const size_t at = tracking_.find(raw_); at != std::string::npos) {
-      tracking_.erase(at, raw_.size());
-      --tracking_commands_;
-    }
-    tracking_ += raw_;
-    ++tracking_commands_;
+// A node is asked first, because it knows whether the user may track keys.
+void GatewaySession::change_tracking(CommandArgs args) {
+  if (equals_ignoring_case(args[2], "on")) {
+    const std::string* verdict = consult(std::string(raw_), {});
+    if (verdict == nullptr) return;
+    if (verdict->starts_with('-')) return answer_error(error_in(*verdict));
   }
+  const std::string before = tracking_command();
+  // Without tracking, dropping the links does not tell the client to forget what it has cached.
+  if (before.empty()) drop_own_links();
+  if (!apply_here(args)) return;
+  if (tracking_command() != before) drop_own_links();
   confirm_when_listening();
 }
 
-void GatewaySession::stop_tracking() {
-  tracking_.clear();
-  tracking_commands_ = 0;
-  caching_ = caching_opts_ = Caching::kUnsaid;
-  drop_own_links();
-}
-
-bool GatewaySession::set_caching(Caching word) {
-  if (word == caching_opts_) caching_ = word;
-  return word == caching_opts_;
-}
-
-void GatewaySession::start_monitor() {
-  monitors_ = true;
-  confirm_when_listening();
+// The command that makes a new connection track as this client has asked; empty if it does not.
+std::string GatewaySession::tracking_command() const {
+  if (tracking == nullptr) return {};
+  std::vector<std::string_view> words = {"CLIENT", "TRACKING", "ON"};
+  if (tracking->broadcast) words.emplace_back("BCAST");
+  if (tracking->opt_in) words.emplace_back("OPTIN");
+  if (tracking->opt_out) words.emplace_back("OPTOUT");
+  if (tracking->no_loop) words.emplace_back("NOLOOP");
+  for (const std::string& prefix : tracking->prefixes) {
+    if (prefix.empty()) break;  // it comes first, and covers all keys
+    words.insert(words.end(), {"PREFIX", prefix});
+  }
+  std::string command;
+  append_command(&command, words);
+  return command;
 }
 
 // Broadcasts and the lines of MONITOR come without a command, so a connection to each primary is
 // kept open.
 void GatewaySession::listen_everywhere() {
-  if (closing() || (!tracking() && !monitors_)) return;
+  if (closing() || (tracking == nullptr && !monitor)) return;
   const int64_t now_ns = gateway_.clock().mono_ns();
   for (GatewayNode* node : gateway_.topology().primaries()) {
-    if (tracking()) own_link(*node)->open(now_ns);
-    if (monitors_) own_link(*node, LinkUse::kMonitor)->open(now_ns);
+    if (tracking != nullptr) own_link(*node)->open(now_ns);
+    if (monitor) own_link(*node, LinkUse::kMonitor)->open(now_ns);
   }
 }
 
-// Answers OK when every primary has answered its greeting, so that no later write goes untold. A
-// node that cannot be reached is not waited for: when it is back, caches are told to forget all.
+// A node that cannot be reached is not waited for: when it is back, caches are told to forget all.
 void GatewaySession::confirm_when_listening() {
   confirmation_ = &take_call();
   append(confirmation_);
@@ -210,7 +183,8 @@ void GatewaySession::link_settled() {
 
 // Nobody has told the client what changed meanwhile.
 void GatewaySession::forget_caches() {
-  if (tracking() && protocol() == 3) push_behind_answers(">2\r\n$10\r\ninvalidate\r\n_\r\n");
+  if (tracking != nullptr && protocol() == 3)
+    push_behind_answers(">2\r\n$10\r\ninvalidate\r\n_\r\n");
 }
 
 // An answer that is kept until its turn may hold the value that this says is old. A command that

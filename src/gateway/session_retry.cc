@@ -51,17 +51,6 @@ bool share_a_key(const Call& a, const Call& b) {
 
 }  // namespace
 
-void GatewaySession::set_watching(std::string_view key) {
-  if (watched_slot_ < 0) watch_lost_ = false;
-  watched_slot_ = gateway_.topology().slot_for(key);
-  watched_key_ = key;
-}
-
-void GatewaySession::end_watching() {
-  watched_slot_ = -1;
-  watch_lost_ = false;
-}
-
 // A write that the nodes know again: its keys say which shard remembers it. Only nodes that a
 // coordinator told of are asked to.
 void GatewaySession::give_number(Call& call, const CommandPlan& plan) {
@@ -100,8 +89,9 @@ bool GatewaySession::try_send(Call& call, std::string_view bytes, std::string* w
     return false;
   }
   const bool own = call.own_link || own_mode();
-  Backend& backend = own && !call.of_gateway ? *own_link(*node, call.use)
-                                             : gateway_.shared(*node, protocol(), database_, id());
+  Backend& backend = own && !call.of_gateway
+                         ? *own_link(*node, call.use)
+                         : gateway_.shared(*node, protocol(), settings.db, id());
   if (!backend.may_send(now_ns_)) {
     *why = "CLUSTERDOWN node " + node->address + ": it cannot be reached";
     return false;

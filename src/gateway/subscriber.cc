@@ -15,21 +15,15 @@ namespace {
 constexpr std::string_view kOn[] = {"subscribe", "psubscribe", "ssubscribe"};
 constexpr std::string_view kOff[] = {"unsubscribe", "punsubscribe", "sunsubscribe"};
 
-Subscriber::Kind kind_of(std::string_view name) {
-  if (name[0] == 'p') return Subscriber::kPattern;
-  return name.starts_with("ss") || name.starts_with("sun") ? Subscriber::kShard
-                                                           : Subscriber::kChannel;
-}
+constexpr auto kChannel = SubscriptionKind::kChannel;
+constexpr auto kPattern = SubscriptionKind::kPattern;
+constexpr auto kShard = SubscriptionKind::kShard;
 
 }  // namespace
 
-Subscriber::Subscriber(Gateway& gateway, GatewaySession& session)
-    : gateway_(gateway), session_(session) {}
-
-Subscriber::~Subscriber() { *alive_ = false; }
-
-uint64_t Subscriber::counted(Kind kind) const {
-  return kind == kShard ? count(kShard) : count(kChannel) + count(kPattern);
+// The client has been told so.
+bool Subscriber::subscribed(Kind kind, std::string_view name) const {
+  return session_.subscribed() && session_.subscriptions->of(kind).contains(name);
 }
 
 bool Subscriber::everywhere(Kind kind, std::string_view name) {
@@ -66,7 +60,7 @@ void Subscriber::place(Kind kind, const std::string& name) {
       continue;
     }
     at.placed[{kind, name}] = false;
-    at.backend->send_plain(encode_command({kOn[kind], name}));
+    at.backend->send_plain(encode_command({kOn[static_cast<size_t>(kind)], name}));
   }
 }
 
@@ -76,17 +70,19 @@ void Subscriber::place_all() {
     std::erase_if(at->placed, [&](const auto& entry) {
       const auto& [kind, name] = entry.first;
       const std::vector<GatewayNode*> wanted = nodes_for(kind, name);
-      const bool stays = subscriptions_[kind].contains(name) &&
-                         std::find(wanted.begin(), wanted.end(), at->node) != wanted.end();
-      if (!stays) at->backend->send_plain(encode_command({kOff[kind], name}));
+      const bool asked = kind == pending_.kind && pending_.names.contains(name);
+      const bool stays =
+          (asked || subscribed(kind, name)) && std::ranges::count(wanted, at->node) > 0;
+      if (!stays) at->backend->send_plain(encode_command({kOff[static_cast<size_t>(kind)], name}));
       return !stays;
     });
   }
-  for (int kind = 0; kind < kKinds; ++kind) {
-    for (const auto& [name, told] : subscriptions_[static_cast<size_t>(kind)]) {
-      place(static_cast<Kind>(kind), name);
-    }
+  for (const Kind kind : {kChannel, kPattern, kShard}) {
+    if (!session_.subscribed()) break;
+    for (const auto& entry : session_.subscriptions->of(kind))
+      place(kind, std::string(entry.first));
   }
+  for (const std::string& name : pending_.names) place(pending_.kind, name);
   drop_unused();
 }
 
@@ -100,10 +96,7 @@ void Subscriber::drop_unused() {
       ++it;
     }
   }
-  if (old_links_.empty()) return;
-  gateway_.post([this, alive = alive_] {
-    if (*alive) old_links_.clear();
-  });
+  if (!old_links_.empty()) gateway_.post(lifetime_.guard([this] { old_links_.clear(); }));
 }
 
 bool Subscriber::ready(Kind kind, const std::string& name) const {
@@ -116,82 +109,37 @@ bool Subscriber::ready(Kind kind, const std::string& name) const {
   });
 }
 
-void Subscriber::subscribe(Kind kind, std::vector<std::string> names) {
-  pending_ = {kind, std::move(names), gateway_.clock().mono_ns()};
-  session_.set_subscribing(true);
-  for (const std::string& name : pending_.names) {
-    subscriptions_[kind].emplace(name, false);
-    place(kind, name);
+bool Subscriber::pending_is_ready() const {
+  return std::ranges::all_of(
+      pending_.names, [this](const std::string& name) { return ready(pending_.kind, name); });
+}
+
+bool Subscriber::pending_is_late() const {
+  const int64_t waited_ms = (gateway_.clock().mono_ns() - pending_.since_ns) / 1'000'000;
+  return waited_ms >= gateway_.options().gateway_retry_ms;
+}
+
+bool Subscriber::listens(Kind kind, CommandArgs names) {
+  if (pending_.names.empty()) {
+    pending_ = {kind, {}, gateway_.clock().mono_ns()};
+    for (const std::string_view name : names) place(kind, *pending_.names.emplace(name).first);
   }
-  place_later();  // looks whether it takes too long
-  look_at_pending();
+  const bool all = pending_is_ready();
+  if (!all && !pending_is_late()) {
+    session_.set_subscribing(true);
+    place_later();  // which looks whether it takes too long
+    return false;
+  }
+  pending_ = {};
+  if (all) return true;
+  place_all();
+  session_.answer_error("CLUSTERDOWN The node of a channel cannot be reached");
+  return false;
 }
 
 void Subscriber::look_at_pending() {
   if (pending_.names.empty()) return;
-  const bool all = std::all_of(pending_.names.begin(), pending_.names.end(),
-                               [&](const std::string& name) { return ready(pending_.kind, name); });
-  const int64_t limit_ns = gateway_.options().gateway_retry_ms * 1'000'000;
-  if (!all && gateway_.clock().mono_ns() - pending_.since_ns < limit_ns) return;
-  const Pending done = std::exchange(pending_, {});
-  if (all) {
-    // As many answers as names, each with the count that it had by then.
-    size_t later = 0;
-    std::set<std::string_view> fresh;
-    for (const std::string& name : done.names) {
-      if (!subscriptions_[done.kind][name] && fresh.insert(name).second) ++later;
-    }
-    for (const std::string& name : done.names) {
-      if (fresh.erase(name) > 0) --later;
-      subscriptions_[done.kind][name] = true;
-      const uint64_t count = counted(done.kind) - later;
-      session_.answer([&](ReplyWriter& reply) {
-        reply.push(3);
-        reply.bulk(kOn[done.kind]);
-        reply.bulk(name);
-        reply.integer(static_cast<int64_t>(count));
-      });
-    }
-  } else {
-    for (const std::string& name : done.names) {
-      const auto found = subscriptions_[done.kind].find(name);
-      if (found != subscriptions_[done.kind].end() && !found->second) {
-        subscriptions_[done.kind].erase(found);
-      }
-    }
-    place_all();
-    session_.answer_error("CLUSTERDOWN The node of a channel cannot be reached");
-  }
-  session_.set_subscribing(false);
-}
-
-void Subscriber::unsubscribe(Kind kind, std::vector<std::string> names) {
-  if (names.empty()) {
-    for (const auto& [name, told] : subscriptions_[kind]) names.push_back(name);
-  }
-  const auto answer = [&](const std::string* name) {
-    session_.answer([&](ReplyWriter& reply) {
-      reply.push(3);
-      reply.bulk(kOff[kind]);
-      if (name == nullptr) {
-        reply.null();
-      } else {
-        reply.bulk(*name);
-      }
-      reply.integer(static_cast<int64_t>(counted(kind)));
-    });
-  };
-  if (names.empty()) return answer(nullptr);
-  for (const std::string& name : names) {
-    subscriptions_[kind].erase(name);
-    answer(&name);
-  }
-  place_all();
-}
-
-void Subscriber::leave_all() {
-  for (auto& names : subscriptions_) names.clear();
-  place_all();
+  if (pending_is_ready() || pending_is_late()) session_.set_subscribing(false);
 }
 
 void Subscriber::deliver(std::string_view frame) {
@@ -204,28 +152,23 @@ void Subscriber::on_push(Link& link, std::string_view frame) {
   ReplyCursor cursor(frame);
   ReplyElement header, type, name, channel;
   if (!cursor.next(&header) || !cursor.next(&type) || !cursor.next(&name)) return;
-  const auto told = [&](Kind kind) {
-    const auto found = subscriptions_[kind].find(std::string(name.text));
-    return found != subscriptions_[kind].end() && found->second;
-  };
   if (type.text == "message") {
-    if (told(kChannel)) deliver(frame);
+    if (subscribed(kChannel, name.text)) deliver(frame);
   } else if (type.text == "smessage") {
-    if (told(kShard)) deliver(frame);
+    if (subscribed(kShard, name.text)) deliver(frame);
   } else if (type.text == "pmessage") {
-    if (!cursor.next(&channel) || !told(kPattern)) return;
+    if (!cursor.next(&channel) || !subscribed(kPattern, name.text)) return;
     const bool its_own = gateway_.topology().owner(slot_of(channel.text)) == link.node;
     if (its_own || is_event_channel(channel.text)) deliver(frame);
   } else if (type.text.ends_with("unsubscribe")) {
     // By itself only when its slot has moved.
-    if (type.text != "sunsubscribe" || !subscriptions_[kShard].contains(std::string(name.text))) {
-      return;
-    }
+    const bool asked = pending_.kind == kShard && pending_.names.contains(std::string(name.text));
+    if (type.text != "sunsubscribe" || !(asked || subscribed(kShard, name.text))) return;
     link.placed.erase({kShard, std::string(name.text)});
     gateway_.refresh_map();
     place_later();
   } else if (type.text.ends_with("subscribe")) {
-    const auto placed = link.placed.find({kind_of(type.text), std::string(name.text)});
+    const auto placed = link.placed.find({subscription_kind(type.text), std::string(name.text)});
     if (placed != link.placed.end()) placed->second = true;
     look_at_pending();
   }
@@ -239,33 +182,31 @@ void Subscriber::link_broke(Link& link) {
 void Subscriber::place_later() {
   if (place_posted_) return;
   place_posted_ = true;
-  gateway_.run_after(kAgainMs, [this, alive = alive_] {
-    if (!*alive) return;
+  gateway_.run_after(kAgainMs, lifetime_.guard([this] {
     place_posted_ = false;
     if (session_.closing()) return;
     place_all();
     look_at_pending();
     if (!pending_.names.empty()) place_later();
-  });
+  }));
 }
 
 namespace here {
 
 void subscribe(GatewaySession& session, CommandArgs args) {
-  const Subscriber::Kind kind = kind_of(session.last_command->spec.name);
-  std::vector<std::string> names(args.begin() + 1, args.end());
+  const SubscriptionKind kind = subscription_kind(session.last_command->spec.name);
   const Topology& topology = session.gateway().topology();
-  for (const std::string& name : names) {
-    if (kind == Subscriber::kShard && topology.slot_for(name) != topology.slot_for(names[0])) {
+  for (const std::string_view name : args.subspan(1)) {
+    if (kind == kShard && topology.slot_for(name) != topology.slot_for(args[1])) {
       return session.answer_error(errors::kCrossSlot);
     }
   }
-  session.subscriber().subscribe(kind, std::move(names));
+  if (session.subscriber().listens(kind, args.subspan(1))) session.run_here(args);
 }
 
 void unsubscribe(GatewaySession& session, CommandArgs args) {
-  session.subscriber().unsubscribe(kind_of(session.last_command->spec.name),
-                                   {args.begin() + 1, args.end()});
+  session.run_here(args);
+  session.subscriber().place_all();
 }
 
 }  // namespace here

@@ -1,4 +1,5 @@
-// Subscriber: what one client listens to, on connections of its own, one to each node that matters.
+// Subscriber: carries the subscriptions of one client to the nodes, on connections of its own, one
+// to each node that matters.
 //
 // A channel is listened to at the node of its slot, to which PUBLISH goes as well; a pattern at
 // every node, of which each counts for the channels of its own slots only. So a message is
@@ -9,7 +10,6 @@
 // is missed, as with any broken connection. Threads: the reactor's.
 #pragma once
 
-#include <array>
 #include <map>
 #include <memory>
 #include <set>
@@ -18,6 +18,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/lifetime.h"
+#include "front/pubsub.h"
 #include "gateway/backend.h"
 #include "gateway/topology.h"
 
@@ -28,22 +30,15 @@ class GatewaySession;
 
 class Subscriber {
  public:
-  enum Kind : uint8_t { kChannel, kPattern, kShard };
-  static constexpr int kKinds = 3;
+  using Kind = SubscriptionKind;
 
-  Subscriber(Gateway& gateway, GatewaySession& session);
-  ~Subscriber();
+  Subscriber(Gateway& gateway, GatewaySession& session) : gateway_(gateway), session_(session) {}
 
-  // Answers when every node that matters has confirmed it. Until then the session runs nothing.
-  void subscribe(Kind kind, std::vector<std::string> names);
-  // Answers at once. No names: all of that kind.
-  void unsubscribe(Kind kind, std::vector<std::string> names);
-  void leave_all();  // without an answer
-  // Listens where it should, as the slots lie now.
+  // True when every node that matters has confirmed these subscriptions. Otherwise the command has
+  // been answered with an error, or is going to run again.
+  bool listens(Kind kind, CommandArgs names);
+  // Listens where it should, as the subscriptions and the slots are now.
   void place_all();
-
-  size_t count() const { return count(kChannel) + count(kPattern) + count(kShard); }
-  size_t count(Kind kind) const { return subscriptions_[kind].size(); }
 
  private:
   static constexpr int64_t kAgainMs = 50;
@@ -55,8 +50,8 @@ class Subscriber {
     std::map<Name, bool> placed;  // true: confirmed
   };
   struct Pending {
-    Kind kind = kChannel;
-    std::vector<std::string> names;  // empty: nothing is pending
+    Kind kind = Kind::kChannel;
+    std::set<std::string> names;  // empty: nothing is pending
     int64_t since_ns = 0;
   };
 
@@ -71,17 +66,17 @@ class Subscriber {
   void place_later();
   void look_at_pending();
   void drop_unused();
-  uint64_t counted(Kind kind) const;
+  bool subscribed(Kind kind, std::string_view name) const;
+  bool pending_is_ready() const;
+  bool pending_is_late() const;
 
   Gateway& gateway_;
   GatewaySession& session_;
-  // Names, and whether the client was told.
-  std::array<std::map<std::string, bool>, kKinds> subscriptions_;
   std::map<std::string, std::unique_ptr<Link>> links_;  // by address
   std::vector<std::unique_ptr<Link>> old_links_;
   Pending pending_;
   bool place_posted_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast

@@ -17,40 +17,9 @@ constexpr std::string_view kUnwatch = "*1\r\n$7\r\nUNWATCH\r\n";
 
 namespace here {
 
-void multi(GatewaySession& session, CommandArgs) {
-  if (session.transaction.open) return session.answer_error("ERR MULTI calls can not be nested");
-  session.transaction.open = true;
-  session.answer_ok();
-}
+void exec(GatewaySession& session, CommandArgs) { session.exec(); }
 
-void discard(GatewaySession& session, CommandArgs) {
-  if (!session.transaction.open) return session.answer_error("ERR DISCARD without MULTI");
-  session.answer_ok();
-  session.reset_transaction();
-  session.drop_watch();
-}
-
-void exec(GatewaySession& session, CommandArgs) {
-  if (!session.transaction.open) return session.answer_error("ERR EXEC without MULTI");
-  session.exec();
-}
-
-void watch(GatewaySession& session, CommandArgs args) {
-  if (session.transaction.open)
-    return session.answer_error("ERR WATCH inside MULTI is not allowed");
-  const Topology& topology = session.gateway().topology();
-  const SlotId slot = topology.slot_for(args[1]);
-  for (const std::string_view key : args.subspan(1)) {
-    if (topology.slot_for(key) != slot) return session.answer_error(errors::kCrossSlot);
-  }
-  if (session.watching() && session.watched_slot() != slot) {
-    return session.answer_error(errors::kCrossSlot);
-  }
-  session.set_watching(args[1]);
-  CommandPlan plan;
-  plan.writes = false;
-  session.forward(session.take_call(), slot, session.raw(), plan);
-}
+void watch(GatewaySession& session, CommandArgs args) { session.watch(args.subspan(1)); }
 
 void unwatch(GatewaySession& session, CommandArgs) {
   session.drop_watch();
@@ -61,6 +30,31 @@ void wait(GatewaySession& session, CommandArgs) { session.wait_for_copies(); }
 
 }  // namespace here
 
+void GatewaySession::watch(CommandArgs keys) {
+  if (in_multi) return answer_error(errors::kWatchInMulti);
+  const Topology& topology = gateway_.topology();
+  const SlotId slot = watching() ? static_cast<SlotId>(watched_slot_) : topology.slot_for(keys[0]);
+  for (const std::string_view key : keys) {
+    if (topology.slot_for(key) != slot) return answer_error(kSeveralSlots);
+  }
+  if (!watching()) watch_lost_ = false;
+  watched_slot_ = slot;
+  watched_key_ = keys[0];
+  forward(take_call(), slot, raw_, {.writes = false});
+}
+
+void GatewaySession::end_watching() {
+  watched_slot_ = -1;
+  watch_lost_ = false;
+}
+
+void GatewaySession::discard_transaction() {
+  if (transaction_.unanswered > 0) answer_queued();
+  transaction_ = {};
+  in_multi = multi_refused = false;
+  drop_watch();
+}
+
 // The watched keys are forgotten by the node too, unless its connection is gone.
 void GatewaySession::drop_watch() {
   if (!watching()) return;
@@ -68,28 +62,24 @@ void GatewaySession::drop_watch() {
   if (!watch_lost_) {
     Call& call = take_call();
     call.silent = true;
-    CommandPlan plan;
-    plan.writes = false;
-    forward(call, slot, kUnwatch, plan);
+    forward(call, slot, kUnwatch, {.writes = false});
     wants_idle_ = true;
   }
   end_watching();
 }
 
 void GatewaySession::exec() {
-  GatewayTransaction queued = std::move(transaction);
-  transaction = {};
-  transaction.unanswered = queued.unanswered;  // they precede any answer that is given here
-  if (queued.spoiled) {
-    drop_watch();
-    return answer_error("EXECABORT Transaction discarded because of previous errors.");
+  if (!in_multi) return answer_error(errors::kExecWithoutMulti);
+  const bool elsewhere = watching() && transaction_.slot >= 0 && transaction_.slot != watched_slot_;
+  if (multi_refused || elsewhere) {
+    const std::string_view error = multi_refused ? errors::kExecAbort : kSeveralSlots;
+    discard_transaction();
+    return answer_error(error);
   }
-  const bool elsewhere = watching() && queued.slot >= 0 && queued.slot != watched_slot_;
-  if (elsewhere) {
-    drop_watch();
-    return answer_error(errors::kCrossSlot);
-  }
-  if (watching() && watch_lost_) {  // as if a watched key had been changed
+  in_multi = false;
+  const GatewayTransaction queued = std::exchange(transaction_, {});
+  transaction_.unanswered = queued.unanswered;  // they precede any answer that is given here
+  if (watching() && watch_lost_) {              // as if a watched key had been changed
     end_watching();
     return answer([](ReplyWriter& to) { to.null_array(); });
   }
@@ -101,7 +91,7 @@ void GatewaySession::exec() {
   unit.append(kMulti).append(queued.bytes).append(kExec);
   Call& call = take_call();
   call.preludes = queued.count + 1;
-  call.preludes_owed = std::exchange(transaction.unanswered, 0);
+  call.preludes_owed = std::exchange(transaction_.unanswered, 0);
   call.watched = watching();
   call.runs_scripts = queued.scripts;
   CommandPlan plan;
@@ -116,7 +106,7 @@ void GatewaySession::exec() {
 }
 
 void GatewaySession::answer_queued() {
-  answer([count = std::exchange(transaction.unanswered, 0)](ReplyWriter& to) {
+  answer([count = std::exchange(transaction_.unanswered, 0)](ReplyWriter& to) {
     for (uint32_t i = 0; i < count; ++i) to.simple("QUEUED");
   });
 }

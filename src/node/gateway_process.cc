@@ -59,7 +59,7 @@ Status GatewayProcess::start() {
   if (status.ok() && !options_.cluster_coordinators.empty()) status = join();
   if (!status.ok()) return status;
   stay_connected(*gateway_);
-  log_listening(addresses(), options_.resp_protected_mode, gateway_->open_to_all());
+  log_listening(addresses(), options_.resp_protected_mode, options_.resp_password.empty());
   return {};
 }
 

@@ -88,11 +88,10 @@ void Node::host(const ClusterShard& shard) {
                 {{"of", device_text(shard.device)}, {"reason", hosted.message()}});
     constexpr int64_t kAgainMs = 10'000;
     if (std::exchange(awaits_room_, true)) return;
-    reactor_.run_after(kAgainMs, [this, alive = server_->alive()] {
-      if (!*alive) return;
+    reactor_.run_after(kAgainMs, lifetime_.guard([this] {
       awaits_room_ = false;
       agent_->host_missing();
-    });
+    }));
   } else if (!hosted.ok()) {
     cannot_open(hosted);
   }
@@ -377,7 +376,7 @@ Status Node::make_server() {
   });
   look_for_problems();
   hand_over_when_full(
-      reactor_, [this] { return all_shards(); }, server_->alive());
+      reactor_, [this] { return all_shards(); }, lifetime_.alive());
   const Status users = server_->front().access().load_users();
   return users.ok() ? server_->listen() : users;
 }
@@ -417,11 +416,10 @@ void Node::tell_gateway() {
 
 void Node::look_for_problems() {
   constexpr int64_t kLookMs = 1000;
-  reactor_.run_after(kLookMs, [this, alive = server_->alive()] {
-    if (!*alive) return;
+  reactor_.run_after(kLookMs, lifetime_.guard([this] {
     problems_.look(find_problems(*server_));
     look_for_problems();
-  });
+  }));
 }
 
 // To the other nodes.

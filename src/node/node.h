@@ -15,6 +15,7 @@
 #include <optional>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "base/options.h"
 #include "base/status.h"
 #include "coord/coordinator.h"
@@ -127,6 +128,7 @@ class Node {
   ProblemLog problems_;
   bool stopping_ = false;
   bool in_order_ = false;  // ended so: the store is closed, not left as it is
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast

@@ -25,7 +25,7 @@ void Server::serve_while_busy(Session& caller) {
   // The caller's request lies in the shared buffers.
   auto buffer = std::exchange(front_.clients().read_buffer,
                               std::make_unique<char[]>(Clients::kReadBufferBytes));
-  Batch batch = std::exchange(batch_, {});
+  Batch batch = std::exchange(batch_, {{}, {}, batch_.run});
   front_.clients().accept_waiting();
   for (const auto& [id, client] : front_.clients().all()) {
     const bool is_source = static_cast<Session&>(*client).source != nullptr;  // it can wait
@@ -43,6 +43,7 @@ void Server::serve_while_busy(Session& caller) {
   front_.flush();
   to_flush.insert(to_flush.end(), later.begin(), later.end());
   front_.clients().read_buffer = std::move(buffer);
+  batch.run = batch_.run;
   batch_ = std::move(batch);
 }
 

@@ -17,6 +17,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <string_view>
 
@@ -31,23 +32,41 @@
 
 namespace holdfast {
 
+class Executor;
 class Server;
-class Session;
+struct SourceStream;
+
+// Where a call comes from, as far as that matters to the data.
+class CallOrigin {
+ public:
+  virtual ~CallOrigin() = default;
+  // Blocks until one of the keys has what is awaited; then the command runs again.
+  virtual void wait_for_keys(std::unique_ptr<KeyWait> wait, std::span<const std::string_view> keys,
+                             int64_t timeout_ms) = 0;
+  KeyWait* key_wait() const { return key_wait_.get(); }  // null: it does not wait for keys
+
+  // Not null: the calls were carried out by another server (redis_source.h).
+  std::shared_ptr<SourceStream> source;
+
+ protected:
+  std::unique_ptr<KeyWait> key_wait_;
+};
 
 // Thrown by a context on a backup when only the primary can answer; ends the command with MOVED.
 struct AskPrimary {};
 
 class CommandContext : public Caller {
  public:
-  CommandContext(Server& server, Session& session, const Command& command,
-                 std::span<const std::string_view> args, const Route& route, int64_t now_ms);
+  CommandContext(const Caller& call, CallOrigin& from, Server& on, Executor& by,
+                 const Route& route);
   // A command that runs inside of another (EXEC, a script): the same time, effects in the same
   // entry, and what it observes counts for the whole.
   CommandContext(CommandContext& outer, ReplyWriter& reply_to, const Command& command,
                  std::span<const std::string_view> args, bool in_script);
 
   Server& server;
-  Session& session;
+  CallOrigin& origin;
+  Executor& executor;
   const std::vector<SlotRange>* within = nullptr;  // see Session::within
 
   const Options& options() const { return options_; }
@@ -70,11 +89,11 @@ class CommandContext : public Caller {
   bool may_block() const { return outer_ == nullptr; }
   // A followed server has carried it out (redis_source.h): it is to be done whatever the limits are
   // here, and nothing has expired before that server says so, however late it comes.
-  bool from_source() const;
+  bool from_source() const { return origin.source != nullptr; }
   // A script called the command.
   bool in_script() const { return in_script_; }
   // The command has found nothing and replies nothing: it runs again, from the beginning, when one
-  // of the keys (of the session's database) has a value of the awaited type, and so on until it
+  // of the keys (of the client's database) has a value of the awaited type, and so on until it
   // replies; `timeout_ms` (0: never) later it is given up. `args_then`: the command as it will run
   // again, if that is not as it was given. REQUIRES: may_block(); nothing was emitted.
   void block_on(std::span<const std::string_view> keys, int64_t timeout_ms,
@@ -84,7 +103,7 @@ class CommandContext : public Caller {
   // --- keys ---
   // A time of expiry.
   bool has_passed(int64_t at_ms) const { return at_ms <= now_ms && !from_source(); }
-  DbId db() const { return db_; }  // physical number of the session's database
+  DbId db() const { return db_; }  // physical number of the client's database
   KeyRef key(size_t i) const;      // of argument i
   // For reading: counts a hit or miss and touches the access clock.
   Object* find_read(const KeyRef& key) { return find_read(db_, key); }

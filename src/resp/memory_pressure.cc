@@ -34,7 +34,7 @@ size_t Server::fetch_values(Session& session, const Command* command,
   if (command == nullptr || !command->reads_values) return 0;
   std::vector<FoundKey> keys;
   if (!command->arity_ok(args.size()) || !find_keys(command->spec, args, &keys)) return 0;
-  const DbId db = shards_.physical(session.state.db);
+  const DbId db = shards_.physical(session.settings.db);
   size_t wanted = 0;
   for (const FoundKey& found : keys) {
     const KeyRef key = shards_.key(args[found.index]);
@@ -52,13 +52,12 @@ size_t Server::fetch_values(Session& session, const Command* command,
 }
 
 std::function<void()> Server::value_for(const Session& session) {
-  return [alive = alive_, this, id = session.id()] {
-    Session* waiter = *alive ? this->session(id) : nullptr;
-    if (waiter != nullptr) waiter->value_arrived();
-  };
+  return lifetime_.guard([this, id = session.id()] {
+    if (Session* waiter = this->session(id)) waiter->value_arrived();
+  });
 }
 
-// The same of a volume. What the command is told of its arguments, it says itself.
+// fetch_values() for a volume. If the arguments are wrong, the command says so itself.
 size_t Server::fetch_blocks(const Session& session, const Command& command,
                             std::span<const std::string_view> args, bool waits) {
   if (!waits || !command.arity_ok(args.size()) || args.size() < 5) return 0;

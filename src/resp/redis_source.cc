@@ -6,9 +6,11 @@
 
 #include "base/log.h"
 #include "base/parse_number.h"
+#include "base/quoted.h"
 #include "base/redis_settings.h"
 #include "front/append_command.h"
 #include "front/client_conn.h"
+#include "front/errors.h"
 
 namespace holdfast {
 
@@ -215,6 +217,29 @@ void RedisSource::committed() {
   }
   send(text);
   if (std::exchange(tells_again_, false)) tell_soon();
+}
+
+std::string RedisSource::refusal(const SourceStream* from, const Command& command,
+                                 uint32_t flags) const {
+  if (is_stream(from)) return {};
+  if ((flags & kWrite) != 0) return std::string(errors::kFollows);
+  if (copies() && !command.has(kLoading) && !command.has(kStale)) {
+    return std::string(errors::kLoading);
+  }
+  return {};
+}
+
+void RedisSource::failed(SourceStream* from, const Command* command, std::string_view error,
+                         std::span<const std::string_view> args) {
+  constexpr uint64_t kTold = 10;
+  if (from == nullptr) return;
+  if (command != nullptr && command->full_name == "select") from->no_such_db = true;
+  if (!is_stream(from)) return;
+  if (++from->at.failed > kTold) return;
+  log_error("a command of the followed server failed",
+            {{"command", command == nullptr ? "unknown" : command->full_name},
+             {"error", quoted(error, kQuotedBytes)},
+             {"key", quoted(args.size() > 1 ? args[1] : std::string_view(), kQuotedBytes)}});
 }
 
 }  // namespace holdfast

@@ -16,6 +16,7 @@
 #include "base/options.h"
 #include "base/reactor.h"
 #include "front/clients.h"
+#include "front/command.h"
 #include "replica/shards.h"
 #include "resp/source_conn.h"
 
@@ -52,6 +53,12 @@ class RedisSource {
   // To be called right after it was decided that the followed server takes over: nobody has asked
   // it yet.
   void ask_to_lead() { stream_->asked_to_lead = false; }
+  // Why a command may not run while this server follows; empty if it may. `from`: null for a
+  // client.
+  std::string refusal(const SourceStream* from, const Command& command, uint32_t flags) const;
+  // A command has failed. If the followed server has carried it out, the data now differ from its.
+  void failed(SourceStream* from, const Command* command, std::string_view error,
+              std::span<const std::string_view> args);
   // A command cannot be carried out now: it comes again, with a new connection.
   void go_back();
 

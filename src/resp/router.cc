@@ -42,7 +42,7 @@ Route Router::route_in_cluster(const Transaction* transaction, const Command* co
   if (command != nullptr) command = command->called(args);
   Route route{.everywhere = true};
   if (command == nullptr || command->has(kOnAllShards)) return route;
-  if (transaction != nullptr && transaction->open() && command->has(kRunsQueue)) {
+  if (transaction != nullptr && command->has(kRunsQueue)) {
     route.slot = transaction->slot();
     route.crosses_slots = transaction->crosses_slots();
     if (route.slot != Route::kNoSlot)

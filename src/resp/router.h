@@ -29,7 +29,7 @@ class Router {
       : options_(options), shards_(shards), hooks_(hooks) {}
 
   // `command`: may be a container with its subcommand in `args`; null if it is unknown.
-  // `transaction`: the caller's; may be null.
+  // `transaction`: what the caller has queued; may be null.
   Route route(const Transaction* transaction, const Command* command,
               std::span<const std::string_view> args) {
     if (command != nullptr && command->on_device()) return route_to_device(*command, args);

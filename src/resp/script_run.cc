@@ -3,7 +3,6 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "front/hello.h"
 #include "resp/redis_source.h"
 #include "resp/server.h"
 
@@ -22,7 +21,7 @@ bool ScriptRun::admit(CommandContext& c, uint32_t flags, bool read_only_command)
     return false;
   }
   if ((flags & kScriptNoWrites) != 0) return true;
-  if (c.server.follows() && !c.server.source().is_stream(c.session.source.get())) {
+  if (c.server.follows() && !c.server.source().is_stream(c.origin.source.get())) {
     c.fail("READONLY Can not run script with write flag on readonly replica.");
     return false;
   }
@@ -44,7 +43,7 @@ ScriptRun::ScriptRun(CommandContext& c, uint32_t flags, bool read_only_command, 
       eval(of_eval),
       start_ns(c.server.clock().mono_ns()),
       server_(c.server),
-      db_(c.session.state.db),
+      db_(c.client.settings.db),
       read_only_(read_only_command || (flags & kScriptNoWrites) != 0),
       allow_oom_((flags & kScriptAllowOom) != 0),
       any_slot_((flags & kScriptAllowCrossSlotKeys) != 0),
@@ -54,7 +53,7 @@ ScriptRun::ScriptRun(CommandContext& c, uint32_t flags, bool read_only_command, 
 }
 
 ScriptRun::~ScriptRun() {
-  context.session.state.db = db_;
+  context.client.settings.db = db_;
   server_.scripting().running = nullptr;
 }
 
@@ -73,7 +72,7 @@ std::string_view ScriptRun::interrupt() {
                 {{"script", name}, {"ms", took_ms}});
     busy_ = true;
   }
-  server_.serve_while_busy(context.session);
+  server_.serve_while_busy(session_of(context));
   if (!killed) return {};
   log_warning("script killed", {{"script", name}});
   return eval ? "Error running script: Script killed by user with SCRIPT KILL..."
@@ -88,7 +87,7 @@ const Command* ScriptRun::find_command(std::span<const std::string_view> args) c
 std::optional<bool> ScriptRun::permits(std::span<const std::string_view> args) const {
   const Command* command = find_command(args);
   if (command == nullptr) return {};
-  return server_.front().access().check(context.session, *command, args).allowed();
+  return server_.front().access().check(context.client, *command, args).allowed();
 }
 
 std::string ScriptRun::refusal(const Command& command,
@@ -97,7 +96,7 @@ std::string ScriptRun::refusal(const Command& command,
     return "Wrong number of args calling Redis command from script";
   }
   if (command.has(kNoScript)) return "This Redis command is not allowed from script";
-  const Session& session = context.session;
+  const FrontClient& session = context.client;
   if (const AclDecision access = server_.front().access().check(session, command, args);
       !access.allowed()) {
     server_.front().access().record_denial(session, access, AclContext::kLua, command, args);
@@ -123,7 +122,7 @@ std::string ScriptRun::refusal_of_keys(const Command& command,
   const bool on_all_keys = (command.spec.categories & kCatKeyspace) != 0 &&
                            (command.has(kWrite) || command.has(kReadonly)) &&
                            !command.spec.keys[0].has_keys();
-  if (on_all_keys && context.session.settings.name == kGatewayName) {
+  if (on_all_keys && context.client.settings.name == kGatewayName) {
     for (SlotId slot = 0; slot < kSlotCount; ++slot) {
       if (server_.shards().serving(slot) != nullptr) continue;
       return "'" + command.full_name +
@@ -156,7 +155,7 @@ std::string ScriptRun::call(std::span<const std::string_view> args, ReplyWriter&
   if (reason.empty() && server_.shards().in_cluster()) reason = refusal_of_keys(*command, args);
   if (reason.empty()) {
     if (command->has(kWrite)) wrote = true;
-    server_.run_nested(context, reply, *command, args, true);
+    context.executor.run_nested(context, reply, *command, args, true);
   } else {
     CallStats& calls = server_.stats().calls;
     if (command != nullptr) ++calls.of(*command).rejected;

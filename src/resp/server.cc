@@ -1,4 +1,4 @@
-// See server.h. Dispatch of commands is in dispatch.cc.
+// See server.h.
 #include "resp/server.h"
 
 #include <algorithm>
@@ -29,27 +29,27 @@ Server::Server(Reactor& reactor, Net& net, Random& random, Options& options, Sha
       options_(options),
       shards_(shards),
       hooks_(std::move(hooks)),
-      front_(reactor, net, options, commands_, stats_, hooks_.disk, hooks_.publish,
-             shards.hash_seed(),
-             [this](uint64_t id, std::unique_ptr<Conn> conn) {
-               return std::make_unique<Session>(*this, id, std::move(conn));
-             }),
-      start_wall_ms_(reactor.clock().wall_ms()),
-      alive_(std::make_shared<bool>(true)) {
+      front_(reactor, net, options,
+             {.name = "server",
+              .commands = commands_,
+              .make =
+                  [this](uint64_t id, std::unique_ptr<Conn> conn) {
+                    return std::make_unique<Session>(*this, id, std::move(conn));
+                  },
+              .hash_seed = shards.hash_seed(),
+              .disk = hooks_.disk,
+              .publish = hooks_.publish}),
+      source_(make_source(net)),
+      start_wall_ms_(reactor.clock().wall_ms()) {
   // 40 hexadecimal digits that tell one process from another, as Redis's run_id.
   run_id_ = (hex16(random.next()) + hex16(random.next()) + hex16(random.next())).substr(0, 40);
-  const auto guarded = [alive = alive_](auto&& work) {
-    return [alive, work] {
-      if (*alive) work();
-    };
-  };
-  start_following(net);
+  prepare_for_followers();
   migrations_ = std::make_unique<Migrations>(
       MigrationHost{reactor_, net, watched_keys_, [this](uint64_t waiting) {
                       const int64_t now_ms = clock().wall_ms();
                       if (front_.paused(now_ms)) return false;
-                      run_again(*session(waiting), now_ms);
-                      serve_waiting();
+                      session(waiting)->run_again(now_ms);
+                      serve_ready_keys();
                       return true;
                     }});
   for (Shard* shard : shards_.all()) host(*shard);
@@ -59,8 +59,8 @@ Server::Server(Reactor& reactor, Net& net, Random& random, Options& options, Sha
     if (devices == nullptr) continue;
     devices->on_opened([this](Shard& shard) { listen_to(shard); });
   }
-  reactor_.add_turn_end(guarded([this] { turn_end(); }));
-  reactor_.run_after(kTickMs, guarded([this] { every_100ms(); }));
+  reactor_.add_turn_end(lifetime_.guard([this] { turn_end(); }));
+  reactor_.run_after(kTickMs, lifetime_.guard([this] { every_100ms(); }));
   memory_.watch();
 }
 
@@ -76,17 +76,16 @@ void Server::listen_to(Shard& shard) {
 void Server::host(Shard& shard) {
   hosted_.push_back({&shard});
   memory_.add(shard);
-  configure(shard.keyspace());
+  configure(shard);
   listen_to(shard);
   watched_keys_.added(shard);
   blocked_keys_.added(shard);
   shard.tell_feeds(&feeds_);
-  keep_slow_traces(shard);
   source_->look();
 }
 
 Server::~Server() {
-  *alive_ = false;
+  lifetime_.end();
   shards_.on_added({});
   shards_.on_slots({});
   for (Devices* devices : hooks_.devices()) {
@@ -111,7 +110,8 @@ void Server::turn_end() {
   if (front_.deliveries().pending()) front_.deliveries().settle(entries);
   if (front_.relay().pending()) front_.relay().settle(entries);
   front_.relay().send_committed();
-  if (!lookers_.empty()) ask_lookers();
+  std::erase_if(lookers_,
+                [this](uint64_t id) { return session(id) == nullptr || session(id)->look(); });
   followers_->work();
   migrations_->turn();
   if (!to_confirm_.empty()) confirm_reads();
@@ -136,20 +136,28 @@ Dependency Server::entries_of_turn() {
   return all;
 }
 
-void Server::ask_lookers() {
-  std::erase_if(lookers_, [this](const auto& looker) {
-    Session* waiting = session(looker.first);
-    if (waiting == nullptr || waiting->closing()) return true;
-    const BlockReason reason = waiting->block_reason();
-    if (reason != BlockReason::kMap && reason != BlockReason::kTrace &&
-        reason != BlockReason::kDevice && reason != BlockReason::kWait) {
-      return true;
-    }
-    if (!looker.second(*waiting)) return false;
-    waiting->flush_soon();
-    waiting->unblock();
-    return true;
-  });
+void Server::serve_ready_keys() {
+  if (!blocked_keys_.any_ready()) return;
+  const int64_t now_ms = clock().wall_ms();
+  if (front_.paused(now_ms)) return;  // every_100ms() asks again
+  while (blocked_keys_.any_ready()) {
+    blocked_keys_.begin_serving();
+    while (Session* session = blocked_keys_.next_to_serve()) session->run_again(now_ms);
+  }
+}
+
+// What is going to be refused for want of room need not wait. What a script does is known only when
+// it has run.
+bool Server::waits_for_log(uint32_t flags, const Route& route) const {
+  if (behind_.empty()) return false;
+  const bool script = (flags & kNoMandatoryKeys) != 0 && (flags & kReadonly) == 0;
+  if (!script && (flags & kWrite) == 0) return false;
+  const auto holds_up = [&](Shard& shard) {
+    return std::ranges::find(behind_, &shard) != behind_.end() &&
+           ((flags & kDenyOom) == 0 || !shard.engine().out_of_space());
+  };
+  if (route.shard != nullptr) return holds_up(*route.shard);
+  return route.slot == Route::kNoSlot && shards_.any(holds_up);
 }
 
 // Of shards that are not served (any more) all that waits is refused, or sent elsewhere.
@@ -162,7 +170,7 @@ void Server::look_at_logs() {
     if (devices != nullptr) devices->add_busy(&behind);
   }
   if (behind == behind_) return;
-  if (behind_.empty()) ++stats_.writes_paused;
+  if (behind_.empty()) ++stats().writes_paused;
   behind_ = std::move(behind);
   for (Session& session : sessions()) {
     if (session.block_reason() == BlockReason::kLog) session.unblock();  // it looks again
@@ -182,28 +190,19 @@ void Server::on_failure(const Status& status) {
 }
 
 void Server::every_100ms() {
-  reactor_.run_after(kTickMs, [alive = alive_, this] {
-    if (*alive) every_100ms();
-  });
+  reactor_.run_after(kTickMs, lifetime_.guard([this] { every_100ms(); }));
   const int64_t now_ms = clock().wall_ms();
-  imports_ = false;
-  for (Session& session : sessions()) {
-    session.check_limits(now_ms);
-    imports_ = imports_ || session.source != nullptr;
-  }
-  const uint64_t used = hooks_.used_bytes();
-  stats_.peak_memory = std::max(stats_.peak_memory, used);
-  if (front_.pause().until_ms != 0 && now_ms >= front_.pause().until_ms) {
-    end_pause();
-    serve_waiting();
-  }
-  front_.clients().stats.sample(clock().mono_ns(), stats_.commands_processed);
+  front_.every_100ms(now_ms);
+  serve_ready_keys();
+  executor_.imports =
+      std::ranges::any_of(sessions(), [](const Session& one) { return one.source != nullptr; });
+  stats().peak_memory = std::max(stats().peak_memory, hooks_.used_bytes());
   shards_.set_access_clock(static_cast<uint32_t>(now_ms / 1000));
   expire_slice();
 }
 
 void Server::expire_slice() {
-  if (!active_expire_ || expire_slice_pending_ || !erases_expired()) return;
+  if (!active_expire_ || expire_slice_pending_ || !executor_.erases_expired()) return;
   if (front_.clients().stopping() || front_.paused(clock().wall_ms())) return;
   const int64_t start_ns = clock().mono_ns();
   bool more = false;
@@ -214,20 +213,19 @@ void Server::expire_slice() {
     more = i > 0 && left_us <= 0;
     if (more) break;
     Shard& shard = *all[expires_next_++ % all.size()];
-    stats_.expired_keys += expire_due(shard, i == 0 ? options_.expire_budget_us : left_us, &more);
+    stats().expired_keys += expire_due(shard, i == 0 ? options_.expire_budget_us : left_us, &more);
   }
-  latency_.record("expire-cycle", clock().wall_ms() / 1000,
-                  (clock().mono_ns() - start_ns) / 1'000'000, options_.latency_threshold_ms);
-  serve_waiting();
+  latency().record("expire-cycle", clock().wall_ms() / 1000,
+                   (clock().mono_ns() - start_ns) / 1'000'000, options_.latency_threshold_ms);
+  serve_ready_keys();
   if (!more) return;
   // Sockets get their turn between two slices; a quarter of the time is the most that is taken.
   expire_slice_pending_ = true;
   reactor_.run_after(std::max<int64_t>(1, options_.expire_budget_us * 3 / 1000),
-                     [alive = alive_, this] {
-                       if (!*alive) return;
+                     lifetime_.guard([this] {
                        expire_slice_pending_ = false;
                        expire_slice();
-                     });
+                     }));
 }
 
 uint64_t Server::expire_due(Shard& shard, int64_t budget_us, bool* more) {
@@ -247,21 +245,9 @@ uint64_t Server::expire_due(Shard& shard, int64_t budget_us, bool* more) {
   return erased;
 }
 
-std::string& Server::operands() {
-  constexpr size_t kKept = 1 << 20;
-  if (operands_.capacity() > kKept) std::string().swap(operands_);
-  operands_.clear();
-  return operands_;
-}
-
-void Server::end_pause() {
-  front_.pause() = {};
-  for (Session& session : sessions()) {
-    if (session.block_reason() == BlockReason::kPause) session.unblock();
-  }
-}
-
-void Server::configure(Keyspace& keyspace) const {
+void Server::configure(Shard& shard) const {
+  shard.traces().keep_slow(options_.slowlog_slower_than_us, options_.slowlog_max_len);
+  Keyspace& keyspace = shard.keyspace();
   keyspace.set_limits(options_.collections);
   keyspace.use_clock().count({.on = counts_uses(options_.memory_policy),
                               .log_factor = options_.lfu_log_factor,
@@ -270,22 +256,10 @@ void Server::configure(Keyspace& keyspace) const {
 
 void Server::apply_setting(const OptionSpec& option) {
   if (option.name == "log.level") set_log_level(options_.log.level);
-  if (option.name == "slowlog.max_len") slowlog_.trim(options_.slowlog_max_len);
-  if (option.name.starts_with("slowlog.")) {
-    for (Shard* shard : shards_.all()) keep_slow_traces(*shard);
-  }
-  if (option.name == "memory.limit") memory_limit_changed_ = true;  // see execute()
-  if (option.name.starts_with("collections.") || option.name.starts_with("memory.")) {
-    for (Shard* shard : shards_.all()) configure(shard->keyspace());
-  }
+  if (option.name == "slowlog.max_len") slowlog().trim(options_.slowlog_max_len);
+  if (option.name == "memory.limit") memory_limit_changed_ = true;  // see after_command()
+  for (Shard* shard : shards_.all()) configure(*shard);
   front_.apply_setting(option.name);
-}
-
-void Server::reset_stats() {
-  const uint64_t peak = stats_.peak_memory;
-  stats_ = ServerStats(commands_);
-  front_.clients().stats = {};
-  stats_.peak_memory = peak;
 }
 
 }  // namespace holdfast

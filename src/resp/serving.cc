@@ -53,15 +53,14 @@ void Server::confirm_reads() {
     for (const uint64_t id : waiting) {
       if (const Session* one = session(id)) asked.emplace_back(id, one->query_buffer_bytes());
     }
-    shard->confirm_read([this, alive = alive_, shard = shard, asked = std::move(asked)](bool ok) {
-      if (!*alive) return;
+    shard->confirm_read(lifetime_.guard([this, shard = shard, asked = std::move(asked)](bool ok) {
       for (const auto& [id, bytes] : asked) {
         Session* waits = session(id);
         if (waits == nullptr || waits->block_reason() != BlockReason::kLease) continue;
         if (ok) waits->read_confirmed(*shard, bytes);
         waits->unblock();
       }
-    });
+    }));
   }
 }
 
@@ -83,12 +82,15 @@ void Server::serving_changed(Shard& shard, bool serves) {
                                : !shards_.in_cluster() || session.depends_on.of(&shard) != 0;
     if (concerned) session.end_block(errors::kDemoted);
   }
-  // What changes from now on is not told here. Behind the command that may be running.
-  reactor_.post([this, alive = alive_] {
-    if (!*alive) return;
+  forget_tracked_keys();
+}
+
+// Changes are not told here from now on. Clients learn so behind the command that may be running.
+void Server::forget_tracked_keys() {
+  reactor_.post(lifetime_.guard([this] {
     front_.tracking().flushed();
     front_.deliveries().settle({});
-  });
+  }));
 }
 
 // Who waits for keys of a slot that another shard has now must ask again. Nobody is told here any
@@ -102,13 +104,7 @@ void Server::slots_changed() {
     scripting_.forget(hosted.shard->keyspace());
     return true;
   });
-  if (front_.tracking().watches()) {
-    reactor_.post([this, alive = alive_] {
-      if (!*alive) return;
-      front_.tracking().flushed();
-      front_.deliveries().settle({});
-    });
-  }
+  if (front_.tracking().watches()) forget_tracked_keys();
   for (Session& session : sessions()) {
     if (session.block_reason() == BlockReason::kMove) session.unblock();  // it looks again
     const KeyWait* wait = session.key_wait();

@@ -31,7 +31,7 @@ bool may_be_cold(const Shards& shards, const Route& route) {
 }  // namespace
 
 Session::Session(Server& server, uint64_t id, std::unique_ptr<Conn> conn)
-    : FrontClient(server.front().clients(), id, std::move(conn)), server_(server) {}
+    : FrontClient(server.front(), server.front().clients(), id, std::move(conn)), server_(server) {}
 
 Session::~Session() {
   server_.reactor().cancel(block_timer_);
@@ -40,8 +40,24 @@ Session::~Session() {
 }
 
 uint32_t Session::effective_flags(const Command& command) const {
-  const bool runs_queue = in_multi() && command.has(kRunsQueue);
+  const bool runs_queue = command.has(kRunsQueue) && has_transaction();
   return command.spec.flags | (runs_queue ? transaction_->flags() : 0);
+}
+
+void Session::discard_transaction() {
+  in_multi = multi_refused = false;
+  if (!has_transaction()) return;
+  server_.watched_keys().unwatch_all(*transaction_);
+  transaction_->end();
+  transaction_->clear_spoiled();
+}
+
+ClientFacts Session::facts() const {
+  ClientFacts facts = common_facts(blocked(), has_transaction() && transaction_->spoiled());
+  if (in_multi) facts.queued = has_transaction() ? std::ssize(transaction_->commands()) : 0;
+  if (has_transaction()) facts.queued_bytes = transaction_->argument_bytes();
+  facts.memory = memory();
+  return facts;
 }
 
 size_t Session::memory() const {
@@ -91,7 +107,7 @@ bool Session::parse_batch(std::string_view input, size_t* offset) {
   args.clear();
   batch.clear();
   // Before AUTH each command may change the limits for the next.
-  const bool trusted = !server_.front().access().needs_auth(*this);
+  const bool trusted = !front.access().needs_auth(*this);
   const ParserLimits limits{server_.options().resp_max_bulk_bytes, trusted};
   const size_t most = trusted ? kBatch : 1;
   while (batch.size() < most) {
@@ -125,7 +141,7 @@ void Session::prefetch_batch() {
 template <typename KeyspaceOf>
 void Session::prefetch_keys(const KeyspaceOf& keyspace_of) {
   auto& batch = server_.batch().requests;
-  const DbId db = server_.shards().physical(state.db);
+  const DbId db = server_.shards().physical(settings.db);
   const ParsedRequest* before = nullptr;
   for (ParsedRequest& parsed : batch) {
     resolve(parsed, std::exchange(before, &parsed));
@@ -180,14 +196,15 @@ size_t Session::run_requests(std::string_view input) {
     for (size_t i = 0; i < count && may_run(); ++i) {
       const ParsedRequest parsed = batch[i];
       const auto request_args = args_of(parsed);
-      const Route route = server_.router().route(transaction_.get(), parsed.command, request_args);
+      const Route route = server_.router().route(in_multi ? transaction_.get() : nullptr,
+                                                 parsed.command, request_args);
       const BlockReason reason = reason_to_wait(i, route, now_ms);
       if (reason != BlockReason::kNone) {  // the request stays in the buffer
         waits_since_ns_ = received_ns_;
         if (reason == BlockReason::kMove) {
-          block(reason, kMoveMs, [this] { ++moves_awaited_; });
+          block(reason, kMoveMs, [this](ReplyWriter&) { ++moves_awaited_; });
         } else {
-          block(reason, 0, {});
+          block(reason);
         }
         break;
       }
@@ -199,7 +216,7 @@ size_t Session::run_requests(std::string_view input) {
         if (!asks) source->changed_offset = source->at.offset;
       }
       used = parsed.end;
-      server_.execute(*this, parsed, request_args, route, now_ms, &clock_ns);
+      execute(parsed, request_args, route, now_ms, &clock_ns);
       if (waits_since_ns_ != 0) {
         received_ns_ = read_ns;
         waits_since_ns_ = 0;
@@ -233,12 +250,10 @@ BlockReason Session::reason_to_wait(size_t request, const Route& route, int64_t 
     command = command->called(args_of(parsed));
   }
   if (command == nullptr) return BlockReason::kNone;
-  if (server_.front().paused(now_ms) && server_.paused_for(*this, *command, args_of(parsed))) {
-    return BlockReason::kPause;
-  }
+  const uint32_t flags = effective_flags(*command);
+  if (front.paused(now_ms) && is_paused(*command, args_of(parsed))) return BlockReason::kPause;
   if (server_.waits_for_lease(*this, *command, route, parsed.end)) return BlockReason::kLease;
   if (tag.given()) of_gateway_ = true;
-  const uint32_t flags = effective_flags(*command);
   // One that waited in vain does so for all that came with it.
   if (moves_awaited_ < (of_gateway_ ? 1 : kMostLooks)) {
     if (server_.router().waits_for_move(flags, *command, route) ||
@@ -247,7 +262,7 @@ BlockReason Session::reason_to_wait(size_t request, const Route& route, int64_t 
     }
     moves_awaited_ = 0;
   }
-  if (server_.waits_for_log(*this, command, route)) return BlockReason::kLog;
+  if (server_.waits_for_log(flags, route)) return BlockReason::kLog;
   if ((flags & kDenyOom) != 0 && server_.memory().holds_up_writes()) return BlockReason::kMemory;
   if (!may_be_cold(server_.shards(), route) || std::exchange(values_arrived_, false)) {
     return BlockReason::kNone;
@@ -263,9 +278,9 @@ size_t Session::fetch_values(size_t request) {
   const auto& batch = server_.batch().requests;
   const Command* command = batch[request].command;
   size_t awaited = 0;
-  if (!in_multi()) {
+  if (!in_multi) {
     awaited = server_.fetch_values(*this, command, args_of(batch[request]), true);
-  } else if (command != nullptr && command->has(kRunsQueue)) {
+  } else if (command != nullptr && command->has(kRunsQueue) && has_transaction()) {
     for (const Transaction::Queued& queued : transaction_->commands()) {
       awaited += server_.fetch_values(*this, queued.command, transaction_->args(queued), true);
     }
@@ -294,8 +309,10 @@ void Session::protocol_error() {
   close_after_reply();
 }
 
-void Session::block(BlockReason reason, int64_t timeout_ms, std::function<void()> on_timeout) {
+void Session::block(BlockReason reason, int64_t timeout_ms, Answer on_timeout) {
   block_reason_ = reason;
+  wants_late_reply_ = wants_reply();
+  answered_ = nullptr;
   on_block_timeout_ = std::move(on_timeout);
   update_reading();
   if (timeout_ms <= 0) return;
@@ -305,15 +322,32 @@ void Session::block(BlockReason reason, int64_t timeout_ms, std::function<void()
   });
 }
 
-void Session::wait_for_keys(const Command& command, Shard& shard, int slot,
-                            std::span<const std::string_view> args,
-                            std::span<const std::string_view> keys, int64_t timeout_ms,
-                            const AwaitedKeys& awaited) {
+void Session::wait_until(BlockReason reason, Answered answered, int64_t timeout_ms,
+                         Answer on_timeout) {
+  block(reason, timeout_ms, std::move(on_timeout));
+  answered_ = std::move(answered);
+  server_.look_each_turn(*this);
+}
+
+bool Session::look() {
+  if (closing() || !blocked()) answered_ = nullptr;
+  if (!answered_) return true;
+  const uint64_t start = output.position();
+  if (!answered_(reply)) return false;
+  answered_ = nullptr;
+  if (!wants_late_reply_) output.rewind(start);
+  flush_soon();
+  check_output_limit(start);
+  unblock();
+  return true;
+}
+
+void Session::wait_for_keys(std::unique_ptr<KeyWait> wait, std::span<const std::string_view> keys,
+                            int64_t timeout_ms) {
   HF_ASSERT(key_wait_ == nullptr);
-  key_wait_ = std::make_unique<KeyWait>(command, shard, slot, awaited, wants_reply());
-  key_wait_->keep(args);
-  server_.blocked_keys().add(*this, *key_wait_, state.db, keys);
-  block(BlockReason::kKeys, timeout_ms, [this] { server_.key_wait_ends(*this, {}); });
+  key_wait_ = std::move(wait);
+  server_.blocked_keys().add(*this, *key_wait_, settings.db, keys);
+  block(BlockReason::kKeys, timeout_ms);
 }
 
 void Session::forget_key_wait() {
@@ -324,14 +358,15 @@ void Session::forget_key_wait() {
 
 bool Session::end_block(std::string_view error) {
   if (!blocked()) return false;
-  const std::function<void()> answer = std::move(on_block_timeout_);
-  if (!error.empty() && key_wait_ != nullptr) {
-    server_.key_wait_ends(*this, error);
+  const uint64_t start = output.position();
+  if (key_wait_ != nullptr) {
+    key_wait_ends(error);
   } else if (!error.empty()) {
     reply.error(error);
-  } else if (answer) {
-    answer();
+  } else if (on_block_timeout_) {
+    on_block_timeout_(reply);
   }
+  if (!wants_late_reply_) output.rewind(start);
   flush_soon();
   unblock();
   return true;

@@ -1,4 +1,4 @@
-// Session: one client of a server: how its requests run.
+// Session: one client of a server: when its requests run, and when their replies may leave.
 //
 // Requests are parsed in batches, the tables are asked to be fetched into the cache for all of a
 // batch's keys, then the commands run one by one.
@@ -21,7 +21,7 @@
 #include "front/command.h"
 #include "front/commit_point.h"
 #include "front/front_client.h"
-#include "resp/blocked_keys.h"
+#include "resp/executor.h"
 #include "resp/route.h"
 #include "resp/transaction.h"
 #include "store/key.h"
@@ -31,7 +31,6 @@ namespace holdfast {
 
 class Follower;
 class Server;
-struct SourceStream;
 
 // kSave: a checkpoint or the end of the server. kValues: values that are on the device only.
 // kLease: a primary that is not sure to be one.
@@ -57,12 +56,6 @@ enum class BlockReason : uint8_t {
   kDevice
 };
 
-// As ClientSettings, but for what only a server has.
-struct SessionState {
-  int db = 0;                  // logical number
-  bool reads_backups = false;  // READONLY
-};
-
 // One request of a batch, its arguments being in Batch::args.
 struct ParsedRequest {
   const Command* command = nullptr;  // null: unknown
@@ -80,18 +73,14 @@ struct ParsedRequest {
 struct Batch {
   std::vector<std::string_view> args;
   std::vector<ParsedRequest> requests;
+  uint64_t run = 0;  // numbers like requests that follow one another; see Shard::begin_command
 };
 
-class Session final : public FrontClient {
+class Session final : public FrontClient, public CallOrigin {
  public:
   Session(Server& server, uint64_t id, std::unique_ptr<Conn> conn);
   ~Session() override;
 
-  SessionState state;
-  // When the request that runs was read, though it may have waited since: Clock::mono_ns().
-  int64_t received_ns() const { return received_ns_; }
-  // Not null: no client, but the stream of the Redis that is followed (redis_source.h).
-  std::shared_ptr<SourceStream> source;
   // Not null: it is of a server that follows this one, or wants to.
   std::shared_ptr<Follower> follower;
   // Of the next write (TAG).
@@ -101,10 +90,19 @@ class Session final : public FrontClient {
   Dependency depends_on;  // the newest changes that any command of this session wrote or saw
 
   ClientClass client_class() const override {
-    if (follower != nullptr) return ClientClass::kReplica;
-    return subscribed() ? ClientClass::kPubSub : ClientClass::kNormal;
+    return follower != nullptr ? ClientClass::kReplica : FrontClient::client_class();
   }
   ClientFacts facts() const override;
+  void refuse(const Command* command, std::string_view reason) override;
+  bool log_in(Caller& call, std::string_view name, std::string_view password) override {
+    return front.log_in(call, name, password);
+  }
+  void discard_transaction() override;
+  void reset() override { source = nullptr; }
+  void pause_ended() override {
+    if (block_reason_ == BlockReason::kPause) unblock();
+  }
+  Greeting greeting() const override;
   // Rough bytes that this session costs.
   size_t memory() const;
 
@@ -114,15 +112,10 @@ class Session final : public FrontClient {
     if (transaction_ == nullptr) transaction_ = std::make_unique<Transaction>();
     return *transaction_;
   }
-  const Transaction& transaction() const { return *transaction_; }  // REQUIRES: has_transaction()
-  bool in_multi() const { return has_transaction() && transaction_->open(); }
   // Flags of the command; of EXEC with those of all that it will run.
   uint32_t effective_flags(const Command& command) const;
   // READONLY. Only a primary tells of changes, so a client that caches must ask there.
-  bool reads_backups() const { return state.reads_backups && tracking == nullptr; }
-
-  // CLIENT REPLY. A command that answers after its handler has returned asks before.
-  bool wants_reply() const { return settings.reply_mode == ReplyMode::kOn; }
+  bool reads_backups() const { return settings.reads_backups && tracking == nullptr; }
 
   // --- blocking ---
   bool blocked() const { return block_reason_ != BlockReason::kNone; }
@@ -137,21 +130,25 @@ class Session final : public FrontClient {
   bool shown_as_blocked() const {
     return waits_by_command() || block_reason_ == BlockReason::kPause;
   }
-  // Stops parsing until unblock(). After `timeout_ms` (<= 0: never) `on_timeout` runs, which writes
-  // the reply; the session is then unblocked.
-  void block(BlockReason reason, int64_t timeout_ms, std::function<void()> on_timeout);
+  // Stops parsing until unblock(). After `timeout_ms` (<= 0: never) `on_timeout` writes the reply,
+  // and the session is unblocked.
+  using Answer = std::function<void(ReplyWriter&)>;
+  void block(BlockReason reason, int64_t timeout_ms = 0, Answer on_timeout = {});
+  // Blocks likewise, and asks `answered` at the end of each turn until that has replied.
+  using Answered = std::function<bool(ReplyWriter&)>;
+  void wait_until(BlockReason reason, Answered answered, int64_t timeout_ms = 0,
+                  Answer on_timeout = {});
+  // Asks it now. False: the session still waits for it.
+  bool look();
   // The input that arrived meanwhile is run later in this turn or in the next.
   void unblock();
   // Runs on_timeout now, or replies the error if there is one. False if it is not blocked.
   bool end_block(std::string_view error);
 
-  // Blocks until one of the keys has what is awaited; then the command runs again with `args`.
-  // `shard`: that has the keys; `slot`: theirs, in a cluster.
-  void wait_for_keys(const Command& command, Shard& shard, int slot,
-                     std::span<const std::string_view> args, std::span<const std::string_view> keys,
-                     int64_t timeout_ms, const AwaitedKeys& awaited);
-  // Null when it does not wait for keys.
-  KeyWait* key_wait() const { return key_wait_.get(); }
+  void wait_for_keys(std::unique_ptr<KeyWait> wait, std::span<const std::string_view> keys,
+                     int64_t timeout_ms) override;
+  // Runs the command that waits for keys again, with an entry of its own.
+  void run_again(int64_t now_ms);
 
   // Requests that came together keep their order: those behind one that was refused because its
   // slot was not served are refused too, though the slot may be served by now.
@@ -183,6 +180,7 @@ class Session final : public FrontClient {
   bool is_idle() const override {
     return !blocked() && !monitor && !subscribed() && source == nullptr && follower == nullptr;
   }
+  // session.cc
   size_t run_requests(std::string_view input);
   BlockReason reason_to_wait(size_t request, const Route& route, int64_t now_ms);
   size_t fetch_values(size_t request);
@@ -194,19 +192,40 @@ class Session final : public FrontClient {
   void resolve(ParsedRequest& parsed, const ParsedRequest* before);
   void protocol_error();
   void forget_key_wait();
+  // dispatch.cc
+  // `clock_ns`: monotonic time of the call's start, set to its end.
+  void execute(const ParsedRequest& request, std::span<const std::string_view> args,
+               const Route& route, int64_t now_ms, int64_t* clock_ns);
+  bool is_paused(const Command& command, std::span<const std::string_view> args) const;
+  std::string refusal(const Command& command, std::span<const std::string_view> args,
+                      const Route& route, const WriteTag& number);
+  void finish_reply(const Command* ran, uint64_t start, const Dependency& rests_on);
+  void settle_pushes();
+  void key_wait_ends(std::string_view error);
+  // traced_commands.cc
+  std::string trace_refusal(const Command& command, const Route& route);
+  void trace_reply(CommandContext& context, const CommitPoint& wrote, const CallTimes& times,
+                   uint64_t start);
+  // tagged_writes.cc
+  bool answer_again(CommandContext& context, const Route& route, const WriteTag& number);
+  bool take_over_wait(const WriteTag& number);
+  void remember_outcome(CommandContext& context, const Route& route, const WriteTag& number,
+                        uint64_t reply_start);
+  void remember_timeout(uint64_t reply_start);
 
   Server& server_;
   std::unique_ptr<Transaction> transaction_;
 
   BlockReason block_reason_ = BlockReason::kNone;
   TimerId block_timer_ = 0;
-  std::function<void()> on_block_timeout_;
+  Answer on_block_timeout_;
+  Answered answered_;
+  bool wants_late_reply_ = true;  // CLIENT REPLY, as it was for the command that blocked
 
-  std::unique_ptr<KeyWait> key_wait_;
   std::vector<int> refused_slots_;   // of the input that is being run
   std::optional<int> blocked_slot_;  // see refuse_when_unblocked()
 
-  int64_t received_ns_ = 0;
+  int64_t received_ns_ = 0;  // when the request that runs was read, though it may have waited since
   int64_t waits_since_ns_ = 0;           // the first request of the buffer; 0: it does not wait
   std::vector<const Shard*> confirmed_;  // see read_confirmed()
   size_t confirmed_bytes_ = 0;           // of the buffer
@@ -215,5 +234,10 @@ class Session final : public FrontClient {
   bool of_gateway_ = false;      // it numbers writes
   int moves_awaited_ = 0;        // looks at who serves the next request, in vain
 };
+
+// For the few handlers that block their client, or keep something in its session.
+inline Session& session_of(const CommandContext& context) {
+  return static_cast<Session&>(context.client);
+}
 
 }  // namespace holdfast

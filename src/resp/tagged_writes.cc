@@ -1,10 +1,9 @@
-// Server: writes that a gateway numbered (TAG): each is carried out once, however often it comes,
+// Session: writes that a gateway numbered (TAG): each is carried out once, however often it comes,
 // and answered as it was the first time. What is remembered, and for how long: store/outcomes.h.
 //
 // Whatever a numbered write does is remembered, nothing and errors included: was it carried out a
 // second time because it had changed nothing, it could come after later ones of the same client.
 #include "base/mutant.h"
-#include "resp/commands/transactions.h"
 #include "resp/server.h"
 
 namespace holdfast {
@@ -35,55 +34,53 @@ void remember(Shard& shard, const WriteTag& tag, const Output& output, uint64_t 
 }  // namespace
 
 // True: it was carried out before, and has its answer.
-bool Server::answer_again(CommandContext& context, const Route& route, const WriteTag& tag) {
-  Session& session = context.session;
+bool Session::answer_again(CommandContext& context, const Route& route, const WriteTag& number) {
   // A transaction's number comes before MULTI, and is EXEC's.
-  if (route.shard == nullptr || begins_transaction(context.command)) return false;
-  const Outcomes::Outcome outcome = route.shard->keyspace().outcomes().find(tag);
+  if (route.shard == nullptr || context.command.full_name == "multi") return false;
+  const Outcomes::Outcome outcome = route.shard->keyspace().outcomes().find(number);
   if (outcome.found == Outcomes::Found::kNothing || mutant(Mutant::kDoAgain)) return false;
-  if (session.in_multi()) discard_transaction(*this, session);
-  const uint64_t start = session.output.position();
+  if (in_multi) discard_transaction();
+  const uint64_t start = output.position();
   if (outcome.found == Outcomes::Found::kReply) {
-    session.output.append(outcome.reply);
+    output.append(outcome.reply);
   } else {
-    session.reply.error(kForgotten);
+    reply.error(kForgotten);
   }
   // Its entry may not be committed yet.
   context.observe(*route.shard, outcome.seq);
-  session.depends_on.add(context.observed());
-  front_.finish_reply(session, &context.command, start, context.observed());
+  depends_on.add(context.observed());
+  finish_reply(&context.command, start, context.observed());
   return true;
 }
 
 // If a copy of it waits already, the gateway has given up the connection of one of the two: that of
 // the older number, or of the copy that was there first. False: it is this one.
-bool Server::take_over_wait(Session& session, const WriteTag& tag) {
-  Session* const waiting = blocked_keys_.numbered(tag);
-  if (waiting == nullptr || waiting == &session) return true;
-  const bool late = waiting->key_wait()->tag.number > tag.number;
-  (late ? session : *waiting).close_now("its gateway asked again elsewhere");
+bool Session::take_over_wait(const WriteTag& number) {
+  Session* const waiting = server_.blocked_keys().numbered(number);
+  if (waiting == nullptr || waiting == this) return true;
+  const bool late = waiting->key_wait()->tag.number > number.number;
+  (late ? *this : *waiting).close_now("its gateway asked again elsewhere");
   return !late;
 }
 
-void Server::remember_outcome(CommandContext& context, const Route& route, const WriteTag& tag,
-                              uint64_t reply_start) {
-  Session& session = context.session;
-  if (session.in_multi()) {  // it was MULTI
-    session.tag = tag;
-  } else if (session.key_wait() != nullptr && context.waits()) {
-    blocked_keys_.set_number(session, *session.key_wait(), tag);
+void Session::remember_outcome(CommandContext& context, const Route& route, const WriteTag& number,
+                               uint64_t reply_start) {
+  if (in_multi) {  // it was MULTI
+    tag = number;
+  } else if (key_wait_ != nullptr && context.waits()) {
+    server_.blocked_keys().set_number(*this, *key_wait_, number);
   } else if (route.shard != nullptr) {
-    remember(*route.shard, tag, session.output, reply_start);
+    remember(*route.shard, number, output, reply_start);
   }
 }
 
 // A wait came to nothing: that too is said once. Within the entry that another command has begun,
 // if it was that which ended the wait, or as one of its own.
-void Server::remember_timeout(const Session& session, uint64_t reply_start) {
-  const KeyWait& wait = *session.key_wait();
+void Session::remember_timeout(uint64_t reply_start) {
+  const KeyWait& wait = *key_wait_;
   const bool own = !wait.shard.has_emitted();
-  if (own) wait.shard.begin_command(clock().wall_ms());
-  remember(wait.shard, wait.tag, session.output, reply_start);
+  if (own) wait.shard.begin_command(server_.clock().wall_ms());
+  remember(wait.shard, wait.tag, output, reply_start);
   if (own) wait.shard.end_own_command(wait.command.spec.name);
 }
 

@@ -15,12 +15,13 @@ std::string_view Transaction::keep(std::string_view bytes) {
   return {copy, bytes.size()};
 }
 
-void Transaction::queue(const Command& command, std::span<const std::string_view> args, int slot) {
+void Transaction::queue(const Command& command, std::span<const std::string_view> args, int slot,
+                        bool refused) {
   if (slot != Route::kNoSlot) {
     crosses_slots_ = crosses_slots_ || (slot_ != Route::kNoSlot && slot_ != slot);
     slot_ = slot;
   }
-  if (refused_ || spoiled_) return;
+  if (refused || spoiled_) return;
   commands_.push_back({&command, args_.size(), args.size()});
   for (const std::string_view arg : args) {
     args_.push_back(keep(arg));
@@ -35,7 +36,7 @@ size_t Transaction::memory() const {
 }
 
 void Transaction::end() {
-  open_ = refused_ = crosses_slots_ = false;
+  crosses_slots_ = false;
   slot_ = Route::kNoSlot;
   flags_ = 0;
   argument_bytes_ = 0;

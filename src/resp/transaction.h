@@ -29,14 +29,10 @@ class Transaction {
   };
 
   // --- MULTI ... EXEC ---
-  bool open() const { return open_; }
-  void begin() { open_ = true; }
-  // A command was refused while queueing: EXEC will refuse all of them.
-  void refuse() { refused_ = open_; }
-  bool refused() const { return refused_; }
-  // Copies the arguments. Nothing is kept once it is known that EXEC will run nothing. `slot`: of
-  // its keys, in a cluster.
-  void queue(const Command& command, std::span<const std::string_view> args, int slot);
+  // Copies the arguments. Nothing is kept once it is known that EXEC will run nothing: a watched
+  // key has changed, or a command was `refused`. `slot`: of its keys, in a cluster.
+  void queue(const Command& command, std::span<const std::string_view> args, int slot,
+             bool refused);
   // Of the keys of all commands that have any.
   int slot() const { return slot_; }
   bool crosses_slots() const { return crosses_slots_; }
@@ -49,7 +45,7 @@ class Transaction {
   // Bytes of the queued arguments, and of what keeps them.
   size_t argument_bytes() const { return argument_bytes_; }
   size_t memory() const;
-  // Closes it and forgets the queue. What is watched is the registry's to forget.
+  // Forgets the queue. What is watched is the registry's to forget.
   void end();
 
   // --- WATCH ---
@@ -67,8 +63,6 @@ class Transaction {
  private:
   std::string_view keep(std::string_view bytes);
 
-  bool open_ = false;
-  bool refused_ = false;
   bool spoiled_ = false;
   uint32_t flags_ = 0;
   bool crosses_slots_ = false;

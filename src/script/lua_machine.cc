@@ -8,7 +8,7 @@
 #include "base/assert.h"
 #include "base/double_text.h"
 #include "base/log.h"
-#include "front/hello.h"
+#include "front/front_client.h"
 #include "script/lua_reply.h"
 #include "script/redis_library.h"
 

@@ -45,7 +45,7 @@ void list(CommandContext& c) {
 }
 
 void set_user(CommandContext& c) {
-  fail_if(c, c.server.front().access().set_user(c.args[2], c.args.subspan(3), c.session));
+  fail_if(c, c.server.front().access().set_user(c.args[2], c.args.subspan(3), c.client));
 }
 
 void delete_users(CommandContext& c) {
@@ -54,7 +54,7 @@ void delete_users(CommandContext& c) {
   }
   int64_t deleted = 0;
   for (const std::string_view name : c.args.subspan(2)) {
-    deleted += c.server.front().access().delete_user(name, c.session) ? 1 : 0;
+    deleted += c.server.front().access().delete_user(name, c.client) ? 1 : 0;
   }
   c.reply.integer(deleted);
 }
@@ -107,7 +107,7 @@ void dry_run(CommandContext& c) {
 
 void load(CommandContext& c) {
   if (c.options().resp_acl_file.empty() || c.server.hooks().disk == nullptr) return c.fail(kNoFile);
-  fail_if(c, c.server.front().access().load_acl_file(c.session));
+  fail_if(c, c.server.front().access().load_acl_file(c.client));
 }
 
 void save(CommandContext& c) {

@@ -19,9 +19,9 @@
 namespace holdfast {
 namespace {
 
-void monitor(CommandContext& c) {
-  if (!c.may_block()) return c.fail("ERR MONITOR isn't allowed for DENY BLOCKING client");
-  c.server.front().set_monitor(c.session, true);
+void monitor(Caller& c) {
+  if (c.client.in_multi) return c.fail("ERR MONITOR isn't allowed for DENY BLOCKING client");
+  c.client.front.set_monitor(c.client, true);
   c.reply.ok();
 }
 
@@ -65,7 +65,7 @@ void shutdown(CommandContext& c) {
   }
   if (!c.server.hooks().shutdown) return c.fail("ERR this server cannot be stopped by a client");
   // No reply: the client sees the connection close when the server has ended.
-  c.session.block(BlockReason::kSave, 0, {});
+  session_of(c).block(BlockReason::kSave);
   c.server.hooks().shutdown();
 }
 

@@ -19,24 +19,22 @@ void wait_for_checkpoint(CommandContext& c) {
   };
   const std::vector<Shard*>& all = c.server.shards().all();
   if (all.empty()) return c.reply.ok();
-  const auto done = [alive = c.server.alive(), &server = c.server, id = c.session.id(),
-                     answer = c.session.wants_reply(),
-                     wait = std::make_shared<Wait>(Wait{all.size(), {}})](const Status& ended) {
-    if (!ended.ok()) wait->error = ended;
-    if (--wait->left > 0 || !*alive) return;
-    const Status& status = wait->error;
-    Session* session = server.session(id);
-    if (session == nullptr || session->block_reason() != BlockReason::kSave) return;
-    if (answer && status.ok()) {
-      session->reply.ok();
-    } else if (answer) {
-      session->reply.error("ERR checkpoint failed: " + status.message());
+  const auto wait = std::make_shared<Wait>(Wait{all.size(), {}});
+  session_of(c).wait_until(BlockReason::kSave, [wait](ReplyWriter& reply) {
+    if (wait->left > 0) return false;
+    if (wait->error.ok()) {
+      reply.ok();
+    } else {
+      reply.error("ERR checkpoint failed: " + wait->error.message());
     }
-    session->flush_soon();
-    session->unblock();
-  };
-  c.session.block(BlockReason::kSave, 0, {});
-  for (Shard* shard : all) shard->checkpoint().start(done);
+    return true;
+  });
+  for (Shard* shard : all) {
+    shard->checkpoint().start([wait](const Status& ended) {
+      if (!ended.ok()) wait->error = ended;
+      --wait->left;
+    });
+  }
 }
 
 }  // namespace holdfast

@@ -98,11 +98,11 @@ void import_source(CommandContext& c) {
   if (c.server.shards().only() == nullptr || c.server.shards().in_cluster()) {
     return c.fail("ERR a node of a cluster takes no commands of others");
   }
-  c.session.source = c.is(2, "ON") ? std::make_shared<SourceStream>() : nullptr;
+  c.origin.source = c.is(2, "ON") ? std::make_shared<SourceStream>() : nullptr;
   c.reply.ok();
 }
 
-void pause(CommandContext& c) {
+void pause(Caller& c) {
   bool writes_only = false;
   if (c.argc() == 4) {
     writes_only = c.is(3, "WRITE");
@@ -114,15 +114,15 @@ void pause(CommandContext& c) {
   int64_t timeout_ms;
   if (!timeout_argument(c, 2, &timeout_ms)) return;
   // A pause on top of another only makes it longer or stricter, never the opposite.
-  Pause& running = c.server.front().pause();
+  Pause& running = c.client.front.pause();
   const bool paused = running.until_ms > c.now_ms;
   running.writes_only = writes_only && (!paused || running.writes_only);
   running.until_ms = std::max(paused ? running.until_ms : 0, c.now_ms + timeout_ms);
   c.reply.ok();
 }
 
-void unpause(CommandContext& c) {
-  c.server.end_pause();
+void unpause(Caller& c) {
+  c.client.front.end_pause();
   c.reply.ok();
 }
 

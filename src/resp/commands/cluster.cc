@@ -228,7 +228,7 @@ void asking(CommandContext& c) {
 // After READONLY backups answer reads too; see Server::not_served.
 void read_mode(CommandContext& c) {
   if (cluster(c) == nullptr) return;
-  c.session.state.reads_backups = c.is(0, "readonly");
+  c.client.settings.reads_backups = c.is(0, "readonly");
   c.reply.ok();
 }
 

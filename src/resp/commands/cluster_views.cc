@@ -117,22 +117,19 @@ void view_watch(CommandContext& c) {
   if (c.argc() > 3 && !timeout_argument(c, 3, &timeout_ms)) return;
   if (map->revision > seen) return reply_views(c.reply, *map, c.server);
   if (!c.may_block()) return c.reply.null_array();
-  const bool answers = c.session.wants_reply();
-  Session& session = c.session;
-  session.block(BlockReason::kMap, timeout_ms, [&session, answers] {
-    if (answers) session.reply.null_array();
-  });
-  c.server.look_each_turn(session, [&server = c.server, seen, answers](Session& waiting) {
+  const auto look = [&server = c.server, seen](ReplyWriter& reply) {
     const ServerHooks& hooks = server.hooks();
     if (hooks.admin != nullptr && !hooks.admin->leads()) {  // it would hear of nothing any more
-      if (answers) waiting.reply.error("CLUSTERDOWN This coordinator does not lead any more");
+      reply.error("CLUSTERDOWN This coordinator does not lead any more");
       return true;
     }
     const ClusterMap& now = hooks.admin != nullptr ? hooks.admin->map() : *hooks.cluster_map();
     const bool changed = now.revision > seen;
-    if (changed && answers) reply_views(waiting.reply, now, server);
+    if (changed) reply_views(reply, now, server);
     return changed;
-  });
+  };
+  session_of(c).wait_until(BlockReason::kMap, look, timeout_ms,
+                           [](ReplyWriter& reply) { reply.null_array(); });
 }
 
 // VIEW CAS shard expected-epoch primary-node

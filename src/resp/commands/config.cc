@@ -227,8 +227,8 @@ void rewrite_command(CommandContext& c) {
   }
 }
 
-void resetstat_command(CommandContext& c) {
-  c.server.reset_stats();
+void resetstat_command(Caller& c) {
+  c.client.front.reset_stats();
   c.reply.ok();
 }
 

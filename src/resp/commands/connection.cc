@@ -1,21 +1,19 @@
 // Connection commands: PING, ECHO, QUIT, RESET, SELECT, AUTH, HELLO.
 #include <charconv>
+#include <optional>
 #include <string>
 
-#include "front/hello.h"
+#include "base/version.h"
+#include "front/front.h"
 #include "resp/commands/families.h"
-#include "resp/commands/transactions.h"
 #include "resp/context.h"
-#include "resp/copies.h"
 #include "resp/server.h"
-#include "resp/session.h"
 
 namespace holdfast {
 namespace {
 
-constexpr std::string_view kDefaultUser = "default";
 void ping(Caller& c) {
-  if (c.argc() > 2) return c.fail("ERR wrong number of arguments for 'ping' command");
+  if (c.argc() > 2) return c.fail(errors::wrong_arity("ping"));
   if (c.client.client_class() == ClientClass::kPubSub && !c.reply.resp3()) {
     c.reply.array(2);
     c.reply.bulk("pong");
@@ -31,21 +29,21 @@ void ping(Caller& c) {
 
 void echo(Caller& c) { c.reply.bulk(c.args[1]); }
 
-void quit(CommandContext& c) {
+void quit(Caller& c) {
   c.reply.ok();
-  c.session.close_after_reply();
+  c.client.close_after_reply();
 }
 
-void reset(CommandContext& c) {
-  c.server.front().set_monitor(c.session, false);
-  discard_transaction(c.server, c.session);
-  c.server.front().pubsub().leave(c.session.subscriptions);
-  c.server.front().tracking().disable(c.session);
-  c.session.state = SessionState{};
-  c.session.settings = {};
-  c.session.source = nullptr;
-  c.server.front().access().reset_user(c.session);
-  c.reply.set_protocol(2);
+void reset(Caller& c) {
+  FrontClient& client = c.client;
+  client.front.set_monitor(client, false);
+  client.discard_transaction();
+  client.front.pubsub().leave(client.subscriptions);
+  client.front.tracking().disable(client);
+  client.front.access().reset_user(client);
+  client.settings = {};
+  client.reply.set_protocol(2);
+  client.reset();
   c.reply.simple("RESET");
 }
 
@@ -56,34 +54,61 @@ void select(CommandContext& c) {
     return c.fail("ERR SELECT is not allowed in cluster mode");
   }
   if (db < 0 || db >= kDbCount) return c.fail(errors::kDbIndex);
-  c.session.state.db = static_cast<int>(db);
+  c.client.settings.db = static_cast<int>(db);
   c.reply.ok();
 }
 
-// Replies with an error and returns false when the pair is wrong.
-bool authenticate(CommandContext& c, std::string_view user, std::string_view password) {
-  if (c.server.front().access().authenticate(c.session, user, password, c.args[0])) return true;
-  c.fail(errors::kWrongPass);
-  return false;
-}
-
-void auth(CommandContext& c) {
+void auth(Caller& c) {
   if (c.argc() > 3) return c.fail();
-  if (c.argc() == 2 && c.server.front().access().acl().default_user().no_password())
-    return c.fail(errors::kNoPassword);
   const bool named = c.argc() == 3;
-  if (authenticate(c, named ? c.args[1] : kDefaultUser, c.args[named ? 2 : 1])) c.reply.ok();
+  if (!named && c.client.front.access().acl().default_user().no_password()) {
+    return c.fail(errors::kNoPassword);
+  }
+  if (c.client.log_in(c, named ? c.args[1] : "default", c.args.back())) c.reply.ok();
 }
 
-void hello(CommandContext& c) {
-  Hello wanted;
-  if (!parse_hello(c, &wanted)) return;
-  if (wanted.user && !authenticate(c, *wanted.user, wanted.password)) return;
-  if (c.server.front().access().needs_auth(c.session)) return c.fail(errors::kHelloNeedsAuth);
-  if (wanted.name) c.session.settings.name = *wanted.name;
-  if (wanted.protocol != 0) c.reply.set_protocol(static_cast<int>(wanted.protocol));
-  reply_greeting(c, c.server.shards().in_cluster() ? "cluster" : "standalone",
-                 master_of(c.server) ? "replica" : "master");
+// Nothing is changed before all of the command is known to be well-formed.
+void hello(Caller& c) {
+  int64_t protocol = c.reply.protocol();
+  if (c.argc() > 1 &&
+      !c.integer(1, &protocol, "ERR Protocol version is not an integer or out of range"))
+    return;
+  if (protocol < 2 || protocol > 3) return c.fail(errors::kNoProto);
+  std::span<const std::string_view> login;
+  std::optional<std::string_view> name;
+  for (size_t i = 2; i < c.argc(); ++i) {
+    const size_t more = c.argc() - 1 - i;
+    if (c.is(i, "AUTH") && more >= 2) {
+      login = c.args.subspan(i + 1, 2);
+      i += 2;
+    } else if (c.is(i, "SETNAME") && more >= 1) {
+      name = c.args[++i];
+      if (!is_client_text(*name)) return c.fail(kBadClientName);
+    } else {
+      return c.fail("ERR Syntax error in HELLO option '" + std::string(c.args[i].substr(0, 128)) +
+                    "'");
+    }
+  }
+  if (!login.empty() && !c.client.log_in(c, login[0], login[1])) return;
+  if (c.client.front.access().needs_auth(c.client)) return c.fail(errors::kHelloNeedsAuth);
+  if (name) c.client.settings.name = *name;
+  c.reply.set_protocol(static_cast<int>(protocol));
+  const auto [mode, role] = c.client.greeting();
+  c.reply.map(7);
+  c.reply.bulk("server");
+  c.reply.bulk("redis");
+  c.reply.bulk("version");
+  c.reply.bulk(kRedisVersion);
+  c.reply.bulk("proto");
+  c.reply.integer(c.reply.protocol());
+  c.reply.bulk("id");
+  c.reply.integer(static_cast<int64_t>(c.client.id()));
+  c.reply.bulk("mode");
+  c.reply.bulk(mode);
+  c.reply.bulk("role");
+  c.reply.bulk(role);
+  c.reply.bulk("modules");
+  c.reply.array(0);
 }
 
 // Answers nothing, whatever happens: it goes in front of a command, which is answered.
@@ -93,30 +118,31 @@ void tag(CommandContext& c) {
     const std::string_view text = c.args[i + 1];
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), words[i]);
     if (error != std::errc() || end != text.data() + text.size()) {
-      return c.session.close_now("a tag that is none");
+      return c.client.close_now("a tag that is none");
     }
   }
   const WriteTag tag{words[0], words[1], words[2], words[3]};
-  if (!tag.given() || tag.first > tag.number) return c.session.close_now("a tag that is none");
-  c.session.tag = tag;
+  if (!tag.given() || tag.first > tag.number) return c.client.close_now("a tag that is none");
+  session_of(c).tag = tag;
 }
 
 // Answers nothing, as TAG. What it says holds for the next command.
 void within(CommandContext& c) {
   auto slots = std::make_unique<std::vector<SlotRange>>();
-  if (!parse_slots(c.args[1], slots.get())) return c.session.close_now("slots that are none");
-  c.session.within = std::move(slots);
+  if (!parse_slots(c.args[1], slots.get())) return c.client.close_now("slots that are none");
+  session_of(c).within = std::move(slots);
 }
 
 constexpr uint32_t kAnyTime = kNoScript | kLoading | kStale | kFast | kNoAuth | kAllowBusy;
+constexpr uint32_t kEnds = kAnyTime | kNotQueued | kWhileSubscribed;
 
 constexpr CommandSpec kCommands[] = {
-    kConnectionRows.row("ping", -1, kFast, {}, ping, "1.0.0", "O(1)",
+    kConnectionRows.row("ping", -1, kFast | kWhileSubscribed, {}, ping, "1.0.0", "O(1)",
                         "Returns the server's liveliness response.", "[message]"),
     kConnectionRows.row("echo", 2, kLoading | kStale | kFast, {}, echo, "1.0.0", "O(1)",
                         "Returns the given string.", "message"),
-    kConnectionRows.row("quit", -1, kAnyTime, {}, quit, "1.0.0", "O(1)", "Closes the connection."),
-    kConnectionRows.row("reset", 1, kAnyTime, {}, reset, "6.2.0", "O(1)", "Resets the connection."),
+    kConnectionRows.row("quit", -1, kEnds, {}, quit, "1.0.0", "O(1)", "Closes the connection."),
+    kConnectionRows.row("reset", 1, kEnds, {}, reset, "6.2.0", "O(1)", "Resets the connection."),
     kConnectionRows.row("select", 2, kLoading | kStale | kFast, {}, select, "1.0.0", "O(1)",
                         "Changes the selected database.", "index"),
     kConnectionRows.row("auth", -2, kAnyTime, {}, auth, "1.0.0",

@@ -89,7 +89,7 @@ class CopyWait {
       shards = std::move(found);
     } else {
       for (const Shard* shard : shards) {
-        if (const Seq seq = c.session.depends_on.of(shard); seq != 0)
+        if (const Seq seq = session_of(c).depends_on.of(shard); seq != 0)
           written_.push_back({shard, seq});
       }
     }
@@ -111,17 +111,13 @@ void wait_for_copies(CommandContext& c, const Wanted& wanted, int64_t timeout_ms
   if (!wait->served()) return c.fail(errors::kNotServed);
   const Counted now = wait->count();
   if (wait->enough(now) || !c.may_block()) return wait->answer(now, c.reply);
-  Session& session = c.session;
-  const bool answers = session.wants_reply();
-  session.block(BlockReason::kWait, timeout_ms, [&session, wait, answers] {
-    if (answers) wait->answer(wait->count(), session.reply);
-  });
-  c.server.look_each_turn(session, [wait, answers](Session& waiting) {
+  const auto look = [wait](ReplyWriter& reply) {
     const Counted all = wait->count();
-    if (!wait->enough(all)) return false;
-    if (answers) wait->answer(all, waiting.reply);
-    return true;
-  });
+    if (wait->enough(all)) wait->answer(all, reply);
+    return wait->enough(all);
+  };
+  session_of(c).wait_until(BlockReason::kWait, look, timeout_ms,
+                           [wait](ReplyWriter& reply) { wait->answer(wait->count(), reply); });
 }
 
 bool refused_as_replica(CommandContext& c) {

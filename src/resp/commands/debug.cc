@@ -28,10 +28,7 @@ void sleep_caller(CommandContext& c) {
   const auto ms = static_cast<int64_t>(std::min(seconds, kMaxSleepSeconds) * 1000);
   if (!(seconds > 0) || ms == 0) return c.reply.ok();
   if (!c.may_block()) return c.fail("ERR DEBUG SLEEP can't wait in a transaction");
-  Session& session = c.session;
-  session.block(BlockReason::kSleep, ms, [&session, answer = session.wants_reply()] {
-    if (answer) session.reply.ok();
-  });
+  session_of(c).block(BlockReason::kSleep, ms, [](ReplyWriter& reply) { reply.ok(); });
 }
 
 void set_active_expire(CommandContext& c) {

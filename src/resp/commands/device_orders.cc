@@ -63,20 +63,18 @@ class Known {
 
 void reply_when_known(CommandContext& c, const ClusterAdmin& admin, const DeviceRecord& device) {
   constexpr int64_t kMostMs = 10'000;
-  Session& session = c.session;
-  const bool answers = session.wants_reply();
-  session.block(BlockReason::kMap, kMostMs, [&session, answers] {
-    if (answers)
-      session.reply.error("TRYAGAIN it is decided, but not done yet: VIEW LIST tells of it");
+  const auto look = [&admin, known = Known(admin, device)](ReplyWriter& reply) mutable {
+    if (!admin.leads()) {
+      reply.error("CLUSTERDOWN This coordinator does not lead any more");
+      return true;
+    }
+    if (!known.everywhere()) return false;
+    reply.ok();
+    return true;
+  };
+  session_of(c).wait_until(BlockReason::kMap, look, kMostMs, [](ReplyWriter& reply) {
+    reply.error("TRYAGAIN it is decided, but not done yet: VIEW LIST tells of it");
   });
-  c.server.look_each_turn(
-      session, [&admin, known = Known(admin, device), answers](Session& waiting) mutable {
-        if (admin.leads() && !known.everywhere()) return false;
-        if (answers && admin.leads()) waiting.reply.ok();
-        if (answers && !admin.leads())
-          waiting.reply.error("CLUSTERDOWN This coordinator does not lead any more");
-        return true;
-      });
 }
 
 }  // namespace

@@ -34,7 +34,7 @@ Follower& follower_of(Session& session) {
 // Those that are served here; of several, the one that it has named.
 std::vector<Shard*> wanted_shards(CommandContext& c) {
   std::vector<Shard*> served = c.server.shards().served();
-  const auto wanted = follower_of(c.session).terms.shard;
+  const auto wanted = follower_of(session_of(c)).terms.shard;
   std::erase_if(served, [&](Shard* shard) {
     const bool has_all = shard->serves() || shard->shows_committed();
     return !has_all || (wanted && shard->id() != *wanted);
@@ -44,7 +44,8 @@ std::vector<Shard*> wanted_shards(CommandContext& c) {
 
 // What a Redis takes for "later".
 bool may_be_followed(CommandContext& c) {
-  if (c.session.follower != nullptr && c.session.follower->begun()) return false;  // as Redis does
+  if (session_of(c).follower != nullptr && session_of(c).follower->begun())
+    return false;  // as Redis does
   if (!c.may_block()) {
     c.fail("ERR " + c.command.full_name + " is not allowed here");
   } else if (wanted_shards(c).empty() || c.server.source().copies()) {
@@ -56,11 +57,11 @@ bool may_be_followed(CommandContext& c) {
 }
 
 void copy_to(CommandContext& c) {
-  Follower& follower = follower_of(c.session);
+  Follower& follower = follower_of(session_of(c));
   std::vector<Shard*> served = wanted_shards(c);
   c.bind_all(*served.front());
   follower.copy(std::move(served), new_stream_id(c.server.random()));
-  c.server.followers().add(c.session.follower, c.session.id());
+  c.server.followers().add(session_of(c).follower, c.client.id());
   if (!follower.terms.silent) c.reply.simple("FULLRESYNC " + follower.id() + " 0");
 }
 
@@ -112,13 +113,13 @@ void replconf_of_follower(CommandContext& c) {
     uint64_t offset = 0, synced = 0;
     const bool syncs = c.argc() > 4 && c.is(3, "FACK");
     if (syncs && parse_number(c.args[4], &synced) != std::errc()) synced = 0;
-    if (c.session.follower != nullptr && parse_number(c.args[2], &offset) == std::errc()) {
-      c.session.follower->confirmed(offset, synced, c.server.clock().mono_ns());
+    if (session_of(c).follower != nullptr && parse_number(c.args[2], &offset) == std::errc()) {
+      session_of(c).follower->confirmed(offset, synced, c.server.clock().mono_ns());
     }
     return;
   }
   if (c.argc() % 2 == 0) return c.fail();
-  FollowerTerms& terms = follower_of(c.session).terms;
+  FollowerTerms& terms = follower_of(session_of(c)).terms;
   for (size_t i = 1; i < c.argc(); i += 2) {
     if (!take_term(c, i, &terms)) return;
   }
@@ -127,18 +128,18 @@ void replconf_of_follower(CommandContext& c) {
 
 // What the stream of a followed server says of itself.
 void replconf(CommandContext& c) {
-  if (!c.server.source().is_stream(c.session.source.get())) return replconf_of_follower(c);
+  if (!c.server.source().is_stream(c.origin.source.get())) return replconf_of_follower(c);
   if (c.shard().failed()) return c.reply.ok();
   RedisSource& source = c.server.source();
   uint64_t offset = 0;
   if (c.is(1, "GETACK")) {
     source.tell_soon();
   } else if (c.is(1, "COPY-BEGINS")) {
-    c.session.state.db = 0;
+    c.client.settings.db = 0;
     source.copy_begins(c.shard());
   } else if (c.is(1, "COPY-ENDS") && c.argc() == 4 &&
              parse_number(c.args[3], &offset) == std::errc()) {
-    c.session.state.db = 0;
+    c.client.settings.db = 0;
     source.copy_ends(c.shard(), c.args[2], offset);
   } else if (c.is(1, "CONTINUES")) {
     source.continues(c.shard(), c.argc() > 2 ? c.args[2] : std::string_view());
@@ -149,7 +150,7 @@ void replconf(CommandContext& c) {
 // `redis-cli --rdb`, and servers older than PSYNC.
 void sync(CommandContext& c) {
   if (!may_be_followed(c)) return;
-  follower_of(c.session).terms.silent = true;
+  follower_of(session_of(c)).terms.silent = true;
   copy_to(c);
 }
 
@@ -171,8 +172,8 @@ void take_over(CommandContext& c) {
   c.server.source().look();
   if (!same) return copy_to(c);  // it was forced to, or this server has more than that
   const std::string id = new_stream_id(c.server.random());
-  follower_of(c.session).go_on({&c.shard()}, id, next - 1);
-  c.server.followers().add(c.session.follower, c.session.id());
+  follower_of(session_of(c)).go_on({&c.shard()}, id, next - 1);
+  c.server.followers().add(session_of(c).follower, c.client.id());
   c.reply.simple("CONTINUE " + id);
 }
 
@@ -180,22 +181,21 @@ void take_over(CommandContext& c) {
 void psync(CommandContext& c) {
   if (!may_be_followed(c)) return;
   if (c.argc() > 3 && c.is(3, "FAILOVER")) return take_over(c);
-  Follower& follower = follower_of(c.session);
+  Follower& follower = follower_of(session_of(c));
   if (follower.terms.behind.seq != 0) {
     const std::string id = new_stream_id(c.server.random());
     if (!follower.go_on_behind(*wanted_shards(c).front(), id)) return copy_to(c);
-    c.server.followers().add(c.session.follower, c.session.id());
+    c.server.followers().add(session_of(c).follower, c.client.id());
     return c.reply.simple("CONTINUE " + id);
   }
   uint64_t next = 0;
   const std::shared_ptr<Follower> known = c.server.followers().find(c.args[1]);
-  if (known != nullptr &&
-      !c.server.followers().is_another(*known, c.session, follower.terms.port) &&
+  if (known != nullptr && !c.server.followers().is_another(*known, c.client, follower.terms.port) &&
       parse_number(c.args[2], &next) == std::errc() && next > 0 &&
-      known->resume(next - 1, c.session)) {
-    known->terms = follower_of(c.session).terms;
-    c.session.follower = known;
-    return c.server.followers().add(c.session.follower, c.session.id());
+      known->resume(next - 1, c.client)) {
+    known->terms = follower_of(session_of(c)).terms;
+    session_of(c).follower = known;
+    return c.server.followers().add(session_of(c).follower, c.client.id());
   }
   copy_to(c);
 }

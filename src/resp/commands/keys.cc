@@ -134,7 +134,7 @@ void renamenx_command(CommandContext& c) { rename(c, true); }
 
 void copy_command(CommandContext& c) {
   bool replace = false;
-  int target = c.session.state.db;
+  int target = c.client.settings.db;
   for (size_t i = 3; i < c.argc(); ++i) {
     if (c.is(i, "replace")) {
       replace = true;

@@ -97,7 +97,7 @@ void end_migration(CommandContext& c, const Migration& migration) {
 }
 
 void migrate(CommandContext& c) {
-  if (const KeyWait* wait = c.session.key_wait()) return end_migration(c, *wait->migration);
+  if (const KeyWait* wait = c.origin.key_wait()) return end_migration(c, *wait->migration);
   MigrateCall call;
   if (!parse_migrate(c, &call)) return;
   bool any = false;
@@ -109,10 +109,10 @@ void migrate(CommandContext& c) {
       ObjectType::kString,
       [](ReplyWriter& reply) { reply.error("IOERR error or timeout reading to target instance"); }};
   c.block_on({}, 0, kNone);
-  KeyWait& wait = *c.session.key_wait();
+  KeyWait& wait = *c.origin.key_wait();
   const auto& args = wait.args;
   const auto first = args.begin() + static_cast<ptrdiff_t>(call.first_key);
-  c.server.migrations().begin(c.session.id(), wait, c.session.state.db, std::move(call.terms),
+  c.server.migrations().begin(c.client.id(), wait, c.client.settings.db, std::move(call.terms),
                               {first, first + static_cast<ptrdiff_t>(call.keys)});
 }
 

@@ -2,16 +2,14 @@
 //
 // A subscription is answered with one push for each channel, which tells how many subscriptions
 // the client has then: channels and patterns together, shard channels for themselves.
-#include "resp/commands/pubsub.h"
-
-#include <algorithm>
+#include <optional>
+#include <string>
 #include <vector>
 
 #include "front/help.h"
 #include "resp/commands/families.h"
 #include "resp/context.h"
 #include "resp/server.h"
-#include "resp/session.h"
 #include "store/glob.h"
 
 namespace holdfast {
@@ -21,64 +19,42 @@ constexpr auto kChannel = SubscriptionKind::kChannel;
 constexpr auto kPattern = SubscriptionKind::kPattern;
 constexpr auto kShard = SubscriptionKind::kShard;
 
-size_t told_count(const Session& session, SubscriptionKind kind) {
-  if (kind == kShard) return session.subscription_count(kShard);
-  return session.subscription_count(kChannel) + session.subscription_count(kPattern);
-}
-
-// Everything of the push but the channel's name.
-void begin_push(CommandContext& c) {
+void confirm(Caller& c, SubscriptionKind kind, std::optional<std::string_view> name) {
+  const auto count = [&c](SubscriptionKind of) { return c.client.subscription_count(of); };
   c.reply.push(3);
   c.reply.bulk(c.command.full_name);
-}
-void end_push(CommandContext& c, SubscriptionKind kind) {
-  c.reply.integer(static_cast<int64_t>(told_count(c.session, kind)));
-}
-
-void subscribe(CommandContext& c, SubscriptionKind kind) {
-  for (size_t i = 1; i < c.argc(); ++i) {
-    c.server.front().pubsub().subscribe(c.session, c.session.subscriptions, kind, c.args[i]);
-    begin_push(c);
-    c.reply.bulk(c.args[i]);
-    end_push(c, kind);
-  }
-}
-
-void unsubscribe_from_all(CommandContext& c, SubscriptionKind kind) {
-  if (c.session.subscription_count(kind) == 0) {
-    begin_push(c);
+  if (name) {
+    c.reply.bulk(*name);
+  } else {
     c.reply.null();
-    end_push(c, kind);
-    return;
   }
-  while (c.session.subscription_count(kind) > 0) {
-    const std::string name(c.session.subscriptions->of(kind).begin()->first);
-    c.server.front().pubsub().unsubscribe(c.session.subscriptions, kind, name);
-    begin_push(c);
-    c.reply.bulk(name);
-    end_push(c, kind);
+  c.reply.integer(
+      static_cast<int64_t>(kind == kShard ? count(kShard) : count(kChannel) + count(kPattern)));
+}
+
+void subscribe_command(Caller& c) {
+  const SubscriptionKind kind = subscription_kind(c.command.full_name);
+  if (kind == kShard && c.client.in_multi) {
+    return c.fail("ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
+  }
+  for (const std::string_view name : c.args.subspan(1)) {
+    c.client.front.pubsub().subscribe(c.client, c.client.subscriptions, kind, name);
+    confirm(c, kind, name);
   }
 }
 
-void unsubscribe(CommandContext& c, SubscriptionKind kind) {
-  if (c.argc() == 1) return unsubscribe_from_all(c, kind);
-  for (size_t i = 1; i < c.argc(); ++i) {
-    c.server.front().pubsub().unsubscribe(c.session.subscriptions, kind, c.args[i]);
-    begin_push(c);
-    c.reply.bulk(c.args[i]);
-    end_push(c, kind);
+void unsubscribe_command(Caller& c) {
+  const SubscriptionKind kind = subscription_kind(c.command.full_name);
+  std::vector<std::string> names(c.args.begin() + 1, c.args.end());
+  if (names.empty() && c.client.subscribed()) {
+    for (const auto& [name, place] : c.client.subscriptions->of(kind)) names.emplace_back(name);
+  }
+  if (names.empty()) confirm(c, kind, std::nullopt);
+  for (const std::string& name : names) {
+    c.client.front.pubsub().unsubscribe(c.client.subscriptions, kind, name);
+    confirm(c, kind, name);
   }
 }
-
-void subscribe_command(CommandContext& c) { subscribe(c, kChannel); }
-void psubscribe_command(CommandContext& c) { subscribe(c, kPattern); }
-void ssubscribe_command(CommandContext& c) {
-  if (!c.may_block()) return c.fail("ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
-  subscribe(c, kShard);
-}
-void unsubscribe_command(CommandContext& c) { unsubscribe(c, kChannel); }
-void punsubscribe_command(CommandContext& c) { unsubscribe(c, kPattern); }
-void sunsubscribe_command(CommandContext& c) { unsubscribe(c, kShard); }
 
 void publish_command(CommandContext& c) {
   c.reply.integer(static_cast<int64_t>(c.server.front().publish(c.args[1], c.args[2])));
@@ -133,7 +109,7 @@ void help_subcommand(Caller& c) {
                 });
 }
 
-constexpr uint32_t kListen = kPubSub | kNoScript | kLoading | kStale;
+constexpr uint32_t kListen = kPubSub | kNoScript | kLoading | kStale | kWhileSubscribed;
 constexpr uint32_t kSend = kPubSub | kLoading | kStale | kFast | kMayReplicate;
 constexpr uint32_t kAsk = kPubSub | kLoading | kStale;
 
@@ -171,21 +147,21 @@ constexpr CommandSpec kCommands[] = {
                     "O(N) where N is the number of clients already subscribed to a channel.",
                     "Stop listening for messages posted to the given channels",
                     "[channel [channel ...]]"),
-    kPubSubRows.row("psubscribe", -2, kListen, {}, psubscribe_command, "2.0.0",
+    kPubSubRows.row("psubscribe", -2, kListen, {}, subscribe_command, "2.0.0",
                     "O(N) where N is the number of patterns the client is already subscribed to.",
                     "Listen for messages published to channels matching the given patterns",
                     "pattern:pattern [pattern ...]"),
     kPubSubRows.row(
-        "punsubscribe", -1, kListen, {}, punsubscribe_command, "2.0.0",
+        "punsubscribe", -1, kListen, {}, unsubscribe_command, "2.0.0",
         "O(N+M) where N is the number of patterns the client is already subscribed and M is the "
         "number of total patterns subscribed in the system (by any client).",
         "Stop listening for messages posted to channels matching the given patterns",
         "[pattern:pattern [pattern ...]]"),
-    kPubSubRows.row("ssubscribe", -2, kListen, {kShardChannels}, ssubscribe_command, "7.0.0",
+    kPubSubRows.row("ssubscribe", -2, kListen, {kShardChannels}, subscribe_command, "7.0.0",
                     "O(N) where N is the number of shard channels to subscribe to.",
                     "Listen for messages published to the given shard channels",
                     "shardchannel [shardchannel ...]"),
-    kPubSubRows.row("sunsubscribe", -1, kListen, {kShardChannels}, sunsubscribe_command, "7.0.0",
+    kPubSubRows.row("sunsubscribe", -1, kListen, {kShardChannels}, unsubscribe_command, "7.0.0",
                     "O(N) where N is the number of clients already subscribed to a shard channel.",
                     "Stop listening for messages posted to the given shard channels",
                     "[shardchannel [shardchannel ...]]"),
@@ -204,10 +180,5 @@ constexpr CommandSpec kCommands[] = {
 }  // namespace
 
 std::span<const CommandSpec> pubsub_commands() { return kCommands; }
-
-bool allowed_while_subscribed(const Command& command) {
-  return command.answers_with_pushes() || command.full_name == "ping" ||
-         command.full_name == "quit" || command.full_name == "reset";
-}
 
 }  // namespace holdfast

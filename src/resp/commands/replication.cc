@@ -54,7 +54,7 @@ void follow(CommandContext& c, Followed whom) {
 // It names its connections so. Whom it makes a replica, clients have left for another master: who
 // would stay one for the sake of its keys would be a second.
 bool is_sentinel(const CommandContext& c) {
-  return c.session.settings.name.starts_with("sentinel-");
+  return c.client.settings.name.starts_with("sentinel-");
 }
 
 void replica_of(CommandContext& c) {

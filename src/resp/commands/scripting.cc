@@ -32,7 +32,7 @@ bool script_arguments(CommandContext& c, std::span<const std::string_view>* keys
 void kill_script(CommandContext& c, bool eval) {
   ScriptRun* running = c.server.scripting().running;
   if (running == nullptr) return c.fail("NOTBUSY No scripts in execution right now.");
-  if (running->wrote && !c.server.rollback().active()) {
+  if (running->wrote && !c.executor.rollback().active()) {
     return c.fail(
         "UNKILLABLE Sorry the script already executed write commands against the dataset. You can "
         "either wait the script termination or kill the server in a hard way using the SHUTDOWN "

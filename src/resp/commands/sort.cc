@@ -80,7 +80,7 @@ bool may_use_patterns(CommandContext& c, std::string_view option) {
     c.fail("ERR " + std::string(option) + " option of SORT denied in cluster mode.");
     return false;
   }
-  const AclUser& user = *c.session.user;
+  const AclUser& user = *c.client.user;
   if (user.unrestricted() || user.check_with_all_keys(c.command, c.args, kKeyRO | kKeyAccess)) {
     return true;
   }

@@ -5,16 +5,13 @@
 #include <numeric>
 #include <vector>
 
-#include "front/tracking.h"
-#include "resp/context.h"
-#include "resp/server.h"
-#include "resp/session.h"
+#include "front/front.h"
 
 namespace holdfast {
 namespace {
 
 // One option at *i, which is moved to its last word; false when an error was replied.
-bool parse_option(CommandContext& c, size_t* i, ClientTracking* options) {
+bool parse_option(Caller& c, size_t* i, ClientTracking* options) {
   const bool has_value = *i + 1 < c.argc();
   if (c.is(*i, "redirect") && has_value) {
     ++*i;
@@ -24,7 +21,7 @@ bool parse_option(CommandContext& c, size_t* i, ClientTracking* options) {
       return false;
     }
     if (!c.integer(*i, &id)) return false;
-    if (id <= 0 || c.server.session(static_cast<uint64_t>(id)) == nullptr) {
+    if (id <= 0 || c.client.clients().find(static_cast<uint64_t>(id)) == nullptr) {
       c.fail("ERR The client ID you want redirect to does not exist");
       return false;
     }
@@ -50,7 +47,7 @@ bool overlap(std::string_view a, std::string_view b) {
   return a.starts_with(b) || b.starts_with(a);
 }
 
-bool fail_overlap(CommandContext& c, std::string_view prefix, std::string_view kind,
+bool fail_overlap(Caller& c, std::string_view prefix, std::string_view kind,
                   std::string_view other) {
   c.fail("ERR Prefix '" + std::string(prefix) + "' overlaps with " + std::string(kind) +
          " prefix '" + std::string(other) + "'. Prefixes for a single client must not overlap.");
@@ -59,8 +56,8 @@ bool fail_overlap(CommandContext& c, std::string_view prefix, std::string_view k
 
 // Whether no prefix begins another, nor one that the client has already. Of those it has none
 // begins another, so that only its neighbours in their order can overlap with a new one.
-bool check_prefixes(CommandContext& c, const std::vector<std::string_view>& prefixes) {
-  const ClientTracking* current = c.session.tracking.get();
+bool check_prefixes(Caller& c, const std::vector<std::string_view>& prefixes) {
+  const ClientTracking* current = c.client.tracking.get();
   for (const std::string_view prefix : prefixes) {
     if (current == nullptr) break;
     const auto next = current->prefixes.lower_bound(prefix);
@@ -84,8 +81,8 @@ bool check_prefixes(CommandContext& c, const std::vector<std::string_view>& pref
 }
 
 // Whether the options go together and with what the client has set before.
-bool check_options(CommandContext& c, const ClientTracking& options, bool has_prefixes) {
-  const ClientTracking* current = c.session.tracking.get();
+bool check_options(Caller& c, const ClientTracking& options, bool has_prefixes) {
+  const ClientTracking* current = c.client.tracking.get();
   std::string_view error;
   if (has_prefixes && !options.broadcast) {
     error = "ERR PREFIX option requires BCAST mode to be enabled";
@@ -108,7 +105,7 @@ bool check_options(CommandContext& c, const ClientTracking& options, bool has_pr
   return false;
 }
 
-void turn_on(CommandContext& c, ClientTracking& options) {
+void turn_on(Caller& c, ClientTracking& options) {
   std::vector<std::string_view> prefixes;
   for (size_t i = 3; i < c.argc(); ++i) {
     if (c.is(i, "redirect")) ++i;
@@ -117,25 +114,25 @@ void turn_on(CommandContext& c, ClientTracking& options) {
   if (!check_options(c, options, !prefixes.empty()) || !check_prefixes(c, prefixes)) return;
   options.prefixes.insert(prefixes.begin(), prefixes.end());
   if (options.broadcast && prefixes.empty()) options.prefixes.emplace();
-  c.server.front().tracking().enable(c.session, options);
+  c.client.front.tracking().enable(c.client, options);
   c.reply.ok();
 }
 
 }  // namespace
 
-void client_tracking(CommandContext& c) {
+void client_tracking(Caller& c) {
   ClientTracking options;
   for (size_t i = 3; i < c.argc(); ++i) {
     if (!parse_option(c, &i, &options)) return;
   }
   if (c.is(2, "on")) return turn_on(c, options);
   if (!c.is(2, "off")) return c.fail();
-  c.server.front().tracking().disable(c.session);
+  c.client.front.tracking().disable(c.client);
   c.reply.ok();
 }
 
-void client_tracking_info(CommandContext& c) {
-  const ClientTracking* tracking = c.session.tracking.get();
+void client_tracking_info(Caller& c) {
+  const ClientTracking* tracking = c.client.tracking.get();
   std::vector<std::string_view> flags = {tracking == nullptr ? "off" : "on"};
   if (tracking != nullptr) {
     if (tracking->broadcast) flags.emplace_back("bcast");
@@ -158,8 +155,8 @@ void client_tracking_info(CommandContext& c) {
   for (const std::string& prefix : tracking->prefixes) c.reply.bulk(prefix);
 }
 
-void client_caching(CommandContext& c) {
-  ClientTracking* tracking = c.session.tracking.get();
+void client_caching(Caller& c) {
+  ClientTracking* tracking = c.client.tracking.get();
   if (tracking == nullptr) {
     return c.fail(
         "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or "
@@ -177,8 +174,8 @@ void client_caching(CommandContext& c) {
   c.reply.ok();
 }
 
-void client_getredir(CommandContext& c) {
-  const ClientTracking* tracking = c.session.tracking.get();
+void client_getredir(Caller& c) {
+  const ClientTracking* tracking = c.client.tracking.get();
   c.reply.integer(tracking == nullptr ? -1 : static_cast<int64_t>(tracking->redirect));
 }
 

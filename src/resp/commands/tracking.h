@@ -3,11 +3,11 @@
 
 namespace holdfast {
 
-class CommandContext;
+class Caller;
 
-void client_tracking(CommandContext& c);
-void client_tracking_info(CommandContext& c);
-void client_caching(CommandContext& c);
-void client_getredir(CommandContext& c);
+void client_tracking(Caller& c);
+void client_tracking_info(Caller& c);
+void client_caching(Caller& c);
+void client_getredir(Caller& c);
 
 }  // namespace holdfast

@@ -3,9 +3,8 @@
 // EXEC runs its queue as one command, so that all effects are one entry of the log: after a crash
 // all of them are there or none. A command of the queue that fails undoes nothing, as in Redis,
 // unless rollback was asked for (resp/rollback.h).
-#include "resp/commands/transactions.h"
-
 #include <string>
+#include <utility>
 
 #include "resp/commands/families.h"
 #include "resp/server.h"
@@ -15,35 +14,32 @@
 namespace holdfast {
 namespace {
 
-constexpr std::string_view kExecAbort =
-    "EXECABORT Transaction discarded because of previous errors.";
-
-void multi(CommandContext& c) {
-  if (c.session.in_multi()) return c.fail("ERR MULTI calls can not be nested");
-  c.session.transaction().begin();
+void multi(Caller& c) {
+  if (std::exchange(c.client.in_multi, true)) return c.fail("ERR MULTI calls can not be nested");
   c.reply.ok();
 }
 
-void discard(CommandContext& c) {
-  if (!c.session.in_multi()) return c.fail("ERR DISCARD without MULTI");
-  discard_transaction(c.server, c.session);
+void discard(Caller& c) {
+  if (!c.client.in_multi) return c.fail("ERR DISCARD without MULTI");
+  c.client.discard_transaction();
   c.reply.ok();
 }
 
 void watch(CommandContext& c) {
-  if (c.session.in_multi()) return c.fail("ERR WATCH inside MULTI is not allowed");
+  if (c.client.in_multi) return c.fail(errors::kWatchInMulti);
   // Once one of them has changed it makes no difference what else is watched.
-  const bool spoiled = c.session.transaction().spoiled();
+  const bool spoiled = session_of(c).transaction().spoiled();
   for (size_t i = 1; i < c.argc() && !spoiled; ++i) {
-    c.server.watched_keys().watch(c.session.transaction(), c.session.state.db, c.key(i), c.now_ms);
+    c.server.watched_keys().watch(session_of(c).transaction(), c.client.settings.db, c.key(i),
+                                  c.now_ms);
   }
   c.reply.ok();
 }
 
 void unwatch(CommandContext& c) {
-  if (c.session.has_transaction()) {
-    c.server.watched_keys().unwatch_all(c.session.transaction());
-    c.session.transaction().clear_spoiled();
+  if (session_of(c).has_transaction()) {
+    c.server.watched_keys().unwatch_all(session_of(c).transaction());
+    session_of(c).transaction().clear_spoiled();
   }
   c.reply.ok();
 }
@@ -54,27 +50,11 @@ void atomic(CommandContext& c) {
   c.reply.ok();
 }
 
-}  // namespace
-
-void discard_transaction(Server& server, Session& session) {
-  if (!session.has_transaction()) return;
-  server.watched_keys().unwatch_all(session.transaction());
-  session.transaction().end();
-  session.transaction().clear_spoiled();
-}
-
-void abort_exec(Server& server, Session& session, std::string_view reason) {
-  discard_transaction(server, session);
-  if (reason.starts_with("ERR ")) reason.remove_prefix(4);
-  session.reply.error("EXECABORT Transaction discarded because of: " + std::string(reason));
-}
-
 // What the user may do can have changed since the command was queued.
-static void run_queued(CommandContext& c, const Command& command,
-                       std::span<const std::string_view> args) {
-  const AclDecision access = c.server.front().access().check(c.session, command, args);
-  if (access.allowed()) return c.server.run_nested(c, c.reply, command, args, false);
-  c.server.front().access().record_denial(c.session, access, AclContext::kMulti, command, args);
+void run_queued(CommandContext& c, const Command& command, std::span<const std::string_view> args) {
+  const AclDecision access = c.server.front().access().check(c.client, command, args);
+  if (access.allowed()) return c.executor.run_nested(c, c.reply, command, args, false);
+  c.server.front().access().record_denial(c.client, access, AclContext::kMulti, command, args);
   c.fail(
       "NOPERM ACLs rules changed between the moment the transaction was accumulated and the "
       "EXEC call. This command is no longer allowed for the following reason: " +
@@ -82,16 +62,16 @@ static void run_queued(CommandContext& c, const Command& command,
 }
 
 void exec_command(CommandContext& c) {
-  if (!c.session.in_multi()) return c.fail("ERR EXEC without MULTI");
-  Transaction& transaction = c.session.transaction();
-  if (transaction.refused()) {
-    discard_transaction(c.server, c.session);
-    return c.fail(kExecAbort);
+  if (!c.client.in_multi) return c.fail(errors::kExecWithoutMulti);
+  Transaction& transaction = session_of(c).transaction();
+  if (c.client.multi_refused) {
+    c.client.discard_transaction();
+    return c.fail(errors::kExecAbort);
   }
   // The refusal tells of a change, so it waits for it like a read.
   if (transaction.spoiled()) c.observe(transaction.spoiled_by());
   if (transaction.spoiled() || c.server.watched_keys().any_expired(transaction, c.now_ms)) {
-    discard_transaction(c.server, c.session);
+    c.client.discard_transaction();
     return c.reply.null_array();
   }
   c.server.watched_keys().unwatch_all(transaction);
@@ -102,7 +82,7 @@ void exec_command(CommandContext& c) {
     ++number;
     const ReplyWriter::Mark mark = c.reply.mark();
     run_queued(c, *queued.command, transaction.args(queued));
-    if (!c.server.rollback().active()) continue;
+    if (!c.executor.rollback().active()) continue;
     if (const std::optional<std::string> error = c.reply.error_at(mark)) {
       c.reply.output().rewind(start);
       c.fail(std::string(errors::kUndone) + " because of command " + std::to_string(number) + " (" +
@@ -110,34 +90,25 @@ void exec_command(CommandContext& c) {
       break;
     }
   }
-  discard_transaction(c.server, c.session);
+  c.client.discard_transaction();
 }
-
-bool begins_transaction(const Command& command) { return command.spec.handler == multi; }
-
-bool runs_inside_multi(const Command& command) {
-  const Handler handler = command.spec.handler;
-  return handler == exec_command || handler == discard || handler == multi || handler == watch ||
-         command.spec.name == "quit" || command.spec.name == "reset";
-}
-
-namespace {
 
 constexpr uint32_t kAnyTime = kNoScript | kLoading | kStale;
+constexpr uint32_t kAtOnce = kAnyTime | kNotQueued;
 
 constexpr CommandSpec kCommands[] = {
-    kTransactionRows.row("multi", 1, kAnyTime | kFast | kAllowBusy, {}, multi, "1.2.0", "O(1)",
+    kTransactionRows.row("multi", 1, kAtOnce | kFast | kAllowBusy, {}, multi, "1.2.0", "O(1)",
                          "Starts a transaction."),
-    kTransactionRows.row("exec", 1, kAnyTime | kSkipSlowlog | kRunsQueue, {}, exec_command, "1.2.0",
+    kTransactionRows.row("exec", 1, kAtOnce | kSkipSlowlog | kRunsQueue, {}, exec_command, "1.2.0",
                          "Depends on commands in the transaction",
                          "Executes all commands in a transaction."),
     kTransactionRows.row("atomic", 1, kAnyTime | kFast | kRollsBack, {}, atomic, "0.1.0", "O(1)",
                          "Makes the transaction undo its writes if one of its commands fails."),
-    kTransactionRows.row("discard", 1, kAnyTime | kFast | kAllowBusy, {}, discard, "2.0.0",
+    kTransactionRows.row("discard", 1, kAtOnce | kFast | kAllowBusy, {}, discard, "2.0.0",
                          "O(N), when N is the number of queued commands",
                          "Discards a transaction."),
-    kTransactionRows.row("watch", -2, kAnyTime | kFast | kAllowBusy,
-                         {KeySpec::range(kKeyRO, 1, -1)}, watch, "2.2.0", "O(1) for every key.",
+    kTransactionRows.row("watch", -2, kAtOnce | kFast | kAllowBusy, {KeySpec::range(kKeyRO, 1, -1)},
+                         watch, "2.2.0", "O(1) for every key.",
                          "Monitors changes to keys to determine the execution of a transaction.",
                          "key [key ...]"),
     kTransactionRows.row("unwatch", 1, kAnyTime | kFast | kAllowBusy, {}, unwatch, "2.2.0", "O(1)",

@@ -143,6 +143,8 @@ struct Append {
   }
 };
 
+constexpr std::string_view kNoRoomYet = "UNBLOCKED client unblocked before there was room";
+
 // Until what was trimmed is room. The records are kept here meanwhile, and answered when they are
 // on stable media.
 void append_later(CommandContext& c, WalDevice* device, const Append& append, int pipeline) {
@@ -156,23 +158,17 @@ void append_later(CommandContext& c, WalDevice* device, const Append& append, in
       Waiting{append, {append.records.begin(), append.records.end()}, {}});
   waiting->views.assign(waiting->records.begin(), waiting->records.end());
   waiting->append.records = waiting->views;
-  Session& session = c.session;
-  const bool answers = session.wants_reply();
-  session.block(BlockReason::kDevice, 0, [&session, waiting, answers] {
-    if (!answers) return;
-    session.reply.error(waiting->last == 0 ? "UNBLOCKED client unblocked before there was room"
-                                           : "UNBLOCKED client unblocked: the records may be kept");
-  });
+  Session& session = session_of(c);
   session.refuse_when_unblocked(pipeline);
-  const auto look = [&server = c.server, device, name = std::string(c.args[2]), waiting,
-                     answers](Session& of) {
-    const auto answer = [&](const std::string& error) {
-      if (answers) of.reply.error(error);
+  const auto look = [&server = c.server, &session, device, name = std::string(c.args[2]),
+                     waiting](ReplyWriter& reply) {
+    const auto answer = [&reply](std::string_view error) {
+      reply.error(error);
       return true;
     };
     if (server.hooks().wal->find(name) != device) return answer("ERR the WAL device was dropped");
     Shard& shard = device->shard();
-    if (!shard.accepts_writes()) return answer(std::string(errors::kDemoted));
+    if (!shard.accepts_writes()) return answer(errors::kDemoted);
     if (waiting->last == 0) {
       if (device->frees_room()) return false;
       bool comes = false;
@@ -184,13 +180,14 @@ void append_later(CommandContext& c, WalDevice* device, const Append& append, in
       device->turn_end();
     }
     if (shard.commit_seq() < waiting->last) return false;
-    of.refuse_when_unblocked(std::nullopt);
-    if (answers) {
-      of.reply.integer(static_cast<int64_t>(waiting->last - waiting->records.size() + 1));
-    }
+    session.refuse_when_unblocked(std::nullopt);
+    reply.integer(static_cast<int64_t>(waiting->last - waiting->records.size() + 1));
     return true;
   };
-  c.server.look_each_turn(session, look);
+  session.wait_until(BlockReason::kDevice, look, 0, [waiting](ReplyWriter& reply) {
+    reply.error(waiting->last == 0 ? kNoRoomYet
+                                   : "UNBLOCKED client unblocked: the records may be kept");
+  });
 }
 
 // What came together with a refused append, and behind it, is refused as well: the log is to have
@@ -200,14 +197,14 @@ void append(CommandContext& c) {
   if (device == nullptr) return;
   const int pipeline = kSlotCount + slot_of(c.args[2]);  // no key's slot
   Append append;
-  if (!append.parse(c)) return c.session.slot_refused(pipeline);
+  if (!append.parse(c)) return session_of(c).slot_refused(pipeline);
   bool comes = false;
   std::string refusal = append.refusal(*device, c.now_ms, &comes);
-  if (refusal.empty() && c.session.refuses_slot(pipeline)) {
+  if (refusal.empty() && session_of(c).refuses_slot(pipeline)) {
     refusal = "ERR an append before this one was refused";
   }
   if (!refusal.empty()) {
-    c.session.slot_refused(pipeline);
+    session_of(c).slot_refused(pipeline);
     return c.fail(refusal);
   }
   if (comes) return append_later(c, device, append, pipeline);
@@ -252,18 +249,15 @@ void trim(CommandContext& c) {
   }
   if (!device->frees_room()) return c.reply.ok();
   // Who goes on behind the answer finds the room.
-  Session& session = c.session;
-  const bool answers = session.wants_reply();
-  session.block(BlockReason::kDevice, 0, [&session, answers] {
-    if (answers) session.reply.error("UNBLOCKED client unblocked before there was room");
-  });
-  c.server.look_each_turn(session, [devices = c.server.hooks().wal, device,
-                                    name = std::string(c.args[2]), answers](Session& waiting) {
+  const auto look = [devices = c.server.hooks().wal, device,
+                     name = std::string(c.args[2])](ReplyWriter& reply) {
     const bool there = devices->find(name) == device && !device->shard().failed();
     if (there && device->frees_room()) return false;
-    if (answers) waiting.reply.ok();
+    reply.ok();
     return true;
-  });
+  };
+  session_of(c).wait_until(BlockReason::kDevice, look, 0,
+                           [](ReplyWriter& reply) { reply.error(kNoRoomYet); });
 }
 
 // --- reading ---
@@ -345,27 +339,22 @@ void read(CommandContext& c) {
   const bool waits = timeout_ms >= 0;
   auto work = std::make_shared<WalRead>(*device, from, count, waits);
   if (work->take()) return work->reply(c.reply);
-  Session& session = c.session;
-  const bool answers = session.wants_reply();
-  session.block(BlockReason::kDevice, std::max<int64_t>(timeout_ms, 0), [&session, work, answers] {
-    if (answers) work->reply(session.reply);
-  });
   const auto look = [devices = c.server.hooks().wal, device, name = std::string(c.args[2]), work,
-                     served = device->shard().serves(), answers](Session& waiting) {
+                     served = device->shard().serves()](ReplyWriter& reply) {
     const bool there = devices->find(name) == device;
     const bool serves = there && device->shard().serves() == served;
     if (serves && !work->take()) return false;
-    if (!answers) return true;
     if (serves) {
-      work->reply(waiting.reply);
+      work->reply(reply);
     } else if (there) {  // what comes is another node's to tell
-      waiting.reply.error(errors::kDemoted);
+      reply.error(errors::kDemoted);
     } else {
-      waiting.reply.error("ERR the WAL device was dropped");
+      reply.error("ERR the WAL device was dropped");
     }
     return true;
   };
-  c.server.look_each_turn(session, look);
+  session_of(c).wait_until(BlockReason::kDevice, look, timeout_ms,
+                           [work](ReplyWriter& reply) { work->reply(reply); });
 }
 
 // --- what there is ---

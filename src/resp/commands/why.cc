@@ -164,7 +164,7 @@ void why_command(CommandContext& c) {
   }
   CountedFacts facts(c.reply);
   facts.text("key", c.args[1]);
-  facts.number("database", static_cast<uint64_t>(c.session.state.db));
+  facts.number("database", static_cast<uint64_t>(c.client.settings.db));
   facts.number("shard", c.shard().id());
   if (c.slot() >= 0) facts.number("slot", static_cast<uint64_t>(c.slot()));
   facts.number("searched_from", search.from());

@@ -12,10 +12,9 @@ TEST_CASE("command plans: every command of the table is routed, or refused on pu
   const CommandTable& commands = all_commands();
   const CommandPlans plans(commands);
   // Containers are decided by their subcommands.
-  const std::vector<std::string_view> refused = {
-      "bgrewriteaof", "bgsave",    "debug",  "pfselftest", "asking",  "failover",
-      "move",         "replicaof", "save",   "shutdown",   "slaveof", "replconf",
-      "sync",         "psync",     "swapdb", "epoch",      "tag",     "within"};
+  const std::vector<std::string_view> refused = {"debug",    "asking",  "failover", "replicaof",
+                                                 "shutdown", "slaveof", "replconf", "sync",
+                                                 "psync",    "epoch",   "tag",      "within"};
   for (const auto& command : commands.commands()) {
     if (!command->subcommands.empty()) continue;
     const bool expected =

@@ -521,7 +521,9 @@ TEST_CASE("gateway: a transaction goes to its node as a whole when EXEC comes") 
   client->send(encoded({"MULTI"}) + encoded({"SET", key, "1"}) +
                encoded({"SET", key_of('b', 1), "1"}) + encoded({"EXEC"}));
   CHECK(w.gets(*client,
-               "+OK\r\n+QUEUED\r\n-CROSSSLOT Keys in request don't hash to the same slot\r\n"
+               "+OK\r\n+QUEUED\r\n-CROSSSLOT Keys in request don't hash to the same slot. A "
+               "cluster runs a transaction on one slot: give its keys a common hash tag, as in "
+               "{user1}:a and {user1}:b\r\n"
                "-EXECABORT Transaction discarded because of previous errors.\r\n"));
 }
 

@@ -29,6 +29,14 @@ TEST_CASE("exec: all effects are one entry") {
   CHECK(f.shard().last_seq() == before + 1);
 }
 
+TEST_CASE("exec: a subcommand named RESET is queued like any other") {
+  CommandFixture f;
+  f.run({"MULTI"});
+  CHECK(f.run({"SLOWLOG", "RESET"}) == "+QUEUED\r\n");
+  CHECK(f.run({"LATENCY", "RESET"}) == "+QUEUED\r\n");
+  CHECK(f.run({"EXEC"}) == "*2\r\n+OK\r\n:0\r\n");
+}
+
 TEST_CASE("exec: a queue that reads only makes no entry") {
   CommandFixture f;
   const Seq before = f.shard().last_seq();
