@@ -12,18 +12,18 @@ NETWORK = {"ENOTFOUND", "EAI_AGAIN", "ECONNREFUSED", "ECONNRESET", "ETIMEDOUT", 
 
 
 @functools.cache
-def install():
+def install(directory=NODE_DIRECTORY):
     """Installs them unless these very versions are there. Gives what keeps npm from it, or None."""
-    lock = (NODE_DIRECTORY / "package-lock.json").read_bytes()
-    installed = NODE_DIRECTORY / "node_modules/installed-lock.json"
+    lock = (directory / "package-lock.json").read_bytes()
+    installed = directory / "node_modules/installed-lock.json"
     if installed.exists() and installed.read_bytes() == lock:
         return None
     if not shutil.which("npm"):
         return "npm is missing: run scripts/deps.sh"
     # Not `npm ci`: it asks for optional packages of other platforms, which not every registry has.
-    command = ["npm", "install", "--no-save", "--omit=optional", "--ignore-scripts", "--no-audit",
-               "--no-fund", "--fetch-timeout=20000", "--fetch-retries=1"]
-    done = subprocess.run(command, cwd=NODE_DIRECTORY, capture_output=True, text=True, timeout=300)
+    command = ["npm", "install", "--no-save", "--ignore-scripts", "--no-audit", "--no-fund",
+               "--fetch-timeout=20000", "--fetch-retries=1"]
+    done = subprocess.run(command, cwd=directory, capture_output=True, text=True, timeout=300)
     if done.returncode != 0:
         code = re.search(r"^npm (?:error|ERR!) code (\w+)", done.stderr, re.MULTILINE)
         if code and code[1] in NETWORK:
