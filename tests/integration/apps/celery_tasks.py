@@ -3,6 +3,8 @@ import os
 
 import celery
 
+import job_log
+
 url = os.environ["HOLDFAST_URL"]
 app = celery.Celery("celery_tasks", broker=url + "/0", backend=url + "/1")
 app.conf.update(
@@ -16,6 +18,7 @@ app.conf.update(
 
 @app.task
 def add(a, b):
+    job_log.note(celery.current_task.request.id)
     return a + b
 
 

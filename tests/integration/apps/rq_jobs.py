@@ -4,8 +4,11 @@ import time
 import redis
 import rq
 
+import job_log
+
 
 def add(a, b):
+    job_log.note(rq.get_current_job().id)
     return a + b
 
 

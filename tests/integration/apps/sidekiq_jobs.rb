@@ -7,10 +7,18 @@ Sidekiq.configure_server do |config|
 end
 Sidekiq.configure_client { |config| config.redis = { url: ENV["HOLDFAST_URL"] } }
 
+# Does what job_log.py does for Python's jobs.
+def note_run(id)
+  log = ENV["HOLDFAST_JOB_LOG"] or return
+  File.write(log, "#{id}\n", mode: "a")
+  sleep 0.01 while File.exist?("#{log}.hold") && File.foreach(log).count > 80
+end
+
 class Add
   include Sidekiq::Worker
 
   def perform(a, b)
+    note_run(jid)
     Sidekiq.redis { |redis| redis.hincrby("sums", a.to_s, a + b) }
   end
 end
