@@ -33,7 +33,7 @@
 #include "gateway/session.h"
 #include "gateway/topology.h"
 #include "resp/all_commands.h"
-#include "resp/metrics_text.h"
+#include "resp/metrics.h"
 
 namespace holdfast {
 
@@ -67,7 +67,9 @@ class Gateway {
   // Why commands of clients cannot be carried out; empty: they can. Connects to nodes, if it has
   // not yet.
   std::string why_not_ready();
-  void add_metrics(MetricsText* text);
+  void add_metrics(MetricSheet& t);
+  // Adds the section Gateway only. `answering`: how many nodes answered INFO.
+  void add_own_section(MetricSheet& t, size_t answering = 0);
 
   // A map of the coordinator's; the newest revision holds. The seeds are not asked any more.
   // `unsharded`: see Topology.
@@ -141,6 +143,7 @@ class Gateway {
   // With numbered writes little is lost when a node is given up that would have answered.
   static constexpr int64_t kRetiredToldNs = 100'000'000;
 
+  void add_sections(MetricSheet& t, std::span<const std::string_view> answers);
   void turn_end();
   void every_100ms();
   void retry_all();

@@ -1,4 +1,6 @@
 // INFO of a gateway: its own figures, and the totals of the nodes behind it.
+#include "gateway/gateway_info.h"
+
 #include <algorithm>
 #include <array>
 #include <charconv>
@@ -7,6 +9,7 @@
 #include "gateway/gateway.h"
 #include "gateway/reply_framer.h"
 #include "resp/info_sections.h"
+#include "resp/server_metrics.h"
 
 namespace holdfast {
 namespace {
@@ -17,7 +20,7 @@ struct Totals {
   uint64_t memory = 0, max_memory = 0;
   std::string policy = "noeviction";                        // unless any node evicts
   std::map<std::string, std::array<uint64_t, 3>> keyspace;  // keys, expires, avg_ttl weighted
-  std::vector<std::string> problems;
+  std::vector<Problem> problems;
 };
 
 uint64_t number(std::string_view text) {
@@ -26,15 +29,15 @@ uint64_t number(std::string_view text) {
   return value;
 }
 
-// "db0:keys=1,expires=0,avg_ttl=0"
-void add_keyspace(std::string_view name, std::string_view value, Totals* totals) {
+// `value`: "keys=1,expires=0,avg_ttl=0"
+void add_keyspace(std::string_view db, std::string_view value, Totals* totals) {
   std::array<uint64_t, 3> figures{};
   constexpr std::string_view kNames[] = {"keys=", "expires=", "avg_ttl="};
   for (size_t i = 0; i < figures.size(); ++i) {
     const size_t at = value.find(kNames[i]);
     if (at != std::string_view::npos) figures[i] = number(value.substr(at + kNames[i].size()));
   }
-  auto& sum = totals->keyspace[std::string(name)];
+  auto& sum = totals->keyspace[std::string(db)];
   sum[0] += figures[0];
   sum[1] += figures[1];
   sum[2] += figures[2] * figures[1];
@@ -42,174 +45,206 @@ void add_keyspace(std::string_view name, std::string_view value, Totals* totals)
 
 void add_node(const std::string& node, std::string_view text, Totals* totals) {
   ++totals->nodes;
-  while (!text.empty()) {
-    const size_t end = std::min(text.find('\n'), text.size());
-    std::string_view line = text.substr(0, end);
-    text.remove_prefix(std::min(end + 1, text.size()));
-    if (!line.empty() && line.back() == '\r') line.remove_suffix(1);
-    const size_t colon = line.find(':');
-    if (colon == std::string_view::npos) continue;
-    const std::string_view name = line.substr(0, colon), value = line.substr(colon + 1);
+  for (const auto& [name, value] : info_fields(text)) {
     if (name == "used_memory") totals->memory += number(value);
     if (name == "maxmemory") totals->max_memory += number(value);
     if (name == "maxmemory_policy" && value != "noeviction") totals->policy = value;
-    if (name.starts_with("db")) add_keyspace(name, value, totals);
+    if (name.starts_with("db")) add_keyspace(name.substr(2), value, totals);
     if (name.starts_with("problem") && name != "problems") {
-      totals->problems.push_back(node + ": " + std::string(value));
+      totals->problems.push_back({"", node + ": " + std::string(value)});
     }
   }
 }
 
-// `nodes`: who gave each answer.
-Totals totals_of(const std::vector<std::string>& nodes, std::span<const std::string_view> answers) {
+// `answers`: those of the nodes to INFO, in the order of Gateway::slots_of_all().
+Totals totals_of(Gateway& gateway, std::span<const std::string_view> answers) {
   Totals totals;
+  const std::vector<SlotId> slots = gateway.slots_of_all();
   for (size_t i = 0; i < answers.size(); ++i) {
-    const std::string node = i < nodes.size() ? nodes[i] : "a node";
+    const GatewayNode* owner = i < slots.size() ? gateway.topology().owner(slots[i]) : nullptr;
+    const std::string node = owner == nullptr ? "a node" : "node " + owner->address;
     ReplyElement element;
     if (ReplyCursor(answers[i]).next(&element) && element.is_string()) {
       add_node(node, element.text, &totals);
     } else {
-      totals.problems.push_back(node + " does not say how it is");
+      totals.problems.push_back({"", node + " does not say how it is"});
     }
   }
   return totals;
 }
 
+struct NodeLinks {
+  std::string_view address;
+  uint64_t connections = 0, unanswered = 0, unanswered_bytes = 0;
+};
+
+struct GatewayFigures {
+  uint64_t map_revision = 0;
+  bool map_is_told = false, all_slots = false;
+  size_t answering = 0, retrying = 0;
+  std::vector<NodeLinks> nodes = {};
+};
+
+void gateway_section(const GatewayFigures& own, const GatewayStats& stats, MetricSheet& t) {
+  const auto seconds = [](uint64_t us) { return MetricValue::scaled(us, 1e-6); };
+  t.gauge("gateway_map_revision", "holdfast_gateway_map_revision", own.map_revision,
+          "Revision of the cluster map that the gateway has.");
+  t.line("gateway_map_from", own.map_is_told ? "coordinator" : "seeds");
+  t.gauge("gateway_all_slots", "holdfast_gateway_all_slots", own.all_slots,
+          "1 if the gateway knows a primary for every slot.");
+  t.gauge("gateway_nodes", "holdfast_gateway_nodes", own.nodes.size(),
+          "Storage nodes that the gateway knows as primaries.");
+  t.gauge("gateway_nodes_answering", "", own.answering, "Primaries that answered this INFO.");
+  t.counter("gateway_forwarded", "holdfast_gateway_forwarded_total", stats.forwarded,
+            "Commands sent to nodes.");
+  t.counter("gateway_split", "holdfast_gateway_split_total", stats.splits,
+            "Commands that were split among several nodes.");
+  t.counter("gateway_retries", "holdfast_gateway_retries_total", stats.retries,
+            "Commands sent to nodes again.");
+  t.counter("gateway_moved", "holdfast_gateway_moved_total", stats.moved,
+            "MOVED replies from nodes.");
+  t.counter("gateway_asked", "holdfast_gateway_asked_total", stats.asked,
+            "ASK replies from nodes.");
+  t.counter("gateway_given_up", "holdfast_gateway_given_up_total", stats.given_up,
+            "Commands that failed because no node took them in time.");
+  t.counter("gateway_unknown_outcomes", "holdfast_gateway_unknown_outcomes_total", stats.unknown,
+            "Writes that may or may not have happened.");
+  t.counter("gateway_suspects", "holdfast_gateway_suspects_total", stats.suspects,
+            "Reports of silent nodes to the coordinators.");
+  t.counter("gateway_connections_lost", "holdfast_gateway_connections_lost_total",
+            stats.backend_breaks, "Connections to nodes that broke.");
+  t.counter("gateway_throttled", "holdfast_gateway_throttled_total", stats.throttled,
+            "Times that reading from a client paused because a node was behind.");
+  t.gauge("gateway_retrying_clients", "holdfast_gateway_retrying_clients", own.retrying,
+          "Clients that wait for a node.");
+  t.gauge("gateway_answer_us_p50", "holdfast_gateway_answer_median_seconds",
+          seconds(stats.answer_us.percentile(0.5)), "Median time from a command to its reply.");
+  t.gauge("gateway_answer_us_p99", "holdfast_gateway_answer_p99_seconds",
+          seconds(stats.answer_us.percentile(0.99)),
+          "99th percentile of the time from a command to its reply.");
+  t.gauge("gateway_answer_us_max", "holdfast_gateway_answer_longest_seconds",
+          seconds(stats.answer_us.max()), "Longest time from a command to its reply.");
+  t.keep_place("holdfast_gateway_node_connections");
+  t.keep_place("holdfast_gateway_node_unanswered");
+  t.keep_place("holdfast_gateway_node_unanswered_bytes");
+  t.counter("gateway_node_input_bytes", "holdfast_gateway_node_input_bytes_total",
+            stats.backend_input_bytes, "Bytes received from nodes.");
+  t.counter("gateway_node_output_bytes", "holdfast_gateway_node_output_bytes_total",
+            stats.backend_output_bytes, "Bytes sent to nodes.");
+  for (int i = 0; const NodeLinks& node : t.each(own.nodes)) {
+    t.begin_row("gateway_node", std::to_string(i++), {{"address", node.address}});
+    t.line("address", node.address);
+    t.gauge("connections", "holdfast_gateway_node_connections", node.connections,
+            "Connections to the node.");
+    t.gauge("unanswered", "holdfast_gateway_node_unanswered", node.unanswered,
+            "Commands that the node has not answered yet.");
+    t.gauge("unanswered_bytes", "holdfast_gateway_node_unanswered_bytes", node.unanswered_bytes,
+            "Bytes of commands that the node has not answered yet.");
+    t.end_row();
+  }
+}
+
+void own_memory_figure(uint64_t bytes, MetricSheet& t) {
+  t.gauge("gateway_used_memory", "", bytes,
+          "Memory of the gateway itself. In its INFO, used_memory is the sum of the nodes.");
+}
+
 }  // namespace
 
-std::string Gateway::info_text(const std::vector<std::string>& sections,
-                               std::span<const std::string_view> answers) {
-  std::vector<std::string> nodes;
-  for (const SlotId slot : slots_of_all()) {  // which were asked
-    const GatewayNode* node = topology_.owner(slot);
-    nodes.push_back(node == nullptr ? "a node" : "node " + node->address);
-  }
-  Totals totals = totals_of(nodes, answers);
-  const GatewayStats& stats = context_.stats;
-  InfoText text;
-  const std::vector<std::string_view> asked(sections.begin(), sections.end());
-  const auto wants = [&asked](std::string_view name, bool in_default = true) {
-    return info_wanted(name, in_default, true, asked);
-  };
-  if (wants("server")) {
-    server_section({.clients = clients(),
-                    .process = hooks_.process,
-                    .run_id = run_id_,
-                    .start_wall_ms = start_wall_ms_,
-                    .cluster = !topology_.unsharded,
-                    .role = "gateway"},
-                   text);
-  }
-  if (wants("health")) {
-    if (const std::string why = why_not_ready(); !why.empty()) {
-      totals.problems.push_back("commands of clients wait: " + why);
-    }
-    text.section("Health");
-    text.number("problems", totals.problems.size());
-    for (size_t i = 0; i < totals.problems.size(); ++i) {
-      text.line("problem" + std::to_string(i), totals.problems[i]);
+MetricSheet metrics_reference() {
+  MetricSheet sheet(MetricSheet::Form::kReference);
+  add_server_metrics(nullptr, sheet, [&sheet] {
+    sheet.section("Gateway");
+    own_memory_figure(0, sheet);
+    gateway_section({}, {}, sheet);
+  });
+  return sheet;
+}
+
+void Gateway::add_own_section(MetricSheet& t, size_t answering) {
+  if (!t.section("Gateway")) return;
+  GatewayFigures own{topology_.map().revision, map_is_told_, topology_.complete(), answering,
+                     retrying_.size()};
+  for (const GatewayNode* node : topology_.primaries()) {
+    NodeLinks& links = own.nodes.emplace_back(NodeLinks{node->address});
+    for (const Backend* backend : context_.backends) {
+      if (backend->address() != node->address || !backend->connected()) continue;
+      ++links.connections;
+      links.unanswered += backend->unanswered();
+      links.unanswered_bytes += backend->unanswered_bytes();
     }
   }
-  if (wants("clients")) {
-    InfoClients counts;
+  gateway_section(own, context_.stats, t);
+}
+
+// In INFO a gateway poses as a server that has the data of all nodes. /metrics leaves that out,
+// because the nodes are scraped themselves.
+void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> answers) {
+  const bool poses = t.is_info();
+  const uint64_t own_memory = hooks_.memory_used ? hooks_.memory_used() : 0;
+  Totals totals = totals_of(*this, answers);
+  if (t.section("Server")) {
+    server_section(
+        {&clients(), hooks_.process, run_id_, start_wall_ms_, !topology_.unsharded, "gateway"}, t);
+  }
+  if (poses && t.section("Health")) {
+    const std::string why = why_not_ready();
+    if (!why.empty()) totals.problems.push_back({"", "commands of clients wait: " + why});
+    problem_figures(totals.problems, t);
+  }
+  if (t.section("Clients")) {
+    InfoClients counts{.limit = options_.resp_max_clients};
     for (const GatewaySession& session : sessions()) {
-      counts.add_buffers(session);
+      counts.add(session);
       counts.blocked += session.wants_idle_ && !session.idle() ? 1 : 0;
       counts.listening += session.subscribed() ? 1 : 0;
       counts.tracking += session.tracking != nullptr ? 1 : 0;
     }
-    clients_section(clients(), counts, text);
+    clients_section(counts, t);
   }
-  if (wants("memory")) {
-    text.section("Memory");
-    text.number("used_memory", totals.memory);
-    text.number("maxmemory", totals.max_memory);
-    text.line("maxmemory_policy", totals.policy);
-    text.number("gateway_used_memory", hooks_.memory_used ? hooks_.memory_used() : 0);
+  if (!poses) used_memory_figure(own_memory, t);
+  if (poses && t.section("Memory")) {
+    used_memory_figure(totals.memory, t);
+    t.line("maxmemory", totals.max_memory);
+    t.line("maxmemory_policy", totals.policy);
+    own_memory_figure(own_memory, t);
   }
-  if (wants("persistence")) {
-    text.section("Persistence");
-    text.number("loading", 0);
-    text.number("rdb_changes_since_last_save", 0);
-    text.number("rdb_bgsave_in_progress", 0);
-    text.number("aof_rewrite_in_progress", 0);
+  if (poses && t.section("Persistence")) {
+    t.line("loading", 0);
+    t.line("rdb_changes_since_last_save", 0);
+    t.line("rdb_bgsave_in_progress", 0);
+    t.line("aof_rewrite_in_progress", 0);
   }
-  if (wants("stats")) {
-    stats_section(clients(), calls(), {.commands = front_.stats().commands_processed}, text);
+  if (t.section("Stats")) {
+    stats_section(front_.stats(), {.clients = clients().stats, .errors = calls().error_replies()},
+                  t);
   }
-  if (wants("replication")) {
-    text.section("Replication");
-    text.line("role", "master");
-    text.number("connected_slaves", 0);
+  if (poses && t.section("Replication")) {
+    t.line("role", "master");
+    t.line("connected_slaves", 0);
   }
-  if (wants("cpu")) {
-    cpu_section(hooks_.process_usage ? hooks_.process_usage() : ProcessUsage{}, text);
+  usage_sections(hooks_.process_usage, calls(), t);
+  add_own_section(t, totals.nodes);
+  if (t.section("Cluster")) t.line("cluster_enabled", !topology_.unsharded);
+  if (!t.section("Keyspace")) return;
+  for (const auto& [db, sum] : totals.keyspace) {
+    database_row(db, sum[0], sum[1], sum[1] == 0 ? 0 : sum[2] / sum[1], t);
   }
-  if (info_wanted("modules", true, false, asked)) modules_section(text);
-  if (wants("commandstats", false)) commandstats_section(commands_, calls(), text);
-  if (wants("errorstats")) errorstats_section(calls(), text);
-  if (wants("latencystats", false)) latencystats_section(commands_, calls(), text);
-  if (wants("gateway")) {
-    text.section("Gateway");
-    text.number("gateway_map_revision", topology_.map().revision);
-    text.line("gateway_map_from", map_is_told_ ? "coordinator" : "seeds");
-    text.number("gateway_all_slots", topology_.complete() ? 1 : 0);
-    text.number("gateway_nodes", topology_.primaries().size());
-    text.number("gateway_nodes_answering", totals.nodes);
-    text.number("gateway_forwarded", stats.forwarded);
-    text.number("gateway_split", stats.splits);
-    text.number("gateway_retries", stats.retries);
-    text.number("gateway_moved", stats.moved);
-    text.number("gateway_asked", stats.asked);
-    text.number("gateway_given_up", stats.given_up);
-    text.number("gateway_unknown_outcomes", stats.unknown);
-    text.number("gateway_suspects", stats.suspects);
-    text.number("gateway_connections_lost", stats.backend_breaks);
-    text.number("gateway_throttled", stats.throttled);
-    text.number("gateway_retrying_clients", retrying_.size());
-    text.number("gateway_answer_us_p50", stats.answer_us.percentile(0.5));
-    text.number("gateway_answer_us_p99", stats.answer_us.percentile(0.99));
-    text.number("gateway_answer_us_max", stats.answer_us.max());
-    text.number("gateway_node_input_bytes", stats.backend_input_bytes);
-    text.number("gateway_node_output_bytes", stats.backend_output_bytes);
-    size_t i = 0;
-    for (const GatewayNode* node : topology_.primaries()) {
-      size_t connections = 0, waiting = 0;
-      uint64_t bytes = 0;
-      for (const Backend* backend : context_.backends) {
-        if (backend->address() != node->address || !backend->connected()) continue;
-        ++connections;
-        waiting += backend->unanswered();
-        bytes += backend->unanswered_bytes();
-      }
-      text.line("gateway_node" + std::to_string(i++),
-                "address=" + node->address + ",connections=" + std::to_string(connections) +
-                    ",unanswered=" + std::to_string(waiting) +
-                    ",unanswered_bytes=" + std::to_string(bytes));
-    }
-  }
-  if (wants("cluster")) {
-    text.section("Cluster");
-    text.number("cluster_enabled", topology_.unsharded ? 0 : 1);
-  }
-  if (wants("keyspace")) {
-    text.section("Keyspace");
-    for (const auto& [name, sum] : totals.keyspace) {
-      text.line(name, "keys=" + std::to_string(sum[0]) + ",expires=" + std::to_string(sum[1]) +
-                          ",avg_ttl=" + std::to_string(sum[1] == 0 ? 0 : sum[2] / sum[1]));
-    }
-  }
-  return text.take();
 }
 
-// Nothing of the nodes: they have figures of their own.
-void Gateway::add_metrics(MetricsText* text) {
-  text->add_info(info_text({"server", "clients", "stats", "cpu", "commandstats", "errorstats",
-                            "latencystats", "gateway"},
-                           {}));
-  text->add("redis_up", 1);
-  text->add("redis_start_time_seconds", double(start_wall_ms_) / 1e3);
-  text->add("redis_memory_used_bytes", double(hooks_.memory_used ? hooks_.memory_used() : 0));
+std::string Gateway::info_text(const std::vector<std::string>& sections,
+                               std::span<const std::string_view> answers) {
+  MetricSheet sheet(MetricSheet::Form::kInfo, {sections.begin(), sections.end()});
+  add_sections(sheet, answers);
+  return sheet.text();
+}
+
+void Gateway::add_metrics(MetricSheet& t) {
+  const bool ready = why_not_ready().empty();
+  add_sections(t, {});
+  instance_metrics(start_wall_ms_, t);
+  state_metrics(ready, {}, hooks_.certificate ? hooks_.certificate() : CertificateLife(),
+                clock().wall_ms(), t);
 }
 
 namespace here {
@@ -217,11 +252,9 @@ namespace here {
 // Nodes are asked only for what comes from them, and a node that is down is left out.
 void info(GatewaySession& session, CommandArgs args) {
   const std::vector<std::string> sections(args.begin() + 1, args.end());
-  const std::vector<std::string_view> asked(args.begin() + 1, args.end());
-  const bool of_nodes = std::ranges::any_of(
-      std::array<std::string_view, 4>{"health", "memory", "keyspace", "gateway"},
-      [&](std::string_view name) { return info_wanted(name, true, true, asked); });
-  if (!of_nodes) {
+  const MetricSheet asked(MetricSheet::Form::kInfo, {args.begin() + 1, args.end()});
+  if (!asked.wants("Health") && !asked.wants("Memory") && !asked.wants("Keyspace") &&
+      !asked.wants("Gateway")) {
     const std::string text = session.gateway().info_text(sections, {});
     return session.answer([&](ReplyWriter& reply) { reply.verbatim("txt", text); });
   }

@@ -10,11 +10,11 @@
 #include "base/net.h"
 #include "base/real_disk.h"
 #include "base/version.h"
+#include "gateway/gateway_info.h"
 #include "node/config.h"
 #include "node/exit_codes.h"
 #include "node/near_words.h"
 #include "node/typed_path.h"
-#include "resp/metrics.h"
 
 namespace holdfast {
 namespace {
@@ -303,7 +303,7 @@ CliCommand decide(const Parsed& parsed) {
   if (asked(parsed.check_command)) return parsed.check;
   if (asked(parsed.status_command)) return parsed.status;
   if (asked(parsed.reference_command)) {
-    if (parsed.metrics) return PrintCommand{metrics_reference()};
+    if (parsed.metrics) return PrintCommand{metrics_reference().text()};
     return PrintCommand{parsed.man ? reference_man() : reference_yaml()};
   }
   if (asked(parsed.version_command)) return PrintCommand{version_text()};

@@ -67,7 +67,7 @@ Status GatewayProcess::open_http() {
   auto opened = holdfast::open_http(
       system_, options_,
       {.why_not_ready = [this] { return gateway_->why_not_ready(); },
-       .add_metrics = [this](MetricsText* text) { gateway_->add_metrics(text); }});
+       .add_metrics = [this](MetricSheet& sheet) { gateway_->add_metrics(sheet); }});
   if (opened.ok()) http_ = std::move(opened.value());
   if (http_ != nullptr) dashboard_.open(*http_);
   return opened.status();

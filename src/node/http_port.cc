@@ -19,15 +19,10 @@ Result<std::unique_ptr<HttpServer>> open_http(const NodeSystem& system, const Op
   };
   server->on("/live", live, HttpAccess::kOpen);
   server->on("/ready", ready, HttpAccess::kOpen);
-  server->on("/metrics", [pages = std::move(pages), certificate = system.facts.certificate,
-                          &clock = system.reactor.clock()](const HttpRequest&) {
-    MetricsText text;
-    text.add("holdfast_ready", pages.why_not_ready().empty() ? 1 : 0);
-    if (const int64_t ends_s = certificate ? certificate().ends_s : 0; ends_s != 0) {
-      text.add("holdfast_certificate_left_seconds", double(ends_s) - double(clock.wall_ms()) / 1e3);
-    }
-    pages.add_metrics(&text);
-    return HttpAnswer{.type = MetricsText::kType, .body = text.text()};
+  server->on("/metrics", [add_metrics = std::move(pages.add_metrics)](const HttpRequest&) {
+    MetricSheet sheet(MetricSheet::Form::kPrometheus);
+    add_metrics(sheet);
+    return HttpAnswer{.type = MetricSheet::kHttpType, .body = sheet.text()};
   });
   const Status bound =
       bind_each(options.http_bind, options.http_port, "http.port",

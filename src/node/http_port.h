@@ -8,13 +8,13 @@
 #include "base/http.h"
 #include "base/options.h"
 #include "node/node_system.h"
-#include "resp/metrics_text.h"
+#include "resp/metrics.h"
 
 namespace holdfast {
 
 struct HttpPages {
   std::function<std::string()> why_not_ready;  // empty: it is
-  std::function<void(MetricsText*)> add_metrics;
+  std::function<void(MetricSheet&)> add_metrics;
 };
 
 // Null: http.port is 0. `options` outlive the server.

@@ -394,9 +394,10 @@ Status Node::open_gateway() {
 Status Node::open_http() {
   HttpPages pages;
   pages.why_not_ready = [this] { return why_not_ready(*server_); };
-  pages.add_metrics = [this](MetricsText* text) {
-    add_server_metrics(*server_, text);
-    if (system_.gateway != nullptr) text->add_info(system_.gateway->info_text({"gateway"}, {}));
+  pages.add_metrics = [this](MetricSheet& sheet) {
+    add_server_metrics(&*server_, sheet, [&] {
+      if (system_.gateway != nullptr) system_.gateway->add_own_section(sheet);
+    });
   };
   auto opened = holdfast::open_http(system_, options_, std::move(pages));
   if (opened.ok()) http_ = std::move(opened.value());

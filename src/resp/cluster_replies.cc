@@ -1,12 +1,14 @@
 // See cluster_replies.h.
 #include "resp/cluster_replies.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
-#include <cstdio>
 #include <vector>
 
 #include "base/net.h"
 #include "front/facts.h"
+#include "resp/metrics.h"
 #include "store/key.h"
 
 namespace holdfast {
@@ -51,18 +53,10 @@ void reply_shard_node(const ClusterMap& map, const ClusterShard& shard, const Me
 }  // namespace
 
 std::string cluster_node_name(const Member& member) {
-  char name[41];
-  std::snprintf(name, sizeof name, "%08x%016llx%016llx", member.node,
-                static_cast<unsigned long long>(member.store),
-                static_cast<unsigned long long>(member.store ^ member.node));
-  return name;
+  return fmt::format("{:08x}{:016x}{:016x}", member.node, member.store, member.store ^ member.node);
 }
 
-std::string cluster_shard_name(ShardId shard) {
-  char name[41];
-  std::snprintf(name, sizeof name, "%040x", shard);
-  return name;
-}
+std::string cluster_shard_name(ShardId shard) { return fmt::format("{:040x}", shard); }
 
 bool leads_any_shard(const ClusterMap& map, const Member& member) {
   return std::ranges::any_of(map.shards,
@@ -135,16 +129,13 @@ std::string cluster_node_line(const ClusterMap& map, const NodeRecord& node, con
       epoch = view.epoch;
     }
   }
-  std::string line = cluster_node_name(member) + ' ' + address.to_redis();
   const Result<Address> link = Address::parse(node.address);
-  line += '@' + std::to_string(link.ok() ? link.value().port : 0) + ' ';
-  if (member == self) line += "myself,";
-  line += follows.valid() ? "slave" : "master";
-  if (node.state == NodeState::kDown) line += ",fail";
-  line += ' ' + (follows.valid() ? cluster_node_name(follows) : std::string("-"));
-  line += " 0 0 " + std::to_string(epoch);
-  line += node.state == NodeState::kDown ? " disconnected" : " connected";
-  return line + owned + '\n';
+  const bool down = node.state == NodeState::kDown;
+  return fmt::format("{} {}@{} {}{}{} {} 0 0 {} {}{}\n", cluster_node_name(member),
+                     address.to_redis(), link.ok() ? link.value().port : 0,
+                     member == self ? "myself," : "", follows.valid() ? "slave" : "master",
+                     down ? ",fail" : "", follows.valid() ? cluster_node_name(follows) : "-", epoch,
+                     down ? "disconnected" : "connected", owned);
 }
 
 std::string cluster_nodes_text(const ClusterMap& map, const Member& self) {
@@ -153,7 +144,8 @@ std::string cluster_nodes_text(const ClusterMap& map, const Member& self) {
   return text;
 }
 
-std::string cluster_info_text(const ClusterMap& map) {
+void cluster_info_figures(const ClusterMap& map, MetricSheet& t) {
+  constexpr std::string_view kEpoch = "Highest epoch of any shard.";
   uint64_t assigned = 0, ok = 0, masters = 0;
   Epoch newest = 0;
   for (const ClusterShard& shard : map.shards) {
@@ -166,21 +158,26 @@ std::string cluster_info_text(const ClusterMap& map) {
   for (const NodeRecord& node : map.nodes) {
     if (leads_any_shard(map, {node.id, node.store})) ++masters;
   }
-  std::string text;
-  const auto line = [&text](std::string_view name, const std::string& value) {
-    text.append(name).append(":").append(value).append("\r\n");
-  };
-  line("cluster_state", ok == kSlotCount ? "ok" : "fail");
-  line("cluster_slots_assigned", std::to_string(assigned));
-  line("cluster_slots_ok", std::to_string(ok));
-  line("cluster_slots_pfail", "0");
-  line("cluster_slots_fail", std::to_string(assigned - ok));
-  line("cluster_known_nodes", std::to_string(map.nodes.size()));
-  line("cluster_size", std::to_string(masters));
-  line("cluster_current_epoch", std::to_string(newest));
-  line("cluster_my_epoch", std::to_string(newest));
-  line("cluster_map_revision", std::to_string(map.revision));
-  return text;
+  t.gauge("cluster_state", "redis_cluster_state", MetricValue::word(ok == kSlotCount, "ok", "fail"),
+          "1 (ok) if all slots are served.");
+  t.gauge("cluster_slots_assigned", "redis_cluster_slots_assigned", assigned,
+          "Slots that belong to a shard.");
+  t.gauge("cluster_slots_ok", "redis_cluster_slots_ok", ok, "Slots whose shard has a primary.");
+  t.zero("cluster_slots_pfail", "redis_cluster_slots_pfail");
+  t.gauge("cluster_slots_fail", "redis_cluster_slots_fail", assigned - ok,
+          "Slots whose shard has no primary.");
+  t.gauge("cluster_known_nodes", "redis_cluster_known_nodes", map.nodes.size(), "Storage nodes.");
+  t.gauge("cluster_size", "redis_cluster_size", masters, "Storage nodes that lead a shard.");
+  t.gauge("cluster_current_epoch", "redis_cluster_current_epoch", newest, kEpoch);
+  t.gauge("cluster_my_epoch", "redis_cluster_my_epoch", newest, kEpoch);
+  t.gauge("cluster_map_revision", "holdfast_cluster_map_revision", map.revision,
+          "Revision of the cluster map that this node has.");
+}
+
+std::string cluster_info_text(const ClusterMap& map) {
+  MetricSheet sheet(MetricSheet::Form::kInfo);
+  cluster_info_figures(map, sheet);
+  return sheet.text();
 }
 
 }  // namespace holdfast

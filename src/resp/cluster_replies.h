@@ -12,6 +12,8 @@
 
 namespace holdfast {
 
+class MetricSheet;
+
 // 40 hexadecimal digits; another store is another node.
 std::string cluster_node_name(const Member& member);
 std::string cluster_shard_name(ShardId shard);
@@ -28,6 +30,8 @@ void reply_cluster_shards(const ClusterMap& map,
 // A line of CLUSTER NODES, and all of them. `self` is marked.
 std::string cluster_node_line(const ClusterMap& map, const NodeRecord& node, const Member& self);
 std::string cluster_nodes_text(const ClusterMap& map, const Member& self);
+// The figures of CLUSTER INFO, and its text.
+void cluster_info_figures(const ClusterMap& map, MetricSheet& t);
 std::string cluster_info_text(const ClusterMap& map);
 
 }  // namespace holdfast

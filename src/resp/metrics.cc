@@ -3,461 +3,203 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
+#include "base/assert.h"
+#include "base/plain_text.h"
+#include "front/command_table.h"
+#include "resp/memory_report.h"
+
 namespace holdfast {
 namespace {
 
-constexpr std::string_view kOfRedis = "Of Redis; always 0 here.";
-constexpr MetricKind kGauge = MetricKind::kGauge, kCounter = MetricKind::kCounter,
-                     kHistogram = MetricKind::kHistogram, kSummary = MetricKind::kSummary;
+constexpr std::string_view kKindNames[] = {"gauge", "counter", "histogram", "summary"};
 
-constexpr Metric kMetrics[] = {
-    {"Server", "redis_build_id", "", kGauge, kOfRedis},
-    {"Server", "arch_bits", "", kGauge, "Of the processor's words."},
-    {"Server", "process_id", "redis_process_id", kGauge, "Of the operating system."},
-    {"Server", "tcp_port", "", kGauge, "The first port that clients are served at."},
-    {"Server", "server_time_usec", "", kGauge, "The wall clock."},
-    {"Server", "uptime_in_seconds", "redis_uptime_in_seconds", kGauge,
-     "Since the process started."},
-    {"Server", "uptime_in_days", "", kGauge, "The same in days."},
-    {"Server", "hz", "", kGauge, "Of Redis; background work here has no fixed rate."},
-    {"Server", "configured_hz", "", kGauge, "The same."},
-    {"Server", "lru_clock", "", kGauge, "Seconds of the wall clock, 24 bits of them."},
-    {"Server", "redis_git_dirty", "", kGauge, "1: built from files that differ from the revision."},
-    {"Server", "io_threads_active", "redis_io_threads_active", kGauge, kOfRedis},
-    {"Health", "certificate_days_left", "", kGauge,
-     "Until the certificate of tls.cert_file ends; absent without one."},
-    {"Health", "problems", "holdfast_problems", kGauge,
-     "What an operator should see to; INFO health and holdfast status say it in words."},
-    {"Clients", "connected_clients", "redis_connected_clients", kGauge, "Connections of clients."},
-    {"Clients", "cluster_connections", "", kGauge, kOfRedis},
-    {"Clients", "maxclients", "redis_max_clients", kGauge, "resp.max_clients."},
-    {"Clients", "client_recent_max_input_buffer", "redis_client_recent_max_input_buffer_bytes",
-     kGauge, "The longest request that is not whole yet."},
-    {"Clients", "client_recent_max_output_buffer", "redis_client_recent_max_output_buffer_bytes",
-     kGauge, "The most bytes that wait for one client."},
-    {"Clients", "blocked_clients", "redis_blocked_clients", kGauge,
-     "That wait for keys (BLPOP and its kin), or for copies (WAIT)."},
-    {"Clients", "tracking_clients", "redis_tracking_clients", kGauge,
-     "That are told of keys that change (CLIENT TRACKING)."},
-    {"Clients", "pubsub_clients", "redis_pubsub_clients", kGauge, "That listen to channels."},
-    {"Clients", "clients_in_timeout_table", "redis_clients_in_timeout_table", kGauge,
-     "Blocked ones that will not wait for ever."},
-    {"Clients", "total_blocking_keys", "redis_total_blocking_keys", kGauge,
-     "Keys that clients wait for."},
-    {"Clients", "total_blocking_keys_on_nokey", "redis_total_blocking_keys_on_nokey", kGauge,
-     "Those of them whose end is waited for, too."},
-    {"Memory", "used_memory", "redis_memory_used_bytes", kGauge,
-     "Handed out by the allocator, and of large values."},
-    {"Memory", "used_memory_rss", "redis_memory_used_rss_bytes", kGauge,
-     "Of the process, resident."},
-    {"Memory", "used_memory_peak", "redis_memory_used_peak_bytes", kGauge,
-     "The most that used_memory ever was."},
-    {"Memory", "used_memory_overhead", "redis_memory_used_overhead_bytes", kGauge,
-     "All but keys and values."},
-    {"Memory", "used_memory_startup", "redis_memory_used_startup_bytes", kGauge,
-     "When the process had started."},
-    {"Memory", "used_memory_dataset", "redis_memory_used_dataset_bytes", kGauge,
-     "Keys and values."},
-    {"Memory", "allocator_allocated", "redis_allocator_allocated_bytes", kGauge, "Handed out."},
-    {"Memory", "allocator_active", "redis_allocator_active_bytes", kGauge,
-     "In pages that are in use."},
-    {"Memory", "allocator_resident", "redis_allocator_resident_bytes", kGauge,
-     "In physical memory."},
-    {"Memory", "total_system_memory", "redis_total_system_memory_bytes", kGauge, "Of the machine."},
-    {"Memory", "used_memory_vm_eval", "redis_memory_used_vm_eval_bytes", kGauge,
-     "Of Lua, for EVAL."},
-    {"Memory", "used_memory_lua", "redis_memory_used_lua_bytes", kGauge, "The same."},
-    {"Memory", "used_memory_scripts_eval", "redis_memory_used_scripts_eval_bytes", kGauge,
-     "Text of the scripts of EVAL."},
-    {"Memory", "number_of_cached_scripts", "redis_number_of_cached_scripts", kGauge,
-     "That EVALSHA finds."},
-    {"Memory", "number_of_functions", "redis_number_of_functions", kGauge, "That FCALL finds."},
-    {"Memory", "number_of_libraries", "redis_number_of_libraries", kGauge, "Of functions."},
-    {"Memory", "used_memory_vm_functions", "redis_memory_used_vm_functions_bytes", kGauge,
-     "Of Lua, for functions."},
-    {"Memory", "used_memory_vm_total", "redis_memory_used_vm_total", kGauge, "Of Lua, in all."},
-    {"Memory", "used_memory_functions", "redis_memory_used_functions_bytes", kGauge,
-     "Text of the libraries."},
-    {"Memory", "used_memory_scripts", "redis_memory_used_scripts_bytes", kGauge,
-     "Text of scripts and libraries."},
-    {"Memory", "maxmemory", "redis_memory_max_bytes", kGauge, "memory.limit; 0: none."},
-    {"Memory", "allocator_frag_ratio", "redis_allocator_frag_ratio", kGauge,
-     "allocator_active to allocator_allocated."},
-    {"Memory", "allocator_frag_bytes", "redis_allocator_frag_bytes", kGauge, "Their difference."},
-    {"Memory", "allocator_rss_ratio", "redis_allocator_rss_ratio", kGauge,
-     "allocator_resident to allocator_active."},
-    {"Memory", "allocator_rss_bytes", "redis_allocator_rss_bytes", kGauge, "Their difference."},
-    {"Memory", "rss_overhead_ratio", "", kGauge, "used_memory_rss to allocator_resident."},
-    {"Memory", "rss_overhead_bytes", "", kGauge, "Their difference."},
-    {"Memory", "mem_fragmentation_ratio", "redis_mem_fragmentation_ratio", kGauge,
-     "used_memory_rss to used_memory."},
-    {"Memory", "mem_fragmentation_bytes", "redis_mem_fragmentation_bytes", kGauge,
-     "Their difference."},
-    {"Memory", "mem_not_counted_for_evict", "redis_mem_not_counted_for_eviction_bytes", kGauge,
-     "What is no data: logs, checkpoints, devices, scripts."},
-    {"Memory", "mem_replication_backlog", "redis_mem_replication_backlog_bytes", kGauge,
-     "Entries of the log that are kept for other members."},
-    {"Memory", "mem_total_replication_buffers", "redis_mem_total_replication_buffers_bytes", kGauge,
-     "The same."},
-    {"Memory", "mem_clients_slaves", "redis_mem_clients_slaves", kGauge, kOfRedis},
-    {"Memory", "mem_clients_normal", "redis_mem_clients_normal", kGauge,
-     "Buffers and state of clients."},
-    {"Memory", "mem_checkpoints", "holdfast_checkpoint_memory_bytes", kGauge,
-     "Images of large values on their way to the device."},
-    {"Memory", "mem_devices", "holdfast_devices_memory_bytes", kGauge,
-     "Kept of WAL devices and volumes."},
-    {"Memory", "mem_feeds", "holdfast_feeds_memory_bytes", kGauge,
-     "Streams that feeds write, which are data."},
-    {"Memory", "mem_cluster_links", "redis_mem_cluster_links_bytes", kGauge, kOfRedis},
-    {"Memory", "mem_aof_buffer", "redis_mem_aof_buffer_bytes", kGauge, "Logged and not committed."},
-    {"Memory", "active_defrag_running", "redis_active_defrag_running", kGauge, kOfRedis},
-    {"Memory", "lazyfree_pending_objects", "redis_lazyfree_pending_objects", kGauge,
-     "Deleted, and not freed yet."},
-    {"Memory", "lazyfreed_objects", "redis_lazyfreed_objects", kCounter,
-     "Freed in the background."},
-    {"Memory", "cold_freed_bytes", "holdfast_cold_freed_bytes_total", kCounter,
-     "Bytes of values that were not used, and stay on the device only."},
-    {"Memory", "cold_values_fetched", "holdfast_cold_values_fetched_total", kCounter,
-     "Values read back from the device."},
-    {"Memory", "cold_values_waited_for", "holdfast_cold_values_waited_for_total", kCounter,
-     "Values read back from the device while a client waited."},
-    {"Memory", "cold_values_unreadable", "holdfast_cold_values_unreadable_total", kCounter,
-     "Values that could not be read back from the device."},
-    {"Memory", "gateway_used_memory", "", kGauge,
-     "Of the gateway itself; used_memory is that of the nodes."},
-    {"Persistence", "loading", "redis_loading_dump_file", kGauge, "1: the store is being loaded."},
-    {"Persistence", "async_loading", "redis_async_loading", kGauge, kOfRedis},
-    {"Persistence", "loading_start_time", "", kGauge, "When that began."},
-    {"Persistence", "loading_total_bytes", "holdfast_loading_all_bytes", kGauge,
-     "While a store is loaded: bytes to be read."},
-    {"Persistence", "loading_loaded_bytes", "holdfast_loading_loaded_bytes", kGauge,
-     "While a store is loaded: bytes read so far."},
-    {"Persistence", "loading_loaded_perc", "", kGauge, "The share of it, in percent."},
-    {"Persistence", "loading_eta_seconds", "", kGauge, "That it will still take, about."},
-    {"Persistence", "rdb_changes_since_last_save", "redis_rdb_changes_since_last_save", kGauge,
-     "Entries since the last checkpoint began."},
-    {"Persistence", "rdb_bgsave_in_progress", "redis_rdb_bgsave_in_progress", kGauge,
-     "1: a checkpoint is being written."},
-    {"Persistence", "rdb_last_save_time", "redis_rdb_last_save_timestamp_seconds", kGauge,
-     "When the last checkpoint was finished."},
-    {"Persistence", "rdb_last_bgsave_status", "redis_rdb_last_bgsave_status", kGauge,
-     "0: the log failed, or the device has no room."},
-    {"Persistence", "rdb_last_bgsave_time_sec", "", kGauge, "Of Redis; always -1 here."},
-    {"Persistence", "rdb_current_bgsave_time_sec", "", kGauge, "Of Redis; always -1 here."},
-    {"Persistence", "rdb_saves", "redis_rdb_saves_total", kCounter, "Checkpoints."},
-    {"Persistence", "rdb_last_load_keys_expired", "redis_rdb_last_load_expired_keys", kGauge,
-     kOfRedis},
-    {"Persistence", "rdb_last_load_keys_loaded", "redis_rdb_last_load_loaded_keys", kGauge,
-     "Keys that the start found in records."},
-    {"Persistence", "aof_enabled", "redis_aof_enabled", kGauge,
-     "1: what is written outlives the process."},
-    {"Persistence", "aof_rewrite_in_progress", "redis_aof_rewrite_in_progress", kGauge, kOfRedis},
-    {"Persistence", "aof_rewrite_scheduled", "redis_aof_rewrite_scheduled", kGauge, kOfRedis},
-    {"Persistence", "aof_last_rewrite_time_sec", "", kGauge, "Of Redis; always -1 here."},
-    {"Persistence", "aof_current_rewrite_time_sec", "", kGauge, "Of Redis; always -1 here."},
-    {"Persistence", "aof_last_bgrewrite_status", "redis_aof_last_bgrewrite_status", kGauge,
-     "Of Redis; always 1 here."},
-    {"Persistence", "aof_last_write_status", "redis_aof_last_write_status", kGauge,
-     "As rdb_last_bgsave_status."},
-    {"Persistence", "aof_current_size", "redis_aof_current_size_bytes", kGauge,
-     "The log that is kept."},
-    {"Persistence", "aof_base_size", "redis_aof_base_size_bytes", kGauge,
-     "Records of the last checkpoint."},
-    {"Persistence", "aof_buffer_length", "redis_aof_buffer_length", kGauge,
-     "Logged and not committed."},
-    {"Persistence", "aof_pending_rewrite", "redis_aof_pending_rewrite", kGauge, kOfRedis},
-    {"Persistence", "aof_pending_bio_fsync", "redis_aof_pending_bio_fsync", kGauge, kOfRedis},
-    {"Persistence", "aof_delayed_fsync", "redis_aof_delayed_fsync", kCounter, kOfRedis},
-    {"Persistence", "last_seq", "holdfast_last_seq", kGauge, "The newest entry, of all shards."},
-    {"Persistence", "commit_seq", "holdfast_commit_seq", kGauge,
-     "The newest committed entry, of all shards."},
-    {"Persistence", "uncommitted_bytes", "holdfast_uncommitted_bytes", kGauge,
-     "Bytes logged and not committed."},
-    {"Persistence", "log_groups", "holdfast_log_groups_total", kCounter,
-     "Groups of entries given to the engine."},
-    {"Persistence", "log_appended_bytes", "holdfast_log_appended_bytes_total", kCounter,
-     "Bytes given to the engine for its log."},
-    {"Persistence", "log_kept_bytes", "holdfast_log_kept_bytes", kGauge,
-     "Bytes of the log that are kept on the device."},
-    {"Persistence", "log_flushes", "holdfast_log_flushes_total", kCounter, "Flushes of the log."},
-    {"Persistence", "log_flush_usec_last", "holdfast_log_flush_last_seconds", kGauge,
-     "What the last flush of the log took.", 1e-6},
-    {"Persistence", "log_flush_usec_max", "holdfast_log_flush_longest_seconds", kGauge,
-     "What the longest flush of the log took.", 1e-6},
-    {"Persistence", "scrub_damaged_records", "holdfast_scrub_damaged_records", kGauge,
-     "Damaged records that the newest scrub has found."},
-    {"Persistence", "checkpoint_seq", "holdfast_checkpoint_seq", kGauge,
-     "The entry up to which the last checkpoint covers the log."},
-    {"Persistence", "checkpoint_keys_left", "holdfast_checkpoint_keys_left", kGauge,
-     "Keys that the running checkpoint has still to write."},
-    {"Persistence", "recovery_records", "holdfast_recovery_records", kGauge,
-     "Records that the start loaded."},
-    {"Persistence", "recovery_entries", "holdfast_recovery_entries", kGauge,
-     "Entries of the log that the start replayed."},
-    {"Persistence", "recovery_ms", "holdfast_recovery_seconds", kGauge,
-     "What loading and replaying took at the start.", 1e-3},
-    {"Stats", "total_connections_received", "redis_connections_received_total", kCounter,
-     "Connections that clients opened."},
-    {"Stats", "total_commands_processed", "redis_commands_processed_total", kCounter,
-     "Commands that ran."},
-    {"Stats", "instantaneous_ops_per_sec", "", kGauge, "Commands in the last second."},
-    {"Stats", "total_net_input_bytes", "redis_net_input_bytes_total", kCounter, "From clients."},
-    {"Stats", "total_net_output_bytes", "redis_net_output_bytes_total", kCounter, "To clients."},
-    {"Stats", "instantaneous_input_kbps", "", kGauge, "From clients in the last second, in KiB."},
-    {"Stats", "instantaneous_output_kbps", "", kGauge, "To clients, likewise."},
-    {"Stats", "rejected_connections", "redis_rejected_connections_total", kCounter,
-     "Refused for resp.max_clients."},
-    {"Stats", "sync_full", "redis_replica_resyncs_full", kCounter, kOfRedis},
-    {"Stats", "sync_partial_ok", "redis_replica_partial_resync_accepted", kCounter, kOfRedis},
-    {"Stats", "sync_partial_err", "redis_replica_partial_resync_denied", kCounter, kOfRedis},
-    {"Stats", "expired_keys", "redis_expired_keys_total", kCounter,
-     "Erased as their time had come."},
-    {"Stats", "evicted_keys", "redis_evicted_keys_total", kCounter, "Erased as memory was short."},
-    {"Stats", "evicted_clients", "redis_evicted_clients_total", kCounter, kOfRedis},
-    {"Stats", "total_eviction_exceeded_time", "", kCounter, kOfRedis},
-    {"Stats", "current_eviction_exceeded_time", "", kGauge, kOfRedis},
-    {"Stats", "keyspace_hits", "redis_keyspace_hits_total", kCounter,
-     "Reads that found their key."},
-    {"Stats", "keyspace_misses", "redis_keyspace_misses_total", kCounter, "Reads that did not."},
-    {"Stats", "pubsub_channels", "redis_pubsub_channels", kGauge, "With subscribers."},
-    {"Stats", "pubsub_patterns", "redis_pubsub_patterns", kGauge, "With subscribers."},
-    {"Stats", "pubsubshard_channels", "redis_pubsubshard_channels", kGauge,
-     "Of shards, with subscribers."},
-    {"Stats", "latest_fork_usec", "redis_latest_fork_seconds", kGauge,
-     "Of Redis; nothing forks here."},
-    {"Stats", "total_forks", "", kCounter, "The same."},
-    {"Stats", "migrate_cached_sockets", "redis_migrate_cached_sockets_total", kGauge,
-     "Connections that are kept for the next MIGRATE."},
-    {"Stats", "slave_expires_tracked_keys", "redis_slave_expires_tracked_keys", kGauge, kOfRedis},
-    {"Stats", "active_defrag_hits", "redis_defrag_hits", kCounter, kOfRedis},
-    {"Stats", "active_defrag_misses", "redis_defrag_misses", kCounter, kOfRedis},
-    {"Stats", "active_defrag_key_hits", "redis_defrag_key_hits", kCounter, kOfRedis},
-    {"Stats", "active_defrag_key_misses", "redis_defrag_key_misses", kCounter, kOfRedis},
-    {"Stats", "tracking_total_keys", "redis_tracking_total_keys", kGauge,
-     "That clients are told of when they change."},
-    {"Stats", "tracking_total_items", "redis_tracking_total_items", kGauge,
-     "Pairs of such a key and a client."},
-    {"Stats", "tracking_total_prefixes", "redis_tracking_total_prefixes", kGauge,
-     "Asked for with BCAST."},
-    {"Stats", "unexpected_error_replies", "redis_unexpected_error_replies", kCounter, kOfRedis},
-    {"Stats", "total_error_replies", "redis_total_error_replies", kCounter,
-     "Errors that clients got."},
-    {"Stats", "acl_access_denied_auth", "redis_acl_access_denied_auth_total", kCounter,
-     "Wrong user names or passwords."},
-    {"Stats", "acl_access_denied_cmd", "redis_acl_access_denied_cmd_total", kCounter,
-     "Commands without the right to them."},
-    {"Stats", "acl_access_denied_key", "redis_acl_access_denied_key_total", kCounter,
-     "Likewise of keys."},
-    {"Stats", "acl_access_denied_channel", "redis_acl_access_denied_channel_total", kCounter,
-     "Likewise of channels."},
-    {"Stats", "client_query_buffer_limit_disconnections",
-     "redis_client_query_buffer_limit_disconnections_total", kCounter,
-     "Clients closed for resp.query_buffer_bytes."},
-    {"Stats", "client_output_buffer_limit_disconnections",
-     "redis_client_output_buffer_limit_disconnections_total", kCounter,
-     "Clients closed for resp.output_limits."},
-    {"Stats", "undone_transactions", "holdfast_undone_transactions_total", kCounter,
-     "Transactions that failed and whose writes were undone."},
-    {"Stats", "undone_scripts", "holdfast_undone_scripts_total", kCounter,
-     "Scripts and functions that failed outside of a transaction and whose writes were undone."},
-    {"Stats", "replies_held", "holdfast_replies_held_total", kCounter,
-     "Replies that waited for a commit."},
-    {"Stats", "writes_paused", "holdfast_writes_paused_total", kCounter,
-     "Times that clients had to wait as the log or memory had no room."},
-    {"Replication", "connected_slaves", "redis_connected_slaves", kGauge,
-     "Other members that follow this one."},
-    {"Replication", "slave*.offset", "redis_connected_slave_offset_bytes", kGauge,
-     "The newest entry that a member has."},
-    {"Replication", "slave*.lag", "redis_connected_slave_lag_seconds", kGauge,
-     "Since it was last heard."},
-    {"Replication", "master_link_status", "redis_master_link_up", kGauge,
-     "1: the member that this one follows is reached."},
-    {"Replication", "master_port", "", kGauge,
-     "Where the member serves clients that this one follows; 0: not known."},
-    {"Replication", "master_last_io_seconds_ago", "redis_master_last_io_seconds_ago", kGauge,
-     "0: it is connected; -1: it is not."},
-    {"Replication", "master_sync_in_progress", "redis_master_sync_in_progress", kGauge, kOfRedis},
-    {"Replication", "master_sync_left_out", "", kGauge,
-     "Keys of a followed Redis that could not be taken from its copy (REPLICAOF)."},
-    {"Replication", "slave_read_repl_offset", "", kGauge, "The newest entry here."},
-    {"Replication", "slave_repl_offset", "redis_slave_repl_offset", kGauge,
-     "The newest that is known to be committed."},
-    {"Replication", "slave_priority", "redis_slave_priority", kGauge,
-     "Its replica-priority, for Sentinels."},
-    {"Replication", "slave_read_only", "", kGauge, "Of Redis; always 1 here."},
-    {"Replication", "replica_announced", "", kGauge, "Its replica-announced, for Sentinels."},
-    {"Replication", "log_trusted", "holdfast_log_trusted", kGauge,
-     "0: the log has lost its end, and has not caught up yet."},
-    {"Replication", "state_whole", "holdfast_state_whole", kGauge,
-     "0: something is missing here that others have."},
-    {"Replication", "repairs_waiting", "holdfast_repairs_waiting", kGauge,
-     "Damaged records that other members were asked for."},
-    {"Replication", "records_repaired", "holdfast_records_repaired_total", kCounter,
-     "Damaged records that other members have replaced."},
-    {"Replication", "repair_answers_refused", "holdfast_repair_answers_refused_total", kCounter,
-     "Records from other members that did not fit what is here."},
-    {"Replication", "repair_answers_sent", "holdfast_repair_answers_sent_total", kCounter,
-     "Records sent to other members for their damaged ones."},
-    {"Replication", "master_replid2", "", kGauge, "Of Redis; there is none."},
-    {"Replication", "master_repl_offset", "redis_master_repl_offset", kGauge,
-     "The newest entry that is committed."},
-    {"Replication", "second_repl_offset", "redis_second_repl_offset", kGauge,
-     "Of Redis; always -1 here."},
-    {"Replication", "repl_backlog_active", "redis_repl_backlog_is_active", kGauge, kOfRedis},
-    {"Replication", "repl_backlog_size", "redis_replication_backlog_bytes", kGauge, kOfRedis},
-    {"Replication", "repl_backlog_first_byte_offset", "redis_repl_backlog_first_byte_offset",
-     kGauge, kOfRedis},
-    {"Replication", "repl_backlog_histlen", "redis_repl_backlog_history_bytes", kGauge, kOfRedis},
-    {"CPU", "used_cpu_sys", "redis_cpu_sys_seconds_total", kCounter,
-     "Of the process, in the kernel."},
-    {"CPU", "used_cpu_user", "redis_cpu_user_seconds_total", kCounter,
-     "Of the process, outside of it."},
-    {"CPU", "used_cpu_sys_children", "redis_cpu_sys_children_seconds_total", kCounter, kOfRedis},
-    {"CPU", "used_cpu_user_children", "redis_cpu_user_children_seconds_total", kCounter, kOfRedis},
-    {"Commandstats", "cmdstat_*.calls", "redis_commands_total", kCounter, "Calls of a command."},
-    {"Commandstats", "cmdstat_*.usec", "redis_commands_duration_seconds_total", kCounter,
-     "That they took.", 1e-6},
-    {"Commandstats", "cmdstat_*.rejected_calls", "redis_commands_rejected_calls_total", kCounter,
-     "Refused before they ran."},
-    {"Commandstats", "cmdstat_*.failed_calls", "redis_commands_failed_calls_total", kCounter,
-     "Answered with an error."},
-    {"Errorstats", "errorstat_*.count", "redis_errors_total", kCounter,
-     "Errors that clients got, by their first words."},
-    {"Latencystats", "latency_percentiles_usec_*", "redis_latency_percentiles_usec", kSummary,
-     "Microseconds that a command takes; quantile 99: 99 of 100 took no longer."},
-    {"Gateway", "gateway_map_revision", "holdfast_gateway_map_revision", kGauge,
-     "Of the cluster's map that the gateway knows."},
-    {"Gateway", "gateway_all_slots", "holdfast_gateway_all_slots", kGauge,
-     "1: the gateway knows a primary for each slot."},
-    {"Gateway", "gateway_nodes", "holdfast_gateway_nodes", kGauge,
-     "Storage nodes that lead, as the gateway knows them."},
-    {"Gateway", "gateway_nodes_answering", "", kGauge, "Those that answered INFO."},
-    {"Gateway", "gateway_forwarded", "holdfast_gateway_forwarded_total", kCounter,
-     "Commands sent to nodes."},
-    {"Gateway", "gateway_split", "holdfast_gateway_split_total", kCounter,
-     "Commands with keys of several nodes."},
-    {"Gateway", "gateway_retries", "holdfast_gateway_retries_total", kCounter,
-     "Commands sent to nodes again."},
-    {"Gateway", "gateway_moved", "holdfast_gateway_moved_total", kCounter,
-     "MOVED answers of nodes."},
-    {"Gateway", "gateway_asked", "holdfast_gateway_asked_total", kCounter, "ASK answers of nodes."},
-    {"Gateway", "gateway_given_up", "holdfast_gateway_given_up_total", kCounter,
-     "Commands answered with an error, as no node took them in time."},
-    {"Gateway", "gateway_unknown_outcomes", "holdfast_gateway_unknown_outcomes_total", kCounter,
-     "Writes of which nobody knows whether they happened."},
-    {"Gateway", "gateway_suspects", "holdfast_gateway_suspects_total", kCounter,
-     "Reports of silent nodes to the coordinators."},
-    {"Gateway", "gateway_connections_lost", "holdfast_gateway_connections_lost_total", kCounter,
-     "Connections to nodes that broke."},
-    {"Gateway", "gateway_throttled", "holdfast_gateway_throttled_total", kCounter,
-     "Times that a client was not read as a node was behind."},
-    {"Gateway", "gateway_retrying_clients", "holdfast_gateway_retrying_clients", kGauge,
-     "Clients that wait for a node."},
-    {"Gateway", "gateway_answer_us_p50", "holdfast_gateway_answer_median_seconds", kGauge,
-     "From a command to its answer through the gateway: half took no longer.", 1e-6},
-    {"Gateway", "gateway_answer_us_p99", "holdfast_gateway_answer_p99_seconds", kGauge,
-     "From a command to its answer through the gateway: 99 of 100 took no longer.", 1e-6},
-    {"Gateway", "gateway_answer_us_max", "holdfast_gateway_answer_longest_seconds", kGauge,
-     "From a command to its answer through the gateway: the longest.", 1e-6},
-    {"Gateway", "gateway_node*.connections", "holdfast_gateway_node_connections", kGauge,
-     "Connections to a node."},
-    {"Gateway", "gateway_node*.unanswered", "holdfast_gateway_node_unanswered", kGauge,
-     "Commands that a node has not answered yet."},
-    {"Gateway", "gateway_node*.unanswered_bytes", "holdfast_gateway_node_unanswered_bytes", kGauge,
-     "Bytes of commands that a node has not answered yet."},
-    {"Gateway", "gateway_node_input_bytes", "holdfast_gateway_node_input_bytes_total", kCounter,
-     "Bytes from nodes."},
-    {"Gateway", "gateway_node_output_bytes", "holdfast_gateway_node_output_bytes_total", kCounter,
-     "Bytes to nodes."},
-    {"Cluster", "cluster_enabled", "redis_cluster_enabled", kGauge, "1: it is a part of one."},
-    {"Cluster", "cluster_state", "redis_cluster_state", kGauge, "1: all slots are served."},
-    {"Cluster", "cluster_slots_assigned", "redis_cluster_slots_assigned", kGauge,
-     "That belong to a shard."},
-    {"Cluster", "cluster_slots_ok", "redis_cluster_slots_ok", kGauge, "That are served."},
-    {"Cluster", "cluster_slots_pfail", "redis_cluster_slots_pfail", kGauge, kOfRedis},
-    {"Cluster", "cluster_slots_fail", "redis_cluster_slots_fail", kGauge,
-     "That have no primary now."},
-    {"Cluster", "cluster_known_nodes", "redis_cluster_known_nodes", kGauge, "Storage nodes."},
-    {"Cluster", "cluster_size", "redis_cluster_size", kGauge, "Those of them that lead."},
-    {"Cluster", "cluster_current_epoch", "redis_cluster_current_epoch", kGauge,
-     "The newest of all shards."},
-    {"Cluster", "cluster_my_epoch", "redis_cluster_my_epoch", kGauge, "The same."},
-    {"Cluster", "cluster_map_revision", "holdfast_cluster_map_revision", kGauge,
-     "Of the map that this node knows."},
-    {"Wal", "wal_*.size", "holdfast_wal_size_bytes", kGauge, "Room that a WAL device has."},
-    {"Wal", "wal_*.used", "holdfast_wal_used_bytes", kGauge,
-     "Room that its log takes; what was trimmed is given back when room is short."},
-    {"Wal", "wal_*.first_lsn", "holdfast_wal_first_lsn", kGauge, "No record below is kept."},
-    {"Wal", "wal_*.last_lsn", "holdfast_wal_last_lsn", kGauge, "The newest entry."},
-    {"Wal", "wal_*.durable_lsn", "holdfast_wal_durable_lsn", kGauge,
-     "Up to there all is on stable media."},
-    {"Wal", "wal_*.fence", "holdfast_wal_fence", kGauge, "Of the newest writer; 0: none."},
-    {"Wal", "wal_*.serves", "holdfast_wal_serves", kGauge,
-     "1: it is used here; 0: another node has the primary."},
-    {"Volumes", "volume_*.serves", "holdfast_volume_serves", kGauge, "Likewise."},
-    {"Volumes", "volume_*.size", "holdfast_volume_size_bytes", kGauge, "As clients see it."},
-    {"Volumes", "volume_*.used", "holdfast_volume_used_bytes", kGauge,
-     "That were written and not trimmed."},
-    {"Keyspace", "db*.keys", "redis_db_keys", kGauge, "Keys of a database."},
-    {"Keyspace", "db*.expires", "redis_db_keys_expiring", kGauge, "Those of them that expire."},
-    {"Keyspace", "db*.avg_ttl", "redis_db_avg_ttl_seconds", kGauge,
-     "How long these have on average.", 1e-3},
-    // What INFO has in other words, or not at all.
-    {"", "", "redis_up", kGauge, "Always 1."},
-    {"", "", "redis_instance_info", kGauge, "Always 1; what the server is, as labels."},
-    {"", "", "redis_slave_info", kGauge, "Always 1; whom this member follows, as labels."},
-    {"", "", "redis_start_time_seconds", kGauge, "When the process started."},
-    {"", "", "redis_config_maxclients", kGauge, "resp.max_clients."},
-    {"", "", "redis_config_maxmemory", kGauge, "memory.limit."},
-    {"", "", "redis_slowlog_length", kGauge, "Entries of SLOWLOG."},
-    {"", "", "redis_slowlog_last_id", kGauge, "Of the newest one."},
-    {"", "", "redis_last_slow_execution_duration_seconds", kGauge, "What that one took."},
-    {"", "", "redis_latency_spike_last", kGauge, "When LATENCY last noted that event."},
-    {"", "", "redis_latency_spike_duration_seconds", kGauge, "How long it took then."},
-    {"", "", "holdfast_info", kGauge, "Always 1; version, revision and role, as labels."},
-    {"", "", "holdfast_ready", kGauge, "1: /ready says yes."},
-    {"", "", "holdfast_problem", kGauge, "1 for each problem that INFO health tells of."},
-    {"", "", "holdfast_certificate_left_seconds", kGauge,
-     "Until the certificate of tls.cert_file ends."},
-    {"", "", "holdfast_commit_seconds", kHistogram,
-     "From the arrival of a write to its commit, of the slowest of each turn."},
-    {"", "", "holdfast_commit_step_seconds", kHistogram,
-     "Parts of that: until it was logged, that is handed to the device and the other members; from "
-     "there until it was flushed here, and until it was committed."},
-    {"", "", "holdfast_log_ring_bytes", kGauge, "Size of the log's ring."},
-    {"", "", "holdfast_log_ring_used_bytes", kGauge, "What of the log's ring is in use."},
-    {"", "", "holdfast_device_bytes", kGauge, "Size of the file system of data.dir."},
-    {"", "", "holdfast_device_free_bytes", kGauge, "What is free on the file system of data.dir."},
-    {"", "", "holdfast_shard_serves", kGauge, "1: this node is the primary of the shard."},
-    {"", "", "holdfast_shard_epoch", kGauge, "Epoch of the shard's view, as this node knows it."},
-    {"", "", "holdfast_copy_lag_entries", kGauge,
-     "At a primary: entries that a member's device does not have yet."},
-    {"", "", "holdfast_copy_silent_seconds", kGauge,
-     "At a primary: since that member was last heard."},
-    {"", "", "holdfast_moves", kGauge, "Moves of slots from shard to shard that are under way."},
-    {"", "", "holdfast_coordinator_leads", kGauge, "1: this coordinator leads the cluster."},
-    {"", "", "holdfast_nodes", kGauge, "Storage nodes in that state, as the leader knows them."},
-};
+// Appends each label and a comma. Values may be any bytes that a user chose, but the format is
+// UTF-8, and Prometheus drops the whole page for one wrong byte.
+void append_labels(std::string* out, const MetricSheet::Labels& labels) {
+  for (auto [name, rest] : labels) {
+    out->append(name).append("=\"");
+    while (!rest.empty()) {
+      const size_t size = utf8_length(rest);
+      if (size == 0) {
+        *out += fmt::format("\\\\x{:02x}", static_cast<uint8_t>(rest[0]));
+      } else if (rest[0] == '"' || rest[0] == '\\') {
+        out->append("\\").push_back(rest[0]);
+      } else if (rest[0] == '\n') {
+        out->append("\\n");
+      } else {
+        out->append(rest.substr(0, size));
+      }
+      rest.remove_prefix(std::max<size_t>(1, size));
+    }
+    out->append("\",");
+  }
+}
+
+// Prometheus wants the names of counters, and no others, to end in "_total". Some of
+// redis_exporter's names break that rule.
+std::string_view type_of(const Metric& metric) {
+  const bool fits = (metric.kind == MetricKind::kCounter) == metric.name.ends_with("_total");
+  return fits ? kKindNames[size_t(metric.kind)] : "untyped";
+}
 
 }  // namespace
 
-std::span<const Metric> metrics() { return kMetrics; }
+MetricValue::MetricValue(double number) : info(fmt::format("{}", number)) {}
 
-std::string metrics_reference() {
-  constexpr std::string_view kKinds[] = {"gauge", "counter", "histogram", "summary"};
-  std::string text;
-  std::string_view section = "-";
-  for (const Metric& metric : kMetrics) {
-    if (metric.section != section) {
-      section = metric.section;
-      text += fmt::format("# {}\n", section.empty() ? "Not in INFO" : section);
+MetricValue MetricValue::fixed(double number, int digits) {
+  return fmt::format("{:.{}f}", number, digits);
+}
+
+MetricValue MetricValue::scaled(int64_t number, double scale) {
+  MetricValue value = number;
+  value.sample = fmt::format("{:.9g}", double(number) * scale);
+  return value;
+}
+
+MetricValue MetricValue::word(bool good, std::string_view yes, std::string_view no) {
+  MetricValue value = good ? yes : no;
+  value.sample = good ? "1" : "0";
+  return value;
+}
+
+bool MetricSheet::wants(std::string_view title, Part part) const {
+  if (!is_info()) return true;
+  if (asked_.empty()) return part != Part::kAll;
+  return std::ranges::any_of(asked_, [&](std::string_view name) {
+    if (equals_ignoring_case(name, "everything")) return true;
+    if (equals_ignoring_case(name, "all")) return part != Part::kDefaultButNotAll;
+    if (equals_ignoring_case(name, "default")) return part != Part::kAll;
+    return equals_ignoring_case(name, title);
+  });
+}
+
+bool MetricSheet::section(std::string_view title, Part part) {
+  if (!wants(title, part)) return false;
+  section_ = title;
+  if (is_info()) info_.append(info_.empty() ? "# " : "\r\n# ").append(title).append("\r\n");
+  return true;
+}
+
+void MetricSheet::line(std::string_view info_name, const MetricValue& value) {
+  const bool in_row = !row_prefix_.empty();
+  if (is_info()) {
+    info_.append(info_name).append(in_row ? "=" : ":").append(value.info);
+    info_.append(in_row ? "," : "\r\n");
+  } else if (!in_row) {
+    values_.emplace(info_name, value.info);
+  }
+}
+
+void MetricSheet::add(MetricKind kind, std::string_view info_name, std::string_view name,
+                      const MetricValue& value, std::string_view help, const Labels& labels) {
+  if (!info_name.empty()) line(info_name, value);
+  if (is_info()) return;
+  Metric& metric = define(kind, info_name, name, help);
+  if (!name.empty())
+    add_sample(metric, "", labels, value.sample.empty() ? value.info : value.sample);
+}
+
+void MetricSheet::bytes(std::string_view info_name, std::string_view name, uint64_t value,
+                        std::string_view help) {
+  gauge(info_name, name, value, help);
+  line(std::string(info_name) + "_human", human_bytes(value));
+}
+
+void MetricSheet::zero(std::string_view info_name, std::string_view name, MetricKind kind) {
+  add(kind, info_name, name, 0, "Always 0; present for tools that expect Redis.");
+}
+
+void MetricSheet::histogram(std::string_view name, const Histogram& nanoseconds,
+                            std::string_view help, Labels labels) {
+  constexpr int64_t kBoundsUs[] = {50,     100,    200,    500,     1'000,   2'000,   5'000,
+                                   10'000, 20'000, 50'000, 100'000, 200'000, 500'000, 1'000'000};
+  Metric& metric = define(MetricKind::kHistogram, "", name, help);
+  const auto bucket = [&](const std::string& bound, uint64_t count) {
+    labels.emplace_back("le", bound);
+    add_sample(metric, "_bucket", labels, std::to_string(count));
+    labels.pop_back();
+  };
+  for (const int64_t us : kBoundsUs) {
+    bucket(fmt::format("{}", double(us) / 1e6), nanoseconds.count_at_most(uint64_t(us) * 1000));
+  }
+  bucket("+Inf", nanoseconds.count());
+  add_sample(metric, "_sum", labels, fmt::format("{}", double(nanoseconds.sum()) / 1e9));
+  add_sample(metric, "_count", labels, std::to_string(nanoseconds.count()));
+}
+
+void MetricSheet::begin_row(std::string_view prefix, std::string_view which, const Labels& labels) {
+  row_prefix_ = prefix;
+  if (!is_info()) return append_labels(&row_labels_, labels);
+  info_.append(prefix).append(which).append(":");
+}
+
+void MetricSheet::end_row() {
+  row_prefix_ = {};
+  row_labels_.clear();
+  if (is_info()) info_.replace(info_.size() - 1, 1, "\r\n");  // the comma after the last part
+}
+
+Metric& MetricSheet::find_or_add(std::string_view name) {
+  const auto found = std::ranges::find(metrics_.rbegin(), metrics_.rend(), name, &Metric::name);
+  return name.empty() || found == metrics_.rend() ? metrics_.emplace_back(Metric{name}) : *found;
+}
+
+Metric& MetricSheet::define(MetricKind kind, std::string_view info_name, std::string_view name,
+                            std::string_view help) {
+  Metric& metric = find_or_add(name);
+  if (metric.help.empty()) {
+    metric = {name, std::string(info_name), section_, kind, help};
+    if (!row_prefix_.empty()) {
+      const std::string part = kind == MetricKind::kSummary ? "" : "." + metric.info_name;
+      metric.info_name = fmt::format("{}*{}", row_prefix_, part);
     }
-    const std::string_view first = metric.info_name.empty() ? metric.name : metric.info_name;
-    const bool both = !metric.info_name.empty() && !metric.name.empty();
-    text += fmt::format("{}: {}, {}{}{}\n", first, kKinds[size_t(metric.kind)],
-                        both ? metric.name : "", both ? ", " : "", metric.help);
+  }
+  HF_ASSERT(metric.kind == kind && metric.help == help);  // two figures must not share a name
+  return metric;
+}
+
+void MetricSheet::add_sample(Metric& metric, std::string_view suffix, const Labels& labels,
+                             std::string_view value) {
+  std::string& out = metric.samples;
+  out.append(metric.name).append(suffix);
+  if (!row_labels_.empty() || !labels.empty()) {
+    append_labels(&out.append("{").append(row_labels_), labels);
+    out.back() = '}';
+  }
+  out.append(" ").append(value).append("\n");
+}
+
+std::string MetricSheet::text() const {
+  std::string text = info_;
+  std::string_view section;
+  for (const Metric& metric : metrics_) {
+    if (form_ == Form::kReference) {
+      if (std::exchange(section, metric.section) != metric.section) {
+        text += fmt::format("# {}\n", section);
+      }
+      const bool both = !metric.info_name.empty() && !metric.name.empty();
+      text += fmt::format(
+          "{}: {}, {}{}{}\n", metric.info_name.empty() ? metric.name : metric.info_name,
+          kKindNames[size_t(metric.kind)], both ? metric.name : "", both ? ", " : "", metric.help);
+    } else if (!metric.samples.empty()) {
+      text += fmt::format("# HELP {0} {1}\n# TYPE {0} {2}\n{3}", metric.name, metric.help,
+                          type_of(metric), metric.samples);
+    }
   }
   return text;
+}
+
+std::vector<std::pair<std::string_view, std::string_view>> info_fields(std::string_view info) {
+  std::vector<std::pair<std::string_view, std::string_view>> fields;
+  for (std::string_view line : lines_of(info)) {
+    if (line.ends_with('\r')) line.remove_suffix(1);
+    const size_t colon = line.find(':');
+    if (line.starts_with('#') || colon == std::string_view::npos) continue;
+    fields.emplace_back(line.substr(0, colon), line.substr(colon + 1));
+  }
+  return fields;
 }
 
 }  // namespace holdfast

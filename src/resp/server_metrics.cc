@@ -5,16 +5,40 @@
 #include <string>
 
 #include "replica/replica.h"
+#include "resp/all_commands.h"
 #include "resp/cluster_admin.h"
 #include "resp/cluster_replies.h"
 #include "resp/health.h"
+#include "resp/info_sections.h"
 #include "resp/info_text.h"
 #include "resp/server.h"
 
 namespace holdfast {
 namespace {
 
-void add_commits(const Shards& shards, MetricsText* text) {
+void add_slow(const SlowLog& slowlog, const LatencyMonitor& latency, MetricSheet& t) {
+  const auto& slow = slowlog.entries();
+  t.gauge("", "redis_slowlog_length", slow.size(), "Entries in SLOWLOG.");
+  t.gauge("", "redis_slowlog_last_id", slow.empty() ? 0 : slow.front().id,
+          "ID of the newest entry in SLOWLOG.");
+  t.gauge("", "redis_last_slow_execution_duration_seconds",
+          slow.empty() ? 0 : double(slow.front().microseconds) / 1e6,
+          "Duration of the newest command in SLOWLOG.");
+  for (const auto& [event, spikes] : t.each(latency.events())) {
+    if (!t.shows(!spikes.samples.empty())) continue;
+    const LatencySample last = spikes.samples.empty() ? LatencySample{} : spikes.samples.back();
+    t.gauge("", "redis_latency_spike_last", last.wall_seconds,
+            "Unix time of the event's latest spike in LATENCY.", {{"event_name", event}});
+    t.gauge("", "redis_latency_spike_duration_seconds", double(last.milliseconds) / 1e3,
+            "Duration of the event's latest spike in LATENCY.", {{"event_name", event}});
+  }
+}
+
+void add_commits(const Shards& shards, MetricSheet& t) {
+  constexpr std::string_view kName = "holdfast_commit_step_seconds";
+  constexpr std::string_view kHelp =
+      "Steps of a commit. logged: until the write is handed to the device and the other members. "
+      "flushed, committed: from then until it is flushed here, and until it is committed.";
   Histogram all;
   StepTimes steps;
   for (Shard* shard : shards.all()) {
@@ -24,107 +48,120 @@ void add_commits(const Shards& shards, MetricsText* text) {
     steps.flushed.add(traces.steps().flushed);
     steps.committed.add(traces.steps().committed);
   }
-  text->add("holdfast_commit_seconds", all);
-  text->add("holdfast_commit_step_seconds", steps.logged, {{"step", "logged"}});
-  text->add("holdfast_commit_step_seconds", steps.flushed, {{"step", "flushed"}});
-  text->add("holdfast_commit_step_seconds", steps.committed, {{"step", "committed"}});
+  t.histogram(
+      "holdfast_commit_seconds", all,
+      "Time from the arrival of a write to its commit, for the slowest write of each turn.");
+  t.histogram(kName, steps.logged, kHelp, {{"step", "logged"}});
+  t.histogram(kName, steps.flushed, kHelp, {{"step", "flushed"}});
+  t.histogram(kName, steps.committed, kHelp, {{"step", "committed"}});
 }
 
-void add_shard(const Shard& shard, int64_t now_ns, MetricsText* text) {
-  const std::string id = std::to_string(shard.id());
-  const ReplicaCore& core = shard.replica()->core();
-  text->add("holdfast_shard_serves", shard.serves() ? 1 : 0, {{"shard", id}});
-  text->add("holdfast_shard_epoch", double(core.epoch()), {{"shard", id}});
-  if (!shard.serves()) return;
-  for (const PeerStatus& peer : core.peer_status()) {
-    const std::string node = std::to_string(peer.member.node);
-    const MetricsText::Labels labels = {{"shard", id}, {"node", node}};
-    const Seq last = core.last().seq;
-    text->add("holdfast_copy_lag_entries", double(last - std::min(last, peer.durable)), labels);
-    if (peer.heard_ns <= 0) continue;  // not since this node leads
-    text->add("holdfast_copy_silent_seconds", double(now_ns - peer.heard_ns) / 1e9, labels);
-  }
-}
-
-void add_device(Server& server, MetricsText* text) {
-  if (server.hooks().disk == nullptr) return;
-  const DiskRoom room = server.hooks().disk->room(server.options().data_dir);
-  if (room.bytes == 0) return;
-  text->add("holdfast_device_bytes", double(room.bytes));
-  text->add("holdfast_device_free_bytes", double(room.free_bytes));
-}
-
-void add_log(const Shards& shards, MetricsText* text) {
-  if (shards.all().empty()) return;
+void add_room(const FigureSource& s, MetricSheet& t) {
   std::map<std::string, uint64_t> log;
-  for (const EngineFact& fact : shards.all()[0]->engine().describe(EnginePart::kLog)) {
-    if (const auto* number = std::get_if<uint64_t>(&fact.value)) log[fact.name] = *number;
+  if (!s.shards.all().empty()) {
+    for (const EngineFact& fact : s.shards.all()[0]->engine().describe(EnginePart::kLog)) {
+      if (const auto* number = std::get_if<uint64_t>(&fact.value)) log[fact.name] = *number;
+    }
   }
-  if (log["ring_blocks"] == 0) return;  // this engine has none
-  text->add("holdfast_log_ring_bytes", double(log["ring_bytes"]));
-  const uint64_t block = log["ring_bytes"] / log["ring_blocks"];
-  text->add("holdfast_log_ring_used_bytes", double(block * log["used_blocks"]));
+  if (const uint64_t blocks = log["ring_blocks"];
+      t.shows(blocks != 0)) {  // not all engines have one
+    const uint64_t block = blocks == 0 ? 0 : log["ring_bytes"] / blocks;
+    t.gauge("", "holdfast_log_ring_bytes", log["ring_bytes"], "Size of the log's ring.");
+    t.gauge("", "holdfast_log_ring_used_bytes", block * log["used_blocks"],
+            "Bytes in use in the log's ring.");
+  }
+  const DiskRoom room =
+      s.hooks.disk == nullptr ? DiskRoom() : s.hooks.disk->room(s.options.data_dir);
+  if (!t.shows(room.bytes != 0)) return;
+  t.gauge("", "holdfast_device_bytes", room.bytes, "Size of the file system that holds data.dir.");
+  t.gauge("", "holdfast_device_free_bytes", room.free_bytes,
+          "Free bytes on the file system that holds data.dir.");
 }
 
-void add_cluster(Server& server, MetricsText* text) {
-  const ClusterAdmin* admin = server.hooks().admin;
-  if (server.options().mode == Mode::kCoordinator) {
-    text->add("holdfast_coordinator_leads", admin != nullptr && admin->leads() ? 1 : 0);
+// `shard` is null for the reference.
+void add_shard(const Shard* shard, int64_t now_ns, MetricSheet& t) {
+  const ReplicaCore* core = shard == nullptr ? nullptr : &shard->replica()->core();
+  const std::string id = shard == nullptr ? "" : std::to_string(shard->id());
+  const bool serves = shard != nullptr && shard->serves();
+  t.gauge("", "holdfast_shard_serves", serves, "1 if this node is the shard's primary.",
+          {{"shard", id}});
+  t.gauge("", "holdfast_shard_epoch", core == nullptr ? 0 : core->epoch(),
+          "Epoch of the shard's view, as this node knows it.", {{"shard", id}});
+  const Seq last = serves ? core->last().seq : 0;
+  for (const PeerStatus& peer : t.each(serves ? core->peer_status() : std::vector<PeerStatus>())) {
+    const std::string node = std::to_string(peer.member.node);
+    const MetricSheet::Labels labels = {{"shard", id}, {"node", node}};
+    t.gauge("", "holdfast_copy_lag_entries", last - std::min(last, peer.durable),
+            "At a primary: log entries that are not yet on the member's device.", labels);
+    if (!t.shows(peer.heard_ns > 0)) continue;  // not since this node leads
+    t.gauge("", "holdfast_copy_silent_seconds", double(now_ns - peer.heard_ns) / 1e9,
+            "At a primary: seconds since the member was last heard from.", labels);
   }
-  const bool leads = admin != nullptr && admin->leads();
-  const ClusterMap* map = leads                        ? &admin->map()
-                          : server.hooks().cluster_map ? server.hooks().cluster_map()
-                                                       : nullptr;
-  if (map == nullptr || map->revision == 0) return;
-  text->add_info(cluster_info_text(*map));
-  text->add("holdfast_moves", double(map->moves.size()));
-  if (!leads) return;
+}
+
+void add_nodes(const ClusterMap& map, MetricSheet& t) {
   std::map<std::string_view, int> nodes;
   for (const NodeState state :
        {NodeState::kUp, NodeState::kDown, NodeState::kDraining, NodeState::kLeaving}) {
     nodes[node_state_name(state)] = 0;
   }
-  for (const NodeRecord& node : map->nodes) ++nodes[node_state_name(node.state)];
-  for (const auto& [state, count] : nodes) text->add("holdfast_nodes", count, {{"state", state}});
+  for (const NodeRecord& node : map.nodes) ++nodes[node_state_name(node.state)];
+  for (const auto& [state, count] : nodes) {
+    t.gauge("", "holdfast_nodes", count, "At the leading coordinator: storage nodes by state.",
+            {{"state", state}});
+  }
 }
 
-void add_slow(Server& server, MetricsText* text) {
-  const auto& slow = server.slowlog().entries();
-  text->add("redis_slowlog_length", double(slow.size()));
-  text->add("redis_slowlog_last_id", slow.empty() ? 0 : double(slow.front().id));
-  text->add("redis_last_slow_execution_duration_seconds",
-            slow.empty() ? 0 : double(slow.front().microseconds) / 1e6);
-  for (const auto& [event, spikes] : server.latency().events()) {
-    if (spikes.samples.empty()) continue;
-    const LatencySample& last = spikes.samples.back();
-    text->add("redis_latency_spike_last", double(last.wall_seconds), {{"event_name", event}});
-    text->add("redis_latency_spike_duration_seconds", double(last.milliseconds) / 1e3,
-              {{"event_name", event}});
+void add_metrics(const FigureSource& s, MetricSheet& t,
+                 const std::function<void()>& gateway_section) {
+  const bool leads = s.hooks.admin != nullptr && s.hooks.admin->leads();
+  const ClusterMap none;
+  const ClusterMap* known = leads                 ? &s.hooks.admin->map()
+                            : s.hooks.cluster_map ? s.hooks.cluster_map()
+                                                  : nullptr;
+  const ClusterMap& map = known == nullptr ? none : *known;
+  const bool has_map = t.shows(map.revision != 0);
+  Server* server = s.server;
+  leading_sections(s, t);
+  if (gateway_section) gateway_section();
+  cluster_section(s, t);
+  if (has_map) cluster_info_figures(map, t);
+  device_sections(s, t);
+  keyspace_section(s, t);
+  instance_metrics(server == nullptr ? 0 : server->start_wall_ms(), t);
+  t.gauge("", "redis_config_maxclients", s.options.resp_max_clients,
+          "The setting resp.max_clients.");
+  t.gauge("", "redis_config_maxmemory", s.options.memory_limit, "The setting memory.limit.");
+  if (server == nullptr) {
+    add_slow({}, {}, t);
+    state_metrics(false, {}, {}, 0, t);
+  } else {
+    add_slow(server->slowlog(), server->latency(), t);
+    state_metrics(why_not_ready(*server).empty(), find_problems(*server),
+                  s.hooks.certificate_life(), s.now_ms, t);
   }
+  add_commits(s.shards, t);
+  add_room(s, t);
+  if (server == nullptr) {
+    add_shard(nullptr, 0, t);
+  } else {
+    for (const Shard* shard : server->router().hosted_shards())
+      add_shard(shard, server->clock().boot_ns(), t);
+  }
+  if (has_map) t.gauge("", "holdfast_moves", map.moves.size(), "Moves of slots under way.");
+  if (t.shows(s.options.mode == Mode::kCoordinator)) {
+    t.gauge("", "holdfast_coordinator_leads", leads, "1 if this coordinator leads the cluster.");
+  }
+  if (has_map && t.shows(leads)) add_nodes(map, t);
 }
 
 }  // namespace
 
-void add_server_metrics(Server& server, MetricsText* text) {
-  text->add_info(info_text(server, {"server", "clients", "memory", "persistence", "stats",
-                                    "replication", "cpu", "commandstats", "errorstats",
-                                    "latencystats", "cluster", "keyspace", "wal", "volumes"}));
-  const std::vector<Problem> problems = find_problems(server);
-  text->add("holdfast_problems", double(problems.size()));
-  for (const Problem& problem : problems) {
-    text->add("holdfast_problem", 1, {{"name", problem.name}});
-  }
-  text->add("redis_up", 1);
-  text->add("redis_start_time_seconds", double(server.start_wall_ms()) / 1e3);
-  text->add("redis_config_maxclients", double(server.options().resp_max_clients));
-  text->add("redis_config_maxmemory", double(server.options().memory_limit));
-  add_commits(server.shards(), text);
-  add_device(server, text);
-  add_log(server.shards(), text);
-  const int64_t now_ns = server.clock().boot_ns();
-  for (const Shard* shard : server.router().hosted_shards()) add_shard(*shard, now_ns, text);
-  add_cluster(server, text);
-  add_slow(server, text);
+void add_server_metrics(Server* server, MetricSheet& t,
+                        const std::function<void()>& gateway_section) {
+  if (server != nullptr) return add_metrics(FigureSource::of(*server), t, gateway_section);
+  add_metrics({nullptr, Options(), ServerHooks(), Shards(0, false), ServerStats(all_commands()), 0},
+              t, gateway_section);
 }
 
 }  // namespace holdfast

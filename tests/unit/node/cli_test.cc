@@ -8,13 +8,13 @@
 #include <vector>
 
 #include "base/version.h"
+#include "gateway/gateway_info.h"
 #include "node/check_command.h"
 #include "node/cluster_status.h"
 #include "node/config.h"
 #include "node/exit_codes.h"
 #include "node/resp_client.h"
 #include "node/status_command.h"
-#include "resp/metrics.h"
 
 namespace holdfast::cli_test {
 namespace {
@@ -90,7 +90,7 @@ TEST_CASE("cli: status") {
 TEST_CASE("cli: texts to print") {
   CHECK(parsed<PrintCommand>({"reference"}).text == reference_yaml());
   CHECK(parsed<PrintCommand>({"reference", "--man"}).text == reference_man());
-  CHECK(parsed<PrintCommand>({"reference", "--metrics"}).text == metrics_reference());
+  CHECK(parsed<PrintCommand>({"reference", "--metrics"}).text == metrics_reference().text());
   CHECK(parsed<PrintCommand>({"version"})
             .text.starts_with("holdfast " + std::string(kHoldfastVersion)));
   CHECK(parsed<PrintCommand>({"version"}).text.ends_with(", revision unknown\n"));

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "gateway/gateway_info.h"
 #include "resp/info_text.h"
 #include "resp/memory_report.h"
 #include "resp/metrics.h"
@@ -38,7 +39,8 @@ bool has_section(const std::string& text, const std::string& title) {
 TEST_CASE("info: every number is in the table of metrics, once") {
   CommandFixture f;
   std::set<std::string_view> known;
-  for (const Metric& metric : metrics()) {
+  const MetricSheet reference = metrics_reference();
+  for (const Metric& metric : reference.metrics()) {
     if (!metric.info_name.empty()) CHECK(known.insert(metric.info_name).second);
   }
   std::istringstream lines(info(f, {"everything"}));

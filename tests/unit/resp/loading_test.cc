@@ -37,8 +37,8 @@ TEST_CASE("loading: progress is told, data are not there yet") {
   CHECK(info.find("\r\nloading:1\r\n") != std::string::npos);
   CHECK(info.find("\r\nloading_loaded_perc:25.00\r\n") != std::string::npos);
   CHECK(why_not_ready(f.server) == "the store is being loaded");
-  MetricsText metrics;
-  add_server_metrics(f.server, &metrics);
+  MetricSheet metrics(MetricSheet::Form::kPrometheus);
+  add_server_metrics(&f.server, metrics);
   CHECK(metrics.text().find("\nredis_loading_dump_file 1\n") != std::string::npos);
 }
 

@@ -1,4 +1,4 @@
-// /metrics: the text that Prometheus reads, the table that it comes from, and the page about it.
+// /metrics: the text that Prometheus reads, the reference of all figures, and the page about it.
 #include "resp/metrics.h"
 
 #include <doctest/doctest.h>
@@ -10,7 +10,11 @@
 #include <sstream>
 #include <string>
 
-#include "resp/metrics_text.h"
+#include "gateway/gateway_info.h"
+#include "resp/all_commands.h"
+#include "resp/copies.h"
+#include "resp/info_sections.h"
+#include "resp/info_text.h"
 #include "resp/server_metrics.h"
 #include "tests/support/command_fixture.h"
 
@@ -21,20 +25,17 @@ bool has_line(const std::string& text, const std::string& line) {
   return ("\n" + text).find("\n" + line + "\n") != std::string::npos;
 }
 
-std::string of_info(const std::string& info) {
-  MetricsText text;
-  text.add_info(info);
-  return text.text();
-}
+constexpr auto kPrometheus = MetricSheet::Form::kPrometheus;
 
 // docs/METRICS.md as it should be.
 std::string page() {
   std::string text =
       "# Figures at /metrics\n\n"
-      "They are those of INFO. What redis_exporter shows of a Redis has its names (`redis_*`), the "
-      "rest is called `holdfast_*`; `holdfast reference --metrics` says what each field of INFO "
-      "means and what it is called here. Not in INFO:\n\n";
-  for (const Metric& metric : metrics()) {
+      "`/metrics` shows the figures of INFO. Those that redis_exporter knows have its names "
+      "(`redis_*`); the others are called `holdfast_*`. `holdfast reference --metrics` explains "
+      "each field of INFO and gives its name at `/metrics`. These figures are not in INFO:\n\n";
+  const MetricSheet reference = metrics_reference();
+  for (const Metric& metric : reference.metrics()) {
     const bool own = metric.name.starts_with("holdfast_") && metric.info_name.empty();
     if (own) text += fmt::format("- `{}`: {}\n", metric.name, metric.help);
   }
@@ -45,7 +46,8 @@ std::string page() {
 
 TEST_CASE("metrics: names are there once, and such as Prometheus takes") {
   std::set<std::string_view> names;
-  for (const Metric& metric : metrics()) {
+  const MetricSheet reference = metrics_reference();
+  for (const Metric& metric : reference.metrics()) {
     if (metric.name.empty()) continue;
     CAPTURE(metric.name);
     CHECK(names.insert(metric.name).second);
@@ -58,12 +60,18 @@ TEST_CASE("metrics: names are there once, and such as Prometheus takes") {
 }
 
 TEST_CASE("metrics: what INFO says, in the form of Prometheus") {
-  const std::string text = of_info(
-      "# Memory\r\nused_memory:5\r\nused_memory_human:5B\r\n# Persistence\r\n"
-      "aof_last_write_status:err\r\nrecovery_ms:1500\r\n# Commandstats\r\n"
-      "cmdstat_config|get:calls=2,usec=30,usec_per_call=15.00,rejected_calls=0,failed_calls=1\r\n"
-      "# Latencystats\r\nlatency_percentiles_usec_get:p50=0.001,p99.9=4.015\r\n"
-      "# Keyspace\r\ndb0:keys=3,expires=1,avg_ttl=2500\r\n");
+  CallStats calls(all_commands());
+  const std::vector<std::string_view> words = {"config", "get", "x"};
+  calls.of(*all_commands().find("config")->called(words)) = {2, 30'000, 0, 1, nullptr};
+  calls.ran(*all_commands().find("get"), 4015);
+  MetricSheet sheet(kPrometheus);
+  sheet.bytes("used_memory", "redis_memory_used_bytes", 5, "Help.");
+  sheet.gauge("status", "redis_aof_last_write_status", MetricValue::word(false, "ok", "err"),
+              "Help.");
+  sheet.gauge("recovery_ms", "holdfast_recovery_seconds", MetricValue::scaled(1500, 1e-3), "Help.");
+  usage_sections({}, calls, sheet);
+  database_row("0", 3, 1, 2500, sheet);
+  const std::string text = sheet.text();
   CHECK(has_line(text, "# TYPE redis_memory_used_bytes gauge"));
   CHECK(has_line(text, "redis_memory_used_bytes 5"));
   CHECK(has_line(text, "redis_aof_last_write_status 0"));
@@ -79,14 +87,19 @@ TEST_CASE("metrics: what INFO says, in the form of Prometheus") {
 }
 
 TEST_CASE("metrics: members of a group have labels") {
-  const std::string primary =
-      of_info("slave0:ip=::1,port=7,state=online,offset=9,lag=0\r\nconnected_slaves:1\r\n");
+  MetricSheet of_primary(kPrometheus);
+  copy_figures({{.host = "::1", .port = 7, .state = "online", .seq = 9}}, of_primary);
+  const std::string primary = of_primary.text();
   CHECK(has_line(primary,
                  "redis_connected_slave_offset_bytes{slave_ip=\"::1\",slave_port=\"7\","
                  "slave_state=\"online\"} 9"));
-  const std::string backup = of_info(
-      "redis_version:7\r\nrole:slave\r\nmaster_host:h\r\nmaster_port:6\r\n"
-      "master_link_status:up\r\nslave_repl_offset:5\r\nslave_read_only:1\r\n");
+  CommandFixture f;
+  MetricSheet of_backup(kPrometheus);
+  of_backup.line("role", "slave");
+  master_figures(FigureSource::of(f.server()), {"h", 6, "connected", 5}, nullptr, of_backup);
+  instance_metrics(0, of_backup);
+  const std::string backup = of_backup.text();
+  CHECK(has_line(backup, "redis_connected_slaves 0"));
   CHECK(has_line(backup, "redis_master_link_up{master_host=\"h\",master_port=\"6\"} 1"));
   CHECK(has_line(backup, "redis_slave_repl_offset{master_host=\"h\",master_port=\"6\"} 5"));
   CHECK(
@@ -94,8 +107,11 @@ TEST_CASE("metrics: members of a group have labels") {
 }
 
 TEST_CASE("metrics: text of users stays text") {
-  CHECK(has_line(of_info("errorstat_a\"\\:=,\xff\xc3\xa9:count=1\r\n"),
-                 "redis_errors_total{err=\"a\\\"\\\\:=,\\\\xff\xc3\xa9\"} 1"));
+  CallStats calls(all_commands());
+  calls.count_error("a\"\\:=,\xff\xc3\xa9");
+  MetricSheet sheet(kPrometheus);
+  usage_sections({}, calls, sheet);
+  CHECK(has_line(sheet.text(), "redis_errors_total{err=\"a\\\"\\\\:=,\\\\xff\xc3\xa9\"} 1"));
 }
 
 TEST_CASE("metrics: a histogram counts up") {
@@ -103,8 +119,8 @@ TEST_CASE("metrics: a histogram counts up") {
   times.record(40'000);
   times.record(3'000'000);
   times.record(2'000'000'000);
-  MetricsText text;
-  text.add("holdfast_commit_step_seconds", times, {{"step", "logged"}});
+  MetricSheet text(kPrometheus);
+  text.histogram("holdfast_commit_step_seconds", times, "Help.", {{"step", "logged"}});
   const std::string got = text.text();
   const std::string name = "holdfast_commit_step_seconds";
   CHECK(has_line(got, name + "_bucket{step=\"logged\",le=\"5e-05\"} 1"));
@@ -119,8 +135,8 @@ TEST_CASE("metrics: a server shows each metric once, with help and type") {
   CommandFixture f;
   f.run({"SET", "a", "b"});
   f.run({"NOSUCH"});
-  MetricsText text;
-  add_server_metrics(f.server(), &text);
+  MetricSheet text(kPrometheus);
+  add_server_metrics(&f.server(), text);
   std::istringstream lines(text.text());
   std::set<std::string> seen;
   for (std::string line; std::getline(lines, line);) {
@@ -130,8 +146,20 @@ TEST_CASE("metrics: a server shows each metric once, with help and type") {
   CHECK(seen.contains("holdfast_commit_seconds_count"));
 }
 
+TEST_CASE("metrics: the reference has the figures that a server has only at times") {
+  const std::string text = metrics_reference().text();
+  for (const std::string name :
+       {"certificate_days_left", "loading_eta_seconds", "aof_base_size", "slave*.lag",
+        "master_sync_left_out", "log_trusted", "cmdstat_*.calls", "errorstat_*.count",
+        "latency_percentiles_usec_*", "gateway_node*.unanswered", "cluster_state", "wal_*.fence",
+        "volume_*.used", "db*.keys", "redis_slave_info", "redis_latency_spike_last",
+        "holdfast_copy_silent_seconds", "holdfast_nodes"}) {
+    CHECK_MESSAGE(text.find("\n" + name + ": ") != std::string::npos, name);
+  }
+}
+
 // HF_REWRITE=1 writes it anew.
-TEST_CASE("metrics: docs/METRICS.md is that of the table") {
+TEST_CASE("metrics: docs/METRICS.md agrees with the reference") {
   const char* const path = "docs/METRICS.md";
   if (std::getenv("HF_REWRITE") != nullptr) std::ofstream(path) << page();
   std::stringstream found;
