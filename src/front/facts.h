@@ -1,5 +1,5 @@
-// Facts: a reply that is a map of names and values, a pair at a time, as commands of operators give
-// it. Who begins the map says how many pairs follow.
+// Facts: writes a reply that is a map of names and values, a pair at a time. The caller begins the
+// map and says how many pairs follow.
 #pragma once
 
 #include <string>
@@ -21,7 +21,7 @@ struct Facts {
   }
 };
 
-// The same of a map whose pairs are counted as they come.
+// Writes such a map when the number of its pairs is not known in advance.
 class CountedFacts {
  public:
   explicit CountedFacts(ReplyWriter& reply) : facts_{reply}, late_(reply.late()) {}
@@ -33,12 +33,16 @@ class CountedFacts {
     ++pairs_;
     facts_.text(name, value);
   }
-  // Of a value that follows.
+  void real(std::string_view name, double value) {
+    this->name(name);
+    facts_.reply.real(value);
+  }
+  // The caller writes the value.
   void name(std::string_view name) {
     ++pairs_;
     facts_.reply.bulk(name);
   }
-  // Once, when all were told.
+  // Call once, after the last pair.
   void end() { facts_.reply.map_was(late_, pairs_); }
 
  private:

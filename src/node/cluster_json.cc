@@ -14,7 +14,7 @@ class ClusterWriter {
   std::string write(const ClusterStatus& cluster) {
     json_.object([&] {
       json_.field("revision", cluster.revision);
-      json_.at("nodes").list(cluster.nodes, [this](const Node& node) { storage(node); });
+      json_.at("nodes").list(cluster.nodes, [this](const Node& each) { node(each, true); });
       json_.at("shards").list(cluster.shards, [this](const Shard& each) { shard(each); });
       json_.at("problems").list(cluster.problems, [this](const auto& each) { json_.value(each); });
       if (cluster.more) more(*cluster.more);
@@ -29,31 +29,22 @@ class ClusterWriter {
     json_.value(value);
   }
 
-  void storage(const Node& node) {
+  void node(const Node& node, bool stores = false) {
     json_.object([&] {
       json_.field("node", node.id);
       json_.field("state", node.state);
       json_.field("address", node.address);
-      json_.field("primaries", node.primaries);
-      json_.field("copies", node.copies);
-      number("silent_ms", node.silent_ms);
-      if (!node.zone.empty()) json_.field("zone", node.zone);
-      figures(node);
+      if (stores) {
+        json_.field("primaries", node.primaries);
+        json_.field("copies", node.copies);
+        number("silent_ms", node.silent_ms);
+        if (!node.zone.empty()) json_.field("zone", node.zone);
+      }
+      if (node.figures) figures(*node.figures);
     });
   }
 
-  void other(const Node& node) {
-    json_.object([&] {
-      json_.field("node", node.id);
-      json_.field("state", node.state);
-      json_.field("address", node.address);
-      figures(node);
-    });
-  }
-
-  void figures(const Node& node) {
-    if (!node.figures) return;
-    const Figures& told = *node.figures;
+  void figures(const Figures& told) {
     if (!told.url.empty()) json_.field("url", told.url);
     json_.field("commands_per_second", told.commands);
     json_.field("clients", told.clients);
@@ -94,8 +85,8 @@ class ClusterWriter {
     json_.field("version", kHoldfastVersion);
     json_.field("told_by", more.told_by);
     json_.field("time_ms", more.wall_ms);
-    json_.at("coordinators").list(more.coordinators, [this](const Node& node) { other(node); });
-    json_.at("gateways").list(more.gateways, [this](const Node& node) { other(node); });
+    json_.at("coordinators").list(more.coordinators, [this](const Node& each) { node(each); });
+    json_.at("gateways").list(more.gateways, [this](const Node& each) { node(each); });
     json_.at("moves").list(more.moves, [this](const SlotWork& work) {
       json_.object([&] {
         work.tell([this](std::string_view name, const auto& value) { json_.field(name, value); });

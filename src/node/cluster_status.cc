@@ -18,17 +18,13 @@ using NodeStatus = ClusterStatus::Node;
 using ShardStatus = ClusterStatus::Shard;
 
 NodeStatus node_of(const RespValue& told) {
-  NodeStatus node;
-  node.id = told.field("node").number;
-  node.state = told.field("state").text;
-  node.address = told.field("address").text;
-  node.primaries = told.field("primaries").number;
-  node.copies = told.field("copies").number;
-  node.store = told.field("store").text;
-  if (const RespValue& silent = told.field("silent_ms"); silent.type == ':') {
-    node.silent_ms = silent.number;
-  }
-  return node;
+  const RespValue& silent = told.field("silent_ms");
+  return {.id = told.field("node").number,
+          .state = told.field("state").text,
+          .address = told.field("address").text,
+          .primaries = told.field("primaries").number,
+          .copies = told.field("copies").number,
+          .silent_ms = silent.type == ':' ? silent.number : -1};
 }
 
 ShardStatus shard_of(const RespValue& told) {
@@ -42,7 +38,6 @@ ShardStatus shard_of(const RespValue& told) {
   shard.write_quorum = told.field("write_quorum").number;
   for (const RespValue& member : told.field("members").elements) {
     shard.copies.push_back({.node = member.field("node").number});
-    shard.copies.back().store = member.field("store").text;
   }
   return shard;
 }
@@ -62,7 +57,6 @@ bool ask_copies(RespClient& server, ClusterStatus* cluster) {
     for (ClusterStatus::Copy& copy : shard.copies) {
       const auto found = reports.find({shard.id, copy.node});
       if (found == reports.end()) continue;
-      copy.reported = true;
       copy.stalled = found->second.field("stalled").number != 0;
       if (primary == reports.end()) continue;
       const int64_t lacks =
@@ -142,13 +136,7 @@ Result<ClusterStatus> ask_one(RespClient& server, bool* copies_known) {
   return cluster;
 }
 
-void add_once(std::string problem, std::vector<std::string>* problems) {
-  if (std::ranges::find(*problems, problem) == problems->end()) {
-    problems->push_back(std::move(problem));
-  }
-}
-
-// What the server at that address says of itself: nothing is well that has not said so.
+// Adds the problems that the server at that address reports. A failure to report is a problem too.
 void ask_health(const std::string& who, const Result<Address>& at, const Credentials& credentials,
                 std::vector<std::string>* problems) {
   RespClient client(credentials);
@@ -156,22 +144,15 @@ void ask_health(const std::string& who, const Result<Address>& at, const Credent
   if (at.ok()) status = client.connect(at.value().host, at.value().port);
   Result<RespValue> info = status.ok() ? client.ask({"INFO", "health"}) : status;
   if (info.ok() && info.value().error()) info = Status::unavailable(info.value().text);
-  if (!info.ok()) {
-    return add_once(fmt::format("{} does not say how it is: {}", who, info.status().message()),
-                    problems);
-  }
+  const auto known = [problems](const std::string& problem) {
+    return std::ranges::find(*problems, problem) != problems->end();
+  };
+  const auto add = [&](const std::string& problem) {
+    if (!known(problem)) problems->push_back(problem);
+  };
+  if (!info.ok()) return add(who + " does not say how it is: " + info.status().message());
   for (const std::string& problem : info_problems(info.value().text)) {
-    // What several of them see is told once.
-    if (std::ranges::find(*problems, problem) != problems->end()) continue;
-    add_once(fmt::format("{}: {}", who, problem), problems);
-  }
-}
-
-void ask_nodes(const Credentials& credentials, ClusterStatus* cluster) {
-  for (const NodeStatus& node : cluster->nodes) {
-    if (node.state == "down") continue;  // which is told already
-    ask_health(fmt::format("node {}", node.id), Address::parse(node.address), credentials,
-               &cluster->problems);
+    if (!known(problem)) add(fmt::format("{}: {}", who, problem));  // several may see it
   }
 }
 
@@ -225,7 +206,11 @@ Result<ClusterStatus> ask_cluster(RespClient& server) {
   for (const Address& each : coordinators) {
     ask_health("coordinator " + each.to_string(), each, server.credentials(), &problems);
   }
-  ask_nodes(server.credentials(), &cluster.value());
+  for (const NodeStatus& node : cluster.value().nodes) {
+    if (node.state == "down") continue;  // already among the problems
+    ask_health(fmt::format("node {}", node.id), Address::parse(node.address), server.credentials(),
+               &problems);
+  }
   return cluster;
 }
 

@@ -25,16 +25,13 @@ struct ClusterStatus {
     std::string address;
     int64_t primaries = 0, copies = 0;
     int64_t silent_ms = -1;  // not known: negative
-    std::string store = {};
     std::string zone = {};
     std::optional<Figures> figures = {};
   };
   struct Copy {
     int64_t node = 0;
-    int64_t behind = -1;     // entries that it has not, of the primary's log; not known: negative
-    bool stalled = false;    // its device does not complete what it was given
-    std::string store = {};  // that it has to be in
-    bool reported = false;
+    int64_t behind = -1;   // entries that it has not, of the primary's log; not known: negative
+    bool stalled = false;  // its device does not complete what it was given
   };
   struct Shard {
     int64_t id = 0;

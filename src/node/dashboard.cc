@@ -16,31 +16,24 @@
 namespace holdfast {
 namespace {
 
-// Stands in the page where scripts and styles have to show that they are its own.
-constexpr std::string_view kNonce = "NONCE";
-
-std::string fresh_nonce() {
+// The page runs no script but its own, which a fresh nonce marks, and cannot be framed. It may
+// connect anywhere, because it looks for other coordinators.
+HttpAnswer page() {
+  constexpr std::string_view kMark = "NONCE";
   std::array<uint8_t, 16> bytes{};
   secure_bytes(bytes.data(), bytes.size());
-  return to_hex(bytes);
-}
-
-std::string replaced(std::string_view text, std::string_view what, std::string_view by) {
-  std::string out;
-  for (size_t at = text.find(what); at != std::string_view::npos; at = text.find(what)) {
-    out.append(text.substr(0, at)).append(by);
-    text.remove_prefix(at + what.size());
+  const std::string nonce = to_hex(bytes);
+  std::string body(dashboard_page());
+  for (size_t at = body.find(kMark); at != std::string::npos; at = body.find(kMark, at)) {
+    body.replace(at, kMark.size(), nonce);
   }
-  return out.append(text);
-}
-
-std::string address_of(const Server& server) {
-  std::string known;
-  if (server.hooks().client_address) {
-    known = server.hooks().client_address(server.options().cluster_node);
-  }
-  const std::vector<Address> own = server.addresses();
-  return known.empty() && !own.empty() ? own[0].to_string() : known;
+  return {.type = "text/html; charset=utf-8",
+          .body = std::move(body),
+          .headers = "Content-Security-Policy: default-src 'none'; script-src 'nonce-" + nonce +
+                     "'; style-src 'nonce-" + nonce +
+                     "'; img-src data:; connect-src 'self' http: https:; base-uri 'none'; "
+                     "form-action 'none'; frame-ancestors 'none'\r\n"
+                     "Referrer-Policy: no-referrer\r\n"};
 }
 
 Dashboard::Hooks hooks_of(Server& server, Gateway* gateway, std::function<PeerNet*()> net) {
@@ -51,7 +44,7 @@ Dashboard::Hooks hooks_of(Server& server, Gateway* gateway, std::function<PeerNe
     return figures;
   };
   hooks.net = std::move(net);
-  hooks.address = [&server] { return address_of(server); };
+  hooks.address = [&server] { return own_address(server); };
   const auto map = [&server]() -> const ClusterMap* {
     const ServerHooks& known = server.hooks();
     if (known.admin != nullptr) return &known.admin->map();
@@ -121,7 +114,7 @@ void Dashboard::open(HttpServer& http) {
   if (hooks_.status && !hooks_.is_coordinator) exchange_.show();
 }
 
-// Who has coordinators shows what it knows itself only while it reaches none.
+// A storage node shows what it knows itself only while it reaches no coordinator.
 HttpAnswer Dashboard::answer(std::string_view path) {
   if (!hooks_.status || reaches_coordinator()) {
     if (const std::string url = elsewhere(); !url.empty()) {
@@ -139,19 +132,6 @@ HttpAnswer Dashboard::answer(std::string_view path) {
   return {.type = "application/json", .body = cluster_json(hooks_.status(exchange_))};
 }
 
-// Nothing runs in it but its own script, and nobody can frame it. It may look anywhere whether
-// another coordinator is there.
-HttpAnswer Dashboard::page() const {
-  const std::string nonce = fresh_nonce();
-  return {.type = "text/html; charset=utf-8",
-          .body = replaced(dashboard_page(), kNonce, nonce),
-          .headers = "Content-Security-Policy: default-src 'none'; script-src 'nonce-" + nonce +
-                     "'; style-src 'nonce-" + nonce +
-                     "'; img-src data:; connect-src 'self' http: https:; base-uri 'none'; "
-                     "form-action 'none'; frame-ancestors 'none'\r\n"
-                     "Referrer-Policy: no-referrer\r\n"};
-}
-
 bool Dashboard::reaches_coordinator() const {
   const PeerNet* net = hooks_.is_coordinator ? hooks_.net() : nullptr;
   if (net == nullptr) return false;
@@ -160,7 +140,7 @@ bool Dashboard::reaches_coordinator() const {
   });
 }
 
-// Of a coordinator that shows the cluster; empty: none is known.
+// Returns the URL of a coordinator that shows the cluster, or "" if none is known.
 std::string Dashboard::elsewhere() const {
   for (const NodeId node : exchange_.nodes()) {
     const std::string& url = exchange_.of(node)->url;

@@ -44,7 +44,6 @@ class Dashboard {
  private:
   Figures own() const;
   HttpAnswer answer(std::string_view path);
-  HttpAnswer page() const;
   bool reaches_coordinator() const;
   std::string elsewhere() const;
 

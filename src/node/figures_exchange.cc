@@ -5,15 +5,8 @@
 #include <utility>
 
 namespace holdfast {
-namespace {
 
-// Some may be late, or lost.
-constexpr int64_t kFreshNs = 3'500'000'000;
-
-}  // namespace
-
-FiguresExchange::FiguresExchange(Reactor& reactor, NodeId self, Hooks hooks)
-    : reactor_(reactor), self_(self), hooks_(std::move(hooks)) {}
+constexpr int64_t kFreshNs = 3'500'000'000;  // some messages may be late or lost
 
 void FiguresExchange::show() {
   shows_ = true;
@@ -28,9 +21,7 @@ void FiguresExchange::receive(NodeId from, const Figures& figures) {
 void FiguresExchange::start() {
   if (std::exchange(runs_, true)) return;
   (void)hooks_.own();  // it counts from now on
-  reactor_.run_after(kEachMs, [this, alive = std::weak_ptr<bool>(alive_)] {
-    if (!alive.expired()) each_second();
-  });
+  reactor_.run_after(kEachMs, lifetime_.guard([this] { each_second(); }));
 }
 
 void FiguresExchange::each_second() {
@@ -46,9 +37,7 @@ void FiguresExchange::each_second() {
     for (const NodeId node : shows_ ? net->nodes() : asks) tell(*net, node);
   }
   if (shows_) add_point();
-  reactor_.run_after(kEachMs, [this, alive = std::weak_ptr<bool>(alive_)] {
-    if (!alive.expired()) each_second();
-  });
+  reactor_.run_after(kEachMs, lifetime_.guard([this] { each_second(); }));
 }
 
 void FiguresExchange::tell(PeerNet& net, NodeId node) const {

@@ -8,8 +8,8 @@
 #include <deque>
 #include <functional>
 #include <map>
-#include <memory>
 
+#include "base/lifetime.h"
 #include "base/reactor.h"
 #include "replica/message.h"
 #include "replica/peer_net.h"
@@ -34,10 +34,8 @@ class FiguresExchange {
   };
 
   // The reactor outlives it. `self`: this node's number.
-  FiguresExchange(Reactor& reactor, NodeId self, Hooks hooks);
-  ~FiguresExchange() { *alive_ = false; }
-  FiguresExchange(const FiguresExchange&) = delete;
-  FiguresExchange& operator=(const FiguresExchange&) = delete;
+  FiguresExchange(Reactor& reactor, NodeId self, Hooks hooks)
+      : reactor_(reactor), self_(self), hooks_(std::move(hooks)) {}
 
   // This node shows a dashboard from now on.
   void show();
@@ -68,7 +66,7 @@ class FiguresExchange {
   bool runs_ = false;
   std::map<NodeId, Told> told_;  // with this node's own
   std::deque<LoadPoint> load_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast

@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "replica/replica.h"
+#include "resp/copies.h"
 #include "resp/health.h"
 #include "resp/server.h"
 
@@ -20,40 +21,39 @@ class Teller {
   Teller(Server& server, const FiguresExchange& figures) : server_(server), figures_(figures) {}
 
   ClusterStatus tell() {
-    ClusterStatus::More& more = status_.more.emplace();
-    more.told_by = server_.options().cluster_node;
-    more.wall_ms = server_.clock().wall_ms();
-    more.load = figures_.load();
+    more_.told_by = server_.options().cluster_node;
+    more_.wall_ms = server_.clock().wall_ms();
+    more_.load = figures_.load();
     for (const Problem& problem : find_problems(server_)) add_problem(problem.text);
     if (admin_ != nullptr) {
-      tell_cluster(admin_->map(), more);
+      tell_cluster(admin_->map());
     } else if (server_.options().mode == Mode::kStorage && server_.hooks().cluster_map) {
-      tell_cluster(*server_.hooks().cluster_map(), more);
+      tell_cluster(*server_.hooks().cluster_map());
     } else if (server_.loading() != nullptr || server_.options().mode == Mode::kCoordinator) {
-      more.kind = "server";
+      more_.kind = "server";
       add_problem("it starts: its store is being loaded");
     } else {
-      tell_group(more);
+      tell_group();
     }
-    std::ranges::stable_sort(more.slow, std::greater(),
+    std::ranges::stable_sort(more_.slow, std::greater(),
                              [](const auto& slow) { return slow.second.wall_ms; });
-    if (more.slow.size() > kSlow) more.slow.resize(kSlow);
+    if (more_.slow.size() > kSlow) more_.slow.resize(kSlow);
     return std::move(status_);
   }
 
  private:
   // A storage node has the map, and not what others report to the coordinators.
-  void tell_cluster(const ClusterMap& map, ClusterStatus::More& more) {
-    more.kind = "cluster";
+  void tell_cluster(const ClusterMap& map) {
+    more_.kind = "cluster";
     if (admin_ != nullptr) {
-      more.decisions = admin_->history(kDecisions);
-      more.moves = admin_->slot_work();
+      more_.decisions = admin_->history(kDecisions);
+      more_.moves = admin_->slot_work();
     }
     status_.revision = static_cast<int64_t>(map.revision);
     for (const NodeRecord& node : map.nodes) add_node(map, node);
     for (const ClusterShard& shard : map.shards) add_shard(shard);
-    add_coordinators(map, more);
-    add_gateways(more);
+    add_coordinators(map);
+    add_gateways();
   }
 
   const NodeReport* report_of(NodeId node) const {
@@ -86,16 +86,23 @@ class Teller {
     shard.epoch = static_cast<int64_t>(view.epoch);
     shard.primary = view.primary.node;
     shard.write_quorum = view.write_quorum;
-    const std::optional<Seq> primary = last_of(view.primary.node, of.id);
-    for (const Member& member : view.members) {
-      ClusterStatus::Copy& copy = shard.copies.emplace_back();
+    add_copies(view.members, &shard);
+  }
+
+  // Adds the shard's copies and its number of keys. REQUIRES: it has its id and its primary.
+  void add_copies(const std::vector<Member>& members, ClusterStatus::Shard* shard) const {
+    const auto id = static_cast<ShardId>(shard->id);
+    const auto primary = static_cast<NodeId>(shard->primary);
+    const std::optional<Seq> newest = last_of(primary, id);
+    for (const Member& member : members) {
+      ClusterStatus::Copy& copy = shard->copies.emplace_back();
       copy.node = member.node;
-      const ReplicaReport* replica = replica_of(member.node, of.id);
+      const ReplicaReport* replica = replica_of(member.node, id);
       copy.stalled = replica != nullptr && replica->stalled;
-      const std::optional<Seq> last = last_of(member.node, of.id);
-      if (primary && last) copy.behind = lacks(*primary, *last);
+      const std::optional<Seq> last = last_of(member.node, id);
+      if (newest && last) copy.behind = static_cast<int64_t>(*newest - std::min(*newest, *last));
     }
-    count_keys(&shard);
+    if (const ShardFigures* told = shard_figures(primary, id)) shard->keys = int64_t(told->keys);
   }
 
   // What a node has of a shard's log, as it reported to this coordinator, or told this node.
@@ -115,11 +122,11 @@ class Teller {
     return found == report->replicas.end() ? nullptr : &*found;
   }
 
-  void add_coordinators(const ClusterMap& map, ClusterStatus::More& more) {
+  void add_coordinators(const ClusterMap& map) {
     const std::vector<GroupMember>& all =
         map.coordinators.empty() ? server_.options().cluster_coordinators : map.coordinators;
     for (const GroupMember& member : all) {
-      ClusterStatus::Node& node = more.coordinators.emplace_back();
+      ClusterStatus::Node& node = more_.coordinators.emplace_back();
       node.id = member.node;
       node.address = Address::tcp(member.host, member.resp_port).to_string();
       node.state = coordinator_state(server_, member.node);
@@ -128,11 +135,11 @@ class Teller {
     }
   }
 
-  void add_gateways(ClusterStatus::More& more) {
+  void add_gateways() {
     for (const NodeId id : figures_.nodes()) {
       const NodeReport* report = report_of(id);
       if (report == nullptr || !report->address.empty()) continue;
-      ClusterStatus::Node& node = more.gateways.emplace_back();
+      ClusterStatus::Node& node = more_.gateways.emplace_back();
       node.id = id;
       node.state = "up";
       node.address = report->resp_address;
@@ -140,31 +147,23 @@ class Teller {
     }
   }
 
-  void tell_group(ClusterStatus::More& more) {
+  void tell_group() {
     const Shard* only = server_.shards().first();
     const ReplicaCore& core = only->replica()->core();
     const bool single = core.alone();
-    more.kind = single ? "server" : "group";
+    more_.kind = single ? "server" : "group";
     const Member self{server_.options().cluster_node, core.self().store};
     std::vector<Member> members = core.membership().voters;
     if (single || members.empty()) members = {self};
-    ClusterStatus::Shard shard;
+    ClusterStatus::Shard& shard = status_.shards.emplace_back();
     shard.id = only->id();
     shard.slots = slots_text({{0, kSlotCount - 1}});
     shard.phase = single || core.hears_leader(server_.clock().boot_ns()) ? "active" : "no primary";
     shard.epoch = static_cast<int64_t>(core.epoch());
     shard.primary = single ? self.node : core.leader().node;
     shard.write_quorum = majority(members.size());
-    const std::optional<Seq> primary = last_of(static_cast<NodeId>(shard.primary), only->id());
-    for (const Member& member : members) {
-      add_member(member.node, member.node == shard.primary);
-      ClusterStatus::Copy& copy = shard.copies.emplace_back();
-      copy.node = member.node;
-      const std::optional<Seq> last = last_of(member.node, only->id());
-      if (primary && last) copy.behind = lacks(*primary, *last);
-    }
-    count_keys(&shard);
-    status_.shards.push_back(std::move(shard));
+    for (const Member& member : members) add_member(member.node, member.node == shard.primary);
+    add_copies(members, &shard);
     server_.router().visit_devices(
         [this](DeviceRecord::Kind kind, const std::string& name, const Device& device) {
           ClusterStatus::Shard& own = status_.shards.emplace_back();
@@ -181,18 +180,11 @@ class Teller {
     node.state = reaches(id) ? "up" : "down";
     node.primaries = leads ? 1 : 0;
     node.copies = 1;
-    if (server_.hooks().client_address) node.address = server_.hooks().client_address(id);
-    const std::vector<Address> own = server_.addresses();
-    if (node.address.empty() && id == server_.options().cluster_node && !own.empty()) {
-      node.address = own[0].to_string();
-    }
+    node.address = id == more_.told_by ? own_address(server_) : client_address_of(server_, id);
     add_figures(&node, "node");
   }
 
-  bool reaches(NodeId node) const {
-    if (node == server_.options().cluster_node) return true;
-    return server_.hooks().group_peer && server_.hooks().group_peer(node).up;
-  }
+  bool reaches(NodeId node) const { return node == more_.told_by || link_to(server_, node).up; }
 
   // A node cannot tell the connections of gateways from those of applications; the gateways can.
   uint64_t links_to(const std::string& address) const {
@@ -206,14 +198,14 @@ class Teller {
     return links;
   }
 
-  // `who` it is that its problems are told of; empty: of all.
+  // `who` is the kind of node, to be named before its problems; empty if they concern the cluster.
   void add_figures(ClusterStatus::Node* node, std::string_view who) {
     const Figures* told = figures_.of(static_cast<NodeId>(node->id));
     if (told == nullptr) return;
     node->figures = *told;
     node->figures->clients -= std::min(told->clients, links_to(node->address));
     for (const SlowCommand& slow : told->slow) {
-      status_.more->slow.emplace_back(static_cast<NodeId>(node->id), slow);
+      more_.slow.emplace_back(static_cast<NodeId>(node->id), slow);
     }
     if (node->id == server_.options().cluster_node) return;  // they are told already
     const std::string of =
@@ -234,23 +226,20 @@ class Teller {
     return found == told->shards.end() ? nullptr : &*found;
   }
 
-  void count_keys(ClusterStatus::Shard* shard) const {
-    const ShardFigures* told =
-        shard_figures(static_cast<NodeId>(shard->primary), static_cast<ShardId>(shard->id));
-    if (told != nullptr) shard->keys = static_cast<int64_t>(told->keys);
-  }
-
-  static int64_t lacks(Seq primary, Seq copy) {
-    return primary > copy ? static_cast<int64_t>(primary - copy) : 0;
-  }
-
   Server& server_;
   const ClusterAdmin* const admin_ = server_.hooks().admin;  // null: this is no coordinator
   const FiguresExchange& figures_;
   ClusterStatus status_;
+  ClusterStatus::More& more_ = status_.more.emplace();
 };
 
 }  // namespace
+
+std::string own_address(const Server& server) {
+  const std::string known = client_address_of(server, server.options().cluster_node);
+  const std::vector<Address> own = server.addresses();
+  return known.empty() && !own.empty() ? own[0].to_string() : known;
+}
 
 ClusterStatus known_status(Server& server, const FiguresExchange& figures) {
   return Teller(server, figures).tell();

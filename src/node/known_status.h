@@ -9,6 +9,9 @@ namespace holdfast {
 
 class Server;
 
+// "HOST:PORT" at which this server serves clients; empty if it does not listen yet.
+std::string own_address(const Server& server);
+
 ClusterStatus known_status(Server& server, const FiguresExchange& figures);
 
 }  // namespace holdfast

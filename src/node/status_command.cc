@@ -1,10 +1,10 @@
 // See status_command.h.
 #include "node/status_command.h"
 
+#include <fmt/format.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <cstdio>
 
 #include "base/escape.h"
@@ -16,50 +16,6 @@
 
 namespace holdfast {
 namespace {
-
-struct Shown {
-  std::string_view field;  // of INFO
-  std::string_view label;
-};
-struct Topic {
-  std::string_view name;
-  std::array<Shown, 4> shown;
-};
-
-constexpr std::array<Topic, 6> kTopics = {{
-    {"server",
-     {{{"holdfast_version", "version"},
-       {"role", "role"},
-       {"process_id", "pid"},
-       {"uptime_in_seconds", "up seconds"}}}},
-    {"clients",
-     {{{"connected_clients", "connected"},
-       {"blocked_clients", "blocked"},
-       {"maxclients", "at most"},
-       {"rejected_connections", "refused"}}}},
-    {"memory",
-     {{{"used_memory_human", "used"},
-       {"used_memory_peak_human", "peak"},
-       {"used_memory_rss_human", "of the process"},
-       {"maxmemory_human", "limit"}}}},
-    {"commands",
-     {{{"total_commands_processed", "done"},
-       {"instantaneous_ops_per_sec", "a second"},
-       {"total_error_replies", "errors"},
-       {"", ""}}}},
-    {"data",
-     {{{"engine", "engine"},
-       {"durability", "durability"},
-       {"loading", "loading"},
-       {"expired_keys", "expired"}}}},
-    {"reads", {{{"keyspace_hits", "hits"}, {"keyspace_misses", "misses"}, {"", ""}, {"", ""}}}},
-}};
-
-void add_line(std::string& out, std::string_view topic, std::string_view text) {
-  constexpr size_t kColumn = 10;
-  out.append(topic).append(kColumn - std::min(kColumn - 1, topic.size()), ' ');
-  out.append(text).append("\n");
-}
 
 // A number as JSON has it, of a field that never is anything else.
 bool is_figure(std::string_view name, std::string_view value) {
@@ -79,42 +35,54 @@ bool is_figure(std::string_view name, std::string_view value) {
 
 std::string format_status(std::string_view info) {
   std::string out;
-  for (const Topic& topic : kTopics) {
+  // `shown`: fields of INFO, each with its label.
+  const auto topic = [&](std::string_view name,
+                         const std::vector<std::pair<const char*, const char*>>& shown) {
     std::string line;
-    for (const Shown& each : topic.shown) {
-      const std::string_view value = each.field.empty() ? "" : info_field(info, each.field);
-      if (value.empty()) continue;
-      line.append(line.empty() ? "" : ", ").append(each.label).append(" ").append(value);
+    for (const auto& [field, label] : shown) {
+      const std::string_view value = info_field(info, field);
+      if (!value.empty()) line += fmt::format("{}{} {}", line.empty() ? "" : ", ", label, value);
     }
-    if (!line.empty()) add_line(out, topic.name, line);
-  }
-  constexpr int kDatabases = 16;
-  for (int i = 0; i < kDatabases; ++i) {
-    const std::string name = "db" + std::to_string(i);
-    const std::string_view value = info_field(info, name);
-    if (!value.empty()) add_line(out, name, value);
+    if (!line.empty()) out += fmt::format("{:<9} {}\n", name, line);
+  };
+  topic("server", {{"holdfast_version", "version"},
+                   {"role", "role"},
+                   {"process_id", "pid"},
+                   {"uptime_in_seconds", "up seconds"}});
+  topic("clients", {{"connected_clients", "connected"},
+                    {"blocked_clients", "blocked"},
+                    {"maxclients", "at most"},
+                    {"rejected_connections", "refused"}});
+  topic("memory", {{"used_memory_human", "used"},
+                   {"used_memory_peak_human", "peak"},
+                   {"used_memory_rss_human", "of the process"},
+                   {"maxmemory_human", "limit"}});
+  topic("commands", {{"total_commands_processed", "done"},
+                     {"instantaneous_ops_per_sec", "a second"},
+                     {"total_error_replies", "errors"}});
+  topic("data", {{"engine", "engine"},
+                 {"durability", "durability"},
+                 {"loading", "loading"},
+                 {"expired_keys", "expired"}});
+  topic("reads", {{"keyspace_hits", "hits"}, {"keyspace_misses", "misses"}});
+  for (int db = 0; db < kDbCount; ++db) {
+    const std::string_view value = info_field(info, "db" + std::to_string(db));
+    if (!value.empty()) out += fmt::format("db{:<7} {}\n", db, value);
   }
   return out;
 }
 
 std::string info_json(std::string_view info, bool typed) {
   std::string out = "{";
-  while (!info.empty()) {
-    const size_t end = std::min(info.find("\r\n"), info.size());
-    const std::string_view line = info.substr(0, end);
-    const size_t colon = line.find(':');
-    if (!line.starts_with('#') && colon != std::string_view::npos) {
-      if (out.size() > 1) out += ',';
-      const std::string_view name = line.substr(0, colon), value = line.substr(colon + 1);
-      append_json_string(out, name);
-      out += ':';
-      if (typed && is_figure(name, value)) {
-        out += value;
-      } else {
-        append_json_string(out, value);
-      }
+  for (const auto& [name, value] : info_fields(info)) {
+    if (out.size() > 1) out += ',';
+    append_json_string(out, name);
+    out += ':';
+    if (typed && is_figure(name, value)) {
+      out += value;
+    } else {
+      append_json_string(out, value);
     }
-    info.remove_prefix(std::min(info.size(), end + 2));
   }
   return out + "}";
 }

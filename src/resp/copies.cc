@@ -12,16 +12,14 @@
 namespace holdfast {
 namespace {
 
-// Of a member; without a host if it is not known.
+// The host is empty if the address is unknown.
 Address client_address(Server& server, NodeId node) {
-  const auto& ask = server.hooks().client_address;
-  const Result<Address> address = Address::parse(ask ? ask(node) : std::string());
+  const Result<Address> address = Address::parse(client_address_of(server, node));
   return address.ok() ? address.value() : Address{};
 }
 
 bool is_linked(Server& server, const Member& member) {
-  const auto& ask = server.hooks().group_peer;
-  const GroupPeer link = ask ? ask(member.node) : GroupPeer();
+  const GroupPeer link = link_to(server, member.node);
   return link.up && link.member == member;
 }
 
@@ -31,6 +29,14 @@ std::string_view link_of(const RedisSource& source) {
 }
 
 }  // namespace
+
+GroupPeer link_to(const Server& server, NodeId node) {
+  return server.hooks().group_peer ? server.hooks().group_peer(node) : GroupPeer();
+}
+
+std::string client_address_of(const Server& server, NodeId node) {
+  return server.hooks().client_address ? server.hooks().client_address(node) : std::string();
+}
 
 std::vector<Copy> connected_copies(Server& server) {
   std::vector<Copy> copies;

@@ -8,6 +8,7 @@
 #include "base/net.h"
 #include "replica/replica.h"
 #include "resp/cluster_admin.h"
+#include "resp/copies.h"
 #include "resp/redis_source.h"
 #include "resp/server.h"
 
@@ -22,6 +23,7 @@ class Finder {
     const std::vector<Shard*>& shards = server_.shards().all();
     if (!shards.empty()) found_ = shards[0]->engine().problems();  // they share it
     for (const Shard* shard : server_.router().hosted_shards()) look_at(*shard);
+    of_.clear();
     look_for_coordinators();
     look_at_certificate();
     look_at_source();
@@ -64,10 +66,9 @@ class Finder {
   void look_at(const Member& member, const Member& self) {
     if (member == self) return;
     const std::string node = "node " + std::to_string(member.node);
-    const GroupPeer peer = peer_of(member.node);
+    const GroupPeer peer = link_to(server_, member.node);
     if (!peer.up) {
-      const auto& where = server_.hooks().client_address;
-      const std::string address = where ? where(member.node) : std::string();
+      const std::string address = client_address_of(server_, member.node);
       add("member " + node, node + " of this group is not reached" +
                                 (address.empty() ? "" : ", at " + address + ": start it"));
     } else if (peer.member != member) {
@@ -89,9 +90,9 @@ class Finder {
     const std::vector<GroupMember>& configured = server_.options().cluster_coordinators;
     if (server_.options().mode != Mode::kStorage || configured.empty()) return;
     const auto reaches_some = [this](const std::vector<GroupMember>& all) {
-      return std::ranges::any_of(all, [this](const auto& one) { return peer_of(one.node).up; });
+      return std::ranges::any_of(all,
+                                 [this](const auto& one) { return link_to(server_, one.node).up; });
     };
-    of_.clear();
     if (!reaches_some(configured) && !reaches_some(server_.hooks().cluster_map()->coordinators))
       add("coordinators", "no coordinator is reached: nobody takes over if a node fails");
   }
@@ -100,7 +101,6 @@ class Finder {
   void look_at_source() {
     const RedisSource& source = server_.source();
     if (!source.follows() || source.connected()) return;
-    of_.clear();
     const Followed& at = source.stream().at;
     const std::string whom = Address::tcp(at.host, at.port).to_string();
     const std::string& problem = source.stream().problem;
@@ -113,7 +113,6 @@ class Finder {
 
   void look_at_memory() {
     if (!server_.memory().out_of_memory()) return;
-    of_.clear();
     add("memory",
         "memory.limit is reached and nothing can be freed: commands that add data are refused "
         "(OOM). Raise it, delete keys, or let memory.policy evict some");
@@ -123,15 +122,11 @@ class Finder {
     const CertificateLife life = server_.hooks().certificate_life();
     const int64_t now_s = server_.clock().wall_ms() / 1000;
     if (!life.nears_end(now_s)) return;
-    of_.clear();
     add("certificate", life.is_good(now_s) ? "the certificate of tls.cert_file ends in " +
                                                  std::to_string(life.days_left(now_s)) + " days"
                                            : "the certificate of tls.cert_file has expired");
   }
 
-  GroupPeer peer_of(NodeId node) const {
-    return server_.hooks().group_peer ? server_.hooks().group_peer(node) : GroupPeer();
-  }
   void add(const std::string& name, const std::string& text) {
     found_.push_back({of_ + name, of_ + text});
   }
@@ -142,7 +137,6 @@ class Finder {
   std::vector<Problem> found_;
 };
 
-// Of one copy.
 std::string_view why_not_ready(const Shard& shard, int64_t now_ns) {
   const ReplicaCore& core = shard.replica()->core();
   if (shard.failed()) return "the log failed";
@@ -180,16 +174,14 @@ bool coordinator_votes(Server& server, NodeId coordinator) {
   const std::vector<Member>& voters = core.membership().voters;
   const auto voter = std::ranges::find(voters, coordinator, &Member::node);
   if (voter == voters.end()) return false;
-  const auto& ask = server.hooks().group_peer;
-  const GroupPeer peer = ask ? ask(coordinator) : GroupPeer();
+  const GroupPeer peer = link_to(server, coordinator);
   return !peer.up || peer.member == *voter;  // with another store it has lost its vote
 }
 
 std::string_view coordinator_state(Server& server, NodeId coordinator) {
   const bool is_one = server.options().mode == Mode::kCoordinator;
   const bool self = is_one && coordinator == server.options().cluster_node;
-  const auto& peer = server.hooks().group_peer;
-  if (!self && (!peer || !peer(coordinator).up)) return "down";
+  if (!self && !link_to(server, coordinator).up) return "down";
   if (!is_one) return "up";
   if (server.shards().first()->replica()->core().leader().node == coordinator) return "leads";
   return coordinator_votes(server, coordinator) ? "follows" : "joins";

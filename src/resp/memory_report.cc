@@ -1,8 +1,9 @@
 // See memory_report.h.
 #include "resp/memory_report.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
-#include <cstdio>
 #include <string_view>
 
 #include "base/held_memory.h"
@@ -15,13 +16,6 @@
 #include "script/scripts.h"
 
 namespace holdfast {
-namespace {
-
-constexpr uint64_t kTooSmallToJudge = 5 << 20;  // what is then found is noise
-constexpr double kMuchFragmentation = 1.5;
-constexpr double kMuchOverNow = 1.5;  // the peak to what is used now
-
-}  // namespace
 
 double ratio(uint64_t a, uint64_t b) { return b == 0 ? 0 : double(a) / double(b); }
 
@@ -95,6 +89,8 @@ uint64_t uncommitted_bytes(const Shards& shards) {
 }
 
 std::string memory_advice(const MemoryReport& report) {
+  constexpr uint64_t kTooSmallToJudge = 5 << 20;  // below this, ratios are noise
+  constexpr double kMuchMore = 1.5;
   std::string advice;
   const uint64_t data = report.used - std::min(report.used, report.work());
   if (report.limit > 0 && data > report.limit) {
@@ -107,12 +103,12 @@ std::string memory_advice(const MemoryReport& report) {
         "are refused.\n";
   }
   if (report.used > kTooSmallToJudge) {
-    if (ratio(report.peak, report.used) > kMuchOverNow) {
+    if (ratio(report.peak, report.used) > kMuchMore) {
       advice +=
           "Much more memory was used before (used_memory_peak). The process may still hold some of "
           "it; MEMORY PURGE gives it back.\n";
     }
-    if (report.fragmentation() > kMuchFragmentation) {
+    if (report.fragmentation() > kMuchMore) {
       advice +=
           "The process holds much more memory than is allocated in it (mem_fragmentation_ratio). "
           "MEMORY PURGE may help, a restart does.\n";
@@ -130,9 +126,7 @@ std::string human_bytes(uint64_t bytes) {
   double value = double(bytes) / 1024;
   size_t unit = 0;
   for (; value >= 1024 && unit + 1 < kUnits.size(); ++unit) value /= 1024;
-  char text[64];
-  std::snprintf(text, sizeof text, "%.2f%c", value, kUnits[unit]);
-  return text;
+  return fmt::format("{:.2f}{}", value, kUnits[unit]);
 }
 
 }  // namespace holdfast

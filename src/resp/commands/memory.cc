@@ -2,6 +2,7 @@
 #include <string>
 
 #include "front/command_table.h"
+#include "front/facts.h"
 #include "front/help.h"
 #include "resp/commands/families.h"
 #include "resp/context.h"
@@ -24,46 +25,16 @@ void memory_usage_command(CommandContext& c) {
   c.reply.integer(static_cast<int64_t>(object->memory() + kTableShare));
 }
 
-// As many fields of Redis's as have a meaning here, under its names.
-class Fields {
- public:
-  explicit Fields(CommandContext& c) : c_(c) {}
-  void number(std::string_view name, uint64_t value) {
-    c_.reply.bulk(name);
-    c_.reply.integer(static_cast<int64_t>(value));
-  }
-  void real(std::string_view name, double value) {
-    c_.reply.bulk(name);
-    c_.reply.real(value);
-  }
-  // How far `a` is above `b`.
-  void apart(std::string_view ratio_name, std::string_view bytes_name, uint64_t a, uint64_t b) {
-    real(ratio_name, ratio(a, b));
-    number(bytes_name, a - b);
-  }
-
- private:
-  CommandContext& c_;
-};
-
-void reply_databases(CommandContext& c, const MemoryReport& memory) {
-  Fields fields(c);
-  for (const DatabaseMemory& database : memory.databases) {
-    c.reply.bulk("db." + std::to_string(database.number));
-    c.reply.map(3);
-    fields.number("overhead.hashtable.main", database.tables);
-    fields.number("overhead.hashtable.expires", 0);
-    fields.number("overhead.hashtable.slot-to-keys", 0);
-  }
-}
-
+// Replies with those of Redis's fields that have a meaning here.
 void memory_stats_command(CommandContext& c) {
-  constexpr size_t kFields = 27;  // besides the databases
   const MemoryReport memory = memory_report(c.server);
   const AllocatorUsage& allocator = memory.allocator;
   const uint64_t data = memory.used > memory.startup ? memory.used - memory.startup : 0;
-  Fields fields(c);
-  c.reply.map(kFields + memory.databases.size());
+  CountedFacts fields(c.reply);
+  const auto excess = [&fields](const std::string& name, uint64_t a, uint64_t b) {
+    fields.real(name + ".ratio", ratio(a, b));
+    fields.number(name + ".bytes", a - b);
+  };
   fields.number("peak.allocated", memory.peak);
   fields.number("total.allocated", memory.used);
   fields.number("startup.allocated", memory.startup);
@@ -74,7 +45,14 @@ void memory_stats_command(CommandContext& c) {
   fields.number("aof.buffer", uncommitted_bytes(c.server.shards()));
   fields.number("lua.caches", memory.scripts);
   fields.number("functions.caches", 0);
-  reply_databases(c, memory);
+  for (const DatabaseMemory& database : memory.databases) {
+    fields.name("db." + std::to_string(database.number));
+    const Facts tables{c.reply};
+    c.reply.map(3);
+    tables.number("overhead.hashtable.main", database.tables);
+    tables.number("overhead.hashtable.expires", 0);
+    tables.number("overhead.hashtable.slot-to-keys", 0);
+  }
   fields.number("overhead.total", memory.overhead());
   fields.number("keys.count", memory.keys);
   fields.number("keys.bytes-per-key", memory.keys == 0 ? 0 : data / memory.keys);
@@ -84,13 +62,12 @@ void memory_stats_command(CommandContext& c) {
   fields.number("allocator.allocated", allocator.allocated);
   fields.number("allocator.active", allocator.active);
   fields.number("allocator.resident", allocator.resident);
-  fields.apart("allocator-fragmentation.ratio", "allocator-fragmentation.bytes", allocator.active,
-               allocator.allocated);
-  fields.apart("allocator-rss.ratio", "allocator-rss.bytes", allocator.resident, allocator.active);
-  fields.apart("rss-overhead.ratio", "rss-overhead.bytes", memory.process_resident,
-               allocator.resident);
+  excess("allocator-fragmentation", allocator.active, allocator.allocated);
+  excess("allocator-rss", allocator.resident, allocator.active);
+  excess("rss-overhead", memory.process_resident, allocator.resident);
   fields.real("fragmentation", memory.fragmentation());
   fields.number("fragmentation.bytes", memory.process_resident - memory.used);
+  fields.end();
 }
 
 void memory_doctor_command(CommandContext& c) {
@@ -118,9 +95,6 @@ void memory_help_command(Caller& c) {
                  "    sampled up to <count> times (default: 5, 0 means sample all)."});
 }
 
-constexpr uint32_t kHelpFlags = kLoading | kStale;
-constexpr std::string_view kHelpSummary = "Returns helpful text about the different subcommands.";
-
 constexpr CommandSpec kMemory[] = {
     kServerRows.row("usage", -3, kReadonly, {KeySpec::range(kKeyRO, 2, 2)}, memory_usage_command,
                     "4.0.0", "O(N) where N is the number of samples.",
@@ -135,7 +109,8 @@ constexpr CommandSpec kMemory[] = {
     kServerRows.row("purge", 2, 0, {}, memory_purge_command, "4.0.0",
                     "Depends on how much memory is allocated, could be slow",
                     "Asks the allocator to release memory."),
-    kServerRows.row("help", 2, kHelpFlags, {}, memory_help_command, "4.0.0", "O(1)", kHelpSummary),
+    kServerRows.row("help", 2, kLoading | kStale, {}, memory_help_command, "4.0.0", "O(1)",
+                    "Returns helpful text about the different subcommands."),
 };
 
 constexpr CommandSpec kCommands[] = {
