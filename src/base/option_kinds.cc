@@ -1,5 +1,7 @@
-// What all kinds of options share: comparing words, refusing a value, sizes in bytes.
+// See option_kinds.h.
 #include "base/option_kinds.h"
+
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <limits>
@@ -14,28 +16,13 @@ bool same_word(std::string_view a, std::string_view b) {
 
 std::string shown(std::string_view value) {
   constexpr size_t kMaxShown = 60;
-  constexpr char kHex[] = "0123456789abcdef";
   std::string out = "\"";
   for (const char c : value.substr(0, kMaxShown)) {
     const auto byte = static_cast<uint8_t>(c);
-    if (byte >= 0x20 && byte != 0x7f) {
-      out.push_back(c);
-    } else {
-      out.append({'\\', 'x', kHex[byte >> 4], kHex[byte & 15]});
-    }
+    out += byte >= 0x20 && byte != 0x7f ? std::string(1, c) : fmt::format("\\x{:02x}", byte);
   }
   if (value.size() > kMaxShown) out.append("...");
   return out + '"';
-}
-
-Status refused(std::string_view value, std::string_view why, std::string_view allowed) {
-  return Status::invalid(shown(value).append(" ").append(why).append("; allowed: ") +
-                         std::string(allowed));
-}
-
-bool is_path(std::string_view text, size_t max_bytes) {
-  return text.size() <= max_bytes &&
-         std::ranges::none_of(text, [](char c) { return uint8_t(c) < 0x20 || c == 0x7f; });
 }
 
 }  // namespace kinds

@@ -5,6 +5,7 @@
 // ours ("resp.port") and, where the meaning is the same, Redis's names as aliases ("port").
 #pragma once
 
+#include <functional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -14,23 +15,30 @@
 
 namespace holdfast {
 
-// One row of the table. `get` gives the value as text; `set` parses, checks and stores it.
-struct OptionSpec {
+// How the value of an option is checked, stored and printed (option_forms.h). For every value that
+// set() accepts, set(get()) keeps the options as they are.
+struct OptionKind {
+  std::string_view type;  // "port", "size", "integer", "yes or no", "choice", ...
+  std::string allowed;    // what a refusal tells: "1 to 65535", "always, interval, none"
+  std::function<std::string(const Options&)> get;
+  std::function<Status(Options&, std::string_view)> store;  // for set()
+  bool list = false;  // a YAML sequence (space separated in CONFIG)
+
+  // A refusal says `"abc" is not a port; allowed: 0 to 65535`, without the name; the value is kept.
+  Status set(Options& options, std::string_view text) const;
+};
+
+// One row of the table.
+struct OptionSpec : OptionKind {
   std::string_view name;        // "resp.port"
   std::string_view redis_name;  // "port", or empty when Redis has no such setting
-  std::string_view type;        // "port", "bytes", "integer", "yes or no", "one of a, b", ...
   std::string_view unit;        // "bytes", "ms", ... or empty
-  std::string_view allowed;     // what a refusal tells: "1 to 65535", "always, interval, none"
-  std::string_view doc;         // what it means, one to three sentences
   bool runtime;                 // CONFIG SET may change it
-  bool list;                    // a YAML sequence (space separated in CONFIG)
-  std::string (*get)(const Options&);
-  // A refusal says `"abc" is not a port; allowed: 0 to 65535`, without the name; the value is kept.
-  Status (*set)(Options&, std::string_view);
-  // The value in Redis's words where they differ from ours (CONFIG GET loglevel); else null.
-  std::string (*redis_get)(const Options&) = nullptr;
+  std::string_view doc;         // what it means, one to three sentences
   // The name that Redis had before and still takes, if any.
   std::string_view redis_old_name = {};
+  // The value in Redis's words where they differ from ours (CONFIG GET loglevel); else null.
+  std::string (*redis_get)(const Options&) = nullptr;
 };
 
 std::span<const OptionSpec> option_table();

@@ -2,8 +2,11 @@
 // and SET), and two that 7.2 added.
 #include "base/redis_settings.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include "base/double_text.h"
 #include "base/option_kinds.h"
@@ -243,94 +246,71 @@ constexpr std::array kSettings = {
 
 // --- values ---
 
-std::string between(int64_t min, int64_t max) {
-  return "argument must be between " + std::to_string(min) + " and " + std::to_string(max) +
-         " inclusive";
+// Redis's words for what it refuses.
+constexpr const char* kNotYesNo = "argument must be 'yes' or 'no'";
+constexpr const char* kNotOneOf = "argument(s) must be one of the following: ";
+constexpr const char* kNotInteger = "argument couldn't be parsed into an integer";
+constexpr const char* kNotBytes = "argument must be a memory value";
+
+std::string between(auto min, auto max) {
+  return fmt::format("argument must be between {} and {} inclusive", min, max);
 }
 
-Status checked_word(std::string_view words, std::string_view value, std::string* out) {
-  for (std::string_view rest = words; !rest.empty();) {
-    const size_t end = std::min(rest.find(", "), rest.size());
-    if (kinds::same_word(rest.substr(0, end), value)) {
-      *out = rest.substr(0, end);
-      return {};
-    }
-    rest.remove_prefix(std::min(rest.size(), end + 2));
+Result<std::string> checked_word(std::string_view words, std::string_view value,
+                                 std::string refusal) {
+  for (const std::string_view word : kinds::split_words(words)) {
+    if (kinds::same_word(word, value)) return std::string(word);
   }
-  return Status::invalid("argument(s) must be one of the following: " + std::string(words));
+  return Status::invalid(std::move(refusal));
 }
 
-Status checked_integer(const Setting& setting, std::string_view value, std::string* out) {
-  int64_t number = 0;
-  if (parse_number(value, &number) != std::errc()) {
-    return Status::invalid("argument couldn't be parsed into an integer");
-  }
-  if (number < setting.min || number > setting.max) {
+Result<std::string> checked_range(const Setting& setting, auto number) {
+  if (std::cmp_less(number, setting.min) || std::cmp_greater(number, setting.max)) {
     return Status::invalid(between(setting.min, setting.max));
   }
-  *out = std::to_string(number);
-  return {};
+  return std::to_string(number);
 }
 
-Status checked_bytes(const Setting& setting, std::string_view value, std::string* out) {
-  const Result<uint64_t> number = parse_bytes(value);
-  if (!number.ok()) return Status::invalid("argument must be a memory value");
-  if (number.value() < uint64_t(setting.min) || number.value() > uint64_t(setting.max)) {
-    return Status::invalid(between(setting.min, setting.max));
+Result<std::string> checked_numbers(const Setting& setting, std::string_view value) {
+  const std::vector<std::string_view> words = kinds::split_words(value);
+  double number = 0;
+  if (!std::ranges::all_of(words, [&](auto word) { return parse_double(word, &number); })) {
+    return Status::invalid("Invalid " + std::string(setting.name) + " parameters");
   }
-  *out = std::to_string(number.value());
-  return {};
+  return fmt::to_string(fmt::join(words, " "));
 }
 
-Status checked_share(std::string_view value, std::string* out) {
+bool is_percentage(std::string_view value) {
   int64_t percent = 0;
-  const Result<uint64_t> number = parse_bytes(value);
-  if (number.ok()) {
-    *out = std::to_string(number.value());
-  } else if (value.ends_with('%') &&
-             parse_number(value.substr(0, value.size() - 1), &percent) == std::errc() &&
-             percent >= 0 && percent <= 100) {
-    *out = value;
-  } else {
-    return Status::invalid("argument must be a memory or percent value");
-  }
-  return {};
-}
-
-Status checked_numbers(const Setting& setting, std::string_view value, std::string* out) {
-  out->clear();
-  for (const std::string_view word : kinds::split_words(value)) {
-    double number;
-    if (!parse_double(word, &number)) {
-      return Status::invalid("Invalid " + std::string(setting.name) + " parameters");
-    }
-    if (!out->empty()) out->push_back(' ');
-    out->append(word);
-  }
-  return {};
+  return value.ends_with('%') &&
+         parse_number(value.substr(0, value.size() - 1), &percent) == std::errc() && percent >= 0 &&
+         percent <= 100;
 }
 
 // The value as CONFIG GET tells it.
-Status checked(const Setting& setting, std::string_view value, std::string* out) {
+Result<std::string> checked(const Setting& setting, std::string_view value) {
+  const Result<uint64_t> size = parse_bytes(value);
+  int64_t number = 0;
   switch (setting.kind) {
     case Setting::kYesNo:
-      if (checked_word("yes, no", value, out).ok()) return {};
-      return Status::invalid("argument must be 'yes' or 'no'");
+      return checked_word("yes, no", value, kNotYesNo);
     case Setting::kChoice:
-      return checked_word(setting.words, value, out);
+      return checked_word(setting.words, value, kNotOneOf + std::string(setting.words));
     case Setting::kInteger:
-      return checked_integer(setting, value, out);
+      if (parse_number(value, &number) != std::errc()) return Status::invalid(kNotInteger);
+      return checked_range(setting, number);
     case Setting::kBytes:
-      return checked_bytes(setting, value, out);
+      return size.ok() ? checked_range(setting, size.value()) : Status::invalid(kNotBytes);
     case Setting::kBytesOrPercent:
-      return checked_share(value, out);
+      if (size.ok()) return std::to_string(size.value());
+      if (is_percentage(value)) break;
+      return Status::invalid("argument must be a memory or percent value");
     case Setting::kNumbers:
-      return checked_numbers(setting, value, out);
+      return checked_numbers(setting, value);
     case Setting::kText:
       break;
   }
-  *out = value;
-  return {};
+  return std::string(value);
 }
 
 // --- options ---
@@ -344,13 +324,6 @@ std::string output_limits_refusal(std::string_view refusal) {
     return "Invalid client class specified in buffer limit configuration.";
   }
   return "Error in hard, soft or soft_seconds setting in buffer limit configuration.";
-}
-
-std::string between(std::string_view allowed) {
-  const size_t to = allowed.find(" to ");
-  const std::string_view max = allowed.substr(to + 4);
-  return "argument must be between " + std::string(allowed.substr(0, to)) + " and " +
-         std::string(max.substr(0, max.find(' '))) + " inclusive";
 }
 
 }  // namespace
@@ -376,13 +349,13 @@ std::string redis_setting_text(std::string_view name, const Options& options) {
 }
 
 Status keep_redis_setting(const RedisSetting& setting, Options& options, std::string_view value) {
-  std::string text;
-  if (Status status = checked(setting, value, &text); !status.ok()) return status;
-  if (setting.only_initial && text != setting.initial) {
+  const Result<std::string> text = checked(setting, value);
+  if (!text.ok()) return text.status();
+  if (setting.only_initial && text.value() != setting.initial) {
     return Status::invalid("it can only be '" + std::string(setting.initial) +
                            "' here: " + std::string(setting.why));
   }
-  options.redis_settings.insert_or_assign(std::string(setting.name), std::move(text));
+  options.redis_settings.insert_or_assign(std::string(setting.name), text.value());
   return {};
 }
 
@@ -393,22 +366,17 @@ std::string redis_text(const OptionSpec& option, const Options& options) {
 std::string redis_refusal(const OptionSpec& option, std::string_view value) {
   Options scratch;
   const std::string refusal = option.set(scratch, value).message();
-  if (option.type == "yes or no") return "argument must be 'yes' or 'no'";
-  if (option.type == "choice") {
-    return "argument(s) must be one of the following: " + std::string(option.allowed);
-  }
+  if (option.type == "yes or no") return kNotYesNo;
+  if (option.type == "choice") return kNotOneOf + option.allowed;
   if (option.type == "event classes") {
     return "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.";
   }
   if (option.type == "output limits") return output_limits_refusal(refusal);
+  if (option.type != "integer" && option.type != "port" && option.type != "size") return refusal;
   const bool in_bounds = refusal.find("is out of range;") == std::string::npos;
-  if (option.type == "integer" || option.type == "port") {
-    return in_bounds ? "argument couldn't be parsed into an integer" : between(option.allowed);
-  }
-  if (option.type == "size") {
-    return in_bounds ? "argument must be a memory value" : between(option.allowed);
-  }
-  return refusal;
+  if (in_bounds) return option.type == "size" ? kNotBytes : kNotInteger;
+  const std::vector<std::string_view> range = kinds::split_words(option.allowed);  // "MIN to MAX"
+  return between(range[0], range[2]);
 }
 
 std::string_view redis_change_refusal(std::string_view name) {

@@ -1,7 +1,10 @@
 // See config.h: the reference file and the manual page, made from the option table.
+#include <fmt/format.h>
+
 #include <string>
 
 #include "base/option_kinds.h"
+#include "base/option_lists.h"
 #include "base/option_table.h"
 #include "node/config.h"
 #include "node/yaml.h"
@@ -79,14 +82,9 @@ std::string facts(const OptionSpec& option, const Options& defaults) {
 std::string yaml_value(const OptionSpec& option, const Options& options) {
   const std::string text = option.get(options);
   if (!option.list) return yaml_scalar(text);
-  std::string out = "[";
-  std::string_view rest = text;
-  while (!rest.empty()) {
-    const size_t end = std::min(rest.find(' '), rest.size());
-    out.append(out.size() == 1 ? "" : ", ").append(yaml_scalar(rest.substr(0, end)));
-    rest.remove_prefix(std::min(rest.size(), end + 1));
-  }
-  return out + "]";
+  std::vector<std::string> items;
+  for (const std::string_view word : kinds::split_words(text)) items.push_back(yaml_scalar(word));
+  return fmt::format("[{}]", fmt::join(items, ", "));
 }
 
 std::string reference_yaml() {
@@ -103,7 +101,7 @@ std::string reference_yaml() {
     const std::string indent = nested ? "  " : "";
     add_comment(out, indent, option.doc);
     add_comment(out, indent, facts(option, defaults));
-    add_comment(out, indent, "Allowed: " + std::string(option.allowed));
+    add_comment(out, indent, "Allowed: " + option.allowed);
     out.append(indent).append(nested ? option.name.substr(dot + 1) : option.name);
     out.append(": ").append(yaml_value(option, defaults)).append("\n");
   }
@@ -116,7 +114,7 @@ std::string reference_man() {
   for (const OptionSpec& option : option_table()) {
     out.append(".TP\n.B ").append(man_text(option.name)).append(man_text(option.doc));
     out.append(".br\n").append(man_text(facts(option, defaults)));
-    out.append(".br\n").append(man_text("Allowed: " + std::string(option.allowed)));
+    out.append(".br\n").append(man_text("Allowed: " + option.allowed));
   }
   return out.append(kManTail);
 }

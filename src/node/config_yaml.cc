@@ -84,7 +84,7 @@ class YamlReader {
 
   void take_option(const YamlEntry& entry, const OptionSpec& option) {
     using Kind = YamlEntry::Kind;
-    const std::string allowed = "; allowed: " + std::string(option.allowed);
+    const std::string allowed = "; allowed: " + option.allowed;
     std::string text;
     switch (entry.kind) {
       case Kind::kOther:
