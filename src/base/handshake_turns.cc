@@ -6,9 +6,7 @@
 namespace holdfast {
 
 HandshakeTurns::HandshakeTurns(Reactor& reactor) : reactor_(reactor) {
-  reactor_.add_turn_end([this, alive = alive_] {
-    if (*alive) used_ns_ = since_ns_ = 0;
-  });
+  reactor_.add_turn_end(lifetime_.guard([this] { used_ns_ = since_ns_ = 0; }));
 }
 
 bool HandshakeTurns::free() {
@@ -27,9 +25,7 @@ void HandshakeTurns::wait(Task task, bool is_node) {
 
 void HandshakeTurns::run_later() {
   if (std::exchange(posted_, true)) return;
-  reactor_.post([this, alive = alive_] {
-    if (*alive) run();
-  });
+  reactor_.post(lifetime_.guard([this] { run(); }));
 }
 
 void HandshakeTurns::run() {

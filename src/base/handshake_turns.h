@@ -8,9 +8,9 @@
 // Threads: the reactor's.
 #pragma once
 
-#include <memory>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "base/reactor.h"
 
 namespace holdfast {
@@ -18,9 +18,6 @@ namespace holdfast {
 class HandshakeTurns {
  public:
   explicit HandshakeTurns(Reactor& reactor);
-  ~HandshakeTurns() { *alive_ = false; }
-  HandshakeTurns(const HandshakeTurns&) = delete;
-  HandshakeTurns& operator=(const HandshakeTurns&) = delete;
 
   // Whether there is time left in this turn. A script may make a turn of seconds, within which
   // clients are served: then there is some again after a while.
@@ -41,7 +38,7 @@ class HandshakeTurns {
   int64_t used_ns_ = 0;
   std::vector<Task> nodes_, clients_;  // who waits
   bool posted_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast

@@ -100,10 +100,7 @@ LibeventConn::LibeventConn(LibeventReactor& reactor, int fd, Address peer, Addre
 LibeventConn::LibeventConn(LibeventReactor& reactor, Address peer)
     : reactor_(reactor), state_(State::kConnecting), peer_(std::move(peer)) {}
 
-LibeventConn::~LibeventConn() {
-  if (alive_ != nullptr) *alive_ = false;
-  close_socket();
-}
+LibeventConn::~LibeventConn() { close_socket(); }
 
 void LibeventConn::make_events() {
   read_event_ = event_new(
@@ -125,12 +122,10 @@ void LibeventConn::close_socket() {
 }
 
 Names::Done LibeventConn::when_found() {
-  alive_ = std::make_shared<bool>(true);
-  return [this, alive = alive_](const Names::Found& found) {
-    if (!*alive) return;
+  return lifetime_.guard([this](const Names::Found& found) {
     const Status status = found.ok() ? start(found.value()) : found.status();
     if (!status.ok()) fail(status.message());
-  };
+  });
 }
 
 Status LibeventConn::start(std::vector<SocketAddress> candidates) {

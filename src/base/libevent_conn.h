@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/libevent_reactor.h"
+#include "base/lifetime.h"
 #include "base/names.h"
 #include "base/net.h"
 #include "base/socket_address.h"
@@ -77,8 +78,8 @@ class LibeventConn final : public Conn {
   Address local_;
   std::vector<SocketAddress> candidates_;  // those not tried yet, the next one last
   std::vector<std::unique_ptr<Attempt>> attempts_;
-  TimerId next_ = 0;             // tries the next one
-  std::shared_ptr<bool> alive_;  // of when_found(); null: it was not asked for
+  TimerId next_ = 0;  // tries the next one
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast

@@ -5,9 +5,9 @@
 #pragma once
 
 #include <deque>
-#include <memory>
 #include <utility>
 
+#include "base/lifetime.h"
 #include "base/reactor.h"
 
 namespace holdfast {
@@ -15,46 +15,30 @@ namespace holdfast {
 class ReactorScope final : public Reactor {
  public:
   explicit ReactorScope(Reactor& real) : real_(real) {
-    real_.add_turn_end([scope = scope_] {
-      for (size_t i = 0; i < scope->hooks.size(); ++i) scope->hooks[i]();
-    });
+    real_.add_turn_end(lifetime_.guard([this] {
+      for (size_t i = 0; i < hooks_.size(); ++i) hooks_[i]();
+    }));
   }
-  ~ReactorScope() override {
-    scope_->over = true;
-    scope_->hooks.clear();
-  }
-  ReactorScope(const ReactorScope&) = delete;
-  ReactorScope& operator=(const ReactorScope&) = delete;
 
   Reactor& real() { return real_; }
 
   Clock& clock() override { return real_.clock(); }
   TimerId run_after(int64_t delay_ms, Task task) override {
-    return real_.run_after(delay_ms, within(std::move(task)));
+    return real_.run_after(delay_ms, lifetime_.guard(std::move(task)));
   }
   TimerId run_after_us(int64_t delay_us, Task task) override {
-    return real_.run_after_us(delay_us, within(std::move(task)));
+    return real_.run_after_us(delay_us, lifetime_.guard(std::move(task)));
   }
   void cancel(TimerId timer) override { real_.cancel(timer); }
-  void post(Task task) override { real_.post(within(std::move(task))); }
-  void add_turn_end(Task hook) override { scope_->hooks.push_back(std::move(hook)); }
+  void post(Task task) override { real_.post(lifetime_.guard(std::move(task))); }
+  void add_turn_end(Task hook) override { hooks_.push_back(std::move(hook)); }
   void run() override { real_.run(); }
   void stop() override { real_.stop(); }
 
  private:
-  struct Scope {
-    bool over = false;
-    std::deque<Task> hooks;  // a deque: hooks may add hooks while they run
-  };
-
-  Task within(Task task) {
-    return [scope = scope_, task = std::move(task)] {
-      if (!scope->over) task();
-    };
-  }
-
   Reactor& real_;
-  const std::shared_ptr<Scope> scope_ = std::make_shared<Scope>();
+  std::deque<Task> hooks_;  // a deque: hooks may add hooks while they run
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast

@@ -28,13 +28,9 @@ std::string stored_in(Keyspace& keyspace, std::string_view key) {
 Coordinator::Coordinator(Reactor& reactor, Shard& shard, PeerNet& peers,
                          const ClusterCore::Options& options)
     : reactor_(reactor), shard_(shard), peers_(peers), core_(options) {
-  reactor_.add_turn_end([this, alive = std::weak_ptr<bool>(alive_)] {
-    if (!alive.expired()) look();
-  });
+  reactor_.add_turn_end(lifetime_.guard([this] { look(); }));
   tick_later();
 }
-
-Coordinator::~Coordinator() { *alive_ = false; }
 
 bool Coordinator::keeps(Keyspace& keyspace) {
   const Result<ClusterMap> map = decode_cluster_map(stored_in(keyspace, kMapKey));
@@ -42,13 +38,12 @@ bool Coordinator::keeps(Keyspace& keyspace) {
 }
 
 void Coordinator::tick_later() {
-  reactor_.run_after(kTickMs, [this, alive = std::weak_ptr<bool>(alive_)] {
-    if (alive.expired()) return;
+  reactor_.run_after(kTickMs, lifetime_.guard([this] {
     ClusterCore::Actions actions;
     core_.tick(now_ns(), &actions);
     act(actions);
     tick_later();
-  });
+  }));
 }
 
 // Whether this coordinator leads, and what of its proposals is committed, is seen at the end of

@@ -10,10 +10,10 @@
 
 #include <functional>
 #include <map>
-#include <memory>
 #include <string>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "base/mutant.h"
 #include "base/reactor.h"
 #include "coord/cluster_core.h"
@@ -29,9 +29,6 @@ class Coordinator {
 
   // All outlive the coordinator. `peers` is asked for when something is to be sent.
   Coordinator(Reactor& reactor, Shard& shard, PeerNet& peers, const ClusterCore::Options& options);
-  ~Coordinator();
-  Coordinator(const Coordinator&) = delete;
-  Coordinator& operator=(const Coordinator&) = delete;
 
   // That is what a coordinator keeps, and not what clients do.
   static bool keeps(Keyspace& keyspace);
@@ -82,7 +79,7 @@ class Coordinator {
   Seq followed_ = 0;                      // the entry that changed the map which core_ follows
   Bytes encoded_;                         // the committed map
   Bytes for_older_, for_oldest_;          // for nodes that know of no devices, and of no moves
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast

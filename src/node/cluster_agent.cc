@@ -35,8 +35,6 @@ ClusterAgent::ClusterAgent(const NodeSystem& system, const Options& options, Hoo
   self_.node = options.cluster_node;
 }
 
-ClusterAgent::~ClusterAgent() { *alive_ = false; }
-
 Status ClusterAgent::check(const Options& options) {
   if (options.cluster_node == 0) {
     return Status::invalid("cluster.node: not given; allowed: a number that no other node has");
@@ -78,14 +76,11 @@ ReplicaOptions ClusterAgent::replica_options() const {
 }
 
 ReplicaHooks ClusterAgent::replica_hooks() {
-  return {[this, alive = std::weak_ptr<bool>(alive_)](const Message& message) {
-    if (alive.expired() || peers_ == nullptr) return;
-    if (message.to == kCoordinatorMember) {
-      send_to_coordinators(message);
-    } else {
-      peers_->send(message);
-    }
-  }};
+  return {lifetime_.guard([this](const Message& message) {
+    if (peers_ == nullptr) return;
+    if (message.to == kCoordinatorMember) return send_to_coordinators(message);
+    peers_->send(message);
+  })};
 }
 
 Status ClusterAgent::start(StoreId store, const std::string& resp_address) {
@@ -107,9 +102,7 @@ Status ClusterAgent::start(StoreId store, const std::string& resp_address) {
     peers_->accept_unknown();  // others may have a newer map
   }
   look_for_coordinators();
-  reactor_.add_turn_end([this, alive = std::weak_ptr<bool>(alive_)] {
-    if (!alive.expired()) peers_->flush();
-  });
+  reactor_.add_turn_end(lifetime_.guard([this] { peers_->flush(); }));
   if (options_.mode == Mode::kStorage) {
     auto kept = KeptMap::open(reactor_, system_.disk, options_.data_dir, options_.cluster_id);
     if (kept.ok()) {
@@ -329,11 +322,10 @@ std::vector<HeldSlots> ClusterAgent::slots_of(ShardId id) const {
 // --- what the coordinators are told ---
 
 void ClusterAgent::report_later() {
-  reactor_.run_after(kReportMs, [this, alive = std::weak_ptr<bool>(alive_)] {
-    if (alive.expired()) return;
+  reactor_.run_after(kReportMs, lifetime_.guard([this] {
     report();
     report_later();
-  });
+  }));
 }
 
 int64_t ClusterAgent::pause_of_moves_ns() const {

@@ -14,6 +14,7 @@
 #include <set>
 #include <string>
 
+#include "base/lifetime.h"
 #include "base/options.h"
 #include "node/kept_map.h"
 #include "node/node_system.h"
@@ -47,9 +48,6 @@ class ClusterAgent {
 
   // Both outlive the agent.
   ClusterAgent(const NodeSystem& system, const Options& options, Hooks hooks);
-  ~ClusterAgent();
-  ClusterAgent(const ClusterAgent&) = delete;
-  ClusterAgent& operator=(const ClusterAgent&) = delete;
 
   // What is wrong with the options, naming the key.
   static Status check(const Options& options);
@@ -130,7 +128,7 @@ class ClusterAgent {
   int64_t loads_told_ns_ = 0;
   uint64_t commands_ = 0;  // at the last report
   bool serves_clients_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast

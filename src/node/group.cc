@@ -38,8 +38,6 @@ Group::Group(const NodeSystem& system, const Options& options,
              const std::vector<GroupMember>& members)
     : system_(system), reactor_(system.reactor), options_(options), members_(members) {}
 
-Group::~Group() { *alive_ = false; }
-
 Status Group::check(const Options& options, const std::vector<GroupMember>& members,
                     std::string_view key) {
   if (find_member(members, options.cluster_node) == nullptr) {
@@ -62,9 +60,9 @@ ReplicaOptions Group::replica_options() const {
 }
 
 ReplicaHooks Group::hooks() {
-  return {[this, alive = std::weak_ptr<bool>(alive_)](const Message& message) {
-    if (!alive.expired() && peers_ != nullptr) peers_->send(message);
-  }};
+  return {lifetime_.guard([this](const Message& message) {
+    if (peers_ != nullptr) peers_->send(message);
+  })};
 }
 
 Status Group::start(Shard& shard) {
@@ -105,9 +103,7 @@ Status Group::listen(Shard& shard, const GroupMember& own) {
   peers_ = std::move(peers);
   known_ = known_as(options_, own);
   if (others_.on_message) peers_->accept_unknown();
-  reactor_.add_turn_end([this, alive = std::weak_ptr<bool>(alive_)] {
-    if (!alive.expired()) peers_->flush();
-  });
+  reactor_.add_turn_end(lifetime_.guard([this] { peers_->flush(); }));
   if (own.host != "127.0.0.1" && options_.cluster_secret.empty()) {
     log_warning("members are believed without proof; set cluster.secret");
   }
@@ -173,14 +169,11 @@ void Group::form() {
     shard_->replica()->step(Found{members});
     return;
   }
-  reactor_.run_after(kFormMs, [this, alive = std::weak_ptr<bool>(alive_)] {
-    if (!alive.expired()) form();
-  });
+  reactor_.run_after(kFormMs, lifetime_.guard([this] { form(); }));
 }
 
 void Group::look_later() {
-  reactor_.run_after(kLookMs, [this, alive = std::weak_ptr<bool>(alive_)] {
-    if (alive.expired()) return;
+  reactor_.run_after(kLookMs, lifetime_.guard([this] {
     if (others_.members) follow(others_.members());
     const ReplicaCore& core = shard_->replica()->core();
     if (core.serving()) {
@@ -192,7 +185,7 @@ void Group::look_later() {
       offer();
     }
     look_later();
-  });
+  }));
 }
 
 void Group::follow(std::vector<GroupMember> decided) {

@@ -21,6 +21,7 @@
 #include <memory>
 #include <string>
 
+#include "base/lifetime.h"
 #include "base/options.h"
 #include "node/node_system.h"
 #include "replica/peer_net.h"
@@ -33,9 +34,6 @@ class Group {
  public:
   // All outlive the group. `members`: of the options, the ones that this group is of.
   Group(const NodeSystem& system, const Options& options, const std::vector<GroupMember>& members);
-  ~Group();
-  Group(const Group&) = delete;
-  Group& operator=(const Group&) = delete;
 
   // What is wrong with the options, naming the key. `key`: of the members.
   static Status check(const Options& options, const std::vector<GroupMember>& members,
@@ -113,7 +111,7 @@ class Group {
     return {options.cluster_id, options.cluster_secret, own.host, own.port};
   }
   Known known_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 // Of a node that others count on: what is wrong with the options that say how it keeps data.

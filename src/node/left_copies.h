@@ -14,6 +14,7 @@
 #include <set>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "base/reactor.h"
 #include "engine/engine.h"
 #include "replica/shard.h"
@@ -37,9 +38,6 @@ class LeftCopies {
 
   // `reactor` outlives it.
   LeftCopies(Reactor& reactor, Hooks hooks) : reactor_(reactor), hooks_(std::move(hooks)) {}
-  ~LeftCopies() { *alive_ = false; }
-  LeftCopies(const LeftCopies&) = delete;
-  LeftCopies& operator=(const LeftCopies&) = delete;
 
   // `revision`: of the map that says so. REQUIRES: the shard serves nobody.
   void take(HostedShard copy, uint64_t revision);
@@ -51,13 +49,12 @@ class LeftCopies {
 
   void free(Shard& shard, uint64_t revision);
   void forget(Shard& shard, uint64_t revision);
-  Task guarded(Task task) const;
 
   Reactor& reactor_;
   const Hooks hooks_;
   std::vector<HostedShard> left_;
   std::set<ShardId> on_device_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast

@@ -5,6 +5,7 @@
 #include <deque>
 #include <utility>
 
+#include "base/lifetime.h"
 #include "base/log.h"
 #include "base/quoted.h"
 
@@ -42,11 +43,10 @@ class LocalDisk final : public NbdDisk {
   // False: values are being read first. What cannot be read is not waited for twice.
   bool carry_out(const NbdRequest& asked) override {
     if (asked.has_range() && !std::exchange(fetched_, false)) {
-      const auto ready = [this, alive = std::weak_ptr<bool>(alive_)] {
-        if (alive.expired()) return;
+      const auto ready = lifetime_.guard([this] {
         fetches_ = false;  // the turn's end goes on
         fetched_ = true;
-      };
+      });
       if (!volume_.prepare(asked.offset, asked.size, asked.changes(), ready)) {
         fetches_ = true;
         return false;
@@ -117,7 +117,7 @@ class LocalDisk final : public NbdDisk {
   std::deque<Held> held_;  // in the order in which they are committed
   bool fetches_ = false;   // what the next request needs
   bool fetched_ = false;   // it was
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace

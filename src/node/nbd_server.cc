@@ -161,9 +161,7 @@ class NbdServer::Connection final : public ConnHandler {
 
 NbdServer::NbdServer(Reactor& reactor, Net& net, std::unique_ptr<NbdVolumes> volumes)
     : reactor_(reactor), net_(net), volumes_(std::move(volumes)) {
-  reactor_.add_turn_end([this, alive = std::weak_ptr<bool>(alive_)] {
-    if (!alive.expired()) turn_end();
-  });
+  reactor_.add_turn_end(lifetime_.guard([this] { turn_end(); }));
 }
 
 NbdServer::~NbdServer() = default;

@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "base/net.h"
 #include "base/options.h"
 #include "base/reactor.h"
@@ -28,8 +29,6 @@ class NbdServer {
   // The references outlive it.
   NbdServer(Reactor& reactor, Net& net, std::unique_ptr<NbdVolumes> volumes);
   ~NbdServer();
-  NbdServer(const NbdServer&) = delete;
-  NbdServer& operator=(const NbdServer&) = delete;
 
   Status listen(const Address& address);
   std::vector<Address> addresses() const;  // ports resolved
@@ -46,7 +45,7 @@ class NbdServer {
   const std::unique_ptr<NbdVolumes> volumes_;
   std::vector<std::unique_ptr<Listener>> listeners_;
   std::vector<std::unique_ptr<Connection>> connections_;  // those that ended go at a turn's end
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 // At nbd.port; null: there is none. `volumes` null: this server keeps none.
