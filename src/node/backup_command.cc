@@ -1,12 +1,9 @@
-// See backup_command.h.
-#include "node/backup_command.h"
+// `holdfast backup`: see tools.h.
 
 #include <poll.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <csignal>
-#include <cstdio>
 #include <memory>
 #include <optional>
 #include <set>
@@ -16,10 +13,11 @@
 #include "base/real_disk.h"
 #include "node/backup_files.h"
 #include "node/backup_origin.h"
-#include "node/exit_codes.h"
 #include "node/moment.h"
 #include "node/shard_backup.h"
 #include "node/shard_finder.h"
+#include "node/tool_output.h"
+#include "node/tools.h"
 
 namespace holdfast {
 namespace {
@@ -47,7 +45,6 @@ class Backup {
 
   Status begin();
   Result<std::vector<ShardFinder::Found>> find();
-  Status note_server(const std::vector<ShardFinder::Found>& shards);
   Result<Address> primary(ShardId shard);
   Status list_shards();
   Status look_for_shards();
@@ -75,7 +72,8 @@ class Backup {
   std::string problem_;  // that was told
   uint64_t size_ = 0;    // of the copies, estimated; 0: not known
   int64_t ends_ms_ = 0;  // all shards are whole: there is a backup of that moment
-  int64_t told_ns_ = 0, pruned_ns_ = 0;
+  int64_t pruned_ns_ = 0;
+  ProgressLine progress_{.shown_ns = 0};
 };
 
 Status Backup::run() {
@@ -143,19 +141,14 @@ Status Backup::begin() {
   return list_shards();
 }
 
-// The shards, if the directory is of their server.
+// The shards. kInvalid: the directory belongs to another server.
 Result<std::vector<ShardFinder::Found>> Backup::find() {
   auto found = finder_.find();
   if (!found.ok()) return found;
-  const Status noted = note_server(found.value());
-  return noted.ok() ? found : noted;
-}
-
-// kInvalid: the directory belongs to another server.
-Status Backup::note_server(const std::vector<ShardFinder::Found>& shards) {
-  const Result<BackupOrigin> origin = ask_origin(shards, credentials_);
+  const Result<BackupOrigin> origin = ask_origin(found.value(), credentials_);
   if (!origin.ok()) return Status::unavailable(origin.status().message());
-  return note_origin(disk_, command_.directory, origin.value(), clock_.wall_ms());
+  const Status noted = note_origin(disk_, command_.directory, origin.value(), clock_.wall_ms());
+  return noted.ok() ? found : noted;
 }
 
 // Called by a shard's thread before each connection. Nothing is copied from stores that the
@@ -183,11 +176,8 @@ Status Backup::list_shards() {
 // Shards come and go while a cluster grows and shrinks.
 Status Backup::look_for_shards() {
   looked_ns_ = clock_.mono_ns();
-  const auto found = finder_.find();
-  if (!found.ok()) return {};
-  if (const Status noted = note_server(found.value()); !noted.ok()) {
-    return noted.code() == Code::kInvalid ? noted : Status();
-  }
+  const auto found = find();
+  if (!found.ok()) return found.status().code() == Code::kInvalid ? found.status() : Status();
   std::set<ShardId> there;
   for (const ShardFinder::Found& one : found.value()) there.insert(one.shard);
   std::erase_if(shards_, [&](const Pulled& shard) { return !there.contains(shard.now->shard()); });
@@ -268,9 +258,7 @@ void Backup::tell_problem(const std::string& problem) {
 }
 
 void Backup::tell_progress() {
-  const int64_t now_ns = clock_.mono_ns();
-  if (now_ns - told_ns_ < kNsPerSecond || ::isatty(STDERR_FILENO) == 0) return;
-  told_ns_ = now_ns;
+  if (!progress_.due()) return;
   constexpr double kMb = 1 << 20;
   uint64_t bytes = 0;
   int64_t as_of_ms = INT64_MAX;
@@ -279,14 +267,15 @@ void Backup::tell_progress() {
     bytes += newest.bytes();
     as_of_ms = std::min(as_of_ms, shard.now->clock_ms());
   }
-  const double seconds = static_cast<double>(now_ns - begun_ns_) / kNsPerSecond;
+  const double seconds = static_cast<double>(clock_.mono_ns() - begun_ns_) / kNsPerSecond;
   const double rate = static_cast<double>(bytes) / kMb / seconds;
-  std::fprintf(stderr, "\r\x1b[K%.0f MB, %.0f MB/s", static_cast<double>(bytes) / kMb, rate);
-  if (ends_ms_ != 0) std::fprintf(stderr, ", as of %s", moment_text(as_of_ms).c_str());
+  std::string line = fmt::format("{:.0f} MB, {:.0f} MB/s", static_cast<double>(bytes) / kMb, rate);
+  if (ends_ms_ != 0) line += ", as of " + moment_text(as_of_ms);
   if (ends_ms_ == 0 && size_ > 0 && rate > 0) {
     const double left = static_cast<double>(size_ - std::min(size_, bytes)) / kMb;
-    std::fprintf(stderr, ", about %.0f s left", left / rate);
+    line += fmt::format(", about {:.0f} s left", left / rate);
   }
+  ProgressLine::show(line);
 }
 
 // A part may go when the next one of its shard reaches back far enough.
@@ -300,34 +289,32 @@ void Backup::prune() {
     const BackupPart &part = parts[i], &next = parts[i + 1];
     if (next.shard != part.shard || next.points.front().clock_ms > oldest_ms) continue;
     remove_part(disk_, part);
-    std::printf("removed %s\n", part.directory.c_str());
+    say("removed {}", part.directory);
   }
 }
 
 }  // namespace
 
-int run_backup(const BackupCommand& command) {
+ExitCode run_backup(const BackupCommand& command) {
   const Result<Credentials> credentials = command.server.credentials();
   Status status = credentials.status();
   if (status.ok()) {
     for (const int signal : {SIGINT, SIGTERM}) std::signal(signal, [](int) { interrupted = 1; });
     status = Backup(command, credentials.value()).run();
   }
-  if (::isatty(STDERR_FILENO) != 0) std::fprintf(stderr, "\r\x1b[K");
+  ProgressLine::clear();
   RealDisk disk;
   const Result<FoundBackup> found = find_backup(disk, command.directory);
   if (found.ok() && status.code() != Code::kInvalid) {
     for (const std::string& line : besides_at(disk, command.directory, INT64_MAX)) {
-      if (!line.starts_with("feed")) std::printf("not in it: %s\n", line.c_str());
+      if (!line.starts_with("feed")) say("not in it: {}", line);
     }
-    std::printf("%s: can be restored as of %s\n", command.directory.c_str(),
-                moment_text(newest_moment(found.value())).c_str());
+    say("{}: can be restored as of {}", command.directory,
+        moment_text(newest_moment(found.value())));
     std::fflush(stdout);  // what went wrong comes last
   }
   if (status.ok()) status = found.status();
-  if (status.ok()) return static_cast<int>(ExitCode::kOk);
-  std::fprintf(stderr, "holdfast: %s\n", status.message().c_str());
-  return static_cast<int>(ExitCode::kUnavailable);
+  return status.ok() ? ExitCode::kOk : fail(ExitCode::kUnavailable, status.message());
 }
 
 }  // namespace holdfast

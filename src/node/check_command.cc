@@ -1,7 +1,5 @@
-// See check_command.h.
-#include "node/check_command.h"
+// `holdfast check`: see tools.h.
 
-#include <cstdio>
 #include <map>
 
 #include "base/option_table.h"
@@ -9,8 +7,9 @@
 #include "base/tls_check.h"
 #include "front/acl.h"
 #include "front/command_table.h"
-#include "node/exit_codes.h"
 #include "node/redis_data.h"
+#include "node/tool_output.h"
+#include "node/tools.h"
 #include "resp/all_commands.h"
 
 namespace holdfast {
@@ -34,11 +33,6 @@ Status check_certificates(const TlsOptions& options) {
   const auto context = TlsContext::make(options, std::move(files.value()));
   if (!context.ok() || options.links == Demand::kNo) return context.status();
   return check_for_links(*context.value(), options);
-}
-
-int refuse(const std::string& why) {
-  std::fprintf(stderr, "holdfast: %s\n", why.c_str());
-  return static_cast<int>(ExitCode::kConfig);
 }
 
 }  // namespace
@@ -67,18 +61,18 @@ std::string format_config(const Config& config) {
   return out;
 }
 
-int run_check(const RunCommand& command) {
+ExitCode run_check(const RunCommand& command) {
   Result<Config> config = load_config(command.config_path, command.overrides);
-  if (!config.ok()) return refuse(config.status().message());
+  if (!config.ok()) return fail(ExitCode::kConfig, config.status().message());
   const Status users = check_users(config.value().options);
-  if (!users.ok()) return refuse("resp.acl_file: " + users.message());
+  if (!users.ok()) return fail(ExitCode::kConfig, "resp.acl_file: " + users.message());
   const Status certificates = check_certificates(config.value().options.tls);
-  if (!certificates.ok()) return refuse(certificates.message());
+  if (!certificates.ok()) return fail(ExitCode::kConfig, certificates.message());
   RealDisk disk;
   const Status data = check_redis_data(disk, config.value());
   if (!data.ok()) config.value().warnings.push_back(data.message());
   std::fputs(format_config(config.value()).c_str(), stdout);
-  return static_cast<int>(ExitCode::kOk);
+  return ExitCode::kOk;
 }
 
 }  // namespace holdfast

@@ -60,22 +60,7 @@ struct Parsed {
   CompareCommand compare;
   BackupCommand backup;
   RestoreCommand restore;
-  CLI::App* check_command = nullptr;
-  CLI::App* status_command = nullptr;
-  CLI::App* version_command = nullptr;
-  CLI::App* reference_command = nullptr;
-  CLI::App* inspect_command = nullptr;
-  CLI::App* verify_command = nullptr;
   bool man = false, metrics = false;
-  CLI::App* rescue_command = nullptr;
-  CLI::App* rebalance_command = nullptr;
-  CLI::App* remove_command = nullptr;
-  CLI::App* import_command = nullptr;
-  CLI::App* cut_over_command = nullptr;
-  CLI::App* compare_command = nullptr;
-  CLI::App* backup_command = nullptr;
-  CLI::App* restore_command = nullptr;
-  CLI::App* export_command = nullptr;
 };
 
 // Where no shell has replaced them: in a unit of systemd, in quotes, behind "=".
@@ -131,27 +116,27 @@ void add_server(CLI::App& app, const std::string& about, ServerChoice& out) {
 // The commands for a server that follows a Redis.
 void describe_following(CLI::App& app, Parsed& out) {
   constexpr const char* kPassword = "The Redis's password is taken from REDISCLI_AUTH.\n";
-  out.cut_over_command = app.add_subcommand(
+  CLI::App* cut_over = app.add_subcommand(
       "cut-over", "Let a server take the place of the Redis that it follows (REPLICAOF)");
-  add_server(*out.cut_over_command, "The server that follows", out.cut_over.server);
-  add_access(*out.cut_over_command, out.cut_over.source);
-  out.cut_over_command->add_flag(
+  add_server(*cut_over, "The server that follows", out.cut_over.server);
+  add_access(*cut_over, out.cut_over.source);
+  cut_over->add_flag(
       "--accept", out.cut_over.accept,
       "Go on although some of the data could not be taken, or the Redis still takes writes");
-  out.cut_over_command->footer(std::string("The Redis refuses writes from then on. ") + kPassword);
-  out.compare_command =
+  cut_over->footer(std::string("The Redis refuses writes from then on. ") + kPassword);
+  CLI::App* compare =
       app.add_subcommand("compare", "Tell whether two running servers have the same data");
   const auto is_address = [](const std::string& text) {
     return Address::parse(text).ok() ? "" : "\"" + text + "\" is not HOST:PORT";
   };
-  out.compare_command
+  compare
       ->add_option("SOURCE", out.compare.other,
                    "HOST:PORT of the other server; without it, the one that the server follows")
       ->check(is_address);
-  add_server(*out.compare_command, "The server", out.compare.server);
-  add_access(*out.compare_command, out.compare.source);
-  out.compare_command->footer(
-      std::string("Exit code 1: they differ, and the first keys that do are named. ") + kPassword);
+  add_server(*compare, "The server", out.compare.server);
+  add_access(*compare, out.compare.source);
+  compare->footer(std::string("Exit code 1: they differ, and the first keys that do are named. ") +
+                  kPassword);
 }
 
 void describe_backup(CLI::App& app, Parsed& out) {
@@ -165,49 +150,46 @@ void describe_backup(CLI::App& app, Parsed& out) {
     return bytes.size() < 4 && bytes != "0" ? "is less than 1 kb a second; write a unit, as 64mb"
                                             : "";
   };
-  out.backup_command = app.add_subcommand(
+  CLI::App* backup = app.add_subcommand(
       "backup", "Copy what a running server, group or cluster has into a directory");
-  add_path(*out.backup_command, "DIR", out.backup.directory, "The directory");
-  add_server(*out.backup_command, "Any of its servers", out.backup.server);
-  out.backup_command->add_flag("--follow", out.backup.follow,
-                               "Go on with all that is written, until the command is ended");
-  out.backup_command
+  add_path(*backup, "DIR", out.backup.directory, "The directory");
+  add_server(*backup, "Any of its servers", out.backup.server);
+  backup->add_flag("--follow", out.backup.follow,
+                   "Go on with all that is written, until the command is ended");
+  backup
       ->add_option("--rate", out.backup.bytes_per_second,
                    "Read each shard no faster than this, as 64mb a second")
       ->transform(CLI::AsSizeValue(false))
       ->check(has_unit);
-  out.backup_command
+  backup
       ->add_option("--renew", out.backup.renew_s,
                    "With --follow: begin a new copy after this time, as 1d")
       ->transform(duration)
       ->check(CLI::Range(int64_t{1}, kLongest))
       ->default_str("1d");
-  out.backup_command
+  backup
       ->add_option("--prune", out.backup.keep_s,
                    "Remove what is needed only for moments longer ago than this, as 7d")
       ->transform(duration)
       ->check(CLI::Range(int64_t{0}, kLongest));
-  out.backup_command->footer(
-      "An interrupted backup resumes where it was. `holdfast verify DIR` checks it.\n");
-  out.restore_command =
+  backup->footer("An interrupted backup resumes where it was. `holdfast verify DIR` checks it.\n");
+  CLI::App* restore =
       app.add_subcommand("restore", "Put a backup into a running server, group or cluster");
-  out.export_command = app.add_subcommand("export", "Make an RDB file of a backup");
-  for (CLI::App* command : {out.restore_command, out.export_command}) {
+  CLI::App* to_file = app.add_subcommand("export", "Make an RDB file of a backup");
+  for (CLI::App* command : {restore, to_file}) {
     add_path(*command, "DIR", out.restore.directory, "The directory of the backup");
     command->add_option("--to", out.restore.moment,
                         "Take what there was at that time, as \"2026-12-20 07:30:00\"");
     command->add_option("--entry", out.restore.entry,
                         "Take what there was after that entry of the log (OPLOG, WHY)");
   }
-  add_server(*out.restore_command, "The server", out.restore.server);
-  out.restore_command->add_flag("--replace", out.restore.replace,
-                                "Replace keys that are there already");
-  out.restore_command->add_flag("--exact", out.restore.exact,
-                                "Replace them, and delete keys that the backup does not have");
-  add_path(*out.export_command, "FILE", out.restore.export_path, "The file to make");
-  out.export_command->add_flag(
-      "--no-field-expiry", out.restore.no_field_expiry,
-      "Leave out when hash fields expire, for Valkey and Redis before 7.4");
+  add_server(*restore, "The server", out.restore.server);
+  restore->add_flag("--replace", out.restore.replace, "Replace keys that are there already");
+  restore->add_flag("--exact", out.restore.exact,
+                    "Replace them, and delete keys that the backup does not have");
+  add_path(*to_file, "FILE", out.restore.export_path, "The file to make");
+  to_file->add_flag("--no-field-expiry", out.restore.no_field_expiry,
+                    "Leave out when hash fields expire, for Valkey and Redis before 7.4");
 }
 
 void describe(CLI::App& app, Parsed& out) {
@@ -217,111 +199,94 @@ void describe(CLI::App& app, Parsed& out) {
   add_configuration(app, "Configuration file (YAML or redis.conf): serve with it", out.run);
   app.add_flag("--empty", out.run.empty,
                "Start a new store although a Redis has left its data in that directory");
-  out.check_command =
-      app.add_subcommand("check", "Tell what a configuration says, and its mistakes");
-  add_configuration(*out.check_command, "Configuration file", out.check.of)->required();
-  out.check_command->footer("Starts nothing and makes nothing. Exit code 78: it is wrong.\n");
-  out.status_command = app.add_subcommand("status", "Ask a running server how it is");
-  add_server(*out.status_command, "Its address", out.status.server);
-  out.status_command->add_flag("--json", out.status.json, "Print JSON, for programs");
-  out.status_command->footer(
+  CLI::App* check = app.add_subcommand("check", "Tell what a configuration says, and its mistakes");
+  add_configuration(*check, "Configuration file", out.check.of)->required();
+  check->footer("Starts nothing and makes nothing. Exit code 78: it is wrong.\n");
+  CLI::App* status = app.add_subcommand("status", "Ask a running server how it is");
+  add_server(*status, "Its address", out.status.server);
+  status->add_flag("--json", out.status.json, "Print JSON, for programs");
+  status->footer(
       "Any node or gateway of a cluster or group tells of all of it. Exit code 1: something is "
       "wrong.\n"
       "A password is taken from the environment: HOLDFAST_PASSWORD.\n");
-  out.rebalance_command =
+  CLI::App* rebalance =
       app.add_subcommand("rebalance", "Spread slots and copies over a cluster's nodes");
-  out.rebalance_command->add_flag("--plan", out.reshape.plan, "Only tell what would move");
-  out.remove_command =
+  rebalance->add_flag("--plan", out.reshape.plan, "Only tell what would move");
+  CLI::App* remove =
       app.add_subcommand("remove", "Let others have what a cluster's node has, so that it can go");
-  out.remove_command->add_option("NODE", out.reshape.node, "Its number")
+  remove->add_option("NODE", out.reshape.node, "Its number")
       ->required()
       ->check(CLI::PositiveNumber);
-  for (CLI::App* command : {out.rebalance_command, out.remove_command}) {
+  for (CLI::App* command : {rebalance, remove}) {
     add_server(*command, "Any server of the cluster", out.reshape.server);
     command->add_flag("--wait", out.reshape.wait, "Wait until it is done, or makes no progress");
     command->footer("Exit code 1: it is not done yet, and what is left is printed.\n");
   }
-  out.import_command = app.add_subcommand(
+  CLI::App* import = app.add_subcommand(
       "import", "Put what a Redis or Valkey has saved into a running server or cluster");
-  add_path(*out.import_command, "FILE", out.import.path,
+  add_path(*import, "FILE", out.import.path,
            "A dump.rdb, appendonlydir or appendonly.aof; -: standard input");
-  add_server(*out.import_command, "The server", out.import.server);
-  out.import_command->add_flag("--check", out.import.check, "Only read it");
-  out.import_command->add_flag("--replace", out.import.replace,
-                               "Replace keys that are there already");
-  out.import_command->add_option("--to", out.import.moment,
-                                 "Of an append-only log, take what there was at that time");
-  out.import_command
+  add_server(*import, "The server", out.import.server);
+  import->add_flag("--check", out.import.check, "Only read it");
+  import->add_flag("--replace", out.import.replace, "Replace keys that are there already");
+  import->add_option("--to", out.import.moment,
+                     "Of an append-only log, take what there was at that time");
+  import
       ->add_option("--db", out.import.db,
                    "Only the file's database of this number, into database 0")
       ->check(CLI::NonNegativeNumber);
-  out.import_command->footer("Exit code 1: some keys were left out, and are named.\n");
+  import->footer("Exit code 1: some keys were left out, and are named.\n");
   describe_following(app, out);
   describe_backup(app, out);
-  out.reference_command = app.add_subcommand("reference", "Print every option as YAML");
-  CLI::Option* man =
-      out.reference_command->add_flag("--man", out.man, "As a manual page: holdfast.yaml(5)");
-  out.reference_command
-      ->add_flag("--metrics", out.metrics, "Every figure of INFO instead, and what it means")
+  CLI::App* reference = app.add_subcommand("reference", "Print every option as YAML");
+  CLI::Option* man = reference->add_flag("--man", out.man, "As a manual page: holdfast.yaml(5)");
+  reference->add_flag("--metrics", out.metrics, "Every figure of INFO instead, and what it means")
       ->excludes(man);
-  out.version_command = app.add_subcommand("version", "Print the version");
-  out.inspect_command = app.add_subcommand("inspect", "Tell what is in a stopped server's data");
-  out.verify_command =
+  CLI::App* version = app.add_subcommand("version", "Print the version");
+  CLI::App* inspect = app.add_subcommand("inspect", "Tell what is in a stopped server's data");
+  CLI::App* verify =
       app.add_subcommand("verify", "Check every byte of a stopped server's data, or of a backup");
-  for (CLI::App* command : {out.inspect_command, out.verify_command}) {
+  for (CLI::App* command : {inspect, verify}) {
     add_path(*command, "DIR", out.inspect.directory, "Its directory (engine.type disk)");
     command->footer("Never writes. Exit code 65: something is damaged.\n");
   }
-  out.rescue_command = app.add_subcommand(
+  CLI::App* rescue = app.add_subcommand(
       "rescue", "Make a single server's store of one copy of a group that is lost");
-  add_path(*out.rescue_command, "FROM", out.rescue.from, "The copy: a stopped node's data.dir");
-  add_path(*out.rescue_command, "TO", out.rescue.to, "A new directory");
-  out.rescue_command->footer(
+  add_path(*rescue, "FROM", out.rescue.from, "The copy: a stopped node's data.dir");
+  add_path(*rescue, "TO", out.rescue.to, "A new directory");
+  rescue->footer(
       "Take the copy whose log is longest: what others answered behind its end is lost.\n");
-  out.inspect_command->add_flag("--log", out.inspect.log, "Each record of the log, too");
-  out.inspect_command->add_flag("--records", out.inspect.records, "Each live record, too");
+  inspect->add_flag("--log", out.inspect.log, "Each record of the log, too");
+  inspect->add_flag("--records", out.inspect.records, "Each live record, too");
   // Commands that are made later would have the footer, too. In these two people find examples.
-  for (CLI::App* command : {&app, out.reference_command, out.version_command}) {
+  for (CLI::App* command : {&app, reference, version}) {
     command->footer(kFooter);
   }
 }
 
-CliCommand decide(const Parsed& parsed) {
+CliCommand decide(const CLI::App& app, Parsed& parsed) {
   const bool serves = !parsed.run.config_path.empty();
-  const auto asked = [](const CLI::App* command) { return command->parsed(); };
-  const bool other = asked(parsed.check_command) || asked(parsed.status_command) ||
-                     asked(parsed.reference_command) || asked(parsed.version_command) ||
-                     asked(parsed.inspect_command) || asked(parsed.verify_command) ||
-                     asked(parsed.rescue_command) || asked(parsed.rebalance_command) ||
-                     asked(parsed.remove_command) || asked(parsed.import_command) ||
-                     asked(parsed.cut_over_command) || asked(parsed.compare_command) ||
-                     asked(parsed.backup_command) || asked(parsed.restore_command) ||
-                     asked(parsed.export_command);
-  if (other && (serves || !parsed.run.overrides.empty() || parsed.run.empty)) {
+  if (app.get_subcommands().empty()) {
+    return serves ? CliCommand(parsed.run) : usage("no configuration file given");
+  }
+  if (serves || !parsed.run.overrides.empty() || parsed.run.empty) {
     return usage("a configuration, --set and --empty are for serving, not for this command");
   }
-  if (asked(parsed.check_command)) return parsed.check;
-  if (asked(parsed.status_command)) return parsed.status;
-  if (asked(parsed.reference_command)) {
-    if (parsed.metrics) return PrintCommand{metrics_reference().text()};
-    return PrintCommand{parsed.man ? reference_man() : reference_yaml()};
-  }
-  if (asked(parsed.version_command)) return PrintCommand{version_text()};
-  if (asked(parsed.inspect_command)) return parsed.inspect;
-  if (asked(parsed.rescue_command)) return parsed.rescue;
-  if (asked(parsed.rebalance_command) || asked(parsed.remove_command)) return parsed.reshape;
-  if (asked(parsed.import_command)) return parsed.import;
-  if (asked(parsed.cut_over_command)) return parsed.cut_over;
-  if (asked(parsed.compare_command)) return parsed.compare;
-  if (asked(parsed.backup_command)) return parsed.backup;
-  if (asked(parsed.restore_command) || asked(parsed.export_command)) return parsed.restore;
-  if (asked(parsed.verify_command)) {
-    InspectCommand verify = parsed.inspect;
-    verify.quiet = true;
-    return verify;
-  }
-  if (!serves) return usage("no configuration file given");
-  return parsed.run;
+  const std::string& name = app.get_subcommands().front()->get_name();
+  parsed.inspect.quiet = name == "verify";
+  if (name == "check") return parsed.check;
+  if (name == "status") return parsed.status;
+  if (name == "inspect" || name == "verify") return parsed.inspect;
+  if (name == "rescue") return parsed.rescue;
+  if (name == "rebalance" || name == "remove") return parsed.reshape;
+  if (name == "import") return parsed.import;
+  if (name == "cut-over") return parsed.cut_over;
+  if (name == "compare") return parsed.compare;
+  if (name == "backup") return parsed.backup;
+  if (name == "restore" || name == "export") return parsed.restore;
+  if (name == "version") return PrintCommand{version_text()};
+  if (parsed.metrics) return PrintCommand{metrics_reference().text()};
+  return PrintCommand{parsed.man ? reference_man() : reference_yaml()};
 }
 
 // A first word that is neither a command nor a file; empty: it is one, or meant as one.
@@ -337,6 +302,23 @@ std::string unknown_command(const CLI::App& app, std::string_view word) {
   const std::string_view nearest = nearest_word(word, views);
   const std::string hint = nearest.empty() ? "" : "; did you mean '" + std::string(nearest) + "'?";
   return "there is no command or file '" + std::string(word) + "'" + hint;
+}
+
+ExitCode run_tool(const CliCommand& command) {
+  if (const auto* check = std::get_if<CheckCommand>(&command)) return run_check(check->of);
+  if (const auto* inspect = std::get_if<InspectCommand>(&command)) {
+    const bool backup = inspect->quiet && is_backup(inspect->directory);
+    return backup ? verify_backup(inspect->directory) : run_inspect(*inspect);
+  }
+  if (const auto* rescue = std::get_if<RescueCommand>(&command)) return run_rescue(*rescue);
+  if (const auto* reshape = std::get_if<ReshapeCommand>(&command)) return run_reshape(*reshape);
+  if (const auto* import = std::get_if<ImportCommand>(&command)) return run_import(*import);
+  if (const auto* cut = std::get_if<CutOverCommand>(&command)) return run_cut_over(*cut);
+  if (const auto* compare = std::get_if<CompareCommand>(&command)) return run_compare(*compare);
+  if (const auto* backup = std::get_if<BackupCommand>(&command)) return run_backup(*backup);
+  if (const auto* restore = std::get_if<RestoreCommand>(&command)) return run_restore(*restore);
+  std::fputs(std::get<PrintCommand>(command).text.c_str(), stdout);
+  return ExitCode::kOk;
 }
 
 }  // namespace
@@ -358,32 +340,17 @@ CliCommand parse_command_line(int argc, const char* const* argv) {
   } catch (const CLI::Error& error) {
     return usage(error.what());
   }
-  return decide(parsed);
+  return decide(app, parsed);
 }
 
 int run_cli(int argc, const char* const* argv, const std::function<int(const RunCommand&)>& run) {
   const CliCommand command = parse_command_line(argc, argv);
   if (const auto* serve = std::get_if<RunCommand>(&command)) return run(*serve);
-  if (const auto* check = std::get_if<CheckCommand>(&command)) return run_check(check->of);
   if (const auto* status = std::get_if<StatusCommand>(&command)) return run_status(*status);
-  if (const auto* inspect = std::get_if<InspectCommand>(&command)) {
-    const bool backup = inspect->quiet && is_backup(inspect->directory);
-    return backup ? verify_backup(inspect->directory) : run_inspect(*inspect);
-  }
-  if (const auto* rescue = std::get_if<RescueCommand>(&command)) return run_rescue(*rescue);
-  if (const auto* reshape = std::get_if<ReshapeCommand>(&command)) return run_reshape(*reshape);
-  if (const auto* import = std::get_if<ImportCommand>(&command)) return run_import(*import);
-  if (const auto* cut = std::get_if<CutOverCommand>(&command)) return run_cut_over(*cut);
-  if (const auto* compare = std::get_if<CompareCommand>(&command)) return run_compare(*compare);
-  if (const auto* backup = std::get_if<BackupCommand>(&command)) return run_backup(*backup);
-  if (const auto* restore = std::get_if<RestoreCommand>(&command)) return run_restore(*restore);
-  if (const auto* print = std::get_if<PrintCommand>(&command)) {
-    std::fwrite(print->text.data(), 1, print->text.size(), stdout);
-    return static_cast<int>(ExitCode::kOk);
-  }
-  const auto& refuse = std::get<RefuseCommand>(command);
-  std::fprintf(stderr, "holdfast: %s\n", refuse.message.c_str());
-  return refuse.exit_code;
+  const auto* refuse = std::get_if<RefuseCommand>(&command);
+  if (refuse == nullptr) return static_cast<int>(run_tool(command));
+  std::fprintf(stderr, "holdfast: %s\n", refuse->message.c_str());
+  return refuse->exit_code;
 }
 
 }  // namespace holdfast

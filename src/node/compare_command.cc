@@ -1,26 +1,22 @@
-// See compare_command.h.
+// `holdfast compare`: see tools.h.
 //
 // All keys of the other server are compared, and then it is asked for all that are here. Keys that
 // differ are looked at again, a little later: what was written between two answers, or was still on
 // its way, is no difference.
-#include "node/compare_command.h"
 
 #include <poll.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <cstdio>
-#include <functional>
 #include <memory>
 #include <set>
 #include <vector>
 
-#include "base/clock.h"
 #include "base/parse_number.h"
 #include "base/quoted.h"
-#include "node/exit_codes.h"
 #include "node/info_reply.h"
 #include "node/shard_finder.h"
+#include "node/tool_output.h"
+#include "node/tools.h"
 #include "node/value_comparison.h"
 
 namespace holdfast {
@@ -57,20 +53,18 @@ class Comparison {
     constexpr size_t kShown = 20;
     for (size_t i = 0; i < std::min(kShown, different_.size()); ++i) {
       const Different& one = different_[i];
-      std::printf("db%d %s: %s\n", one.db, quoted(one.key, kQuotedBytes).c_str(), one.what.c_str());
+      say("db{} {}: {}", one.db, quoted(one.key, kQuotedBytes), one.what);
     }
-    if (different_.size() > kShown) std::printf("...\n");
+    if (different_.size() > kShown) say("...");
     if (changing_ > 0) {
-      std::printf("%llu keys change too often to be compared: stop who writes them\n",
-                  static_cast<unsigned long long>(changing_));
+      say("{} keys change too often to be compared: stop who writes them", changing_);
     }
     if (full()) {
-      std::printf("%zu keys differ; the others were not looked at\n", different_.size());
+      say("{} keys differ; the others were not looked at", different_.size());
     } else if (different_.empty()) {
-      std::printf("%llu keys are equal\n", static_cast<unsigned long long>(keys_ - changing_));
+      say("{} keys are equal", keys_ - changing_);
     } else {
-      std::printf("%zu of %llu keys differ\n", different_.size(),
-                  static_cast<unsigned long long>(keys_));
+      say("{} of {} keys differ", different_.size(), keys_);
     }
   }
 
@@ -124,7 +118,7 @@ class Comparison {
       if (!found.ok()) return found.status();
       for (const ValueComparison::Difference& one : found.value()) doubts_.push_back(one.key);
       if (first) keys_ += keys.size();
-      tell_progress();
+      if (progress_.due()) ProgressLine::show(fmt::format("{} keys", keys_));
       if (doubts_.size() < kMostDoubts) continue;
       if (const Status settled = settle(); !settled.ok()) return settled;
     } while (cursor != "0" && !full());
@@ -157,18 +151,10 @@ class Comparison {
     return {};
   }
 
-  void tell_progress() {
-    const int64_t now_ns = clock_.mono_ns();
-    if (now_ns - told_ns_ < kNsPerSecond || ::isatty(STDERR_FILENO) == 0) return;
-    told_ns_ = now_ns;
-    std::fprintf(stderr, "\r\x1b[K%llu keys", static_cast<unsigned long long>(keys_));
-  }
-
   RespClient& there_;
   RespClient& here_;
   ValueComparison both_, itself_;
-  RealClock clock_;
-  int64_t told_ns_ = clock_.mono_ns();
+  ProgressLine progress_;
   int db_ = 0;
   uint64_t keys_ = 0, changing_ = 0;
   std::vector<std::string> doubts_;  // keys of this database that differed
@@ -202,7 +188,7 @@ Result<bool> compare(const CompareCommand& command) {
   for (const auto* server : {&here, &there}) server->value()->expect_replies_of(kLargestElement);
   Comparison comparison(*there.value(), *here.value());
   const Status done = comparison.run();
-  if (::isatty(STDERR_FILENO) != 0) std::fprintf(stderr, "\r\x1b[K");
+  ProgressLine::clear();
   if (!done.ok()) return done;
   comparison.print();
   return comparison.equal();
@@ -210,12 +196,11 @@ Result<bool> compare(const CompareCommand& command) {
 
 }  // namespace
 
-int run_compare(const CompareCommand& command) {
+ExitCode run_compare(const CompareCommand& command) {
   const Result<bool> equal = compare(command);
-  if (equal.ok()) return static_cast<int>(equal.value() ? ExitCode::kOk : ExitCode::kUnhealthy);
-  std::fprintf(stderr, "holdfast: %s\n", equal.status().message().c_str());
+  if (equal.ok()) return equal.value() ? ExitCode::kOk : ExitCode::kUnhealthy;
   const bool usage = equal.status().code() == Code::kInvalid;
-  return static_cast<int>(usage ? ExitCode::kUsage : ExitCode::kUnavailable);
+  return fail(usage ? ExitCode::kUsage : ExitCode::kUnavailable, equal.status().message());
 }
 
 }  // namespace holdfast

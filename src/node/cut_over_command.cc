@@ -1,18 +1,21 @@
-// See cut_over_command.h.
-#include "node/cut_over_command.h"
+// `holdfast cut-over`: see tools.h.
+//
+// The Redis's writes are paused until the server has them all. Then the Redis is made to refuse
+// writes, which is tried out, and only then the server takes them: there are never two that do, and
+// nothing is lost.
 
 #include <poll.h>
 
 #include <csignal>
-#include <cstdio>
 #include <memory>
 #include <utility>
 
 #include "base/clock.h"
 #include "base/parse_number.h"
-#include "node/exit_codes.h"
 #include "node/info_reply.h"
 #include "node/shard_finder.h"
+#include "node/tool_output.h"
+#include "node/tools.h"
 
 namespace holdfast {
 namespace {
@@ -32,12 +35,6 @@ Result<std::string> info(RespClient& server, const std::string& section) {
 uint64_t number(std::string_view info, std::string_view name) {
   uint64_t value = 0;
   return parse_number(info_field(info, name), &value) == std::errc() ? value : 0;
-}
-
-// "HOST:PORT"
-std::string master_of(std::string_view info) {
-  return std::string(info_field(info, "master_host")) + ":" +
-         std::string(info_field(info, "master_port"));
 }
 
 Status done(const Result<RespValue>& answer, const std::string& what) {
@@ -123,48 +120,11 @@ class WriteBarrier {
   Setting lag_{redis_, "min-replicas-max-lag"};
 };
 
-struct Servers {
-  std::unique_ptr<RespClient> ours;
-  std::unique_ptr<RespClient> theirs, prober;  // two connections to the Redis
-  std::string where;                           // HOST:PORT of that
-};
-
-Result<Servers> connect(const CutOverCommand& command) {
-  Result<std::unique_ptr<RespClient>> ours = connect_to(at_primary(command.server));
-  if (!ours.ok()) return ours.status();
-  const Result<std::string> told = info(*ours.value(), "replication");
-  if (!told.ok()) return told.status();
-  const std::string& state = told.value();
-  if (info_field(state, "master_sync_left_out").empty()) {  // nor does a backup of a group
-    return Status::unavailable("this server follows nobody: REPLICAOF HOST PORT first");
-  }
-  Servers servers{std::move(ours.value()), nullptr, nullptr, master_of(state)};
-  if (info_field(state, "master_link_status") != "up") {
-    return Status::unavailable("it has no connection to " + servers.where +
-                               ", which it follows, or its copy is not complete: INFO replication "
-                               "and its log tell more");
-  }
-  ServerChoice source = command.source;
-  source.host = info_field(state, "master_host");
-  if (parse_number(info_field(state, "master_port"), &source.port) != std::errc()) {
-    return Status::unavailable("this server does not tell whom it follows");
-  }
-  for (std::unique_ptr<RespClient>* client : {&servers.theirs, &servers.prober}) {
-    Result<std::unique_ptr<RespClient>> connected = connect_to(source);
-    if (!connected.ok()) return connected.status();
-    *client = std::move(connected.value());
-  }
-  return servers;
-}
-
 class CutOver {
  public:
-  CutOver(const Servers& servers, bool accept)
-      : ours_(*servers.ours),
-        theirs_(*servers.theirs),
-        prober_(*servers.prober),
-        where_(servers.where),
-        accept_(accept) {}
+  // `theirs` and `prober`: two connections to the Redis, whose HOST:PORT is `where`.
+  CutOver(RespClient& ours, RespClient& theirs, RespClient& prober, std::string where, bool accept)
+      : ours_(ours), theirs_(theirs), prober_(prober), where_(std::move(where)), accept_(accept) {}
 
   Status run() {
     for (RespClient* client : {&ours_, &theirs_, &prober_}) client->wait_up_to(kAnswersS);
@@ -180,15 +140,15 @@ class CutOver {
     status = pause_writes();
     if (!status.ok()) return status;
     status = hand_over();
-    const auto ms = static_cast<long long>((clock_.mono_ns() - paused_ns) / kNsPerMs);
+    const int64_t ms = (clock_.mono_ns() - paused_ns) / kNsPerMs;
     // Who would write there now, and lose it, has a few seconds to be stopped.
     const bool rests = gave_ && !refuses_.ok();
     if (!rests) (void)theirs_.ask({"CLIENT", "UNPAUSE"});
     if (!status.ok()) return gave_ ? status : with_what_stays(status);
     const Status takes = done(ours_.ask({"COPY", kNoSuchKey, kNoSuchKey + std::string("2")}),
                               "but it refuses writes");
-    std::printf("this server has all%s; they had paused for %lld ms\n",
-                takes.ok() ? ", and takes writes" : "", ms);
+    say("this server has all{}; they had paused for {} ms", takes.ok() ? ", and takes writes" : "",
+        ms);
     tell_of_source();
     return takes;
   }
@@ -296,29 +256,25 @@ class CutOver {
   }
 
   void tell_of_source() {
-    const char* where = where_.c_str();
     if (!refuses_.ok()) {
-      std::printf("%s takes writes again in %d s: stop it, or its clients (%s)\n", where,
-                  kWritesPauseMs / 1000, refuses_.message().c_str());
+      say("{} takes writes again in {} s: stop it, or its clients ({})", where_,
+          kWritesPauseMs / 1000, refuses_.message());
       return;
     }
     const std::string undo = barrier_.undo();
     const Status kept = done(theirs_.ask({"CONFIG", "REWRITE"}), "CONFIG REWRITE");
     if (kept.ok()) {
-      std::printf(
-          "%s refuses writes, also when it is restarted (%s, CONFIG REWRITE take that back)\n",
-          where, undo.c_str());
+      say("{} refuses writes, also when it is restarted ({}, CONFIG REWRITE take that back)",
+          where_, undo);
     } else {
-      std::printf(
-          "%s refuses writes until it is restarted, so keep it stopped then: %s (%s takes "
-          "that back)\n",
-          where, kept.message().c_str(), undo.c_str());
+      say("{} refuses writes until it is restarted, so keep it stopped then: {} ({} takes "
+          "that back)",
+          where_, kept.message(), undo);
     }
-    if (barrier_.scripts_write()) std::printf("but scripts can still write there: stop it\n");
+    if (barrier_.scripts_write()) say("but scripts can still write there: stop it");
     const Result<std::string> state = info(theirs_, "replication");
     if (state.ok() && number(state.value(), "connected_slaves") > 0) {
-      std::printf(
-          "it has replicas, which take writes if a Sentinel or a person makes one master\n");
+      say("it has replicas, which take writes if a Sentinel or a person makes one master");
     }
   }
 
@@ -331,15 +287,38 @@ class CutOver {
   RealClock clock_;
 };
 
+Status cut_over(const CutOverCommand& command) {
+  const auto ours = connect_to(at_primary(command.server));
+  if (!ours.ok()) return ours.status();
+  const Result<std::string> told = info(*ours.value(), "replication");
+  if (!told.ok()) return told.status();
+  const std::string& state = told.value();
+  if (info_field(state, "master_sync_left_out").empty()) {  // nor does a backup of a group
+    return Status::unavailable("this server follows nobody: REPLICAOF HOST PORT first");
+  }
+  ServerChoice source = command.source;
+  source.host = info_field(state, "master_host");
+  const std::string where = source.host + ":" + std::string(info_field(state, "master_port"));
+  if (info_field(state, "master_link_status") != "up") {
+    return Status::unavailable("it has no connection to " + where +
+                               ", which it follows, or its copy is not complete: INFO replication "
+                               "and its log tell more");
+  }
+  if (parse_number(info_field(state, "master_port"), &source.port) != std::errc()) {
+    return Status::unavailable("this server does not tell whom it follows");
+  }
+  const auto theirs = connect_to(source);
+  if (!theirs.ok()) return theirs.status();
+  const auto prober = connect_to(source);
+  if (!prober.ok()) return prober.status();
+  return CutOver(*ours.value(), *theirs.value(), *prober.value(), where, command.accept).run();
+}
+
 }  // namespace
 
-int run_cut_over(const CutOverCommand& command) {
-  const Result<Servers> servers = connect(command);
-  const Status status =
-      servers.ok() ? CutOver(servers.value(), command.accept).run() : servers.status();
-  if (status.ok()) return static_cast<int>(ExitCode::kOk);
-  std::fprintf(stderr, "holdfast: %s\n", status.message().c_str());
-  return static_cast<int>(ExitCode::kUnavailable);
+ExitCode run_cut_over(const CutOverCommand& command) {
+  const Status status = cut_over(command);
+  return status.ok() ? ExitCode::kOk : fail(ExitCode::kUnavailable, status.message());
 }
 
 }  // namespace holdfast

@@ -1,10 +1,6 @@
-// See import_command.h.
-#include "node/import_command.h"
-
-#include <unistd.h>
+// `holdfast import`: see tools.h.
 
 #include <algorithm>
-#include <cstdio>
 #include <filesystem>
 #include <fstream>
 #include <iostream>
@@ -18,8 +14,9 @@
 #include "front/parser.h"
 #include "node/aof_files.h"
 #include "node/bulk_sender.h"
-#include "node/exit_codes.h"
 #include "node/moment.h"
+#include "node/tool_output.h"
+#include "node/tools.h"
 #include "store/entry_text.h"
 #include "store/rdb_file.h"
 #include "store/rdb_key_command.h"
@@ -62,12 +59,15 @@ class Import {
   Status answered(std::string_view key, const RespValue& answer);
   void leave_out(std::string_view why, std::string_view key);
   void tell_progress();
+  double seconds() const {
+    return static_cast<double>(clock_.mono_ns() - begun_ns_) / kNsPerSecond;
+  }
 
   const ImportCommand command_;
   BulkSender sender_;
   mutable RealClock clock_;
   const int64_t begun_ns_ = clock_.mono_ns();
-  int64_t told_ns_ = begun_ns_;
+  ProgressLine progress_;
   std::ifstream opened_;
   std::istream* in_ = &std::cin;
   uint64_t size_ = 0;  // 0: not known
@@ -318,58 +318,45 @@ void Import::leave_out(std::string_view why, std::string_view key) {
 }
 
 void Import::tell_progress() {
-  const int64_t now_ns = clock_.mono_ns();
-  if (now_ns - told_ns_ < kNsPerSecond || ::isatty(STDERR_FILENO) == 0) return;
-  told_ns_ = now_ns;
-  const double seconds = static_cast<double>(now_ns - begun_ns_) / kNsPerSecond;
-  std::fprintf(stderr, "\r%llu keys, %.0f/s", static_cast<unsigned long long>(keys_),
-               static_cast<double>(keys_) / seconds);
+  if (!progress_.due()) return;
+  std::string line =
+      fmt::format("{} keys, {:.0f}/s", keys_, static_cast<double>(keys_) / seconds());
   if (size_ != 0 && read_ != 0) {
     const double part = static_cast<double>(read_) / static_cast<double>(size_);
-    std::fprintf(stderr, ", %.0f %%, %.0f s left ", 100 * part, seconds * (1 - part) / part);
+    line += fmt::format(", {:.0f} %, {:.0f} s left ", 100 * part, seconds() * (1 - part) / part);
   }
+  ProgressLine::show(line);
 }
 
 void Import::print() const {
-  const double seconds = static_cast<double>(clock_.mono_ns() - begun_ns_) / kNsPerSecond;
-  std::printf(command_.check ? "%llu keys can be imported\n" : "imported %llu keys in %.1f s\n",
-              static_cast<unsigned long long>(keys_), seconds);
-  if (libraries_ > 0) {
-    std::printf("libraries of functions: %llu\n", static_cast<unsigned long long>(libraries_));
-  }
-  if (commands_ > 0) {
-    std::printf("%llu commands behind that\n", static_cast<unsigned long long>(commands_));
-  }
-  if (cut_off_ > 0) std::printf("left out %zu bytes at the end: no whole command\n", cut_off_);
-  if (expired_ > 0) {
-    std::printf("%llu had expired\n", static_cast<unsigned long long>(expired_));
-  }
+  if (command_.check) say("{} keys can be imported", keys_);
+  if (!command_.check) say("imported {} keys in {:.1f} s", keys_, seconds());
+  if (libraries_ > 0) say("libraries of functions: {}", libraries_);
+  if (commands_ > 0) say("{} commands behind that", commands_);
+  if (cut_off_ > 0) say("left out {} bytes at the end: no whole command", cut_off_);
+  if (expired_ > 0) say("{} had expired", expired_);
   for (const auto& [why, keys] : left_out_) {
-    std::printf("%llu left out, %s:", static_cast<unsigned long long>(keys.count), why.c_str());
-    for (const std::string& key : keys.some) std::printf(" %s", key.c_str());
-    std::printf(keys.count > keys.some.size() ? " ...\n" : "\n");
+    say("{} left out, {}: {}{}", keys.count, why, fmt::join(keys.some, " "),
+        keys.count > keys.some.size() ? " ..." : "");
   }
 }
 
 }  // namespace
 
-int run_import(const ImportCommand& given) {
+ExitCode run_import(const ImportCommand& given) {
   ImportCommand command = given;
   if (!command.moment.empty() && !parse_moment(command.moment, &command.to_ms)) {
-    std::fprintf(stderr, "holdfast: --to: not a time, as \"2026-12-20 07:30:00\" is: %s\n",
-                 command.moment.c_str());
-    return static_cast<int>(ExitCode::kUsage);
+    return fail(ExitCode::kUsage,
+                "--to: not a time, as \"2026-12-20 07:30:00\" is: " + command.moment);
   }
   Import import(command);
   const Status done = import.run();
-  if (::isatty(STDERR_FILENO) != 0) std::fprintf(stderr, "\r\x1b[K");
+  ProgressLine::clear();
   if (!command.quiet || import.left_something_out()) import.print();
-  if (done.ok()) {
-    return static_cast<int>(import.left_something_out() ? ExitCode::kUnhealthy : ExitCode::kOk);
-  }
-  std::fprintf(stderr, "holdfast: %s: %s\n", command.path.c_str(), done.message().c_str());
+  if (done.ok()) return import.left_something_out() ? ExitCode::kUnhealthy : ExitCode::kOk;
   const bool of_file = done.code() == Code::kCorrupt || done.code() == Code::kInvalid;
-  return static_cast<int>(of_file ? ExitCode::kDataError : ExitCode::kUnavailable);
+  return fail(of_file ? ExitCode::kDataError : ExitCode::kUnavailable,
+              command.path + ": " + done.message());
 }
 
 }  // namespace holdfast

@@ -1,27 +1,21 @@
-// See reshape_command.h.
-#include "node/reshape_command.h"
+// `holdfast rebalance` and `holdfast remove`: see tools.h.
 
 #include <poll.h>
 
 #include <algorithm>
-#include <cstdio>
 #include <utility>
 #include <vector>
 
 #include "node/cluster_status.h"
-#include "node/exit_codes.h"
 #include "node/resp_client.h"
+#include "node/tool_output.h"
+#include "node/tools.h"
 
 namespace holdfast {
 namespace {
 
 constexpr int kLookAgainMs = 200;
 constexpr int kStillLooks = 150;  // that find all as before: it does not go on
-
-int give_up(ExitCode code, const std::string& why) {
-  std::fprintf(stderr, "holdfast: %s\n", why.c_str());
-  return static_cast<int>(code);
-}
 
 std::string line_of(const RespValue& work) {
   const auto shard = [&work](const char* field) {
@@ -87,9 +81,9 @@ void add_uneven(const Shares& shares, std::vector<std::string>* lines) {
   }
   for (const Share& share : shares.nodes) {
     if (share.copies + 2 > copies && share.leads + 2 > leads) continue;
-    lines->push_back("node " + std::to_string(share.node) + " has " + std::to_string(share.copies) +
-                     " copies and leads " + std::to_string(share.leads) + " shards, others up to " +
-                     std::to_string(copies) + " and " + std::to_string(leads));
+    lines->push_back(
+        fmt::format("node {} has {} copies and leads {} shards, others up to {} and {}", share.node,
+                    share.copies, share.leads, copies, leads));
   }
 }
 
@@ -146,17 +140,16 @@ std::vector<std::string> left(RespClient& leader, const ReshapeCommand& command,
   for (const RespValue& node : nodes.ok() ? nodes.value().elements : std::vector<RespValue>()) {
     const int64_t copies = node.field("copies").number;
     if (node.field("node").number != command.node || copies == 0) continue;
-    lines.push_back("node " + std::to_string(command.node) + " has " + std::to_string(copies) +
-                    " copies");
+    lines.push_back(fmt::format("node {} has {} copies", command.node, copies));
   }
   return lines;
 }
 
 }  // namespace
 
-int run_reshape(const ReshapeCommand& command) {
+ExitCode run_reshape(const ReshapeCommand& command) {
   const auto leader = connect_to_leader(command.server);
-  if (!leader.ok()) return give_up(ExitCode::kUnavailable, leader.status().message());
+  if (!leader.ok()) return fail(ExitCode::kUnavailable, leader.status().message());
   RespClient& coordinator = *leader.value();
   if (!command.plan) {
     const Status ordered =
@@ -164,7 +157,7 @@ int run_reshape(const ReshapeCommand& command) {
                           : order(coordinator, {"NODE", "LEAVE", std::to_string(command.node)});
     if (!ordered.ok()) {
       const bool refused = ordered.code() == Code::kInvalid;
-      return give_up(refused ? ExitCode::kUsage : ExitCode::kUnavailable, ordered.message());
+      return fail(refused ? ExitCode::kUsage : ExitCode::kUnavailable, ordered.message());
     }
   }
   bool uneven = false;
@@ -175,12 +168,12 @@ int run_reshape(const ReshapeCommand& command) {
     before = std::exchange(lines, left(coordinator, command, &uneven));
     still = lines == before ? still + 1 : 0;
   }
-  for (const std::string& line : lines) std::printf("%s\n", line.c_str());
+  for (const std::string& line : lines) say("{}", line);
   const bool as_even_as_can_be = uneven && still == kStillLooks;
-  if (as_even_as_can_be) std::printf("the coordinators have nothing more to move\n");
-  if (lines.empty()) std::printf("done\n");
+  if (as_even_as_can_be) say("the coordinators have nothing more to move");
+  if (lines.empty()) say("done");
   const bool done = lines.empty() || as_even_as_can_be;
-  return static_cast<int>(done ? ExitCode::kOk : ExitCode::kUnhealthy);
+  return done ? ExitCode::kOk : ExitCode::kUnhealthy;
 }
 
 }  // namespace holdfast

@@ -9,7 +9,6 @@
 
 #include "base/version.h"
 #include "gateway/gateway_info.h"
-#include "node/check_command.h"
 #include "node/cluster_status.h"
 #include "node/config.h"
 #include "node/exit_codes.h"
