@@ -28,8 +28,6 @@ class LibeventConn final : public Conn {
   // Connects: start() must follow, or the call of when_found().
   LibeventConn(LibeventReactor& reactor, Address peer);
   ~LibeventConn() override;
-  LibeventConn(const LibeventConn&) = delete;
-  LibeventConn& operator=(const LibeventConn&) = delete;
 
   // To the first of them that accepts. Not ok when none can even be tried.
   Status start(std::vector<SocketAddress> candidates);

@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/libevent_conn.h"
+#include "base/lifetime.h"
 #include "base/log.h"
 #include "base/socket_address.h"
 
@@ -57,7 +58,6 @@ class LibeventListener final : public Listener {
   }
 
   ~LibeventListener() override {
-    if (destroyed_ != nullptr) *destroyed_ = true;
     reactor_.cancel(pause_);
     event_free(event_);
     if (address_.is_unix()) remove_socket_file();
@@ -69,10 +69,9 @@ class LibeventListener final : public Listener {
  private:
   void accept_some() {
     reactor_.note_event();
-    bool destroyed = false;
-    destroyed_ = &destroyed;
+    const auto alive = lifetime_.alive();
     const auto on_accept = on_accept_;  // a callback that destroys the listener keeps running
-    for (int i = 0; i < kAcceptsPerTurn; ++i) {
+    for (int i = 0; i < kAcceptsPerTurn && *alive; ++i) {
       SocketAddress from;
       from.size = sizeof from.storage;
       const int fd = ::accept4(fd_.get(), from.raw(), &from.size, SOCK_NONBLOCK | SOCK_CLOEXEC);
@@ -84,9 +83,7 @@ class LibeventListener final : public Listener {
       Address peer = address_.is_unix() ? address_ : to_address(from);
       Address local = address_.is_unix() ? address_ : local_address(fd);
       (*on_accept)(std::make_unique<LibeventConn>(reactor_, fd, std::move(peer), std::move(local)));
-      if (destroyed) return;
     }
-    destroyed_ = nullptr;
   }
 
   // After a failed accept: whether to try the next client at once.
@@ -121,8 +118,8 @@ class LibeventListener final : public Listener {
   event* event_ = nullptr;
   TimerId pause_ = 0;
   bool short_of_resources_ = false;
-  bool* destroyed_ = nullptr;  // set while accepting
-  struct stat bound_ {};       // the unix socket file as we made it
+  struct stat bound_ {};  // the unix socket file as we made it
+  Lifetime lifetime_;
 };
 
 Status in_use(const Address& address) {

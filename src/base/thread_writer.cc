@@ -6,13 +6,9 @@
 namespace holdfast {
 
 ThreadWriter::ThreadWriter(Reactor& reactor, std::unique_ptr<File> file)
-    : reactor_(reactor),
-      file_(std::move(file)),
-      self_(std::make_shared<ThreadWriter*>(this)),
-      thread_([this] { work(); }) {}
+    : reactor_(reactor), file_(std::move(file)), thread_([this] { work(); }) {}
 
 ThreadWriter::~ThreadWriter() {
-  *self_ = nullptr;
   {
     std::lock_guard lock(mutex_);
     ending_ = true;
@@ -73,10 +69,7 @@ void ThreadWriter::work() {
     const bool post = completed_.empty();
     completed_.push_back({std::move(transfer), std::move(status)});
     changed_.notify_all();
-    if (!post) continue;
-    reactor_.post([self = self_] {
-      if (*self != nullptr) (*self)->run_completed();
-    });
+    if (post) reactor_.post(lifetime_.guard([this] { run_completed(); }));
   }
 }
 

@@ -13,6 +13,7 @@
 
 #include "base/block_writer.h"
 #include "base/disk.h"
+#include "base/lifetime.h"
 #include "base/reactor.h"
 
 namespace holdfast {
@@ -22,8 +23,6 @@ class ThreadWriter final : public BlockWriter {
   // `file` was opened direct and write_through. `reactor` outlives the writer.
   ThreadWriter(Reactor& reactor, std::unique_ptr<File> file);
   ~ThreadWriter() override;
-  ThreadWriter(const ThreadWriter&) = delete;
-  ThreadWriter& operator=(const ThreadWriter&) = delete;
 
   void write(uint64_t offset, AlignedBuffer data, Done done) override;
   void read(uint64_t offset, size_t size, ReadDone done) override;
@@ -47,8 +46,7 @@ class ThreadWriter final : public BlockWriter {
 
   Reactor& reactor_;
   std::unique_ptr<File> file_;
-  // Tells tasks still posted when the writer is gone that it is.
-  std::shared_ptr<ThreadWriter*> self_;
+  Lifetime lifetime_;
 
   std::mutex mutex_;
   std::condition_variable changed_;

@@ -33,13 +33,11 @@ TlsConn::TlsConn(TlsShared& shared, std::unique_ptr<Conn> inner, TlsTerms terms)
     : shared_(shared),
       inner_(std::move(inner)),
       terms_(std::move(terms)),
-      state_(terms_.dialled ? State::kConnecting : State::kSilent),
-      self_(std::make_shared<TlsConn*>(this)) {
+      state_(terms_.dialled ? State::kConnecting : State::kSilent) {
   inner_->set_handler(this);
 }
 
 TlsConn::~TlsConn() {
-  *self_ = nullptr;
   shared_.reactor.cancel(timer_);
   if (state_ != State::kOpen || !output_.empty()) return;
   SSL_shutdown(ssl_.get());  // says that this is the end, and no accident
@@ -114,7 +112,7 @@ void TlsConn::send() {
   }
   output_ = output_broken_ ? std::string() : from.substr(sent);
   sealed.clear();
-  if (!output_.empty()) post(&TlsConn::wait_for_room);
+  if (!output_.empty()) shared_.reactor.post(lifetime_.guard([this] { wait_for_room(); }));
 }
 
 // --- the handshake ---
@@ -176,13 +174,12 @@ void TlsConn::shake() {
 void TlsConn::wait_for_turn() {
   if (std::exchange(waits_for_turn_, true)) return;
   inner_->want_read(false);
-  const auto resume = [self = self_] {
-    if (*self == nullptr) return;
-    (*self)->waits_for_turn_ = false;
-    (*self)->inner_->want_read((*self)->want_read_);
-    (*self)->call();
+  const auto resume = [this] {
+    waits_for_turn_ = false;
+    inner_->want_read(want_read_);
+    call();
   };
-  shared_.turns.wait(resume, terms_.is_node);
+  shared_.turns.wait(lifetime_.guard(resume), terms_.is_node);
 }
 
 // The node is dialled again, in plain text: it has not gone over yet.
@@ -284,18 +281,11 @@ void TlsConn::call() {
 }
 
 void TlsConn::call_soon() {
-  if (!std::exchange(call_posted_, true)) post(&TlsConn::call_posted);
-}
-
-void TlsConn::call_posted() {
-  call_posted_ = false;
-  call();
-}
-
-void TlsConn::post(void (TlsConn::*task)()) {
-  shared_.reactor.post([self = self_, task] {
-    if (*self != nullptr) ((*self)->*task)();
-  });
+  if (std::exchange(call_posted_, true)) return;
+  shared_.reactor.post(lifetime_.guard([this] {
+    call_posted_ = false;
+    call();
+  }));
 }
 
 // --- writing ---

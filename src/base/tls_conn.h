@@ -22,6 +22,7 @@
 #include <string_view>
 
 #include "base/handshake_turns.h"
+#include "base/lifetime.h"
 #include "base/net.h"
 #include "base/reactor.h"
 #include "base/seldom.h"
@@ -53,8 +54,6 @@ class TlsConn final : public Conn, public ConnHandler {
  public:
   TlsConn(TlsShared& shared, std::unique_ptr<Conn> inner, TlsTerms terms);
   ~TlsConn() override;
-  TlsConn(const TlsConn&) = delete;
-  TlsConn& operator=(const TlsConn&) = delete;
 
   void set_handler(ConnHandler* handler) override { handler_ = handler; }
   IoResult read(char* out, size_t capacity) override;
@@ -94,8 +93,6 @@ class TlsConn final : public Conn, public ConnHandler {
   bool may_say(const std::string& what);
   void call();       // who waits for something to read
   void call_soon();  // in a later turn
-  void call_posted();
-  void post(void (TlsConn::*task)());
   void wait_for_room();
 
   // --- with sealing_ held ---
@@ -130,7 +127,7 @@ class TlsConn final : public Conn, public ConnHandler {
   char first_byte_ = 0;  // of what came from who was dialled
   bool output_broken_ = false;
 
-  const std::shared_ptr<TlsConn*> self_;  // for posted tasks; null: gone
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast
