@@ -3,57 +3,27 @@
 
 #include <fmt/format.h>
 
-#include <cstddef>
+#include <algorithm>
 
 #include "base/plain_text.h"
 
 namespace holdfast {
-namespace {
-
-// Escapes that text and JSON share; false when `c` needs none.
-bool append_escape(std::string& out, char c, std::string_view control_format) {
-  switch (c) {
-    case '"':
-      out += "\\\"";
-      return true;
-    case '\\':
-      out += "\\\\";
-      return true;
-    case '\n':
-      out += "\\n";
-      return true;
-    case '\r':
-      out += "\\r";
-      return true;
-    case '\t':
-      out += "\\t";
-      return true;
-    default:
-      break;
-  }
-  const auto code = static_cast<unsigned char>(c);
-  if (code >= 0x20 && code != 0x7f) return false;
-  out += fmt::format(fmt::runtime(control_format), code);
-  return true;
-}
-
-}  // namespace
 
 void append_escaped(std::string& out, std::string_view text, bool json) {
+  constexpr std::string_view kSpecial = "\"\\\n\r\t", kLetters = "\"\\nrt";
   while (!text.empty()) {
-    if (append_escape(out, text[0], json ? "\\u{:04x}" : "\\x{:02x}")) {
-      text.remove_prefix(1);
-      continue;
-    }
+    const auto code = static_cast<unsigned char>(text[0]);
     const size_t length = utf8_length(text);
-    if (length == 0) {
-      const auto code = static_cast<unsigned char>(text[0]);
-      out += json ? "\\ufffd" : fmt::format("\\x{:02x}", code);
-      text.remove_prefix(1);
-      continue;
+    if (const size_t special = kSpecial.find(text[0]); special != std::string_view::npos) {
+      out.append({'\\', kLetters[special]});
+    } else if (length > 0 && code >= 0x20 && code != 0x7f) {
+      out += text.substr(0, length);
+    } else if (json) {
+      out += length == 0 ? "\\ufffd" : fmt::format("\\u{:04x}", code);
+    } else {
+      out += fmt::format("\\x{:02x}", code);
     }
-    out += text.substr(0, length);
-    text.remove_prefix(length);
+    text.remove_prefix(std::max<size_t>(length, 1));
   }
 }
 

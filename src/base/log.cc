@@ -8,13 +8,13 @@
 // (sd-daemon(3)). $JOURNAL_STREAM names the file that goes there, which standard error may not be.
 #include "base/log.h"
 
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <spdlog/logger.h>
 #include <spdlog/pattern_formatter.h>
 #include <spdlog/sinks/basic_file_sink.h>
 #include <spdlog/sinks/stdout_sinks.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -85,12 +85,8 @@ Status open_log(const std::string& file) {
 
 std::string timestamp() {
   const int64_t wall_ms = RealClock().wall_ms();
-  const time_t seconds = wall_ms / 1000;
-  tm utc{};
-  gmtime_r(&seconds, &utc);
-  return fmt::format("{:04}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z", utc.tm_year + 1900,
-                     utc.tm_mon + 1, utc.tm_mday, utc.tm_hour, utc.tm_min, utc.tm_sec,
-                     wall_ms % 1000);
+  const std::tm utc = fmt::gmtime(static_cast<std::time_t>(wall_ms / 1000));
+  return fmt::format("{:%Y-%m-%dT%H:%M:%S}.{:03}Z", utc, wall_ms % 1000);
 }
 
 // JSON has no NaN and no infinity.

@@ -4,7 +4,8 @@
 #include <arpa/inet.h>
 
 #include <algorithm>
-#include <charconv>
+
+#include "base/parse_number.h"
 
 namespace holdfast {
 
@@ -36,10 +37,8 @@ Result<Address> Address::parse(std::string_view text) {
   const size_t colon = std::min(text.rfind(':'), text.size());
   std::string host(without_brackets(text.substr(0, colon)));
   const std::string_view digits = text.substr(std::min(colon + 1, text.size()));
-  const char* end = digits.data() + digits.size();
   uint16_t port = 0;
-  const auto [at, error] = std::from_chars(digits.data(), end, port);
-  const bool numbered = !digits.empty() && error == std::errc() && at == end;
+  const bool numbered = parse_number(digits, &port) == std::errc();
   // What is left of an IPv6 address without a port is none.
   const bool is_host = host.find(':') == std::string::npos || is_ipv6(host);
   if (host.empty() || !numbered || !is_host) {

@@ -1,6 +1,8 @@
 // See notify_class.h.
 #include "base/notify_class.h"
 
+#include <algorithm>
+
 namespace holdfast {
 namespace {
 
@@ -9,57 +11,41 @@ struct Letter {
   NotifyClass event;
 };
 
-// What A stands for, in the order in which it is printed.
-constexpr Letter kInAll[] = {
-    {'g', NotifyClass::kGeneric}, {'$', NotifyClass::kString},  {'l', NotifyClass::kList},
-    {'s', NotifyClass::kSet},     {'h', NotifyClass::kHash},    {'z', NotifyClass::kZset},
-    {'x', NotifyClass::kExpired}, {'e', NotifyClass::kEvicted}, {'t', NotifyClass::kStream},
-    {'d', NotifyClass::kModule},
-};
-constexpr Letter kBeside[] = {
-    {'n', NotifyClass::kNew},
-    {'K', NotifyClass::kKeyspace},
-    {'E', NotifyClass::kKeyevent},
-    {'m', NotifyClass::kKeyMiss},
+// In the order in which they are printed.
+constexpr Letter kLetters[] = {
+    {'g', NotifyClass::kGeneric},  {'$', NotifyClass::kString},  {'l', NotifyClass::kList},
+    {'s', NotifyClass::kSet},      {'h', NotifyClass::kHash},    {'z', NotifyClass::kZset},
+    {'x', NotifyClass::kExpired},  {'e', NotifyClass::kEvicted}, {'t', NotifyClass::kStream},
+    {'d', NotifyClass::kModule},   {'n', NotifyClass::kNew},     {'K', NotifyClass::kKeyspace},
+    {'E', NotifyClass::kKeyevent}, {'m', NotifyClass::kKeyMiss},
 };
 
-constexpr NotifyMask all() {
+// What A stands for: the letters before n.
+constexpr NotifyMask kAllClasses = [] {
   NotifyMask mask = 0;
-  for (const Letter& each : kInAll) mask |= mask_of(each.event);
+  for (const Letter* each = kLetters; each->letter != 'n'; ++each) mask |= mask_of(each->event);
   return mask;
-}
-
-NotifyMask mask_of_letter(char letter) {
-  if (letter == 'A') return all();
-  for (const Letter& each : kInAll) {
-    if (each.letter == letter) return mask_of(each.event);
-  }
-  for (const Letter& each : kBeside) {
-    if (each.letter == letter) return mask_of(each.event);
-  }
-  return 0;
-}
+}();
 
 }  // namespace
 
 std::optional<NotifyMask> parse_notify_classes(std::string_view letters) {
   NotifyMask mask = 0;
   for (const char letter : letters) {
-    const NotifyMask one = mask_of_letter(letter);
-    if (one == 0) return std::nullopt;
-    mask |= one;
+    const Letter* found = std::ranges::find(kLetters, letter, &Letter::letter);
+    if (found == std::end(kLetters) && letter != 'A') return std::nullopt;
+    mask |= letter == 'A' ? kAllClasses : mask_of(found->event);
   }
   return mask;
 }
 
 std::string notify_class_letters(NotifyMask mask) {
   std::string letters;
-  const bool whole = (mask & all()) == all();
-  if (whole) letters.push_back('A');
-  for (const Letter& each : kInAll) {
-    if (!whole && (mask & mask_of(each.event)) != 0) letters.push_back(each.letter);
+  if ((mask & kAllClasses) == kAllClasses) {
+    letters.push_back('A');
+    mask ^= kAllClasses;
   }
-  for (const Letter& each : kBeside) {
+  for (const Letter& each : kLetters) {
     if ((mask & mask_of(each.event)) != 0) letters.push_back(each.letter);
   }
   return letters;

@@ -6,6 +6,7 @@
 #include <fstream>
 #include <iterator>
 
+#include "base/plain_text.h"
 #include "front/parser.h"
 
 namespace holdfast {
@@ -39,9 +40,7 @@ Result<fs::path> find_manifest(const fs::path& directory) {
 
 Result<std::vector<std::string>> read_manifest(std::string_view text) {
   std::vector<std::string> base, increments;
-  for (size_t begin = 0, end = 0; begin < text.size(); begin = end + 1) {
-    end = std::min(text.find('\n', begin), text.size());
-    std::string_view line = text.substr(begin, end - begin);
+  for (std::string_view line : lines_of(text)) {
     if (line.ends_with('\r')) line.remove_suffix(1);
     if (line.empty() || line.starts_with('#')) continue;
     std::vector<std::string_view> words;

@@ -1,10 +1,10 @@
 // See backup_files.h.
 #include "node/backup_files.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
-#include <cinttypes>
-#include <cstdio>
 #include <filesystem>
 #include <functional>
 #include <optional>
@@ -25,16 +25,11 @@ namespace {
 constexpr std::string_view kManifestText =
     "file appendonly.aof.1.base.rdb seq 1 type b\n"
     "file appendonly.aof.1.incr.aof seq 1 type i\n";
-constexpr std::string_view kPoints = "/points", kShards = "/shards";
-
-std::span<const char> bytes_of(std::string_view text) { return {text.data(), text.size()}; }
+constexpr const char* kShards = "/shards";
 
 std::string point_line(const BackupPoint& point) {
-  std::array<char, 160> line;
-  const int size =
-      std::snprintf(line.data(), line.size(), "%" PRIu64 " %016" PRIx64 " %s %" PRId64 "\n",
-                    point.bytes, point.crc, position_text(point.at).c_str(), point.clock_ms);
-  return {line.data(), static_cast<size_t>(size)};
+  return fmt::format("{} {:016x} {} {}\n", point.bytes, point.crc, position_text(point.at),
+                     point.clock_ms);
 }
 
 // The last line may be torn; what follows a damaged one is of no use.
@@ -136,19 +131,11 @@ Status verify_manifest(Disk& disk, const BackupPart& part) {
              : Status::corrupt(part.manifest() + " does not name the files of a backup");
 }
 
-}  // namespace
-
-// --- reading ---
-
-namespace {
-
 // The part in that directory. None: it is not whole, or is being removed.
 Result<std::optional<BackupPart>> read_part(Disk& disk, ShardId shard,
                                             const std::string& directory) {
-  BackupPart part;
-  part.shard = shard;
-  part.directory = directory;
-  const std::string points = directory + std::string(kPoints);
+  BackupPart part{.shard = shard, .directory = directory};
+  const std::string points = part.points_file();
   for (const std::string& file : {part.manifest(), points, part.copy(), part.log()}) {
     if (!disk.exists(file)) return std::optional<BackupPart>();
   }
@@ -168,10 +155,12 @@ Result<std::optional<BackupPart>> read_part(Disk& disk, ShardId shard,
 
 }  // namespace
 
+// --- reading ---
+
 Result<FoundBackup> find_backup(Disk& disk, const std::string& directory) {
   FoundBackup found;
-  if (disk.exists(directory + std::string(kShards))) {
-    const Result<std::string> text = disk.read_file(directory + std::string(kShards));
+  if (disk.exists(directory + kShards)) {
+    const Result<std::string> text = disk.read_file(directory + kShards);
     if (!text.ok()) return text.status();
     found.shards = read_shards(text.value());
   }
@@ -196,11 +185,9 @@ Status save_shards(Disk& disk, const std::string& directory,
                    const std::vector<BackupShards>& shards) {
   std::string text;
   for (const BackupShards& line : shards) {
-    text += std::to_string(line.since_ms);
-    for (const ShardId shard : line.shards) text += " " + std::to_string(shard);
-    text += "\n";
+    text += fmt::format("{} {}\n", line.since_ms, fmt::join(line.shards, " "));
   }
-  return disk.replace_file(directory + std::string(kShards), bytes_of(text));
+  return disk.replace_file(directory + kShards, text);
 }
 
 void remove_unfinished(Disk& disk, const std::string& directory) {
@@ -208,8 +195,7 @@ void remove_unfinished(Disk& disk, const std::string& directory) {
   for (const std::string& shard : list_in(disk, directory)) {
     if (!shard.starts_with(of_a_shard)) continue;
     for (const std::string& each : list_in(disk, shard)) {
-      BackupPart part;
-      part.directory = each;
+      const BackupPart part{.directory = each};
       if (!disk.exists(part.manifest())) remove_part(disk, part);
     }
   }
@@ -217,8 +203,7 @@ void remove_unfinished(Disk& disk, const std::string& directory) {
 
 // The manifest first: what is left is no part any more.
 void remove_part(Disk& disk, const BackupPart& part) {
-  for (const std::string& file :
-       {part.manifest(), part.directory + std::string(kPoints), part.log(), part.copy()}) {
+  for (const std::string& file : {part.manifest(), part.points_file(), part.log(), part.copy()}) {
     (void)disk.remove(file);
   }
   (void)disk.remove(part.directory);
@@ -266,11 +251,8 @@ Status verify_part(Disk& disk, const BackupPart& part) {
   const BackupPoint* wrong = nullptr;
   const auto compare = [&](uint64_t done, uint64_t crc) {
     while (wrong == nullptr && next != part.points.end() && next->bytes == done) {
-      if (next->crc != crc) {
-        wrong = &*next;
-      } else {
-        ++next;
-      }
+      if (next->crc != crc) wrong = &*next;
+      ++next;
     }
     return wrong != nullptr || next == part.points.end() ? done : next->bytes;
   };
@@ -285,12 +267,10 @@ Status verify_part(Disk& disk, const BackupPart& part) {
 // --- writing ---
 
 Status BackupWriter::open(const std::string& directory) {
-  directory_ = directory;
+  names_.directory = directory;
   if (const Status made = disk_.make_directory(directory); !made.ok()) return made;
-  BackupPart names;
-  names.directory = directory;
-  for (auto& [path, file] : {std::pair{names.copy(), &copy_}, std::pair{names.log(), &log_},
-                             std::pair{directory + std::string(kPoints), &points_}}) {
+  for (auto& [path, file] : {std::pair{names_.copy(), &copy_}, std::pair{names_.log(), &log_},
+                             std::pair{names_.points_file(), &points_}}) {
     auto opened = disk_.open(path, {.create = true});
     if (!opened.ok()) return opened.status();
     *file = std::move(opened.value());
@@ -324,7 +304,7 @@ Status BackupWriter::go_on(const BackupPart& part) {
 }
 
 Status BackupWriter::add_copy(std::string_view bytes) {
-  const Status written = copy_->write_at(copied_, bytes_of(bytes));
+  const Status written = copy_->write_at(copied_, bytes);
   copied_ += bytes.size();
   return written;
 }
@@ -379,7 +359,7 @@ Status BackupWriter::write_entries() {
   constexpr size_t kKept = 4 << 20;  // of the room that a large value took
   if (ended_size_ == 0) return {};
   const std::string_view entries = std::string_view(pending_).substr(0, ended_size_);
-  if (const Status written = log_->write_at(logged_, bytes_of(entries)); !written.ok()) {
+  if (const Status written = log_->write_at(logged_, entries); !written.ok()) {
     return written;
   }
   crc_ = crc64(entries, crc_);
@@ -395,7 +375,7 @@ Status BackupWriter::sync() {
   if (!whole() || (has_manifest_ && !has_news())) return {};
   Status synced = log_->sync();
   const std::string line = point_line({logged_, crc_, written_.at, written_.clock_ms});
-  if (synced.ok()) synced = points_->write_at(points_end_, bytes_of(line));
+  if (synced.ok()) synced = points_->write_at(points_end_, line);
   points_end_ += line.size();
   noted_ = logged_;
   if (!synced.ok() || has_manifest_) return synced;
@@ -403,9 +383,7 @@ Status BackupWriter::sync() {
   synced = copy_->sync();
   if (synced.ok()) synced = points_->sync();
   if (!synced.ok()) return synced;
-  BackupPart names;
-  names.directory = directory_;
-  return disk_.replace_file(names.manifest(), bytes_of(kManifestText));
+  return disk_.replace_file(names_.manifest(), kManifestText);
 }
 
 Status BackupWriter::finish() {

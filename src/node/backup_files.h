@@ -39,11 +39,12 @@ struct BackupPoint {
 struct BackupPart {
   ShardId shard = 0;
   std::string directory;
-  std::vector<BackupPoint> points;  // at least one
+  std::vector<BackupPoint> points = {};  // at least one
 
   std::string manifest() const { return directory + "/appendonly.aof.manifest"; }
   std::string copy() const { return directory + "/appendonly.aof.1.base.rdb"; }
   std::string log() const { return directory + "/appendonly.aof.1.incr.aof"; }
+  std::string points_file() const { return directory + "/points"; }
 };
 
 struct BackupShards {
@@ -112,7 +113,7 @@ class BackupWriter {
   Status write_entries();
 
   Disk& disk_;
-  std::string directory_;
+  BackupPart names_;  // of the files; without points
   std::unique_ptr<File> copy_, log_, points_;
   uint64_t copied_ = 0, logged_ = 0, points_end_ = 0, crc_ = 0;
   std::string pending_;    // what came behind the last whole entry

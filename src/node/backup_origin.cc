@@ -1,8 +1,9 @@
 // See backup_origin.h.
 #include "node/backup_origin.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
-#include <deque>
 #include <set>
 #include <string_view>
 
@@ -20,19 +21,7 @@ Result<std::string> read_if_there(Disk& disk, const std::string& path) {
   return disk.exists(path) ? disk.read_file(path) : std::string();
 }
 
-std::string feed_line(const RespValue& feed) {
-  std::string line = "feed " + std::to_string(feed.field("db").number) + " ";
-  append_quoted(feed.field("name").text, &line);
-  append_quoted(feed.field("match").text, &(line += " "));
-  return line + " " + std::to_string(feed.field("maxlen").number) + " " +
-         std::to_string(feed.field("values").number);
-}
-
-std::string device_line(std::string_view kind, const std::string& name) {
-  std::string line(kind);
-  append_quoted(name, &line);
-  return line;
-}
+std::string in_quotes(const RespValue& name) { return quoted(name.text, SIZE_MAX); }
 
 bool is_forbidden(const RespValue& answer) { return answer.text.starts_with("NOPERM"); }
 
@@ -43,10 +32,14 @@ Status ask_besides(RespClient& client, std::set<std::string>* lines, bool* told)
   const Result<RespValue> volumes = logs.ok() ? client.ask({"VOLUME", "LIST"}) : logs;
   if (!volumes.ok()) return volumes.status();
   for (const auto& answer : {feeds, logs, volumes}) *told &= !is_forbidden(answer.value());
-  for (const RespValue& feed : feeds.value().elements) lines->insert(feed_line(feed));
-  for (const RespValue& log : logs.value().elements) lines->insert(device_line("wal ", log.text));
+  for (const RespValue& feed : feeds.value().elements) {
+    lines->insert(fmt::format("feed {} {} {} {} {}", feed.field("db").number,
+                              in_quotes(feed.field("name")), in_quotes(feed.field("match")),
+                              feed.field("maxlen").number, feed.field("values").number));
+  }
+  for (const RespValue& log : logs.value().elements) lines->insert("wal " + in_quotes(log));
   for (const RespValue& volume : volumes.value().elements) {
-    lines->insert(device_line("volume ", volume.field("name").text));
+    lines->insert("volume " + in_quotes(volume.field("name")));
   }
   return {};
 }
@@ -71,9 +64,7 @@ Status note_server(Disk& disk, const std::string& directory, const BackupOrigin&
   const std::string path = directory + std::string(kServerFile);
   const Result<std::string> text = read_if_there(disk, path);
   if (!text.ok()) return text.status();
-  std::string line = origin.address;
-  for (const std::string& store : origin.stores) line += " " + store;
-  line += "\n";
+  const std::string line = fmt::format("{} {}\n", origin.address, fmt::join(origin.stores, " "));
   return line == text.value() ? Status() : disk.replace_file(path, line);
 }
 
@@ -86,9 +77,7 @@ Status note_besides(Disk& disk, const std::string& directory, const BackupOrigin
   if (noted && newest_lines(text.value(), INT64_MAX) == origin.besides) return {};
   std::string lines = text.value();
   if (origin.besides.empty()) lines += std::to_string(now_ms) + "\n";
-  for (const std::string& each : origin.besides) {
-    lines += std::to_string(now_ms) + " " + each + "\n";
-  }
+  for (const std::string& each : origin.besides) lines += fmt::format("{} {}\n", now_ms, each);
   return disk.replace_file(path, lines);
 }
 
@@ -130,14 +119,11 @@ Status check_origin(Disk& disk, const std::string& directory, const BackupOrigin
   const bool known = words.empty() || std::ranges::any_of(origin.stores, [&](const auto& store) {
                        return std::find(words.begin() + 1, words.end(), store) != words.end();
                      });
-  if (!known) {
-    return Status::invalid(directory + " has the backup of " + std::string(words[0]) + ", and " +
-                           origin.address +
-                           " is another server: name another directory. If it has taken the "
-                           "place of that one, remove " +
-                           path + " first");
-  }
-  return {};
+  if (known) return {};
+  return Status::invalid(
+      fmt::format("{} has the backup of {}, and {} is another server: name another directory. If "
+                  "it has taken the place of that one, remove {} first",
+                  directory, words[0], origin.address, path));
 }
 
 Status note_origin(Disk& disk, const std::string& directory, const BackupOrigin& origin,

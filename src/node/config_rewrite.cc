@@ -99,6 +99,7 @@ bool says(const std::string& text, const OptionSpec& option, const Options& curr
 // --- redis.conf ---
 
 // The text with these lines for all that begin with one of `names`, in the place of the first.
+// Empty names are ignored.
 std::string with_directives(std::string_view text, const std::vector<std::string_view>& names,
                             const std::vector<std::string>& lines) {
   std::string out;
@@ -110,8 +111,9 @@ std::string with_directives(std::string_view text, const std::vector<std::string
   for (const std::string_view line : lines_of(text)) {
     const std::string_view start = trimmed(line);
     const std::string_view name = start.substr(0, start.find_first_of(" \t"));
-    const bool is_one = std::ranges::any_of(
-        names, [name](std::string_view each) { return kinds::same_word(each, name); });
+    const bool is_one = std::ranges::any_of(names, [name](std::string_view each) {
+      return !each.empty() && kinds::same_word(each, name);
+    });
     if (is_one) {
       place();
     } else {
@@ -136,9 +138,8 @@ std::string directive(std::string_view name, std::string_view value, bool severa
 // Under Redis's name and in its words, if that says the same.
 std::optional<std::string> with_redis_option(const std::string& text, const OptionSpec& option,
                                              const Options& current) {
-  std::vector<std::string_view> names = {option.name};
-  if (!option.redis_name.empty()) names.push_back(option.redis_name);
-  if (!option.redis_old_name.empty()) names.push_back(option.redis_old_name);
+  const std::vector<std::string_view> names = {option.name, option.redis_name,
+                                               option.redis_old_name};
   const bool several = option.list || option.type == "output limits";
   std::vector<std::string> lines = {directive(option.name, option.get(current), several)};
   if (!option.redis_name.empty()) {
@@ -160,10 +161,9 @@ std::string with_settings_and_users(std::string text, const Options& current) {
   for (const RedisSetting& setting : redis_settings()) {
     const std::string value = redis_setting_text(setting, current);
     if (setting.get != nullptr || value == redis_setting_text(setting, said)) continue;
-    std::vector<std::string_view> names = {setting.name};
-    if (!setting.old_name.empty()) names.push_back(setting.old_name);
-    text = with_directives(
-        text, names, {directive(setting.name, value, setting.kind == RedisSetting::kNumbers)});
+    text =
+        with_directives(text, {setting.name, setting.old_name},
+                        {directive(setting.name, value, setting.kind == RedisSetting::kNumbers)});
   }
   if (said.users == current.users) return text;
   std::vector<std::string> users;

@@ -1,8 +1,8 @@
 // See moment.h.
 #include "node/moment.h"
 
-#include <array>
-#include <cstdio>
+#include <fmt/chrono.h>
+
 #include <cstdlib>
 #include <ctime>
 
@@ -50,14 +50,6 @@ bool to_seconds(const std::tm& time, std::string_view zone, int64_t* seconds) {
          same.tm_hour == time.tm_hour && same.tm_min == time.tm_min && same.tm_sec == time.tm_sec;
 }
 
-std::string format(int64_t ms, const std::tm& time, const char* form, const char* end) {
-  std::array<char, 64> text;
-  const size_t size = std::strftime(text.data(), text.size(), form, &time);
-  std::array<char, 16> rest;
-  std::snprintf(rest.data(), rest.size(), ".%03d%s", static_cast<int>(ms % kMsPerSecond), end);
-  return std::string(text.data(), size) + rest.data();
-}
-
 }  // namespace
 
 bool parse_moment(std::string_view text, int64_t* ms) {
@@ -90,21 +82,15 @@ bool parse_moment(std::string_view text, int64_t* ms) {
 }
 
 std::string moment_text(int64_t ms) {
-  const std::time_t seconds = ms / kMsPerSecond;
-  std::tm time{};
-  ::localtime_r(&seconds, &time);
+  const std::tm time = fmt::localtime(static_cast<std::time_t>(ms / kMsPerSecond));
   const int64_t east = time.tm_gmtoff / 60;
-  std::array<char, 16> zone;
-  std::snprintf(zone.data(), zone.size(), "%c%02d:%02d", east < 0 ? '-' : '+',
-                static_cast<int>(std::abs(east) / 60), static_cast<int>(std::abs(east) % 60));
-  return format(ms, time, "%Y-%m-%d %H:%M:%S", zone.data());
+  return fmt::format("{:%Y-%m-%d %H:%M:%S}.{:03}{}{:02}:{:02}", time, ms % kMsPerSecond,
+                     east < 0 ? '-' : '+', std::abs(east) / 60, std::abs(east) % 60);
 }
 
 std::string moment_as_name(int64_t ms) {
-  const std::time_t seconds = ms / kMsPerSecond;
-  std::tm time{};
-  ::gmtime_r(&seconds, &time);
-  return format(ms, time, "%Y%m%dT%H%M%S", "Z");
+  const std::tm time = fmt::gmtime(static_cast<std::time_t>(ms / kMsPerSecond));
+  return fmt::format("{:%Y%m%dT%H%M%S}.{:03}Z", time, ms % kMsPerSecond);
 }
 
 }  // namespace holdfast

@@ -8,13 +8,14 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <csignal>
 #include <cstdlib>
 
 #include "base/net.h"
+#include "base/parse_number.h"
 #include "base/real_disk.h"
 #include "front/append_command.h"
 
@@ -269,9 +270,7 @@ Status RespClient::read(RespValue* value, int depth) {
   value->text = head.value().substr(1);
   if (value->type == '+' || value->type == '-') return {};
   const std::string digits = std::exchange(value->text, {});
-  const auto [end, error] =
-      std::from_chars(digits.data(), digits.data() + digits.size(), value->number);
-  if (error != std::errc() || end != digits.data() + digits.size()) return no_resp();
+  if (parse_number(digits, &value->number) != std::errc()) return no_resp();
   if (value->type == ':' || value->number < 0) return {};
   if (value->number > static_cast<int64_t>(most_reply_bytes_)) return no_resp();
   const auto size = static_cast<size_t>(value->number);
