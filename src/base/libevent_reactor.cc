@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/usable_processors.h"
+#include "base/process.h"
 
 namespace holdfast {
 namespace {

@@ -20,7 +20,7 @@ struct ProcessFacts {
   int64_t id = 0;
   uint64_t machine_memory_bytes = 0;
   uint64_t usable_memory_bytes = 0;  // less where a container or a service has a limit
-  std::string operating_system;
+  std::string operating_system;      // "Linux 6.1.0 x86_64"
   std::string executable;
 };
 
@@ -32,11 +32,10 @@ struct AllocatorUsage {
 
 ProcessUsage process_usage();
 ProcessFacts process_facts();
-int64_t process_id();
-uint64_t machine_memory_bytes();
-uint64_t usable_memory_bytes();
-std::string operating_system();  // "Linux 6.1.0 x86_64"
-std::string executable_path();
+// The processors that this process may run on, or less if the quota of its control group, or of one
+// above it, is less: a container that is limited to half a processor gets 0.5. `root` is where the
+// system's files are, another place in tests.
+double usable_processors(const std::string& root = "");
 
 // Tells the service manager, if one waits for it: "READY=1". As sd_notify(3) of systemd does.
 void tell_service_manager(std::string_view state);

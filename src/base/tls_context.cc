@@ -3,7 +3,7 @@
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
-#include <openssl/x509.h>
+#include <openssl/x509v3.h>
 
 #include <ctime>
 #include <utility>
@@ -201,6 +201,27 @@ std::string tls_failure(const SSL* ssl) {
   if (reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE) return "it shows no certificate";
   if (error == 0) return "it closed the connection";
   return reason >= kFirstAlert ? "the other side refuses: " + text : text;
+}
+
+Status check_for_links(const TlsContext& context, const TlsOptions& options) {
+  const std::unique_ptr<X509_STORE_CTX, FreeWith<X509_STORE_CTX_free>> look(X509_STORE_CTX_new());
+  STACK_OF(X509)* chain = nullptr;
+  SSL_CTX_get0_chain_certs(context.get(), &chain);
+  const bool begun =
+      look != nullptr && X509_STORE_CTX_init(look.get(), SSL_CTX_get_cert_store(context.get()),
+                                             SSL_CTX_get0_certificate(context.get()), chain) == 1;
+  HF_ASSERT(begun);
+  X509_STORE_CTX_set_purpose(look.get(), X509_PURPOSE_SSL_SERVER);
+  const bool accepted = X509_verify_cert(look.get()) == 1;
+  ERR_clear_error();
+  if (accepted) return {};
+  const int verdict = X509_STORE_CTX_get_error(look.get());
+  std::string why = X509_verify_cert_error_string(verdict);
+  if (verdict == X509_V_ERR_INVALID_PURPOSE) why += ": it is not made for servers";
+  return Status::invalid("tls.cert_file: " + options.cert_file +
+                         " would be refused by other nodes, which know certificates by "
+                         "tls.ca_file (" +
+                         why + ")");
 }
 
 }  // namespace holdfast

@@ -52,6 +52,9 @@ class TlsContext {
 
 // Whether the options go together; a refusal names the one that is to be changed.
 Status check_tls(const TlsOptions& options);
+// Whether other nodes will accept the certificate, if their files are like these. A refusal says
+// why they would not.
+Status check_for_links(const TlsContext& context, const TlsOptions& options);
 
 // Why a handshake or what came after it failed, for people. Takes OpenSSL's errors of this thread.
 std::string tls_failure(const SSL* ssl);

@@ -4,7 +4,7 @@
 
 #include "base/option_table.h"
 #include "base/real_disk.h"
-#include "base/tls_check.h"
+#include "base/tls_context.h"
 #include "front/acl.h"
 #include "front/command_table.h"
 #include "node/redis_data.h"

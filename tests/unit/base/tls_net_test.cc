@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "base/real_disk.h"
-#include "base/tls_check.h"
 #include "tests/support/certificates.h"
 #include "tests/support/stream_ends.h"
 #include "tests/support/worlds.h"

@@ -1,5 +1,5 @@
 // Quotas of control groups, read from files as systems have them.
-#include "base/usable_processors.h"
+#include "base/process.h"
 
 #include <doctest/doctest.h>
 
