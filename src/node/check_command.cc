@@ -7,7 +7,6 @@
 #include "base/tls_context.h"
 #include "front/acl.h"
 #include "front/command_table.h"
-#include "node/redis_data.h"
 #include "node/tool_output.h"
 #include "node/tools.h"
 #include "resp/all_commands.h"

@@ -13,8 +13,7 @@
 #include "gateway/gateway_info.h"
 #include "node/config.h"
 #include "node/exit_codes.h"
-#include "node/near_words.h"
-#include "node/typed_path.h"
+#include "node/typed.h"
 
 namespace holdfast {
 namespace {

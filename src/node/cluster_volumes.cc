@@ -1,6 +1,10 @@
-// See cluster_volumes.h.
-#include "node/cluster_volumes.h"
-
+// ClusterVolumes: what a gateway has for clients that speak NBD: the volumes of its cluster.
+//
+// Each client's requests go over a connection of its own to the volume's primary (VOLUME READ,
+// WRITE, ZERO). If that breaks, or another node leads, what was not answered is sent again, in the
+// same order, to who leads then. For a client that writes, the volume is opened anew before that:
+// what the old primary was sent has an older fence, and is done no more, however late it is looked
+// at.
 #include <deque>
 #include <optional>
 #include <span>
@@ -10,6 +14,8 @@
 #include "base/parse_number.h"
 #include "base/quoted.h"
 #include "front/append_command.h"
+#include "gateway/gateway.h"
+#include "node/nbd_disk.h"
 
 namespace holdfast {
 namespace {
@@ -248,29 +254,38 @@ class ClusterDisk final : public NbdDisk, public ReplySink {
   bool ended_ = false;
 };
 
+class ClusterVolumes final : public NbdVolumes {
+ public:
+  explicit ClusterVolumes(Gateway& gateway) : gateway_(gateway) {}
+
+  std::vector<std::string> names() const override {
+    std::vector<std::string> names;
+    for (const ClusterShard& shard : gateway_.topology().map().shards) {
+      if (shard.device.kind == DeviceRecord::kVolume) names.push_back(shard.device.name);
+    }
+    return names;
+  }
+  std::optional<uint64_t> bytes(std::string_view name) const override {
+    const ClusterShard* found = gateway_.topology().map().device(name);
+    if (found == nullptr || found->device.kind != DeviceRecord::kVolume) return {};
+    return found->device.bytes;
+  }
+  std::unique_ptr<NbdDisk> open(const std::string& name, std::string* output) override {
+    return std::make_unique<ClusterDisk>(gateway_, name, output);
+  }
+  // What was sent at the turn's end is behind the gateway's own.
+  void turn_end() override {
+    if (!gateway_.context().unflushed.empty()) gateway_.post([] {});
+  }
+
+ private:
+  Gateway& gateway_;
+};
+
 }  // namespace
 
-std::vector<std::string> ClusterVolumes::names() const {
-  std::vector<std::string> names;
-  for (const ClusterShard& shard : gateway_.topology().map().shards) {
-    if (shard.device.kind == DeviceRecord::kVolume) names.push_back(shard.device.name);
-  }
-  return names;
-}
-
-std::optional<uint64_t> ClusterVolumes::bytes(std::string_view name) const {
-  const ClusterShard* found = gateway_.topology().map().device(name);
-  if (found == nullptr || found->device.kind != DeviceRecord::kVolume) return {};
-  return found->device.bytes;
-}
-
-std::unique_ptr<NbdDisk> ClusterVolumes::open(const std::string& name, std::string* output) {
-  return std::make_unique<ClusterDisk>(gateway_, name, output);
-}
-
-// What was sent at the turn's end is behind the gateway's own.
-void ClusterVolumes::turn_end() {
-  if (!gateway_.context().unflushed.empty()) gateway_.post([] {});
+std::unique_ptr<NbdVolumes> cluster_volumes(Gateway& gateway) {
+  return std::make_unique<ClusterVolumes>(gateway);
 }
 
 }  // namespace holdfast

@@ -2,14 +2,18 @@
 // config_reference.cc.
 #include "node/config.h"
 
+#include <algorithm>
+#include <array>
 #include <cerrno>
 #include <filesystem>
 #include <fstream>
 
 #include "base/plain_text.h"
+#include "base/redis_settings.h"
 #include "base/tls_context.h"
+#include "node/cluster_agent.h"
 #include "node/config_draft.h"
-#include "node/role_check.h"
+#include "node/group.h"
 
 namespace holdfast {
 namespace {
@@ -74,6 +78,13 @@ void check_together(ConfigDraft* draft) {
   if (!role.empty()) draft->refuse({std::string_view(role).substr(0, role.find(':'))}, role);
 }
 
+// What the file said, where CONFIG GET tells what is so.
+std::string said_of_redis(const Options& options, std::string_view name) {
+  const auto found = options.redis_settings.find(name);
+  return found == options.redis_settings.end() ? std::string(find_redis_setting(name)->initial)
+                                               : found->second;
+}
+
 }  // namespace
 
 Result<std::string> read_config_file(const std::string& path) {
@@ -113,6 +124,50 @@ Result<Config> load_config(const std::string& path, const std::vector<std::strin
   const std::filesystem::path absolute = std::filesystem::absolute(path, error);
   config.value().options.config_file = error ? path : absolute.string();
   return config;
+}
+
+Status check_role(const Options& options) {
+  switch (options.mode) {
+    case Mode::kStorage:
+      return ClusterAgent::check(options);
+    case Mode::kCoordinator:
+      return Group::check(options, options.cluster_coordinators, "cluster.coordinators");
+    case Mode::kGateway:
+      if (!options.cluster_coordinators.empty()) return ClusterAgent::check(options);
+      if (!options.gateway_seeds.empty()) return {};
+      return Status::invalid(
+          "cluster.coordinators: empty, and gateway.seeds too; allowed: one of them");
+    case Mode::kStandalone:
+      break;
+  }
+  if (options.replication == Replication::kNone) return {};
+  return Group::check(options, options.cluster_members, "cluster.members");
+}
+
+std::string redis_data_beside(Disk& disk, const Options& options) {
+  if (options.mode != Mode::kStandalone && options.mode != Mode::kStorage) return {};
+  const auto has = [&](const std::string& name) {
+    return disk.exists(options.data_dir + "/" + name);
+  };
+  if (has("wal") || has("CURRENT")) return {};  // of engines disk and rocks
+  std::array<std::string, 3> names = {said_of_redis(options, "appenddirname"),
+                                      said_of_redis(options, "appendfilename"),
+                                      said_of_redis(options, "dbfilename")};
+  // A Redis that has both reads the one that it was told to keep.
+  if (said_of_redis(options, "appendonly") == "no") std::ranges::reverse(names);
+  const auto found = std::ranges::find_if(names, has);
+  return found == names.end() ? std::string() : options.data_dir + "/" + *found;
+}
+
+Status check_redis_data(Disk& disk, const Config& config) {
+  const Options& options = config.options;
+  if (!config.of_redis || options.engine_type == EngineType::kMem) return {};
+  const std::string found = redis_data_beside(disk, options);
+  if (found.empty()) return {};
+  return Status::invalid(
+      found + " is of a Redis, and this server has no store yet: it would start " +
+      "without that data. Start it once with --empty, and then run: " + "holdfast import " + found +
+      " --port " + std::to_string(options.resp_port) + " (or REPLICAOF, if the Redis still runs)");
 }
 
 }  // namespace holdfast

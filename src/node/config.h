@@ -47,6 +47,16 @@ Result<Config> load_config_text(std::string_view text, const std::string& name,
 // What the text alone says, without the checks across options.
 Result<Config> read_config_values(std::string_view text, const std::string& name);
 
+// What a process needs to be what `mode` says. A refusal begins with the option that is wrong.
+Status check_role(const Options& options);
+
+// What a Redis has saved in data.dir, to be given to `holdfast import`. Empty: there is nothing, or
+// there is a store already.
+std::string redis_data_beside(Disk& disk, const Options& options);
+// Who takes the place of a Redis must not begin without its data unless that is wanted. The refusal
+// says what to do.
+Status check_redis_data(Disk& disk, const Config& config);
+
 // conf/reference.yaml: every option of the table, explained, with its default.
 std::string reference_yaml();
 // The same as a manual page, holdfast.yaml(5).

@@ -5,8 +5,7 @@
 #include <limits>
 
 #include "base/option_kinds.h"
-#include "node/near_words.h"
-#include "node/typed_path.h"
+#include "node/typed.h"
 
 namespace holdfast {
 namespace {

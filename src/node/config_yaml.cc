@@ -6,7 +6,6 @@
 #include "base/plain_text.h"
 #include "node/config_draft.h"
 #include "node/yaml.h"
-#include "node/yaml_mistakes.h"
 
 namespace holdfast {
 namespace {

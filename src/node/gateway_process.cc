@@ -2,8 +2,7 @@
 #include "node/gateway_process.h"
 
 #include "base/log.h"
-#include "node/cluster_volumes.h"
-#include "node/role_check.h"
+#include "node/config.h"
 
 namespace holdfast {
 namespace {
@@ -74,7 +73,7 @@ Status GatewayProcess::open_http() {
 }
 
 Status GatewayProcess::open_nbd() {
-  auto opened = holdfast::open_nbd(system_, options_, std::make_unique<ClusterVolumes>(*gateway_));
+  auto opened = holdfast::open_nbd(system_, options_, cluster_volumes(*gateway_));
   if (opened.ok()) nbd_ = std::move(opened.value());
   return opened.status();
 }

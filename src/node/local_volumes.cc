@@ -1,6 +1,4 @@
-// See local_volumes.h.
-#include "node/local_volumes.h"
-
+// LocalVolumes: what a single server has for clients that speak NBD.
 #include <algorithm>
 #include <deque>
 #include <utility>
@@ -8,6 +6,9 @@
 #include "base/lifetime.h"
 #include "base/log.h"
 #include "base/quoted.h"
+#include "base/random.h"
+#include "node/nbd_disk.h"
+#include "replica/volume.h"
 
 namespace holdfast {
 namespace {
@@ -120,21 +121,35 @@ class LocalDisk final : public NbdDisk {
   Lifetime lifetime_;
 };
 
+class LocalVolumes final : public NbdVolumes {
+ public:
+  LocalVolumes(Reactor& reactor, Random& random, Volumes& volumes)
+      : reactor_(reactor), random_(random), volumes_(volumes) {}
+
+  std::vector<std::string> names() const override {
+    std::vector<std::string> names;
+    volumes_.visit([&names](const std::string& name, const Volume&) { names.push_back(name); });
+    return names;
+  }
+  std::optional<uint64_t> bytes(std::string_view name) const override {
+    const Volume* volume = volumes_.find(name);
+    return volume == nullptr ? std::optional<uint64_t>() : volume->bytes();
+  }
+  std::unique_ptr<NbdDisk> open(const std::string& name, std::string* output) override {
+    return std::make_unique<LocalDisk>(reactor_, volumes_, name, hex16(random_.next()), output);
+  }
+  void turn_end() override { volumes_.submit(); }
+
+ private:
+  Reactor& reactor_;
+  Random& random_;
+  Volumes& volumes_;
+};
+
 }  // namespace
 
-std::vector<std::string> LocalVolumes::names() const {
-  std::vector<std::string> names;
-  volumes_.visit([&names](const std::string& name, const Volume&) { names.push_back(name); });
-  return names;
-}
-
-std::optional<uint64_t> LocalVolumes::bytes(std::string_view name) const {
-  const Volume* volume = volumes_.find(name);
-  return volume == nullptr ? std::optional<uint64_t>() : volume->bytes();
-}
-
-std::unique_ptr<NbdDisk> LocalVolumes::open(const std::string& name, std::string* output) {
-  return std::make_unique<LocalDisk>(reactor_, volumes_, name, hex16(random_.next()), output);
+std::unique_ptr<NbdVolumes> local_volumes(Reactor& reactor, Random& random, Volumes& volumes) {
+  return std::make_unique<LocalVolumes>(reactor, random, volumes);
 }
 
 }  // namespace holdfast

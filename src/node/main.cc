@@ -19,7 +19,6 @@
 #include "node/config.h"
 #include "node/gateway_process.h"
 #include "node/node.h"
-#include "node/redis_data.h"
 #include "node/status_command.h"
 
 namespace holdfast {

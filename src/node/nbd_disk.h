@@ -1,5 +1,5 @@
 // NbdDisk: the volume of one client of an NBD server, wherever it is: kept by this server
-// (local_volumes.h) or by a cluster (cluster_volumes.h).
+// (local_volumes.cc) or by a cluster (cluster_volumes.cc).
 //
 // Any number of clients may read a volume; one writes to it. A client takes it over with its first
 // change: what the writer before it has sent, and was not answered, may not be done any more, and
@@ -17,8 +17,11 @@
 #include <vector>
 
 #include "node/nbd_session.h"
+#include "replica/volume.h"
 
 namespace holdfast {
+
+class Gateway;
 
 class NbdDisk {
  public:
@@ -47,5 +50,9 @@ class NbdVolumes {
   virtual std::unique_ptr<NbdDisk> open(const std::string& name, std::string* output) = 0;
   virtual void turn_end() {}
 };
+
+// The arguments outlive the result, and the gateway ends its turns first.
+std::unique_ptr<NbdVolumes> local_volumes(Reactor& reactor, Random& random, Volumes& volumes);
+std::unique_ptr<NbdVolumes> cluster_volumes(Gateway& gateway);
 
 }  // namespace holdfast

@@ -13,8 +13,6 @@
 #include "node/config.h"
 #include "node/full_device.h"
 #include "node/kept_map.h"
-#include "node/local_volumes.h"
-#include "node/role_check.h"
 #include "replica/replica.h"
 #include "resp/server_metrics.h"
 
@@ -118,17 +116,15 @@ void Node::cannot_open(const Status& why) {
 Status Node::open_nbd() {
   std::unique_ptr<NbdVolumes> volumes;
   if (is_single() && devices_ != nullptr) {
-    volumes = std::make_unique<LocalVolumes>(reactor_, system_.random, devices_->volumes());
+    volumes = local_volumes(reactor_, system_.random, devices_->volumes());
   }
   auto opened = holdfast::open_nbd(system_, options_, std::move(volumes));
   if (opened.ok()) nbd_ = std::move(opened.value());
   return opened.status();
 }
 
-Status Node::check() const { return check_role(options_); }
-
 Status Node::start() {
-  Status status = check();
+  Status status = check_role(options_);
   if (status.ok()) status = can_listen_for_nodes(system_.net, options_);
   if (status.ok()) make_network();
   if (status.ok()) status = make_server();

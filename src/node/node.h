@@ -73,7 +73,6 @@ class Node {
   bool is_single() const {
     return options_.mode == Mode::kStandalone && options_.replication == Replication::kNone;
   }
-  Status check() const;
   Status make_engine();
   Status open_nbd();
   // With those of devices.

@@ -187,6 +187,28 @@ Result<std::string> RespClient::receive_some() {
   return std::exchange(buffer_, {});
 }
 
+Status RespClient::receive_copy(const std::function<Status(std::string_view part)>& write) {
+  constexpr std::string_view kHead = "$EOF:";
+  constexpr size_t kMarkBytes = 40;
+  const Result<std::string> head = line();
+  if (!head.ok()) return Status::unavailable(head.status().message());
+  if (!head.value().starts_with(kHead) || head.value().size() != kHead.size() + kMarkBytes) {
+    return Status::invalid("the server sends no copy: " + head.value());
+  }
+  const std::string mark = head.value().substr(kHead.size());
+  std::string kept;  // its end may be the beginning of the mark
+  while (true) {
+    const Result<std::string> part = receive_some();
+    if (!part.ok()) return Status::unavailable(part.status().message());
+    kept += part.value();
+    const bool ends = kept.ends_with(mark);
+    const size_t size = kept.size() - std::min(kept.size(), kMarkBytes);
+    const Status written = write(std::string_view(kept).substr(0, size));
+    if (!written.ok() || ends) return written;
+    kept.erase(0, size);
+  }
+}
+
 bool RespClient::has_more_within(int64_t ms) const {
   if (!buffer_.empty() || (ssl_ != nullptr && SSL_has_pending(ssl_.get()) == 1)) return true;
   pollfd waits{fd_, POLLIN, 0};

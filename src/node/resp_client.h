@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -76,9 +77,11 @@ class RespClient {
   // The halves of ask(), for who sends more before it looks at the answers.
   Status send(std::string_view requests);
   Result<RespValue> receive_reply();
-  // For what is no reply: a line without its end, and whatever has come, or comes next.
-  Result<std::string> receive_line() { return line(); }
+  // For what is no reply: whatever has come, or comes next.
   Result<std::string> receive_some();
+  // The answer to SYNC or PSYNC, an RDB file between a line that names a mark and the mark. Gives
+  // `write` the file, a part at a time, until that is not ok. kUnavailable: the connection broke.
+  Status receive_copy(const std::function<Status(std::string_view part)>& write);
   // Something has come, or does so in that time.
   bool has_more_within(int64_t ms) const;
 

@@ -16,7 +16,6 @@
 #include "base/quoted.h"
 #include "base/random.h"
 #include "base/real_disk.h"
-#include "node/copy_stream.h"
 #include "node/shard_finder.h"
 
 namespace holdfast {
@@ -101,7 +100,7 @@ Status ScratchServer::save(const std::string& path, bool field_expiry) const {
   if (status.ok()) status = client.send("*1\r\n$4\r\nSYNC\r\n");
   if (!status.ok()) return status;
   uint64_t size = 0;
-  status = receive_copy(client, [&](std::string_view part) {
+  status = client.receive_copy([&](std::string_view part) {
     const uint64_t at = size;
     size += part.size();
     return file.value()->write_at(at, {part.data(), part.size()});

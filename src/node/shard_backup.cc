@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "base/clock.h"
-#include "node/copy_stream.h"
 #include "store/entry_text.h"
 
 namespace holdfast {
@@ -129,7 +128,7 @@ Status ShardBackup::take_copy(RespClient& client) {
   writer_.emplace(disk_);
   if (const Status begun = writer_->begin(work_.directory); !begun.ok()) return begun;
   tell({});
-  const Status copied = receive_copy(client, [this](std::string_view part) {
+  const Status copied = client.receive_copy([this](std::string_view part) {
     pace(part.size());
     return stops_ ? Status::unavailable("ended") : writer_->add_copy(part);
   });

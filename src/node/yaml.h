@@ -48,6 +48,9 @@ YamlFile read_yaml(std::string_view text);
 // Where in its line the entry's value is written, behind the colon; npos: not there.
 size_t value_place(std::string_view line, const YamlEntry& entry);
 
+// The advice for a value that begins with one of YAML's own characters.
+std::string quote_it(char first);
+
 // The text as a YAML scalar, in quotes where it needs them.
 std::string yaml_scalar(std::string_view text);
 

@@ -11,7 +11,6 @@
 #include "base/sim/sim_net.h"
 #include "base/sim/sim_reactor.h"
 #include "engine/disk/disk_engine.h"
-#include "node/local_volumes.h"
 #include "replica/volume_size.h"
 #include "tests/support/command_fixture.h"
 
@@ -39,7 +38,7 @@ class World {
                       std::make_unique<DiskEngine>(reactor, disk, random_, directory, options),
                       bytes, ShardOptions{.single = true});
                 }),
-        server_(reactor, net_, std::make_unique<LocalVolumes>(reactor, random_, volumes)) {
+        server_(reactor, net_, local_volumes(reactor, random_, volumes)) {
     REQUIRE(server_.listen(Address::tcp("127.0.0.1", 10809)).ok());
     REQUIRE(volumes.open().ok());
     REQUIRE(volumes.create("disk", kMiB).ok());

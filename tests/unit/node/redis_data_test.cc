@@ -1,12 +1,11 @@
 // What a Redis has left where a server of ours begins.
-#include "node/redis_data.h"
-
 #include <doctest/doctest.h>
 
 #include <initializer_list>
 #include <string>
 
 #include "base/sim/sim_disk.h"
+#include "node/config.h"
 
 namespace holdfast::redis_data_test {
 namespace {
