@@ -150,15 +150,6 @@ std::set<NodeId> Coordinator::who_has(uint32_t feature) const {
   return found;
 }
 
-Status Coordinator::run(
-    const std::function<Status(ClusterCore&, int64_t, ClusterCore::Actions*)>& what) {
-  look_at_peers();
-  ClusterCore::Actions actions;
-  Status done = what(core_, now_ns(), &actions);
-  act(actions);
-  return done;
-}
-
 void Coordinator::act(const ClusterCore::Actions& actions) {
   for (const ClusterCore::Action& action : actions) {
     if (const auto* send = std::get_if<Send>(&action)) {

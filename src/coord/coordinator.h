@@ -8,7 +8,6 @@
 // Threads: the reactor's.
 #pragma once
 
-#include <functional>
 #include <map>
 #include <string>
 #include <vector>
@@ -44,9 +43,15 @@ class Coordinator {
   }
   const ClusterCore& core() const { return core_; }
   std::vector<Problem> problems();
-  // Does something that an operator asks for. REQUIRES: leads().
-  Status run(
-      const std::function<Status(ClusterCore&, int64_t now_ns, ClusterCore::Actions*)>& what);
+  // Calls a method of the core for an operator: with `arguments`, the time and a list of actions,
+  // which are then carried out. REQUIRES: leads().
+  auto run(auto method, const auto&... arguments) {
+    look_at_peers();
+    ClusterCore::Actions actions;
+    auto answer = (core_.*method)(arguments..., now_ns(), &actions);
+    act(actions);
+    return answer;
+  }
   // Those that were decided on, as far as is known here; none: as configured.
   const std::vector<GroupMember>& coordinators() const { return core_.map().coordinators; }
   // The newest first, as far as is known here.

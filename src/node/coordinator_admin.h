@@ -37,43 +37,23 @@ class CoordinatorAdmin final : public ClusterAdmin {
   }
   Status can_stop(NodeId node) const override { return core().can_stop(node, clock_.boot_ns()); }
   Status drain(NodeId node, bool on) override {
-    return coordinator_.run([&](ClusterCore& core, int64_t now_ns, ClusterCore::Actions* actions) {
-      return core.drain(node, on, now_ns, actions);
-    });
+    return coordinator_.run(&ClusterCore::drain, node, on);
   }
-  Status forget(NodeId node) override {
-    return coordinator_.run([&](ClusterCore& core, int64_t now_ns, ClusterCore::Actions* actions) {
-      return core.forget(node, now_ns, actions);
-    });
-  }
+  Status forget(NodeId node) override { return coordinator_.run(&ClusterCore::forget, node); }
   Status recover(const std::vector<NodeId>& gone) override {
-    return coordinator_.run([&](ClusterCore& core, int64_t now_ns, ClusterCore::Actions* actions) {
-      return core.recover(gone, now_ns, actions);
-    });
+    return coordinator_.run(&ClusterCore::recover, gone);
   }
   Status hand_over(ShardId shard, NodeId to) override {
-    return coordinator_.run([&](ClusterCore& core, int64_t now_ns, ClusterCore::Actions* actions) {
-      return core.hand_over(shard, to, now_ns, actions);
-    });
+    return coordinator_.run(&ClusterCore::hand_over, shard, to);
   }
   Status fail_over(ShardId shard, NodeId to) override {
-    return coordinator_.run([&](ClusterCore& core, int64_t now_ns, ClusterCore::Actions* actions) {
-      return core.fail_over(shard, to, now_ns, actions);
-    });
+    return coordinator_.run(&ClusterCore::fail_over, shard, to);
   }
   Status compare_and_set(ShardId shard, Epoch expected, NodeId to) override {
-    return coordinator_.run([&](ClusterCore& core, int64_t now_ns, ClusterCore::Actions* actions) {
-      return core.compare_and_set(shard, expected, to, now_ns, actions);
-    });
+    return coordinator_.run(&ClusterCore::compare_and_set, shard, expected, to);
   }
   Result<uint64_t> carry_out(const ShardOrder& order) override {
-    Result<uint64_t> answer = uint64_t{0};
-    const Status done =
-        coordinator_.run([&](ClusterCore& core, int64_t now_ns, ClusterCore::Actions* actions) {
-          answer = core.carry_out(order, now_ns, actions);
-          return answer.status();
-        });
-    return done.ok() ? answer : done;
+    return coordinator_.run(&ClusterCore::carry_out, order);
   }
   std::vector<SlotWork> slot_work() const override { return core().moves().work(core().map()); }
   std::vector<Move> balance_plan() const override {
