@@ -1,12 +1,17 @@
 // See help.h.
 #include "front/help.h"
 
+#include <algorithm>
 #include <cctype>
 #include <cerrno>
 #include <cmath>
 #include <cstdlib>
 #include <limits>
 #include <string>
+#include <vector>
+
+#include "front/command_table.h"
+#include "front/syntax.h"
 
 namespace holdfast {
 namespace {
@@ -28,23 +33,58 @@ bool check_timeout(Caller& c, int64_t milliseconds) {
   return true;
 }
 
-std::string container_name(const Caller& c) {
-  const std::string_view full = c.command.full_name;
-  std::string name(full.substr(0, full.find('|')));
-  for (char& letter : name) {
+std::string in_capitals(std::string_view name) {
+  std::string text(name);
+  for (char& letter : text) {
     letter = static_cast<char>(std::toupper(static_cast<unsigned char>(letter)));
   }
-  return name;
+  return text;
 }
 
-}  // namespace
+std::string container_name(const Caller& c) {
+  return in_capitals(c.command.full_name.substr(0, c.command.full_name.find('|')));
+}
 
-void reply_help(Caller& c, std::initializer_list<std::string_view> lines) {
+// Adds the summary, indented and broken into lines that fit a terminal.
+void add_summary(std::string_view summary, std::vector<std::string>* lines) {
+  constexpr size_t kWidth = 76;
+  while (!summary.empty()) {
+    const size_t end = summary.size() > kWidth ? summary.rfind(' ', kWidth) : summary.npos;
+    lines->push_back("    " + std::string(summary.substr(0, end)));
+    summary.remove_prefix(end == summary.npos ? summary.size() : end + 1);
+  }
+}
+
+void reply_help_lines(Caller& c, const auto& lines) {
   c.reply.array(lines.size() + 3);
   c.reply.simple(container_name(c) + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:");
   for (const std::string_view line : lines) c.reply.simple(line);
   c.reply.simple("HELP");
   c.reply.simple("    Prints this help.");
+}
+
+}  // namespace
+
+void subcommand_help(Caller& c) {
+  const CommandSpec& container = c.client.clients().commands().find(container_name(c))->spec;
+  std::vector<std::string> lines;
+  if (container.handler) {
+    lines.emplace_back("(no subcommand)");
+    add_summary(container.summary, &lines);
+  }
+  std::vector<CommandSpec> rows(container.subcommands.begin(), container.subcommands.end());
+  std::ranges::sort(rows, {}, &CommandSpec::name);
+  for (const CommandSpec& row : rows) {
+    if (row.name == "help") continue;
+    lines.push_back(in_capitals(row.name));
+    if (!row.syntax.empty()) lines.back() += " " + syntax_for_help(row.syntax);
+    add_summary(row.summary, &lines);
+  }
+  reply_help_lines(c, lines);
+}
+
+void reply_help(Caller& c, std::initializer_list<std::string_view> lines) {
+  reply_help_lines(c, lines);
 }
 
 void fail_subcommand(Caller& c) {

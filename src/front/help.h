@@ -8,8 +8,12 @@
 
 namespace holdfast {
 
-// CONTAINER HELP: a headline, the given lines and HELP's own, as Redis lays them out. A line that
-// explains begins with four spaces.
+// The handler of CONTAINER HELP for every container: the name, syntax and summary from the row of
+// each subcommand, by name, as Redis lays them out.
+void subcommand_help(Caller& c);
+
+// HELP for a command whose subcommands have no rows: a headline, the given lines and HELP's own. A
+// line that explains begins with four spaces.
 void reply_help(Caller& c, std::initializer_list<std::string_view> lines);
 
 // For containers that tell their subcommands apart by hand, and for too many arguments.

@@ -276,4 +276,22 @@ std::vector<SyntaxNode> parse_syntax(std::string_view syntax, int key_specs) {
   return nodes;
 }
 
+std::string syntax_for_help(std::string_view syntax) {
+  std::string text;
+  while (!syntax.empty()) {
+    std::string_view taken = syntax.substr(0, 1);
+    if (syntax.starts_with(" | ")) {
+      taken = " | ";
+      text += '|';
+    } else if (syntax[0] >= 'a' && syntax[0] <= 'z') {
+      taken = syntax.substr(0, syntax.find_first_of(" ]>"));
+      text += '<' + argument(taken).name + '>';
+    } else {
+      text += taken == "<" ? "(" : taken == ">" ? ")" : taken;
+    }
+    syntax.remove_prefix(taken.size());
+  }
+  return text;
+}
+
 }  // namespace holdfast

@@ -29,4 +29,7 @@ struct SyntaxNode {
 // last taking the rest. Without any, what is called a key is only a string.
 std::vector<SyntaxNode> parse_syntax(std::string_view syntax, int key_specs);
 
+// The notation as HELP shows it: "key <ON | OFF> [n:integer]" becomes "<key> (ON|OFF) [<n>]".
+std::string syntax_for_help(std::string_view syntax);
+
 }  // namespace holdfast

@@ -4,7 +4,6 @@
 #include "base/net.h"
 #include "base/quoted.h"
 #include "front/facts.h"
-#include "front/help.h"
 #include "resp/commands/families.h"
 #include "resp/commands/known_map.h"
 #include "resp/commands/operator_rows.h"
@@ -52,20 +51,15 @@ void list(CommandContext& c) {
   }
 }
 
-void help(Caller& c) {
-  reply_help(c, {"ADD <node>=<host>:<port>/<resp-port>",
-                 "    Let another coordinator take part. It is started with an empty data.dir.",
-                 "LIST", "    Return all coordinators.", "REMOVE <node>",
-                 "    Let the others decide without it, so that it can be stopped."});
-}
-
 constexpr CommandSpec kCoordinator[] = {
-    operator_row("add", 3, kOperatorChange, add, "Lets another coordinator take part.",
+    operator_row("add", 3, kOperatorChange, add,
+                 "Lets another coordinator take part. It is started with an empty data.dir.",
                  "node=host:port/resp-port"),
     operator_row("remove", 3, kOperatorChange, remove,
-                 "Lets the other coordinators decide without one.", "node"),
+                 "Lets the other coordinators decide without one, so that it can be stopped.",
+                 "node"),
     operator_row("list", 2, kOperatorLook, list, "Returns all coordinators."),
-    operator_help(help),
+    operator_help(),
 };
 
 constexpr CommandSpec kCommands[] = {

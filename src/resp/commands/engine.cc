@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "base/option_table.h"
-#include "front/help.h"
 #include "resp/commands/families.h"
 #include "resp/context.h"
 #include "resp/server.h"
@@ -112,18 +111,6 @@ void checkpoint(CommandContext& c) {
   c.reply.simple("Checkpoint started");
 }
 
-void help(Caller& c) {
-  reply_help(c, {"CHECKPOINT", "    Return the last checkpoint and how far a running one is.",
-                 "CHECKPOINT NOW", "    Start a checkpoint in the background, as BGSAVE does.",
-                 "INFO", "    Return what the engine is, has written and has room for.", "SCRUB",
-                 "    Return how far the scrub is, and what it found damaged.", "SCRUB START",
-                 "    Begin to check everything on the device, beside all else.", "SCRUB STOP",
-                 "    End that.", "SEGMENTS",
-                 "    Return how many records the data file holds, and how many are live.",
-                 "SUPERBLOCK", "    Return the newest superblock and the one before it.", "WAL",
-                 "    Return the state of the log's ring."});
-}
-
 constexpr uint32_t kFlags = kAdmin | kNoScript | kLoading | kStale;
 constexpr std::string_view kSince = "0.1.0";  // of Holdfast: Redis has none of this
 
@@ -138,11 +125,14 @@ constexpr CommandSpec kEngine[] = {
                     "O(N) where N is the number of segments",
                     "Returns how many records the data file holds, and how many of them are live."),
     kServerRows.row("scrub", -2, kFlags, {}, scrub, kSince, "O(1)",
-                    "Checks everything on the device in the background, or tells what it found.",
+                    "Returns how far the scrub is and what it found damaged. START begins to check "
+                    "everything on the device in the background; STOP ends that.",
                     "[START | STOP]"),
     kServerRows.row("checkpoint", -2, kFlags, {}, checkpoint, kSince, "O(1)",
-                    "Tells of the last checkpoint, or starts one in the background.", "[NOW]"),
-    kServerRows.help(help, kSince),
+                    "Returns the last checkpoint and how far a running one is. NOW starts one in "
+                    "the background, as BGSAVE does.",
+                    "[NOW]"),
+    kServerRows.help(kSince),
 };
 
 constexpr CommandSpec kCommands[] = {

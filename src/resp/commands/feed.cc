@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "front/facts.h"
-#include "front/help.h"
 #include "replica/cluster_map.h"
 #include "replica/replica.h"
 #include "resp/commands/families.h"
@@ -168,27 +167,21 @@ void list(CommandContext& c) {
   }
 }
 
-void help(Caller& c) {
-  reply_help(
-      c, {"CREATE <name> MATCH <pattern> [MAXLEN <count>] [VALUES <bytes>]",
-          "    Tell each change of keys that match in the stream of that name; in a cluster,",
-          "    in one of each shard.", "DROP <name>", "    Tell no more. The streams stay.", "LIST",
-          "    Return all feeds and their streams."});
-}
-
 constexpr std::string_view kSince = "0.1.0";  // of Holdfast: Redis has none of this
 
 constexpr CommandSpec kFeed[] = {
     kStreamRows.in(0).row("create", -5, kWrite | kDenyOom | kAdmin | kNoScript | kOnAllShards,
                           {KeySpec::range(kKeyRW | kKeyUpdate, 2, 2)}, create, kSince, "O(1)",
-                          "Tells each change of some keys in a stream.",
+                          "Tells each change of the keys that match in the stream of that name; in "
+                          "a cluster, in one stream for each shard.",
                           "stream MATCH pattern [MAXLEN count] [VALUES bytes]"),
     kStreamRows.in(0).row("drop", 3, kWrite | kAdmin | kNoScript | kOnAllShards,
                           {KeySpec::range(kKeyRW | kKeyUpdate, 2, 2)}, drop, kSince, "O(1)",
                           "Ends a feed. Its stream stays.", "stream"),
     kStreamRows.in(0).row("list", 2, kReadonly | kAdmin | kNoScript, {}, list, kSince,
-                          "O(N) where N is the number of feeds", "Returns all feeds."),
-    kStreamRows.in(0).help(help, kSince),
+                          "O(N) where N is the number of feeds",
+                          "Returns all feeds and their streams."),
+    kStreamRows.in(0).help(kSince),
 };
 
 constexpr CommandSpec kCommands[] = {

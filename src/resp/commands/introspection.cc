@@ -6,7 +6,6 @@
 
 #include "front/caller.h"
 #include "front/command_table.h"
-#include "front/help.h"
 #include "front/syntax.h"
 #include "resp/commands/families.h"
 #include "store/glob.h"
@@ -296,20 +295,6 @@ void getkeysandflags_command(Caller& c) {
   }
 }
 
-void help_command(Caller& c) {
-  reply_help(c, {"(no subcommand)", "    Return details about all commands.", "COUNT",
-                 "    Return the total number of commands in this server.", "LIST",
-                 "    Return a list of all commands in this server.", "INFO [<command-name> ...]",
-                 "    Return details about multiple commands.",
-                 "    If no command names are given, documentation details for all",
-                 "    commands are returned.", "DOCS [<command-name> ...]",
-                 "    Return documentation details about multiple commands.",
-                 "    If no command names are given, documentation details for all",
-                 "    commands are returned.", "GETKEYS <full-command>",
-                 "    Return the keys from a full command.", "GETKEYSANDFLAGS <full-command>",
-                 "    Return the keys and the access flags from a full command."});
-}
-
 constexpr uint32_t kFlags = kLoading | kStale;
 
 constexpr CommandSpec kSubcommands[] = {
@@ -340,9 +325,7 @@ constexpr CommandSpec kSubcommands[] = {
              "O(N) where N is the total number of Redis commands",
              "Returns a list of command names.",
              "[FILTERBY <MODULE module-name | ACLCAT category | PATTERN pattern>]"),
-    kServerRows.in(kCatConnection)
-        .row("help", 2, kFlags, {}, help_command, "5.0.0", "O(1)",
-             "Returns helpful information about the different subcommands."),
+    kServerRows.in(kCatConnection).help("5.0.0"),
 };
 
 constexpr CommandSpec kCommands[] = {

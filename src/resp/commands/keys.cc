@@ -7,7 +7,6 @@
 #include <limits>
 #include <string_view>
 
-#include "front/help.h"
 #include "resp/commands/families.h"
 #include "resp/commands/type_names.h"
 #include "resp/context.h"
@@ -226,19 +225,6 @@ void object_freq(CommandContext& c) {
   c.reply.integer(c.keyspace().use_clock().frequency(object->access()));
 }
 
-void object_help(Caller& c) {
-  reply_help(c, {"ENCODING <key>",
-                 "    Return the kind of internal representation used in order to store the value",
-                 "    associated with a <key>.", "FREQ <key>",
-                 "    Return the access frequency index of the <key>. The returned integer is",
-                 "    proportional to the logarithm of the recent access frequency of the key.",
-                 "IDLETIME <key>",
-                 "    Return the idle time of the <key>, that is the approximated number of",
-                 "    seconds elapsed since the last access to the key.", "REFCOUNT <key>",
-                 "    Return the number of references of the value associated with the specified",
-                 "    <key>."});
-}
-
 constexpr KeySpec kObjectKey = KeySpec::range(kKeyRO, 2, 2);
 
 constexpr CommandSpec kObjectSubcommands[] = {
@@ -246,10 +232,10 @@ constexpr CommandSpec kObjectSubcommands[] = {
                      "Inspect the internal encoding of a Redis object", "key"),
     kGenericRows.row("freq", 3, kReadonly, {kObjectKey}, object_freq, "4.0.0", "O(1)",
                      "Get the logarithmic access frequency counter of a Redis object", "key"),
-    kGenericRows.row("help", 2, kLoading | kStale, {}, object_help, "6.2.0", "O(1)",
-                     "Show helpful text about the different subcommands"),
+    kGenericRows.help("6.2.0"),
     kGenericRows.row("idletime", 3, kReadonly, {kObjectKey}, object_idletime, "2.2.3", "O(1)",
-                     "Get the time since a Redis object was last accessed", "key"),
+                     "Get the approximate time in seconds since a Redis object was last accessed",
+                     "key"),
     kGenericRows.row("refcount", 3, kReadonly, {kObjectKey}, object_refcount, "2.2.3", "O(1)",
                      "Get the number of references to the value of the key", "key"),
 };

@@ -50,18 +50,6 @@ void slowlog_reset_command(CommandContext& c) {
   c.reply.ok();
 }
 
-void slowlog_help_command(Caller& c) {
-  reply_help(c,
-             {"GET [<count>]",
-              "    Return top <count> entries from the slowlog (default: 10, -1 mean all).",
-              "    Entries are made of:",
-              "    id, timestamp, time in microseconds, arguments array, client IP and port,",
-              "    client name", "LEN", "    Return the length of the slowlog.", "RESET",
-              "    Reset the slowlog.", "TRACES [<count>]",
-              "    Return the steps of the last <count> writes that were slow to commit (default:",
-              "    10, -1 mean all)."});
-}
-
 // --- LATENCY ---
 
 void latency_latest_command(CommandContext& c) {
@@ -183,26 +171,15 @@ void latency_histogram_command(CommandContext& c) {
   reply_latency_histograms(c, c.server.stats().calls);
 }
 
-void latency_help_command(Caller& c) {
-  reply_help(c, {"DOCTOR", "    Return a human readable latency analysis report.", "GRAPH <event>",
-                 "    Return an ASCII latency graph for the <event> class.", "HISTORY <event>",
-                 "    Return time-latency samples for the <event> class.", "LATEST",
-                 "    Return the latest latency samples for all events.", "RESET [<event> ...]",
-                 "    Reset latency data of one or more <event> classes.",
-                 "    (default: reset all data for all event classes)", "HISTOGRAM [COMMAND ...]",
-                 "    Return a cumulative distribution of commands' latencies in histogram format.",
-                 "    If no commands are specified then all histograms are replied."});
-}
-
 constexpr uint32_t kAdminFlags = kAdmin | kLoading | kStale;
 constexpr uint32_t kLatencyFlags = kAdmin | kNoScript | kLoading | kStale;
-constexpr uint32_t kHelpFlags = kLoading | kStale;
-constexpr std::string_view kHelpSummary = "Returns helpful text about the different subcommands.";
 
 constexpr CommandSpec kSlowlog[] = {
     kServerRows.row("get", -2, kAdminFlags, {}, slowlog_get_command, "2.2.12",
                     "O(N) where N is the number of entries returned",
-                    "Returns the slow log's entries.", "[count]"),
+                    "Returns the slow log's newest entries (default: 10; -1 means all): id, "
+                    "timestamp, time in microseconds, arguments, client address and client name.",
+                    "[count]"),
     kServerRows.row("len", 2, kAdminFlags, {}, slowlog_len_command, "2.2.12", "O(1)",
                     "Returns the number of entries in the slow log."),
     kServerRows.row("reset", 2, kAdminFlags, {}, slowlog_reset_command, "2.2.12",
@@ -210,9 +187,10 @@ constexpr CommandSpec kSlowlog[] = {
                     "Clears all entries from the slow log."),
     kServerRows.row("traces", -2, kAdminFlags, {}, slowlog_traces_command, "0.1.0",
                     "O(N) where N is the number of writes returned",
-                    "Returns what became of writes that were slow to commit, step by step.",
+                    "Returns what became of writes that were slow to commit, step by step "
+                    "(default: the last 10; -1 means all).",
                     "[count]"),
-    kServerRows.row("help", 2, kHelpFlags, {}, slowlog_help_command, "6.2.0", "O(1)", kHelpSummary),
+    kServerRows.help("6.2.0"),
 };
 
 constexpr CommandSpec kLatency[] = {
@@ -221,7 +199,8 @@ constexpr CommandSpec kLatency[] = {
     kServerRows.row("history", 3, kLatencyFlags, {}, latency_history_command, "2.8.13", "O(1)",
                     "Returns timestamp-latency samples for an event.", "event"),
     kServerRows.row("reset", -2, kLatencyFlags, {}, latency_reset_command, "2.8.13", "O(1)",
-                    "Resets the latency data for one or more events.", "[event [event ...]]"),
+                    "Resets the latency data for one or more events (default: all).",
+                    "[event [event ...]]"),
     kServerRows.row("graph", 3, kLatencyFlags, {}, latency_graph_command, "2.8.13", "O(1)",
                     "Returns a latency graph for an event.", "event"),
     kServerRows.row("doctor", 2, kLatencyFlags, {}, latency_doctor_command, "2.8.13", "O(1)",
@@ -231,8 +210,7 @@ constexpr CommandSpec kLatency[] = {
         "O(N) where N is the number of commands with latency information being retrieved.",
         "Returns the cumulative distribution of latencies of a subset or all commands.",
         "[command [command ...]]"),
-    kServerRows.row("help", 2, kHelpFlags, {}, latency_help_command, "2.8.13", "O(1)",
-                    kHelpSummary),
+    kServerRows.help("2.8.13"),
 };
 
 constexpr CommandSpec kCommands[] = {

@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "front/facts.h"
-#include "front/help.h"
 #include "resp/commands/families.h"
 #include "resp/commands/operator_rows.h"
 #include "resp/commands/which_shard.h"
@@ -112,20 +111,14 @@ void entry(CommandContext& c) {
   if (read_entries(c, at, at, &entries)) reply_entry(c.reply, entries.at(0));
 }
 
-void help(Caller& c) {
-  reply_help(c, {"ENTRY <seq> [SHARD <id>]", "    Return one entry of the shard's log, in words.",
-                 "RANGE <from> <to> [SHARD <id>]", "    Return the entries from..to.",
-                 "TAIL [<count>] [SHARD <id>]", "    Return the last committed entries."});
-}
-
 constexpr CommandSpec kOplog[] = {
     operator_row("tail", -2, kOperatorLook, tail,
                  "Returns the last committed entries of a shard's log.", "[count] [SHARD id]"),
     operator_row("range", -4, kOperatorLook, range, "Returns entries of a shard's log.",
                  "from to [SHARD id]"),
-    operator_row("entry", -3, kOperatorLook, entry, "Returns an entry of a shard's log.",
+    operator_row("entry", -3, kOperatorLook, entry, "Returns an entry of a shard's log, in words.",
                  "seq [SHARD id]"),
-    operator_help(help),
+    operator_help(),
 };
 
 constexpr CommandSpec kCommands[] = {

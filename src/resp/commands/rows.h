@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "front/command.h"
+#include "front/help.h"
 
 namespace holdfast {
 
@@ -27,6 +28,8 @@ struct CommandRows {
     return {name,  arity,      flags,   categories, keys,        handler, group,
             since, complexity, summary, syntax,     subcommands, options};
   }
+  // The row of HELP, whose text is made from the other rows of its container.
+  constexpr CommandSpec help(std::string_view since) const { return help(subcommand_help, since); }
   constexpr CommandSpec help(Handler handler, std::string_view since) const {
     return row("help", 2, kLoading | kStale, {}, handler, since, "O(1)",
                "Returns helpful text about the different subcommands.");

@@ -9,7 +9,6 @@
 #include "base/quoted.h"
 #include "front/errors.h"
 #include "front/facts.h"
-#include "front/help.h"
 #include "replica/replica.h"
 #include "resp/commands/families.h"
 #include "resp/commands/known_map.h"
@@ -215,79 +214,56 @@ void remove_member(CommandContext& c) {
   change(c, *core, to);
 }
 
-void help(Caller& c) {
-  reply_help(
-      c,
-      {"ADDMEMBER <node>",
-       "    Make the store that the connected node has a member: it gets the data, and a vote",
-       "    when it has nearly all of it.",
-       "BALANCE [ON|OFF|PLAN]",
-       "    Spread slots, copies and primaries evenly; PLAN: return which slots would move now.",
-       "CANCEL <goal>",
-       "    Give a goal up. What has moved stays where it is.",
-       "COPIES <copies> [<shard>]",
-       "    Let each shard, or that one, have so many copies.",
-       "FAILOVER <shard> [<node>]",
-       "    Of a coordinator: make a new view, without asking the primary.",
-       "HANDOVER <node>",
-       "    Let that member become the primary, without losing a write.",
-       "HANDOVER <shard> [<node>]",
-       "    The same, of a coordinator.",
-       "INFO [<id>]",
-       "    Return this replica's role and log, and the members of its group.",
-       "JOIN [<node> ...]",
-       "    Make a shard without slots, on these nodes or those with the fewest copies; return its",
-       "    number.",
-       "LEAVE <shard> [OFF]",
-       "    Give its slots to the other shards, and end it; OFF: it stays.",
-       "LEAVE <shard> LOST <node> ...",
-       "    End a shard whose copies on these nodes will never run again: what it had is lost.",
-       "    Return how many slots begin empty.",
-       "MERGE <shard> <into>",
-       "    Move all its slots to another shard, and end it.",
-       "MOVE <to> <slots> ...",
-       "    Move slots, as 100, 0-99 or 0..99, to a shard; return the number of that goal.",
-       "MOVES",
-       "    Return goals and moves: which slots, how far, and what they wait for.",
-       "REMOVEMEMBER <node> [<store>]",
-       "    Make the node's store a member no more. The store must be named if the node has two.",
-       "SPLIT <shard>",
-       "    Move half of its slots to a new shard on the same nodes; return its number."});
-}
-
 constexpr CommandSpec kShard[] = {
     operator_row("info", -2, kOperatorLook, info,
                  "Returns the role and the log of this replica, and the members of its group.",
                  "[id]"),
     operator_row("handover", -3, kOperatorChange, handover,
-                 "Lets another member become the primary.", "[shard] node"),
-    operator_row("failover", -3, kOperatorChange, failover,
-                 "Makes a new view of a shard, without asking its primary.", "shard [node]"),
+                 "Lets another member become the primary, without losing a write. A group takes "
+                 "the node alone; a coordinator takes the shard, and the node if it matters.",
+                 "[shard] node"),
+    operator_row(
+        "failover", -3, kOperatorChange, failover,
+        "Makes a new view of a shard, without asking its primary. Only a coordinator does this.",
+        "shard [node]"),
     operator_row("addmember", 3, kOperatorChange, add_member,
-                 "Makes the store of a connected node a member of the group.", "node"),
-    operator_row("removemember", -3, kOperatorChange, remove_member,
-                 "Makes a store a member of the group no more.", "node [store]"),
+                 "Makes the store of a connected node a member of the group: it gets the data, and "
+                 "a vote when it has nearly all of it.",
+                 "node"),
+    operator_row(
+        "removemember", -3, kOperatorChange, remove_member,
+        "Makes a store a member of the group no more. The store must be named if the node has two.",
+        "node [store]"),
     operator_row("join", -2, kOperatorChange, shard_join,
-                 "Makes a shard without slots, and returns its number.", "[node [node ...]]"),
+                 "Makes a shard without slots, on these nodes or on those with the fewest copies, "
+                 "and returns its number.",
+                 "[node [node ...]]"),
     operator_row("leave", -3, kOperatorChange, shard_leave,
-                 "Gives a shard's slots to the others, and ends it.",
-                 "shard [off | lost node [node ...]]"),
+                 "Gives a shard's slots to the others, and ends it; with OFF it stays. LOST ends a "
+                 "shard whose copies on these nodes will never run again: what it had is lost, and "
+                 "the reply is how many slots begin empty.",
+                 "shard [OFF | LOST node [node ...]]"),
     operator_row("move", -4, kOperatorChange, shard_move,
-                 "Moves slots to a shard, and returns the number of that goal.",
+                 "Moves slots, given as 100, 0-99 or 0..99, to a shard, and returns the number of "
+                 "that goal.",
                  "shard slots [slots ...]"),
-    operator_row("split", 3, kOperatorChange, shard_split,
-                 "Moves half of a shard's slots to a new one, and returns its number.", "shard"),
+    operator_row(
+        "split", 3, kOperatorChange, shard_split,
+        "Moves half of a shard's slots to a new one on the same nodes, and returns its number.",
+        "shard"),
     operator_row("merge", 4, kOperatorChange, shard_merge,
                  "Moves all slots of a shard to another one, and ends it.", "shard into"),
-    operator_row("moves", 2, kOperatorLook, shard_moves, "Returns which slots move, and how far."),
+    operator_row("moves", 2, kOperatorLook, shard_moves,
+                 "Returns goals and moves: which slots, how far, and what they wait for."),
     operator_row("cancel", 3, kOperatorChange, shard_cancel,
                  "Gives a goal up. What has moved stays where it is.", "goal"),
-    operator_row("balance", -2, kOperatorChange, shard_balance,
-                 "Moves slots so that shards have about as much, or returns what would move.",
-                 "[on | off | plan]"),
+    operator_row(
+        "balance", -2, kOperatorChange, shard_balance,
+        "Spreads slots, copies and primaries evenly. PLAN returns which slots would move now.",
+        "[ON | OFF | PLAN]"),
     operator_row("copies", -3, kOperatorChange, shard_copies,
                  "Sets how many copies a shard has, or each.", "copies [shard]"),
-    operator_help(help),
+    operator_help(),
 };
 
 constexpr CommandSpec kCommands[] = {

@@ -98,21 +98,25 @@ void xsetid_command(CommandContext& c) {
 }
 
 constexpr CommandSpec kGroup[] = {
-    kStreamRows.row("create", -5, kWrite | kDenyOom, {KeySpec::range(kKeyRW | kKeyInsert, 2, 2)},
-                    xgroup_create_command, "5.0.0", "O(1)", "Creates a consumer group.",
-                    "key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read:integer]"),
+    kStreamRows.row(
+        "create", -5, kWrite | kDenyOom, {KeySpec::range(kKeyRW | kKeyInsert, 2, 2)},
+        xgroup_create_command, "5.0.0", "O(1)",
+        "Creates a consumer group that reads on behind the ID. MKSTREAM makes the stream if there "
+        "is none; ENTRIESREAD says how many entries up to the ID were ever added.",
+        "key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read:integer]"),
     kStreamRows.row("createconsumer", 5, kWrite | kDenyOom,
                     {KeySpec::range(kKeyRW | kKeyInsert, 2, 2)}, xgroup_createconsumer_command,
                     "6.2.0", "O(1)", "Creates a consumer in a consumer group.",
                     "key group consumer"),
     kStreamRows.row("delconsumer", 5, kWrite, {KeySpec::range(kKeyRW | kKeyDelete, 2, 2)},
                     xgroup_delconsumer_command, "5.0.0", "O(1)",
-                    "Deletes a consumer from a consumer group.", "key group consumer"),
+                    "Deletes a consumer from a consumer group, and what is pending with it.",
+                    "key group consumer"),
     kStreamRows.row(
         "destroy", 4, kWrite, {KeySpec::range(kKeyRW | kKeyDelete, 2, 2)}, xgroup_destroy_command,
         "5.0.0", "O(N) where N is the number of entries in the group's pending entries list (PEL).",
         "Destroys a consumer group.", "key group"),
-    kStreamRows.help(xgroup_help_command, "5.0.0"),
+    kStreamRows.help("5.0.0"),
     kStreamRows.row("setid", -5, kWrite, {KeySpec::range(kKeyRW | kKeyUpdate, 2, 2)},
                     xgroup_setid_command, "5.0.0", "O(1)",
                     "Sets the last-delivered ID of a consumer group.",
@@ -126,9 +130,10 @@ constexpr CommandSpec kInfo[] = {
     kStreamRows.row("groups", 3, kReadonly, {KeySpec::range(kKeyRO | kKeyAccess, 2, 2)},
                     xinfo_groups_command, "5.0.0", "O(1)",
                     "Returns a list of the consumer groups of a stream.", "key"),
-    kStreamRows.help(xinfo_help_command, "5.0.0"),
+    kStreamRows.help("5.0.0"),
     kStreamRows.row("stream", -3, kReadonly, {KeySpec::range(kKeyRO | kKeyAccess, 2, 2)},
-                    xinfo_stream_command, "5.0.0", "O(1)", "Returns information about a stream.",
+                    xinfo_stream_command, "5.0.0", "O(1)",
+                    "Returns information about a stream; with FULL, its entries and groups too.",
                     "key [FULL [COUNT count]]"),
 };
 

@@ -94,7 +94,6 @@ void xgroup_setid_command(CommandContext& c);
 void xgroup_destroy_command(CommandContext& c);
 void xgroup_createconsumer_command(CommandContext& c);
 void xgroup_delconsumer_command(CommandContext& c);
-void xgroup_help_command(Caller& c);
 void xack_command(CommandContext& c);
 void xpending_command(CommandContext& c);
 void xclaim_command(CommandContext& c);  // streams_claim.cc
@@ -102,6 +101,5 @@ void xautoclaim_command(CommandContext& c);
 void xinfo_stream_command(CommandContext& c);  // streams_info.cc
 void xinfo_groups_command(CommandContext& c);
 void xinfo_consumers_command(CommandContext& c);
-void xinfo_help_command(Caller& c);
 
 }  // namespace holdfast

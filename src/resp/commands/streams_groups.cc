@@ -136,19 +136,6 @@ void xgroup_delconsumer_command(CommandContext& c) {
   c.notify(NotifyClass::kStream, "xgroup-delconsumer", found.key);
 }
 
-void xgroup_help_command(Caller& c) {
-  reply_help(c,
-             {"CREATE <key> <groupname> <id|$> [option]",
-              "    Make a group that reads on behind the id. Options are:", "    * MKSTREAM",
-              "      Make the stream if there is none.", "    * ENTRIESREAD entries_read",
-              "      How many entries up to the id were ever added, if it is known.",
-              "CREATECONSUMER <key> <groupname> <consumer>", "    Make a consumer in the group.",
-              "DELCONSUMER <key> <groupname> <consumer>",
-              "    Remove the consumer, and what is pending with it.", "DESTROY <key> <groupname>",
-              "    Remove the group.", "SETID <key> <groupname> <id|$> [ENTRIESREAD entries_read]",
-              "    Let the group read on behind another id."});
-}
-
 // --- XACK ---
 
 void xack_command(CommandContext& c) {

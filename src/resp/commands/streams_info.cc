@@ -197,11 +197,4 @@ void xinfo_consumers_command(CommandContext& c) {
   }
 }
 
-void xinfo_help_command(Caller& c) {
-  reply_help(c,
-             {"CONSUMERS <key> <groupname>", "    Show the consumers of a group.", "GROUPS <key>",
-              "    Show the groups of a stream.", "STREAM <key> [FULL [COUNT <count>]",
-              "    Show what is known of a stream; with FULL, its entries and groups too."});
-}
-
 }  // namespace holdfast

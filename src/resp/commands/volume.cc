@@ -4,7 +4,6 @@
 
 #include "base/option_kinds.h"
 #include "front/facts.h"
-#include "front/help.h"
 #include "replica/volume.h"
 #include "replica/volume_size.h"
 #include "resp/commands/device_orders.h"
@@ -134,41 +133,32 @@ void change(CommandContext& c, bool zeroes) {
 void write(CommandContext& c) { change(c, false); }
 void zero(CommandContext& c) { change(c, true); }
 
-void help(Caller& c) {
-  reply_help(
-      c,
-      {"CREATE <name> <bytes>", "    Make a volume, which reads as zeros.", "DROP <name>",
-       "    Remove a volume and all that it holds.", "LIST", "    Return all volumes.",
-       "OPEN <name> <opener> [AGAIN]",
-       "    Fence all who write to it; return the number that this opener has to name. AGAIN: not",
-       "    if another one has opened it since.", "READ <name> <offset> <size> [FENCE <number>]",
-       "    Return what is there.", "RESIZE <name> <bytes>",
-       "    Change its size. Clients see that when they connect anew.",
-       "WRITE <name> <offset> <bytes> FENCE <number>",
-       "    Return when the bytes are on stable media.",
-       "ZERO <name> <offset> <size> FENCE <number>", "    The same of zeros."});
-}
-
 constexpr uint32_t kReads = kReadonly | kAdmin | kNoScript | kNoMulti | kOnVolume;
 constexpr uint32_t kChanges = kWrite | kAdmin | kNoScript | kNoMulti | kOnVolume;
 
 constexpr CommandSpec kVolume[] = {
-    device_row("create", 4, kManagesDevices, create, "O(1)", "Makes a volume.", "name bytes"),
+    device_row("create", 4, kManagesDevices, create, "O(1)",
+               "Makes a volume, which reads as zeros.", "name bytes"),
     device_row("drop", 3, kManagesDevices, drop, "O(1)", "Removes a volume and all that it holds.",
                "name"),
     device_row("list", 2, kManagesDevices, list, "O(N) where N is the number of volumes",
                "Returns all volumes."),
-    device_row("open", -4, kChanges, open, "O(1)", "Fences all who write to a volume.",
+    device_row("open", -4, kChanges, open, "O(1)",
+               "Fences all who write to a volume, and returns the number that this opener has to "
+               "name. With AGAIN it fails if another one has opened the volume since.",
                "name opener [AGAIN]"),
     device_row("read", -5, kReads, read, "O(N) where N is the number of bytes",
                "Returns bytes of a volume.", "name offset size [FENCE number]"),
-    device_row("resize", 4, kManagesDevices, resize, "O(1)", "Changes the size of a volume.",
+    device_row("resize", 4, kManagesDevices, resize, "O(1)",
+               "Changes the size of a volume. Clients see that when they connect anew.",
                "name bytes"),
     device_row("write", 7, kChanges, write, "O(N) where N is the number of bytes",
-               "Changes bytes of a volume.", "name offset bytes FENCE number"),
+               "Changes bytes of a volume, and returns when they are on stable media.",
+               "name offset bytes FENCE number"),
     device_row("zero", 7, kChanges, zero, "O(N) where N is the number of bytes",
-               "Makes bytes of a volume zero.", "name offset size FENCE number"),
-    device_help(help),
+               "Makes bytes of a volume zero, and returns when that is on stable media.",
+               "name offset size FENCE number"),
+    device_help(),
 };
 
 constexpr CommandSpec kCommands[] = {

@@ -147,4 +147,12 @@ TEST_CASE("syntax: every command's arguments are drawn as its row has them") {
   }
 }
 
+TEST_CASE("syntax: as HELP shows it") {
+  CHECK(syntax_for_help("").empty());
+  CHECK(syntax_for_help("key group <id | $> [ENTRIESREAD entries-read:integer]") ==
+        "<key> <group> (<id>|$) [ENTRIESREAD <entries-read>]");
+  CHECK(syntax_for_help("[OFF | LOST node [node ...]]") == "[OFF|LOST <node> [<node> ...]]");
+  CHECK(syntax_for_help("node=host:port/resp-port") == "<node=host:port/resp-port>");
+}
+
 }  // namespace holdfast::syntax_test

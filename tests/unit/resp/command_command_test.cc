@@ -152,7 +152,7 @@ TEST_CASE("command docs: every row is documented, all in one reply") {
 TEST_CASE("command: subcommands") {
   CommandFixture f;
   CHECK(f.run({"COMMAND", "NO"}) == "-ERR unknown subcommand 'NO'. Try COMMAND HELP.\r\n");
-  CHECK(f.run({"COMMAND", "HELP"}).starts_with("*21\r\n+COMMAND <subcommand> "));
+  CHECK(f.run({"COMMAND", "HELP"}).starts_with("*17\r\n+COMMAND <subcommand> "));
 }
 
 }  // namespace holdfast::command_command_test

@@ -179,7 +179,7 @@ TEST_CASE("OBJECT") {
   CHECK(f.run({"OBJECT"}) == "-ERR wrong number of arguments for 'object' command\r\n");
   const std::string help = f.run({"OBJECT", "HELP"});
   CHECK(help.starts_with(
-      "*15\r\n+OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n+ENCODING"));
+      "*11\r\n+OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n+ENCODING"));
   CHECK(help.ends_with("+HELP\r\n+    Prints this help.\r\n"));
 }
 

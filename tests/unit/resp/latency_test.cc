@@ -101,7 +101,7 @@ TEST_CASE("latency: errors") {
   CHECK(f.run({"LATENCY", "NO"}) == "-ERR unknown subcommand 'NO'. Try LATENCY HELP.\r\n");
   CHECK(f.run({"LATENCY", "HISTORY"}) ==
         "-ERR wrong number of arguments for 'latency|history' command\r\n");
-  CHECK(f.run({"LATENCY", "HELP"}).starts_with("*17\r\n+LATENCY <subcommand> "));
+  CHECK(f.run({"LATENCY", "HELP"}).starts_with("*16\r\n+LATENCY <subcommand> "));
 }
 
 }  // namespace holdfast::latency_test

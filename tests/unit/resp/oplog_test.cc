@@ -47,7 +47,13 @@ TEST_CASE("oplog: what is wrong with the arguments") {
   CHECK(f.run({"OPLOG", "RANGE", "SHARD", "0"}) == "-ERR syntax error\r\n");
   CHECK(f.run({"OPLOG", "RANGE", "5", "1"}) ==
         "-ERR the log does not hold these entries; it has nothing\r\n");
-  CHECK(f.run({"OPLOG", "HELP"}).starts_with("*"));
+  CHECK(f.run({"OPLOG", "HELP"}) ==
+        "*9\r\n+OPLOG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n"
+        "+ENTRY <seq> [SHARD <id>]\r\n+    Returns an entry of a shard's log, in words.\r\n"
+        "+RANGE <from> <to> [SHARD <id>]\r\n+    Returns entries of a shard's log.\r\n"
+        "+TAIL [<count>] [SHARD <id>]\r\n+    Returns the last committed entries of a shard's "
+        "log.\r\n"
+        "+HELP\r\n+    Prints this help.\r\n");
   ClusterFixture cluster(2);
   CHECK(cluster.run({"OPLOG", "TAIL"}) ==
         "-ERR this server hosts several shards; name one of them\r\n");

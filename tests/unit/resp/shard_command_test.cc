@@ -19,7 +19,8 @@ TEST_CASE("shard: a single server is the only member of its group, and leads it"
   CHECK(f.run({"SHARD", "REMOVEMEMBER", "1"}) == "-ERR a group needs a voter\r\n");
   const std::string help = f.run({"SHARD", "HELP"});
   CHECK(help.starts_with("*"));
-  for (const char* each : {"FAILOVER <shard>", "HANDOVER <node>", "MOVE <to> <slots>"}) {
+  for (const char* each :
+       {"FAILOVER <shard>", "HANDOVER [<shard>] <node>", "MOVE <shard> <slots>"}) {
     CHECK(help.find(each) != std::string::npos);
   }
   CHECK(f.run({"SHARD", "HANDOVER"}).starts_with("-ERR wrong number of arguments"));
