@@ -3,21 +3,19 @@
 
 #include <algorithm>
 #include <cctype>
-#include <cerrno>
 #include <cmath>
-#include <cstdlib>
 #include <limits>
 #include <string>
 #include <vector>
 
 #include "front/command_table.h"
+#include "front/long_double.h"
 #include "front/syntax.h"
 
 namespace holdfast {
 namespace {
 
-constexpr size_t kShownBytes = 128;      // of an argument that is quoted in an error
-constexpr size_t kMaxNumber = 5 * 1024;  // digits of a number, as in Redis
+constexpr size_t kShownBytes = 128;  // of an argument that is quoted in an error
 constexpr std::string_view kNegativeTimeout = "ERR timeout is negative";
 constexpr std::string_view kTimeoutOutOfRange = "ERR timeout is out of range";
 
@@ -98,14 +96,8 @@ bool timeout_argument(Caller& c, size_t i, int64_t* milliseconds) {
 }
 
 bool timeout_in_seconds(Caller& c, size_t i, int64_t* milliseconds) {
-  const std::string text(c.args[i].substr(0, kMaxNumber));
-  char* end = nullptr;
-  errno = 0;
-  const long double seconds = std::strtold(text.c_str(), &end);
-  const bool whole = !text.empty() && text.size() < kMaxNumber && end == text.data() + text.size();
-  const bool out_of_range = errno == ERANGE && (seconds == 0 || std::isinf(seconds));
-  if (!whole || std::isspace(static_cast<unsigned char>(text[0])) || out_of_range ||
-      std::isnan(seconds)) {
+  long double seconds;
+  if (!parse_long_double(c.args[i], &seconds)) {
     c.fail("ERR timeout is not a float or out of range");
     return false;
   }

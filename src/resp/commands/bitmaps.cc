@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "resp/commands/families.h"
-#include "resp/context.h"
+#include "resp/commands/values.h"
 #include "store/types/bits.h"
 
 namespace holdfast {
@@ -26,15 +26,14 @@ bool read_offset(CommandContext& c, size_t i, unsigned field_bits, uint64_t* off
     *offset = static_cast<uint64_t>(value);
     return true;
   }
-  c.fail(kBadOffset);
-  return false;
+  return refuse(c, kBadOffset);
 }
 
 // The string value of a key; false when it is of another type (replied).
 bool read_value(CommandContext& c, const Object* object, IntScratch* scratch,
                 std::string_view* value) {
   if (!c.expect_type(object, ObjectType::kString)) return false;
-  *value = object == nullptr ? std::string_view() : object->string(*scratch);
+  *value = string_of(object, *scratch);
   return true;
 }
 
@@ -42,8 +41,7 @@ void setbit_command(CommandContext& c) {
   uint64_t offset;
   if (!read_offset(c, 2, 0, &offset)) return;
   if (c.args[3] != "0" && c.args[3] != "1") {
-    c.fail("ERR bit is not an integer or out of range");
-    return;
+    return c.fail("ERR bit is not an integer or out of range");
   }
   const KeyRef key = c.key(1);
   IntScratch scratch;
@@ -77,10 +75,7 @@ struct BitRange {
 };
 
 bool read_unit(CommandContext& c, size_t i, BitRange* range) {
-  range->in_bits = c.is(i, "BIT");
-  if (range->in_bits || c.is(i, "BYTE")) return true;
-  c.fail();
-  return false;
+  return choice_argument(c, i, {{"BIT", true}, {"BYTE", false}}, &range->in_bits);
 }
 
 // Bits from..to of a value of `bytes` bytes; false when the range is empty.
@@ -103,22 +98,13 @@ void bitcount_command(CommandContext& c) {
   IntScratch scratch;
   std::string_view value;
   if (!read_value(c, object, &scratch, &value)) return;
-  if (object == nullptr) {
-    c.reply.integer(0);
-    return;
-  }
+  if (object == nullptr) return c.reply.integer(0);
   BitRange range;
-  if (c.argc() == 3 || c.argc() > 5) {
-    c.fail();  // a start needs an end
-    return;
-  }
+  if (c.argc() == 3 || c.argc() > 5) return c.fail();  // a start needs an end
   if (c.argc() > 3) {
     if (!c.integer(2, &range.start) || !c.integer(3, &range.end)) return;
     // Redis answers an empty range before it looks at the unit.
-    if (range.start < 0 && range.end < 0 && range.start > range.end) {
-      c.reply.integer(0);
-      return;
-    }
+    if (range.start < 0 && range.end < 0 && range.start > range.end) return c.reply.integer(0);
     if (c.argc() == 5 && !read_unit(c, 4, &range)) return;
   }
   uint64_t from, to;
@@ -128,33 +114,20 @@ void bitcount_command(CommandContext& c) {
 
 void bitpos_command(CommandContext& c) {
   int64_t bit;
-  if (!c.integer(2, &bit)) return;
-  if (bit != 0 && bit != 1) {
-    c.fail("ERR The bit argument must be 1 or 0.");
-    return;
-  }
+  if (!integer_within(c, 2, 0, 1, "ERR The bit argument must be 1 or 0.", &bit)) return;
   const Object* object = c.find_read(c.key(1));
   IntScratch scratch;
   std::string_view value;
   if (!read_value(c, object, &scratch, &value)) return;
-  if (object == nullptr) {
-    c.reply.integer(bit == 1 ? -1 : 0);
-    return;
-  }
+  if (object == nullptr) return c.reply.integer(bit == 1 ? -1 : 0);
   BitRange range;
   range.has_end = c.argc() > 4;
-  if (c.argc() > 6) {
-    c.fail();
-    return;
-  }
+  if (c.argc() > 6) return c.fail();
   if (c.argc() > 3 && !c.integer(3, &range.start)) return;
   if (c.argc() > 5 && !read_unit(c, 5, &range)) return;
   if (c.argc() > 4 && !c.integer(4, &range.end)) return;
   uint64_t from, to;
-  if (!resolve_range(range, value.size(), &from, &to)) {
-    c.reply.integer(-1);
-    return;
-  }
+  if (!resolve_range(range, value.size(), &from, &to)) return c.reply.integer(-1);
   int64_t found = find_bit(value, bit == 1, from, to);
   // Without an end the string counts as followed by zeros.
   if (found < 0 && bit == 0 && !range.has_end) found = static_cast<int64_t>(value.size() * 8);
@@ -169,17 +142,13 @@ bool read_operation(CommandContext& c, BitOp* op) {
     *op = static_cast<BitOp>(i);
     const bool single = c.argc() == 4;
     if (*op == BitOp::kNot && !single) {
-      c.fail("ERR BITOP NOT must be called with a single source key.");
-    } else if (needs_others(*op) && single) {
-      c.fail("ERR BITOP " + std::string(kNames[i]) +
-             " must be called with at least two source keys.");
-    } else {
-      return true;
+      return refuse(c, "ERR BITOP NOT must be called with a single source key.");
     }
-    return false;
+    if (!needs_others(*op) || !single) return true;
+    return refuse(c, "ERR BITOP " + std::string(kNames[i]) +
+                         " must be called with at least two source keys.");
   }
-  c.fail();
-  return false;
+  return refuse(c);
 }
 
 void bitop_command(CommandContext& c) {
@@ -198,8 +167,7 @@ void bitop_command(CommandContext& c) {
     c.put_string(key, result, 0);
     c.notify_string("set", key);
   } else if (exists) {
-    c.erase(key);
-    c.notify_generic("del", key);
+    delete_key(c, key);
   }
   c.reply.integer(static_cast<int64_t>(result.size()));
 }
@@ -222,24 +190,16 @@ bool read_field_type(CommandContext& c, size_t i, BitField* field) {
     field->bits = static_cast<unsigned>(bits);
     return true;
   }
-  c.fail(
+  return refuse(
+      c,
       "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but "
       "i64 is.");
-  return false;
 }
 
 bool read_overflow(CommandContext& c, size_t i, Overflow* overflow) {
-  if (c.is(i, "WRAP")) {
-    *overflow = Overflow::kWrap;
-  } else if (c.is(i, "SAT")) {
-    *overflow = Overflow::kSaturate;
-  } else if (c.is(i, "FAIL")) {
-    *overflow = Overflow::kFail;
-  } else {
-    c.fail("ERR Invalid OVERFLOW type specified");
-    return false;
-  }
-  return true;
+  using enum Overflow;
+  return choice_argument(c, i, {{"WRAP", kWrap}, {"SAT", kSaturate}, {"FAIL", kFail}}, overflow,
+                         "ERR Invalid OVERFLOW type specified");
 }
 
 // GET type offset | SET type offset value | INCRBY type offset by | OVERFLOW policy ...
@@ -257,10 +217,7 @@ bool read_field_ops(CommandContext& c, std::vector<FieldOp>* ops) {
     if (c.is(i, "GET")) op.kind = FieldOp::kGet, needs = 2;
     if (c.is(i, "SET")) op.kind = FieldOp::kSet, needs = 3;
     if (c.is(i, "INCRBY")) op.kind = FieldOp::kIncrBy, needs = 3;
-    if (needs == 0 || left < needs) {
-      c.fail();
-      return false;
-    }
+    if (needs == 0 || left < needs) return refuse(c);
     if (!read_field_type(c, i + 1, &op.field) ||
         !read_offset(c, i + 2, op.field.bits, &op.offset)) {
       return false;
@@ -273,17 +230,11 @@ bool read_field_ops(CommandContext& c, std::vector<FieldOp>* ops) {
   return true;
 }
 
-// The string value of a key at this moment; views of it end with the next effect.
-std::string_view value_now(CommandContext& c, const KeyRef& key, IntScratch* scratch) {
-  const Object* object = c.find_write(key);
-  return object == nullptr ? std::string_view() : object->string(*scratch);
-}
-
 // Runs one write; the reply is the old value (SET), the new one (INCRBY), or nil on overflow.
 enum class FieldWrite : uint8_t { kRefused, kSame, kChanged };
 FieldWrite run_field_write(CommandContext& c, const KeyRef& key, const FieldOp& op) {
   IntScratch scratch;
-  const std::string_view value = value_now(c, key, &scratch);
+  const std::string_view value = string_of(c.find_write(key), scratch);
   const int64_t old = read_field(value, op.offset, op.field);
   int64_t fresh;
   const bool fits = op.kind == FieldOp::kSet
@@ -308,7 +259,7 @@ void run_field_ops(CommandContext& c, const KeyRef& key, const std::vector<Field
   for (const FieldOp& op : ops) {
     if (op.kind == FieldOp::kGet) {
       IntScratch scratch;
-      c.reply.integer(read_field(value_now(c, key, &scratch), op.offset, op.field));
+      c.reply.integer(read_field(string_of(c.find_write(key), scratch), op.offset, op.field));
     } else {
       const FieldWrite result = run_field_write(c, key, op);
       changed |= result == FieldWrite::kChanged || (grown && result == FieldWrite::kSame);
@@ -326,13 +277,12 @@ uint64_t bytes_for_writes(const std::vector<FieldOp>& ops) {
   return bytes;
 }
 
-void bitfield(CommandContext& c, bool read_only) {
+void bitfield_command(CommandContext& c) {
   std::vector<FieldOp> ops;
   if (!read_field_ops(c, &ops)) return;
   const uint64_t needed = bytes_for_writes(ops);
-  if (read_only && needed != 0) {
-    c.fail("ERR BITFIELD_RO only supports the GET subcommand");
-    return;
+  if (c.command.has(kReadonly) && needed != 0) {
+    return c.fail("ERR BITFIELD_RO only supports the GET subcommand");
   }
   const KeyRef key = c.key(1);
   const Object* object = needed != 0 ? c.find_write(key) : c.find_read(key);
@@ -344,25 +294,19 @@ void bitfield(CommandContext& c, bool read_only) {
   run_field_ops(c, key, ops, grows);
 }
 
-void bitfield_command(CommandContext& c) { bitfield(c, false); }
-void bitfield_ro_command(CommandContext& c) { bitfield(c, true); }
-
-constexpr auto kRead = KeySpec::range(kKeyRO | kKeyAccess, 1, 1);
-
 constexpr CommandSpec kCommands[] = {
-    kBitmapRows.row("bitcount", -2, kReadonly, {kRead}, bitcount_command, "2.6.0", "O(N)",
+    kBitmapRows.row("bitcount", -2, kReadonly, {kReadsKey}, bitcount_command, "2.6.0", "O(N)",
                     "Counts the number of set bits (population counting) in a string.",
                     "key [start end [BYTE | BIT]]"),
-    kBitmapRows.row(
-        "bitfield", -2, kWrite | kDenyOom,
-        {KeySpec::range(kKeyRW | kKeyAccess | kKeyUpdate | kKeyVariableFlags, 1, 1)},
-        bitfield_command, "3.2.0", "O(1) for each subcommand specified",
-        "Performs arbitrary bitfield integer operations on strings.",
-        "key [GET encoding offset | [OVERFLOW <WRAP | SAT | FAIL>] <SET encoding offset "
-        "value:integer "
-        "| INCRBY encoding offset increment> [GET encoding offset | [OVERFLOW <WRAP | SAT | FAIL>] "
-        "<SET encoding offset value:integer | INCRBY encoding offset increment> ...]]"),
-    kBitmapRows.row("bitfield_ro", -2, kReadonly | kFast, {kRead}, bitfield_ro_command, "6.0.0",
+    kBitmapRows.row("bitfield", -2, kWrite | kDenyOom,
+                    {KeySpec::range(kKeyRW | kKeyAccess | kKeyUpdate | kKeyVariableFlags, 1, 1)},
+                    bitfield_command, "3.2.0", "O(1) for each subcommand specified",
+                    "Performs arbitrary bitfield integer operations on strings.",
+                    "key [GET encoding offset | [OVERFLOW <WRAP | SAT | FAIL>] <SET encoding "
+                    "offset value:integer | INCRBY encoding offset increment> [GET encoding offset "
+                    "| [OVERFLOW <WRAP | SAT | FAIL>] <SET encoding offset value:integer | INCRBY "
+                    "encoding offset increment> ...]]"),
+    kBitmapRows.row("bitfield_ro", -2, kReadonly | kFast, {kReadsKey}, bitfield_command, "6.0.0",
                     "O(1) for each subcommand specified",
                     "Performs arbitrary read-only bitfield integer operations on strings.",
                     "key [GET encoding offset [GET encoding offset ...]]"),
@@ -372,14 +316,12 @@ constexpr CommandSpec kCommands[] = {
         bitop_command, "2.6.0", "O(N)",
         "Performs bitwise operations on multiple strings, and stores the result.",
         "<AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destkey key [key ...]"),
-    kBitmapRows.row("bitpos", -3, kReadonly, {kRead}, bitpos_command, "2.8.7", "O(N)",
+    kBitmapRows.row("bitpos", -3, kReadonly, {kReadsKey}, bitpos_command, "2.8.7", "O(N)",
                     "Finds the first set (1) or clear (0) bit in a string.",
                     "key bit [start [end [BYTE | BIT]]]"),
-    kBitmapRows.row("getbit", 3, kReadonly | kFast, {kRead}, getbit_command, "2.2.0", "O(1)",
+    kBitmapRows.row("getbit", 3, kReadonly | kFast, {kReadsKey}, getbit_command, "2.2.0", "O(1)",
                     "Returns a bit value by offset.", "key offset"),
-    kBitmapRows.row("setbit", 4, kWrite | kDenyOom,
-                    {KeySpec::range(kKeyRW | kKeyAccess | kKeyUpdate, 1, 1)}, setbit_command,
-                    "2.2.0", "O(1)",
+    kBitmapRows.row("setbit", 4, kWrite | kDenyOom, {kChangesKey}, setbit_command, "2.2.0", "O(1)",
                     "Sets or clears the bit at offset of the string value. Creates the key if it "
                     "doesn't exist.",
                     "key offset value:integer"),

@@ -17,44 +17,43 @@ bool parse_cursor(std::string_view text, uint64_t* cursor) {
   return true;
 }
 
-bool parse_scan_cursor(CommandContext& c, ScanArguments* scan) {
-  if (parse_cursor(c.args[2], &scan->cursor)) return true;
-  c.fail(errors::kInvalidCursor);
-  return false;
-}
-
-bool parse_scan_options(CommandContext& c, bool values, ScanArguments* scan) {
-  for (size_t i = 3; i < c.argc(); ++i) {
+bool parse_scan_options(CommandContext& c, size_t from, ScanArguments* scan) {
+  for (size_t i = from; i < c.argc(); ++i) {
     const bool more = i + 1 < c.argc();
     if (more && c.is(i, "count")) {
-      int64_t count;
-      if (!c.integer(++i, &count)) return false;
-      if (count < 1) {
-        c.fail();
-        return false;
-      }
-      scan->count = static_cast<uint64_t>(count);
+      if (!integer_within(c, ++i, 1, INT64_MAX, errors::kSyntax, &scan->count)) return false;
     } else if (more && c.is(i, "match")) {
       scan->pattern = c.args[++i];
-      scan->match = scan->pattern != "*";
-    } else if (values && c.is(i, "novalues")) {
+      if (scan->pattern == "*") scan->pattern.reset();
+    } else if (more && c.is(i, "type") && c.command.spec.name == "scan") {
+      scan->type = c.args[++i];
+    } else if (c.is(i, "novalues") && c.command.spec.name == "hscan") {
       scan->no_values = true;
     } else {
-      c.fail();
-      return false;
+      return refuse(c);
     }
   }
   return true;
 }
 
-void reply_scan(CommandContext& c, uint64_t cursor, uint64_t count, std::string_view found) {
-  c.reply.array(2);
+Lookup CollectionScan::begin(ObjectType of) {
+  if (!parse_cursor(c_.args[2], &cursor)) {
+    c_.fail(errors::kInvalidCursor);
+    return {};
+  }
+  const Lookup found = find_to_read(c_, 1, of);
+  found_ = &c_.operands();
+  if (!found) reply(0);  // as in Redis, without a look at the options
+  return found && !found.answered && parse_scan_options(c_, 3, this) ? found : Lookup{};
+}
+
+void CollectionScan::reply(uint64_t next) {
+  c_.reply.array(2);
   char text[24];
-  const auto [end, error] = std::to_chars(text, text + sizeof text, cursor);
-  c.reply.bulk({text, static_cast<size_t>(end - text)});
-  c.reply.array(count);
-  Reader in(found);
-  while (!in.at_end()) c.reply.bulk(in.sized_bytes());
+  const auto [end, error] = std::to_chars(text, text + sizeof text, next);
+  c_.reply.bulk({text, static_cast<size_t>(end - text)});
+  c_.reply.array(strings_);
+  reply_packed(c_, *found_);
 }
 
 }  // namespace holdfast

@@ -1,13 +1,13 @@
-// HSCAN, SSCAN and ZSCAN: their arguments and the way through a table. (SCAN itself is in
-// databases.cc.)
+// What SCAN, HSCAN, SSCAN and ZSCAN share: their arguments and the way through a table.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
-#include "resp/context.h"
+#include "resp/commands/values.h"
 #include "store/glob.h"
 
 namespace holdfast {
@@ -19,36 +19,52 @@ bool parse_cursor(std::string_view text, uint64_t* cursor);
 struct ScanArguments {
   uint64_t cursor = 0;
   uint64_t count = 10;
-  std::string_view pattern;  // when `match`
-  bool match = false;
-  bool no_values = false;
+  std::optional<std::string_view> pattern;  // none for "*"
+  std::optional<std::string_view> type;     // of SCAN
+  bool no_values = false;                   // of HSCAN
 
-  bool wants(std::string_view name) const { return !match || glob_match(pattern, name); }
+  bool wants(std::string_view name) const { return !pattern || glob_match(*pattern, name); }
+  // One call looks at no more than ten buckets for each entry that it was asked for.
+  uint64_t most_buckets() const { return std::min(count, UINT64_MAX / 10) * 10; }
 };
 
-// The cursor, argument 2. False when an error was replied.
-bool parse_scan_cursor(CommandContext& c, ScanArguments* scan);
-// What follows it; `values`: NOVALUES may be said. Redis looks at it only if there is a key.
-bool parse_scan_options(CommandContext& c, bool values, ScanArguments* scan);
+// The options from argument `from` on. False when an error was replied.
+bool parse_scan_options(CommandContext& c, size_t from, ScanArguments* scan);
 
-// Goes through some buckets of a LinearTable as the arguments say; gives the next cursor.
-template <typename Table, typename Visit>
-uint64_t scan_table(const Table& table, const ScanArguments& scan, Visit&& visit) {
-  constexpr uint64_t kEffort = 10;  // buckets looked at for each entry that was asked for
-  uint64_t position = scan.cursor & ((uint64_t{1} << Table::kScanBits) - 1);
-  uint64_t seen = 0;
-  const uint64_t most_calls = std::min(scan.count, UINT64_MAX / kEffort) * kEffort;
-  for (uint64_t calls = 0; calls < most_calls; ++calls) {
-    position = table.scan(position, [&](const auto* entry) {
-      ++seen;
-      visit(*entry);
-    });
-    if (position == 0 || seen >= scan.count) break;
+// One call of HSCAN, SSCAN or ZSCAN.
+class CollectionScan : public ScanArguments {
+ public:
+  explicit CollectionScan(CommandContext& c) : c_(c) {}
+
+  // Reads the arguments and finds the collection.
+  Lookup begin(ObjectType of);
+  // Adds a string to the reply.
+  void add(std::string_view bytes) {
+    put_bytes(*found_, bytes);
+    ++strings_;
   }
-  return position;
-}
+  // Replies with what was added; `next` is the next cursor.
+  void reply(uint64_t next);
 
-// Replies the cursor and what was put_bytes() into `found`, `count` strings.
-void reply_scan(CommandContext& c, uint64_t cursor, uint64_t count, std::string_view found);
+  // Goes through some buckets of a LinearTable as the arguments say, and replies.
+  template <typename Table, typename Visit>
+  void reply_from(const Table& table, Visit&& visit) {
+    uint64_t position = cursor & ((uint64_t{1} << Table::kScanBits) - 1);
+    uint64_t seen = 0;
+    for (uint64_t left = most_buckets(); left > 0; --left) {
+      position = table.scan(position, [&](const auto* entry) {
+        ++seen;
+        visit(*entry);
+      });
+      if (position == 0 || seen >= count) break;
+    }
+    reply(position);
+  }
+
+ private:
+  CommandContext& c_;
+  std::string* found_ = nullptr;
+  uint64_t strings_ = 0;
+};
 
 }  // namespace holdfast

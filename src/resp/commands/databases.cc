@@ -6,13 +6,13 @@
 // does; emptying a database that is empty changes nothing.
 #include <algorithm>
 #include <bitset>
-#include <limits>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "front/command_table.h"
 #include "resp/commands/collection_scan.h"
 #include "resp/commands/families.h"
-#include "resp/commands/type_names.h"
 #include "resp/context.h"
 #include "resp/followers.h"
 #include "resp/server.h"
@@ -23,9 +23,6 @@
 namespace holdfast {
 namespace {
 
-// One SCAN call looks at no more than this many buckets for each key that it was asked for.
-constexpr uint64_t kScanEffort = 10;
-constexpr uint64_t kScanDefaultCount = 10;
 // Expired keys that RANDOMKEY draws before it looks for a live one in order.
 constexpr int kRandomTries = 100;
 
@@ -54,10 +51,7 @@ bool begin_within(CommandContext& c, std::vector<SlotId>* slots) {
       }
     }
   }
-  if (slots->empty()) {
-    c.fail(errors::kNotServed);
-    return false;
-  }
+  if (slots->empty()) return refuse(c, errors::kNotServed);
   c.reply.array(2);
   c.reply.bulk(slots_text(elsewhere));
   return true;
@@ -100,66 +94,33 @@ void keys_command(CommandContext& c) {
 
 // --- SCAN ---
 
-struct ScanOptions {
-  uint64_t cursor = 0;
-  uint64_t count = kScanDefaultCount;
-  std::string_view pattern;
-  bool match = false;
-  uint32_t types = ~uint32_t{0};  // a bit for each ObjectType that is wanted
-};
-
 constexpr uint32_t type_bit(ObjectType type) { return uint32_t{1} << static_cast<int>(type); }
 
-bool parse_scan(CommandContext& c, ScanOptions* options) {
-  if (!parse_cursor(c.args[1], &options->cursor)) {
-    c.fail(errors::kInvalidCursor);
-    return false;
+// A bit for each type that is wanted. An unknown type has no keys.
+uint32_t wanted_types(const ScanArguments& scan) {
+  if (!scan.type) return ~uint32_t{0};
+  for (const ObjectType type : {ObjectType::kString, ObjectType::kList, ObjectType::kSet,
+                                ObjectType::kZset, ObjectType::kHash, ObjectType::kStream}) {
+    if (equals_ignoring_case(*scan.type, type_name(type))) return type_bit(type);
   }
-  for (size_t i = 2; i < c.argc(); i += 2) {
-    if (i + 1 == c.argc()) {
-      c.fail();
-      return false;
-    }
-    if (c.is(i, "count")) {
-      int64_t count;
-      if (!c.integer(i + 1, &count)) return false;
-      if (count < 1) {
-        c.fail();
-        return false;
-      }
-      options->count = static_cast<uint64_t>(count);
-    } else if (c.is(i, "match")) {
-      options->pattern = c.args[i + 1];
-      options->match = options->pattern != "*";
-    } else if (c.is(i, "type")) {
-      options->types = 0;  // an unknown type has no keys
-      for (const ObjectType type : kObjectTypes) {
-        if (c.is(i + 1, type_name(type))) options->types = type_bit(type);
-      }
-    } else {
-      c.fail();
-      return false;
-    }
-  }
-  return true;
+  return 0;
 }
 
 void scan_command(CommandContext& c) {
-  ScanOptions options;
-  if (!parse_scan(c, &options)) return;
+  ScanArguments options;
+  if (!parse_cursor(c.args[1], &options.cursor)) return c.fail(errors::kInvalidCursor);
+  if (!parse_scan_options(c, 2, &options)) return;
+  const uint32_t types = wanted_types(options);
   c.observe_database(c.db());
   std::vector<std::string_view> keys;
   uint64_t seen = 0;
   uint64_t cursor = options.cursor;
-  const uint64_t most_calls = std::min(options.count, UINT64_MAX / kScanEffort) * kScanEffort;
-  uint64_t before = 0;
-  for (uint64_t calls = 0; calls <= most_calls && cursor != ScanCursor::kEnd; ++calls) {
-    before = cursor;
+  for (uint64_t calls = 0; calls <= options.most_buckets() && cursor != ScanCursor::kEnd; ++calls) {
+    const uint64_t before = cursor;
     cursor = c.server.shards().scan(c.db(), cursor, [&](Object* object) {
       ++seen;
-      if ((options.types & type_bit(object->type())) == 0 || expired(c, *object)) return;
-      if (options.match && !glob_match(options.pattern, object->key())) return;
-      keys.push_back(object->key());
+      if ((types & type_bit(object->type())) == 0 || expired(c, *object)) return;
+      if (options.wants(object->key())) keys.push_back(object->key());
     });
     if (cursor == 0 || cursor == before || seen >= options.count) break;  // before: see kInOrder
   }
@@ -189,22 +150,14 @@ void randomkey_command(CommandContext& c) {
     object = c.server.shards().random_object(c.db(), c.random());
   }
   if (object != nullptr && expired(c, *object)) object = first_live(c);
-  if (object == nullptr) {
-    c.reply.null();
-  } else {
-    c.reply.bulk(object->key());
-  }
+  if (object == nullptr) return c.reply.null();
+  c.reply.bulk(object->key());
 }
 
 // --- SWAPDB, FLUSHDB, FLUSHALL ---
 
 bool index_argument(CommandContext& c, size_t i, std::string_view error, int64_t* index) {
-  if (!c.integer(i, index, error)) return false;
-  if (*index >= std::numeric_limits<int>::min() && *index <= std::numeric_limits<int>::max()) {
-    return true;
-  }
-  c.fail(error);
-  return false;
+  return c.integer(i, index, error) && (std::in_range<int>(*index) || refuse(c, error));
 }
 
 bool is_database(int64_t index) { return index >= 0 && index < kDbCount; }
@@ -215,10 +168,7 @@ void swapdb_command(CommandContext& c) {
   int64_t second;
   if (!index_argument(c, 1, "ERR invalid first DB index", &first)) return;
   if (!index_argument(c, 2, "ERR invalid second DB index", &second)) return;
-  if (!is_database(first) || !is_database(second)) {
-    c.fail(errors::kDbIndex);
-    return;
-  }
+  if (!is_database(first) || !is_database(second)) return c.fail(errors::kDbIndex);
   if (!c.keyspace().feeds().empty() && !c.from_source()) {
     return c.fail("ERR SWAPDB is not possible while there are feeds: FEED DROP ends them");
   }
@@ -236,8 +186,7 @@ void swapdb_command(CommandContext& c) {
 bool check_flush_mode(CommandContext& c) {
   if (c.argc() == 1) return true;
   if (c.argc() == 2 && (c.is(1, "async") || c.is(1, "sync"))) return true;
-  c.fail();
-  return false;
+  return refuse(c);
 }
 
 // The streams of feeds stay, with what was not read yet, so each has to fit into one entry.
@@ -252,9 +201,8 @@ bool feeds_fit(CommandContext& c) {
       visit_streams(keyspace, feed, slots,
                     [&all](const std::string&, const Object& stream) { all += stream.memory(); });
       if (all <= FeedWriter::kMostKept) continue;
-      c.fail("ERR the streams of the feed '" + feed.name +
-             "' are too large to be kept: XTRIM them first; FEED LIST names them");
-      return false;
+      return refuse(c, "ERR the streams of the feed '" + feed.name +
+                           "' are too large to be kept: XTRIM them first; FEED LIST names them");
     }
   }
   return true;
@@ -316,16 +264,14 @@ constexpr CommandSpec kCommands[] = {
     kGenericRows.in(kCatKeyspace | kCatDangerous)
         .row("keys", 2, kReadonly, {}, keys_command, "1.0.0",
              "O(N) with N being the number of keys in the database, under the assumption that the "
-             "key "
-             "names in the database and the given pattern have limited length.",
+             "key names in the database and the given pattern have limited length.",
              "Find all keys matching the given pattern", "pattern"),
     kGenericRows.row("randomkey", 1, kReadonly, {}, randomkey_command, "1.0.0", "O(1)",
                      "Return a random key from the keyspace"),
     kGenericRows.row(
         "scan", -2, kReadonly, {}, scan_command, "2.8.0",
         "O(1) for every call. O(N) for a complete iteration, including enough command calls for "
-        "the "
-        "cursor to return back to 0. N is the number of elements inside the collection.",
+        "the cursor to return back to 0. N is the number of elements inside the collection.",
         "Incrementally iterate the keys space", "cursor [MATCH pattern] [COUNT count] [TYPE type]"),
     kServerRows.in(kCatKeyspace | kCatDangerous)
         .row("swapdb", 3, kWrite | kFast, {}, swapdb_command, "4.0.0",

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "resp/commands/families.h"
-#include "resp/context.h"
+#include "resp/commands/values.h"
 #include "store/rdb_value.h"
 
 namespace holdfast {
@@ -24,19 +24,8 @@ struct RestoreOptions {
 
 void dump_command(CommandContext& c) {
   const Object* object = c.find_read(c.key(1));
-  if (object == nullptr) {
-    c.reply.null();
-    return;
-  }
+  if (object == nullptr) return c.reply.null();
   c.reply.bulk(dump_value(*object));
-}
-
-// Reads the number behind an option; replies with `error` unless it is within 0 .. max.
-bool option_number(CommandContext& c, size_t i, int64_t max, std::string_view error, int64_t* out) {
-  if (!c.integer(i, out)) return false;
-  if (*out >= 0 && *out <= max) return true;
-  c.fail(error);
-  return false;
 }
 
 bool parse_options(CommandContext& c, RestoreOptions* options) {
@@ -47,18 +36,17 @@ bool parse_options(CommandContext& c, RestoreOptions* options) {
     } else if (c.is(i, "absttl")) {
       options->absolute = true;
     } else if (c.is(i, "idletime") && has_value && options->frequency == kNotGiven) {
-      if (!option_number(c, ++i, INT64_MAX, "ERR Invalid IDLETIME value, must be >= 0",
-                         &options->idle_s)) {
+      if (!integer_within(c, ++i, 0, INT64_MAX, "ERR Invalid IDLETIME value, must be >= 0",
+                          &options->idle_s)) {
         return false;
       }
     } else if (c.is(i, "freq") && has_value && options->idle_s == kNotGiven) {
-      if (!option_number(c, ++i, kMaxFrequency, "ERR Invalid FREQ value, must be >= 0 and <= 255",
-                         &options->frequency)) {
+      if (!integer_within(c, ++i, 0, kMaxFrequency,
+                          "ERR Invalid FREQ value, must be >= 0 and <= 255", &options->frequency)) {
         return false;
       }
     } else {
-      c.fail();
-      return false;
+      return refuse(c);
     }
   }
   return true;
@@ -66,21 +54,17 @@ bool parse_options(CommandContext& c, RestoreOptions* options) {
 
 // Reads the value; replies why it cannot be read.
 bool decode(CommandContext& c, std::string_view payload, RestoredValue* value) {
-  if (!dump_is_intact(payload)) {
-    c.fail("ERR DUMP payload version or checksum are wrong");
-    return false;
-  }
+  if (!dump_is_intact(payload)) return refuse(c, "ERR DUMP payload version or checksum are wrong");
   if (!dump_is_known(payload)) {
     constexpr uint16_t kRedis72 = 11;
     const uint16_t version = dump_version(payload);
-    c.fail(version <= kRedis72 ? "ERR Bad data format"
-                               : "ERR Bad data format: a value of this type, of RDB version " +
-                                     std::to_string(version) + ", cannot be read here");
-    return false;
+    return refuse(c, version <= kRedis72
+                         ? "ERR Bad data format"
+                         : "ERR Bad data format: a value of this type, of RDB version " +
+                               std::to_string(version) + ", cannot be read here");
   }
   if (!restore_value(payload, c.options().resp_max_bulk_bytes, c.keyspace().limits(), value)) {
-    c.fail("ERR Bad data format");
-    return false;
+    return refuse(c, "ERR Bad data format");
   }
   return true;
 }
@@ -90,16 +74,9 @@ void restore_command(CommandContext& c) {
   if (!parse_options(c, &options)) return;
   const KeyRef key = c.key(1);
   const Object* old = c.find_write(key);
-  if (old != nullptr && !options.replace) {
-    c.fail("BUSYKEY Target key name already exists.");
-    return;
-  }
+  if (old != nullptr && !options.replace) return c.fail("BUSYKEY Target key name already exists.");
   int64_t ttl_ms;
-  if (!c.integer(2, &ttl_ms)) return;
-  if (ttl_ms < 0) {
-    c.fail("ERR Invalid TTL value, must be >= 0");
-    return;
-  }
+  if (!integer_within(c, 2, 0, INT64_MAX, "ERR Invalid TTL value, must be >= 0", &ttl_ms)) return;
   RestoredValue value;
   if (!decode(c, c.args[3], &value)) return;
 
@@ -107,10 +84,7 @@ void restore_command(CommandContext& c) {
   // Redis lets the sum wrap, which makes it lie in the past.
   if (ttl_ms != 0 && !options.absolute) __builtin_add_overflow(ttl_ms, c.now_ms, &expire_at_ms);
   if (expire_at_ms != 0 && c.has_passed(expire_at_ms)) {
-    if (old != nullptr) {
-      c.erase(key);
-      c.notify_generic("del", key);
-    }
+    if (old != nullptr) delete_key(c, key);
     c.reply.ok();
     return;
   }
@@ -130,30 +104,23 @@ void restore_command(CommandContext& c) {
 
 constexpr CommandSpec kCommands[] = {
     kGenericRows.row(
-        "dump", 2, kReadonly, {KeySpec::range(kKeyRO | kKeyAccess, 1, 1)}, dump_command, "2.6.0",
+        "dump", 2, kReadonly, {kReadsKey}, dump_command, "2.6.0",
         "O(1) to access the key and additional O(N*M) to serialize it, where N is the number of "
-        "Redis "
-        "objects composing the value and M their average size. For small string values the time "
-        "complexity is thus O(1)+O(1*M) where M is small, so simply O(1).",
+        "Redis objects composing the value and M their average size. For small string values the "
+        "time complexity is thus O(1)+O(1*M) where M is small, so simply O(1).",
         "Return a serialized version of the value stored at the specified key.", "key"),
     kGenericRows.in(kCatKeyspace | kCatDangerous)
-        .row("restore", -4, kWrite | kDenyOom, {KeySpec::range(kKeyOW | kKeyUpdate, 1, 1)},
-             restore_command, "2.6.0",
+        .row("restore", -4, kWrite | kDenyOom, {kOverwritesKey}, restore_command, "2.6.0",
              "O(1) to create the new key and additional O(N*M) to reconstruct the serialized "
-             "value, where "
-             "N is the number of Redis objects composing the value and M their average size. For "
-             "small "
-             "string values the time complexity is thus O(1)+O(1*M) where M is small, so simply "
-             "O(1). "
-             "However for sorted set values the complexity is O(N*M*log(N)) because inserting "
-             "values into "
-             "sorted sets is O(log(N)).",
+             "value, where N is the number of Redis objects composing the value and M their "
+             "average size. For small string values the time complexity is thus O(1)+O(1*M) where "
+             "M is small, so simply O(1). However for sorted set values the complexity is "
+             "O(N*M*log(N)) because inserting values into sorted sets is O(log(N)).",
              "Create a key using the provided serialized value, previously obtained using DUMP.",
              "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]"),
     kServerRows.in(kCatKeyspace | kCatDangerous)
-        .row("restore-asking", -4, kWrite | kDenyOom | kAsking,
-             {KeySpec::range(kKeyOW | kKeyUpdate, 1, 1)}, restore_command, "3.0.0",
-             "As of RESTORE.", "An internal command for migrating keys in a cluster.",
+        .row("restore-asking", -4, kWrite | kDenyOom | kAsking, {kOverwritesKey}, restore_command,
+             "3.0.0", "As of RESTORE.", "An internal command for migrating keys in a cluster.",
              "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]"),
 };
 

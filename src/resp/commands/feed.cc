@@ -7,6 +7,7 @@
 #include "front/facts.h"
 #include "replica/cluster_map.h"
 #include "replica/replica.h"
+#include "resp/commands/arguments.h"
 #include "resp/commands/families.h"
 #include "resp/context.h"
 #include "resp/server.h"
@@ -51,9 +52,8 @@ bool may_change(CommandContext& c) {
   for (const Move& move : map.moves) {
     const ClusterShard* to = map.shard(move.to);
     if (to == nullptr || !to->slots.empty()) continue;
-    c.fail("TRYAGAIN shard " + std::to_string(move.to) +
-           " gets its first slots: feeds can be changed when it has them");
-    return false;
+    return refuse(c, "TRYAGAIN shard " + std::to_string(move.to) +
+                         " gets its first slots: feeds can be changed when it has them");
   }
   return true;
 }

@@ -6,7 +6,7 @@
 
 #include "replica/shard.h"
 #include "resp/commands/families.h"
-#include "resp/context.h"
+#include "resp/commands/values.h"
 
 namespace holdfast {
 namespace {
@@ -18,10 +18,9 @@ constexpr std::string_view kDamaged = "INVALIDOBJ Corrupted HLL object detected"
 bool value_of(CommandContext& c, const Object* object, IntScratch& scratch,
               std::string_view* value) {
   if (!c.expect_type(object, ObjectType::kString)) return false;
-  *value = object == nullptr ? std::string_view() : object->string(scratch);
+  *value = string_of(object, scratch);
   if (object == nullptr || hll::plausible(*value)) return true;
-  c.fail(kNotOne);
-  return false;
+  return refuse(c, kNotOne);
 }
 
 void put(CommandContext& c, const KeyRef& key, const std::string& value) {
@@ -57,8 +56,7 @@ bool add_to_sparse(CommandContext& c, const KeyRef& key, std::string value, bool
   for (size_t i = 2; i < c.argc(); ++i) {
     bool raised = false;
     if (!hll::raise(&value, hll::place_of(c.args[i]), c.options().hll_sparse_max_bytes, &raised)) {
-      c.fail(kDamaged);
-      return false;
+      return refuse(c, kDamaged);
     }
     *changed = *changed || raised;
   }
@@ -95,10 +93,7 @@ bool merge_keys(CommandContext& c, size_t from, hll::Registers* registers, bool*
     if (!value_of(c, object, scratch, &value)) return false;
     if (object == nullptr) continue;
     *any_dense = *any_dense || hll::dense(value);
-    if (!hll::merge(value, registers)) {
-      c.fail(kDamaged);
-      return false;
-    }
+    if (!hll::merge(value, registers)) return refuse(c, kDamaged);
   }
   return true;
 }
@@ -118,10 +113,7 @@ void pfcount_command(CommandContext& c) {
   if (!value_of(c, object, scratch, &value)) return;
   uint64_t count = 0;
   if (object != nullptr && !hll::stored_count(value, &count)) {
-    if (!hll::merge(value, &registers)) {
-      c.fail(kDamaged);
-      return;
-    }
+    if (!hll::merge(value, &registers)) return c.fail(kDamaged);
     count = hll::estimate(registers);
     const bool may_write = !c.shard().failed() && c.shard().serves();
     if (may_write) c.write_range(key, hll::kCountAt, hll::count_bytes(count));
@@ -143,10 +135,7 @@ void pfmerge_command(CommandContext& c) {
     if (registers[i] == 0) continue;
     ok = hll::raise(&value, {i, registers[i]}, c.options().hll_sparse_max_bytes, &raised);
   }
-  if (!ok) {
-    c.fail(kDamaged);
-    return;
-  }
+  if (!ok) return c.fail(kDamaged);
   hll::mark_outdated(&value);
   put(c, key, value);
   c.notify(NotifyClass::kString, "pfadd", key);
@@ -157,10 +146,7 @@ void pfmerge_command(CommandContext& c) {
 
 void debug_registers(CommandContext& c, const KeyRef& key, std::string value) {
   hll::Registers registers{};
-  if (!hll::merge(value, &registers)) {
-    c.fail(kDamaged);
-    return;
-  }
+  if (!hll::merge(value, &registers)) return c.fail(kDamaged);
   if (!hll::dense(value)) {  // Redis converts before it looks
     hll::make_dense(&value);
     put(c, key, value);
@@ -171,10 +157,7 @@ void debug_registers(CommandContext& c, const KeyRef& key, std::string value) {
 
 void debug_to_dense(CommandContext& c, const KeyRef& key, std::string value) {
   const bool converts = !hll::dense(value);
-  if (!hll::make_dense(&value)) {
-    c.fail(kDamaged);
-    return;
-  }
+  if (!hll::make_dense(&value)) return c.fail(kDamaged);
   if (converts) put(c, key, value);
   c.reply.integer(converts ? 1 : 0);
 }
@@ -182,10 +165,7 @@ void debug_to_dense(CommandContext& c, const KeyRef& key, std::string value) {
 void pfdebug_command(CommandContext& c) {
   const KeyRef key = c.key(2);
   const Object* object = c.find_write(key);
-  if (object == nullptr) {
-    c.fail("ERR The specified key does not exist");
-    return;
-  }
+  if (object == nullptr) return c.fail("ERR The specified key does not exist");
   IntScratch scratch;
   std::string_view value;
   if (!value_of(c, object, scratch, &value)) return;
@@ -225,16 +205,15 @@ void pfselftest_command(CommandContext& c) {
 }
 
 constexpr CommandSpec kCommands[] = {
-    kHyperLogLogRows.row(
-        "pfadd", -2, kWrite | kDenyOom | kFast, {KeySpec::range(kKeyRW | kKeyInsert, 1, 1)},
-        pfadd_command, "2.8.9", "O(1) to add every element.",
-        "Adds the specified elements to the specified HyperLogLog.", "key [element [element ...]]"),
+    kHyperLogLogRows.row("pfadd", -2, kWrite | kDenyOom | kFast, {kAddsToKey}, pfadd_command,
+                         "2.8.9", "O(1) to add every element.",
+                         "Adds the specified elements to the specified HyperLogLog.",
+                         "key [element [element ...]]"),
     kHyperLogLogRows.row(
         "pfcount", -2, kReadonly | kMayReplicate, {KeySpec::range(kKeyRW | kKeyAccess, 1, -1)},
         pfcount_command, "2.8.9",
         "O(1) with a very small average constant time when called with a single key. O(N) with N "
-        "being "
-        "the number of keys, and much bigger constant times, when called with multiple keys.",
+        "being the number of keys, and much bigger constant times, when called with multiple keys.",
         "Return the approximated cardinality of the set(s) observed by the HyperLogLog at key(s).",
         "key [key ...]"),
     kHyperLogLogRows.row("pfdebug", 3, kWrite | kDenyOom | kAdmin,

@@ -13,6 +13,8 @@
 namespace holdfast {
 namespace {
 
+const CommandTable& table(Caller& c) { return c.client.clients().commands(); }
+
 void reply_names(Caller& c, const std::vector<std::string_view>& names) {
   c.reply.set(names.size());
   for (const std::string_view name : names) c.reply.simple(name);
@@ -112,20 +114,17 @@ void reply_info(Caller& c, const Command* command) {
 }
 
 void command_command(Caller& c) {
-  const auto& commands = c.client.clients().commands().commands();
+  const auto& commands = table(c).commands();
   c.reply.array(commands.size());
   for (const auto& command : commands) reply_info(c, command.get());
 }
 
-void count_command(Caller& c) {
-  c.reply.integer(static_cast<int64_t>(c.client.clients().commands().commands().size()));
-}
+void count_command(Caller& c) { c.reply.integer(static_cast<int64_t>(table(c).commands().size())); }
 
 void info_command(Caller& c) {
   if (c.argc() == 2) return command_command(c);
   c.reply.array(c.argc() - 2);
-  for (size_t i = 2; i < c.argc(); ++i)
-    reply_info(c, c.client.clients().commands().find_full(c.args[i]));
+  for (size_t i = 2; i < c.argc(); ++i) reply_info(c, table(c).find_full(c.args[i]));
 }
 
 // --- DOCS ---
@@ -181,13 +180,6 @@ constexpr Deprecated kDeprecated[] = {
     {"substr", "2.0.0", "`GETRANGE`"},
 };
 
-const Deprecated* find_deprecated(std::string_view command) {
-  const auto* found = std::find_if(
-      std::begin(kDeprecated), std::end(kDeprecated),
-      [command](const Deprecated& deprecated) { return deprecated.command == command; });
-  return found == std::end(kDeprecated) ? nullptr : found;
-}
-
 void reply_deprecated(Caller& c, const Deprecated& deprecated) {
   c.reply.bulk("doc_flags");
   reply_names(c, {"deprecated"});
@@ -198,7 +190,9 @@ void reply_deprecated(Caller& c, const Deprecated& deprecated) {
 void reply_docs(Caller& c, const Command& command) {
   const CommandSpec& spec = command.spec;
   const std::vector<SyntaxNode> arguments = parse_syntax(spec.syntax, key_spec_count(spec));
-  const Deprecated* deprecated = find_deprecated(command.full_name);
+  const Deprecated* deprecated =
+      std::ranges::find(kDeprecated, command.full_name, &Deprecated::command);
+  if (deprecated == std::end(kDeprecated)) deprecated = nullptr;
   c.reply.bulk(command.full_name);
   c.reply.map(3 + (spec.complexity.empty() ? 0 : 1) + (deprecated == nullptr ? 0 : 3) +
               (arguments.empty() ? 0 : 1) + (command.subcommands.empty() ? 0 : 1));
@@ -220,12 +214,10 @@ void reply_docs(Caller& c, const Command& command) {
 void docs_command(Caller& c) {
   std::vector<const Command*> shown;
   if (c.argc() == 2) {
-    for (const auto& command : c.client.clients().commands().commands())
-      shown.push_back(command.get());
+    for (const auto& command : table(c).commands()) shown.push_back(command.get());
   }
   for (size_t i = 2; i < c.argc(); ++i) {
-    if (const Command* command = c.client.clients().commands().find_full(c.args[i]))
-      shown.push_back(command);
+    if (const Command* command = table(c).find_full(c.args[i])) shown.push_back(command);
   }
   c.reply.map(shown.size());
   for (const Command* command : shown) reply_docs(c, *command);
@@ -245,7 +237,7 @@ void list_command(Caller& c) {
                         (c.is(3, "MODULE") || c.is(3, "ACLCAT") || c.is(3, "PATTERN"));
   if (c.argc() != 2 && !filtered) return c.fail();
   std::vector<std::string_view> names;
-  for (const auto& command : c.client.clients().commands().commands()) {
+  for (const auto& command : table(c).commands()) {
     if (listed(c, *command)) names.push_back(command->full_name);
     for (const auto& sub : command->subcommands) {
       if (listed(c, *sub)) names.push_back(sub->full_name);
@@ -258,10 +250,8 @@ void list_command(Caller& c) {
 // The keys of the command line in the arguments; false when an error was replied.
 bool keys_of(Caller& c, std::vector<FoundKey>* keys) {
   const std::span<const std::string_view> line = c.args.subspan(2);
-  const Command* command = c.client.clients().commands().find(line[0]);
-  if (command != nullptr && !command->subcommands.empty() && line.size() > 1) {
-    command = command->subcommand(line[1]);
-  }
+  const Command* command = table(c).find(line[0]);
+  if (command != nullptr) command = command->called(line);
   if (command == nullptr) {
     c.fail("ERR Invalid command specified");
   } else if (!command->spec.keys[0].has_keys()) {
@@ -295,44 +285,38 @@ void getkeysandflags_command(Caller& c) {
   }
 }
 
+constexpr CommandRows kRows = kServerRows.in(kCatConnection);
 constexpr uint32_t kFlags = kLoading | kStale;
 
 constexpr CommandSpec kSubcommands[] = {
-    kServerRows.in(kCatConnection)
-        .row("count", 2, kFlags, {}, count_command, "2.8.13", "O(1)",
-             "Returns a count of commands."),
-    kServerRows.in(kCatConnection)
-        .row("docs", -2, kFlags, {}, docs_command, "7.0.0",
-             "O(N) where N is the number of commands to look up",
-             "Returns documentary information about one, multiple or all commands.",
-             "[command-name [command-name ...]]"),
-    kServerRows.in(kCatConnection)
-        .row("getkeys", -3, kFlags, {}, getkeys_command, "2.8.13",
-             "O(N) where N is the number of arguments to the command",
-             "Extracts the key names from an arbitrary command.", "command [arg [arg ...]]"),
-    kServerRows.in(kCatConnection)
-        .row("getkeysandflags", -3, kFlags, {}, getkeysandflags_command, "7.0.0",
-             "O(N) where N is the number of arguments to the command",
-             "Extracts the key names and access flags for an arbitrary command.",
-             "command [arg [arg ...]]"),
-    kServerRows.in(kCatConnection)
-        .row("info", -2, kFlags, {}, info_command, "2.8.13",
-             "O(N) where N is the number of commands to look up",
-             "Returns information about one, multiple or all commands.",
-             "[command-name [command-name ...]]"),
-    kServerRows.in(kCatConnection)
-        .row("list", -2, kFlags, {}, list_command, "7.0.0",
-             "O(N) where N is the total number of Redis commands",
-             "Returns a list of command names.",
-             "[FILTERBY <MODULE module-name | ACLCAT category | PATTERN pattern>]"),
+    kRows.row("count", 2, kFlags, {}, count_command, "2.8.13", "O(1)",
+              "Returns a count of commands."),
+    kRows.row("docs", -2, kFlags, {}, docs_command, "7.0.0",
+              "O(N) where N is the number of commands to look up",
+              "Returns documentary information about one, multiple or all commands.",
+              "[command-name [command-name ...]]"),
+    kRows.row("getkeys", -3, kFlags, {}, getkeys_command, "2.8.13",
+              "O(N) where N is the number of arguments to the command",
+              "Extracts the key names from an arbitrary command.", "command [arg [arg ...]]"),
+    kRows.row("getkeysandflags", -3, kFlags, {}, getkeysandflags_command, "7.0.0",
+              "O(N) where N is the number of arguments to the command",
+              "Extracts the key names and access flags for an arbitrary command.",
+              "command [arg [arg ...]]"),
+    kRows.row("info", -2, kFlags, {}, info_command, "2.8.13",
+              "O(N) where N is the number of commands to look up",
+              "Returns information about one, multiple or all commands.",
+              "[command-name [command-name ...]]"),
+    kRows.row("list", -2, kFlags, {}, list_command, "7.0.0",
+              "O(N) where N is the total number of Redis commands",
+              "Returns a list of command names.",
+              "[FILTERBY <MODULE module-name | ACLCAT category | PATTERN pattern>]"),
     kServerRows.in(kCatConnection).help("5.0.0"),
 };
 
 constexpr CommandSpec kCommands[] = {
-    kServerRows.in(kCatConnection)
-        .row("command", -1, kFlags, {}, command_command, "2.8.13",
-             "O(N) where N is the total number of Redis commands",
-             "Returns detailed information about all commands.", {}, kSubcommands),
+    kRows.row("command", -1, kFlags, {}, command_command, "2.8.13",
+              "O(N) where N is the total number of Redis commands",
+              "Returns detailed information about all commands.", {}, kSubcommands),
 };
 
 }  // namespace

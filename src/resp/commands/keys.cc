@@ -8,8 +8,7 @@
 #include <string_view>
 
 #include "resp/commands/families.h"
-#include "resp/commands/type_names.h"
-#include "resp/context.h"
+#include "resp/commands/values.h"
 #include "resp/server.h"
 
 namespace holdfast {
@@ -47,10 +46,7 @@ Object* find_untouched(CommandContext& c, size_t i) {
 bool database_argument(CommandContext& c, size_t i, int* db) {
   int64_t number;
   if (!c.integer_between(i, INT32_MIN, INT32_MAX, &number)) return false;
-  if (number < 0 || number >= kDbCount) {
-    c.fail(errors::kDbIndex);
-    return false;
-  }
+  if (number < 0 || number >= kDbCount) return refuse(c, errors::kDbIndex);
   *db = static_cast<int>(number);
   return true;
 }
@@ -73,8 +69,7 @@ void del_command(CommandContext& c) {
   for (size_t i = 1; i < c.argc(); ++i) {
     const KeyRef key = c.key(i);
     if (c.find_write(key) == nullptr) continue;
-    c.erase(key);
-    c.notify_generic("del", key);
+    delete_key(c, key);
     ++erased;
   }
   c.reply.integer(erased);
@@ -102,15 +97,11 @@ void type_command(CommandContext& c) {
   c.reply.simple(object == nullptr ? "none" : type_name(object->type()));
 }
 
-// True when the key was moved. Replies an error when there is none, nothing otherwise.
 void rename(CommandContext& c, bool only_to_new) {
   const KeyRef from = c.key(1);
   const KeyRef to = c.key(2);
   const Object* object = c.find_write(from);
-  if (object == nullptr) {
-    c.fail(errors::kNoSuchKey);
-    return;
-  }
+  if (object == nullptr) return c.fail(errors::kNoSuchKey);
   const bool same = from.bytes == to.bytes;
   const bool exists = same || c.find_write(to) != nullptr;
   const bool taken = only_to_new && exists;
@@ -140,8 +131,7 @@ void copy_command(CommandContext& c) {
     } else if (c.is(i, "db") && i + 1 < c.argc()) {
       if (!database_argument(c, ++i, &target)) return;
     } else {
-      c.fail();
-      return;
+      return c.fail();
     }
   }
   if (target != 0 && c.server.shards().in_cluster()) {
@@ -150,10 +140,7 @@ void copy_command(CommandContext& c) {
   const KeyRef from = c.key(1);
   const KeyRef to = c.key(2);
   const DbId db = c.keyspace().physical(target);
-  if (db == c.db() && from.bytes == to.bytes) {
-    c.fail(errors::kSameObject);
-    return;
-  }
+  if (db == c.db() && from.bytes == to.bytes) return c.fail(errors::kSameObject);
   const Object* object = c.find_read(from);
   const bool exists = object != nullptr && c.find_write(db, to) != nullptr;
   const bool copies = object != nullptr && (!exists || replace);
@@ -169,10 +156,7 @@ void move_command(CommandContext& c) {
   int target;
   if (!database_argument(c, 2, &target)) return;
   const DbId db = c.keyspace().physical(target);
-  if (db == c.db()) {
-    c.fail(errors::kSameObject);
-    return;
-  }
+  if (db == c.db()) return c.fail(errors::kSameObject);
   const KeyRef key = c.key(1);
   const Object* object = c.find_write(key);
   const bool moves = object != nullptr && c.find_write(db, key) == nullptr;
@@ -244,28 +228,22 @@ constexpr int kRemoved = kKeyRM | kKeyDelete;
 constexpr int kMovedAway = kKeyRW | kKeyAccess | kKeyDelete;
 
 constexpr CommandSpec kCommands[] = {
-    kGenericRows.row(
-        "copy", -3, kWrite | kDenyOom,
-        {KeySpec::range(kKeyRO | kKeyAccess, 1, 1), KeySpec::range(kKeyOW | kKeyUpdate, 2, 2)},
-        copy_command, "6.2.0",
-        "O(N) worst case for collections, where N is the number of nested items. O(1) for string "
-        "values.",
-        "Copy a key", "source destination [DB destination-db] [REPLACE]"),
-    kGenericRows.row(
-        "del", -2, kWrite, {KeySpec::range(kRemoved, 1, -1)}, del_command, "1.0.0",
-        "O(N) where N is the number of keys that will be removed. When a key to remove holds a "
-        "value "
-        "other than a string, the individual complexity for this key is O(M) where M is the number "
-        "of elements in the list, set, sorted set or hash. Removing a single key that holds a "
-        "string "
-        "value is O(1).",
-        "Delete a key", "key [key ...]"),
+    kGenericRows.row("copy", -3, kWrite | kDenyOom,
+                     {kReadsKey, KeySpec::range(kKeyOW | kKeyUpdate, 2, 2)}, copy_command, "6.2.0",
+                     "O(N) worst case for collections, where N is the number of nested items. O(1) "
+                     "for string values.",
+                     "Copy a key", "source destination [DB destination-db] [REPLACE]"),
+    kGenericRows.row("del", -2, kWrite, {KeySpec::range(kRemoved, 1, -1)}, del_command, "1.0.0",
+                     "O(N) where N is the number of keys that will be removed. When a key to "
+                     "remove holds a value other than a string, the individual complexity for this "
+                     "key is O(M) where M is the number of elements in the list, set, sorted set "
+                     "or hash. Removing a single key that holds a string value is O(1).",
+                     "Delete a key", "key [key ...]"),
     kGenericRows.row("exists", -2, kReadonly | kFast, {KeySpec::range(kKeyRO, 1, -1)},
                      exists_command, "1.0.0", "O(N) where N is the number of keys to check.",
                      "Determine if a key exists", "key [key ...]"),
-    kGenericRows.row("move", 3, kWrite | kFast,
-                     {KeySpec::range(kKeyRW | kKeyAccess | kKeyUpdate, 1, 1)}, move_command,
-                     "1.0.0", "O(1)", "Move a key to another database", "key db"),
+    kGenericRows.row("move", 3, kWrite | kFast, {kChangesKey}, move_command, "1.0.0", "O(1)",
+                     "Move a key to another database", "key db"),
     kGenericRows.container("object", kObjectSubcommands, "2.2.3",
                            "A container for object introspection commands"),
     kGenericRows.row("rename", 3, kWrite,
@@ -280,16 +258,16 @@ constexpr CommandSpec kCommands[] = {
         "O(N) where N is the number of keys that will be touched.",
         "Alters the last access time of a key(s). Returns the number of existing keys specified.",
         "key [key ...]"),
-    kGenericRows.row("type", 2, kReadonly | kFast, {KeySpec::range(kKeyRO, 1, 1)}, type_command,
-                     "1.0.0", "O(1)", "Determine the type stored at key", "key"),
-    kGenericRows.row(
-        "unlink", -2, kWrite | kFast, {KeySpec::range(kRemoved, 1, -1)}, del_command, "4.0.0",
-        "O(1) for each key removed regardless of its size. Then the command does O(N) work in a "
-        "different thread in order to reclaim memory, where N is the number of allocations the "
-        "deleted objects where composed of.",
-        "Delete a key asynchronously in another thread. Otherwise it is just as DEL, but non "
-        "blocking.",
-        "key [key ...]"),
+    kGenericRows.row("type", 2, kReadonly | kFast, {kLooksAtKey}, type_command, "1.0.0", "O(1)",
+                     "Determine the type stored at key", "key"),
+    kGenericRows.row("unlink", -2, kWrite | kFast, {KeySpec::range(kRemoved, 1, -1)}, del_command,
+                     "4.0.0",
+                     "O(1) for each key removed regardless of its size. Then the command does O(N) "
+                     "work in a different thread in order to reclaim memory, where N is the number "
+                     "of allocations the deleted objects where composed of.",
+                     "Delete a key asynchronously in another thread. Otherwise it is just as DEL, "
+                     "but non blocking.",
+                     "key [key ...]"),
 };
 
 }  // namespace

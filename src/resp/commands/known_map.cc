@@ -4,6 +4,7 @@
 #include <string>
 
 #include "front/errors.h"
+#include "resp/commands/arguments.h"
 #include "resp/server.h"
 
 namespace holdfast {
@@ -12,8 +13,8 @@ namespace {
 bool leads(CommandContext& c, const ClusterAdmin& admin) {
   if (admin.leads()) return true;
   const std::string leader = admin.leader_address();
-  c.fail(leader.empty() ? "CLUSTERDOWN The coordinators have no leader" : errors::moved(0, leader));
-  return false;
+  return refuse(
+      c, leader.empty() ? "CLUSTERDOWN The coordinators have no leader" : errors::moved(0, leader));
 }
 
 }  // namespace
@@ -46,14 +47,11 @@ bool id_argument(CommandContext& c, size_t i, uint32_t* id) {
 bool off_argument(CommandContext& c, size_t i, bool* off) {
   *off = c.argc() == i + 1 && c.is(i, "off");
   if (*off || c.argc() == i) return true;
-  c.fail();
-  return false;
+  return refuse(c);
 }
 
 void reply_decided(CommandContext& c, const Status& done) {
-  if (!done.ok()) {
-    return c.fail((done.code() == Code::kStale ? "STALE " : "ERR ") + done.message());
-  }
+  if (!done.ok()) return c.fail((done.code() == Code::kStale ? "STALE " : "ERR ") + done.message());
   c.observe(c.shard().last_seq());
   c.reply.ok();
 }

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "front/facts.h"
+#include "resp/commands/arguments.h"
 #include "resp/commands/families.h"
 #include "resp/commands/operator_rows.h"
 #include "resp/commands/which_shard.h"
@@ -47,8 +48,7 @@ bool read_entries(CommandContext& c, Seq from, Seq to, std::vector<EntryText>* e
   if (const Seq first = c.shard().first_logged(); first != 0) {
     kept = std::to_string(first) + " to " + std::to_string(c.shard().commit_seq());
   }
-  c.fail("ERR " + (read.ok() ? damaged : read).message() + "; it has " + kept);
-  return false;
+  return refuse(c, "ERR " + (read.ok() ? damaged : read).message() + "; it has " + kept);
 }
 
 // Whether the command ends with SHARD id behind at most `most` arguments, or with none of that; the
@@ -56,10 +56,7 @@ bool read_entries(CommandContext& c, Seq from, Seq to, std::vector<EntryText>* e
 bool arguments(CommandContext& c, size_t most, size_t* count) {
   const bool names_shard = c.argc() >= 4 && c.is(c.argc() - 2, "SHARD");
   *count = c.argc() - (names_shard ? 2 : 0);
-  if (*count > most) {
-    c.fail();
-    return false;
-  }
+  if (*count > most) return refuse(c);
   if (!bind_shard(c, names_shard ? c.argc() - 1 : 0)) return false;
   if (!c.has_shard()) c.fail("ERR this server hosts no shard");
   return c.has_shard();

@@ -3,8 +3,10 @@
 #pragma once
 
 #include <array>
+#include <initializer_list>
 #include <span>
 #include <string_view>
+#include <vector>
 
 #include "front/command.h"
 #include "front/help.h"
@@ -42,6 +44,17 @@ struct CommandRows {
   }
 };
 
+// What a command does to the key in its first argument. Reading, changing and taking show the
+// client what was there; the others do not.
+inline constexpr auto kLooksAtKey = KeySpec::range(kKeyRO, 1, 1);
+inline constexpr auto kReadsKey = KeySpec::range(kKeyRO | kKeyAccess, 1, 1);
+inline constexpr auto kUpdatesKey = KeySpec::range(kKeyRW | kKeyUpdate, 1, 1);
+inline constexpr auto kChangesKey = KeySpec::range(kKeyRW | kKeyAccess | kKeyUpdate, 1, 1);
+inline constexpr auto kAddsToKey = KeySpec::range(kKeyRW | kKeyInsert, 1, 1);
+inline constexpr auto kRemovesFromKey = KeySpec::range(kKeyRW | kKeyDelete, 1, 1);
+inline constexpr auto kTakesFromKey = KeySpec::range(kKeyRW | kKeyAccess | kKeyDelete, 1, 1);
+inline constexpr auto kOverwritesKey = KeySpec::range(kKeyOW | kKeyUpdate, 1, 1);
+
 inline constexpr CommandRows kStringRows{"string", kCatString};
 inline constexpr CommandRows kBitmapRows{"bitmap", kCatBitmap};
 inline constexpr CommandRows kListRows{"list", kCatList};
@@ -58,5 +71,13 @@ inline constexpr CommandRows kScriptingRows{"scripting", kCatScripting};
 inline constexpr CommandRows kPubSubRows{"pubsub"};
 inline constexpr CommandRows kServerRows{"server"};
 inline constexpr CommandRows kClusterRows{"cluster"};
+
+// The rows of a family that is in several files.
+inline std::vector<CommandSpec> joined_rows(
+    std::initializer_list<std::span<const CommandSpec>> parts) {
+  std::vector<CommandSpec> all;
+  for (const auto rows : parts) all.insert(all.end(), rows.begin(), rows.end());
+  return all;
+}
 
 }  // namespace holdfast

@@ -34,7 +34,7 @@ const ReplicaCore* group_core(CommandContext& c) {
   return nullptr;
 }
 
-// The same unless it is the primary, in which case an operator may change something.
+// Null, and the error is replied, unless this server is the primary, where changes are made.
 const ReplicaCore* leading_core(CommandContext& c) {
   const ReplicaCore* core = group_core(c);
   if (core == nullptr || core->serving()) return core;
@@ -43,14 +43,6 @@ const ReplicaCore* leading_core(CommandContext& c) {
   const std::string where = known ? address(core->leader().node) : std::string();
   c.fail(where.empty() ? std::string(errors::kNotServed) : errors::moved(0, where));
   return nullptr;
-}
-
-// Argument `i`, the number of a node.
-bool node_argument(CommandContext& c, size_t i, NodeId* node) {
-  int64_t number = 0;
-  if (!c.integer_between(i, 1, UINT32_MAX, &number)) return false;
-  *node = static_cast<NodeId>(number);
-  return true;
 }
 
 std::vector<Member> members_of_node(const std::vector<Member>& members, NodeId node) {
@@ -131,7 +123,7 @@ void ask_coordinator(CommandContext& c, Status (ClusterAdmin::*what)(ShardId, No
   ShardId shard = 0;
   NodeId node = 0;
   if (c.argc() > 4) return c.fail();
-  if (!node_argument(c, 2, &shard) || (c.argc() == 4 && !node_argument(c, 3, &node))) return;
+  if (!id_argument(c, 2, &shard) || (c.argc() == 4 && !id_argument(c, 3, &node))) return;
   reply_decided(c, (admin->*what)(shard, node));
 }
 
@@ -143,7 +135,7 @@ void handover(CommandContext& c) {
   if (c.argc() != 3) return c.fail();
   const ReplicaCore* core = leading_core(c);
   NodeId node = 0;
-  if (core == nullptr || !node_argument(c, 2, &node)) return;
+  if (core == nullptr || !id_argument(c, 2, &node)) return;
   if (node == core->self().node) return c.fail("ERR this node is the primary already");
   const std::string name = "ERR node " + std::to_string(node);
   const std::vector<Member> voters = members_of_node(core->membership().voters, node);
@@ -167,7 +159,7 @@ void change(CommandContext& c, const ReplicaCore& core, const Membership& to) {
 void add_member(CommandContext& c) {
   const ReplicaCore* core = leading_core(c);
   NodeId node = 0;
-  if (core == nullptr || !node_argument(c, 2, &node)) return;
+  if (core == nullptr || !id_argument(c, 2, &node)) return;
   const std::string name = "ERR node " + std::to_string(node);
   const Options& options = c.options();
   const bool coordinator = options.mode == Mode::kCoordinator;
@@ -195,7 +187,7 @@ void remove_member(CommandContext& c) {
   if (c.argc() > 4) return c.fail();
   const ReplicaCore* core = leading_core(c);
   NodeId node = 0;
-  if (core == nullptr || !node_argument(c, 2, &node)) return;
+  if (core == nullptr || !id_argument(c, 2, &node)) return;
   const std::string name = "ERR node " + std::to_string(node);
   Membership to = core->membership();
   std::vector<Member> found = members_of_node(to.voters, node);

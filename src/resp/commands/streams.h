@@ -1,17 +1,24 @@
-// What the commands on streams share, and the handlers of the family's files (the rows are in
-// streams.cc).
+// What the files of the stream family share.
 #pragma once
 
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
-#include "resp/context.h"
+#include "resp/commands/values.h"
 #include "store/types/stream.h"
 #include "store/types/stream_effects.h"
 
 namespace holdfast {
+
+std::span<const CommandSpec> stream_add_rows();
+std::span<const CommandSpec> stream_claim_rows();
+std::span<const CommandSpec> stream_delete_rows();
+std::span<const CommandSpec> stream_group_rows();
+std::span<const CommandSpec> stream_info_rows();
+std::span<const CommandSpec> stream_read_rows();
 
 // --- arguments; each replies with an error and returns false when it is wrong ---
 
@@ -23,6 +30,19 @@ bool range_low_argument(CommandContext& c, size_t i, StreamId* low);
 bool range_high_argument(CommandContext& c, size_t i, StreamId* high);
 // "-" and "+" too.
 bool any_stream_id_argument(CommandContext& c, size_t i, uint64_t missing_seq, StreamId* id);
+
+// `count` ids from argument `first` on.
+bool stream_ids_argument(CommandContext& c, size_t first, size_t count, std::vector<StreamId>* ids);
+
+// Where the ids of "IDS numids id [id ...]" are among the arguments; `first` 0: not given.
+struct IdArguments {
+  size_t first = 0;
+  uint64_t count = 0;
+};
+// *i is at the word IDS and is moved to the last id. The errors are for a count that is none, and
+// for one that is more than what follows.
+bool ids_option(CommandContext& c, size_t* i, std::string_view no_count, std::string_view too_few,
+                IdArguments* ids);
 
 // --- keys ---
 
@@ -37,8 +57,30 @@ struct FoundGroup {
   // False when there is no such group. REQUIRES: the key, if it is there, is a stream.
   bool find(const Object* object);
 };
-// Replies WRONGTYPE, or that there is no such key or group.
-bool find_group(CommandContext& c, size_t key_at, size_t group_at, FoundGroup* found);
+// The group that argument `name_at` names in a stream, which may be absent, as the group may.
+FoundGroup group_of(const CommandContext& c, const Lookup& stream, size_t name_at);
+// The error of XGROUP and XINFO for a stream without the group.
+std::string no_such_group(const Caller& c);
+// The group of "key group ...". Replies WRONGTYPE, or that there is no such key or group.
+bool find_group(CommandContext& c, FoundGroup* found);
+
+// Emits kStreamGroupCreate or kStreamGroupSet.
+void set_group(CommandContext& c, EffectType effect, const KeyRef& key, std::string_view name,
+               const StreamId& last, int64_t entries_read);
+
+// Appends ids to the operands of an effect.
+void put_ids(std::string& operands, const auto& ids) {
+  StreamIdWriter writer(operands);
+  for (const StreamId& id : ids) writer.put(id);
+}
+
+// The ids are pending in the group no more.
+void acknowledge(CommandContext& c, const KeyRef& key, std::string_view group, const auto& ids) {
+  std::string& operands = c.operands();
+  put_bytes(operands, group);
+  put_ids(operands, ids);
+  c.edit(EffectType::kStreamAck, key, operands);
+}
 
 // The consumer is here and asks for entries: makes it if need be, else only notes the time.
 void consumer_asks(CommandContext& c, FoundGroup& found, std::string_view consumer);
@@ -58,14 +100,6 @@ std::optional<StreamRefs> refs_option(const Caller& c, size_t i);
 // Gives how many entries are gone. REQUIRES: there is a stream, and a strategy.
 uint64_t trim_stream(CommandContext& c, const KeyRef& key, const StreamTrim& trim, StreamRefs refs);
 
-// --- what producers have sent: streams_producers.cc ---
-
-// The entry that a producer has added with this tag; null: none, or too long ago.
-const StreamId* find_sent(CommandContext& c, const Stream& stream, const StreamTag& tag);
-// What is known of the stream is stale then. REQUIRES: it has the entry.
-void remember_sent(CommandContext& c, const KeyRef& key, std::string_view producer,
-                   const StreamTag& tag, const StreamId& id);
-
 // --- replies ---
 
 void reply_stream_id(ReplyWriter& reply, const StreamId& id);
@@ -76,30 +110,5 @@ bool reply_entry_of(ReplyWriter& reply, const Stream& stream, const StreamId& id
 // An array of the entries of a range, `count` (0: all) at most; gives how many.
 uint64_t reply_stream_range(ReplyWriter& reply, const Stream& stream, const StreamId& low,
                             const StreamId& high, uint64_t count, bool backward = false);
-
-// --- handlers ---
-
-void xadd_command(CommandContext& c);  // streams_add.cc
-void xtrim_command(CommandContext& c);
-void xcfgset_command(CommandContext& c);  // streams_producers.cc
-void xidmprecord_command(CommandContext& c);
-void xdel_command(CommandContext& c);  // streams_delete.cc
-void xdelex_command(CommandContext& c);
-void xackdel_command(CommandContext& c);
-void xnack_command(CommandContext& c);          // streams_release.cc
-void xread_command(CommandContext& c);          // streams_read.cc
-void xreadgroup_command(CommandContext& c);     //
-void xgroup_create_command(CommandContext& c);  // streams_groups.cc
-void xgroup_setid_command(CommandContext& c);
-void xgroup_destroy_command(CommandContext& c);
-void xgroup_createconsumer_command(CommandContext& c);
-void xgroup_delconsumer_command(CommandContext& c);
-void xack_command(CommandContext& c);
-void xpending_command(CommandContext& c);
-void xclaim_command(CommandContext& c);  // streams_claim.cc
-void xautoclaim_command(CommandContext& c);
-void xinfo_stream_command(CommandContext& c);  // streams_info.cc
-void xinfo_groups_command(CommandContext& c);
-void xinfo_consumers_command(CommandContext& c);
 
 }  // namespace holdfast

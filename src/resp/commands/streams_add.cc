@@ -1,13 +1,154 @@
-// XADD and XTRIM.
+// XADD and XTRIM, and what producers have sent: XADD with IDMP or IDMPAUTO, XCFGSET, XIDMPRECORD.
 //
 // What a command decides, the id of a new entry, up to where is trimmed, is in its effect; so
 // applying it needs neither a clock nor the rule.
 #include <algorithm>
+#include <set>
+#include <string>
 
+#include "resp/commands/rows.h"
 #include "resp/commands/streams.h"
 
 namespace holdfast {
 namespace {
+
+// --- what producers have sent ---
+//
+// A producer that got no answer sends its message again, and it is added once. What is remembered
+// is written in the entry of the log that adds the message, and so is what is forgotten for it.
+
+const StreamGroup* producers_of(CommandContext& c, const KeyRef& key) {
+  return Stream::of(*c.find_write(key)).producers();
+}
+
+// A message is as old as its id says, as in Redis.
+bool expired(const CommandContext& c, const StreamGroup& producers, const StreamId& id) {
+  const auto now_ms = static_cast<uint64_t>(c.now_ms);
+  return now_ms > id.ms && now_ms - id.ms >= 1000 * producers.last_id.ms;
+}
+
+// An effect on the group of the producers; its operands go on from there.
+std::string& begin(CommandContext& c) {
+  std::string& operands = c.operands();
+  put_bytes(operands, kStreamProducers);
+  return operands;
+}
+
+// `added`: messages ever.
+void make_producers(CommandContext& c, const KeyRef& key, const StreamId& limits, int64_t added) {
+  set_group(c, EffectType::kStreamGroupCreate, key, kStreamProducers, limits, added);
+}
+
+// Forgets what has expired, a part of it at a time, and what is too much of this producer.
+void forget_some(CommandContext& c, const KeyRef& key, std::string_view producer) {
+  constexpr size_t kMostAtOnce = 100;
+  const StreamGroup* producers = producers_of(c, key);
+  std::set<StreamId> ids;
+  std::set<std::string, std::less<>> names;
+  const auto forget = [&](const StreamId& id) {
+    ids.insert(id);
+    names.insert(producers->pending.find(id)->consumer->first);
+  };
+  for (auto at = producers->pending.first(); at && ids.size() < kMostAtOnce; at.next()) {
+    if (!expired(c, *producers, at.id())) break;
+    forget(at.id());
+  }
+  const auto& own = producers->consumer(producer)->second.pending;
+  if (own.size() > producers->last_id.seq) forget(own.first().id());
+  if (ids.empty()) return;
+  acknowledge(c, key, kStreamProducers, ids);
+  for (const std::string& name : names) {
+    if (producers_of(c, key)->consumer(name)->second.pending.size() > 0) continue;
+    std::string& operands = begin(c);
+    put_bytes(operands, name);
+    c.edit(EffectType::kStreamConsumerDrop, key, operands);
+  }
+}
+
+// The entry that a producer has added with this tag; null: none, or too long ago.
+const StreamId* find_sent(CommandContext& c, const Stream& stream, const StreamTag& tag) {
+  const StreamGroup* producers = stream.producers();
+  if (producers == nullptr) return nullptr;
+  const auto at = producers->tags->ids.find(tag);
+  if (at == producers->tags->ids.end() || expired(c, *producers, at->second)) return nullptr;
+  return &at->second;
+}
+
+// What is known of the stream is stale afterwards. REQUIRES: the stream has the entry.
+void remember_sent(CommandContext& c, const KeyRef& key, std::string_view producer,
+                   const StreamTag& tag, const StreamId& id) {
+  if (producers_of(c, key) == nullptr) {
+    make_producers(c, key, {kProducersDuration, kProducersMaxSize}, 0);
+  }
+  std::string& operands = begin(c);
+  put_bytes(operands, producer);
+  put_varint(operands, static_cast<uint64_t>(c.now_ms));
+  put_fixed(operands, uint8_t{1});
+  put_varint(operands, tag.time);
+  put_stream_id(operands, id);
+  put_varint(operands, tag.deliveries);
+  c.edit(EffectType::kStreamClaim, key, operands);
+  forget_some(c, key, producer);
+}
+
+void xcfgset_command(CommandContext& c) {
+  constexpr int64_t kMostSeconds = 86400, kMostEntries = 10000;
+  int64_t seconds = 0, entries = 0;  // not given
+  for (size_t i = 2; i < c.argc(); i += 2) {
+    const bool duration = c.is(i, "IDMP-DURATION");
+    if ((!duration && !c.is(i, "IDMP-MAXSIZE")) || i + 1 == c.argc()) return c.fail();
+    int64_t& value = duration ? seconds : entries;
+    if (!c.integer(i + 1, &value)) return;
+    if (duration && (value < 1 || value > kMostSeconds)) {
+      return c.fail("ERR IDMP-DURATION must be between 1 and 86400 seconds");
+    }
+    if (!duration && (value < 1 || value > kMostEntries)) {
+      return c.fail("ERR IDMP-MAXSIZE must be between 1 and 10000 entries");
+    }
+  }
+  if (seconds == 0 && entries == 0) return c.fail("ERR At least one parameter must be specified");
+  const Lookup stream = find_to_change(c, 1, ObjectType::kStream, IfAbsent::kNoSuchKey);
+  if (stream.answered) return;
+  const StreamGroup* producers = Stream::of(*stream.object).producers();
+  StreamId limits{kProducersDuration, kProducersMaxSize};
+  if (producers != nullptr) limits = producers->last_id;
+  if (seconds != 0) limits.ms = static_cast<uint64_t>(seconds);
+  if (entries != 0) limits.seq = static_cast<uint64_t>(entries);
+  c.reply.ok();
+  if (producers != nullptr && limits == producers->last_id) return;
+  if (producers == nullptr) return make_producers(c, stream.key, limits, 0);
+  // What it remembers goes, as in Redis, but for how much there was.
+  const int64_t added = producers->entries_read;
+  const uint64_t sent_again = producers->tags->sent_again;
+  c.edit(EffectType::kStreamGroupDrop, stream.key, begin(c));
+  make_producers(c, stream.key, limits, added);
+  producers_of(c, stream.key)->tags->sent_again = sent_again;
+}
+
+void xidmprecord_command(CommandContext& c) {
+  StreamId id;
+  if (c.args[2].empty() || c.args[3].empty()) {
+    return c.fail("ERR XIDMPRECORD requires a non-empty producer ID and idempotent ID");
+  }
+  if (!stream_id_argument(c, 4, &id)) return;
+  const Lookup found = find_to_change(c, 1, ObjectType::kStream, IfAbsent::kNoSuchKey);
+  if (found.answered) return;
+  const Stream& stream = Stream::of(*found.object);
+  if (!stream.contains(id)) return c.fail("ERR the stream has no entry with this ID");
+  const StreamTag tag = StreamTag::of(c.args[2], c.args[3]);
+  const StreamId* sent = find_sent(c, stream, tag);
+  if (sent != nullptr && *sent != id) {
+    return c.fail("ERR this idempotent ID is that of another entry");
+  }
+  const StreamGroup* producers = stream.producers();
+  if (sent == nullptr && producers != nullptr && producers->pending.find(id) != nullptr) {
+    return c.fail("ERR this entry has an idempotent ID already");
+  }
+  if (sent == nullptr) remember_sent(c, found.key, c.args[2], tag, id);
+  c.reply.ok();
+}
+
+// --- XADD, XTRIM ---
 
 struct AddOptions {
   bool make_key = true;
@@ -23,8 +164,8 @@ struct AddOptions {
 // "MAXLEN [=|~] n", "MINID [=|~] id", of which *i is the first word; it becomes the last.
 bool parse_strategy(CommandContext& c, size_t* i, StreamTrim* trim) {
   if (trim->strategy != StreamTrim::kNone) {
-    c.fail("ERR syntax error, MAXLEN and MINID options at the same time are not compatible");
-    return false;
+    return refuse(c,
+                  "ERR syntax error, MAXLEN and MINID options at the same time are not compatible");
   }
   const bool by_length = c.is(*i, "maxlen");
   size_t at = *i + 1;
@@ -36,26 +177,9 @@ bool parse_strategy(CommandContext& c, size_t* i, StreamTrim* trim) {
     trim->strategy = StreamTrim::kMinId;
     return stream_id_argument(c, at, &trim->min_id);
   }
-  int64_t length;
-  if (!c.integer(at, &length)) return false;
-  if (length < 0) {
-    c.fail("ERR The MAXLEN argument must be >= 0.");
-    return false;
-  }
   trim->strategy = StreamTrim::kMaxLength;
-  trim->max_length = static_cast<uint64_t>(length);
-  return true;
-}
-
-bool parse_limit(CommandContext& c, size_t i, StreamTrim* trim) {
-  int64_t limit;
-  if (!c.integer(i, &limit)) return false;
-  if (limit < 0) {
-    c.fail("ERR The LIMIT argument must be >= 0.");
-    return false;
-  }
-  trim->limit = static_cast<uint64_t>(limit);
-  return true;
+  return integer_within(c, at, 0, INT64_MAX, "ERR The MAXLEN argument must be >= 0.",
+                        &trim->max_length);
 }
 
 bool check_trim(CommandContext& c, bool limit_given, StreamTrim* trim) {
@@ -64,12 +188,11 @@ bool check_trim(CommandContext& c, bool limit_given, StreamTrim* trim) {
     return true;
   }
   if (trim->limit != 0 && trim->strategy == StreamTrim::kNone) {
-    c.fail("ERR syntax error, LIMIT cannot be used without specifying a trimming strategy");
-    return false;
+    return refuse(c,
+                  "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy");
   }
   if (limit_given && !trim->whole_blocks) {
-    c.fail("ERR syntax error, LIMIT cannot be used without the special ~ option");
-    return false;
+    return refuse(c, "ERR syntax error, LIMIT cannot be used without the special ~ option");
   }
   if (!limit_given && trim->whole_blocks) {
     // A hundred blocks.
@@ -82,20 +205,16 @@ bool check_trim(CommandContext& c, bool limit_given, StreamTrim* trim) {
 
 // "IDMP producer id" or "IDMPAUTO producer", of which *i is the first word; it becomes the last.
 bool parse_producer(CommandContext& c, size_t* i, AddOptions* options) {
-  const auto fail = [&c](std::string_view error) {
-    c.fail(error);
-    return false;
-  };
   const bool by_content = c.is(*i, "idmpauto");
-  if (!options->producer.empty()) return fail("ERR IDMP/IDMPAUTO specified multiple times");
+  if (!options->producer.empty()) return refuse(c, "ERR IDMP/IDMPAUTO specified multiple times");
   options->producer = c.args[++*i];
   if (options->producer.empty()) {
-    return fail(by_content ? "ERR IDMPAUTO requires a non-empty producer ID"
-                           : "ERR IDMP requires a non-empty producer ID");
+    return refuse(c, by_content ? "ERR IDMPAUTO requires a non-empty producer ID"
+                                : "ERR IDMP requires a non-empty producer ID");
   }
   if (by_content) return true;
   options->message = c.args[++*i];
-  return !options->message.empty() || fail("ERR IDMP requires a non-empty idempotent ID");
+  return !options->message.empty() || refuse(c, "ERR IDMP requires a non-empty idempotent ID");
 }
 
 // Of the same fields and values in any order it is the same.
@@ -120,7 +239,8 @@ bool parse_options(CommandContext& c, bool adds, AddOptions* options) {
     if ((c.is(i, "maxlen") || c.is(i, "minid")) && more) {
       if (!parse_strategy(c, &i, &options->trim)) return false;
     } else if (c.is(i, "limit") && more) {
-      if (!parse_limit(c, ++i, &options->trim)) return false;
+      constexpr std::string_view kNegative = "ERR The LIMIT argument must be >= 0.";
+      if (!integer_within(c, ++i, 0, INT64_MAX, kNegative, &options->trim.limit)) return false;
       limit_given = true;
     } else if (const auto refs = refs_option(c, i); refs && !options->refs) {
       options->refs = refs;
@@ -130,21 +250,18 @@ bool parse_options(CommandContext& c, bool adds, AddOptions* options) {
       if (!parse_producer(c, &i, options)) return false;
     } else if (adds) {
       if (!parse_new_stream_id(c.args[i], &options->id, &options->seq_given)) {
-        c.fail("ERR Invalid stream ID specified as stream command argument");
-        return false;
+        return refuse(c, "ERR Invalid stream ID specified as stream command argument");
       }
       options->id_given = true;
       break;
     } else {
-      c.fail();
-      return false;
+      return refuse(c);
     }
   }
   options->id_at = i;
   const bool trims = options->trim.strategy != StreamTrim::kNone;
   if (!adds && !trims && options->trim.limit == 0) {
-    c.fail("ERR syntax error, XTRIM must be called with a trimming strategy");
-    return false;
+    return refuse(c, "ERR syntax error, XTRIM must be called with a trimming strategy");
   }
   return check_trim(c, limit_given, &options->trim);
 }
@@ -152,8 +269,7 @@ bool parse_options(CommandContext& c, bool adds, AddOptions* options) {
 // The id of the new entry; replies why there is none.
 bool choose_id(CommandContext& c, const AddOptions& options, const StreamId& last, StreamId* id) {
   if (last == StreamId::max()) {
-    c.fail("ERR The stream has exhausted the last possible ID, unable to add more items");
-    return false;
+    return refuse(c, "ERR The stream has exhausted the last possible ID, unable to add more items");
   }
   *id = options.id;
   if (!options.id_given) {
@@ -166,42 +282,37 @@ bool choose_id(CommandContext& c, const AddOptions& options, const StreamId& las
     id->seq = last.seq == UINT64_MAX ? last.seq : last.seq + 1;  // or not above it
   }
   if (*id > last) return true;
-  c.fail("ERR The ID specified in XADD is equal or smaller than the target stream top item");
-  return false;
+  return refuse(c,
+                "ERR The ID specified in XADD is equal or smaller than the target stream top item");
 }
-
-}  // namespace
 
 void xadd_command(CommandContext& c) {
   AddOptions options;
   if (!parse_options(c, true, &options)) return;
   const size_t first = options.id_at + 1;
-  if (c.argc() < first + 2 || (c.argc() - first) % 2 != 0) {
-    return c.fail("ERR wrong number of arguments for 'xadd' command");
-  }
+  if (c.argc() < first + 2 || (c.argc() - first) % 2 != 0) return c.fail(wrong_arity(c));
   if (options.id_given && options.seq_given && options.id.zero()) {
     return c.fail("ERR The ID specified in XADD must be greater than 0-0");
   }
   if (options.id_given && !options.producer.empty() && !c.from_source()) {
     return c.fail("ERR IDMP/IDMPAUTO can be used only with auto-generated IDs");
   }
-  const KeyRef key = c.key(1);
-  const Object* object = c.find_write(key);
-  if (!c.expect_type(object, ObjectType::kStream)) return;
-  if (object == nullptr && !options.make_key) return c.reply.null();
+  const Lookup stream = find_to_change(c, 1, ObjectType::kStream);
+  if (stream.answered) return;
+  if (!stream && !options.make_key) return c.reply.null();
   StreamTag tag;
   if (!options.producer.empty()) {
     tag = options.message.empty() ? tag_of_content(options.producer, c, first)
                                   : StreamTag::of(options.producer, options.message);
     // A source has decided already, and tells the id.
     const StreamId* sent =
-        object == nullptr || c.from_source() ? nullptr : find_sent(c, Stream::of(*object), tag);
+        !stream || c.from_source() ? nullptr : find_sent(c, Stream::of(*stream.object), tag);
     if (sent != nullptr) {
-      ++Stream::of(*object).producers()->tags->sent_again;
+      ++Stream::of(*stream.object).producers()->tags->sent_again;
       return reply_stream_id(c.reply, *sent);
     }
   }
-  const StreamId last = object == nullptr ? StreamId() : Stream::of(*object).last_id();
+  const StreamId last = stream ? Stream::of(*stream.object).last_id() : StreamId();
   StreamId id;
   if (!choose_id(c, options, last, &id)) return;
 
@@ -214,24 +325,50 @@ void xadd_command(CommandContext& c) {
   for (size_t i = first; i < c.argc(); ++i) put_bytes(operands, c.args[i]);
   pairs.bytes = std::string_view(operands).substr(text);
   if (!pairs.storable()) return c.fail("ERR Elements are too large to be stored");
-  c.edit(EffectType::kStreamAdd, key, operands);
-  if (!options.producer.empty()) remember_sent(c, key, options.producer, tag, id);
+  c.edit(EffectType::kStreamAdd, stream.key, operands);
+  if (!options.producer.empty()) remember_sent(c, stream.key, options.producer, tag, id);
   reply_stream_id(c.reply, id);
-  c.notify(NotifyClass::kStream, "xadd", key);
+  c.notify(NotifyClass::kStream, "xadd", stream.key);
   if (options.trim.strategy != StreamTrim::kNone) {
-    trim_stream(c, key, options.trim, options.refs.value_or(StreamRefs::kKeep));
+    trim_stream(c, stream.key, options.trim, options.refs.value_or(StreamRefs::kKeep));
   }
 }
 
 void xtrim_command(CommandContext& c) {
   AddOptions options;
   if (!parse_options(c, false, &options)) return;
-  const KeyRef key = c.key(1);
-  const Object* object = c.find_write(key);
-  if (!c.expect_type(object, ObjectType::kStream)) return;
-  if (object == nullptr) return c.reply.integer(0);
+  const Lookup stream = find_to_change(c, 1, ObjectType::kStream, IfAbsent::kZero);
+  if (stream.answered) return;
   const StreamRefs refs = options.refs.value_or(StreamRefs::kKeep);
-  c.reply.integer(static_cast<int64_t>(trim_stream(c, key, options.trim, refs)));
+  c.reply.integer(static_cast<int64_t>(trim_stream(c, stream.key, options.trim, refs)));
 }
+
+constexpr CommandSpec kCommands[] = {
+    kStreamRows.row("xadd", -5, kWrite | kDenyOom | kFast, {kUpdatesKey}, xadd_command, "5.0.0",
+                    "O(1) when adding a new entry, O(N) when trimming where N being the number of "
+                    "entries evicted.",
+                    "Appends a new message to a stream. Creates the key if it doesn't exist.",
+                    "key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [IDMPAUTO producer-id | IDMP "
+                    "producer-id idempotent-id] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] "
+                    "<* | id> field value [field value ...]"),
+    kStreamRows.row("xcfgset", -2, kWrite | kFast, {kUpdatesKey}, xcfgset_command, "8.6.0", "O(1)",
+                    "Sets for how long, and how much, is remembered of what producers have sent.",
+                    "key [IDMP-DURATION seconds] [IDMP-MAXSIZE entries]"),
+    kStreamRows.row("xidmprecord", 5, kWrite | kDenyOom | kFast, {kUpdatesKey}, xidmprecord_command,
+                    "8.6.2", "O(1)",
+                    "An internal command for replicating what is known of producers.",
+                    "key producer idempotent-id id"),
+    kStreamRows.row(
+        "xtrim", -4, kWrite, {kRemovesFromKey}, xtrim_command, "5.0.0",
+        "O(N), with N being the number of evicted entries. Constant times are very small however, "
+        "since entries are organized in macro nodes containing multiple entries that can be "
+        "released with a single deallocation.",
+        "Deletes messages from the beginning of a stream.",
+        "key <MAXLEN | MINID> [= | ~] threshold [LIMIT count] [KEEPREF | DELREF | ACKED]"),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> stream_add_rows() { return kCommands; }
 
 }  // namespace holdfast

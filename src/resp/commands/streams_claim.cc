@@ -1,11 +1,13 @@
-// XCLAIM and XAUTOCLAIM: pending entries change hands.
+// XCLAIM, XAUTOCLAIM and XNACK: pending entries change hands.
 //
 // What is claimed is one effect with the ids, whose delivery time and counts are decided here; what
 // is pending and no longer in the stream is acknowledged instead.
 #include <algorithm>
 #include <limits>
+#include <map>
 #include <vector>
 
+#include "resp/commands/rows.h"
 #include "resp/commands/streams.h"
 
 namespace holdfast {
@@ -41,7 +43,7 @@ class Claims {
   void emit() {
     if (claimed_.empty() && dropped_.empty()) return;
     emit_claimed();
-    emit_dropped();
+    if (!dropped_.empty()) acknowledge(c_, found_.key, found_.name, dropped_);
     claimed_.clear();
     dropped_.clear();
     found_.find(c_.find_write(found_.key));
@@ -58,15 +60,6 @@ class Claims {
       put_varint(operands, claimed.deliveries);
     }
     c_.edit(EffectType::kStreamClaim, found_.key, operands);
-  }
-
-  void emit_dropped() {
-    if (dropped_.empty()) return;
-    std::string& operands = c_.operands();
-    put_bytes(operands, found_.name);
-    StreamIdWriter writer(operands);
-    for (const StreamId& id : dropped_) writer.put(id);
-    c_.edit(EffectType::kStreamAck, found_.key, operands);
   }
 
   CommandContext& c_;
@@ -98,8 +91,7 @@ bool parse_option(CommandContext& c, size_t* i, ClaimOptions* options) {
   } else if (c.is(*i, "lastid") && more) {
     return stream_id_argument(c, ++*i, &options->last_id);
   } else {
-    c.fail("ERR Unrecognized XCLAIM option '" + std::string(c.args[*i]) + "'");
-    return false;
+    return refuse(c, "ERR Unrecognized XCLAIM option '" + std::string(c.args[*i]) + "'");
   }
   return true;
 }
@@ -152,20 +144,14 @@ void reply_claimed(ReplyWriter& reply, const Stream& stream, const StreamId& id,
 
 void raise_last_id(CommandContext& c, FoundGroup& found, const StreamId& last) {
   if (last <= found.group->last_id) return;
-  std::string& operands = c.operands();
-  put_bytes(operands, found.name);
-  put_stream_id(operands, last);
-  put_count_or_none(operands, found.group->entries_read);
-  c.edit(EffectType::kStreamGroupSet, found.key, operands);
+  set_group(c, EffectType::kStreamGroupSet, found.key, found.name, last, found.group->entries_read);
   found.find(c.find_write(found.key));
 }
-
-}  // namespace
 
 void xclaim_command(CommandContext& c) {
   FoundGroup found;
   ClaimOptions options;
-  if (!find_group(c, 1, 2, &found) || !parse_options(c, &options)) return;
+  if (!find_group(c, &found) || !parse_options(c, &options)) return;
   raise_last_id(c, found, options.last_id);
   const std::string_view consumer = c.args[3];
   consumer_asks(c, found, consumer);
@@ -194,8 +180,6 @@ void xclaim_command(CommandContext& c) {
   claims_made.emit();
 }
 
-namespace {
-
 struct AutoclaimOptions {
   int64_t min_idle_ms = 0;
   StreamId low;
@@ -215,15 +199,11 @@ bool parse_options(CommandContext& c, AutoclaimOptions* options) {
   for (size_t i = 6; i < c.argc(); ++i) {
     if (c.is(i, "count") && i + 1 < c.argc()) {
       if (!c.integer(++i, &options->count, kCountError)) return false;
-      if (options->count < 1 || options->count > kMostCount) {
-        c.fail(kCountError);
-        return false;
-      }
+      if (options->count < 1 || options->count > kMostCount) return refuse(c, kCountError);
     } else if (c.is(i, "justid")) {
       options->just_ids = true;
     } else {
-      c.fail();
-      return false;
+      return refuse(c);
     }
   }
   return true;
@@ -249,12 +229,10 @@ StreamId choose_claims(CommandContext& c, const AutoclaimOptions& options, const
   return at ? at.id() : StreamId();
 }
 
-}  // namespace
-
 void xautoclaim_command(CommandContext& c) {
   AutoclaimOptions options;
   FoundGroup found;
-  if (!parse_options(c, &options) || !find_group(c, 1, 2, &found)) return;
+  if (!parse_options(c, &options) || !find_group(c, &found)) return;
   const std::string_view consumer = c.args[3];
   consumer_asks(c, found, consumer);
   Claims chosen(c, found, consumer, c.now_ms);
@@ -270,5 +248,100 @@ void xautoclaim_command(CommandContext& c) {
   for (const StreamId& id : chosen.dropped()) reply_stream_id(c.reply, id);
   chosen.emit();
 }
+
+// --- XNACK: a consumer gives entries back, and others may claim them at once ---
+
+// What nobody has is pending for a consumer of this name, since the beginning of time: no claim
+// finds it too fresh. So it is in copies that come from Redis, too (store/rdb_saved_value.h).
+constexpr std::string_view kNobody = "released";
+
+struct ReleaseOptions {
+  int64_t deliveries = -1;  // -1: as the mode says
+  bool force = false;       // also what is not pending
+  IdArguments ids;
+};
+
+bool parse_options(CommandContext& c, ReleaseOptions* options) {
+  for (size_t i = 4; i < c.argc(); ++i) {
+    const bool more = i + 1 < c.argc();
+    if (c.is(i, "IDS") && more) {
+      if (!ids_option(c, &i, "ERR numids must be a positive integer",
+                      "ERR number of IDs doesn't match numids", &options->ids)) {
+        return false;
+      }
+    } else if (c.is(i, "FORCE")) {
+      options->force = true;
+    } else if (c.is(i, "RETRYCOUNT") && more) {
+      if (!c.integer(++i, &options->deliveries)) return false;
+      if (options->deliveries < 0) return refuse(c, "ERR Invalid RETRYCOUNT value, must be >= 0");
+    } else {
+      return refuse(c, "ERR Unrecognized XNACK option '" + std::string(c.args[i]) + "'");
+    }
+  }
+  return options->ids.first != 0 || refuse(c, "ERR syntax error, expected IDS keyword");
+}
+
+void xnack_command(CommandContext& c) {
+  FoundGroup found;
+  if (!find_group(c, &found)) return;
+  const bool silent = c.is(3, "SILENT"), fatal = c.is(3, "FATAL");
+  if (!silent && !fatal && !c.is(3, "FAIL")) {
+    return c.fail("ERR mode must be SILENT, FAIL, or FATAL");
+  }
+  ReleaseOptions options;
+  if (!parse_options(c, &options)) return;
+  std::map<StreamId, uint64_t> released;  // and how often it was handed out
+  int64_t count = 0;
+  for (size_t i = 0; i < options.ids.count; ++i) {
+    StreamId id;
+    if (!stream_id_argument(c, options.ids.first + i, &id)) return;
+    const StreamPending* pending = found.group->pending.find(id);
+    if (pending == nullptr && !(options.force && found.stream->contains(id))) continue;
+    const auto [at, added] = released.try_emplace(id, pending == nullptr ? 0 : pending->deliveries);
+    uint64_t& deliveries = at->second;
+    if (options.deliveries >= 0) {
+      deliveries = static_cast<uint64_t>(options.deliveries);
+    } else if (fatal) {
+      deliveries = std::numeric_limits<int64_t>::max();
+    } else if (silent && deliveries > 0) {
+      --deliveries;
+    }
+    ++count;
+  }
+  c.reply.integer(count);
+  if (count == 0) return;
+  std::string& operands = c.operands();
+  begin_claim(operands, c, found, kNobody, false, 0);  // handed out long ago
+  StreamIdWriter writer(operands);
+  for (const auto& [id, deliveries] : released) {
+    writer.put(id);
+    put_varint(operands, deliveries);
+  }
+  c.edit(EffectType::kStreamClaim, found.key, operands);
+}
+
+constexpr CommandSpec kCommands[] = {
+    kStreamRows.row("xautoclaim", -6, kWrite | kFast, {kRemovesFromKey}, xautoclaim_command,
+                    "6.2.0", "O(1) if COUNT is small.",
+                    "Changes, or acquires, ownership of messages in a consumer group, as if the "
+                    "messages were delivered to as consumer group member.",
+                    "key group consumer min-idle-time start:string [COUNT count] [JUSTID]"),
+    kStreamRows.row(
+        "xclaim", -6, kWrite | kFast, {kUpdatesKey}, xclaim_command, "5.0.0",
+        "O(log N) with N being the number of messages in the PEL of the consumer group.",
+        "Changes, or acquires, ownership of a message in a consumer group, as if the message was "
+        "delivered a consumer group member.",
+        "key group consumer min-idle-time id [id ...] [IDLE ms:integer] [TIME "
+        "unix-time-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID lastid]"),
+    kStreamRows.row(
+        "xnack", -7, kWrite | kFast, {kUpdatesKey}, xnack_command, "8.8.0",
+        "O(1) for each message ID processed.",
+        "Gives pending messages back to their consumer group, for others to claim.",
+        "key group <SILENT | FAIL | FATAL> IDS numids id [id ...] [RETRYCOUNT count] [FORCE]"),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> stream_claim_rows() { return kCommands; }
 
 }  // namespace holdfast

@@ -8,15 +8,11 @@
 #include <set>
 #include <vector>
 
+#include "resp/commands/rows.h"
 #include "resp/commands/streams.h"
 
 namespace holdfast {
 namespace {
-
-void put_ids(std::string& operands, const auto& ids) {
-  StreamIdWriter writer(operands);
-  for (const StreamId& id : ids) writer.put(id);
-}
 
 // Entries that are to go, and to be forgotten; each once. Nothing happens before emit().
 class Deletion {
@@ -46,12 +42,7 @@ class Deletion {
 
   // What was known of the stream is stale then.
   void emit(CommandContext& c, const KeyRef& key) const {
-    for (const auto& [name, ids] : forgotten_) {
-      std::string& operands = c.operands();
-      put_bytes(operands, name);
-      put_ids(operands, ids);
-      c.edit(EffectType::kStreamAck, key, operands);
-    }
+    for (const auto& [name, ids] : forgotten_) acknowledge(c, key, name, ids);
     if (erased_.empty()) return;
     std::string& operands = c.operands();
     put_ids(operands, erased_);
@@ -70,15 +61,11 @@ constexpr int64_t kNoSuchId = -1, kDeleted = 1, kStillNeeded = 2;
 
 struct DeleteOptions {
   StreamRefs refs = StreamRefs::kKeep;
-  size_t first = 0, count = 0;  // arguments: the ids
+  IdArguments ids;
 };
 
 // "IDS numids id ..." and what becomes of references, in any order.
 bool parse_options(CommandContext& c, size_t from, DeleteOptions* options) {
-  const auto fail = [&c](std::string_view error) {
-    c.fail(error);
-    return false;
-  };
   bool refs_given = false;
   for (size_t i = from; i < c.argc(); ++i) {
     const auto refs = refs_option(c, i);
@@ -86,29 +73,16 @@ bool parse_options(CommandContext& c, size_t from, DeleteOptions* options) {
       options->refs = *refs;
       refs_given = true;
     } else if (c.is(i, "IDS") && i + 1 < c.argc()) {
-      int64_t count;
-      constexpr std::string_view kNoCount = "ERR Number of IDs must be a positive integer";
-      if (!c.integer(i + 1, &count, kNoCount)) return false;
-      if (count < 1) return fail(kNoCount);
-      options->first = i + 2;
-      options->count = static_cast<size_t>(count);
-      if (options->count > c.argc() - options->first) {
-        return fail("ERR The `numids` parameter must match the number of arguments");
+      if (!ids_option(c, &i, "ERR Number of IDs must be a positive integer",
+                      "ERR The `numids` parameter must match the number of arguments",
+                      &options->ids)) {
+        return false;
       }
-      i = options->first + options->count - 1;
     } else {
-      return fail(errors::kSyntax);
+      return refuse(c);
     }
   }
-  return options->first != 0 || fail("ERR IDS option is required");
-}
-
-bool parse_ids(CommandContext& c, size_t first, size_t count, std::vector<StreamId>* ids) {
-  ids->resize(count);
-  for (size_t i = 0; i < count; ++i) {
-    if (!stream_id_argument(c, first + i, &(*ids)[i])) return false;
-  }
-  return true;
+  return options->ids.first != 0 || refuse(c, "ERR IDS option is required");
 }
 
 int64_t erase(Deletion& deletion, const StreamId& id, StreamRefs refs) {
@@ -157,6 +131,72 @@ uint64_t trim_and_forget(CommandContext& c, const KeyRef& key, const Stream& str
   return gone.size();
 }
 
+void xdel_command(CommandContext& c) {
+  const Lookup stream = find_to_change(c, 1, ObjectType::kStream, IfAbsent::kZero);
+  if (stream.answered) return;
+  std::vector<StreamId> ids;
+  if (!stream_ids_argument(c, 2, c.argc() - 2, &ids)) return;
+  Deletion deletion(Stream::of(*stream.object));
+  c.reply.integer(
+      std::ranges::count_if(ids, [&](const StreamId& id) { return deletion.erase(id); }));
+  deletion.emit(c, stream.key);
+}
+
+void xdelex_command(CommandContext& c) {
+  const Lookup stream = find_to_change(c, 1, ObjectType::kStream);
+  if (stream.answered) return;
+  DeleteOptions options;
+  std::vector<StreamId> ids;
+  if (!parse_options(c, 2, &options)) return;
+  if (stream && !stream_ids_argument(c, options.ids.first, options.ids.count, &ids)) return;
+  c.reply.array(options.ids.count);
+  if (!stream) {
+    for (size_t i = 0; i < options.ids.count; ++i) c.reply.integer(kNoSuchId);
+    return;
+  }
+  Deletion deletion(Stream::of(*stream.object));
+  for (const StreamId& id : ids) c.reply.integer(erase(deletion, id, options.refs));
+  deletion.emit(c, stream.key);
+}
+
+void xackdel_command(CommandContext& c) {
+  const Lookup stream = find_to_change(c, 1, ObjectType::kStream);
+  DeleteOptions options;
+  std::vector<StreamId> ids;
+  if (stream.answered || !parse_options(c, 3, &options)) return;
+  const FoundGroup found = group_of(c, stream, 2);
+  const bool any = found.group != nullptr;
+  if (any && !stream_ids_argument(c, options.ids.first, options.ids.count, &ids)) return;
+  c.reply.array(options.ids.count);
+  if (!any) {
+    for (size_t i = 0; i < options.ids.count; ++i) c.reply.integer(kNoSuchId);
+    return;
+  }
+  Deletion deletion(*found.stream);
+  for (const StreamId& id : ids) {
+    const bool pending = deletion.forget(found.name, *found.group, id);
+    const int64_t done = pending ? erase(deletion, id, options.refs) : kNoSuchId;
+    c.reply.integer(pending && done == kNoSuchId ? kDeleted : done);  // it was gone already
+  }
+  deletion.emit(c, found.key);
+}
+
+constexpr CommandSpec kCommands[] = {
+    kStreamRows.row("xackdel", -6, kWrite | kFast, {kRemovesFromKey}, xackdel_command, "8.2.0",
+                    "O(1) for each message ID processed.",
+                    "Acknowledges messages of a consumer group and deletes them.",
+                    "key group [KEEPREF | DELREF | ACKED] IDS numids id [id ...]"),
+    kStreamRows.row(
+        "xdel", -3, kWrite | kFast, {kRemovesFromKey}, xdel_command, "5.0.0",
+        "O(1) for each single item to delete in the stream, regardless of the stream size.",
+        "Returns the number of messages after removing them from a stream.", "key id [id ...]"),
+    kStreamRows.row(
+        "xdelex", -5, kWrite | kFast, {kRemovesFromKey}, xdelex_command, "8.2.0",
+        "O(1) for each single item to delete in the stream, regardless of the stream size.",
+        "Deletes messages, and says what becomes of them where they are pending.",
+        "key [KEEPREF | DELREF | ACKED] IDS numids id [id ...]"),
+};
+
 }  // namespace
 
 std::optional<StreamRefs> refs_option(const Caller& c, size_t i) {
@@ -181,58 +221,6 @@ uint64_t trim_stream(CommandContext& c, const KeyRef& key, const StreamTrim& tri
   return removed;
 }
 
-void xdel_command(CommandContext& c) {
-  const KeyRef key = c.key(1);
-  const Object* object = c.find_write(key);
-  if (!c.expect_type(object, ObjectType::kStream)) return;
-  if (object == nullptr) return c.reply.integer(0);
-  std::vector<StreamId> ids;
-  if (!parse_ids(c, 2, c.argc() - 2, &ids)) return;
-  Deletion deletion(Stream::of(*object));
-  c.reply.integer(
-      std::ranges::count_if(ids, [&](const StreamId& id) { return deletion.erase(id); }));
-  deletion.emit(c, key);
-}
-
-void xdelex_command(CommandContext& c) {
-  const KeyRef key = c.key(1);
-  const Object* object = c.find_write(key);
-  DeleteOptions options;
-  std::vector<StreamId> ids;
-  if (!c.expect_type(object, ObjectType::kStream) || !parse_options(c, 2, &options)) return;
-  if (object != nullptr && !parse_ids(c, options.first, options.count, &ids)) return;
-  c.reply.array(options.count);
-  if (object == nullptr) {
-    for (size_t i = 0; i < options.count; ++i) c.reply.integer(kNoSuchId);
-    return;
-  }
-  Deletion deletion(Stream::of(*object));
-  for (const StreamId& id : ids) c.reply.integer(erase(deletion, id, options.refs));
-  deletion.emit(c, key);
-}
-
-void xackdel_command(CommandContext& c) {
-  FoundGroup found;
-  found.key = c.key(1);
-  found.name = c.args[2];
-  const Object* object = c.find_write(found.key);
-  DeleteOptions options;
-  std::vector<StreamId> ids;
-  if (!c.expect_type(object, ObjectType::kStream) || !parse_options(c, 3, &options)) return;
-  const bool any = found.find(object);
-  if (any && !parse_ids(c, options.first, options.count, &ids)) return;
-  c.reply.array(options.count);
-  if (!any) {
-    for (size_t i = 0; i < options.count; ++i) c.reply.integer(kNoSuchId);
-    return;
-  }
-  Deletion deletion(*found.stream);
-  for (const StreamId& id : ids) {
-    const bool pending = deletion.forget(found.name, *found.group, id);
-    const int64_t done = pending ? erase(deletion, id, options.refs) : kNoSuchId;
-    c.reply.integer(pending && done == kNoSuchId ? kDeleted : done);  // it was gone already
-  }
-  deletion.emit(c, found.key);
-}
+std::span<const CommandSpec> stream_delete_rows() { return kCommands; }
 
 }  // namespace holdfast

@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "front/help.h"
+#include "resp/commands/rows.h"
 #include "resp/commands/streams.h"
 
 namespace holdfast {
@@ -20,9 +21,9 @@ bool parse_options(CommandContext& c, bool creates, GroupOptions* options) {
     if (creates && c.is(i, "mkstream")) {
       options->make_key = true;
     } else if (c.is(i, "entriesread") && i + 1 < c.argc()) {
-      if (!c.integer(++i, &options->entries_read)) return false;
-      if (options->entries_read < 0 && options->entries_read != StreamGroup::kUnknownRead) {
-        c.fail("ERR value for ENTRIESREAD must be positive or -1");
+      if (!integer_within(c, ++i, StreamGroup::kUnknownRead, INT64_MAX,
+                          "ERR value for ENTRIESREAD must be positive or -1",
+                          &options->entries_read)) {
         return false;
       }
     } else {
@@ -33,38 +34,22 @@ bool parse_options(CommandContext& c, bool creates, GroupOptions* options) {
   return true;
 }
 
-// Finds the stream of XGROUP; null, and an error, when it can't be. It may be absent if `may_be`.
+// Finds the stream of XGROUP, and the group if it is there. False when an error was replied.
 bool find_stream(CommandContext& c, bool may_be_absent, FoundGroup* found) {
-  found->key = c.key(2);
-  found->name = c.args[3];
-  const Object* object = c.find_write(found->key);
-  if (!c.expect_type(object, ObjectType::kStream)) return false;
-  found->find(object);
-  if (object != nullptr || may_be_absent) return true;
-  c.fail(
+  const Lookup stream = find_to_change(c, 2, ObjectType::kStream);
+  if (stream.answered) return false;
+  *found = group_of(c, stream, 3);
+  if (stream || may_be_absent) return true;
+  return refuse(
+      c,
       "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to "
       "use the MKSTREAM option to create an empty stream automatically.");
-  return false;
 }
 
 bool find_group_of_stream(CommandContext& c, FoundGroup* found) {
   if (!find_stream(c, false, found)) return false;
-  if (found->group != nullptr) return true;
-  c.fail("NOGROUP No such consumer group '" + std::string(c.args[3]) + "' for key name '" +
-         std::string(c.args[2]) + "'");
-  return false;
+  return found->group != nullptr || refuse(c, no_such_group(c));
 }
-
-void set_group(CommandContext& c, EffectType effect, const FoundGroup& found, const StreamId& last,
-               int64_t entries_read) {
-  std::string& operands = c.operands();
-  put_bytes(operands, found.name);
-  put_stream_id(operands, last);
-  put_count_or_none(operands, entries_read);
-  c.edit(effect, found.key, operands);
-}
-
-}  // namespace
 
 void xgroup_create_command(CommandContext& c) {
   GroupOptions options;
@@ -82,7 +67,7 @@ void xgroup_create_command(CommandContext& c) {
   if (found.group != nullptr || found.name == kStreamProducers) {
     return c.fail("BUSYGROUP Consumer Group name already exists");
   }
-  set_group(c, EffectType::kStreamGroupCreate, found, last, options.entries_read);
+  set_group(c, EffectType::kStreamGroupCreate, found.key, found.name, last, options.entries_read);
   c.reply.ok();
   c.notify(NotifyClass::kStream, "xgroup-create", found.key);
 }
@@ -99,7 +84,7 @@ void xgroup_setid_command(CommandContext& c) {
   } else if (!any_stream_id_argument(c, 4, 0, &last)) {
     return;
   }
-  set_group(c, EffectType::kStreamGroupSet, found, last, options.entries_read);
+  set_group(c, EffectType::kStreamGroupSet, found.key, found.name, last, options.entries_read);
   c.reply.ok();
   c.notify(NotifyClass::kStream, "xgroup-setid", found.key);
 }
@@ -139,34 +124,20 @@ void xgroup_delconsumer_command(CommandContext& c) {
 // --- XACK ---
 
 void xack_command(CommandContext& c) {
-  FoundGroup found;
-  found.key = c.key(1);
-  found.name = c.args[2];
-  const Object* object = c.find_read(found.key);
-  if (!c.expect_type(object, ObjectType::kStream)) return;
-  if (!found.find(object)) return c.reply.integer(0);
-  std::vector<StreamId> ids(c.argc() - 3);
-  for (size_t i = 3; i < c.argc(); ++i) {
-    if (!stream_id_argument(c, i, &ids[i - 3])) return;
-  }
+  const Lookup stream = find_to_read(c, 1, ObjectType::kStream);
+  if (stream.answered) return;
+  const FoundGroup found = group_of(c, stream, 2);
+  if (found.group == nullptr) return c.reply.integer(0);
+  std::vector<StreamId> ids;
+  if (!stream_ids_argument(c, 3, c.argc() - 3, &ids)) return;
   std::sort(ids.begin(), ids.end());
   ids.erase(std::unique(ids.begin(), ids.end()), ids.end());
-  std::string& operands = c.operands();
-  put_bytes(operands, found.name);
-  StreamIdWriter writer(operands);
-  int64_t acknowledged = 0;
-  for (const StreamId& id : ids) {
-    if (found.group->pending.find(id) == nullptr) continue;
-    writer.put(id);
-    ++acknowledged;
-  }
-  if (acknowledged > 0) c.edit(EffectType::kStreamAck, found.key, operands);
-  c.reply.integer(acknowledged);
+  std::erase_if(ids, [&](const StreamId& id) { return found.group->pending.find(id) == nullptr; });
+  if (!ids.empty()) acknowledge(c, found.key, found.name, ids);
+  c.reply.integer(static_cast<int64_t>(ids.size()));
 }
 
 // --- XPENDING ---
-
-namespace {
 
 void reply_summary(CommandContext& c, const StreamGroup& group) {
   c.reply.array(4);
@@ -203,10 +174,7 @@ bool parse_options(CommandContext& c, PendingOptions* options) {
   size_t at = 3;
   if (c.is(at, "idle")) {
     if (!c.integer(4, &options->min_idle_ms)) return false;
-    if (c.argc() < 8) {
-      c.fail();
-      return false;
-    }
+    if (c.argc() < 8) return refuse(c);
     at += 2;
   }
   if (!c.integer(at + 2, &options->count)) return false;
@@ -241,15 +209,13 @@ void reply_pending_of(CommandContext& c, const PendingOptions& options, const St
   c.reply.array_was(entries, static_cast<uint64_t>(count));
 }
 
-}  // namespace
-
 void xpending_command(CommandContext& c) {
   const bool summary = c.argc() == 3;
   if (!summary && (c.argc() < 6 || c.argc() > 9)) return c.fail();
   PendingOptions options;
   if (!summary && !parse_options(c, &options)) return;
   FoundGroup found;
-  if (!find_group(c, 1, 2, &found)) return;
+  if (!find_group(c, &found)) return;
   if (summary) return reply_summary(c, *found.group);
   if (options.consumer_at == 0) {
     return reply_pending_of(c, options, *found.group, found.group->pending);
@@ -258,5 +224,53 @@ void xpending_command(CommandContext& c) {
   if (consumer == nullptr) return c.reply.array(0);
   reply_pending_of(c, options, *found.group, consumer->second.pending);
 }
+
+constexpr CommandSpec kGroup[] = {
+    kStreamRows.row(
+        "create", -5, kWrite | kDenyOom, {KeySpec::range(kKeyRW | kKeyInsert, 2, 2)},
+        xgroup_create_command, "5.0.0", "O(1)",
+        "Creates a consumer group that reads on behind the ID. MKSTREAM makes the stream if there "
+        "is none; ENTRIESREAD says how many entries up to the ID were ever added.",
+        "key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read:integer]"),
+    kStreamRows.row("createconsumer", 5, kWrite | kDenyOom,
+                    {KeySpec::range(kKeyRW | kKeyInsert, 2, 2)}, xgroup_createconsumer_command,
+                    "6.2.0", "O(1)", "Creates a consumer in a consumer group.",
+                    "key group consumer"),
+    kStreamRows.row("delconsumer", 5, kWrite, {KeySpec::range(kKeyRW | kKeyDelete, 2, 2)},
+                    xgroup_delconsumer_command, "5.0.0", "O(1)",
+                    "Deletes a consumer from a consumer group, and what is pending with it.",
+                    "key group consumer"),
+    kStreamRows.row(
+        "destroy", 4, kWrite, {KeySpec::range(kKeyRW | kKeyDelete, 2, 2)}, xgroup_destroy_command,
+        "5.0.0", "O(N) where N is the number of entries in the group's pending entries list (PEL).",
+        "Destroys a consumer group.", "key group"),
+    kStreamRows.help("5.0.0"),
+    kStreamRows.row("setid", -5, kWrite, {KeySpec::range(kKeyRW | kKeyUpdate, 2, 2)},
+                    xgroup_setid_command, "5.0.0", "O(1)",
+                    "Sets the last-delivered ID of a consumer group.",
+                    "key group <id | $> [ENTRIESREAD entries-read:integer]"),
+};
+
+constexpr CommandSpec kCommands[] = {
+    kStreamRows.row("xack", -4, kWrite | kFast, {kUpdatesKey}, xack_command, "5.0.0",
+                    "O(1) for each message ID processed.",
+                    "Returns the number of messages that were successfully acknowledged by the "
+                    "consumer group member of a stream.",
+                    "key group id [id ...]"),
+    kStreamRows.container("xgroup", kGroup, "5.0.0", "A container for consumer groups commands."),
+    kStreamRows.row(
+        "xpending", -3, kReadonly, {kReadsKey}, xpending_command, "5.0.0",
+        "O(N) with N being the number of elements returned, so asking for a small fixed number of "
+        "entries per call is O(1). O(M), where M is the total number of entries scanned when used "
+        "with the IDLE filter. When the command returns just the summary and the list of consumers "
+        "is small, it runs in O(1) time; otherwise, an additional O(N) time for iterating every "
+        "consumer.",
+        "Returns the information and entries from a stream consumer group's pending entries list.",
+        "key group [[IDLE min-idle-time:integer] start:string end:string count [consumer]]"),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> stream_group_rows() { return kCommands; }
 
 }  // namespace holdfast

@@ -1,15 +1,17 @@
 // XINFO: what streams, groups and consumers are like.
 #include <algorithm>
+#include <concepts>
 
 #include "front/help.h"
+#include "resp/commands/rows.h"
 #include "resp/commands/streams.h"
 
 namespace holdfast {
 namespace {
 
-void number(ReplyWriter& reply, std::string_view name, int64_t value) {
+void number(ReplyWriter& reply, std::string_view name, std::integral auto value) {
   reply.bulk(name);
-  reply.integer(value);
+  reply.integer(static_cast<int64_t>(value));
 }
 
 void id_field(ReplyWriter& reply, std::string_view name, const StreamId& id) {
@@ -34,33 +36,30 @@ void entries_read_and_lag(ReplyWriter& reply, const Stream& stream, const Stream
   }
 }
 
+// Null when an error was replied.
 const Stream* find_stream(CommandContext& c) {
-  const Object* object = c.find_read(c.key(2));
-  if (object == nullptr) {
-    c.fail(errors::kNoSuchKey);
-    return nullptr;
-  }
-  return c.expect_type(object, ObjectType::kStream) ? &Stream::of(*object) : nullptr;
+  const Lookup found = find_to_read(c, 2, ObjectType::kStream, IfAbsent::kNoSuchKey);
+  return found.answered ? nullptr : &Stream::of(*found.object);
 }
 
 // --- STREAM ---
 
 void reply_stream_facts(ReplyWriter& reply, const Stream& stream) {
-  number(reply, "length", static_cast<int64_t>(stream.length()));
-  number(reply, "radix-tree-keys", static_cast<int64_t>(stream.blocks()));
-  number(reply, "radix-tree-nodes", static_cast<int64_t>(stream.nodes()));
+  number(reply, "length", stream.length());
+  number(reply, "radix-tree-keys", stream.blocks());
+  number(reply, "radix-tree-nodes", stream.nodes());
   id_field(reply, "last-generated-id", stream.last_id());
   id_field(reply, "max-deleted-entry-id", stream.max_deleted_id());
-  number(reply, "entries-added", static_cast<int64_t>(stream.entries_added()));
+  number(reply, "entries-added", stream.entries_added());
   id_field(reply, "recorded-first-entry-id", stream.first_id());
   const StreamGroup* producers = stream.producers();
   if (producers == nullptr) return;
-  number(reply, "idmp-duration", static_cast<int64_t>(producers->last_id.ms));
-  number(reply, "idmp-maxsize", static_cast<int64_t>(producers->last_id.seq));
-  number(reply, "pids-tracked", static_cast<int64_t>(producers->consumers.size()));
-  number(reply, "iids-tracked", static_cast<int64_t>(producers->pending.size()));
+  number(reply, "idmp-duration", producers->last_id.ms);
+  number(reply, "idmp-maxsize", producers->last_id.seq);
+  number(reply, "pids-tracked", producers->consumers.size());
+  number(reply, "iids-tracked", producers->pending.size());
   number(reply, "iids-added", producers->entries_read);
-  number(reply, "iids-duplicates", static_cast<int64_t>(producers->tags->sent_again));
+  number(reply, "iids-duplicates", producers->tags->sent_again);
 }
 
 // Those of producers are there once one has sent something.
@@ -92,7 +91,7 @@ void reply_full_consumer(ReplyWriter& reply, const StreamGroup& group,
   reply.bulk(named.first);
   number(reply, "seen-time", consumer.seen_ms);
   number(reply, "active-time", consumer.active_ms);
-  number(reply, "pel-count", static_cast<int64_t>(consumer.pending.size()));
+  number(reply, "pel-count", consumer.pending.size());
   reply.bulk("pending");
   uint64_t left = shown(consumer.pending.size(), most);
   reply.array(left);
@@ -111,7 +110,7 @@ void reply_full_group(ReplyWriter& reply, const Stream& stream,
   reply.bulk(named.first);
   id_field(reply, "last-delivered-id", group.last_id);
   entries_read_and_lag(reply, stream, group);
-  number(reply, "pel-count", static_cast<int64_t>(group.pending.size()));
+  number(reply, "pel-count", group.pending.size());
   reply.bulk("pending");
   uint64_t left = shown(group.pending.size(), most);
   reply.array(left);
@@ -136,15 +135,13 @@ void reply_full(ReplyWriter& reply, const Stream& stream, uint64_t most) {
   for (const auto& group : stream.groups()) reply_full_group(reply, stream, group, most);
 }
 
-}  // namespace
-
 void xinfo_stream_command(CommandContext& c) {
   const Stream* stream = find_stream(c);
   if (stream == nullptr) return;
   if (c.argc() == 3) {
     c.reply.map(facts(*stream) + 3);
     reply_stream_facts(c.reply, *stream);
-    number(c.reply, "groups", static_cast<int64_t>(stream->groups().size()));
+    number(c.reply, "groups", stream->groups().size());
     reply_edge(c.reply, *stream, "first-entry", false);
     reply_edge(c.reply, *stream, "last-entry", true);
     return;
@@ -169,8 +166,8 @@ void xinfo_groups_command(CommandContext& c) {
     c.reply.map(6);
     c.reply.bulk("name");
     c.reply.bulk(name);
-    number(c.reply, "consumers", static_cast<int64_t>(group.consumers.size()));
-    number(c.reply, "pending", static_cast<int64_t>(group.pending.size()));
+    number(c.reply, "consumers", group.consumers.size());
+    number(c.reply, "pending", group.pending.size());
     id_field(c.reply, "last-delivered-id", group.last_id);
     entries_read_and_lag(c.reply, *stream, group);
   }
@@ -180,21 +177,41 @@ void xinfo_consumers_command(CommandContext& c) {
   const Stream* stream = find_stream(c);
   if (stream == nullptr) return;
   const StreamGroup* group = stream->group(c.args[3]);
-  if (group == nullptr) {
-    return c.fail("NOGROUP No such consumer group '" + std::string(c.args[3]) + "' for key name '" +
-                  std::string(c.args[2]) + "'");
-  }
+  if (group == nullptr) return c.fail(no_such_group(c));
   c.reply.array(group->consumers.size());
   for (const auto& [name, consumer] : group->consumers) {
     const bool was_active = consumer.active_ms != StreamConsumer::kNever;
     c.reply.map(4);
     c.reply.bulk("name");
     c.reply.bulk(name);
-    number(c.reply, "pending", static_cast<int64_t>(consumer.pending.size()));
+    number(c.reply, "pending", consumer.pending.size());
     number(c.reply, "idle", std::max<int64_t>(c.now_ms - consumer.seen_ms, 0));
     number(c.reply, "inactive",
            was_active ? c.now_ms - consumer.active_ms : StreamConsumer::kNever);
   }
 }
+
+constexpr CommandSpec kInfo[] = {
+    kStreamRows.row("consumers", 4, kReadonly, {KeySpec::range(kKeyRO | kKeyAccess, 2, 2)},
+                    xinfo_consumers_command, "5.0.0", "O(1)",
+                    "Returns a list of the consumers in a consumer group.", "key group"),
+    kStreamRows.row("groups", 3, kReadonly, {KeySpec::range(kKeyRO | kKeyAccess, 2, 2)},
+                    xinfo_groups_command, "5.0.0", "O(1)",
+                    "Returns a list of the consumer groups of a stream.", "key"),
+    kStreamRows.help("5.0.0"),
+    kStreamRows.row("stream", -3, kReadonly, {KeySpec::range(kKeyRO | kKeyAccess, 2, 2)},
+                    xinfo_stream_command, "5.0.0", "O(1)",
+                    "Returns information about a stream; with FULL, its entries and groups too.",
+                    "key [FULL [COUNT count]]"),
+};
+
+constexpr CommandSpec kCommands[] = {
+    kStreamRows.container("xinfo", kInfo, "5.0.0",
+                          "A container for stream introspection commands."),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> stream_info_rows() { return kCommands; }
 
 }  // namespace holdfast

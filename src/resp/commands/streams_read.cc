@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "front/help.h"
+#include "resp/commands/rows.h"
 #include "resp/commands/streams.h"
 
 namespace holdfast {
@@ -31,14 +32,9 @@ struct ReadStream {
   bool fresh = false;  // ">"
 };
 
-bool fail(CommandContext& c, std::string_view error) {
-  c.fail(error);
-  return false;
-}
-
 bool fail_without_group(CommandContext& c, std::string_view option) {
-  return fail(c, "ERR The " + std::string(option) +
-                     " option is only supported by XREADGROUP. You called XREAD instead.");
+  return refuse(c, "ERR The " + std::string(option) +
+                       " option is only supported by XREADGROUP. You called XREAD instead.");
 }
 
 bool take_streams(CommandContext& c, size_t at, ReadOptions* options) {
@@ -46,9 +42,9 @@ bool take_streams(CommandContext& c, size_t at, ReadOptions* options) {
   const size_t left = c.argc() - at;
   options->streams = left / 2;
   if (left % 2 == 0) return true;
-  return fail(c,
-              "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be "
-              "specified.");
+  return refuse(c,
+                "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be "
+                "specified.");
 }
 
 bool parse_options(CommandContext& c, ReadOptions* options) {
@@ -56,8 +52,8 @@ bool parse_options(CommandContext& c, ReadOptions* options) {
     const size_t more = c.argc() - i - 1;
     if (c.is(i, "block") && more > 0) {
       if (c.in_script()) {
-        return fail(c, "ERR " + std::string(c.args[0]) +
-                           " command is not allowed with BLOCK option from scripts");
+        return refuse(c, "ERR " + std::string(c.args[0]) +
+                             " command is not allowed with BLOCK option from scripts");
       }
       if (!timeout_argument(c, ++i, &options->timeout_ms)) return false;
     } else if (c.is(i, "count") && more > 0) {
@@ -77,18 +73,18 @@ bool parse_options(CommandContext& c, ReadOptions* options) {
         return false;
       }
       if (options->min_idle_ms < 0) {
-        return fail(c, "ERR min-idle-time must be a positive integer");
+        return refuse(c, "ERR min-idle-time must be a positive integer");
       }
     } else if (c.is(i, "noack")) {
       if (!options->grouped) return fail_without_group(c, "NOACK");
       options->no_ack = true;
     } else {
-      return fail(c, errors::kSyntax);
+      return refuse(c);
     }
   }
-  if (options->streams_at == 0) return fail(c, errors::kSyntax);
+  if (options->streams_at == 0) return refuse(c);
   if (options->grouped && options->group_at == 0) {
-    return fail(c, "ERR Missing GROUP option for XREADGROUP");
+    return refuse(c, "ERR Missing GROUP option for XREADGROUP");
   }
   return true;
 }
@@ -103,11 +99,11 @@ bool parse_id(CommandContext& c, const ReadOptions& options, size_t id_at, const
   if (is_relative(text)) {
     if (options.grouped) {
       const std::string id(text);
-      return fail(c, "ERR The " + id +
-                         " ID is meaningless in the context of XREADGROUP: you want to read the "
-                         "history of this consumer by specifying a proper ID, or use the > ID to "
-                         "get new messages. The " +
-                         id + " ID would just return an empty result set.");
+      return refuse(c, "ERR The " + id +
+                           " ID is meaningless in the context of XREADGROUP: you want to read the "
+                           "history of this consumer by specifying a proper ID, or use the > ID to "
+                           "get new messages. The " +
+                           id + " ID would just return an empty result set.");
     }
     if (object == nullptr) return true;
     const Stream& stream = Stream::of(*object);
@@ -120,9 +116,9 @@ bool parse_id(CommandContext& c, const ReadOptions& options, size_t id_at, const
   }
   if (text == ">") {
     if (!options.grouped) {
-      return fail(c,
-                  "ERR The > ID can be specified only when calling XREADGROUP using the GROUP "
-                  "<group> <consumer> option.");
+      return refuse(c,
+                    "ERR The > ID can be specified only when calling XREADGROUP using the GROUP "
+                    "<group> <consumer> option.");
     }
     read->fresh = true;
     return true;
@@ -136,20 +132,16 @@ bool find_streams(CommandContext& c, const ReadOptions& options, std::vector<Rea
   reads->resize(options.streams);
   for (size_t i = 0; i < options.streams; ++i) {
     const size_t key_at = options.streams_at + i;
+    const Lookup stream = find_to_read(c, key_at, ObjectType::kStream);
+    if (stream.answered) return false;
     ReadStream& read = (*reads)[i];
-    read.key = c.key(key_at);
-    const Object* object = c.find_read(read.key);
-    if (!c.expect_type(object, ObjectType::kStream)) return false;
-    if (options.grouped) {
-      FoundGroup found;
-      found.name = c.args[options.group_at];
-      if (!found.find(object)) {
-        return fail(c, "NOGROUP No such key '" + std::string(c.args[key_at]) +
-                           "' or consumer group '" + std::string(found.name) +
+    read.key = stream.key;
+    if (options.grouped && group_of(c, stream, options.group_at).group == nullptr) {
+      return refuse(c, "NOGROUP No such key '" + std::string(c.args[key_at]) +
+                           "' or consumer group '" + std::string(c.args[options.group_at]) +
                            "' in XREADGROUP with GROUP option");
-      }
     }
-    if (!parse_id(c, options, key_at + options.streams, object, &read)) return false;
+    if (!parse_id(c, options, key_at + options.streams, stream.object, &read)) return false;
   }
   return true;
 }
@@ -213,8 +205,7 @@ uint64_t read_fresh(CommandContext& c, const ReadOptions& options, const FoundGr
   put_count_or_none(operands, entries_read);
   put_bytes(operands, consumer);
   put_varint(operands, static_cast<uint64_t>(c.now_ms));
-  StreamIdWriter writer(operands);
-  for (const StreamId& id : ids) writer.put(id);
+  put_ids(operands, ids);
   c.edit(EffectType::kStreamRead, found.key, operands);
   return replied;
 }
@@ -293,9 +284,7 @@ void read_history(CommandContext& c, const ReadOptions& options, const FoundGrou
 }
 
 bool read_for_group(CommandContext& c, const ReadOptions& options, const ReadStream& read) {
-  FoundGroup found;
-  found.key = read.key;
-  found.name = c.args[options.group_at];
+  FoundGroup found{read.key, c.args[options.group_at]};
   if (!found.find(c.find_write(read.key))) return false;
   const std::string_view consumer = c.args[options.group_at + 1];
   consumer_asks(c, found, consumer);
@@ -340,7 +329,9 @@ void wait_for_entries(CommandContext& c, const ReadOptions& options,
   c.block_on(c.args.subspan(options.streams_at, options.streams), timeout_ms, awaited, args);
 }
 
-void read_streams(CommandContext& c, bool grouped) {
+// XREAD and XREADGROUP.
+void xread_command(CommandContext& c) {
+  const bool grouped = c.command.has(kWrite);
   ReadOptions options;
   options.grouped = grouped;
   std::vector<ReadStream> reads;
@@ -353,21 +344,43 @@ void read_streams(CommandContext& c, bool grouped) {
     if (any) ++replied;
   }
   if (replied > 0) {
-    if (c.reply.resp3()) {
-      c.reply.map_was(streams, replied);
-    } else {
-      c.reply.array_was(streams, replied);
-    }
-    return;
+    return c.reply.resp3() ? c.reply.map_was(streams, replied)
+                           : c.reply.array_was(streams, replied);
   }
   c.reply.output().rewind(start);
   if (options.timeout_ms >= 0 && c.may_block()) return wait_for_entries(c, options, reads);
   c.reply.null_array();
 }
 
+constexpr OptionArguments kReading[] = {{"count", 1}, {"block", 1}, {"group", 2}, {"claim", 1}};
+
+constexpr CommandSpec kCommands[] = {
+    kStreamRows.row(
+        "xread", -4, kReadonly | kBlocking | kMovableKeys,
+        {KeySpec::half_behind(kKeyRO | kKeyAccess, "STREAMS", 1)}, xread_command, "5.0.0",
+        "For each stream mentioned: O(N) with N being the number of elements being returned, it "
+        "means that XREAD-ing with a fixed COUNT is O(1). Note that when the BLOCK option is used, "
+        "XADD will pay O(M) time in order to serve the M clients blocked on the stream getting new "
+        "data.",
+        "Returns messages from multiple streams with IDs greater than the ones requested. Blocks "
+        "until a message is available otherwise.",
+        "[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]", {}, kReading),
+    kStreamRows.row(
+        "xreadgroup", -7, kWrite | kBlocking | kMovableKeys,
+        {KeySpec::half_behind(kKeyRO | kKeyAccess, "STREAMS", 4)}, xread_command, "5.0.0",
+        "For each stream mentioned: O(M) with M being the number of elements returned. If M is "
+        "constant (e.g. always asking for the first 10 elements with COUNT), you can consider it "
+        "O(1). On the other side when XREADGROUP blocks, XADD will pay the O(N) time in order to "
+        "serve the N clients blocked on the stream getting new data.",
+        "Returns new or historical messages from a stream for a consumer in a group. Blocks until "
+        "a message is available otherwise.",
+        "GROUP group consumer [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time] [NOACK] "
+        "STREAMS key [key ...] id [id ...]",
+        {}, kReading),
+};
+
 }  // namespace
 
-void xread_command(CommandContext& c) { read_streams(c, false); }
-void xreadgroup_command(CommandContext& c) { read_streams(c, true); }
+std::span<const CommandSpec> stream_read_rows() { return kCommands; }
 
 }  // namespace holdfast

@@ -1,40 +1,50 @@
-// Handlers of the string family by file; their rows are in strings.cc.
+// What the files of the string family share: the options of SET, GETEX and MSETEX, of which DELEX
+// and INCREX have some.
+//
+// Times (EX, PX, EXAT, PXAT) become one absolute time in milliseconds before an effect is emitted,
+// so that replicas and recovery need no clock.
 #pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+
+#include "resp/commands/values.h"
 
 namespace holdfast {
 
-class CommandContext;
+std::span<const CommandSpec> string_value_rows();
+std::span<const CommandSpec> string_number_rows();
 
-// strings_value.cc: whole values
-void set_command(CommandContext& c);
-void setnx_command(CommandContext& c);
-void setex_command(CommandContext& c);
-void psetex_command(CommandContext& c);
-void get_command(CommandContext& c);
-void getset_command(CommandContext& c);
-void getdel_command(CommandContext& c);
-void getex_command(CommandContext& c);
-void mget_command(CommandContext& c);
-void mset_command(CommandContext& c);
-void msetnx_command(CommandContext& c);
-void msetex_command(CommandContext& c);
+enum SetOption : unsigned {
+  kNx = 1 << 0,
+  kXx = 1 << 1,
+  kGet = 1 << 2,
+  kKeepTtl = 1 << 3,
+  kPersist = 1 << 4,
+  kEx = 1 << 5,
+  kPx = 1 << 6,
+  kExAt = 1 << 7,
+  kPxAt = 1 << 8,
+  kIfEqual = 1 << 9,
+  kIfOther = 1 << 10,
+  kIfDigest = 1 << 11,
+  kIfOtherDigest = 1 << 12,
+};
+constexpr unsigned kTakesTime = kEx | kPx | kExAt | kPxAt;
+constexpr unsigned kCompares = kIfEqual | kIfOther | kIfDigest | kIfOtherDigest;
 
-// strings_compare.cc
-void digest_command(CommandContext& c);
-void delifeq_command(CommandContext& c);
-void delex_command(CommandContext& c);
+struct SetOptions {
+  unsigned given = 0;
+  size_t time_at = 0;   // the argument of kTakesTime
+  size_t match_at = 0;  // and of kCompares
 
-// strings_number.cc
-void incr_command(CommandContext& c);
-void decr_command(CommandContext& c);
-void incrby_command(CommandContext& c);
-void decrby_command(CommandContext& c);
-void incrbyfloat_command(CommandContext& c);
+  bool has(unsigned options) const { return (given & options) != 0; }
+};
 
-// strings_increx.cc
-void increx_command(CommandContext& c);
-
-// lcs.cc
-void lcs_command(CommandContext& c);
+// 0: argument i is none.
+unsigned set_option(const Caller& c, size_t i);
+// The time that the options ask for, 0 if none. False when an error was replied.
+bool read_time(CommandContext& c, const SetOptions& options, int64_t* at_ms);
 
 }  // namespace holdfast

@@ -6,6 +6,7 @@
 #include "front/facts.h"
 #include "replica/volume.h"
 #include "replica/volume_size.h"
+#include "resp/commands/arguments.h"
 #include "resp/commands/device_orders.h"
 #include "resp/commands/device_rows.h"
 #include "resp/commands/families.h"
@@ -27,8 +28,7 @@ bool size_argument(CommandContext& c, size_t i, uint64_t* bytes) {
     *bytes = size.value();
     return true;
   }
-  c.fail("ERR a volume's size is a multiple of 4096 bytes, and at most 1024gb");
-  return false;
+  return refuse(c, "ERR a volume's size is a multiple of 4096 bytes, and at most 1024gb");
 }
 
 void create(CommandContext& c) {
@@ -85,22 +85,19 @@ bool range_of(CommandContext& c, const Volume& volume, bool is_size, uint64_t mo
   if (is_size && !c.number_from(4, 0, errors::kNotPositive, size)) return false;
   const bool fits = *offset <= volume.bytes() && *size <= volume.bytes() - *offset;
   if (fits && *size <= most) return true;
-  c.fail(fits ? "ERR a command takes at most " + std::to_string(most) + " bytes of a volume"
-              : "ERR the volume has " + std::to_string(volume.bytes()) + " bytes");
-  return false;
+  return refuse(c,
+                fits ? "ERR a command takes at most " + std::to_string(most) + " bytes of a volume"
+                     : "ERR the volume has " + std::to_string(volume.bytes()) + " bytes");
 }
 
 // "FENCE number" at the end. False: there is an error.
 bool may_use(CommandContext& c, Volume& volume) {
   uint64_t fence = 0;
-  if (!c.is(5, "FENCE")) {
-    c.fail();
-    return false;
-  }
+  if (!c.is(5, "FENCE")) return refuse(c);
   if (!c.number_from(6, 0, "ERR a fence is a number that VOLUME OPEN gave", &fence)) return false;
   if (fence == volume.fence()) return true;
-  c.fail("FENCED the volume was opened since: the number is " + std::to_string(volume.fence()));
-  return false;
+  return refuse(
+      c, "FENCED the volume was opened since: the number is " + std::to_string(volume.fence()));
 }
 
 // VOLUME READ name offset size [FENCE number]

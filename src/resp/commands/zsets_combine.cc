@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "resp/commands/rows.h"
 #include "resp/commands/zsets.h"
 #include "store/types/set.h"
 
@@ -31,10 +32,7 @@ class Input {
   double weight = 1;
 
   bool is_set() const { return object_->type() == ObjectType::kSet; }
-  uint64_t size() const {
-    if (object_ == nullptr) return 0;
-    return is_set() ? set_size(object_->collection()) : Zset(object_->collection()).size();
-  }
+  uint64_t size() const { return size_of(object_); }
   bool find(std::string_view member, double* score) const {
     if (object_ == nullptr) return false;
     if (!is_set()) return Zset(object_->collection()).score(member, score);
@@ -66,13 +64,10 @@ bool take_inputs(CommandContext& c, size_t count_at, std::vector<Input>* inputs)
   int64_t count;
   if (!c.integer(count_at, &count)) return false;
   if (count < 1) {
-    c.fail("ERR at least 1 input key is needed for '" + c.command.full_name + "' command");
-    return false;
+    return refuse(c,
+                  "ERR at least 1 input key is needed for '" + c.command.full_name + "' command");
   }
-  if (static_cast<uint64_t>(count) > c.argc() - count_at - 1) {
-    c.fail();
-    return false;
-  }
+  if (static_cast<uint64_t>(count) > c.argc() - count_at - 1) return refuse(c);
   for (size_t i = count_at + 1; i <= count_at + static_cast<size_t>(count); ++i) {
     const Object* object = c.find_read(c.key(i));
     if (object != nullptr && object->type() != ObjectType::kSet &&
@@ -85,19 +80,9 @@ bool take_inputs(CommandContext& c, size_t count_at, std::vector<Input>* inputs)
 }
 
 bool take_aggregate(CommandContext& c, size_t i, Aggregate* aggregate) {
-  if (c.is(i, "sum")) {
-    *aggregate = Aggregate::kSum;
-  } else if (c.is(i, "min")) {
-    *aggregate = Aggregate::kMin;
-  } else if (c.is(i, "max")) {
-    *aggregate = Aggregate::kMax;
-  } else if (c.is(i, "count")) {
-    *aggregate = Aggregate::kCount;
-  } else {
-    c.fail();
-    return false;
-  }
-  return true;
+  using enum Aggregate;
+  return choice_argument(c, i, {{"sum", kSum}, {"min", kMin}, {"max", kMax}, {"count", kCount}},
+                         aggregate);
 }
 
 bool take_options(CommandContext& c, size_t i, Combination* call, std::vector<Input>* inputs) {
@@ -119,8 +104,7 @@ bool take_options(CommandContext& c, size_t i, Combination* call, std::vector<In
       if (!c.number_from(i + 1, 0, "ERR LIMIT can't be negative", &call->limit)) return false;
       i += 2;
     } else {
-      c.fail();
-      return false;
+      return refuse(c);
     }
   }
   return true;
@@ -194,7 +178,8 @@ void reply_count(CommandContext& c, const Combination& call, const std::vector<I
   c.reply.integer(static_cast<int64_t>(count));
 }
 
-void combine(CommandContext& c, Combination call) {
+void combine(CommandContext& c, Operation operation, bool count_only = false) {
+  Combination call{operation, c.command.has(kWrite), count_only};
   const size_t count_at = call.store ? 2 : 1;
   std::vector<Input> inputs;
   if (!take_inputs(c, count_at, &inputs)) return;
@@ -204,31 +189,24 @@ void combine(CommandContext& c, Combination call) {
     std::stable_sort(inputs.begin(), inputs.end(),
                      [](const Input& a, const Input& b) { return a.size() < b.size(); });
   }
-  if (call.count_only) {
-    reply_count(c, call, inputs);
-    return;
-  }
+  if (call.count_only) return reply_count(c, call, inputs);
   ZsetBuilder result(c.keyspace().limits().hash_seed);
-  std::string_view event;
   switch (call.operation) {
     case Operation::kUnion:
       unite(call, inputs, &result);
-      event = "zunionstore";
       break;
     case Operation::kIntersection:
       intersect(call, inputs, [&result](std::string_view member, double score) {
         result.set(member, score);
         return true;
       });
-      event = "zinterstore";
       break;
     case Operation::kDifference:
       subtract(inputs, &result);
-      event = "zdiffstore";
       break;
   }
   if (call.store) {
-    store_zset(c, c.key(1), result, event);
+    store_zset(c, c.key(1), result, c.command.spec.name);
     return;
   }
   begin_items(c, result.size(), call.with_scores);
@@ -237,14 +215,66 @@ void combine(CommandContext& c, Combination call) {
   }
 }
 
+void zunion_command(CommandContext& c) { combine(c, Operation::kUnion); }
+void zinter_command(CommandContext& c) { combine(c, Operation::kIntersection); }
+void zintercard_command(CommandContext& c) { combine(c, Operation::kIntersection, true); }
+void zdiff_command(CommandContext& c) { combine(c, Operation::kDifference); }
+
+constexpr CommandSpec kCommands[] = {
+    kZsetRows.row("zdiff", -3, kReadonly | kMovableKeys, {KeySpec::counted(kKeyRO | kKeyAccess, 1)},
+                  zdiff_command, "6.2.0",
+                  "O(L + (N-K)log(N)) worst case where L is the total number of elements in all "
+                  "the sets, N is the size of the first set, and K is the size of the result set.",
+                  "Subtract multiple sorted sets", "numkeys key [key ...] [WITHSCORES]"),
+    kZsetRows.row("zdiffstore", -4, kWrite | kDenyOom | kMovableKeys,
+                  {kOverwritesKey, KeySpec::counted(kKeyRO | kKeyAccess, 2)}, zdiff_command,
+                  "6.2.0",
+                  "O(L + (N-K)log(N)) worst case where L is the total number of elements in all "
+                  "the sets, N is the size of the first set, and K is the size of the result set.",
+                  "Subtract multiple sorted sets and store the resulting sorted set in a new key",
+                  "destination numkeys key [key ...]"),
+    kZsetRows.row("zinter", -3, kReadonly | kMovableKeys,
+                  {KeySpec::counted(kKeyRO | kKeyAccess, 1)}, zinter_command, "6.2.0",
+                  "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K "
+                  "being the number of input sorted sets and M being the number of elements in the "
+                  "resulting sorted set.",
+                  "Intersect multiple sorted sets",
+                  "numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] [AGGREGATE "
+                  "<SUM | MIN | MAX | COUNT>] [WITHSCORES]"),
+    kZsetRows.row("zintercard", -3, kReadonly | kMovableKeys,
+                  {KeySpec::counted(kKeyRO | kKeyAccess, 1)}, zintercard_command, "7.0.0",
+                  "O(N*K) worst case with N being the smallest input sorted set, K being the "
+                  "number of input sorted sets.",
+                  "Intersect multiple sorted sets and return the cardinality of the result",
+                  "numkeys key [key ...] [LIMIT limit:integer]"),
+    kZsetRows.row("zinterstore", -4, kWrite | kDenyOom | kMovableKeys,
+                  {kOverwritesKey, KeySpec::counted(kKeyRO | kKeyAccess, 2)}, zinter_command,
+                  "2.0.0",
+                  "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K "
+                  "being the number of input sorted sets and M being the number of elements in the "
+                  "resulting sorted set.",
+                  "Intersect multiple sorted sets and store the resulting sorted set in a new key",
+                  "destination numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] "
+                  "[AGGREGATE <SUM | MIN | MAX | COUNT>]"),
+    kZsetRows.row("zunion", -3, kReadonly | kMovableKeys,
+                  {KeySpec::counted(kKeyRO | kKeyAccess, 1)}, zunion_command, "6.2.0",
+                  "O(N)+O(M*log(M)) with N being the sum of the sizes of the input sorted sets, "
+                  "and M being the number of elements in the resulting sorted set.",
+                  "Add multiple sorted sets",
+                  "numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] [AGGREGATE "
+                  "<SUM | MIN | MAX | COUNT>] [WITHSCORES]"),
+    kZsetRows.row("zunionstore", -4, kWrite | kDenyOom | kMovableKeys,
+                  {kOverwritesKey, KeySpec::counted(kKeyRO | kKeyAccess, 2)}, zunion_command,
+                  "2.0.0",
+                  "O(N)+O(M log(M)) with N being the sum of the sizes of the input sorted sets, "
+                  "and M being the number of elements in the resulting sorted set.",
+                  "Add multiple sorted sets and store the resulting sorted set in a new key",
+                  "destination numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] "
+                  "[AGGREGATE <SUM | MIN | MAX | COUNT>]"),
+};
+
 }  // namespace
 
-void zunion_command(CommandContext& c) { combine(c, {Operation::kUnion}); }
-void zunionstore_command(CommandContext& c) { combine(c, {Operation::kUnion, true}); }
-void zinter_command(CommandContext& c) { combine(c, {Operation::kIntersection}); }
-void zinterstore_command(CommandContext& c) { combine(c, {Operation::kIntersection, true}); }
-void zintercard_command(CommandContext& c) { combine(c, {Operation::kIntersection, false, true}); }
-void zdiff_command(CommandContext& c) { combine(c, {Operation::kDifference}); }
-void zdiffstore_command(CommandContext& c) { combine(c, {Operation::kDifference, true}); }
+std::span<const CommandSpec> zset_combine_rows() { return kCommands; }
 
 }  // namespace holdfast

@@ -1,5 +1,5 @@
 // See long_double.h.
-#include "resp/commands/long_double.h"
+#include "front/long_double.h"
 
 #include <cctype>
 #include <cerrno>

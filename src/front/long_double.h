@@ -1,4 +1,4 @@
-// Numbers as INCRBYFLOAT and HINCRBYFLOAT take and give them: long double, in Redis's notation.
+// Long doubles in Redis's notation, as INCRBYFLOAT takes and gives them, and timeouts in seconds.
 #pragma once
 
 #include <string>
