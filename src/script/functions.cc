@@ -3,12 +3,12 @@
 
 #include <algorithm>
 #include <cctype>
-#include <lua.hpp>
 
 #include "base/log.h"
 #include "front/command_table.h"
 #include "script/lua_reply.h"
 #include "script/lua_sandbox.h"
+#include "script/lua_stack.h"
 #include "script/redis_library.h"
 
 namespace holdfast {
@@ -16,23 +16,10 @@ namespace {
 
 constexpr int64_t kLoadLimitMs = 500;
 
-std::string lower(std::string_view text) {
-  std::string out(text);
-  for (char& c : out) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return out;
-}
-
 bool is_name(std::string_view text) {
   return !text.empty() && std::all_of(text.begin(), text.end(), [](char c) {
     return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_';
   });
-}
-
-std::string_view next_word(std::string_view* text) {
-  const size_t end = text->find(' ');
-  const std::string_view word = text->substr(0, end);
-  text->remove_prefix(end == std::string_view::npos ? text->size() : end + 1);
-  return word;
 }
 
 // --- redis.register_function ---
@@ -48,6 +35,17 @@ bool read_flags(lua_State* lua, uint32_t* flags) {
   }
   lua_pop(lua, 1);
   return true;
+}
+
+// The named argument on top, which must be a string or a number.
+std::string named_text(lua_State* lua, const std::string& name) {
+  if (lua_isstring(lua, -1) == 0) {
+    raise_error(lua, name + " argument given to redis.register_function must be a string");
+  }
+  lua_pushvalue(lua, -1);  // turning a number into text must not disturb lua_next
+  std::string text(text_at(lua, -1));
+  lua_pop(lua, 1);
+  return text;
 }
 
 // register_function{function_name=.., callback=.., flags={..}, description=..}
@@ -70,21 +68,10 @@ Function described_function(lua_State* lua) {
     // A number is no argument; turning it into text would disturb lua_next.
     const std::string_view key = lua_type(lua, -2) == LUA_TSTRING ? lua_tostring(lua, -2) : "";
     if (equals_ignoring_case(key, "function_name")) {
-      if (lua_isstring(lua, -1) == 0) {
-        raise_error(lua,
-                    "function_name argument given to redis.register_function must be a string");
-      }
-      lua_pushvalue(lua, -1);  // turning a number into text must not disturb lua_next
-      described.name = text_at(lua, -1);
-      lua_pop(lua, 1);
+      described.name = named_text(lua, "function_name");
       has_name = true;
     } else if (equals_ignoring_case(key, "description")) {
-      if (lua_isstring(lua, -1) == 0) {
-        raise_error(lua, "description argument given to redis.register_function must be a string");
-      }
-      lua_pushvalue(lua, -1);
-      described.description = text_at(lua, -1);
-      lua_pop(lua, 1);
+      described.description = named_text(lua, "description");
     } else if (equals_ignoring_case(key, "callback")) {
       if (!lua_isfunction(lua, -1)) {
         raise_error(lua, "callback argument given to redis.register_function must be a function");
@@ -158,11 +145,11 @@ bool read_library_header(std::string_view code, std::string* name, std::string_v
   }
   std::string_view line = code.substr(2, end - 2);
   *body = code.substr(end);
-  const std::string_view engine = next_word(&line);
+  const std::string_view engine = next_word(&line, ' ');
   std::optional<std::string_view> given;
   while (!line.empty()) {
-    const std::string_view word = next_word(&line);
-    if (!lower(word.substr(0, 5)).starts_with("name=")) {
+    const std::string_view word = next_word(&line, ' ');
+    if (!lower_case(word.substr(0, 5)).starts_with("name=")) {
       *error = "ERR Invalid metadata value given: " + std::string(word);
       return false;
     }
@@ -211,7 +198,7 @@ size_t Functions::code_bytes() const {
 }
 
 const Function* Functions::find(std::string_view name) const {
-  const auto found = by_name_.find(lower(name));
+  const auto found = by_name_.find(lower_case(name));
   return found == by_name_.end() ? nullptr : found->second.function;
 }
 
@@ -263,7 +250,7 @@ bool Functions::compile(std::string_view code, Library* library, std::string* er
 
 const Function* Functions::clash(const Library& library) const {
   for (const auto& [key, function] : library.functions) {
-    const auto other = by_name_.find(lower(key));
+    const auto other = by_name_.find(lower_case(key));
     if (other != by_name_.end() && other->second.library->name != library.name) return &function;
   }
   return nullptr;
@@ -278,7 +265,7 @@ void Functions::drop(Library& library) {
 
 void Functions::index(const Library& library) {
   for (const auto& [key, function] : library.functions) {
-    by_name_[lower(key)] = {&library, &function};
+    by_name_[lower_case(key)] = {&library, &function};
   }
 }
 
@@ -292,7 +279,7 @@ void Functions::adopt(Library library) {
 void Functions::forget(const std::string& name) {
   const auto found = libraries_.find(name);
   if (found != libraries_.end()) {
-    for (const auto& [key, function] : found->second.functions) by_name_.erase(lower(key));
+    for (const auto& [key, function] : found->second.functions) by_name_.erase(lower_case(key));
     drop(found->second);
     libraries_.erase(found);
   }

@@ -6,25 +6,19 @@
 #include <bit>
 #include <cmath>
 #include <cstdint>
-#include <cstring>
 #include <limits>
-#include <lua.hpp>
 #include <string>
 #include <string_view>
 
 #include "script/lua_libraries.h"
 #include "script/lua_sandbox.h"
+#include "script/lua_stack.h"
 
 namespace holdfast {
 namespace {
 
 constexpr int kMaxNesting = 16;
 constexpr uint64_t kValuesAtOnce = 100'000;
-
-bool is_integer(lua_Number n) {
-  // The cast is defined for what lies within the range only.
-  return n >= -0x1p63 && n < 0x1p63 && static_cast<lua_Number>(static_cast<int64_t>(n)) == n;
-}
 
 class Packer {
  public:
@@ -47,8 +41,7 @@ class Packer {
   void number(lua_Number n);
   void integer(int64_t n);
   void table(int level);
-  void array_head(size_t n);
-  void map_head(size_t n);
+  void head(int short_tag, int long_tag, size_t count);
   bool top_is_array(size_t* count);
 
   lua_State* lua_;
@@ -96,16 +89,11 @@ void Packer::number(lua_Number n) {
   }
 }
 
-void Packer::array_head(size_t n) {
-  if (n <= 15) return byte(0x90 | static_cast<int>(n));
-  if (n <= 0xffff) return tagged(0xdc, n, 2);
-  tagged(0xdd, n, 4);
-}
-
-void Packer::map_head(size_t n) {
-  if (n <= 15) return byte(0x80 | static_cast<int>(n));
-  if (n <= 0xffff) return tagged(0xde, n, 2);
-  tagged(0xdf, n, 4);
+// Begins an array or a map.
+void Packer::head(int short_tag, int long_tag, size_t count) {
+  if (count <= 15) return byte(short_tag | static_cast<int>(count));
+  if (count <= 0xffff) return tagged(long_tag, count, 2);
+  tagged(long_tag + 1, count, 4);
 }
 
 // Counts the pairs of the table on top; true if its keys are 1..count.
@@ -128,14 +116,14 @@ bool Packer::top_is_array(size_t* count) {
 void Packer::table(int level) {
   size_t count;
   if (top_is_array(&count)) {
-    array_head(count);
+    head(0x90, 0xdc, count);
     for (size_t i = 1; i <= count; ++i) {
       lua_rawgeti(lua_, -1, static_cast<int>(i));
       value(level + 1);
     }
     return;
   }
-  map_head(count);
+  head(0x80, 0xde, count);
   lua_pushnil(lua_);
   while (lua_next(lua_, -2) != 0) {
     lua_pushvalue(lua_, -2);
@@ -149,12 +137,9 @@ void Packer::value(int level) {
   if (++values_ % kValuesAtOnce == 0) pause_script(lua_);
   if (out_.size() > longest_) luaL_error(lua_, "the packed value becomes too long");
   switch (lua_type(lua_, -1)) {
-    case LUA_TSTRING: {
-      size_t size;
-      const char* text = lua_tolstring(lua_, -1, &size);
-      string({text, size});
+    case LUA_TSTRING:
+      string(text_at(lua_, -1));
       break;
-    }
     case LUA_TBOOLEAN:
       byte(lua_toboolean(lua_, -1) != 0 ? 0xc3 : 0xc2);
       break;
@@ -182,7 +167,7 @@ int pack(lua_State* lua) {
     lua_pushvalue(lua, i);
     packer.value(0);
   }
-  lua_pushlstring(lua, packer.bytes().data(), packer.bytes().size());
+  push_text(lua, packer.bytes());
   return 1;
 }
 
@@ -207,13 +192,10 @@ class Unpacker {
     return v;
   }
   void number(lua_Number n) { lua_pushnumber(lua_, n); }
-  void string(uint64_t size) {
-    const std::string_view s = take(size);
-    lua_pushlstring(lua_, s.data(), s.size());
-  }
+  void string(uint64_t size) { push_text(lua_, take(size)); }
   void array(uint64_t count);
   void map(uint64_t count);
-  bool tagged(int tag);
+  void tagged(int tag);
 
   lua_State* lua_;
   std::string_view left_;
@@ -236,64 +218,24 @@ void Unpacker::map(uint64_t count) {
   }
 }
 
-// False when the tag is none.
-bool Unpacker::tagged(int tag) {
-  switch (tag) {
-    case 0xc0:
-      lua_pushnil(lua_);
-      return true;
-    case 0xc2:
-    case 0xc3:
-      lua_pushboolean(lua_, tag == 0xc3);
-      return true;
-    case 0xca:
-      number(std::bit_cast<float>(static_cast<uint32_t>(big_endian(4))));
-      return true;
-    case 0xcb:
-      number(std::bit_cast<double>(big_endian(8)));
-      return true;
-    case 0xcc:
-    case 0xcd:
-    case 0xce:
-    case 0xcf:
-      number(static_cast<lua_Number>(big_endian(size_t{1} << (tag - 0xcc))));
-      return true;
-    case 0xd0:
-      number(static_cast<int8_t>(big_endian(1)));
-      return true;
-    case 0xd1:
-      number(static_cast<int16_t>(big_endian(2)));
-      return true;
-    case 0xd2:
-      number(static_cast<int32_t>(big_endian(4)));
-      return true;
-    case 0xd3:
-      number(static_cast<lua_Number>(static_cast<int64_t>(big_endian(8))));
-      return true;
-    case 0xd9:
-      string(big_endian(1));
-      return true;
-    case 0xda:
-      string(big_endian(2));
-      return true;
-    case 0xdb:
-      string(big_endian(4));
-      return true;
-    case 0xdc:
-      array(big_endian(2));
-      return true;
-    case 0xdd:
-      array(big_endian(4));
-      return true;
-    case 0xde:
-      map(big_endian(2));
-      return true;
-    case 0xdf:
-      map(big_endian(4));
-      return true;
-    default:
-      return false;
-  }
+void Unpacker::tagged(int tag) {
+  // Of tags that follow each other, each takes twice the bytes of the one before.
+  const auto after = [&](int first_tag, size_t bytes) {
+    return big_endian(bytes << (tag - first_tag));
+  };
+  if (tag == 0xc0) return lua_pushnil(lua_);
+  if (tag == 0xc2 || tag == 0xc3) return lua_pushboolean(lua_, tag == 0xc3);
+  if (tag == 0xca) return number(std::bit_cast<float>(static_cast<uint32_t>(big_endian(4))));
+  if (tag == 0xcb) return number(std::bit_cast<double>(big_endian(8)));
+  if (tag >= 0xcc && tag <= 0xcf) return number(static_cast<lua_Number>(after(0xcc, 1)));
+  if (tag == 0xd0) return number(static_cast<int8_t>(big_endian(1)));
+  if (tag == 0xd1) return number(static_cast<int16_t>(big_endian(2)));
+  if (tag == 0xd2) return number(static_cast<int32_t>(big_endian(4)));
+  if (tag == 0xd3) return number(static_cast<lua_Number>(static_cast<int64_t>(big_endian(8))));
+  if (tag >= 0xd9 && tag <= 0xdb) return string(after(0xd9, 1));
+  if (tag == 0xdc || tag == 0xdd) return array(after(0xdc, 2));
+  if (tag == 0xde || tag == 0xdf) return map(after(0xde, 2));
+  luaL_error(lua_, "Bad data format in input.");
 }
 
 void Unpacker::value() {
@@ -304,13 +246,13 @@ void Unpacker::value() {
   if (tag >= 0xa0 && tag <= 0xbf) return string(static_cast<uint64_t>(tag & 0x1f));
   if (tag >= 0x90 && tag <= 0x9f) return array(static_cast<uint64_t>(tag & 0x0f));
   if (tag <= 0x8f) return map(static_cast<uint64_t>(tag & 0x0f));
-  if (!tagged(tag)) luaL_error(lua_, "Bad data format in input.");
+  tagged(tag);
 }
 
 // Values from `offset` on, at most `limit`; with both 0 all, without the offset of the next.
 int unpack_some(lua_State* lua, lua_Integer limit, lua_Integer offset) {
-  size_t size;
-  const char* bytes = luaL_checklstring(lua, 1, &size);
+  const std::string_view bytes = text_argument(lua, 1);
+  const size_t size = bytes.size();
   const bool all = limit == 0 && offset == 0;
   if (offset < 0 || limit < 0) {
     return luaL_error(lua, "Invalid request to unpack with offset of %d and limit of %d.",
@@ -320,7 +262,7 @@ int unpack_some(lua_State* lua, lua_Integer limit, lua_Integer offset) {
     return luaL_error(lua, "Start offset %d greater than input length %d.",
                       static_cast<int>(offset), static_cast<int>(size));
   }
-  Unpacker unpacker(lua, std::string_view(bytes, size).substr(static_cast<size_t>(offset)));
+  Unpacker unpacker(lua, bytes.substr(static_cast<size_t>(offset)));
   int count = 0;
   const lua_Integer most = all ? std::numeric_limits<int>::max() : limit;
   for (; unpacker.left() > 0 && count < most; ++count) unpacker.value();
@@ -357,15 +299,11 @@ constexpr luaL_Reg kFunctions[] = {{"pack", pack},
 
 int open_cmsgpack(lua_State* lua) {
   luaL_register(lua, "cmsgpack", kFunctions);
-  lua_pushliteral(lua, "cmsgpack");
-  lua_setfield(lua, -2, "_NAME");
+  set_text(lua, "_NAME", "cmsgpack");
   // What it is compatible with.
-  lua_pushliteral(lua, "lua-cmsgpack 0.4.0");
-  lua_setfield(lua, -2, "_VERSION");
-  lua_pushliteral(lua, "MessagePack for Lua");
-  lua_setfield(lua, -2, "_DESCRIPTION");
-  lua_pushliteral(lua, "The Holdfast authors");
-  lua_setfield(lua, -2, "_COPYRIGHT");
+  set_text(lua, "_VERSION", "lua-cmsgpack 0.4.0");
+  set_text(lua, "_DESCRIPTION", "MessagePack for Lua");
+  set_text(lua, "_COPYRIGHT", "The Holdfast authors");
   return 1;
 }
 

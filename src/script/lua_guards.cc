@@ -5,13 +5,13 @@
 #include <algorithm>
 #include <climits>
 #include <cmath>
-#include <lua.hpp>
 #include <string_view>
 #include <unordered_set>
 #include <utility>
 
 #include "script/lua_libraries.h"
 #include "script/lua_sandbox.h"
+#include "script/lua_stack.h"
 
 // The linker leads calls of these functions here (Makefile): cjson's buffer has sizes that are
 // ints, and of each table that it writes it asks whether there is stack for it.
@@ -35,10 +35,9 @@ constexpr size_t kMostText = 1 << 30;  // longer than any value may be
 constexpr size_t kMostPatternParts = 10'000;  // about 1 MB of stack
 
 void check_pattern(lua_State* lua) {
-  size_t size;
-  const char* pattern = luaL_checklstring(lua, 2, &size);
-  if (size <= kMostPatternParts) return;
-  const auto parts = std::count_if(pattern, pattern + size, [](char c) {
+  const std::string_view pattern = text_argument(lua, 2);
+  if (pattern.size() <= kMostPatternParts) return;
+  const auto parts = std::ranges::count_if(pattern, [](char c) {
     return std::string_view("()*+-?%").find(c) != std::string_view::npos;
   });
   if (static_cast<size_t>(parts) > kMostPatternParts) luaL_error(lua, "pattern too complex");
@@ -68,8 +67,7 @@ int guarded_gsub(lua_State* lua) {
 
 // Two billion times nothing would take a while, too.
 int guarded_rep(lua_State* lua) {
-  size_t size;
-  luaL_checklstring(lua, 1, &size);
+  const size_t size = text_argument(lua, 1).size();
   const int count = luaL_checkint(lua, 2);
   if (size == 0) {
     lua_pushliteral(lua, "");

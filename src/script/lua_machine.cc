@@ -2,7 +2,6 @@
 #include "script/lua_machine.h"
 
 #include <algorithm>
-#include <lua.hpp>
 #include <new>
 
 #include "base/assert.h"
@@ -10,6 +9,7 @@
 #include "base/log.h"
 #include "front/front_client.h"
 #include "script/lua_reply.h"
+#include "script/lua_stack.h"
 #include "script/redis_library.h"
 
 namespace holdfast {
@@ -64,6 +64,13 @@ constexpr FlagName kFlagNames[] = {{kScriptNoWrites, "no-writes"},
 
 }  // namespace
 
+std::string_view next_word(std::string_view* text, char separator) {
+  const size_t end = text->find(separator);
+  const std::string_view word = text->substr(0, end);
+  text->remove_prefix(end == std::string_view::npos ? text->size() : end + 1);
+  return word;
+}
+
 uint32_t script_flag(std::string_view name) {
   for (const FlagName& known : kFlagNames) {
     if (known.name == name) return known.flag;
@@ -114,7 +121,7 @@ void LuaMachine::push_strings(std::span<const std::string_view> strings) {
   lua_createtable(lua_, static_cast<int>(strings.size()), 0);
   int i = 0;
   for (const std::string_view text : strings) {
-    lua_pushlstring(lua_, text.data(), text.size());
+    push_text(lua_, text);
     lua_rawseti(lua_, -2, ++i);
   }
 }
@@ -186,8 +193,7 @@ bool LuaMachine::run_alone(int64_t limit_ms) {
 // --- the time a script may take ---
 
 void LuaMachine::hook(lua_State* lua, lua_Debug*) {
-  lua_pushlightuserdata(lua, &g_machine_key);
-  lua_rawget(lua, LUA_REGISTRYINDEX);
+  push_registered(lua, &g_machine_key);
   auto* machine = static_cast<LuaMachine*>(lua_touserdata(lua, -1));
   lua_pop(lua, 1);
   machine->interrupt(lua);
@@ -200,8 +206,7 @@ void LuaMachine::interrupt(lua_State* lua) {
   }
   if (error.empty()) return;
   lua_sethook(lua, hook, LUA_MASKLINE, 0);  // no pcall of the script's goes on behind it
-  push_error(lua, error);
-  lua_error(lua);
+  raise_error(lua, error);
 }
 
 // --- redis.call ---
@@ -217,21 +222,16 @@ bool LuaMachine::take_arguments(lua_State* lua) {
   for (int i = 0; i < count; ++i) {
     std::string_view& arg = args_[static_cast<size_t>(i)];
     switch (lua_type(lua, i + 1)) {
-      case LUA_TSTRING: {
-        size_t size;
-        const char* text = lua_tolstring(lua, i + 1, &size);  // lives while it is on the stack
-        arg = {text, size};
+      case LUA_TSTRING:
+        arg = text_at(lua, i + 1);
         break;
-      }
       case LUA_TNUMBER: {
         // Lua's own conversion would lose digits. Whole numbers are written in full, as commands
         // that count want them.
         char* text = &numbers_[static_cast<size_t>(i) * kNumberBytes];
         const lua_Number number = lua_tonumber(lua, i + 1);
-        const bool whole = number >= -0x1p63 && number < 0x1p63 &&
-                           static_cast<lua_Number>(static_cast<int64_t>(number)) == number;
-        arg =
-            whole ? format_int64(static_cast<int64_t>(number), text) : format_double(number, text);
+        arg = is_integer(number) ? format_int64(static_cast<int64_t>(number), text)
+                                 : format_double(number, text);
         break;
       }
       default:
@@ -244,8 +244,7 @@ bool LuaMachine::take_arguments(lua_State* lua) {
 
 int LuaMachine::call_command(lua_State* lua, bool raise) {
   if (host_ == nullptr) {
-    push_error(lua, "redis.call/pcall can only be called inside a script invocation");
-    return lua_error(lua);
+    return raise_error(lua, "redis.call/pcall can only be called inside a script invocation");
   }
   if (!take_arguments(lua)) return raise ? lua_error(lua) : 1;
   const ReplyTaken taken(output_);

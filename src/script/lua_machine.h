@@ -34,6 +34,9 @@ uint32_t script_flag(std::string_view name);
 // "no-writes", ... in the order of the bits.
 std::vector<std::string_view> script_flag_names(uint32_t flags);
 
+// For the first line of a script or library: cuts off and gives what is before the next separator.
+std::string_view next_word(std::string_view* text, char separator);
+
 class LuaMachine {
  public:
   explicit LuaMachine(const ScriptLimits& limits);

@@ -3,9 +3,9 @@
 
 #include <charconv>
 #include <cstdlib>
-#include <lua.hpp>
 
 #include "base/assert.h"
+#include "script/lua_stack.h"
 
 namespace holdfast {
 namespace {
@@ -29,12 +29,10 @@ class ReplyReader {
     std::from_chars(digits.data(), digits.data() + digits.size(), value);
     return value;
   }
-  void push_text(std::string_view text) { lua_pushlstring(lua_, text.data(), text.size()); }
   // {name=text}
   void push_named(const char* name, std::string_view text) {
     lua_createtable(lua_, 0, 1);
-    push_text(text);
-    lua_setfield(lua_, -2, name);
+    set_text(lua_, name, text);
   }
   std::string_view blob(int64_t size) {
     const std::string_view bytes = left_.substr(0, static_cast<size_t>(size));
@@ -85,10 +83,8 @@ void ReplyReader::push_verbatim(int64_t size) {
   const std::string_view bytes = blob(size);
   lua_createtable(lua_, 0, 1);
   lua_createtable(lua_, 0, 2);
-  push_text(bytes.substr(4));
-  lua_setfield(lua_, -2, "string");
-  push_text(bytes.substr(0, 3));
-  lua_setfield(lua_, -2, "format");
+  set_text(lua_, "string", bytes.substr(4));
+  set_text(lua_, "format", bytes.substr(0, 3));
   lua_setfield(lua_, -2, "verbatim_string");
 }
 
@@ -113,7 +109,7 @@ void ReplyReader::push() {
     case '$': {
       const int64_t size = integer(text);
       if (size < 0) return lua_pushboolean(lua_, 0);
-      return push_text(blob(size));
+      return push_text(lua_, blob(size));
     }
     case '*':
     case '>': {
@@ -325,12 +321,6 @@ void ValueWriter::write() {
 
 }  // namespace
 
-std::string_view text_at(lua_State* lua, int index) {
-  size_t size;
-  const char* text = lua_tolstring(lua, index, &size);
-  return {text, size};
-}
-
 void push_reply(lua_State* lua, std::string_view reply) { ReplyReader(lua, reply).push(); }
 
 int raise_error(lua_State* lua, std::string_view text) {
@@ -353,8 +343,7 @@ void push_error(lua_State* lua, std::string_view text, bool counted) {
   while (!text.empty() && is_line_end(text.back())) text.remove_suffix(1);
   const std::string whole = std::string(code).append(" ").append(text);
   lua_createtable(lua, 0, 2);
-  lua_pushlstring(lua, whole.data(), whole.size());
-  lua_setfield(lua, -2, "err");
+  set_text(lua, "err", whole);
   if (!counted) return;
   lua_pushboolean(lua, 1);
   lua_setfield(lua, -2, "ignore_error_stats_update");

@@ -12,10 +12,6 @@ struct lua_State;
 
 namespace holdfast {
 
-// The string at this index, with its zero bytes; a number there becomes one. REQUIRES: one of them.
-// Good for as long as it is on the stack.
-std::string_view text_at(lua_State* lua, int index);
-
 // Pushes the value of one whole reply. REQUIRES: it was written by a ReplyWriter.
 void push_reply(lua_State* lua, std::string_view reply);
 

@@ -5,11 +5,11 @@
 #include <cstdint>
 #include <cstdlib>
 #include <ctime>
-#include <lua.hpp>
 #include <new>
 #include <string>
 
 #include "script/lua_libraries.h"
+#include "script/lua_stack.h"
 
 extern "C" {
 int luaopen_cjson(lua_State* lua);
@@ -70,8 +70,7 @@ void check_changeable(lua_State* lua, int index) {
 void push_sealed(lua_State* lua) {
   lua_newtable(lua);
   lua_createtable(lua, 0, 2);
-  lua_pushcfunction(lua, refuse_change);
-  lua_setfield(lua, -2, "__newindex");
+  set_function(lua, "__newindex", refuse_change);
   lua_pushboolean(lua, 0);
   lua_setfield(lua, -2, "__metatable");
   lua_setmetatable(lua, -2);
@@ -83,8 +82,7 @@ void protect(lua_State* lua) {
   lua_createtable(lua, 0, 4);  // real, protection, meta
   lua_pushvalue(lua, -3);
   lua_setfield(lua, -2, "__index");
-  lua_pushcfunction(lua, refuse_change);
-  lua_setfield(lua, -2, "__newindex");
+  set_function(lua, "__newindex", refuse_change);
   push_sealed(lua);  // what getmetatable gives
   lua_setfield(lua, -2, "__metatable");
   lua_pushlightuserdata(lua, &g_real_key);
@@ -172,14 +170,17 @@ int safe_insert(lua_State* lua) {
   return 0;
 }
 
-int safe_loadstring(lua_State* lua) {
-  size_t size;
-  const char* text = luaL_checklstring(lua, 1, &size);
-  const char* name = luaL_optstring(lua, 2, text);
-  if (load_text(lua, {text, size}, name)) return 1;
+// Returns to Lua the function, or nil and the message.
+int return_loaded(lua_State* lua, std::string_view text, const char* name) {
+  if (load_text(lua, text, name)) return 1;
   lua_pushnil(lua);
   lua_insert(lua, -2);
   return 2;
+}
+
+int safe_loadstring(lua_State* lua) {
+  const std::string_view text = text_argument(lua, 1);
+  return return_loaded(lua, text, luaL_optstring(lua, 2, text.data()));
 }
 
 // load(function): the pieces are put together first.
@@ -192,16 +193,12 @@ int safe_load(lua_State* lua) {
     lua_call(lua, 0, 1);
     if (lua_isnil(lua, -1)) break;
     if (lua_isstring(lua, -1) == 0) luaL_error(lua, "reader function must return a string");
-    size_t size;
-    const char* piece = lua_tolstring(lua, -1, &size);
-    if (size == 0) break;
-    text.append(piece, size);
+    const std::string_view piece = text_at(lua, -1);
+    if (piece.empty()) break;
+    text.append(piece);
     lua_pop(lua, 1);
   }
-  if (load_text(lua, text, name)) return 1;
-  lua_pushnil(lua);
-  lua_insert(lua, -2);
-  return 2;
+  return return_loaded(lua, text, name);
 }
 
 // An error of redis.call is a table; a script that catches it gets its text, as from older servers.
@@ -235,8 +232,7 @@ struct Lrand48 {
 };
 
 Lrand48& generator(lua_State* lua) {
-  lua_pushlightuserdata(lua, &g_random_key);
-  lua_rawget(lua, LUA_REGISTRYINDEX);
+  push_registered(lua, &g_random_key);
   auto* found = static_cast<Lrand48*>(lua_touserdata(lua, -1));
   lua_pop(lua, 1);
   return *found;
@@ -291,39 +287,30 @@ void open(lua_State* lua, const char* name, lua_CFunction library) {
   lua_call(lua, 1, 0);
 }
 
-void set_global(lua_State* lua, const char* name, lua_CFunction function) {
-  lua_pushcfunction(lua, function);
-  lua_setglobal(lua, name);
-}
-
 void replace_functions(lua_State* lua) {
   for (const char* name : {"dofile", "loadfile", "print", "getfenv", "setfenv", "newproxy"}) {
     lua_pushnil(lua);
     lua_setglobal(lua, name);
   }
-  set_global(lua, "rawset", safe_rawset);
-  set_global(lua, "rawget", safe_rawget);
-  set_global(lua, "next", safe_next);
-  set_global(lua, "setmetatable", safe_setmetatable);
-  set_global(lua, "loadstring", safe_loadstring);
-  set_global(lua, "load", safe_load);
-  set_global(lua, "pcall", text_pcall);
+  lua_register(lua, "rawset", safe_rawset);
+  lua_register(lua, "rawget", safe_rawget);
+  lua_register(lua, "next", safe_next);
+  lua_register(lua, "setmetatable", safe_setmetatable);
+  lua_register(lua, "loadstring", safe_loadstring);
+  lua_register(lua, "load", safe_load);
+  lua_register(lua, "pcall", text_pcall);
   lua_getglobal(lua, "next");
   lua_pushcclosure(lua, safe_pairs, 1);
   lua_setglobal(lua, "pairs");
   lua_getglobal(lua, "table");
-  lua_pushcfunction(lua, safe_insert);
-  lua_setfield(lua, -2, "insert");
+  set_function(lua, "insert", safe_insert);
   lua_pop(lua, 1);
   lua_getglobal(lua, "math");
-  lua_pushcfunction(lua, math_random);
-  lua_setfield(lua, -2, "random");
-  lua_pushcfunction(lua, math_randomseed);
-  lua_setfield(lua, -2, "randomseed");
+  set_function(lua, "random", math_random);
+  set_function(lua, "randomseed", math_randomseed);
   lua_pop(lua, 1);
   lua_newtable(lua);
-  lua_pushcfunction(lua, os_clock);
-  lua_setfield(lua, -2, "clock");
+  set_function(lua, "clock", os_clock);
   lua_setglobal(lua, "os");
 }
 
@@ -353,14 +340,8 @@ int set_up(lua_State* lua) {
 // To read what is not in the table on top is an error from now on.
 void refuse_missing(lua_State* lua) {
   lua_createtable(lua, 0, 1);
-  lua_pushcfunction(lua, missing_global);
-  lua_setfield(lua, -2, "__index");
+  set_function(lua, "__index", missing_global);
   lua_setmetatable(lua, -2);
-}
-
-void push_real_globals(lua_State* lua) {
-  lua_pushlightuserdata(lua, &g_table_key);
-  lua_rawget(lua, LUA_REGISTRYINDEX);
 }
 
 }  // namespace
@@ -400,7 +381,7 @@ void set_protected_global(lua_State* lua, const char* name) {
 }
 
 void set_script_global(lua_State* lua, const char* name) {
-  push_real_globals(lua);
+  push_registered(lua, &g_table_key);
   lua_insert(lua, -2);
   lua_pushstring(lua, name);
   lua_insert(lua, -2);
@@ -411,7 +392,7 @@ void set_script_global(lua_State* lua, const char* name) {
 void lock_globals(lua_State* lua) {
   for (const char* name :
        {"string", "table", "math", "coroutine", "os", "cjson", "cmsgpack", "struct", "bit"}) {
-    push_real_globals(lua);
+    push_registered(lua, &g_table_key);
     lua_getfield(lua, -1, name);
     lua_remove(lua, -2);
     if (lua_istable(lua, -1)) {
@@ -423,7 +404,7 @@ void lock_globals(lua_State* lua) {
   // Methods of strings: what getmetatable('') gives is read-only too.
   lua_pushliteral(lua, "");
   lua_getmetatable(lua, -1);
-  push_real_globals(lua);
+  push_registered(lua, &g_table_key);
   lua_getfield(lua, -1, "string");
   lua_remove(lua, -2);
   lua_setfield(lua, -2, "__index");
@@ -434,7 +415,7 @@ void lock_globals(lua_State* lua) {
   lua_setfield(lua, -2, "__metatable");
   lua_pop(lua, 2);
 
-  push_real_globals(lua);
+  push_registered(lua, &g_table_key);
   refuse_missing(lua);
   lua_pushvalue(lua, -1);
   protect(lua);
@@ -448,8 +429,7 @@ void lock_globals(lua_State* lua) {
 }
 
 void reset_environment(lua_State* lua) {
-  lua_pushlightuserdata(lua, &g_globals_key);
-  lua_rawget(lua, LUA_REGISTRYINDEX);
+  push_registered(lua, &g_globals_key);
   lua_pushvalue(lua, -1);
   lua_replace(lua, LUA_GLOBALSINDEX);
   if (lua_isfunction(lua, -2)) {
@@ -472,11 +452,9 @@ void make_load_globals(lua_State* lua) {
 }
 
 void use_load_globals(lua_State* lua, bool on) {
-  lua_pushlightuserdata(lua, &g_globals_key);
-  lua_rawget(lua, LUA_REGISTRYINDEX);
+  push_registered(lua, &g_globals_key);
   lua_getmetatable(lua, -1);
-  lua_pushlightuserdata(lua, on ? &g_load_key : &g_table_key);
-  lua_rawget(lua, LUA_REGISTRYINDEX);
+  push_registered(lua, on ? &g_load_key : &g_table_key);
   lua_setfield(lua, -2, "__index");
   lua_pop(lua, 2);
 }

@@ -111,6 +111,9 @@ class Format {
   size_t align_ = 1;
 };
 
+// The options for integers differ in size and sign only: all are of the kind 'i'.
+char kind_of(char option) { return std::strchr("bBhHlLTI", option) != nullptr ? 'i' : option; }
+
 void add_integer(lua_State* lua, luaL_Buffer* out, int arg, bool big_endian, size_t size) {
   const lua_Number n = luaL_checknumber(lua, arg);
   // Unsigned values above the signed range keep their bits.
@@ -168,16 +171,8 @@ int pack_struct(lua_State* lua) {
   while (format.next(total, &option, &size, &padding)) {
     total += padding;
     while (padding-- > 0) luaL_addchar(&out, '\0');
-    switch (option) {
-      case 'b':
-      case 'B':
-      case 'h':
-      case 'H':
-      case 'l':
-      case 'L':
-      case 'T':
+    switch (kind_of(option)) {
       case 'i':
-      case 'I':
         add_integer(lua, &out, arg++, format.big_endian, size);
         break;
       case 'x':
@@ -226,16 +221,8 @@ int unpack_struct(lua_State* lua) {
     luaL_argcheck(lua, size <= length && position <= length - size, 2, "data string too short");
     luaL_checkstack(lua, 2, "too many results");
     const char* at = data + position;
-    switch (option) {
-      case 'b':
-      case 'B':
-      case 'h':
-      case 'H':
-      case 'l':
-      case 'L':
-      case 'T':
+    switch (kind_of(option)) {
       case 'i':
-      case 'I':
         lua_pushnumber(lua,
                        read_integer(at, format.big_endian,
                                     std::islower(static_cast<unsigned char>(option)) != 0, size));

@@ -1,7 +1,6 @@
 // See redis_library.h.
 #include "script/redis_library.h"
 
-#include <lua.hpp>
 #include <string>
 
 #include "base/log.h"
@@ -9,6 +8,7 @@
 #include "base/version.h"
 #include "script/lua_machine.h"
 #include "script/lua_reply.h"
+#include "script/lua_stack.h"
 
 namespace holdfast {
 namespace {
@@ -18,11 +18,7 @@ enum Propagation : int { kReplNone = 0, kReplLog = 1, kReplReplica = 2 };
 
 int sha1hex(lua_State* lua) {
   if (lua_gettop(lua) != 1) return raise_error(lua, "wrong number of arguments");
-  size_t size;
-  const char* text = lua_tolstring(lua, 1, &size);
-  const std::string digest =
-      to_hex(sha1(text == nullptr ? std::string_view() : std::string_view(text, size)));
-  lua_pushlstring(lua, digest.data(), digest.size());
+  push_text(lua, to_hex(sha1(text_at(lua, 1))));
   return 1;
 }
 
@@ -58,11 +54,10 @@ int log(lua_State* lua) {
   if (level < kDebug || level > kWarning) return raise_error(lua, "Invalid debug level.");
   std::string text;
   for (int i = 2; i <= count; ++i) {
-    size_t size;
-    const char* part = lua_tolstring(lua, i, &size);
-    if (part == nullptr) continue;
+    const std::string_view part = text_at(lua, i);
+    if (part.data() == nullptr) continue;
     if (i > 2) text.push_back(' ');
-    text.append(part, size);
+    text.append(part);
   }
   switch (level) {
     case kDebug:
@@ -170,12 +165,9 @@ void RedisLibrary::fill(LuaMachine& machine) {
     lua_pushcclosure(lua, row.func, 1);
     lua_setfield(lua, -2, row.name);
   }
-  constexpr luaL_Reg kPlain[] = {
-      {"sha1hex", sha1hex}, {"error_reply", error_reply}, {"status_reply", status_reply}};
-  for (const luaL_Reg& row : kPlain) {
-    lua_pushcfunction(lua, row.func);
-    lua_setfield(lua, -2, row.name);
-  }
+  set_function(lua, "sha1hex", sha1hex);
+  set_function(lua, "error_reply", error_reply);
+  set_function(lua, "status_reply", status_reply);
   set_number(lua, "REPL_NONE", kReplNone);
   set_number(lua, "REPL_AOF", kReplLog);
   set_number(lua, "REPL_SLAVE", kReplReplica);
@@ -186,15 +178,13 @@ void RedisLibrary::fill(LuaMachine& machine) {
 
 void RedisLibrary::fill_for_loading(LuaMachine& machine) {
   lua_State* lua = machine.lua();
-  lua_pushcfunction(lua, log);
-  lua_setfield(lua, -2, "log");
+  set_function(lua, "log", log);
   set_number(lua, "LOG_DEBUG", kDebug);
   set_number(lua, "LOG_VERBOSE", kVerbose);
   set_number(lua, "LOG_NOTICE", kNotice);
   set_number(lua, "LOG_WARNING", kWarning);
   set_number(lua, "REDIS_VERSION_NUM", version_number(kRedisVersion));
-  lua_pushlstring(lua, kRedisVersion.data(), kRedisVersion.size());
-  lua_setfield(lua, -2, "REDIS_VERSION");
+  set_text(lua, "REDIS_VERSION", kRedisVersion);
 }
 
 void RedisLibrary::add_eval_functions(LuaMachine& machine) {

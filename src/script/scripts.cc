@@ -1,6 +1,7 @@
 // See scripts.h.
 #include "script/scripts.h"
 
+#include <charconv>
 #include <lua.hpp>
 
 #include "script/redis_library.h"
@@ -15,30 +16,13 @@ std::unique_ptr<LuaMachine> make_machine(const ScriptLimits& limits) {
   return machine;
 }
 
-int digit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
-
 bool parse_sha(std::string_view text, Sha1* sha) {
   if (text.size() != sha->size() * 2) return false;
   for (size_t i = 0; i < sha->size(); ++i) {
-    const int high = digit(text[2 * i]);
-    const int low = digit(text[2 * i + 1]);
-    if (high < 0 || low < 0) return false;
-    (*sha)[i] = static_cast<uint8_t>(high << 4 | low);
+    const char* digits = &text[2 * i];
+    if (std::from_chars(digits, digits + 2, (*sha)[i], 16).ptr != digits + 2) return false;
   }
   return true;
-}
-
-// Cuts off and gives what is before the next separator.
-std::string_view next_word(std::string_view* text, char separator) {
-  const size_t end = text->find(separator);
-  const std::string_view word = text->substr(0, end);
-  text->remove_prefix(end == std::string_view::npos ? text->size() : end + 1);
-  return word;
 }
 
 bool read_flags(std::string_view list, uint32_t* flags, std::string* error) {

@@ -1,0 +1,49 @@
+// Steps on Lua's stack that its C interface needs several calls for.
+#pragma once
+
+#include <cstdint>
+#include <lua.hpp>
+#include <string_view>
+
+namespace holdfast {
+
+// The string or number at `index`, valid while it is on the stack. Of other values data() is null.
+inline std::string_view text_at(lua_State* lua, int index) {
+  size_t size = 0;
+  const char* text = lua_tolstring(lua, index, &size);
+  return {text, size};
+}
+
+// An argument that must be a string or a number.
+inline std::string_view text_argument(lua_State* lua, int index) {
+  size_t size = 0;
+  const char* text = luaL_checklstring(lua, index, &size);
+  return {text, size};
+}
+
+inline void push_text(lua_State* lua, std::string_view text) {
+  lua_pushlstring(lua, text.data(), text.size());
+}
+
+// Each sets a field of the table on top.
+inline void set_text(lua_State* lua, const char* name, std::string_view text) {
+  push_text(lua, text);
+  lua_setfield(lua, -2, name);
+}
+inline void set_function(lua_State* lua, const char* name, lua_CFunction function) {
+  lua_pushcfunction(lua, function);
+  lua_setfield(lua, -2, name);
+}
+
+// Pushes what the registry has for an address.
+inline void push_registered(lua_State* lua, void* key) {
+  lua_pushlightuserdata(lua, key);
+  lua_rawget(lua, LUA_REGISTRYINDEX);
+}
+
+// Whether int64_t holds the number exactly. The cast is defined within its range only.
+inline bool is_integer(lua_Number n) {
+  return n >= -0x1p63 && n < 0x1p63 && static_cast<lua_Number>(static_cast<int64_t>(n)) == n;
+}
+
+}  // namespace holdfast
