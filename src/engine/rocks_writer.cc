@@ -26,10 +26,7 @@ RocksWriter::RocksWriter(rocksdb::DB& db, Reactor& reactor, Durability durabilit
         loop();
       }) {}
 
-RocksWriter::~RocksWriter() {
-  stop();
-  *alive_ = false;
-}
+RocksWriter::~RocksWriter() { stop(); }
 
 void RocksWriter::submit(Sync sync, Fill fill, Engine::Done done, Task after) {
   submit({sync, std::move(fill), std::move(done), std::move(after), {}});
@@ -189,9 +186,7 @@ void RocksWriter::post(std::vector<Finished> finished) {
     for (Finished& one : finished) finished_.push_back(std::move(one));
   }
   if (!first) return;  // the task that is on its way takes these too
-  reactor_.post([alive = alive_, this] {
-    if (*alive) run_completions();
-  });
+  reactor_.post(lifetime_.guard([this] { run_completions(); }));
 }
 
 void RocksWriter::run_completions() {

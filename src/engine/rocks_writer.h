@@ -25,6 +25,7 @@
 #include <thread>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "base/options.h"
 #include "base/reactor.h"
 #include "engine/engine.h"
@@ -108,7 +109,7 @@ class RocksWriter {
   int64_t flush_due_ns_ = 0;  // if unflushed_
 
   // False once the writer is gone: read and written on the reactor only.
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
   std::thread thread_;  // last: it starts when all else is there
 };
 

@@ -100,7 +100,7 @@ void Node::let_go(ShardId id, Epoch epoch) {
   HostedShard copy = std::move(hosted_.extract(id).mapped());
   Shard& shard = *copy.shard;
   log_info("this node has no copy any more", {{"shard", uint64_t{id}}});
-  shard.on_outdated({});
+  shard.events().on_outdated = {};
   shard.replica()->step(LeftOut{epoch});
   agent_->drop(id);
   shards_->remove(shard);
@@ -307,7 +307,7 @@ Status Node::host(const RecoveredShard& found) {
   const bool joins = shard.was_single;
   hosted.shard = std::make_unique<Shard>(reactor_, renamed ? *hosted.engine : *engine_,
                                          *hosted.keyspace, std::move(shard));
-  hosted.shard->on_outdated([this](std::string_view why) { start_anew(why); });
+  hosted.shard->events().on_outdated = [this](std::string_view why) { start_anew(why); };
   const Result<RecoveryReport> recovered = hosted.shard->recover(found);
   if (!recovered.ok()) return recovered.status();
   if (Status one = joins ? check_first_shard(*hosted.keyspace) : Status(); !one.ok()) return one;

@@ -33,10 +33,10 @@ std::unique_ptr<DevicesOf<Kind>> NodeDevices::make(const char* directory, Device
         std::make_unique<DiskEngine>(system_.reactor, system_.disk, system_.random, path, disk);
     auto device =
         std::make_unique<Kind>(system_.reactor, std::move(engine), bytes, shard_options(shard));
-    device->shard().on_outdated([this, &copy = device->shard()](std::string_view why) {
+    device->shard().events().on_outdated = [this, &copy = device->shard()](std::string_view why) {
       if (agent_ == nullptr || !agent_->is_left_out(copy)) return start_anew_(why);
       outdated_.insert(copy.id());
-    });
+    };
     return device;
   };
   return std::make_unique<DevicesOf<Kind>>(system_.reactor, system_.disk,
@@ -105,7 +105,7 @@ Status NodeDevices::host(const ClusterShard& shard) {
 // Who waits for it hears that nobody will answer. What is not committed does not matter.
 Status NodeDevices::drop(Devices& of_kind, const std::string& name) {
   Shard& shard = of_kind.find_any(name)->shard();
-  shard.on_outdated({});
+  shard.events().on_outdated = {};
   shard.replica()->step(LeftOut{shard.epoch() + 1});
   agent_->drop(shard.id());
   outdated_.erase(shard.id());

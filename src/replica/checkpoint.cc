@@ -41,7 +41,7 @@ bool read_outcomes(std::string_view bytes, Keyspace& keyspace) {
     Remembered remembered;
     const std::string_view one = reader.sized_bytes();
     if (!reader.ok() || !Remembered::decode(one, &remembered)) return false;
-    keyspace.remember(remembered, 0);
+    keyspace.catalog().remember(remembered, 0);
   }
   return true;
 }
@@ -53,10 +53,11 @@ Membership nobody() { return {{Member{1, 0}}, {}}; }
 
 std::string encode_checkpoint_state(const LogSummary& log, const Membership& members,
                                     const Keyspace& keyspace) {
-  const bool holds = keyspace.holdings().known;
-  const bool feeds = !keyspace.feeds().empty();
+  const bool holds = keyspace.catalog().holdings().known;
+  const bool feeds = !keyspace.catalog().feeds().empty();
   std::string state(1, feeds ? kStateWithFeeds : holds ? kStateWithHoldings : kStateVersion);
-  state.append(reinterpret_cast<const char*>(keyspace.db_map().data()), keyspace.db_map().size());
+  state.append(reinterpret_cast<const char*>(keyspace.catalog().db_map().data()),
+               keyspace.catalog().db_map().size());
   put_varint(state, log.last.epoch);
   put_varint(state, log.last.seq);
   put_fixed(state, log.last.crc);
@@ -67,12 +68,13 @@ std::string encode_checkpoint_state(const LogSummary& log, const Membership& mem
   }
   put_bytes(state, members.voters.empty() ? std::string() : encode_membership(members));
   std::string outcomes;
-  keyspace.outcomes().visit(
+  keyspace.catalog().outcomes().visit(
       [&outcomes](const Remembered& remembered) { put_bytes(outcomes, remembered.encode()); });
   put_bytes(state, outcomes);
-  if (holds || feeds) put_bytes(state, holds ? keyspace.holdings().encode() : std::string());
-  if (feeds) put_bytes(state, encode_feeds(keyspace.feeds()));
-  for (const auto& [name, code] : keyspace.libraries()) {
+  if (holds || feeds)
+    put_bytes(state, holds ? keyspace.catalog().holdings().encode() : std::string());
+  if (feeds) put_bytes(state, encode_feeds(keyspace.catalog().feeds()));
+  for (const auto& [name, code] : keyspace.catalog().libraries()) {
     const std::string image = library_image(name, code);
     put_varint(state, image.size());
     state.append(image);
@@ -119,12 +121,12 @@ Status load_checkpoint_state(std::string_view state, LogSummary* log, Membership
   keyspace.hold(std::move(holdings), log->last.seq);  // by which others see that they changed
   Feeds feeds;
   if (version == kStateWithFeeds && !decode_feeds(reader.sized_bytes(), &feeds)) return corrupt;
-  keyspace.set_feeds(std::move(feeds), 0);
+  keyspace.catalog().set_feeds(std::move(feeds), 0);
   while (!reader.at_end()) {
     std::string_view name, code;
     const std::string_view image = reader.bytes(reader.varint());
     if (!reader.ok() || !parse_library_image(image, &name, &code)) return corrupt;
-    keyspace.put_library(name, code, 0);
+    keyspace.catalog().put_library(name, code, 0);
   }
   return {};
 }
@@ -139,9 +141,7 @@ Checkpoint::Checkpoint(Reactor& reactor, Engine& engine, Keyspace& keyspace, Sha
       committed_(committed) {}
 
 void Checkpoint::later(void (Checkpoint::*step)()) {
-  reactor_.post([this, step, alive = std::weak_ptr(alive_)] {
-    if (!alive.expired()) (this->*step)();
-  });
+  reactor_.post(lifetime_.guard([this, step] { (this->*step)(); }));
 }
 
 void Checkpoint::begin_tracking(Seq seq) {
@@ -212,15 +212,13 @@ void Checkpoint::start(Done done) {
 // Everything that slots were emptied of is listed first: its records are to go.
 void Checkpoint::begin() {
   if (stopped_) return abandon();
-  if (keyspace_.free_emptied(kSliceKeys)) return later(&Checkpoint::begin);
+  if (keyspace_.garbage().free_emptied(kSliceKeys)) return later(&Checkpoint::begin);
   // Everything up to here will be in the records; the map is taken at the same instant. It and the
   // drops of databases may be newer: then nothing is written before they are committed (S3).
   start_ = state_();
   writing_ = std::move(tracked_);
   tracked_ = DirtyKeys(!writing_.odd());
-  slice_newest_ =
-      std::max({writing_.flushed_at(), keyspace_.mapped_at(), keyspace_.libraries_at(),
-                keyspace_.outcomes().newest(), keyspace_.held_at(), keyspace_.feeds_at()});
+  slice_newest_ = std::max(writing_.flushed_at(), keyspace_.catalog().changed_at());
   slice_logged_ = 0;
   begun_ = false;
   cleans_ = !all_committed_;  // a start has no time for it

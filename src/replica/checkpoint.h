@@ -21,6 +21,7 @@
 #include <unordered_set>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "base/reactor.h"
 #include "engine/engine.h"
 #include "replica/view.h"
@@ -194,7 +195,7 @@ class Checkpoint : private RecordOwner {
   Seq finished_seq_ = 0;
   int64_t finished_wall_ms_ = 0;
   uint64_t finished_count_ = 0;
-  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 // What a checkpoint keeps beside the records: the log up to it, the map of databases, libraries,

@@ -10,13 +10,13 @@ namespace holdfast {
 
 ColdValues::ColdValues(Reactor& reactor, Engine& engine, Keyspace& keyspace, ShardId shard)
     : reactor_(reactor), engine_(engine), keyspace_(keyspace), shard_(shard) {
-  keyspace_.set_value_source([this](DbId db, const KeyRef& key, const Object& object) {
+  keyspace_.cold().set_source([this](DbId db, const KeyRef& key, const Object& object) {
     ++stats_.waited;
     return read_now(db, key, object);
   });
 }
 
-ColdValues::~ColdValues() { keyspace_.set_value_source({}); }
+ColdValues::~ColdValues() { keyspace_.cold().set_source({}); }
 
 RecordKey ColdValues::place_of(DbId db, const KeyRef& key, const Object& object) const {
   const uint64_t size = object.string_size();
@@ -43,11 +43,10 @@ void ColdValues::fetch(DbId db, const KeyRef& key, const Object& object, Done do
   const auto [at, fresh] = fetches_.try_emplace(ref);
   if (done) at->second.push_back(std::move(done));
   if (!fresh) return;
-  engine_.fetch_record(shard_, place_of(db, key, object),
-                       [this, alive = std::weak_ptr(alive_), db, ref,
-                        name = std::string(key.bytes)](const Result<std::string>& image) {
-                         if (alive.lock() != nullptr) fetched(db, name, ref, image);
-                       });
+  engine_.fetch_record(
+      shard_, place_of(db, key, object),
+      lifetime_.guard([this, db, ref, name = std::string(key.bytes)](
+                          const Result<std::string>& image) { fetched(db, name, ref, image); }));
 }
 
 // The object may be gone or changed meanwhile, its record even overwritten: then what was read does
@@ -57,11 +56,9 @@ void ColdValues::fetched(DbId db, const std::string& key, RecordRef ref,
   ++stats_.fetched;
   Result<RecordImage> record = image.ok() ? decode_record(key, image.value()) : image.status();
   if (record.ok()) {
-    keyspace_.warm(db, keyspace_.key(key), ref, record.value().value);
+    keyspace_.cold().warm(db, keyspace_.key(key), ref, record.value().value);
   } else if (damaged_) {
-    damaged_(db, key, ref, [this, alive = std::weak_ptr(alive_), ref] {
-      if (alive.lock() != nullptr) arrived(ref);
-    });
+    damaged_(db, key, ref, lifetime_.guard([this, ref] { arrived(ref); }));
     return;
   }
   arrived(ref);
@@ -76,12 +73,12 @@ uint64_t ColdValues::cool(uint64_t bytes, int64_t budget_us) {
   if (!supported()) return 0;
   constexpr int kStepsPerLook = 16;
   const int64_t deadline_ns = reactor_.clock().mono_ns() + budget_us * 1000;
-  const uint64_t round = keyspace_.cool_rounds();
+  const uint64_t round = keyspace_.cold().rounds();
   uint64_t freed = 0;
   // Two rounds and a bit: the first takes the marks of use away.
-  while (freed < bytes && keyspace_.cool_rounds() < round + 3) {
+  while (freed < bytes && keyspace_.cold().rounds() < round + 3) {
     for (int i = 0; i < kStepsPerLook && freed < bytes; ++i) {
-      freed += keyspace_.cool_some([this](RecordRef ref) { return engine_.on_device(ref); });
+      freed += keyspace_.cold().cool_some([this](RecordRef ref) { return engine_.on_device(ref); });
     }
     if (reactor_.clock().mono_ns() >= deadline_ns) break;
   }

@@ -14,6 +14,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "base/reactor.h"
 #include "engine/engine.h"
 #include "store/keyspace.h"
@@ -68,7 +69,7 @@ class ColdValues {
   Damaged damaged_;
   std::unordered_map<RecordRef, std::vector<Done>> fetches_;
   ColdStats stats_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast

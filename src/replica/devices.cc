@@ -76,9 +76,9 @@ void Devices::on_opened(std::function<void(Shard&)> hook) {
   opened_ = std::move(hook);
   if (opened_) return;
   for (const auto& [name, device] : devices_) {
-    device->shard().on_commit({});
-    device->shard().on_failure({});
-    device->shard().on_serving({});
+    device->shard().events().on_commit = {};
+    device->shard().events().on_failure = {};
+    device->shard().events().on_serving = {};
   }
 }
 
@@ -141,15 +141,14 @@ Status Devices::drop(std::string_view name) {
   Device& device = *dropped_.emplace_back(std::move(devices_.extract(found).mapped()));
   device.shard().submit();
   // Not within the engine's own call, in which a checkpoint ends.
-  const Task close = [this, &device, directory, alive = std::weak_ptr<bool>(alive_)] {
-    if (alive.expired()) return;
+  const Task close = lifetime_.guard([this, &device, directory] {
     device.close();
     if (device.shard().replica() != nullptr) device.shard().end();
     // Another one may have the name at once.
     const std::string gone =
         directory_ + "/" + kBeforeShard + std::to_string(reactor_.clock().wall_us());
     remove_later(disk_.rename(directory, gone).ok() ? gone : directory);
-  };
+  });
   device.shard().checkpoint().stop([this, close] { reactor_.post(close); });
   return {};
 }
@@ -164,9 +163,7 @@ void Devices::remove_later(const std::string& directory) {
     const Result<uint64_t> size = file.ok() ? file.value()->size() : file.status();
     if (!size.ok() || size.value() <= kPieceBytes) continue;
     if (!file.value()->truncate(size.value() - kPieceBytes).ok()) continue;
-    reactor_.run_after(kPauseMs, [this, directory, alive = std::weak_ptr<bool>(alive_)] {
-      if (!alive.expired()) remove_later(directory);
-    });
+    reactor_.run_after(kPauseMs, lifetime_.guard([this, directory] { remove_later(directory); }));
     return;
   }
   const Status removed = remove(directory);

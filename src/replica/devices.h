@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "base/disk.h"
+#include "base/lifetime.h"
 #include "base/reactor.h"
 #include "replica/shard.h"
 
@@ -115,7 +116,7 @@ class Devices {
   std::map<std::string, std::unique_ptr<Device>, std::less<>> devices_;
   // Replies that were sent may name their shards still (H3).
   std::vector<std::unique_ptr<Device>> dropped_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 // Those of one kind.

@@ -18,7 +18,7 @@ bool by_use(EvictionPolicy policy) {
 }  // namespace
 
 uint64_t Eviction::evict(EvictionPolicy policy, uint64_t bytes, int64_t now_ms, int64_t budget_us,
-                         const Shard::KeyVisitor& evicting) {
+                         const KeyVisitor& evicting) {
   constexpr int kStepsPerLook = 16;
   const int64_t deadline_ns = reactor_.clock().mono_ns() + budget_us * 1000;
   if (exhausted()) fruitful_round_ = rounds_;  // there may be new keys
@@ -39,12 +39,14 @@ void Eviction::step(EvictionPolicy policy) {
   Keyspace& keyspace = shard_.keyspace();
   const bool samples = policy == EvictionPolicy::kVolatileTtl || counts_uses(policy);
   const size_t wanted = samples ? kSample : 1;
-  const bool moving = keyspace.holdings().part.role != MovePart::kNone;
+  const bool moving = keyspace.catalog().holdings().part.role != MovePart::kNone;
   do {
     cursor_ = keyspace.scan(db_, cursor_, [&](Object* object) {
       if (moving && keyspace.hides(slot_of(object->key()))) return;
       if (volatile_only(policy) && object->expire_at_ms() == 0) return;
-      if (!keyspace.feeds().empty() && is_feed(keyspace.feeds(), db_, object->key())) return;
+      if (!keyspace.catalog().feeds().empty() &&
+          is_feed(keyspace.catalog().feeds(), db_, object->key()))
+        return;
       if (by_use(policy) && object->used()) {
         object->clear_used();
       } else {
@@ -69,7 +71,7 @@ void Eviction::keep_first(const Order& order) {
   victims_.resize(going);
 }
 
-uint64_t Eviction::erase_victims(const Shard::KeyVisitor& evicting) {
+uint64_t Eviction::erase_victims(const KeyVisitor& evicting) {
   uint64_t freed = 0;
   for (Object* object : victims_) {
     const KeyRef key = shard_.keyspace().key(object->key());

@@ -14,6 +14,7 @@
 
 #include "base/options.h"
 #include "base/reactor.h"
+#include "replica/expire_due.h"
 #include "replica/shard.h"
 
 namespace holdfast {
@@ -27,7 +28,7 @@ class Eviction {
   // gives the bytes. `evicting` is told of each key before it goes. REQUIRES: !shard.failed(), a
   // policy that evicts.
   uint64_t evict(EvictionPolicy policy, uint64_t bytes, int64_t now_ms, int64_t budget_us,
-                 const Shard::KeyVisitor& evicting);
+                 const KeyVisitor& evicting);
   uint64_t evicted() const { return evicted_; }  // keys, since start
   // The last two rounds through all keys found nothing.
   bool exhausted() const { return rounds_ >= fruitful_round_ + 2; }
@@ -39,7 +40,7 @@ class Eviction {
   void step(EvictionPolicy policy);
   template <typename Order>
   void keep_first(const Order& order);
-  uint64_t erase_victims(const Shard::KeyVisitor& evicting);
+  uint64_t erase_victims(const KeyVisitor& evicting);
 
   Reactor& reactor_;
   Shard& shard_;

@@ -10,17 +10,17 @@
 namespace holdfast {
 
 LogReader::LogReader(Shard& shard, const LogPosition& at, uint64_t read_bytes)
-    : shard_(shard), shard_lives_(shard.lives()), at_(at), read_bytes_(read_bytes) {
-  shard_.keep_log(*this, at_.seq);
+    : shard_(shard), shard_lives_(shard.kept_log().alive()), at_(at), read_bytes_(read_bytes) {
+  shard_.kept_log().keep(*this, at_.seq);
 }
 
 LogReader::~LogReader() {
-  if (!shard_lives_.expired()) shard_.forget(*this);
+  if (*shard_lives_) shard_.kept_log().forget(*this);
 }
 
 void LogReader::keep_behind(Seq seq) {
   kept_by_owner_ = true;
-  shard_.keep_log(*this, seq);
+  shard_.kept_log().keep(*this, seq);
 }
 
 bool LogReader::read(Seq upto, const Visitor& visit) {
@@ -57,7 +57,7 @@ bool LogReader::take(const Bytes& entries, Seq upto, const Visitor& visit) {
     more = visit(header, entry);
     return more;
   });
-  if (!kept_by_owner_) shard_.keep_log(*this, at_.seq);
+  if (!kept_by_owner_) shard_.kept_log().keep(*this, at_.seq);
   return more;
 }
 
@@ -104,6 +104,32 @@ void LogReader::take_fetched() {
     });
     if (fetch->last != fetched_to_) fetches_.clear();
   }
+}
+
+Seq first_logged(Shard& shard) {
+  const Seq first = shard.engine().first_logged(shard.id());
+  return first <= shard.commit_seq() ? first : 0;
+}
+
+Status read_committed(Shard& shard, Seq from, Seq to, const Engine::EntryVisitor& visit) {
+  const Seq first = first_logged(shard);
+  if (first == 0 || from < first || to > shard.commit_seq() || from > to) {
+    return Status::not_found("the log does not hold these entries");
+  }
+  constexpr uint64_t kBytes = 256 << 10;  // what is committed may be on other devices than this
+  for (Seq next = from; next <= to;) {
+    const Result<LogSlice> slice = shard.replica()->core().tail().slice(next, kBytes);
+    if (!slice.ok()) return slice.status();
+    bool more = true;
+    const Bytes entries = slice.value().entries.together();
+    visit_entries(*entries, [&](const EntryHeader& header, std::string_view entry) {
+      more = header.seq <= to && visit(header.seq, entry);
+      return more;
+    });
+    if (!more) break;
+    next = slice.value().last.seq + 1;
+  }
+  return {};
 }
 
 }  // namespace holdfast

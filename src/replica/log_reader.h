@@ -63,7 +63,7 @@ class LogReader {
   void take_fetched();
 
   Shard& shard_;
-  const std::weak_ptr<const bool> shard_lives_;
+  const std::shared_ptr<const bool> shard_lives_;
   LogPosition at_;
   bool kept_by_owner_ = false;
   const uint64_t read_bytes_;
@@ -73,5 +73,11 @@ class LogReader {
   std::deque<std::shared_ptr<Fetch>> fetches_;  // one behind the other
   Status lost_;
 };
+
+// The oldest entry that the log still has; 0: it has none that is committed.
+Seq first_logged(Shard& shard);
+// Visits committed entries from..to. kNotFound: not all of them are kept. Waits for the device, so
+// it is for operators' commands.
+Status read_committed(Shard& shard, Seq from, Seq to, const Engine::EntryVisitor& visit);
 
 }  // namespace holdfast

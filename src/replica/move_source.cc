@@ -48,8 +48,6 @@ MoveSource::MoveSource(Reactor& reactor, Shard& shard, const Move& move, const P
   }
 }
 
-MoveSource::~MoveSource() { *alive_ = false; }
-
 // With what belongs to no slot: what became of numbered writes, and, for who has none, libraries
 // and feeds.
 void MoveSource::begin_anew() {
@@ -57,15 +55,15 @@ void MoveSource::begin_anew() {
   shows_ = shard_.last_seq();
   add(Effect::empty(slots_image(slots_)));
   const Keyspace& keyspace = shard_.keyspace();
-  keyspace.outcomes().visit([this](const Remembered& remembered) {
+  keyspace.catalog().outcomes().visit([this](const Remembered& remembered) {
     add(Effect::remember(remembered.encode()));
     if (writer_.size() >= chunk_bytes_) close_images();
   });
-  for (const auto& [name, code] : keyspace.libraries()) {
+  for (const auto& [name, code] : keyspace.catalog().libraries()) {
     if (wants_libraries_) add(Effect::put_library(library_image(name, code)));
   }
-  if (wants_libraries_ && !keyspace.feeds().empty()) {
-    add(Effect::set_feeds(encode_feeds(keyspace.feeds())));
+  if (wants_libraries_ && !keyspace.catalog().feeds().empty()) {
+    add(Effect::set_feeds(encode_feeds(keyspace.catalog().feeds())));
   }
   close_images();
 }
@@ -105,9 +103,9 @@ bool MoveSource::rests() {
   const int64_t left_ns = sent_ns_ + pause_ns_() - reactor_.clock().mono_ns();
   if (left_ns <= 0) return false;
   if (!std::exchange(rests_, true)) {
-    reactor_.run_after(1 + left_ns / kNsPerMs, [this, alive = std::weak_ptr<bool>(alive_)] {
-      if (!alive.expired()) rests_ = false;  // work() is called at the end of the turn
-    });
+    reactor_.run_after(1 + left_ns / kNsPerMs, lifetime_.guard([this] {
+      rests_ = false;  // work() is called at the end of the turn
+    }));
   }
   return true;
 }
@@ -141,8 +139,8 @@ bool MoveSource::step() {
     return true;
   }
   const Keyspace& keyspace = shard_.keyspace();
-  const bool given = copied() && keyspace.holdings().part.role == MovePart::kGives &&
-                     log_->at().seq >= keyspace.shaped_at();
+  const bool given = copied() && keyspace.catalog().holdings().part.role == MovePart::kGives &&
+                     log_->at().seq >= keyspace.catalog().shaped_at();
   const int64_t now_ns = reactor_.clock().mono_ns();
   if (given || now_ns - sent_ns_ >= kQuietNs) {  // the target hears that it goes on
     writer_.begin({});
@@ -261,7 +259,7 @@ void MoveSource::gather_piece() {
 // gone there again by then is read on the spot.
 bool MoveSource::fetch_values() {
   Keyspace& keyspace = shard_.keyspace();
-  if (!keyspace.may_be_cold() || std::exchange(fetched_, false)) return true;
+  if (!keyspace.cold().may_exist() || std::exchange(fetched_, false)) return true;
   const DbId db = keyspace.physical(0);
   uint32_t slot = next_, looked = 0;
   uint64_t place = place_;
@@ -278,11 +276,10 @@ bool MoveSource::fetch_values() {
   }
   for (const Object* object : cold) {
     ++fetching_;
-    shard_.cold_values().fetch(db, keyspace.key(object->key()), *object,
-                               [this, alive = std::weak_ptr<bool>(alive_)] {
-                                 if (alive.expired() || --fetching_ > 0) return;
-                                 fetched_ = true;
-                               });
+    shard_.cold_values().fetch(db, keyspace.key(object->key()), *object, lifetime_.guard([this] {
+      if (--fetching_ > 0) return;
+      fetched_ = true;
+    }));
   }
   return fetching_ == 0;
 }
@@ -294,7 +291,7 @@ void MoveSource::add_image(const Object& object) {
   IntScratch scratch;
   std::string value;
   if (object.cold()) {
-    value = keyspace.read_cold(db, object);
+    value = keyspace.cold().read(db, object);
   } else if (object.is_collection()) {
     collection_type(object.type()).encode(object.collection(), &value);
   }
@@ -326,7 +323,7 @@ bool MoveSource::read_log(Seq upto) {
 bool MoveSource::was_read(const KeyRef& key) const {
   if (!slots_.has(key.slot)) return false;
   if (mutant(Mutant::kSkipSlotInMaking)) return key.slot < next_;
-  return key.slot < next_ || (key.slot == next_ && Keyspace::place_of(key) < place_);
+  return key.slot < next_ || (key.slot == next_ && SlotTable::position_of(key.hash) < place_);
 }
 
 void MoveSource::take(const Effect& effect) {

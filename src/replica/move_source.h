@@ -24,6 +24,7 @@
 #include <optional>
 #include <string>
 
+#include "base/lifetime.h"
 #include "base/reactor.h"
 #include "base/time_share.h"
 #include "replica/cluster_map.h"
@@ -43,7 +44,6 @@ class MoveSource {
   // The shard outlives it, and has the slots.
   MoveSource(Reactor& reactor, Shard& shard, const Move& move, const Pull& pull, size_t chunk_bytes,
              PauseNs pause_ns, SendChunk send);
-  ~MoveSource();
   MoveSource(const MoveSource&) = delete;
   MoveSource& operator=(const MoveSource&) = delete;
 
@@ -125,7 +125,7 @@ class MoveSource {
   bool rests_ = false;  // it is woken
   int64_t copied_ns_ = 0;
   bool ended_ = false;  // the last chunk was sent, or the log does not reach back
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 // A checksum of how many keys each of these slots has.

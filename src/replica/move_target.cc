@@ -34,7 +34,7 @@ bool belongs(const Effect& effect, const SlotRange& slots) {
 
 // The position is what was applied, committed or not: if that is lost, so is this process's turn.
 void MoveTarget::ask() {
-  const Holdings& holdings = shard_.keyspace().holdings();
+  const Holdings& holdings = shard_.keyspace().catalog().holdings();
   stream_ = random_.next() | 1;
   received_ = told_ = 0;
   heard_ns_ = reactor_.clock().mono_ns();
@@ -83,14 +83,14 @@ bool MoveTarget::work() {
   if (committed != told_) {
     told_ = committed;
     heard_ns_ = now_ns;  // the source may have waited for that
-    ask_({shard_.keyspace().holdings().part.move, stream_, committed, {}, 0, false});
+    ask_({shard_.keyspace().catalog().holdings().part.move, stream_, committed, {}, 0, false});
   }
   return true;
 }
 
 bool MoveTarget::apply(const Pulled& chunk) {
   Keyspace& keyspace = shard_.keyspace();
-  Holdings holdings = keyspace.holdings();
+  Holdings holdings = keyspace.catalog().holdings();
   MovePart& part = holdings.part;
   const Bytes bytes = chunk.effects.together();
   std::vector<Effect> effects;

@@ -11,12 +11,8 @@ namespace holdfast {
 
 Moves::Moves(Reactor& reactor, Shard& shard, Random& random, Hooks hooks)
     : reactor_(reactor), shard_(shard), random_(random), hooks_(std::move(hooks)) {
-  reactor_.add_turn_end([this, alive = std::weak_ptr<bool>(alive_)] {
-    if (!alive.expired()) look();
-  });
+  reactor_.add_turn_end(lifetime_.guard([this] { look(); }));
 }
-
-Moves::~Moves() { *alive_ = false; }
 
 void Moves::map_changed(const ClusterMap& map) {
   elastic_ = map.elastic;
@@ -42,11 +38,10 @@ void Moves::tick_later() {
   constexpr int64_t kTickMs = 20;
   if (ticking_ || !move_) return;
   ticking_ = true;
-  reactor_.run_after(kTickMs, [this, alive = std::weak_ptr<bool>(alive_)] {
-    if (alive.expired()) return;
+  reactor_.run_after(kTickMs, lifetime_.guard([this] {
     ticking_ = false;
     tick_later();  // look() is called at the end of the turn
-  });
+  }));
 }
 
 void Moves::send(MessageBody body) {
@@ -57,7 +52,7 @@ void Moves::send(MessageBody body) {
 }
 
 void Moves::look() {
-  const Seq shaped_at = shard_.keyspace().shaped_at();
+  const Seq shaped_at = shard_.keyspace().catalog().shaped_at();
   if (shaped_at != told_at_ && shaped_at <= shard_.commit_seq()) {
     told_at_ = shaped_at;
     tell_slots();
@@ -79,7 +74,7 @@ void Moves::tell_slots() {
 }
 
 void Moves::lead() {
-  if (!shard_.keyspace().holdings().known) begin_holding();
+  if (!shard_.keyspace().catalog().holdings().known) begin_holding();
   if (!swept_) sweep();
   if (!move_) return;
   if (move_->from == shard_.id()) {
@@ -107,10 +102,10 @@ void Moves::begin_holding() {
 // What is left of slots that went elsewhere. The process may have ended before they were emptied.
 void Moves::sweep() {
   const Keyspace& keyspace = shard_.keyspace();
-  if (keyspace.holdings().part.role != MovePart::kNone) return;
+  if (keyspace.catalog().holdings().part.role != MovePart::kNone) return;
   swept_ = true;
   std::vector<bool> held(kSlotCount);
-  for (const HeldSlots& each : keyspace.holdings().slots) {
+  for (const HeldSlots& each : keyspace.catalog().holdings().slots) {
     std::fill(held.begin() + each.slots.first, held.begin() + each.slots.last + 1, true);
   }
   const auto stray = [&](uint32_t s) {
@@ -131,7 +126,7 @@ void Moves::sweep() {
 // --- the source ---
 
 void Moves::lead_source() {
-  const Holdings& holdings = shard_.keyspace().holdings();
+  const Holdings& holdings = shard_.keyspace().catalog().holdings();
   if (holdings.last_move >= move_->id) return source_.reset();
   const bool told = verdict_ && verdict_->move == move_->id;
   if (told || move_->state == Move::kTaken || move_->state == Move::kRefused) {
@@ -158,7 +153,7 @@ void Moves::lead_source() {
 // Who waits is sent on, or served again, before anything is emptied.
 void Moves::end_source(bool taken) {
   source_.reset();
-  Holdings holdings = shard_.keyspace().holdings();
+  Holdings holdings = shard_.keyspace().catalog().holdings();
   if (taken) holdings.remove(move_->slots);
   holdings.end_part(move_->id, taken);
   write(holdings);
@@ -169,7 +164,7 @@ void Moves::end_source(bool taken) {
 // --- the target ---
 
 void Moves::lead_target() {
-  const Holdings& holdings = shard_.keyspace().holdings();
+  const Holdings& holdings = shard_.keyspace().catalog().holdings();
   if (holdings.last_move >= move_->id) {
     target_.reset();
     if (holdings.last_move == move_->id) tell_verdict();
@@ -184,12 +179,12 @@ void Moves::lead_target() {
     return write(has);
   }
   if (holdings.part.role == MovePart::kNone) {
-    if (holdings.slots.empty() && !shard_.keyspace().feeds().empty()) {
+    if (holdings.slots.empty() && !shard_.keyspace().catalog().feeds().empty()) {
       shard_.begin_move(reactor_.clock().wall_ms());
       shard_.emit(Effect::set_feeds({}));  // of the time when it had some; now the source's hold
       shard_.end_own_command("move");
     }
-    Holdings pulls = shard_.keyspace().holdings();
+    Holdings pulls = shard_.keyspace().catalog().holdings();
     pulls.part = {MovePart::kPulls, move_->id, move_->from, move_->slots, {}, move_->slots.first};
     write(pulls);
   }
@@ -205,7 +200,7 @@ void Moves::lead_target() {
 void Moves::refuse() {
   target_.reset();
   log_info("slots were refused", {{"shard", uint64_t{shard_.id()}}, {"move", move_->id}});
-  Holdings holdings = shard_.keyspace().holdings();
+  Holdings holdings = shard_.keyspace().catalog().holdings();
   holdings.end_part(move_->id, false);
   write(holdings);
   sweep();
@@ -213,9 +208,9 @@ void Moves::refuse() {
 
 // Until the map says that it is known.
 void Moves::tell_verdict() {
-  const Holdings& holdings = shard_.keyspace().holdings();
+  const Holdings& holdings = shard_.keyspace().catalog().holdings();
   const int64_t now_ns = reactor_.clock().mono_ns();
-  const bool committed = shard_.keyspace().shaped_at() <= shard_.commit_seq();
+  const bool committed = shard_.keyspace().catalog().shaped_at() <= shard_.commit_seq();
   const bool told = verdict_told_ == holdings.last_move && now_ns - verdict_told_ns_ < kTellNs;
   if (!committed || told) return;
   verdict_told_ = holdings.last_move;
@@ -227,7 +222,7 @@ void Moves::tell_verdict() {
 
 void Moves::receive(const Message& message) {
   if (!move_ || !shard_.serves()) return;
-  const Holdings& holdings = shard_.keyspace().holdings();
+  const Holdings& holdings = shard_.keyspace().catalog().holdings();
   if (const auto* chunk = std::get_if<Pulled>(&message.body)) {
     if (target_ != nullptr && chunk->move == move_->id) target_->receive(*chunk);
   } else if (const auto* verdict = std::get_if<Verdict>(&message.body)) {
@@ -255,11 +250,11 @@ void Moves::receive(const Message& message) {
 
 std::optional<std::vector<HeldSlots>> Moves::held_slots() const {
   const Keyspace& keyspace = shard_.keyspace();
-  const Holdings& holdings = keyspace.holdings();
+  const Holdings& holdings = keyspace.catalog().holdings();
   if (!holdings.known || mutant(Mutant::kServeByMap)) return {};
   std::vector<HeldSlots> held = holdings.slots;
   // Slots that came are served when that is a fact.
-  if (keyspace.shaped_at() > shard_.commit_seq()) {
+  if (keyspace.catalog().shaped_at() > shard_.commit_seq()) {
     std::erase_if(held, [&](const HeldSlots& each) {
       return each.since != 0 && each.since == holdings.last_move;
     });
@@ -269,15 +264,15 @@ std::optional<std::vector<HeldSlots>> Moves::held_slots() const {
 
 ShardId Moves::gone_to(SlotId slot) const {
   if (!move_ || move_->from != shard_.id() || !move_->slots.has(slot)) return 0;
-  const Holdings& holdings = shard_.keyspace().holdings();
+  const Holdings& holdings = shard_.keyspace().catalog().holdings();
   return holdings.last_move == move_->id && holdings.last_taken ? move_->to : 0;
 }
 
 std::optional<ShardLoad> Moves::load() const {
   const Keyspace& keyspace = shard_.keyspace();
-  if (!shard_.serves() || !keyspace.holdings().known) return {};
-  if (keyspace.shaped_at() > shard_.commit_seq()) return {};
-  ShardLoad load{shard_.id(), shard_.epoch(), keyspace.holdings(), 0, 0, 0};
+  if (!shard_.serves() || !keyspace.catalog().holdings().known) return {};
+  if (keyspace.catalog().shaped_at() > shard_.commit_seq()) return {};
+  ShardLoad load{shard_.id(), shard_.epoch(), keyspace.catalog().holdings(), 0, 0, 0};
   const DbId db = keyspace.physical(0);
   load.keys = keyspace.shown_size(db);
   if (target_ != nullptr) {

@@ -24,6 +24,7 @@
 #include <optional>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "base/random.h"
 #include "base/reactor.h"
 #include "replica/cluster_map.h"
@@ -48,7 +49,6 @@ class Moves {
 
   // All outlive it.
   Moves(Reactor& reactor, Shard& shard, Random& random, Hooks hooks);
-  ~Moves();
   Moves(const Moves&) = delete;
   Moves& operator=(const Moves&) = delete;
 
@@ -100,7 +100,7 @@ class Moves {
   MoveId verdict_told_ = 0;  // to the source, and when
   int64_t verdict_told_ns_ = 0;
   bool ticking_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast

@@ -34,15 +34,14 @@ PeerNet::PeerNet(Reactor& reactor, Net& net, Random& random, LinkIdentity identi
                options,
                std::move(hooks),
                nonce ? std::move(nonce) : kernel_nonce,
-               PeerConnShared(kReadBufferBytes)},
-      alive_(std::make_shared<PeerNet*>(this)) {
+               PeerConnShared(kReadBufferBytes)} {
   context_.identity.features |= kFeaturePublished | kFeatureBusy | kFeatureMoves | kFeatureFigures |
                                 kFeatureFeeds | kFeatureDevices | kFeatureMoreFigures;
   if (options.lz4) context_.identity.features |= kFeatureLz4;
 }
 
 PeerNet::~PeerNet() {
-  *alive_ = nullptr;
+  lifetime_.end();
   for (const auto& [node, link] : links_) link->stop();
 }
 
@@ -158,9 +157,8 @@ SendResult PeerNet::send_to(NodeId node, const Message& message) {
     if (message.to.store != 0 && message.to.store != self.store) return SendResult::kOtherMember;
     Message own = message;
     if (own.to != kCoordinatorMember) own.to = self;
-    context_.reactor.post([alive = alive_, own = std::move(own)]() mutable {
-      if (*alive != nullptr) (*alive)->context_.hooks.on_message(std::move(own));
-    });
+    context_.reactor.post(lifetime_.guard(
+        [this, own = std::move(own)]() mutable { context_.hooks.on_message(std::move(own)); }));
     return SendResult::kQueued;
   }
   const auto found = links_.find(node);
@@ -177,11 +175,10 @@ SendResult PeerNet::send_to(NodeId node, const Message& message) {
 
 void PeerNet::flush_later() {
   if (std::exchange(flush_posted_, true)) return;
-  context_.reactor.post([alive = alive_] {
-    if (*alive == nullptr) return;
-    (*alive)->flush_posted_ = false;
-    (*alive)->flush();
-  });
+  context_.reactor.post(lifetime_.guard([this] {
+    flush_posted_ = false;
+    flush();
+  }));
 }
 
 void PeerNet::say_busy() {

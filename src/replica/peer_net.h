@@ -20,6 +20,7 @@
 #include <string>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "base/net.h"
 #include "base/random.h"
 #include "base/reactor.h"
@@ -97,7 +98,7 @@ class PeerNet {
   std::vector<std::shared_ptr<PeerLink>> unflushed_;
   std::vector<std::shared_ptr<PeerLink>> flushing_;
   bool flush_posted_ = false;
-  std::shared_ptr<PeerNet*> alive_;  // what posted tasks hold on to
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast

@@ -54,14 +54,14 @@ void RecordLoader::make_room() {
   if (none_left_ || !memory_is_short_ || !memory_is_short_()) return;
   values_stay_ = true;
   // All that is loaded has a record on the device, and none of it was used.
-  const uint64_t last_round = keyspace_.cool_rounds() + 2;
+  const uint64_t last_round = keyspace_.cold().rounds() + 2;
   uint64_t freed = 0;
   int steps = 0;
-  while (freed < wanted && steps < kMostSteps && keyspace_.cool_rounds() < last_round) {
-    freed += keyspace_.cool_some([](RecordRef) { return true; });
+  while (freed < wanted && steps < kMostSteps && keyspace_.cold().rounds() < last_round) {
+    freed += keyspace_.cold().cool_some([](RecordRef) { return true; });
     ++steps;
   }
-  none_left_ = freed == 0 && keyspace_.cool_rounds() == last_round;
+  none_left_ = freed == 0 && keyspace_.cold().rounds() == last_round;
 }
 
 Result<Object*> RecordLoader::load(const Record& record, const KeyRef& key,
@@ -70,14 +70,14 @@ Result<Object*> RecordLoader::load(const Record& record, const KeyRef& key,
   const Result<RecordImage> decoded = decode_record(key.bytes, image);
   if (!decoded.ok()) return decoded.status();
   const RecordImage& from = decoded.value();
-  if (from.mod_seq > covered_ || from.value.size() < Keyspace::kMinCold) {
+  if (from.mod_seq > covered_ || from.value.size() < ColdObjects::kMinBytes) {
     return load_record(record.db, key, image, keyspace_);
   }
   if (keyspace_.find(record.db, key) != nullptr) {
     return Status::corrupt("two live records of key '" + std::string(key.bytes.substr(0, 64)) +
                            "'");
   }
-  return keyspace_.put_cold(record.db, key, from.type, from.value.size(), from.expire_at_ms);
+  return keyspace_.cold().put(record.db, key, from.type, from.value.size(), from.expire_at_ms);
 }
 
 bool RecordLoader::replace_newer(size_t most) {

@@ -25,7 +25,6 @@ bool sound(const RecordImage& image, const Keyspace& keyspace) {
 }  // namespace
 
 Repairs::Repairs(Host host) : host_(std::move(host)) {}
-Repairs::~Repairs() { *alive_ = false; }
 
 // --- what is wanted ---
 
@@ -87,12 +86,11 @@ bool Repairs::needed(const Name& name, const Wanted& wanted) const {
 void Repairs::tick_later() {
   if (ticking_) return;
   ticking_ = true;
-  host_.reactor.run_after(kTickMs, [this, alive = std::weak_ptr<bool>(alive_)] {
-    if (alive.expired()) return;
+  host_.reactor.run_after(kTickMs, lifetime_.guard([this] {
     ticking_ = false;
     tick();
     if (!wanted_.empty() || rewrite_) tick_later();
-  });
+  }));
 }
 
 void Repairs::tick() {
@@ -187,9 +185,8 @@ void Repairs::answer_from_device(const Message& message, const GetRecord& get,
                         size == 0 ? 0 : kRecordImageHead + size};
   host_.engine.fetch_record(
       host_.shard, place,
-      [this, alive = std::weak_ptr<bool>(alive_), to = message.from, db = get.db, key = get.key,
-       ref = object.ref(), at = host_.committed.last](const Result<std::string>& image) {
-        if (alive.expired()) return;
+      lifetime_.guard([this, to = message.from, db = get.db, key = get.key, ref = object.ref(),
+                       at = host_.committed.last](const Result<std::string>& image) {
         RecordIs is{db, key, {}, RecordIs::kUnknown, nullptr};
         if (image.ok() && decode_record(key, image.value()).ok()) {
           is.at = at;
@@ -200,7 +197,7 @@ void Repairs::answer_from_device(const Message& message, const GetRecord& get,
           want(db, key, ref, {});
         }
         host_.replica.send(std::move(is), to);
-      });
+      }));
 }
 
 // --- answers ---
@@ -273,7 +270,7 @@ void Repairs::take_value(Map::iterator at, const RecordImage& image) {
   const uint64_t size = object->is_collection() ? 0 : object->string_size();
   const bool fits = image.type == object->type() && image.expire_at_ms == object->expire_at_ms() &&
                     (size == 0 || size == image.value.size());
-  if (fits) host_.keyspace.warm(db, key, ref, image.value);
+  if (fits) host_.keyspace.cold().warm(db, key, ref, image.value);
   if (!fits || host_.keyspace.find(db, key)->cold()) {
     refuse(at, "it is not the object that is here");
     return;
@@ -329,9 +326,7 @@ void Repairs::drop(Map::iterator at) {
   held_up_ = false;
   tick_later();
   if (!held || holds_up()) return;
-  host_.reactor.post([this, alive = std::weak_ptr<bool>(alive_)] {
-    if (!alive.expired()) host_.resume();
-  });
+  host_.reactor.post(lifetime_.guard([this] { host_.resume(); }));
 }
 
 void Repairs::run_done(Wanted& wanted) {

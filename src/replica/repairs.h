@@ -35,6 +35,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "base/reactor.h"
 #include "engine/engine.h"
 #include "replica/checkpoint.h"
@@ -71,7 +72,6 @@ class Repairs {
   static constexpr int64_t kPatienceMs = 3000;
 
   explicit Repairs(Host host);
-  ~Repairs();
   Repairs(const Repairs&) = delete;
   Repairs& operator=(const Repairs&) = delete;
 
@@ -141,7 +141,7 @@ class Repairs {
   bool ticking_ = false;
   bool rewrite_ = false;  // something was repaired that no checkpoint has written anew yet
   RepairStats stats_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast

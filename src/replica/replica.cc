@@ -35,8 +35,6 @@ Replica::Replica(Reactor& reactor, Engine& engine, Random& random, ReplicaOwner&
       owner_(owner),
       hooks_(std::move(hooks)) {}
 
-Replica::~Replica() { *alive_ = false; }
-
 void Replica::start(const ReplicaOptions& options, ReplicaState state, Membership members) {
   HF_ASSERT(core_ == nullptr);
   shard_ = options.shard;
@@ -56,13 +54,12 @@ void Replica::start(const ReplicaOptions& options, ReplicaState state, Membershi
 void Replica::tick_later() {
   if (ticking_ || failed_ || core_->alone()) return;
   ticking_ = true;
-  reactor_.run_after(kTickMs, [this, alive = std::weak_ptr<bool>(alive_)] {
-    if (alive.expired()) return;
+  reactor_.run_after(kTickMs, lifetime_.guard([this] {
     ticking_ = false;
     step(Tick{});
     evict_old_entries();
     tick_later();
-  });
+  }));
 }
 
 // Entries that were committed seconds ago are rarely wanted again, and the device has them.
@@ -171,8 +168,8 @@ void Replica::propose(LogGroup group, LogSlice slice) {
 }
 
 Engine::Done Replica::when_written(uint64_t write, Seq upto) {
-  return [this, write, upto, alive = std::weak_ptr<bool>(alive_)](const Status& status) {
-    if (alive.expired() || failed_) return;
+  return lifetime_.guard([this, write, upto](const Status& status) {
+    if (failed_) return;
     if (status.ok()) {
       if (upto != 0) owner_.on_copy(core_->self().node, upto);
       step(Written{write});
@@ -181,7 +178,7 @@ Engine::Done Replica::when_written(uint64_t write, Seq upto) {
     step(StoreFailed{});
     failed_ = true;
     owner_.on_store_failed(status);
-  };
+  });
 }
 
 void Replica::append(const AppendLog& append) {
@@ -225,20 +222,17 @@ void Replica::perform(Action& action) {
   } else if (const auto* snapshot = std::get_if<SendSnapshot>(&action)) {
     owner_.on_send_snapshot(snapshot->to);
   } else if (const auto* change = std::get_if<ChangeAgain>(&action)) {
-    reactor_.post([this, to = change->to, alive = std::weak_ptr<bool>(alive_)] {
-      if (!alive.expired()) step(ChangeMembers{to});
-    });
+    reactor_.post(lifetime_.guard([this, to = change->to] { step(ChangeMembers{to}); }));
   }
 }
 
 void Replica::read(const ReadLog& read) {
-  const auto done = [this, number = read.read,
-                     alive = std::weak_ptr<bool>(alive_)](Result<std::string> entries) {
-    if (alive.expired() || failed_) return;
+  auto done = lifetime_.guard([this, number = read.read](Result<std::string> entries) {
+    if (failed_) return;
     note_damage(entries.status());
     if (!entries.ok()) return step(LogRead{number, entries.status(), nullptr});
     step(LogRead{number, {}, std::make_shared<const std::string>(std::move(entries.value()))});
-  };
+  });
   engine_.fetch_log(shard_, read.from, logged_, read.max_bytes, done);
 }
 

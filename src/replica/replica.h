@@ -10,6 +10,7 @@
 #include <deque>
 #include <memory>
 
+#include "base/lifetime.h"
 #include "base/random.h"
 #include "base/reactor.h"
 #include "engine/engine.h"
@@ -23,7 +24,6 @@ class Replica final : public LogSource {
   // All outlive the replica.
   Replica(Reactor& reactor, Engine& engine, Random& random, ReplicaOwner& owner,
           ReplicaHooks hooks);
-  ~Replica() override;
   Replica(const Replica&) = delete;
   Replica& operator=(const Replica&) = delete;
 
@@ -83,7 +83,7 @@ class Replica final : public LogSource {
   int64_t lease_end_ns_ = ReplicaCore::kNever;  // the core's, asked for once an event
   Seq logged_ = 0;                              // given to the engine
   bool failed_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast

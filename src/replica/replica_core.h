@@ -348,7 +348,6 @@ class ReplicaCore {
   bool leading() const { return leader_ == self(); }
   // Nobody else could lead: whatever its device does, there is nobody to look dead for.
   bool only_voter() const { return !options_.coordinated && members_.size() == 1 && has(self()); }
-  Seq epoch_start() const { return epoch_start_; }
   bool start_durable() const { return start_durable_; }
   // Whether so many members, self counted, were heard from after that instant.
   bool heard_from(uint32_t members, int64_t since_ns) const;

@@ -12,7 +12,6 @@
 #include "replica/replica.h"
 #include "replica/snapshots.h"
 #include "store/entry_replay.h"
-#include "store/types/hash.h"
 
 namespace holdfast {
 namespace {
@@ -77,7 +76,7 @@ std::string Shard::checkpoint_state(const LogSummary& log) const {
 // checkpoint is to make.
 LogSummary Shard::durable_log() const {
   if (replica_ == nullptr) return committed_;
-  if (options_.is_device) return up_to(committed_, trimmed_);
+  if (options_.is_device) return up_to(committed_, kept_log_.trimmed_);
   const ReplicaCore& core = replica_->core();
   const Seq durable = core.durable();
   if (durable >= committed_.last.seq || durable < core.tail().base().seq) return committed_;
@@ -87,7 +86,17 @@ LogSummary Shard::durable_log() const {
 
 // What lies behind it is sent as the log. All that a device keeps is there.
 LogSummary Shard::snapshot_base() const {
-  return options_.is_device ? up_to(committed_, trimmed_) : committed_;
+  return options_.is_device ? up_to(committed_, kept_log_.trimmed_) : committed_;
+}
+
+void Shard::set_listeners(const ChangeListeners& listeners) {
+  listeners_ = listeners;
+  listeners_end_ = listeners_.size();
+  while (listeners_end_ > 0 && listeners_[listeners_end_ - 1] == nullptr) --listeners_end_;
+}
+
+size_t Shard::first_listener() const {
+  return ChangeListener::kFeeds + (keyspace_.catalog().feeds().empty() ? 1 : 0);
 }
 
 void Shard::emit(const Effect& effect) {
@@ -96,17 +105,21 @@ void Shard::emit(const Effect& effect) {
   if (effect.value.size() + effect.offset >= kProbed) probe_memory(effect);
   if (effect.type == EffectType::kWriteRange) probe_copy(keyspace_.find(effect.db, effect.key));
   // What the effect changes is read before the entry says that it did (K4).
-  if (needs_value(effect.type) && keyspace_.may_be_cold()) {
+  if (needs_value(effect.type) && keyspace_.cold().may_exist()) {
     keyspace_.find_value(effect.db, effect.key);
   }
-  const bool feeds = feed_ != nullptr && !keyspace_.feeds().empty();
-  if (feeds) feed_->before(*this, effect);
+  const size_t first = first_listener();
+  for (size_t i = first; i < listeners_end_; ++i) {
+    if (listeners_[i] != nullptr) listeners_[i]->prepare(*this, effect);
+  }
   if (!writer_.open()) begin_entry(EntryKind::kEffects);
   emitted_ = true;
   if (undoable_) {
     undo_.save(effect, last_.seq);
-  } else if (observer_ != nullptr) {
-    observer_->before(*this, effect, last_.seq);
+  } else {
+    for (size_t i = first; i < listeners_end_; ++i) {
+      if (listeners_[i] != nullptr) listeners_[i]->before(*this, effect);
+    }
   }
   // Data and log would say different things if this were left half way.
   const bool emptied = [&]() noexcept {
@@ -118,8 +131,9 @@ void Shard::emit(const Effect& effect) {
     writer_.add(Effect::erase(effect.db, effect.key));
     return true;
   }();
-  if (follower_ != nullptr) follower_->applied(*this, effect, emptied);
-  if (feeds) feed_->after(*this);
+  for (size_t i = listeners_end_; i > first; --i) {
+    if (listeners_[i - 1] != nullptr) listeners_[i - 1]->after(*this, effect, emptied);
+  }
 }
 
 void Shard::begin_entry(EntryKind kind) {
@@ -142,22 +156,13 @@ Seq Shard::append(std::string_view bytes, int64_t now_ms) {
   return last_.seq;
 }
 
-// An older checkpoint needs the log behind itself (D5), so there is room after the second.
-Status Shard::trim_log(Seq upto) {
-  HF_ASSERT(options_.is_device && upto <= commit_seq());
-  if (upto <= trimmed_.seq) return {};
-  const Result<LogPosition> at = replica_->core().tail().position(upto);
-  if (!at.ok()) return at.status();
-  trimmed_ = at.value();
-  trims_left_ = 2;
-  return {};
-}
-
 void Shard::keep_effects() {
   undoable_ = false;
   if (!emitted_) return;
-  if (EffectObserver* observer = observer_) {  // which may sign off meanwhile
-    undo_.visit([&](const Effect& effect) { observer->before(*this, effect, last_.seq); });
+  for (size_t i = first_listener(); i < listeners_end_; ++i) {
+    if (ChangeListener* listener = listeners_[i]) {  // which may leave its place meanwhile
+      undo_.visit([&](const Effect& effect) { listener->before(*this, effect); });
+    }
   }
   undo_.keep();
 }
@@ -213,7 +218,7 @@ bool Shard::checkpoint_due() const {
   if (!engine_.info().wants_checkpoints || checkpoint_.running()) return false;
   if (committed_.last.seq == 0) return false;  // nothing could be covered
   if (options_.is_device) {
-    return frees_log_now() && replica_->core().durable() >= trimmed_.seq;
+    return kept_log_.frees_room_now() && replica_->core().durable() >= kept_log_.trimmed_to();
   }
   if (has_others()) {
     if (engine_.found_damage()) return true;
@@ -227,8 +232,9 @@ bool Shard::checkpoint_due() const {
 // The log since the checkpoint before this one is kept for members that are behind.
 void Shard::checkpoint_finished() {
   if (!engine_.info().wants_checkpoints) return;  // such an engine keeps no log
-  if (trims_left_ > 0 && checkpoint_at_.seq == trimmed_.seq && --trims_left_ == 0) {
-    trims_now_ = false;
+  if (kept_log_.frees_room() && checkpoint_at_.seq == kept_log_.trimmed_to() &&
+      --kept_log_.checkpoints_left_ == 0) {
+    kept_log_.hurries_ = false;
   }
   if (replica_ == nullptr) {
     engine_.release_prefix(options_.id, checkpoint_at_.seq, [](const Status&) {});
@@ -259,7 +265,7 @@ void Shard::checkpoint_finished() {
 Seq Shard::log_needed() const {
   constexpr int64_t kSilenceNs = 10'000'000'000;
   Seq needed = snapshots_->log_needed();
-  for (const auto& [reader, behind] : log_readers_) needed = std::min(needed, behind);
+  for (const auto& [reader, behind] : kept_log_.readers_) needed = std::min(needed, behind);
   const int64_t now_ns = reactor_.clock().boot_ns();
   for (const PeerStatus& peer : replica_->core().peer_status()) {
     const bool follows = peer.state == "replicating" && now_ns - peer.heard_ns < kSilenceNs;
@@ -278,7 +284,7 @@ void Shard::committed(const LogPosition& upto) {
   if (serves_) traces_.committed(upto.seq, reactor_.clock().mono_ns(), reactor_.clock().wall_ms());
   checkpoint_.committed();
   snapshots_->committed();
-  if (on_commit_) on_commit_();
+  if (events_.on_commit) events_.on_commit();
 }
 
 // --- what the replica decides ---
@@ -316,7 +322,7 @@ std::vector<LogGroup::Large> Shard::on_received(std::string_view entries) {
   if (failed() || deposed_ || snapshots_->installing()) return {};
   LargeValues large;
   visit_entries(entries, [&](const EntryHeader& header, std::string_view entry) {
-    if (!keyspace_.may_be_cold() && header.length < LogGroup::kLarge) return true;
+    if (!keyspace_.cold().may_exist() && header.length < LogGroup::kLarge) return true;
     const Status read = read_checked_effects(entry, keyspace_, [&](const Effect& effect) {
       const ptrdiff_t at = effect.value.empty() ? 0 : effect.value.data() - entries.data();
       large.note(effect, header.seq, static_cast<uint64_t>(at));
@@ -330,7 +336,7 @@ std::vector<LogGroup::Large> Shard::on_received(std::string_view entries) {
 // Until an effect is committed there is time to read the value that it changes. What is not here by
 // then is read when it is applied.
 void Shard::fetch_ahead(const Effect& effect) {
-  if (!keyspace_.may_be_cold() || !needs_value(effect.type)) return;
+  if (!keyspace_.cold().may_exist() || !needs_value(effect.type)) return;
   if (cold_values_.fetching() >= ColdValues::kMaxAhead) return;
   const Object* object = keyspace_.find(effect.db, effect.key);
   if (object != nullptr && object->cold()) {
@@ -362,7 +368,7 @@ void Shard::on_committed(const LogPosition& upto) {
   HF_ASSERT(last_ == replica_->core().last());
   epoch_ = replica_->core().epoch();
   serves_ = true;
-  if (on_serving_) on_serving_(true);
+  if (events_.on_serving) events_.on_serving(true);
 }
 
 void Shard::on_copy(NodeId at, Seq upto) {
@@ -383,11 +389,11 @@ void Shard::on_role(Role role) {
   if (last_.seq > committed_.last.seq) {
     deposed_ = true;
     // Whose store failed is told of that, a moment later.
-    if (role != Role::kPoisoned && on_outdated_) {
-      on_outdated_("deposed with effects that are not committed");
+    if (role != Role::kPoisoned && events_.on_outdated) {
+      events_.on_outdated("deposed with effects that are not committed");
     }
   }
-  if (on_serving_) on_serving_(false);
+  if (events_.on_serving) events_.on_serving(false);
 }
 
 void Shard::on_send_snapshot(const Member& to) { snapshots_->send_to(to); }
@@ -462,45 +468,7 @@ void Shard::on_log_damaged(const Status& status) {
   log_error("an entry of the log cannot be read back", {{"reason", status.message()}});
   if (serves_ || failed() || deposed_) return;
   deposed_ = true;
-  if (on_outdated_) on_outdated_("its log is damaged");
-}
-
-// --- what is in the log, for operators ---
-
-Seq Shard::first_logged() const {
-  const Seq first = engine_.first_logged(id());
-  return first <= commit_seq() ? first : 0;
-}
-
-Status Shard::read_committed(Seq from, Seq to, const Engine::EntryVisitor& visit) {
-  const Seq first = first_logged();
-  if (first == 0 || from < first || to > commit_seq() || from > to) {
-    return Status::not_found("the log does not hold these entries");
-  }
-  constexpr uint64_t kBytes = 256 << 10;  // what is committed may be on other devices than this
-  for (Seq next = from; next <= to;) {
-    const Result<LogSlice> slice = replica_->core().tail().slice(next, kBytes);
-    if (!slice.ok()) return slice.status();
-    bool more = true;
-    const Bytes entries = slice.value().entries.together();
-    visit_entries(*entries, [&](const EntryHeader& header, std::string_view entry) {
-      more = header.seq <= to && visit(header.seq, entry);
-      return more;
-    });
-    if (!more) break;
-    next = slice.value().last.seq + 1;
-  }
-  return {};
-}
-
-void Shard::keep_log(const LogReader& reader, Seq behind) {
-  if (log_readers_.empty()) replica_->step(LogFollowed{true});
-  log_readers_[&reader] = behind;
-}
-
-void Shard::forget(const LogReader& reader) {
-  log_readers_.erase(&reader);
-  if (log_readers_.empty()) replica_->step(LogFollowed{false});
+  if (events_.on_outdated) events_.on_outdated("its log is damaged");
 }
 
 void Shard::disconnected(const Member& member) {
@@ -510,7 +478,7 @@ void Shard::disconnected(const Member& member) {
 void Shard::fail(const Status& status) {
   if (failed()) return;
   failure_ = status;
-  if (on_failure_) on_failure_(failure_);
+  if (events_.on_failure) events_.on_failure(failure_);
 }
 
 void Shard::end() {
@@ -528,73 +496,8 @@ void Shard::end() {
 
 void Shard::free_memory() {
   constexpr uint32_t kKeysPerTurn = 4096;
-  if (!keyspace_.collect_garbage(kKeysPerTurn)) return;
-  reactor_.post([this, alive = std::weak_ptr(lives_)] {
-    if (!alive.expired()) free_memory();
-  });
-}
-
-uint64_t Shard::expire_due(int64_t now_ms, int64_t budget_us, const KeyVisitor& expiring,
-                           bool* more) {
-  constexpr int kPerEntry = 64;  // erases that share an entry, and a look at the clock
-  *more = false;
-  if (!accepts_writes() || wants_pause()) return 0;
-  const int64_t deadline_ns = reactor_.clock().mono_ns() + budget_us * 1000;
-  uint64_t erased = 0;
-  begin_command(now_ms);
-  for (int i = 0; i < kDbCount; ++i) {
-    const auto db = static_cast<DbId>(i);
-    while (Object* object = keyspace_.next_due(db, now_ms)) {
-      const KeyRef key = keyspace_.key(object->key());
-      if (expiring) expiring(db, key);
-      emit(Effect::erase(db, key));
-      if (++erased % kPerEntry != 0) continue;
-      end_own_command("expire-cycle");
-      if (reactor_.clock().mono_ns() >= deadline_ns) {
-        *more = true;
-        return erased;
-      }
-    }
-  }
-  end_own_command("expire-cycle");
-  return erased;
-}
-
-uint64_t Shard::expire_due_fields(int64_t now_ms, int64_t budget_us, const FieldsVisitor& expired,
-                                  bool* more) {
-  constexpr uint32_t kPerEntry = 64;
-  *more = false;
-  if (!accepts_writes() || wants_pause()) return 0;
-  const int64_t deadline_ns = reactor_.clock().mono_ns() + budget_us * 1000;
-  uint64_t deleted = 0;
-  std::string fields;
-  for (int i = 0; i < kDbCount; ++i) {
-    const auto db = static_cast<DbId>(i);
-    while (Object* hash = keyspace_.next_hash_due(db, now_ms)) {
-      begin_command(now_ms);
-      const std::string name(hash->key());  // the object may go
-      const KeyRef key = keyspace_.key(name);
-      fields.clear();
-      const uint32_t taken = hash_take_due(hash->collection(), now_ms, kPerEntry, &fields);
-      const bool emptied = taken == hash_size(hash->collection());
-      emit(Effect::edit(EffectType::kHashDelete, db, key, fields));
-      end_own_command("expire-cycle");
-      deleted += taken;
-      if (expired) expired(db, key, emptied);
-      if (reactor_.clock().mono_ns() < deadline_ns) continue;
-      *more = true;
-      return deleted;
-    }
-  }
-  return deleted;
-}
-
-bool Shard::expire_fields(DbId db, const KeyRef& key, const Object& hash, int64_t now_ms) {
-  std::string fields;
-  const uint32_t taken = hash_take_due(hash.collection(), now_ms, UINT32_MAX, &fields);
-  const bool emptied = taken == hash_size(hash.collection());
-  emit(Effect::edit(EffectType::kHashDelete, db, key, fields));
-  return emptied;
+  if (!keyspace_.garbage().collect(kKeysPerTurn)) return;
+  reactor_.post(lifetime_.guard([this] { free_memory(); }));
 }
 
 }  // namespace holdfast

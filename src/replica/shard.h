@@ -30,13 +30,16 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "base/lifetime.h"
 #include "base/metrics.h"
 #include "base/random.h"
 #include "base/reactor.h"
 #include "base/status.h"
 #include "engine/engine.h"
+#include "replica/change_listener.h"
 #include "replica/checkpoint.h"
 #include "replica/cold_values.h"
+#include "replica/kept_log.h"
 #include "replica/large_values.h"
 #include "replica/replica_owner.h"
 #include "replica/write_traces.h"
@@ -46,11 +49,9 @@
 
 namespace holdfast {
 
-class LogReader;
 class Repairs;
 class Replica;
 struct ReplicaState;
-class Shard;
 class Snapshots;
 
 struct ShardOptions {
@@ -77,7 +78,7 @@ struct ShardOptions {
   // Meant to be the only copy, for now: a store that other members have a copy of is refused.
   bool single = false;
   bool shares_store = false;  // with other shards: what is damaged cannot be emptied for this one
-  // Its log is what it is for (wal_device.h): all of it is kept until trim_log() lets it go.
+  // Its log is what it is for (wal_device.h): all of it is kept until KeptLog::trim() lets it go.
   bool is_device = false;
   uint64_t checkpoint_entries = UINT64_MAX;  // behind a checkpoint, before the next one begins
 };
@@ -89,29 +90,16 @@ struct RecoveryReport {
   int64_t milliseconds = 0;
 };
 
-// Told of every effect that this replica emits as primary, before it is applied. Of effects that
-// can be undone it is told when they are kept, and as much as Undo::visit() says.
-class EffectObserver {
- public:
-  virtual ~EffectObserver() = default;
-  virtual void before(Shard& shard, const Effect& effect, Seq seq) = 0;
-};
-
-// Told of every effect that this replica emits as primary, after it was applied. `emptied`: it took
-// the last element out of a collection, which is gone.
-class EffectFollower {
- public:
-  virtual ~EffectFollower() = default;
-  virtual void applied(Shard& shard, const Effect& effect, bool emptied) = 0;
-};
-
-// Told of every effect that this replica emits as primary while its keyspace has feeds, before and
-// after it is applied. What it emits then is of the same entry, and it is told of that, too.
-class ChangeFeed {
- public:
-  virtual ~ChangeFeed() = default;
-  virtual void before(Shard& shard, const Effect& effect) = 0;
-  virtual void after(Shard& shard) noexcept = 0;
+// What a shard tells those who run it. Each may be empty.
+struct ShardEvents {
+  std::function<void()> on_commit;
+  std::function<void(const Status&)> on_failure;
+  // In a group: the shard serves from now on, or does no more; its clients have to know.
+  std::function<void(bool serves)> on_serving;
+  // Its memory holds what its store will not: effects of one that was deposed and are not
+  // committed; or it has not what it needs, and its store has. Nothing may be read or applied any
+  // more.
+  std::function<void(std::string_view why)> on_outdated;
 };
 
 class Shard final : private ReplicaOwner {
@@ -128,17 +116,8 @@ class Shard final : private ReplicaOwner {
   // any of this shard. Nothing else may be called before it is ok.
   Result<RecoveryReport> recover(const RecoveredShard& found);
 
-  void on_commit(std::function<void()> hook) { on_commit_ = std::move(hook); }
-  void on_failure(std::function<void(const Status&)> hook) { on_failure_ = std::move(hook); }
-
-  // In a group: this shard serves from now on, or does no more; its clients have to know.
-  void on_serving(std::function<void(bool serves)> hook) { on_serving_ = std::move(hook); }
-  // Its memory holds what its store will not: effects of one that was deposed and are not
-  // committed; or it has not what it needs, and its store has. Nothing may be read or applied any
-  // more.
-  void on_outdated(std::function<void(std::string_view why)> hook) {
-    on_outdated_ = std::move(hook);
-  }
+  ShardEvents& events() { return events_; }
+  void set_listeners(const ChangeListeners& listeners);
 
   Keyspace& keyspace() { return keyspace_; }
 
@@ -219,19 +198,6 @@ class Shard final : private ReplicaOwner {
   Seq append(std::string_view bytes, int64_t now_ms);
   // Logged and not submitted.
   size_t gathered_bytes() const { return writer_.written(); }
-  // Entries up to that one may go. REQUIRES: it is committed.
-  Status trim_log(Seq upto);
-  bool frees_log() const { return trims_left_ > 0; }  // there is going to be more room
-  void free_log_now() { trims_now_ = true; }          // it is needed
-  bool frees_log_now() const {                        // checkpoints run until it is there
-    return frees_log() && (trims_now_ || engine_.wants_checkpoint(options_.id));
-  }
-  Seq trimmed_to() const { return trimmed_.seq; }
-
-  // Null when nobody has to be told, which costs nothing. Not owned.
-  void observe_effects(EffectObserver* observer) { observer_ = observer; }
-  void follow_effects(EffectFollower* follower) { follower_ = follower; }
-  void tell_feeds(ChangeFeed* feed) { feed_ = feed; }
 
   // Hands the entries since the last call to the engine. Called at the end of each turn.
   void submit();
@@ -243,10 +209,6 @@ class Shard final : private ReplicaOwner {
   Seq last_seq() const { return last_.seq; }
   int64_t log_clock_ms() const { return log_clock_ms_; }  // of the newest entry; never goes back
   Seq commit_seq() const { return committed_.last.seq; }
-  // The oldest entry that the log has still; 0: it has none that is committed.
-  Seq first_logged() const;
-  // Visits committed entries from..to. kNotFound: not all of them are kept. Waits for the device.
-  Status read_committed(Seq from, Seq to, const Engine::EntryVisitor& visit);
   bool failed() const { return !failure_.ok(); }
   const Status& failure() const { return failure_; }
   // Bytes logged and not committed.
@@ -257,27 +219,9 @@ class Shard final : private ReplicaOwner {
   }
   // Of what this replica wrote as primary. Who ends a command adds its trace.
   WriteTraces& traces() { return traces_; }
-  // The log behind that entry is kept for this reader, as long as it has room.
-  void keep_log(const LogReader& reader, Seq behind);
-  void forget(const LogReader& reader);
-  // Expires with this shard, which a reader may outlive.
-  std::weak_ptr<const bool> lives() const { return lives_; }
+  KeptLog& kept_log() { return kept_log_; }
   // Entries since the last finished checkpoint.
   uint64_t changes_since_checkpoint() const { return last_.seq - checkpoint_.finished_seq(); }
-
-  // Erases keys that are due, as logged effects, for at most `budget_us`; returns how many.
-  // `expiring` is told of each before it is erased. True in *more when the budget ended before the
-  // work did.
-  using KeyVisitor = std::function<void(DbId db, const KeyRef& key)>;
-  uint64_t expire_due(int64_t now_ms, int64_t budget_us, const KeyVisitor& expiring, bool* more);
-  // The same for fields of hashes; `expired` is called after some of a key's went, with whether the
-  // key went too. Gives the number of fields.
-  using FieldsVisitor = std::function<void(DbId db, const KeyRef& key, bool emptied)>;
-  uint64_t expire_due_fields(int64_t now_ms, int64_t budget_us, const FieldsVisitor& expired,
-                             bool* more);
-  // Deletes those of this hash that are due, all at once. REQUIRES: begin_command(), !failed().
-  // True when the hash is empty now and gone.
-  bool expire_fields(DbId db, const KeyRef& key, const Object& hash, int64_t now_ms);
 
   ShardId id() const { return options_.id; }
   Epoch epoch() const;
@@ -324,6 +268,7 @@ class Shard final : private ReplicaOwner {
   void checkpoint_finished();
   bool checkpoint_due() const;
   void begin_entry(EntryKind kind);
+  size_t first_listener() const;
   bool has_others() const;
   void fetch_ahead(const Effect& effect);
   void committed(const LogPosition& upto);
@@ -351,18 +296,14 @@ class Shard final : private ReplicaOwner {
   const ShardOptions options_;
   Checkpoint checkpoint_;
   ColdValues cold_values_;
-  EffectObserver* observer_ = nullptr;
-  EffectFollower* follower_ = nullptr;
-  ChangeFeed* feed_ = nullptr;
-  std::function<void()> on_commit_;
-  std::function<void(const Status&)> on_failure_;
+  ShardEvents events_;
+  ChangeListeners listeners_ = {};
+  size_t listeners_end_ = 0;  // one more than the last place that is taken
 
   SeededRandom own_random_{1};
   std::unique_ptr<Replica> replica_;
   uint64_t reads_asked_ = 0;
   std::map<uint64_t, std::function<void(bool)>> reads_;  // that wait for an answer
-  std::function<void(bool)> on_serving_;
-  std::function<void(std::string_view)> on_outdated_;
   std::unique_ptr<Snapshots> snapshots_;
   std::unique_ptr<Repairs> repairs_;
   bool exact_ = false;                  // see exact()
@@ -377,9 +318,6 @@ class Shard final : private ReplicaOwner {
   LogPosition checkpointed_;
   LogPosition checkpoint_at_;  // of the one that runs, or ran last
   Seq released_ = 0;
-  LogPosition trimmed_;  // of a device: what lies before may go
-  int trims_left_ = 0;   // checkpoints until there is room where that was (D5)
-  bool trims_now_ = false;
   uint64_t log_bytes_at_start_ = 0;  // of the newest checkpoint
   uint64_t log_bytes_kept_ = 0;      // that it did not make superfluous, though it covers them
   Membership members_;               // as of the checkpoint
@@ -394,8 +332,7 @@ class Shard final : private ReplicaOwner {
   bool emitted_ = false;
   bool undoable_ = false;
   bool moves_slots_ = false;  // the command is begin_move()'s
-  std::shared_ptr<const bool> lives_ = std::make_shared<const bool>(true);
-  std::map<const LogReader*, Seq> log_readers_;  // and what each has read
+  KeptLog kept_log_{*this, options_.is_device};
   Seq pending_first_ = 0;
   std::deque<std::pair<Seq, uint64_t>> submitted_;  // groups: last entry, bytes
   uint64_t uncommitted_bytes_ = 0;
@@ -403,6 +340,7 @@ class Shard final : private ReplicaOwner {
   RecoveryReport recovery_;
   uint64_t loaded_bytes_ = 0;  // that nobody was told of yet
   Undo undo_{keyspace_};
+  Lifetime lifetime_;
 };
 
 // Opens the engine. In a group, what is damaged and can be had from the others is given up, as

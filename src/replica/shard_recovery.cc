@@ -98,11 +98,9 @@ bool Shard::others_have_it(const Membership& named) const {
 
 void Shard::forget_all() {
   keyspace_.clear();
-  while (keyspace_.collect_garbage(1 << 20)) {
+  while (keyspace_.garbage().collect(1 << 20)) {
   }
-  DbMap map;
-  for (size_t i = 0; i < map.size(); ++i) map[i] = static_cast<DbId>(i);
-  keyspace_.map_databases(map, 0);
+  keyspace_.map_databases(plain_db_map(), 0);
   keyspace_.hold({}, 0);
   committed_ = {};
   members_ = {};
@@ -370,8 +368,10 @@ Status Shard::start_replica(ReplicaState state, const Membership& newest) {
   }
   if (Status owner = check_owner(newest, replica.self); !owner.ok()) return owner;
   last_ = checkpointed_ = releasable_ = committed_.last;
-  trimmed_ = state.base;
-  if (options_.is_device && trimmed_.seq > 0) trims_left_ = 2;  // a crash may have come between
+  kept_log_.trimmed_ = state.base;
+  if (options_.is_device && state.base.seq > 0) {  // a crash may have come between
+    kept_log_.checkpoints_left_ = KeptLog::kCheckpointsToFree;
+  }
   ReplicaOwner& owner = *this;
   replica_ = std::make_unique<Replica>(reactor_, engine_, random, owner, options_.hooks);
   checkpoint_.on_durable([this] { return replica_->core().durable(); });
@@ -396,7 +396,7 @@ void Shard::start_snapshots(Random& random) {
     take_state(log, members);
   };
   host.start_anew = [this](std::string_view why) {
-    if (on_outdated_) on_outdated_(why);
+    if (events_.on_outdated) events_.on_outdated(why);
   };
   host.store_failed = [this](const Status& status) { fail(status); };
   host.damaged = [this](DbId db, const Object& object) {
@@ -415,7 +415,7 @@ void Shard::forget_state() {
 void Shard::take_state(const LogSummary& log, const Membership& members) {
   HF_ASSERT(!serves_ && log.last.seq >= committed_.last.seq);  // S2
   committed_ = log;
-  last_ = checkpointed_ = releasable_ = checkpoint_at_ = trimmed_ = log.last;
+  last_ = checkpointed_ = releasable_ = checkpoint_at_ = kept_log_.trimmed_ = log.last;
   log_bytes_kept_ = 0;
   checkpoint_.go_on();
   replica_->step(SnapshotInstalled{log, members});

@@ -24,7 +24,7 @@ Shard* Shards::serving(SlotId slot) const {
 SlotSet Shards::slots_of(Shard& shard) const {
   SlotSet slots;
   const Keyspace& keyspace = shard.keyspace();
-  const Holdings& holdings = keyspace.holdings();
+  const Holdings& holdings = keyspace.catalog().holdings();
   for (size_t slot = 0; slot < slots.size(); ++slot) {
     const auto at = static_cast<SlotId>(slot);
     slots[slot] = holdings.known ? holdings.has(at) && !keyspace.hides(at) : of_slot(at) == &shard;
@@ -51,11 +51,18 @@ void Shards::add(Shard& shard) {
   HF_ASSERT(find(shard.id()) == nullptr && all_.size() < (in_cluster_ ? UINT16_MAX : 1));
   if (!in_cluster_) only_ = &shard;
   all_.push_back(&shard);
+  shard.set_listeners(listeners_);
   if (on_added_) on_added_(shard);
+}
+
+void Shards::listen(ChangeListener::Place place, ChangeListener* listener) {
+  if (std::exchange(listeners_[place], listener) == listener) return;
+  for (Shard* shard : all_) shard->set_listeners(listeners_);
 }
 
 void Shards::remove(Shard& shard) {
   HF_ASSERT(!shard.serves());
+  shard.set_listeners({});
   const uint16_t place = place_of(shard);
   for (uint16_t& owner : by_slot_) {
     if (owner == place) owner = 0;

@@ -79,6 +79,8 @@ class Shards {
   // One at a time: told of a shard that was added, and when slots have changed hands.
   void on_added(std::function<void(Shard&)> hook) { on_added_ = std::move(hook); }
   void on_slots(std::function<void()> hook) { on_slots_ = std::move(hook); }
+  // Gives that place at all shards, those that come later too, to the listener; null frees it.
+  void listen(ChangeListener::Place place, ChangeListener* listener);
 
   uint64_t hash_seed() const { return seed_; }
   KeyRef key(std::string_view bytes) const { return make_key(bytes, seed_); }
@@ -124,6 +126,7 @@ class Shards {
   const uint64_t seed_;
   std::vector<Shard*> all_;
   std::vector<uint16_t> by_slot_;  // place in all_, from 1; empty if there is only one
+  ChangeListeners listeners_ = {};
   std::function<void(Shard&)> on_added_;
   std::function<void()> on_slots_;
 };

@@ -55,24 +55,22 @@ SnapshotReceiver::SnapshotReceiver(const SnapshotHost& host, const Member& from,
   tick_later();
 }
 
-SnapshotReceiver::~SnapshotReceiver() { *alive_ = false; }
-
 Task SnapshotReceiver::when_under_way(Step step) {
-  return [this, alive = std::weak_ptr<bool>(alive_), step] {
-    if (!alive.expired() && under_way()) (this->*step)();
-  };
+  return lifetime_.guard([this, step] {
+    if (under_way()) (this->*step)();
+  });
 }
 
 Engine::Done SnapshotReceiver::when_done(Step step) {
-  return [this, alive = std::weak_ptr<bool>(alive_), step](const Status& status) {
-    if (alive.expired() || !under_way()) return;
+  return lifetime_.guard([this, step](const Status& status) {
+    if (!under_way()) return;
     if (status.ok()) {
       (this->*step)();
     } else {
       state_ = State::kEnded;
       host_.store_failed(status);
     }
-  };
+  });
 }
 
 // --- the old state ---
@@ -84,7 +82,7 @@ void SnapshotReceiver::forget_old() {
 
 // Before there is a new one: there may not be room for both.
 void SnapshotReceiver::free_old() {
-  if (host_.keyspace.collect_garbage(kKeysPerTurn)) {
+  if (host_.keyspace.garbage().collect(kKeysPerTurn)) {
     host_.reactor.post(when_under_way(&SnapshotReceiver::free_old));
   } else {
     make_room();
@@ -178,17 +176,17 @@ void SnapshotReceiver::write(const SnapshotChunk& chunk) {
   row_count_ += writes_.size();
   digest_ = crc32c(rows_->data(), rows_->size(), digest_);
   busy_ = true;
-  host_.engine.write_records(host_.shard, writes_,
-                             [this, alive = std::weak_ptr<bool>(alive_)](
-                                 const Status& status, const std::vector<RecordRef>& refs) {
-                               if (alive.expired() || !under_way()) return;
-                               if (status.ok()) {
-                                 written(refs);
-                               } else {
-                                 state_ = State::kEnded;
-                                 host_.store_failed(status);
-                               }
-                             });
+  host_.engine.write_records(
+      host_.shard, writes_,
+      lifetime_.guard([this](const Status& status, const std::vector<RecordRef>& refs) {
+        if (!under_way()) return;
+        if (status.ok()) {
+          written(refs);
+        } else {
+          state_ = State::kEnded;
+          host_.store_failed(status);
+        }
+      }));
 }
 
 void SnapshotReceiver::written(const std::vector<RecordRef>& refs) {
@@ -267,11 +265,11 @@ void SnapshotReceiver::tell(bool installed) {
 }
 
 void SnapshotReceiver::tick_later() {
-  host_.reactor.run_after(kTickMs, [this, alive = std::weak_ptr<bool>(alive_)] {
-    if (alive.expired() || state_ == State::kInstalled || state_ == State::kEnded) return;
+  host_.reactor.run_after(kTickMs, lifetime_.guard([this] {
+    if (state_ == State::kInstalled || state_ == State::kEnded) return;
     tick();
     tick_later();
-  });
+  }));
 }
 
 void SnapshotReceiver::tick() {

@@ -30,6 +30,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "replica/record_loader.h"
 #include "replica/snapshots.h"
 
@@ -43,7 +44,6 @@ class SnapshotReceiver {
 
   // REQUIRES: may_begin(). The host outlives the receiver.
   SnapshotReceiver(const SnapshotHost& host, const Member& from, const SnapshotBegin& begin);
-  ~SnapshotReceiver();
   SnapshotReceiver(const SnapshotReceiver&) = delete;
   SnapshotReceiver& operator=(const SnapshotReceiver&) = delete;
 
@@ -110,7 +110,7 @@ class SnapshotReceiver {
   uint64_t chunks_ = 0, row_count_ = 0;
   uint32_t digest_ = 0;
   int64_t heard_ns_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast

@@ -27,12 +27,10 @@ SnapshotSender::SnapshotSender(const SnapshotHost& host, const Member& to,
   watch();
 }
 
-SnapshotSender::~SnapshotSender() { *alive_ = false; }
-
 std::function<void()> SnapshotSender::later(void (SnapshotSender::*task)()) {
-  return [this, alive = std::weak_ptr<bool>(alive_), task] {
-    if (!alive.expired() && !ended_) (this->*task)();
-  };
+  return lifetime_.guard([this, task] {
+    if (!ended_) (this->*task)();
+  });
 }
 
 void SnapshotSender::begin() {
@@ -45,8 +43,8 @@ void SnapshotSender::begin() {
 }
 
 void SnapshotSender::watch() {
-  host_.reactor.run_after(kLookMs, [this, alive = std::weak_ptr<bool>(alive_)] {
-    if (alive.expired() || ended_) return;
+  host_.reactor.run_after(kLookMs, lifetime_.guard([this] {
+    if (ended_) return;
     if (host_.reactor.clock().mono_ns() - heard_ns_ > kSilenceMs * 1'000'000) {
       give_up("nothing was heard for too long");
     } else if (stands_still()) {
@@ -54,7 +52,7 @@ void SnapshotSender::watch() {
     } else {
       watch();
     }
-  });
+  }));
 }
 
 // A member whose engine overwrites has no vote while it is sent a snapshot: who started anew then
@@ -149,13 +147,13 @@ void SnapshotSender::read(DbId db, const std::string& key, const Object& object)
                         size == 0 ? 0 : kRecordImageHead + size};
   const size_t cost = size + kReadLeast;
   reading_bytes_ += cost;
-  host_.engine.fetch_record(host_.shard, place,
-                            [this, alive = std::weak_ptr<bool>(alive_), db, key, ref = object.ref(),
-                             cost](const Result<std::string>& image) {
-                              if (alive.expired() || ended_) return;
-                              reading_bytes_ -= cost;
-                              was_read(db, key, ref, image);
-                            });
+  host_.engine.fetch_record(
+      host_.shard, place,
+      lifetime_.guard([this, db, key, ref = object.ref(), cost](const Result<std::string>& image) {
+        if (ended_) return;
+        reading_bytes_ -= cost;
+        was_read(db, key, ref, image);
+      }));
 }
 
 // An object without this very ref has changed, or was moved: it is looked at again.

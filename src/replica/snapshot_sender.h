@@ -25,6 +25,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/lifetime.h"
 #include "replica/snapshot_rows.h"
 #include "replica/snapshots.h"
 
@@ -35,7 +36,6 @@ class SnapshotSender {
   // `ended` is called once, maybe inside of a call, with whether the snapshot is installed.
   // The host outlives the sender.
   SnapshotSender(const SnapshotHost& host, const Member& to, std::function<void(bool)> ended);
-  ~SnapshotSender();
   SnapshotSender(const SnapshotSender&) = delete;
   SnapshotSender& operator=(const SnapshotSender&) = delete;
 
@@ -99,7 +99,7 @@ class SnapshotSender {
   uint32_t digest_ = 0;
   bool end_sent_ = false;
   bool ended_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast

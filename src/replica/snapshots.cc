@@ -11,7 +11,7 @@
 namespace holdfast {
 
 Snapshots::Snapshots(SnapshotHost host) : host_(std::move(host)) {}
-Snapshots::~Snapshots() { *alive_ = false; }
+Snapshots::~Snapshots() = default;
 
 void Snapshots::send_to(const Member& to) {
   // One that was given up a moment ago may still be there.
@@ -21,8 +21,7 @@ void Snapshots::send_to(const Member& to) {
 
 // Inside a call of the sender: it goes in a later turn.
 void Snapshots::sent(const Member& to, bool installed) {
-  host_.reactor.post([this, alive = std::weak_ptr<bool>(alive_), to, installed] {
-    if (alive.expired()) return;
+  host_.reactor.post(lifetime_.guard([this, to, installed] {
     const auto found = senders_.find(to);
     if (found == senders_.end() || !found->second->ended()) return;
     if (installed) {
@@ -31,7 +30,7 @@ void Snapshots::sent(const Member& to, bool installed) {
     }
     senders_.erase(found);
     host_.replica.step(SnapshotSent{to, installed});
-  });
+  }));
 }
 
 void Snapshots::receive(const Message& message) {

@@ -10,6 +10,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/lifetime.h"
 #include "base/random.h"
 #include "base/reactor.h"
 #include "engine/engine.h"
@@ -83,7 +84,7 @@ class Snapshots {
   std::unique_ptr<SnapshotReceiver> receiver_;
   Seq last_base_ = 0;  // of the last that was installed somewhere
   int64_t last_installed_ns_ = 0;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast

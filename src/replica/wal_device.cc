@@ -42,7 +42,7 @@ Status WalDevice::open(bool whole) {
 
 // The keyspace may be newer than what is known to be committed.
 Status WalDevice::trim_to(Seq first) {
-  return first == 0 || first > shard_.commit_seq() ? Status() : shard_.trim_log(first - 1);
+  return first == 0 || first > shard_.commit_seq() ? Status() : shard_.kept_log().trim(first - 1);
 }
 
 // Who follows trims what the primary has. A primary without any room for the entry that says so has
@@ -55,7 +55,7 @@ void WalDevice::turn_end() {
   }
   if (shard_.serves()) {
     if (shard_.in_group() && !std::exchange(counts_parts_, true)) begin_parts();
-    const Seq first = shard_.trimmed_to() + 1;
+    const Seq first = shard_.kept_log().trimmed_to() + 1;
     if (first > std::max<Seq>(told, 1) && shard_.accepts_writes() && has_reserve()) {
       set(kFirst, first, shard_.log_clock_ms());
     }
@@ -70,7 +70,7 @@ void WalDevice::turn_end() {
 // What this copy has when it begins to serve counts as its own log says, each entry alike.
 void WalDevice::begin_parts() {
   const uint64_t bytes = used_bytes(), parts = bytes / kPartBytes + 1;
-  const Seq from = shard_.trimmed_to(), entries = shard_.last_seq() - from;
+  const Seq from = shard_.kept_log().trimmed_to(), entries = shard_.last_seq() - from;
   for (uint64_t i = 1; i <= parts; ++i) {
     parts_.push_back({from + entries * i / parts, bytes / parts});
     parts_bytes_ += bytes / parts;
@@ -78,7 +78,7 @@ void WalDevice::begin_parts() {
 }
 
 void WalDevice::submit() {
-  while (!parts_.empty() && parts_.front().last <= shard_.trimmed_to()) {
+  while (!parts_.empty() && parts_.front().last <= shard_.kept_log().trimmed_to()) {
     parts_bytes_ -= parts_.front().bytes;
     parts_.pop_front();
   }
@@ -151,7 +151,7 @@ Seq WalDevice::append(std::span<const std::string_view> records, int64_t now_ms)
 Result<Seq> WalDevice::trim(Seq first, int64_t now_ms) {
   WalMarks marks(shard_);
   const Seq complete = std::max(marks.record_below(first) + 1, marks.complete_from(this->first()));
-  if (Status status = shard_.trim_log(first - 1); !status.ok()) return status;
+  if (Status status = shard_.kept_log().trim(first - 1); !status.ok()) return status;
   if (!has_reserve()) {
     free_room();
     return 0;
@@ -163,8 +163,8 @@ Result<Seq> WalDevice::trim(Seq first, int64_t now_ms) {
 }
 
 bool WalDevice::free_room() {
-  if (!shard_.frees_log()) return false;
-  shard_.free_log_now();
+  if (!shard_.kept_log().frees_room()) return false;
+  shard_.kept_log().free_room_now();
   return true;
 }
 

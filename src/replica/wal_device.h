@@ -36,19 +36,19 @@ class WalDevice final : public Device {
 
   Shard& shard() override { return shard_; }
   uint64_t used_bytes() const override;
-  // Else something has to be trimmed before.
+  // False: something has to be trimmed before these records can be appended.
   bool has_room(std::span<const std::string_view> records) const;
   // What was trimmed is needed now. False: nothing was.
   bool free_room();
   // That is under way.
-  bool frees_room() const { return shard_.frees_log_now(); }
+  bool frees_room() { return shard_.kept_log().frees_room_now(); }
   // For new writers, and to say what was trimmed.
   bool has_reserve() const { return engine_->log_room(8) > 0; }
   bool busy() const override { return shard_.uncommitted_bytes() > Shard::kMaxUncommittedBytes; }
   // The number of the newest writer; 0: nobody has opened it, and anybody may write.
   uint64_t fence() { return number(kFence); }
   // No record below that one is kept.
-  Seq first() { return std::max<Seq>({number(kFirst), shard_.trimmed_to() + 1, 1}); }
+  Seq first() { return std::max<Seq>({number(kFirst), shard_.kept_log().trimmed_to() + 1, 1}); }
 
   // Each gives the number of an entry that is to be committed before it is so.
   Seq open_writer(int64_t now_ms);  // no other may write any more

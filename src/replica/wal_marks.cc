@@ -29,7 +29,7 @@ void WalMarks::emit(std::string_view key, std::string_view text) {
 // cannot be read may be a record.
 Seq WalMarks::record_below(Seq end) const {
   const LogTail& tail = shard_.replica()->core().tail();
-  while (--end > std::max(shard_.trimmed_to(), tail.base().seq)) {
+  while (--end > std::max(shard_.kept_log().trimmed_to(), tail.base().seq)) {
     const Result<LogSlice> entry = tail.slice(end, 1);
     if (!entry.ok()) return end;
     if (peek_entry_header(entry.value().entries.from(0)).kind == EntryKind::kCommand) return end;

@@ -43,10 +43,6 @@ size_t KeyWait::memory() const {
          places.capacity() * sizeof(BlockedKeys::Place);
 }
 
-BlockedKeys::~BlockedKeys() {
-  for (Shard* shard : shards_.all()) shard->follow_effects(nullptr);
-}
-
 void BlockedKeys::add(Session& session, KeyWait& wait, int db,
                       std::span<const std::string_view> keys) {
   wait.places.reserve(keys.size());
@@ -59,14 +55,14 @@ void BlockedKeys::add(Session& session, KeyWait& wait, int db,
     if (wait.awaited.or_gone && waiters.or_gone++ == 0) ++keys_or_gone_;
     wait.places.emplace_back(&entry, std::prev(waiters.list.end()));
   }
-  follow_if_needed();
+  listen_if_needed();
 }
 
 void BlockedKeys::remove(KeyWait& wait) {
   for (const Place& place : wait.places) leave(place);
   wait.places.clear();
   if (wait.tag.given()) numbered_.erase({wait.tag.gateway, wait.tag.session});
-  follow_if_needed();
+  listen_if_needed();
 }
 
 void BlockedKeys::set_number(Session& session, KeyWait& wait, const WriteTag& tag) {
@@ -96,7 +92,7 @@ void BlockedKeys::drop_if_unused(Registry::value_type* entry) {
   registry_.erase(registry_.find(entry->first));
 }
 
-void BlockedKeys::applied(Shard& shard, const Effect& effect, bool emptied) {
+void BlockedKeys::after(Shard& shard, const Effect& effect, bool emptied) {
   switch (effect.type) {
     case EffectType::kFlushDb:
       for (auto& entry : registry_) {
@@ -148,7 +144,7 @@ Session* BlockedKeys::next_to_serve() {
   Registry::value_type* served = serving_;
   serving_ = nullptr;
   drop_if_unused(served);
-  follow_if_needed();
+  listen_if_needed();
   return nullptr;
 }
 

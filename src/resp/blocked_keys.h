@@ -8,7 +8,7 @@
 // Keys are waited for under their logical database, as a client sees it: SWAPDB brings keys to
 // those who wait.
 //
-// Cost: none while nobody waits (no shard then has a follower), else one lookup per effect.
+// Cost: none while nobody waits (no shard is listened to then), else one lookup per effect.
 // Threads: the reactor's only.
 #pragma once
 
@@ -46,7 +46,7 @@ struct AwaitedKeys {
 
 struct KeyWait;
 
-class BlockedKeys final : public EffectFollower {
+class BlockedKeys final : public ChangeListener {
  public:
   struct Waiter {
     Session* session;
@@ -63,7 +63,7 @@ class BlockedKeys final : public EffectFollower {
 
   // The shards outlive this.
   explicit BlockedKeys(Shards& shards) : shards_(shards) {}
-  ~BlockedKeys() override;
+  ~BlockedKeys() override { shards_.listen(kBlockedKeys, nullptr); }
   BlockedKeys(const BlockedKeys&) = delete;
   BlockedKeys& operator=(const BlockedKeys&) = delete;
 
@@ -87,9 +87,7 @@ class BlockedKeys final : public EffectFollower {
   size_t keys() const { return registry_.size(); }
   size_t keys_or_gone() const { return keys_or_gone_; }
 
-  void applied(Shard& shard, const Effect& effect, bool emptied) override;
-  // Another shard is here.
-  void added(Shard& shard) { shard.follow_effects(registry_.empty() ? nullptr : this); }
+  void after(Shard& shard, const Effect& effect, bool emptied) override;
 
  private:
   void key_changed(Shard& shard, const Effect& effect, bool gone);
@@ -97,9 +95,7 @@ class BlockedKeys final : public EffectFollower {
   bool may_go_on(const Waiter& waiter, const RegisteredKey& key) const;
   void leave(const Place& place);
   void drop_if_unused(Registry::value_type* entry);
-  void follow_if_needed() {
-    for (Shard* shard : shards_.all()) added(*shard);
-  }
+  void listen_if_needed() { shards_.listen(kBlockedKeys, registry_.empty() ? nullptr : this); }
 
   Shards& shards_;
   Registry registry_;

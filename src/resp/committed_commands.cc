@@ -29,11 +29,11 @@ CommittedCommands::CommittedCommands(Shard& shard, const LogPosition& behind, Co
     : shard_(shard),
       log_(shard, behind),
       effects_(wanted.fields_expire),
-      map_(shard.keyspace().db_map()),
-      shaped_at_(shard.keyspace().shaped_at()),
+      map_(shard.keyspace().catalog().db_map()),
+      shaped_at_(shard.keyspace().catalog().shaped_at()),
       wanted_(wanted),
       begun_at_(shard.last_seq()) {
-  HF_ASSERT(shard.keyspace().mapped_at() <= behind.seq);
+  HF_ASSERT(shard.keyspace().catalog().mapped_at() <= behind.seq);
 }
 
 void CommittedCommands::set_copy(std::shared_ptr<const RdbExport> copy) {
@@ -50,7 +50,7 @@ void CommittedCommands::note_place(int64_t now_ms, std::string* out) const {
 
 std::string_view CommittedCommands::lost() const {
   if (!log_.lost().ok()) return "the log does not reach back to what it has";
-  return shard_.keyspace().shaped_at() != shaped_at_ ? "slots have changed hands" : "";
+  return shard_.keyspace().catalog().shaped_at() != shaped_at_ ? "slots have changed hands" : "";
 }
 
 void CommittedCommands::take(size_t most, int* db, std::string* out) {

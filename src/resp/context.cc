@@ -2,6 +2,7 @@
 #include "resp/context.h"
 
 #include "base/mutant.h"
+#include "replica/expire_due.h"
 #include "replica/shard.h"
 #include "resp/executor.h"
 #include "store/types/hash.h"
@@ -66,7 +67,7 @@ Object* CommandContext::find(DbId db, const KeyRef& key, bool with_value) {
   if (object->type() == ObjectType::kHash && !object->cold() && !shard_->failed() && erases &&
       hash_next_expiry_ms(object->collection()) <= now_ms) {
     if (!shard_->serves()) throw AskPrimary{};  // its fields are deleted there first
-    const bool emptied = shard_->expire_fields(db, key, *object, now_ms);
+    const bool emptied = expire_fields(*shard_, db, key, *object, now_ms);
     client.front.fields_expired(keyspace_->logical(db), key.bytes, emptied);
     return find(db, key, with_value);
   }

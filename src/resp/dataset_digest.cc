@@ -125,12 +125,12 @@ void add_value(Sha1& digest, const Object& object, const Keyspace* keyspace, DbI
   IntScratch scratch;
   if (object.is_collection()) {
     if (object.cold()) {
-      add_encoded(digest, keyspace->read_cold(db, object), keyspace->limits());
+      add_encoded(digest, keyspace->cold().read(db, object), keyspace->limits());
     } else {
       add_collection(digest, object.type(), object.collection());
     }
   } else if (object.cold()) {
-    add_ordered(digest, keyspace->read_cold(db, object));
+    add_ordered(digest, keyspace->cold().read(db, object));
   } else {
     add_ordered(digest, object.string(scratch));
   }

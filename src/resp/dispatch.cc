@@ -18,7 +18,7 @@ namespace {
 // A numbered write that is remembered: it needs no room to be answered again.
 bool done_before(const Route& route, const WriteTag& tag) {
   return tag.given() && route.shard != nullptr &&
-         route.shard->keyspace().outcomes().find(tag).found != Outcomes::Found::kNothing;
+         route.shard->keyspace().catalog().outcomes().find(tag).found != Outcomes::Found::kNothing;
 }
 
 // What another server has carried out is applied here as it was there, whatever the setting says.

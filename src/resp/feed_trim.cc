@@ -22,7 +22,7 @@ const Stream* stream_of(const Feed& feed, Keyspace& keyspace) {
 
 uint64_t feed_bytes(Shard& shard) {
   uint64_t bytes = 0;
-  for (const Feed& feed : shard.keyspace().feeds()) {
+  for (const Feed& feed : shard.keyspace().catalog().feeds()) {
     const Stream* stream = stream_of(feed, shard.keyspace());
     if (stream != nullptr) bytes += stream->bytes();
   }
@@ -32,7 +32,7 @@ uint64_t feed_bytes(Shard& shard) {
 void trim_feeds(Shard& shard, uint64_t memory_limit, int64_t now_ms) {
   constexpr uint64_t kShare = 8, kMostAtOnce = 16 << 20;
   Keyspace& keyspace = shard.keyspace();
-  const Feeds& feeds = keyspace.feeds();
+  const Feeds& feeds = keyspace.catalog().feeds();
   for (const Feed& feed : feeds) {
     const KeyRef key = keyspace.key(feed.stream);
     const Stream* stream = stream_of(feed, keyspace);

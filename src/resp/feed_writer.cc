@@ -72,7 +72,7 @@ bool list_keys(const Keyspace& keyspace, DbId db, const SlotSet& slots, size_t b
 // resume across a map of databases (Follower::go_on_behind), so the map is logged again, unchanged.
 void empty_slots(Shard& shard, const SlotSet& slots) {
   if (slots.none()) return;
-  const DbMap& map = shard.keyspace().db_map();
+  const DbMap& map = shard.keyspace().catalog().db_map();
   shard.emit(Effect::map_databases(std::string(map.begin(), map.end())));
   for (const SlotRange& range : ranges_of(slots)) shard.emit(Effect::empty(slots_image(range)));
 }
@@ -108,7 +108,7 @@ void FeedWriter::add_message(Keyspace& keyspace, const Feed& feed) {
 
 void FeedWriter::keep_streams(Shard& shard, DbId db, const SlotSet& emptied) {
   Keyspace& keyspace = shard.keyspace();
-  for (const Feed& feed : keyspace.feeds()) {
+  for (const Feed& feed : keyspace.catalog().feeds()) {
     if (feed.db != db) continue;
     visit_streams(keyspace, feed, emptied, [&](const std::string& key, Object& object) {
       if (object.memory() > kMostKept) return;
@@ -125,7 +125,7 @@ void FeedWriter::keep_streams(Shard& shard, DbId db, const SlotSet& emptied) {
 
 // What the effect names may be gone when it is applied. All that can go wrong does here, before
 // anything is changed.
-void FeedWriter::before(Shard& shard, const Effect& effect) {
+void FeedWriter::prepare(Shard& shard, const Effect& effect) {
   if (writes_) return;
   messages_.clear();
   kept_.clear();
@@ -137,10 +137,10 @@ void FeedWriter::before(Shard& shard, const Effect& effect) {
       effect.type == EffectType::kFlushDb ||
       (effect.type == EffectType::kEmpty && parse_slots_image(effect.value, &range));
   if (!empties &&
-      (!has_key(effect.type) || is_feed(keyspace.feeds(), effect.db, effect.key.bytes))) {
+      (!has_key(effect.type) || is_feed(keyspace.catalog().feeds(), effect.db, effect.key.bytes))) {
     return;
   }
-  for (const Feed& feed : keyspace.feeds()) {
+  for (const Feed& feed : keyspace.catalog().feeds()) {
     if (empties || glob_match(feed.pattern, effect.key.bytes)) add_message(keyspace, feed);
   }
   if (messages_.empty()) return;
@@ -176,7 +176,7 @@ bool FeedWriter::describe(Shard& shard, const Effect& effect) {
   return true;
 }
 
-void FeedWriter::after(Shard& shard) noexcept {
+void FeedWriter::write_messages(Shard& shard) noexcept {
   if (writes_ || (messages_.empty() && !held_)) return;
   writes_ = true;
   if (held_) after_hold(shard);
@@ -193,7 +193,7 @@ void FeedWriter::after(Shard& shard) noexcept {
   }
   messages_.clear();
   if (!ended.empty()) {
-    Feeds left = shard.keyspace().feeds();
+    Feeds left = shard.keyspace().catalog().feeds();
     std::erase_if(left, [&ended](const Feed& feed) {
       return std::ranges::find(ended, feed.name) != ended.end();
     });
@@ -205,7 +205,8 @@ void FeedWriter::after(Shard& shard) noexcept {
 // --- flushes ---
 
 void FeedWriter::flush(Shard& shard, const Effect& effect, bool followed) {
-  if (shard.keyspace().feeds().empty() || !flush_around_streams(shard, effect, followed)) {
+  if (shard.keyspace().catalog().feeds().empty() ||
+      !flush_around_streams(shard, effect, followed)) {
     shard.emit(effect);
   }
 }
@@ -225,7 +226,7 @@ bool FeedWriter::flush_around_streams(Shard& shard, const Effect& effect, bool f
   size_t bytes = 0;
   messages_.clear();
   kept_.clear();
-  for (const Feed& feed : keyspace.feeds()) {
+  for (const Feed& feed : keyspace.catalog().feeds()) {
     add_message(keyspace, feed);
     if (feed.db != db) continue;
     visit_streams(keyspace, feed, held, [&](const std::string& key, const Object& stream) {
@@ -259,7 +260,7 @@ bool FeedWriter::flush_around_streams(Shard& shard, const Effect& effect, bool f
     throw;
   }
   writes_ = false;
-  after(shard);
+  write_messages(shard);
   return true;
 }
 
@@ -267,7 +268,7 @@ bool FeedWriter::flush_around_streams(Shard& shard, const Effect& effect, bool f
 
 void FeedWriter::before_hold(Shard& shard, const Effect& effect) {
   Keyspace& keyspace = shard.keyspace();
-  const Holdings& now = keyspace.holdings();
+  const Holdings& now = keyspace.catalog().holdings();
   Holdings next;
   if (!now.known || now.part.role == MovePart::kGives || !Holdings::decode(effect.value, &next)) {
     return;
@@ -285,8 +286,8 @@ void FeedWriter::before_hold(Shard& shard, const Effect& effect) {
   change_.slots = slots_text(slots);
   if (gives_) {
     change_.op = "moved";
-    for (const Feed& feed : keyspace.feeds()) add_message(keyspace, feed);
-    after(shard);
+    for (const Feed& feed : keyspace.catalog().feeds()) add_message(keyspace, feed);
+    write_messages(shard);
   }
   // Those of a shard that was lost begin empty.
   change_.op = gives_ || now.part.role == MovePart::kPulls ? "taken" : "flushdb";
@@ -300,15 +301,15 @@ void FeedWriter::after_hold(Shard& shard) {
   const SlotSet held = shards_.slots_of(shard);
   if (held.none()) return;
   std::vector<bool> follows;
-  Feeds feeds = keyspace.feeds();
+  Feeds feeds = keyspace.catalog().feeds();
   for (Feed& feed : feeds) {
     follows.push_back(!held[slot_of(feed.stream)]);
     if (follows.back()) feed.stream = new_stream(feed.name, held);
   }
-  if (feeds != keyspace.feeds()) shard.emit(Effect::set_feeds(encode_feeds(feeds)));
+  if (feeds != keyspace.catalog().feeds()) shard.emit(Effect::set_feeds(encode_feeds(feeds)));
   if (gives_) change_.slots = slots_text(ranges_of(held));
   for (size_t i = 0; i < follows.size(); ++i) {
-    if (!gives_ || follows[i]) add_message(keyspace, keyspace.feeds()[i]);
+    if (!gives_ || follows[i]) add_message(keyspace, keyspace.catalog().feeds()[i]);
   }
 }
 

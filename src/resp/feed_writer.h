@@ -37,16 +37,21 @@ void visit_streams(Keyspace& keyspace, const Feed& feed, const SlotSet& slots,
 // the last one, as the first ones move first.
 std::string new_stream(std::string_view feed, const SlotSet& slots);
 
-class FeedWriter final : public ChangeFeed {
+class FeedWriter final : public ChangeListener {
  public:
   static constexpr size_t kMostKept = 1 << 30;  // of a stream, when its database is flushed
 
   // `changed`: told of each stream that was added to. The shards outlive it.
-  FeedWriter(const Shards& shards, std::function<void(std::string_view key)> changed)
-      : shards_(shards), changed_(std::move(changed)) {}
+  FeedWriter(Shards& shards, std::function<void(std::string_view key)> changed)
+      : shards_(shards), changed_(std::move(changed)) {
+    shards_.listen(kFeeds, this);
+  }
+  ~FeedWriter() override { shards_.listen(kFeeds, nullptr); }
+  FeedWriter(const FeedWriter&) = delete;
+  FeedWriter& operator=(const FeedWriter&) = delete;
 
-  void before(Shard& shard, const Effect& effect) override;
-  void after(Shard& shard) noexcept override;
+  void prepare(Shard& shard, const Effect& effect) override;
+  void after(Shard& shard, const Effect&, bool) override { write_messages(shard); }
 
   // Emits `effect`, which empties a database or slots. The streams of feeds survive it by being
   // copied into its entry; where that would take long, other effects remove the keys around them
@@ -77,10 +82,11 @@ class FeedWriter final : public ChangeFeed {
   bool flush_around_streams(Shard& shard, const Effect& effect, bool followed);
   void before_hold(Shard& shard, const Effect& effect);
   void after_hold(Shard& shard);
+  void write_messages(Shard& shard) noexcept;
   bool describe(Shard& shard, const Effect& effect);
   bool tell(Shard& shard, const Message& message);
 
-  const Shards& shards_;
+  Shards& shards_;
   const std::function<void(std::string_view)> changed_;
   EffectCommands effects_{false};
   std::string operands_;

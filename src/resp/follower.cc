@@ -33,7 +33,7 @@ bool Follower::go_on_behind(Shard& shard, std::string id) {
   const LogTail& tail = shard.replica()->core().tail();
   const Keyspace& keyspace = shard.keyspace();
   const bool kept = seq != 0 && seq >= tail.base().seq && seq <= shard.commit_seq() &&
-                    seq >= keyspace.mapped_at() && seq >= keyspace.shaped_at();
+                    seq >= keyspace.catalog().mapped_at() && seq >= keyspace.catalog().shaped_at();
   if (!kept) return false;
   const Result<LogPosition> at = tail.position(seq);
   if (!at.ok() || at.value() != terms.behind) return false;
@@ -74,13 +74,14 @@ bool Follower::work(ClientConn& client, int64_t now_ms) {
 // What follows it is the log behind what is committed now; the databases have to be mapped as they
 // are then.
 bool Follower::begin_copy(ClientConn& client) {
-  const bool mapped = std::ranges::all_of(
-      shards_, [](Shard* shard) { return shard->keyspace().mapped_at() <= shard->commit_seq(); });
+  const bool mapped = std::ranges::all_of(shards_, [](Shard* shard) {
+    return shard->keyspace().catalog().mapped_at() <= shard->commit_seq();
+  });
   if (!mapped) return false;
   for (Shard* shard : shards_) follow_log(*shard, shard->replica()->core().committed());
   log_bytes_ = log_bytes();
   std::vector<std::string_view> codes;
-  for (const auto& [name, code] : shards_.front()->keyspace().libraries()) {
+  for (const auto& [name, code] : shards_.front()->keyspace().catalog().libraries()) {
     if (terms.functions) codes.push_back(code);
   }
   std::string libraries = dump_functions(codes);

@@ -41,7 +41,7 @@ void Server::prepare_for_followers() {
 // The one that takes over from this server, which decides it by itself.
 void Server::follow_next(Followed whom) {
   Shard& shard = *shards_.only();
-  whom.decision = Followed::read(shard.keyspace().outcomes()).decision;
+  whom.decision = Followed::read(shard.keyspace().catalog().outcomes()).decision;
   shard.begin_command(clock().wall_ms());
   shard.emit(Effect::remember(whom.decide()));
   shard.end_own_command("failover");

@@ -63,7 +63,8 @@ void script_figures(const FigureSource& s, MetricSheet& t) {
   const Functions* functions = nullptr;
   if (Shard* shard = s.shards.first(); shard != nullptr) {
     Scripting& scripting = s.server->scripting();
-    if (!shard->keyspace().libraries().empty()) scripting.functions(shard->keyspace()).sync();
+    if (!shard->keyspace().catalog().libraries().empty())
+      scripting.functions(shard->keyspace()).sync();
     functions = scripting.known_functions(shard->keyspace());
   }
   const uint64_t eval = scripts == nullptr ? 0 : scripts->lua_bytes();
@@ -165,10 +166,10 @@ void memory_section(const FigureSource& s, MetricSheet& t) {
   t.line("mem_allocator", s.hooks.allocator_name ? s.hooks.allocator_name() : "libc");
   t.zero("active_defrag_running", "redis_active_defrag_running");
   t.gauge("lazyfree_pending_objects", "redis_lazyfree_pending_objects",
-          s.shards.sum([](Shard& shard) { return shard.keyspace().garbage_count(); }),
+          s.shards.sum([](Shard& shard) { return shard.keyspace().garbage().count(); }),
           "Objects that are deleted and not yet freed.");
   t.counter("lazyfreed_objects", "redis_lazyfreed_objects",
-            s.shards.sum([](Shard& shard) { return shard.keyspace().garbage_freed(); }),
+            s.shards.sum([](Shard& shard) { return shard.keyspace().garbage().freed(); }),
             "Objects freed in the background.");
   t.counter("cold_freed_bytes", "holdfast_cold_freed_bytes_total", cold(&ColdStats::cooled_bytes),
             "Bytes freed by keeping unused values on the device only.");

@@ -60,10 +60,10 @@ uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t bytes, int64_t budget
   Checkpoint& checkpoint = shard.checkpoint();
   const uint64_t freed = shard.cold_values().cool(bytes, budget_us);
   if (freed > 0) {
-    hosted.fruitful_round = keyspace.cool_rounds();
+    hosted.fruitful_round = keyspace.cold().rounds();
     hosted.fruitful_checkpoint = checkpoint.finished_count();
   }
-  const bool fruitless = keyspace.cool_rounds() >= hosted.fruitful_round + 2;
+  const bool fruitless = keyspace.cold().rounds() >= hosted.fruitful_round + 2;
   // What was changed since the last checkpoint can only be forgotten after the next one.
   const bool changed = shard.changes_since_checkpoint() > 0;
   const bool much =
@@ -119,7 +119,7 @@ void MemoryLimit::relieve() {
   const auto serves = [](Shard& shard) { return shard.serves() && !shard.failed(); };
   for (const auto& hosted : hosted_) {
     Shard& shard = hosted->shard;
-    if (limit == 0 || shard.keyspace().feeds().empty() || host_.follows()) continue;
+    if (limit == 0 || shard.keyspace().catalog().feeds().empty() || host_.follows()) continue;
     if (!shard.accepts_writes() || shard.wants_pause()) continue;
     // Each shard has a stream of each feed.
     trim_feeds(shard, limit / hosted_.size(), reactor_.clock().wall_ms());

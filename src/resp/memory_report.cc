@@ -52,7 +52,7 @@ WorkMemory work_memory(Server& server) {
     const Keyspace& keyspace = volume.shard().keyspace();
     constexpr uint64_t kBytes = Volume::kChunk + Volume::kChunk / 4;  // as they are allocated
     const uint64_t strings = keyspace.size(0);  // what is being freed is in none
-    work.volumes += (strings - std::min(strings, keyspace.cold_count())) * kBytes;
+    work.volumes += (strings - std::min(strings, keyspace.cold().count())) * kBytes;
   });
   return work;
 }

@@ -21,7 +21,7 @@ RdbExport::RdbExport(std::vector<Shard*> shards, std::string_view sections, bool
     : shards_(std::move(shards)), fields_expire_(fields_expire) {
   part_ = "REDIS00" + std::to_string(kRdbVersionWritten);
   part_ += sections;
-  for (Shard* shard : shards_) mapped_at_.push_back(shard->keyspace().mapped_at());
+  for (Shard* shard : shards_) mapped_at_.push_back(shard->keyspace().catalog().mapped_at());
 }
 
 bool RdbExport::take(std::string* out) {
@@ -52,7 +52,7 @@ bool RdbExport::take(std::string* out) {
 void RdbExport::look_for_changes() {
   for (size_t i = 0; i < shards_.size(); ++i) {
     const Keyspace& keyspace = shards_[i]->keyspace();
-    spoilt_ = spoilt_ || keyspace.mapped_at() != mapped_at_[i];
+    spoilt_ = spoilt_ || keyspace.catalog().mapped_at() != mapped_at_[i];
     if (spoilt_ || slot_ == 0) continue;
     const DbId physical = keyspace.physical(db_);
     spoilt_ = keyspace.replaced_at(physical) > read_[{shards_[i], physical}].front();

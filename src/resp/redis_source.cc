@@ -19,7 +19,8 @@ RedisSource::RedisSource(RedisSourceHost host) : host_(std::move(host)) { tick()
 void RedisSource::look() {
   Shard* shard = host_.shards.only();
   Followed wanted;
-  if (shard != nullptr && shard->serves()) wanted = Followed::read(shard->keyspace().outcomes());
+  if (shard != nullptr && shard->serves())
+    wanted = Followed::read(shard->keyspace().catalog().outcomes());
   if (!wanted.any()) return stop();
   if (follows() && stream_->at.decision == wanted.decision) return;
   stop();
@@ -126,7 +127,7 @@ void RedisSource::lead_again() {
 }
 
 void RedisSource::read_log() {
-  stream_->at = Followed::read(host_.shards.only()->keyspace().outcomes());
+  stream_->at = Followed::read(host_.shards.only()->keyspace().catalog().outcomes());
   stream_->changed_offset = stream_->at.offset;
 }
 

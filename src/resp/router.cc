@@ -193,7 +193,7 @@ bool Router::waits_for_move(uint32_t flags, const Command& command, const Route&
   }
   if (!needs_data(flags, command)) return false;
   return shards_.any([](Shard& shard) {
-    return shard.serves() && shard.keyspace().holdings().part.role == MovePart::kGives;
+    return shard.serves() && shard.keyspace().catalog().holdings().part.role == MovePart::kGives;
   });
 }
 

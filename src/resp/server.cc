@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/notify_class.h"
 #include "base/quoted.h"
+#include "replica/expire_due.h"
 #include "resp/failover.h"
 #include "resp/followers.h"
 #include "resp/migration.h"
@@ -65,12 +66,12 @@ Server::Server(Reactor& reactor, Net& net, Random& random, Options& options, Sha
 }
 
 void Server::listen_to(Shard& shard) {
-  shard.on_commit([this, &shard] {
+  shard.events().on_commit = [this, &shard] {
     source_->committed();
     front_.committed(shard);
-  });
-  shard.on_failure([this](const Status& status) { on_failure(status); });
-  shard.on_serving([this, &shard](bool serves) { serving_changed(shard, serves); });
+  };
+  shard.events().on_failure = [this](const Status& status) { on_failure(status); };
+  shard.events().on_serving = [this, &shard](bool serves) { serving_changed(shard, serves); };
 }
 
 void Server::host(Shard& shard) {
@@ -78,9 +79,6 @@ void Server::host(Shard& shard) {
   memory_.add(shard);
   configure(shard);
   listen_to(shard);
-  watched_keys_.added(shard);
-  blocked_keys_.added(shard);
-  shard.tell_feeds(&feeds_);
   source_->look();
 }
 
@@ -92,10 +90,9 @@ Server::~Server() {
     if (devices != nullptr) devices->on_opened({});
   }
   for (Shard* shard : shards_.all()) {
-    shard->on_commit({});
-    shard->on_failure({});
-    shard->on_serving({});
-    shard->tell_feeds(nullptr);
+    shard->events().on_commit = {};
+    shard->events().on_failure = {};
+    shard->events().on_serving = {};
   }
   front_.clients().clear();
 }
@@ -121,7 +118,8 @@ void Server::turn_end() {
   bool garbage = false;
   for (Shard* shard : shards_.all()) {
     Keyspace& keyspace = shard->keyspace();
-    if (keyspace.garbage_count() > 0 && keyspace.collect_garbage(kGarbagePerTurn)) garbage = true;
+    if (keyspace.garbage().count() > 0 && keyspace.garbage().collect(kGarbagePerTurn))
+      garbage = true;
   }
   if (garbage) reactor_.post([] {});  // another turn soon, even if no client asks for one
 }
@@ -232,10 +230,11 @@ uint64_t Server::expire_due(Shard& shard, int64_t budget_us, bool* more) {
   const auto expiring = [this](DbId db, const KeyRef& key) {
     front_.key_event(NotifyClass::kExpired, "expired", shards_.logical(db), key.bytes);
   };
-  const uint64_t erased = shard.expire_due(clock().wall_ms(), budget_us, expiring, more);
+  const uint64_t erased =
+      expire_due_keys(shard, clock(), clock().wall_ms(), budget_us, expiring, more);
   if (!*more) {
-    shard.expire_due_fields(
-        clock().wall_ms(), budget_us,
+    expire_due_fields(
+        shard, clock(), clock().wall_ms(), budget_us,
         [this](DbId db, const KeyRef& key, bool emptied) {
           front_.fields_expired(shards_.logical(db), key.bytes, emptied);
         },

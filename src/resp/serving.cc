@@ -98,8 +98,8 @@ void Server::forget_tracked_keys() {
 void Server::slots_changed() {
   std::erase_if(hosted_, [this](const auto& hosted) {
     if (shards_.find(hosted.shard->id()) == hosted.shard) return false;
-    hosted.shard->on_commit({});
-    hosted.shard->on_serving({});
+    hosted.shard->events().on_commit = {};
+    hosted.shard->events().on_serving = {};
     memory_.remove(*hosted.shard);
     scripting_.forget(hosted.shard->keyspace());
     return true;

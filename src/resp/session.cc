@@ -24,8 +24,9 @@ constexpr int64_t kMoveMs = 20;
 constexpr int kMostLooks = 10;
 
 bool may_be_cold(const Shards& shards, const Route& route) {
-  if (route.shard != nullptr && !route.everywhere) return route.shard->keyspace().may_be_cold();
-  return shards.any([](Shard& shard) { return shard.keyspace().may_be_cold(); });
+  if (route.shard != nullptr && !route.everywhere)
+    return route.shard->keyspace().cold().may_exist();
+  return shards.any([](Shard& shard) { return shard.keyspace().cold().may_exist(); });
 }
 
 }  // namespace

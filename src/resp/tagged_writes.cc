@@ -37,7 +37,7 @@ void remember(Shard& shard, const WriteTag& tag, const Output& output, uint64_t 
 bool Session::answer_again(CommandContext& context, const Route& route, const WriteTag& number) {
   // A transaction's number comes before MULTI, and is EXEC's.
   if (route.shard == nullptr || context.command.full_name == "multi") return false;
-  const Outcomes::Outcome outcome = route.shard->keyspace().outcomes().find(number);
+  const Outcomes::Outcome outcome = route.shard->keyspace().catalog().outcomes().find(number);
   if (outcome.found == Outcomes::Found::kNothing || mutant(Mutant::kDoAgain)) return false;
   if (in_multi) discard_transaction();
   const uint64_t start = output.position();

@@ -14,14 +14,6 @@ bool has_expired(const Object* object, int64_t now_ms) {
 
 }  // namespace
 
-WatchedKeys::~WatchedKeys() {
-  for (Shard* shard : shards_.all()) shard->observe_effects(nullptr);
-}
-
-void WatchedKeys::observe_if_needed() {
-  for (Shard* shard : shards_.all()) added(*shard);
-}
-
 const Object* WatchedKeys::find(int db, const KeyRef& key) const {
   Shard* shard = shards_.of_slot(key.slot);
   if (shard == nullptr) return nullptr;
@@ -36,7 +28,7 @@ void WatchedKeys::watch(Transaction& by, int db, const KeyRef& key, int64_t now_
   if (known) return;
   entry->second.push_front({&by, has_expired(find(db, key), now_ms)});
   own.emplace_back(entry, entry->second.begin());
-  observe_if_needed();
+  listen_if_needed();
 }
 
 void WatchedKeys::unwatch_all(Transaction& by) {
@@ -45,7 +37,7 @@ void WatchedKeys::unwatch_all(Transaction& by) {
     if (entry->second.empty()) registry_.erase(registry_.find(entry->first));
   }
   WatchList().swap(by.watches);
-  observe_if_needed();
+  listen_if_needed();
 }
 
 bool WatchedKeys::any_expired(const Transaction& by, int64_t now_ms) const {
@@ -56,27 +48,26 @@ bool WatchedKeys::any_expired(const Transaction& by, int64_t now_ms) const {
   return false;
 }
 
-void WatchedKeys::before(Shard& shard, const Effect& effect, Seq seq) {
+void WatchedKeys::before(Shard& shard, const Effect& effect) {
   switch (effect.type) {
     case EffectType::kFlushDb:
-      keys_go(shard, seq,
-              [&](int db, SlotId) { return shard.keyspace().physical(db) == effect.db; });
+      keys_go(shard, [&](int db, SlotId) { return shard.keyspace().physical(db) == effect.db; });
       break;
     case EffectType::kEmpty: {
       SlotRange slots;
       if (!parse_slots_image(effect.value, &slots)) break;
-      keys_go(shard, seq, [&slots](int, SlotId slot) { return slots.has(slot); });
+      keys_go(shard, [&slots](int, SlotId slot) { return slots.has(slot); });
       break;
     }
     case EffectType::kMapDatabases:
-      databases_mapped(shard, effect, seq);
+      databases_mapped(shard, effect);
       break;
     default:
-      if (has_key(effect.type)) key_changes(shard, effect, seq);
+      if (has_key(effect.type)) key_changes(shard, effect);
   }
 }
 
-void WatchedKeys::key_changes(Shard& shard, const Effect& effect, Seq seq) {
+void WatchedKeys::key_changes(Shard& shard, const Effect& effect) {
   const auto found = registry_.find_key(shard.keyspace().logical(effect.db), effect.key);
   if (found == registry_.end()) return;
   for (Watch& watch : found->second) {
@@ -86,7 +77,7 @@ void WatchedKeys::key_changes(Shard& shard, const Effect& effect, Seq seq) {
       marked_.push_back(watch.by);
     }
   }
-  spoil_marked({&shard, seq});
+  spoil_marked(shard);
 }
 
 // What the key was to its watchers and what it is from now on.
@@ -105,19 +96,18 @@ void WatchedKeys::replaced(Watchers& watchers, const Object* old, const Object* 
   }
 }
 
-void WatchedKeys::keys_go(Shard& shard, Seq seq,
-                          const std::function<bool(int db, SlotId slot)>& goes) {
+void WatchedKeys::keys_go(Shard& shard, const std::function<bool(int db, SlotId slot)>& goes) {
   Keyspace& keyspace = shard.keyspace();
   for (auto& [key, watchers] : registry_) {
     const KeyRef ref = keyspace.key(key.bytes);
     if (!goes(key.db, ref.slot) || shards_.of_slot(ref.slot) != &shard) continue;
     replaced(watchers, keyspace.find(keyspace.physical(key.db), ref), nullptr, shard.now_ms());
   }
-  spoil_marked({&shard, seq});
+  spoil_marked(shard);
 }
 
 // There is only one shard.
-void WatchedKeys::databases_mapped(Shard& shard, const Effect& effect, Seq seq) {
+void WatchedKeys::databases_mapped(Shard& shard, const Effect& effect) {
   Keyspace& keyspace = shard.keyspace();
   DbMap next;
   if (!parse_db_map(effect.value, &next)) return;
@@ -128,14 +118,14 @@ void WatchedKeys::databases_mapped(Shard& shard, const Effect& effect, Seq seq) 
     const KeyRef ref = keyspace.key(key.bytes);
     replaced(watchers, keyspace.find(old_db, ref), keyspace.find(new_db, ref), shard.now_ms());
   }
-  spoil_marked({&shard, seq});
+  spoil_marked(shard);
 }
 
 // Apart from the loops above: a transaction that is spoiled leaves the registry.
-void WatchedKeys::spoil_marked(const CommitPoint& by) {
+void WatchedKeys::spoil_marked(Shard& by) {
   for (Transaction* transaction : marked_) {
     if (transaction->spoiled()) continue;
-    transaction->spoil(by);
+    transaction->spoil({&by, by.last_seq()});
     unwatch_all(*transaction);
   }
   marked_.clear();

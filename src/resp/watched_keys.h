@@ -7,7 +7,7 @@
 // A key that had already expired when it was watched is absent to its watcher, so that its erasure
 // changes nothing.
 //
-// Cost: none while nobody watches (no shard then has an observer), else one lookup per effect.
+// Cost: none while nobody watches (no shard is listened to then), else one lookup per effect.
 #pragma once
 
 #include <cstdint>
@@ -16,7 +16,6 @@
 #include <utility>
 #include <vector>
 
-#include "front/commit_point.h"
 #include "replica/shards.h"
 #include "resp/key_registry.h"
 #include "store/effect.h"
@@ -25,7 +24,7 @@ namespace holdfast {
 
 class Transaction;
 
-class WatchedKeys final : public EffectObserver {
+class WatchedKeys final : public ChangeListener {
  public:
   struct Watch {
     Transaction* by;
@@ -36,7 +35,7 @@ class WatchedKeys final : public EffectObserver {
 
   // The shards outlive this.
   explicit WatchedKeys(Shards& shards) : shards_(shards) {}
-  ~WatchedKeys() override;
+  ~WatchedKeys() override { shards_.listen(kWatchedKeys, nullptr); }
   WatchedKeys(const WatchedKeys&) = delete;
   WatchedKeys& operator=(const WatchedKeys&) = delete;
 
@@ -47,17 +46,15 @@ class WatchedKeys final : public EffectObserver {
   bool any_expired(const Transaction& by, int64_t now_ms) const;
   size_t keys() const { return registry_.size(); }
 
-  void before(Shard& shard, const Effect& effect, Seq seq) override;
-  // Another shard is here.
-  void added(Shard& shard) { shard.observe_effects(registry_.empty() ? nullptr : this); }
+  void before(Shard& shard, const Effect& effect) override;
 
  private:
-  void key_changes(Shard& shard, const Effect& effect, Seq seq);
-  void keys_go(Shard& shard, Seq seq, const std::function<bool(int db, SlotId slot)>& goes);
-  void databases_mapped(Shard& shard, const Effect& effect, Seq seq);
+  void key_changes(Shard& shard, const Effect& effect);
+  void keys_go(Shard& shard, const std::function<bool(int db, SlotId slot)>& goes);
+  void databases_mapped(Shard& shard, const Effect& effect);
   void replaced(Watchers& watchers, const Object* old, const Object* now, int64_t now_ms);
-  void spoil_marked(const CommitPoint& by);
-  void observe_if_needed();
+  void spoil_marked(Shard& by);
+  void listen_if_needed() { shards_.listen(kWatchedKeys, registry_.empty() ? nullptr : this); }
   // Null: there is none, or its slot is not here.
   const Object* find(int db, const KeyRef& key) const;
 

@@ -273,7 +273,7 @@ void Functions::adopt(Library library) {
   forget(library.name);
   std::string name = library.name;
   index(libraries_.emplace(std::move(name), std::move(library)).first->second);
-  version_ = keyspace_.libraries_version();
+  version_ = keyspace_.catalog().libraries_version();
 }
 
 void Functions::forget(const std::string& name) {
@@ -283,20 +283,20 @@ void Functions::forget(const std::string& name) {
     drop(found->second);
     libraries_.erase(found);
   }
-  version_ = keyspace_.libraries_version();
+  version_ = keyspace_.catalog().libraries_version();
 }
 
 void Functions::forget_all() {
   by_name_.clear();
   libraries_.clear();
   make_machine();
-  version_ = keyspace_.libraries_version();
+  version_ = keyspace_.catalog().libraries_version();
 }
 
 void Functions::sync() {
-  if (version_ == keyspace_.libraries_version()) return;
+  if (version_ == keyspace_.catalog().libraries_version()) return;
   forget_all();
-  for (const auto& [name, code] : keyspace_.libraries()) {
+  for (const auto& [name, code] : keyspace_.catalog().libraries()) {
     Library library;
     std::string error;
     if (compile(code, &library, &error)) {

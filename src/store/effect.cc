@@ -151,16 +151,16 @@ bool apply(const Effect& effect, Seq seq, Keyspace& keyspace) {
     case EffectType::kPutLibrary: {
       std::string_view name, code;
       HF_ASSERT(parse_library_image(effect.value, &name, &code));
-      keyspace.put_library(name, code, seq);
+      keyspace.catalog().put_library(name, code, seq);
       return false;
     }
     case EffectType::kEraseLibrary:
-      keyspace.erase_library(effect.value, seq);
+      keyspace.catalog().erase_library(effect.value, seq);
       return false;
     case EffectType::kRemember: {
       Remembered remembered;
       HF_ASSERT(Remembered::decode(effect.value, &remembered));
-      keyspace.remember(remembered, seq);
+      keyspace.catalog().remember(remembered, seq);
       return false;
     }
     case EffectType::kHold: {
@@ -178,7 +178,7 @@ bool apply(const Effect& effect, Seq seq, Keyspace& keyspace) {
     case EffectType::kFeeds: {
       Feeds feeds;
       HF_ASSERT(decode_feeds(effect.value, &feeds));
-      keyspace.set_feeds(std::move(feeds), seq);
+      keyspace.catalog().set_feeds(std::move(feeds), seq);
       return false;
     }
     default:

@@ -104,7 +104,7 @@ bool EntryReplay::contains_some(size_t first, size_t end, Seq seq) {
 }
 
 void EntryReplay::apply_entry(size_t first, size_t end, Seq seq) {
-  if (end - first > 1 && keyspace_.may_be_cold()) read_values(first, end);
+  if (end - first > 1 && keyspace_.cold().may_exist()) read_values(first, end);
   if (!contains_some(first, end, seq)) {
     for (size_t e = first; e < end; ++e) apply(effects_[e], seq, keyspace_);
     return;

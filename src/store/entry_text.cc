@@ -1,9 +1,9 @@
 // See entry_text.h.
 #include "store/entry_text.h"
 
-#include <array>
-#include <cinttypes>
-#include <cstdio>
+#include <fmt/format.h>
+
+#include <algorithm>
 
 #include "base/parse_number.h"
 #include "base/quoted.h"
@@ -14,80 +14,59 @@ namespace {
 constexpr size_t kMostKey = 128;   // bytes of a key that are shown
 constexpr size_t kMostValue = 48;  // and of a value
 
-std::string_view hash_or_list_name(EffectType type) {
-  switch (type) {
-    case EffectType::kHashSet:
-      return "hash-set";
-    case EffectType::kHashDelete:
-      return "hash-delete";
-    case EffectType::kHashUpdate:
-      return "hash-update";
-    case EffectType::kHashExpire:
-      return "hash-expire";
-    case EffectType::kListPush:
-      return "list-push";
-    case EffectType::kListPop:
-      return "list-pop";
-    case EffectType::kListSet:
-      return "list-set";
-    case EffectType::kListInsert:
-      return "list-insert";
-    case EffectType::kListRemove:
-      return "list-remove";
-    default:
-      return "unknown";
-  }
-}
-
-std::string_view set_or_stream_name(EffectType type) {
-  switch (type) {
-    case EffectType::kSetAdd:
-      return "set-add";
-    case EffectType::kSetRemove:
-      return "set-remove";
-    case EffectType::kZsetAdd:
-      return "zset-add";
-    case EffectType::kZsetRemove:
-      return "zset-remove";
-    case EffectType::kStreamAdd:
-      return "stream-add";
-    case EffectType::kStreamRemove:
-      return "stream-remove";
-    case EffectType::kStreamTrim:
-      return "stream-trim";
-    case EffectType::kStreamSetIds:
-      return "stream-set-ids";
-    case EffectType::kStreamGroupCreate:
-      return "stream-group-create";
-    case EffectType::kStreamGroupSet:
-      return "stream-group-set";
-    case EffectType::kStreamGroupDrop:
-      return "stream-group-drop";
-    case EffectType::kStreamConsumerCreate:
-      return "stream-consumer-create";
-    case EffectType::kStreamConsumerDrop:
-      return "stream-consumer-drop";
-    case EffectType::kStreamRead:
-      return "stream-read";
-    case EffectType::kStreamClaim:
-      return "stream-claim";
-    case EffectType::kStreamAck:
-      return "stream-ack";
-    default:
-      return hash_or_list_name(type);
-  }
-}
+struct EffectName {
+  EffectType type;
+  std::string_view name;
+};
+constexpr EffectName kEffectNames[] = {
+    {EffectType::kPutString, "put-string"},
+    {EffectType::kWriteRange, "write-range"},
+    {EffectType::kErase, "erase"},
+    {EffectType::kSetExpiry, "set-expiry"},
+    {EffectType::kFlushDb, "flush-database"},
+    {EffectType::kMapDatabases, "map-databases"},
+    {EffectType::kPutValue, "put-value"},
+    {EffectType::kPutLibrary, "put-library"},
+    {EffectType::kEraseLibrary, "erase-library"},
+    {EffectType::kRemember, "remember"},
+    {EffectType::kHold, "hold-slots"},
+    {EffectType::kEmpty, "empty-slots"},
+    {EffectType::kFeeds, "set-feeds"},
+    {EffectType::kHashSet, "hash-set"},
+    {EffectType::kHashDelete, "hash-delete"},
+    {EffectType::kHashUpdate, "hash-update"},
+    {EffectType::kHashExpire, "hash-expire"},
+    {EffectType::kListPush, "list-push"},
+    {EffectType::kListPop, "list-pop"},
+    {EffectType::kListSet, "list-set"},
+    {EffectType::kListInsert, "list-insert"},
+    {EffectType::kListRemove, "list-remove"},
+    {EffectType::kSetAdd, "set-add"},
+    {EffectType::kSetRemove, "set-remove"},
+    {EffectType::kZsetAdd, "zset-add"},
+    {EffectType::kZsetRemove, "zset-remove"},
+    {EffectType::kStreamAdd, "stream-add"},
+    {EffectType::kStreamRemove, "stream-remove"},
+    {EffectType::kStreamTrim, "stream-trim"},
+    {EffectType::kStreamSetIds, "stream-set-ids"},
+    {EffectType::kStreamGroupCreate, "stream-group-create"},
+    {EffectType::kStreamGroupSet, "stream-group-set"},
+    {EffectType::kStreamGroupDrop, "stream-group-drop"},
+    {EffectType::kStreamConsumerCreate, "stream-consumer-create"},
+    {EffectType::kStreamConsumerDrop, "stream-consumer-drop"},
+    {EffectType::kStreamRead, "stream-read"},
+    {EffectType::kStreamClaim, "stream-claim"},
+    {EffectType::kStreamAck, "stream-ack"},
+};
 
 std::string expiry_text(int64_t expire_at_ms) {
   return expire_at_ms == 0 ? ", never expires" : ", expires at " + std::to_string(expire_at_ms);
 }
 
 std::string header_line(const EntryHeader& header) {
-  char crc[32];
-  std::snprintf(crc, sizeof crc, "%08x after %08x", header.crc, header.previous_crc);
-  return "entry " + std::to_string(header.seq) + ", epoch " + std::to_string(header.epoch) +
-         ", clock " + std::to_string(header.log_clock_ms) + " ms, checksum " + crc + ", " +
-         std::to_string(header.length) + " bytes: " + std::string(entry_kind_name(header.kind));
+  return fmt::format("entry {}, epoch {}, clock {} ms, checksum {:08x} after {:08x}, {} bytes: {}",
+                     header.seq, header.epoch, header.log_clock_ms, header.crc, header.previous_crc,
+                     header.length, entry_kind_name(header.kind));
 }
 
 }  // namespace
@@ -107,36 +86,8 @@ std::string_view entry_kind_name(EntryKind kind) {
 }
 
 std::string_view effect_name(EffectType type) {
-  switch (type) {
-    case EffectType::kPutString:
-      return "put-string";
-    case EffectType::kWriteRange:
-      return "write-range";
-    case EffectType::kErase:
-      return "erase";
-    case EffectType::kSetExpiry:
-      return "set-expiry";
-    case EffectType::kFlushDb:
-      return "flush-database";
-    case EffectType::kMapDatabases:
-      return "map-databases";
-    case EffectType::kPutValue:
-      return "put-value";
-    case EffectType::kPutLibrary:
-      return "put-library";
-    case EffectType::kEraseLibrary:
-      return "erase-library";
-    case EffectType::kRemember:
-      return "remember";
-    case EffectType::kHold:
-      return "hold-slots";
-    case EffectType::kEmpty:
-      return "empty-slots";
-    case EffectType::kFeeds:
-      return "set-feeds";
-    default:
-      return set_or_stream_name(type);
-  }
+  const auto* found = std::ranges::find(kEffectNames, type, &EffectName::type);
+  return found == std::end(kEffectNames) ? "unknown" : found->name;
 }
 
 std::string holdings_text(const Holdings& holdings) {
@@ -200,10 +151,7 @@ std::vector<std::string> entry_lines(std::string_view entry, const Keyspace& key
 }
 
 std::string position_text(const LogPosition& at) {
-  std::array<char, 64> text;
-  const int size = std::snprintf(text.data(), text.size(), "%" PRIu64 ":%" PRIu64 ":%08x",
-                                 uint64_t{at.epoch}, uint64_t{at.seq}, at.crc);
-  return {text.data(), static_cast<size_t>(size)};
+  return fmt::format("{}:{}:{:08x}", at.epoch, at.seq, at.crc);
 }
 
 bool parse_position(std::string_view text, LogPosition* at) {

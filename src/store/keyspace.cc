@@ -2,10 +2,8 @@
 #include "store/keyspace.h"
 
 #include <algorithm>
-#include <bitset>
 
 #include "base/assert.h"
-#include "base/mutant.h"
 #include "base/prefetch.h"
 #include "store/scan_cursor.h"
 
@@ -19,32 +17,18 @@ constexpr uint64_t kScanStep = 1 << (32 - ScanCursor::kPlaceBits);
 
 }  // namespace
 
-bool parse_db_map(std::string_view bytes, DbMap* map) {
-  if (bytes.size() != map->size()) return false;
-  std::bitset<kDbCount> named;
-  for (size_t i = 0; i < map->size(); ++i) {
-    (*map)[i] = static_cast<DbId>(bytes[i]);
-    if ((*map)[i] >= kDbCount) return false;
-    named.set((*map)[i]);
-  }
-  return named.all();
-}
-
-Keyspace::Keyspace(uint64_t hash_seed) : seed_(hash_seed) {
-  for (int i = 0; i < kDbCount; ++i) db_map_[static_cast<size_t>(i)] = static_cast<DbId>(i);
-  limits_.hash_seed = seed_;
-}
+Keyspace::Keyspace(uint64_t hash_seed) : seed_(hash_seed) { limits_.hash_seed = seed_; }
 
 Keyspace::~Keyspace() {
   dirty_ = nullptr;  // its owner may be gone already
   for (int db = 0; db < kDbCount; ++db) flush(static_cast<DbId>(db), 0);
-  while (collect_garbage(1 << 20)) {
+  while (garbage_.collect(1 << 20)) {
   }
 }
 
-Keyspace::Slot& Keyspace::slot(DbId db, SlotId slot) {
+KeySlot& Keyspace::slot(DbId db, SlotId slot) {
   Database& database = databases_[db];
-  if (database.slots == nullptr) database.slots = std::make_unique<Slot[]>(kSlotCount);
+  if (database.slots == nullptr) database.slots = std::make_unique<KeySlot[]>(kSlotCount);
   return database.slots[slot];
 }
 
@@ -53,6 +37,14 @@ Object* Keyspace::find(DbId db, const KeyRef& key) {
   if (database.slots == nullptr) return nullptr;
   Object** place = database.slots[key.slot].table.find(key);
   return place == nullptr ? nullptr : *place;
+}
+
+Object* Keyspace::find_value(DbId db, const KeyRef& key) {
+  Object* object = find(db, key);
+  if (object == nullptr || !object->cold()) return object;
+  Object** place = databases_[db].slots[key.slot].table.find(key);
+  cold_.warm_now(db, key, place);
+  return *place;
 }
 
 void Keyspace::prefetch_slot(DbId db, SlotId slot) const {
@@ -80,9 +72,10 @@ Seq Keyspace::erased_at(DbId db, const KeyRef& key) const {
 }
 
 int Keyspace::logical(DbId physical) const {
-  const auto found = std::find(db_map_.begin(), db_map_.end(), physical);
-  HF_ASSERT(found != db_map_.end());
-  return static_cast<int>(found - db_map_.begin());
+  const DbMap& map = catalog_.db_map();
+  const auto found = std::ranges::find(map, physical);
+  HF_ASSERT(found != map.end());
+  return static_cast<int>(found - map.begin());
 }
 
 uint64_t Keyspace::size_of_slot(DbId db, SlotId slot) const {
@@ -191,7 +184,7 @@ Object* Keyspace::put_string(DbId db, const KeyRef& key, std::string_view value,
   const bool fits = expire_at_ms == 0 || object->has_prefix();
   const bool was_cold = object->cold();
   if (fits && object->type() == ObjectType::kString && object->assign_string(value)) {
-    if (was_cold) --cold_count_;
+    if (was_cold) --cold_.count_;
     if (object->expire_at_ms() != expire_at_ms) set_expiry(db, key, expire_at_ms, seq);
   } else {
     object = overwrite(db, key, place, Object::create_string(key.bytes, value, expire_at_ms));
@@ -227,31 +220,19 @@ Object* Keyspace::exchange(DbId db, const KeyRef& key, Object* object) noexcept 
   Object* old = place == nullptr ? nullptr : *place;
   if (old != nullptr) {
     unlink(db, key, place);
-    if (old->cold()) --cold_count_;
+    if (old->cold()) --cold_.count_;
   }
   if (object != nullptr) {
     insert(db, key, object);
     if (may_track_fields(*object)) track_fields(db, key.slot, object);
-    if (object->cold()) ++cold_count_;
+    if (object->cold()) ++cold_.count_;
   }
   return old;
 }
 
 void Keyspace::discard(Object* object) {
-  if (object->cold()) --cold_count_;
-  dispose(object);
-}
-
-void Keyspace::dispose(Object* object) {
-  const bool large = object->is_collection() && !object->cold() &&
-                     collection_type(object->type()).size(object->collection()) > kFreedAtOnce;
-  if (!large) {
-    Object::destroy(object);
-    return;
-  }
-  const ObjectType type = object->type();
-  garbage_values_.push_back({type, Object::destroy_around_collection(object)});
-  ++garbage_count_;
+  if (object->cold()) --cold_.count_;
+  garbage_.add(object);
 }
 
 Object* Keyspace::put_collection(DbId db, const KeyRef& key, ObjectType type, Collection value,
@@ -274,7 +255,7 @@ Object* Keyspace::edit(DbId db, const KeyRef& key, EffectType type, std::string_
   const ObjectType object_type = edited_type(type);
   const CollectionType& functions = collection_type(object_type);
   Object** place = slot(db, key.slot).table.find(key);
-  if (place != nullptr && (*place)->cold()) warm_now(db, key, place);
+  if (place != nullptr && (*place)->cold()) cold_.warm_now(db, key, place);
   Object* object;
   if (place != nullptr) {
     object = *place;
@@ -308,7 +289,7 @@ void Keyspace::write_range(DbId db, const KeyRef& key, uint64_t offset, std::str
     place = slot(db, key.slot).table.find(key);
   }
   if ((*place)->is_collection()) return;  // see edit()
-  if ((*place)->cold()) warm_now(db, key, place);
+  if ((*place)->cold()) cold_.warm_now(db, key, place);
   if ((*place)->encoding() != Encoding::kRaw && (*place)->encoding() != Encoding::kLarge) {
     const uint64_t capacity = std::min<uint64_t>(offset + bytes.size(), LargeBlock::kLeast);
     replace(db, key, place, Object::into_raw(*place, capacity));
@@ -335,7 +316,7 @@ void Keyspace::move_record(DbId db, const KeyRef& key, RecordRef ref,
   if (object == nullptr || object->ref() != ref) return;
   if (object->cold()) {
     if (!value) return;
-    warm(db, key, ref, *value);
+    cold_.warm(db, key, ref, *value);
     object = find(db, key);
   }
   list->add(db, key.bytes, object->take_ref());
@@ -363,8 +344,8 @@ void Keyspace::erase(DbId db, const KeyRef& key, Seq seq) {
 void Keyspace::flush(DbId db, Seq seq) {
   Database& database = databases_[db];
   if (database.slots != nullptr) {
-    garbage_count_ += database.size;
-    garbage_.push_back(std::move(database));
+    garbage_.count_ += database.size;
+    garbage_.databases_.push_back(std::move(database.slots));
     database = Database();
   }
   database.flushed_at = seq;
@@ -377,9 +358,9 @@ void Keyspace::clear() {
   for (int db = 0; db < kDbCount; ++db) flush(static_cast<DbId>(db), 0);
   erased_.reset();
   emptied_at_.reset();
-  erase_library("", 0);
-  outcomes_ = Outcomes();
-  feeds_.clear();
+  catalog_.erase_library("", 0);
+  catalog_.outcomes_ = Outcomes();
+  catalog_.feeds_.clear();
 }
 
 void Keyspace::empty_slots(const SlotRange& slots, Seq seq) {
@@ -388,24 +369,24 @@ void Keyspace::empty_slots(const SlotRange& slots, Seq seq) {
   for (size_t db = 0; db < databases_.size(); ++db) {
     Database& database = databases_[db];
     for (uint32_t s = slots.first; database.slots != nullptr && s <= slots.last; ++s) {
-      Slot& slot = database.slots[s];
+      KeySlot& slot = database.slots[s];
       if (slot.table.size() == 0) continue;
       database.size -= slot.table.size();
       database.last_change = std::max(database.last_change, seq);
       if (slot.heap != nullptr) database.with_expiry -= slot.heap->size();
       database.keys.set(static_cast<SlotId>(s), ExpiryHeap::kNever);
       database.fields.set(static_cast<SlotId>(s), ExpiryHeap::kNever);
-      garbage_count_ += slot.table.size();
-      emptied_.push_back({static_cast<DbId>(db), std::exchange(slot, {})});
+      garbage_.count_ += slot.table.size();
+      garbage_.emptied_.push_back({static_cast<DbId>(db), std::exchange(slot, {})});
     }
   }
 }
 
 void Keyspace::hold(Holdings holdings, Seq seq) {
-  if (!holdings.same_shape(holdings_)) shaped_at_ = seq;
-  holdings_ = std::move(holdings);
-  held_at_ = seq;
-  const MovePart& part = holdings_.part;
+  if (!holdings.same_shape(catalog_.holdings_)) catalog_.shaped_at_ = seq;
+  catalog_.holdings_ = std::move(holdings);
+  catalog_.held_at_ = seq;
+  const MovePart& part = catalog_.holdings_.part;
   const SlotRange before =
       std::exchange(hidden_, part.role == MovePart::kNone ? kNoSlots : part.slots);
   if (hidden_ == before) return;
@@ -420,89 +401,25 @@ void Keyspace::hold(Holdings holdings, Seq seq) {
 
 void Keyspace::map_databases(const DbMap& map, Seq seq) {
   for (size_t i = 0; i < map.size(); ++i) {
-    if (db_map_[i] == map[i]) continue;
+    if (catalog_.db_map_[i] == map[i]) continue;
     // Every answer about this database changes.
     databases_[map[i]].flushed_at = seq;
     databases_[map[i]].last_change = seq;
   }
-  db_map_ = map;
-  mapped_at_ = seq;
-}
-
-bool Keyspace::free_emptied(uint32_t limit) {
-  while (!emptied_.empty() && limit > 0) {
-    const DbId db = emptied_.front().db;
-    SlotTable& table = emptied_.front().slot.table;
-    const uint32_t freed = table.drain(limit, [this, db](Object* object) {
-      const bool has_record = !object->dirty() && !mutant(Mutant::kKeepEmptied);
-      if (has_record) note_dirty(db, object->key(), object->take_ref());
-      discard(object);
-    });
-    garbage_count_ -= freed;
-    garbage_freed_ += freed;
-    limit -= freed;
-    if (table.size() == 0) emptied_.pop_front();
-  }
-  return !emptied_.empty();
-}
-
-bool Keyspace::collect_garbage(uint32_t limit) {
-  uint64_t budget = limit;
-  while (!garbage_values_.empty() && budget > 0) {
-    GarbageValue& garbage = garbage_values_.front();
-    if (!collection_type(garbage.type).destroy_some(garbage.value, &budget)) break;
-    garbage_values_.pop_front();
-    --garbage_count_;
-    ++garbage_freed_;
-  }
-  limit = static_cast<uint32_t>(budget);
-  if (free_emptied(limit)) return true;
-  while (!garbage_.empty() && limit > 0) {
-    Database& database = garbage_.front();
-    while (garbage_slot_ < kSlotCount && limit > 0) {
-      Slot& s = database.slots[garbage_slot_];
-      s.heap.reset();
-      s.hashes.reset();
-      const uint32_t freed = s.table.drain(limit, [this](Object* object) { discard(object); });
-      garbage_count_ -= freed;
-      garbage_freed_ += freed;
-      limit -= freed;
-      if (s.table.size() == 0) ++garbage_slot_;
-    }
-    if (garbage_slot_ == kSlotCount) {
-      garbage_.pop_front();
-      garbage_slot_ = 0;
-    }
-  }
-  return !garbage_.empty() || !garbage_values_.empty();
+  catalog_.db_map_ = map;
+  catalog_.mapped_at_ = seq;
 }
 
 size_t Keyspace::table_memory(DbId db) const {
   const Database& database = databases_[db];
   if (database.slots == nullptr) return 0;
-  size_t total = sizeof(Slot) * kSlotCount;
+  size_t total = sizeof(KeySlot) * kSlotCount;
   for (size_t s = 0; s < kSlotCount; ++s) {
     total += database.slots[s].table.memory();
     if (database.slots[s].heap != nullptr) total += database.slots[s].heap->memory();
     if (database.slots[s].hashes != nullptr) total += database.slots[s].hashes->memory();
   }
   return total;
-}
-
-void Keyspace::put_library(std::string_view name, std::string_view code, Seq seq) {
-  libraries_.insert_or_assign(std::string(name), std::string(code));
-  libraries_at_ = seq;
-  ++libraries_version_;
-}
-
-void Keyspace::erase_library(std::string_view name, Seq seq) {
-  if (name.empty()) {
-    libraries_.clear();
-  } else if (const auto found = libraries_.find(name); found != libraries_.end()) {
-    libraries_.erase(found);
-  }
-  libraries_at_ = seq;
-  ++libraries_version_;
 }
 
 }  // namespace holdfast

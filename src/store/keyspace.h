@@ -10,51 +10,34 @@
 //   K2  a database number in this interface is physical. SWAPDB only swaps the map from logical
 //       numbers, so it moves no key and is safe to replay.
 //   K3  nothing takes time in proportion to the number of keys, except `visit_all`-like reads that
-//       the caller asked for; dropping a database hands its tables to `collect_garbage`.
+//       the caller asked for; dropping a database hands its tables to the Garbage.
 //   K4  a value that is on the device only (Object::cold) is in memory again before anything
 //       changes it or writes a record of it.
 //
-// What concerns expiry is in keyspace_expiry.cc, values on the device in keyspace_cold.cc.
+// What concerns expiry is in keyspace_expiry.cc.
 //
 // Threads: the reactor's only.
 #pragma once
 
 #include <array>
 #include <cstdint>
-#include <deque>
 #include <functional>
-#include <map>
 #include <memory>
 #include <optional>
-#include <stdexcept>
-#include <string>
 #include <string_view>
-#include <vector>
 
 #include "base/random.h"
-#include "base/status.h"
 #include "base/types.h"
+#include "store/catalog.h"
+#include "store/cold_objects.h"
 #include "store/collection.h"
 #include "store/dirty_keys.h"
-#include "store/expiry_heap.h"
-#include "store/feed.h"
-#include "store/holdings.h"
+#include "store/garbage.h"
 #include "store/key.h"
 #include "store/object.h"
-#include "store/outcomes.h"
-#include "store/slot_table.h"
 #include "store/use_clock.h"
 
 namespace holdfast {
-
-// A value cannot be read from the device: thrown by what needs it, answered as an error.
-struct ValueUnreadable : std::runtime_error {
-  using std::runtime_error::runtime_error;
-};
-
-using DbMap = std::array<DbId, kDbCount>;  // logical number -> physical number
-// Reads a map from bytes that came from outside; false unless it names each database once.
-bool parse_db_map(std::string_view bytes, DbMap* map);
 
 class Keyspace {
  public:
@@ -65,34 +48,18 @@ class Keyspace {
 
   KeyRef key(std::string_view bytes) const { return make_key(bytes, seed_); }
   uint64_t hash_seed() const { return seed_; }
-  DbId physical(int logical) const { return db_map_[static_cast<size_t>(logical)]; }
+  DbId physical(int logical) const { return catalog_.db_map()[static_cast<size_t>(logical)]; }
   int logical(DbId physical) const;
-  const DbMap& db_map() const { return db_map_; }
-  // The seq of the newest change of the map: what any answer about a logical database rests on.
-  Seq mapped_at() const { return mapped_at_; }
-
-  // --- libraries of functions ---
-  // Their code by name.
-  const std::map<std::string, std::string, std::less<>>& libraries() const { return libraries_; }
-  // The seq of their newest change, and how many changes there were.
-  Seq libraries_at() const { return libraries_at_; }
-  uint64_t libraries_version() const { return libraries_version_; }
-
-  // --- writes that gateways numbered ---
-  const Outcomes& outcomes() const { return outcomes_; }
-
-  // --- which slots are the shard's (docs/REPLICATION_MOVES.md) ---
-  const Holdings& holdings() const { return holdings_; }
-  Seq held_at() const { return held_at_; }  // the seq of their newest change
-  // The same of more than how far a copy has come.
-  Seq shaped_at() const { return shaped_at_; }
   // The slot is on its way from or to another shard: only the move itself may change what is here
   // of it, and nobody is shown it.
   bool hides(SlotId slot) const { return hidden_.has(slot); }
 
-  // --- feeds of changes ---
-  const Feeds& feeds() const { return feeds_; }
-  Seq feeds_at() const { return feeds_at_; }  // the seq of their newest change
+  Catalog& catalog() { return catalog_; }
+  const Catalog& catalog() const { return catalog_; }
+  ColdObjects& cold() { return cold_; }
+  const ColdObjects& cold() const { return cold_; }
+  Garbage& garbage() { return garbage_; }
+  const Garbage& garbage() const { return garbage_; }
 
   // --- reading ---
   // The object, expired or not; null when absent. Its value may be on the device only.
@@ -124,10 +91,9 @@ class Keyspace {
   // there from the first call to the last is visited at least once.
   uint64_t scan(DbId db, uint64_t cursor, const std::function<void(Object*)>& visit) const;
   // The same of one slot, from a place in its table (ScanCursor::place); gives the next; 0: done.
+  // The scan has passed a key once that place is beyond SlotTable::position_of() its hash.
   uint64_t scan_slot(DbId db, SlotId slot, uint64_t place,
                      const std::function<void(Object*)>& visit) const;
-  // Where scan_slot() comes to that key: it has, if the place that it gave is beyond that.
-  static uint64_t place_of(const KeyRef& key) { return SlotTable::position_of(key.hash); }
   // Every object of a slot, each once.
   void visit_slot(DbId db, SlotId slot, const std::function<void(const Object&)>& visit) const;
   // Null when the database is empty, but for hidden slots.
@@ -170,21 +136,11 @@ class Keyspace {
   void empty_slots(const SlotRange& slots, Seq seq);
   void hold(Holdings holdings, Seq seq);
   void map_databases(const DbMap& map, Seq seq);
-  void put_library(std::string_view name, std::string_view code, Seq seq);
-  void erase_library(std::string_view name, Seq seq);  // an empty name: all
-
-  void remember(const Remembered& remembered, Seq seq) { outcomes_.note(remembered, seq); }
-  void set_feeds(Feeds feeds, Seq seq) {
-    feeds_ = std::move(feeds);
-    feeds_at_ = seq;
-  }
 
   // --- taking changes back: called by store/undo.cc only ---
   // Gives the key another object, or none, and returns the one that it had, or null. This does not
   // count as a change (K1).
   Object* exchange(DbId db, const KeyRef& key, Object* object) noexcept;
-  // Frees an object that is in no table; a large collection in slices, by collect_garbage().
-  void dispose(Object* object);
   DirtyKeys* dirty_keys() const { return dirty_; }
 
   // --- checkpoints ---
@@ -205,53 +161,13 @@ class Keyspace {
   void move_record(DbId db, const KeyRef& key, RecordRef ref, std::optional<std::string_view> value,
                    Seq committed, DirtyKeys* list);
 
-  // --- values on the device only ---
-  // Gives the value in a record, and waits for it. Without one no value may be cooled.
-  using ValueSource =
-      std::function<Result<std::string>(DbId db, const KeyRef& key, const Object& object)>;
-  void set_value_source(ValueSource source) { source_ = std::move(source); }
-  static constexpr uint64_t kMinCold = 64;  // bytes of a value that is worth it
-  // The value, which stays on the device. Throws ValueUnreadable. REQUIRES: object.cold().
-  std::string read_cold(DbId db, const Object& object) const;
-  // True once any value was cooled.
-  bool may_be_cold() const { return may_be_cold_; }
-  uint64_t cold_count() const { return cold_count_; }  // objects whose value is there only
-  // The value has been read from `ref`: taken, if that is still where the object's value is.
-  void warm(DbId db, const KeyRef& key, RecordRef ref, std::string_view value);
-  // Puts the object of a record into the keyspace without its value.
-  Object* put_cold(DbId db, const KeyRef& key, ObjectType type, uint64_t size,
-                   int64_t expire_at_ms);
-  // Looks at the next objects, some tens, and forgets the values of those that were not used since
-  // the last look, if `on_device` says so of their record. Gives the bytes freed.
-  uint64_t cool_some(const std::function<bool(RecordRef)>& on_device);
-  // Rounds that cool_some() has made through all keys.
-  uint64_t cool_rounds() const { return cool_rounds_; }
-
-  // Frees up to `limit` objects of slots that were emptied, and lists their records: true while
-  // there are more, which a checkpoint has to wait for.
-  bool free_emptied(uint32_t limit);
-  // The same, and objects of dropped databases, and elements of large collections that are
-  // gone; true while there is more.
-  bool collect_garbage(uint32_t limit);
-  uint64_t garbage_count() const { return garbage_count_; }
-  uint64_t garbage_freed() const { return garbage_freed_; }  // since start
-
   // Bytes of the tables and heaps (not of the objects).
   size_t table_memory(DbId db) const;
 
  private:
-  // How the hashes whose fields expire are kept in a heap.
-  struct HashAccess {
-    static int64_t expire_at_ms(const Object* hash);
-    static uint32_t heap_index(const Object* hash);
-    static void set_heap_index(Object* hash, uint32_t index);
-  };
-  using HashHeap = BasicExpiryHeap<Object, HashAccess>;
-  struct Slot {
-    SlotTable table;
-    std::unique_ptr<ExpiryHeap> heap;
-    std::unique_ptr<HashHeap> hashes;  // whose fields expire
-  };
+  friend class ColdObjects;
+  friend class Garbage;
+
   // When the soonest of each slot expires, or the soonest field.
   struct Due {
     std::unique_ptr<int64_t[]> at_ms;  // null while nothing ever did
@@ -263,7 +179,7 @@ class Keyspace {
     std::optional<SlotId> next(int64_t now_ms);
   };
   struct Database {
-    std::unique_ptr<Slot[]> slots;  // null while the database was never used
+    std::unique_ptr<KeySlot[]> slots;  // null while the database was never used
     Due keys, fields;
     uint64_t size = 0;
     uint64_t with_expiry = 0;
@@ -271,10 +187,7 @@ class Keyspace {
     Seq flushed_at = 0;
   };
 
-  Slot& slot(DbId db, SlotId slot);
-  Object* warmed(Object* object, std::string_view value) const;
-  void warm_now(DbId db, const KeyRef& key, Object** place);
-  void step_cool_hand();
+  KeySlot& slot(DbId db, SlotId slot);
   void insert(DbId db, const KeyRef& key, Object* object);
   void replace(DbId db, const KeyRef& key, Object** place, Object* object);
   Object* overwrite(DbId db, const KeyRef& key, Object** place, Object* fresh);
@@ -298,31 +211,12 @@ class Keyspace {
 
   const uint64_t seed_;
   UseClock use_clock_;
-  DbMap db_map_;
-  Seq mapped_at_ = 0;
+  Catalog catalog_;
   std::array<Database, kDbCount> databases_;
   DirtyKeys* dirty_ = nullptr;
 
-  std::map<std::string, std::string, std::less<>> libraries_;
-  Seq libraries_at_ = 0;
-  uint64_t libraries_version_ = 0;
-
-  Outcomes outcomes_;
-  Feeds feeds_;
-  Seq feeds_at_ = 0;
-
-  Holdings holdings_;
-  Seq held_at_ = 0, shaped_at_ = 0;
   static constexpr SlotRange kNoSlots{1, 0};
   SlotRange hidden_ = kNoSlots;
-
-  ValueSource source_;
-  bool may_be_cold_ = false;
-  uint64_t cold_count_ = 0;
-  DbId cool_db_ = 0;  // the clock's hand: a database, and a scan's cursor in it
-  uint64_t cool_cursor_ = 0;
-  uint64_t cool_rounds_ = 0;
-  std::vector<Object*> cool_candidates_;
 
   // Newest erase per place, a place being shared by the keys that hash to it: the answer for a key
   // may be too high, never too low. That can only make a read wait that need not.
@@ -331,22 +225,8 @@ class Keyspace {
   std::unique_ptr<Seq[]> emptied_at_;  // by slot; null: none ever was
 
   CollectionLimits limits_;
-
-  static constexpr uint64_t kFreedAtOnce = 64;  // elements
-  struct GarbageValue {
-    ObjectType type;
-    Collection value;
-  };
-  std::deque<GarbageValue> garbage_values_;
-  struct Emptied {
-    DbId db;
-    Slot slot;
-  };
-  std::deque<Emptied> emptied_;
-  std::deque<Database> garbage_;
-  uint32_t garbage_slot_ = 0;  // next slot of the first garbage database
-  uint64_t garbage_count_ = 0;
-  uint64_t garbage_freed_ = 0;
+  ColdObjects cold_{*this};
+  Garbage garbage_{*this};
 };
 
 }  // namespace holdfast

@@ -32,7 +32,7 @@ Object* Keyspace::next_due(DbId db, int64_t now_ms) {
 }
 
 void Keyspace::refresh_due(Database& database, SlotId s) const {
-  const Slot& slot = database.slots[s];
+  const KeySlot& slot = database.slots[s];
   const bool hidden = hides(s) && !mutant(Mutant::kExpireWhilePulled);
   const auto first_ms = [hidden](const auto& heap) {
     return hidden || heap == nullptr ? ExpiryHeap::kNever : heap->first_ms();
@@ -62,7 +62,7 @@ void Keyspace::leave_heap(DbId db, SlotId s, Object* object) {
 void Keyspace::set_expiry(DbId db, const KeyRef& key, int64_t expire_at_ms, Seq seq) {
   Object** place = slot(db, key.slot).table.find(key);
   if (place == nullptr) return;  // replay over a newer image; see effect.h
-  if ((*place)->cold()) warm_now(db, key, place);
+  if ((*place)->cold()) cold_.warm_now(db, key, place);
   Object* object = *place;
   const bool in_heap = object->expire_at_ms() != 0;
   if (expire_at_ms == 0) {
@@ -101,13 +101,13 @@ int64_t Keyspace::average_ttl_ms(DbId db, int64_t now_ms) const {
   return seen == 0 ? 0 : total / seen;
 }
 
-int64_t Keyspace::HashAccess::expire_at_ms(const Object* hash) {
+int64_t KeySlot::HashAccess::expire_at_ms(const Object* hash) {
   return hash_next_expiry_ms(hash->collection());
 }
-uint32_t Keyspace::HashAccess::heap_index(const Object* hash) {
+uint32_t KeySlot::HashAccess::heap_index(const Object* hash) {
   return hash_place_in_keyspace(hash->collection());
 }
-void Keyspace::HashAccess::set_heap_index(Object* hash, uint32_t index) {
+void KeySlot::HashAccess::set_heap_index(Object* hash, uint32_t index) {
   set_hash_place_in_keyspace(hash->collection(), index);
 }
 
@@ -121,7 +121,7 @@ void Keyspace::track_fields(DbId db, SlotId s, Object* object) {
   }
   Database& database = databases_[db];
   auto& hashes = database.slots[s].hashes;
-  if (hashes == nullptr) hashes = std::make_unique<HashHeap>();
+  if (hashes == nullptr) hashes = std::make_unique<KeySlot::HashHeap>();
   if (tracked) {
     hashes->moved(object);
     hashes->update(object);

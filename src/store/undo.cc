@@ -41,7 +41,7 @@ Object* revert_range(Reader& note, Object* edited, int64_t expire_at_ms) {
 
 void Undo::save(const Effect& effect, Seq seq) {
   if (effect.type == EffectType::kFeeds) {
-    if (!feeds_) feeds_ = keyspace_.feeds();
+    if (!feeds_) feeds_ = keyspace_.catalog().feeds();
     return;
   }
   HF_ASSERT(has_key(effect.type));
@@ -108,17 +108,17 @@ void Undo::take_back() noexcept {
     if (!step->whole) {
       keyspace_.exchange(step->db, key, reverted(*step, key.bytes, changed));
     } else if (changed != nullptr) {
-      keyspace_.dispose(changed);
+      keyspace_.garbage().add(changed);
     }
   }
   if (!steps_.empty() && keyspace_.dirty_keys() != nullptr) keyspace_.dirty_keys()->rewind(listed_);
-  if (feeds_) keyspace_.set_feeds(std::move(*feeds_), keyspace_.feeds_at());
+  if (feeds_) keyspace_.catalog().set_feeds(std::move(*feeds_), keyspace_.catalog().feeds_at());
   clear();
 }
 
 void Undo::keep() {
   for (const Step& step : steps_) {
-    if (step.old != nullptr) keyspace_.dispose(step.old);
+    if (step.old != nullptr) keyspace_.garbage().add(step.old);
   }
   clear();
 }

@@ -41,7 +41,8 @@ struct History {
   std::vector<size_t> digests;  // by seq
 
   static size_t digest(const RandomReplica& replica) {
-    std::string all(reinterpret_cast<const char*>(replica.keyspace.db_map().data()), kDbCount);
+    std::string all(reinterpret_cast<const char*>(replica.keyspace.catalog().db_map().data()),
+                    kDbCount);
     for (const auto& [key, value] : contents(replica.keyspace)) {
       all += std::to_string(key.first) + key.second + "=" + value + ";";
     }

@@ -218,7 +218,7 @@ bool ClusterWorld::slots_at_rest(const ClusterMap& map) {
   for (const ClusterShard& shard : map.shards) {
     if (shard.is_device()) continue;
     const Keyspace& keyspace = primary(shard.id)->shard(shard.id)->keyspace();
-    const Holdings& holdings = keyspace.holdings();
+    const Holdings& holdings = keyspace.catalog().holdings();
     if (!holdings.known) return false;
     for (uint32_t s = 0; s < kSlotCount; ++s) {
       const auto slot = static_cast<SlotId>(s);

@@ -249,8 +249,8 @@ void ClusterWorld::begin_feed() {
       [&] {
         const std::vector<Shard*> all = served();
         return all.size() == shards && std::ranges::all_of(all, [](Shard* shard) {
-                 return !shard->keyspace().feeds().empty() &&
-                        shard->keyspace().feeds_at() <= shard->commit_seq();
+                 return !shard->keyspace().catalog().feeds().empty() &&
+                        shard->keyspace().catalog().feeds_at() <= shard->commit_seq();
                });
       },
       kMostMs);

@@ -44,7 +44,8 @@ void visit_keys(Keyspace& keyspace, Visit visit) {
   do {
     cursor = keyspace.scan(keyspace.physical(0), cursor, [&](const Object* object) {
       const SlotId slot = slot_of(object->key());
-      const bool held = !keyspace.holdings().known || keyspace.holdings().has(slot);
+      const bool held =
+          !keyspace.catalog().holdings().known || keyspace.catalog().holdings().has(slot);
       if (held) visit(*keyspace.find_value(keyspace.physical(0), keyspace.key(object->key())));
     });
   } while (cursor != 0);

@@ -140,12 +140,12 @@ inline std::string collection_text(ObjectType type, const Collection& value) {
 inline std::string value_text(const Keyspace& keyspace, DbId db, const Object& object) {
   IntScratch scratch;
   if (!object.is_collection()) {
-    return object.cold() ? keyspace.read_cold(db, object) : std::string(object.string(scratch));
+    return object.cold() ? keyspace.cold().read(db, object) : std::string(object.string(scratch));
   }
   if (!object.cold()) return collection_text(object.type(), object.collection());
   ObjectType type;
   Collection value;
-  const std::string encoded = keyspace.read_cold(db, object);
+  const std::string encoded = keyspace.cold().read(db, object);
   HF_ASSERT(decode_collection(encoded, keyspace.limits(), &type, &value));
   std::string text = collection_text(type, value);
   destroy_collection(type, value);
@@ -164,7 +164,7 @@ void visit_objects(const Keyspace& keyspace, DbId db, Visit&& visit) {
 
 inline Model contents(const Keyspace& keyspace) {
   Model all;
-  for (const auto& [name, code] : keyspace.libraries()) all[{-1, name}] = code;
+  for (const auto& [name, code] : keyspace.catalog().libraries()) all[{-1, name}] = code;
   for (int db = 0; db < kDbCount; ++db) {
     const auto id = static_cast<DbId>(db);
     contents_detail::visit_objects(keyspace, id, [&](const Object& object) {

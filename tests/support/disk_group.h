@@ -69,8 +69,8 @@ class DiskGroup {
     options.hooks.send = [this](const Message& message) { deliver(message); };
     options.memory_is_short = [&node](uint64_t) { return node.cold; };
     node.replica = std::make_unique<RandomReplica>(reactor, *node.engine, std::move(options));
-    node.shard().on_outdated([&node](std::string_view) { node.start_anew = true; });
-    node.shard().on_failure([](const Status& s) { FAIL(s.message()); });
+    node.shard().events().on_outdated = [&node](std::string_view) { node.start_anew = true; };
+    node.shard().events().on_failure = [](const Status& s) { FAIL(s.message()); };
     node.recovered = open_and_recover(node.shard()).status();
     REQUIRE_MESSAGE(node.recovered.ok(), node.recovered.message());
   }

@@ -50,7 +50,7 @@ struct RandomReplica {
       }
     }
     shard.end_command();
-    keyspace.collect_garbage(1000);
+    keyspace.garbage().collect(1000);
   }
 
   // Effects that are taken back at once: every test of checkpoints, snapshots and power cuts has to
@@ -110,7 +110,7 @@ struct RandomReplica {
   }
 
   void swap_databases(Random& random) {
-    DbMap map = keyspace.db_map();
+    DbMap map = keyspace.catalog().db_map();
     std::swap(map[0], map[1 + random.below(2)]);
     shard.emit(Effect::map_databases({reinterpret_cast<const char*>(map.data()), map.size()}));
   }
@@ -156,7 +156,7 @@ struct RandomReplica {
   void put(DbId db, const char* key) { command(Effect::put_string(db, keyspace.key(key), "v", 0)); }
   void flush(DbId db) { command(Effect::flush_db(db)); }
   void swap(size_t a, size_t b) {
-    DbMap map = keyspace.db_map();
+    DbMap map = keyspace.catalog().db_map();
     std::swap(map[a], map[b]);
     command(Effect::map_databases({reinterpret_cast<const char*>(map.data()), map.size()}));
   }

@@ -91,9 +91,7 @@ void DataStore::give_back(const Extent& extent) {
   const Result<uint64_t> hole = file_.first_hole(extent.offset());
   if (hole.ok() && hole.value() < extent.offset() + extent.bytes() &&
       !file_.write_at(extent.offset(), AlignedBuffer(extent.bytes()).span()).ok()) {
-    reactor_.run_after(kRetryMs, [this, extent, alive = std::weak_ptr(alive_)] {
-      if (alive.lock() != nullptr) give_back(extent);
-    });
+    reactor_.run_after(kRetryMs, lifetime_.guard([this, extent] { give_back(extent); }));
     return;
   }
   extents_.release(extent);

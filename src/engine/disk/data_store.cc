@@ -184,11 +184,7 @@ void DataStore::start(BlockWriter& writer, uint64_t generation) {
   watch_room();
 }
 
-void DataStore::post(Task task) {
-  reactor_.post([alive = std::weak_ptr(alive_), task = std::move(task)] {
-    if (alive.lock() != nullptr) task();
-  });
-}
+void DataStore::post(Task task) { reactor_.post(lifetime_.guard(std::move(task))); }
 
 // --- space ---
 

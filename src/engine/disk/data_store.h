@@ -33,6 +33,7 @@
 
 #include "base/block_writer.h"
 #include "base/disk.h"
+#include "base/lifetime.h"
 #include "base/reactor.h"
 #include "engine/disk/logged_record.h"
 #include "engine/disk/segments.h"
@@ -268,7 +269,7 @@ class DataStore {
   bool out_of_space_ = false;
   bool try_checkpoint_ = false;  // out of space for kRetryMs since the last checkpoint
   Status failure_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast::disk

@@ -169,11 +169,11 @@ void swapdb_command(CommandContext& c) {
   if (!index_argument(c, 1, "ERR invalid first DB index", &first)) return;
   if (!index_argument(c, 2, "ERR invalid second DB index", &second)) return;
   if (!is_database(first) || !is_database(second)) return c.fail(errors::kDbIndex);
-  if (!c.keyspace().feeds().empty() && !c.from_source()) {
+  if (!c.keyspace().catalog().feeds().empty() && !c.from_source()) {
     return c.fail("ERR SWAPDB is not possible while there are feeds: FEED DROP ends them");
   }
   if (first != second) {
-    DbMap map = c.keyspace().db_map();
+    DbMap map = c.keyspace().catalog().db_map();
     std::swap(map[static_cast<size_t>(first)], map[static_cast<size_t>(second)]);
     static_assert(sizeof map == kDbCount);
     c.emit(Effect::map_databases({reinterpret_cast<const char*>(map.data()), map.size()}));
@@ -194,10 +194,10 @@ bool feeds_fit(CommandContext& c) {
   if (c.from_source()) return true;
   for (Shard* shard : c.server.shards().served()) {
     Keyspace& keyspace = shard->keyspace();
-    if (keyspace.feeds().empty()) continue;
+    if (keyspace.catalog().feeds().empty()) continue;
     size_t all = 0;
     const SlotSet slots = c.server.shards().slots_of(*shard);
-    for (const Feed& feed : keyspace.feeds()) {
+    for (const Feed& feed : keyspace.catalog().feeds()) {
       visit_streams(keyspace, feed, slots,
                     [&all](const std::string&, const Object& stream) { all += stream.memory(); });
       if (all <= FeedWriter::kMostKept) continue;
@@ -214,11 +214,11 @@ void flush(CommandContext& c, DbId db) {
   for (Shard* shard : c.server.shards().served()) {
     const Keyspace& keyspace = shard->keyspace();
     if (keyspace.shown_size(db) == 0) continue;
-    if (keyspace.holdings().part.role == MovePart::kNone) {
+    if (keyspace.catalog().holdings().part.role == MovePart::kNone) {
       c.server.feeds().flush(*shard, Effect::flush_db(db), followed);
       continue;
     }
-    for (const HeldSlots& held : std::vector(keyspace.holdings().slots)) {
+    for (const HeldSlots& held : std::vector(keyspace.catalog().holdings().slots)) {
       c.server.feeds().flush(*shard, Effect::empty(slots_image(held.slots)), followed);
     }
   }
@@ -238,7 +238,7 @@ void flushall_command(CommandContext& c) {
   // A database with a feed's stream is flushed fastest when the others are empty, so it comes last.
   std::bitset<kDbCount> has_feed;
   for (Shard* shard : c.server.shards().served()) {
-    for (const Feed& feed : shard->keyspace().feeds()) has_feed.set(feed.db);
+    for (const Feed& feed : shard->keyspace().catalog().feeds()) has_feed.set(feed.db);
   }
   for (const bool last : {false, true}) {
     for (DbId db = 0; db < kDbCount; ++db) {

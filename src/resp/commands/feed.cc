@@ -76,7 +76,7 @@ void add_feed(CommandContext& c, const Feed& feed) {
     c.edit(EffectType::kStreamGroupCreate, key, operands + std::string(3, '\0'));
     c.edit(EffectType::kStreamGroupDrop, key, operands);
   }
-  Feeds feeds = c.keyspace().feeds();
+  Feeds feeds = c.keyspace().catalog().feeds();
   feeds.insert(std::ranges::lower_bound(feeds, feed.name, {}, &Feed::name), feed);
   set_feeds(c, feeds);
 }
@@ -104,12 +104,12 @@ void create(CommandContext& c) {
   std::vector<Shard*> lack;  // the feed
   for (Shard* shard : shards_with_keys(c)) {
     c.bind_all(*shard);
-    const Feeds& feeds = c.keyspace().feeds();
+    const Feeds& feeds = c.keyspace().catalog().feeds();
     const auto same = std::ranges::find(feeds, feed.name, &Feed::name);
     feed.stream = same == feeds.end() ? stream_in(c, feed.name) : same->stream;
     if (same != feeds.end() && *same != feed) return c.fail("ERR there is a feed of that name");
     if (same == feeds.end() && feeds.size() >= kMostFeeds) return c.fail("ERR too many feeds");
-    c.observe(c.keyspace().feeds_at());
+    c.observe(c.keyspace().catalog().feeds_at());
     if (!c.expect_type(c.find_write(c.keyspace().key(feed.stream)), ObjectType::kStream)) return;
     if (same == feeds.end()) lack.push_back(shard);
   }
@@ -126,8 +126,8 @@ void drop(CommandContext& c) {
   int64_t ended = 0;
   for (Shard* shard : c.server.shards().served()) {
     c.bind_all(*shard);
-    c.observe(c.keyspace().feeds_at());
-    Feeds feeds = c.keyspace().feeds();
+    c.observe(c.keyspace().catalog().feeds_at());
+    Feeds feeds = c.keyspace().catalog().feeds();
     const auto named = [&c](const Feed& feed) { return feed.name == c.args[2]; };
     if (std::erase_if(feeds, named) == 0) continue;
     set_feeds(c, feeds);
@@ -143,10 +143,11 @@ void list(CommandContext& c) {
   };
   std::vector<Row> rows;
   for (Shard* shard : shards_with_keys(c)) {
-    c.observe(*shard, shard->keyspace().feeds_at());
-    for (const Feed& feed : shard->keyspace().feeds()) c.observe_database(*shard, feed.db);
+    c.observe(*shard, shard->keyspace().catalog().feeds_at());
+    for (const Feed& feed : shard->keyspace().catalog().feeds())
+      c.observe_database(*shard, feed.db);
     const SlotSet slots = c.server.shards().slots_of(*shard);
-    for (const Feed& feed : shard->keyspace().feeds()) {
+    for (const Feed& feed : shard->keyspace().catalog().feeds()) {
       rows.push_back({&feed, feed.stream});
       visit_streams(shard->keyspace(), feed, slots, [&](const std::string& key, const Object&) {
         if (key != feed.stream) rows.push_back({&feed, key});

@@ -22,7 +22,7 @@ namespace {
 
 // The shard's functions, up to date; what they show waits for what it rests on.
 Functions& functions_of(CommandContext& c, Shard& shard) {
-  c.observe(shard, shard.keyspace().libraries_at());
+  c.observe(shard, shard.keyspace().catalog().libraries_at());
   Functions& functions = c.server.scripting().functions(shard.keyspace());
   functions.sync();
   return functions;

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "front/facts.h"
+#include "replica/log_reader.h"
 #include "resp/commands/arguments.h"
 #include "resp/commands/families.h"
 #include "resp/commands/operator_rows.h"
@@ -37,7 +38,7 @@ void reply_entry(ReplyWriter& reply, const EntryText& entry) {
 // False, and the reason is replied.
 bool read_entries(CommandContext& c, Seq from, Seq to, std::vector<EntryText>* entries) {
   Status damaged;
-  const Status read = c.shard().read_committed(from, to, [&](Seq, std::string_view bytes) {
+  const Status read = read_committed(c.shard(), from, to, [&](Seq, std::string_view bytes) {
     Result<EntryText> entry = describe_entry(bytes, c.keyspace());
     damaged = entry.status();
     if (damaged.ok()) entries->push_back(std::move(entry.value()));
@@ -45,7 +46,7 @@ bool read_entries(CommandContext& c, Seq from, Seq to, std::vector<EntryText>* e
   });
   if (read.ok() && damaged.ok()) return true;
   std::string kept = "nothing";
-  if (const Seq first = c.shard().first_logged(); first != 0) {
+  if (const Seq first = first_logged(c.shard()); first != 0) {
     kept = std::to_string(first) + " to " + std::to_string(c.shard().commit_seq());
   }
   return refuse(c, "ERR " + (read.ok() ? damaged : read).message() + "; it has " + kept);
@@ -75,7 +76,7 @@ void tail(CommandContext& c) {
   int64_t most = 10;
   if (!arguments(c, 3, &count)) return;
   if (count == 3 && !c.integer_between(2, 1, kMostEntries, &most)) return;
-  const Seq first = c.shard().first_logged();
+  const Seq first = first_logged(c.shard());
   const Seq last = c.shard().commit_seq();
   if (first == 0) return c.reply.array(0);
   const auto wanted = static_cast<Seq>(most);

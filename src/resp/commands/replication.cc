@@ -39,7 +39,7 @@ void role(CommandContext& c) {
 // Whom to follow is an entry of the log, as what is written is.
 void follow(CommandContext& c, Followed whom) {
   if (c.shard().failed()) return c.fail(errors::kLogFailed);
-  const Followed before = Followed::read(c.keyspace().outcomes());
+  const Followed before = Followed::read(c.keyspace().catalog().outcomes());
   whom.decision = before.decision;
   if (before.partial() && whom.any()) {
     whom.master_id = before.master_id;
@@ -80,7 +80,7 @@ void replica_of(CommandContext& c) {
       return c.reply.simple("OK Already connected to specified master");
     }
   }
-  if (!c.keyspace().feeds().empty() && !source.follows()) {
+  if (!c.keyspace().catalog().feeds().empty() && !source.follows()) {
     return c.fail("ERR this server has feeds, whose streams a copy would replace: FEED DROP first");
   }
   uint64_t keys = 0;

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "replica/log_reader.h"
 #include "resp/commands/families.h"
 #include "resp/commands/operator_rows.h"
 #include "resp/commands/trace.h"
@@ -61,7 +62,7 @@ class Search {
 Status Search::look_at(Seq from, Seq to) {
   std::vector<Change> found;
   Status damaged;
-  const Status read = c_.shard().read_committed(from, to, [&](Seq, std::string_view entry) {
+  const Status read = read_committed(c_.shard(), from, to, [&](Seq, std::string_view entry) {
     bytes_ += entry.size();
     Change change;
     bool concerned = false;
@@ -89,12 +90,12 @@ Status Search::look_at(Seq from, Seq to) {
 Status Search::look_at_newest() {
   const Object* object = c_.keyspace().find(c_.db(), c_.keyspace().key(key_));
   if (object == nullptr || object->mod_seq() >= from_) return {};
-  if (object->mod_seq() < c_.shard().first_logged()) return {};
+  if (object->mod_seq() < first_logged(c_.shard())) return {};
   return look_at(object->mod_seq(), object->mod_seq());
 }
 
 Status Search::run(size_t wanted) {
-  const Seq first = c_.shard().first_logged();
+  const Seq first = first_logged(c_.shard());
   to_ = c_.shard().commit_seq();
   from_ = to_ + 1;
   if (first == 0) return {};
@@ -169,7 +170,7 @@ void why_command(CommandContext& c) {
   if (c.slot() >= 0) facts.number("slot", static_cast<uint64_t>(c.slot()));
   facts.number("searched_from", search.from());
   facts.number("searched_to", search.to());
-  facts.number("log_begins", c.shard().first_logged());
+  facts.number("log_begins", first_logged(c.shard()));
   facts.name("writes");
   c.reply.array(search.changes().size());
   for (const Change& change : search.changes()) reply_change(c, change);

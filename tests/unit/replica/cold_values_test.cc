@@ -91,9 +91,9 @@ TEST_CASE("cold values: a value that is used stays, for one look") {
   w.put("idle", kValue);
   w.checkpoint();
   w.find("idle")->clear_used();
-  const uint64_t round = w.replica.keyspace.cool_rounds();
-  while (w.replica.keyspace.cool_rounds() == round) {
-    w.replica.keyspace.cool_some([](RecordRef) { return true; });
+  const uint64_t round = w.replica.keyspace.cold().rounds();
+  while (w.replica.keyspace.cold().rounds() == round) {
+    w.replica.keyspace.cold().cool_some([](RecordRef) { return true; });
   }
   CHECK(w.cold("idle"));
   CHECK_FALSE(w.cold("used"));

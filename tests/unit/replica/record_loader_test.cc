@@ -70,7 +70,7 @@ TEST_CASE("record loader: where keys alone are too much, it looks through them o
   for (int i = 0; i < 100'000; ++i) loading.add(i, 1, 8);
   REQUIRE(loading.loader.finish().ok());
   CHECK(loading.loader.count() == 100'000);
-  CHECK(loading.keyspace.cool_rounds() <= 3);
+  CHECK(loading.keyspace.cold().rounds() <= 3);
   CHECK(asked == 1);
 }
 
@@ -78,8 +78,8 @@ TEST_CASE("record loader: what was loaded counts as not used") {
   Loading loading({});
   for (int i = 0; i < 100; ++i) loading.add(i, 1, 1000);
   REQUIRE(loading.loader.finish().ok());
-  while (loading.keyspace.cool_rounds() == 0) {
-    loading.keyspace.cool_some([](RecordRef) { return true; });
+  while (loading.keyspace.cold().rounds() == 0) {
+    loading.keyspace.cold().cool_some([](RecordRef) { return true; });
   }
   for (int i = 0; i < 100; ++i) CHECK(loading.find(i)->cold());
 }

@@ -7,6 +7,7 @@
 
 #include "base/random.h"
 #include "base/sim/sim_reactor.h"
+#include "replica/expire_due.h"
 #include "tests/support/random_replica.h"
 #include "tests/support/scripted_engine.h"
 
@@ -19,7 +20,7 @@ TEST_CASE("shard: entries of a turn are one group; commit follows the engine") {
   REQUIRE(open_and_recover(r.shard).ok());
   engine.hold();
   int commits = 0;
-  r.shard.on_commit([&commits] { ++commits; });
+  r.shard.events().on_commit = [&commits] { ++commits; };
   for (int i = 0; i < 3; ++i) {
     r.shard.begin_command(1000);
     r.shard.emit(Effect::put_string(0, r.keyspace.key("k"), "v", 0));
@@ -91,7 +92,7 @@ TEST_CASE("shard: recovery gives the same keyspace, from the log alone") {
   REQUIRE(open_and_recover(again.shard).ok());
   CHECK(again.shard.last_seq() == r.shard.last_seq());
   CHECK(contents(again.keyspace) == contents(r.keyspace));
-  CHECK(again.keyspace.db_map() == r.keyspace.db_map());
+  CHECK(again.keyspace.catalog().db_map() == r.keyspace.catalog().db_map());
 }
 
 TEST_CASE("shard: recovery over checkpoints taken while writes go on (crash at any moment)") {
@@ -113,7 +114,7 @@ TEST_CASE("shard: recovery over checkpoints taken while writes go on (crash at a
       RandomReplica again(reactor, *survivor);
       REQUIRE(open_and_recover(again.shard).ok());
       REQUIRE(contents(again.keyspace) == contents(r.keyspace));
-      REQUIRE(again.keyspace.db_map() == r.keyspace.db_map());
+      REQUIRE(again.keyspace.catalog().db_map() == r.keyspace.catalog().db_map());
     }
     CHECK(r.shard.checkpoint().finished_count() > 0);
   }
@@ -415,10 +416,11 @@ TEST_CASE("shard: due keys are erased as logged effects, within the budget") {
   }
   r.shard.end_command();
   bool more = false;
-  CHECK(r.shard.expire_due(1999, 1000, {}, &more) == 0);
-  CHECK(r.shard.expire_due(2499, 1000, {}, &more) == 500);
+  CHECK(expire_due_keys(r.shard, reactor.clock(), 1999, 1000, {}, &more) == 0);
+  CHECK(expire_due_keys(r.shard, reactor.clock(), 2499, 1000, {}, &more) == 500);
   CHECK(r.keyspace.size(0) == 500);
-  CHECK(r.shard.expire_due(9999, 0, {}, &more) == 64);  // no time: one entry's worth
+  CHECK(expire_due_keys(r.shard, reactor.clock(), 9999, 0, {}, &more) ==
+        64);  // no time: one entry's worth
   CHECK(more);
   r.shard.submit();
   const auto survivor = engine.survivor();

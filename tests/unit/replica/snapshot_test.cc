@@ -124,8 +124,8 @@ class World {
     options.memory_is_short = [this](uint64_t) { return memory_is_short; };
     options.hooks.send = [this](const Message& message) { deliver(message); };
     node.replica = std::make_unique<RandomReplica>(reactor, *node.engine, std::move(options));
-    node.shard().on_outdated([&node](std::string_view) { node.start_anew = true; });
-    node.shard().on_failure([](const Status& s) { FAIL(s.message()); });
+    node.shard().events().on_outdated = [&node](std::string_view) { node.start_anew = true; };
+    node.shard().events().on_failure = [](const Status& s) { FAIL(s.message()); };
     const auto found = open_store(*node.engine, 0, true);
     REQUIRE_MESSAGE(found.ok(), found.status().message());
     recover(node.shard(), found.value());
@@ -227,7 +227,7 @@ class World {
     load = false;
     REQUIRE(until([this] { return caught_up(); }, 120'000));
     CHECK(contents(b().replica->keyspace) == contents(a().replica->keyspace));
-    CHECK(b().replica->keyspace.db_map() == a().replica->keyspace.db_map());
+    CHECK(b().replica->keyspace.catalog().db_map() == a().replica->keyspace.catalog().db_map());
   }
 
   static constexpr uint64_t kLarge = 600;
@@ -360,7 +360,7 @@ TEST_CASE("snapshot: another shard of the node serves meanwhile, and notices not
   World<DiskMedia> world(10, true);
   RandomReplica& other = *world.b().neighbour;
   int changes = 0;
-  other.shard.on_serving([&changes](bool) { ++changes; });
+  other.shard.events().on_serving = [&changes](bool) { ++changes; };
   const Epoch epoch = other.shard.epoch();
   world.fill();
   world.chunk_ms = 20;

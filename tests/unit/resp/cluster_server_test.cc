@@ -146,7 +146,7 @@ TEST_CASE("cluster server: of a shard that is hosted no more nothing stays in me
   f.advance_ms(10);
   CHECK(waiter->received()[0] == '-');
   CHECK(f.keyspace(1).size(0) == 0);
-  CHECK(f.keyspace(1).garbage_count() == 0);
+  CHECK(f.keyspace(1).garbage().count() == 0);
   CHECK(f.run({"GET", f.key(1)}) == "-CLUSTERDOWN Hash slot not served\r\n");
   CHECK(f.run({"GET", f.key(2)}) == bulk(std::string(5000, 'v')));
   CHECK(f.run({"DBSIZE"}) == ":2\r\n");
@@ -457,7 +457,7 @@ TEST_CASE("cluster server: functions are kept by every shard and called on that 
   CHECK(f.run({"FUNCTION", "LOAD", code}) == "$3\r\nlib\r\n");
   CHECK(f.run({"FUNCTION", "LOAD", code})[0] == '-');
   for (size_t i = 0; i < 3; ++i) {
-    CHECK(f.keyspace(i).libraries().contains("lib"));
+    CHECK(f.keyspace(i).catalog().libraries().contains("lib"));
     CHECK(f.run({"FCALL", "put", "1", f.key(i), "v"}) == "+OK\r\n");
     CHECK(f.keyspace(i).size(0) == 1);
   }
@@ -465,10 +465,10 @@ TEST_CASE("cluster server: functions are kept by every shard and called on that 
   const std::string dump = f.run({"FUNCTION", "DUMP"});
   const std::string payload = dump.substr(dump.find("\r\n") + 2);
   CHECK(f.run({"FUNCTION", "DELETE", "lib"}) == "+OK\r\n");
-  for (size_t i = 0; i < 3; ++i) CHECK(f.keyspace(i).libraries().empty());
+  for (size_t i = 0; i < 3; ++i) CHECK(f.keyspace(i).catalog().libraries().empty());
   CHECK(f.run({"FCALL", "put", "1", f.key(2), "v"}) == "-ERR Function not found\r\n");
   CHECK(f.run({"FUNCTION", "RESTORE", payload.substr(0, payload.size() - 2)}) == "+OK\r\n");
-  for (size_t i = 0; i < 3; ++i) CHECK(f.keyspace(i).libraries().contains("lib"));
+  for (size_t i = 0; i < 3; ++i) CHECK(f.keyspace(i).catalog().libraries().contains("lib"));
 }
 
 TEST_CASE("cluster server: blocked commands are served by their own shard") {

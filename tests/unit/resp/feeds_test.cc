@@ -64,7 +64,7 @@ struct FedCluster : ClusterFixture {
     for (size_t i = 0; i < 2; ++i) release_all(i);
     advance_ms(1);
   }
-  const std::string& stream(size_t i) { return keyspace(i).feeds().front().stream; }
+  const std::string& stream(size_t i) { return keyspace(i).catalog().feeds().front().stream; }
   // What its messages say, but for the names of their fields and "db".
   std::string told(const std::string& stream) {
     std::string text;
@@ -223,7 +223,7 @@ TEST_CASE("feeds: what happens to slots that move can be read in its order") {
   FedCluster f;
   const std::string one = f.stream(0), two = f.stream(1);
   const SlotId last = slot_of(one);
-  Holdings from = f.keyspace(0).holdings(), to = f.keyspace(1).holdings();
+  Holdings from = f.keyspace(0).catalog().holdings(), to = f.keyspace(1).catalog().holdings();
 
   from.part = {MovePart::kGives, 7, 2, {8000, 8191}, {}, 0};
   REQUIRE(from.part.slots.has(last));
@@ -269,7 +269,7 @@ TEST_CASE("feeds: the shards of a node share what memory.limit leaves to streams
   for (size_t i = 0; i < 40; ++i) {
     REQUIRE(f.run({"SET", f.key(i % 2), std::string(10'000, 'v')}) == "+OK\r\n");
   }
-  Holdings gives_all = f.keyspace(0).holdings();
+  Holdings gives_all = f.keyspace(0).catalog().holdings();
   gives_all.part = {MovePart::kGives, 7, 2, {0, 8191}, {}, 0};
   f.hold(0, gives_all);
   const uint64_t given = feed_bytes(f.shard(0));

@@ -194,19 +194,19 @@ TEST_CASE("memory pressure: the stream of a feed has an eighth of the limit") {
 TEST_CASE("memory pressure: values that are on the device only are counted") {
   FullServer f;
   const Keyspace& keyspace = f.server->keyspace();
-  CHECK(keyspace.cold_count() == kKeys);
+  CHECK(keyspace.cold().count() == kKeys);
   f.used = 0;
   f.server->advance_ms(10);
   CHECK(f.server->run({"GET", name_of(1)}) == kReply);
-  CHECK(keyspace.cold_count() == kKeys - 1);
+  CHECK(keyspace.cold().count() == kKeys - 1);
   CHECK(f.server->run({"SET", name_of(2), "1"}) == "+OK\r\n");
   CHECK(f.server->run({"SET", name_of(3), kValue}) == "+OK\r\n");
   CHECK(f.server->run({"DEL", name_of(4)}) == ":1\r\n");
   CHECK(f.server->run({"APPEND", name_of(5), "v"}) == ":1001\r\n");
-  CHECK(keyspace.cold_count() == kKeys - 5);
+  CHECK(keyspace.cold().count() == kKeys - 5);
   CHECK(f.server->run({"FLUSHALL"}) == "+OK\r\n");
   f.server->advance_ms(100);
-  CHECK(keyspace.cold_count() == 0);
+  CHECK(keyspace.cold().count() == 0);
 }
 
 TEST_CASE("memory pressure: changes that free nothing keep nobody waiting for ever") {

@@ -92,7 +92,7 @@ TEST_CASE("rollback: no command leaves a trace") {
   Fixture f;
   f.options().resp_max_bulk_bytes = 1 << 20;
   f.run({"FEED", "CREATE", "changes", "MATCH", "*", "MAXLEN", "1"});
-  REQUIRE(f.keyspace().feeds().size() == 1);
+  REQUIRE(f.keyspace().catalog().feeds().size() == 1);
   f.exec({{"SET", "number", "42"},
           {"RPUSH", "list", "3", "1", "b"},
           {"SADD", "set", "1", "a"},
@@ -111,7 +111,7 @@ TEST_CASE("rollback: no command leaves a trace") {
       REQUIRE(f.exec({calls.call(command), {"SET", "a", "x"}, {"INCR", "a"}})
                   .starts_with("-EXECABORT"));
       REQUIRE(contents(f.keyspace()) == before);
-      REQUIRE(f.keyspace().feeds().size() == 1);
+      REQUIRE(f.keyspace().catalog().feeds().size() == 1);
     }
   };
   for (const auto& command : f.server().commands().commands()) {

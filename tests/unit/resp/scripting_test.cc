@@ -248,7 +248,7 @@ TEST_CASE("functions: state of the keyspace, kept by a checkpoint's state") {
   const std::string code =
       "#!lua name=lib\nredis.register_function('one', function() return 1 end)";
   CHECK(f.run({"FUNCTION", "LOAD", code}) == "$3\r\nlib\r\n");
-  CHECK(f.keyspace().libraries().at("lib") == code);
+  CHECK(f.keyspace().catalog().libraries().at("lib") == code);
   const std::string state = encode_checkpoint_state({}, {}, f.keyspace());
   Keyspace other(1);
   LogSummary log;
@@ -256,7 +256,7 @@ TEST_CASE("functions: state of the keyspace, kept by a checkpoint's state") {
   bool whole = false;
   CHECK(load_checkpoint_state(state, &log, &members, other, &whole).ok());
   CHECK(whole);
-  CHECK(other.libraries() == f.keyspace().libraries());
+  CHECK(other.catalog().libraries() == f.keyspace().catalog().libraries());
   CHECK(!load_checkpoint_state(state.substr(0, state.size() - 1), &log, &members, other, &whole)
              .ok());
 }

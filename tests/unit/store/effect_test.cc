@@ -152,7 +152,7 @@ std::map<std::string, std::string> contents(Keyspace& keyspace) {
       });
     } while (cursor != 0);
   }
-  for (const DbId db : keyspace.db_map()) all["map"] += std::to_string(db) + " ";
+  for (const DbId db : keyspace.catalog().db_map()) all["map"] += std::to_string(db) + " ";
   return all;
 }
 
@@ -240,14 +240,14 @@ TEST_CASE("libraries: put, replaced, erased; an image without a name is refused"
   apply(Effect::put_library(library_image("a", "1")), 1, keyspace);
   apply(Effect::put_library(library_image("b", "2")), 2, keyspace);
   apply(Effect::put_library(library_image("a", "3")), 3, keyspace);
-  CHECK(keyspace.libraries().size() == 2);
-  CHECK(keyspace.libraries().at("a") == "3");
-  CHECK(keyspace.libraries_at() == 3);
+  CHECK(keyspace.catalog().libraries().size() == 2);
+  CHECK(keyspace.catalog().libraries().at("a") == "3");
+  CHECK(keyspace.catalog().libraries_at() == 3);
   apply(Effect::erase_library("a"), 4, keyspace);
   apply(Effect::erase_library("no"), 5, keyspace);
-  CHECK(keyspace.libraries().size() == 1);
+  CHECK(keyspace.catalog().libraries().size() == 1);
   apply(Effect::erase_library({}), 6, keyspace);
-  CHECK(keyspace.libraries().empty());
+  CHECK(keyspace.catalog().libraries().empty());
   for (const std::string& value : {std::string(), std::string(1, '\0'), std::string("\5ab")}) {
     Status status;
     decode(encode({{EffectType::kPutLibrary, 0, "", 0, 0, value}}, 1, 1, 0), &status);
@@ -371,7 +371,7 @@ TEST_CASE("replay: an entry that does not follow the one before is refused") {
 TEST_CASE("replay: an entry that needs a value that cannot be read is not begun") {
   Keyspace keyspace(kSeed);
   const KeyRef cold = keyspace.key("cold");
-  keyspace.put_cold(0, cold, ObjectType::kList, 0, 0)->set_ref(99);
+  keyspace.cold().put(0, cold, ObjectType::kList, 0, 0)->set_ref(99);
   const std::string push = {1, 1, 'x'};
   std::string image;
   {
@@ -381,7 +381,7 @@ TEST_CASE("replay: an entry that needs a value that cannot be read is not begun"
         .encode(other.find(0, other.key("cold"))->collection(), &image);
   }
   bool damaged = true;
-  keyspace.set_value_source([&](DbId, const KeyRef&, const Object&) -> Result<std::string> {
+  keyspace.cold().set_source([&](DbId, const KeyRef&, const Object&) -> Result<std::string> {
     return damaged ? Result<std::string>(Status::corrupt("damaged")) : image;
   });
   const std::string entry = encode({{EffectType::kListPush, 0, "list", 0, 0, push},
@@ -574,7 +574,7 @@ class Primary {
   void start() {
     running_ = true;
     start_seq_ = seq_;
-    start_map_.assign(reinterpret_cast<const char*>(keyspace_.db_map().data()), kDbCount);
+    start_map_.assign(reinterpret_cast<const char*>(keyspace_.catalog().db_map().data()), kDbCount);
     writing_ = std::move(tracked_);
     tracked_ = DirtyKeys();
     for (const DbId db : flushed_) {

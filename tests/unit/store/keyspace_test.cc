@@ -66,7 +66,7 @@ class Pair {
     } else {
       swap(static_cast<DbId>(random_.below(3)), db);
     }
-    if (random_.one_in(20)) keyspace_.collect_garbage(static_cast<uint32_t>(random_.below(50)));
+    if (random_.one_in(20)) keyspace_.garbage().collect(static_cast<uint32_t>(random_.below(50)));
     check_key(db, key);
   }
 
@@ -165,10 +165,10 @@ class Pair {
     }
   }
   void swap(DbId a, DbId b) {
-    DbMap map = keyspace_.db_map();
+    DbMap map = keyspace_.catalog().db_map();
     std::swap(map[a], map[b]);
     emit(Effect::map_databases({reinterpret_cast<const char*>(map.data()), map.size()}));
-    REQUIRE(keyspace_.db_map() == map);
+    REQUIRE(keyspace_.catalog().db_map() == map);
     REQUIRE(keyspace_.physical(a) == map[a]);
     // All that an answer about either database could rest on has changed.
     if (a != b) model_.changed[map[a]] = model_.changed[map[b]] = seq_;
@@ -384,32 +384,32 @@ TEST_CASE("keyspace: a dropped database is gone at once and freed bit by bit") {
   CHECK(keyspace.find(0, keyspace.key("k1")) == nullptr);
   CHECK(keyspace.erased_at(0, keyspace.key("never there")) == 2);
   CHECK(keyspace.next_due(0, 1000) == nullptr);
-  CHECK(keyspace.garbage_count() == 10'000);
+  CHECK(keyspace.garbage().count() == 10'000);
   put(keyspace, "k1", 3);
   apply(Effect::flush_db(0), 4, keyspace);
-  CHECK(keyspace.garbage_count() == 10'001);
+  CHECK(keyspace.garbage().count() == 10'001);
   int calls = 0;
-  uint64_t left = keyspace.garbage_count();
-  while (keyspace.collect_garbage(100)) {
-    REQUIRE(left - keyspace.garbage_count() <= 100);
-    left = keyspace.garbage_count();
+  uint64_t left = keyspace.garbage().count();
+  while (keyspace.garbage().collect(100)) {
+    REQUIRE(left - keyspace.garbage().count() <= 100);
+    left = keyspace.garbage().count();
     REQUIRE(++calls < 1000);
   }
   CHECK(calls >= 99);
-  CHECK(keyspace.garbage_count() == 0);
+  CHECK(keyspace.garbage().count() == 0);
 }
 
 TEST_CASE("keyspace: what a read of a dropped or newly mapped database rests on") {
   Keyspace keyspace(kSeed);
   DirtyKeys dirty;
   keyspace.track_dirty(&dirty);
-  CHECK(keyspace.mapped_at() == 0);
+  CHECK(keyspace.catalog().mapped_at() == 0);
   put(keyspace, "k", 1);
-  DbMap map = keyspace.db_map();
+  DbMap map = keyspace.catalog().db_map();
   std::swap(map[0], map[4]);
   apply(Effect::map_databases({reinterpret_cast<const char*>(map.data()), map.size()}), 2,
         keyspace);
-  CHECK(keyspace.mapped_at() == 2);
+  CHECK(keyspace.catalog().mapped_at() == 2);
   // Physical numbers: both that changed places, no other.
   CHECK(keyspace.replaced_at(0) == 2);
   CHECK(keyspace.replaced_at(4) == 2);
@@ -469,7 +469,7 @@ TEST_CASE("keyspace: fields that expire go with their slot, and records of its k
   CHECK(keyspace.next_hash_due(0, 150) == nullptr);
   CHECK(keyspace.next_hash_due(0, 250) == keyspace.find(0, stays));
   CHECK(dirty.empty());
-  CHECK(!keyspace.free_emptied(10));
+  CHECK(!keyspace.garbage().free_emptied(10));
   DbId db;
   RecordRef ref;
   REQUIRE(dirty.size() == 1);

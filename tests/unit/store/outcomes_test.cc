@@ -91,10 +91,10 @@ TEST_CASE("outcomes: applied as an effect, kept by a checkpoint's state") {
   Membership members;
   bool whole = false;
   REQUIRE(load_checkpoint_state(state, &log, &members, other, &whole).ok());
-  CHECK(other.outcomes().clients() == 2);
-  CHECK(other.outcomes().find(tag(1, 1, 1)).reply == ":1\r\n");
-  CHECK(other.outcomes().find(tag(1, 2, 1)).reply == ":2\r\n");
-  CHECK(other.outcomes().find(tag(2, 7, 7)).found == Outcomes::Found::kForgotten);
+  CHECK(other.catalog().outcomes().clients() == 2);
+  CHECK(other.catalog().outcomes().find(tag(1, 1, 1)).reply == ":1\r\n");
+  CHECK(other.catalog().outcomes().find(tag(1, 2, 1)).reply == ":2\r\n");
+  CHECK(other.catalog().outcomes().find(tag(2, 7, 7)).found == Outcomes::Found::kForgotten);
   CHECK(encode_checkpoint_state({}, {}, other) == state);
   CHECK(!load_checkpoint_state(state.substr(0, state.size() - 1), &log, &members, other, &whole)
              .ok());
@@ -104,7 +104,7 @@ TEST_CASE("outcomes: applied as an effect, kept by a checkpoint's state") {
   older[0] = 3;
   Keyspace third(4);
   CHECK(load_checkpoint_state(older, &log, &members, third, &whole).ok());
-  CHECK(third.outcomes().clients() == 0);
+  CHECK(third.catalog().outcomes().clients() == 0);
 }
 
 }  // namespace holdfast::outcomes_test

@@ -102,7 +102,7 @@ TEST_CASE("undo: every effect on a key is taken back") {
     INFO(w.seq);
     REQUIRE(w.state() == before);
     if (random.one_in(8)) REQUIRE(unsound(w.keyspace) == "");
-    w.keyspace.collect_garbage(1000);
+    w.keyspace.garbage().collect(1000);
   }
   CHECK(undone.size() == 30);  // 5 on whole keys; hashes 4, lists 5, sets 2 and 2, streams 12
 }

@@ -1,0 +1,42 @@
+// See catalog.h.
+#include "store/catalog.h"
+
+#include <bitset>
+#include <numeric>
+
+namespace holdfast {
+
+bool parse_db_map(std::string_view bytes, DbMap* map) {
+  if (bytes.size() != map->size()) return false;
+  std::bitset<kDbCount> named;
+  for (size_t i = 0; i < map->size(); ++i) {
+    (*map)[i] = static_cast<DbId>(bytes[i]);
+    if ((*map)[i] >= kDbCount) return false;
+    named.set((*map)[i]);
+  }
+  return named.all();
+}
+
+DbMap plain_db_map() {
+  DbMap map;
+  std::iota(map.begin(), map.end(), DbId{0});
+  return map;
+}
+
+void Catalog::put_library(std::string_view name, std::string_view code, Seq seq) {
+  libraries_.insert_or_assign(std::string(name), std::string(code));
+  libraries_at_ = seq;
+  ++libraries_version_;
+}
+
+void Catalog::erase_library(std::string_view name, Seq seq) {
+  if (name.empty()) {
+    libraries_.clear();
+  } else if (const auto found = libraries_.find(name); found != libraries_.end()) {
+    libraries_.erase(found);
+  }
+  libraries_at_ = seq;
+  ++libraries_version_;
+}
+
+}  // namespace holdfast

@@ -1,0 +1,68 @@
+// ColdObjects: the objects of a keyspace whose values are on the device only. Brings such values
+// back into memory, and forgets those that were not used for long.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/status.h"
+#include "store/key.h"
+#include "store/object.h"
+
+namespace holdfast {
+
+class Keyspace;
+
+// A value cannot be read from the device: thrown by what needs it, answered as an error.
+struct ValueUnreadable : std::runtime_error {
+  using std::runtime_error::runtime_error;
+};
+
+class ColdObjects {
+ public:
+  static constexpr uint64_t kMinBytes = 64;  // of a value that is worth forgetting
+
+  explicit ColdObjects(Keyspace& keyspace) : keyspace_(keyspace) {}
+
+  // Gives the value in a record, and waits for it. Without a source no value may be cooled.
+  using Source =
+      std::function<Result<std::string>(DbId db, const KeyRef& key, const Object& object)>;
+  void set_source(Source source) { source_ = std::move(source); }
+  // The value, which stays on the device. Throws ValueUnreadable. REQUIRES: object.cold().
+  std::string read(DbId db, const Object& object) const;
+  // True once any value was cooled.
+  bool may_exist() const { return may_exist_; }
+  uint64_t count() const { return count_; }
+  // The value has been read from `ref`: taken, if that is still where the object's value is.
+  void warm(DbId db, const KeyRef& key, RecordRef ref, std::string_view value);
+  // Puts the object of a record into the keyspace without its value.
+  Object* put(DbId db, const KeyRef& key, ObjectType type, uint64_t size, int64_t expire_at_ms);
+  // Looks at the next objects, some tens, and forgets the values of those that were not used since
+  // the last look, if `on_device` says so of their record. Gives the bytes freed.
+  uint64_t cool_some(const std::function<bool(RecordRef)>& on_device);
+  // Rounds that cool_some() has made through all keys.
+  uint64_t rounds() const { return rounds_; }
+
+ private:
+  friend class Keyspace;  // keeps the count, and warms what it is about to change (K4)
+
+  bool take_value(DbId db, const KeyRef& key, Object** place, std::string_view value);
+  void warm_now(DbId db, const KeyRef& key, Object** place);
+
+  Keyspace& keyspace_;
+  Source source_;
+  bool may_exist_ = false;
+  uint64_t count_ = 0;
+  DbId hand_db_ = 0;  // the clock's hand: a database, and a scan's cursor in it
+  uint64_t hand_cursor_ = 0;
+  uint64_t rounds_ = 0;
+  std::vector<Object*> candidates_;
+};
+
+}  // namespace holdfast

@@ -1,0 +1,70 @@
+// See garbage.h.
+#include "store/garbage.h"
+
+#include "base/mutant.h"
+#include "store/keyspace.h"
+
+namespace holdfast {
+
+void Garbage::add(Object* object) {
+  constexpr uint64_t kFreedAtOnce = 64;  // elements
+  const bool large = object->is_collection() && !object->cold() &&
+                     collection_type(object->type()).size(object->collection()) > kFreedAtOnce;
+  if (!large) {
+    Object::destroy(object);
+    return;
+  }
+  const ObjectType type = object->type();
+  values_.push_back({type, Object::destroy_around_collection(object)});
+  ++count_;
+}
+
+bool Garbage::free_emptied(uint32_t limit) {
+  while (!emptied_.empty() && limit > 0) {
+    const DbId db = emptied_.front().db;
+    SlotTable& table = emptied_.front().slot.table;
+    const uint32_t freed = table.drain(limit, [this, db](Object* object) {
+      const bool has_record = !object->dirty() && !mutant(Mutant::kKeepEmptied);
+      if (has_record) keyspace_.note_dirty(db, object->key(), object->take_ref());
+      keyspace_.discard(object);
+    });
+    count_ -= freed;
+    freed_ += freed;
+    limit -= freed;
+    if (table.size() == 0) emptied_.pop_front();
+  }
+  return !emptied_.empty();
+}
+
+bool Garbage::collect(uint32_t limit) {
+  uint64_t budget = limit;
+  while (!values_.empty() && budget > 0) {
+    Value& garbage = values_.front();
+    if (!collection_type(garbage.type).destroy_some(garbage.value, &budget)) break;
+    values_.pop_front();
+    --count_;
+    ++freed_;
+  }
+  limit = static_cast<uint32_t>(budget);
+  if (free_emptied(limit)) return true;
+  while (!databases_.empty() && limit > 0) {
+    while (next_slot_ < kSlotCount && limit > 0) {
+      KeySlot& s = databases_.front()[next_slot_];
+      s.heap.reset();
+      s.hashes.reset();
+      const uint32_t freed =
+          s.table.drain(limit, [this](Object* object) { keyspace_.discard(object); });
+      count_ -= freed;
+      freed_ += freed;
+      limit -= freed;
+      if (s.table.size() == 0) ++next_slot_;
+    }
+    if (next_slot_ == kSlotCount) {
+      databases_.pop_front();
+      next_slot_ = 0;
+    }
+  }
+  return !databases_.empty() || !values_.empty();
+}
+
+}  // namespace holdfast
