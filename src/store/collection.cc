@@ -11,41 +11,21 @@
 namespace holdfast {
 namespace {
 
-constexpr ObjectType kTypes[] = {ObjectType::kList, ObjectType::kSet, ObjectType::kZset,
-                                 ObjectType::kHash, ObjectType::kStream};
-
-const CollectionType* find_type(ObjectType type) {
-  switch (type) {
-    case ObjectType::kZset:
-      return &kZsetType;
-    case ObjectType::kHash:
-      return &kHashType;
-    case ObjectType::kSet:
-      return &kSetType;
-    case ObjectType::kList:
-      return &kListType;
-    case ObjectType::kString:
-      return nullptr;
-    case ObjectType::kStream:
-      return &kStreamType;
-  }
-  return nullptr;
-}
+// In the order of ObjectType.
+constexpr const CollectionType* kTypes[] = {nullptr,    &kListType, &kSetType,
+                                            &kZsetType, &kHashType, &kStreamType};
 
 }  // namespace
 
 const CollectionType& collection_type(ObjectType type) {
-  const CollectionType* found = find_type(type);
-  HF_ASSERT(found != nullptr);
-  return *found;
+  HF_ASSERT(type != ObjectType::kString && type <= ObjectType::kStream);
+  return *kTypes[static_cast<size_t>(type)];
 }
 
 bool type_of_rdb(uint8_t rdb_type, ObjectType* type) {
-  for (const ObjectType candidate : kTypes) {
-    const CollectionType* found = find_type(candidate);
-    if (found == nullptr) continue;
-    if (found->rdb_types.find(static_cast<char>(rdb_type)) == std::string_view::npos) continue;
-    *type = candidate;
+  for (size_t i = 1; i < std::size(kTypes); ++i) {
+    if (kTypes[i]->rdb_types.find(static_cast<char>(rdb_type)) == std::string_view::npos) continue;
+    *type = static_cast<ObjectType>(i);
     return true;
   }
   return false;

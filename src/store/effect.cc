@@ -16,18 +16,15 @@ namespace {
 constexpr uint8_t kRecordVersion = 1;
 
 bool has_value(EffectType type) {
-  return type == EffectType::kPutString || type == EffectType::kWriteRange ||
-         type == EffectType::kMapDatabases || type == EffectType::kPutValue ||
-         type == EffectType::kPutLibrary || type == EffectType::kEraseLibrary ||
-         type == EffectType::kRemember || type == EffectType::kHold || type == EffectType::kEmpty ||
-         type == EffectType::kFeeds || edits_collection(type);
+  return type != EffectType::kErase && type != EffectType::kSetExpiry &&
+         type != EffectType::kFlushDb;
 }
 
 Effect read_effect(Reader& reader, const Keyspace& keyspace) {
   Effect effect{};
   effect.type = static_cast<EffectType>(reader.fixed<uint8_t>());
   effect.db = reader.fixed<uint8_t>();
-  if (has_key(effect.type)) effect.key = keyspace.key(reader.bytes(reader.varint()));
+  if (has_key(effect.type)) effect.key = keyspace.key(reader.sized_bytes());
   switch (effect.type) {
     case EffectType::kPutString:
     case EffectType::kPutValue:
@@ -40,7 +37,7 @@ Effect read_effect(Reader& reader, const Keyspace& keyspace) {
     default:
       break;
   }
-  if (has_value(effect.type)) effect.value = reader.bytes(reader.varint());
+  if (has_value(effect.type)) effect.value = reader.sized_bytes();
   return effect;
 }
 
@@ -80,6 +77,13 @@ bool valid(const Effect& effect) {
   }
 }
 
+void encode_head(ObjectType type, Seq mod_seq, int64_t expire_at_ms, std::string* out) {
+  out->push_back(static_cast<char>(kRecordVersion));
+  out->push_back(static_cast<char>(type));
+  put_fixed<uint64_t>(*out, mod_seq);
+  put_varint(*out, static_cast<uint64_t>(expire_at_ms));
+}
+
 Status undecodable(std::string_view key) {
   return Status::corrupt("record of key '" + std::string(key.substr(0, 64)) +
                          "' cannot be decoded");
@@ -95,7 +99,7 @@ std::string library_image(std::string_view name, std::string_view code) {
 
 bool parse_library_image(std::string_view image, std::string_view* name, std::string_view* code) {
   Reader reader(image);
-  *name = reader.bytes(reader.varint());
+  *name = reader.sized_bytes();
   if (!reader.ok() || name->empty()) return false;
   *code = reader.bytes(reader.left());
   return true;
@@ -182,9 +186,8 @@ bool apply(const Effect& effect, Seq seq, Keyspace& keyspace) {
       return false;
     }
     default:
-      break;
+      HF_ASSERT(false);
   }
-  HF_ASSERT(false);
 }
 
 void EntryWriter::begin(const EntryHeader& header) {
@@ -328,27 +331,14 @@ Status read_checked_effects(std::string_view entry, const Keyspace& keyspace,
 }
 
 std::string string_record_head(Seq mod_seq, int64_t expire_at_ms, uint64_t size) {
-  std::string head(1, static_cast<char>(kRecordVersion));
-  head.push_back(static_cast<char>(ObjectType::kString));
-  put_fixed<uint64_t>(head, mod_seq);
-  put_varint(head, static_cast<uint64_t>(expire_at_ms));
+  std::string head;
+  encode_head(ObjectType::kString, mod_seq, expire_at_ms, &head);
   put_varint(head, size);
   return head;
 }
 
-namespace {
-
-void encode_head(const Object& object, std::string* out) {
-  out->push_back(static_cast<char>(kRecordVersion));
-  out->push_back(static_cast<char>(object.type()));
-  put_fixed<uint64_t>(*out, object.mod_seq());
-  put_varint(*out, static_cast<uint64_t>(object.expire_at_ms()));
-}
-
-}  // namespace
-
 void encode_record(const Object& object, std::string* out) {
-  encode_head(object, out);
+  encode_head(object.type(), object.mod_seq(), object.expire_at_ms(), out);
   if (object.type() == ObjectType::kList) {
     encode_list_record(object.collection(), out);
     return;
@@ -358,9 +348,7 @@ void encode_record(const Object& object, std::string* out) {
     return;
   }
   IntScratch scratch;
-  const std::string_view value = object.string(scratch);
-  put_varint(*out, value.size());
-  out->append(value);
+  put_bytes(*out, object.string(scratch));
 }
 
 namespace {
@@ -388,13 +376,13 @@ std::unique_ptr<CollectionImage> begin_record(const Object& object, std::string*
   if (object.encoding() == Encoding::kLarge) {
     IntScratch scratch;
     const std::string_view value = object.string(scratch);
-    encode_head(object, out);
+    encode_head(object.type(), object.mod_seq(), object.expire_at_ms(), out);
     put_varint(*out, value.size());
     return std::make_unique<LargeStringImage>(value);
   }
   const auto begin = collection_type(object.type()).begin_image;
   std::unique_ptr<CollectionImage> image = begin == nullptr ? nullptr : begin(object.collection());
-  if (image != nullptr) encode_head(object, out);
+  if (image != nullptr) encode_head(object.type(), object.mod_seq(), object.expire_at_ms(), out);
   return image;
 }
 
@@ -411,7 +399,7 @@ Result<RecordImage> decode_record(std::string_view key, std::string_view image) 
   record.expire_at_ms = static_cast<int64_t>(reader.varint());
   bool ok = version == kRecordVersion && record.type <= ObjectType::kStream;
   if (record.type == ObjectType::kString) {
-    record.value = reader.bytes(reader.varint());
+    record.value = reader.sized_bytes();
     ok = ok && reader.at_end();
   } else {
     record.value = reader.bytes(reader.left());

@@ -134,9 +134,7 @@ void put_rdb_string(std::string_view value, std::string* out) {
 }
 
 void put_rdb_compressed(std::string_view value, std::string* out) {
-  if (put_integer(value, out) || put_compressed(value, out)) return;
-  put_rdb_length(value.size(), out);
-  out->append(value);
+  if (!put_compressed(value, out)) put_rdb_string(value, out);  // no integer is long enough
 }
 
 bool take_rdb_length(Reader& reader, uint64_t* length) {

@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <memory>
 #include <string>
-#include <unordered_set>
 #include <utility>
 
 #include "store/rdb_codec.h"
@@ -14,11 +13,6 @@ namespace holdfast {
 namespace {
 
 constexpr uint64_t kMaxString = uint64_t{1} << 32;
-
-void put_operands(std::string_view field, std::string_view value, std::string* out) {
-  put_bytes(*out, field);
-  put_bytes(*out, value);
-}
 
 // Adds fields one by one, as the effects do; tells when one comes twice.
 class HashBuilder {
@@ -38,7 +32,8 @@ class HashBuilder {
   bool add(std::string_view field, std::string_view value, int64_t expire_at_ms) {
     const uint64_t before = hash_size(hash_);
     operands_.clear();
-    put_operands(field, value, &operands_);
+    put_bytes(operands_, field);
+    put_bytes(operands_, value);
     apply(EffectType::kHashSet);
     if (hash_size(hash_) == before) return false;
     if (expire_at_ms == 0) return true;
@@ -130,31 +125,11 @@ bool decode_expiring_listpack(Reader& in, const CollectionLimits& limits, Collec
   return builder.take(out);
 }
 
-// Whether a listpack of pairs names no field twice.
-bool fields_differ(const Listpack& pack) {
-  constexpr uint32_t kFew = 64;
-  if (pack.count() / 2 <= kFew) {
-    IntScratch scratch;
-    for (Listpack::Pos at = pack.first(); at != pack.end(); at = pack.next(pack.next(at))) {
-      const Listpack::Pos rest = pack.next(pack.next(at));
-      if (rest == pack.end()) break;
-      if (pack.find(rest, pack.text(at, scratch), 1) != pack.end()) return false;
-    }
-    return true;
-  }
-  std::unordered_set<std::string> seen;
-  IntScratch scratch;
-  for (Listpack::Pos at = pack.first(); at != pack.end(); at = pack.next(pack.next(at))) {
-    if (!seen.emplace(pack.text(at, scratch)).second) return false;
-  }
-  return true;
-}
-
 bool decode_listpack(Reader& in, const CollectionLimits& limits, Collection* out) {
   std::string bytes;
   if (!take_rdb_string(in, Listpack::kMaxBytes, &bytes) || !Listpack::valid(bytes)) return false;
   const Listpack given(bytes.data());
-  if (given.empty() || given.count() % 2 != 0 || !fields_differ(given)) return false;
+  if (given.empty() || given.count() % 2 != 0 || !given.distinct(1)) return false;
   *out = {Encoding::kListpack, Listpack::copy(bytes)};
   if (!given.fits(0) || hash_size(*out) > limits.hash_max_listpack_entries) {
     hash_into_table(out, 0, limits.hash_seed);

@@ -6,7 +6,6 @@
 #include <cstdlib>
 #include <cstring>
 #include <new>
-#include <utility>
 
 #include "base/codec.h"
 
@@ -19,17 +18,6 @@ size_t varint_size(uint64_t value) {
   size_t size = 1;
   for (; value >= 0x80; value >>= 7) ++size;
   return size;
-}
-
-const char* load_varint(const char* in, uint64_t* value) {
-  *value = static_cast<unsigned char>(*in++);
-  if (*value < 0x80) return in;
-  *value &= 0x7f;
-  for (int shift = 7;; shift += 7) {
-    const auto byte = static_cast<unsigned char>(*in++);
-    *value |= static_cast<uint64_t>(byte & 0x7f) << shift;
-    if (byte < 0x80) return in;
-  }
 }
 
 char* append(char* out, std::string_view bytes) {
@@ -116,8 +104,6 @@ bool HashEntry::assign(std::string_view value) {
 
 size_t HashEntry::memory() const { return malloc_usable_size(const_cast<HashEntry*>(this)); }
 
-HashTable::~HashTable() { drain(UINT32_MAX); }
-
 void HashTable::enter_heap(HashEntry* entry) {
   if (heap_ == nullptr) heap_ = std::make_unique<FieldHeap>();
   heap_->add(entry);
@@ -132,8 +118,8 @@ void HashTable::leave_heap(HashEntry* entry) {
 void HashTable::replace(HashEntry** place, HashEntry* entry) {
   HashEntry* old = *place;
   if (old->expires()) leave_heap(old);
-  entry_bytes_ += entry->memory() - old->memory();
-  HashEntry::destroy(old);
+  entry_bytes_ += entry->memory();
+  destroy(old);
   *place = entry;
   if (entry->expires()) enter_heap(entry);
 }
@@ -142,14 +128,11 @@ bool HashTable::set(std::string_view field, std::string_view value, bool keep_ex
   const MemberRef key(field, seed_);
   HashEntry** place = table_.find(key);
   if (place == nullptr) {
-    HashEntry* entry = HashEntry::create(field, value, 0);
-    entry_bytes_ += entry->memory();
-    table_.insert(key, entry, seed_);
-    if (image_ != nullptr) image_->added(*entry);
+    insert(key, HashEntry::create(field, value, 0));
     return true;
   }
   HashEntry* entry = *place;
-  if (image_ != nullptr) image_->before_change(*entry);
+  before_change(*entry);
   if ((!entry->expires() || keep_expiry) && entry->assign(value)) return false;
   replace(place, HashEntry::create(field, value, keep_expiry ? entry->expire_at_ms() : 0));
   return false;
@@ -159,7 +142,7 @@ bool HashTable::set_expiry(std::string_view field, int64_t at_ms) {
   HashEntry** place = table_.find(MemberRef(field, seed_));
   if (place == nullptr) return false;
   HashEntry* entry = *place;
-  if (image_ != nullptr) image_->before_change(*entry);
+  before_change(*entry);
   if (entry->expires() == (at_ms != 0)) {
     if (at_ms != 0) {
       entry->set_expire_at_ms(at_ms);
@@ -172,29 +155,11 @@ bool HashTable::set_expiry(std::string_view field, int64_t at_ms) {
 }
 
 bool HashTable::erase(std::string_view field) {
-  const MemberRef key(field, seed_);
-  HashEntry** place = table_.find(key);
-  if (place == nullptr) return false;
-  HashEntry* entry = *place;
-  if (image_ != nullptr) image_->before_change(*entry);
+  HashEntry* entry = take(field);
+  if (entry == nullptr) return false;
   if (entry->expires()) leave_heap(entry);
-  table_.erase(key, place);
-  entry_bytes_ -= entry->memory();
-  HashEntry::destroy(entry);
+  destroy(entry);
   return true;
-}
-
-std::unique_ptr<HashTable::Image> HashTable::begin_image(std::string head, Image::Encode encode) {
-  return std::make_unique<Image>(table_, seed_, &image_, std::move(head), std::move(encode));
-}
-
-uint32_t HashTable::drain(uint32_t limit) {
-  if (image_ != nullptr) std::exchange(image_, nullptr)->lose();
-  heap_.reset();
-  return table_.drain(limit, [this](HashEntry* entry) {
-    entry_bytes_ -= entry->memory();
-    HashEntry::destroy(entry);
-  });
 }
 
 size_t HashTable::memory() const {

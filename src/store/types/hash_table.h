@@ -13,9 +13,7 @@
 #include <string_view>
 
 #include "store/expiry_heap.h"
-#include "store/linear_table.h"
-#include "store/types/member.h"
-#include "store/types/table_image.h"
+#include "store/types/member_table.h"
 
 namespace holdfast {
 
@@ -46,29 +44,10 @@ class HashEntry {
   char* expiry() const;
 };
 
-struct HashEntryTraits {
-  using Key = MemberRef;
-  static std::string_view name(const HashEntry& entry) { return entry.field(); }
-};
-
-class HashTable {
+class HashTable : public MemberTable<HashEntry, &HashEntry::field> {
  public:
-  using Table = LinearTable<HashEntry, HashEntryTraits>;
+  using MemberTable::MemberTable;
   using FieldHeap = BasicExpiryHeap<HashEntry>;
-
-  using Image = TableImage<HashEntry, HashEntryTraits>;
-
-  explicit HashTable(uint64_t seed) : seed_(seed) {}
-  ~HashTable();
-  HashTable(const HashTable&) = delete;
-  HashTable& operator=(const HashTable&) = delete;
-
-  const Table& table() const { return table_; }
-  uint32_t size() const { return table_.size(); }
-  void reserve(uint64_t fields) { table_.reserve(fields); }
-  const HashEntry* find(std::string_view field) const {
-    return table_.find(MemberRef(field, seed_));
-  }
 
   // Puts the value; true when the field is new. Its expiry becomes none, or stays if `keep_expiry`.
   bool set(std::string_view field, std::string_view value, bool keep_expiry);
@@ -86,11 +65,10 @@ class HashTable {
     if (heap_ != nullptr) heap_->visit_due(now_ms, limit, visit);
   }
 
-  // `head`: what comes before the fields. REQUIRES: there is no other image.
-  std::unique_ptr<Image> begin_image(std::string head, Image::Encode encode);
-
-  // Frees up to `limit` fields; the number freed, less than `limit` when none are left.
-  uint32_t drain(uint32_t limit);
+  uint32_t drain(uint32_t limit) {
+    heap_.reset();
+    return MemberTable::drain(limit);
+  }
   size_t memory() const;
 
   // Where the keyspace keeps this hash among those whose fields expire.
@@ -101,11 +79,7 @@ class HashTable {
   void leave_heap(HashEntry* entry);
   void enter_heap(HashEntry* entry);
 
-  Table table_;
-  const uint64_t seed_;
-  uint64_t entry_bytes_ = 0;  // of all entries
   std::unique_ptr<FieldHeap> heap_;
-  Image* image_ = nullptr;  // that is being made
 };
 
 }  // namespace holdfast

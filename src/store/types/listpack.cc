@@ -7,6 +7,8 @@
 #include <cstdlib>
 #include <cstring>
 #include <new>
+#include <string>
+#include <unordered_set>
 
 #include "base/assert.h"
 
@@ -409,6 +411,20 @@ void Listpack::pop_into_room(uint32_t count, uint32_t* room) {
   *room += size;
   store_fixed(block_, total() - size);
   set_count(-int64_t{count});
+}
+
+bool Listpack::distinct(uint32_t skip) const {
+  constexpr uint32_t kFew = 128;  // elements, which are compared with each other
+  const bool few = count() <= kFew;
+  std::unordered_set<std::string> seen;
+  IntScratch scratch;
+  for (Pos at = first(); at != end();) {
+    const std::string_view element = text(at, scratch);
+    for (uint32_t i = 0; i <= skip; ++i) at = next(at);
+    if (at == end() && few) break;
+    if (few ? find(at, element, skip) != end() : !seen.emplace(element).second) return false;
+  }
+  return true;
 }
 
 }  // namespace holdfast

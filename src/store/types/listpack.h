@@ -86,6 +86,9 @@ class Listpack {
   bool equals(Pos at, std::string_view text) const;
   // The first equal element of those at `from`, and then every (skip + 1)th; end() when none is.
   Pos find(Pos from, std::string_view text, uint32_t skip = 0) const;
+  // Whether the first element and every (skip + 1)th all differ. REQUIRES: skip + 1 divides
+  // count().
+  bool distinct(uint32_t skip = 0) const;
 
   // --- changing ---
   // Puts an element before the one at `at` (end(): behind all). Gives its position.

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <memory>
 #include <string>
-#include <unordered_set>
 #include <utility>
 
 #include "base/assert.h"
@@ -237,29 +236,11 @@ bool decode_intset(Reader& in, const CollectionLimits& limits, Collection* out) 
   return true;
 }
 
-bool members_differ(const Listpack& pack) {
-  constexpr uint32_t kFew = 128;
-  IntScratch scratch;
-  if (pack.count() <= kFew) {
-    for (Listpack::Pos at = pack.first(); at != pack.end(); at = pack.next(at)) {
-      const Listpack::Pos rest = pack.next(at);
-      if (rest == pack.end()) break;
-      if (pack.find(rest, pack.text(at, scratch)) != pack.end()) return false;
-    }
-    return true;
-  }
-  std::unordered_set<std::string> seen;
-  for (Listpack::Pos at = pack.first(); at != pack.end(); at = pack.next(at)) {
-    if (!seen.emplace(pack.text(at, scratch)).second) return false;
-  }
-  return true;
-}
-
 bool decode_listpack(Reader& in, const CollectionLimits& limits, Collection* out) {
   std::string bytes;
   if (!take_rdb_string(in, Listpack::kMaxBytes, &bytes) || !Listpack::valid(bytes)) return false;
   const Listpack given(bytes.data());
-  if (given.empty() || !members_differ(given)) return false;
+  if (given.empty() || !given.distinct()) return false;
   *out = {Encoding::kListpack, Listpack::copy(bytes)};
   if (!given.fits(0) || given.count() > limits.set_max_listpack_entries) {
     into_table(out, 0, limits.hash_seed);
@@ -301,7 +282,7 @@ const SetTable* set_table(const Collection& set) {
 
 bool set_contains(const Collection& set, std::string_view member) {
   if (set.data == nullptr) return false;
-  if (set.encoding == Encoding::kHashtable) return table_of(set).contains(member);
+  if (set.encoding == Encoding::kHashtable) return table_of(set).find(member) != nullptr;
   if (set.encoding == Encoding::kListpack) {
     const Listpack pack(set.data);
     return pack.find(pack.first(), member) != pack.end();

@@ -2,6 +2,7 @@
 #include "store/types/stream_id.h"
 
 #include <cerrno>
+#include <charconv>
 #include <cstdlib>
 #include <cstring>
 
@@ -50,17 +51,6 @@ bool parse(std::string_view text, uint64_t missing_seq, StreamId* id, bool* seq_
   return true;
 }
 
-char* print(uint64_t value, char* out) {
-  char digits[20];
-  size_t count = 0;
-  do {
-    digits[count++] = static_cast<char>('0' + value % 10);
-    value /= 10;
-  } while (value != 0);
-  while (count > 0) *out++ = digits[--count];
-  return out;
-}
-
 }  // namespace
 
 bool StreamId::step_forward() {
@@ -82,9 +72,10 @@ bool StreamId::step_back() {
 }
 
 std::string_view format_stream_id(const StreamId& id, StreamIdScratch& scratch) {
-  char* end = print(id.ms, scratch.bytes);
+  constexpr size_t kDigits = 20;
+  char* end = std::to_chars(scratch.bytes, scratch.bytes + kDigits, id.ms).ptr;
   *end++ = '-';
-  end = print(id.seq, end);
+  end = std::to_chars(end, end + kDigits, id.seq).ptr;
   return {scratch.bytes, static_cast<size_t>(end - scratch.bytes)};
 }
 

@@ -1,8 +1,6 @@
 // See zset_index.h.
 #include "store/types/zset_index.h"
 
-#include <utility>
-
 namespace holdfast {
 
 ZsetIndex::~ZsetIndex() {
@@ -15,38 +13,26 @@ bool ZsetIndex::set(std::string_view member, double score) {
   ScoredMember** place = table_.find(key);
   if (place != nullptr) {
     if ((*place)->score == score) return false;
-    if (image_ != nullptr) image_->before_change(**place);
+    before_change(**place);
     order_.move(*place, score);
     return false;
   }
   ScoredMember* entry = ScoredMember::create(member, score);
-  entry_bytes_ += entry->memory();
-  table_.insert(key, entry, seed_);
+  insert(key, entry);
   order_.insert(entry);
-  if (image_ != nullptr) image_->added(*entry);
   return true;
 }
 
 bool ZsetIndex::erase(std::string_view member) {
-  const MemberRef key(member, seed_);
-  ScoredMember** place = table_.find(key);
-  if (place == nullptr) return false;
-  ScoredMember* entry = *place;
-  if (image_ != nullptr) image_->before_change(*entry);
-  table_.erase(key, place);
+  ScoredMember* entry = take(member);
+  if (entry == nullptr) return false;
   order_.erase(entry);
-  entry_bytes_ -= entry->memory();
-  ScoredMember::destroy(entry);
+  destroy(entry);
   return true;
 }
 
-std::unique_ptr<ZsetIndex::Image> ZsetIndex::begin_image(std::string head, Image::Encode encode) {
-  return std::make_unique<Image>(table_, seed_, &image_, std::move(head), std::move(encode));
-}
-
 bool ZsetIndex::drain(uint32_t limit, uint32_t* freed) {
-  if (image_ != nullptr) std::exchange(image_, nullptr)->lose();
-  *freed = table_.drain(limit, [](ScoredMember* entry) { ScoredMember::destroy(entry); });
+  *freed = MemberTable::drain(limit);
   const bool emptied = *freed < limit;
   // Leaves hold more than this on average: hardly any are left with the last members.
   constexpr uint32_t kMembersPerLeaf = 8;

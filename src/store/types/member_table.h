@@ -1,0 +1,100 @@
+// MemberTable: what large hashes, sets and sorted sets have in common. It finds their entries by
+// name, counts their memory, and tells an image that is being made of what comes and goes.
+//
+// An Entry is one allocation, with memory() and a static destroy().
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "store/key.h"
+#include "store/linear_table.h"
+#include "store/types/table_image.h"
+
+namespace holdfast {
+
+// The name of an entry with its hash, computed once.
+struct MemberRef {
+  MemberRef(std::string_view name, uint64_t seed) : bytes(name), hash(hash_of(name, seed)) {}
+  std::string_view bytes;  // not owned
+  uint64_t hash;           // under the seed of CollectionLimits
+};
+
+template <typename Entry, std::string_view (Entry::*kName)() const>
+class MemberTable {
+ public:
+  struct Traits {
+    using Key = MemberRef;
+    static std::string_view name(const Entry& entry) { return (entry.*kName)(); }
+  };
+  using Table = LinearTable<Entry, Traits>;
+  using Image = TableImage<Entry, Traits>;
+
+  explicit MemberTable(uint64_t seed) : seed_(seed) {}
+  ~MemberTable() { drain(UINT32_MAX); }
+  MemberTable(const MemberTable&) = delete;
+  MemberTable& operator=(const MemberTable&) = delete;
+
+  const Table& table() const { return table_; }
+  uint32_t size() const { return table_.size(); }
+  void reserve(uint64_t entries) { table_.reserve(entries); }
+  const Entry* find(std::string_view name) const { return table_.find(MemberRef(name, seed_)); }
+
+  // `head`: what comes before the entries. REQUIRES: there is no other image.
+  std::unique_ptr<Image> begin_image(std::string head, typename Image::Encode encode) {
+    return std::make_unique<Image>(table_, seed_, &image_, std::move(head), std::move(encode));
+  }
+  // Frees up to `limit` entries; the number freed, less than `limit` when none are left.
+  uint32_t drain(uint32_t limit) {
+    if (image_ != nullptr) std::exchange(image_, nullptr)->lose();
+    return table_.drain(limit, [this](Entry* entry) { destroy(entry); });
+  }
+
+ protected:
+  void insert(const MemberRef& key, Entry* entry) {
+    entry_bytes_ += entry->memory();
+    table_.insert(key, entry, seed_);
+    if (image_ != nullptr) image_->added(*entry);
+  }
+  void before_change(const Entry& entry) {
+    if (image_ != nullptr) image_->before_change(entry);
+  }
+  // Takes the entry out of the table, for destroy(); null when there is none.
+  Entry* take(std::string_view name) {
+    const MemberRef key(name, seed_);
+    Entry** place = table_.find(key);
+    if (place == nullptr) return nullptr;
+    Entry* entry = *place;
+    before_change(*entry);
+    table_.erase(key, place);
+    return entry;
+  }
+  void destroy(Entry* entry) {
+    entry_bytes_ -= entry->memory();
+    Entry::destroy(entry);
+  }
+
+  Table table_;
+  const uint64_t seed_;
+  uint64_t entry_bytes_ = 0;  // of all entries
+
+ private:
+  Image* image_ = nullptr;  // that is being made
+};
+
+// Reads a varint of an entry, which needs no bounds. Gives the byte behind it.
+inline const char* load_varint(const char* in, uint64_t* value) {
+  *value = static_cast<unsigned char>(*in++);
+  if (*value < 0x80) return in;
+  *value &= 0x7f;
+  for (int shift = 7;; shift += 7) {
+    const auto byte = static_cast<unsigned char>(*in++);
+    *value |= static_cast<uint64_t>(byte & 0x7f) << shift;
+    if (byte < 0x80) return in;
+  }
+}
+
+}  // namespace holdfast
