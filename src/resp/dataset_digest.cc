@@ -2,8 +2,7 @@
 // hashing the digest again after each part.
 #include "resp/dataset_digest.h"
 
-#include <cstdio>
-#include <string>
+#include <fmt/format.h>
 
 #include "store/types/hash.h"
 #include "store/types/list.h"
@@ -34,32 +33,10 @@ void add_number(Sha1& digest, uint32_t number) {  // as four bytes, big-endian
   add_ordered(digest, {bytes, sizeof bytes});
 }
 
-// Redis's number of a type.
-uint32_t type_number(ObjectType type) {
-  switch (type) {
-    case ObjectType::kString:
-      return 0;
-    case ObjectType::kList:
-      return 1;
-    case ObjectType::kSet:
-      return 2;
-    case ObjectType::kZset:
-      return 3;
-    case ObjectType::kHash:
-      return 4;
-    case ObjectType::kStream:
-      return 6;
-  }
-  return 0;
-}
-
 void add_stream(Sha1& digest, const Stream& stream) {
   StreamIterator entry(stream, StreamId(), StreamId::max());
   while (entry.next()) {
-    std::string id(std::to_string(entry.id().ms));
-    id += '.';
-    id += std::to_string(entry.id().seq);
-    add_ordered(digest, id);
+    add_ordered(digest, fmt::format("{}.{}", entry.id().ms, entry.id().seq));
     for (uint64_t i = 0; i < entry.pairs(); ++i) {
       std::string_view field, value;
       entry.pair(&field, &value);
@@ -74,9 +51,7 @@ void add_zset(Sha1& digest, const Collection& value) {
     const ZsetItem item = i.item();
     Sha1 member{};
     add_ordered(member, item.member);
-    char score[32];
-    const int size = std::snprintf(score, sizeof score, "%.17g", item.score);
-    add_ordered(member, {score, static_cast<size_t>(size)});
+    add_ordered(member, fmt::format("{:.17g}", item.score));
     add_unordered(digest, bytes_of(member));
   }
 }
@@ -121,7 +96,10 @@ void add_encoded(Sha1& digest, std::string_view encoded, const CollectionLimits&
 }
 
 void add_value(Sha1& digest, const Object& object, const Keyspace* keyspace, DbId db) {
-  add_number(digest, type_number(object.type()));
+  // Redis numbers the types as ObjectType does, but for streams.
+  constexpr uint32_t kStream = 6;
+  const ObjectType type = object.type();
+  add_number(digest, type == ObjectType::kStream ? kStream : static_cast<uint32_t>(type));
   IntScratch scratch;
   if (object.is_collection()) {
     if (object.cold()) {

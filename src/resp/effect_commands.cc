@@ -41,6 +41,7 @@ constexpr std::string_view kUpdateFields =
 int EffectCommands::append(const Effect& effect, std::string* out) {
   out_ = out;
   count_ = 0;
+  words_.clear();  // of a command that ran out of memory
   put(effect);
   return count_;
 }
@@ -49,6 +50,7 @@ int EffectCommands::append_expiries(std::string_view key, const std::vector<Fiel
                                     std::string* out) {
   out_ = out;
   count_ = 0;
+  words_.clear();  // of a command that ran out of memory
   put_expiries(key, expiries);
   return count_;
 }
@@ -71,39 +73,30 @@ void EffectCommands::put(const Effect& effect) {
   }
   switch (effect.type) {
     case EffectType::kPutString:
-      begin("SET", key);
-      add(effect.value);
-      if (effect.expire_at_ms != 0) {
-        add("PXAT");
-        add_number(effect.expire_at_ms);
-      }
+      add({"SET", key, effect.value});
+      if (effect.expire_at_ms != 0) add({"PXAT", number(effect.expire_at_ms)});
       return end();
     case EffectType::kWriteRange:
-      begin(effect.value.empty() ? "APPEND" : "SETRANGE", key);  // APPEND makes an empty string
-      if (!effect.value.empty()) add_number(static_cast<int64_t>(effect.offset));
-      add(effect.value);
-      return end();
+      if (effect.value.empty()) return end({"APPEND", key, ""});  // makes an empty string
+      return end({"SETRANGE", key, number(static_cast<int64_t>(effect.offset)), effect.value});
     case EffectType::kErase:
-      begin("DEL", key);
-      return end();
+      return end({"DEL", key});
     case EffectType::kSetExpiry:
-      return expire(effect);
+      if (effect.expire_at_ms == 0) return end({"PERSIST", key});
+      return end({"PEXPIREAT", key, number(effect.expire_at_ms)});
     case EffectType::kPutValue:
       return put_value(effect);
     case EffectType::kFlushDb:
-      words_.assign({"FLUSHDB"});
-      return end();
+      return end({"FLUSHDB"});
     case EffectType::kPutLibrary: {
       std::string_view name, code;
       const bool is_one = parse_library_image(effect.value, &name, &code);
       HF_ASSERT(is_one);
-      words_.assign({"FUNCTION", "LOAD", "REPLACE", code});
-      return end();
+      return end({"FUNCTION", "LOAD", "REPLACE", code});
     }
     case EffectType::kEraseLibrary:
-      words_.assign({"FUNCTION", effect.value.empty() ? "FLUSH" : "DELETE"});
-      if (!effect.value.empty()) add(effect.value);
-      return end();
+      if (effect.value.empty()) return end({"FUNCTION", "FLUSH"});
+      return end({"FUNCTION", "DELETE", effect.value});
     default:
       HF_ASSERT(false);
   }
@@ -114,28 +107,33 @@ void EffectCommands::put_value(const Effect& effect) {
   std::string payload =
       fields_expire_ ? std::string(effect.value) : for_redis_7_0(effect.value, &expiries);
   put_dump_footer(kRdbVersionWritten, &payload);
-  begin("RESTORE", effect.key.bytes);
-  add_number(effect.expire_at_ms);
-  add(payload);
-  add("REPLACE");
-  add("ABSTTL");
-  end();
+  end({"RESTORE", effect.key.bytes, number(effect.expire_at_ms), payload, "REPLACE", "ABSTTL"});
   put_expiries(effect.key.bytes, expiries);
 }
 
-void EffectCommands::expire(const Effect& effect) {
-  begin(effect.expire_at_ms == 0 ? "PERSIST" : "PEXPIREAT", effect.key.bytes);
-  if (effect.expire_at_ms != 0) add_number(effect.expire_at_ms);
+std::string_view EffectCommands::id(const StreamId& value) {
+  StreamIdScratch scratch;
+  return word(format_stream_id(value, scratch));
+}
+
+void EffectCommands::end(Words words) {
+  add(words);
+  append_command(out_, words_);
+  ++count_;
+  words_.clear();
+  made_.clear();
+}
+
+void EffectCommands::end_with_strings(Words words, Reader& operands) {
+  add(words);
+  while (!operands.at_end()) words_.push_back(operands.sized_bytes());
   end();
 }
 
-void EffectCommands::add_strings(Reader& operands) {
-  while (!operands.at_end()) add(operands.sized_bytes());
-}
-
-void EffectCommands::add_id(const StreamId& id) {
-  StreamIdScratch scratch;
-  add(numbers_.emplace_back(format_stream_id(id, scratch)));
+void EffectCommands::end_with_ids(Words words, Reader& operands, Words last) {
+  add(words);
+  for (StreamIdReader ids(operands); !operands.at_end();) words_.push_back(id(ids.take()));
+  end(last);
 }
 
 // --- hashes ---
@@ -143,22 +141,12 @@ void EffectCommands::add_id(const StreamId& id) {
 void EffectCommands::edit_hash(const Effect& effect, Reader& operands) {
   const std::string_view key = effect.key.bytes;
   if (effect.type == EffectType::kHashExpire) return expire_fields(key, operands);
-  if (effect.type == EffectType::kHashUpdate && !fields_expire_) {
-    begin_script(kUpdateFields, key);
-  } else if (effect.type == EffectType::kHashUpdate) {
-    begin("HSETEX", key);
-    add("KEEPTTL");
-    add("FIELDS");
-    const size_t count = words_.size();
-    add({});
-    add_strings(operands);
-    words_[count] = numbers_.emplace_back(std::to_string((words_.size() - count - 1) / 2));
-    return end();
-  } else {
-    begin(effect.type == EffectType::kHashDelete ? "HDEL" : "HSET", key);
-  }
-  add_strings(operands);
-  end();
+  if (effect.type == EffectType::kHashDelete) return end_with_strings({"HDEL", key}, operands);
+  if (effect.type == EffectType::kHashSet) return end_with_strings({"HSET", key}, operands);
+  if (!fields_expire_) return end_with_strings({"EVAL", kUpdateFields, "1", key}, operands);
+  int64_t strings = 0;
+  for (Reader ahead = operands; !ahead.at_end(); ++strings) ahead.sized_bytes();
+  end_with_strings({"HSETEX", key, "KEEPTTL", "FIELDS", number(strings / 2)}, operands);
 }
 
 void EffectCommands::expire_fields(std::string_view key, Reader& operands) {
@@ -169,19 +157,10 @@ void EffectCommands::expire_fields(std::string_view key, Reader& operands) {
   }
   if (!fields_expire_) return put_expiries(key, expiries);
   for (const auto& [at_ms, field] : expiries) {
-    begin(at_ms == 0 ? "HPERSIST" : "HPEXPIREAT", key);
-    if (at_ms != 0) add_number(at_ms);
-    add("FIELDS");
-    add("1");
-    add(field);
-    end();
+    add({at_ms == 0 ? "HPERSIST" : "HPEXPIREAT", key});
+    if (at_ms != 0) add({number(at_ms)});
+    end({"FIELDS", "1", field});
   }
-}
-
-void EffectCommands::begin_script(std::string_view script, std::string_view key) {
-  begin("EVAL", script);
-  add("1");
-  add(key);
 }
 
 // In their order, since a field may come twice; some of them in one script.
@@ -190,11 +169,11 @@ void EffectCommands::put_expiries(std::string_view key, const std::vector<FieldE
   for (size_t i = 0; i < expiries.size();) {
     const bool persists = expiries[i].at_ms == 0;
     scripted_expiry_ |= !persists;
-    begin_script(persists ? kPersistFields : kExpireFields, key);
+    add({"EVAL", persists ? kPersistFields : kExpireFields, "1", key});
     const size_t end_at = std::min(i + kMostInScript, expiries.size());
     for (; i < end_at && (expiries[i].at_ms == 0) == persists; ++i) {
-      if (!persists) add_number(expiries[i].at_ms);
-      add(expiries[i].field);
+      if (!persists) add({number(expiries[i].at_ms)});
+      add({expiries[i].field});
     }
     end();
   }
@@ -205,58 +184,31 @@ void EffectCommands::put_expiries(std::string_view key, const std::vector<FieldE
 void EffectCommands::edit_list(const Effect& effect, Reader& operands) {
   const std::string_view key = effect.key.bytes;
   if (effect.type == EffectType::kListSet || effect.type == EffectType::kListInsert) {
-    const auto at = static_cast<int64_t>(operands.varint());
-    if (effect.type == EffectType::kListSet) {
-      begin("LSET", key);
-    } else {
-      begin("EVAL", kInsertAtIndex);
-      add("1");
-      add(key);
-    }
-    add_number(at);
-    add_strings(operands);
-    return end();
+    const std::string_view at = number(static_cast<int64_t>(operands.varint()));
+    if (effect.type == EffectType::kListSet) return end_with_strings({"LSET", key, at}, operands);
+    return end_with_strings({"EVAL", kInsertAtIndex, "1", key, at}, operands);
   }
-  const bool front = operands.fixed<uint8_t>() == static_cast<uint8_t>(ListSide::kFront);
+  const bool front = operands.fixed<ListSide>() == ListSide::kFront;
   if (effect.type == EffectType::kListPush) {
-    begin(front ? "LPUSH" : "RPUSH", key);
-    add_strings(operands);
-    return end();
+    return end_with_strings({front ? "LPUSH" : "RPUSH", key}, operands);
   }
-  const auto count =
-      static_cast<int64_t>(std::min<uint64_t>(operands.varint(), static_cast<uint64_t>(INT64_MAX)));
-  if (effect.type == EffectType::kListPop) {
-    begin(front ? "LPOP" : "RPOP", key);
-    add_number(count);
-  } else {
-    begin("LREM", key);
-    add_number(front ? count : -count);
-    add_strings(operands);
-  }
-  end();
+  const auto count = static_cast<int64_t>(std::min<uint64_t>(operands.varint(), INT64_MAX));
+  if (effect.type == EffectType::kListPop)
+    return end({front ? "LPOP" : "RPOP", key, number(count)});
+  end_with_strings({"LREM", key, number(front ? count : -count)}, operands);
 }
 
 void EffectCommands::edit_set(const Effect& effect, Reader& operands) {
   const std::string_view key = effect.key.bytes;
-  switch (effect.type) {
-    case EffectType::kSetAdd:
-      begin("SADD", key);
-      break;
-    case EffectType::kSetRemove:
-      begin("SREM", key);
-      break;
-    case EffectType::kZsetRemove:
-      begin("ZREM", key);
-      break;
-    default:
-      begin("ZADD", key);
-      while (!operands.at_end()) {
-        char text[kMaxDoubleText];
-        add(numbers_.emplace_back(format_double(operands.fixed<double>(), text)));
-        add(operands.sized_bytes());
-      }
+  if (effect.type == EffectType::kSetAdd) return end_with_strings({"SADD", key}, operands);
+  if (effect.type == EffectType::kSetRemove) return end_with_strings({"SREM", key}, operands);
+  if (effect.type == EffectType::kZsetRemove) return end_with_strings({"ZREM", key}, operands);
+  add({"ZADD", key});
+  while (!operands.at_end()) {
+    char text[kMaxDoubleText];
+    const std::string_view score = word(format_double(operands.fixed<double>(), text));
+    add({score, operands.sized_bytes()});
   }
-  add_strings(operands);
   end();
 }
 
@@ -266,34 +218,22 @@ void EffectCommands::edit_stream(const Effect& effect, Reader& operands) {
   const std::string_view key = effect.key.bytes;
   StreamIdReader ids(operands);
   switch (effect.type) {
-    case EffectType::kStreamAdd:
-      begin("XADD", key);
-      add_id(ids.take());
-      operands.varint();
-      add_strings(operands);
-      return end();
+    case EffectType::kStreamAdd: {
+      const StreamId added = ids.take();
+      operands.varint();  // the number of pairs
+      return end_with_strings({"XADD", key, id(added)}, operands);
+    }
     case EffectType::kStreamRemove:
-      begin("XDEL", key);
-      while (!operands.at_end()) add_id(ids.take());
-      return end();
+      return end_with_ids({"XDEL", key}, operands);
     case EffectType::kStreamTrim: {
       StreamId first_kept = ids.take();
-      const bool some = first_kept.step_forward();
-      begin("XTRIM", key);
-      add(some ? "MINID" : "MAXLEN");
-      if (some) add_id(first_kept);
-      if (!some) add("0");
-      return end();
+      if (!first_kept.step_forward()) return end({"XTRIM", key, "MAXLEN", "0"});
+      return end({"XTRIM", key, "MINID", id(first_kept)});
     }
-    case EffectType::kStreamSetIds: {
-      begin("XSETID", key);
-      add_id(take_stream_id(operands));
-      add("ENTRIESADDED");
-      add_number(static_cast<int64_t>(operands.varint()));
-      add("MAXDELETEDID");
-      add_id(take_stream_id(operands));
-      return end();
-    }
+    case EffectType::kStreamSetIds:
+      add({"XSETID", key, id(take_stream_id(operands))});
+      add({"ENTRIESADDED", number(static_cast<int64_t>(operands.varint()))});
+      return end({"MAXDELETEDID", id(take_stream_id(operands))});
     default:
       return edit_group(effect, operands);
   }
@@ -304,50 +244,26 @@ void EffectCommands::edit_group(const Effect& effect, Reader& operands) {
   if (group == kStreamProducers) return;  // Redis 7.0 knows none
   switch (effect.type) {
     case EffectType::kStreamGroupCreate:
-    case EffectType::kStreamGroupSet: {
-      const StreamId last = take_stream_id(operands);
-      const bool makes = effect.type == EffectType::kStreamGroupCreate;
-      return set_group(makes ? "CREATE" : "SETID", key, group, last, take_count_or_none(operands));
-    }
+      add({"XGROUP", "CREATE", key, group, id(take_stream_id(operands)), "MKSTREAM"});
+      return end({"ENTRIESREAD", number(take_count_or_none(operands))});
+    case EffectType::kStreamGroupSet:
+      add({"XGROUP", "SETID", key, group, id(take_stream_id(operands))});
+      return end({"ENTRIESREAD", number(take_count_or_none(operands))});
     case EffectType::kStreamGroupDrop:
-      begin("XGROUP", "DESTROY");
-      add(key);
-      add(group);
-      return end();
+      return end({"XGROUP", "DESTROY", key, group});
     case EffectType::kStreamConsumerCreate:
+      return end({"XGROUP", "CREATECONSUMER", key, group, operands.sized_bytes()});
     case EffectType::kStreamConsumerDrop:
-      begin("XGROUP",
-            effect.type == EffectType::kStreamConsumerCreate ? "CREATECONSUMER" : "DELCONSUMER");
-      add(key);
-      add(group);
-      add(operands.sized_bytes());
-      return end();
+      return end({"XGROUP", "DELCONSUMER", key, group, operands.sized_bytes()});
     case EffectType::kStreamRead:
       return read(key, group, operands);
     case EffectType::kStreamClaim:
       return claim(key, group, operands);
-    case EffectType::kStreamAck: {
-      begin("XACK", key);
-      add(group);
-      StreamIdReader ids(operands);
-      while (!operands.at_end()) add_id(ids.take());
-      return end();
-    }
+    case EffectType::kStreamAck:
+      return end_with_ids({"XACK", key, group}, operands);
     default:
       HF_ASSERT(false);
   }
-}
-
-void EffectCommands::set_group(std::string_view how, std::string_view key, std::string_view group,
-                               const StreamId& last, int64_t entries_read) {
-  begin("XGROUP", how);
-  add(key);
-  add(group);
-  add_id(last);
-  if (how == "CREATE") add("MKSTREAM");
-  add("ENTRIESREAD");
-  add_number(entries_read);
-  end();
 }
 
 void EffectCommands::read(std::string_view key, std::string_view group, Reader& operands) {
@@ -356,16 +272,10 @@ void EffectCommands::read(std::string_view key, std::string_view group, Reader& 
   const std::string_view consumer = operands.sized_bytes();
   const auto now_ms = static_cast<int64_t>(operands.varint());
   if (!operands.at_end()) {
-    begin("XCLAIM", key);
-    for (const std::string_view word : {group, consumer, std::string_view("0")}) add(word);
-    StreamIdReader ids(operands);
-    while (!operands.at_end()) add_id(ids.take());
-    add("TIME");
-    add_number(now_ms);
-    for (const std::string_view word : {"RETRYCOUNT", "1", "FORCE", "JUSTID"}) add(word);
-    end();
+    end_with_ids({"XCLAIM", key, group, consumer, "0"}, operands,
+                 {"TIME", number(now_ms), "RETRYCOUNT", "1", "FORCE", "JUSTID"});
   }
-  set_group("SETID", key, group, last, entries_read);
+  end({"XGROUP", "SETID", key, group, id(last), "ENTRIESREAD", number(entries_read)});
 }
 
 // Entries that were delivered equally often go together.
@@ -374,30 +284,20 @@ void EffectCommands::claim(std::string_view key, std::string_view group, Reader&
   operands.varint();          // seen at
   operands.fixed<uint8_t>();  // active
   const auto delivered_ms = static_cast<int64_t>(operands.varint());
-  StreamIdReader ids(operands);
-  uint64_t deliveries = 0;
+  int64_t deliveries = 0;
   const auto end_claim = [&] {
-    add("TIME");
-    add_number(delivered_ms);
-    add("RETRYCOUNT");
-    add_number(static_cast<int64_t>(deliveries));
-    for (const std::string_view word : {"FORCE", "JUSTID"}) add(word);
-    end();
+    if (words_.empty()) return;
+    end({"TIME", number(delivered_ms), "RETRYCOUNT", number(deliveries), "FORCE", "JUSTID"});
   };
-  bool open = false;
-  while (!operands.at_end()) {
-    const StreamId id = ids.take();
-    const uint64_t of_this = operands.varint();
-    if (open && of_this != deliveries) end_claim();
-    if (!open || of_this != deliveries) {
-      begin("XCLAIM", key);
-      for (const std::string_view word : {group, consumer, std::string_view("0")}) add(word);
-    }
-    open = true;
+  for (StreamIdReader ids(operands); !operands.at_end();) {
+    const StreamId claimed = ids.take();
+    const auto of_this = static_cast<int64_t>(operands.varint());
+    if (of_this != deliveries) end_claim();
+    if (words_.empty()) add({"XCLAIM", key, group, consumer, "0"});
     deliveries = of_this;
-    add_id(id);
+    add({id(claimed)});
   }
-  if (open) end_claim();
+  end_claim();
 }
 
 }  // namespace holdfast

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <initializer_list>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -35,32 +36,28 @@ class EffectCommands {
   bool scripted_expiry() const { return scripted_expiry_; }
 
  private:
-  void begin(std::string_view name, std::string_view key) {
-    numbers_.clear();
-    words_.assign({name, key});
-  }
-  void add(std::string_view word) { words_.push_back(word); }
-  void add_number(int64_t number) { add(numbers_.emplace_back(std::to_string(number))); }
-  void add_id(const StreamId& id);
-  void add_strings(Reader& operands);
-  void end() {
-    append_command(out_, words_);
-    ++count_;
-  }
+  using Words = std::initializer_list<std::string_view>;
+
+  // A word that lives until the command ends.
+  std::string_view word(std::string_view text) { return made_.emplace_back(text); }
+  std::string_view number(int64_t value) { return made_.emplace_back(std::to_string(value)); }
+  std::string_view id(const StreamId& value);
+  // A command is made of what is added until end(), which adds its last words.
+  void add(Words words) { words_.insert(words_.end(), words); }
+  void end(Words words = {});
+  // Ends with `words` and then all strings, or all ids, that are left of the operands.
+  void end_with_strings(Words words, Reader& operands);
+  void end_with_ids(Words words, Reader& operands, Words last = {});
 
   void put(const Effect& effect);
   void put_value(const Effect& effect);
-  void expire(const Effect& effect);
   void edit_hash(const Effect& effect, Reader& operands);
   void expire_fields(std::string_view key, Reader& operands);
-  void begin_script(std::string_view script, std::string_view key);
   void put_expiries(std::string_view key, const std::vector<FieldExpiry>& expiries);
   void edit_list(const Effect& effect, Reader& operands);
   void edit_set(const Effect& effect, Reader& operands);
   void edit_stream(const Effect& effect, Reader& operands);
   void edit_group(const Effect& effect, Reader& operands);
-  void set_group(std::string_view how, std::string_view key, std::string_view group,
-                 const StreamId& last, int64_t entries_read);
   void read(std::string_view key, std::string_view group, Reader& operands);
   void claim(std::string_view key, std::string_view group, Reader& operands);
 
@@ -69,7 +66,7 @@ class EffectCommands {
   std::string* out_ = nullptr;
   int count_ = 0;
   std::vector<std::string_view> words_;
-  std::deque<std::string> numbers_;  // that words are views of
+  std::deque<std::string> made_;  // that words are views of
 };
 
 }  // namespace holdfast
