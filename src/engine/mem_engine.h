@@ -17,7 +17,7 @@
 
 namespace holdfast {
 
-class MemEngine final : public Engine {
+class MemEngine : public Engine {
  public:
   // `identity`: for tests of what is kept.
   explicit MemEngine(bool keep_log = false, uint64_t identity = 0)

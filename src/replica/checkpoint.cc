@@ -75,9 +75,7 @@ std::string encode_checkpoint_state(const LogSummary& log, const Membership& mem
     put_bytes(state, holds ? keyspace.catalog().holdings().encode() : std::string());
   if (feeds) put_bytes(state, encode_feeds(keyspace.catalog().feeds()));
   for (const auto& [name, code] : keyspace.catalog().libraries()) {
-    const std::string image = library_image(name, code);
-    put_varint(state, image.size());
-    state.append(image);
+    put_bytes(state, library_image(name, code));
   }
   return state;
 }
@@ -105,7 +103,7 @@ Status load_checkpoint_state(std::string_view state, LogSummary* log, Membership
   if (!known || !parse_db_map(reader.bytes(map.size()), &map)) return corrupt;
   keyspace.map_databases(map, 0);
   if (!read_log_summary(reader, log)) return corrupt;
-  if (const std::string_view bytes = reader.bytes(reader.varint()); !bytes.empty()) {
+  if (const std::string_view bytes = reader.sized_bytes(); !bytes.empty()) {
     Result<Membership> decoded = decode_membership(bytes);
     if (!decoded.ok()) return decoded.status();
     *members = std::move(decoded.value());
@@ -124,7 +122,7 @@ Status load_checkpoint_state(std::string_view state, LogSummary* log, Membership
   keyspace.catalog().set_feeds(std::move(feeds), 0);
   while (!reader.at_end()) {
     std::string_view name, code;
-    const std::string_view image = reader.bytes(reader.varint());
+    const std::string_view image = reader.sized_bytes();
     if (!reader.ok() || !parse_library_image(image, &name, &code)) return corrupt;
     keyspace.catalog().put_library(name, code, 0);
   }

@@ -12,20 +12,7 @@ namespace {
 
 constexpr size_t kTrailerBytes = sizeof(uint16_t);  // the size of the fields, behind them
 
-// The types in the order of MessageBody.
-constexpr FrameType kTypes[] = {
-    FrameType::kPrepare,       FrameType::kPrepareOk,   FrameType::kPrepareReject,
-    FrameType::kHeartbeat,     FrameType::kHeartbeatOk, FrameType::kLogMatch,
-    FrameType::kMatchPoint,    FrameType::kStale,       FrameType::kFence,
-    FrameType::kFenceOk,       FrameType::kForm,        FrameType::kReady,
-    FrameType::kActivate,      FrameType::kHandedOver,  FrameType::kVoteRequest,
-    FrameType::kVote,          FrameType::kTimeoutNow,  FrameType::kSnapshotBegin,
-    FrameType::kSnapshotChunk, FrameType::kSnapshotEnd, FrameType::kSnapshotOk,
-    FrameType::kGetRecord,     FrameType::kRecordIs,    FrameType::kUnformed,
-    FrameType::kNodeReport,    FrameType::kMapIs,       FrameType::kHandOverTo,
-    FrameType::kPublished,     FrameType::kBusy,        FrameType::kPull,
-    FrameType::kPulled,        FrameType::kVerdict,     FrameType::kLoads,
-    FrameType::kFigures};
+// In the order of MessageBody, which is that of the numbers of FrameType.
 constexpr std::string_view kNames[] = {
     "Prepare",       "PrepareOk",   "PrepareReject", "Heartbeat", "HeartbeatOk", "LogMatch",
     "MatchPoint",    "Stale",       "Fence",         "FenceOk",   "Form",        "Ready",
@@ -33,7 +20,6 @@ constexpr std::string_view kNames[] = {
     "SnapshotChunk", "SnapshotEnd", "SnapshotOk",    "GetRecord", "RecordIs",    "Unformed",
     "NodeReport",    "MapIs",       "HandOverTo",    "Published", "Busy",        "Pull",
     "Pulled",        "Verdict",     "Loads",         "Figures"};
-static_assert(std::size(kTypes) == std::variant_size_v<MessageBody>);
 static_assert(std::size(kNames) == std::variant_size_v<MessageBody>);
 
 constexpr size_t kFirst = static_cast<size_t>(FrameType::kPrepare);
@@ -304,18 +290,13 @@ constexpr auto kHasBulk = bulk_table(kAll);
 
 // The place of a message's type in MessageBody: types are numbered in its order.
 size_t index_of(FrameType type) { return static_cast<size_t>(type) - kFirst; }
-static_assert([] {
-  for (size_t i = 0; i < std::size(kTypes); ++i) {
-    if (static_cast<size_t>(kTypes[i]) != kFirst + i) return false;
-  }
-  return true;
-}());
+static_assert(kFirst + std::size(kNames) - 1 == static_cast<size_t>(FrameType::kFigures));
 
 }  // namespace
 
 Payload encode_message(const Message& message) {
   Payload payload;
-  payload.type = kTypes[message.body.index()];
+  payload.type = static_cast<FrameType>(kFirst + message.body.index());
   HF_ASSERT(message.from.valid() || message.to.valid());
   if (message.from == kCoordinatorMember) payload.flags = kFlagFromCoordinator;
   if (message.to == kCoordinatorMember) payload.flags = kFlagToCoordinator;
@@ -336,7 +317,7 @@ Payload encode_message(const Message& message) {
   return payload;
 }
 
-bool is_message(FrameType type) { return index_of(type) < std::size(kTypes); }
+bool is_message(FrameType type) { return index_of(type) < std::size(kNames); }
 
 bool has_bulk(FrameType type) { return is_message(type) && kHasBulk[index_of(type)]; }
 

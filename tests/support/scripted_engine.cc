@@ -5,14 +5,14 @@ namespace holdfast {
 
 void ScriptedEngine::append(ShardId shard, LogGroup group, Done done) {
   submit({[this, shard, group = std::move(group)](Done d) mutable {
-            mem_.append(shard, std::move(group), std::move(d));
+            MemEngine::append(shard, std::move(group), std::move(d));
           },
           std::move(done)});
 }
 
 // Held too: it must not pass by the appends that it undoes.
 void ScriptedEngine::truncate_suffix(ShardId shard, Seq last, Done done) {
-  submit({[this, shard, last](Done d) { mem_.truncate_suffix(shard, last, std::move(d)); },
+  submit({[this, shard, last](Done d) { MemEngine::truncate_suffix(shard, last, std::move(d)); },
           std::move(done)});
 }
 

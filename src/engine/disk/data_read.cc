@@ -149,14 +149,8 @@ void DataStore::fetch(ShardId shard, const RecordKey& key, Engine::RecordRead do
   writer_->read(place->first, place->size,
                 [this, place = *place, shard, db = key.db, name = std::string(key.key),
                  done = std::move(done)](const Status& status, AlignedBuffer blocks) {
-                  if (!status.ok()) {
-                    done(status);
-                    return;
-                  }
-                  RecordKey wanted;
-                  wanted.db = db;
-                  wanted.key = name;
-                  done(open_record(place, shard, wanted, blocks.span()));
+                  if (!status.ok()) return done(status);
+                  done(open_record(place, shard, {db, 0, name}, blocks.span()));
                 });
 }
 

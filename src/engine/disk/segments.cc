@@ -116,17 +116,7 @@ void Segments::shrink(Segment& segment, uint64_t blocks) {
 }
 
 std::vector<Extent> Segments::take_dropped() {
-  for (auto at = segments_.begin(); at != segments_.end();) {
-    const Segment& segment = at->second;
-    if (segment.live > 0) {
-      ++at;
-      continue;
-    }
-    dropped_.push_back(segment.extent);
-    dropped_.push_back(segment.page);
-    bytes_ -= segment.extent.bytes();
-    at = segments_.erase(at);
-  }
+  drop([](const Segment& segment) { return segment.live == 0; });
   return std::exchange(dropped_, {});
 }
 

@@ -8,6 +8,7 @@
 #include "base/random.h"
 #include "base/sim/sim_reactor.h"
 #include "replica/expire_due.h"
+#include "replica/shards.h"
 #include "tests/support/random_replica.h"
 #include "tests/support/scripted_engine.h"
 
@@ -403,6 +404,47 @@ TEST_CASE("shard: a damaged entry stops recovery and is never taken for the end 
   const auto recovered = open_and_recover(again.shard);
   REQUIRE(!recovered.ok());
   CHECK(recovered.status().code() == Code::kCorrupt);
+}
+
+TEST_CASE("shard: listeners are told in a fixed order, and before() only of effects that stay") {
+  struct Listener final : ChangeListener {
+    Listener(std::string own, std::string* all) : name(std::move(own)), told(all) {}
+    void prepare(Shard&, const Effect&) override { *told += " prepare-" + name; }
+    void before(Shard&, const Effect&) override { *told += " before-" + name; }
+    void after(Shard&, const Effect&, bool) override { *told += " after-" + name; }
+    std::string name;
+    std::string* told;
+  };
+  SimReactor reactor;
+  ScriptedEngine engine;
+  RandomReplica r(reactor, engine);
+  REQUIRE(open_and_recover(r.shard).ok());
+  std::string told;
+  Listener feeds("feeds", &told), watch("watch", &told), caches("caches", &told);
+  Shards shards(r.keyspace.hash_seed(), false);
+  shards.listen(ChangeListener::kClientCaches, &caches);  // also of a shard that comes later
+  shards.add(r.shard);
+  shards.listen(ChangeListener::kWatchedKeys, &watch);
+  shards.listen(ChangeListener::kFeeds, &feeds);  // the keyspace has none
+  const Effect put = Effect::put_string(0, r.keyspace.key("k"), "v", 0);
+
+  r.shard.begin_command(1000);
+  r.shard.emit(put);
+  r.shard.end_command();
+  CHECK(told ==
+        " prepare-watch prepare-caches before-watch before-caches after-caches after-watch");
+
+  shards.listen(ChangeListener::kWatchedKeys, nullptr);
+  for (const bool kept : {true, false}) {
+    told.clear();
+    r.shard.begin_command(1000);
+    r.shard.begin_undoable();
+    r.shard.emit(put);
+    CHECK(std::exchange(told, {}) == " prepare-caches after-caches");
+    kept ? r.shard.keep_effects() : r.shard.undo_effects();
+    r.shard.end_command();
+    CHECK(told == (kept ? " before-caches" : ""));
+  }
 }
 
 TEST_CASE("shard: due keys are erased as logged effects, within the budget") {

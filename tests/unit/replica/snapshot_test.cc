@@ -30,55 +30,10 @@ struct DiskMedia {
   SimDisk disk;
 };
 struct MemMedia {
-  MemMedia(Random&, NodeId node) : engine(true, 0x100 + node) {}
-  // Lives on: what was written is there.
-  struct View;
-  std::unique_ptr<Engine> open(SimReactor&);
-  MemEngine engine;
+  MemMedia(Random&, NodeId node) : engine(std::make_shared<MemEngine>(true, 0x100 + node)) {}
+  std::shared_ptr<Engine> open(SimReactor&) const { return engine; }
+  std::shared_ptr<MemEngine> engine;  // lives on: what was written is there
 };
-
-struct MemMedia::View final : Engine {
-  explicit View(MemEngine& m) : mem(m) {}
-  EngineInfo info() const override { return mem.info(); }
-  Result<std::vector<RecoveredShard>> open() override { return mem.open(); }
-  uint64_t identity() const override { return mem.identity(); }
-  void close() override {}
-  void append(ShardId s, LogGroup g, Done d) override { mem.append(s, std::move(g), std::move(d)); }
-  Status read_log(ShardId s, Seq from, Seq to, const EntryVisitor& v) override {
-    return mem.read_log(s, from, to, v);
-  }
-  void truncate_suffix(ShardId s, Seq last, Done d) override {
-    mem.truncate_suffix(s, last, std::move(d));
-  }
-  void release_prefix(ShardId s, Seq seq, Done d) override {
-    mem.release_prefix(s, seq, std::move(d));
-  }
-  void save_hard_state(ShardId s, const HardState& h, Done d) override {
-    mem.save_hard_state(s, h, std::move(d));
-  }
-  void write_records(ShardId s, const std::vector<RecordWrite>& w, RecordsDone d) override {
-    mem.write_records(s, w, std::move(d));
-  }
-  void erase_database(ShardId s, DbId db, Done d) override {
-    mem.erase_database(s, db, std::move(d));
-  }
-  void finish_checkpoint(ShardId s, const CheckpointMeta& m, Done d) override {
-    mem.finish_checkpoint(s, m, std::move(d));
-  }
-  Result<std::string> read_record(ShardId s, const RecordKey& k) override {
-    return mem.read_record(s, k);
-  }
-  Status visit_records(ShardId s, const RecordVisitor& v) override {
-    return mem.visit_records(s, v);
-  }
-  void forget(ShardId s, Done d) override { mem.forget(s, std::move(d)); }
-  uint64_t log_bytes() const override { return mem.log_bytes(); }
-  Seq first_logged(ShardId s) const override { return mem.first_logged(s); }
-  uint64_t log_bytes_of(ShardId s) const override { return mem.log_bytes_of(s); }
-  EngineStats stats() const override { return mem.stats(); }
-  MemEngine& mem;
-};
-std::unique_ptr<Engine> MemMedia::open(SimReactor&) { return std::make_unique<View>(engine); }
 
 template <typename Media>
 class World {
@@ -87,7 +42,7 @@ class World {
     Node(World& world, NodeId node) : id(node), media(world.random, node) {}
     NodeId id;
     Media media;
-    std::unique_ptr<Engine> engine;
+    std::shared_ptr<Engine> engine;
     std::unique_ptr<RandomReplica> replica;
     std::unique_ptr<RandomReplica> neighbour;  // another shard, in the same store
     bool start_anew = false;
