@@ -16,9 +16,7 @@ void Failover::begin(Shard& shard, std::shared_ptr<Follower> to, Plan plan) {
            {{"host", plan_.host}, {"port", uint64_t{plan_.port}}});
   host_.pause_writes(true);
   // Behind the command that may be running, and what is written with it.
-  host_.reactor.post([this, alive = std::weak_ptr<bool>(alive_)] {
-    if (!alive.expired()) look();
-  });
+  host_.reactor.post(lifetime_.guard([this] { look(); }));
 }
 
 void Failover::abort(std::string_view why) {
@@ -38,9 +36,7 @@ void Failover::look() {
   const bool same = to_->up_to_date() && shard_->commit_seq() == shard_->last_seq();
   if (late || same) return give(same);
   to_->ask();
-  host_.reactor.run_after(kAgainMs, [this, alive = std::weak_ptr<bool>(alive_)] {
-    if (!alive.expired()) look();
-  });
+  host_.reactor.run_after(kAgainMs, lifetime_.guard([this] { look(); }));
 }
 
 // Who lacks something, or has something else, goes on nowhere: this server is copied anew from it.

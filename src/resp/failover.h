@@ -12,6 +12,7 @@
 #include <memory>
 #include <string>
 
+#include "base/lifetime.h"
 #include "base/reactor.h"
 #include "replica/shard.h"
 #include "resp/followed.h"
@@ -29,7 +30,6 @@ struct FailoverHost {
 class Failover {
  public:
   explicit Failover(FailoverHost host) : host_(std::move(host)) {}
-  ~Failover() { *alive_ = false; }
 
   struct Plan {
     std::string host;
@@ -51,7 +51,7 @@ class Failover {
   std::shared_ptr<Follower> to_;
   Plan plan_;
   int64_t begun_ns_ = 0;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast

@@ -99,9 +99,7 @@ double Followers::share_of_clients(const Follower& follower) const {
 }
 
 void Followers::tick() {
-  reactor_.run_after(kTickMs, [this, alive = std::weak_ptr<bool>(alive_)] {
-    if (!alive.expired()) tick();
-  });
+  reactor_.run_after(kTickMs, lifetime_.guard([this] { tick(); }));
   const bool asks = ++ticks_ % kAskedAgainS == 0;
   for (Known& one : known_) {
     one.gone_s = client_of(one) == nullptr ? one.gone_s + 1 : 0;

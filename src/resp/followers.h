@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "base/reactor.h"
 #include "front/clients.h"
 #include "resp/follower.h"
@@ -19,7 +20,6 @@ class Followers {
  public:
   // Both outlive it.
   Followers(Reactor& reactor, Clients& clients);
-  ~Followers() { *alive_ = false; }
 
   // It has begun, with the connection of that client.
   void add(std::shared_ptr<Follower> follower, uint64_t client);
@@ -71,7 +71,7 @@ class Followers {
   Clients& clients_;
   std::vector<Known> known_;
   int64_t ticks_ = 0;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast

@@ -175,9 +175,7 @@ void Migrations::turn() {
     another = another || migration->wants_turn();
     if (!migration->over()) return false;
     keep(migration->take_conn());
-    host_.reactor.post([this, alive = alive_, which] {
-      if (*alive) tell(which);
-    });
+    host_.reactor.post(lifetime_.guard([this, which] { tell(which); }));
     return true;
   });
   if (another) host_.reactor.post([] {});
@@ -186,9 +184,7 @@ void Migrations::turn() {
 // In a turn of its own: what it deletes there belongs to an entry.
 void Migrations::tell(const Running& which) {
   if (which.second.expired() || host_.run_again(which.first)) return;
-  host_.reactor.run_after(kPauseMs, [this, alive = alive_, which] {
-    if (*alive) tell(which);
-  });
+  host_.reactor.run_after(kPauseMs, lifetime_.guard([this, which] { tell(which); }));
 }
 
 }  // namespace holdfast

@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "base/net.h"
 #include "base/reactor.h"
 #include "front/commit_point.h"
@@ -105,7 +106,6 @@ class Migration {
 class Migrations {
  public:
   explicit Migrations(MigrationHost host) : host_(std::move(host)) {}
-  ~Migrations() { *alive_ = false; }
 
   // For the command of a session that waits, and runs again when it is over; `db`: the session's.
   // `names`: of the keys, in what the wait keeps.
@@ -129,7 +129,7 @@ class Migrations {
   const MigrationHost host_;
   std::vector<Running> running_;
   std::vector<std::unique_ptr<TargetConn>> kept_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast

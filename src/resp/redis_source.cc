@@ -77,9 +77,7 @@ void RedisSource::connect() {
 }
 
 void RedisSource::tick() {
-  host_.reactor.run_after(kTickMs, [this, alive = std::weak_ptr<bool>(alive_)] {
-    if (!alive.expired()) tick();
-  });
+  host_.reactor.run_after(kTickMs, lifetime_.guard([this] { tick(); }));
   if (!follows()) return look();
   if (asks_behind_ != 0) return;
   ClientConn* source = client();
@@ -179,17 +177,16 @@ void RedisSource::carried_out(Shard& shard, int db) {
   stream_->at.db = db;
   shard.emit(Effect::remember(stream_->at.progress()));
   if (std::exchange(tells_later_, true)) return;
-  host_.reactor.run_after(kTellMs, [this, alive = std::weak_ptr<bool>(alive_)] {
-    if (alive.expired()) return;
+  host_.reactor.run_after(kTellMs, lifetime_.guard([this] {
     tells_later_ = false;
     tell_soon();
-  });
+  }));
 }
 
 // In a turn of its own: the entry of the command that runs has its number then.
 void RedisSource::tell_soon() {
-  host_.reactor.post([this, alive = std::weak_ptr<bool>(alive_)] {
-    if (alive.expired() || !connected()) return;
+  host_.reactor.post(lifetime_.guard([this] {
+    if (!connected()) return;
     if (tells_) {  // what it is told of is not committed yet
       tells_again_ = true;
       return;
@@ -198,7 +195,7 @@ void RedisSource::tell_soon() {
     told_offset_ = stream_->at.offset;
     told_behind_ = host_.shards.only()->last_seq();
     committed();
-  });
+  }));
 }
 
 void RedisSource::committed() {

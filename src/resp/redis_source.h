@@ -12,6 +12,7 @@
 #include <memory>
 #include <string>
 
+#include "base/lifetime.h"
 #include "base/net.h"
 #include "base/options.h"
 #include "base/reactor.h"
@@ -38,7 +39,6 @@ struct RedisSourceHost {
 class RedisSource {
  public:
   explicit RedisSource(RedisSourceHost host);
-  ~RedisSource() { *alive_ = false; }
 
   // Does what the log says now. To be called when it may say something new.
   void look();
@@ -96,7 +96,7 @@ class RedisSource {
   bool tells_ = false, tells_again_ = false, tells_later_ = false;
   uint64_t told_offset_ = 0;
   Seq told_behind_ = 0;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast

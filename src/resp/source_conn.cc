@@ -81,11 +81,10 @@ void SourceConn::want_write(bool on) {
 // long as there is more here.
 void SourceConn::call_soon() {
   if (!terms_.post || std::exchange(called_, true)) return;
-  terms_.post([this, alive = std::weak_ptr<bool>(alive_)] {
-    if (alive.expired()) return;
+  terms_.post(lifetime_.guard([this] {
     called_ = false;
     if (wants_read_) handler_->on_readable();
-  });
+  }));
 }
 
 void SourceConn::want_read(bool on) {

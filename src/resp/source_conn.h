@@ -18,6 +18,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "base/net.h"
 #include "base/reactor.h"
 #include "resp/followed.h"
@@ -54,7 +55,6 @@ struct SourceTerms {
 class SourceConn final : public Conn, private ConnHandler {
  public:
   SourceConn(std::unique_ptr<Conn> conn, SourceTerms terms, std::shared_ptr<SourceStream> stream);
-  ~SourceConn() override { *alive_ = false; }
 
   void set_handler(ConnHandler* handler) override { handler_ = handler; }
   IoResult read(char* out, size_t capacity) override;
@@ -110,7 +110,7 @@ class SourceConn final : public Conn, private ConnHandler {
   RdbFile file_;
   RdbKeyCommand key_;
   uint64_t db_ = 0;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace holdfast
