@@ -186,35 +186,6 @@ void log(CommandContext& c) {
   }
 }
 
-void help(Caller& c) {
-  reply_help(c, {
-                    "CAT [<category>]",
-                    "    The categories of commands, or the commands of one.",
-                    "DELUSER <username> [<username> ...]",
-                    "    Remove users and close their connections.",
-                    "DRYRUN <username> <command> [<arg> ...]",
-                    "    Whether the user may run the command. It is not run.",
-                    "GENPASS [<bits>]",
-                    "    A random password of 256 or <bits> bits.",
-                    "GETUSER <username>",
-                    "    The flags, passwords and rules of a user.",
-                    "LIST",
-                    "    The rules of each user, as in the ACL file.",
-                    "LOAD",
-                    "    Make the ACL file the users, all of it or nothing.",
-                    "LOG [<count> | RESET]",
-                    "    What was denied lately; RESET forgets it.",
-                    "SAVE",
-                    "    Write the users to the ACL file.",
-                    "SETUSER <username> [<rule> ...]",
-                    "    Make or change a user.",
-                    "USERS",
-                    "    The names of all users.",
-                    "WHOAMI",
-                    "    The user of this connection.",
-                });
-}
-
 constexpr uint32_t kPlain = kNoScript | kLoading | kStale;
 constexpr uint32_t kPrivileged = kPlain | kAdmin;
 constexpr std::string_view kPerUser = "O(N). Where N is the number of configured users.";
@@ -239,7 +210,7 @@ constexpr CommandSpec kSubcommands[] = {
         "getuser", 3, kPrivileged, {}, get_user, "6.0.0",
         "O(N). Where N is the number of password, command and pattern rules that the user has.",
         "Lists the ACL rules of a user.", "username"),
-    kServerRows.help(help, "6.0.0"),
+    kServerRows.help("6.0.0"),
     kServerRows.row("list", 2, kPrivileged, {}, list, "6.0.0", kPerUser,
                     "Dumps the effective rules in ACL file format."),
     kServerRows.row("load", 2, kPrivileged, {}, load, "6.0.0", kPerUser,

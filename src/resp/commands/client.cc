@@ -143,57 +143,6 @@ void unblock(CommandContext& c) {
   c.reply.integer(waits && session->end_block(error) ? 1 : 0);
 }
 
-void help(Caller& c) {
-  reply_help(c, {
-                    "CACHING (YES|NO)",
-                    "    Whether the keys of the next command are tracked (tracking only).",
-                    "GETNAME",
-                    "    The name of this connection.",
-                    "GETREDIR",
-                    "    The client that invalidations are sent to, -1 if there is none.",
-                    "ID",
-                    "    The id of this connection.",
-                    "INFO",
-                    "    One line about this connection.",
-                    "KILL <ip:port>",
-                    "    Close the connection from <ip:port>.",
-                    "KILL <option> <value> [<option> <value> [...]]",
-                    "    Close the connections that match all options:",
-                    "    * ID <client-id>",
-                    "    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)",
-                    "    * USER <username>",
-                    "    * ADDR (<ip:port>|<unixsocket>:0)",
-                    "    * LADDR (<ip:port>|<unixsocket>:0)",
-                    "    * MAXAGE <seconds>: connections at least this old",
-                    "    * SKIPME (YES|NO): spare this connection (default: yes)",
-                    "IMPORT-SOURCE (ON|OFF)",
-                    "    This connection brings data from elsewhere: nothing expires meanwhile.",
-                    "LIST [TYPE (NORMAL|MASTER|REPLICA|PUBSUB)] [ID <client-id> ...]",
-                    "    One line about each connection.",
-                    "NO-EVICT (ON|OFF)",
-                    "    Never close this connection to free memory.",
-                    "NO-TOUCH (ON|OFF)",
-                    "    Commands of this connection leave the access times of keys alone.",
-                    "PAUSE <timeout> [WRITE|ALL]",
-                    "    Hold back all commands, or just writes, for <timeout> milliseconds.",
-                    "REPLY (ON|OFF|SKIP)",
-                    "    Whether this connection gets replies.",
-                    "SETINFO (LIB-NAME <name>|LIB-VER <version>)",
-                    "    The library that made this connection.",
-                    "SETNAME <name>",
-                    "    Name this connection.",
-                    "TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> [...]]",
-                    "         [OPTIN] [OPTOUT] [NOLOOP]",
-                    "    Tell this connection when keys that it read change.",
-                    "TRACKINGINFO",
-                    "    The state of client-side caching of this connection.",
-                    "UNBLOCK <client-id> [TIMEOUT|ERROR]",
-                    "    End the wait of a blocked connection.",
-                    "UNPAUSE",
-                    "    End CLIENT PAUSE.",
-                });
-}
-
 constexpr uint32_t kPlain = kNoScript | kLoading | kStale;
 constexpr uint32_t kPrivileged = kPlain | kAdmin;
 
@@ -215,7 +164,7 @@ constexpr CommandSpec kSubcommands[] = {
     kConnectionRows.row(
         "getredir", 2, kPlain, {}, client_getredir, "6.0.0", "O(1)",
         "Returns the client ID to which the connection's tracking notifications are redirected."),
-    kConnectionRows.help(help, "5.0.0"),
+    kConnectionRows.help("5.0.0"),
     kConnectionRows.row("id", 2, kPlain, {}, id, "5.0.0", "O(1)",
                         "Returns the unique client ID of the connection."),
     kConnectionRows.row("info", 2, kPlain, {}, info, "6.2.0", "O(1)",

@@ -154,16 +154,6 @@ void view_recover(CommandContext& c) {
   reply_decided(c, admin->recover(gone));
 }
 
-void view_help(Caller& c) {
-  reply_help(
-      c, {"CAS <shard> <expected-epoch> <primary-node>",
-          "    Make a new view with that primary, unless the epoch is not the expected any more.",
-          "GET <shard>", "    Return the shard's view: its epoch, primary and members.",
-          "HISTORY [<count>]", "    Return what the coordinators decided last, the newest first.",
-          "LIST", "    Return the views of all shards.", "WATCH [<revision> [<timeout-ms>]]",
-          "    Return them when they are newer than the revision; null when the time is over."});
-}
-
 // --- NODE ---
 
 void reply_node(CommandContext& c, const ClusterMap& map, const NodeRecord& node) {
@@ -245,18 +235,6 @@ void node_forget(CommandContext& c) {
   reply_decided(c, admin->forget(id));
 }
 
-void node_help(Caller& c) {
-  reply_help(
-      c,
-      {"CAN-STOP <node>",
-       "    Return whether every shard keeps enough copies without the node, or why not.",
-       "DRAIN <node> [OFF]", "    Let other nodes lead the node's shards, and give it no new ones.",
-       "FORGET <node>", "    Take a node that is gone for good, and has no copies, out of the map.",
-       "INFO <node>", "    Return what the node reported last.", "LEAVE <node> [OFF]",
-       "    Give the node's copies to others, so that it can be stopped.", "LIST",
-       "    Return all storage nodes."});
-}
-
 // --- EPOCH ---
 
 void reply_epoch(CommandContext& c, const Shard& shard) {
@@ -283,7 +261,7 @@ constexpr CommandSpec kView[] = {
     operator_row("list", 2, kOperatorLook, view_list, "Returns the views of all shards."),
     operator_row("get", 3, kOperatorLook, view_get, "Returns the view of a shard.", "shard"),
     operator_row("cas", 5, kOperatorChange, view_cas,
-                 "Makes a new view of a shard if its epoch is still the expected.",
+                 "Makes a new view of a shard if its epoch is still the expected one.",
                  "shard expected-epoch primary-node"),
     operator_row("history", -2, kOperatorLook, view_history,
                  "Returns what the coordinators decided last.", "[count]"),
@@ -293,21 +271,22 @@ constexpr CommandSpec kView[] = {
     operator_row("recover", -2, kOperatorChange, view_recover,
                  "Lets coordinators that lost their data go on from what the nodes know.",
                  "[gone-node [gone-node ...]]"),
-    operator_help(view_help),
+    operator_help(),
 };
 
 constexpr CommandSpec kNode[] = {
     operator_row("list", 2, kOperatorLook, node_list, "Returns the storage nodes."),
     operator_row("info", 3, kOperatorLook, node_info, "Returns what a node reported last.", "node"),
     operator_row("can-stop", 3, kOperatorLook, node_can_stop,
-                 "Returns whether a node can be stopped.", "node"),
-    operator_row("drain", -3, kOperatorChange, node_drain, "Lets other nodes lead a node's shards.",
-                 "node [off]"),
-    operator_row("leave", -3, kOperatorChange, node_leave, "Gives a node's copies to others.",
-                 "node [off]"),
+                 "Returns whether every shard keeps enough copies without a node, or why not.",
+                 "node"),
+    operator_row("drain", -3, kOperatorChange, node_drain,
+                 "Lets other nodes lead a node's shards, and gives it no new ones.", "node [off]"),
+    operator_row("leave", -3, kOperatorChange, node_leave,
+                 "Gives a node's copies to others, so that it can be stopped.", "node [off]"),
     operator_row("forget", 3, kOperatorChange, node_forget,
                  "Takes a node that is gone for good out of the map.", "node"),
-    operator_help(node_help),
+    operator_help(),
 };
 
 constexpr CommandSpec kCommands[] = {

@@ -21,9 +21,7 @@ constexpr CommandSpec device_row(std::string_view name, int arity, uint32_t flag
   return row;
 }
 
-constexpr CommandSpec device_help(Handler handler = subcommand_help) {
-  return kServerRows.help(handler, "0.1.0");
-}
+constexpr CommandSpec device_help() { return kServerRows.help("0.1.0"); }
 
 constexpr CommandSpec device_container(std::string_view name, uint32_t flags,
                                        std::string_view summary,

@@ -1,6 +1,4 @@
 // LATENCY and SLOWLOG: which events and which calls were slow.
-#include "resp/commands/latency.h"
-
 #include <algorithm>
 #include <string>
 #include <vector>
@@ -142,9 +140,8 @@ void reply_histogram(Caller& c, const Command& command, const Histogram& histogr
   }
 }
 
-}  // namespace
-
-void reply_latency_histograms(Caller& c, const CallStats& stats) {
+void latency_histogram_command(Caller& c) {
+  const CallStats& stats = c.client.front.stats().calls;
   const CommandTable& commands = c.client.clients().commands();
   std::vector<const Command*> shown;
   const auto add = [&](const Command& command) {
@@ -163,12 +160,6 @@ void reply_latency_histograms(Caller& c, const CallStats& stats) {
   for (const Command* command : shown) {
     reply_histogram(c, *command, *stats.of(*command).latency_ns);
   }
-}
-
-namespace {
-
-void latency_histogram_command(CommandContext& c) {
-  reply_latency_histograms(c, c.server.stats().calls);
 }
 
 constexpr uint32_t kAdminFlags = kAdmin | kLoading | kStale;

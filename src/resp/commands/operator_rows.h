@@ -20,8 +20,8 @@ constexpr CommandSpec operator_row(std::string_view name, int arity, uint32_t fl
                           "O(N) where N is the number of what is shown", summary, syntax);
 }
 
-constexpr CommandSpec operator_help(Handler handler = subcommand_help) {
-  return operator_row("help", 2, kLoading | kStale, handler,
+constexpr CommandSpec operator_help() {
+  return operator_row("help", 2, kLoading | kStale, subcommand_help,
                       "Returns helpful text about the different subcommands.");
 }
 

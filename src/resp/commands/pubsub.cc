@@ -94,21 +94,6 @@ void numpat_subcommand(CommandContext& c) {
   c.reply.integer(static_cast<int64_t>(c.server.front().pubsub().channels(kPattern).size()));
 }
 
-void help_subcommand(Caller& c) {
-  reply_help(c, {
-                    "CHANNELS [<pattern>]",
-                    "    Channels with subscribers whose name matches <pattern> (default: '*').",
-                    "NUMPAT",
-                    "    How many different patterns are subscribed to.",
-                    "NUMSUB [<channel> ...]",
-                    "    How many clients are subscribed to each channel, patterns left aside.",
-                    "SHARDCHANNELS [<pattern>]",
-                    "    As CHANNELS, of shard channels.",
-                    "SHARDNUMSUB [<shardchannel> ...]",
-                    "    As NUMSUB, of shard channels.",
-                });
-}
-
 constexpr uint32_t kListen = kPubSub | kNoScript | kLoading | kStale | kWhileSubscribed;
 constexpr uint32_t kSend = kPubSub | kLoading | kStale | kFast | kMayReplicate;
 constexpr uint32_t kAsk = kPubSub | kLoading | kStale;
@@ -119,7 +104,7 @@ constexpr CommandSpec kSubcommands[] = {
         "O(N) where N is the number of active channels, and assuming constant time pattern "
         "matching (relatively short channels and patterns)",
         "List active channels", "[pattern:pattern]"),
-    kPubSubRows.row("help", 2, kLoading | kStale, {}, help_subcommand, "6.2.0", "O(1)",
+    kPubSubRows.row("help", 2, kLoading | kStale, {}, subcommand_help, "6.2.0", "O(1)",
                     "Show helpful text about the different subcommands"),
     kPubSubRows.row("numpat", 2, kAsk, {}, numpat_subcommand, "2.8.0", "O(1)",
                     "Get the count of unique patterns pattern subscriptions"),

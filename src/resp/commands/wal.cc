@@ -380,29 +380,15 @@ void list(CommandContext& c) {
   for (const DeviceRecord& device : all) c.reply.bulk(device.name);
 }
 
-void help(Caller& c) {
-  reply_help(
-      c, {"APPEND <name> [FENCE <number>] [AFTER <lsn>] [NOSYNC] RECORDS <count> <record> [...]",
-          "    Append all of the records, or none; return the LSN of the first, when they are",
-          "    on stable media. AFTER: only if that record is the last one.",
-          "CREATE <name> SIZE <bytes>", "    Make a device that has room for so much.",
-          "DROP <name>", "    Remove a device and all that it holds.", "INFO <name>",
-          "    Return what it holds, and who may write.", "LIST",
-          "    Return the names of all devices.", "OPEN <name>",
-          "    Fence all writers so far; return the number that the new one has to name.",
-          "READ <name> <lsn> [COUNT <count>] [BLOCK <milliseconds>]",
-          "    Return records from that one on, each with its LSN; 0: from the first.",
-          "SYNC <name> [<lsn>]", "    Return when all up to there is on stable media.",
-          "TRIM <name> <lsn> [FENCE <number>]", "    Drop the records before that one."});
-}
-
 constexpr uint32_t kChanges = kWrite | kNoScript | kNoMulti | kOnWal;
 constexpr uint32_t kReads = kReadonly | kNoScript | kNoMulti | kOnWal;
 
 constexpr CommandSpec kWal[] = {
-    device_row("append", -6, kChanges, append, "O(N) where N is the number of bytes",
-               "Appends records to a WAL device.",
-               "name [FENCE number] [AFTER lsn] [NOSYNC] RECORDS count record [record ...]"),
+    device_row(
+        "append", -6, kChanges, append, "O(N) where N is the number of bytes",
+        "Appends all of the records or none, and returns the LSN of the first when they are on "
+        "stable media. With AFTER, only if that record is the last one.",
+        "name [FENCE number] [AFTER lsn] [NOSYNC] RECORDS count record [record ...]"),
     device_row("create", 5, kManagesDevices, create, "O(1)", "Makes a WAL device.",
                "name SIZE bytes"),
     device_row("drop", 3, kManagesDevices, drop, "O(1)",
@@ -411,16 +397,17 @@ constexpr CommandSpec kWal[] = {
                "Returns what a WAL device holds, and who may write to it.", "name"),
     device_row("list", 2, kNoScript | kNoMulti, list, "O(N) where N is the number of devices",
                "Returns the names of all WAL devices."),
-    device_row("open", 3, kChanges, open, "O(1)", "Fences all writers of a WAL device so far.",
+    device_row("open", 3, kChanges, open, "O(1)",
+               "Fences all earlier writers, and returns the number that the new one has to name.",
                "name"),
     device_row("read", -4, kReads | kBlocking, read, "O(N) where N is the number of bytes",
-               "Returns records of a WAL device, or waits for them.",
+               "Returns records from an LSN on (0: from the first), or waits for them.",
                "name lsn [COUNT count] [BLOCK milliseconds]"),
     device_row("sync", -3, kReads, sync, "O(1)",
                "Returns when records of a WAL device are on stable media.", "name [lsn]"),
-    device_row("trim", -4, kChanges | kBlocking, trim, "O(1)",
-               "Drops the oldest records of a WAL device.", "name lsn [FENCE number]"),
-    device_help(help),
+    device_row("trim", -4, kChanges | kBlocking, trim, "O(1)", "Drops the records before an LSN.",
+               "name lsn [FENCE number]"),
+    device_help(),
 };
 
 constexpr CommandSpec kCommands[] = {
