@@ -266,7 +266,6 @@ void Front::published_elsewhere(const Published& message) {
 void Front::key_event(NotifyClass what, std::string_view event, int db, std::string_view key) {
   const NotifyMask asked = options_.notify_events;
   if ((asked & mask_of(what)) != 0) pubsub_.publish_event(asked, db, event, key);
-  tracking_.changed(key, nullptr);
 }
 
 void Front::fields_expired(int db, std::string_view key, bool emptied) {

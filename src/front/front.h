@@ -113,7 +113,7 @@ class Front {
   // nodes.
   uint64_t publish(std::string_view channel, std::string_view message);
   void published_elsewhere(const Published& message);
-  // Tells of a change that the server made by itself: an expiry or an eviction.
+  // Publishes the event of a change that the server made by itself: an expiry or an eviction.
   void key_event(NotifyClass what, std::string_view event, int db, std::string_view key);
   void fields_expired(int db, std::string_view key, bool emptied);
   // What was told of such changes waits for the shard's newest entry.

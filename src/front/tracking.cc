@@ -1,5 +1,6 @@
 // See tracking.h.
 #include "front/tracking.h"
+#include "replica/shard.h"
 
 #include <algorithm>
 
@@ -49,7 +50,7 @@ Tracking::Tracking(Reactor& reactor, const Clients& all, Deliveries& deliveries,
 
 void Tracking::enable(FrontClient& client, const ClientTracking& options) {
   if (client.tracking == nullptr) {
-    ++clients_;
+    if (++clients_ == 1 && on_use) on_use(true);
     client.tracking = std::make_unique<ClientTracking>();
   }
   std::set<std::string, std::less<>> prefixes = std::move(client.tracking->prefixes);
@@ -70,6 +71,7 @@ void Tracking::disable(FrontClient& client) {
   leave_broadcasts(client);
   client.tracking = nullptr;
   if (--clients_ > 0) return;
+  if (on_use) on_use(false);
   places_.clear();
   keys_.clear();
   items_ = 0;
@@ -120,26 +122,30 @@ void Tracking::trim() {
   if (limit == 0) return;
   for (size_t left = kTrimmedAtOnce; keys_.size() > limit; --left) {
     if (left == 0) return reactor_.post([] {});  // broadcast() goes on in the next turn
-    invalidate(keys_.begin(), nullptr);
+    invalidate(keys_.begin(), 0);
   }
 }
 
 // --- what changes ---
 
-void Tracking::changed(std::string_view key, FrontClient* by) {
+// Keys of slots that are on their way from another shard are not shown to anybody yet.
+void Tracking::prepare(Shard& shard, const Effect& effect) {
+  if (!has_key(effect.type) || shard.moves_slots()) return;
+  const std::string_view key = effect.key.bytes;
+  const uint64_t by = std::exchange(writer_, 0);
   if (!broadcasts_.empty()) note_broadcast(key, by);
   if (keys_.empty()) return;
   const auto place = places_.find(key);
   if (place != places_.end()) invalidate(place->second, by);
 }
 
-void Tracking::invalidate(std::list<Key>::iterator key, const FrontClient* by) {
+void Tracking::invalidate(std::list<Key>::iterator key, uint64_t by) {
   const ClientConn* caller = deliveries_.caller();
   Push message([&key](int protocol) { return invalidation_of_key(protocol, key->name); });
   key->clients.visit([&](uint64_t id) {
     FrontClient* client = find(id);
     if (client == nullptr || client->tracking == nullptr || client->tracking->broadcast) return;
-    if (client->tracking->no_loop && client == by) return;
+    if (client->tracking->no_loop && id == by) return;
     if (client == caller) {
       for_caller_.emplace_back(key->name);
     } else {
@@ -167,6 +173,7 @@ void Tracking::flushed() {
 }
 
 void Tracking::after_reply(FrontClient& client) {
+  writer_ = 0;  // in case the change was refused
   if (for_caller_.empty()) return;
   for (const std::optional<std::string>& key : std::exchange(for_caller_, {})) {
     if (client.tracking == nullptr) continue;  // it has turned it off meanwhile
@@ -211,7 +218,7 @@ void Tracking::send_null(FrontClient& client) {
 
 // --- broadcasts ---
 
-void Tracking::note_broadcast(std::string_view key, FrontClient* by) {
+void Tracking::note_broadcast(std::string_view key, uint64_t by) {
   for (auto& [length, of_length] : broadcasts_) {
     if (length > key.size()) return;
     const auto found = of_length.find(key.substr(0, length));
@@ -219,7 +226,7 @@ void Tracking::note_broadcast(std::string_view key, FrontClient* by) {
     Broadcast& broadcast = found->second;
     if (broadcast.keys.empty()) to_send_.push_back(&broadcast);
     const auto place = broadcast.keys.try_emplace(std::string(key)).first;
-    place->second = by == nullptr ? 0 : by->id();
+    place->second = by;
   }
 }
 

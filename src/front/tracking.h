@@ -15,6 +15,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <list>
 #include <map>
 #include <memory>
@@ -29,6 +30,7 @@
 #include "front/deliveries.h"
 #include "front/front_client.h"
 #include "front/pubsub.h"
+#include "replica/change_listener.h"
 
 namespace holdfast {
 
@@ -52,7 +54,7 @@ class ClientIds {
   std::unique_ptr<std::unordered_set<uint64_t>> many_;
 };
 
-class Tracking {
+class Tracking final : public ChangeListener {
  public:
   Tracking(Reactor& reactor, const Clients& all, Deliveries& deliveries, uint64_t hash_seed);
   Tracking(const Tracking&) = delete;
@@ -62,6 +64,9 @@ class Tracking {
   // Turns it on, or changes its options; prefixes are added to those that there are.
   void enable(FrontClient& client, const ClientTracking& options);
   void disable(FrontClient& client);
+  // Told when the first client turns it on, and the last one off: only then need it hear of
+  // changes.
+  std::function<void(bool used)> on_use;
 
   // --- called for every command ---
   // A command of the client has run: its keys are remembered if it read them.
@@ -73,8 +78,9 @@ class Tracking {
   // --- changes ---
   // False when nobody would be told of any change.
   bool watches() const { return !keys_.empty() || !broadcasts_.empty(); }
-  // The key is about to change. `by`: the client that changes it; null for an expiry.
-  void changed(std::string_view key, FrontClient* by);
+  // The next change is one that this client has asked for, and not an expiry or a feed's message.
+  void next_change_is_by(const FrontClient& client) { writer_ = client.id(); }
+  void prepare(Shard& shard, const Effect& effect) override;
   // A whole database went away, or came: every client forgets all it has.
   void flushed();
   // Sends what was gathered. At the end of each turn.
@@ -102,10 +108,10 @@ class Tracking {
   using Broadcasts = NameTable<std::string, Broadcast>;
 
   void leave_broadcasts(FrontClient& client);
-  void note_broadcast(std::string_view key, FrontClient* by);
+  void note_broadcast(std::string_view key, uint64_t by);
   void send_broadcast(Broadcast& broadcast);
-  // `by`: as for changed().
-  void invalidate(std::list<Key>::iterator key, const FrontClient* by);
+  // `by`: the client that changes the key, or 0.
+  void invalidate(std::list<Key>::iterator key, uint64_t by);
   // To the client or to the one it redirects to, if that can be told.
   void send(FrontClient& client, Push& message);
   void send_null(FrontClient& client);
@@ -117,6 +123,7 @@ class Tracking {
   Deliveries& deliveries_;
   uint64_t clients_ = 0;
   uint64_t items_ = 0;
+  uint64_t writer_ = 0;  // see next_change_is_by()
   std::list<Key> keys_;  // in the order in which they were first remembered
   NameTable<std::string_view, std::list<Key>::iterator> places_;
   std::map<size_t, Broadcasts> broadcasts_;  // by the length of the prefix

@@ -2,8 +2,8 @@
 //
 // The shards tell of every effect once it is applied; a key that someone waits for is noted as
 // ready then, whatever the effect was, and looked at after the whole command, transaction or script
-// (Server::serve_waiting): whose key holds the awaited type runs its command again. A session that
-// finds nothing then keeps its places.
+// (Server::serve_ready_keys): whose key holds the awaited type runs its command again. A session
+// that finds nothing then keeps its places.
 //
 // Keys are waited for under their logical database, as a client sees it: SWAPDB brings keys to
 // those who wait.
@@ -108,13 +108,8 @@ class BlockedKeys final : public ChangeListener {
 
 // The wait of one session, and the command that will run again. Kept by the session.
 struct KeyWait {
-  KeyWait(const Command& waiting, Shard& has_them, int their_slot, const AwaitedKeys& wanted,
-          bool replies)
-      : command(waiting),
-        shard(has_them),
-        slot(their_slot),
-        awaited(wanted),
-        wants_reply(replies) {}
+  KeyWait(const Command& waiting, Shard& has_them, int their_slot, const AwaitedKeys& wanted)
+      : command(waiting), shard(has_them), slot(their_slot), awaited(wanted) {}
   KeyWait(const KeyWait&) = delete;
   KeyWait& operator=(const KeyWait&) = delete;
 
@@ -124,7 +119,6 @@ struct KeyWait {
   std::string bytes;                   // of the arguments, one behind the other
   std::vector<std::string_view> args;  // views into them
   const AwaitedKeys awaited;
-  const bool wants_reply;     // CLIENT REPLY
   WriteTag tag;               // if a gateway numbered it
   bool found_nothing = true;  // the command, running again, waits on
   std::vector<BlockedKeys::Place> places;

@@ -108,7 +108,7 @@ void CommandContext::block_on(std::span<const std::string_view> keys, int64_t ti
   if (KeyWait* wait = origin.key_wait()) {
     wait->found_nothing = true;  // its time runs on
   } else {
-    auto fresh = std::make_unique<KeyWait>(command, *shard_, slot_, awaited, client.wants_reply());
+    auto fresh = std::make_unique<KeyWait>(command, *shard_, slot_, awaited);
     fresh->keep(args_then.empty() ? args : args_then);
     origin.wait_for_keys(std::move(fresh), keys, timeout_ms);
   }
@@ -133,7 +133,7 @@ void CommandContext::emit(const Effect& effect) {
     shard_->emit(effect);
     return;
   }
-  if (client.front.tracking().watches()) client.front.tracking().changed(effect.key.bytes, &client);
+  if (client.front.tracking().watches()) client.front.tracking().next_change_is_by(client);
   const bool may_be_new = notifies(NotifyClass::kNew) && !keyspace_->find(effect.db, effect.key);
   shard_->emit(effect);
   if (may_be_new && keyspace_->find(effect.db, effect.key) != nullptr) {

@@ -359,7 +359,6 @@ bool FeedWriter::tell(Shard& shard, const Message& message) {
   trim.max_length = feed.max_length;
   StreamId last;
   uint64_t removed = 0;
-  changed_(feed.stream);
   if (!Stream::of(*keyspace.find(feed.db, key)).trim_point(trim, &last, &removed)) return true;
   operands_.clear();
   put_stream_id(operands_, last);

@@ -41,11 +41,8 @@ class FeedWriter final : public ChangeListener {
  public:
   static constexpr size_t kMostKept = 1 << 30;  // of a stream, when its database is flushed
 
-  // `changed`: told of each stream that was added to. The shards outlive it.
-  FeedWriter(Shards& shards, std::function<void(std::string_view key)> changed)
-      : shards_(shards), changed_(std::move(changed)) {
-    shards_.listen(kFeeds, this);
-  }
+  // The shards outlive it.
+  explicit FeedWriter(Shards& shards) : shards_(shards) { shards_.listen(kFeeds, this); }
   ~FeedWriter() override { shards_.listen(kFeeds, nullptr); }
   FeedWriter(const FeedWriter&) = delete;
   FeedWriter& operator=(const FeedWriter&) = delete;
@@ -87,7 +84,6 @@ class FeedWriter final : public ChangeListener {
   bool tell(Shard& shard, const Message& message);
 
   Shards& shards_;
-  const std::function<void(std::string_view)> changed_;
   EffectCommands effects_{false};
   std::string operands_;
   std::vector<Message> messages_;

@@ -123,6 +123,7 @@ void MemoryLimit::relieve() {
     if (!shard.accepts_writes() || shard.wants_pause()) continue;
     // Each shard has a stream of each feed.
     trim_feeds(shard, limit / hosted_.size(), reactor_.clock().wall_ms());
+    front_.settle_pushes_of(shard);
   }
   if (used <= mark || !(evicts() ? shards_.any(serves) : can_cool())) {
     exhausted_ = false;

@@ -53,6 +53,9 @@ Server::Server(Reactor& reactor, Net& net, Random& random, Options& options, Sha
                       serve_ready_keys();
                       return true;
                     }});
+  front_.tracking().on_use = [this](bool used) {
+    shards_.listen(ChangeListener::kClientCaches, used ? &front_.tracking() : nullptr);
+  };
   for (Shard* shard : shards_.all()) host(*shard);
   shards_.on_added([this](Shard& shard) { host(shard); });
   shards_.on_slots([this] { slots_changed(); });
@@ -86,6 +89,7 @@ Server::~Server() {
   lifetime_.end();
   shards_.on_added({});
   shards_.on_slots({});
+  shards_.listen(ChangeListener::kClientCaches, nullptr);
   for (Devices* devices : hooks_.devices()) {
     if (devices != nullptr) devices->on_opened({});
   }

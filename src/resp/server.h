@@ -207,8 +207,7 @@ class Server {
   bool memory_limit_changed_ = false;
 
   BlockedKeys blocked_keys_{shards_};  // outlives the sessions
-  FeedWriter feeds_{shards_,
-                    [this](std::string_view key) { front_.tracking().changed(key, nullptr); }};
+  FeedWriter feeds_{shards_};
   std::set<uint64_t> lookers_;  // sessions
   WatchedKeys watched_keys_{shards_};
   std::unique_ptr<Followers> followers_;

@@ -281,4 +281,16 @@ TEST_CASE("feeds: the shards of a node share what memory.limit leaves to streams
   CHECK(feed_bytes(f.shard(1)) <= (1 << 20) / 16);
 }
 
+TEST_CASE("feeds: a client that caches a stream hears that memory.limit has trimmed it") {
+  Fed f;
+  for (int i = 0; i < 40; ++i) f.run({"SET", "order:1", std::string(10'000, 'v')});
+  TestClient& cacher = f.connect();
+  cacher.run({"HELLO", "3"});
+  REQUIRE(cacher.run({"CLIENT", "TRACKING", "ON"}) == "+OK\r\n");
+  REQUIRE(cacher.run({"XLEN", "changes"}) == ":40\r\n");
+  REQUIRE(f.run({"CONFIG", "SET", "maxmemory", "1mb"}) == "+OK\r\n");
+  f.advance_ms(20);
+  CHECK(cacher.received() == ">2\r\n$10\r\ninvalidate\r\n*1\r\n$7\r\nchanges\r\n");
+}
+
 }  // namespace holdfast::feeds_test
