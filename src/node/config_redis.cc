@@ -45,13 +45,13 @@ struct Promise {
 constexpr Promise kPromises[] = {
     {"replicaof", "no one",
      "once it runs, REPLICAOF makes it follow a Redis, and its log keeps that, see "
-     "docs/MIGRATING.md; copies of its own are made by cluster.members, see docs/REPLICATION.md"},
+     "docs/MIGRATING.md; copies of its own are made by cluster.members, see docs/GROUPS.md"},
     {"cluster-enabled", "no",
      "a cluster has coordinators and storage nodes, see docs/CLUSTER.md; a server alone serves all "
      "slots without it"},
     {"min-replicas-to-write", "0",
      "a server alone has no replicas; with cluster.replication: raft each write waits for most of "
-     "the copies, see docs/REPLICATION.md"},
+     "the copies, see docs/GROUPS.md"},
     {"rename-command", "",
      "commands keep their names; take one away from a user with \"user NAME ... -command\", see "
      "docs/ACL.md"},

@@ -238,8 +238,7 @@ Status Node::check_kind(std::vector<RecoveredShard>* found) {
         (agent_ != nullptr
              ? "a coordinator's, or that of a group's member; start it with the mode that it "
                "was made with. A cluster begins with a group's data if you make a single "
-               "server of it first: docs/REPLICATION_SNAPSHOTS.md, \"One server becomes "
-               "several, and one again\""
+               "server of it first: docs/GROUPS.md, \"From one server to three, and back\""
              : "a storage node's; start it with mode: storage and its cluster's "
                "coordinators"));
   }

@@ -329,7 +329,7 @@ Status Shard::check_single(const RecoveredShard& recovered) const {
   if (newest.voters.size() + newest.learners.size() <= 1) return {};
   return Status::invalid(
       "this store is one of several copies: make a single server of it first, as "
-      "docs/REPLICATION_SNAPSHOTS.md says");
+      "docs/GROUPS.md says");
 }
 
 // What is wrong with starting this store so, if it belongs to others, too. `named`: with its

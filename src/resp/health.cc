@@ -56,7 +56,7 @@ class Finder {
                     of_them + ". Start them; if their data is lost for good, see " +
                     "docs/CLUSTER.md, \"Coordinators that are lost\""
               : "there is no primary: it takes " + of_them + " members. If they are lost for " +
-                    "good, see docs/REPLICATION_SNAPSHOTS.md, \"A store knows whose it is\"");
+                    "good, see docs/GROUPS.md, \"A group that has lost its majority\"");
     } else if (core.serving() && !shard.accepts_writes() && !core.hands_over()) {
       add("no-quorum", "writes are refused: most of the members do not answer");
     }
