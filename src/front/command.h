@@ -16,22 +16,22 @@
 
 namespace holdfast {
 
-class Caller;
+class Call;
 class CommandContext;
 
 // What carries a command out: with data, or with nothing but who calls.
 struct Handler {
   constexpr Handler() = default;
   constexpr Handler(void (*function)(CommandContext&)) : on_data(function) {}
-  constexpr Handler(void (*function)(Caller&)) : on_caller(function) {}
+  constexpr Handler(void (*function)(Call&)) : on_client(function) {}
   constexpr Handler(std::nullptr_t) {}
 
   void run(CommandContext& context) const;
-  explicit operator bool() const { return on_data != nullptr || on_caller != nullptr; }
+  explicit operator bool() const { return on_data != nullptr || on_client != nullptr; }
   bool operator==(const Handler&) const = default;
 
   void (*on_data)(CommandContext&) = nullptr;
-  void (*on_caller)(Caller&) = nullptr;
+  void (*on_client)(Call&) = nullptr;
 };
 
 // Redis's command flags; names as COMMAND INFO prints them are in command_table.cc.

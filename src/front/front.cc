@@ -159,7 +159,7 @@ std::string Front::note_refusal(FrontClient& client, const Command* command,
   return "EXECABORT Transaction discarded because of: " + std::string(reason);
 }
 
-bool Front::log_in(Caller& call, std::string_view name, std::string_view password) {
+bool Front::log_in(Call& call, std::string_view name, std::string_view password) {
   if (access_.authenticate(call.client, name, password, call.args[0])) return true;
   call.fail(errors::kWrongPass);
   return false;
@@ -290,7 +290,7 @@ void Front::set_monitor(FrontClient& client, bool on) {
   }
 }
 
-void Front::show_to_monitors(const Caller& call, int db, bool in_script) {
+void Front::show_to_monitors(const Call& call, int db, bool in_script) {
   if (monitors_.empty()) return;
   const int64_t now_us = clients_.clock().wall_us();
   char head[64];

@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "front/access.h"
-#include "front/caller.h"
+#include "front/call.h"
 #include "front/front_client.h"
 #include "front/relay.h"
 #include "front/tracking.h"
@@ -82,7 +82,7 @@ class Front {
   // Counts a refusal, spoils or ends the client's transaction, and gives the error to answer with.
   std::string note_refusal(FrontClient& client, const Command* command, std::string_view reason);
   // Replies with an error and returns false when no user here has that name and password.
-  bool log_in(Caller& call, std::string_view name, std::string_view password);
+  bool log_in(Call& call, std::string_view name, std::string_view password);
 
   // --- CLIENT PAUSE ---
   Pause& pause() { return pause_; }
@@ -119,7 +119,7 @@ class Front {
   // What was told of such changes waits for the shard's newest entry.
   void settle_pushes_of(const Shard& shard);
   void set_monitor(FrontClient& client, bool on);
-  void show_to_monitors(const Caller& call, int db, bool in_script);
+  void show_to_monitors(const Call& call, int db, bool in_script);
 
  private:
   static constexpr size_t kGoneKept = 1024;

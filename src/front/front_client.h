@@ -16,7 +16,7 @@
 namespace holdfast {
 
 class AclUser;
-class Caller;
+class Call;
 class Front;
 
 // The name that a gateway gives its connection before it sends a script over it. The node then
@@ -76,7 +76,7 @@ class FrontClient : public ClientConn {
   // Answers a command that does not run with the text that Front::note_refusal() makes of `reason`.
   virtual void refuse(const Command* command, std::string_view reason) = 0;
   // False: the call has been answered with an error, or is going to run again.
-  virtual bool log_in(Caller& call, std::string_view name, std::string_view password) = 0;
+  virtual bool log_in(Call& call, std::string_view name, std::string_view password) = 0;
   // Drops what is queued and watched, and clears `in_multi` and `multi_refused`.
   virtual void discard_transaction() = 0;
   // RESET: forgets what the Front does not know of.

@@ -19,7 +19,7 @@ constexpr size_t kShownBytes = 128;  // of an argument that is quoted in an erro
 constexpr std::string_view kNegativeTimeout = "ERR timeout is negative";
 constexpr std::string_view kTimeoutOutOfRange = "ERR timeout is out of range";
 
-bool check_timeout(Caller& c, int64_t milliseconds) {
+bool check_timeout(Call& c, int64_t milliseconds) {
   if (milliseconds < 0) {
     c.fail(kNegativeTimeout);
     return false;
@@ -39,7 +39,7 @@ std::string in_capitals(std::string_view name) {
   return text;
 }
 
-std::string container_name(const Caller& c) {
+std::string container_name(const Call& c) {
   return in_capitals(c.command.full_name.substr(0, c.command.full_name.find('|')));
 }
 
@@ -53,7 +53,7 @@ void add_summary(std::string_view summary, std::vector<std::string>* lines) {
   }
 }
 
-void reply_help_lines(Caller& c, const auto& lines) {
+void reply_help_lines(Call& c, const auto& lines) {
   c.reply.array(lines.size() + 3);
   c.reply.simple(container_name(c) + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:");
   for (const std::string_view line : lines) c.reply.simple(line);
@@ -63,7 +63,7 @@ void reply_help_lines(Caller& c, const auto& lines) {
 
 }  // namespace
 
-void subcommand_help(Caller& c) {
+void subcommand_help(Call& c) {
   const CommandSpec& container = c.client.clients().commands().find(container_name(c))->spec;
   std::vector<std::string> lines;
   if (container.handler) {
@@ -81,21 +81,21 @@ void subcommand_help(Caller& c) {
   reply_help_lines(c, lines);
 }
 
-void reply_help(Caller& c, std::initializer_list<std::string_view> lines) {
+void reply_help(Call& c, std::initializer_list<std::string_view> lines) {
   reply_help_lines(c, lines);
 }
 
-void fail_subcommand(Caller& c) {
+void fail_subcommand(Call& c) {
   c.fail("ERR unknown subcommand or wrong number of arguments for '" +
          std::string(c.args[1].substr(0, kShownBytes)) + "'. Try " + container_name(c) + " HELP.");
 }
 
-bool timeout_argument(Caller& c, size_t i, int64_t* milliseconds) {
+bool timeout_argument(Call& c, size_t i, int64_t* milliseconds) {
   return c.integer(i, milliseconds, "ERR timeout is not an integer or out of range") &&
          check_timeout(c, *milliseconds);
 }
 
-bool timeout_in_seconds(Caller& c, size_t i, int64_t* milliseconds) {
+bool timeout_in_seconds(Call& c, size_t i, int64_t* milliseconds) {
   long double seconds;
   if (!parse_long_double(c.args[i], &seconds)) {
     c.fail("ERR timeout is not a float or out of range");

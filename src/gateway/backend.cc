@@ -29,7 +29,7 @@ Backend::Backend(BackendContext& context, std::string address, BackendOptions op
 Backend::~Backend() {
   context_.backends.erase(self_);
   if (flush_pending_) std::erase(context_.unflushed, this);
-  while (Call* call = pop()) {
+  while (NodeCall* call = pop()) {
     if (call->sink != nullptr) {
       call->backend = nullptr;  // its owner goes too, and frees it
     } else {
@@ -53,7 +53,7 @@ void Backend::connect() {
   conn_->set_handler(this);
 }
 
-void Backend::send(Call& call, std::string_view bytes, bool asking, std::string_view head) {
+void Backend::send(NodeCall& call, std::string_view bytes, bool asking, std::string_view head) {
   if (state_ == State::kClosed) connect();
   if (first_ == nullptr) {
     answered_ = queue_.appended();
@@ -250,8 +250,8 @@ bool Backend::take(std::string_view bytes, int64_t now_ns) {
   return true;
 }
 
-Call* Backend::pop() {
-  Call* call = first_;
+NodeCall* Backend::pop() {
+  NodeCall* call = first_;
   if (call == nullptr) return nullptr;
   first_ = call->next_of_backend;
   if (first_ == nullptr) last_ = nullptr;
@@ -261,7 +261,7 @@ Call* Backend::pop() {
   return call;
 }
 
-void Backend::take_prelude(Call& call, std::string_view piece, bool done) {
+void Backend::take_prelude(NodeCall& call, std::string_view piece, bool done) {
   if (framer_.kind() == '-' && kept_.size() < kMaxErrorBytes) kept_.append(piece);
   if (!done) return;
   if (framer_.kind() == '-') {
@@ -272,7 +272,7 @@ void Backend::take_prelude(Call& call, std::string_view piece, bool done) {
 }
 
 // An error is looked at before anybody sees it. True: the call was refused, and is over here.
-bool Backend::take_error(Call& call) {
+bool Backend::take_error(NodeCall& call) {
   std::string_view line = error_in(kept_);
   NodeRefusal refusal = classify_refusal(line);
   // Of a transaction: why it was discarded was said when the command was queued.
@@ -297,7 +297,7 @@ bool Backend::take_error(Call& call) {
   return true;
 }
 
-void Backend::take_piece(Call& call, std::string_view piece, bool done, int64_t now_ns) {
+void Backend::take_piece(NodeCall& call, std::string_view piece, bool done, int64_t now_ns) {
   if (framer_.kind() == '-') {
     kept_.append(piece);
     if (!done) return;
@@ -357,7 +357,7 @@ void Backend::fail_all(std::string_view refusal) {
                          classify_refusal(refusal).kind == RefusalKind::kNone;
   const uint64_t sent = queue_.sent();
   queue_.clear();
-  Call* call = std::exchange(first_, nullptr);
+  NodeCall* call = std::exchange(first_, nullptr);
   last_ = nullptr;
   unanswered_ = 0;
   const std::string answer = std::string(refusal) + "\r\n";
@@ -366,12 +366,12 @@ void Backend::fail_all(std::string_view refusal) {
       (refusal.empty() ? ": it cannot be reached" : ": the node refuses this gateway");
   // What may have ended the node: scripts, if any was there.
   bool scripts = false;
-  for (const Call* each = call; each != nullptr && each->end <= sent;
+  for (const NodeCall* each = call; each != nullptr && each->end <= sent;
        each = each->next_of_backend) {
     scripts = scripts || each->runs_scripts;
   }
   while (call != nullptr) {
-    Call* next = call->next_of_backend;
+    NodeCall* next = call->next_of_backend;
     call->backend = nullptr;
     if (call->end <= sent && call->runs_scripts == scripts) ++call->times_lost;
     if (call->sink == nullptr) {

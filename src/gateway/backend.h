@@ -21,7 +21,7 @@
 #include "base/metrics.h"
 #include "base/net.h"
 #include "base/reactor.h"
-#include "gateway/call.h"
+#include "gateway/node_call.h"
 #include "gateway/reply_framer.h"
 #include "gateway/wire_chunks.h"
 
@@ -58,7 +58,7 @@ struct BackendContext {
 
   Reactor& reactor;
   Net& net;
-  CallPool calls;
+  NodeCallPool calls;
   GatewayStats stats;
   std::unique_ptr<char[]> read_buffer = std::make_unique<char[]>(kReadBufferBytes);
   std::list<Backend*> backends;  // all that there are, in the order they were made
@@ -104,7 +104,7 @@ class Backend final : public ConnHandler {
   bool may_send(int64_t now_ns) const { return now_ns >= not_before_ns_; }
   // Sends `bytes`, which may be those of call.bytes. `asking`: behind an ASKING. `head`: what goes
   // before and has no answer.
-  void send(Call& call, std::string_view bytes, bool asking, std::string_view head = {});
+  void send(NodeCall& call, std::string_view bytes, bool asking, std::string_view head = {});
   // Connects, unless it has or has just failed to.
   void open(int64_t now_ns) {
     if (state_ == State::kClosed && may_send(now_ns)) connect();
@@ -112,7 +112,7 @@ class Backend final : public ConnHandler {
   // Sends what has no answers but pushes.
   void send_plain(std::string_view bytes);
   // The sink is not interested any more; it does not own the call any more either.
-  static void abandon(Call& call) { call.sink = nullptr; }
+  static void abandon(NodeCall& call) { call.sink = nullptr; }
 
   // Bytes and commands that are not answered.
   uint64_t unanswered_bytes() const {
@@ -157,10 +157,10 @@ class Backend final : public ConnHandler {
   bool take(std::string_view bytes, int64_t now_ns);
   bool take_greeting(std::string_view piece, bool done);
   bool take_refusal(std::string_view piece, bool done);
-  void take_piece(Call& call, std::string_view piece, bool done, int64_t now_ns);
-  void take_prelude(Call& call, std::string_view piece, bool done);
-  bool take_error(Call& call);
-  Call* pop();
+  void take_piece(NodeCall& call, std::string_view piece, bool done, int64_t now_ns);
+  void take_prelude(NodeCall& call, std::string_view piece, bool done);
+  bool take_error(NodeCall& call);
+  NodeCall* pop();
   void fail_all(std::string_view refusal);
 
   BackendContext& context_;
@@ -178,8 +178,8 @@ class Backend final : public ConnHandler {
   std::string refusal_;  // the line with which the node refused this connection; empty: it did not
 
   SendQueue queue_;
-  Call* first_ = nullptr;
-  Call* last_ = nullptr;
+  NodeCall* first_ = nullptr;
+  NodeCall* last_ = nullptr;
   size_t unanswered_ = 0;
   uint64_t answered_ = 0;  // position behind the last answered call
   ReplyFramer framer_;

@@ -166,7 +166,7 @@ constexpr Row kRows[] = {
 CommandPlan plan_by_row(const Command& command) {
   CommandPlan plan;
   const CommandSpec& spec = command.spec;
-  if (spec.handler.on_caller != nullptr) {
+  if (spec.handler.on_client != nullptr) {
     plan.route = CommandRoute::kHere;
     plan.writes = false;
     // What is queued a node answers, which knows nothing of the connection to the gateway.
@@ -197,7 +197,7 @@ CommandPlan plan_by_row(const Command& command) {
 // Where one server has all keys, nothing is split or merged: the command goes there as it came.
 CommandPlan for_one_server(const Command& command, CommandPlan plan) {
   const std::string& name = command.full_name;
-  if (command.spec.handler.on_caller != nullptr) return plan;
+  if (command.spec.handler.on_client != nullptr) return plan;
   if (name.starts_with("cluster|") || name == "asking") return own_or_queued(here::no_cluster);
   if (plan.here == here::info) return own_or_queued(here::info);
   if (plan.urgent) plan.in_multi = true;

@@ -304,7 +304,7 @@ void Gateway::retry_all() {
   if (!retrying_.empty()) retry_in_a_while();
 }
 
-std::string Gateway::merge(const GatewaySession& session, Merge how, const Call& whole,
+std::string Gateway::merge(const GatewaySession& session, Merge how, const NodeCall& whole,
                            std::span<const std::string_view> answers) {
   if (how == Merge::kInfo)
     return text_reply(info_text(whole.fanout->words, answers), session.protocol());
@@ -316,7 +316,7 @@ std::string Gateway::merge(const GatewaySession& session, Merge how, const Call&
       if (node == nullptr || !ReplyCursor(answers[i]).next(&said)) continue;
       text.append("# " + node->address + "\n").append(said.text).append("\n");
     }
-    const bool all_failed = std::ranges::all_of(whole.fanout->parts, &Call::failed);
+    const bool all_failed = std::ranges::all_of(whole.fanout->parts, &NodeCall::failed);
     return all_failed ? std::string(answers[0]) : text_reply(text, session.protocol());
   }
   if (how != Merge::kScan || answers[0].starts_with("-")) {

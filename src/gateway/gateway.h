@@ -117,7 +117,7 @@ class Gateway {
   SlotId any_slot() const;
   // One slot of each node that has some; never empty.
   std::vector<SlotId> slots_of_all() const;
-  std::string merge(const GatewaySession& session, Merge how, const Call& whole,
+  std::string merge(const GatewaySession& session, Merge how, const NodeCall& whole,
                     std::span<const std::string_view> answers);
   void moved(SlotId slot, std::string_view address);
   void refresh_map();

@@ -161,13 +161,13 @@ void MapPoller::ask() {
   schedule(kEveryMs);
 }
 
-void MapPoller::finish(Call& call) {
+void MapPoller::finish(NodeCall& call) {
   context_.calls.give_back(&call);
   call_ = nullptr;
   answer_.clear();
 }
 
-void MapPoller::on_reply(Call& call, std::string_view piece, bool done) {
+void MapPoller::on_reply(NodeCall& call, std::string_view piece, bool done) {
   answer_.append(piece);
   if (!done) return;
   const std::string answer = std::move(answer_);
@@ -197,9 +197,9 @@ void MapPoller::note(ClusterMap map, bool unsharded) {
   on_map_({std::move(map), unsharded});
 }
 
-void MapPoller::on_refused(Call& call, const NodeRefusal&, std::string_view) { on_lost(call); }
+void MapPoller::on_refused(NodeCall& call, const NodeRefusal&, std::string_view) { on_lost(call); }
 
-void MapPoller::on_lost(Call& call) {
+void MapPoller::on_lost(NodeCall& call) {
   const int64_t now_ns = context_.reactor.clock().mono_ns();
   if (said_ns_ == 0 || now_ns - said_ns_ > kSayAgainNs) {
     said_ns_ = now_ns;

@@ -42,9 +42,9 @@ class MapPoller final : public ReplySink {
   // How often an answer came, and since when none.
   uint64_t answers() const { return answers_; }
 
-  void on_reply(Call& call, std::string_view piece, bool done) override;
-  void on_refused(Call& call, const NodeRefusal& refusal, std::string_view line) override;
-  void on_lost(Call& call) override;
+  void on_reply(NodeCall& call, std::string_view piece, bool done) override;
+  void on_refused(NodeCall& call, const NodeRefusal& refusal, std::string_view line) override;
+  void on_lost(NodeCall& call) override;
 
  private:
   static constexpr int64_t kEveryMs = 1000;
@@ -55,7 +55,7 @@ class MapPoller final : public ReplySink {
   void schedule(int64_t delay_ms);
   void ask();
   void next_node();
-  void finish(Call& call);
+  void finish(NodeCall& call);
   void note(ClusterMap map, bool unsharded);
 
   BackendContext& context_;
@@ -66,7 +66,7 @@ class MapPoller final : public ReplySink {
   size_t at_ = 0;
   std::unique_ptr<Backend> backend_;
   std::unique_ptr<Backend> leaving_;
-  Call* call_ = nullptr;
+  NodeCall* call_ = nullptr;
   std::string answer_;
   TimerId timer_ = 0;
   int64_t due_ns_ = 0;

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
-#include "front/caller.h"
+#include "front/call.h"
 #include "front/errors.h"
 #include "gateway/gateway.h"
 #include "gateway/merge.h"
@@ -19,7 +19,7 @@ GatewaySession::GatewaySession(Gateway& gateway, uint64_t id, std::unique_ptr<Co
 GatewaySession::~GatewaySession() { free_calls(); }
 
 void GatewaySession::free_calls() {
-  const auto free_one = [this](Call* call) {
+  const auto free_one = [this](NodeCall* call) {
     if (call->backend != nullptr) {
       Backend::abandon(*call);
     } else {
@@ -27,9 +27,9 @@ void GatewaySession::free_calls() {
     }
   };
   while (first_ != nullptr) {
-    Call* call = std::exchange(first_, first_->next_of_session);
+    NodeCall* call = std::exchange(first_, first_->next_of_session);
     if (call->fanout != nullptr) {
-      for (Call* part : call->fanout->parts) free_one(part);
+      for (NodeCall* part : call->fanout->parts) free_one(part);
     }
     free_one(call);
   }
@@ -58,8 +58,8 @@ void GatewaySession::run_here(CommandArgs args) {
   CallStats& calls = gateway_.calls();
   const auto run = [&](ReplyWriter& to) {
     const uint64_t errors_before = to.error_count();
-    Caller caller(*this, command, args, to, gateway_.clock().wall_ms());
-    command.spec.handler.on_caller(caller);
+    Call call(*this, command, args, to, gateway_.clock().wall_ms());
+    command.spec.handler.on_client(call);
     if (to.error_count() == errors_before) return;
     ++calls.of(command).failed;
     calls.count_error(to.last_error_code());
@@ -69,8 +69,8 @@ void GatewaySession::run_here(CommandArgs args) {
 }
 
 bool GatewaySession::apply_here(CommandArgs args) {
-  Caller caller(*this, *last_command, args, aside_writer_, gateway_.clock().wall_ms());
-  last_command->spec.handler.on_caller(caller);
+  Call call(*this, *last_command, args, aside_writer_, gateway_.clock().wall_ms());
+  last_command->spec.handler.on_client(call);
   std::string said;
   aside_.copy_to(&said);
   aside_.clear();
@@ -139,8 +139,8 @@ void GatewaySession::protocol_error() {
 
 // --- answers ---
 
-Call& GatewaySession::take_call() {
-  Call* call = gateway_.context().calls.take();
+NodeCall& GatewaySession::take_call() {
+  NodeCall* call = gateway_.context().calls.take();
   call->sink = this;
   call->sequence = next_sequence_++;
   call->started_ns = call->sent_ns = now_ns_;
@@ -153,13 +153,13 @@ Call& GatewaySession::take_call() {
   return *call;
 }
 
-void GatewaySession::append(Call* call) {
+void GatewaySession::append(NodeCall* call) {
   call->next_of_session = nullptr;
   (last_ == nullptr ? first_ : last_->next_of_session) = call;
   last_ = call;
 }
 
-void GatewaySession::on_reply(Call& call, std::string_view piece, bool done) {
+void GatewaySession::on_reply(NodeCall& call, std::string_view piece, bool done) {
   if (closing()) {
     if (done) {
       --in_flight_;
@@ -205,14 +205,14 @@ std::string GatewaySession::error_code(std::string_view error) {
   return std::string(error.substr(0, std::min(error.find_first_of(" \r"), kMost)));
 }
 
-void GatewaySession::record(const Call& call) {
+void GatewaySession::record(const NodeCall& call) {
   if (call.command == nullptr || call.part_of != nullptr) return;
   const int64_t took_ns = std::max<int64_t>(0, call.answered_ns - call.started_ns);
   gateway_.calls().ran(*call.command, static_cast<uint64_t>(took_ns));
   if (call.failed) ++gateway_.calls().of(*call.command).failed;
 }
 
-void GatewaySession::settle(Call& call) {
+void GatewaySession::settle(NodeCall& call) {
   record(call);
   --in_flight_;
   if (!waiting_.empty()) note_overtaking(call);
@@ -229,9 +229,9 @@ void GatewaySession::settle(Call& call) {
 
 // Moves what is complete at the head of the line into the output.
 void GatewaySession::advance() {
-  CallPool& pool = gateway_.context().calls;
+  NodeCallPool& pool = gateway_.context().calls;
   while (first_ != nullptr && first_->done) {
-    Call* call = first_;
+    NodeCall* call = first_;
     first_ = call->next_of_session;
     if (first_ == nullptr) last_ = nullptr;
     kept_bytes_ -= call->reply.size();
@@ -254,24 +254,24 @@ void GatewaySession::advance() {
   flush_soon();
 }
 
-void GatewaySession::part_settled(Call& part) {
+void GatewaySession::part_settled(NodeCall& part) {
   Fanout& fanout = *part.part_of;
   if (--fanout.left > 0) return;
-  Call& whole = *fanout.whole;
+  NodeCall& whole = *fanout.whole;
   whole.answered_ns = fanout.parts.back()->answered_ns;
   std::vector<std::string_view> answers;
-  for (const Call* each : fanout.parts) answers.emplace_back(each->reply);
+  for (const NodeCall* each : fanout.parts) answers.emplace_back(each->reply);
   if (!fanout.request.empty()) {
     std::vector<SlotRange> elsewhere;
     for (size_t i = 0; i < answers.size(); ++i) {
       std::vector<SlotRange> known;
       answers[i] = answer_within(answers[i], i < fanout.not_seen ? &known : &elsewhere);
     }
-    const bool failed = std::ranges::any_of(fanout.parts, &Call::failed);
+    const bool failed = std::ranges::any_of(fanout.parts, &NodeCall::failed);
     if (!elsewhere.empty() && !failed) return ask_within(fanout, elsewhere);
   }
   std::string text = gateway_.merge(*this, static_cast<Merge>(fanout.merge), whole, answers);
-  for (Call* each : fanout.parts) {
+  for (NodeCall* each : fanout.parts) {
     kept_bytes_ -= each->reply.size();
     gateway_.context().calls.give_back(each);
   }
@@ -279,7 +279,7 @@ void GatewaySession::part_settled(Call& part) {
   complete(whole, std::move(text));
 }
 
-void GatewaySession::complete(Call& whole, std::string text) {
+void GatewaySession::complete(NodeCall& whole, std::string text) {
   record(whole);
   if (!whole.silent) {
     kept_bytes_ += text.size();

@@ -58,7 +58,7 @@ class GatewaySession final : public FrontClient, public ReplySink {
 
   ClientFacts facts() const override;
   void refuse(const Command* command, std::string_view reason) override;
-  bool log_in(Caller& call, std::string_view name, std::string_view password) override;
+  bool log_in(Call& call, std::string_view name, std::string_view password) override;
   void discard_transaction() override;
   void reset() override;
   void pause_ended() override { end_throttle(); }
@@ -79,8 +79,8 @@ class GatewaySession final : public FrontClient, public ReplySink {
   bool idle() const { return in_flight_ == 0 && waiting_.empty(); }
 
   // To the node of the slot. The answer is the client's. `call` may be prepared (take_call()).
-  void forward(Call& call, SlotId slot, std::string_view bytes, const CommandPlan& plan);
-  Call& take_call();
+  void forward(NodeCall& call, SlotId slot, std::string_view bytes, const CommandPlan& plan);
+  NodeCall& take_call();
   // One part to each of the slots, with the same bytes.
   Fanout& forward_to_all(std::string_view bytes, const CommandPlan& plan, bool fails_fast);
   std::string_view raw() const { return raw_; }  // of the command that is being run
@@ -89,7 +89,7 @@ class GatewaySession final : public FrontClient, public ReplySink {
   // A node's answer to a question that the current command depends on. Null: the node is being
   // asked, the handler must return without an effect, and the command runs again when the answer
   // is there. `how` says which connection the question takes.
-  const std::string* consult(const std::string& question, const CallState& how);
+  const std::string* consult(const std::string& question, const NodeCallState& how);
   // True if the nodes let this client run the command. Otherwise it is refused, or will run again.
   bool permitted(const Command& command, CommandArgs args);
   void select(int database);
@@ -124,9 +124,9 @@ class GatewaySession final : public FrontClient, public ReplySink {
   void topology_changed();
   bool in_retry_list = false;
 
-  void on_reply(Call& call, std::string_view piece, bool done) override;
-  void on_refused(Call& call, const NodeRefusal& refusal, std::string_view line) override;
-  void on_lost(Call& call) override;
+  void on_reply(NodeCall& call, std::string_view piece, bool done) override;
+  void on_refused(NodeCall& call, const NodeRefusal& refusal, std::string_view line) override;
+  void on_lost(NodeCall& call) override;
 
  private:
   static constexpr size_t kMaxInFlight = 20'000;       // commands of one client
@@ -162,13 +162,13 @@ class GatewaySession final : public FrontClient, public ReplySink {
   // that does not read.
   void check_answers(uint64_t of_this);
   void wake();
-  void append(Call* call);
+  void append(NodeCall* call);
   void advance();
-  void settle(Call& call);
-  void record(const Call& call);
+  void settle(NodeCall& call);
+  void record(const NodeCall& call);
   static std::string error_code(std::string_view error);
-  void complete(Call& whole, std::string text);
-  void part_settled(Call& part);
+  void complete(NodeCall& whole, std::string text);
+  void part_settled(NodeCall& part);
   void free_calls();
   void close_unknown(std::string_view reason);
   // session_dispatch.cc
@@ -185,26 +185,26 @@ class GatewaySession final : public FrontClient, public ReplySink {
   bool has_room(SlotId slot);
   bool to_slot(SlotId slot, bool keyed, const CommandPlan& plan, CommandArgs args);
   Fanout& start_fanout(const CommandPlan& plan);
-  Call& add_part(Fanout& fanout, SlotId slot, const CommandPlan& plan);
+  NodeCall& add_part(Fanout& fanout, SlotId slot, const CommandPlan& plan);
   void ask_within(Fanout& fanout, const std::vector<SlotRange>& slots);
   void note_written(SlotId slot) { written_parts_ |= uint64_t{1} << slot / kSlotsOfPart; }
   // session_retry.cc
-  void send(Call& call, std::string_view bytes);
-  bool try_send(Call& call, std::string_view bytes, std::string* why);
-  void give_number(Call& call, const CommandPlan& plan);
-  std::string_view tag_of(const Call& call);
-  void wait_for_retry(Call& call, RefusalKind kind, std::string_view line);
-  bool resend(Call& call, int64_t now_ns);
-  void give_up(Call& call);
-  void answer_failure(Call& call, std::string_view error);
-  void end_lost_script(Call& call);
-  void answer_unwatched(Call& call);
-  void note_overtaking(const Call& done);
+  void send(NodeCall& call, std::string_view bytes);
+  bool try_send(NodeCall& call, std::string_view bytes, std::string* why);
+  void give_number(NodeCall& call, const CommandPlan& plan);
+  std::string_view tag_of(const NodeCall& call);
+  void wait_for_retry(NodeCall& call, RefusalKind kind, std::string_view line);
+  bool resend(NodeCall& call, int64_t now_ns);
+  void give_up(NodeCall& call);
+  void answer_failure(NodeCall& call, std::string_view error);
+  void end_lost_script(NodeCall& call);
+  void answer_unwatched(NodeCall& call);
+  void note_overtaking(const NodeCall& done);
   // transaction_commands.cc
   void answer_queued();
   void end_watching();
-  std::string begin_exec_answer(Call& call, std::string_view piece);
-  void ask_outcome(Call& call);
+  std::string begin_exec_answer(NodeCall& call, std::string_view piece);
+  void ask_outcome(NodeCall& call);
   // session_links.cc
   Backend* own_link(GatewayNode& node, LinkUse use = LinkUse::kCommands);
   void drop_links(const std::function<bool(const OwnLink&)>& which);
@@ -231,10 +231,10 @@ class GatewaySession final : public FrontClient, public ReplySink {
   uint64_t kept_bytes_ = 0;    // of answers that came before their turn
   uint64_t answer_start_ = 0;  // where the streamed one begins in the output
 
-  Call* first_ = nullptr;  // requests that were not answered to the client, in order
-  Call* last_ = nullptr;
-  size_t in_flight_ = 0;        // calls at backends
-  std::vector<Call*> waiting_;  // refused ones
+  NodeCall* first_ = nullptr;  // requests that were not answered to the client, in order
+  NodeCall* last_ = nullptr;
+  size_t in_flight_ = 0;            // calls at backends
+  std::vector<NodeCall*> waiting_;  // refused ones
   uint64_t next_sequence_ = 1;
   uint64_t next_number_ = 1;  // of a write that is numbered
   uint64_t generation_ = 0;   // of the topology, when something was sent last
@@ -243,9 +243,9 @@ class GatewaySession final : public FrontClient, public ReplySink {
   GatewayTransaction transaction_;
   // What nodes have answered to the questions of the current command; see consult().
   std::map<std::string, std::string> verdicts_;
-  Call* question_ = nullptr;
-  std::string* verdict_ = nullptr;  // where the answer to question_ goes
-  Call* confirmation_ = nullptr;    // see confirm_when_listening()
+  NodeCall* question_ = nullptr;
+  std::string* verdict_ = nullptr;    // where the answer to question_ goes
+  NodeCall* confirmation_ = nullptr;  // see confirm_when_listening()
   int watched_slot_ = -1;
   std::string watched_key_;  // any of them
   bool watch_lost_ = false;
@@ -274,7 +274,7 @@ void GatewaySession::answer(Write&& write, const Command* ran) {
   }
   aside_writer_.set_protocol(protocol());
   write(aside_writer_);
-  Call& call = take_call();
+  NodeCall& call = take_call();
   if (wants_reply(ran)) aside_.copy_to(&call.reply);
   aside_.clear();
   kept_bytes_ += call.reply.size();

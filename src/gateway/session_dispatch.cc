@@ -69,10 +69,10 @@ void GatewaySession::refuse_as_told(const Command& command, std::string_view err
   if (sets_state && classify_refusal(error).kind != RefusalKind::kNone) close_after_reply();
 }
 
-const std::string* GatewaySession::consult(const std::string& question, const CallState& how) {
+const std::string* GatewaySession::consult(const std::string& question, const NodeCallState& how) {
   const auto [verdict, is_new] = verdicts_.try_emplace(question);
   if (!is_new) return &verdict->second;
-  Call& call = take_call();
+  NodeCall& call = take_call();
   call.command = nullptr;
   call.caching = Caching::kUnsaid;
   call.silent = true;
@@ -249,7 +249,7 @@ bool GatewaySession::to_slot(SlotId slot, bool keyed, const CommandPlan& plan, C
   if (plan.route == CommandRoute::kDevice) device = topology.address_of_device(args[plan.key]);
   GatewayNode* node = device.empty() ? topology.owner(slot) : &topology.node(device);
   if (!waits && !has_room(node)) return false;
-  Call& call = take_call();
+  NodeCall& call = take_call();
   call.hint = std::move(device);
   call.own_link = waits;
   // What is remembered of a write is its own answer, not what a trace makes of it.
@@ -259,7 +259,7 @@ bool GatewaySession::to_slot(SlotId slot, bool keyed, const CommandPlan& plan, C
   return true;
 }
 
-void GatewaySession::forward(Call& call, SlotId slot, std::string_view bytes,
+void GatewaySession::forward(NodeCall& call, SlotId slot, std::string_view bytes,
                              const CommandPlan& plan) {
   call.slot = slot;
   call.read_only = !plan.writes;
@@ -274,7 +274,7 @@ void GatewaySession::forward(Call& call, SlotId slot, std::string_view bytes,
 // --- several nodes ---
 
 Fanout& GatewaySession::start_fanout(const CommandPlan& plan) {
-  Call& whole = take_call();
+  NodeCall& whole = take_call();
   whole.fanout = std::make_unique<Fanout>();
   whole.fanout->whole = &whole;
   whole.fanout->merge = static_cast<uint8_t>(plan.merge);
@@ -283,8 +283,8 @@ Fanout& GatewaySession::start_fanout(const CommandPlan& plan) {
   return *whole.fanout;
 }
 
-Call& GatewaySession::add_part(Fanout& fanout, SlotId slot, const CommandPlan& plan) {
-  Call& part = take_call();
+NodeCall& GatewaySession::add_part(Fanout& fanout, SlotId slot, const CommandPlan& plan) {
+  NodeCall& part = take_call();
   part.part_of = &fanout;
   part.slot = slot;
   part.read_only = !plan.writes;
@@ -307,11 +307,11 @@ Fanout& GatewaySession::forward_to_all(std::string_view bytes, const CommandPlan
     return fanout;
   }
   for (const SlotId slot : gateway_.slots_of_all()) {
-    Call& part = add_part(fanout, slot, plan);
+    NodeCall& part = add_part(fanout, slot, plan);
     part.fails_fast = fails_fast;
   }
-  const std::vector<Call*> parts = fanout.parts;
-  for (Call* part : parts) send(*part, bytes);
+  const std::vector<NodeCall*> parts = fanout.parts;
+  for (NodeCall* part : parts) send(*part, bytes);
   return fanout;
 }
 
@@ -370,8 +370,8 @@ void GatewaySession::wait_for_copies() {
   }
   for (const auto& [node, slot] : nodes) add_part(fanout, slot, plan).preludes = 1;
   const std::string bytes = "*1\r\n$6\r\nDBSIZE\r\n" + std::string(raw_);
-  const std::vector<Call*> parts = fanout.parts;
-  for (Call* part : parts) send(*part, bytes);
+  const std::vector<NodeCall*> parts = fanout.parts;
+  for (NodeCall* part : parts) send(*part, bytes);
 }
 
 bool GatewaySession::split(const CommandPlan& plan, CommandArgs args) {
@@ -399,7 +399,7 @@ bool GatewaySession::split(const CommandPlan& plan, CommandArgs args) {
   Fanout& fanout = start_fanout(plan);
   fanout.order = std::move(order);
   for (const Part& part : parts) give_number(add_part(fanout, part.slot, plan), plan);
-  const std::vector<Call*> calls = fanout.parts;
+  const std::vector<NodeCall*> calls = fanout.parts;
   std::string& bytes = gateway_.scratch();
   for (size_t i = 0; i < parts.size(); ++i) {
     std::vector<std::string_view> words = {args[0]};
@@ -425,7 +425,7 @@ bool GatewaySession::scan(const CommandPlan& plan, CommandArgs args) {
   }
   Fanout& fanout = start_fanout(plan);
   fanout.whole->slot = slot;
-  Call& part = add_part(fanout, slot, plan);
+  NodeCall& part = add_part(fanout, slot, plan);
   const std::string digits = std::to_string(of_node);
   std::vector<std::string_view> words(args.begin(), args.end());
   words[1] = digits;

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "front/append_command.h"
-#include "front/caller.h"
+#include "front/call.h"
 #include "gateway/gateway.h"
 #include "gateway/session.h"
 
@@ -75,7 +75,7 @@ void GatewaySession::drop_own_links() {
 // --- user and database ---
 
 // The user "default" is checked here, all others by a node.
-bool GatewaySession::log_in(Caller& call, std::string_view name, std::string_view password) {
+bool GatewaySession::log_in(Call& call, std::string_view name, std::string_view password) {
   if (name == "default") {
     if (!front.log_in(call, name, password)) return false;
     name = password = {};
@@ -192,7 +192,7 @@ void GatewaySession::forget_caches() {
 void GatewaySession::push_behind_answers(std::string_view frame) {
   const bool waits = first_ != nullptr && first_ == last_ && first_->own_link;
   if (first_ == nullptr || waits || closing()) return push(frame);
-  Call& call = take_call();
+  NodeCall& call = take_call();
   call.reply = frame;
   call.done = true;
   kept_bytes_ += frame.size();

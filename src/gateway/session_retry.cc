@@ -15,7 +15,7 @@ namespace {
 
 // The keys of a call that has one command; empty when it has several, runs a script, or none is
 // found.
-std::vector<std::string_view> keys_of(const Call& call) {
+std::vector<std::string_view> keys_of(const NodeCall& call) {
   std::vector<std::string_view> keys;
   if (call.preludes > 0 || call.runs_scripts || call.command == nullptr) return keys;
   RequestParser parser;
@@ -33,14 +33,14 @@ std::vector<std::string_view> keys_of(const Call& call) {
 }
 
 // A node that refuses data still answers other commands, and those overtake nothing.
-bool uses_data(const Call& call) {
+bool uses_data(const NodeCall& call) {
   constexpr uint32_t kOfData =
       kWrite | kReadonly | kNoMandatoryKeys | kRunsQueue | kPubSub | kOnWal | kOnVolume;
   return call.command != nullptr &&
          ((call.command->spec.flags & kOfData) != 0 || call.command->spec.keys[0].has_keys());
 }
 
-bool share_a_key(const Call& a, const Call& b) {
+bool share_a_key(const NodeCall& a, const NodeCall& b) {
   if (a.slot != b.slot || !uses_data(a) || !uses_data(b)) return false;
   const std::vector<std::string_view> of_a = keys_of(a), of_b = keys_of(b);
   if (of_a.empty() || of_b.empty()) return true;  // who knows
@@ -53,7 +53,7 @@ bool share_a_key(const Call& a, const Call& b) {
 
 // A write that the nodes know again: its keys say which shard remembers it. Only nodes that a
 // coordinator told of are asked to.
-void GatewaySession::give_number(Call& call, const CommandPlan& plan) {
+void GatewaySession::give_number(NodeCall& call, const CommandPlan& plan) {
   // TAG and CLIENT CACHING both have to stand right before the command. Without a NO the client
   // only gets a needless invalidation, but without a YES it would miss one.
   if (call.caching == Caching::kYes) return;
@@ -61,7 +61,7 @@ void GatewaySession::give_number(Call& call, const CommandPlan& plan) {
 }
 
 // What goes to the node in front of it; empty without a number. Until the next one is asked for.
-std::string_view GatewaySession::tag_of(const Call& call) {
+std::string_view GatewaySession::tag_of(const NodeCall& call) {
   if (call.number == 0) return {};
   // What the client has been answered, or will be before anything that is on its way, is not asked
   // for again.
@@ -80,7 +80,7 @@ std::string_view GatewaySession::tag_of(const Call& call) {
 }
 
 // False: it cannot go now, and *why says so. `bytes` may not be the call's own.
-bool GatewaySession::try_send(Call& call, std::string_view bytes, std::string* why) {
+bool GatewaySession::try_send(NodeCall& call, std::string_view bytes, std::string* why) {
   Topology& topology = gateway_.topology();
   GatewayNode* node = call.hint.empty() ? topology.owner(call.slot) : &topology.node(call.hint);
   last_sent_ = nullptr;
@@ -104,7 +104,7 @@ bool GatewaySession::try_send(Call& call, std::string_view bytes, std::string* w
   return true;
 }
 
-void GatewaySession::send(Call& call, std::string_view bytes) {
+void GatewaySession::send(NodeCall& call, std::string_view bytes) {
   std::string why;
   if (try_send(call, bytes, &why)) return;
   if (call.watched) return answer_unwatched(call);
@@ -114,7 +114,7 @@ void GatewaySession::send(Call& call, std::string_view bytes) {
   wake();
 }
 
-void GatewaySession::wait_for_retry(Call& call, RefusalKind kind, std::string_view line) {
+void GatewaySession::wait_for_retry(NodeCall& call, RefusalKind kind, std::string_view line) {
   kept_bytes_ -=
       std::min<uint64_t>(kept_bytes_, call.refused == RefusalKind::kNone ? call.reply.size() : 0);
   const int64_t now_ns = gateway_.clock().mono_ns();
@@ -125,7 +125,7 @@ void GatewaySession::wait_for_retry(Call& call, RefusalKind kind, std::string_vi
   waiting_.push_back(&call);
 }
 
-void GatewaySession::on_refused(Call& call, const NodeRefusal& refusal, std::string_view line) {
+void GatewaySession::on_refused(NodeCall& call, const NodeRefusal& refusal, std::string_view line) {
   --in_flight_;
   if (closing()) return;
   if (call.watched) return answer_unwatched(call);
@@ -145,7 +145,7 @@ void GatewaySession::on_refused(Call& call, const NodeRefusal& refusal, std::str
   wake();
 }
 
-void GatewaySession::on_lost(Call& call) {
+void GatewaySession::on_lost(NodeCall& call) {
   --in_flight_;
   if (closing()) return;
   if (&call == question_) verdict_->clear();
@@ -171,7 +171,7 @@ void GatewaySession::on_lost(Call& call) {
   wake();
 }
 
-void GatewaySession::end_lost_script(Call& call) {
+void GatewaySession::end_lost_script(NodeCall& call) {
   log_warning("a script is not sent again: the nodes that had it ended, or were replaced",
               {{"client", id()},
                {"address", conn().peer().to_string()},
@@ -184,8 +184,8 @@ void GatewaySession::end_lost_script(Call& call) {
 }
 
 // `done` was carried out although something that was sent before it is still to be.
-void GatewaySession::note_overtaking(const Call& done) {
-  for (Call* call : waiting_) {
+void GatewaySession::note_overtaking(const NodeCall& done) {
+  for (NodeCall* call : waiting_) {
     if (call->sequence > done.sequence || call->overtaken) continue;
     if (call->read_only && done.read_only) continue;
     call->overtaken = share_a_key(*call, done);
@@ -193,7 +193,7 @@ void GatewaySession::note_overtaking(const Call& done) {
 }
 
 bool GatewaySession::retry_at_once() const {
-  return std::all_of(waiting_.begin(), waiting_.end(), [](const Call* call) {
+  return std::all_of(waiting_.begin(), waiting_.end(), [](const NodeCall* call) {
     const bool redirected =
         call->refused == RefusalKind::kMoved || call->refused == RefusalKind::kAsk;
     return (redirected && call->attempts < kMaxRedirects) || call->overtaken || call->fails_fast;
@@ -202,12 +202,12 @@ bool GatewaySession::retry_at_once() const {
 
 // EXEC was not carried out, and what was watched is forgotten with the connection: as if a watched
 // key had been changed.
-void GatewaySession::answer_unwatched(Call& call) {
+void GatewaySession::answer_unwatched(NodeCall& call) {
   ++in_flight_;
   on_reply(call, protocol() == 3 ? "_\r\n" : "*-1\r\n", true);
 }
 
-void GatewaySession::give_up(Call& call) {
+void GatewaySession::give_up(NodeCall& call) {
   ++gateway_.context().stats.given_up;
   // A redirect is nothing to a client that has no other place to go.
   const bool redirect = call.refused == RefusalKind::kMoved || call.refused == RefusalKind::kAsk;
@@ -217,7 +217,7 @@ void GatewaySession::give_up(Call& call) {
   answer_failure(call, why);
 }
 
-void GatewaySession::answer_failure(Call& call, std::string_view error) {
+void GatewaySession::answer_failure(NodeCall& call, std::string_view error) {
   const std::string text = "-" + std::string(error) + "\r\n";
   call.refused = RefusalKind::kNone;
   call.reply.clear();
@@ -227,7 +227,7 @@ void GatewaySession::answer_failure(Call& call, std::string_view error) {
 }
 
 // False: it still has to wait.
-bool GatewaySession::resend(Call& call, int64_t now_ns) {
+bool GatewaySession::resend(NodeCall& call, int64_t now_ns) {
   const int64_t limit_ns = gateway_.options().gateway_retry_ms * 1'000'000;
   if (call.overtaken || call.fails_fast || now_ns - call.refused_ns > limit_ns) {
     if (call.lost) {
@@ -256,15 +256,15 @@ bool GatewaySession::resend(Call& call, int64_t now_ns) {
 bool GatewaySession::retry(int64_t now_ns) {
   if (!waits_for_retry()) return false;
   now_ns_ = now_ns;
-  std::vector<Call*> calls = std::move(waiting_);
+  std::vector<NodeCall*> calls = std::move(waiting_);
   waiting_.clear();
   std::sort(calls.begin(), calls.end(),
-            [](const Call* a, const Call* b) { return a->sequence < b->sequence; });
+            [](const NodeCall* a, const NodeCall* b) { return a->sequence < b->sequence; });
   // Of one slot, all go to one connection, or those behind wait.
   const std::string nowhere = "-";
   std::map<SlotId, std::string> sent;
-  std::vector<Call*> kept;
-  for (Call* call : calls) {
+  std::vector<NodeCall*> kept;
+  for (NodeCall* call : calls) {
     const SlotId slot = call->slot;
     const auto before = sent.find(slot);
     const GatewayNode* owner = gateway_.topology().owner(slot);

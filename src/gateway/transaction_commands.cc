@@ -60,7 +60,7 @@ void GatewaySession::drop_watch() {
   if (!watching()) return;
   const auto slot = static_cast<SlotId>(watched_slot_);
   if (!watch_lost_) {
-    Call& call = take_call();
+    NodeCall& call = take_call();
     call.silent = true;
     forward(call, slot, kUnwatch, {.writes = false});
     wants_idle_ = true;
@@ -89,7 +89,7 @@ void GatewaySession::exec() {
   std::string unit;
   unit.reserve(queued.bytes.size() + kMulti.size() + kExec.size());
   unit.append(kMulti).append(queued.bytes).append(kExec);
-  Call& call = take_call();
+  NodeCall& call = take_call();
   call.preludes = queued.count + 1;
   call.preludes_owed = std::exchange(transaction_.unanswered, 0);
   call.watched = watching();
@@ -113,7 +113,7 @@ void GatewaySession::answer_queued() {
 
 // What the client gets for the first piece of EXEC's answer. The answers to queued commands that
 // were held back come first. If the node refused a command that is answered already, EXEC says why.
-std::string GatewaySession::begin_exec_answer(Call& call, std::string_view piece) {
+std::string GatewaySession::begin_exec_answer(NodeCall& call, std::string_view piece) {
   std::string text, outcome(piece);
   if (call.asks_outcome && error_in(piece) == errors::kNotInteger) {
     outcome = protocol() == 3 ? "_\r\n" : "*-1\r\n";
@@ -141,7 +141,7 @@ std::string GatewaySession::begin_exec_answer(Call& call, std::string_view piece
 // A write that always fails goes in its place, under the same number. If the transaction was
 // carried out, the node gives its remembered answer. If not, the node remembers the failure, so a
 // late copy cannot run, and the client is answered as if a watched key had changed.
-void GatewaySession::ask_outcome(Call& call) {
+void GatewaySession::ask_outcome(NodeCall& call) {
   call.bytes = keep_bytes(encode_command({"EXPIRE", watched_key_, "never"}));
   call.preludes = 0;
   call.watched = call.runs_scripts = false;

@@ -75,7 +75,7 @@ class ClusterDisk final : public NbdDisk, public ReplySink {
     if (link_ == nullptr && !ended_) connect();
   }
 
-  void on_reply(Call& call, std::string_view piece, bool done) override {
+  void on_reply(NodeCall& call, std::string_view piece, bool done) override {
     call.reply.append(piece);
     if (!done) return;
     const std::string reply = std::move(call.reply);
@@ -87,8 +87,8 @@ class ClusterDisk final : public NbdDisk, public ReplySink {
       answered(reply);
     }
   }
-  void on_refused(Call& call, const NodeRefusal&, std::string_view) override { lose(&call); }
-  void on_lost(Call& call) override { lose(&call); }
+  void on_refused(NodeCall& call, const NodeRefusal&, std::string_view) override { lose(&call); }
+  void on_lost(NodeCall& call) override { lose(&call); }
 
  private:
   static constexpr uint64_t kMostWaiting = 64 << 20;
@@ -97,7 +97,7 @@ class ClusterDisk final : public NbdDisk, public ReplySink {
   struct Asked {
     NbdRequest request;
     std::string bytes;
-    Call* call = nullptr;  // null: it is not on its way
+    NodeCall* call = nullptr;  // null: it is not on its way
   };
 
   static uint64_t cost(const NbdRequest& request) {
@@ -134,8 +134,8 @@ class ClusterDisk final : public NbdDisk, public ReplySink {
     opening_ = call(words);
   }
 
-  Call* call(std::span<const std::string_view> words) {
-    Call* call = gateway_.context().calls.take();
+  NodeCall* call(std::span<const std::string_view> words) {
+    NodeCall* call = gateway_.context().calls.take();
     call->sink = this;
     call->started_ns = call->sent_ns = gateway_.clock().mono_ns();
     std::string bytes;
@@ -209,13 +209,13 @@ class ClusterDisk final : public NbdDisk, public ReplySink {
   }
 
   // What is on the connection is sent again later, over another one.
-  void lose(Call* call) {
+  void lose(NodeCall* call) {
     give_back(call);
     let_go();
     gateway_.run_after(kAgainMs, [] {});
   }
 
-  void give_back(Call* call) {
+  void give_back(NodeCall* call) {
     if (call == opening_) {
       opening_ = nullptr;
     } else {
@@ -242,7 +242,7 @@ class ClusterDisk final : public NbdDisk, public ReplySink {
   std::string* const output_;
   std::unique_ptr<Backend> link_;
   std::vector<std::unique_ptr<Backend>> old_;  // freed when nothing is called back any more
-  Call* opening_ = nullptr;
+  NodeCall* opening_ = nullptr;
   bool writes_ = false;  // its client has changed something, or wants to
   uint64_t fence_ = 0;   // 0: it is not open for that
   bool was_open_ = false;

@@ -9,9 +9,9 @@
 
 namespace holdfast {
 
-CommandContext::CommandContext(const Caller& call, CallOrigin& from, Server& on, Executor& by,
+CommandContext::CommandContext(const Call& call, CallOrigin& from, Server& on, Executor& by,
                                const Route& route)
-    : Caller(call),
+    : Call(call),
       server(on),
       origin(from),
       executor(by),
@@ -24,7 +24,7 @@ CommandContext::CommandContext(const Caller& call, CallOrigin& from, Server& on,
 
 CommandContext::CommandContext(CommandContext& outer, ReplyWriter& reply_to, const Command& called,
                                std::span<const std::string_view> arguments, bool in_script)
-    : Caller(outer.client, called, arguments, reply_to, outer.now_ms),
+    : Call(outer.client, called, arguments, reply_to, outer.now_ms),
       server(outer.server),
       origin(outer.origin),
       executor(outer.executor),

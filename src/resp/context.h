@@ -23,7 +23,7 @@
 
 #include "base/options.h"
 #include "base/random.h"
-#include "front/caller.h"
+#include "front/call.h"
 #include "front/commit_point.h"
 #include "resp/blocked_keys.h"
 #include "resp/route.h"
@@ -55,10 +55,9 @@ class CallOrigin {
 // Thrown by a context on a backup when only the primary can answer; ends the command with MOVED.
 struct AskPrimary {};
 
-class CommandContext : public Caller {
+class CommandContext : public Call {
  public:
-  CommandContext(const Caller& call, CallOrigin& from, Server& on, Executor& by,
-                 const Route& route);
+  CommandContext(const Call& call, CallOrigin& from, Server& on, Executor& by, const Route& route);
   // A command that runs inside of another (EXEC, a script): the same time, effects in the same
   // entry, and what it observes counts for the whole.
   CommandContext(CommandContext& outer, ReplyWriter& reply_to, const Command& command,
@@ -209,7 +208,7 @@ inline void Handler::run(CommandContext& context) const {
   if (on_data != nullptr) {
     on_data(context);
   } else {
-    on_caller(context);
+    on_client(context);
   }
 }
 

@@ -94,7 +94,7 @@ class Session final : public FrontClient, public CallOrigin {
   }
   ClientFacts facts() const override;
   void refuse(const Command* command, std::string_view reason) override;
-  bool log_in(Caller& call, std::string_view name, std::string_view password) override {
+  bool log_in(Call& call, std::string_view name, std::string_view password) override {
     return front.log_in(call, name, password);
   }
   void discard_transaction() override;

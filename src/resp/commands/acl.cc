@@ -30,7 +30,7 @@ void fail_if(CommandContext& c, const std::string& error) {
   }
 }
 
-void who_am_i(Caller& c) { c.reply.bulk(c.client.facts().user); }
+void who_am_i(Call& c) { c.reply.bulk(c.client.facts().user); }
 
 void users(CommandContext& c) {
   c.reply.array(c.server.front().access().acl().users().size());
@@ -98,7 +98,7 @@ void dry_run(CommandContext& c) {
   }
   if (command == nullptr) return c.fail("ERR Command '" + std::string(call[0]) + "' not found");
   if (!command->arity_ok(call.size())) {
-    return c.fail("ERR wrong number of arguments for '" + command->full_name + "' command");
+    return c.fail(errors::wrong_arity(command->full_name));
   }
   const AclDecision decision = user->check(*command, call);
   if (decision.allowed()) return c.reply.ok();
@@ -115,7 +115,7 @@ void save(CommandContext& c) {
   fail_if(c, c.server.front().access().save_acl_file());
 }
 
-void categories(Caller& c) {
+void categories(Call& c) {
   if (c.argc() > 3) return fail_subcommand(c);
   if (c.argc() == 2) {
     c.reply.array(AclCommands::categories().size());
@@ -131,7 +131,7 @@ void categories(Caller& c) {
   for (const Command* command : *members) c.reply.bulk(command->full_name);
 }
 
-void generate_password(Caller& c) {
+void generate_password(Call& c) {
   if (c.argc() > 3) return fail_subcommand(c);
   int64_t bits = 256;
   if (c.argc() == 3 && !c.integer(2, &bits)) return;

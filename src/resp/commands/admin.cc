@@ -19,7 +19,7 @@
 namespace holdfast {
 namespace {
 
-void monitor(Caller& c) {
+void monitor(Call& c) {
   if (c.client.in_multi) return c.fail("ERR MONITOR isn't allowed for DENY BLOCKING client");
   c.client.front.set_monitor(c.client, true);
   c.reply.ok();
@@ -110,7 +110,7 @@ void last_save(CommandContext& c) {
   c.reply.integer((finished != 0 ? finished : c.server.start_wall_ms()) / 1000);
 }
 
-void time_of_day(Caller& c) {
+void time_of_day(Call& c) {
   const int64_t now_us = c.client.clients().clock().wall_us();
   c.reply.array(2);
   c.reply.bulk_integer(now_us / 1'000'000);
@@ -125,7 +125,7 @@ void module_load(CommandContext& c) {
   c.fail("ERR MODULE command not allowed: this server has nothing to load modules into");
 }
 
-void module_help(Caller& c) {
+void module_help(Call& c) {
   reply_help(c, {"LIST", "    Return a list of loaded modules: there are none."});
 }
 

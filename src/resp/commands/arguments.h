@@ -9,25 +9,23 @@
 #include <type_traits>
 #include <utility>
 
-#include "front/caller.h"
+#include "front/call.h"
 
 namespace holdfast {
 
 // For `return refuse(c, error);` in a function that says whether the command may go on.
-inline bool refuse(Caller& c, std::string_view error = errors::kSyntax) {
+inline bool refuse(Call& c, std::string_view error = errors::kSyntax) {
   c.fail(error);
   return false;
 }
 
 // The error for a number of arguments that the arity in the command's row cannot rule out.
-inline std::string wrong_arity(const Caller& c) {
-  return "ERR wrong number of arguments for '" + c.command.full_name + "' command";
-}
+inline std::string wrong_arity(const Call& c) { return errors::wrong_arity(c.command.full_name); }
 
 // An integer from `least` to `most`. `error` is for one outside of that range only; what is no
 // integer at all gets the usual error.
 template <typename Integer>
-bool integer_within(Caller& c, size_t i, int64_t least, int64_t most, std::string_view error,
+bool integer_within(Call& c, size_t i, int64_t least, int64_t most, std::string_view error,
                     Integer* out) {
   int64_t number;
   if (!c.integer(i, &number)) return false;
@@ -38,7 +36,7 @@ bool integer_within(Caller& c, size_t i, int64_t least, int64_t most, std::strin
 // One of several words, each given with what it means.
 template <typename T>
 bool choice_argument(
-    Caller& c, size_t i,
+    Call& c, size_t i,
     std::initializer_list<std::pair<std::string_view, std::type_identity_t<T>>> choices, T* out,
     std::string_view error = errors::kSyntax) {
   for (const auto& [word, meaning] : choices) {

@@ -16,7 +16,7 @@ namespace {
 
 // --- choosing clients ---
 
-void kill_clients(Caller& c) {
+void kill_clients(Call& c) {
   ClientChoice choice;
   const std::string error = choice.parse_kill(
       c.args,
@@ -28,31 +28,31 @@ void kill_clients(Caller& c) {
   c.reply.ok();
 }
 
-void list(Caller& c) {
+void list(Call& c) {
   ClientChoice choice;
   const std::string error = choice.parse_list(c.args);
   if (!error.empty()) return c.fail(error);
   c.reply.verbatim("txt", choice.lines(c.client.clients(), c.now_ms));
 }
 
-void info(Caller& c) { c.reply.verbatim("txt", client_line(c.client.facts(), c.now_ms)); }
+void info(Call& c) { c.reply.verbatim("txt", client_line(c.client.facts(), c.now_ms)); }
 
-void id(Caller& c) { c.reply.integer(static_cast<int64_t>(c.client.id())); }
+void id(Call& c) { c.reply.integer(static_cast<int64_t>(c.client.id())); }
 
 // --- what a client says of itself ---
 
-void set_name(Caller& c) {
+void set_name(Call& c) {
   if (!is_client_text(c.args[2])) return c.fail(kBadClientName);
   c.client.settings.name = c.args[2];
   c.reply.ok();
 }
 
-void get_name(Caller& c) {
+void get_name(Call& c) {
   if (c.client.settings.name.empty()) return c.reply.null();
   c.reply.bulk(c.client.settings.name);
 }
 
-void set_info(Caller& c) {
+void set_info(Call& c) {
   const bool is_name = c.is(2, "lib-name");
   const std::string attribute(c.args[2].substr(0, 128));
   if (!is_name && !c.is(2, "lib-ver")) {
@@ -65,7 +65,7 @@ void set_info(Caller& c) {
   c.reply.ok();
 }
 
-void reply_mode(Caller& c) {
+void reply_mode(Call& c) {
   ReplyMode& mode = c.client.settings.reply_mode;
   if (c.is(2, "ON")) {
     mode = ReplyMode::kOn;
@@ -79,14 +79,14 @@ void reply_mode(Caller& c) {
   }
 }
 
-void set_switch(Caller& c, bool* what) {
+void set_switch(Call& c, bool* what) {
   if (!c.is(2, "ON") && !c.is(2, "OFF")) return c.fail();
   *what = c.is(2, "ON");
   c.reply.ok();
 }
 
-void no_evict(Caller& c) { set_switch(c, &c.client.settings.no_evict); }
-void no_touch(Caller& c) { set_switch(c, &c.client.settings.no_touch); }
+void no_evict(Call& c) { set_switch(c, &c.client.settings.no_evict); }
+void no_touch(Call& c) { set_switch(c, &c.client.settings.no_touch); }
 
 // --- holding and releasing clients ---
 
@@ -102,7 +102,7 @@ void import_source(CommandContext& c) {
   c.reply.ok();
 }
 
-void pause(Caller& c) {
+void pause(Call& c) {
   bool writes_only = false;
   if (c.argc() == 4) {
     writes_only = c.is(3, "WRITE");
@@ -121,7 +121,7 @@ void pause(Caller& c) {
   c.reply.ok();
 }
 
-void unpause(Caller& c) {
+void unpause(Call& c) {
   c.client.front.end_pause();
   c.reply.ok();
 }

@@ -191,7 +191,7 @@ void count_failure_reports(CommandContext& c) {
   c.reply.integer(node->state == NodeState::kDown ? 1 : 0);
 }
 
-void help(Caller& c) {
+void help(Call& c) {
   reply_help(
       c, {"COUNT-FAILURE-REPORTS <node-id>",
           "    Return number of failure reports for <node-id>.",

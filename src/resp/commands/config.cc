@@ -22,7 +22,7 @@ namespace holdfast {
 namespace {
 
 // As Redis does: sorted, each under its name, or as it was asked for if that is no pattern.
-void get_command(Caller& c) {
+void get_command(Call& c) {
   const Options& options = c.client.clients().options();
   std::map<std::string, std::string, std::less<>> found;
   const auto offer = [&](std::string_view name, const auto& get) {
@@ -227,12 +227,12 @@ void rewrite_command(CommandContext& c) {
   }
 }
 
-void resetstat_command(Caller& c) {
+void resetstat_command(Call& c) {
   c.client.front.reset_stats();
   c.reply.ok();
 }
 
-void help_command(Caller& c) {
+void help_command(Call& c) {
   reply_help(c, {"GET <pattern>",
                  "    Return parameters matching the glob-like <pattern> and their values.",
                  "SET <directive> <value>", "    Set the configuration <directive> to <value>.",

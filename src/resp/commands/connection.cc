@@ -12,7 +12,7 @@
 namespace holdfast {
 namespace {
 
-void ping(Caller& c) {
+void ping(Call& c) {
   if (c.argc() > 2) return c.fail(errors::wrong_arity("ping"));
   if (c.client.client_class() == ClientClass::kPubSub && !c.reply.resp3()) {
     c.reply.array(2);
@@ -27,14 +27,14 @@ void ping(Caller& c) {
   }
 }
 
-void echo(Caller& c) { c.reply.bulk(c.args[1]); }
+void echo(Call& c) { c.reply.bulk(c.args[1]); }
 
-void quit(Caller& c) {
+void quit(Call& c) {
   c.reply.ok();
   c.client.close_after_reply();
 }
 
-void reset(Caller& c) {
+void reset(Call& c) {
   FrontClient& client = c.client;
   client.front.set_monitor(client, false);
   client.discard_transaction();
@@ -58,7 +58,7 @@ void select(CommandContext& c) {
   c.reply.ok();
 }
 
-void auth(Caller& c) {
+void auth(Call& c) {
   if (c.argc() > 3) return c.fail();
   const bool named = c.argc() == 3;
   if (!named && c.client.front.access().acl().default_user().no_password()) {
@@ -68,7 +68,7 @@ void auth(Caller& c) {
 }
 
 // Nothing is changed before all of the command is known to be well-formed.
-void hello(Caller& c) {
+void hello(Call& c) {
   int64_t protocol = c.reply.protocol();
   if (c.argc() > 1 &&
       !c.integer(1, &protocol, "ERR Protocol version is not an integer or out of range"))

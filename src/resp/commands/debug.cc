@@ -201,7 +201,7 @@ void populate(CommandContext& c) {
   c.reply.ok();
 }
 
-void help(Caller& c) {
+void help(Call& c) {
   reply_help(c, {
                     "DIGEST",
                     "    A hash of all data, equal to that of a Redis server with the same data.",

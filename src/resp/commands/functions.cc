@@ -290,7 +290,7 @@ void restore(CommandContext& c) {
   c.reply.ok();
 }
 
-void help(Caller& c) {
+void help(Call& c) {
   reply_help(
       c,
       {"LOAD [REPLACE] <FUNCTION CODE>",

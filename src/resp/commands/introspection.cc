@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "front/caller.h"
+#include "front/call.h"
 #include "front/command_table.h"
 #include "front/syntax.h"
 #include "resp/commands/families.h"
@@ -13,14 +13,14 @@
 namespace holdfast {
 namespace {
 
-const CommandTable& table(Caller& c) { return c.client.clients().commands(); }
+const CommandTable& table(Call& c) { return c.client.clients().commands(); }
 
-void reply_names(Caller& c, const std::vector<std::string_view>& names) {
+void reply_names(Call& c, const std::vector<std::string_view>& names) {
   c.reply.set(names.size());
   for (const std::string_view name : names) c.reply.simple(name);
 }
 
-void reply_text(Caller& c, std::string_view name, std::string_view value) {
+void reply_text(Call& c, std::string_view name, std::string_view value) {
   c.reply.bulk(name);
   c.reply.bulk(value);
 }
@@ -31,7 +31,7 @@ int key_spec_count(const CommandSpec& spec) {
   }));
 }
 
-void reply_find_keys(Caller& c, const KeySpec& key) {
+void reply_find_keys(Call& c, const KeySpec& key) {
   const auto number = [&c](std::string_view name, int64_t value) {
     c.reply.bulk(name);
     c.reply.integer(value);
@@ -57,7 +57,7 @@ void reply_find_keys(Caller& c, const KeySpec& key) {
   number("limit", key.limit);
 }
 
-void reply_begin_search(Caller& c, const KeySpec& key) {
+void reply_begin_search(Call& c, const KeySpec& key) {
   const bool by_word = key.find == KeySpec::kKeyword;
   c.reply.bulk(by_word ? "keyword" : "index");
   c.reply.bulk("spec");
@@ -67,7 +67,7 @@ void reply_begin_search(Caller& c, const KeySpec& key) {
   c.reply.integer(key.first);
 }
 
-void reply_key_specs(Caller& c, const CommandSpec& spec) {
+void reply_key_specs(Call& c, const CommandSpec& spec) {
   c.reply.set(static_cast<uint64_t>(key_spec_count(spec)));
   for (const KeySpec& key : spec.keys) {
     if (key.find == KeySpec::kNone) continue;
@@ -83,7 +83,7 @@ void reply_key_specs(Caller& c, const CommandSpec& spec) {
 }
 
 // First and last key and the step over all ranges, as clients older than key specs want them.
-void reply_key_range(Caller& c, const CommandSpec& spec) {
+void reply_key_range(Call& c, const CommandSpec& spec) {
   int first = 0, last = 0, step = 0;
   for (const KeySpec& key : spec.keys) {
     if (key.find != KeySpec::kRange) continue;
@@ -97,7 +97,7 @@ void reply_key_range(Caller& c, const CommandSpec& spec) {
   c.reply.integer(step);
 }
 
-void reply_info(Caller& c, const Command* command) {
+void reply_info(Call& c, const Command* command) {
   if (command == nullptr) return c.reply.null();
   const CommandSpec& spec = command->spec;
   c.reply.array(10);
@@ -113,15 +113,15 @@ void reply_info(Caller& c, const Command* command) {
   for (const auto& sub : command->subcommands) reply_info(c, sub.get());
 }
 
-void command_command(Caller& c) {
+void command_command(Call& c) {
   const auto& commands = table(c).commands();
   c.reply.array(commands.size());
   for (const auto& command : commands) reply_info(c, command.get());
 }
 
-void count_command(Caller& c) { c.reply.integer(static_cast<int64_t>(table(c).commands().size())); }
+void count_command(Call& c) { c.reply.integer(static_cast<int64_t>(table(c).commands().size())); }
 
-void info_command(Caller& c) {
+void info_command(Call& c) {
   if (c.argc() == 2) return command_command(c);
   c.reply.array(c.argc() - 2);
   for (size_t i = 2; i < c.argc(); ++i) reply_info(c, table(c).find_full(c.args[i]));
@@ -129,14 +129,14 @@ void info_command(Caller& c) {
 
 // --- DOCS ---
 
-void reply_argument(Caller& c, const SyntaxNode& node);
+void reply_argument(Call& c, const SyntaxNode& node);
 
-void reply_arguments(Caller& c, const std::vector<SyntaxNode>& nodes) {
+void reply_arguments(Call& c, const std::vector<SyntaxNode>& nodes) {
   c.reply.array(nodes.size());
   for (const SyntaxNode& node : nodes) reply_argument(c, node);
 }
 
-void reply_argument_flags(Caller& c, const SyntaxNode& node) {
+void reply_argument_flags(Call& c, const SyntaxNode& node) {
   std::vector<std::string_view> names;
   if (node.optional) names.push_back("optional");
   if (node.multiple) names.push_back("multiple");
@@ -145,7 +145,7 @@ void reply_argument_flags(Caller& c, const SyntaxNode& node) {
   reply_names(c, names);
 }
 
-void reply_argument(Caller& c, const SyntaxNode& node) {
+void reply_argument(Call& c, const SyntaxNode& node) {
   const bool flags = node.optional || node.multiple || node.multiple_token;
   const bool is_key = node.key_index >= 0, is_group = !node.children.empty();
   // A group's third field is its arguments, a single one's what to show for it.
@@ -180,14 +180,14 @@ constexpr Deprecated kDeprecated[] = {
     {"substr", "2.0.0", "`GETRANGE`"},
 };
 
-void reply_deprecated(Caller& c, const Deprecated& deprecated) {
+void reply_deprecated(Call& c, const Deprecated& deprecated) {
   c.reply.bulk("doc_flags");
   reply_names(c, {"deprecated"});
   reply_text(c, "deprecated_since", deprecated.since);
   reply_text(c, "replaced_by", deprecated.replaced_by);
 }
 
-void reply_docs(Caller& c, const Command& command) {
+void reply_docs(Call& c, const Command& command) {
   const CommandSpec& spec = command.spec;
   const std::vector<SyntaxNode> arguments = parse_syntax(spec.syntax, key_spec_count(spec));
   const Deprecated* deprecated =
@@ -211,7 +211,7 @@ void reply_docs(Caller& c, const Command& command) {
   for (const auto& sub : command.subcommands) reply_docs(c, *sub);
 }
 
-void docs_command(Caller& c) {
+void docs_command(Call& c) {
   std::vector<const Command*> shown;
   if (c.argc() == 2) {
     for (const auto& command : table(c).commands()) shown.push_back(command.get());
@@ -225,14 +225,14 @@ void docs_command(Caller& c) {
 
 // --- LIST, GETKEYS ---
 
-bool listed(Caller& c, const Command& command) {
+bool listed(Call& c, const Command& command) {
   if (c.argc() == 2) return true;
   if (c.is(3, "PATTERN")) return glob_match(c.args[4], command.full_name, GlobCase::kIgnore);
   if (c.is(3, "ACLCAT")) return in_category(command.spec, c.args[4]);
   return false;  // there are no modules
 }
 
-void list_command(Caller& c) {
+void list_command(Call& c) {
   const bool filtered = c.argc() == 5 && c.is(2, "FILTERBY") &&
                         (c.is(3, "MODULE") || c.is(3, "ACLCAT") || c.is(3, "PATTERN"));
   if (c.argc() != 2 && !filtered) return c.fail();
@@ -248,7 +248,7 @@ void list_command(Caller& c) {
 }
 
 // The keys of the command line in the arguments; false when an error was replied.
-bool keys_of(Caller& c, std::vector<FoundKey>* keys) {
+bool keys_of(Call& c, std::vector<FoundKey>* keys) {
   const std::span<const std::string_view> line = c.args.subspan(2);
   const Command* command = table(c).find(line[0]);
   if (command != nullptr) command = command->called(line);
@@ -267,14 +267,14 @@ bool keys_of(Caller& c, std::vector<FoundKey>* keys) {
   return false;
 }
 
-void getkeys_command(Caller& c) {
+void getkeys_command(Call& c) {
   std::vector<FoundKey> keys;
   if (!keys_of(c, &keys)) return;
   c.reply.array(keys.size());
   for (const FoundKey& key : keys) c.reply.bulk(c.args[key.index + 2]);
 }
 
-void getkeysandflags_command(Caller& c) {
+void getkeysandflags_command(Call& c) {
   std::vector<FoundKey> keys;
   if (!keys_of(c, &keys)) return;
   c.reply.array(keys.size());

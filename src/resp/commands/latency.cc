@@ -119,7 +119,7 @@ void latency_doctor_command(CommandContext& c) {
 }
 
 // Counts per power of two of microseconds, cumulative, as Redis shows them.
-void reply_histogram(Caller& c, const Command& command, const Histogram& histogram) {
+void reply_histogram(Call& c, const Command& command, const Histogram& histogram) {
   std::vector<std::pair<uint64_t, uint64_t>> points;
   uint64_t before = 0;
   for (uint64_t usec = 1; before < histogram.count(); usec *= 2) {
@@ -140,7 +140,7 @@ void reply_histogram(Caller& c, const Command& command, const Histogram& histogr
   }
 }
 
-void latency_histogram_command(Caller& c) {
+void latency_histogram_command(Call& c) {
   const CallStats& stats = c.client.front.stats().calls;
   const CommandTable& commands = c.client.clients().commands();
   std::vector<const Command*> shown;

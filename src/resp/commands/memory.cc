@@ -85,7 +85,7 @@ void memory_purge_command(CommandContext& c) {
   c.reply.ok();
 }
 
-void memory_help_command(Caller& c) {
+void memory_help_command(Call& c) {
   reply_help(c, {"DOCTOR", "    Return memory problems reports.", "MALLOC-STATS",
                  "    Return internal statistics report from the memory allocator.", "PURGE",
                  "    Attempt to purge dirty pages for reclamation by the allocator.", "STATS",

@@ -19,7 +19,7 @@ constexpr auto kChannel = SubscriptionKind::kChannel;
 constexpr auto kPattern = SubscriptionKind::kPattern;
 constexpr auto kShard = SubscriptionKind::kShard;
 
-void confirm(Caller& c, SubscriptionKind kind, std::optional<std::string_view> name) {
+void confirm(Call& c, SubscriptionKind kind, std::optional<std::string_view> name) {
   const auto count = [&c](SubscriptionKind of) { return c.client.subscription_count(of); };
   c.reply.push(3);
   c.reply.bulk(c.command.full_name);
@@ -32,7 +32,7 @@ void confirm(Caller& c, SubscriptionKind kind, std::optional<std::string_view> n
       static_cast<int64_t>(kind == kShard ? count(kShard) : count(kChannel) + count(kPattern)));
 }
 
-void subscribe_command(Caller& c) {
+void subscribe_command(Call& c) {
   const SubscriptionKind kind = subscription_kind(c.command.full_name);
   if (kind == kShard && c.client.in_multi) {
     return c.fail("ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
@@ -43,7 +43,7 @@ void subscribe_command(Caller& c) {
   }
 }
 
-void unsubscribe_command(Caller& c) {
+void unsubscribe_command(Call& c) {
   const SubscriptionKind kind = subscription_kind(c.command.full_name);
   std::vector<std::string> names(c.args.begin() + 1, c.args.end());
   if (names.empty() && c.client.subscribed()) {

@@ -130,7 +130,7 @@ void debug(CommandContext& c) {
   c.fail("ERR Use SCRIPT DEBUG YES/SYNC/NO");
 }
 
-void help(Caller& c) {
+void help(Call& c) {
   reply_help(c,
              {"DEBUG (YES|SYNC|NO)", "    Set the debug mode for subsequent scripts executed.",
               "EXISTS <sha1> [<sha1> ...]",

@@ -185,7 +185,7 @@ FoundGroup group_of(const CommandContext& c, const Lookup& stream, size_t name_a
   return found;
 }
 
-std::string no_such_group(const Caller& c) {
+std::string no_such_group(const Call& c) {
   return "NOGROUP No such consumer group '" + std::string(c.args[3]) + "' for key name '" +
          std::string(c.args[2]) + "'";
 }

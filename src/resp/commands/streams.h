@@ -60,7 +60,7 @@ struct FoundGroup {
 // The group that argument `name_at` names in a stream, which may be absent, as the group may.
 FoundGroup group_of(const CommandContext& c, const Lookup& stream, size_t name_at);
 // The error of XGROUP and XINFO for a stream without the group.
-std::string no_such_group(const Caller& c);
+std::string no_such_group(const Call& c);
 // The group of "key group ...". Replies WRONGTYPE, or that there is no such key or group.
 bool find_group(CommandContext& c, FoundGroup* found);
 
@@ -96,7 +96,7 @@ void begin_claim(std::string& operands, const CommandContext& c, const FoundGrou
 // more; or it stays itself until all groups have read and acknowledged it.
 enum class StreamRefs : uint8_t { kKeep, kDrop, kAcked };
 // KEEPREF, DELREF or ACKED; nothing: argument i is something else.
-std::optional<StreamRefs> refs_option(const Caller& c, size_t i);
+std::optional<StreamRefs> refs_option(const Call& c, size_t i);
 // Gives how many entries are gone. REQUIRES: there is a stream, and a strategy.
 uint64_t trim_stream(CommandContext& c, const KeyRef& key, const StreamTrim& trim, StreamRefs refs);
 

@@ -199,7 +199,7 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::optional<StreamRefs> refs_option(const Caller& c, size_t i) {
+std::optional<StreamRefs> refs_option(const Call& c, size_t i) {
   if (c.is(i, "KEEPREF")) return StreamRefs::kKeep;
   if (c.is(i, "DELREF")) return StreamRefs::kDrop;
   if (c.is(i, "ACKED")) return StreamRefs::kAcked;

@@ -43,7 +43,7 @@ struct SetOptions {
 };
 
 // 0: argument i is none.
-unsigned set_option(const Caller& c, size_t i);
+unsigned set_option(const Call& c, size_t i);
 // The time that the options ask for, 0 if none. False when an error was replied.
 bool read_time(CommandContext& c, const SetOptions& options, int64_t* at_ms);
 

@@ -39,7 +39,7 @@ constexpr OptionWord kOptionWords[] = {
     {"IFDNE", kIfOtherDigest, kCondition},
 };
 
-const OptionWord* option_word(const Caller& c, size_t i) {
+const OptionWord* option_word(const Call& c, size_t i) {
   for (const OptionWord& word : kOptionWords) {
     if (c.is(i, word.word)) return &word;
   }
@@ -381,7 +381,7 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-unsigned set_option(const Caller& c, size_t i) {
+unsigned set_option(const Call& c, size_t i) {
   const OptionWord* word = option_word(c, i);
   return word == nullptr ? 0 : word->option;
 }

@@ -44,7 +44,7 @@ std::vector<Step> steps_of(const WriteTrace* write, const GroupTrace* group, int
 
 }  // namespace
 
-void trace_command(Caller& c) {
+void trace_command(Call& c) {
   reply_help(c, {"<command> [<argument> ...]",
                  "    Run the command and return its reply with what became of it: the shard and",
                  "    the entry of its log, and when each step was done, in microseconds since the",

@@ -15,7 +15,7 @@ namespace holdfast {
 class CommandContext;
 
 // The row's handler: TRACE HELP. With anything else behind it TRACE is taken off before.
-void trace_command(Caller& c);
+void trace_command(Call& c);
 
 struct TracedCall {
   Shard* shard = nullptr;

@@ -11,7 +11,7 @@ namespace holdfast {
 namespace {
 
 // One option at *i, which is moved to its last word; false when an error was replied.
-bool parse_option(Caller& c, size_t* i, ClientTracking* options) {
+bool parse_option(Call& c, size_t* i, ClientTracking* options) {
   const bool has_value = *i + 1 < c.argc();
   if (c.is(*i, "redirect") && has_value) {
     ++*i;
@@ -47,8 +47,7 @@ bool overlap(std::string_view a, std::string_view b) {
   return a.starts_with(b) || b.starts_with(a);
 }
 
-bool fail_overlap(Caller& c, std::string_view prefix, std::string_view kind,
-                  std::string_view other) {
+bool fail_overlap(Call& c, std::string_view prefix, std::string_view kind, std::string_view other) {
   c.fail("ERR Prefix '" + std::string(prefix) + "' overlaps with " + std::string(kind) +
          " prefix '" + std::string(other) + "'. Prefixes for a single client must not overlap.");
   return false;
@@ -56,7 +55,7 @@ bool fail_overlap(Caller& c, std::string_view prefix, std::string_view kind,
 
 // Whether no prefix begins another, nor one that the client has already. Of those it has none
 // begins another, so that only its neighbours in their order can overlap with a new one.
-bool check_prefixes(Caller& c, const std::vector<std::string_view>& prefixes) {
+bool check_prefixes(Call& c, const std::vector<std::string_view>& prefixes) {
   const ClientTracking* current = c.client.tracking.get();
   for (const std::string_view prefix : prefixes) {
     if (current == nullptr) break;
@@ -81,7 +80,7 @@ bool check_prefixes(Caller& c, const std::vector<std::string_view>& prefixes) {
 }
 
 // Whether the options go together and with what the client has set before.
-bool check_options(Caller& c, const ClientTracking& options, bool has_prefixes) {
+bool check_options(Call& c, const ClientTracking& options, bool has_prefixes) {
   const ClientTracking* current = c.client.tracking.get();
   std::string_view error;
   if (has_prefixes && !options.broadcast) {
@@ -105,7 +104,7 @@ bool check_options(Caller& c, const ClientTracking& options, bool has_prefixes) 
   return false;
 }
 
-void turn_on(Caller& c, ClientTracking& options) {
+void turn_on(Call& c, ClientTracking& options) {
   std::vector<std::string_view> prefixes;
   for (size_t i = 3; i < c.argc(); ++i) {
     if (c.is(i, "redirect")) ++i;
@@ -120,7 +119,7 @@ void turn_on(Caller& c, ClientTracking& options) {
 
 }  // namespace
 
-void client_tracking(Caller& c) {
+void client_tracking(Call& c) {
   ClientTracking options;
   for (size_t i = 3; i < c.argc(); ++i) {
     if (!parse_option(c, &i, &options)) return;
@@ -131,7 +130,7 @@ void client_tracking(Caller& c) {
   c.reply.ok();
 }
 
-void client_tracking_info(Caller& c) {
+void client_tracking_info(Call& c) {
   const ClientTracking* tracking = c.client.tracking.get();
   std::vector<std::string_view> flags = {tracking == nullptr ? "off" : "on"};
   if (tracking != nullptr) {
@@ -155,7 +154,7 @@ void client_tracking_info(Caller& c) {
   for (const std::string& prefix : tracking->prefixes) c.reply.bulk(prefix);
 }
 
-void client_caching(Caller& c) {
+void client_caching(Call& c) {
   ClientTracking* tracking = c.client.tracking.get();
   if (tracking == nullptr) {
     return c.fail(
@@ -174,7 +173,7 @@ void client_caching(Caller& c) {
   c.reply.ok();
 }
 
-void client_getredir(Caller& c) {
+void client_getredir(Call& c) {
   const ClientTracking* tracking = c.client.tracking.get();
   c.reply.integer(tracking == nullptr ? -1 : static_cast<int64_t>(tracking->redirect));
 }

@@ -3,11 +3,11 @@
 
 namespace holdfast {
 
-class Caller;
+class Call;
 
-void client_tracking(Caller& c);
-void client_tracking_info(Caller& c);
-void client_caching(Caller& c);
-void client_getredir(Caller& c);
+void client_tracking(Call& c);
+void client_tracking_info(Call& c);
+void client_caching(Call& c);
+void client_getredir(Call& c);
 
 }  // namespace holdfast

@@ -14,12 +14,12 @@
 namespace holdfast {
 namespace {
 
-void multi(Caller& c) {
+void multi(Call& c) {
   if (std::exchange(c.client.in_multi, true)) return c.fail("ERR MULTI calls can not be nested");
   c.reply.ok();
 }
 
-void discard(Caller& c) {
+void discard(Call& c) {
   if (!c.client.in_multi) return c.fail("ERR DISCARD without MULTI");
   c.client.discard_transaction();
   c.reply.ok();

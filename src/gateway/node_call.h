@@ -1,5 +1,5 @@
-// Call: one command on its way to a storage node and back, and CallPool, which keeps calls that are
-// over for the next ones.
+// NodeCall: one command on its way to a storage node and back, and NodeCallPool, which keeps calls
+// that are over for the next ones.
 //
 // A call belongs to its sink. It is linked into two lists at once: its session's, in the order of
 // the client's requests, and its backend's, in the order of the requests on that connection.
@@ -21,7 +21,7 @@
 namespace holdfast {
 
 class Backend;
-struct Call;
+struct NodeCall;
 
 // Whom the answers are for. A sink that goes leaves its calls with sink == nullptr; the backend
 // then drops what comes.
@@ -29,21 +29,21 @@ class ReplySink {
  public:
   virtual ~ReplySink() = default;
   // A piece of the answer, in order. `done`: the last one; the call is the sink's again.
-  virtual void on_reply(Call& call, std::string_view piece, bool done) = 0;
+  virtual void on_reply(NodeCall& call, std::string_view piece, bool done) = 0;
   // It was certainly not carried out; the call is the sink's again. `line`: the error without "-"
   // and line end.
-  virtual void on_refused(Call& call, const NodeRefusal& refusal, std::string_view line) = 0;
+  virtual void on_refused(NodeCall& call, const NodeRefusal& refusal, std::string_view line) = 0;
   // The connection broke after it was sent: nobody knows. The call is the sink's again.
-  virtual void on_lost(Call& call) = 0;
+  virtual void on_lost(NodeCall& call) = 0;
 };
 
 // A request that went to several nodes: its parts, and how their answers become one. Each part is a
 // call of its own, behind which the request waits.
 struct Fanout {
-  Call* whole = nullptr;
+  NodeCall* whole = nullptr;
   uint8_t merge = 0;  // Merge
   size_t left = 0;    // parts without an answer
-  std::vector<Call*> parts;
+  std::vector<NodeCall*> parts;
   std::vector<std::string> words;  // Merge::kInfo: the sections that are asked for
   std::vector<uint32_t> order;     // Merge::kGather: the part of each key, in the order of the keys
   // CommandPlan::every_slot, where slots may move: what is asked; and from which part on it is to
@@ -65,13 +65,13 @@ enum class LinkUse : uint8_t {
 enum class Caching : uint8_t { kUnsaid, kYes, kNo };
 
 // Plain fields of a call: set back all at once.
-struct CallState {
+struct NodeCallState {
   ReplySink* sink = nullptr;
   Fanout* part_of = nullptr;  // null: it is a request of its own
   const Command* command = nullptr;
   Backend* backend = nullptr;  // that has it; null: none
-  Call* next_of_session = nullptr;
-  Call* next_of_backend = nullptr;
+  NodeCall* next_of_session = nullptr;
+  NodeCall* next_of_backend = nullptr;
   uint64_t end = 0;          // position behind its last byte among those of the backend
   int64_t started_ns = 0;    // when the client's request was read
   int64_t sent_ns = 0;       // when it was sent last
@@ -105,7 +105,7 @@ struct CallState {
   bool asks_outcome = false;  // see GatewaySession::ask_outcome
 };
 
-struct Call : CallState {
+struct NodeCall : NodeCallState {
   WireBytes bytes;
   std::string reply;               // kept until its turn comes; of a call that waits: why
   std::string hint;                // where MOVED or ASK said that it should go
@@ -117,19 +117,19 @@ struct Call : CallState {
   void recycle();
 };
 
-class CallPool {
+class NodeCallPool {
  public:
-  Call* take();
-  void give_back(Call* call);
+  NodeCall* take();
+  void give_back(NodeCall* call);
 
  private:
   static constexpr size_t kMostKept = 4096;
-  std::vector<std::unique_ptr<Call>> free_;
+  std::vector<std::unique_ptr<NodeCall>> free_;
 };
 
-inline void Call::recycle() {
+inline void NodeCall::recycle() {
   constexpr size_t kKeep = 512;
-  static_cast<CallState&>(*this) = {};
+  static_cast<NodeCallState&>(*this) = {};
   bytes.reset();
   if (!hint.empty()) hint.clear();
   if (prelude_errors.capacity() > 0) prelude_errors = decltype(prelude_errors)();
@@ -141,14 +141,14 @@ inline void Call::recycle() {
   }
 }
 
-inline Call* CallPool::take() {
-  if (free_.empty()) return new Call();
-  Call* call = free_.back().release();
+inline NodeCall* NodeCallPool::take() {
+  if (free_.empty()) return new NodeCall();
+  NodeCall* call = free_.back().release();
   free_.pop_back();
   return call;
 }
 
-inline void CallPool::give_back(Call* call) {
+inline void NodeCallPool::give_back(NodeCall* call) {
   if (free_.size() >= kMostKept) {
     delete call;
     return;

@@ -1,5 +1,5 @@
-// See caller.h.
-#include "front/caller.h"
+// See call.h.
+#include "front/call.h"
 
 #include <string>
 
@@ -9,17 +9,15 @@
 
 namespace holdfast {
 
-bool Caller::is(size_t i, std::string_view word) const {
-  return equals_ignoring_case(args[i], word);
-}
+bool Call::is(size_t i, std::string_view word) const { return equals_ignoring_case(args[i], word); }
 
-bool Caller::integer(size_t i, int64_t* out, std::string_view error) {
+bool Call::integer(size_t i, int64_t* out, std::string_view error) {
   if (parse_int64(args[i], out)) return true;
   reply.error(error);
   return false;
 }
 
-bool Caller::integer_between(size_t i, int64_t least, int64_t most, int64_t* out) {
+bool Call::integer_between(size_t i, int64_t least, int64_t most, int64_t* out) {
   if (!integer(i, out)) return false;
   if (*out >= least && *out <= most) return true;
   reply.error("ERR value is out of range, value must between " + std::to_string(least) + " and " +
@@ -27,7 +25,7 @@ bool Caller::integer_between(size_t i, int64_t least, int64_t most, int64_t* out
   return false;
 }
 
-bool Caller::number_from(size_t i, int64_t least, std::string_view error, uint64_t* out) {
+bool Call::number_from(size_t i, int64_t least, std::string_view error, uint64_t* out) {
   int64_t number;
   if (!integer(i, &number, error)) return false;
   *out = static_cast<uint64_t>(number);
@@ -35,7 +33,7 @@ bool Caller::number_from(size_t i, int64_t least, std::string_view error, uint64
   return number >= least;
 }
 
-bool Caller::real(size_t i, double* out, std::string_view error) {
+bool Call::real(size_t i, double* out, std::string_view error) {
   if (parse_double(args[i], out)) return true;
   reply.error(error);
   return false;

@@ -1,6 +1,5 @@
-// Caller: what a command sees of a call that has to do with nothing but its client: who asks, with
-// which arguments, and where the reply goes. What needs no more than that is the same at a server
-// and at a gateway, which carries it out itself.
+// Call: one command as its handler sees it: who asks, with which arguments, and where the reply
+// goes. A handler that needs no more than that runs at servers and at gateways alike.
 //
 // Threads: the reactor's only. Arguments live until the handler returns.
 #pragma once
@@ -16,10 +15,10 @@
 
 namespace holdfast {
 
-class Caller {
+class Call {
  public:
-  Caller(FrontClient& who, const Command& called, std::span<const std::string_view> arguments,
-         ReplyWriter& reply_to, int64_t now)
+  Call(FrontClient& who, const Command& called, std::span<const std::string_view> arguments,
+       ReplyWriter& reply_to, int64_t now)
       : client(who), command(called), args(arguments), reply(reply_to), now_ms(now) {}
 
   FrontClient& client;
