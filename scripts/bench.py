@@ -69,7 +69,8 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--section", action="append", choices=SECTIONS, default=[])
     parser.add_argument("--durable", dest="section", action="append_const", const="durable",
                         help="the same as --section durable")
-    parser.add_argument("--against", metavar="PROGRAM", help="another holdfast: section against")
+    parser.add_argument("--against", metavar="PROGRAM", action="append",
+                        help="another holdfast: section against; may be repeated")
     parser.add_argument("--runs", type=int,
                         help="default: 5; large 3, few 9, rollback and against 11 pairs")
     parser.add_argument("--requests", type=int, default=2_000_000,

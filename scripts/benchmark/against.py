@@ -1,4 +1,5 @@
-"""Section against: this build beside another program, by the server's processor time a command.
+"""Section against: this build beside other programs, by the processor time for a command: that of a
+server, and that of a gateway in front of one.
 Section rollback: this build with and without transaction.rollback, by the same measure.
 
 Other work on the machine changes that much less than the time that passes. A copy of the same
@@ -9,6 +10,7 @@ import math
 import pathlib
 import statistics
 
+from benchmark.gateway import start_gateway
 from benchmark.memory import resident
 from benchmark.servers import ROOT, Rival, benchmark, fail, fill, start_holdfast
 from benchmark.speed import Case, load_all, turns, wanted
@@ -52,10 +54,11 @@ def compare(servers: list[Rival], options: argparse.Namespace, cases: list[Case]
         for server in turns(servers, options.runs):
             used[server.name].append(
                 us_a_command(server, args, int(options.requests * share), options.keys))
-        ours, theirs = used.values()
-        mean, low, high = interval([a / b for a, b in zip(ours, theirs)])
-        print(f"{name:<16}{statistics.median(ours):>9.2f}{statistics.median(theirs):>9.2f}"
-              f"{mean:>8.3f}{low:>9.3f}-{high:.3f}", flush=True)
+        ours, *others = used.values()
+        for theirs in others:
+            mean, low, high = interval([a / b for a, b in zip(ours, theirs)])
+            print(f"{name:<16}{statistics.median(ours):>9.2f}{statistics.median(theirs):>9.2f}"
+                  f"{mean:>8.3f}{low:>9.3f}-{high:.3f}", flush=True)
 
 
 def rollback(options: argparse.Namespace, directory: pathlib.Path) -> None:
@@ -78,11 +81,14 @@ def against(options: argparse.Namespace, directory: pathlib.Path) -> None:
         fail("--section against wants --against PROGRAM")
     if options.runs < 2:
         fail("--against wants two --runs or more: an interval has two ends")
-    programs = {"this": ROOT / "build/holdfast", "other": pathlib.Path(options.against).resolve()}
-    if not programs["other"].is_file():
-        fail(f"--against {options.against}: there is no such program")
-    print(f"\nagainst {options.against}: the server's processor time, 50 clients, 64-byte values, "
-          f"{options.keys:,} keys; {options.runs} pairs of runs. Above 1: this build needs more")
+    others = [pathlib.Path(program).resolve() for program in options.against]
+    for program in others:
+        if not program.is_file():
+            fail(f"--against {program}: there is no such program")
+    programs = {f"program{i}": path for i, path in enumerate([ROOT / "build/holdfast", *others])}
+    print(f"\nagainst {', '.join(options.against)}, a row for each: processor time, 50 clients, "
+          f"64-byte values, {options.keys:,} keys; {options.runs} runs of each. Above 1: this "
+          "build needs more")
 
     def start(name: str, durable: bool) -> Rival:
         return start_holdfast(directory, durable, options.holdfast_set, f"{name}-{durable}",
@@ -94,10 +100,17 @@ def against(options: argparse.Namespace, directory: pathlib.Path) -> None:
         compare(servers, options, CASES)
         for server in servers:
             server.stop()
+    print("\na gateway, without the server behind it\n")
+    store = start("program0", False)
+    gateways = [start_gateway(directory, store, (), name, path) for name, path in programs.items()]
+    compare(gateways, options, [case for case in CASES if case[0].startswith(("SET", "GET"))])
+    for server in [*gateways, store]:
+        server.stop()
     if options.only or options.skip_memory:
         return
     keys = options.memory_keys
-    ours, theirs = (resident(start(name, False), lambda server: fill(server, keys))
+    ours, *sizes = (resident(start(name, False), lambda server: fill(server, keys))
                     for name in programs)
-    print(f"\nresident MB of {keys:,} keys: {ours / 1e6:,.1f}, the other {theirs / 1e6:,.1f}, "
-          f"ratio {ours / theirs:.3f}")
+    for theirs in sizes:
+        print(f"\nresident MB of {keys:,} keys: {ours / 1e6:,.1f}, the other {theirs / 1e6:,.1f}, "
+              f"ratio {ours / theirs:.3f}")

@@ -30,11 +30,12 @@ CLUSTER = [
 ALONE = [("SET P=16", ["-t", "set", "-P", "16"], 0.5), ("GET P=16", ["-t", "get", "-P", "16"], 0.5)]
 
 
-def start_gateway(directory: pathlib.Path, store: Rival, sets: Sequence[str] = ()) -> Rival:
+def start_gateway(directory: pathlib.Path, store: Rival, sets: Sequence[str] = (),
+                  name: str = "gateway", program: pathlib.Path = ROOT / "build/holdfast") -> Rival:
     port = free_port()
     settings = [f"resp.port={port}", f"gateway.seeds=127.0.0.1:{store.port}", *sets]
-    return Rival("gateway", [str(ROOT / "build/holdfast"), str(ROOT / "conf/cluster/gateway.yaml"),
-                             *[x for s in settings for x in ("--set", s)]], port, directory)
+    return Rival(name, [str(program), str(ROOT / "conf/cluster/gateway.yaml"),
+                        *[x for s in settings for x in ("--set", s)]], port, directory)
 
 
 def processor(store: Rival, gateway: Rival, options: argparse.Namespace) -> None:
