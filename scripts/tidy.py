@@ -4,7 +4,8 @@
 Refuses: includes that reach up a layer or sideways, calls that pass a seam by, files without an
 opening comment, lines over 100 columns, test files without a test, commented-out tests, leftover
 work notes, documents that name paths that do not exist, options missing in conf/reference.yaml,
-larger circles of modules and fewer asserts than there were, classes with too many public methods.
+larger circles of modules and fewer asserts than there were, classes with too many public methods,
+a source that has grown beyond its bound, and a layer that is too large a part of it.
 Warns (does not fail): files over 600 lines.
 """
 import argparse
@@ -44,9 +45,9 @@ CIRCLES = {"base": 3, "engine": 2, "store": 3, "replica": 3, "front": 2, "script
 # Asserts in release builds, per layer: there may only be more.
 ASSERTS = {"base": 49, "engine": 44, "store": 64, "replica": 59, "front": 8, "script": 3,
            "resp": 18, "coord": 5, "gateway": 2, "node": 0}
-# Public methods of a class, overloads counted once. The exceptions may only shrink.
-MOST_METHODS = 50
-LARGE_CLASSES = {"Keyspace": 76, "Shard": 66}
+MOST_METHODS = 50  # public ones of a class, overloads counted once
+MOST_LINES = 106_500  # of all files in src
+MOST_SHARE = 0.3  # of these lines in one layer
 
 Say = Callable[[str, int, str], None]  # path, line, what is wrong with it
 LEFTOVER = re.compile(r"\b(TODO|FIXME|XXX|HACK)\b|//.*\(later\)")
@@ -93,11 +94,8 @@ def check_classes(path: str, text: str, say: Say) -> None:
         name, body = found.groups()
         public = re.split(r"^ (?:private|protected):", body, flags=re.MULTILINE)[0]
         methods = set(re.findall(r"^  (?!using)\w[^=(/\n]*[ &*](\w+)\(", public, re.MULTILINE))
-        count, most = len(methods - {name}), LARGE_CLASSES.get(name, MOST_METHODS)
-        if count > most:
-            say(path, 1, f"{name} has {count} public methods, {most} are allowed: split it")
-        elif count < most and name in LARGE_CLASSES:
-            say("scripts/tidy.py", 1, f"LARGE_CLASSES: {name} has {count} public methods now")
+        if (count := len(methods - {name})) > MOST_METHODS:
+            say(path, 1, f"{name} has {count} public methods, {MOST_METHODS} are allowed: split it")
 
 
 def check_test(path: str, text: str, say: Say) -> None:
@@ -166,6 +164,20 @@ def check_ratchets(root: pathlib.Path, say: Say) -> None:
             say(f"src/{layer}", 1, f"{asserts} asserts, there were {ASSERTS[layer]}")
 
 
+def check_size(root: pathlib.Path, say: Say) -> str:
+    """Gives a line about the size of the source."""
+    texts = {layer: "".join(file.read_text() for file in (root / "src" / layer).rglob("*.*"))
+             for layer in RANK}
+    lines = sum(text.count("\n") for text in texts.values())
+    if lines > MOST_LINES:
+        say("src", 1, f"{lines} lines, {MOST_LINES} are allowed: take something away")
+    for layer, text in texts.items():
+        if (share := text.count("\n") / lines) >= MOST_SHARE:
+            say(f"src/{layer}", 1, f"{share:.0%} of the source, {MOST_SHARE:.0%} are too much")
+    asserts = sum(text.count("HF_ASSERT(") for text in texts.values())
+    return f"src: {lines} lines, {asserts * 1000 / lines:.1f} asserts per 1,000"
+
+
 def run(root: pathlib.Path) -> tuple[list[str], list[str]]:
     problems: list[str] = []
     warnings: list[str] = []
@@ -187,6 +199,7 @@ def run(root: pathlib.Path) -> tuple[list[str], list[str]]:
         elif file.suffix == ".md":
             check_document(root, path, file.read_text(), say)
     check_ratchets(root, say)
+    print(check_size(root, say))
     return problems, warnings
 
 
