@@ -34,7 +34,8 @@ inline Status refused(std::string_view value, std::string_view why) {
 
 // `print` makes text of the field's value; `parse` returns a Result with the value of a text.
 template <typename Field>
-OptionKind kind(Field field, std::string_view type, std::string allowed, auto print, auto parse) {
+OptionKind kind(Field field, std::string_view type, std::string allowed, const auto& print,
+                const auto& parse) {
   const auto get = [=](const Options& o) { return std::string(print(std::invoke(field, o))); };
   const auto store = [=](Options& o, std::string_view text) {
     const auto parsed = parse(text);
