@@ -37,13 +37,14 @@ void quit(Call& c) {
 void reset(Call& c) {
   FrontClient& client = c.client;
   client.front.set_monitor(client, false);
-  client.discard_transaction();
   client.front.pubsub().leave(client.subscriptions);
   client.front.tracking().disable(client);
   client.front.access().reset_user(client);
   client.settings = {};
   client.reply.set_protocol(2);
   client.reset();
+  // Last, or a gateway would send UNWATCH over a connection that it is about to drop.
+  client.discard_transaction();
   c.reply.simple("RESET");
 }
 

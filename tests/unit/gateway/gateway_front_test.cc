@@ -35,6 +35,12 @@ struct World {
     return peer;
   }
 
+  // What the node was sent since the last time, without the greetings of connections.
+  std::vector<std::string> sent() {
+    std::erase(node.seen, "PING");
+    return std::exchange(node.seen, {});
+  }
+
   // All that arrives within a moment.
   std::string ask(Peer& peer, const std::string& requests) {
     peer.send(requests);
@@ -51,7 +57,7 @@ TEST_CASE("gateway: a refused EXEC ends the transaction") {
   CHECK(w.ask(*client, "MULTI\r\nSET a 1\r\nEXEC now\r\nEXEC\r\n") ==
         "+OK\r\n+QUEUED\r\n-EXECABORT Transaction discarded because of: wrong number of arguments "
         "for 'exec' command\r\n-ERR EXEC without MULTI\r\n");
-  CHECK(w.node.seen.empty());
+  CHECK(w.sent().empty());
 }
 
 TEST_CASE(
@@ -59,21 +65,26 @@ TEST_CASE(
   World w;
   const auto admin = w.client(), writer = w.client();
   CHECK(w.ask(*admin, "CLIENT PAUSE soon\r\n").starts_with("-ERR timeout"));
-  CHECK(w.node.seen.empty());
+  CHECK(w.sent().empty());
   for (const bool unpauses : {true, false}) {
-    w.node.seen.clear();
     CHECK(w.ask(*admin, "CLIENT PAUSE 5000 WRITE\r\n") == "+OK\r\n");
-    CHECK(w.node.seen.size() == 1);
     CHECK(w.ask(*writer, "SET a 1\r\n").empty());
     CHECK(w.ask(*admin, "GET a\r\n") == "+OK\r\n");
-    CHECK(w.node.seen.size() == 2);
+    CHECK(w.sent() == std::vector<std::string>{"CLIENT PAUSE 5000 WRITE", "GET a"});
     if (unpauses) {
       CHECK(w.ask(*admin, "CLIENT UNPAUSE\r\n") == "+OK\r\n");
     } else {
       w.sim.run_for(5000);
     }
     CHECK(w.ask(*writer, "") == "+OK\r\n");
+    CHECK(w.sent().size() == (unpauses ? 2 : 1));
   }
+}
+
+TEST_CASE("gateway: RESET ends a watch, and the client goes on") {
+  World w;
+  const auto client = w.client();
+  CHECK(w.ask(*client, "WATCH a\r\nRESET\r\nGET a\r\n") == "+OK\r\n+RESET\r\n+OK\r\n");
 }
 
 TEST_CASE("gateway: a password that its server changes holds for new clients") {
