@@ -159,8 +159,8 @@ constexpr Row kRows[] = {
     {"unsubscribe", own(here::unsubscribe, true)},
     {"punsubscribe", own(here::unsubscribe, true)},
     {"sunsubscribe", own(here::unsubscribe, true)},
-    {"wait", own_or_queued(here::wait, true)},
-    {"waitaof", own_or_queued(here::wait, true)},
+    {"wait", own(here::wait, true)},
+    {"waitaof", own(here::wait, true)},
 };
 
 CommandPlan plan_by_row(const Command& command) {
@@ -199,7 +199,8 @@ CommandPlan for_one_server(const Command& command, CommandPlan plan) {
   const std::string& name = command.full_name;
   if (command.spec.handler.on_client != nullptr) return plan;
   if (name.starts_with("cluster|") || name == "asking") return own_or_queued(here::no_cluster);
-  if (plan.here == here::info) return own_or_queued(here::info);
+  if (plan.here == here::info || plan.here == here::wait)
+    return own_or_queued(plan.here, plan.alone);
   if (plan.urgent) plan.in_multi = true;
   const bool merged = plan.merge != Merge::kNone && !plan.waits;
   if (merged || plan.here == here::ask_coordinator) {

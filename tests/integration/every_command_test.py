@@ -184,9 +184,12 @@ class Door:
 
     def ask(self, runs):
         answers = []
-        for (keyed, *_), some in itertools.groupby(
+        for (keyed, name, _), some in itertools.groupby(
                 runs, lambda run: (run.case.keyed, run.case.name, run.protocol)):
-            answers += self.ask_together(list(some)) if keyed else map(self.ask_alone, some)
+            try:
+                answers += self.ask_together(list(some)) if keyed else map(self.ask_alone, some)
+            except TimeoutError:
+                raise harness.Failed(f"port {self.port} does not answer {name}") from None
         return answers
 
 
