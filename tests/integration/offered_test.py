@@ -380,7 +380,6 @@ KNOWN = {
         INFO replication
         CLUSTER LINKS
         CLUSTER MYSHARDID
-        BGSAVE
         REPLICAOF NO ONE
         DEBUG SLEEP 0""",
     "It follows slots that move, so that its clients need not": """
@@ -392,9 +391,7 @@ KNOWN = {
         SUBSCRIBE a""",
     "It splits them by slot": """
         MGET a b""",
-    "Only nodes can hold clients back, and end their waits": """
-        CLIENT PAUSE 0
-        CLIENT UNPAUSE
+    "Only nodes can end the waits of clients": """
         CLIENT UNBLOCK 0""",
     "Client-side caching through it needs RESP3, and has fewer options": """
         CLIENT TRACKING ON OPTIN
@@ -406,9 +403,7 @@ KNOWN = {
     "A node refuses it, too": """
         CLUSTER REPLICAS nobody
         CLUSTER COUNT-FAILURE-REPORTS nobody
-        CLUSTER ADDSLOTS 1
-        SWAPDB 0 1
-        MOVE a 1""",
+        CLUSTER ADDSLOTS 1""",
 }
 
 

@@ -5,7 +5,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 
 # These files run two at a time. A file belongs here only if a busy machine cannot fail it (no
 # failure detection, short expiry or deadline) and it builds and installs nothing in the tree.
-paired=" acl crash differential differential_types memory_return settings wal "
+paired=" acl crash differential differential_types every_command memory_return settings wal "
 
 run_file() {
   local start=$SECONDS status=0
