@@ -7,7 +7,9 @@
 namespace holdfast::gateway_front_test {
 namespace {
 
-std::string answer_ok(const std::vector<std::string>&) { return "+OK\r\n"; }
+using Words = std::vector<std::string>;
+
+std::string answer_ok(const Words&) { return "+OK\r\n"; }
 
 struct World {
   SimWorld sim{1};
@@ -36,7 +38,7 @@ struct World {
   }
 
   // What the node was sent since the last time, without the greetings of connections.
-  std::vector<std::string> sent() {
+  Words sent() {
     std::erase(node.seen, "PING");
     return std::exchange(node.seen, {});
   }
@@ -60,17 +62,17 @@ TEST_CASE("gateway: a refused EXEC ends the transaction") {
   CHECK(w.sent().empty());
 }
 
-TEST_CASE(
-    "gateway: CLIENT PAUSE WRITE pauses the nodes, and writes wait without holding up reads") {
+TEST_CASE("gateway: CLIENT PAUSE WRITE pauses the nodes, and holds up no reads") {
   World w;
   const auto admin = w.client(), writer = w.client();
   CHECK(w.ask(*admin, "CLIENT PAUSE soon\r\n").starts_with("-ERR timeout"));
-  CHECK(w.sent().empty());
+  CHECK(w.sent() == Words{"ACL DRYRUN default CLIENT PAUSE soon"});
   for (const bool unpauses : {true, false}) {
     CHECK(w.ask(*admin, "CLIENT PAUSE 5000 WRITE\r\n") == "+OK\r\n");
     CHECK(w.ask(*writer, "SET a 1\r\n").empty());
     CHECK(w.ask(*admin, "GET a\r\n") == "+OK\r\n");
-    CHECK(w.sent() == std::vector<std::string>{"CLIENT PAUSE 5000 WRITE", "GET a"});
+    CHECK(w.sent() ==
+          Words{"ACL DRYRUN default CLIENT PAUSE 5000 WRITE", "CLIENT PAUSE 5000 WRITE", "GET a"});
     if (unpauses) {
       CHECK(w.ask(*admin, "CLIENT UNPAUSE\r\n") == "+OK\r\n");
     } else {
