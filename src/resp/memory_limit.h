@@ -60,7 +60,7 @@ class MemoryLimit {
 
     Shard& shard;
     Eviction eviction;
-    // Keyspace::cool_rounds() and Checkpoint::finished_count() when values were forgotten last.
+    // ColdObjects::rounds() and Checkpoint::finished_count() when values were forgotten last.
     uint64_t fruitful_round = 0;
     uint64_t fruitful_checkpoint = 0;
   };
