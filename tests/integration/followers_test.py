@@ -67,7 +67,7 @@ def test_a_redis_follows_under_load():
         ours("CLIENT", "KILL", "TYPE", "replica")  # it goes on where it was
         check_equal(ours.pipeline([("INCR", "counter"), ("WAIT", 1, 60000)])[1], 1)
         check_equal(ours("GET", "counter"), theirs("GET", "counter"))
-        check_equal(other.log().count("Full resync from master"), 1)
+        check_equal(other.log().count("Full resync from "), 1)
 
 
 def test_it_follows_the_next_primary():
@@ -184,7 +184,7 @@ def test_the_lead_goes_there_and_back():
             check(not counter.errors, counter.errors[:5])
         caught_up(server, theirs)
         same_data(ours, theirs)
-        check_equal(other.log().count("Full resync from master"), 0)
+        check_equal(other.log().count("Full resync from "), 0)
         print(f"        writes paused for {1000 * max(c.pause for c in counters):.0f} ms at most")
 
 
