@@ -111,6 +111,7 @@ Status ClusterAgent::start(StoreId store, const std::string& resp_address) {
                  true);
       }
       kept_ = std::move(kept.value());
+      kept_->on_failure = hooks_.write_failed;
     } else {  // a full device, say: the data are there all the same
       log_warning("the cluster map cannot be kept", {{"why", kept.status().message()}});
     }

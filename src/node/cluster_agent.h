@@ -44,6 +44,7 @@ class ClusterAgent {
     std::function<void(const ClusterMap&)> look_at_devices = {};
     // This node is to have no copy of it any more, and is to promise that epoch before it goes.
     std::function<void(ShardId, Epoch)> let_go = {};
+    std::function<void(const Status&)> write_failed = {};  // of the map: the node has to stop
   };
 
   // Both outlive the agent.

@@ -13,6 +13,7 @@ namespace {
 constexpr uint32_t kMagic = 0x314d4648;  // "HFM1"
 constexpr size_t kHeadBytes = 28;        // magic, CRC, cluster, revision, length
 constexpr uint64_t kPlaceBytes = 16 << 20;
+constexpr int64_t kAwaitRoomMs = 1000;
 
 std::string encode(uint64_t cluster, uint64_t revision, std::string_view map) {
   std::string body;
@@ -45,7 +46,7 @@ Result<std::unique_ptr<KeptMap>> KeptMap::open(Reactor& reactor, Disk& disk,
                                                const std::string& directory, uint64_t cluster) {
   auto file = disk.open(directory + "/" + std::string(kFileName), {.create = true, .direct = true});
   if (!file.ok()) return file.status();
-  std::unique_ptr<KeptMap> made(new KeptMap(cluster, std::move(file.value())));
+  std::unique_ptr<KeptMap> made(new KeptMap(reactor, cluster, std::move(file.value())));
   Status status = made->read();
   if (status.ok()) status = disk.sync_directory(directory);
   if (!status.ok()) return status;
@@ -92,21 +93,27 @@ void KeptMap::keep(uint64_t revision, Bytes map) {
 }
 
 void KeptMap::write() {
-  if (writing_ || revision_ == 0) return;
+  if (writing_ || has(revision_)) return;
   writing_ = true;
-  const uint64_t revision = std::exchange(revision_, 0);
-  const std::string bytes = encode(cluster_, revision, *map_);
+  const std::string bytes = encode(cluster_, revision_, *map_);
   AlignedBuffer buffer(round_up(bytes.size(), kBlock));
   std::ranges::copy(bytes, buffer.data());
-  newest_place_ ^= 1;
-  const auto written = [this, revision](const Status& status) {
+  const auto go_on = [this] {
     writing_ = false;
-    if (!status.ok())
-      return log_warning("the cluster map was not kept", {{"why", status.message()}});
-    kept_revision_ = revision;
     write();
   };
-  writer_->write(newest_place_ * kPlaceBytes, std::move(buffer), written);
+  const auto written = [this, go_on, revision = revision_](const Status& status) {
+    if (status.ok()) {
+      newest_place_ ^= 1;
+      kept_revision_ = revision;
+      go_on();
+    } else if (status.code() == Code::kNoSpace) {
+      reactor_.run_after(kAwaitRoomMs, lifetime_.guard(go_on));
+    } else if (on_failure) {
+      on_failure(status);
+    }
+  };
+  writer_->write((newest_place_ ^ 1) * kPlaceBytes, std::move(buffer), written);
 }
 
 }  // namespace holdfast

@@ -1,18 +1,20 @@
 // KeptMap: the newest cluster map that a storage node has seen, in its data.dir. The node begins
 // with it after a restart, and tells it to coordinators that have lost theirs.
 //
-// Nothing waits for it: a map that was not written in time is known to other nodes, or is told
-// again.
+// Only the removal of copies that the node has left waits for it, and so does hosting their shards
+// again. A write that finds no room is tried again; any other failure is for the node to stop on.
 //
 // Threads: the reactor's.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 
 #include "base/bytes.h"
 #include "base/disk.h"
+#include "base/lifetime.h"
 #include "base/reactor.h"
 #include "base/types.h"
 
@@ -37,22 +39,25 @@ class KeptMap {
   void keep(uint64_t revision, Bytes map);
   // A map of this revision, or a newer one, is on the device.
   bool has(uint64_t revision) const { return revision <= kept_revision_; }
+  std::function<void(const Status&)> on_failure;  // nothing is kept any more
 
  private:
-  KeptMap(uint64_t cluster, std::unique_ptr<File> file)
-      : cluster_(cluster), file_(std::move(file)) {}
+  KeptMap(Reactor& reactor, uint64_t cluster, std::unique_ptr<File> file)
+      : reactor_(reactor), cluster_(cluster), file_(std::move(file)) {}
   Status read();
   void write();
 
+  Reactor& reactor_;
   const uint64_t cluster_;
   std::unique_ptr<File> file_;
   std::string found_;
   uint64_t found_revision_ = 0;
   uint64_t newest_place_ = 0;  // of two, where the newest one lies: the other is written next
-  uint64_t revision_ = 0;      // to be written; 0: nothing is
+  uint64_t revision_ = 0;      // of map_
   uint64_t kept_revision_ = 0;
   Bytes map_;
-  bool writing_ = false;
+  bool writing_ = false;  // also between two tries, and after a failure
+  Lifetime lifetime_;
   std::unique_ptr<BlockWriter> writer_;  // first to go: nothing completes any more
 };
 

@@ -173,6 +173,7 @@ void Node::make_network() {
     server_->front().published_elsewhere(message);
   };
   hooks.figures = figures;
+  hooks.write_failed = [this](const Status& failure) { log_failed(failure); };
   agent_ = std::make_unique<ClusterAgent>(system_, options_, std::move(hooks));
   left_copies_ = std::make_unique<LeftCopies>(
       reactor_, LeftCopies::Hooks{[this](uint64_t revision) { return agent_->has_kept(revision); },

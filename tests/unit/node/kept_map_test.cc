@@ -60,4 +60,25 @@ TEST_CASE("kept map: one that was not written whole leaves the one before") {
   }
 }
 
+TEST_CASE("kept map: a write waits for room, and a failed flush is told") {
+  Kept kept;
+  const auto map = kept.open();
+  int failures = 0;
+  map->on_failure = [&failures](const Status&) { ++failures; };
+  kept.disk.leave_room(0);
+  map->keep(3, std::make_shared<const std::string>("three"));
+  kept.reactor.run_for(5000);
+  CHECK_FALSE(map->has(3));
+  kept.disk.leave_room(1 << 30);
+  kept.reactor.run_for(2000);
+  CHECK(map->has(3));
+  CHECK(failures == 0);
+
+  kept.disk.fail_sync(1);
+  map->keep(4, std::make_shared<const std::string>("four"));
+  kept.reactor.run_for(5000);
+  CHECK_FALSE(map->has(4));
+  CHECK(failures == 1);
+}
+
 }  // namespace holdfast::kept_map_test
