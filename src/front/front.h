@@ -2,7 +2,7 @@
 // commands they may send, when their replies may leave, and what they are told without having asked
 // (messages, invalidations, MONITOR).
 //
-// It runs no command and knows a shard only as something that replies wait for.
+// The Front runs no command and knows a shard only as something that replies wait for.
 //
 // Threads: the reactor's only.
 #pragma once

@@ -22,7 +22,7 @@ void fail_subcommand(Call& c);
 // A timeout in milliseconds, 0 being "for ever"; replies with the reason and returns false when
 // it is none.
 bool timeout_argument(Call& c, size_t i, int64_t* milliseconds);
-// The same in seconds with a fraction, as commands that wait for keys take it; rounded up.
+// A timeout in seconds with a fraction, as commands that wait for keys take it; rounded up.
 bool timeout_in_seconds(Call& c, size_t i, int64_t* milliseconds);
 
 }  // namespace holdfast

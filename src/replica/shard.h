@@ -78,7 +78,7 @@ struct ShardOptions {
   // Meant to be the only copy, for now: a store that other members have a copy of is refused.
   bool single = false;
   bool shares_store = false;  // with other shards: what is damaged cannot be emptied for this one
-  // Its log is what it is for (wal_device.h): all of it is kept until KeptLog::trim() lets it go.
+  // The shard of a WAL device (wal_device.h) keeps all of its log until KeptLog::trim().
   bool is_device = false;
   uint64_t checkpoint_entries = UINT64_MAX;  // behind a checkpoint, before the next one begins
 };
@@ -96,9 +96,8 @@ struct ShardEvents {
   std::function<void(const Status&)> on_failure;
   // In a group: the shard serves from now on, or does no more; its clients have to know.
   std::function<void(bool serves)> on_serving;
-  // Its memory holds what its store will not: effects of one that was deposed and are not
-  // committed; or it has not what it needs, and its store has. Nothing may be read or applied any
-  // more.
+  // The shard's memory disagrees with its store: it was deposed with uncommitted effects, or it
+  // lacks something that the store has. Nothing may be read or applied any more.
   std::function<void(std::string_view why)> on_outdated;
 };
 

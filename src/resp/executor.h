@@ -1,8 +1,8 @@
 // Executor: runs calls on the shards of this process. It begins and ends their entries, undoes them
 // if they fail and that was asked for, and counts and times them.
 //
-// It knows no session and no socket. Whether a call may run, and when its reply may leave, is for
-// its caller to decide.
+// The Executor knows no session and no socket. Its caller decides whether a call may run, and when
+// the reply may leave.
 //
 // Threads: the reactor's only.
 #pragma once
