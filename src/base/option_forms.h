@@ -63,6 +63,19 @@ OptionKind integer(auto field, int64_t min, int64_t max, std::string_view type =
   return kind(field, type, fmt::format("{} to {}", min, max), kAsNumber, parse);
 }
 
+// "auto" leaves the field empty.
+inline OptionKind integer_or_auto(std::optional<int> Options::*field, int min, int max) {
+  const auto print = [](std::optional<int> value) { return value ? kAsNumber(*value) : "auto"; };
+  const auto parse = [=](std::string_view text) -> Result<std::optional<int>> {
+    if (same_word(text, "auto")) return std::optional<int>();
+    int value = 0;
+    if (parse_number(text, &value) != std::errc()) return refused(text, "is not auto or a number");
+    if (value < min || value > max) return refused(text, "is out of range");
+    return std::optional(value);
+  };
+  return kind(field, "integer", fmt::format("auto, or {} to {}", min, max), print, parse);
+}
+
 OptionKind port(auto field) { return integer(field, 0, 65535, "port"); }
 
 OptionKind byte_size(auto field, uint64_t min, uint64_t max = kMaxBytes) {

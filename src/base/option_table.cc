@@ -127,6 +127,9 @@ const OptionSpec kTable[] = {
     {secret(&O::resp_password), "resp.password", "requirepass", "", kRuntime,
      "Password of the user default, which clients must send with AUTH or HELLO before anything "
      "else. Empty: no password. Keep the file readable for its owner only."},
+    {secret(&O::resp_previous_password), "resp.previous_password", "", "", kRuntime,
+     "A second password of the user default, for changing it one node at a time. A gateway tries "
+     "it at nodes that refuse gateway.password. Empty: none."},
     {file_path(&O::resp_acl_file), "resp.acl_file", "aclfile", "", kAtStart,
      "File of the users and what they may do, read at start and by ACL LOAD, written by ACL SAVE. "
      "It decides about the user default too, so resp.password has no effect beside it. Empty: "
@@ -226,6 +229,16 @@ const OptionSpec kTable[] = {
      "min", kRuntime,
      "The counter of a key that is not used falls by one each time that so long has passed. 0: "
      "never."},
+
+    {integer_or_auto(&O::network_threads, 0, 64), "threads.network", "", "threads", kRuntime,
+     "Threads that read, write and encrypt for clients, so that the thread with the data only "
+     "runs commands. auto: none below three processors, otherwise as many as are busy, and at "
+     "most one for each further processor. A change applies to new connections."},
+
+    {integer(&O::machine_processes, 1, 64), "machine.processes", "", "processes", kAtStart,
+     "Above 1, a single server spreads its keys over this many processes behind resp.port, and "
+     "they share memory.limit. Applications then see a cluster: only database 0, and "
+     "transactions and scripts within one slot."},
 
     {integer(&O::poll_us, 0, 1000), "reactor.poll_us", "", "us", kAtStart,
      "How long the server looks for the next request before it sleeps, where the last ones came "

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -62,8 +63,9 @@ struct Options {
   int64_t resp_idle_timeout_s = 0;  // 0: never
   int resp_keepalive_s = 300;
   bool resp_protected_mode = true;
-  std::string resp_password;  // empty: no password
-  std::string resp_acl_file;  // empty: none
+  std::string resp_password;           // empty: no password
+  std::string resp_previous_password;  // empty: none
+  std::string resp_acl_file;           // empty: none
   // Users that a redis.conf names, each as a line of an ACL file without its first word.
   std::vector<std::string> users;
   uint64_t resp_acl_log_max_len = 128;
@@ -87,6 +89,9 @@ struct Options {
   EvictionPolicy memory_policy = EvictionPolicy::kNone;
   uint32_t lfu_log_factor = 10;
   uint32_t lfu_decay_minutes = 1;
+
+  std::optional<int> network_threads;  // empty: auto
+  uint32_t machine_processes = 1;
 
   int64_t poll_us = 50;             // of the reactor, before it sleeps
   int64_t expire_budget_us = 1000;  // of reactor time, per active-expiry slice
