@@ -58,6 +58,7 @@ Result<Listeners> listen_for_clients(Net& net, const Options& options,
       address.port = listeners[0]->address().port;
     }
     ListenOptions how{options.resp_backlog, options.resp_unix_socket_mode};
+    how.for_clients = true;
     if (tls_only) how.tls_only = kTlsOnly;
     auto listener = net.listen(address, how, on_accept);
     if (listener.ok()) {

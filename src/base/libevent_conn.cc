@@ -58,7 +58,7 @@ class LibeventConn::Attempt {
  public:
   Attempt(LibeventConn& conn, int fd) : conn_(conn), fd_(fd) {
     event_ = event_new(
-        conn.reactor_.base(), fd, EV_WRITE,
+        conn.reactor_->base(), fd, EV_WRITE,
         [](int, short, void* self) {
           auto* attempt = static_cast<Attempt*>(self);
           attempt->conn_.ended(*attempt);
@@ -87,7 +87,7 @@ class LibeventConn::Attempt {
 };
 
 LibeventConn::LibeventConn(LibeventReactor& reactor, int fd, Address peer, Address local)
-    : reactor_(reactor),
+    : reactor_(&reactor),
       fd_(fd),
       state_(State::kOpen),
       peer_(std::move(peer)),
@@ -98,22 +98,22 @@ LibeventConn::LibeventConn(LibeventReactor& reactor, int fd, Address peer, Addre
 }
 
 LibeventConn::LibeventConn(LibeventReactor& reactor, Address peer)
-    : reactor_(reactor), state_(State::kConnecting), peer_(std::move(peer)) {}
+    : reactor_(&reactor), state_(State::kConnecting), peer_(std::move(peer)) {}
 
 LibeventConn::~LibeventConn() { close_socket(); }
 
 void LibeventConn::make_events() {
   read_event_ = event_new(
-      reactor_.base(), fd_, EV_READ | EV_PERSIST,
+      reactor_->base(), fd_, EV_READ | EV_PERSIST,
       [](int, short, void* self) { static_cast<LibeventConn*>(self)->on_read_event(); }, this);
   write_event_ = event_new(
-      reactor_.base(), fd_, EV_WRITE | EV_PERSIST,
+      reactor_->base(), fd_, EV_WRITE | EV_PERSIST,
       [](int, short, void* self) { static_cast<LibeventConn*>(self)->on_write_event(); }, this);
   HF_ASSERT(read_event_ != nullptr && write_event_ != nullptr);
 }
 
 void LibeventConn::close_socket() {
-  reactor_.cancel(std::exchange(next_, 0));
+  reactor_->cancel(std::exchange(next_, 0));
   attempts_.clear();
   // Events first: the base must never hold a descriptor that is closed.
   if (read_event_ != nullptr) event_free(std::exchange(read_event_, nullptr));
@@ -136,7 +136,7 @@ Status LibeventConn::start(std::vector<SocketAddress> candidates) {
 
 // Beside those that are under way.
 Status LibeventConn::try_next() {
-  reactor_.cancel(std::exchange(next_, 0));
+  reactor_->cancel(std::exchange(next_, 0));
   Status status = Status::unavailable("connect " + peer_.to_string() + ": no address");
   while (!candidates_.empty()) {
     const SocketAddress to = candidates_.back();
@@ -144,7 +144,7 @@ Status LibeventConn::try_next() {
     status = try_candidate(to);
     if (!status.ok()) continue;
     if (!candidates_.empty()) {
-      next_ = reactor_.run_after(kNextAddressMs, [this] {
+      next_ = reactor_->run_after(kNextAddressMs, [this] {
         next_ = 0;
         (void)try_next();  // those before it may still succeed
       });
@@ -180,7 +180,7 @@ int LibeventConn::connect_error(int fd) {
 }
 
 void LibeventConn::ended(Attempt& attempt) {
-  reactor_.note_event();
+  reactor_->note_event();
   HF_ASSERT(handler_ != nullptr);
   const int error_number = connect_error(attempt.fd());
   if (error_number != 0) {
@@ -217,13 +217,13 @@ void LibeventConn::fail(const std::string& why) {
 }
 
 void LibeventConn::on_read_event() {
-  reactor_.note_event();
+  reactor_->note_event();
   HF_ASSERT(handler_ != nullptr);
   handler_->on_readable();
 }
 
 void LibeventConn::on_write_event() {
-  reactor_.note_event();
+  reactor_->note_event();
   HF_ASSERT(handler_ != nullptr);
   handler_->on_writable();
 }
@@ -265,6 +265,16 @@ void LibeventConn::want_write(bool on) {
   if (on == want_write_) return;
   want_write_ = on;
   if (state_ == State::kOpen) set_event(write_event_, on);
+}
+
+bool LibeventConn::move_to(Reactor& reactor) {
+  if (state_ != State::kOpen) return false;
+  event_free(read_event_);
+  event_free(write_event_);
+  want_read_ = want_write_ = false;
+  reactor_ = &dynamic_cast<LibeventReactor&>(reactor);
+  make_events();
+  return true;
 }
 
 void LibeventConn::set_keepalive(int seconds) {

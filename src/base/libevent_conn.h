@@ -41,6 +41,7 @@ class LibeventConn final : public Conn {
   void want_write(bool on) override;
   void set_keepalive(int seconds) override;
   void limit_unsent(int bytes) override;
+  bool move_to(Reactor& reactor) override;
   const Address& peer() const override { return peer_; }
   const Address& local() const override { return local_; }
   int fd() const override { return fd_; }
@@ -62,7 +63,7 @@ class LibeventConn final : public Conn {
   void on_read_event();
   void on_write_event();
 
-  LibeventReactor& reactor_;
+  LibeventReactor* reactor_;
   int fd_ = -1;
   event* read_event_ = nullptr;
   event* write_event_ = nullptr;

@@ -34,13 +34,6 @@ event_base* make_base() {
   return base;
 }
 
-// An eventfd or timerfd is readable until its counter is taken.
-void drain(int fd) {
-  uint64_t counter = 0;
-  const ssize_t got = ::read(fd, &counter, sizeof counter);
-  HF_ASSERT(got == sizeof counter || (got < 0 && (errno == EAGAIN || errno == EINTR)));
-}
-
 }  // namespace
 
 struct LibeventReactor::Signal {
@@ -58,10 +51,11 @@ LibeventReactor::LibeventReactor()
       timer_fd_(timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC)),
       wake_fd_(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {
   HF_ASSERT(timer_fd_ >= 0 && wake_fd_ >= 0);
-  timer_event_ = watch(
-      timer_fd_, [](int, short, void* self) { static_cast<LibeventReactor*>(self)->run_timers(); });
+  timer_event_ = watch(timer_fd_, [](int, short, void* self) {
+    static_cast<LibeventReactor*>(self)->run_timers();
+  });
   wake_event_ = watch(wake_fd_, [](int, short, void* self) {
-    static_cast<LibeventReactor*>(self)->run_remote_tasks();
+    static_cast<LibeventReactor*>(self)->note_event();
   });
 }
 
@@ -74,8 +68,9 @@ LibeventReactor::~LibeventReactor() {
   ::close(wake_fd_);
 }
 
+// Each expiry of a timerfd and each write to an eventfd is an edge, so neither has to be read.
 event* LibeventReactor::watch(int fd, void (*callback)(int, short, void*)) {
-  event* made = event_new(base_, fd, EV_READ | EV_PERSIST, callback, this);
+  event* made = event_new(base_, fd, EV_READ | EV_PERSIST | EV_ET, callback, this);
   HF_ASSERT(made != nullptr && event_add(made, nullptr) == 0);
   return made;
 }
@@ -94,13 +89,12 @@ void LibeventReactor::post(Task task) {
     own_tasks_.push_back(std::move(task));
     return;
   }
-  bool wake = false;
   {
     std::lock_guard lock(remote_mutex_);
-    wake = remote_tasks_.empty();
     remote_tasks_.push_back(std::move(task));
+    has_remote_ = true;
   }
-  if (!wake) return;
+  if (!sleeps_ || !sleeps_.exchange(false)) return;
   const uint64_t one = 1;
   ssize_t wrote = 0;
   do {
@@ -139,29 +133,46 @@ void LibeventReactor::run() {
 
 void LibeventReactor::run_turn() {
   thread_.store(std::this_thread::get_id(), std::memory_order_relaxed);
+  finish_turn();  // what was asked for between turns
   std::vector<Task> tasks = std::exchange(own_tasks_, {});
   arm_timer();
-  if (tasks.empty()) {
-    wait_for_events();
+  const int64_t now_ns = clock_.mono_ns();
+  if (const int64_t since_ns = std::exchange(works_since_ns_, now_ns); since_ns != 0) {
+    busy_ns_.store(busy_ns() + now_ns - since_ns, std::memory_order_relaxed);
+  }
+  if (tasks.empty() && !has_remote_) {
+    wait_for_events(now_ns);
   } else {
     HF_ASSERT(event_base_loop(base_, EVLOOP_ONCE | EVLOOP_NONBLOCK) >= 0);
     worked_ = true;
   }
+  if (has_remote_) run_remote_tasks();
   for (Task& task : tasks) task();
   for (size_t i = 0; i < turn_end_.size(); ++i) turn_end_[i]();
+  finish_turn();
+}
+
+void LibeventReactor::finish_turn() {
+  while (!finishing_.empty()) {
+    for (Task& task : std::exchange(finishing_, {})) task();
+  }
 }
 
 void LibeventReactor::set_poll(int64_t microseconds) { poll_ns_ = microseconds * 1000; }
 
-void LibeventReactor::wait_for_events() {
+void LibeventReactor::wait_for_events(int64_t now_ns) {
   const bool looks = std::exchange(worked_, false) && poll_ns_ > 0;
-  waits_since_ns_ = looks ? clock_.mono_ns() : 0;
-  if (looks && short_next_[short_waits_] && look_for_events(waits_since_ns_)) return;
-  HF_ASSERT(event_base_loop(base_, EVLOOP_ONCE) >= 0);
+  waits_since_ns_ = now_ns;
+  if (looks && short_next_[short_waits_] && look_for_events(now_ns)) return;
+  sleeps_ = true;
+  HF_ASSERT(event_base_loop(base_, EVLOOP_ONCE | (has_remote_ ? EVLOOP_NONBLOCK : 0)) >= 0);
+  if (waits_since_ns_ != 0) note_wait();
 }
 
 void LibeventReactor::note_wait() {
-  const bool is_short = clock_.mono_ns() - std::exchange(waits_since_ns_, 0) < poll_ns_;
+  sleeps_.store(false, std::memory_order_relaxed);
+  works_since_ns_ = clock_.mono_ns();
+  const bool is_short = works_since_ns_ - std::exchange(waits_since_ns_, 0) < poll_ns_;
   short_next_[short_waits_] = is_short;
   short_waits_ = static_cast<uint8_t>((2 * short_waits_ + (is_short ? 1 : 0)) % 8);
 }
@@ -183,6 +194,7 @@ bool LibeventReactor::look_for_events(int64_t start_ns) {
   int64_t now_ns = start_ns;
   do {
     HF_ASSERT(event_base_loop(base_, EVLOOP_ONCE | EVLOOP_NONBLOCK) >= 0);
+    if (has_remote_) note_event();
     if (worked_) return true;
     sched_yield();
     const int64_t before_ns = std::exchange(now_ns, clock_.mono_ns());
@@ -205,7 +217,6 @@ void LibeventReactor::arm_timer() {
 
 void LibeventReactor::run_timers() {
   note_event();
-  drain(timer_fd_);
   armed_ns_ = TimerQueue::kNever;
   const int64_t now_ns = clock_.mono_ns();
   const TimerId limit = timers_.next_id();
@@ -214,11 +225,11 @@ void LibeventReactor::run_timers() {
 
 void LibeventReactor::run_remote_tasks() {
   note_event();
-  drain(wake_fd_);
   std::vector<Task> tasks;
   {
     std::lock_guard lock(remote_mutex_);
     tasks.swap(remote_tasks_);
+    has_remote_ = false;
   }
   for (Task& task : tasks) task();
 }

@@ -3,13 +3,13 @@
 // A turn is one pass of the base plus the turn-end hooks. Two descriptors of our own wake it:
 // a timerfd set to the earliest timer (libevent's timers read a coarse clock, which can fire a few
 // milliseconds early, and do not keep the order of equal times) and an eventfd for tasks from other
-// threads. The base itself is touched by one thread only and therefore runs without locks.
+// threads, which is written only while this one sleeps. The base itself is touched by one thread only and therefore runs without locks.
 //
 // Invariants:
 //  - a task or timer added during a turn runs in a later one, so a turn always ends;
 //  - a task that was never run is destroyed with the reactor, not run.
 //
-// Threads: post() any; everything else the one thread that calls run().
+// Threads: post() and busy_ns() any; everything else the one thread that calls run().
 // The reactor outlives every Conn and Listener made on it.
 #pragma once
 
@@ -43,6 +43,8 @@ class LibeventReactor final : public Reactor {
   void cancel(TimerId timer) override { timers_.cancel(timer); }
   void post(Task task) override;
   void add_turn_end(Task hook) override { turn_end_.push_back(std::move(hook)); }
+  void finish_turn_with(Task task) override { finishing_.push_back(std::move(task)); }
+  int64_t busy_ns() const override { return busy_ns_.load(std::memory_order_relaxed); }
   void run() override;
   // Called before run(): run() then returns at once.
   void stop() override { stopping_ = true; }
@@ -69,11 +71,12 @@ class LibeventReactor final : public Reactor {
 
   event* watch(int fd, void (*callback)(int, short, void*));
   void arm_timer();
-  void wait_for_events();
+  void wait_for_events(int64_t now_ns);
   bool look_for_events(int64_t start_ns);
   void note_wait();
   void run_timers();
   void run_remote_tasks();
+  void finish_turn();
 
   RealClock clock_;
   event_base* base_;
@@ -87,18 +90,24 @@ class LibeventReactor final : public Reactor {
   int64_t armed_ns_ = TimerQueue::kNever;  // what timer_fd_ is set to
   std::vector<Task> own_tasks_;            // posted by the reactor's thread
   std::deque<Task> turn_end_;              // a deque: hooks may add hooks while they run
+  std::vector<Task> finishing_;
   bool stopping_ = false;
   int64_t poll_ns_ = 0;
   int64_t no_poll_before_ns_ = 0;
   int64_t usable_until_ns_ = 0;  // when to ask again for the processors
   bool worked_ = false;          // since the last wait: an event or a task
-  int64_t waits_since_ns_ = 0;   // 0: how long does not matter
+  int64_t waits_since_ns_ = 0;   // 0: it does not wait
+  int64_t works_since_ns_ = 0;   // what lies before is in busy_ns_
+  std::atomic<int64_t> busy_ns_ = 0;
   // Whether the last waits were shorter than poll_ns_, a bit each; and whether the one was that
   // followed waits like these: a request, a write and its answer take turns.
   uint8_t short_waits_ = 0;
   std::bitset<8> short_next_{0xff};
 
   std::atomic<std::thread::id> thread_;  // that runs turns
+  // A poster sets has_remote_ and then looks at sleeps_, and this thread does the reverse. So one of
+  // them sees the other, and no task is slept over.
+  std::atomic<bool> has_remote_ = false, sleeps_ = false;
   std::mutex remote_mutex_;
   std::vector<Task> remote_tasks_;  // posted by other threads; under remote_mutex_
 };

@@ -26,9 +26,14 @@ class Lifetime {
   std::shared_ptr<const bool> alive() const { return alive_; }
   // For a destructor whose own work may call back.
   void end() { *alive_ = false; }
+  // Ends the callbacks that were guarded so far, but not those guarded from now on.
+  void renew() {
+    end();
+    alive_ = std::make_shared<bool>(true);
+  }
 
  private:
-  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
 }  // namespace holdfast

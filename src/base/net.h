@@ -4,7 +4,7 @@
 // Real: LibeventNet (TCP and unix sockets). Simulated: SimNet (base/sim), which delays, splits,
 // clogs and cuts streams under one seed.
 //
-// Threads: the reactor's only. Ownership: destroying a Conn or Listener closes it; neither calls
+// Threads: the reactor's only, but see Conn::move_to(). Ownership: destroying a Conn or Listener closes it; neither calls
 // its handler afterwards. A handler may destroy its own Conn inside a callback.
 #pragma once
 
@@ -20,6 +20,9 @@
 #include "base/status.h"
 
 namespace holdfast {
+
+class Bytes;
+class Reactor;
 
 // A TCP endpoint, or a unix socket when `path` is set.
 struct Address {
@@ -71,6 +74,12 @@ class Conn {
   // REQUIRES: capacity > 0; at least one byte in `parts`. Both kWouldBlock while connecting.
   virtual IoResult read(char* out, size_t capacity) = 0;
   virtual IoResult writev(std::span<const iovec> parts) = 0;
+  // As writev(), for a connection that may keep large parts instead of copying them. `owners` has
+  // for each part the Bytes that it lies in, or null.
+  virtual IoResult write_shared(std::span<const iovec> parts,
+                                std::span<const Bytes* const> /*owners*/) {
+    return writev(parts);
+  }
   // Readiness wanted. A new connection wants reads and no writes.
   virtual void want_read(bool on) = 0;
   virtual void want_write(bool on) = 0;
@@ -81,6 +90,15 @@ class Conn {
   // Some of what writev() took is not with the kernel yet, and is lost if the connection is
   // destroyed now. on_writable() comes after it, if it is wanted.
   virtual bool unsent() const { return false; }
+  // Bytes that wait in this process between the owner and a network thread.
+  struct Queued {
+    size_t input = 0, output = 0;
+  };
+  virtual Queued queued() const { return {}; }
+  // Gives the connection to the thread of another reactor, wanting neither reads nor writes. The
+  // old thread may still use set_keepalive(), peer(), local() and fd(). False if it cannot move
+  // now; once it has moved, that happens only while unsent().
+  virtual bool move_to(Reactor&) { return false; }
 
   virtual const Address& peer() const = 0;
   virtual const Address& local() const = 0;
@@ -91,7 +109,8 @@ class Listener {
  public:
   virtual ~Listener() = default;
   virtual const Address& address() const = 0;  // the port actually bound, if 0 was asked for
-  // Accepts who waits, now and not in the next turn.
+  // Within a long turn: accepts the clients that wait, and lets reads and writes of its
+  // connections get through without the turn's end.
   virtual void accept_waiting() {}
 };
 
@@ -100,6 +119,7 @@ struct ListenOptions {
   uint32_t unix_mode = 0700;  // permissions of a unix socket's file
   // For TlsNet: who connects here are other nodes, not clients.
   bool for_nodes = false;
+  bool for_clients = false;  // of the Redis protocol; ThreadedNet serves only those
   // For TlsNet. Not empty: who does without TLS is told this, and refused.
   std::string_view tls_only = {};
 };
@@ -115,6 +135,7 @@ class Net {
                                                    OnAccept on_accept) = 0;
   // Starts to connect; on_writable tells that it succeeded, a read of kClosed that it failed.
   virtual Result<std::unique_ptr<Conn>> connect(const Address& address) = 0;
+  virtual size_t threads_in_use() const { return 0; }  // network threads
 };
 
 }  // namespace holdfast

@@ -230,7 +230,7 @@ const OptionSpec kTable[] = {
      "The counter of a key that is not used falls by one each time that so long has passed. 0: "
      "never."},
 
-    {integer_or_auto(&O::network_threads, 0, 64), "threads.network", "", "threads", kRuntime,
+    {integer_or_auto(&O::network_threads, 0, 16), "threads.network", "", "threads", kRuntime,
      "Threads that read, write and encrypt for clients, so that the thread with the data only "
      "runs commands. auto: none below three processors, otherwise as many as are busy, and at "
      "most one for each further processor. A change applies to new connections."},

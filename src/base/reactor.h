@@ -5,12 +5,13 @@
 // the order they were added. The hooks are where the group commit is submitted and where replies
 // are written: once a turn, not once a command.
 //
-// Threads: everything but post() is called on the reactor's thread only.
+// Threads: everything but post() and busy_ns() is called on the reactor's thread only.
 // The real one is LibeventReactor; the simulated one (base/sim) runs on virtual time.
 #pragma once
 
 #include <cstdint>
 #include <functional>
+#include <utility>
 
 #include "base/clock.h"
 
@@ -31,12 +32,16 @@ class Reactor {
   // A timer that already ran, or 0, is ignored.
   virtual void cancel(TimerId timer) = 0;
 
-  // Runs `task` in a later turn. The only call that any thread may make. Tasks of one thread run
+  // Runs `task` in a later turn. Any thread may call it. Tasks of one thread run
   // in the order they were posted.
   virtual void post(Task task) = 0;
 
   // Adds a hook that runs at the end of every turn, for the reactor's whole life.
   virtual void add_turn_end(Task hook) = 0;
+  // Runs `task` once, after this turn's hooks. A simulated reactor runs it in the next turn.
+  virtual void finish_turn_with(Task task) { post(std::move(task)); }
+  // Time spent working and not waiting, so far. Any thread may ask. Simulated work takes none.
+  virtual int64_t busy_ns() const { return 0; }
 
   // Runs turns until stop(). stop() lets the current turn end, hooks included.
   virtual void run() = 0;

@@ -30,7 +30,7 @@ constexpr std::string_view kTls = "OpenSSL does what can be done";
 constexpr std::string_view kTlsKeys = "tls.key_file takes a key without a password";
 constexpr std::string_view kTlsRoles =
     "to other nodes, too, a node shows the certificate of tls.cert_file";
-constexpr std::string_view kThreads = "the server has one thread for commands";
+constexpr std::string_view kThreads = "set threads.network instead";
 constexpr std::string_view kTables = "tables grow without a pause";
 constexpr std::string_view kAllocator = "the allocator does what can be done";
 constexpr std::string_view kTimers = "timers run when something is due";

@@ -38,10 +38,18 @@ TlsConn::TlsConn(TlsShared& shared, std::unique_ptr<Conn> inner, TlsTerms terms)
 }
 
 TlsConn::~TlsConn() {
-  shared_.reactor.cancel(timer_);
+  reactor_->cancel(timer_);
   if (state_ != State::kOpen || !output_.empty()) return;
   SSL_shutdown(ssl_.get());  // says that this is the end, and no accident
   send();
+}
+
+bool TlsConn::move_to(Reactor& reactor) {
+  if (state_ <= State::kShaking || unsent() || !inner_->move_to(reactor)) return false;
+  lifetime_.renew();  // tasks on the old reactor must not run; want_read() plans them again
+  want_read_ = want_write_ = call_posted_ = false;
+  reactor_ = &reactor;
+  return true;
 }
 
 // --- OpenSSL's side of the socket ---
@@ -112,7 +120,7 @@ void TlsConn::send() {
   }
   output_ = output_broken_ ? std::string() : from.substr(sent);
   sealed.clear();
-  if (!output_.empty()) shared_.reactor.post(lifetime_.guard([this] { wait_for_room(); }));
+  if (!output_.empty()) reactor_->post(lifetime_.guard([this] { wait_for_room(); }));
 }
 
 // --- the handshake ---
@@ -135,7 +143,7 @@ void TlsConn::begin() {
   if (terms_.is_node) SSL_set_purpose(ssl_.get(), X509_PURPOSE_ANY);
   if (!terms_.dialled) {
     SSL_set_accept_state(ssl_.get());
-    timer_ = shared_.reactor.run_after(kHandshakeMs, [this] {
+    timer_ = reactor_->run_after(kHandshakeMs, [this] {
       timer_ = 0;
       fail("no handshake in time");
     });
@@ -151,16 +159,16 @@ void TlsConn::begin() {
 
 void TlsConn::shake() {
   if (!terms_.dialled && !shared_.turns.free()) return wait_for_turn();
-  const int64_t begun_ns = shared_.reactor.clock().mono_ns();
+  const int64_t begun_ns = reactor_->clock().mono_ns();
   ERR_clear_error();
   const int done = SSL_do_handshake(ssl_.get());
   const int error = SSL_get_error(ssl_.get(), done);
   keep_input();
   send();
-  if (!terms_.dialled) shared_.turns.used(shared_.reactor.clock().mono_ns() - begun_ns);
+  if (!terms_.dialled) shared_.turns.used(reactor_->clock().mono_ns() - begun_ns);
   if (done == 1) {
     state_ = State::kOpen;
-    shared_.reactor.cancel(std::exchange(timer_, 0));
+    reactor_->cancel(std::exchange(timer_, 0));
     tells_connected_ = terms_.dialled;
     update_writing();
   } else if (error != SSL_ERROR_WANT_READ && error != SSL_ERROR_WANT_WRITE) {
@@ -198,12 +206,13 @@ void TlsConn::do_without() {
 }
 
 bool TlsConn::may_say(const std::string& what) {
-  return shared_.seldom.may_say(peer().host + " " + what, shared_.reactor.clock().mono_ns());
+  const std::lock_guard lock(shared_.saying);
+  return shared_.seldom.may_say(peer().host + " " + what, reactor_->clock().mono_ns());
 }
 
 void TlsConn::fail(const std::string& why) {
   state_ = State::kFailed;
-  shared_.reactor.cancel(std::exchange(timer_, 0));
+  reactor_->cancel(std::exchange(timer_, 0));
   if (may_say(why)) {
     log_warning("no TLS with the other side",
                 {{"address", peer().to_string()}, {"at", local().to_string()}, {"why", why}});
@@ -282,7 +291,7 @@ void TlsConn::call() {
 
 void TlsConn::call_soon() {
   if (std::exchange(call_posted_, true)) return;
-  shared_.reactor.post(lifetime_.guard([this] {
+  reactor_->post(lifetime_.guard([this] {
     call_posted_ = false;
     call();
   }));

@@ -30,7 +30,7 @@
 
 namespace holdfast {
 
-// What the connections of one reactor share; it outlives them.
+// What the connections of one Net share; it outlives them. Handshakes run on `reactor` only.
 struct TlsShared {
   TlsShared(Reactor& reactor_in, Net& sockets_in)
       : reactor(reactor_in), sockets(sockets_in), turns(reactor_in) {}
@@ -38,7 +38,8 @@ struct TlsShared {
   Reactor& reactor;
   Net& sockets;
   HandshakeTurns turns;
-  Seldom seldom;
+  std::mutex saying;  // connections that moved to other threads fail there
+  Seldom seldom;      // under saying
 };
 
 struct TlsTerms {
@@ -63,6 +64,7 @@ class TlsConn final : public Conn, public ConnHandler {
   void want_write(bool on) override;
   void set_keepalive(int seconds) override { inner_->set_keepalive(seconds); }
   void limit_unsent(int bytes) override { inner_->limit_unsent(bytes); }
+  bool move_to(Reactor& reactor) override;
   const Address& peer() const override { return inner_->peer(); }
   const Address& local() const override { return inner_->local(); }
   int fd() const override { return inner_->fd(); }
@@ -106,6 +108,7 @@ class TlsConn final : public Conn, public ConnHandler {
   void update_writing();
 
   TlsShared& shared_;
+  Reactor* reactor_ = &shared_.reactor;
   std::unique_ptr<Conn> inner_;
   const TlsTerms terms_;
   ConnHandler* handler_ = nullptr;

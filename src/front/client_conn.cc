@@ -26,6 +26,11 @@ size_t ClientConn::query_buffer_capacity() const {
   return input_bytes_ > buffer_.size() ? Clients::kReadBufferBytes : buffer_.capacity();
 }
 
+size_t ClientConn::buffer_memory() const {
+  const Conn::Queued queued = conn_->queued();
+  return query_buffer_capacity() + output.allocated_bytes() + queued.input + queued.output;
+}
+
 // --- input ---
 
 // Reads behind what is kept of an unfinished request: in the shared buffer when it all fits there,
@@ -157,11 +162,12 @@ void ClientConn::flush() {
   if (closing_) return;
   output.release([](const CommitPoint& what) { return what.committed(); });
   iovec parts[kMaxWriteParts];
+  const Bytes* owners[kMaxWriteParts];
   bool full = false;
   for (uint64_t written = 0; !full;) {
-    const size_t count = output.gather(parts, kWriteBytes);
+    const size_t count = output.gather(parts, kWriteBytes, owners);
     if (count == 0) break;
-    const IoResult result = conn_->writev(std::span(parts, count));
+    const IoResult result = conn_->write_shared({parts, count}, {owners, count});
     if (result.kind == IoResult::kClosed) return close_now("the client closed the connection");
     full = result.kind == IoResult::kWouldBlock;
     if (full) break;
@@ -183,6 +189,7 @@ void ClientConn::flush() {
 void ClientConn::check_piled_up(uint64_t bytes) {
   const OutputLimit& limit =
       clients_.options().resp_output_limits[static_cast<size_t>(client_class())];
+  if (write_wanted_) bytes += conn_->queued().output;  // otherwise it is on its way out
   if (closing_ || limit.hard_bytes == 0 || bytes <= limit.hard_bytes) return;
   ++clients_.stats.output_buffer_closed;
   log_warning("client closed: it does not read its replies",
@@ -201,7 +208,7 @@ void ClientConn::check_limits(int64_t now_ms) {
     return close_now("idle timeout");
   }
   const OutputLimit& limit = options.resp_output_limits[static_cast<size_t>(client_class())];
-  if (limit.soft_bytes == 0 || output.unsent_bytes() <= limit.soft_bytes) {
+  if (limit.soft_bytes == 0 || unsent_bytes() <= limit.soft_bytes) {
     soft_limit_since_ms_ = 0;
   } else if (soft_limit_since_ms_ == 0) {
     soft_limit_since_ms_ = now_ms;

@@ -34,7 +34,8 @@ bool is_client_text(std::string_view text) {
 
 std::string client_line(const ClientFacts& client, int64_t now_ms) {
   const Output& output = *client.output;
-  const size_t qbuf = client.query_buffer_bytes;
+  const Conn::Queued queued = client.conn->queued();
+  const size_t qbuf = client.query_buffer_bytes + queued.input;
   const auto seconds = [now_ms](int64_t since) {
     return std::max<int64_t>(0, now_ms - since) / 1000;
   };
@@ -59,9 +60,9 @@ std::string client_line(const ClientFacts& client, int64_t now_ms) {
       .number("multi-mem", client.queued_bytes)
       .number("rbs", output.allocated_bytes())
       .number("rbp", output.allocated_bytes())
-      .number("obl", output.unsent_bytes())
+      .number("obl", output.unsent_bytes() + queued.output)
       .number("oll", output.chunk_count())
-      .number("omem", output.allocated_bytes())
+      .number("omem", output.allocated_bytes() + queued.output)
       .number("tot-mem", client.memory)
       .text("events", output.empty() ? "r" : "rw")
       .text("cmd", client.command.empty() ? "NULL" : client.command)

@@ -89,6 +89,7 @@ class Clients {
   const Options& options() const { return options_; }
   const CommandTable& commands() const { return owner_.commands; }
   bool is_user(std::string_view name) const { return owner_.is_user(name); }
+  size_t network_threads() const { return net_.threads_in_use(); }
   Clock& clock() const { return reactor_.clock(); }
   // For one read at a time, which is run before the next.
   std::unique_ptr<char[]> read_buffer = std::make_unique<char[]>(kReadBufferBytes);

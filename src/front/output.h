@@ -97,8 +97,10 @@ class Output {
   void release(const Committed& committed) {
     while (!holds_.empty() && committed(holds_.front().what)) holds_.pop_front();
   }
-  // Fills `parts` with bytes that may leave, at most so many; returns how many parts.
-  size_t gather(std::span<iovec> parts, uint64_t most = UINT64_MAX) const;
+  // Fills `parts` with bytes that may leave, at most so many; returns how many parts. `owners`, if
+  // given, gets for each part the shared bytes that it lies in, or null.
+  size_t gather(std::span<iovec> parts, uint64_t most = UINT64_MAX,
+                const Bytes** owners = nullptr) const;
   // What was appended from that position on. REQUIRES: none of it was sent.
   void copy_from(uint64_t position, std::string* out) const;
   // Everything that was not sent, released or not.

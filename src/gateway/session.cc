@@ -40,7 +40,7 @@ ClientFacts GatewaySession::facts() const {
   if (has_own_user()) facts.user = user_;
   if (in_multi) facts.queued = transaction_.count;
   facts.queued_bytes = transaction_.bytes.size();
-  facts.memory = sizeof *this + query_buffer_capacity() + output.allocated_bytes();
+  facts.memory = sizeof *this + buffer_memory();
   return facts;
 }
 

@@ -17,9 +17,9 @@ void stay_connected(Gateway& gateway) {
 
 }  // namespace
 
-GatewayProcess::GatewayProcess(NodeSystem system, Options options)
+GatewayProcess::GatewayProcess(NodeSystem system, Options& options)
     : system_(std::move(system)),
-      options_(std::move(options)),
+      options_(options),
       dashboard_(system_.reactor, options_.cluster_node, dashboard_hooks()) {
   GatewayHooks hooks;
   hooks.change_tls = system_.facts.change_tls;

@@ -21,7 +21,7 @@ namespace holdfast {
 
 class GatewayProcess {
  public:
-  GatewayProcess(NodeSystem system, Options options);
+  GatewayProcess(NodeSystem system, Options& options);
   GatewayProcess(const GatewayProcess&) = delete;
   GatewayProcess& operator=(const GatewayProcess&) = delete;
 
@@ -44,7 +44,7 @@ class GatewayProcess {
   void drain(int64_t deadline_ns);
 
   const NodeSystem system_;
-  Options options_;
+  Options& options_;
   std::unique_ptr<ClusterAgent> agent_;  // null: seeds are asked
   std::unique_ptr<Gateway> gateway_;
   Dashboard dashboard_;

@@ -14,6 +14,7 @@
 #include "base/process.h"
 #include "base/reactor_scope.h"
 #include "base/real_disk.h"
+#include "base/threaded_net.h"
 #include "base/tls_net.h"
 #include "node/cli.h"
 #include "node/config.h"
@@ -75,18 +76,20 @@ int serve(Options& options) {
   reactor.set_poll(options.poll_us);
   LibeventNet sockets(reactor);
   RealDisk disk;
-  TlsNet net(reactor, sockets, disk);
-  if (const Status tls = net.configure(options.tls); !tls.ok()) {
-    return fail(ExitCode::kConfig, tls.message(), options.log);
+  TlsNet tls(reactor, sockets, disk);
+  if (const Status status = tls.configure(options.tls); !status.ok()) {
+    return fail(ExitCode::kConfig, status.message(), options.log);
   }
+  ThreadedNet net(reactor, tls, options.network_threads, usable_processors(),
+                  [&options] { return start_network_thread(options.poll_us); });
   SeededRandom random(secure_seed());
   std::optional<ReactorScope> scope;  // of the node
   std::optional<Kind> node;
   std::unique_ptr<Gateway> gateway;
   std::optional<Beacon> beacon;
   ServerHooks facts = process_facts_hooks();
-  facts.change_tls = [&net](const TlsOptions& to) { return net.configure(to); };
-  facts.certificate = [&net] { return net.certificate(); };
+  facts.change_tls = [&tls](const TlsOptions& to) { return tls.configure(to); };
+  facts.certificate = [&tls] { return tls.certificate(); };
   if constexpr (kHasData) {
     if (options.gateway_port != 0 && options.mode != Mode::kCoordinator) {
       const auto suspect = [&node](ShardId, NodeId primary) {
@@ -108,9 +111,9 @@ int serve(Options& options) {
       if (node) node->stop();
     });
   }
-  reactor.add_signal(SIGHUP, [&net] {
+  reactor.add_signal(SIGHUP, [&tls] {
     reopen_log();
-    net.look_at_files();
+    tls.look_at_files();
   });
   ExitCode end = ExitCode::kAgain;
   while (end == ExitCode::kAgain && !stopping) {

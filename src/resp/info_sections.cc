@@ -83,7 +83,11 @@ void server_section(const InfoProcess& process, MetricSheet& t) {
   t.gauge("lru_clock", "", now_us / 1000000 & 0xffffff, "Low 24 bits of the Unix time in seconds.");
   t.line("executable", process.facts.executable);
   if (clients != nullptr) t.line("config_file", clients->options().config_file);
-  t.zero("io_threads_active", "redis_io_threads_active");
+  const size_t threads = clients == nullptr ? 0 : clients->network_threads();
+  t.gauge("io_threads_active", "redis_io_threads_active", threads > 0 ? 1 : 0,
+          "1 if network threads are in use.");
+  t.gauge("network_threads", "holdfast_network_threads", threads,
+          "Network threads in use; see threads.network.");
   for (size_t i = 0; i < addresses.size(); ++i) {
     const Address& at = addresses[i];
     t.line("listener" + std::to_string(i),
@@ -101,8 +105,8 @@ void problem_figures(const std::vector<Problem>& problems, MetricSheet& t) {
 
 void InfoClients::add(const ClientConn& client) {
   ++connected;
-  largest_input = std::max(largest_input, client.query_buffer_bytes());
-  largest_output = std::max<size_t>(largest_output, client.output.unsent_bytes());
+  largest_input = std::max(largest_input, client.query_buffer_bytes() + client.conn().queued().input);
+  largest_output = std::max<size_t>(largest_output, client.unsent_bytes());
 }
 
 void clients_section(const InfoClients& counts, MetricSheet& t) {

@@ -62,7 +62,7 @@ ClientFacts Session::facts() const {
 }
 
 size_t Session::memory() const {
-  return sizeof(*this) + query_buffer_capacity() + output.allocated_bytes() +
+  return sizeof(*this) + buffer_memory() +
          (has_transaction() ? transaction_->memory() : 0) +
          (key_wait_ != nullptr ? key_wait_->memory() : 0) +
          (subscribed() ? subscriptions->memory() : 0);

@@ -239,6 +239,7 @@ int run_campaign(int argc, char** argv, CampaignOptions options, const RunSeed& 
     } else {
       seeds.push_back(i % 3 == 2 ? second + first + i / 3 : first + i - i / 3);
     }
+    if (i % 7 == 6 && first < options.variant) seeds.back() += options.variant;
   }
   return Campaign(std::move(options), run).run(seeds, std::min(jobs, seeds.size()), single, stop);
 }

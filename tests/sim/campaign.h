@@ -39,6 +39,7 @@ struct CampaignOptions {
   uint64_t second_kind = 0;
   uint64_t third_kind = 0;   // the same of every sixth
   uint64_t fourth_kind = 0;  // and of every twelfth
+  uint64_t variant = 0;      // is added to every seventh seed, of whatever kind, that is below it
 };
 
 using RunSeed = std::function<SeedResult(uint64_t seed)>;

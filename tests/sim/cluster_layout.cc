@@ -28,6 +28,7 @@ ClusterNode::Knobs ClusterWorld::draw_knobs() {
   if (random_.one_in(4)) options.memory_limit = 64ULL << 20;
   knobs.grow_bytes = (16ULL << 10) << random_.below(5);
   knobs.lz4 = random_.one_in(2);
+  knobs.network_threads = seed_ % kClusters >= kThreads;
   return knobs;
 }
 

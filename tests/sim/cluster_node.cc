@@ -2,11 +2,13 @@
 #include "tests/sim/cluster_node.h"
 
 #include <algorithm>
+#include <optional>
 
 #include "node/gateway_process.h"
 #include "node/node.h"
 #include "replica/replica.h"
 #include "tests/sim/violation.h"
+#include "tests/support/sim_threads.h"
 
 namespace holdfast {
 
@@ -19,7 +21,12 @@ struct ClusterNode::Process {
         net(node.net_.at(node.host_)),
         random(node.random_.next()),
         options(node.knobs_.options) {
-    NodeSystem system{reactor, *net, *node.disk_, random, node.hooks_.ended};
+    if (node.knobs_.network_threads) {
+      threaded.emplace(reactor, *net, options.network_threads, 1,
+                       sim_threads(node.reactor_, node.host_, random.next()));
+      change_threads(node.marks_);
+    }
+    NodeSystem system{reactor, threaded ? *threaded : *net, *node.disk_, random, node.hooks_.ended};
     system.peers.lz4 = node.knobs_.lz4;
     system.peers.watch = node.hooks_.sends;
     system.nonce = [this] {
@@ -35,15 +42,23 @@ struct ClusterNode::Process {
       system.facts.memory_used = [limit = node.knobs_.options.memory_limit] { return limit - 1; };
       keeper = std::make_unique<Node>(std::move(system), options);
     } else {
-      gateway = std::make_unique<GatewayProcess>(std::move(system), node.knobs_.options);
+      gateway = std::make_unique<GatewayProcess>(std::move(system), options);
     }
   }
   Status start() { return keeper != nullptr ? keeper->start() : gateway->start(); }
+  // Keeps the clients' connections on the move.
+  void change_threads(MarkCounts& marks) {
+    if (threaded->threads_in_use() > 0) ++marks["network threads changed"];
+    options.network_threads = static_cast<int>(random.below(4));
+    reactor.run_after(static_cast<int64_t>(1 + random.below(1000)),
+                      [this, &marks] { change_threads(marks); });
+  }
 
   SimNodeReactor reactor;
   std::unique_ptr<Net> net;
   SeededRandom random;
   Options options;               // as CONFIG SET leaves them
+  std::optional<ThreadedNet> threaded;
   std::unique_ptr<Node> keeper;  // either this one
   std::unique_ptr<GatewayProcess> gateway;
   bool has_peers = false;

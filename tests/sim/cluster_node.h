@@ -31,6 +31,7 @@ class ClusterNode {
     Options options;          // of the process
     uint64_t grow_bytes = 0;  // of the data file
     bool lz4 = false;
+    bool network_threads = false;
     size_t move_chunk_bytes = MoveSource::kChunkBytes;
     int64_t drift_ppm = 0;
     int64_t boot_ns = 0;  // that its machine is older than the simulation

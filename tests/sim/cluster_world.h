@@ -64,6 +64,8 @@ namespace holdfast {
 class ClusterWorld {
  public:
   static constexpr uint64_t kClusters = 1'000'000, kMoving = 2'000'000, kLogs = 3'000'000;
+  // In each of these ranges, seeds from this far in have network threads.
+  static constexpr uint64_t kThreads = 500'000;
 
   explicit ClusterWorld(uint64_t seed);
   ~ClusterWorld();

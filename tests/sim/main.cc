@@ -48,6 +48,7 @@ const std::vector<std::string> kMarks = {
     "late answers to a primary",
     "long tasks",
     "members taken out",
+    "network threads changed",
     "other weather",
     "partitions",
     "pauses",
@@ -119,6 +120,6 @@ int main(int argc, char** argv) {
   holdfast::set_log_hook(logged);
   return holdfast::run_campaign(argc, argv,
                                 {"sim", "tests/sim/seeds.txt", kMarks, 300, ClusterWorld::kClusters,
-                                 ClusterWorld::kMoving, ClusterWorld::kLogs},
+                                 ClusterWorld::kMoving, ClusterWorld::kLogs, ClusterWorld::kThreads},
                                 run_seed);
 }

@@ -130,6 +130,11 @@ class SimConn final : public Conn {
   void want_read(bool on) override;
   void want_write(bool on) override;
   void set_keepalive(int) override {}
+  bool move_to(Reactor&) override {
+    want_read(false);
+    want_write(false);
+    return true;
+  }
   const Address& peer() const override { return stream_->end(1 - side_).address; }
   const Address& local() const override { return stream_->end(side_).address; }
   int fd() const override { return -1; }

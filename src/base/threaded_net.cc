@@ -1,0 +1,55 @@
+// See threaded_net.h.
+#include "base/threaded_net.h"
+
+#include <utility>
+
+#include "base/remote_socket.h"
+#include "base/threaded_conn.h"
+
+namespace holdfast {
+namespace {
+
+class ThreadedListener final : public Listener {
+ public:
+  ThreadedListener(NetworkThreads& threads, std::unique_ptr<Listener> inner)
+      : threads_(threads), inner_(std::move(inner)) {}
+
+  const Address& address() const override { return inner_->address(); }
+  void accept_waiting() override {
+    threads_.exchange();
+    inner_->accept_waiting();
+  }
+
+ private:
+  NetworkThreads& threads_;
+  const std::unique_ptr<Listener> inner_;
+};
+
+void deliver_to_conn(const Mailbox::Message& message, bool now) {
+  if (message.kind == Mailbox::Kind::kClosed) {
+    delete &message.socket;
+  } else if (message.socket.owner != nullptr) {
+    message.socket.owner->receive(message, now);
+  }
+}
+
+}  // namespace
+
+ThreadedNet::ThreadedNet(Reactor& reactor, Net& inner, const std::optional<int>& setting,
+                         double processors, NetworkThreads::Start start)
+    : inner_(inner), threads_(reactor, setting, processors, std::move(start), deliver_to_conn) {}
+
+Result<std::unique_ptr<Listener>> ThreadedNet::listen(const Address& address,
+                                                      const ListenOptions& options,
+                                                      OnAccept on_accept) {
+  if (!options.for_clients) return inner_.listen(address, options, std::move(on_accept));
+  auto listener =
+      inner_.listen(address, options, [this, on_accept = std::move(on_accept)](auto socket) {
+        on_accept(std::make_unique<ThreadedConn>(threads_, std::move(socket)));
+      });
+  if (!listener.ok()) return listener;
+  return std::unique_ptr<Listener>(
+      std::make_unique<ThreadedListener>(threads_, std::move(listener.value())));
+}
+
+}  // namespace holdfast
