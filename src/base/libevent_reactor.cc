@@ -51,12 +51,10 @@ LibeventReactor::LibeventReactor()
       timer_fd_(timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC)),
       wake_fd_(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {
   HF_ASSERT(timer_fd_ >= 0 && wake_fd_ >= 0);
-  timer_event_ = watch(timer_fd_, [](int, short, void* self) {
-    static_cast<LibeventReactor*>(self)->run_timers();
-  });
-  wake_event_ = watch(wake_fd_, [](int, short, void* self) {
-    static_cast<LibeventReactor*>(self)->note_event();
-  });
+  timer_event_ = watch(
+      timer_fd_, [](int, short, void* self) { static_cast<LibeventReactor*>(self)->run_timers(); });
+  wake_event_ = watch(
+      wake_fd_, [](int, short, void* self) { static_cast<LibeventReactor*>(self)->note_event(); });
 }
 
 LibeventReactor::~LibeventReactor() {

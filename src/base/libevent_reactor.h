@@ -3,7 +3,8 @@
 // A turn is one pass of the base plus the turn-end hooks. Two descriptors of our own wake it:
 // a timerfd set to the earliest timer (libevent's timers read a coarse clock, which can fire a few
 // milliseconds early, and do not keep the order of equal times) and an eventfd for tasks from other
-// threads, which is written only while this one sleeps. The base itself is touched by one thread only and therefore runs without locks.
+// threads, which is written only while this one sleeps. The base itself is touched by one thread
+// only and therefore runs without locks.
 //
 // Invariants:
 //  - a task or timer added during a turn runs in a later one, so a turn always ends;
@@ -105,8 +106,8 @@ class LibeventReactor final : public Reactor {
   std::bitset<8> short_next_{0xff};
 
   std::atomic<std::thread::id> thread_;  // that runs turns
-  // A poster sets has_remote_ and then looks at sleeps_, and this thread does the reverse. So one of
-  // them sees the other, and no task is slept over.
+  // A poster sets has_remote_ and then looks at sleeps_, and this thread does the reverse. So one
+  // of them sees the other, and no task is slept over.
   std::atomic<bool> has_remote_ = false, sleeps_ = false;
   std::mutex remote_mutex_;
   std::vector<Task> remote_tasks_;  // posted by other threads; under remote_mutex_

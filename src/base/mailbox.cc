@@ -4,8 +4,14 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/net.h"
 
 namespace holdfast {
+
+inline Mailbox::Message Mailbox::Batch::message(const Entry& entry) const {
+  if (entry.shared) return {entry.kind, *entry.socket, *shared[entry.at], &shared[entry.at]};
+  return {entry.kind, *entry.socket, {bytes.data() + entry.at, entry.size}, nullptr};
+}
 
 Mailbox::Batch& Mailbox::open_batch() {
   if (open_ != nullptr) return *open_;
@@ -52,7 +58,7 @@ void Mailbox::flush() {
   receiver_.post(lifetime_.guard([this] { receive(handler_); }));
 }
 
-void Mailbox::receive(const Handler& handler) {
+void Mailbox::receive(Handler handler) {
   {
     const std::lock_guard lock(mutex_);
     for (auto& batch : handed_over_) taken_.push_back(std::move(batch));
@@ -60,12 +66,12 @@ void Mailbox::receive(const Handler& handler) {
   }
   while (!taken_.empty()) {
     const std::shared_ptr<Batch> batch = taken_.front();  // a nested call may finish and drop it
+    const bool previews = preview_ != nullptr && batch->received == 0 && batch->entries.size() > 1;
+    for (int pass = 0; previews && pass < ConnHandler::kPrefetchPasses; ++pass) {
+      for (const Entry& entry : batch->entries) preview_(pass, batch->message(entry));
+    }
     while (batch->received < batch->entries.size()) {
-      const Entry& entry = batch->entries[batch->received++];
-      const Bytes* const owner = entry.shared ? &batch->shared[entry.at] : nullptr;
-      const std::string_view copied = batch->bytes;
-      handler({entry.kind, *entry.socket,
-               owner != nullptr ? **owner : copied.substr(entry.at, entry.size), owner});
+      handler(batch->message(batch->entries[batch->received++]));
     }
     if (!taken_.empty() && taken_.front() == batch) taken_.pop_front();
   }

@@ -10,7 +10,6 @@
 
 #include <cstdint>
 #include <deque>
-#include <functional>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -50,11 +49,13 @@ class Mailbox {
     std::string_view bytes;
     const Bytes* owner;  // of the bytes, if they were shared and not copied
   };
-  using Handler = std::function<void(const Message&)>;
+  using Handler = void (*)(const Message&);
+  using Preview = void (*)(int pass, const Message&);
 
-  // `handler` gets the messages in turns of `receiver`.
-  Mailbox(Reactor& sender, Reactor& receiver, Handler handler)
-      : sender_(sender), receiver_(receiver), handler_(std::move(handler)) {}
+  // `handler` gets the messages in turns of `receiver`. `preview`, if given, sees all messages of
+  // a batch before that, as ConnHandler::prefetch() describes.
+  Mailbox(Reactor& sender, Reactor& receiver, Handler handler, Preview preview = nullptr)
+      : sender_(sender), receiver_(receiver), handler_(handler), preview_(preview) {}
 
   // Copies the bytes. They extend the previous message if its kind and socket are the same.
   void send(Kind kind, RemoteSocket& socket, std::string_view bytes = {});
@@ -63,7 +64,7 @@ class Mailbox {
   void flush();
 
   // Gives all messages that were handed over to `handler`, which may call receive() itself.
-  void receive(const Handler& handler);
+  void receive(Handler handler);
 
  private:
   static constexpr size_t kBatchBytes = 64 << 10;
@@ -82,6 +83,8 @@ class Mailbox {
     std::string bytes;
     std::vector<Bytes> shared;
     size_t received = 0;  // entries
+
+    Message message(const Entry& entry) const;
   };
 
   Batch& open_batch();
@@ -89,6 +92,7 @@ class Mailbox {
   Reactor& sender_;
   Reactor& receiver_;
   const Handler handler_;
+  const Preview preview_;
   std::shared_ptr<Batch> open_;  // the sender's
   bool flush_planned_ = false;   // the sender's
   std::mutex mutex_;

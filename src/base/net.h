@@ -4,8 +4,9 @@
 // Real: LibeventNet (TCP and unix sockets). Simulated: SimNet (base/sim), which delays, splits,
 // clogs and cuts streams under one seed.
 //
-// Threads: the reactor's only, but see Conn::move_to(). Ownership: destroying a Conn or Listener closes it; neither calls
-// its handler afterwards. A handler may destroy its own Conn inside a callback.
+// Threads: the reactor's only, but see Conn::move_to(). Ownership: destroying a Conn or Listener
+// closes it; neither calls its handler afterwards. A handler may destroy its own Conn inside a
+// callback.
 #pragma once
 
 #include <sys/uio.h>
@@ -56,6 +57,10 @@ class ConnHandler {
   virtual ~ConnHandler() = default;
   virtual void on_readable() = 0;
   virtual void on_writable() = 0;
+  // A cache hint: `input` is about to be read, like that of other connections. Each pass is made
+  // over all of them before the next, so that their cache misses overlap.
+  static constexpr int kPrefetchPasses = 3;
+  virtual void prefetch(int /*pass*/, std::string_view /*input*/) {}
 };
 
 // Outcome of one read or write that never blocks.

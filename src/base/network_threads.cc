@@ -21,10 +21,10 @@ size_t most_for_auto(double processors) {
 }  // namespace
 
 NetworkThread::NetworkThread(Reactor& data_reactor, std::unique_ptr<ReactorThread> started,
-                             Mailbox::Handler data_handler)
+                             const DataHandlers& handlers)
     : thread(std::move(started)),
       to_network(data_reactor, reactor(), handle_at_socket),
-      to_data(reactor(), data_reactor, std::move(data_handler)) {}
+      to_data(reactor(), data_reactor, handlers.in_turn, handlers.preview) {}
 
 void ThreadCount::observe(double data, double network) {
   const auto count = static_cast<double>(count_);
@@ -38,11 +38,11 @@ void ThreadCount::observe(double data, double network) {
 }
 
 NetworkThreads::NetworkThreads(Reactor& reactor, const std::optional<int>& setting,
-                               double processors, Start start, Deliver deliver)
+                               double processors, Start start, DataHandlers handlers)
     : reactor_(reactor),
       setting_(setting),
       start_(std::move(start)),
-      deliver_(deliver),
+      handlers_(handlers),
       automatic_(most_for_auto(processors)) {
   if (most_for_auto(processors) > 0) sample_load();
 }
@@ -63,15 +63,15 @@ void NetworkThreads::start_threads() {
   while (threads_.size() < wanted() && now_ns >= no_start_before_ns_) {
     auto started = start_();
     if (started.ok()) {
-      const auto deliver = [to = deliver_](const Mailbox::Message& message) { to(message, true); };
       threads_.push_back(
-          std::make_unique<NetworkThread>(reactor_, std::move(started.value()), deliver));
+          std::make_unique<NetworkThread>(reactor_, std::move(started.value()), handlers_));
       continue;
     }
     no_start_before_ns_ = now_ns + kStartAgainNs;
     if (!failures_.may_say(started.status().message(), now_ns)) continue;
-    log_warning("cannot start a network thread; raise the process's limits or lower threads.network",
-                {{"running", uint64_t{threads_.size()}}, {"reason", started.status().message()}});
+    log_warning(
+        "cannot start a network thread; raise the process's limits or lower threads.network",
+        {{"running", uint64_t{threads_.size()}}, {"reason", started.status().message()}});
   }
 }
 
@@ -89,7 +89,7 @@ void NetworkThreads::sample_load() {
 void NetworkThreads::exchange() {
   for (const auto& thread : threads_) {
     thread->to_network.flush();
-    thread->to_data.receive([this](const Mailbox::Message& message) { deliver_(message, false); });
+    thread->to_data.receive(handlers_.within_long_turn);
   }
 }
 

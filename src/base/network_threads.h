@@ -21,9 +21,15 @@
 
 namespace holdfast {
 
+// What the data thread does with messages of network threads.
+struct DataHandlers {
+  Mailbox::Handler in_turn, within_long_turn;
+  Mailbox::Preview preview;
+};
+
 struct NetworkThread {
   NetworkThread(Reactor& data_reactor, std::unique_ptr<ReactorThread> started,
-                Mailbox::Handler data_handler);
+                const DataHandlers& handlers);
   Reactor& reactor() const { return thread->reactor(); }
 
   std::unique_ptr<ReactorThread> thread;
@@ -51,12 +57,11 @@ class ThreadCount {
 class NetworkThreads {
  public:
   using Start = std::function<Result<std::unique_ptr<ReactorThread>>()>;
-  using Deliver = void (*)(const Mailbox::Message&, bool now);
   static constexpr size_t kMost = 16;
 
   // `setting` is threads.network, which may change at any time; empty means auto.
   NetworkThreads(Reactor& reactor, const std::optional<int>& setting, double processors,
-                 Start start, Deliver deliver);
+                 Start start, DataHandlers handlers);
   // Sends what connections wrote last, as far as their sockets take it, and closes them.
   ~NetworkThreads();
 
@@ -90,7 +95,7 @@ class NetworkThreads {
   Reactor& reactor_;
   const std::optional<int>& setting_;
   const Start start_;
-  const Deliver deliver_;
+  const DataHandlers handlers_;
   ThreadCount automatic_;
   std::vector<std::unique_ptr<NetworkThread>> threads_;
   uint32_t next_number_ = 0;

@@ -47,6 +47,7 @@ class ThreadedConn final : public Conn, private ConnHandler {
   // Takes a message of its RemoteSocket. With `now` the handler is called at once, and may destroy
   // this object; otherwise it is called in a later turn.
   void receive(const Mailbox::Message& message, bool now);
+  void prefetch(int pass, std::string_view input) override { handler_->prefetch(pass, input); }
 
  private:
   // Shared bytes go in a system call of their own, which only large ones are worth.

@@ -25,19 +25,27 @@ class ThreadedListener final : public Listener {
   const std::unique_ptr<Listener> inner_;
 };
 
-void deliver_to_conn(const Mailbox::Message& message, bool now) {
+template <bool kNow>
+void deliver(const Mailbox::Message& message) {
   if (message.kind == Mailbox::Kind::kClosed) {
     delete &message.socket;
   } else if (message.socket.owner != nullptr) {
-    message.socket.owner->receive(message, now);
+    message.socket.owner->receive(message, kNow);
   }
+}
+
+void preview(int pass, const Mailbox::Message& message) {
+  if (message.kind != Mailbox::Kind::kInput || message.socket.owner == nullptr) return;
+  message.socket.owner->prefetch(pass, message.bytes);
 }
 
 }  // namespace
 
 ThreadedNet::ThreadedNet(Reactor& reactor, Net& inner, const std::optional<int>& setting,
                          double processors, NetworkThreads::Start start)
-    : inner_(inner), threads_(reactor, setting, processors, std::move(start), deliver_to_conn) {}
+    : inner_(inner),
+      threads_(reactor, setting, processors, std::move(start),
+               {deliver<true>, deliver<false>, preview}) {}
 
 Result<std::unique_ptr<Listener>> ThreadedNet::listen(const Address& address,
                                                       const ListenOptions& options,

@@ -33,7 +33,7 @@ void Deliveries::append(ClientConn& to, const Bytes& bytes) {
   to.check_output_limit(from);
 }
 
-void Deliveries::replied() {
+void Deliveries::push_behind_reply() {
   ClientConn* to = std::exchange(caller_, nullptr);
   for (const Bytes& bytes : behind_reply_) {
     if (!to->closing()) append(*to, bytes);

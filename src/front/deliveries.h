@@ -26,7 +26,10 @@ class Deliveries {
   // A command of the session runs from here on.
   void begin(ClientConn& caller) { caller_ = &caller; }
   // Its reply is written: the pushes to it follow, those that come later directly.
-  void replied();
+  void replied() {
+    if (!behind_reply_.empty()) push_behind_reply();
+    caller_ = nullptr;
+  }
   // The session whose command runs; null outside of commands.
   ClientConn* caller() const { return caller_; }
 
@@ -48,6 +51,7 @@ class Deliveries {
   };
 
   void append(ClientConn& to, const Bytes& bytes);
+  void push_behind_reply();
 
   ClientConn* caller_ = nullptr;
   std::vector<Touched> touched_;

@@ -119,6 +119,7 @@ class Front {
   // What was told of such changes waits for the shard's newest entry.
   void settle_pushes_of(const Shard& shard);
   void set_monitor(FrontClient& client, bool on);
+  bool monitored() const { return !monitors_.empty(); }
   void show_to_monitors(const Call& call, int db, bool in_script);
 
  private:

@@ -32,6 +32,10 @@ class RequestParser {
   Outcome parse(std::string_view input, size_t* offset, std::vector<std::string_view>* args,
                 const ParserLimits& limits);
 
+  // The common case, which needs no state: false unless `command` begins with a whole multibulk.
+  static bool parse_whole(std::string_view command, size_t* used,
+                          std::vector<std::string_view>* args, const ParserLimits& limits);
+
   // After kError: "Protocol error: ...", without the prefix "ERR ".
   const std::string& error() const { return error_; }
   // After kIncomplete: bytes from the command's start that are certainly needed; 0 if unknown.
@@ -55,8 +59,6 @@ class RequestParser {
   };
 
   Outcome parse_inline(std::string_view command, size_t* used, std::vector<std::string_view>* args);
-  static bool parse_whole(std::string_view command, size_t* used,
-                          std::vector<std::string_view>* args, const ParserLimits& limits);
   Outcome parse_multibulk(std::string_view command, size_t* used,
                           std::vector<std::string_view>* args, const ParserLimits& limits);
   // Reads the number of a "*N\r\n" or "$N\r\n" line at resume_. False: incomplete, or error_ set.

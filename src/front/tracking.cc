@@ -172,9 +172,7 @@ void Tracking::flushed() {
   items_ = 0;
 }
 
-void Tracking::after_reply(FrontClient& client) {
-  writer_ = 0;  // in case the change was refused
-  if (for_caller_.empty()) return;
+void Tracking::tell_caller(FrontClient& client) {
   for (const std::optional<std::string>& key : std::exchange(for_caller_, {})) {
     if (client.tracking == nullptr) continue;  // it has turned it off meanwhile
     if (!key) {

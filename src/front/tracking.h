@@ -73,7 +73,10 @@ class Tracking final : public ChangeListener {
   void remember(FrontClient& client, const Command& command,
                 std::span<const std::string_view> args);
   // Its reply is written: tells the client itself of what it changed.
-  void after_reply(FrontClient& client);
+  void after_reply(FrontClient& client) {
+    writer_ = 0;  // in case the change was refused
+    if (!for_caller_.empty()) tell_caller(client);
+  }
 
   // --- changes ---
   // False when nobody would be told of any change.
@@ -115,6 +118,7 @@ class Tracking final : public ChangeListener {
   // To the client or to the one it redirects to, if that can be told.
   void send(FrontClient& client, Push& message);
   void send_null(FrontClient& client);
+  void tell_caller(FrontClient& client);
 
   FrontClient* find(uint64_t id) const { return static_cast<FrontClient*>(all_.find(id)); }
 

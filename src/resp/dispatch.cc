@@ -175,7 +175,7 @@ void Session::finish_reply(const Command* ran, uint64_t start, const Dependency&
 void Session::settle_pushes() {
   front.deliveries().replied();
   front.tracking().after_reply(*this);
-  front.deliveries().settle(depends_on);
+  if (front.deliveries().pending()) front.deliveries().settle(depends_on);
   if (front.relay().pending()) front.relay().settle(depends_on);
 }
 

@@ -36,7 +36,7 @@ CommitPoint Executor::end(CommandContext& context, const Route& route, const Cal
 
 void Executor::run(CommandContext& context, int64_t* clock_ns) {
   const Command& command = context.command;
-  const bool monitored = !command.has(kSkipMonitor) && !command.has(kAdmin);
+  const bool shown = !command.has(kSkipMonitor) && !command.has(kAdmin);
   const uint64_t errors_before = context.reply.error_count();
   const int64_t start_ns = *clock_ns;
   // A command that waits for keys is shown when it comes and counted when it goes.
@@ -56,7 +56,7 @@ void Executor::run(CommandContext& context, int64_t* clock_ns) {
   if (client.tracking != nullptr) front_.tracking().remember(client, command, context.args);
   *clock_ns = clock_.mono_ns();
   if (!context.waits()) record_call(context, errors_before, *clock_ns - start_ns);
-  if (monitored && !runs_again) context.show_to_monitors();
+  if (front_.monitored() && shown && !runs_again) context.show_to_monitors();
 }
 
 void Executor::run_undoable(CommandContext& context, const Route& route, int64_t* clock_ns) {

@@ -105,7 +105,8 @@ void problem_figures(const std::vector<Problem>& problems, MetricSheet& t) {
 
 void InfoClients::add(const ClientConn& client) {
   ++connected;
-  largest_input = std::max(largest_input, client.query_buffer_bytes() + client.conn().queued().input);
+  largest_input =
+      std::max(largest_input, client.query_buffer_bytes() + client.conn().queued().input);
   largest_output = std::max<size_t>(largest_output, client.unsent_bytes());
 }
 

@@ -2,6 +2,7 @@
 #include "resp/session.h"
 
 #include <algorithm>
+#include <array>
 #include <cstring>
 #include <utility>
 
@@ -10,11 +11,13 @@
 #include "front/errors.h"
 #include "resp/server.h"
 #include "resp/source_conn.h"
+#include "store/collection.h"
 
 namespace holdfast {
 namespace {
 
-constexpr size_t kBatch = 64;  // commands parsed ahead, for the cache hints
+constexpr size_t kBatch = 64;                 // commands parsed ahead, for the cache hints
+constexpr uint64_t kMostGuessedBytes = 4096;  // beside a longer argument, a cache miss is nothing
 // So much is sent within the turn: what many clients are told at its end had left the caches, and
 // took memory for all of them at once.
 constexpr uint64_t kSendAtOnceBytes = 64 * 1024;
@@ -62,8 +65,7 @@ ClientFacts Session::facts() const {
 }
 
 size_t Session::memory() const {
-  return sizeof(*this) + buffer_memory() +
-         (has_transaction() ? transaction_->memory() : 0) +
+  return sizeof(*this) + buffer_memory() + (has_transaction() ? transaction_->memory() : 0) +
          (key_wait_ != nullptr ? key_wait_->memory() : 0) +
          (subscribed() ? subscriptions->memory() : 0);
 }
@@ -72,6 +74,11 @@ size_t Session::memory() const {
 bool Session::has_room() const {
   return block_reason_ != BlockReason::kMemory && block_reason_ != BlockReason::kRoom &&
          block_reason_ != BlockReason::kLog;
+}
+
+inline std::span<const std::string_view> Session::args_of(const ParsedRequest& parsed) const {
+  return std::span<const std::string_view>(server_.batch().args)
+      .subspan(parsed.first_arg, parsed.argc);
 }
 
 // `before`: the request before it, or null. In a pipeline its command is often the same.
@@ -160,11 +167,46 @@ void Session::prefetch_keys(const KeyspaceOf& keyspace_of) {
     if (parsed.key_index == 0 || parsed.same_key) continue;
     if (auto* keyspace = keyspace_of(parsed.key.slot)) keyspace->prefetch_object(db, parsed.key);
   }
+  prefetch_members(keyspace_of);
 }
 
-inline std::span<const std::string_view> Session::args_of(const ParsedRequest& parsed) const {
-  return std::span<const std::string_view>(server_.batch().args)
-      .subspan(parsed.first_arg, parsed.argc);
+// In a large hash or set, finding a member misses the cache as finding a key does. Nearly all of
+// their commands name one right behind the key.
+template <typename KeyspaceOf>
+void Session::prefetch_members(const KeyspaceOf& keyspace_of) {
+  const DbId db = server_.shards().physical(settings.db);
+  std::array<std::pair<const Object*, std::string_view>, kBatch> members;
+  size_t count = 0;
+  for (const ParsedRequest& parsed : server_.batch().requests) {
+    if (parsed.key_index == 0 || parsed.key_index + 1 == parsed.argc) continue;
+    if ((parsed.command->spec.categories & (kCatHash | kCatSet)) == 0) continue;
+    auto* keyspace = keyspace_of(parsed.key.slot);
+    const Object* object = keyspace == nullptr ? nullptr : keyspace->find(db, parsed.key);
+    if (object == nullptr || object->cold() || !object->is_collection()) continue;
+    members[count++] = {object, args_of(parsed)[parsed.key_index + 1]};
+  }
+  for (const bool entry : {false, true}) {
+    for (const auto& [object, member] : std::span(members).first(count)) {
+      prefetch_member(object->type(), object->collection(), member, entry);
+    }
+  }
+}
+
+// Takes the second word for the key: a wrong guess costs less than looking up the command.
+void Session::prefetch(int pass, std::string_view input) {
+  if (pass == 0) {
+    auto& args = server_.batch().args;
+    args.clear();
+    size_t used = 0;
+    const bool whole = RequestParser::parse_whole(input, &used, &args, {kMostGuessedBytes, true});
+    expected_key_ = whole && args.size() > 1 ? server_.shards().key(args[1]) : KeyRef();
+  }
+  Shard* const shard = server_.shards().of_slot(expected_key_.slot);
+  if (shard == nullptr) return;
+  const DbId db = server_.shards().physical(settings.db);
+  if (pass == 0) return shard->keyspace().prefetch_slot(db, expected_key_.slot);
+  if (pass == 1) return shard->keyspace().prefetch_bucket(db, expected_key_);
+  shard->keyspace().prefetch_object(db, expected_key_);
 }
 
 // Runs all complete requests of `input`; returns how many bytes they took.

@@ -170,6 +170,7 @@ class Session final : public FrontClient, public CallOrigin {
   void value_arrived();
 
   void close_now(std::string_view reason) override;
+  void prefetch(int pass, std::string_view input) override;
 
  private:
   size_t process(std::string_view input) override;
@@ -189,6 +190,8 @@ class Session final : public FrontClient, public CallOrigin {
   void prefetch_batch();
   template <typename KeyspaceOf>
   void prefetch_keys(const KeyspaceOf& keyspace_of);
+  template <typename KeyspaceOf>
+  void prefetch_members(const KeyspaceOf& keyspace_of);
   void resolve(ParsedRequest& parsed, const ParsedRequest* before);
   void protocol_error();
   void forget_key_wait();
@@ -215,6 +218,7 @@ class Session final : public FrontClient, public CallOrigin {
 
   Server& server_;
   std::unique_ptr<Transaction> transaction_;
+  KeyRef expected_key_;  // of the next request, for prefetch(); its bytes may be gone
 
   BlockReason block_reason_ = BlockReason::kNone;
   TimerId block_timer_ = 0;

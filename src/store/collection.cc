@@ -22,6 +22,13 @@ const CollectionType& collection_type(ObjectType type) {
   return *kTypes[static_cast<size_t>(type)];
 }
 
+void prefetch_member(ObjectType type, const Collection& value, std::string_view member,
+                     bool entry) {
+  if (value.encoding != Encoding::kHashtable) return;
+  if (type == ObjectType::kHash) hash_table(value)->prefetch(member, entry);
+  if (type == ObjectType::kSet) set_table(value)->prefetch(member, entry);
+}
+
 bool type_of_rdb(uint8_t rdb_type, ObjectType* type) {
   for (size_t i = 1; i < std::size(kTypes); ++i) {
     if (kTypes[i]->rdb_types.find(static_cast<char>(rdb_type)) == std::string_view::npos) continue;

@@ -42,6 +42,11 @@ class MemberTable {
   uint32_t size() const { return table_.size(); }
   void reserve(uint64_t entries) { table_.reserve(entries); }
   const Entry* find(std::string_view name) const { return table_.find(MemberRef(name, seed_)); }
+  // See prefetch_member().
+  void prefetch(std::string_view name, bool entry) const {
+    const uint64_t hash = hash_of(name, seed_);
+    entry ? table_.prefetch_entry(hash) : table_.prefetch_bucket(hash);
+  }
 
   // `head`: what comes before the entries. REQUIRES: there is no other image.
   std::unique_ptr<Image> begin_image(std::string head, typename Image::Encode encode) {
