@@ -57,7 +57,7 @@ struct ClusterNode::Process {
   SimNodeReactor reactor;
   std::unique_ptr<Net> net;
   SeededRandom random;
-  Options options;               // as CONFIG SET leaves them
+  Options options;  // as CONFIG SET leaves them
   std::optional<ThreadedNet> threaded;
   std::unique_ptr<Node> keeper;  // either this one
   std::unique_ptr<GatewayProcess> gateway;

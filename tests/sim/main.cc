@@ -118,8 +118,9 @@ int main(int argc, char** argv) {
   holdfast::set_assert_handler(broken);
   holdfast::set_log_level(holdfast::LogLevel::kOff);
   holdfast::set_log_hook(logged);
-  return holdfast::run_campaign(argc, argv,
-                                {"sim", "tests/sim/seeds.txt", kMarks, 300, ClusterWorld::kClusters,
-                                 ClusterWorld::kMoving, ClusterWorld::kLogs, ClusterWorld::kThreads},
-                                run_seed);
+  return holdfast::run_campaign(
+      argc, argv,
+      {"sim", "tests/sim/seeds.txt", kMarks, 300, ClusterWorld::kClusters, ClusterWorld::kMoving,
+       ClusterWorld::kLogs, ClusterWorld::kThreads},
+      run_seed);
 }
