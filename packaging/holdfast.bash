@@ -15,6 +15,7 @@ _holdfast() {
     return
   fi
   local access='--host --port --user --tls --cacert --cert --key'
+  local settings='--port --dir --password --set'
   local source='--source-user --source-tls --source-cacert --source-cert --source-key'
   case $command in
     status) words="$access --json --help" ;;
@@ -28,11 +29,11 @@ _holdfast() {
     export) words='--to --entry --no-field-expiry --help' ;;
     inspect) words='--log --records --help' ;;
     reference) words='--man --metrics --help' ;;
-    check) words='--set --help' ;;
-    verify | rescue | version) words=--help ;;
-    *) words='--set --empty --help --version' ;;
+    check | health) words="$settings --help" ;;
+    verify | rescue | version | demo) words=--help ;;
+    *) words="$settings --empty --help --version" ;;
   esac
-  [ "$COMP_CWORD" -gt 1 ] || words+=' check status reference version inspect verify rescue rebalance remove import cut-over compare backup restore export'
+  [ "$COMP_CWORD" -gt 1 ] || words+=' demo check health status reference version inspect verify rescue rebalance remove import cut-over compare backup restore export'
   compopt -o default
   mapfile -t COMPREPLY < <(compgen -W "$words" -- "$word")
 }

@@ -17,6 +17,8 @@
 #include "base/option_kinds.h"
 #include "base/option_lists.h"
 #include "base/option_table.h"
+#include "base/plain_text.h"
+#include "base/process.h"
 
 namespace holdfast::kinds {
 
@@ -87,6 +89,25 @@ OptionKind byte_size(auto field, uint64_t min, uint64_t max = kMaxBytes) {
   };
   return kind(field, "size", fmt::format("{} to {} (units k, kb, m, mb, g, gb, t, tb)", min, max),
               kAsNumber, parse);
+}
+
+// A size, or a percentage of the memory that this process may use.
+inline OptionKind memory_size(uint64_t Options::*field) {
+  OptionKind size = byte_size(field, 0);
+  size.allowed += ", or 1% to 100%";
+  size.store = [field, store_bytes = size.store](Options& o, std::string_view text) {
+    if (!text.ends_with('%')) return store_bytes(o, text);
+    uint64_t percent = 0;
+    const std::errc error = parse_number(trimmed(text.substr(0, text.size() - 1)), &percent);
+    if (error != std::errc() || percent < 1 || percent > 100) {
+      return refused(text, "is not a whole percentage from 1 to 100");
+    }
+    // Looked up once: CONFIG REWRITE keeps a percentage only while it gives the same bytes.
+    static const uint64_t usable_bytes = process_facts().usable_memory_bytes;
+    o.*field = usable_bytes * percent / 100;
+    return Status();
+  };
+  return size;
 }
 
 inline OptionKind yes_no(bool Options::*field) {

@@ -211,7 +211,7 @@ const OptionSpec kTable[] = {
      "A checkpoint starts when this much was logged since the last one. Less: faster recovery, "
      "more writing."},
 
-    {byte_size(&O::memory_limit, 0), "memory.limit", "maxmemory", "bytes", kRuntime,
+    {memory_size(&O::memory_limit), "memory.limit", "maxmemory", "bytes", kRuntime,
      "Above this much memory for data, values that were not used for long stay on the device only "
      "and are read when they are wanted (engine.type disk); keys stay in memory. Commands that "
      "could need more wait while memory can be freed, and are refused with OOM when it cannot. "

@@ -61,7 +61,8 @@ std::string format_config(const Config& config) {
 }
 
 ExitCode run_check(const RunCommand& command) {
-  Result<Config> config = load_config(command.config_path, command.overrides);
+  Result<Config> config =
+      load_config(command.config_path, command.overrides, nullptr, holdfast_variables());
   if (!config.ok()) return fail(ExitCode::kConfig, config.status().message());
   const Status users = check_users(config.value().options);
   if (!users.ok()) return fail(ExitCode::kConfig, "resp.acl_file: " + users.message());

@@ -4,6 +4,7 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdio>
+#include <cstring>
 #include <map>
 #include <sstream>
 
@@ -50,6 +51,7 @@ RefuseCommand usage(const std::string& message) {
 struct Parsed {
   RunCommand run;
   CheckCommand check;
+  HealthCommand health;
   StatusCommand status;
   InspectCommand inspect;
   RescueCommand rescue;
@@ -74,16 +76,30 @@ const CLI::Validator& is_path() {
   return path;
 }
 
+// An empty argument usually comes from a shell variable that is not set.
+std::string is_given(const std::string& text) { return text.empty() ? "it is empty" : ""; }
+
 void add_path(CLI::App& app, const char* name, std::string& out, const char* about) {
-  const auto is_given = [](const std::string& text) { return text.empty() ? "it is empty" : ""; };
   app.add_option(name, out, about)->required()->transform(is_path())->check(is_given);
 }
 
-CLI::Option* add_configuration(CLI::App& app, const std::string& about, RunCommand& out) {
-  app.add_option("--set", out.overrides, "Set an option over the file's; may be repeated")
+void add_configuration(CLI::App& app, RunCommand& out) {
+  app.add_option("CONFIG", out.config_path, "Configuration file: YAML or redis.conf")
+      ->transform(is_path())
+      ->check(is_given);
+  // Added first, so that the short forms below are appended to what it has filled in.
+  app.add_option("--set", out.overrides, "Set any option; KEY@=FILE reads the value from a file")
       ->type_name("KEY=VALUE")
       ->allow_extra_args(false);
-  return app.add_option("CONFIG", out.config_path, about)->transform(is_path());
+  const auto add_short_form = [&](const std::string& flag, const char* type, const char* about) {
+    const auto add = [&out, flag](const std::string& value) {
+      out.overrides.push_back(flag + "=" + value);
+    };
+    app.add_option_function<std::string>(flag, add, about)->type_name(type)->check(is_given);
+  };
+  add_short_form("--port", "PORT", "Port for clients (default: 6380)");
+  add_short_form("--dir", "DIR", "Data directory (default: ./data)");
+  add_short_form("--password", "TEXT", "Password that clients must give (default: none)");
 }
 
 // As people copy it from elsewhere: "redis://HOST", "HOST:PORT", "HOST/0".
@@ -195,12 +211,17 @@ void describe(CLI::App& app, Parsed& out) {
   app.set_help_flag("-h,--help", "Print this help");
   app.set_version_flag("-v,--version", version_text());
   app.require_subcommand(0, 1);
-  add_configuration(app, "Configuration file (YAML or redis.conf): serve with it", out.run);
+  add_configuration(app, out.run);
   app.add_flag("--empty", out.run.empty,
                "Start a new store although a Redis has left its data in that directory");
   CLI::App* check = app.add_subcommand("check", "Tell what a configuration says, and its mistakes");
-  add_configuration(*check, "Configuration file", out.check.of)->required();
+  add_configuration(*check, out.check.of);
   check->footer("Starts nothing and makes nothing. Exit code 78: it is wrong.\n");
+  CLI::App* health = app.add_subcommand("health", "Check that a server on this machine is ready");
+  add_configuration(*health, out.health.of);
+  health->footer(
+      "Give it the same file, options and environment as the server. It prints one line and takes\n"
+      "at most 3 seconds. Exit code 0: the server is ready; 1: it is not.\n");
   CLI::App* status = app.add_subcommand("status", "Ask a running server how it is");
   add_server(*status, "Its address", out.status.server);
   status->add_flag("--json", out.status.json, "Print JSON, for programs");
@@ -264,16 +285,14 @@ void describe(CLI::App& app, Parsed& out) {
 }
 
 CliCommand decide(const CLI::App& app, Parsed& parsed) {
-  const bool serves = !parsed.run.config_path.empty();
-  if (app.get_subcommands().empty()) {
-    return serves ? CliCommand(parsed.run) : usage("no configuration file given");
-  }
-  if (serves || !parsed.run.overrides.empty() || parsed.run.empty) {
-    return usage("a configuration, --set and --empty are for serving, not for this command");
-  }
+  if (app.get_subcommands().empty()) return parsed.run;
   const std::string& name = app.get_subcommands().front()->get_name();
+  if (!parsed.run.config_path.empty() || !parsed.run.overrides.empty() || parsed.run.empty) {
+    return usage("the command '" + name + "' must come first, before its arguments");
+  }
   parsed.inspect.quiet = name == "verify";
   if (name == "check") return parsed.check;
+  if (name == "health") return parsed.health;
   if (name == "status") return parsed.status;
   if (name == "inspect" || name == "verify") return parsed.inspect;
   if (name == "rescue") return parsed.rescue;
@@ -303,8 +322,38 @@ std::string unknown_command(const CLI::App& app, std::string_view word) {
   return "there is no command or file '" + std::string(word) + "'" + hint;
 }
 
+// Names the first flag that the parser did not know, with a suggestion; empty: there is none.
+std::string unknown_flag(const CLI::App& app) {
+  const CLI::App& command = app.get_subcommands().empty() ? app : *app.get_subcommands().front();
+  std::vector<std::string> flags;
+  for (const CLI::Option* option : command.get_options()) {
+    flags.insert(flags.end(), option->get_lnames().begin(), option->get_lnames().end());
+  }
+  for (const std::string& argument : app.remaining(true)) {
+    const std::string flag = argument.substr(0, argument.find('='));
+    const size_t dashes = flag.find_first_not_of('-');
+    if (dashes == 0 || dashes == flag.npos) continue;
+    const std::string name = flag.substr(dashes);
+    const std::vector<std::string_view> views(flags.begin(), flags.end());
+    std::string meant(nearest_word(name, views));
+    for (const std::string& each : flags) {
+      if (meant.empty() && each.starts_with(name)) meant = each;
+    }
+    // Redis takes each of its settings as a flag.
+    const OptionSpec* option = find_option(name);
+    if (option != nullptr && command.get_option_no_throw("--set") != nullptr) {
+      meant = "set " + std::string(option->name) + "=VALUE";
+    }
+    const std::string error = "there is no option '" + flag + "'";
+    return meant.empty() ? usage(error).message : error + "; did you mean '--" + meant + "'?";
+  }
+  return {};
+}
+
 ExitCode run_tool(const CliCommand& command) {
   if (const auto* check = std::get_if<CheckCommand>(&command)) return run_check(check->of);
+  if (const auto* health = std::get_if<HealthCommand>(&command)) return run_health(health->of);
+  unset_option_variables();  // some tools start servers of their own
   if (const auto* inspect = std::get_if<InspectCommand>(&command)) {
     const bool backup = inspect->quiet && is_backup(inspect->directory);
     return backup ? verify_backup(inspect->directory) : run_inspect(*inspect);
@@ -337,9 +386,27 @@ CliCommand parse_command_line(int argc, const char* const* argv) {
     if (text.ends_with("\n\n")) text.pop_back();
     return PrintCommand{text};
   } catch (const CLI::Error& error) {
+    const std::string unknown = unknown_flag(app);
+    if (!unknown.empty()) return RefuseCommand{static_cast<int>(ExitCode::kUsage), unknown};
     return usage(error.what());
   }
   return decide(app, parsed);
+}
+
+void hide_secrets(int argc, char** argv) {
+  for (int i = 1; i < argc; ++i) {
+    std::string_view value = argv[i];
+    if (std::string_view(argv[i - 1]) != "--password") {
+      if (value.starts_with("--set=")) value.remove_prefix(std::strlen("--set="));
+      const size_t equals = value.find('=');
+      if (equals == value.npos) continue;
+      const std::string_view key = value.substr(0, equals);
+      const OptionSpec* option = find_option(key);
+      if (key != "--password" && (option == nullptr || option->type != "secret")) continue;
+      value.remove_prefix(equals + 1);
+    }
+    std::fill_n(argv[i] + (value.data() - argv[i]), value.size(), '*');
+  }
 }
 
 int run_cli(int argc, const char* const* argv, const std::function<int(const RunCommand&)>& run) {

@@ -20,11 +20,14 @@ struct RefuseCommand {
   std::string message;  // for standard error, without a newline at the end
 };
 using CliCommand =
-    std::variant<RunCommand, CheckCommand, StatusCommand, InspectCommand, RescueCommand,
-                 ReshapeCommand, ImportCommand, CutOverCommand, CompareCommand, BackupCommand,
-                 RestoreCommand, PrintCommand, RefuseCommand>;
+    std::variant<RunCommand, CheckCommand, HealthCommand, StatusCommand, InspectCommand,
+                 RescueCommand, ReshapeCommand, ImportCommand, CutOverCommand, CompareCommand,
+                 BackupCommand, RestoreCommand, PrintCommand, RefuseCommand>;
 
 CliCommand parse_command_line(int argc, const char* const* argv);
+
+// Overwrites the secrets among the arguments, so that `ps` does not show them.
+void hide_secrets(int argc, char** argv);
 
 // Does the command, `run` being the server itself; returns the exit code of the process.
 int run_cli(int argc, const char* const* argv, const std::function<int(const RunCommand&)>& run);

@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <filesystem>
 #include <fstream>
+#include <tuple>
 
 #include "base/plain_text.h"
 #include "base/redis_settings.h"
@@ -17,6 +18,10 @@
 
 namespace holdfast {
 namespace {
+
+constexpr std::pair<std::string_view, std::string_view> kShortForms[] = {
+    {"--port", "resp.port"}, {"--dir", "data.dir"}, {"--password", "resp.password"}};
+constexpr std::string_view kNoFile = "configuration";  // stands for the file's name in errors
 
 void read_file_text(std::string_view text, ConfigDraft* draft) {
   if (text.size() > kMaxConfigBytes) {
@@ -29,15 +34,34 @@ void read_file_text(std::string_view text, ConfigDraft* draft) {
 
 void override_with(std::string_view text, ConfigDraft* draft) {
   const size_t equals = text.find('=');
-  const std::string_view key = text.substr(0, equals);
-  const std::string where = "--set " + shown_key(key);
+  std::string_view key = text.substr(0, equals);
+  std::string where = "--set " + shown_key(key);
   if (equals == std::string_view::npos) {
     return draft->error(where + ": no value; write --set KEY=VALUE");
   }
+  const std::string_view value = text.substr(equals + 1);
+  const bool in_file = key.ends_with('@');
+  if (in_file) key.remove_suffix(1);
+  for (const auto& [flag, name] : kShortForms) {
+    if (key == flag) std::tie(where, key) = std::pair(flag, name);
+  }
   const OptionSpec* option = own_option(key);
   if (option == nullptr) return draft->error(where + ": " + unknown_key(key));
-  const Status status = draft->set(*option, text.substr(equals + 1), where);
+  const Status status = in_file                 ? draft->set_from_file(*option, value, where)
+                        : where == "--password" ? draft->set_external(*option, value, where)
+                                                : draft->set(*option, value, where);
   if (!status.ok()) draft->error(where + ": " + status.message());
+}
+
+// A server without a file has a dashboard, behind the server's own password if there is one.
+void add_default_dashboard(Config* config) {
+  constexpr int kPortsAbove = 3000;
+  Options& options = config->options;
+  const int port = options.resp_port + kPortsAbove;
+  if (config->is_set("http.port") || options.http_bind.empty()) return;
+  if (options.resp_port == 0 || port > UINT16_MAX) return;
+  options.http_port = static_cast<uint16_t>(port);
+  if (!config->is_set("http.password")) options.http_password = options.resp_password;
 }
 
 // Across options; only when each of them is good, or one mistake would be told twice.
@@ -66,7 +90,12 @@ void check_together(ConfigDraft* draft) {
                   "resp.port: 0 is any free port here, for plain text too; for TLS alone write "
                   "resp.plain: no");
   }
-  if (draft->is_empty()) draft->warn("the configuration says nothing: everything has its default");
+  if (options.http_bind.empty() && options.http_port != 0) {
+    draft->refuse({"http.bind"}, "http.bind: empty, so there is nowhere to listen on http.port");
+  }
+  if (draft->is_empty() && draft->name() != kNoFile) {
+    draft->warn("the configuration says nothing: everything has its default");
+  }
   if (options.memory_limit > 0 && options.memory_limit < (1 << 20)) {
     draft->warn("memory.limit is " + std::to_string(options.memory_limit) +
                 " bytes, which leaves no room for data: is a unit missing, as in 64mb?");
@@ -99,10 +128,19 @@ Result<std::string> read_config_file(const std::string& path) {
 }
 
 Result<Config> load_config_text(std::string_view text, const std::string& name,
-                                const std::vector<std::string>& overrides, LogOptions* log) {
+                                const std::vector<std::string>& overrides, LogOptions* log,
+                                const Environment& environment) {
   ConfigDraft draft(name);
   read_file_text(text, &draft);
+  read_environment(environment, &draft);
   for (const std::string& each : overrides) override_with(each, &draft);
+  const Options& options = draft.options();
+  if (environment.contains("HOLDFAST_PASSWORD") && options.resp_password.empty() &&
+      options.resp_acl_file.empty() && options.users.empty()) {
+    draft.warn(
+        "HOLDFAST_PASSWORD is for commands such as 'holdfast status'. This server has no "
+        "password; to give it one, set HOLDFAST_RESP_PASSWORD");
+  }
   check_together(&draft);
   if (log != nullptr) *log = draft.options().log;
   return draft.finish();
@@ -115,10 +153,15 @@ Result<Config> read_config_values(std::string_view text, const std::string& name
 }
 
 Result<Config> load_config(const std::string& path, const std::vector<std::string>& overrides,
-                           LogOptions* log) {
+                           LogOptions* log, const Environment& environment) {
+  if (path.empty()) {
+    Result<Config> config = load_config_text("", std::string(kNoFile), overrides, log, environment);
+    if (config.ok()) add_default_dashboard(&config.value());
+    return config;
+  }
   const Result<std::string> text = read_config_file(path);
   if (!text.ok()) return text.status();
-  Result<Config> config = load_config_text(text.value(), path, overrides, log);
+  Result<Config> config = load_config_text(text.value(), path, overrides, log, environment);
   if (!config.ok()) return config;
   std::error_code error;
   const std::filesystem::path absolute = std::filesystem::absolute(path, error);

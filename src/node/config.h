@@ -4,14 +4,17 @@
 // reported at once, one a line, in the form
 //   conf/x.yaml:12: resp.port: "abc" is not a port; allowed: 0 to 65535
 // In YAML a key is written nested (resp: {port: 1}) or with dots (resp.port: 1), and once.
-// Overrides come from the command line ("resp.port=1"), win over the file, and the last one of a
-// key counts.
+//
+// The environment (HOLDFAST_RESP_PORT=1) wins over the file, and overrides from the command line
+// win over both. An override is "resp.port=1", "resp.password@=FILE", or one of the short forms
+// "--port=1", "--dir=DIR" and "--password=TEXT". The last override of a key counts.
 //
 // Invariants: options are returned only when every value is allowed and the checks across options
 // hold; a rewritten file is known to give the running options before it replaces the old one.
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -28,22 +31,33 @@ inline constexpr size_t kMaxConfigErrors = 50;  // shown; the rest is counted
 
 struct Config {
   Options options;
-  // Who said it: "FILE:LINE" or "--set KEY". What nobody said has its default.
+  // Where each option was set: "FILE:LINE", "--set KEY" or a variable. The rest have defaults.
   std::map<const OptionSpec*, std::string> places;
+  // Options from the environment, from a file of their own, or from --password.
+  std::set<const OptionSpec*> external;
   std::map<std::string, std::string> notes;  // what was said and has no effect here, and why
   std::vector<std::string> warnings;         // what may not be what was wanted
   bool of_redis = false;                     // the file is a redis.conf
+
+  bool is_set(std::string_view name) const { return places.contains(find_option(name)); }
 };
+
+using Environment = std::map<std::string, std::string>;
+// The variables of this process whose names begin with HOLDFAST_.
+Environment holdfast_variables();
+// Removes the variables that set options, so that servers started by this process do not see them.
+void unset_option_variables();
 
 // All of a file, or of what a pipe gives; one byte more than kMaxConfigBytes at most.
 Result<std::string> read_config_file(const std::string& path);
-// *log is filled even if the rest is refused, as far as somebody said it.
+// *log is filled even if the rest is refused, as far as somebody said it. With an empty `path`
+// there is no file, and the dashboard is on by default, 3000 ports above resp.port.
 Result<Config> load_config(const std::string& path, const std::vector<std::string>& overrides,
-                           LogOptions* log = nullptr);
+                           LogOptions* log = nullptr, const Environment& environment = {});
 // The same for a file's text; `name` stands for it in errors.
 Result<Config> load_config_text(std::string_view text, const std::string& name,
                                 const std::vector<std::string>& overrides,
-                                LogOptions* log = nullptr);
+                                LogOptions* log = nullptr, const Environment& environment = {});
 // What the text alone says, without the checks across options.
 Result<Config> read_config_values(std::string_view text, const std::string& name);
 
@@ -70,5 +84,8 @@ std::string yaml_value(const OptionSpec& option, const Options& options);
 Result<std::string> rewritten_config(std::string_view old_text, const Options& current);
 // Does that to current.config_file, which is replaced atomically.
 Status rewrite_config(const Options& current, Disk& disk);
+// From now on, rewrite_config() leaves these options as the file has them. Like the log's
+// configuration, this holds for the whole process.
+void exclude_from_rewrite(std::set<const OptionSpec*> options);
 
 }  // namespace holdfast

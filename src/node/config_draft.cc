@@ -5,12 +5,15 @@
 #include <limits>
 
 #include "base/option_kinds.h"
+#include "base/plain_text.h"
 #include "node/typed.h"
 
 namespace holdfast {
 namespace {
 
 constexpr int kAfterFile = std::numeric_limits<int>::max();
+// It exists only while a password is being changed, so its file may be empty or missing.
+constexpr std::string_view kPreviousPassword = "resp.previous_password";
 
 std::string_view section_of(std::string_view name) {
   const size_t dot = name.find('.');
@@ -50,6 +53,14 @@ std::string shown_key(std::string_view key) {
   return key.size() > kMaxShown ? out + "..." : out;
 }
 
+std::string_view without_line_ends(std::string_view value) {
+  return value.substr(0, value.find_last_not_of("\r\n") + 1);
+}
+
+bool must_not_be_empty(const OptionSpec& option) {
+  return option.type == "secret" && option.name != kPreviousPassword;
+}
+
 void ConfigDraft::add(int line, std::string text) {
   ++count_;
   if (!full()) errors_.push_back({line, std::move(text)});
@@ -67,6 +78,33 @@ Status ConfigDraft::set(const OptionSpec& option, std::string_view value, std::s
   const Status status = option.set(config_.options, value);
   if (status.ok()) config_.places[&option] = std::move(place);
   return status;
+}
+
+Status ConfigDraft::set_external(const OptionSpec& option, std::string_view value,
+                                 std::string place) {
+  config_.external.insert(&option);
+  return set(option, value, std::move(place));
+}
+
+Status ConfigDraft::set_from_file(const OptionSpec& option, std::string_view path,
+                                  const std::string& place) {
+  const Result<std::string> file = typed_path(path);
+  if (!file.ok()) return file.status();
+  Result<std::string> bytes = read_config_file(file.value());
+  if (bytes.status().code() == Code::kNotFound && option.name == kPreviousPassword) {
+    bytes = std::string();
+  }
+  if (!bytes.ok()) return bytes.status();
+  if (bytes.value().size() > kMaxConfigBytes) {
+    return Status::invalid(file.value() + " is too large for the value of an option");
+  }
+  const std::string text = plain_text(bytes.value());
+  std::string_view value = without_line_ends(text);
+  if (value.find_first_not_of(" \t\n") == value.npos) value = {};
+  if (value.empty() && must_not_be_empty(option)) {
+    return Status::invalid(file.value() + " is empty; write the secret into it");
+  }
+  return set_external(option, value, place + " (" + shown_key(file.value()) + ")");
 }
 
 void ConfigDraft::refuse(std::initializer_list<std::string_view> keys, const std::string& text) {

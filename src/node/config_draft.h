@@ -1,5 +1,6 @@
 // ConfigDraft: what a configuration says so far: the options, who said each, and every mistake. The
-// readers of YAML (config_yaml.cc) and of redis.conf (redis_conf.cc) and the command line fill it.
+// readers of YAML (config_yaml.cc) and of redis.conf (config_redis.cc), the environment and the
+// command line fill it.
 //
 // Invariant: finish() gives options only if nothing was wrong.
 #pragma once
@@ -35,6 +36,10 @@ class ConfigDraft {
 
   // The refusal says what is wrong and what is allowed, without the name of the option.
   Status set(const OptionSpec& option, std::string_view value, std::string place);
+  // Like set(), for a value that must never be written into the configuration file.
+  Status set_external(const OptionSpec& option, std::string_view value, std::string place);
+  // Like set_external(), with the content of a file as the value.
+  Status set_from_file(const OptionSpec& option, std::string_view path, const std::string& place);
   // Something that was said, and has no effect here.
   void note(std::string name, std::string_view why) {
     config_.notes.insert_or_assign(std::move(name), why);
@@ -68,11 +73,15 @@ bool is_section(std::string_view name);
 std::string unknown_key(std::string_view key);
 // A key in an error: one line, whatever the file says.
 std::string shown_key(std::string_view key);
+std::string_view without_line_ends(std::string_view value);
+// True for secrets: an empty one from outside the file is an accident that would open the server.
+bool must_not_be_empty(const OptionSpec& option);
 
 // `text` as plain_text() gives it. The first line that is a directive of Redis, or a key of YAML,
 // decides which of the two it is.
 bool is_redis_conf(std::string_view text);
 void read_redis_config(std::string_view text, const std::string& name, ConfigDraft* draft);
 void read_yaml_config(std::string_view text, ConfigDraft* draft);
+void read_environment(const Environment& environment, ConfigDraft* draft);
 
 }  // namespace holdfast

@@ -207,7 +207,16 @@ std::optional<std::string> with_option(const std::string& text, const OptionSpec
   return std::nullopt;
 }
 
+std::set<const OptionSpec*>& excluded_from_rewrite() {
+  static std::set<const OptionSpec*> options;
+  return options;
+}
+
 }  // namespace
+
+void exclude_from_rewrite(std::set<const OptionSpec*> options) {
+  excluded_from_rewrite() = std::move(options);
+}
 
 Result<std::string> rewritten_config(std::string_view old_text, const Options& current) {
   const std::string plain = plain_text(old_text);
@@ -249,7 +258,14 @@ Status rewrite_config(const Options& current, Disk& disk) {
   if (path.empty()) return Status::invalid("The server is running without a config file");
   const Result<std::string> old_text = disk.read_file(path);
   if (!old_text.ok()) return old_text.status();
-  const Result<std::string> text = rewritten_config(old_text.value(), current);
+  const Result<Config> in_file = read_config_values(old_text.value(), path);
+  if (!in_file.ok()) return in_file.status();
+  Options wanted = current;
+  for (const OptionSpec* option : excluded_from_rewrite()) {
+    const Status kept = option->set(wanted, option->get(in_file.value().options));
+    if (!kept.ok()) return kept;
+  }
+  const Result<std::string> text = rewritten_config(old_text.value(), wanted);
   if (!text.ok() || text.value() == old_text.value()) return text.status();
   return disk.replace_file(path, text.value());
 }

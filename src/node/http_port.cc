@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "node/bind_each.h"
+#include "node/first_start.h"
 
 namespace holdfast {
 Result<std::unique_ptr<HttpServer>> open_http(const NodeSystem& system, const Options& options,
@@ -32,7 +33,8 @@ Result<std::unique_ptr<HttpServer>> open_http(const NodeSystem& system, const Op
     return Status::unavailable("http.bind: this machine has none of these addresses");
   }
   for (const Address& address : server->addresses()) {
-    log_info("listening", {{"http", address.to_string()}});
+    const std::string local = local_address_of({address.host}, address.port).to_string();
+    log_info("listening", {{"http", address.to_string()}, {"dashboard", "http://" + local + "/"}});
     if (!address.is_loopback() && options.http_password.empty()) {
       log_warning("whoever reaches this port sees all figures; set http.password",
                   {{"http", address.to_string()}});

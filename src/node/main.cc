@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <type_traits>
+#include <utility>
 
 #include "base/beacon.h"
 #include "base/libevent_net.h"
@@ -18,6 +19,7 @@
 #include "base/tls_net.h"
 #include "node/cli.h"
 #include "node/config.h"
+#include "node/first_start.h"
 #include "node/gateway_process.h"
 #include "node/node.h"
 #include "node/status_command.h"
@@ -25,8 +27,13 @@
 namespace holdfast {
 namespace {
 
+// The options of the server that run() has started; null until then.
+const Options* running_options = nullptr;
+
 // Tells why there is no server here: on standard error, and in the log if that is a file.
-int fail(ExitCode code, const std::string& message, const LogOptions& log) {
+int fail(ExitCode code, const std::string& error, const LogOptions& log) {
+  const std::string message =
+      running_options == nullptr ? error : with_advice(error, *running_options);
   std::fprintf(stderr, "holdfast: %s\n", message.c_str());
   if (!log.file.empty()) {
     log_error("not started", {{"exit_code", static_cast<int>(code)}, {"reason", message}});
@@ -45,9 +52,17 @@ ExitCode exit_code_of(const Status& status) {
   }
 }
 
+constexpr uint64_t kOwnFiles = 256;  // engine, listeners, log
+
+// How many clients the hard limit on open files has room for.
+uint64_t room_for_clients() {
+  rlimit limit{};
+  getrlimit(RLIMIT_NOFILE, &limit);
+  return limit.rlim_max > kOwnFiles ? limit.rlim_max - kOwnFiles : 0;
+}
+
 // Raises the soft limit as far as the clients and the engine need; false: even the hard one is low.
 bool allow_files(uint64_t clients, std::string* message) {
-  constexpr uint64_t kOwnFiles = 256;  // engine, listeners, log
   const uint64_t needed = clients + kOwnFiles;
   rlimit limit{};
   getrlimit(RLIMIT_NOFILE, &limit);
@@ -63,6 +78,11 @@ bool allow_files(uint64_t clients, std::string* message) {
 
 void say_ready(const std::vector<Address>& addresses) {
   std::printf("ready: resp=%s\n", addresses.empty() ? "none" : addresses[0].to_string().c_str());
+  static bool greeted = false;  // a node may start again within the process
+  const Options& options = *running_options;
+  if (options.config_file.empty() && !options.log.json && !std::exchange(greeted, true)) {
+    std::fputs(greeting(options, addresses).c_str(), stdout);
+  }
   std::fflush(stdout);
   tell_service_manager("READY=1");
 }
@@ -147,11 +167,15 @@ int serve(Options& options) {
 
 int run(const RunCommand& command) {
   LogOptions log;
-  const Result<Config> config = load_config(command.config_path, command.overrides, &log);
+  Result<Config> config =
+      load_config(command.config_path, command.overrides, &log, holdfast_variables());
   const Status logging = configure_log(log);
   if (!config.ok()) return fail(ExitCode::kConfig, config.status().message(), log);
   if (!logging.ok()) return fail(ExitCode::kUnavailable, logging.message(), {});
+  if (command.config_path.empty()) adapt_defaults(&config.value(), room_for_clients());
+  exclude_from_rewrite(config.value().external);
   Options options = config.value().options;
+  running_options = &options;
   for (const std::string& warning : config.value().warnings) log_warning(warning);
   std::string names;
   for (const auto& [name, why] : config.value().notes) names += (names.empty() ? "" : ", ") + name;
@@ -179,4 +203,9 @@ int run(const RunCommand& command) {
 }  // namespace
 }  // namespace holdfast
 
-int main(int argc, char** argv) { return holdfast::run_cli(argc, argv, holdfast::run); }
+int main(int argc, char** argv) {
+  return holdfast::run_cli(argc, argv, [=](const holdfast::RunCommand& command) {
+    holdfast::hide_secrets(argc, argv);
+    return holdfast::run(command);
+  });
+}

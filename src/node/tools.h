@@ -14,10 +14,10 @@
 
 namespace holdfast {
 
-// `holdfast CONFIG` serves; main.cc does that.
+// `holdfast [CONFIG]` serves; main.cc does that.
 struct RunCommand {
-  std::string config_path;
-  std::vector<std::string> overrides;  // "resp.port=1", in order
+  std::string config_path;             // empty: there is no file
+  std::vector<std::string> overrides;  // as config.h describes them, in order
   bool empty = false;                  // without the data that a Redis left in its directory
 };
 
@@ -31,6 +31,13 @@ ExitCode run_check(const RunCommand& command);
 // Every option with its value and who said it, as YAML that a server would take, but for secrets:
 // instead of one there is what no server takes, so that none is lost unseen.
 std::string format_config(const Config& config);
+
+// `holdfast health`: asks the server that a configuration describes whether it is ready.
+struct HealthCommand {
+  RunCommand of;
+};
+// Prints one line. kUnhealthy: it is not ready, or has not answered within three seconds.
+ExitCode run_health(const RunCommand& command);
 
 // `holdfast inspect` and `holdfast verify`: what is in a stopped server's data directory.
 struct InspectCommand {

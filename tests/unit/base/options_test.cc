@@ -336,7 +336,7 @@ TEST_CASE("options: sizes with units") {
   CHECK(accepted("memory.limit", "1gb") == "1073741824");
   CHECK(refusal("memory.limit", "9223372036854775808") ==
         "\"9223372036854775808\" is out of range; allowed: 0 to 9223372036854775807 (units k, kb, "
-        "m, mb, g, gb, t, tb)");
+        "m, mb, g, gb, t, tb), or 1% to 100%");
   CHECK(refusal("memory.limit", "1pb").starts_with("\"1pb\" is not a size; allowed: 0 to "));
   CHECK(refusal("resp.max_bulk_bytes", "1023kb").find("is out of range") != std::string::npos);
 }

@@ -43,13 +43,45 @@ TEST_CASE("cli: a configuration and its overrides") {
   CHECK(first.overrides == Strings{"slowlog.slower_than_us=-1"});
 }
 
-TEST_CASE("cli: a mistyped command is no file") {
+TEST_CASE("cli: a server needs no file, and has short forms for three options") {
+  CHECK(parsed<RunCommand>({}).config_path.empty());
+  CHECK(parsed<RunCommand>({"--password", "status", "--dir=d", "--set", "a=b", "--port", "1"})
+            .overrides ==
+        std::vector<std::string>{"a=b", "--port=1", "--dir=d", "--password=status"});
+}
+
+TEST_CASE("cli: secrets are overwritten, and nothing else") {
+  std::vector<std::string> args = {"holdfast",
+                                   "--password",
+                                   "a=b",
+                                   "--password=c",
+                                   "--set",
+                                   "http.password=d",
+                                   "--set=cluster.secret=e",
+                                   "--set",
+                                   "resp.password@=f",
+                                   "--dir=g"};
+  std::vector<char*> argv;
+  argv.reserve(args.size());
+  for (std::string& each : args) argv.push_back(each.data());
+  hide_secrets(static_cast<int>(argv.size()), argv.data());
+  CHECK(args == std::vector<std::string>{"holdfast", "--password", "***", "--password=*", "--set",
+                                         "http.password=*", "--set=cluster.secret=*", "--set",
+                                         "resp.password@=f", "--dir=g"});
+}
+
+TEST_CASE("cli: a mistyped command or flag gets a suggestion") {
   const auto refusal = [](std::vector<const char*> args) {
     return parsed<RefuseCommand>(std::move(args)).message;
   };
   CHECK(refusal({"stauts"}) == "there is no command or file 'stauts'; did you mean 'status'?");
   CHECK(refusal({"stauts", "--port", "7000"}) == refusal({"stauts"}));
   CHECK(refusal({"xyzzy"}) == "there is no command or file 'xyzzy'");
+  CHECK(refusal({"--prot", "7"}) == "there is no option '--prot'; did you mean '--port'?");
+  CHECK(refusal({"--pasword=x"}) == "there is no option '--pasword'; did you mean '--password'?");
+  CHECK(refusal({"-p", "7"}).ends_with("did you mean '--port'?"));
+  CHECK(refusal({"status", "--jsno"}).ends_with("did you mean '--json'?"));
+  CHECK(refusal({"--maxmemory", "1gb"}).ends_with("did you mean '--set memory.limit=VALUE'?"));
   CHECK(parsed<RunCommand>({"src"}).config_path == "src");  // it is there
 }
 
@@ -57,7 +89,8 @@ TEST_CASE("cli: check takes what serving takes, and tells who said what") {
   const auto check = parsed<CheckCommand>({"check", "a.yaml", "--set", "resp.port=1"});
   CHECK(check.of.config_path == "a.yaml");
   CHECK(check.of.overrides.size() == 1);
-  CHECK(parsed<RefuseCommand>({"check"}).exit_code == 64);
+  CHECK(parsed<CheckCommand>({"check"}).of.config_path.empty());
+  CHECK(parsed<HealthCommand>({"health", "--port", "1"}).of.overrides[0] == "--port=1");
 
   const auto config = load_config_text("resp: {port: 7, password: hunter2}\n", "x.yaml",
                                        {"cluster.secret=hunter2", "log.level=debug"});
@@ -105,15 +138,14 @@ TEST_CASE("cli: texts to print") {
 }
 
 TEST_CASE("cli: refusals are one line and have an exit code") {
-  CHECK(parsed<RefuseCommand>({}).exit_code == static_cast<int>(ExitCode::kUsage));
-  CHECK(parsed<RefuseCommand>({}).message ==
-        "no configuration file given; 'holdfast --help' tells more");
   for (const std::vector<const char*>& args : {std::vector<const char*>{"--bad"},
                                                {"a.yaml", "b.yaml"},
                                                {"a.yaml", "status"},
                                                {"status", "version"},
                                                {"a.yaml", "--set"},
-                                               {"--set", "a=b"},
+                                               {"--password", ""},
+                                               {""},
+                                               {"--port", "1", "status"},
                                                {"status", "x"}}) {
     const RefuseCommand refuse = parsed<RefuseCommand>(args);
     CHECK(refuse.exit_code == 64);

@@ -1,0 +1,138 @@
+"""The first minute: a start without a file, errors with advice, secrets from outside, health."""
+import contextlib
+import os
+import pathlib
+import re
+import resource
+import signal
+import socket
+import subprocess
+import tempfile
+import urllib.request
+
+from certificates import Authority
+from harness import BINARY, Client, Server, check, check_equal, free_ports, main, run
+
+SMALL = {"HOLDFAST_ENGINE_WAL_BYTES": "4mb"}
+
+
+@contextlib.contextmanager
+def scratch():
+    with tempfile.TemporaryDirectory() as directory:
+        yield pathlib.Path(directory)
+
+
+@contextlib.contextmanager
+def started(directory, *args, env=None, **options):
+    """A server without a file. Its greeting is in the attribute of that name."""
+    with subprocess.Popen([BINARY, *map(str, args)], cwd=directory, text=True,
+                          env=os.environ | SMALL | (env or {}), stdout=subprocess.PIPE,
+                          stderr=subprocess.DEVNULL, **options) as process:
+        try:
+            process.greeting = ""
+            while "Ctrl-C" not in process.greeting:
+                line = process.stdout.readline()
+                check(line, f"ended after {process.greeting!r}")
+                process.greeting += line
+            yield process
+        finally:
+            process.kill()
+
+
+def refusal(directory, *args):
+    done = subprocess.run([BINARY, *map(str, args)], cwd=directory, text=True, capture_output=True,
+                          timeout=30)
+    check_equal(done.returncode, 69, done.stderr)
+    return done.stderr.splitlines()[-1]
+
+
+def health(*args, env=None, expect=0):
+    return run(BINARY, "health", *args, env=os.environ | (env or {}), expect=expect)
+
+
+def as_flags(sets):
+    return [word for each in sets for word in ("--set", each)]
+
+
+def test_without_a_file():
+    port, = free_ports(1)
+    with scratch() as directory, socket.socket() as other:
+        with contextlib.suppress(OSError):  # taken either way
+            other.bind(("127.0.0.1", port + 3000))
+            other.listen()
+        with started(directory, "--port", port, preexec_fn=lambda: resource.setrlimit(
+                resource.RLIMIT_NOFILE, (512, 512))) as server:
+            check(server.greeting.startswith(f"ready: resp=127.0.0.1:{port}\n"), server.greeting)
+            check(f"redis-cli -p {port}\n" in server.greeting, server.greeting)
+            check((directory / "data/wal").exists(), "no store in ./data")
+            dashboard = re.search(r"http://\S+", server.greeting)[0]
+            opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+            check(b"<title>" in opener.open(dashboard, timeout=30).read(), "no page")
+            check_equal(health("--port", port), "ready\n")
+
+            error = refusal(directory, "--port", port)
+            advice = re.search(r"address in use: try --port (\d+) and another --dir$", error)
+            check(advice, error)
+            with started(directory, "--port", advice[1], "--dir", "other"):
+                check((directory / "other/wal").exists(), "no store in ./other")
+                error = refusal(directory, "--port", port, "--dir", "third")
+                check(int(error.split()[-1]) > int(advice[1]), error)
+        check("Connection refused" in health("--port", port, expect=1), "no reason")
+
+
+def test_password_is_hidden():
+    port, = free_ports(1)
+    with scratch() as directory, started(directory, "--port", port, "--password", "hunter2",
+                                         "--set=cluster.secret=hunter3") as server:
+        shown = pathlib.Path(f"/proc/{server.pid}/cmdline").read_text() + server.greeting
+        check("hunter" not in shown, shown)
+        with Client(port) as c:
+            check("NOAUTH" in c.error("GET", "k"), "no password")
+            check_equal(c("AUTH", "hunter2"), "OK")
+        check_equal(health("--port", port, "--password", "hunter2"), "ready\n")
+
+
+def test_rewrite_keeps_secrets_out():
+    with scratch() as directory:
+        config = directory / "holdfast.yaml"
+        config.write_text("memory.limit: 70%\n")
+        (directory / "secret").write_bytes(b"hunter2\r\n")
+        env = {"HOLDFAST_RESP_PASSWORD_FILE": str(directory / "secret"),
+               "HOLDFAST_SOURCE_PASSWORD": "hunter3"}
+        with Server(f"cluster.secret@={directory}/secret", config=config, env=env) as server, \
+                server.client() as c:
+            c("AUTH", "hunter2")
+            c("CONFIG", "SET", "slowlog-max-len", 5, "requirepass", "hunter4")
+            c("CONFIG", "REWRITE")
+        text = config.read_text()
+        check("max_len: 5" in text and "70%" in text and "hunter" not in text, text)
+        told = run(BINARY, "check", config, env=os.environ | env)
+        check(f"# HOLDFAST_RESP_PASSWORD_FILE ({directory}/secret)" in told, told)
+        check("hunter" not in told, told)
+
+
+def test_health_with_tls():
+    port, = free_ports(1)
+    with scratch() as directory:
+        sets = Authority(directory).sign("server").options()
+        sets += [f"resp.port={port}", "resp.plain=no", "resp.password=a"]
+        with Server(*sets, config="conf/memory.yaml"):
+            check_equal(health("conf/memory.yaml", *as_flags(sets)), "ready\n")
+            told = health("conf/memory.yaml", *as_flags(sets), "--password", "b", expect=1)
+            check("WRONGPASS" in told, told)
+
+
+def test_health_of_a_server_that_is_not_ready():
+    port, http, *links = free_ports(4)
+    members = f"1=127.0.0.1:{links[0]}/{port} 2=127.0.0.1:{links[1]}/1"
+    with Server(f"resp.port={port}", f"http.port={http}", "cluster.replication=raft",
+                "cluster.node=1", f"cluster.members={members}", "engine.wal_bytes=4mb") as server:
+        check(f"http://127.0.0.1:{http}/" in server.log(), server.log())
+        for env in ({"HOLDFAST_RESP_PORT": str(port)}, {"HOLDFAST_HTTP_PORT": str(http)}):
+            check_equal(health(env=env, expect=1), "not ready: there is no primary\n")
+        server.process.send_signal(signal.SIGSTOP)
+        check_equal(health("--port", port, expect=1), "not ready: no answer within 3 s\n")
+
+
+if __name__ == "__main__":
+    main(globals())
