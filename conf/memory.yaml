@@ -1,5 +1,5 @@
-# A cache, and the server that benchmarks compare with others in memory. Nothing survives the
-# process: an OK is a promise for its lifetime only.
+# A cache that keeps its data only in memory: everything is lost when the process ends.
+# The benchmarks use it for comparisons with other in-memory servers.
 mode: standalone
 
 resp:
@@ -9,7 +9,7 @@ resp:
 engine:
   type: mem
 
-durability: none  # has to be said: the mem engine cannot keep more
+durability: none  # required with engine.type mem
 
 memory:
-  limit: 0  # at this much, writes are refused with OOM; 0: no limit
+  limit: 0  # such as 1gb or 70%; above it, writes fail with OOM; 0: no limit

@@ -1,4 +1,4 @@
-# One of three coordinators; the others have another cluster.node, addresses and data.dir. See
+# One of three coordinators; each has its own cluster.node, addresses and data.dir. See
 # docs/CLUSTER.md, and conf/reference.yaml for every option.
 mode: coordinator
 
@@ -19,7 +19,7 @@ cluster:
     - 1=127.0.0.1:7501/7401
     - 2=127.0.0.1:7502/7402
     - 3=127.0.0.1:7503/7403
-  # Of a new cluster:
+  # Used when the cluster is created:
   shards: 2
   replicas: 3
   first_nodes: 3

@@ -1,9 +1,9 @@
 # A gateway: one endpoint through which plain clients use a whole cluster. It keeps no data.
-# Every option is explained in ../reference.yaml; what is not said here has its default.
+# Every option is explained in ../reference.yaml; options not set here have their defaults.
 mode: gateway
 
 resp:
-  bind: [127.0.0.1]  # other hosts: add their address here and set a password
+  bind: [127.0.0.1]  # for clients on other hosts, add this host's address and set a password
   port: 6379
   # password: ""
 
@@ -15,9 +15,9 @@ cluster:
     - 3=127.0.0.1:7503/7403
 
 gateway:
-  # seeds: [127.0.0.1:6381, 127.0.0.1:6382]  # some nodes, where there are no coordinators to ask
-  # user: gateway     # as which it authenticates at the nodes
+  # seeds: [127.0.0.1:6381, 127.0.0.1:6382]  # nodes to ask if there are no coordinators
+  # user: gateway     # the user as which it logs in to the nodes
   # password: ""
 
 reactor:
-  poll_us: 0  # it shares its cores with nodes here; on a core of its own 50 saves wake-ups
+  poll_us: 0  # it shares its processors with the nodes; with one of its own, use 50

@@ -94,140 +94,152 @@ auto limit(auto field) { return within(&O::collections, field); }
 // Made before main(): nothing that is itself made then may ask for an option.
 const OptionSpec kTable[] = {
     {choice(&O::mode, kModeWords), "mode", "", "", kAtStart,
-     "What this process is. standalone: a whole server. Of a cluster: storage keeps data, "
-     "coordinator decides who serves which data, gateway lets plain clients use all of it."},
+     "The role of this process. standalone: a complete server, alone or in a group. The other "
+     "roles make up a cluster. storage: holds data. coordinator: decides which node serves which "
+     "data. gateway: lets clients without cluster support use the whole cluster."},
 
     {hosts(&O::resp_bind), "resp.bind", "bind", "", kRuntime,
-     "Addresses to listen on for clients. An empty list: only the unix socket."},
+     "Addresses on which to listen for clients. With an empty list, the server listens only on "
+     "resp.unix_socket."},
     {port(&O::resp_port), "resp.port", "port", "", kRuntime,
-     "TCP port for clients. 0: any free port; the ready line names it.", "", redis_port},
+     "TCP port for clients. 0: any free port, which the server prints in its ready line.", "",
+     redis_port},
     {yes_no(&O::resp_plain), "resp.plain", "", "", kAtStart,
-     "no: over TCP, clients are served with TLS only; tls.port is then the only port, if there is "
-     "one."},
+     "Whether clients may connect over TCP without TLS. no: TLS is required, and if tls.port is "
+     "set, it is the only port for clients."},
     {file_path(&O::resp_unix_socket, 0, kMaxSocketPath), "resp.unix_socket", "unixsocket", "",
-     kAtStart, "Path of a unix socket to listen on as well. Empty: none."},
+     kAtStart, "Path of a Unix socket on which to listen as well. Empty: none."},
     {socket_mode(&O::resp_unix_socket_mode), "resp.unix_socket_mode", "unixsocketperm", "",
-     kAtStart, "Permissions of the unix socket's file."},
+     kAtStart, "File permissions of the Unix socket."},
     {integer(&O::resp_backlog, 1, 65535), "resp.backlog", "tcp-backlog", "connections", kAtStart,
-     "Connections the kernel keeps waiting until they are accepted. The kernel's own limit "
-     "(net.core.somaxconn) holds too."},
+     "How many new connections the kernel queues until the server accepts them. The kernel's own "
+     "limit (net.core.somaxconn) also applies."},
     {integer(&O::resp_max_clients, 1, 4294967295), "resp.max_clients", "maxclients", "clients",
      kRuntime,
-     "Clients connected at once; one more is refused. At start the limit of open files must allow "
-     "it."},
+     "The most clients that may be connected at once; further ones are refused. At startup, the "
+     "limit on open files must be high enough for this many."},
     {integer(&O::resp_idle_timeout_s, 0, kMaxInt), "resp.idle_timeout_s", "timeout", "s", kRuntime,
-     "A client that sends nothing for so long is disconnected. 0: never. Clients that wait in a "
-     "blocking command are spared."},
+     "A client that sends nothing for this long is disconnected, unless it is waiting in a "
+     "blocking command. 0: never."},
     {integer(&O::resp_keepalive_s, 0, kMaxInt), "resp.keepalive_s", "tcp-keepalive", "s", kRuntime,
-     "Interval of TCP keepalive probes, by which dead clients are found. 0: off. Holds for new "
-     "connections."},
+     "Interval between TCP keepalive probes, which detect dead clients. 0: off. A change applies "
+     "to new connections."},
     {yes_no(&O::resp_protected_mode), "resp.protected_mode", "protected-mode", "", kRuntime,
-     "Without a password, only clients on the same host are accepted. Turn it off only where "
-     "nobody but trusted clients can reach the port."},
+     "While there is no password, accept only clients on the same host. Turn this off only if none "
+     "but trusted clients can reach the port."},
     {secret(&O::resp_password), "resp.password", "requirepass", "", kRuntime,
-     "Password of the user default, which clients must send with AUTH or HELLO before anything "
-     "else. Empty: no password. Keep the file readable for its owner only."},
+     "Password of the default user. Clients must send it with AUTH or HELLO before any other "
+     "command. Empty: no password. Make the configuration file readable only by its owner."},
     {secret(&O::resp_previous_password), "resp.previous_password", "", "", kRuntime,
      "A second password of the user default, for changing it one node at a time. A gateway tries "
      "it at nodes that refuse gateway.password. Empty: none."},
     {file_path(&O::resp_acl_file), "resp.acl_file", "aclfile", "", kAtStart,
-     "File of the users and what they may do, read at start and by ACL LOAD, written by ACL SAVE. "
-     "It decides about the user default too, so resp.password has no effect beside it. Empty: "
-     "none; users that ACL SETUSER makes are gone at the next start."},
+     "File that lists the users and their permissions. It is read at startup and by ACL LOAD, and "
+     "written by ACL SAVE. It also defines the default user, so resp.password is then ignored. "
+     "Empty: no file; users created with ACL SETUSER are lost at the next start."},
     {integer(&O::resp_acl_log_max_len, 0, 1000000), "resp.acl_log_max_len", "acllog-max-len",
-     "entries", kRuntime, "Denials that ACL LOG keeps; the oldest goes first."},
+     "entries", kRuntime, "How many denied requests ACL LOG keeps. The oldest are dropped first."},
     {choice(&O::resp_acl_all_channels, kChannelWords), "resp.acl_pubsub_default",
      "acl-pubsub-default", "", kRuntime,
-     "Channels that a new user may use before any rule: none or all."},
+     "Which Pub/Sub channels a new user may use until a rule says otherwise. resetchannels: none. "
+     "allchannels: all."},
     {byte_size(&O::resp_max_bulk_bytes, 1 << 20, kMaxBulkBytes), "resp.max_bulk_bytes",
      "proto-max-bulk-len", "bytes", kRuntime,
-     "Longest argument of a command, and so the longest string."},
+     "Maximum size of one argument of a command, and therefore of a string value."},
     {byte_size(&O::resp_query_buffer_bytes, 1 << 20, kMaxQueryBytes), "resp.query_buffer_bytes",
      "client-query-buffer-limit", "bytes", kRuntime,
-     "A client with more unfinished input than this is disconnected."},
+     "A client is disconnected when its unprocessed input exceeds this size."},
     {output_limits(), "resp.output_limits", "client-output-buffer-limit", "bytes, bytes, s",
      kRuntime,
-     "Unsent replies a client may pile up before it is disconnected: at once above HARD, or above "
-     "SOFT for SECONDS. 0: no limit. A class that is left out keeps its default.",
+     "Limits on the unsent replies of one client. The client is disconnected as soon as they "
+     "exceed HARD, or when they have exceeded SOFT for SECONDS. 0: no limit. A class that is left "
+     "out keeps its default.",
      "", redis_output_limits},
 
     {port(tls(&TlsOptions::port)), "tls.port", "tls-port", "", kRuntime,
-     "A second TCP port for clients, that takes TLS only. 0: none. Once there is a certificate, "
-     "resp.port takes TLS, too, beside plain text."},
+     "A second TCP port for clients, which accepts only TLS. 0: none. Once a certificate is set, "
+     "resp.port accepts TLS as well as plain text."},
     {file_path(tls(&TlsOptions::cert_file)), "tls.cert_file", "tls-cert-file", "", kRuntime,
-     "This server's certificate in PEM form, and behind it those that lead to its authority. "
-     "Empty: there is no TLS."},
+     "This server's certificate in PEM format, followed by any intermediate certificates. Empty: "
+     "TLS is off."},
     {file_path(tls(&TlsOptions::key_file)), "tls.key_file", "tls-key-file", "", kRuntime,
-     "Its private key in PEM form, without a password. Empty: it is in tls.cert_file. Keep the "
-     "file readable for its owner only."},
+     "The certificate's private key in PEM format, without a passphrase. Empty: the key is in "
+     "tls.cert_file. Make the file readable only by its owner."},
     {file_path(tls(&TlsOptions::ca_file)), "tls.ca_file", "tls-ca-cert-file", "", kRuntime,
-     "Certificates of the authorities (CA) whose word counts for those of clients and nodes."},
+     "Certificates of the authorities (CAs) that are trusted to sign the certificates of clients "
+     "and other nodes."},
     {choice(tls(&TlsOptions::clients), kDemandWords), "tls.clients", "tls-auth-clients", "",
      kRuntime,
-     "Whether clients with TLS have to show a certificate of such an authority. optional: one "
-     "that is shown has to be good."},
+     "Whether TLS clients must present a certificate signed by an authority in tls.ca_file. "
+     "optional: they need not, but a certificate that is presented must be valid."},
     {choice(tls(&TlsOptions::links), kDemandWords), "tls.links", "tls-cluster", "", kAtStart,
-     "Whether nodes, coordinators and gateways speak TLS with each other, each showing its "
-     "certificate. optional: with those that can; to change a cluster over, give that to all "
-     "nodes, one after the other, and then yes.",
+     "Whether nodes, coordinators and gateways use TLS with each other; each side then presents "
+     "its certificate. optional: use TLS with those that support it. To convert a running cluster, "
+     "restart the nodes one at a time with optional, and then again with yes.",
      "tls-replication", redis_links},
     {protocols(tls(&TlsOptions::protocols)), "tls.protocols", "tls-protocols", "", kRuntime,
-     "Versions of TLS that are taken."},
+     "The TLS versions to accept."},
     {any_text(tls(&TlsOptions::ciphers)), "tls.ciphers", "tls-ciphers", "", kRuntime,
-     "Ciphers of TLS 1.2, as OpenSSL names them. Empty: those that it finds good."},
+     "Ciphers for TLS 1.2, in OpenSSL's notation. Empty: OpenSSL's defaults."},
     {any_text(tls(&TlsOptions::ciphersuites)), "tls.ciphersuites", "tls-ciphersuites", "", kRuntime,
-     "Ciphers of TLS 1.3, as OpenSSL names them. Empty: those that it finds good."},
+     "Cipher suites for TLS 1.3, in OpenSSL's notation. Empty: OpenSSL's defaults."},
     {integer(tls(&TlsOptions::reload_s), 0, kMaxInt), "tls.reload_s", "tls-auto-reload-interval",
      "s", kRuntime,
-     "How often the files of this section are looked at, and loaded if they were changed. 0: only "
-     "at SIGHUP."},
+     "How often to check the certificate, key and CA files, and reload them if they have changed. "
+     "0: only on SIGHUP."},
 
     {file_path(&O::data_dir, 1), "data.dir", "dir", "", kAtStart,
-     "Directory of the data, made if it is absent. A relative path starts at the working "
-     "directory of the process. One process at a time may use it."},
+     "Data directory, which is created if it does not exist. A relative path starts at the "
+     "server's working directory. Only one process may use it at a time."},
 
     {choice(&O::engine_type, kEngineWords), "engine.type", "", "", kAtStart,
-     "Where data lives. disk: on disk, in Holdfast's own engine. rocks: on disk, in RocksDB. mem: "
-     "nowhere but in memory, and lost at the end of the process; it needs durability: none."},
+     "Where the data is stored. disk: on disk, in Holdfast's own engine. rocks: on disk, in "
+     "RocksDB. mem: only in memory, so it is lost when the process ends; this requires durability: "
+     "none."},
     {byte_size(&O::engine_wal_bytes, 1 << 20), "engine.wal_bytes", "", "bytes", kAtStart,
-     "Size of the log's ring, engine.type disk, chosen when a store is made; later changes have "
-     "no effect. The log of a single server takes that room as it is used, others have it at "
-     "once. It should hold several checkpoints' worth of log."},
+     "Size of the write-ahead log, a ring that is reused (engine.type disk). The size is fixed "
+     "when the store is created; later changes have no effect. A single server allocates the space "
+     "gradually, other nodes all at once. It should be several times checkpoint.log_bytes."},
     {yes_no(&O::engine_accept_uncertain_tail), "engine.accept_uncertain_tail", "", "", kAtStart,
-     "Start although the end of the log is damaged where nothing tells whether it was "
-     "acknowledged, and lose that end. Only for one start, after the server refused to."},
+     "Start even though the end of the write-ahead log is damaged, and discard that end, which may "
+     "contain acknowledged writes. Set this for one start only, after the server has refused to "
+     "start for that reason."},
     {integer(&O::engine_scrub_mb_per_second, 1, 1000), "engine.scrub_mb_per_second", "", "MiB/s",
      kRuntime,
-     "How fast ENGINE SCRUB START reads what is on the device, engine.type disk. A scrub keeps "
-     "the pace that it began with."},
+     "How fast ENGINE SCRUB START reads the stored data to check it (engine.type disk). A change "
+     "does not affect a scrub that is already running."},
 
     {choice(&O::durability, kDurabilityWords), "durability", "appendfsync", "", kAtStart,
-     "When a write is answered. always: after it is on stable media. interval: before, flushed "
-     "about every second, so that a crash of the machine can lose the last second. none: flushed "
-     "when the system likes.",
+     "When a write is acknowledged. always: after it has been flushed to disk. interval: before; "
+     "data is flushed about once a second, so a crash of the machine can lose the last second. "
+     "none: before; the operating system decides when to flush. An appendfsync line in a "
+     "redis.conf does not change this option.",
      "", redis_durability},
 
     {byte_size(&O::checkpoint_log_bytes, 1024), "checkpoint.log_bytes", "", "bytes", kAtStart,
-     "A checkpoint starts when this much was logged since the last one. Less: faster recovery, "
-     "more writing."},
+     "A checkpoint, which saves changed data so that it need not be replayed from the write-ahead "
+     "log, starts after this much has been logged. A smaller value means faster recovery but more "
+     "disk writes."},
 
     {memory_size(&O::memory_limit), "memory.limit", "maxmemory", "bytes", kRuntime,
-     "Above this much memory for data, values that were not used for long stay on the device only "
-     "and are read when they are wanted (engine.type disk); keys stay in memory. Commands that "
-     "could need more wait while memory can be freed, and are refused with OOM when it cannot. "
-     "What INFO shows as mem_not_counted_for_evict comes on top. 0: no limit."},
+     "Memory for data. A percentage is a share of the container's memory limit, or of the "
+     "machine's memory if there is none. Above the limit, values that have not been used recently "
+     "are kept only on disk and read back when needed (engine.type disk); keys stay in memory. "
+     "Commands that may need more memory wait while some can be freed, and fail with OOM when none "
+     "can. The memory that INFO reports as mem_not_counted_for_evict comes on top. 0: no limit."},
     {choice(&O::memory_policy, kEvictionWords), "memory.policy", "maxmemory-policy", "", kRuntime,
-     "What goes at memory.limit. noeviction: nothing; values move to the device. The others erase "
-     "keys of a data set that is a cache: allkeys any, volatile those that expire; lru those not "
-     "used for long, lfu those used seldom, random any, ttl those that expire soonest."},
+     "Which keys to delete at memory.limit. noeviction: none; values move to disk instead. The "
+     "other policies are for caches. allkeys-* may delete any key, volatile-* only keys with an "
+     "expiry time. lru picks the least recently used, lfu the least frequently used, random any, "
+     "and ttl those that expire soonest."},
     {integer(&O::lfu_log_factor, 0, kMaxInt), "memory.lfu_log_factor", "lfu-log-factor", "",
      kRuntime,
-     "By the lfu policies each key has a counter from 0 to 255, which a use raises the more "
-     "seldom the higher it is. The larger this is, the more uses that takes: at 10, a million "
-     "until 255."},
+     "Under the lfu policies, each key has a usage counter from 0 to 255, which rises more slowly "
+     "the higher it is. A larger factor slows it further: at 10, it takes a million uses to reach "
+     "255."},
     {integer(&O::lfu_decay_minutes, 0, kMaxInt), "memory.lfu_decay_minutes", "lfu-decay-time",
      "min", kRuntime,
-     "The counter of a key that is not used falls by one each time that so long has passed. 0: "
+     "The usage counter of an unused key drops by one each time this many minutes have passed. 0: "
      "never."},
 
     {integer_or_auto(&O::network_threads, 0, 16), "threads.network", "", "threads", kRuntime,
@@ -241,185 +253,203 @@ const OptionSpec kTable[] = {
      "transactions and scripts within one slot."},
 
     {integer(&O::poll_us, 0, 1000), "reactor.poll_us", "", "us", kAtStart,
-     "How long the server looks for the next request before it sleeps, where the last ones came "
-     "that soon. Costs processor time that nobody else wants (others go first), and saves the "
-     "wake-up. 0, or less than two processors (a container's limit counts): off."},
+     "How long the server polls for the next request before it sleeps, provided that recent "
+     "requests came that quickly. Polling avoids the delay of waking up, and uses only spare "
+     "processor time: other processes go first. It is off at 0, and with fewer than two processors "
+     "(a container's limit counts)."},
 
     {integer(&O::expire_budget_us, 50, 100000), "expire.budget_us", "", "us", kRuntime,
-     "Longest slice of time given to removing expired keys before clients are served again."},
+     "The longest time spent on removing expired keys before clients are served again."},
 
     {choice(&O::replication, kReplicationWords), "cluster.replication", "", "", kRuntime,
-     "raft: this node holds one of several copies of the data; the members elect a primary, and "
-     "an OK means that a majority has the write on stable media. none: the only copy."},
+     "raft: this server is a member of a group, in which each member holds a copy of the data. The "
+     "members elect a primary, and a write is acknowledged once a majority has it on disk. none: "
+     "this server holds the only copy."},
     {integer(&O::cluster_id, 1, kMaxBytes), "cluster.id", "", "", kRuntime,
-     "Number of the cluster. Nodes of other clusters are refused."},
+     "A number that identifies the cluster or group. Nodes with a different number are refused."},
     {integer(&O::cluster_node, 0, 4294967295), "cluster.node", "", "", kRuntime,
-     "Number of this node among the members, from 1. 0: not given."},
+     "This node's number, from 1, which must be unique in its group or cluster. 0: not set."},
     {members(&O::cluster_members), "cluster.members", "", "", kRuntime,
-     "Every node of the group, this one too: its number, where the others reach it, and its port "
-     "for clients."},
+     "All members of the group, including this one. Each entry gives the node's number, the "
+     "address at which other nodes reach it, and its port for clients."},
     {members(&O::cluster_coordinators), "cluster.coordinators", "", "", kAtStart,
-     "Every coordinator of the cluster: its number, where the other nodes reach it, and its port "
-     "for clients. The same on all nodes."},
+     "All coordinators of the cluster. Each entry gives the node's number, the address at which "
+     "other nodes reach it, and its port for clients. Use the same list on all nodes."},
     {endpoint(&O::cluster_listen), "cluster.listen", "", "", kAtStart,
-     "Where a storage node listens for other nodes, and where they reach it: HOST:PORT."},
+     "The HOST:PORT on which a storage node listens for other nodes. They connect to this address "
+     "unless cluster.announce_links is set."},
     {endpoint(&O::cluster_announce), "cluster.announce", "", "", kAtStart,
-     "Where clients reach a storage node: HOST:PORT, told to them by MOVED and CLUSTER SLOTS. "
-     "Empty: the first of resp.bind and resp.port."},
+     "The HOST:PORT at which clients reach a storage node, as reported by MOVED and CLUSTER SLOTS. "
+     "Empty: the first address of resp.bind, with resp.port."},
     {endpoint(&O::cluster_announce_links), "cluster.announce_links", "", "", kAtStart,
-     "Where other nodes reach a storage node, if not at cluster.listen: HOST:PORT, as behind a "
-     "relay or in a container."},
+     "The HOST:PORT at which other nodes reach a storage node, if it differs from cluster.listen, "
+     "as it may behind a proxy or in a container."},
     {byte_size(&O::cluster_move_rate, 0), "cluster.move_rate", "", "bytes", kRuntime,
-     "So much a second a shard's primary sends of slots that move to another shard while it "
-     "serves clients, who come first. 0: as much as it can, as when there are none."},
+     "How many bytes per second a shard's primary sends when keys move to another shard while it "
+     "is serving clients, which have priority. Without clients the limit does not apply. 0: no "
+     "limit."},
     {any_text(&O::cluster_zone), "cluster.zone", "", "", kAtStart,
-     "What a storage node shares with others that may fail with it: a rack, a building. The "
-     "copies of a shard lie in as many zones as there can be. Empty: the node is its own."},
+     "A name shared by storage nodes that may fail together, such as a rack or a building. The "
+     "copies of a shard are spread over as many zones as possible. Empty: the node is a zone of "
+     "its own."},
     {integer(&O::cluster_shards, 1, 1024), "cluster.shards", "", "", kAtStart,
-     "Of a new cluster, for coordinators: into how many shards the slots are divided."},
+     "Into how many shards (parts, each with its own primary) the keys are divided. Only "
+     "coordinators use this, when they create a cluster."},
     {integer(&O::cluster_replicas, 1, 9), "cluster.replicas", "", "", kAtStart,
-     "Of a new cluster, for coordinators: copies of each shard, on different nodes. More than "
-     "half of them have a write before it is answered."},
+     "How many copies each shard has, each on a different node. A write is acknowledged once more "
+     "than half of them have it. Set this on the coordinators, before they create the cluster."},
     {integer(&O::cluster_first_nodes, 0, 4096), "cluster.first_nodes", "", "", kAtStart,
-     "Of a new cluster, for coordinators: storage nodes that are waited for before shards are "
-     "placed on them. 0: as many as there are copies."},
+     "How many storage nodes to wait for before shards are placed on them. 0: as many as "
+     "cluster.replicas. Only coordinators use this, when they create a cluster."},
     {integer(&O::cluster_failure_timeout_ms, 250, 60000), "cluster.failure_timeout_ms", "", "ms",
      kAtStart,
-     "A primary that is silent for so long is replaced. The same on all nodes, gateways included. "
-     "A process that ended is noticed at once by coordinators, but not by a group without them, "
-     "which elects a primary after this time to twice of it."},
+     "A primary that has been silent for this long is replaced. Use the same value on all nodes, "
+     "including gateways. Coordinators notice at once when a process has ended. A group without "
+     "coordinators does not: it elects a new primary after one to two times this timeout."},
     {integer(&O::cluster_busy_timeout_ms, 0, 3600000), "cluster.busy_timeout_ms", "", "ms",
      kAtStart,
-     "A node that is at one command or script for long answers nobody meanwhile, but tells the "
-     "others that it computes, and is not taken for silent. After so long it tells it no more. 0: "
-     "never."},
+     "A node that is running one long command or script cannot answer, but reports to the other "
+     "nodes that it is busy, so that they do not replace it. After this time it stops reporting, "
+     "and counts as silent. 0: it never reports."},
     {yes_no(&O::cluster_lease_reads), "cluster.lease_reads", "", "", kAtStart,
-     "yes: a primary answers reads by itself while the others have promised it to lead, for 200 "
-     "ms at a time. That rests on clocks that run: where whole machines are stopped for a moment "
-     "and go on as if nothing had been, no has the others asked for each read."},
+     "yes: a primary answers reads on its own while it holds a lease, which is the other copies' "
+     "promise not to replace it for the next 200 ms. This relies on clocks that keep running. no: "
+     "it asks the other copies for each read. Choose no if a whole machine can be paused and "
+     "resumed without its clock noticing."},
     {secret(&O::cluster_secret), "cluster.secret", "", "", kRuntime,
-     "What members prove to each other that they know, best 32 random bytes or more as text. "
-     "Empty: whoever reaches the port is believed. Keep the file readable for its owner only."},
+     "A secret that all nodes share, and with which they authenticate each other. Use at least 32 "
+     "random bytes, written as text. Empty: anyone who can reach the port is accepted as a node. "
+     "Make the configuration file readable only by its owner."},
 
     {any_text(&O::source_user), "source.user", "masteruser", "", kRuntime,
-     "User as which this server authenticates at a Redis that it follows (REPLICAOF). Empty: "
-     "default."},
+     "The user as which this server logs in to a Redis that it replicates (REPLICAOF). Empty: the "
+     "default user."},
     {secret(&O::source_password), "source.password", "masterauth", "", kRuntime,
-     "Password of source.user there. Empty: it does not authenticate. Keep the file readable for "
-     "its owner only."},
+     "The password of source.user. Empty: the server does not log in. Make the configuration file "
+     "readable only by its owner."},
 
     {port(&O::gateway_port), "gateway.port", "", "", kAtStart,
-     "Of a storage node or a member of a group: a second port for clients that know nothing of "
-     "clusters. Whichever node they come to, their commands go to who has the keys, also after a "
-     "failover. 0: none."},
+     "A second port of a storage node or group member, for clients without cluster support. "
+     "Whichever node they connect to, their commands are forwarded to the node that has the keys, "
+     "even after a failover. 0: none."},
     {endpoints(&O::gateway_seeds), "gateway.seeds", "", "", kAtStart,
-     "Of a gateway without coordinators: nodes that are asked each second who serves which slot "
-     "(CLUSTER SLOTS); whoever they name is asked too. A server that is not part of a cluster "
-     "serves all slots."},
+     "For a gateway without coordinators: the nodes that it asks once a second which node serves "
+     "which keys (CLUSTER SLOTS). It also asks the nodes named in their answers. A server that is "
+     "not part of a cluster serves all keys."},
     {any_text(&O::gateway_user), "gateway.user", "", "", kAtStart,
-     "User as which a gateway authenticates at the nodes. Empty: default."},
+     "The user as which a gateway logs in to the nodes. Empty: the default user."},
     {secret(&O::gateway_password), "gateway.password", "", "", kAtStart,
-     "Password of gateway.user at the nodes. Empty: it does not authenticate. Keep the file "
-     "readable for its owner only."},
+     "The password of gateway.user. Empty: the gateway does not log in. The gateway at "
+     "gateway.port uses resp.password instead, unless gateway.user is set. Make the configuration "
+     "file readable only by its owner."},
     {integer(&O::gateway_connections, 1, 64), "gateway.connections", "", "connections", kAtStart,
-     "Connections of a gateway to each node, for each protocol, that its clients share. Each "
-     "client always uses the same one."},
+     "How many connections a gateway opens to each node, for each protocol version (RESP2, RESP3). "
+     "Its clients share them, and each client always uses the same one."},
     {integer(&O::gateway_retry_ms, 0, 3600000), "gateway.retry_ms", "", "ms", kRuntime,
-     "How long a gateway tries again what no node has carried out: while a primary is being "
-     "replaced clients wait, and then see an error."},
+     "How long a gateway retries a command that no node has run. While a primary is being "
+     "replaced, clients wait up to this long, and then get an error."},
     {byte_size(&O::gateway_queue_bytes, 64 << 10), "gateway.queue_bytes", "", "bytes", kAtStart,
-     "Commands waiting on one connection to a node, above which their clients are not read."},
+     "When more than this waits on one connection to a node, the gateway stops reading from the "
+     "clients that use that connection."},
 
     {yes_no(&O::transaction_rollback), "transaction.rollback", "transaction-rollback", "", kRuntime,
-     "yes: a transaction or script that fails is undone. no: its earlier writes stay, as in "
-     "Redis, unless the transaction contains ATOMIC. Give all nodes the same value."},
+     "yes: a transaction or script that fails is rolled back. no: its earlier writes remain, as in "
+     "Redis, unless the transaction contains ATOMIC. Use the same value on all nodes."},
     {integer(&O::script_busy_ms, 0, kMaxBytes), "script.busy_ms", "busy-reply-threshold", "ms",
      kRuntime,
-     "A script that runs for longer lets other clients be answered, with BUSY, and can be ended "
-     "with SCRIPT KILL as long as it wrote nothing. 0: never.",
+     "Once a script has run for this long, other clients get the error BUSY, and SCRIPT KILL can "
+     "stop the script if it has not written anything. 0: never.",
      "lua-time-limit"},
 
     {integer(&O::slowlog_slower_than_us, -1, kMaxBytes), "slowlog.slower_than_us",
      "slowlog-log-slower-than", "us", kRuntime,
-     "A command that runs at least so long goes to the slow log. 0: every command. -1: none."},
+     "Commands that run for at least this long are recorded in the slow log (SLOWLOG). 0: all "
+     "commands. -1: none."},
     {integer(&O::slowlog_max_len, 0, 1000000), "slowlog.max_len", "slowlog-max-len", "entries",
-     kRuntime, "Entries the slow log keeps; the oldest goes first."},
+     kRuntime, "How many entries the slow log keeps. The oldest are dropped first."},
 
     {byte_size(&O::hll_sparse_max_bytes, 18, 16384), "hyperloglog.sparse_max_bytes",
      "hll-sparse-max-bytes", "bytes", kRuntime,
-     "Up to this size a HyperLogLog is kept as runs of equal registers; above, as all of them (12 "
-     "KiB), which is faster to add to."},
+     "Up to this size, a HyperLogLog uses the compact sparse encoding. Above it, it uses the dense "
+     "encoding (12 KiB), which is faster to add to."},
 
     {integer(&O::latency_threshold_ms, 0, kMaxBytes), "latency.threshold_ms",
      "latency-monitor-threshold", "ms", kRuntime,
-     "Events that take at least so long are kept for LATENCY. 0: off."},
+     "Events that take at least this long are recorded for the LATENCY command. 0: off."},
 
     {event_classes(&O::notify_events), "notify.keyspace_events", "notify-keyspace-events", "",
      kRuntime,
-     "Which changes of keys are published to subscribers. K: on __keyspace@<db>__:<key>; E: on "
-     "__keyevent@<db>__:<event>; one of the two is needed. g: DEL, EXPIRE and other general "
-     "commands; $ strings, l lists, s sets, h hashes, z sorted sets, t streams; x: expired, e: "
-     "evicted keys; n: new keys; m: misses. A: all but n and m. Empty: nothing is published."},
+     "Which changes to keys are published to subscribers. Include K, E or both: K publishes on "
+     "__keyspace@<db>__:<key>, E on __keyevent@<db>__:<event>. Then add the events. g: DEL, EXPIRE "
+     "and other generic commands; $: strings; l: lists; s: sets; h: hashes; z: sorted sets; t: "
+     "streams; x: expired keys; e: evicted keys; n: new keys; m: misses; A: all but n and m. "
+     "Empty: nothing is published."},
 
     {integer(limit(&C::hash_max_listpack_entries), 0, kMaxBytes),
      "collections.hash_max_listpack_entries", "hash-max-listpack-entries", "fields", kRuntime,
-     "A hash with no more fields than this is kept in one compact block. As all of this section: "
-     "it holds for collections that change from now on.",
+     "A hash with at most this many fields is stored in one compact block. Like all options of "
+     "this section, a new value applies to a collection when that collection next changes.",
      "hash-max-ziplist-entries"},
     {byte_size(limit(&C::hash_max_listpack_value), 0), "collections.hash_max_listpack_value",
-     "hash-max-listpack-value", "bytes", kRuntime, "The longest field or value in a compact hash.",
-     "hash-max-ziplist-value"},
+     "hash-max-listpack-value", "bytes", kRuntime,
+     "Maximum size of a field or value in a compact hash.", "hash-max-ziplist-value"},
     {integer(limit(&C::list_max_listpack_size), -kMaxInt - 1, kMaxInt),
      "collections.list_max_listpack_size", "list-max-listpack-size", "", kRuntime,
-     "How much is in one compact block, of which a list may have many. Above 0: so many elements. "
-     "-1 to -5: up to 4, 8, 16, 32, 64 KiB.",
+     "Size of each of the compact blocks that make up a list. A positive value is a number of "
+     "elements. -1 to -5 stand for 4, 8, 16, 32 and 64 KiB.",
      "list-max-ziplist-size"},
     {integer(limit(&C::set_max_intset_entries), 0, kMaxBytes), "collections.set_max_intset_entries",
      "set-max-intset-entries", "members", kRuntime,
-     "A set of integers only with no more members than this is kept as a sorted array."},
+     "A set of at most this many members, all of them integers, is stored as a sorted array."},
     {integer(limit(&C::set_max_listpack_entries), 0, kMaxBytes),
      "collections.set_max_listpack_entries", "set-max-listpack-entries", "members", kRuntime,
-     "A set with no more members than this is kept in one compact block."},
+     "A set with at most this many members is stored in one compact block."},
     {byte_size(limit(&C::set_max_listpack_value), 0), "collections.set_max_listpack_value",
-     "set-max-listpack-value", "bytes", kRuntime, "The longest member of a compact set."},
+     "set-max-listpack-value", "bytes", kRuntime, "Maximum size of a member of a compact set."},
     {integer(limit(&C::zset_max_listpack_entries), 0, kMaxBytes),
      "collections.zset_max_listpack_entries", "zset-max-listpack-entries", "members", kRuntime,
-     "A sorted set with no more members than this is kept in one compact block.",
+     "A sorted set with at most this many members is stored in one compact block.",
      "zset-max-ziplist-entries"},
     {byte_size(limit(&C::zset_max_listpack_value), 0), "collections.zset_max_listpack_value",
-     "zset-max-listpack-value", "bytes", kRuntime, "The longest member of a compact sorted set.",
-     "zset-max-ziplist-value"},
+     "zset-max-listpack-value", "bytes", kRuntime,
+     "Maximum size of a member of a compact sorted set.", "zset-max-ziplist-value"},
     {byte_size(limit(&C::stream_node_max_bytes), 0), "collections.stream_node_max_bytes",
      "stream-node-max-bytes", "bytes", kRuntime,
-     "How large one compact block of a stream grows. 0: no limit."},
+     "Maximum size of one compact block of a stream. 0: no limit."},
     {integer(limit(&C::stream_node_max_entries), 0, kMaxBytes),
      "collections.stream_node_max_entries", "stream-node-max-entries", "entries", kRuntime,
-     "How many entries one compact block of a stream has at most. 0: no limit."},
+     "Maximum number of entries in one compact block of a stream. 0: no limit."},
 
     {integer(&O::tracking_table_max_keys, 0, kMaxBytes), "tracking.table_max_keys",
      "tracking-table-max-keys", "keys", kRuntime,
-     "Keys remembered for clients that cache what they read (CLIENT TRACKING). Beyond, clients "
-     "are told to forget the keys remembered longest. 0: no limit."},
+     "How many keys the server tracks for clients that cache what they read (CLIENT TRACKING). "
+     "Above this number, it tells clients to drop the keys that have been tracked longest. 0: no "
+     "limit."},
 
     {port(&O::nbd_port), "nbd.port", "", "", kAtStart,
-     "Where a single server gives its volumes to NBD clients; 10809 is usual. 0: nowhere. Whoever "
-     "reaches it can read and write all of them."},
-    {hosts(&O::nbd_bind), "nbd.bind", "", "", kAtStart, "Addresses to listen on for nbd.port."},
+     "TCP port on which a single server or a gateway offers volumes (block devices) to NBD "
+     "clients; the usual one is 10809. 0: none. There is no password: anyone who can reach the "
+     "port can read and write all volumes."},
+    {hosts(&O::nbd_bind), "nbd.bind", "", "", kAtStart, "Addresses on which nbd.port listens."},
     {port(&O::http_port), "http.port", "", "", kAtStart,
-     "TCP port of health and figures: /live, /ready, and /metrics for Prometheus. 0: none."},
-    {hosts(&O::http_bind), "http.bind", "", "", kAtStart, "Addresses to listen on for http.port."},
+     "TCP port for the dashboard, the health checks /live and /ready, and /metrics for Prometheus. "
+     "0: none. For a server without a configuration file, the default is resp.port plus 3000, or "
+     "the next free port."},
+    {hosts(&O::http_bind), "http.bind", "", "", kAtStart, "Addresses on which http.port listens."},
     {secret(&O::http_password), "http.password", "", "", kRuntime,
-     "What is asked for at http.port, but by /live and /ready, with any user name. Empty: "
-     "nothing. Keep the file readable for its owner only."},
+     "Password for http.port, valid with any user name. /live and /ready never ask for it. Empty: "
+     "no password. If there is no configuration file and http.port is not set, the default is "
+     "resp.password. Make the configuration file readable only by its owner."},
 
     {choice(within(&O::log, &LogOptions::level), kLogLevelWords), "log.level", "loglevel", "",
      kRuntime,
-     "Least important line that is written. Redis's verbose is taken as debug, notice as info.", "",
-     redis_log_level},
+     "The least severe level that is logged. Redis's verbose means debug here, and notice means "
+     "info.",
+     "", redis_log_level},
     {choice(within(&O::log, &LogOptions::json), kLogFormatWords), "log.format", "", "", kAtStart,
-     "Form of a log line: text, or one JSON object."},
+     "Format of log lines: text, or one JSON object per line."},
     {file_path(within(&O::log, &LogOptions::file)), "log.file", "logfile", "", kAtStart,
-     "File of the log; SIGHUP opens it anew after rotation. Empty: standard error."},
+     "Log file. SIGHUP reopens it after rotation. Empty: standard error."},
 };
 
 }  // namespace

@@ -24,19 +24,19 @@ constexpr const char* kAbout =
 
 constexpr const char* kFooter =
     "\nExamples:\n"
-    "  holdfast conf/standalone.yaml                            serve on 127.0.0.1:6380\n"
-    "  holdfast conf/standalone.yaml --set resp.port=7000 \\\n"
-    "           --set data.dir=/var/lib/holdfast                another port and directory\n"
-    "  holdfast conf/memory.yaml                                a cache: nothing is kept\n"
-    "  holdfast check /etc/redis/redis.conf                     what would it serve with?\n"
-    "  holdfast status --port 7000                              how is the server there?\n"
-    "  holdfast verify /var/lib/holdfast                        is all of it whole?\n"
-    "  holdfast reference > reference.yaml                      every option, explained\n"
-    "\nSignals: SIGTERM and SIGINT stop in good order, SIGHUP opens the log file anew and\n"
-    "loads changed certificates.\n"
-    "\nExit codes: 0 stopped in good order; 64 wrong command line;\n"
-    "65 damaged data; 69 address or directory not usable; 71 too few file descriptors;\n"
-    "74 a write to the log failed; 78 wrong configuration.\n";
+    "  holdfast                                      serve on 127.0.0.1:6380, data in ./data\n"
+    "  holdfast --port 6381 --dir other              start a second server\n"
+    "  holdfast holdfast.yaml --set log.level=debug  use a file, and override one option\n"
+    "  holdfast check /etc/redis/redis.conf          show the settings that a file gives\n"
+    "  holdfast status --port 6381                   report on a running server\n"
+    "  holdfast reference                            describe every option\n"
+    "\nEnvironment: HOLDFAST_RESP_PORT sets the option resp.port, and so on for every option.\n"
+    "HOLDFAST_RESP_PASSWORD_FILE reads the value from a file. The environment overrides the\n"
+    "configuration file, and the command line overrides both.\n"
+    "\nSignals: SIGTERM and SIGINT stop the server cleanly. SIGHUP reopens the log file and\n"
+    "reloads changed certificates.\n"
+    "\nExit codes: 0 clean stop; 64 wrong command line; 65 damaged data; 69 address or directory\n"
+    "not usable; 71 too few file descriptors; 74 a write to disk failed; 78 wrong configuration.\n";
 
 std::string version_text() {
   return "holdfast " + std::string(kHoldfastVersion) + " (commands of Redis " +
@@ -44,7 +44,7 @@ std::string version_text() {
 }
 
 RefuseCommand usage(const std::string& message) {
-  return {static_cast<int>(ExitCode::kUsage), message + "; 'holdfast --help' tells more"};
+  return {static_cast<int>(ExitCode::kUsage), message + "; 'holdfast --help' shows the usage"};
 }
 
 // What the parser fills.
@@ -106,7 +106,7 @@ void add_configuration(CLI::App& app, RunCommand& out) {
 std::string host_mistake(const std::string& text) {
   const Address address = Address::tcp(std::string(without_brackets(text)), 1);
   const bool is_host = text.find('/') == text.npos && Address::parse(address.to_string()).ok();
-  return is_host ? "" : "\"" + text + "\" is no host; the port is --port";
+  return is_host ? "" : "\"" + text + "\" is not a host name or address; give the port with --port";
 }
 
 void add_access(CLI::App& app, ServerChoice& out) {
@@ -114,43 +114,41 @@ void add_access(CLI::App& app, ServerChoice& out) {
   const std::string there = out.source ? " to the other server" : "";
   app.add_option(prefix + "user", out.user, "Log in" + there + " as this user");
   app.add_flag(prefix + "tls", out.tls, "Connect" + there + " with TLS");
-  app.add_option(prefix + "cacert", out.ca_file, "Use TLS, and trust this authority")
+  app.add_option(prefix + "cacert", out.ca_file, "Use TLS, and trust the authorities in this file")
       ->transform(is_path());
-  app.add_option(prefix + "cert", out.cert_file, "Use TLS, and show this certificate")
+  app.add_option(prefix + "cert", out.cert_file, "Use TLS, and present this client certificate")
       ->transform(is_path());
-  app.add_option(prefix + "key", out.key_file, "Its key, if that is in a file of its own")
+  app.add_option(prefix + "key", out.key_file, "The certificate's key, if it is in a separate file")
       ->transform(is_path());
 }
 
 void add_server(CLI::App& app, const std::string& about, ServerChoice& out) {
   app.add_option("--host", out.host, about)->capture_default_str()->check(host_mistake);
-  app.add_option("--port", out.port, "Its port")->capture_default_str();
+  app.add_option("--port", out.port, "The server's port")->capture_default_str();
   add_access(app, out);
 }
 
 // The commands for a server that follows a Redis.
 void describe_following(CLI::App& app, Parsed& out) {
-  constexpr const char* kPassword = "The Redis's password is taken from REDISCLI_AUTH.\n";
-  CLI::App* cut_over = app.add_subcommand(
-      "cut-over", "Let a server take the place of the Redis that it follows (REPLICAOF)");
-  add_server(*cut_over, "The server that follows", out.cut_over.server);
+  constexpr const char* kPassword = "The other server's password is read from REDISCLI_AUTH.\n";
+  CLI::App* cut_over =
+      app.add_subcommand("cut-over", "Make a server take over from the Redis that it replicates");
+  add_server(*cut_over, "Host of the server that takes over", out.cut_over.server);
   add_access(*cut_over, out.cut_over.source);
-  cut_over->add_flag(
-      "--accept", out.cut_over.accept,
-      "Go on although some of the data could not be taken, or the Redis still takes writes");
-  cut_over->footer(std::string("The Redis refuses writes from then on. ") + kPassword);
-  CLI::App* compare =
-      app.add_subcommand("compare", "Tell whether two running servers have the same data");
+  cut_over->add_flag("--accept", out.cut_over.accept,
+                     "Proceed even if data was skipped, or Redis cannot be made to refuse writes");
+  cut_over->footer(std::string("Redis refuses writes from then on.\n") + kPassword);
+  CLI::App* compare = app.add_subcommand("compare", "Compare the data of two running servers");
   const auto is_address = [](const std::string& text) {
     return Address::parse(text).ok() ? "" : "\"" + text + "\" is not HOST:PORT";
   };
   compare
       ->add_option("SOURCE", out.compare.other,
-                   "HOST:PORT of the other server; without it, the one that the server follows")
+                   "HOST:PORT of the other server (default: the one being replicated)")
       ->check(is_address);
-  add_server(*compare, "The server", out.compare.server);
+  add_server(*compare, "The server's host", out.compare.server);
   add_access(*compare, out.compare.source);
-  compare->footer(std::string("Exit code 1: they differ, and the first keys that do are named. ") +
+  compare->footer(std::string("Exit code 1: the data differs; the first such keys are listed.\n") +
                   kPassword);
 }
 
@@ -162,49 +160,48 @@ void describe_backup(CLI::App& app, Parsed& out) {
   const auto duration = CLI::AsNumberWithUnit(units, CLI::AsNumberWithUnit::CASE_SENSITIVE);
   constexpr int64_t kLongest = 100 * 366 * int64_t{86'400};
   const auto has_unit = [](const std::string& bytes) {
-    return bytes.size() < 4 && bytes != "0" ? "is less than 1 kb a second; write a unit, as 64mb"
+    return bytes.size() < 4 && bytes != "0" ? "less than 1 kb per second; add a unit, as in 64mb"
                                             : "";
   };
-  CLI::App* backup = app.add_subcommand(
-      "backup", "Copy what a running server, group or cluster has into a directory");
-  add_path(*backup, "DIR", out.backup.directory, "The directory");
-  add_server(*backup, "Any of its servers", out.backup.server);
-  backup->add_flag("--follow", out.backup.follow,
-                   "Go on with all that is written, until the command is ended");
+  CLI::App* backup = app.add_subcommand("backup", "Back up a running server, group or cluster");
+  add_path(*backup, "DIR", out.backup.directory, "The backup directory");
+  add_server(*backup, "Host of the server, or of any node", out.backup.server);
+  backup->add_flag("--follow", out.backup.follow, "Keep recording writes until stopped");
   backup
       ->add_option("--rate", out.backup.bytes_per_second,
-                   "Read each shard no faster than this, as 64mb a second")
+                   "Read at most this much per shard and second, such as 64mb")
       ->transform(CLI::AsSizeValue(false))
       ->check(has_unit);
   backup
-      ->add_option("--renew", out.backup.renew_s,
-                   "With --follow: begin a new copy after this time, as 1d")
+      ->add_option("--renew", out.backup.renew_s, "With --follow: start a new full copy this often")
       ->transform(duration)
       ->check(CLI::Range(int64_t{1}, kLongest))
       ->default_str("1d");
   backup
       ->add_option("--prune", out.backup.keep_s,
-                   "Remove what is needed only for moments longer ago than this, as 7d")
+                   "Delete what is needed only to restore moments older than this, such as 7d")
       ->transform(duration)
       ->check(CLI::Range(int64_t{0}, kLongest));
-  backup->footer("An interrupted backup resumes where it was. `holdfast verify DIR` checks it.\n");
+  backup->footer(
+      "An interrupted backup resumes where it stopped. 'holdfast verify DIR' checks a backup.\n");
   CLI::App* restore =
-      app.add_subcommand("restore", "Put a backup into a running server, group or cluster");
-  CLI::App* to_file = app.add_subcommand("export", "Make an RDB file of a backup");
+      app.add_subcommand("restore", "Load a backup into a running server, group or cluster");
+  CLI::App* to_file = app.add_subcommand("export", "Convert a backup to an RDB file");
   for (CLI::App* command : {restore, to_file}) {
-    add_path(*command, "DIR", out.restore.directory, "The directory of the backup");
+    add_path(*command, "DIR", out.restore.directory, "The backup directory");
     command->add_option("--to", out.restore.moment,
-                        "Take what there was at that time, as \"2026-12-20 07:30:00\"");
+                        "Use the data as of this time, such as \"2026-12-20 07:30:00\"");
     command->add_option("--entry", out.restore.entry,
-                        "Take what there was after that entry of the log (OPLOG, WHY)");
+                        "Use the data up to and including this log entry (see OPLOG, WHY)");
   }
-  add_server(*restore, "The server", out.restore.server);
-  restore->add_flag("--replace", out.restore.replace, "Replace keys that are there already");
+  add_server(*restore, "The server's host", out.restore.server);
+  restore->add_flag("--replace", out.restore.replace,
+                    "Replace existing keys instead of keeping them");
   restore->add_flag("--exact", out.restore.exact,
-                    "Replace them, and delete keys that the backup does not have");
-  add_path(*to_file, "FILE", out.restore.export_path, "The file to make");
+                    "Replace existing keys, and delete those that are not in the backup");
+  add_path(*to_file, "FILE", out.restore.export_path, "The file to write");
   to_file->add_flag("--no-field-expiry", out.restore.no_field_expiry,
-                    "Leave out when hash fields expire, for Valkey and Redis before 7.4");
+                    "Omit the expiry times of hash fields, for Valkey and Redis before 7.4");
 }
 
 void describe(CLI::App& app, Parsed& out) {
@@ -213,72 +210,73 @@ void describe(CLI::App& app, Parsed& out) {
   app.require_subcommand(0, 1);
   add_configuration(app, out.run);
   app.add_flag("--empty", out.run.empty,
-               "Start a new store although a Redis has left its data in that directory");
-  CLI::App* check = app.add_subcommand("check", "Tell what a configuration says, and its mistakes");
+               "Start with no data, even if the directory has data saved by Redis");
+  CLI::App* check =
+      app.add_subcommand("check", "Print the settings of a configuration, or its mistakes");
   add_configuration(*check, out.check.of);
-  check->footer("Starts nothing and makes nothing. Exit code 78: it is wrong.\n");
+  check->footer("Nothing is started or written. Exit code 78: the configuration is wrong.\n");
   CLI::App* health = app.add_subcommand("health", "Check that a server on this machine is ready");
   add_configuration(*health, out.health.of);
   health->footer(
       "Give it the same file, options and environment as the server. It prints one line and takes\n"
       "at most 3 seconds. Exit code 0: the server is ready; 1: it is not.\n");
-  CLI::App* status = app.add_subcommand("status", "Ask a running server how it is");
-  add_server(*status, "Its address", out.status.server);
-  status->add_flag("--json", out.status.json, "Print JSON, for programs");
+  CLI::App* status = app.add_subcommand("status", "Report on a running server, group or cluster");
+  add_server(*status, "The server's host", out.status.server);
+  status->add_flag("--json", out.status.json, "Print JSON");
   status->footer(
-      "Any node or gateway of a cluster or group tells of all of it. Exit code 1: something is "
-      "wrong.\n"
-      "A password is taken from the environment: HOLDFAST_PASSWORD.\n");
+      "Any node or gateway reports on its whole cluster or group. Exit code 1: there is a "
+      "problem.\n"
+      "The password is read from HOLDFAST_PASSWORD.\n");
   CLI::App* rebalance =
-      app.add_subcommand("rebalance", "Spread slots and copies over a cluster's nodes");
-  rebalance->add_flag("--plan", out.reshape.plan, "Only tell what would move");
+      app.add_subcommand("rebalance", "Spread a cluster's data evenly over its nodes");
+  rebalance->add_flag("--plan", out.reshape.plan, "Only show what would move");
   CLI::App* remove =
-      app.add_subcommand("remove", "Let others have what a cluster's node has, so that it can go");
-  remove->add_option("NODE", out.reshape.node, "Its number")
+      app.add_subcommand("remove", "Move a node's data to the others, so that it can be stopped");
+  remove->add_option("NODE", out.reshape.node, "The node's number")
       ->required()
       ->check(CLI::PositiveNumber);
   for (CLI::App* command : {rebalance, remove}) {
-    add_server(*command, "Any server of the cluster", out.reshape.server);
-    command->add_flag("--wait", out.reshape.wait, "Wait until it is done, or makes no progress");
-    command->footer("Exit code 1: it is not done yet, and what is left is printed.\n");
+    add_server(*command, "Host of any node of the cluster", out.reshape.server);
+    command->add_flag("--wait", out.reshape.wait,
+                      "Wait until the work is done or stops making progress");
+    command->footer("Exit code 1: the work is not finished; what remains is printed.\n");
   }
   CLI::App* import = app.add_subcommand(
-      "import", "Put what a Redis or Valkey has saved into a running server or cluster");
+      "import", "Load data saved by Redis or Valkey into a running server or cluster");
   add_path(*import, "FILE", out.import.path,
-           "A dump.rdb, appendonlydir or appendonly.aof; -: standard input");
-  add_server(*import, "The server", out.import.server);
-  import->add_flag("--check", out.import.check, "Only read it");
-  import->add_flag("--replace", out.import.replace, "Replace keys that are there already");
-  import->add_option("--to", out.import.moment,
-                     "Of an append-only log, take what there was at that time");
-  import
-      ->add_option("--db", out.import.db,
-                   "Only the file's database of this number, into database 0")
+           "A dump.rdb, appendonlydir or appendonly.aof, or - for standard input");
+  add_server(*import, "The server's host", out.import.server);
+  import->add_flag("--check", out.import.check, "Only read the file");
+  import->add_flag("--replace", out.import.replace,
+                   "Replace existing keys instead of keeping them");
+  import->add_option("--to", out.import.moment, "Load an append-only file up to this time");
+  import->add_option("--db", out.import.db, "Load only this database, into database 0")
       ->check(CLI::NonNegativeNumber);
-  import->footer("Exit code 1: some keys were left out, and are named.\n");
+  import->footer("Exit code 1: some keys were skipped; they are listed.\n");
   describe_following(app, out);
   describe_backup(app, out);
-  CLI::App* reference = app.add_subcommand("reference", "Print every option as YAML");
-  CLI::Option* man = reference->add_flag("--man", out.man, "As a manual page: holdfast.yaml(5)");
-  reference->add_flag("--metrics", out.metrics, "Every figure of INFO instead, and what it means")
+  CLI::App* reference = app.add_subcommand("reference", "Describe every option, as YAML");
+  CLI::Option* man =
+      reference->add_flag("--man", out.man, "Print the manual page holdfast.yaml(5) instead");
+  reference->add_flag("--metrics", out.metrics, "Describe every field of INFO and /metrics instead")
       ->excludes(man);
   CLI::App* version = app.add_subcommand("version", "Print the version");
-  CLI::App* inspect = app.add_subcommand("inspect", "Tell what is in a stopped server's data");
+  CLI::App* inspect = app.add_subcommand("inspect", "Describe a stopped server's data directory");
   CLI::App* verify =
       app.add_subcommand("verify", "Check every byte of a stopped server's data, or of a backup");
   for (CLI::App* command : {inspect, verify}) {
-    add_path(*command, "DIR", out.inspect.directory, "Its directory (engine.type disk)");
-    command->footer("Never writes. Exit code 65: something is damaged.\n");
+    add_path(*command, "DIR", out.inspect.directory, "The directory (engine.type disk only)");
+    command->footer("Nothing is written. Exit code 65: something is damaged.\n");
   }
   CLI::App* rescue = app.add_subcommand(
-      "rescue", "Make a single server's store of one copy of a group that is lost");
+      "rescue", "Convert one copy from a lost group into a single server's data");
   add_path(*rescue, "FROM", out.rescue.from, "The copy: a stopped node's data.dir");
   add_path(*rescue, "TO", out.rescue.to, "A new directory");
   rescue->footer(
-      "Take the copy whose log is longest: what others answered behind its end is lost.\n");
-  inspect->add_flag("--log", out.inspect.log, "Each record of the log, too");
-  inspect->add_flag("--records", out.inspect.records, "Each live record, too");
-  // Commands that are made later would have the footer, too. In these two people find examples.
+      "Choose the copy with the longest log: writes acknowledged after its end are lost.\n");
+  inspect->add_flag("--log", out.inspect.log, "Also list every record of the write-ahead log");
+  inspect->add_flag("--records", out.inspect.records, "Also list every live record");
+  // Set last, because a subcommand inherits the footer that its parent has when it is added.
   for (CLI::App* command : {&app, reference, version}) {
     command->footer(kFooter);
   }

@@ -13,13 +13,19 @@ namespace holdfast {
 namespace {
 
 constexpr std::string_view kHead =
-    "# Every option of Holdfast with its default. Written by `make reference` from the option\n"
-    "# table (src/base/option_table.cc); a test fails when the two differ.\n"
+    "# Every option of Holdfast, with its default. `holdfast reference` prints this file.\n"
     "#\n"
-    "# A file needs only what differs from these defaults. `resp: {port: 1}` and `resp.port: 1`\n"
-    "# say the same; on the command line it is --set resp.port=1. Sizes take the units k, m, g\n"
-    "# (powers of 1000) and kb, mb, gb (powers of 1024). What can be changed at run time is\n"
-    "# changed with CONFIG SET, by this name or by the Redis name, and kept with CONFIG REWRITE.\n";
+    "# A configuration file needs only the options that differ from these defaults.\n"
+    "# `resp: {port: 1}` and `resp.port: 1` mean the same. HOLDFAST_RESP_PORT=1 in the "
+    "environment\n"
+    "# overrides the file, and --set resp.port=1 on the command line overrides both. To read a\n"
+    "# secret from a file, use HOLDFAST_RESP_PASSWORD_FILE=FILE or --set resp.password@=FILE.\n"
+    "#\n"
+    "# Sizes take the units k, m, g (powers of 1000) and kb, mb, gb (powers of 1024). Options "
+    "marked\n"
+    "# \"at run time: yes\" can be changed with CONFIG SET, under this name or the Redis name, "
+    "and\n"
+    "# saved with CONFIG REWRITE.\n";
 
 void add_comment(std::string& out, const std::string& indent, std::string_view text) {
   constexpr size_t kColumns = 100;
@@ -46,12 +52,13 @@ constexpr std::string_view kManHead =
     ".TH HOLDFAST.YAML 5 \"\" \"Holdfast\"\n"
     ".SH NAME\nholdfast.yaml \\- configuration of holdfast\n"
     ".SH DESCRIPTION\n"
-    "A file in YAML that says what differs from the defaults:\n"
+    "A YAML file that lists the options that differ from the defaults:\n"
     ".PP\n.nf\n.RS\nresp:\n  port: 6380\ndata:\n  dir: /var/lib/holdfast/main\n.RE\n.fi\n"
     ".PP\nSizes take the units k, m, g (powers of 1000) and kb, mb, gb (powers of 1024).\n"
-    "What can be changed at run time is changed with CONFIG SET, by this name or by that of\n"
-    "Redis, and kept with CONFIG REWRITE. A redis.conf is taken instead of this file, too.\n"
-    ".PP\n.B holdfast check\ntells what a file says, and its mistakes.\n"
+    "Options marked \"at run time: yes\" can be changed with CONFIG SET, under this name or the\n"
+    "Redis name, and saved with CONFIG REWRITE. A redis.conf can be used instead of this file.\n"
+    ".PP\nThe environment and the command line override the file; see\n.BR holdfast (1).\n"
+    ".B holdfast check\nprints the resulting settings, or the mistakes in them.\n"
     ".SH OPTIONS\n";
 constexpr std::string_view kManTail = ".SH SEE ALSO\n.BR holdfast (1)\n";
 
