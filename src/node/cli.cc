@@ -316,8 +316,9 @@ std::string unknown_command(const CLI::App& app, std::string_view word) {
   if (std::ranges::find(names, word) != names.end()) return {};
   const std::vector<std::string_view> views(names.begin(), names.end());
   const std::string_view nearest = nearest_word(word, views);
-  const std::string hint = nearest.empty() ? "" : "; did you mean '" + std::string(nearest) + "'?";
-  return "there is no command or file '" + std::string(word) + "'" + hint;
+  const std::string error = "there is no command or file '" + std::string(word) + "'";
+  if (nearest.empty()) return usage(error).message;
+  return error + "; did you mean '" + std::string(nearest) + "'?";
 }
 
 // Names the first flag that the parser did not know, with a suggestion; empty: there is none.
@@ -333,6 +334,10 @@ std::string unknown_flag(const CLI::App& app) {
     if (dashes == 0 || dashes == flag.npos) continue;
     const std::string name = flag.substr(dashes);
     const std::vector<std::string_view> views(flags.begin(), flags.end());
+    const std::string error = "there is no option '" + flag + "'";
+    if (name == "password" && command.get_option_no_throw("--user") != nullptr) {
+      return error + " for this command; put the password into HOLDFAST_PASSWORD";
+    }
     std::string meant(nearest_word(name, views));
     for (const std::string& each : flags) {
       if (meant.empty() && each.starts_with(name)) meant = each;
@@ -342,7 +347,6 @@ std::string unknown_flag(const CLI::App& app) {
     if (option != nullptr && command.get_option_no_throw("--set") != nullptr) {
       meant = "set " + std::string(option->name) + "=VALUE";
     }
-    const std::string error = "there is no option '" + flag + "'";
     return meant.empty() ? usage(error).message : error + "; did you mean '--" + meant + "'?";
   }
   return {};

@@ -2,16 +2,16 @@
 #include "node/first_start.h"
 
 #include <fmt/format.h>
-#include <netinet/in.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
 #include <filesystem>
 
+#include "base/libevent_net.h"
+#include "base/libevent_reactor.h"
 #include "base/real_disk.h"
-#include "base/socket_address.h"
+#include "node/bind_each.h"
 
 namespace holdfast {
 namespace {
@@ -30,23 +30,13 @@ std::array<PortOption, 5> ports_of(const Options& o) {
            {"--set nbd.port=", o.nbd_port, o.nbd_bind}}};
 }
 
-std::string host_in(const std::string& bind) { return bind.substr(bind.starts_with('-') ? 1 : 0); }
-
-// Binds as a listener would, but does not listen, so no client can connect by accident.
 bool is_taken(const std::vector<std::string>& hosts, uint16_t port) {
-  return std::ranges::any_of(hosts, [port](const std::string& host) {
-    const auto found = resolve(Address::tcp(host_in(host), port), true);
-    if (!found.ok()) return false;
-    const SocketAddress& address = found.value().front();
-    const int fd = ::socket(address.family(), SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd < 0) return false;
-    const int on = 1;
-    ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-    if (address.family() == AF_INET6) ::setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on);
-    const bool taken = ::bind(fd, address.raw(), address.size) != 0 && errno == EADDRINUSE;
-    ::close(fd);
-    return taken;
+  LibeventReactor reactor;
+  LibeventNet net(reactor);
+  const Status status = bind_each(hosts, port, "", [&net](const Address& address) {
+    return net.listen(address, {}, [](std::unique_ptr<Conn>) {}).status();
   });
+  return status.code() == Code::kExists;
 }
 
 // The first port above `after` that neither another process nor this server uses; 0: none.
@@ -85,8 +75,8 @@ std::string advice_for(std::string_view error, const Options& options) {
     return fmt::format("let user {} write to {}, or try another --dir", ::geteuid(),
                        options.data_dir);
   }
-  if (says("Read-only file system") || says("Not a directory")) {
-    return "try --dir with a directory that can be written to";
+  if (says("Read-only file system") || says("Not a directory") || says("File exists")) {
+    return "try --dir with a writable directory";
   }
   return {};
 }
@@ -144,7 +134,7 @@ Address local_address_of(const std::vector<std::string>& hosts, uint16_t port) {
   // A host with a leading "-" may be missing on this machine.
   const auto sure =
       std::ranges::find_if(hosts, [](const std::string& host) { return !host.starts_with('-'); });
-  const std::string host = host_in(sure == hosts.end() ? hosts.front() : *sure);
+  const std::string host = sure == hosts.end() ? hosts.front().substr(1) : *sure;
   if (!listens_everywhere(host)) return Address::tcp(host, port);
   return Address::tcp(host.find(':') == host.npos ? "127.0.0.1" : "::1", port);
 }

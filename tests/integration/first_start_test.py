@@ -77,6 +77,8 @@ def test_without_a_file():
                 check((directory / "other/wal").exists(), "no store in ./other")
                 error = refusal(directory, "--port", port, "--dir", "third")
                 check(int(error.split()[-1]) > int(advice[1]), error)
+        error = refusal(directory, "--port", port, "--dir", "data/wal/x")
+        check(error.endswith("try --dir with a writable directory"), error)
         check("Connection refused" in health("--port", port, expect=1), "no reason")
 
 

@@ -21,7 +21,7 @@ def install(root):
 
 def words_of_help(*command):
     """The subcommands and options that --help lists."""
-    text = run(BINARY, *command, "--help").partition("Options:")[2]
+    text = run(BINARY, *command, "--help").partition("Options:")[2].partition("Examples:")[0]
     return set(re.findall(r"^  (?:-\w,)?(--[\w-]+|[a-z-]+(?=  ))", text, re.M))
 
 

@@ -76,7 +76,9 @@ TEST_CASE("cli: a mistyped command or flag gets a suggestion") {
   };
   CHECK(refusal({"stauts"}) == "there is no command or file 'stauts'; did you mean 'status'?");
   CHECK(refusal({"stauts", "--port", "7000"}) == refusal({"stauts"}));
-  CHECK(refusal({"xyzzy"}) == "there is no command or file 'xyzzy'");
+  CHECK(refusal({"xyzzy"}) ==
+        "there is no command or file 'xyzzy'; 'holdfast --help' shows the usage");
+  CHECK(refusal({"status", "--password", "x"}).ends_with("into HOLDFAST_PASSWORD"));
   CHECK(refusal({"--prot", "7"}) == "there is no option '--prot'; did you mean '--port'?");
   CHECK(refusal({"--pasword=x"}) == "there is no option '--pasword'; did you mean '--password'?");
   CHECK(refusal({"-p", "7"}).ends_with("did you mean '--port'?"));

@@ -101,11 +101,11 @@ TEST_CASE("secret files: line ends are dropped, and an empty one is never no pas
     CHECK(config.options.resp_previous_password == "");
   };
   refused();
-  for (const char* text : {"", "\n", " \r\n", "\xef\xbb\xbf"}) {
+  for (const std::string_view text : {"", "\n", " \r\n", "\xef\xbb\xbf"}) {
     REQUIRE(disk.replace_file(path, text).ok());
     refused();
   }
-  for (const char* text : {"a b", "a b\n", "a b\r\n\r\n", "\357\273\277a b\r\n"}) {
+  for (const std::string_view text : {"a b", "a b\n", "a b\r\n\r\n", "\357\273\277a b\r\n"}) {
     REQUIRE(disk.replace_file(path, text).ok());
     CHECK(good({{"HOLDFAST_RESP_PASSWORD_FILE", path}}).options.resp_password == "a b");
     CHECK(good({}, {"resp.password@=" + path}).options.resp_password == "a b");
