@@ -1,7 +1,6 @@
 # Rules for Prometheus, each with what to do. In prometheus.yml:
 #   rule_files: [/usr/share/doc/holdfast/conf/alerts.yaml]
-# They look at what is scraped from http.port of every process of Holdfast; the job's name has to
-# have "holdfast" in it.
+# Scrape http.port of every Holdfast process, in a job whose name contains "holdfast".
 groups:
   - name: holdfast
     rules:
@@ -12,14 +11,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           description: >-
-            Start the process again; its log says why it ended. In a cluster others have taken over.
+            Restart the process; its log says why it ended. In a cluster, others have taken over.
 
       - alert: HoldfastNotReady
         expr: holdfast_ready == 0
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} does not serve what it should"
+          summary: "{{ $labels.instance }} is not ready"
           description: "Ask it why: curl http://{{ $labels.instance }}/ready"
 
       - alert: HoldfastSlotsNotServed
@@ -27,9 +26,9 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} slots are without a primary, or assigned to nobody"
+          summary: "{{ $value }} slots have no primary, or belong to no shard"
           description: >-
-            Most copies of a shard are lost or do not reach each other. Bring their nodes back;
+            Most copies of a shard are lost or cannot reach each other. Bring their nodes back;
             holdfast status names them.
 
       - alert: HoldfastDeviceFull
@@ -37,7 +36,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: the device is full, and writes are refused"
-          description: "Free some space, or delete keys. The server goes on by itself."
+          description: "Free some space, or delete keys. The server then resumes by itself."
 
       - alert: HoldfastDeviceFillsUp
         expr: holdfast_device_free_bytes < 0.1 * holdfast_device_bytes
@@ -46,8 +45,8 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: less than a tenth of the device is free"
           description: >-
-            Free some space, or move data to other nodes. Overwriting data takes up to as much room
-            again for a while.
+            Free some space, or move data to other nodes. Overwritten data can take up to
+            twice its space for a while.
 
       - alert: HoldfastMemoryFull
         expr: holdfast_problem{name="memory"} == 1
@@ -71,8 +70,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }}: the device does not complete what is written"
-          description: "Others take over in a cluster. Replace the device."
+          summary: "{{ $labels.instance }}: writes to the device do not complete"
+          description: "Replace the device. In a cluster, other nodes take over."
 
       - alert: HoldfastCoordinatorDown
         expr: >-
@@ -83,15 +82,15 @@ groups:
         annotations:
           summary: "A coordinator is down: {{ $labels.name }}, says {{ $labels.instance }}"
           description: >-
-            Start it again. Data is served meanwhile; without most coordinators nobody takes over if
-            a storage node fails.
+            Restart it. Data is still served, but without a majority of the coordinators there is
+            no failover if a storage node fails.
 
       - alert: HoldfastNoCoordinator
         expr: holdfast_problem{name="coordinators"} == 1
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} reaches no coordinator: nobody takes over if it fails"
+          summary: "{{ $labels.instance }} reaches no coordinator, so there is no failover"
           description: "Start the coordinators, or look at the network between them and this node."
 
       - alert: HoldfastCopyLost
@@ -114,34 +113,33 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: one write of 100 takes {{ $value | humanizeDuration }}"
+          summary: "{{ $labels.instance }}: one write in 100 takes {{ $value | humanizeDuration }}"
           description: >-
             holdfast_commit_step_seconds says where the time goes: "flushed" is the device,
-            "committed" the other members and the network, "logged" the server, which is too busy.
-            SLOWLOG TRACES shows single writes.
+            "committed" the other members and the network, and "logged" an overloaded server.
+            SLOWLOG TRACES shows individual writes.
 
       - alert: HoldfastWritesPaused
         expr: rate(holdfast_writes_paused_total[5m]) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: clients wait, as the log or memory has no room"
+          summary: "{{ $labels.instance }}: clients wait because the log or memory is full"
           description: >-
-            The device is too slow for what is written, or engine.wal_bytes or memory.limit is too
-            small.
+            The device is too slow for the load, or engine.wal_bytes or memory.limit is too small.
 
       - alert: HoldfastClientsRefused
         expr: rate(redis_rejected_connections_total{job=~".*holdfast.*"}[5m]) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} refuses clients: it has as many as it may"
-          description: "Raise resp.max_clients, or find out who does not close its connections."
+          summary: "{{ $labels.instance }} refuses clients: resp.max_clients is reached"
+          description: "Raise resp.max_clients, or find the client that leaves connections open."
 
       - alert: HoldfastCertificateEnds
         expr: >-
           holdfast_problem{name="certificate"} == 1 or holdfast_certificate_left_seconds < 7 * 86400
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: the certificate ends soon, or has ended"
-          description: "Put a new one into its place; it is taken up while the server runs."
+          summary: "{{ $labels.instance }}: the certificate expires soon, or has expired"
+          description: "Replace the file; the server reloads it without a restart."
