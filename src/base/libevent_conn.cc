@@ -121,11 +121,16 @@ void LibeventConn::close_socket() {
   if (fd_ >= 0) ::close(std::exchange(fd_, -1));
 }
 
+// New addresses are tried beside the attempts that are under way.
 Names::Done LibeventConn::when_found() {
-  return lifetime_.guard([this](const Names::Found& found) {
+  return [this, alive = lifetime_.alive()](const Names::Found& found) {
+    if (!*alive || state_ != State::kConnecting) return false;
+    if (found.ok() && found.value().empty()) return true;
     const Status status = found.ok() ? start(found.value()) : found.status();
-    if (!status.ok()) fail(status.message());
-  });
+    if (status.ok() || !attempts_.empty()) return true;
+    fail(status.message());
+    return false;
+  };
 }
 
 Status LibeventConn::start(std::vector<SocketAddress> candidates) {

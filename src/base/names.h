@@ -1,8 +1,9 @@
 // Names: looks up host names beside the reactor, because the system's resolver waits for as long as
 // a name server is silent.
 //
-// What a name stood for is remembered. Who connects to it again goes to its last address at once,
-// and the next time to the one that was found meanwhile.
+// A name's last addresses are remembered, so a caller can connect to them at once. They may be out
+// of date, as when a pod has moved, and an old address often stays silent instead of refusing. So
+// the name is looked up again and again for as long as a caller is still trying to connect.
 //
 // Threads: the reactor's. Each lookup has a thread of its own, and one name has one lookup at a
 // time.
@@ -25,7 +26,9 @@ class Names {
  public:
   using Found = Result<std::vector<SocketAddress>>;
   using LookUp = std::function<Found(const Address&)>;  // blocks
-  using Done = std::function<void(const Found&)>;
+  // Gets the result of a lookup: an empty list if the addresses it was given before still stand.
+  // Returns true to get the next result too.
+  using Done = std::function<bool(const Found&)>;
 
   explicit Names(
       Reactor& reactor, LookUp look_up = [](const Address& name) { return resolve(name, false); });
@@ -34,14 +37,16 @@ class Names {
   Names(const Names&) = delete;
   Names& operator=(const Names&) = delete;
 
-  // What the name stood for when it was looked up last. If that is not known, `done` is called in a
-  // later turn, and nothing is returned.
+  // Returns the name's last known addresses, if any, and calls `done` in a later turn.
   std::vector<SocketAddress> find(const Address& name, Done done);
 
  private:
+  static constexpr int64_t kAgainMs = 250;
+
   struct Name {
     std::vector<SocketAddress> last;
     bool looked_up = false;  // just now
+    TimerId again = 0;
     std::vector<Done> waiting;
   };
   struct Shared {
@@ -49,7 +54,8 @@ class Names {
     Names* names;  // null: gone
   };
 
-  void found(const std::string& text, const Found& found);
+  void look_up(const Address& address);
+  void found(const Address& address, const Found& found);
 
   Reactor& reactor_;
   const LookUp look_up_;

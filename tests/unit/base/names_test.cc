@@ -41,6 +41,7 @@ TEST_CASE("names: a silent name server holds up nobody, and the last address goe
   std::string found;
   const auto note = [&](const Names::Found& addresses) {
     found = to_address(addresses.value()[0]).host;
+    return false;
   };
   CHECK(names.find(name, note).empty());
   CHECK(names.find(name, note).empty());
@@ -53,11 +54,26 @@ TEST_CASE("names: a silent name server holds up nobody, and the last address goe
   CHECK(server->asked == 1);
 
   server->set("");
-  const auto last = names.find(name, [](const Names::Found&) { CHECK(false); });
+  const auto last = names.find(name, [](const Names::Found&) { return false; });
   REQUIRE(last.size() == 1);
   CHECK(to_address(last[0]).host == "127.0.0.1");
   server->set("127.0.0.2");
-  REQUIRE(world.run_until([&] { return to_address(names.find(name, {})[0]).host == "127.0.0.2"; }));
+  REQUIRE(world.run_until([&] { return server->asked == 2; }));
+}
+
+TEST_CASE("names: a caller that is still connecting hears of a new address") {
+  RealWorld world;
+  const auto server = std::make_shared<NameServer>();
+  Names names(world.reactor, [server](const Address&) { return server->look_up(); });
+  std::vector<std::string> heard;
+  server->set("127.0.0.1");
+  names.find(Address::tcp("node.example", 7), [&](const Names::Found& found) {
+    heard.push_back(found.value().empty() ? "the same" : to_address(found.value()[0]).host);
+    if (heard.size() == 2) server->set("127.0.0.2");
+    return heard.size() < 3;
+  });
+  REQUIRE(world.run_until([&] { return heard.size() == 3; }));
+  CHECK(heard == std::vector<std::string>{"127.0.0.1", "the same", "127.0.0.2"});
 }
 
 }  // namespace holdfast::names_test
