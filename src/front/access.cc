@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/plain_text.h"
+#include "base/sha.h"
 #include "front/client_line.h"
 
 namespace holdfast {
@@ -52,6 +53,12 @@ void Access::reset_user(FrontClient& client) const {
 bool Access::authenticate(FrontClient& client, std::string_view user, std::string_view password,
                           std::string_view command) {
   AclUser* found = acl_.authenticate(user, password);
+  // resp.previous_password stands in for resp.password, so it works exactly as long as that does.
+  const std::string& previous = options_.resp_previous_password;
+  if (found == nullptr && user == "default" && !previous.empty() &&
+      equal_in_constant_time(password, previous)) {
+    found = acl_.authenticate(user, options_.resp_password);
+  }
   if (found == nullptr) {
     const int64_t now_ms = clients_.clock().wall_ms();
     ++stats_.acl_denied_auth;

@@ -13,6 +13,12 @@ namespace {
 
 constexpr std::string_view kAskingFirst = "*1\r\n$6\r\nASKING\r\n";
 
+// A gateway inside a server shares that server's password, unless it has a user of its own.
+const std::string& password_at_nodes(const Options& options) {
+  const bool shares = options.mode != Mode::kGateway && options.gateway_user.empty();
+  return shares ? options.resp_password : options.gateway_password;
+}
+
 }  // namespace
 
 std::string encode_command(std::initializer_list<std::string_view> words) {
@@ -51,6 +57,15 @@ void Backend::connect() {
   }
   conn_ = std::move(conn.value());
   conn_->set_handler(this);
+  conn_->set_keepalive(kKeepaliveS);
+}
+
+bool Backend::may_try_previous_password() const {
+  const Options& own = context_.options;
+  return state_ == State::kGreeting && refusal_.starts_with("-WRONGPASS") &&
+         options_.login == BackendOptions::Login::kGateway && !tries_previous_ &&
+         !own.resp_previous_password.empty() &&
+         (own.gateway_user.empty() || own.gateway_user == "default");
 }
 
 void Backend::send(NodeCall& call, std::string_view bytes, bool asking, std::string_view head) {
@@ -145,16 +160,21 @@ void Backend::write_greeting() {
     append_command(&greeting_, words);
     ++greetings_left_;
   };
-  const bool logs_in = options_.logs_in || !options_.password.empty();
+  std::string_view user = options_.user, password = options_.password;
+  if (options_.login == BackendOptions::Login::kGateway) {
+    const Options& own = context_.options;
+    user = own.gateway_user;
+    password = tries_previous_ ? own.resp_previous_password : password_at_nodes(own);
+  }
+  const bool logs_in = options_.login == BackendOptions::Login::kClient || !password.empty();
   if (logs_in && options_.protocol == 3) {
-    add({"HELLO", "3", "AUTH", options_.user.empty() ? "default" : options_.user,
-         options_.password});
+    add({"HELLO", "3", "AUTH", user.empty() ? "default" : user, password});
   } else if (options_.protocol == 3) {
     add({"HELLO", "3"});
-  } else if (logs_in && options_.user.empty()) {
-    add({"AUTH", options_.password});
+  } else if (logs_in && user.empty()) {
+    add({"AUTH", password});
   } else if (logs_in) {
-    add({"AUTH", options_.user, options_.password});
+    add({"AUTH", user, password});
   }
   if (options_.database != 0) add({"SELECT", std::to_string(options_.database)});
   greeting_ += options_.setup;
@@ -181,6 +201,7 @@ void Backend::send_greeting() {
 
 void Backend::greeted() {
   state_ = State::kReady;
+  tries_previous_ = false;
   since_ns_ = context_.reactor.clock().mono_ns();
   not_before_ns_ = 0;
   suspected_ = false;
@@ -199,6 +220,9 @@ bool Backend::take_refusal(std::string_view piece, bool done) {
   kept_.append(piece);
   if (!done) return true;
   refusal_ = kept_.substr(0, kept_.find('\r'));
+  if (may_try_previous_password()) {
+    return false;  // close() connects again
+  }
   if (!options_.answers_refusal) {
     log_warning("a node refuses this gateway", {{"node", address_}, {"reason", refusal_}});
   }
@@ -323,6 +347,15 @@ void Backend::take_piece(NodeCall& call, std::string_view piece, bool done, int6
 
 void Backend::close(std::string_view reason) {
   if (state_ == State::kClosed) return;
+  tries_previous_ = may_try_previous_password();
+  if (tries_previous_) {  // no command was sent yet, so all of them can wait for the second try
+    conn_.reset();
+    framer_ = {};
+    kept_.clear();
+    refusal_.clear();
+    write_wanted_ = false;
+    return connect();
+  }
   const bool was_ready = state_ == State::kReady;
   const bool told = options_.quiet || (options_.answers_refusal && !refusal_.empty());
   if (!told && (was_ready || !suspected_)) {

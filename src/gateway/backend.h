@@ -20,6 +20,7 @@
 
 #include "base/metrics.h"
 #include "base/net.h"
+#include "base/options.h"
 #include "base/reactor.h"
 #include "gateway/node_call.h"
 #include "gateway/reply_framer.h"
@@ -54,10 +55,12 @@ struct GatewayStats {
 struct BackendContext {
   static constexpr size_t kReadBufferBytes = 128 * 1024;
 
-  BackendContext(Reactor& reactor_in, Net& net_in) : reactor(reactor_in), net(net_in) {}
+  BackendContext(Reactor& reactor_in, Net& net_in, const Options& options_in)
+      : reactor(reactor_in), net(net_in), options(options_in) {}
 
   Reactor& reactor;
   Net& net;
+  const Options& options;  // read at each login, because passwords change at run time
   NodeCallPool calls;
   GatewayStats stats;
   std::unique_ptr<char[]> read_buffer = std::make_unique<char[]>(kReadBufferBytes);
@@ -73,9 +76,9 @@ struct BackendContext {
 
 struct BackendOptions {
   int protocol = 2;
-  std::string user;      // empty: default
-  std::string password;  // empty: it authenticates with nothing, unless `logs_in`
-  bool logs_in = false;
+  enum class Login : uint8_t { kGateway, kClient, kNone };
+  Login login = Login::kGateway;
+  std::string user, password;  // of kClient
   int database = 0;
   std::string setup;  // commands to be sent once it is connected
   uint32_t setup_replies = 0;
@@ -146,10 +149,14 @@ class Backend final : public ConnHandler {
   enum class State : uint8_t { kClosed, kConnecting, kGreeting, kReady };
   static constexpr int64_t kConnectNs = 1'000'000'000;
   static constexpr int64_t kBackoffNs = 20'000'000;
+  // An idle connection to a machine that has vanished must be gone before its name has a new
+  // address and serves again.
+  static constexpr int kKeepaliveS = 3;
   static constexpr size_t kMaxErrorBytes = 64 * 1024;
   static constexpr size_t kReadsPerTurn = 4;
 
   void connect();
+  bool may_try_previous_password() const;
   void write_greeting();
   void send_greeting();
   void greeted();
@@ -175,6 +182,7 @@ class Backend final : public ConnHandler {
   size_t greeting_sent_ = 0;
   uint32_t greetings_left_ = 0;  // answers to the greeting that are still to come
   bool any_greeting_ = false;    // an error is one, too
+  bool tries_previous_ = false;  // this connection logs in with resp.previous_password
   std::string refusal_;  // the line with which the node refused this connection; empty: it did not
 
   SendQueue queue_;

@@ -16,7 +16,7 @@ void CutNodes::look(int64_t now_ns) {
   for (const std::string& address : silent) {
     Try& at = tries_[address];
     if (at.connection == nullptr) {
-      BackendOptions options = options_;
+      BackendOptions options;
       options.quiet = true;
       at.connection = std::make_unique<Backend>(context_, address, std::move(options));
       at.connection->open(now_ns);

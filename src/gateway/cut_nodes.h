@@ -18,9 +18,8 @@ namespace holdfast {
 
 class CutNodes {
  public:
-  // Both outlive it. `options`: to connect with.
-  CutNodes(BackendContext& context, BackendOptions options)
-      : context_(context), options_(std::move(options)) {}
+  // `context` outlives it.
+  explicit CutNodes(BackendContext& context) : context_(context) {}
 
   // Regularly, not within a callback of a backend.
   void look(int64_t now_ns);
@@ -33,7 +32,6 @@ class CutNodes {
   };
 
   BackendContext& context_;
-  const BackendOptions options_;
   std::map<std::string, Try> tries_;  // by address
 };
 

@@ -15,7 +15,7 @@ Gateway::Gateway(Reactor& reactor, Net& net, Random& random, Options& options, G
     : options_(options),
       random_(random),
       hooks_(std::move(hooks)),
-      context_(reactor, net),
+      context_(reactor, net, options),
       start_wall_ms_(reactor.clock().wall_ms()),
       front_(reactor, net, options,
              {.name = "gateway",
@@ -40,10 +40,10 @@ Gateway::Gateway(Reactor& reactor, Net& net, Random& random, Options& options, G
   context_.on_trouble = [this](const std::string& address) { trouble(address); };
   context_.on_relief = [this](Backend&) { relief(); };
   reactor.add_turn_end(lifetime_.guard([this] { turn_end(); }));
-  poller_ = std::make_unique<MapPoller>(
-      context_, options_.gateway_seeds, options_.gateway_user, options_.gateway_password,
-      [this](MapPoller::Learned map) { learned(std::move(map)); });
-  cut_nodes_ = std::make_unique<CutNodes>(context_, to_nodes(2));
+  poller_ =
+      std::make_unique<MapPoller>(context_, options_.gateway_seeds,
+                                  [this](MapPoller::Learned map) { learned(std::move(map)); });
+  cut_nodes_ = std::make_unique<CutNodes>(context_);
   ticked_ns_ = clock().mono_ns();
   run_after(kTickMs, [this] { every_100ms(); });
 }
@@ -144,23 +144,14 @@ Backend& Gateway::shared(GatewayNode& node, int protocol, int database, uint64_t
   if (index >= node.shared.size()) node.shared.resize(index + 1);
   auto& backends = node.shared[index][protocol == 3 ? 1 : 0];
   if (backends.empty()) {
-    BackendOptions options = to_nodes(protocol);
+    BackendOptions options;
+    options.protocol = protocol;
     options.database = database;
     for (int i = 0; i < options_.gateway_connections; ++i) {
       backends.push_back(std::make_unique<Backend>(context_, node.address, options));
     }
   }
   return backends.size() == 1 ? *backends[0] : *backends[session % backends.size()];
-}
-
-BackendOptions Gateway::to_nodes(int protocol) const {
-  BackendOptions options;
-  options.protocol = protocol;
-  options.user = options_.gateway_user;
-  const bool of_server = options_.mode != Mode::kGateway;  // whose clients have one password
-  options.password = of_server && options_.gateway_user.empty() ? options_.resp_password
-                                                                : options_.gateway_password;
-  return options;
 }
 
 SlotId Gateway::any_slot() const {

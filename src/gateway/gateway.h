@@ -111,8 +111,6 @@ class Gateway {
 
   // The connection for the session's commands to that node.
   Backend& shared(GatewayNode& node, int protocol, int database, uint64_t session);
-  // How the gateway connects as its own user.
-  BackendOptions to_nodes(int protocol) const;
   // A slot whose node answers what any node can.
   SlotId any_slot() const;
   // One slot of each node that has some; never empty.

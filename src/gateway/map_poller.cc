@@ -86,14 +86,8 @@ ClusterMap map_of_one(const std::string& address) {
   return map;
 }
 
-MapPoller::MapPoller(BackendContext& context, std::vector<std::string> seeds, std::string user,
-                     std::string password, OnMap on_map)
-    : context_(context),
-      seeds_(std::move(seeds)),
-      user_(std::move(user)),
-      password_(std::move(password)),
-      on_map_(std::move(on_map)),
-      known_(seeds_) {}
+MapPoller::MapPoller(BackendContext& context, std::vector<std::string> seeds, OnMap on_map)
+    : context_(context), seeds_(std::move(seeds)), on_map_(std::move(on_map)), known_(seeds_) {}
 
 MapPoller::~MapPoller() {
   context_.reactor.cancel(timer_);
@@ -149,8 +143,6 @@ void MapPoller::ask() {
   }
   if (backend_ == nullptr) {
     BackendOptions options;
-    options.user = user_;
-    options.password = password_;
     options.quiet = true;
     backend_ = std::make_unique<Backend>(context_, known_[at_ % known_.size()], options);
   }

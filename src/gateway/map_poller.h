@@ -31,8 +31,7 @@ class MapPoller final : public ReplySink {
   };
   using OnMap = std::function<void(Learned)>;
 
-  MapPoller(BackendContext& context, std::vector<std::string> seeds, std::string user,
-            std::string password, OnMap on_map);
+  MapPoller(BackendContext& context, std::vector<std::string> seeds, OnMap on_map);
   ~MapPoller() override;
 
   void start();
@@ -60,7 +59,6 @@ class MapPoller final : public ReplySink {
 
   BackendContext& context_;
   const std::vector<std::string> seeds_;
-  const std::string user_, password_;
   OnMap on_map_;
   std::vector<std::string> known_;  // whom to ask: seeds, and primaries of the last map
   size_t at_ = 0;

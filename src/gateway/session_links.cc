@@ -12,11 +12,12 @@
 namespace holdfast {
 
 BackendOptions GatewaySession::link_options(int protocol) const {
-  BackendOptions options = gateway_.to_nodes(protocol);
+  BackendOptions options;
+  options.protocol = protocol;
   if (has_own_user()) {
     options.user = user_;
     options.password = password_;
-    options.logs_in = true;
+    options.login = BackendOptions::Login::kClient;
   }
   options.may_be_silent = true;
   options.answers_refusal = true;
@@ -34,7 +35,7 @@ Backend* GatewaySession::own_link(GatewayNode& node, LinkUse use) {
   options.on_ready = options.on_break = [this] { link_settled(); };
   if (use == LinkUse::kLogin) {
     options.password.clear();
-    options.logs_in = false;
+    options.login = BackendOptions::Login::kNone;
   } else if (use == LinkUse::kMonitor) {
     options.setup = encode_command({"MONITOR"});
     options.setup_replies = 1;

@@ -120,8 +120,6 @@ class ClusterDisk final : public NbdDisk, public ReplySink {
     if (leads.empty()) return;
     BackendOptions options;
     options.quiet = true;
-    options.user = gateway_.options().gateway_user;
-    options.password = gateway_.options().gateway_password;
     link_ = std::make_unique<Backend>(gateway_.context(), leads, std::move(options));
     if (writes_) return open();
     send_waiting();

@@ -10,7 +10,8 @@ namespace holdfast::cut_nodes_test {
 TEST_CASE("cut nodes: a silent node is given up when a new connection does not reach it either") {
   SimWorld sim{1};
   FakeNode node{sim, 7001, [](const std::vector<std::string>&) { return std::string(); }};
-  BackendContext context(sim.reactor, sim.net);
+  const Options options;
+  BackendContext context(sim.reactor, sim.net, options);
   context.silence_ns = 1'000'000'000;
   context.on_trouble = [](const std::string&) {};
   context.on_relief = [](Backend&) {};
@@ -18,7 +19,7 @@ TEST_CASE("cut nodes: a silent node is given up when a new connection does not r
     for (Backend* backend : std::exchange(context.unflushed, {})) backend->flush();
   });
   Backend backend(context, node.address(), {});
-  CutNodes cut(context, {});
+  CutNodes cut(context);
   const auto look_for = [&](int64_t ms) {
     for (int64_t passed = 0; passed < ms; passed += 100) {
       sim.run_for(100);
