@@ -2,6 +2,7 @@
 #include "node/group.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/log.h"
 #include "replica/replica.h"
@@ -17,6 +18,19 @@ const GroupMember* find_member(const std::vector<GroupMember>& members, NodeId n
     if (member.node == node) return &member;
   }
   return nullptr;
+}
+
+bool has_node(const std::vector<Member>& members, NodeId node) {
+  return std::ranges::find(members, node, &Member::node) != members.end();
+}
+
+bool has_store(const std::vector<Member>& members, const Member& member) {
+  return std::ranges::find(members, member) != members.end();
+}
+
+// To coordinators, cluster.first_nodes is a number of storage nodes.
+bool grows(const Options& options) {
+  return options.mode != Mode::kCoordinator && options.cluster_first_nodes != 0;
 }
 
 }  // namespace
@@ -145,22 +159,32 @@ void Group::on_message(const Message& message) {
   }
 }
 
+bool Group::is_founder(NodeId node) const {
+  if (!grows(options_)) return true;
+  const auto lower = [node](const GroupMember& member) { return member.node < node; };
+  return std::cmp_less(std::ranges::count_if(members_, lower), options_.cluster_first_nodes);
+}
+
 void Group::form() {
   const ReplicaCore& core = shard_->replica()->core();
   if (core.last().seq != 0 || !core.membership().voters.empty() || !core.trusted()) return;
   Membership members;
-  bool all = true;
+  bool all = is_founder(core.self().node);
   for (const GroupMember& member : members_) {
     if (member.node == core.self().node) {
       members.voters.push_back(core.self());
       continue;
     }
     const PeerLink* link = peers_->link(member.node);
+    const bool founder = is_founder(member.node);
+    if (!link->up()) {
+      all = all && !founder;
+      continue;
+    }
     const auto said = unformed_.find(member.node);
-    all = all && link->up() && said != unformed_.end() && said->second.is_new &&
+    all = all && said != unformed_.end() && said->second.is_new &&
           said->second.store == link->peer().store;
-    if (!link->up()) continue;
-    members.voters.push_back(link->peer());
+    if (founder) members.voters.push_back(link->peer());
     peers_->send({0, 0, core.self(), link->peer(), Unformed{}});
   }
   if (all) {
@@ -176,10 +200,15 @@ void Group::look_later() {
   reactor_.run_after(kLookMs, lifetime_.guard([this] {
     if (others_.members) follow(others_.members());
     const ReplicaCore& core = shard_->replica()->core();
+    const Membership members = core.membership();
+    // A voter is no longer new: if it is removed later, it must not be taken in again for that.
+    std::erase_if(unformed_, [&](const auto& said) {
+      return has_store(members.voters, {said.first, said.second.store});
+    });
     if (core.serving()) {
-      const Membership members = core.membership();
+      take_in(members);
+      drop_lost_learners(members);
       promote(members);
-      if (takes_in_ || !decided_.empty()) take_in(members);
       if (!decided_.empty()) let_go(members);
     } else {
       offer();
@@ -229,34 +258,61 @@ void Group::let_go(const Membership& members) {
   shard_->replica()->step(ChangeMembers{to});
 }
 
-// A learner that has nearly caught up, one at a time.
+// Gives a vote to one learner that has nearly caught up. A lost store of the same node goes first:
+// with both as voters, a majority would need one more of the members that are left.
 void Group::promote(const Membership& members) {
+  const ReplicaCore& core = shard_->replica()->core();
   for (const Member& learner : members.learners) {
     Membership to = members;
     std::erase(to.learners, learner);
     to.voters.push_back(learner);
-    if (!shard_->replica()->core().may_change(to).ok()) continue;
-    log_info("a learner becomes a voter", {{"node", uint64_t{learner.node}}});
+    if (!core.may_change(to).ok()) continue;
+    const auto lost = std::ranges::find(members.voters, learner.node, &Member::node);
+    if (lost == members.voters.end()) {
+      log_info("a learner becomes a voter", {{"node", uint64_t{learner.node}}});
+    } else {
+      if (peer(learner.node).member != learner) continue;  // the old store may be back
+      log_info("a lost store is removed", {{"node", uint64_t{learner.node}}});
+      to = members;
+      std::erase(to.voters, *lost);
+    }
     shard_->replica()->step(ChangeMembers{to});
     return;
   }
 }
 
-// One at a time, too, until all are in.
+// Makes a learner of one store that belongs to no group, if its node is wanted.
 void Group::take_in(const Membership& members) {
   if (members.voters.size() == members_.size()) takes_in_ = false;
   for (const auto& [node, said] : unformed_) {
+    const Member store{node, said.store};
     if (find_member(this->members(), node) == nullptr) continue;
-    const auto is_node = [node = node](const Member& member) { return member.node == node; };
-    if (std::ranges::any_of(members.voters, is_node)) continue;
-    if (std::ranges::any_of(members.learners, is_node)) continue;
+    if (has_store(members.learners, store)) continue;
+    const bool replaces = has_node(members.voters, node) || has_node(members.learners, node);
+    const bool joins = takes_in_ || !decided_.empty() || (said.is_new && grows(options_));
+    if (!replaces && !joins) continue;
     Membership to = members;
-    to.learners.push_back({node, said.store});
+    std::erase_if(to.learners, [&](const Member& learner) { return learner.node == store.node; });
+    to.learners.push_back(store);
     if (!shard_->replica()->core().may_change(to).ok()) return;
-    log_info("a new member is taken in", {{"node", uint64_t{node}}});
+    if (replaces) {
+      log_warning("a member has lost its data and gets a new copy", {{"node", uint64_t{node}}});
+    } else {
+      log_info("a new member is taken in", {{"node", uint64_t{node}}});
+    }
     shard_->replica()->step(ChangeMembers{to});
     return;
   }
+}
+
+// A node that is back with its voting store, as after a wrong mount, needs no replacement.
+void Group::drop_lost_learners(const Membership& members) {
+  const ReplicaCore& core = shard_->replica()->core();
+  Membership to = members;
+  std::erase_if(to.learners, [&](const Member& learner) {
+    return learner.node == core.self().node || has_store(members.voters, peer(learner.node).member);
+  });
+  if (to != members && core.may_change(to).ok()) shard_->replica()->step(ChangeMembers{to});
 }
 
 ClusterMap Group::map() const {

@@ -2,13 +2,18 @@
 // comes to know its members.
 //
 // A store draws its identity when it is made, so no configuration can name it. Members of a new
-// group tell each other that they know of none (Unformed); who has heard so from all that the
-// configuration names writes the group's first entry, the same on every member. A member whose disk
-// was replaced finds the others formed, waits, and is no member until it is made one: a learner
-// first (SHARD ADDMEMBER), and a voter as soon as it has nearly all of the log. A member that was
-// removed and hears no leader says Unformed, too, in case it is wanted again: only to members that
-// it knows from before, as others may be of another group. It has data, so no new group forms on
-// its word.
+// group tell each other that they know of none (Unformed). A node that has heard so from all
+// founders writes the group's first entry, which is the same on each. The founders are all
+// configured members, or the lowest cluster.first_nodes of them; the rest join when they start.
+//
+// A member whose disk was replaced says Unformed too. The primary makes the new store a learner,
+// removes the old store once the new one has nearly all of the log, and then gives the new one a
+// vote. Each step is an ordinary change of members, so it needs a majority of the old stores, and
+// the next primary can tell from the members alone what remains to be done.
+//
+// A member that was removed and hears no leader says Unformed in case it is wanted again, but only
+// to members that it knows from before, as others may be of another group. It has data, so no new
+// group forms on its word.
 //
 // The store of a single server may be the first member of a new group: then that takes the others
 // in, one after the other, and serves meanwhile.
@@ -81,6 +86,8 @@ class Group {
   void look_for(const GroupMember& member);
   void promote(const Membership& members);
   void take_in(const Membership& members);
+  void drop_lost_learners(const Membership& members);
+  bool is_founder(NodeId node) const;
   void follow(std::vector<GroupMember> decided);
   void let_go(const Membership& members);
   const std::vector<GroupMember>& members() const { return decided_.empty() ? members_ : decided_; }

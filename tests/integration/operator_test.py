@@ -330,13 +330,8 @@ def test_status_tells_of_who_is_missing():
                      lambda n=name: "node 2 of this group is not reached" in status(cluster, n)[1])
         shutil.rmtree(cluster.servers["c2"].directory / "data")
         cluster.servers["c2"].start()
-        wait_for("one whose disk is empty", lambda: "node 2 of this group has another store" in
-                 status(cluster, "c1")[1])
-        wait_for("the same from the one that leads", lambda: any(
-            b"another store" in problem for problem in cluster.admin("VIEW", "LIST")["problems"]))
-        votes = {c["node"]: (c["state"], c["votes"]) for c in cluster.admin("COORDINATOR", "LIST")}
-        check_equal((votes.pop(2), sorted(votes.values())),
-                    ((b"joins", b"no"), [(b"follows", b"yes"), (b"leads", b"yes")]))
+        wait_for("one whose disk is empty heals", lambda: status(cluster, "c1")[0] == 0 and [
+            c["votes"] for c in cluster.admin("COORDINATOR", "LIST")] == [b"yes"] * 3)
         for name in cluster.coordinators():
             cluster.servers[name].kill()
         code, text = status(cluster, "g1")

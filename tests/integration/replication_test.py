@@ -82,7 +82,8 @@ class Group:
         return wait_for("a primary", self.find_primary, seconds)
 
     def member(self, primary, node):
-        for member in self.shard(primary)["members"]:
+        """Of two stores on that node, the newer one."""
+        for member in reversed(self.shard(primary)["members"]):
             if member["node"] == node:
                 return member
         raise Failed(f"node {node} is no member")
@@ -240,10 +241,8 @@ def replace_disk(group, primary, node):
     group.kill(node)
     shutil.rmtree(group.servers[node].directory / "data")
     group.start(node)
-    with group.client(primary) as c:
-        wait_for("the old store goes",
-                 lambda: c("SHARD", "REMOVEMEMBER", node, old) == "OK")
-        wait_for("the new store comes", lambda: c("SHARD", "ADDMEMBER", node) == "OK")
+    wait_for("the new store comes", lambda: any(
+        m["node"] == node and m["store"] != old for m in group.shard(primary)["members"]))
 
 
 def hand_over(group, node):

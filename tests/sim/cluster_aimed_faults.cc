@@ -144,14 +144,37 @@ void ClusterWorld::take_out() {
 void ClusterWorld::replace_disk() {
   if (nodes_.size() < 3 || !all_is_well()) return;
   ClusterNode& node = any();
-  if (node.mode() == Mode::kCoordinator || node.mode() == Mode::kGateway) return;
+  if (node.mode() == Mode::kGateway) return;
+  if (node.mode() == Mode::kCoordinator && node.options().cluster_coordinators.size() < 3) return;
+  if (operator_ != nullptr && random_.one_in(3)) return mislay_disks();
   note(node.host() + " gets an empty disk");
   mark("disks replaced");
   copy_missing_ = true;
-  if (operator_ != nullptr) operator_->replaced(node.core(0)->self());
+  // The group must heal without the operator, and also while the operator does the same by hand.
+  if (operator_ != nullptr && random_.one_in(3)) operator_->replaced(node.core(0)->self());
   node.lose_power();
   node.replace_disk();
   start_after(node, downtime());
+}
+
+// A majority starts with empty disks, and gets the right ones back later. Whatever the empty stores
+// acknowledged meanwhile would be lost, and whatever they answered would be wrong.
+void ClusterWorld::mislay_disks() {
+  mark("majorities without their disks");
+  const size_t first = random_.below(nodes_.size());
+  const int64_t ms = 500 + up_to(4000);
+  for (size_t i = 0; i <= nodes_.size() / 2; ++i) {
+    ClusterNode& node = *nodes_[(first + i) % nodes_.size()];
+    note(node.host() + " gets an empty disk for " + std::to_string(ms) + " ms");
+    node.lose_power();
+    after(ms, [this, &node, disk = node.replace_disk()] {
+      note(node.host() + " gets its disk back");
+      node.lose_power();
+      node.replace_disk(disk);
+      start_after(node, downtime());
+    });
+    start_after(node, 1 + up_to(300));
+  }
 }
 
 void ClusterWorld::fill_device(ClusterNode& node) {

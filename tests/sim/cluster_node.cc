@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <utility>
 
 #include "node/gateway_process.h"
 #include "node/node.h"
@@ -132,9 +133,10 @@ void ClusterNode::stop() {
   }
 }
 
-void ClusterNode::replace_disk() {
+std::shared_ptr<SimDisk> ClusterNode::replace_disk(std::shared_ptr<SimDisk> disk) {
   HF_ASSERT(!running());
-  disk_ = std::make_unique<SimDisk>(random_.next());
+  if (disk == nullptr) disk = std::make_shared<SimDisk>(random_.next());
+  return std::exchange(disk_, std::move(disk));
 }
 
 void ClusterNode::pause_for(int64_t ns) {

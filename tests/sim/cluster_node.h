@@ -73,8 +73,9 @@ class ClusterNode {
   const std::string& host() const { return host_; }
   NodeId number() const { return knobs_.options.cluster_node; }
   SimDisk& disk() { return *disk_; }
-  // An empty one takes its place: its next process has another store. REQUIRES: !running().
-  void replace_disk();
+  // Returns the old disk. Without a `disk` the new one is empty, so the next process has another
+  // store. REQUIRES: !running().
+  std::shared_ptr<SimDisk> replace_disk(std::shared_ptr<SimDisk> disk = nullptr);
   void pause_for(int64_t ns);
   // As Beacon does for a node that computes. REQUIRES: running().
   void say_busy();
@@ -118,7 +119,7 @@ class ClusterNode {
   const Hooks hooks_;
   MarkCounts& marks_;
   const std::string host_;
-  std::unique_ptr<SimDisk> disk_;
+  std::shared_ptr<SimDisk> disk_;
   int64_t wall_step_us_ = 0;
   uint64_t life_ = 0;
   Seqs recovered_, known_before_;

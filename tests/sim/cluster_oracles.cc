@@ -185,7 +185,8 @@ bool ClusterWorld::converged() {
   const ClusterCore* core = leading_coordinator();
   if (core == nullptr || core->map().shards.empty()) return false;
   const ClusterNode* leads = primary(0);
-  return leads != nullptr && converged(0, leads->core(0)->membership().voters) &&
+  return leads != nullptr && leads->core(0)->membership().learners.empty() &&
+         converged(0, leads->core(0)->membership().voters) &&
          std::ranges::all_of(core->map().shards,
                              [&](const ClusterShard& shard) {
                                return converged(shard.id, shard.record.active.members);

@@ -56,6 +56,7 @@ void ClusterWorld::logged(std::string_view message, std::initializer_list<LogFie
   if (message == "a snapshot was not finished") mark("snapshots given up");
   if (message == "slots were taken") mark("moves taken");
   if (message == "slots were refused") mark("moves refused");
+  if (message == "a lost store is removed") mark("members that healed");
   if (message == "the group is formed") mark("groups formed");
 }
 

@@ -12,7 +12,8 @@
 // middle of a write, within recovery), failed, slow and stalled disks, pauses, partitions (also
 // one-way, also clogs opened in random order), resets, slow networks, wall clock steps, drifting
 // boot clocks, clients that stop reading, primaries that only their clients reach, power lost right
-// after a vote, full devices, disks that are replaced, also those of all coordinators; members
+// after a vote, full devices, disks that are replaced, also those of all coordinators, or that
+// most members of a group start without for a while; members
 // taken out and back, handovers, processes that are stopped in order. Small logs and checkpoints,
 // so that logs are released.
 //
@@ -143,6 +144,7 @@ class ClusterWorld {
   bool all_is_well();
   void take_out();
   void replace_disk();
+  void mislay_disks();
   void fill_device(ClusterNode& node);
   void hand_over();
   void stop_in_order(ClusterNode& node);
