@@ -1,0 +1,105 @@
+{{/* Short enough for the labels that Kubernetes derives from NAME-coordinator. */}}
+{{- define "holdfast.name" -}}
+{{ contains "holdfast" .Release.Name | ternary .Release.Name (print .Release.Name "-holdfast") | trunc 40 | trimSuffix "-" }}
+{{- end }}
+
+{{- define "holdfast.secret" -}}
+{{ .Values.existingSecret | default (include "holdfast.name" .) }}
+{{- end }}
+
+{{/* The domain of the pods' names. */}}
+{{- define "holdfast.domain" -}}
+{{ include "holdfast.name" . }}-pods.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{- define "holdfast.labels" -}}
+app.kubernetes.io/name: holdfast
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{/* (list ROOT STATEFULSET COUNT): its pods in the form of cluster.members. */}}
+{{- define "holdfast.members" -}}
+{{- $members := list }}
+{{- range $i := until (index . 2) }}
+{{- $members = append $members (printf "%d=%s-%d.%s:7401/6380" (add1 $i) (index $ 1) (add1 $i) (include "holdfast.domain" (first $))) }}
+{{- end }}
+{{- join " " $members }}
+{{- end }}
+
+{{/* The value `settings` as a flat map from option to text, in JSON. */}}
+{{- define "holdfast.settings" -}}
+{{- $flat := dict }}
+{{- range $key, $value := .Values.settings }}
+  {{- if kindIs "map" $value }}
+    {{- range $name, $inner := $value }}{{ $_ := set $flat (print $key "." $name) $inner }}{{ end }}
+  {{- else }}
+    {{- $_ := set $flat $key $value }}
+  {{- end }}
+{{- end }}
+{{- $texts := dict }}
+{{- range $key, $value := $flat }}
+  {{- if regexMatch "(password|secret)$" $key }}
+    {{- fail (printf "settings: %s would be visible in the pod's arguments; use existingSecret or extraEnv" $key) }}
+  {{- else if regexMatch "^(mode|data\\.dir|(resp|http|gateway)\\.port|cluster\\.(replication|node|members|coordinators|listen|announce|announce_links))$" $key }}
+    {{- fail (printf "settings: the chart depends on its own value of %s; leave it out" $key) }}
+  {{- else if kindIs "bool" $value }}
+    {{- $_ := set $texts $key (ternary "yes" "no" $value) }}
+  {{- else if kindIs "slice" $value }}
+    {{- $_ := set $texts $key (join " " $value) }}
+  {{- else if kindIs "string" $value }}
+    {{- $_ := set $texts $key (replace "$" "$$" $value) }}
+  {{- else if not (kindIs "invalid" $value) }}
+    {{- $_ := set $texts $key (toJson $value) }}
+  {{- end }}
+{{- end }}
+{{- toJson $texts }}
+{{- end }}
+
+{{/*
+(list ROOT COMPONENT): the options of a `data` or `coordinator` pod, in JSON. They become arguments,
+because those win over the image's environment, and because a change then restarts the pods.
+*/}}
+{{- define "holdfast.options" -}}
+{{- $root := first . }}
+{{- $values := $root.Values }}
+{{- $name := include "holdfast.name" $root }}
+{{- $settings := include "holdfast.settings" $root | fromJson }}
+{{- /* cluster.id keeps two releases apart when a pod of one inherits an address from the other. */}}
+{{- $options := dict
+  "resp.bind" "* -::*" "resp.port" 6380
+  "http.bind" "* -::*" "http.port" 9380
+  "data.dir" "/data/store"
+  "memory.limit" "50%"
+  "cluster.id" (print $root.Release.Namespace "/" $name | sha256sum | trunc 12 | print "0x1" | int64 | toString)
+  "cluster.node" "$(ORDINAL)" }}
+{{- if $values.tlsSecret }}
+  {{- $_ := mergeOverwrite $options (dict
+    "tls.cert_file" "/tls/tls.crt" "tls.key_file" "/tls/tls.key" "tls.ca_file" "/tls/ca.crt"
+    "tls.clients" "no" "tls.links" "yes" "resp.plain" "no") }}
+{{- end }}
+{{- $coordinators := include "holdfast.members" (list $root (print $name "-coordinator") 3) }}
+{{- if eq (last .) "coordinator" }}
+  {{- $_ := mergeOverwrite $options (dict
+    "mode" "coordinator" "cluster.coordinators" $coordinators "cluster.shards" 3
+    "engine.wal_bytes" "16mb" "checkpoint.log_bytes" "4mb") }}
+  {{- range $key, $value := $settings }}
+    {{- if not (regexMatch "^(tls\\.|log\\.|resp\\.plain$|cluster\\.(id|failure_timeout_ms|shards|replicas|first_nodes)$)" $key) }}
+      {{- $_ := unset $settings $key }}
+    {{- end }}
+  {{- end }}
+{{- else if eq $values.mode "cluster" }}
+  {{- $host := print "$(POD)." (include "holdfast.domain" $root) }}
+  {{- $_ := mergeOverwrite $options (dict
+    "mode" "storage" "gateway.port" 6379 "cluster.coordinators" $coordinators
+    "cluster.node" "1$(ORDINAL)" "cluster.listen" (print $host ":7401") "cluster.announce" (print $host ":6380")) }}
+{{- else }}
+  {{- /*
+  Three pods list five members. A rolling update waits for pods 4 and 5 to be ready before it
+  restarts the others, so the others must accept them with the options that they already have.
+  */}}
+  {{- $_ := mergeOverwrite $options (dict
+    "gateway.port" 6379 "cluster.replication" "raft" "cluster.first_nodes" (int $values.replicas)
+    "cluster.members" (include "holdfast.members" (list $root $name 5))) }}
+{{- end }}
+{{- mergeOverwrite $options $settings | toJson }}
+{{- end }}

@@ -1,0 +1,133 @@
+{{- $name := include "holdfast.name" . }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+  {{- if ne (get .spec.selector.matchLabels "holdfast/mode") $.Values.mode }}
+    {{- fail "mode: a release cannot change its mode. Install a second release and copy the data; `helm get notes` shows how" }}
+  {{- end }}
+{{- end }}
+{{- $sets := list (dict "name" $name "component" "data" "replicas" .Values.replicas "sizes" .Values "env" .Values.extraEnv) }}
+{{- if eq .Values.mode "cluster" }}
+  {{- $sets = append $sets (dict "name" (print $name "-coordinator") "component" "coordinator" "replicas" 3 "sizes" .Values.coordinators) }}
+{{- end }}
+{{- range $set := $sets }}
+{{- with $ }}
+{{- /* A selector cannot be changed, so the mode in it stops a change of mode where lookup does not work. */}}
+{{- $labels := merge (include "holdfast.labels" . | fromYaml) (dict "app.kubernetes.io/component" $set.component "holdfast/mode" .Values.mode) | toJson }}
+{{- $secret := include "holdfast.secret" . | quote }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $set.name }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{ $labels }}
+spec:
+  serviceName: {{ $name }}-pods
+  replicas: {{ $set.replicas }}
+  ordinals: {start: 1}           # node numbers start at 1
+  podManagementPolicy: Parallel  # no pod is ready until a majority runs
+  minReadySeconds: {{ .Values.minReadySeconds }}
+  selector:
+    matchLabels: {{ $labels }}
+  template:
+    metadata:
+      labels: {{ $labels }}
+      annotations: {{ toJson .Values.podAnnotations }}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 60
+      securityContext: {{ toJson .Values.podSecurityContext }}
+      {{- range $key := list "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" "affinity" }}
+      {{- with get $.Values $key }}
+      {{ $key }}: {{ toJson . }}
+      {{- end }}
+      {{- end }}
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor  # a node that takes no pods must not count as an empty one
+          labelSelector: {matchLabels: {{ $labels }}}
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: {matchLabels: {{ $labels }}}
+      containers:
+        - name: holdfast
+          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          command: [holdfast]
+          args:
+            {{- range $key, $value := include "holdfast.options" (list . $set.component) | fromJson }}
+            - {{ printf "--set=%s=%v" $key $value | quote }}
+            {{- end }}
+          env:
+            - name: POD
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: ORDINAL
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
+            - name: HOLDFAST_CLUSTER_SECRET
+              valueFrom: {secretKeyRef: {name: {{ $secret }}, key: link-secret}}
+            - name: HOLDFAST_RESP_PASSWORD
+              valueFrom: {secretKeyRef: {name: {{ $secret }}, key: password}}
+            - name: HOLDFAST_RESP_PREVIOUS_PASSWORD
+              valueFrom: {secretKeyRef: {name: {{ $secret }}, key: previous-password, optional: true}}
+            - name: HOLDFAST_HTTP_PASSWORD
+              valueFrom: {secretKeyRef: {name: {{ $secret }}, key: password}}
+            - name: HOLDFAST_PASSWORD  # for `kubectl exec POD -- holdfast status`
+              valueFrom: {secretKeyRef: {name: {{ $secret }}, key: password}}
+            {{- range $set.env }}
+            - {{ toJson . }}
+            {{- end }}
+          ports:
+            {{- if eq $set.component "data" }}
+            - {name: redis, containerPort: 6379}
+            {{- end }}
+            - {name: node, containerPort: 6380}
+            - {name: links, containerPort: 7401}
+            - {name: http, containerPort: 9380}
+          readinessProbe:
+            httpGet: {path: /ready, port: http}
+            periodSeconds: 1
+            failureThreshold: 5  # longer than a failover
+          livenessProbe:
+            httpGet: {path: /live, port: http}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 12
+          lifecycle:
+            preStop: {sleep: {seconds: 5}}  # until the service sends no more new connections here
+          resources: {{ toJson $set.sizes.resources }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            {{- with .Values.tlsSecret }}
+            - {name: tls, mountPath: /tls, readOnly: true}
+      volumes:
+        - name: tls
+          secret: {secretName: {{ quote . }}, defaultMode: 288}  # 0440
+            {{- end }}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with $set.sizes.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources: {requests: {storage: {{ $set.sizes.storage.size }}}}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $set.name }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{ $labels }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{ $labels }}
+{{- end }}
+{{- end }}

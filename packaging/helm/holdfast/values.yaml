@@ -1,0 +1,72 @@
+# group: every pod holds all the data, and clients see one ordinary server.
+# cluster: the data is spread over the pods, and three small coordinator pods are added. Commands
+# with several keys then need them in one slot, and there is only database 0.
+# A release keeps its mode. `helm get notes RELEASE` shows how to copy a group into a cluster.
+mode: group
+
+# Pods that hold data: 3 or 5 in a group, 3 or more in a cluster.
+# Read `helm get notes RELEASE` before you lower this.
+replicas: 3
+
+image:
+  repository: holdfast  # build it with `make image` and push it to your registry
+  tag: ""               # empty: the chart's appVersion
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# A secret with the keys `password` (for clients) and `link-secret` (between the pods).
+# Empty: the chart makes one and keeps it. Tools that use `helm template`, such as Argo CD, would
+# make a new one each time, so they need this value.
+existingSecret: ""
+
+# A secret with tls.crt, tls.key and ca.crt, as cert-manager makes it. The certificate must be valid
+# for both server and client authentication. With it, clients and pods must use TLS.
+tlsSecret: ""
+
+# Any option of `holdfast reference` except those that the chart depends on, for example:
+#   settings: {memory: {limit: 60%, policy: allkeys-lru}, log: {format: json}}
+# Coordinators get only tls.*, log.*, resp.plain and the options of cluster.* that concern them.
+settings: {}
+
+# Further variables for the pods that hold data, such as HOLDFAST_SOURCE_PASSWORD from a secret.
+extraEnv: []
+
+storage:
+  size: 8Gi      # the log takes 1 GiB of it
+  className: ""  # empty: the default class
+
+# Data may use 50% of the memory limit. Values that do not fit are read from the volume.
+resources:
+  requests: {cpu: 250m, memory: 1Gi}
+  limits: {memory: 1Gi}
+
+coordinators:  # only in a cluster
+  storage: {size: 1Gi, className: ""}
+  resources:
+    requests: {cpu: 50m, memory: 128Mi}
+    limits: {memory: 256Mi}
+
+service:
+  type: ClusterIP
+  port: 6379
+  annotations: {}
+
+# A rolling update waits this long after each pod. Keep it at or above the time for which your DNS
+# caches names (CoreDNS: 30 s), so that all pods know the new address before the next pod stops.
+minReadySeconds: 30
+
+clusterDomain: cluster.local
+podAnnotations: {}
+priorityClassName: ""
+nodeSelector: {}
+tolerations: []
+affinity: {}
+
+# Any user will do. OpenShift picks its own: set runAsUser, runAsGroup and fsGroup to null there.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}

@@ -1,0 +1,276 @@
+"""The Helm chart: what it renders, and its pods under clients that record every acknowledged
+write. Operators' commands are taken from the chart's notes. Run it through chart.sh."""
+import contextlib
+import itertools
+import json
+import shlex
+import shutil
+import socket
+import subprocess
+import threading
+import time
+
+from certificates import Authority
+from harness import ROOT, Client, ReplyError, check, check_equal, main, run, wait_for
+from pods import CHART, Kube, make_network, render
+
+LONGEST_PAUSE = 1.0
+TOO_LONG = []  # steps with a longer pause
+SMALL = "settings.engine.wal_bytes=64mb"
+
+
+def test_lint_and_types():
+    variants = [[], ["replicas=5", "tlsSecret=tls", "existingSecret=own", "storage.className=ssd",
+                     "imagePullSecrets[0].name=pull", "nodeSelector.disk=ssd",
+                     "extraEnv[0].name=A,extraEnv[0].value=b", "tolerations[0].operator=Exists",
+                     "priorityClassName=high", "podAnnotations.a=b", "service.type=LoadBalancer"],
+                ["mode=cluster", "replicas=4", "tlsSecret=tls"]]
+    objects = []
+    for sets in variants:
+        run("helm", "lint", "--strict", CHART, *(f"--set={each}" for each in sets))
+        objects += render("db", *sets)[0]
+    # The compiler also refuses fields that a type does not have.
+    types = ROOT / "tests/packaging/kubernetes"
+    source = types / "node_modules/rendered.ts"
+    source.write_text("".join(
+        f"import type {{I{o['kind']} as T{n}}} from 'kubernetes-models/{o['apiVersion']}';\n"
+        f"export const object{n}: T{n} = {json.dumps(o, indent=1)};\n"
+        for n, o in enumerate(objects)))
+    run("node", types / "node_modules/typescript/bin/tsc", "--noEmit", "--strict", "--skipLibCheck",
+        "--module", "nodenext", source, cwd=types, timeout=600)
+
+
+def test_wrong_values_are_refused():
+    for wrong in ("replicas=4", "replicas=1", "replica=3", "mode=sentinel", "storage.size=8GB",
+                  "resources.limits.memory=512m", "service.port=0", "tlsSecret=My_Secret",
+                  "settings.resp.port=1", "settings.resp.password=x"):
+        done = subprocess.run(["helm", "template", CHART, "--set", wrong], capture_output=True,
+                              text=True)
+        name = wrong.split("=")[0].split(".")[-1]
+        check(done.returncode != 0 and name in done.stderr, f"{wrong}: {done.stderr}")
+
+
+class PodClient(Client):
+    def __init__(self, address, password, tls, timeout):
+        self.socket = socket.create_connection(address, timeout=timeout)
+        if tls is not None:
+            self.socket = tls.wrap_socket(self.socket)
+        self.file = self.socket.makefile("rb")
+        self("AUTH", password)
+
+
+class Release:
+    """A release, and three clients of its service that write all the time."""
+
+    def __init__(self, kube, name, tls=None):
+        self.kube, self.name, self.tls = kube, name, tls
+        self.password = None  # None: that of the secret
+        self.acknowledged = []
+        self.last = [0.0] * 3  # when each client's newest write was acknowledged
+        self.since = self.pause = 0.0
+        self.writing = False
+
+    def connect(self, address, timeout):
+        secret, = (s for s in self.kube.secrets.values() if "password" in s)
+        return PodClient(address, self.password or secret["password"], self.tls, timeout)
+
+    def write(self, number):
+        """Keeps a connection while it works, then takes the service's next pod."""
+        keys = (f"{number}:{n}" for n in itertools.count())
+        for turn in itertools.count(number):
+            if not self.writing:
+                return
+            pods = self.kube.endpoints(self.name) if self.name in self.kube.services else []
+            with contextlib.suppress(OSError, ReplyError, IndexError):
+                with self.connect(pods[turn % max(len(pods), 1)], timeout=0.5) as client:
+                    while self.writing and client("SET", key := next(keys), key) == "OK":
+                        now = time.monotonic()
+                        self.acknowledged.append(key)
+                        self.pause = max(self.pause, now - max(self.last[number], self.since))
+                        self.last[number] = now
+                        time.sleep(0.01)
+            time.sleep(0.01)
+
+    @contextlib.contextmanager
+    def clients(self):
+        self.writing = True
+        threads = [threading.Thread(target=self.write, args=(n,)) for n in range(len(self.last))]
+        for thread in threads:
+            thread.start()
+        try:
+            yield
+        finally:
+            self.writing = False
+            for thread in threads:
+                thread.join()
+
+    def count_from_now(self):
+        self.since, self.pause = time.monotonic(), 0.0
+
+    def wait_for_writes(self):
+        now = time.monotonic()
+        wait_for("every client writes", lambda: min(self.last) > now)
+
+    @contextlib.contextmanager
+    def step(self, what):
+        self.count_from_now()
+        yield
+        self.kube.wait_ready()
+        self.wait_for_writes()
+        pause = self.pause
+        wait_for("holdfast status", lambda: self.do("holdfast status") or True)
+        count = self.check_data(self.name)
+        print(f"        {what:<34} longest pause {pause * 1000:5.0f} ms, "
+              f"0 of {count} acknowledged writes lost", flush=True)
+        if pause > LONGEST_PAUSE:
+            TOO_LONG.append(what)
+
+    def check_data(self, service):
+        keys = list(self.acknowledged)
+        with self.connect(self.kube.endpoints(service)[0], timeout=30) as client:
+            for at in range(0, len(keys), 200):
+                part = keys[at:at + 200]
+                check_equal(client("MGET", *part), [key.encode() for key in part], "values")
+        return len(keys)
+
+    def do(self, text, **replacements):
+        """Carries out the one command of the notes that contains this text."""
+        line, = (line for line in self.kube.notes[self.name].splitlines()
+                 if line.startswith("  ") and text in line)
+        for old, new in replacements.items():
+            line = line.replace(old, new)
+        program, _, _, verb, *words = shlex.split(line)
+        if program == "helm":
+            self.kube.helm(words[0], words[words.index("--set") + 1], SMALL)
+        elif verb == "exec":
+            self.kube.pods[words[0]].execute(*words[2:])
+        elif verb == "run":  # with this machine's redis-cli
+            self.kube.pods[f"{self.name}-1"].execute(
+                shutil.which("redis-cli"), *words[words.index("--") + 2:],
+                input=self.kube.secrets[self.name]["password"] + "\n")
+        elif verb == "patch":
+            self.kube.secrets[words[1]] |= json.loads(words[3])["stringData"]
+        elif verb == "delete":
+            for claim in words[1:]:
+                shutil.rmtree(self.kube.directory / claim)
+        else:
+            check_equal([verb, *words], ["rollout", "restart", "statefulset", "-l",
+                                         f"app.kubernetes.io/instance={self.name}"])
+            for name in self.kube.sets:
+                self.kube.roll(name, restart=True)
+
+    def primary(self, name=None):
+        """The pod of that StatefulSet that is a primary now."""
+        def leads(pod):
+            with self.connect((pod.address, pod.ports["node"]), timeout=5) as client:
+                return client("ROLE")[0] == b"master"
+        name = name or self.name
+        return wait_for("a primary", lambda: next(filter(
+            leads, (self.kube.pods[f"{name}-{n}"] for n in self.kube.ordinals(name))), None))
+
+    def lose(self, pod, volume=False):
+        """The pod comes back elsewhere, and its name leads to the old address for a while."""
+        pod.vanish()
+        if volume:
+            shutil.rmtree(self.kube.directory / f"data-{pod.name}")
+        self.wait_for_writes()
+        self.kube.start(self.kube.missing(pod.name.rsplit("-", 1)[0]), named=False)
+        time.sleep(1)
+        self.kube.publish()
+
+    def start_and_survive(self, *sets):
+        kube = self.kube
+        with self.step("first start without names"):
+            kube.helm(self.name, SMALL, *sets, named=False)
+            time.sleep(1)
+            check(not any(pod.ready for pod in kube.pods.values()), "ready without the others")
+            self.count_from_now()
+            kube.publish()
+        with self.step("loss of the primary's pod"):
+            self.lose(self.primary())
+        with self.step("rolling restart"):
+            self.do("rollout restart")
+        with self.step("all pods at once"):
+            for pod in kube.pods.values():
+                pod.vanish()
+            pods = [pod for name in kube.sets for pod in kube.missing(name)]
+            self.count_from_now()
+            kube.start(pods)
+        with self.step("the primary's volume is empty"):
+            self.lose(self.primary(), volume=True)
+        with self.step("a new password"):
+            old = self.password = kube.secrets[self.name]["password"]
+            self.do("patch secret", NEW="a new one", OLD=old)
+            self.do("rollout restart")
+            self.password = None
+        with self.step("the old password is dropped"):
+            self.do("patch secret", NEW="a new one", OLD="")
+            self.do("rollout restart")
+            for address in kube.endpoints(self.name):
+                with self.connect(address, timeout=5) as client:
+                    check(client.error("AUTH", old).startswith("WRONGPASS"), "the old password")
+
+
+def life_of_a_group(kube, *sets, tls=None):
+    release = Release(kube, "holdfast", tls)
+    with release.clients():
+        release.start_and_survive(*sets)
+        for _ in range(2):
+            with release.step("three pods to five"):
+                release.do("replicas=5")
+            with release.step("five pods to three"):
+                primary = release.primary()
+                if primary.name != "holdfast-5":  # removing the primary is the hardest case
+                    with release.connect((primary.address, primary.ports["node"]), 5) as client:
+                        client("SHARD", "HANDOVER", 5)
+                for command in ("remove 5", "remove 4", "replicas=3", "delete pvc"):
+                    release.do(command)
+    for command in ("install holdfast-cluster", "holdfast backup", "holdfast restore"):
+        release.do(command)
+    print(f"        {release.check_data('holdfast-cluster')} keys copied into a cluster")
+
+
+def test_a_plain_group():
+    with Kube() as kube:
+        life_of_a_group(kube)
+
+
+def test_a_group_with_tls():
+    with Kube() as kube:
+        authority = Authority(kube.directory).sign("tls")
+        kube.secrets["tls"] = {name: (kube.directory / name).read_text()
+                               for name in ("tls.crt", "tls.key", "ca.crt")}
+        life_of_a_group(kube, "tlsSecret=tls", tls=authority.context(name=None))
+        with contextlib.suppress(OSError, ReplyError):
+            PodClient(kube.endpoints("holdfast")[0], "a new one", None, timeout=5)
+            check(False, "a client without TLS was served")
+
+
+def test_a_cluster():
+    with Kube() as kube:
+        release = Release(kube, "holdfast")
+        with release.clients():
+            release.start_and_survive("mode=cluster")
+            with release.step("a coordinator's volume is empty"):
+                release.lose(release.primary("holdfast-coordinator"), volume=True)
+            with release.step("three pods to four"):
+                release.do("replicas=4")
+                release.do("rebalance")
+                pod = kube.pods["holdfast-4"]
+                with release.connect((pod.address, pod.ports["node"]), timeout=5) as client:
+                    check(client("DBSIZE") > 0, "the new pod serves no keys")
+            with release.step("four pods to three"):
+                notes = kube.notes["holdfast"]
+                for command in ("remove 14", "replicas=3", "delete pvc", "NODE FORGET"):
+                    release.do(command)
+                    kube.notes["holdfast"] = notes
+
+
+def test_pauses_of_the_tests_above():
+    """Needs an optimised build and an idle machine."""
+    check(not TOO_LONG, f"pauses above {LONGEST_PAUSE} s: {TOO_LONG}")
+
+
+if __name__ == "__main__":
+    make_network()
+    main(globals())
