@@ -61,6 +61,7 @@ struct Parsed {
   CompareCommand compare;
   BackupCommand backup;
   RestoreCommand restore;
+  DemoCommand demo;
   bool man = false, metrics = false;
 };
 
@@ -255,6 +256,12 @@ void describe(CLI::App& app, Parsed& out) {
   import->footer("Exit code 1: some keys were skipped; they are listed.\n");
   describe_following(app, out);
   describe_backup(app, out);
+  CLI::App* demo =
+      app.add_subcommand("demo", "Start a small cluster, kill its primary, and count lost writes");
+  demo->add_option("--seconds", out.demo.seconds, "How long the clients write")
+      ->capture_default_str()
+      ->check(CLI::Range(1, 120));
+  demo->footer("Uses a temporary directory. Exit code 1: an acknowledged write was lost.\n");
   CLI::App* reference = app.add_subcommand("reference", "Describe every option, as YAML");
   CLI::Option* man =
       reference->add_flag("--man", out.man, "Print the manual page holdfast.yaml(5) instead");
@@ -300,6 +307,7 @@ CliCommand decide(const CLI::App& app, Parsed& parsed) {
   if (name == "compare") return parsed.compare;
   if (name == "backup") return parsed.backup;
   if (name == "restore" || name == "export") return parsed.restore;
+  if (name == "demo") return parsed.demo;
   if (name == "version") return PrintCommand{version_text()};
   if (parsed.metrics) return PrintCommand{metrics_reference().text()};
   return PrintCommand{parsed.man ? reference_man() : reference_yaml()};
@@ -367,6 +375,7 @@ ExitCode run_tool(const CliCommand& command) {
   if (const auto* compare = std::get_if<CompareCommand>(&command)) return run_compare(*compare);
   if (const auto* backup = std::get_if<BackupCommand>(&command)) return run_backup(*backup);
   if (const auto* restore = std::get_if<RestoreCommand>(&command)) return run_restore(*restore);
+  if (const auto* demo = std::get_if<DemoCommand>(&command)) return run_demo(*demo);
   std::fputs(std::get<PrintCommand>(command).text.c_str(), stdout);
   return ExitCode::kOk;
 }

@@ -7,6 +7,7 @@
 #include <string>
 #include <variant>
 
+#include "node/demo_command.h"
 #include "node/status_command.h"
 #include "node/tools.h"
 
@@ -22,7 +23,7 @@ struct RefuseCommand {
 using CliCommand =
     std::variant<RunCommand, CheckCommand, HealthCommand, StatusCommand, InspectCommand,
                  RescueCommand, ReshapeCommand, ImportCommand, CutOverCommand, CompareCommand,
-                 BackupCommand, RestoreCommand, PrintCommand, RefuseCommand>;
+                 BackupCommand, RestoreCommand, DemoCommand, PrintCommand, RefuseCommand>;
 
 CliCommand parse_command_line(int argc, const char* const* argv);
 

@@ -17,6 +17,7 @@
 #include "base/real_disk.h"
 #include "base/threaded_net.h"
 #include "base/tls_net.h"
+#include "node/child_server.h"
 #include "node/cli.h"
 #include "node/config.h"
 #include "node/first_start.h"
@@ -165,6 +166,11 @@ int serve(Options& options) {
   return static_cast<int>(end == ExitCode::kAgain ? ExitCode::kOk : end);
 }
 
+int serve_in_child(ChildServer& child) {
+  Options& options = child.options();
+  return options.mode == Mode::kGateway ? serve<GatewayProcess>(options) : serve<Node>(options);
+}
+
 int run(const RunCommand& command) {
   LogOptions log;
   Result<Config> config =
@@ -204,6 +210,7 @@ int run(const RunCommand& command) {
 }  // namespace holdfast
 
 int main(int argc, char** argv) {
+  holdfast::ChildServer::serve = holdfast::serve_in_child;
   return holdfast::run_cli(argc, argv, [=](const holdfast::RunCommand& command) {
     holdfast::hide_secrets(argc, argv);
     return holdfast::run(command);
