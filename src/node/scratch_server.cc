@@ -1,89 +1,23 @@
 // See scratch_server.h.
 #include "node/scratch_server.h"
 
-#include <fcntl.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
-#include <array>
-#include <csignal>
-#include <cstdlib>
-#include <filesystem>
-#include <fstream>
-
-#include "base/net.h"
-#include "base/quoted.h"
-#include "base/random.h"
 #include "base/real_disk.h"
 #include "node/shard_finder.h"
 
 namespace holdfast {
 
-ScratchServer::~ScratchServer() {
-  if (process_ > 0) {
-    ::kill(process_, SIGKILL);
-    ::waitpid(process_, nullptr, 0);
-  }
-  std::error_code error;
-  if (!directory_.empty()) std::filesystem::remove_all(directory_, error);
-}
-
-Status ScratchServer::make_configuration() {
-  const std::filesystem::path temporary = std::filesystem::temp_directory_path();
-  std::string name = (temporary / "holdfast-XXXXXX").string();
-  if (::mkdtemp(name.data()) == nullptr) return Status::from_errno("make " + name, errno);
-  directory_ = name;
-  SeededRandom random(secure_seed());
-  password_ = hex16(random.next()) + hex16(random.next());
-  std::ofstream file(directory_ + "/scratch.yaml");
-  file << "engine: {type: mem}\ndurability: none\nresp: {bind: 127.0.0.1, port: 0, password: \""
-       << password_ << "\"}\nlog: {level: error}\n";
-  return file.good() ? Status() : Status::unavailable("cannot write into " + directory_);
-}
-
 Status ScratchServer::start() {
-  if (const Status made = make_configuration(); !made.ok()) return made;
-  std::array<int, 2> output{};
-  if (::pipe2(output.data(), O_CLOEXEC) != 0) return Status::from_errno("pipe", errno);
-  const std::string config = directory_ + "/scratch.yaml";
-  process_ = ::fork();
-  if (process_ == 0) {
-    ::prctl(PR_SET_PDEATHSIG, SIGKILL);  // it holds all the data, and nobody else knows of it
-    ::dup2(output[1], STDOUT_FILENO);
-    ::execl("/proc/self/exe", "holdfast", config.c_str(), nullptr);
-    ::_exit(1);
-  }
-  ::close(output[1]);
-  const Status ready =
-      process_ > 0 ? wait_until_ready(output[0]) : Status::from_errno("start a server", errno);
-  std::error_code error;
-  std::filesystem::remove(config, error);  // it has the password
-  ::close(output[0]);
-  return ready;
-}
-
-// "ready: resp=127.0.0.1:PORT"
-Status ScratchServer::wait_until_ready(int output) {
-  std::string said;
-  std::array<char, 256> chunk;
-  while (said.find('\n') == std::string::npos) {
-    const ssize_t got = ::read(output, chunk.data(), chunk.size());
-    if (got <= 0) return Status::unavailable("a server to restore with did not start");
-    said.append(chunk.data(), static_cast<size_t>(got));
-  }
-  const size_t at = said.find('=') + 1;
-  const Result<Address> address = Address::parse(said.substr(at, said.find('\n') - at));
-  if (!address.ok()) return address.status();
-  port_ = address.value().port;
-  return {};
-}
-
-ServerChoice ScratchServer::choice() const {
-  ServerChoice server;
-  server.port = port_;
-  server.password = password_;
-  return server;
+  if (const Status created = directory_.create(); !created.ok()) return created;
+  const Result<std::vector<uint16_t>> port = ports_.reserve(1);
+  if (!port.ok()) return port.status();
+  Options& options = server_.options();
+  options.engine_type = EngineType::kMem;
+  options.durability = Durability::kNone;
+  options.log.level = LogLevel::kError;
+  options.resp_port = choice_.port = port.value()[0];
+  options.resp_password = choice_.password = random_secret();
+  const Status started = server_.start();
+  return started.ok() ? server_.wait_until_ready() : started;
 }
 
 Status ScratchServer::save(const std::string& path, bool field_expiry) const {

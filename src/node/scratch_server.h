@@ -2,38 +2,32 @@
 // memory, and only for who knows its password.
 #pragma once
 
-#include <sys/types.h>
-
 #include <cstdint>
 #include <string>
 
+#include "base/reserved_ports.h"
 #include "base/status.h"
+#include "node/child_server.h"
 #include "node/resp_client.h"
+#include "node/temporary_directory.h"
 
 namespace holdfast {
 
 class ScratchServer {
  public:
-  ScratchServer() = default;
-  ~ScratchServer();
-  ScratchServer(const ScratchServer&) = delete;
-  ScratchServer& operator=(const ScratchServer&) = delete;
-
   Status start();
-  ServerChoice choice() const;
-  const std::string& directory() const { return directory_; }  // goes with it
+  const ServerChoice& choice() const { return choice_; }
+  const std::string& directory() const { return directory_.path(); }  // goes with it
   // All that it has, as an RDB file. `field_expiry`: with the times at which hash fields expire.
   Status save(const std::string& path, bool field_expiry = true) const;
   // How many hashes have fields that expire.
   Result<int64_t> count_expiring_hashes() const;
 
  private:
-  Status make_configuration();
-  Status wait_until_ready(int output);
-
-  std::string directory_, password_;
-  pid_t process_ = 0;
-  uint16_t port_ = 0;
+  TemporaryDirectory directory_;
+  ReservedPorts ports_;
+  ChildServer server_{"a server to restore with", {}};
+  ServerChoice choice_;
 };
 
 }  // namespace holdfast
