@@ -177,6 +177,10 @@ Result<std::unique_ptr<Listener>> LibeventNet::listen(const Address& address,
   const SocketAddress& to = found.value().front();
   Descriptor fd(::socket(to.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (fd.get() < 0) return Status::from_errno("socket for " + address.to_string(), errno);
+  if (shared_ports_.contains(address.port)) {
+    const int on = 1;
+    (void)setsockopt(fd.get(), SOL_SOCKET, SO_REUSEPORT, &on, sizeof on);
+  }
   if (Status status = bind_and_listen(fd.get(), address, to, options); !status.ok()) {
     return status;
   }
@@ -185,7 +189,10 @@ Result<std::unique_ptr<Listener>> LibeventNet::listen(const Address& address,
       reactor_, fd.release(), std::move(bound), std::move(on_accept)));
 }
 
-Result<std::unique_ptr<Conn>> LibeventNet::connect(const Address& address) {
+Result<std::unique_ptr<Conn>> LibeventNet::connect(const Address& wanted) {
+  const auto shortcut = shortcuts_.find(wanted.to_string());
+  const Address address =
+      shortcut == shortcuts_.end() ? wanted : Address::unix_socket(shortcut->second);
   std::vector<SocketAddress> candidates;
   if (address.is_unix()) {
     auto one = resolve(address, false);

@@ -11,7 +11,10 @@
 // Threads: the reactor's. Outlives nothing: Conns and Listeners need the reactor, not this object.
 #pragma once
 
+#include <map>
 #include <memory>
+#include <set>
+#include <string>
 
 #include "base/libevent_reactor.h"
 #include "base/names.h"
@@ -25,10 +28,22 @@ class LibeventNet final : public Net {
 
   Result<std::unique_ptr<Listener>> listen(const Address& address, const ListenOptions& options,
                                            OnAccept on_accept) override;
-  Result<std::unique_ptr<Conn>> connect(const Address& address) override;
+  Result<std::unique_ptr<Conn>> connect(const Address& wanted) override;
+
+  // Lets other processes of this user listen on that TCP port, too (SO_REUSEPORT). The kernel
+  // spreads new connections over them. 0 is ignored.
+  void share_port(uint16_t port) {
+    if (port != 0) shared_ports_.insert(port);
+  }
+  // Connections to `address`, "HOST:PORT", go to the unix socket at `path` instead.
+  void add_shortcut(const std::string& address, const std::string& path) {
+    shortcuts_[address] = path;
+  }
 
  private:
   LibeventReactor& reactor_;
+  std::set<uint16_t> shared_ports_;
+  std::map<std::string, std::string> shortcuts_;
   Names names_;
 };
 
