@@ -132,6 +132,7 @@ class Gateway {
   // The text of INFO; `answers`: those of the nodes to INFO, if they were asked.
   std::string info_text(const std::vector<std::string>& sections,
                         std::span<const std::string_view> answers);
+  std::function<void(std::string* info)> edit_info;  // has the last word on that text; may be empty
   double ops_per_second() const { return front_.clients().stats.ops_per_second; }
 
  private:

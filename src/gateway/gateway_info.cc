@@ -236,7 +236,9 @@ std::string Gateway::info_text(const std::vector<std::string>& sections,
                                std::span<const std::string_view> answers) {
   MetricSheet sheet(MetricSheet::Form::kInfo, {sections.begin(), sections.end()});
   add_sections(sheet, answers);
-  return sheet.text();
+  std::string text = sheet.text();
+  if (edit_info) edit_info(&text);
+  return text;
 }
 
 void Gateway::add_metrics(MetricSheet& t) {
