@@ -19,6 +19,8 @@
 
 namespace holdfast {
 
+struct MachineNode;
+
 class ChildServer {
  public:
   // The function that runs a server and returns its exit code. main() sets it.
@@ -34,6 +36,8 @@ class ChildServer {
   const std::string& name() const { return name_; }
   Options& options() { return options_; }
   pid_t pid() const { return pid_; }  // 0: not running
+
+  const MachineNode* machine = nullptr;  // set for a storage node of a Machine
 
   // REQUIRES: not running.
   Status start();

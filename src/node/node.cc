@@ -13,6 +13,7 @@
 #include "node/config.h"
 #include "node/full_device.h"
 #include "node/kept_map.h"
+#include "node/machine_node.h"
 #include "replica/replica.h"
 #include "resp/server_metrics.h"
 
@@ -137,6 +138,7 @@ Status Node::start() {
   if (!status.ok()) return status;
   log_listening(addresses(), options_.resp_protected_mode,
                 server_->front().access().acl().default_user().no_password());
+  if (system_.machine != nullptr) join_machine();
   return {};
 }
 
@@ -380,6 +382,7 @@ Status Node::make_server() {
 // It may be open since another node of this process.
 Status Node::open_gateway() {
   if (system_.gateway == nullptr || !system_.gateway->addresses().empty()) return {};
+  if (system_.machine != nullptr) return system_.gateway->listen(system_.machine->common);
   Options where = options_;
   where.resp_port = options_.gateway_port;
   where.tls.port = 0;
@@ -450,6 +453,24 @@ Status Node::join() {
   return {};
 }
 
+// The server is ready when all of its processes are, so a node waits here until it serves its shard
+// and its gateway reaches all others.
+void Node::join_machine() {
+  system_.gateway->edit_info = lifetime_.guard([this](std::string* info) {
+    system_.machine->figures->publish(system_.machine->index, *server_, *system_.gateway);
+    *info = system_.machine->figures->with_sums(*info);
+  });
+  publish_figures();
+  while (!stopping_ && !(system_.gateway->why_not_ready() + why_not_ready(*server_)).empty()) {
+    system_.turn(true);
+  }
+}
+
+void Node::publish_figures() {
+  system_.machine->figures->publish(system_.machine->index, *server_, *system_.gateway);
+  reactor_.run_after(MachineFigures::kPublishMs, lifetime_.guard([this] { publish_figures(); }));
+}
+
 void Node::make_coordinator() {
   ClusterCore::Options cluster;
   cluster.shards = options_.cluster_shards;
@@ -512,7 +533,11 @@ void Node::stop() {
     if (shard->serves()) led_.push_back(shard);
     shard->replica()->hand_over();
   }
-  hand_over(reactor_.clock().mono_ns() + kHandOverMs * 1'000'000);
+  const int64_t deadline_ns = reactor_.clock().mono_ns() + kHandOverMs * 1'000'000;
+  if (system_.machine == nullptr) return hand_over(deadline_ns);
+  // The other gateways are stopping, too, and need this node for the commands that they have read.
+  constexpr int64_t kOtherGatewaysMs = 250;
+  reactor_.run_after(kOtherGatewaysMs, [this, deadline_ns] { hand_over(deadline_ns); });
 }
 
 // Waits until this node leads no more and hears who does, or cannot hand over. Who leads next needs

@@ -21,6 +21,7 @@ namespace holdfast {
 inline constexpr int64_t kDrainPollMs = 2;  // a process that ends looks whether all is done
 
 class Gateway;
+struct MachineNode;
 
 // The references and what is pointed to outlive the node.
 struct NodeSystem {
@@ -40,7 +41,8 @@ struct NodeSystem {
   std::function<Handshake::Nonce()> nonce = {};
   // Within this process, for plain clients (gateway.port). It goes on when the node starts anew.
   Gateway* gateway = nullptr;
-  DiskEngineOptions engine = {};  // what the configuration does not say
+  const MachineNode* machine = nullptr;  // null unless this is a process of a Machine
+  DiskEngineOptions engine = {};         // what the configuration does not say
   size_t move_chunk_bytes = MoveSource::kChunkBytes;
   ServerHooks facts = {};  // of the process and its memory; the node adds its own hooks
 };

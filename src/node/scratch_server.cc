@@ -20,16 +20,20 @@ Status ScratchServer::start() {
   return started.ok() ? server_.wait_until_ready() : started;
 }
 
-Status ScratchServer::save(const std::string& path, bool field_expiry) const {
+Status save_rdb(const ServerChoice& server, ShardId shard, const std::string& path,
+                bool field_expiry) {
+  constexpr int kLongestStepS = 60;  // the server may have to read values from its device
   RealDisk disk;
   auto file = disk.open(path, {.create = true});
   Status status = file.ok() ? file.value()->truncate(0) : file.status();
   if (!status.ok()) return status;
-  const auto connected = connect_to(choice());
+  const auto connected = connect_to(server);
   if (!connected.ok()) return connected.status();
   RespClient& client = *connected.value();
+  client.wait_up_to(kLongestStepS);
   std::vector<std::string> terms = {"REPLCONF", "rdb-only", "1", "capa", "eof"};
   if (field_expiry) terms.insert(terms.end(), {"capa", "field-expiry"});
+  if (shard != 0) terms.insert(terms.end(), {"shard", std::to_string(shard)});
   status = client.ask(terms).status();
   if (status.ok()) status = client.send("*1\r\n$4\r\nSYNC\r\n");
   if (!status.ok()) return status;
@@ -40,6 +44,10 @@ Status ScratchServer::save(const std::string& path, bool field_expiry) const {
     return file.value()->write_at(at, {part.data(), part.size()});
   });
   return status.ok() ? file.value()->sync() : status;
+}
+
+Status ScratchServer::save(const std::string& path, bool field_expiry) const {
+  return save_rdb(choice_, 0, path, field_expiry);
 }
 
 Result<int64_t> ScratchServer::count_expiring_hashes() const {

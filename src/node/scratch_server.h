@@ -7,6 +7,7 @@
 
 #include "base/reserved_ports.h"
 #include "base/status.h"
+#include "base/types.h"
 #include "node/child_server.h"
 #include "node/resp_client.h"
 #include "node/temporary_directory.h"
@@ -17,9 +18,8 @@ class ScratchServer {
  public:
   Status start();
   const ServerChoice& choice() const { return choice_; }
-  const std::string& directory() const { return directory_.path(); }  // goes with it
-  // All that it has, as an RDB file. `field_expiry`: with the times at which hash fields expire.
-  Status save(const std::string& path, bool field_expiry = true) const;
+  const std::string& directory() const { return directory_.path(); }     // goes with it
+  Status save(const std::string& path, bool field_expiry = true) const;  // see save_rdb()
   // How many hashes have fields that expire.
   Result<int64_t> count_expiring_hashes() const;
 
@@ -29,5 +29,10 @@ class ScratchServer {
   ChildServer server_{"a server to restore with", {}};
   ServerChoice choice_;
 };
+
+// Saves a shard of a running server (0 outside a cluster) as an RDB file. `field_expiry`: with the
+// times at which hash fields expire.
+Status save_rdb(const ServerChoice& server, ShardId shard, const std::string& path,
+                bool field_expiry = true);
 
 }  // namespace holdfast

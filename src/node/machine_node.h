@@ -1,0 +1,52 @@
+// MachineNode: what a storage node needs to be one of the processes of a Machine (machine.h). The
+// parent fills it in, and the node uses it after the fork.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "base/options.h"
+
+namespace holdfast {
+
+class Gateway;
+class LibeventNet;
+class Server;
+
+// The INFO figures of all nodes, in memory that their processes share. Each node publishes its own,
+// and the INFO of any gateway shows the sums.
+class MachineFigures {
+ public:
+  static constexpr int64_t kPublishMs = 250;
+
+  explicit MachineFigures(size_t nodes);
+  ~MachineFigures();
+  MachineFigures(const MachineFigures&) = delete;
+  MachineFigures& operator=(const MachineFigures&) = delete;
+
+  // `node` counts from 0.
+  void publish(size_t node, Server& server, Gateway& gateway);
+  // Returns a gateway's INFO with the sums in place of its own figures.
+  std::string with_sums(std::string_view info) const;
+
+ private:
+  struct Row;
+
+  const size_t nodes_;
+  Row* const rows_;
+};
+
+struct MachineNode {
+  size_t index = 0;                            // from 0
+  Options common;                              // where its gateway listens
+  std::map<std::string, std::string> sockets;  // of all nodes, by the "HOST:PORT" they announce
+  MachineFigures* figures = nullptr;
+
+  // Lets the gateway share its ports with the other gateways, and reach nodes by unix socket.
+  void prepare(LibeventNet& net) const;
+};
+
+}  // namespace holdfast
