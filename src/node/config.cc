@@ -15,6 +15,8 @@
 #include "node/cluster_agent.h"
 #include "node/config_draft.h"
 #include "node/group.h"
+#include "node/machine_data.h"
+#include "node/machine_options.h"
 
 namespace holdfast {
 namespace {
@@ -103,7 +105,8 @@ void check_together(ConfigDraft* draft) {
   if (options.mode == Mode::kStandalone && !options.cluster_coordinators.empty()) {
     draft->warn("cluster.coordinators has no effect, as mode is standalone");
   }
-  const std::string role = check_role(options).message();
+  const Status machine = check_machine(options);
+  const std::string role = (machine.ok() ? check_role(options) : machine).message();
   if (!role.empty()) draft->refuse({std::string_view(role).substr(0, role.find(':'))}, role);
 }
 
@@ -193,6 +196,7 @@ std::string redis_data_beside(Disk& disk, const Options& options) {
     return disk.exists(options.data_dir + "/" + name);
   };
   if (has("wal") || has("CURRENT")) return {};  // of engines disk and rocks
+  if (has(MachineData::kLockFile)) return {};
   std::array<std::string, 3> names = {said_of_redis(options, "appenddirname"),
                                       said_of_redis(options, "appendfilename"),
                                       said_of_redis(options, "dbfilename")};

@@ -22,6 +22,8 @@
 #include "node/config.h"
 #include "node/first_start.h"
 #include "node/gateway_process.h"
+#include "node/machine.h"
+#include "node/machine_data.h"
 #include "node/node.h"
 #include "node/status_command.h"
 
@@ -91,11 +93,12 @@ void say_ready(const std::vector<Address>& addresses) {
 // Runs nodes of that kind, one after the other, until one ends for good. The gateway within a node
 // goes on meanwhile, with its clients.
 template <typename Kind>
-int serve(Options& options) {
+int serve(Options& options, const MachineNode* machine = nullptr) {
   constexpr bool kHasData = std::is_same_v<Kind, Node>;
   LibeventReactor reactor;
   reactor.set_poll(options.poll_us);
   LibeventNet sockets(reactor);
+  if (machine != nullptr) machine->prepare(sockets);
   RealDisk disk;
   TlsNet tls(reactor, sockets, disk);
   if (const Status status = tls.configure(options.tls); !status.ok()) {
@@ -145,6 +148,7 @@ int serve(Options& options) {
                       }};
     system.facts = facts;
     system.gateway = gateway.get();
+    system.machine = machine;
     system.turn = [&reactor](bool wait) {
       if (!wait) reactor.post([] {});
       reactor.run_turn();
@@ -168,7 +172,8 @@ int serve(Options& options) {
 
 int serve_in_child(ChildServer& child) {
   Options& options = child.options();
-  return options.mode == Mode::kGateway ? serve<GatewayProcess>(options) : serve<Node>(options);
+  return options.mode == Mode::kGateway ? serve<GatewayProcess>(options)
+                                        : serve<Node>(options, child.machine);
 }
 
 int run(const RunCommand& command) {
@@ -202,6 +207,15 @@ int run(const RunCommand& command) {
                 {{"directory", options.data_dir}, {"found", left}});
   }
   std::signal(SIGPIPE, SIG_IGN);
+  MachineData data;
+  if (const Status prepared = data.prepare(options); !prepared.ok()) {
+    return fail(exit_code_of(prepared), prepared.message(), log);
+  }
+  if (options.machine_processes > 1) {
+    const Result<ExitCode> end = run_machine(options, say_ready);
+    if (!end.ok()) return fail(exit_code_of(end.status()), end.status().message(), log);
+    return static_cast<int>(end.value());
+  }
   const bool gateway = options.mode == Mode::kGateway;
   return gateway ? serve<GatewayProcess>(options) : serve<Node>(options);
 }
