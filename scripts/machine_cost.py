@@ -1,0 +1,60 @@
+#!/usr/bin/env python3
+"""Processor time per command of machine.processes, against that of one process.
+
+Usage: scripts/machine_cost.py [--processes 4] [--requests 200000] [--rounds 5] [--program FILE]
+
+Counts the time of all server processes, not that of redis-benchmark, and prints medians. Polling
+and network threads are off, since both spend time while idle. Run it on a quiet machine.
+"""
+import argparse
+import pathlib
+import statistics
+import tempfile
+
+from benchmark import servers
+
+CASES = {"GET": ["-t", "get"], "GET, 16 in a pipeline": ["-t", "get", "-P", "16"],
+         "SET": ["-t", "set"], "SET, 16 in a pipeline": ["-t", "set", "-P", "16"]}
+KEYS = 100_000
+
+
+def microseconds(server: servers.Rival, args: list[str], requests: int) -> float:
+    servers.settle([server], 3)
+    before = server.processor_s()
+    servers.benchmark(server, args, requests, KEYS)
+    return (server.processor_s() - before) * 1e6 / requests
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("--processes", type=int, default=4)
+    parser.add_argument("--requests", type=int, default=200_000)
+    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--program", type=pathlib.Path, default=servers.ROOT / "build/holdfast")
+    given = parser.parse_args()
+    servers.Client.command = servers.Client.REDIS_BENCHMARK  # the one that knows clusters
+    with tempfile.TemporaryDirectory(dir=servers.ROOT / "build") as directory:
+        def start(processes: int) -> servers.Rival:
+            sets = [f"machine.processes={processes}", "reactor.poll_us=0", "threads.network=0"]
+            return servers.start_holdfast(pathlib.Path(directory), True, sets, f"of-{processes}",
+                                          given.program.resolve())
+        try:
+            one, several = start(1), start(given.processes)
+            several.cli("DBSIZE")  # returns when all shards are served
+            ways = [(one, []), (several, ["--cluster"]), (several, [])]
+            for server, way in ways:  # so that GETs find their keys
+                servers.benchmark(server, [*way, "-t", "set", "-P", "16"], given.requests, KEYS)
+            print("| microseconds | one process | cluster client | common port |")
+            print("|---|--:|--:|--:|")
+            for name, args in CASES.items():
+                rounds = [[microseconds(server, way + args, given.requests) for server, way in ways]
+                          for _ in range(given.rounds)]
+                base, *others = map(statistics.median, zip(*rounds))
+                cells = [f"{each:.2f} ({each / base - 1:+.0%})" for each in others]
+                print(f"| {name} | {base:.2f} | {' | '.join(cells)} |", flush=True)
+        finally:
+            servers.stop_all()
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,213 @@
+"""machine.processes: several processes as one server, and data that moves between their numbers."""
+import contextlib
+import itertools
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import tempfile
+import threading
+import time
+
+import redis
+
+from certificates import Authority
+from children import children_of, is_running
+from harness import BINARY, ROOT, Client, Server, check, check_equal, info, main, run, wait_for
+from node_packages import node_at
+
+SMALL = ["engine.wal_bytes=8mb", "checkpoint.log_bytes=2mb"]
+KEYS = [f"key:{i}" for i in range(40)]  # some in every shard
+
+
+def machine(processes, *sets, **options):
+    return Server(f"machine.processes={processes}", *SMALL, *sets, **options)
+
+
+def refusal(directory, processes, *sets):
+    """The exit code and the error of a start that must fail."""
+    with machine(processes, *sets, directory=directory, wait=False) as server:
+        output, error = server.process.communicate(timeout=30)
+        check_equal(output, "", "standard output")
+        return server.process.returncode, error
+
+
+class Writer(threading.Thread):
+    """Writes new keys through the common port, and reconnects when its gateway dies."""
+
+    def __init__(self, port):
+        super().__init__(daemon=True)
+        self.port, self.acknowledged, self.longest_pause, self.stops = port, [], 0.0, False
+        self.start()
+
+    def run(self):
+        names = (f"{self.name}:{i}" for i in itertools.count())
+        last = time.monotonic()
+        while not self.stops:
+            with contextlib.suppress(OSError), Client(self.port) as client:
+                while not self.stops:
+                    name = next(names)
+                    client("SET", name, name)
+                    self.acknowledged.append(name)
+                    now = time.monotonic()
+                    self.longest_pause, last = max(self.longest_pause, now - last), now
+
+    def goes_on(self):
+        count = len(self.acknowledged)
+        wait_for("more writes", lambda: len(self.acknowledged) > count + 10)
+
+
+def test_kill_of_each_process_loses_nothing():
+    with machine(4) as server:
+        writers = [Writer(server.port) for _ in range(4)]
+        processes = children_of(server.process.pid)
+        check_equal(len(processes), 5, "processes")
+        for name, pid in processes.items():
+            os.kill(pid, signal.SIGKILL)
+            wait_for("a restart", lambda: children_of(server.process.pid).get(name, pid) != pid)
+            wait_for("all shards", lambda: server.client()("EXISTS", *KEYS) == 0)
+            for writer in writers:
+                writer.goes_on()
+        for writer in writers:
+            writer.stops = True
+            writer.join()
+        print(f"        longest pause: {max(each.longest_pause for each in writers):.2f} s")
+        processes = children_of(server.process.pid).values()
+        server.kill()
+        wait_for("the children end", lambda: not any(map(is_running, processes)))
+        server.start()
+        names = [name for writer in writers for name in writer.acknowledged]
+        check_equal(server.client()("MGET", *names), [name.encode() for name in names])
+
+
+def test_it_is_one_server():
+    with machine(4, "memory.limit=400mb") as server:
+        clients = [server.client() for _ in range(20)]
+        check(len({info(client)["run_id"] for client in clients}) > 1, "one gateway has them all")
+        for client, key in zip(clients, KEYS):
+            client("GET", key)
+        wanted = {"connected_clients": "20", "keyspace_misses": "20", "maxmemory": str(400 << 20),
+                  "process_id": str(server.process.pid)}
+        wait_for("the sums in INFO", lambda: wanted.items() <= info(clients[0]).items())
+
+        run("redis-benchmark", "-p", server.port, "-n", 40, "-c", 8, "-t", "set,get,mset", "-r", 99)
+        check(redis.Redis(port=server.port).mset({key: key for key in KEYS}), "MSET")
+        direct = redis.RedisCluster(host="127.0.0.1", port=server.port)
+        check_equal(len(direct.get_primaries()), 4, "nodes")
+        check_equal([direct.get(key).decode() for key in KEYS], KEYS)
+        run(BINARY, "status", "--port", server.port)
+        run(BINARY, "backup", server.directory / "backup", "--port", server.port)
+
+        code, error = refusal(None, 4, f"resp.port={server.port}")
+        check(code == 69 and "in use" in error, f"a second server on the port: {code} {error}")
+
+        (server.directory / "log").rename(server.directory / "log.1")
+        server.process.send_signal(signal.SIGHUP)
+        for pid in children_of(server.process.pid).values():
+            files = pathlib.Path(f"/proc/{pid}/fd")
+            wait_for("the new log", lambda: "log" in [fd.readlink().name for fd in files.iterdir()])
+        server.stop()
+        check_equal(server.log().count(" stopped"), 5, "processes that stopped in order")
+
+
+def test_bullmq():
+    with machine(4) as server:
+        node_at(server.port, "bullmq_tagged.mjs")
+
+
+def test_users_and_tls():
+    with tempfile.TemporaryDirectory() as directory:
+        authority = Authority(directory).sign("server").sign("client")
+        users = pathlib.Path(directory, "users.acl")
+        users.write_text("user default off\nuser admin on >one ~* &* +@all\n"
+                         "user app on >two ~key:* +@all -@admin\n")
+        sets = [f"resp.acl_file={users}", "resp.plain=no", *authority.options()]
+        code, error = refusal(None, 2, *sets)
+        check(code == 78 and "set gateway.user" in error, f"{code} {error}")
+        with machine(2, *sets, "gateway.user=admin", "gateway.password=one") as server:
+            client = server.client(tls=authority.context())
+            check(client.error("GET", "key:1").startswith("NOAUTH"), "before AUTH")
+            check(client.error("AUTH", "one").startswith("WRONGPASS"), "the user default")
+            client("AUTH", "app", "two")
+            client("MSET", *[word for key in KEYS for word in (key, 1)])
+            check(client.error("GET", "other").startswith("NOPERM"), "another key")
+            check(client.error("CONFIG", "GET", "*").startswith("NOPERM"), "a gateway's command")
+            for port in server.port, client("CLUSTER", "SLOTS")[0][2][1]:
+                check("TLS" in Client(port).error("PING"), "plain text")
+
+
+def test_damaged_data_stops_the_server():
+    with machine(2) as server:
+        store = server.directory / "data/machine-2/node-1"
+        for name in "wal", "data":
+            with open(store / name, "r+b") as file:
+                file.write(b"x" * 8192)  # both superblocks
+        os.kill(children_of(server.process.pid)["holdfast-1"], signal.SIGKILL)
+        check_equal(server.process.wait(timeout=30), 65, "exit code")
+
+
+def contents(client):
+    return (client("MGET", *KEYS), client("HGETALL", "hash"), client("XRANGE", "stream", "-", "+"),
+            client("PEXPIRETIME", "key:1"), client("DBSIZE"),
+            [client("FCALL", "echo", 1, key) for key in KEYS])
+
+
+def test_data_follows_the_number_of_processes():
+    with machine(1, "resp.password=word") as first, first.client() as client:
+        client.pipeline([
+            ("AUTH", "word"), *[("SET", key, key) for key in KEYS], ("EXPIRE", "key:1", 1000),
+            ("HSET", "hash", "a", 1), ("XADD", "stream", "*", "a", 1),
+            ("FUNCTION", "LOAD", "#!lua name=lib\n"
+             "redis.register_function('echo', function(keys) return keys[1] end)")])
+        wanted = contents(client)
+        client.pipeline([("SELECT", 3), ("SET", "elsewhere", 1)])
+        first.stop()
+        code, error = refusal(first.directory, 3)
+        check(code == 78 and "keys in db3" in error, f"{code} {error}")
+        first.start()
+        first.client().pipeline([("AUTH", "word"), ("SELECT", 3), ("FLUSHDB",)])
+        first.stop()
+        for processes in 3, 2, 1:
+            with machine(processes, "resp.password=word", directory=first.directory) as server:
+                client = server.client()
+                check(client.error("DBSIZE").startswith("NOAUTH"), "before AUTH")
+                client("AUTH", "word")
+                check_equal(contents(client), wanted, f"with {processes} processes")
+        kept = sorted(str(path.relative_to(first.directory / "data"))
+                      for path in first.directory.glob("data/previous-*/*"))
+        check_equal(kept, ["previous-1/data", "previous-1/wal", "previous-2/machine-3",
+                           "previous-3/machine-2"])
+
+
+def test_an_interrupted_conversion_is_discarded_or_finished():
+    """Lays out what a crash leaves at each step, with stores whose one key says which they are."""
+    with machine(1) as old, machine(1) as new:
+        for server, name in (old, "old"), (new, "new"):
+            server.client()("SET", "store", name)
+            server.stop()
+        for old_wal, old_data, new_wal, new_data, wanted in [
+                (".", ".", "converting/new", "converting/new", b"old"),
+                (".", "converting/old", "converting/verified", "converting/verified", b"new"),
+                ("converting/old", "converting/old", "converting/placing", ".", b"new")]:
+            with tempfile.TemporaryDirectory() as directory:
+                data = pathlib.Path(directory, "data")
+                for server, name, place in [(old, "wal", old_wal), (old, "data", old_data),
+                                            (new, "wal", new_wal), (new, "data", new_data)]:
+                    (data / place).mkdir(parents=True, exist_ok=True)
+                    shutil.copy(server.directory / "data" / name, data / place)
+                with machine(1, directory=directory) as server:
+                    check_equal(server.client()("GET", "store"), wanted)
+                check(not (data / "converting").exists(), "the conversion is left")
+                check_equal(len(list(data.glob("previous-1/*"))), 2 if wanted == b"new" else 0)
+
+
+def test_options_that_cannot_work_are_refused():
+    for option in "durability=interval", "nbd.port=10809", "gateway.port=7000", "mode=gateway":
+        done = subprocess.run([BINARY, "check", ROOT / "conf/standalone.yaml", "--set", option,
+                               "--set", "machine.processes=2"], capture_output=True, text=True)
+        check(done.returncode == 78 and "machine.processes above 1" in done.stderr, done.stderr)
+
+
+if __name__ == "__main__":
+    main(globals())
