@@ -63,7 +63,9 @@ Status Machine::plan_processes(const Options& options, const std::string& direct
   const Result<Address> address = probe_ports(all.value().places.front().common);
   if (!address.ok()) return address.status();
   address_ = address.value();
-  if (const Status made = RealDisk().make_directory(directory); !made.ok()) return made;
+  RealDisk disk;
+  const Status made = make_node_directories(disk, directory, options.machine_processes);
+  if (!made.ok()) return made;
   figures_.emplace(options.machine_processes);
   processes_.emplace_back("coordinator", all.value().coordinator);
   for (const MachineNode& place : all.value().places) {

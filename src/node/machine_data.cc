@@ -147,7 +147,7 @@ Status MachineData::prepare(const Options& options) {
   if (const Status made = disk.make_directory(dir); !made.ok()) {
     return {made.code(), "data.dir " + dir + ": " + made.message()};
   }
-  auto lock = disk.open(dir + "/" + kLockFile, {.create = true, .exclusive = true});
+  auto lock = disk.open(dir + "/" + kMachineLockFile, {.create = true, .exclusive = true});
   if (!lock.ok()) return lock.status();
   lock_ = std::move(lock.value());
 

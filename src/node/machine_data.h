@@ -15,9 +15,6 @@ namespace holdfast {
 
 class MachineData {
  public:
-  // In data.dir, once several processes have been involved.
-  static constexpr const char* kLockFile = "machine.lock";
-
   // Keeps other servers out of data.dir until this object is destroyed. Does nothing for a server
   // of one process that has always been one.
   Status prepare(const Options& options);

@@ -74,6 +74,20 @@ Result<uint32_t> processes_of_stores(Disk& disk, const std::string& data_dir) {
                   data_dir, fmt::join(found, " and ")));
 }
 
+// The coordinator creates its directory afterwards, so that one marks the set as complete.
+Status make_node_directories(Disk& disk, const std::string& stores, uint32_t processes) {
+  const bool complete = disk.exists(stores + "/coordinator");
+  for (uint32_t node = 1; node <= processes; ++node) {
+    const std::string path = fmt::format("{}/node-{}", stores, node);
+    if (complete && !disk.exists(path)) {
+      return Status::corrupt(path +
+                             " is missing; put it back, or restore a backup into a new data.dir");
+    }
+    if (const Status made = disk.make_directory(path); !made.ok()) return made;
+  }
+  return {};
+}
+
 bool has_conversion(Disk& disk, const std::string& data_dir) {
   return disk.exists(conversion_in(data_dir));
 }

@@ -14,6 +14,7 @@
 #include "base/libevent_net.h"
 #include "gateway/gateway.h"
 #include "node/info_reply.h"
+#include "resp/health.h"
 #include "resp/info_text.h"
 #include "resp/server.h"
 
@@ -103,6 +104,26 @@ void MachineNode::prepare(LibeventNet& net) const {
   net.share_port(common.resp_port);
   net.share_port(common.tls.port);
   for (const auto& [address, path] : sockets) net.add_shortcut(address, path);
+}
+
+void MachineNode::share_figures(Server& server, Gateway& gateway, const Lifetime& lifetime) const {
+  constexpr int64_t kPublishMs = 250;
+  figures->publish(index, server, gateway);
+  gateway.edit_info = lifetime.guard([&, this](std::string* info) {
+    figures->publish(index, server, gateway);
+    *info = figures->with_sums(*info);
+  });
+  gateway.run_after(kPublishMs,
+                    lifetime.guard([&, this] { share_figures(server, gateway, lifetime); }));
+}
+
+bool MachineNode::is_ready(Server& server, Gateway& gateway) {
+  if (!gateway.why_not_ready().empty() || !why_not_ready(server).empty()) return false;
+  // A node whose store was emptied has the old number, but is no member of the shard.
+  const Member self = server.hooks().cluster_self();
+  return std::ranges::none_of(server.hooks().cluster_map()->shards, [&](const ClusterShard& shard) {
+    return shard.primary().node == self.node && shard.primary() != self;
+  });
 }
 
 }  // namespace holdfast

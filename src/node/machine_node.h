@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/lifetime.h"
 #include "base/options.h"
 
 namespace holdfast {
@@ -20,8 +21,6 @@ class Server;
 // and the INFO of any gateway shows the sums.
 class MachineFigures {
  public:
-  static constexpr int64_t kPublishMs = 250;
-
   explicit MachineFigures(size_t nodes);
   ~MachineFigures();
   MachineFigures(const MachineFigures&) = delete;
@@ -40,6 +39,10 @@ class MachineFigures {
 };
 
 struct MachineNode {
+  // How long a node serves on after SIGTERM. The other gateways are stopping, too, and need it for
+  // the commands that they have already read.
+  static constexpr int64_t kStopDelayMs = 250;
+
   size_t index = 0;                            // from 0
   Options common;                              // where its gateway listens
   std::map<std::string, std::string> sockets;  // of all nodes, by the "HOST:PORT" they announce
@@ -47,6 +50,10 @@ struct MachineNode {
 
   // Lets the gateway share its ports with the other gateways, and reach nodes by unix socket.
   void prepare(LibeventNet& net) const;
+  // Publishes the node's figures, and puts the sums into the gateway's INFO, until `lifetime` ends.
+  void share_figures(Server& server, Gateway& gateway, const Lifetime& lifetime) const;
+  // Whether the node serves its shard, and its gateway reaches all nodes.
+  static bool is_ready(Server& server, Gateway& gateway);
 };
 
 }  // namespace holdfast

@@ -138,7 +138,9 @@ Status Node::start() {
   if (!status.ok()) return status;
   log_listening(addresses(), options_.resp_protected_mode,
                 server_->front().access().acl().default_user().no_password());
-  if (system_.machine != nullptr) join_machine();
+  if (system_.machine == nullptr) return {};
+  system_.machine->share_figures(*server_, *system_.gateway, lifetime_);
+  while (!stopping_ && !MachineNode::is_ready(*server_, *system_.gateway)) system_.turn(true);
   return {};
 }
 
@@ -453,24 +455,6 @@ Status Node::join() {
   return {};
 }
 
-// The server is ready when all of its processes are, so a node waits here until it serves its shard
-// and its gateway reaches all others.
-void Node::join_machine() {
-  system_.gateway->edit_info = lifetime_.guard([this](std::string* info) {
-    system_.machine->figures->publish(system_.machine->index, *server_, *system_.gateway);
-    *info = system_.machine->figures->with_sums(*info);
-  });
-  publish_figures();
-  while (!stopping_ && !(system_.gateway->why_not_ready() + why_not_ready(*server_)).empty()) {
-    system_.turn(true);
-  }
-}
-
-void Node::publish_figures() {
-  system_.machine->figures->publish(system_.machine->index, *server_, *system_.gateway);
-  reactor_.run_after(MachineFigures::kPublishMs, lifetime_.guard([this] { publish_figures(); }));
-}
-
 void Node::make_coordinator() {
   ClusterCore::Options cluster;
   cluster.shards = options_.cluster_shards;
@@ -535,9 +519,7 @@ void Node::stop() {
   }
   const int64_t deadline_ns = reactor_.clock().mono_ns() + kHandOverMs * 1'000'000;
   if (system_.machine == nullptr) return hand_over(deadline_ns);
-  // The other gateways are stopping, too, and need this node for the commands that they have read.
-  constexpr int64_t kOtherGatewaysMs = 250;
-  reactor_.run_after(kOtherGatewaysMs, [this, deadline_ns] { hand_over(deadline_ns); });
+  reactor_.run_after(MachineNode::kStopDelayMs, [this, deadline_ns] { hand_over(deadline_ns); });
 }
 
 // Waits until this node leads no more and hears who does, or cannot hand over. Who leads next needs

@@ -94,8 +94,6 @@ class Node {
   void tell_gateway();
   void look_for_problems();
   Status join();
-  void join_machine();
-  void publish_figures();
   void make_coordinator();
   Status change_group(const Options& to);
   void hand_over(int64_t deadline_ns);
