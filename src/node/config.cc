@@ -15,7 +15,7 @@
 #include "node/cluster_agent.h"
 #include "node/config_draft.h"
 #include "node/group.h"
-#include "node/machine_data.h"
+#include "node/machine_layout.h"
 #include "node/machine_options.h"
 
 namespace holdfast {
@@ -196,7 +196,7 @@ std::string redis_data_beside(Disk& disk, const Options& options) {
     return disk.exists(options.data_dir + "/" + name);
   };
   if (has("wal") || has("CURRENT")) return {};  // of engines disk and rocks
-  if (has(MachineData::kLockFile)) return {};
+  if (has(kMachineLockFile)) return {};
   std::array<std::string, 3> names = {said_of_redis(options, "appenddirname"),
                                       said_of_redis(options, "appendfilename"),
                                       said_of_redis(options, "dbfilename")};
