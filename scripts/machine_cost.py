@@ -41,7 +41,8 @@ def main() -> None:
         try:
             one, several = start(1), start(given.processes)
             several.cli("DBSIZE")  # returns when all shards are served
-            ways = [(one, []), (several, ["--cluster"]), (several, [])]
+            ways: list[tuple[servers.Rival, list[str]]] = [
+                (one, []), (several, ["--cluster"]), (several, [])]
             for server, way in ways:  # so that GETs find their keys
                 servers.benchmark(server, [*way, "-t", "set", "-P", "16"], given.requests, KEYS)
             print("| microseconds | one process | cluster client | common port |")
@@ -49,7 +50,7 @@ def main() -> None:
             for name, args in CASES.items():
                 rounds = [[microseconds(server, way + args, given.requests) for server, way in ways]
                           for _ in range(given.rounds)]
-                base, *others = map(statistics.median, zip(*rounds))
+                base, *others = (float(statistics.median(column)) for column in zip(*rounds))
                 cells = [f"{each:.2f} ({each / base - 1:+.0%})" for each in others]
                 print(f"| {name} | {base:.2f} | {' | '.join(cells)} |", flush=True)
         finally:

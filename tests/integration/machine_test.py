@@ -145,6 +145,9 @@ def test_damaged_data_stops_the_server():
                 file.write(b"x" * 8192)  # both superblocks
         os.kill(children_of(server.process.pid)["holdfast-1"], signal.SIGKILL)
         check_equal(server.process.wait(timeout=30), 65, "exit code")
+        shutil.rmtree(store)
+        code, error = refusal(server.directory, 2)
+        check(code == 65 and "node-1 is missing" in error, f"{code} {error}")
 
 
 def contents(client):

@@ -7,7 +7,8 @@ const connection = { port: Number(process.argv[2]), maxRetriesPerRequest: null }
 
 async function useQueue(name) {
   const queue = new Queue(name, { connection });
-  const events = new QueueEvents(name, { connection });
+  // By default it reads from "$", and can miss a job that finishes before its first read.
+  const events = new QueueEvents(name, { connection, lastEventId: "0-0" });
   const worker = new Worker(name, async (job) => 2 * job.data, { connection });
   worker.on("error", (error) => assert.fail(error));
   await events.waitUntilReady();
