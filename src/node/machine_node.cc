@@ -14,7 +14,6 @@
 #include "base/libevent_net.h"
 #include "gateway/gateway.h"
 #include "node/info_reply.h"
-#include "resp/health.h"
 #include "resp/info_text.h"
 #include "resp/server.h"
 
@@ -118,11 +117,11 @@ void MachineNode::share_figures(Server& server, Gateway& gateway, const Lifetime
 }
 
 bool MachineNode::is_ready(Server& server, Gateway& gateway) {
-  if (!gateway.why_not_ready().empty() || !why_not_ready(server).empty()) return false;
-  // A node whose store was emptied has the old number, but is no member of the shard.
-  const Member self = server.hooks().cluster_self();
-  return std::ranges::none_of(server.hooks().cluster_map()->shards, [&](const ClusterShard& shard) {
-    return shard.primary().node == self.node && shard.primary() != self;
+  if (!gateway.why_not_ready().empty()) return false;
+  const NodeId self = server.hooks().cluster_self().node;
+  return std::ranges::all_of(server.hooks().cluster_map()->shards, [&](const ClusterShard& shard) {
+    const Shard* here = server.router().find_hosted(shard.id);
+    return shard.primary().node != self || (here != nullptr && here->accepts_writes());
   });
 }
 

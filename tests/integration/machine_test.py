@@ -64,9 +64,11 @@ def test_kill_of_each_process_loses_nothing():
         processes = children_of(server.process.pid)
         check_equal(len(processes), 5, "processes")
         for name, pid in processes.items():
+            keys = sum(len(writer.acknowledged) for writer in writers)
             os.kill(pid, signal.SIGKILL)
             wait_for("a restart", lambda: children_of(server.process.pid).get(name, pid) != pid)
-            wait_for("all shards", lambda: server.client()("EXISTS", *KEYS) == 0)
+            counted = wait_for("an answer", lambda: server.client()("DBSIZE"))
+            check(counted >= keys, f"DBSIZE misses a shard: {counted} of {keys}")
             for writer in writers:
                 writer.goes_on()
         for writer in writers:
