@@ -24,11 +24,14 @@
 // clients do not know.
 #pragma once
 
+#ifdef __SSE2__
 #include <emmintrin.h>
+#endif
 
 #include <bit>
 #include <cstdint>
 #include <cstdlib>
+#include <cstring>
 #include <new>
 #include <string_view>
 #include <utility>
@@ -196,9 +199,19 @@ class LinearTable<Entry, Traits>::Iterator {
 // Bits of the places whose tag equals `tag` and which hold an entry.
 template <typename Entry, typename Traits>
 inline unsigned LinearTable<Entry, Traits>::matches(const Bucket& bucket, uint8_t tag) {
+#ifdef __SSE2__
   const __m128i tags = _mm_loadl_epi64(reinterpret_cast<const __m128i*>(&bucket));
   const __m128i wanted = _mm_set1_epi8(static_cast<char>(tag));
   const auto equal = static_cast<unsigned>(_mm_movemask_epi8(_mm_cmpeq_epi8(tags, wanted)));
+#else
+  constexpr uint64_t kOnes = 0x0101010101010101, kLow = 0x7f * kOnes;
+  uint64_t differ;
+  std::memcpy(&differ, &bucket, sizeof differ);
+  differ ^= tag * kOnes;
+  // The top bit is set in each byte that is zero. The product gathers those bits in its top byte.
+  const uint64_t zero = ~(((differ & kLow) + kLow) | differ | kLow);
+  const auto equal = static_cast<unsigned>((zero >> 7) * 0x0102040810204080 >> 56);
+#endif
   return equal & bucket.used & kEntries;
 }
 

@@ -78,9 +78,11 @@ Hash128 hash128(std::span<const char> bytes) {
 }
 
 uint64_t hash64(std::span<const char> bytes, uint64_t seed) {
-  // Inlined where it is short; with the widest registers this processor has where it is long.
-  if (bytes.size() <= 1024) return XXH3_64bits_withSeed(bytes.data(), bytes.size(), seed);
-  return XXH3_64bits_withSeed_dispatch(bytes.data(), bytes.size(), seed);
+#ifdef __x86_64__
+  // Long input is worth a call that picks the widest registers of this processor.
+  if (bytes.size() > 1024) return XXH3_64bits_withSeed_dispatch(bytes.data(), bytes.size(), seed);
+#endif
+  return XXH3_64bits_withSeed(bytes.data(), bytes.size(), seed);
 }
 
 // Zeroed: a reset keeps the secret that it finds there if the seed beside it is the wanted one, and
