@@ -95,6 +95,14 @@ std::optional<Lacking> next_lacking(int fd, uint64_t offset, uint64_t end) {
   return {};
 }
 
+// Where a file system has no RWF_DSYNC, io_uring fails the write or drops the flag in silence. A
+// read meets the same check in the kernel as a write, and changes nothing.
+bool supports_write_flags(int fd) {
+  char byte = 0;
+  const iovec part{&byte, 1};
+  return ::preadv2(fd, &part, 1, 0, RWF_DSYNC) >= 0 || errno != EOPNOTSUPP;
+}
+
 class RealFile final : public File {
  public:
   RealFile(std::string path, int fd, bool write_through)
@@ -226,7 +234,8 @@ class RealFile final : public File {
     if (fd < 0) return Status::from_errno("open " + path_, errno);
     auto* scope = dynamic_cast<ReactorScope*>(&reactor);  // a writer ends with its owner anyway
     auto* loop = dynamic_cast<LibeventReactor*>(scope != nullptr ? &scope->real() : &reactor);
-    if (loop != nullptr && std::getenv("HOLDFAST_NO_URING") == nullptr) {
+    if (loop != nullptr && std::getenv("HOLDFAST_NO_URING") == nullptr &&
+        supports_write_flags(fd)) {
       if (auto writer = UringWriter::create(*loop, fd, path_)) {
         return std::unique_ptr<BlockWriter>(std::move(writer));
       }

@@ -17,7 +17,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstddef>
-#include <iterator>
+#include <span>
 #include <thread>
 
 #include "base/thread_writer.h"
@@ -48,6 +48,37 @@ bool holds(File& file, uint64_t offset, uint64_t size, char byte) {
          std::ranges::all_of(read.span(), [byte](char c) { return c == byte; });
 }
 
+// Filters the system calls of this thread and of those that it starts.
+bool install(std::span<sock_filter> rules) {
+  const sock_fprog all{static_cast<uint16_t>(rules.size()), rules.data()};
+  return prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 &&
+         prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &all) == 0;
+}
+
+// Makes `call` fail unless its argument at `index` is zero.
+bool refuse(uint32_t call, uint32_t index, uint32_t error_number) {
+  const auto argument =
+      static_cast<uint32_t>(offsetof(seccomp_data, args) + index * sizeof(uint64_t));
+  sock_filter rules[] = {
+      BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
+      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, call, 0, 3),
+      BPF_STMT(BPF_LD | BPF_W | BPF_ABS, argument),
+      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 0, 1, 0),
+      BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | error_number),
+      BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
+  };
+  return install(rules);
+}
+
+Status write_block(File& file, Reactor& reactor) {
+  const auto writer = std::move(file.open_writer(reactor).value());
+  CHECK(dynamic_cast<ThreadWriter*>(writer.get()) != nullptr);
+  Status written = Status::unavailable("not yet");
+  writer->write(kBlock, filled(kBlock, 'x'), [&written](Status status) { written = status; });
+  writer->drain();
+  return written;
+}
+
 // For this thread, and those that it starts: no flags of pwritev2() (before Linux 4.7, gVisor), no
 // fallocate() (ext2, ext3), no question what io_uring can do (Linux 5.1 to 5.5).
 bool know_less() {
@@ -69,9 +100,7 @@ bool know_less() {
       BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
       BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EINVAL),
   };
-  const sock_fprog all{std::size(rules), rules};
-  return prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 &&
-         prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &all) == 0;
+  return install(rules);
 }
 
 }  // namespace
@@ -88,13 +117,24 @@ TEST_CASE("real disk: what the kernel does not know is done another way") {
     CHECK(file->reserve(kSize + 3 * kBlock).ok());
     CHECK(file->size().value() == kSize + 3 * kBlock);
     CHECK(holds(*file, 0, kSize + 3 * kBlock, '\0'));
-    const auto writer = std::move(file->open_writer(world.reactor).value());
-    CHECK(dynamic_cast<ThreadWriter*>(writer.get()) != nullptr);
-    Status written = Status::unavailable("not yet");
-    writer->write(kBlock, filled(kBlock, 'x'), [&written](Status status) { written = status; });
-    writer->drain();
-    CHECK(written.message().empty());
+    CHECK(write_block(*file, world.reactor).message().empty());
     CHECK(holds(*file, kBlock, kBlock, 'x'));
+  }).join();
+}
+
+TEST_CASE("real disk: without RWF_DSYNC a write is done only when a flush has succeeded") {
+  const ScratchDirectory scratch;
+  std::thread([&scratch] {
+    if (!refuse(SYS_preadv2, 5, EOPNOTSUPP) || !refuse(SYS_pwritev2, 5, EOPNOTSUPP)) {
+      MESSAGE("no filter of system calls here");
+      return;
+    }
+    RealWorld world;
+    const auto file = open(scratch.file("store"));
+    CHECK(write_block(*file, world.reactor).message().empty());
+    CHECK(holds(*file, kBlock, kBlock, 'x'));
+    CHECK(refuse(SYS_fdatasync, 0, EIO));
+    CHECK(write_block(*file, world.reactor).message().starts_with("sync "));
   }).join();
 }
 
