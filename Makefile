@@ -1,25 +1,54 @@
 # Holdfast: every task has one verb. `make help` lists them.
 #
-# Object files go to build/<flavor>/; sources and tests are found by wildcard, so none is forgotten.
+# Object files go to build/<flavor>/, and with ARCH=amd64 or ARCH=arm64 on the other processor to build/<arch>/<flavor>/.
+# Sources and tests are found by wildcard, so none is forgotten.
 
 CXX ?= g++
 JOBS ?= $(shell nproc)
 FLAVOR ?= release
-B := build/$(FLAVOR)
+HOST_ARCH := $(if $(filter aarch64,$(shell uname -m)),arm64,amd64)
+ARCH := $(HOST_ARCH)
+CROSS := $(filter-out $(HOST_ARCH),$(ARCH))
+TRIPLET_amd64 := x86_64-linux-gnu
+TRIPLET_arm64 := aarch64-linux-gnu
+TRIPLET := $(or $(TRIPLET_$(ARCH)),$(error ARCH is amd64 or arm64, not "$(ARCH)"))
+B := build/$(if $(CROSS),$(ARCH)/)$(FLAVOR)
+# The libraries of a static program: see scripts/sysroot.sh.
+SYSROOT := build/$(ARCH)/sysroot
 
 WARN := -Wall -Wextra -Wshadow -Wconversion -Wno-sign-conversion -Werror
-CXXFLAGS := -std=c++20 -g1 -fno-omit-frame-pointer $(WARN) -Isrc -I. -isystem /usr/include/lua5.1 -MMD -MP -pthread
+CXXFLAGS := -std=c++20 -g1 -fno-omit-frame-pointer $(WARN) -Isrc -I. -isystem $(if $(CROSS),$(SYSROOT))/usr/include/lua5.1 -MMD -MP -pthread
 LDFLAGS := -pthread $(shell command -v mold >/dev/null 2>&1 && echo -fuse-ld=mold)
 # Lua as C++: its errors are exceptions, so destructors run. Its libraries are C and call it by name.
 # What cjson takes on trust goes by src/script/lua_guards.cc before.
 LUA := -Wl,--wrap=strbuf_resize,--wrap=lua_checkstack -l:liblua5.1-cjson.a -l:liblua5.1-bitop.a -l:liblua5.1-c++.a
-LIBS := $(LUA) -levent -levent_pthreads -lssl -lcrypto -lrocksdb -lyaml-cpp -lspdlog -lfmt -lisal -luring -llz4 -lxxhash
+LIBS := $(LUA) -levent -levent_pthreads -lssl -lcrypto -lrocksdb -lyaml-cpp -lfmt -lisal -luring -llz4 -lxxhash
+STATIC_LDFLAGS := -pthread -static-pie -Wl,--gc-sections --sysroot=$(SYSROOT) -B$(SYSROOT)/usr/lib/$(TRIPLET)
+# Archives do not name the libraries that they need.
+STATIC_LIBS := -lgflags -lsnappy -lbz2 -lz -lzstd
+
+# Results must not depend on the processor: char is signed, and a * b + c is rounded twice, as on x86-64.
+ifeq ($(ARCH),arm64)
+CXXFLAGS += -fsigned-char -ffp-contract=off -Wno-psabi
+endif
+# Programs for the other processor are all static, so an emulator needs nothing else to run them.
+ifdef CROSS
+CXX := $(TRIPLET)-g++
+unexport CXX
+CXXFLAGS += --sysroot=$(SYSROOT)
+LDFLAGS := $(STATIC_LDFLAGS)
+LIBS += $(STATIC_LIBS)
+endif
 
 ifeq ($(FLAVOR),release)
-CXXFLAGS += -O2 -march=x86-64-v2 -DHF_JEMALLOC
+CXXFLAGS += -O2 $(if $(filter amd64,$(ARCH)),-march=x86-64-v2) -DHF_JEMALLOC
 LIBS += -ljemalloc
 # A third of the time to compile a test went into making it fast; what it tests is fast all the same.
 $(B)/tests/unit/%.o: CXXFLAGS += -Og
+else ifeq ($(FLAVOR),quick)
+# The least processor time for a build: no optimisation, and the standard headers are read once.
+CXXFLAGS += -O0 -g0
+PRECOMPILED := $(B)/standard.h
 else ifeq ($(FLAVOR),asan)
 # gcc sees uninitialised values in std::regex and std::function that are not there, but only here.
 CXXFLAGS += -O1 -fsanitize=address,undefined -fno-sanitize-recover=all -Wno-maybe-uninitialized
@@ -38,7 +67,8 @@ endif
 
 LAYERS := base engine store replica front script resp coord gateway node
 LIB_SRC := $(filter-out src/node/main.cc,$(foreach l,$(LAYERS),$(shell find src/$(l) -name '*.cc')))
-TEST_SRC := $(shell find tests/unit tests/support -name '*.cc')
+TEST_DIRS := tests/unit
+TEST_SRC := $(shell find $(TEST_DIRS) tests/support -name '*.cc')
 SIM_SRC := $(filter-out tests/sim/protocol_%.cc tests/sim/sim_replica.cc,$(wildcard tests/sim/*.cc))
 
 # The files of a directory are compiled as one, in less than a third of the time. Not where they have
@@ -54,10 +84,11 @@ LIB_OBJ := $(call objects,$(LIB_SRC)) $(B)/dashboard_page.o
 TEST_OBJ := $(call objects,$(TEST_SRC))
 
 .PHONY: all build help deps run test unit integration clients crash failover moves upgrade mutants sim sim-protocol museum fuzz bench wal-bench lint tidy format \
-	asan tsan clean cluster install deb docs-check
+	asan tsan clean cluster install deb docs-check demo static static-program toolchain packages apt-repository image \
+	packages-test chart-test arm64-test
 
 all: build
-ifeq ($(FLAVOR),release)
+ifeq ($(B),build/release)
 build: build/holdfast
 build/holdfast: $(B)/holdfast
 	@ln -sf $(FLAVOR)/holdfast $@
@@ -71,7 +102,18 @@ $(B)/packages:
 	@mkdir -p $(@D)
 	@scripts/deps.sh --check $(CXX) $(CXXFLAGS) -x c++ - -x none $(subst =fuzzer,=fuzzer-no-link,$(LDFLAGS)) $(LIBS)
 	@touch $@
-$(LIB_OBJ) $(B)/src/node/main.o: | $(B)/packages
+PREPARED := $(if $(CROSS),$(SYSROOT)/complete,$(B)/packages)
+$(LIB_OBJ) $(TEST_OBJ) $(B)/src/node/main.o $(B)/revision.o $(B)/packaging/static.o: | $(PREPARED) $(PRECOMPILED)
+
+$(B)/standard.h: | $(PREPARED)
+	@mkdir -p $(@D)
+	@grep -rhE '^#include <([a-z_]+|fmt/format.h)>' src | sort -u >$@
+	@$(CXX) $(CXXFLAGS) -x c++-header -o $@.gch $@
+
+$(SYSROOT)/complete: scripts/sysroot.sh
+	@echo "fetch $(@D)"
+	@scripts/sysroot.sh $(ARCH) $(TRIPLET) $(@D)
+	@touch $@
 
 $(B)/libholdfast.a: $(LIB_OBJ)
 	@rm -f $@
@@ -96,6 +138,15 @@ $(B)/holdfast: $(B)/src/node/main.o $(B)/revision.o $(B)/libholdfast.a
 	@echo "link $@"
 	@$(CXX) $(LDFLAGS) -o $@ $^ $(LIBS)
 
+STATIC_INPUT := $(B)/src/node/main.o $(B)/revision.o $(B)/packaging/static.o $(B)/libholdfast.a
+$(B)/holdfast-static: $(STATIC_INPUT) $(SYSROOT)/complete
+	@echo "link $@"
+	@$(CXX) $(STATIC_LDFLAGS) -o $@ $(STATIC_INPUT) $(LIBS) $(STATIC_LIBS)
+
+# The static program without glibc, as one object file: see packaging/RELINKING.
+$(B)/holdfast-static.o: $(STATIC_INPUT) $(SYSROOT)/complete
+	@$(CXX) -r -Wl,-S -L$(SYSROOT)/usr/lib/$(TRIPLET) -static -o $@ $(STATIC_INPUT) $(LIBS) $(STATIC_LIBS)
+
 $(B)/unit_tests: $(TEST_OBJ) $(B)/libholdfast.a
 	@echo "link $@"
 	@$(CXX) $(LDFLAGS) -o $@ $^ $(LIBS)
@@ -103,18 +154,18 @@ $(B)/unit_tests: $(TEST_OBJ) $(B)/libholdfast.a
 $(B)/%.o: %.cc
 	@mkdir -p $(@D)
 	@echo "c++ $<"
-	@$(CXX) $(CXXFLAGS) -c -o $@ $<
+	@$(CXX) $(CXXFLAGS) $(PRECOMPILED:%=-include %) -c -o $@ $<
 
 .SECONDEXPANSION:
 $(B)/%/all.o: $$(call files_in,$$*)
 	@mkdir -p $(@D)
 	@echo "c++ $*/*.cc"
-	@printf '#include "%s"\n' $(call files_in,$*) | $(CXX) $(CXXFLAGS) -c -o $@ -x c++ -
+	@printf '#include "%s"\n' $(call files_in,$*) | $(CXX) $(CXXFLAGS) $(PRECOMPILED:%=-include %) -c -o $@ -x c++ -
 
 # --- tasks ---
 
 help: ## this list
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## */\t/' | expand -t 14
+	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## */\t/' | expand -t 19
 
 deps: ## install the Debian packages that are missing
 	@scripts/deps.sh
@@ -179,6 +230,16 @@ wal-bench: ## the log alone, beside the device and fio
 	@$(MAKE) --no-print-directory -j$(JOBS) build/wal_bench
 	@build/wal_bench
 
+arm64-test: ## under qemu: ARM64's unit tests of base, engine, store and replica (or ONLY), and stores moved between processors
+	@scripts/deps.sh qemu-user
+	@$(MAKE) --no-print-directory ARCH=arm64 toolchain
+	@$(MAKE) --no-print-directory -j$(JOBS) FLAVOR=release build
+	@rm -f build/arm64/$(FLAVOR)/unit_tests
+	@$(MAKE) --no-print-directory -j$(JOBS) ARCH=arm64 $(addprefix build/arm64/$(FLAVOR)/,holdfast-static unit_tests) \
+	  TEST_DIRS="$(addprefix tests/unit/,$(or $(ONLY),base engine store replica))"
+	@qemu-aarch64 build/arm64/$(FLAVOR)/unit_tests $(TEST_ARGS)
+	@HOLDFAST_ARM64=build/arm64/$(FLAVOR)/holdfast-static PYTHONPATH=tests/integration /usr/bin/python3 tests/packaging/arm64_test.py
+
 asan: ## all unit and integration tests under AddressSanitizer and UBSan
 	@$(MAKE) --no-print-directory FLAVOR=asan -j$(JOBS) build build/asan/unit_tests
 	@build/asan/unit_tests
@@ -212,6 +273,22 @@ ETC ?= $(if $(filter /usr /usr/local,$(PREFIX)),/etc,$(PREFIX)/etc)
 UNITS ?= $(PREFIX)/lib/systemd/system
 install: build ## install for all users of this machine: PREFIX (/usr/local), DESTDIR
 	@packaging/install.sh "$(DESTDIR)" "$(PREFIX)" "$(ETC)" "$(UNITS)"
+
+# The verbs that make files to pass on work for both processors, unless ARCH names one.
+ARCHS := $(if $(filter command line,$(origin ARCH)),$(ARCH),amd64 arm64)
+for_each_arch = for arch in $(ARCHS); do $(MAKE) --no-print-directory ARCH=$$arch $1 || exit; done
+
+static: ## build/dist/holdfast-amd64 and -arm64: each is one file that runs on any Linux
+	@$(call for_each_arch,static-program)
+
+toolchain:
+	@scripts/deps.sh --build debian-archive-keyring dpkg-dev $(if $(CROSS),g++-$(subst _,-,$(TRIPLET))) $(if $(filter amd64,$(ARCH)),nasm)
+
+static-program: toolchain
+	@$(MAKE) --no-print-directory -j$(JOBS) $(B)/holdfast-static
+	@mkdir -p build/dist
+	@$(TRIPLET)-strip -o build/dist/holdfast-$(ARCH) $(B)/holdfast-static
+	@ls build/dist/holdfast-$(ARCH)
 
 deb: ## build/holdfast_VERSION_amd64.deb, with a service
 	@scripts/package.sh

@@ -1,0 +1,75 @@
+#!/usr/bin/env bash
+# Collects the libraries of a static program for one processor: Debian's packages, unpacked into a
+# directory. It needs no root and changes none of this machine's packages.
+# Usage: scripts/sysroot.sh amd64|arm64 TRIPLET DIRECTORY
+# DEBIAN_MIRROR replaces http://deb.debian.org.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+arch=$1 triplet=$2 root=$(realpath -m "$3")
+lib=$root/usr/lib/$triplet work=$root/apt
+mirror=${DEBIAN_MIRROR:-http://deb.debian.org}
+# The libraries must come from the same release as the compiler.
+release=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
+
+mapfile -t linked < <(sed -nE 's/^ ([a-z0-9.-]+-dev),?$/\1/p' debian/control)
+linked+=(libc6-dev libbz2-dev libgflags-dev libsnappy-dev libzstd-dev zlib1g-dev)
+
+apt_get() {
+  apt-get -qq -o Dir::State="$work" -o Dir::State::Status="$work/status" -o Dir::Cache="$work" \
+    -o Dir::Etc::SourceList="$work/sources.list" -o Dir::Etc::SourceParts=- \
+    -o APT::Architecture="$arch" -o APT::Architectures="$arch" -o Acquire::Languages=none \
+    -o APT::Sandbox::User="$(id -un)" -o Debug::NoLocking=1 "$@"
+}
+
+unpack_packages() {
+  for type in deb deb-src; do
+    echo "$type $mirror/debian $release main"
+    echo "$type $mirror/debian-security $release-security main"
+  done | sed 's| | [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] |' >sources.list
+  touch status
+  # The hooks of this machine's apt would act on its own cache.
+  echo '#clear APT::Update; #clear DPkg;' >apt.conf
+  apt_get -c apt.conf update --error-on=any
+  apt_get install -y --download-only --no-install-recommends "${linked[@]}" \
+    ca-certificates doctest-dev
+  for package in archives/*.deb; do dpkg-deb -x "$package" "$root"; done
+}
+
+# Debian has these only as shared libraries, so they are compiled from its source packages.
+compile_missing_archives() {
+  apt_get source libisal fmtlib xxhash
+  make -C libisal-*/ -f Makefile.unx lib units=crc lib_name="$lib/libisal.a" have_threads=n \
+    host_cpu="${triplet%%-*}" CC="$triplet-gcc" AR="$triplet-ar"
+  "$triplet-g++" -std=c++20 -O2 -I fmtlib-*/include -c fmtlib-*/src/format.cc
+  "$triplet-ar" rcs "$lib/libfmt.a" format.o
+  if [ "$arch" = amd64 ]; then
+    "$triplet-gcc" -O3 -c xxhash-*/xxh_x86dispatch.c
+    "$triplet-ar" rs "$lib/libxxhash.a" xxh_x86dispatch.o
+  fi
+}
+
+# glibc has the linker warn that these functions load modules. packaging/static.cc prevents that.
+remove_link_warnings() {
+  "$triplet-objcopy" -R .gnu.warning.dlopen -R '.gnu.warning.get*' "$lib/libc.a"
+}
+
+# Licences and exact versions go into every package.
+collect_notices() {
+  mkdir "$root/notices"
+  for package in "${linked[@]}" "$(basename "$root"/usr/share/doc/gcc-*-base)"; do
+    cp "$root/usr/share/doc/$package/copyright" "$root/notices/$package"
+    # shellcheck disable=SC2016  # fields of dpkg-deb
+    dpkg-deb -W --showformat '${source:Package} (= ${source:Version})\n' "archives/$package"_*.deb
+  done | sort -u >"$root/notices/VERSIONS"
+  cp /usr/share/common-licenses/{Apache-2.0,GPL-2,GPL-3,LGPL-2.1} "$root/notices"
+}
+
+rm -rf "$root"
+mkdir -p "$work"/{lists,archives}/partial
+cd "$work"
+exec >"$root/log"
+unpack_packages
+compile_missing_archives
+remove_link_warnings
+collect_notices
+rm -r "$work"
