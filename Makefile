@@ -290,8 +290,19 @@ static-program: toolchain
 	@$(TRIPLET)-strip -o build/dist/holdfast-$(ARCH) $(B)/holdfast-static
 	@ls build/dist/holdfast-$(ARCH)
 
-deb: ## build/holdfast_VERSION_amd64.deb, with a service
-	@scripts/package.sh
+# A program for this machine writes the manual page of the options.
+deb: static-program ## build/holdfast_VERSION_ARCH.deb for Debian 11 to 13, with a service
+	@$(MAKE) --no-print-directory -j$(JOBS) $(B)/holdfast-static.o
+	@$(MAKE) --no-print-directory -j$(JOBS) ARCH=$(HOST_ARCH) build
+	@scripts/package.sh $(ARCH) $(B)
+
+packages: ## build/dist: a .deb, a tar file and a relink kit for each processor
+	@$(call for_each_arch,deb)
+
+apt-repository: ## build/dist/apt: a repository of static files, signed with the gpg key KEY
+	$(if $(KEY),,$(error name the gpg key that signs the repository: make apt-repository KEY=you@example.org))
+	@$(MAKE) --no-print-directory packages
+	@scripts/apt_repository.sh build/dist/apt "$(KEY)" $(ARCHS:%=build/dist/holdfast_*_%.deb)
 
 docs-check: build ## run the commands of the README and the manual as they are written
 	@scripts/docs_check.sh
