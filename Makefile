@@ -304,6 +304,13 @@ apt-repository: ## build/dist/apt: a repository of static files, signed with the
 	@$(MAKE) --no-print-directory packages
 	@scripts/apt_repository.sh build/dist/apt "$(KEY)" $(ARCHS:%=build/dist/holdfast_*_%.deb)
 
+image: static ## build/dist/holdfast-image*.tar: container images, made without a daemon or a registry
+	@scripts/deps.sh --build python3
+	@python3 scripts/image.py build/dist $(ARCHS)
+
+packages-test: packages image ## as root: the first SET in fresh Debians and an empty root, apt, the image under load
+	@tests/packaging/run.sh $(ONLY)
+
 docs-check: build ## run the commands of the README and the manual as they are written
 	@scripts/docs_check.sh
 
