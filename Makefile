@@ -174,8 +174,11 @@ build-all:
 	@scripts/deps.sh --build redis-tools python3
 	@$(MAKE) --no-print-directory -j$(JOBS) build
 
-run: build-all ## build and start a durable server on 127.0.0.1:6380
-	@exec build/holdfast conf/standalone.yaml
+run: build-all ## build and start a durable server on 127.0.0.1:6380, with its dashboard on port 9380
+	@exec build/holdfast conf/standalone.yaml $$(grep -q '^http:' conf/standalone.yaml || echo --set http.port=9380)
+
+demo: build-all ## a small cluster loses its primary under load, and no acknowledged write
+	@exec build/holdfast demo
 
 test: deps ## everything a change must pass: lint of layers, unit, integration and client tests
 	@scripts/test.sh
@@ -310,6 +313,9 @@ image: static ## build/dist/holdfast-image*.tar: container images, made without 
 
 packages-test: packages image ## as root: the first SET in fresh Debians and an empty root, apt, the image under load
 	@tests/packaging/run.sh $(ONLY)
+
+chart-test: build ## the Helm chart: lint, API types, and its pods in network namespaces
+	@tests/packaging/chart.sh
 
 docs-check: build ## run the commands of the README and the manual as they are written
 	@scripts/docs_check.sh
