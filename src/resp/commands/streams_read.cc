@@ -184,8 +184,10 @@ uint64_t read_fresh(CommandContext& c, const ReadOptions& options, const FoundGr
   uint64_t replied = 0;
   StreamIterator entry(stream, low, StreamId::max());
   while (entry.next()) {
+    // Counting on is right only if nothing was trimmed or deleted since the previous entry.
+    const bool unbroken = last >= stream.first_id() && !stream.has_deleted_from(last);
     last = entry.id();
-    if (entries_read != StreamGroup::kUnknownRead && !stream.has_deleted_from(last)) {
+    if (entries_read != StreamGroup::kUnknownRead && unbroken) {
       ++entries_read;
     } else if (stream.entries_added() > 0) {
       entries_read = stream.entries_up_to(last);

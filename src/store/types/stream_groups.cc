@@ -123,8 +123,11 @@ int64_t Stream::entries_up_to(const StreamId& id) const {
 }
 
 bool Stream::lag(const StreamGroup& group, int64_t* entries) const {
-  *entries = 0;
-  if (entries_added_ == 0) return true;
+  // A group behind the first entry has lost entries to trimming, which its counter does not show.
+  if (length_ == 0 || (group.last_id < first_id_ && max_deleted_id_ < first_id_)) {
+    *entries = static_cast<int64_t>(length_);
+    return true;
+  }
   int64_t read = group.entries_read;
   if (read == StreamGroup::kUnknownRead || has_deleted_from(group.last_id)) {
     read = entries_up_to(group.last_id);

@@ -228,6 +228,13 @@ TEST_CASE("streams: lag of a group") {
   f.run({"XGROUP", "SETID", "x", "g", "$", "ENTRIESREAD", "3"});
   f.run({"XADD", "x", "6", "f", "v"});
   CHECK(lag() == told(":3", ":3"));
+
+  // Entries that are trimmed unread are no longer waiting.
+  for (int i = 7; i <= 9; ++i) f.run({"XADD", "x", std::to_string(i), "f", "v"});
+  f.run({"XTRIM", "x", "MAXLEN", "2"});
+  CHECK(lag() == told(":3", ":2"));
+  f.run({"XREADGROUP", "GROUP", "g", "c", "STREAMS", "x", ">"});
+  CHECK(lag() == told(":9", ":0"));
 }
 
 TEST_CASE("streams: copies, and what redis-server has dumped") {
