@@ -15,7 +15,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 WORK = ROOT / "build/lint"
-# From Debian 12's security updates. 14, its own, takes twice as long and refuses what g++ takes.
+# Debian 12 and 13 both have it. Debian 12's default, 14, is half as fast and refuses valid code.
 TOOL = "clang-tidy-22"
 FLAGS = ["-std=c++20", "-Isrc", "-I.", "-isystem", "/usr/include/lua5.1", "-DHF_JEMALLOC"]
 # Directories whose files have private names in common, or are programs.

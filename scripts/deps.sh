@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs the Debian 12 packages that building and testing Holdfast needs, if any is missing.
+# Installs the packages of Debian 12 or 13 that building and testing Holdfast needs, if any is missing.
 # Usage: scripts/deps.sh [--list | [--build] PACKAGE...]
 #   --build: only what it takes to make the program
 #   PACKAGE: more of them, for one task: fuzzing, lint
@@ -32,6 +32,7 @@ if [ "${1:-}" = --build ]; then
 else
   packages+=(
     doctest-dev libhiredis-dev                                 # tests
+    e2fsprogs iproute2 openssl                                 # their disks, networks and keys
     redis-server redis-tools python3 python3-redis nodejs npm  # clients and the rival
   )
 fi
@@ -44,7 +45,7 @@ absent() {  # absent PACKAGE...: those that are not installed
     # A program that is there already, from whatever source, need not come from Debian.
     case $package in
       nodejs) command -v node >/dev/null && continue ;;
-      npm|make|python3) command -v "$package" >/dev/null && continue ;;
+      npm|make|python3|git) command -v "$package" >/dev/null && continue ;;
     esac
     dpkg-query -W -f='${db:Status-Status}' "$package" 2>/dev/null | grep -qx installed ||
       echo "$package"

@@ -3,7 +3,8 @@
 # Usage: scripts/lint.sh [BASE]
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
-scripts/deps.sh clang-format clang-tidy-22 flake8 mypy shellcheck || exit
+# Versions of clang-format disagree. Debian 12 and 13 both have version 22.
+scripts/deps.sh git clang-format-22 clang-tidy-22 flake8 mypy shellcheck || exit
 base=${1:-$(git hash-object -t tree /dev/null)}  # all files have changed since there was none
 git rev-parse -q --verify "$base^{tree}" >/dev/null || { echo "lint: no commit $1" >&2; exit 2; }
 status=0
@@ -17,7 +18,7 @@ check() {  # check PATTERN... -- COMMAND...: the files of these patterns, if the
   [ ${#files[@]} -eq 0 ] || "$@" "${files[@]}" || status=1
 }
 
-check '*.cc' '*.h' -- clang-format --dry-run --Werror
+check '*.cc' '*.h' -- clang-format-22 --dry-run --Werror
 check '*.py' -- flake8
 check 'scripts/*.py' -- mypy --no-error-summary
 check '*.sh' .ci/run -- shellcheck --severity=warning
