@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
-"""Side-by-side benchmark: Holdfast and Debian's redis-server in one run, alternating, as ratios.
+"""Side-by-side benchmark: Holdfast, Redis and Valkey in one run, alternating, as ratios.
 
-All run on loopback. Sections, all of them by default, in this order:
+The rivals are those of Debian 13, which scripts/rivals.sh unpacks into build/rivals. From four
+cores on they use I/O threads. All run on loopback. Sections, all of them by default, in this order:
 
-volatile  engine mem beside Redis without persistence
-durable   engine disk beside Redis with appendfsync always, Redis without persistence, engine rocks
-suite     all tests of redis-benchmark: engine disk beside Redis without persistence
+volatile  engine mem beside Redis and Valkey without persistence
+durable   engine disk beside both with appendfsync always, Redis without persistence, engine rocks
+suite     all tests of redis-benchmark: engine disk beside both without persistence
+threads   processor time a command of the data thread and of the process, by threads.network
 gateway   a server asked through a gateway beside the same server asked directly
 replicated  three copies beside etcd with three members and Redis with WAIT
 restart   from the start of the process to the first correct answer
@@ -14,7 +16,7 @@ latency   what one client sees while others write, and while large collections a
 memory    resident bytes of many small keys
 large     how long others wait while one client moves a value of 400 MB
 scrape    what /metrics costs a server that is asked each second
-tls       engine mem beside Redis without persistence, both with TLS
+tls       engine mem beside Redis and Valkey without persistence, all with TLS
 copies    a copy of all data from Redis, to Redis and from its file, beside a Redis replica's; and
           SETs beside a backup
 wal       logs for applications, beside fio and the log alone
@@ -27,7 +29,8 @@ In most of them a program with one thread (tests/programs/load.cc) runs each cas
 against each server in turn; the tables show the medians and the ratios of the medians. A ratio
 above 1 is Holdfast's win, except in memory, the share of Redis's memory, and in against.
 
-Usage: scripts/bench.py [--section NAME]... [--runs N] [--requests N] [--keys N] [--only CASE]
+Usage: scripts/bench.py [--section NAME]... [--runs N] [--requests N] [--keys N] [--only CASE]...
+       [--rival NAME] [--installed-rivals] [--io-threads N] [--network-threads N...]
        [--against PROGRAM] [--restart-keys N] [--restart-tail-mb N] [--restart-runs N]
        [--restart-cached] [--latency-seconds N] [--memory-keys N] [--skip-memory]
        [--holdfast-set key=value]... [--redis-benchmark] [--dir DIR]
@@ -41,6 +44,7 @@ import subprocess
 import sys
 import tempfile
 
+from benchmark import rivals
 from benchmark.against import against, rollback
 from benchmark.copies import copies
 from benchmark.few import few
@@ -51,16 +55,22 @@ from benchmark.memory import memory
 from benchmark.replicated import replicated
 from benchmark.restart import restart
 from benchmark.scrape import scrape
-from benchmark.servers import Client, fail, stop_all
+from benchmark.servers import ROOT, Client, Rival, fail, stop_all
 from benchmark.speed import durable, volatile
 from benchmark.suite import suite
+from benchmark.threads import threads
 from benchmark.tls import tls
 from benchmark.wal import wal
 
-SECTIONS = {s.__name__: s for s in (volatile, durable, suite, gateway, replicated, restart, latency,
-                                    memory, large, scrape, tls, copies, wal, few, rollback,
+SECTIONS = {s.__name__: s for s in (volatile, durable, suite, threads, gateway, replicated, restart,
+                                    latency, memory, large, scrape, tls, copies, wal, few, rollback,
                                     against)}
 RUNS = {"large": 3, "few": 9, "rollback": 11, "against": 11}  # of the others: 5
+
+
+def default_io_threads() -> int:
+    """Half of the cores are left to the load. Redis advises against more than 8 threads."""
+    return max(1, min(8, (os.cpu_count() or 1) // 2))
 
 
 def parse() -> argparse.Namespace:
@@ -76,8 +86,17 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--requests", type=int, default=2_000_000,
                         help="of a pipelined case; the others do a share of it")
     parser.add_argument("--keys", type=int, default=1_000_000)
-    parser.add_argument("--only", help="cases of volatile and durable whose name contains this; "
-                        "no other section unless --section names it")
+    parser.add_argument("--only", action="append",
+                        help="cases whose name contains this; may be repeated. Without --section: "
+                        "those of volatile, durable and suite")
+    parser.add_argument("--rival", choices=rivals.NAMES,
+                        help="only this one, in the sections that compare with both")
+    parser.add_argument("--installed-rivals", action="store_true",
+                        help="the servers in PATH instead of Debian 13's")
+    parser.add_argument("--io-threads", type=int, default=default_io_threads(),
+                        help="of the rivals, the main thread included (here: %(default)s)")
+    parser.add_argument("--network-threads", type=int, nargs="+", metavar="N",
+                        help="of section threads (default: 0 1; from 8 cores on 0 1 2 4)")
     parser.add_argument("--restart-keys", type=int, default=10_000_000)
     parser.add_argument("--restart-tail-mb", type=int, default=1000,
                         help="log to be recovered after kill -9")
@@ -109,14 +128,22 @@ def filesystem(directory: str) -> str:
 
 def main() -> None:
     options = parse()
+    if not options.installed_rivals:
+        rivals.prefer_newest()
     for tool in ("redis-server", "redis-benchmark", "redis-cli"):
         if not shutil.which(tool):
             fail(f"{tool} is missing: run make deps")
     if options.redis_benchmark:
         Client.command = Client.REDIS_BENCHMARK
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("bench: terminated"))
-    print(f"{os.cpu_count()} cores; " + subprocess.run(
-        ["redis-server", "--version"], capture_output=True, text=True).stdout.strip())
+    found = [program for program in map(rivals.find, rivals.NAMES) if program]
+    options.rivals = [program for program in found if options.rival in (None, program.name)]
+    if not options.rivals:
+        fail(f"{options.rival}-server is not installed: run scripts/deps.sh {options.rival}-server")
+    Rival.io_threads = options.io_threads
+    ours = subprocess.run([ROOT / "build/holdfast", "--version"], capture_output=True, text=True)
+    print(f"{os.cpu_count()} cores; {ours.stdout.strip()}; "
+          f"{', '.join(program.title for program in found)} with io-threads {options.io_threads}")
     runs = options.runs
     for name in SECTIONS:
         if name not in options.section:

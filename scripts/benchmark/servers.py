@@ -35,6 +35,8 @@ class Asked(Protocol):
 class Rival:
     """One server process, which can be stopped and started anew with what it has."""
     running: list["Rival"] = []
+    io_threads = 1  # of Redis and Valkey, the main thread included
+    tls_port: int | None = None  # if it is another than `port`
 
     def __init__(self, name: str, command: list[str], port: int,
                  directory: pathlib.Path) -> None:
@@ -126,8 +128,9 @@ def start_redis(directory: pathlib.Path, fsync: str | None = None, name: str = "
     data = directory / f"{name}-data"
     data.mkdir(exist_ok=True)
     persistence = ["--appendonly", "yes", "--appendfsync", fsync] if fsync else []
-    return Rival(name, [program, "--port", str(port), "--save", "", *persistence, *more,
-                        "--dir", str(data)], port, directory)
+    return Rival(name, [program, "--port", str(port), "--save", "", *persistence,
+                        "--io-threads", str(Rival.io_threads), *more, "--dir", str(data)],
+                 port, directory)
 
 
 class Client:
@@ -137,7 +140,8 @@ class Client:
 
 
 def benchmark_command(server: Asked, args: Sequence[str], requests: int, keys: int) -> list[str]:
-    return [*Client.command, "-p", str(server.port), "-c", "50", "-d", "64", "-r", str(keys),
+    port = ("--tls" in args and getattr(server, "tls_port", None)) or server.port
+    return [*Client.command, "-p", str(port), "-c", "50", "-d", "64", "-r", str(keys),
             "-n", str(requests), *args]
 
 

@@ -6,6 +6,7 @@ SETs got through meanwhile: a server whose writers get less done disturbs its re
 """
 import argparse
 import pathlib
+import re
 import statistics
 from collections.abc import Iterator, Sequence
 from typing import Any, TypeVar
@@ -21,6 +22,9 @@ VOLATILE: list[Case] = [
     ("INCR P=32", ["-t", "incr", "-P", "32"], 1.0),
     ("MSET(10) P=32", ["-t", "mset", "-P", "32"], 0.2),
     ("PING P=32", ["-t", "ping_mbulk", "-P", "32"], 1.0),
+    ("SET P=16", ["-t", "set", "-P", "16"], 1.0),
+    ("GET P=16", ["-t", "get", "-P", "16"], 1.0),
+    ("HSET P=16", ["-t", "hset", "-P", "16"], 1.0),
     ("SET P=1", ["-t", "set"], 0.2),
     ("GET P=1", ["-t", "get"], 0.2),
     ("INCR P=1", ["-t", "incr"], 0.2),
@@ -39,15 +43,23 @@ DURABLE: list[Case] = [
 BESIDE = "GET beside 8"
 
 
-def wanted(cases: Sequence[Named], only: str | None) -> list[Named]:
-    """Those whose name, the first part, contains `only`."""
-    return [case for case in cases if not only or only.lower() in case[0].lower()]
+def wanted(cases: Sequence[Named], only: Sequence[str] | None) -> list[Named]:
+    """Those whose name, the first part, contains one of `only`. "P=1" does not select "P=16"."""
+    return [case for case in cases if not only or
+            any(re.search(re.escape(text) + r"(?!(?<=\d)\d)", case[0], re.I) for text in only)]
+
+
+def start_each(directory: pathlib.Path, options: argparse.Namespace,
+               fsync: str | None = None) -> list[Rival]:
+    """A server of each rival program."""
+    return [start_redis(directory, fsync, f"{program.name}-{fsync}", program=program.server)
+            for program in options.rivals]
 
 
 def table_head(titles: Sequence[str]) -> None:
     first, *others = titles
-    head = (f"{'case':<21}{first:>12}" + "".join(f"{t:>13}{'ratio':>7}" for t in others)
-            + "   p99 ms:" + "".join(f"{t:>13}" for t in titles)
+    head = (f"{'case':<21}{first:>12}" + "".join(f"{t:>14}{'ratio':>7}" for t in others)
+            + "   p99 ms:" + "".join(f"{t:>14}" for t in titles)
             + f"{'ratio':>7}" * (len(titles) == 2))
     print(head + "\n" + "-" * len(head), flush=True)
 
@@ -57,9 +69,9 @@ def table_row(name: str, figures: Sequence[float], p99s: Sequence[float] = (),
     first, *others = figures
     line = f"{name:<21}{first:>12{form}}"
     for other in others:
-        line += f"{other:>13{form}}{first / other:>7.2f}" if other else f"{'-':>13}{'-':>7}"
+        line += f"{other:>14{form}}{first / other:>7.2f}" if other else f"{'-':>14}{'-':>7}"
     if p99s:
-        line += " " * 10 + "".join(f"{p:>13.3f}" for p in p99s)
+        line += " " * 10 + "".join(f"{p:>14.3f}" for p in p99s)
     if len(p99s) == 2:
         line += f"{p99s[1] / max(p99s[0], 1e-3):>7.2f}"
     print(line, flush=True)
@@ -115,10 +127,11 @@ def volatile(options: argparse.Namespace, directory: pathlib.Path) -> None:
     cases = wanted(VOLATILE, options.only)
     if not cases:
         return
-    servers = [start_holdfast(directory, False, options.holdfast_set), start_redis(directory)]
+    servers = [start_holdfast(directory, False, options.holdfast_set),
+               *start_each(directory, options)]
     print(f"\nvolatile: without persistence, 50 clients, 64-byte values, {options.keys:,} keys; "
           f"medians of {options.runs} alternating runs\n")
-    table_head(["Holdfast", "Redis"])
+    table_head(["Holdfast", *(program.title for program in options.rivals)])
     load_all(servers, options)
     compare(servers, cases, options)
     for server in servers:
@@ -132,15 +145,16 @@ def durable(options: argparse.Namespace, directory: pathlib.Path) -> None:
         return
     servers = [
         start_holdfast(directory, True, options.holdfast_set),
-        start_redis(directory, "always", "redis-always"),
+        *start_each(directory, options, "always"),
         start_redis(directory),
         start_holdfast(directory, True, ["engine.type=rocks", *options.holdfast_set], "rocks"),
     ]
-    print(f"\ndurable: Holdfast and rocks answer after the flush, Redis always is appendfsync "
-          f"always, Redis volatile keeps nothing;\n50 clients (c=200: 200), 64-byte values, "
+    print(f"\ndurable: Holdfast and rocks answer after the flush, always is appendfsync "
+          f"always, Redis vol. keeps nothing;\n50 clients (c=200: 200), 64-byte values, "
           f"{options.keys:,} keys; medians of {options.runs} alternating runs; ratios: Holdfast "
           "over the other\n")
-    table_head(["Holdfast", "Redis always", "Redis vol.", "rocks"])
+    table_head(["Holdfast", *(f"{program.name.title()} always" for program in options.rivals),
+                "Redis vol.", "rocks"])
     load_all(servers, options)
     compare(servers, cases, options)
     if beside:
