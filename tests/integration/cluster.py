@@ -12,6 +12,8 @@ import time
 from harness import Client, Failed, ReplyError, Server, check_equal, free_ports, wait_for
 
 HERE = pathlib.Path(__file__).resolve().parent
+# For tests that run beside others, so that a slow disk causes no failover.
+PATIENT = "cluster.failure_timeout_ms=2500"
 
 
 class Relay:
@@ -73,7 +75,8 @@ class Cluster:
             config = "conf/standalone.yaml"
             if name[0] == "c":
                 own += ["mode=coordinator", everyone(own_links), f"cluster.shards={shards}",
-                        f"cluster.replicas={replicas}", f"cluster.first_nodes={storage}"]
+                        f"cluster.replicas={replicas}", f"cluster.first_nodes={storage}",
+                        "engine.wal_bytes=8mb"]  # a new store writes its whole log once
             elif name[0] == "s":
                 own += ["mode=storage", everyone(self.links),
                         f"cluster.listen=127.0.0.1:{own_links[name]}",

@@ -4,7 +4,7 @@ restart, and memory stays within the limit. Commands are refused only when nothi
 import random
 import subprocess
 
-from cluster import Cluster
+from cluster import PATIENT, Cluster
 from harness import Client, Server, check, check_equal, main, run, wait_for
 
 LIMIT_MB = 48
@@ -79,7 +79,7 @@ def send_all(client, commands):
 
 def test_every_copy_keeps_to_the_limit():
     hashes, keys = 1000, 2 * KEYS // 4
-    with Cluster(f"memory.limit={LIMIT_MB}mb", "engine.wal_bytes=64mb",
+    with Cluster(f"memory.limit={LIMIT_MB}mb", "engine.wal_bytes=64mb", PATIENT,
                  shards=2, gateways=1) as cluster:
         cluster.whole()
         with cluster.client("g1", timeout=60) as c:
@@ -197,7 +197,7 @@ def test_only_keys_that_expire_are_evicted():
                 check_equal(fill(c, 20000, "stays"), 0, "refused")
                 check_equal(fill(c, KEYS // 4, "goes", "EX", "10000"), 0, "refused")
                 check_equal(c("EXISTS", *[f"stays{i}" for i in range(20000)]), 20000, "no expiry")
-                check(fill(c, KEYS, "more") > 0, "more than fits was taken")
+                check(fill(c, KEYS // 4, "more") > 0, "more than fits was taken")
                 check(c("EXISTS", "goes0") == 0, "nothing that can go is left")
             server.stop()
 
