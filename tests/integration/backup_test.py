@@ -10,7 +10,7 @@ import time
 from cluster import Cluster, free_ports
 from follow_test import Writer, same_data
 from harness import BINARY, Client, Server, check, check_equal, main, run, wait_for
-from reference import Redis
+from reference import Redis, redis_since
 
 
 def holdfast(*words, status=0):
@@ -196,7 +196,10 @@ def test_fields_that_expire_hinder_no_redis():
                 Client(redis.port) as older:
             wait_for("it has read it", lambda: older("DBSIZE") == 1)
             check_equal(older("HGETALL", "h"), ours("HGETALL", "h"))
-            check_equal((part / "log").read_text().count("lose their expiry"), 1)
+            if redis_since(7, 4):
+                check_equal(older(*question), ours(*question))
+            warnings = (part / "log").read_text().count("lose their expiry")
+            check_equal(warnings, 0 if redis_since(7, 4) else 1)
         file = os.path.join(directory, "dump.rdb")
         said = holdfast("export", directory, file)
         check("fields that expire: 1." in said and "--no-field-expiry" in said, said)

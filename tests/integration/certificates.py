@@ -11,7 +11,8 @@ class Authority:
     def __init__(self, directory, name="ca"):
         self.directory, self.name = pathlib.Path(directory), name
         run("openssl", "req", "-x509", *NEW_KEY, "-keyout", self.key(name), "-out",
-            self.file(name), "-days", 30, "-subj", f"/CN={name}")
+            self.file(name), "-days", 30, "-subj", f"/CN={name}",
+            "-addext", "keyUsage=critical,keyCertSign")  # Python 3.13 insists on it
 
     def file(self, name):
         return self.directory / f"{name}.crt"

@@ -8,14 +8,15 @@ import os
 import random
 
 from harness import Client, Server, check, main
-from reference import Redis, raw_reply
+from reference import Redis, raw_reply, redis_since
 
 COMMANDS = int(os.environ.get("HOLDFAST_DIFFERENTIAL_COMMANDS", "100000"))
 BATCH = 50
 
 KEYS = ["a", "b", "c", "d", "{t}1", "{t}2", "", "k\x00\xff", "big"]
-INTEGERS = ["0", "1", "-1", "7", "100", "-100", "9223372036854775807", "-9223372036854775808",
-            "9223372036854775808", "01", "+1", "1.5", "abc", "", " 1", "4294967296"]
+VALID_INTEGERS = ["0", "1", "-1", "7", "100", "-100", "9223372036854775807",
+                  "-9223372036854775808", "4294967296"]
+INTEGERS = VALID_INTEGERS + ["9223372036854775808", "01", "+1", "1.5", "abc", "", " 1"]
 FLOATS = ["0", "1.5", "-2.25", "1e3", "inf", "-inf", "nan", "abc", "1e400", " 1", "0x10", "3.0e2"]
 VALUES = ["", "x", "hello world", "12345", "-7", "1.25", "\x00\xff\x80", "x" * 44, "x" * 45,
           "ohmytext", "mynewtext", "y" * 3000, "007"]
@@ -26,6 +27,18 @@ TIMES = FAR + ["0", "-1", "abc", "9223372036854775807", "99999999999999999"]
 WORDS = ["NX", "XX", "GT", "LT", "GET", "KEEPTTL", "EX", "PX", "EXAT", "PXAT", "PERSIST", "WRONG",
          "BYTE", "BIT", "REPLACE", "DB", "MATCH", "COUNT", "TYPE", "LEN", "IDX", "WITHMATCHLEN",
          "MINMATCHLEN", "OVERFLOW", "ASYNC"]
+
+
+def changed(command):
+    """Whether the installed Redis no longer runs the command as 7.2 does. Since 7.4 it has other
+    rules for malformed cursors, and checks the range of BITCOUNT and BITPOS even without a key."""
+    if command[0] == "SCAN":
+        return len(command) > 1 and command[1][:1] in ("", "-", " ") and redis_since(7, 4)
+    if command[0] not in ("BITCOUNT", "BITPOS") or not redis_since(7, 4):
+        return False
+    span = command[2:] if command[0] == "BITCOUNT" else command[3:]
+    return (any(word not in VALID_INTEGERS for word in span[:2]) or span[2:] == ["X"]
+            or (command[0] == "BITCOUNT" and len(span) == 1))
 
 
 class Chooser:
@@ -137,7 +150,9 @@ class Chooser:
             lambda: ["RESTORE", c.key(), "0", "not a payload"],
             lambda: c.mutilated(),
         ]
-        return self.pick(rows)()
+        while changed(command := self.pick(rows)()):
+            pass
+        return command
 
     def mutilated(self):
         """A known name with too few, too many or senseless arguments."""

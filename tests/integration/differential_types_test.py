@@ -4,19 +4,19 @@ docs/COMPATIBILITY.md.
 
 A family is a module in generators/ with `commands(rng)`, which gives one random command (valid, at
 an edge or wrong), and `UNORDERED`, the commands whose replies have no order. It may have `SKIP`,
-a function (command, wanted, got) that says which differences are known, and `SETUP`, commands sent
-to both first. HOLDFAST_DIFFERENTIAL_COMMANDS sets how many commands of a family are compared.
+a function (command, wanted, got) that says which differences are known, `CHANGED`, a function that
+says which commands the installed Redis no longer runs as 7.2 does, and `SETUP`, commands sent to
+both first. HOLDFAST_DIFFERENTIAL_COMMANDS sets how many commands of a family are compared.
 """
 import importlib
 import os
 import pathlib
 import random
-import sys
 
-from differential_test import Redis, raw_reply
+from generators import like_redis
 from harness import Client, Server, check, main
+from reference import Redis, digest, in_our_words, raw_reply
 
-sys.path.insert(0, str(pathlib.Path(__file__).parent))
 COMMANDS = int(os.environ.get("HOLDFAST_DIFFERENTIAL_COMMANDS", "100000"))
 BATCH = 50
 FAMILIES = sorted(p.stem for p in (pathlib.Path(__file__).parent / "generators").glob("*.py")
@@ -45,16 +45,17 @@ def leaves(reply):
 def differs(module, command, wanted, got):
     if wanted == got:
         return False
+    wanted = in_our_words(wanted)
     name = words(command)[0].upper().decode("latin-1")
-    if name in module.UNORDERED and leaves(wanted) == leaves(got):
+    if wanted == got or (name in module.UNORDERED and leaves(wanted) == leaves(got)):
         return False
     skip = getattr(module, "SKIP", None)
     return skip is None or not skip(command, wanted, got)
 
 
-def batch_of(module, rng):
+def batch_of(generate, rng):
     """Commands to send, each with the one that tells how its reply is compared."""
-    commands = [module.commands(rng) for _ in range(BATCH)]
+    commands = [generate(rng) for _ in range(BATCH)]
     how = rng.random()
     if how < 0.1:
         plain = [["MULTI"]] + commands[:8] + [["EXEC"]]
@@ -66,7 +67,8 @@ def batch_of(module, rng):
 
 def exec_differs(module, queued, wanted, got):
     """EXEC's reply is that of its commands: what has no order there has none here."""
-    if wanted == got or leaves(wanted) == leaves(got):
+    wanted = in_our_words(wanted)
+    if leaves(wanted) == leaves(got):
         return False
     return getattr(module, "SKIP", None) is None or not any(
         module.SKIP(c, wanted, got) for c in queued)
@@ -74,10 +76,11 @@ def exec_differs(module, queued, wanted, got):
 
 def same(family, protocol, seed):
     module = importlib.import_module(f"generators.{family}")
-    rng = random.Random(seed)
+    generate, rng = like_redis(family), random.Random(seed)
     different = {}
-    with Redis("--enable-debug-command",
-               "yes") as redis, Server(config="conf/memory.yaml") as server:
+    # An idle Redis notices timeouts only at its next tick, by default 100 ms away.
+    with Redis("--enable-debug-command", "yes", "--hz", 500) as redis, \
+            Server(config="conf/memory.yaml") as server:
         with Client(redis.port) as theirs, server.client() as ours:
             for c in (theirs, ours):
                 if protocol == 3:
@@ -85,7 +88,7 @@ def same(family, protocol, seed):
                 for command in getattr(module, "SETUP", []):
                     c(*words(command))
             for start in range(0, COMMANDS // 2, BATCH):
-                batch = batch_of(module, rng)
+                batch = batch_of(generate, rng)
                 data = b"".join(Client.encode(*words(sent)) for sent, _ in batch)
                 theirs.send_raw(data)
                 ours.send_raw(data)
@@ -101,8 +104,7 @@ def same(family, protocol, seed):
                             f"  Redis:    {wanted[:300]!r}\n  Holdfast: {got[:300]!r}")
                 if len(different) > 5:
                     break
-            wanted, got = theirs("DEBUG", "DIGEST"), ours("DEBUG", "DIGEST")
-            if wanted != got and not different:
+            if not different and digest(redis.port) != digest(server.port):
                 different["digest"] = f"seed {seed}: contents differ in the end"
     check(not different, "\n".join(different.values()))
 

@@ -3,7 +3,6 @@ they got, replayed into a Redis, is what there is.
 
 HOLDFAST_FEED_KILLS: how often the server, or a primary, is killed (3).
 """
-import importlib
 import os
 import random
 import subprocess
@@ -15,11 +14,12 @@ from redis.crc import key_slot
 
 from cluster import Cluster
 from follow_test import BLOCKS, FAMILIES, same_data
+from generators import like_redis
 from harness import (Client, ReplyError, Server, Skipped, check, check_equal, free_ports, main,
                      wait_for)
 from moves_test import HURRY, ended, ordered
 from node_packages import NODE_DIRECTORY, install
-from reference import Redis
+from reference import Redis, key_digests
 from replication_test import Group
 
 KILLS = int(os.environ.get("HOLDFAST_FEED_KILLS", "3"))
@@ -32,7 +32,7 @@ class Writer(threading.Thread):
     def __init__(self, ports):
         super().__init__(daemon=True)
         self.ports, self.rng, self.ending = ports, random.Random(5), threading.Event()
-        self.families = [importlib.import_module(f"generators.{f}").commands for f in FAMILIES]
+        self.families = [like_redis(f) for f in FAMILIES]
         self.written = 0
 
     def run(self):
@@ -238,10 +238,8 @@ def in_cluster(cluster):
     digests = {}
     for name in cluster.storage():
         with cluster.client(name, timeout=60) as c:
-            for key in c("KEYS", "*"):
-                if not key.startswith(b"changes:{"):
-                    digests[key] = c("DEBUG", "DIGEST-VALUE", key)[0]
-    return digests
+            digests |= key_digests(c)
+    return {key: value for key, value in digests.items() if not key.startswith(b"changes:{")}
 
 
 def test_of_a_cluster():
@@ -275,7 +273,7 @@ def test_of_a_cluster():
         check(consumer.done, "the consumer has failed")
         check(len(consumer.moved) >= KILLS, consumer.moved)
         ours = in_cluster(cluster)
-        check_equal(ours, {k: theirs("DEBUG", "DIGEST-VALUE", k)[0] for k in theirs("KEYS", "*")})
+        check_equal(ours, key_digests(theirs))
         check(len(ours) > 10, ours)
 
 

@@ -3,7 +3,7 @@ clients move over: the same data, nothing lost, nothing done twice.
 
 HOLDFAST_FOLLOW_KILLS: how often it is killed meanwhile (3).
 """
-import importlib
+import contextlib
 import os
 import random
 import socket
@@ -11,6 +11,7 @@ import subprocess
 import threading
 import time
 
+from generators import like_redis
 from harness import (BINARY, Client, ReplyError, Server, check, check_equal, free_ports, info,
                      main, run, wait_for)
 from reference import Redis
@@ -71,7 +72,7 @@ class Writer(threading.Thread):
         super().__init__(daemon=True)
         self.port, self.rng = port, random.Random(seed)
         self.ending = threading.Event()
-        self.families = [importlib.import_module(f"generators.{f}").commands for f in FAMILIES]
+        self.families = [like_redis(f) for f in FAMILIES]
 
     def run(self):
         with Client(self.port, timeout=60) as c:
@@ -276,19 +277,34 @@ def test_compare_names_what_differs():
             'db0 "s": expiry', 'db0 "z": value', 'db3 "x": groups', "7 of 8 keys differ"])
 
 
-def test_what_stays_when_it_follows_no_more():
-    """All of it, if no other copy has begun; a part of one is of no use."""
-    header = b"REDIS0010\xfe\x00\x00\x01k\x01v"
-
-    def stall(listener):
+@contextlib.contextmanager
+def master_that_sends(dump):
+    """The port of a master that answers PSYNC with this much of a dump, in one packet."""
+    def serve(listener):
         conn, _ = listener.accept()
-        with conn:
+        with conn, contextlib.suppress(OSError):
             for answer in (b"+PONG\r\n", b"+OK\r\n", b"+OK\r\n",
-                           b"+FULLRESYNC x 1\r\n$EOF:" + 40 * b"m" + b"\r\n" + header):
+                           b"+FULLRESYNC x 1\r\n$EOF:" + 40 * b"m" + b"\r\n" + dump):
                 conn.recv(1000)
                 conn.sendall(answer)
             conn.recv(1000)
 
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        threading.Thread(target=serve, args=(listener,), daemon=True).start()
+        yield listener.getsockname()[1]
+
+
+def test_keys_left_out_of_the_first_packet_are_counted():
+    in_database_17, in_database_0 = b"\xfe\x11\x00\x01a\x01v", b"\xfe\x00\x00\x01k\x01v"
+    with master_that_sends(b"REDIS0010" + in_database_17 + in_database_0) as port, \
+            Server() as server, server.client() as ours:
+        check_equal(ours("REPLICAOF", "127.0.0.1", port), "OK")
+        wait_for("the copy", lambda: replication(ours)["master_sync_in_progress"] == "1")
+        check_equal(replication(ours)["master_sync_left_out"], "1")
+
+
+def test_what_stays_when_it_follows_no_more():
+    """All of it, if no other copy has begun; a part of one is of no use."""
     with redis() as old, Client(old.port) as theirs, Server() as server, server.client() as ours:
         theirs("SET", "k", "whole")
         follow(server, old)
@@ -298,9 +314,8 @@ def test_what_stays_when_it_follows_no_more():
         check_equal(ours("REPLICAOF", "NO", "ONE"), "OK")
         check_equal(ours("GET", "k"), b"whole")
         ours("FLUSHALL")
-        with socket.create_server(("127.0.0.1", 0)) as listener:
-            threading.Thread(target=stall, args=(listener,), daemon=True).start()
-            check_equal(ours("REPLICAOF", "127.0.0.1", listener.getsockname()[1]), "OK")
+        with master_that_sends(b"REDIS0010\xfe\x00\x00\x01k\x01v") as port:
+            check_equal(ours("REPLICAOF", "127.0.0.1", port), "OK")
             wait_for("a part", lambda: replication(ours)["master_sync_in_progress"] == "1")
             wait_for("it in the log", lambda: info(ours)["commit_seq"] == info(ours)["last_seq"])
             server.kill()

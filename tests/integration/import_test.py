@@ -3,7 +3,6 @@
 HOLDFAST_IMPORT_KEYS: how many small strings are in it (20000).
 """
 import gzip
-import importlib
 import os
 import pathlib
 import random
@@ -12,9 +11,10 @@ import tempfile
 import time
 
 import harness
-from cluster import Cluster
+from cluster import PATIENT, Cluster
+from generators import like_redis
 from harness import Client, Server, check, check_equal, main, wait_for
-from reference import Redis
+from reference import Redis, digest
 
 KEYS = int(os.environ.get("HOLDFAST_IMPORT_KEYS", "20000"))
 BLOCKS = ("XREAD", "XREADGROUP", "BLPOP", "BRPOP", "BLMOVE", "BRPOPLPUSH", "BLMPOP", "BZMPOP",
@@ -50,7 +50,7 @@ def test_all_that_redis_saves():
         with Client(redis.port, timeout=60) as c:
             for number, family in enumerate(FAMILIES):
                 c("SELECT", number % 3)
-                commands = importlib.import_module(f"generators.{family}").commands
+                commands = like_redis(family)
                 for _ in range(3000):
                     command = commands(rng)
                     if str(command[0]).upper() not in BLOCKS:
@@ -63,7 +63,7 @@ def test_all_that_redis_saves():
             code, said = imported(server.port, path)
             check_equal(code, 0, said)
             with server.client(timeout=60) as ours:
-                check_equal(ours("DEBUG", "DIGEST"), c("DEBUG", "DIGEST"))
+                check(digest(server.port) == digest(redis.port), "the data differs")
                 check_equal(ours("FCALL", "f", 0), b"here")
                 check_equal(ours("PEXPIRETIME", "k5000"), 4 * 10**12 + 5000)
                 ours("SET", "k1", "newer")
@@ -72,11 +72,11 @@ def test_all_that_redis_saves():
                 check_equal(ours("GET", "k1"), b"newer")
                 code, said = imported(server.port, path, "--replace")
                 check_equal(code, 0, said)
-                check_equal(ours("DEBUG", "DIGEST"), c("DEBUG", "DIGEST"))
+                check(digest(server.port) == digest(redis.port), "the data differs")
 
 
 def test_into_a_cluster():
-    with Redis() as redis, Cluster(shards=3, gateways=1) as cluster:
+    with Redis() as redis, Cluster(PATIENT, shards=3, gateways=1) as cluster:
         fill(redis)
         path = saved(redis)
         cluster.whole()
@@ -117,7 +117,7 @@ def test_append_only_files():
             with Client(redis.port, timeout=60) as c:
                 for part in range(3):
                     for family in FAMILIES:
-                        commands = importlib.import_module(f"generators.{family}").commands
+                        commands = like_redis(family)
                         batch = [commands(rng) for _ in range(500)]
                         c.pipeline([b for b in batch if str(b[0]).upper() not in BLOCKS])
                     c.pipeline([("SELECT", part), ("SET", "kept", 5, "PX", 150),
@@ -135,8 +135,7 @@ def test_append_only_files():
                 check(code == 0 and "commands behind that" in said, said)
                 with server.client(timeout=60) as ours:
                     check_equal(ours("GET", "kept"), b"6")
-                    wait_for("the same data", lambda: ours("DEBUG", "DIGEST") ==
-                             c("DEBUG", "DIGEST"))
+                    wait_for("the same data", lambda: digest(server.port) == digest(redis.port))
                     code, said = imported(server.port, directory)
                     check(code == 69 and "FLUSHALL first" in said, said)
                     ours("FLUSHALL")
@@ -156,7 +155,7 @@ def test_a_copy_for_redis():
         with server.client(timeout=60) as c:
             for number, family in enumerate(FAMILIES):
                 c("SELECT", number % 3)
-                commands = importlib.import_module(f"generators.{family}").commands
+                commands = like_redis(family)
                 batch = [commands(rng) for _ in range(3000)]
                 c.pipeline([b for b in batch if str(b[0]).upper() not in BLOCKS])
             c("SELECT", 0)
@@ -167,8 +166,7 @@ def test_a_copy_for_redis():
             harness.run("redis-cli", "-p", server.port, "--rdb", path)
             check("Checksum OK" in harness.run("redis-check-rdb", path), "redis-check-rdb")
             with Redis("--enable-debug-command", "yes", "--dir", directory) as redis:
-                with Client(redis.port, timeout=60) as theirs:
-                    check_equal(theirs("DEBUG", "DIGEST"), c("DEBUG", "DIGEST"))
+                check(digest(server.port) == digest(redis.port), "the data differs")
 
 
 def test_what_it_says():

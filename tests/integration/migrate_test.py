@@ -1,14 +1,14 @@
 """MIGRATE and redis-cli --cluster import, between Redis and every kind of Holdfast: the same data,
 and no write lost that comes while a key is on its way."""
-import importlib
 import random
 import threading
 import time
 
 from cluster import Cluster
 from gateway_test import RedisCluster
+from generators import like_redis
 from harness import Client, ReplyError, Server, check, check_equal, free_ports, info, main, run
-from reference import Redis
+from reference import Redis, digest, key_digests
 from replication_test import Group
 from tls_test import authority
 
@@ -25,7 +25,7 @@ def redis(*options):
 def fill(client, seed=1):
     """Every type and encoding, large values, expiries; a name of all bytes that redis-cli takes."""
     rng = random.Random(seed)
-    families = [importlib.import_module(f"generators.{f}").commands for f in FAMILIES]
+    families = [like_redis(f) for f in FAMILIES]
     calls = [rng.choice(families)(rng) for _ in range(3000)]
     client.pipeline([c for c in calls if str(c[0]).upper() not in BLOCKS])
     client.pipeline([("SET", f"k{i}", i, "EX", 1000 + i) if i % 3 else ("SET", f"k{i}", "x" * i)
@@ -39,10 +39,9 @@ def contents(*clients):
     """{key: (digest, seconds to live, in tens)}, of all of them together."""
     found = {}
     for c in clients:
-        keys = c("KEYS", "*")
-        answers = c.pipeline([call for k in keys
-                              for call in (("DEBUG", "DIGEST-VALUE", k), ("TTL", k))])
-        found |= {k: (answers[2 * i][0], answers[2 * i + 1] // 10) for i, k in enumerate(keys)}
+        digests = key_digests(c)
+        lives = c.pipeline([("TTL", k) for k in digests])
+        found |= {k: (digests[k], seconds // 10) for k, seconds in zip(digests, lives)}
     return found
 
 
@@ -70,7 +69,7 @@ def test_through_every_kind_of_server():
         node, gateway = cluster.ports["s1"], cluster.ports["g@s1"]
         with Client(first.port, timeout=60) as start:
             wanted = fill(start)
-            digest = start("DEBUG", "DIGEST")
+        whole = digest(first.port)
         # Each takes all keys from the one before it.
         way = [first.port, one.port, two.port, primary, last.port, gateway, first.port, node,
                one.port]
@@ -80,7 +79,7 @@ def test_through_every_kind_of_server():
                 migrate(here, target, 1 if source in (node, gateway) or target == node else 100)
                 same(contents(there), wanted)
                 if there("INFO", "cluster") != b"# Cluster\r\ncluster_enabled:1\r\n":
-                    check_equal(there("DEBUG", "DIGEST"), digest)
+                    check(digest(there.port) == whole, "the data differs")
 
 
 def test_passwords_databases_and_answers():

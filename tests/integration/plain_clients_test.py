@@ -15,6 +15,8 @@ import threading
 import time
 
 import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 import harness
 from cluster import Cluster
@@ -30,7 +32,8 @@ class PythonClient(threading.Thread):
     def __init__(self, port):
         super().__init__(daemon=True)
         self.port = port
-        self.redis = redis.Redis(port=port)
+        # By default redis-py 6 repeats a command whose connection broke, so a write may run twice.
+        self.redis = redis.Redis(port=port, retry=Retry(NoBackoff(), 0))
         self.done = {"count": 0, "items": 0, "unheard": 0, "broken": [], "errors": []}
         self.away = self.connected = False
         self.ending = threading.Event()

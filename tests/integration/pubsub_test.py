@@ -9,13 +9,17 @@ import os
 import re
 import shlex
 
-from differential_test import Chooser, Redis
+from differential_test import Chooser
 from harness import Client, Server, check, main
+from reference import Redis, redis_since
 
 EVENTS = int(os.environ.get("HOLDFAST_DIFFERENTIAL_COMMANDS", "100000")) // 4
 SUBSCRIBING = {b"subscribe", b"unsubscribe", b"psubscribe", b"punsubscribe", b"ssubscribe",
                b"sunsubscribe"}
 MESSAGES = {b"message", b"pmessage", b"smessage"}
+# The modules in HELLO's reply from Redis 8.0.
+BUILT_IN_MODULE = (b"*1\r\n*8\r\n$4\r\nname\r\n$9\r\nvectorset\r\n$3\r\nver\r\n:1\r\n"
+                   b"$4\r\npath\r\n$0\r\n\r\n$4\r\nargs\r\n*0\r\n")
 
 
 class Talker:
@@ -118,7 +122,8 @@ class Party:
             data = b"".join(sorted(talker.frames, key=order))
             for other in everyone:
                 data = data.replace(b":%d\r\n" % everyone[other].id, b"(id of %s)" % other.encode())
-            result[name] = re.sub(rb"\$\d\r\n7\.[02]\.\d+\r\n", b"(version)", data)
+            data = data.replace(BUILT_IN_MODULE, b"*0\r\n")
+            result[name] = re.sub(rb"(?<=version\r\n)\$\d\r\n[\d.]+\r\n", b"(version)", data)
         return result
 
 
@@ -135,6 +140,8 @@ def compare(conversations, config="conf/memory.yaml", order=as_seen):
     with Redis() as redis, Server(config=config) as server:
         for title, text in conversations.items():
             lines = [line.strip() for line in text.strip().splitlines()]
+            # Redis 8.0 sends the invalidation for a client's own FLUSHALL before the reply.
+            early = "r3a: FLUSHALL" in lines and redis_since(8, 0)
             seen = []
             for port in (redis.port, server.port):
                 with Client(port) as c:
@@ -142,7 +149,7 @@ def compare(conversations, config="conf/memory.yaml", order=as_seen):
                     c("CONFIG", "SET", "notify-keyspace-events", "")
                 party = Party(port)
                 party.run(lines)
-                seen.append(party.seen(order))
+                seen.append(party.seen(pushes_last if early else order))
             for name in sorted(set(seen[0]) | set(seen[1])):
                 theirs, ours = seen[0].get(name), seen[1].get(name)
                 if theirs != ours:

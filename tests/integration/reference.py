@@ -3,12 +3,39 @@
 A step is (client number, arguments...), run one after the other; replies must be the same bytes.
 A step may begin with a word of its own: ("sleep", seconds), ("resp3", client).
 """
+import functools
 import os
+import re
 import subprocess
 import tempfile
 import time
 
-from harness import Client, Server, check, free_ports
+from harness import Client, Server, check, free_ports, run
+
+# Texts that Redis has reworded: since which version, its words, and Holdfast's.
+UNBALANCED = b"Unbalanced XREAD list of streams: for each stream key an ID or '$' must"
+REWORDED = [
+    ((7, 2), rb"Unbalanced 'xread\w*' list of streams: for each stream key an ID[^.]* must",
+     UNBALANCED),
+    ((7, 2), rb"Print this help\.", b"Prints this help."),
+    ((7, 4), rb"Invalid log level\.", b"Invalid debug level."),
+]
+
+
+@functools.cache
+def redis_since(major, minor):
+    """Whether the installed Redis is at least this version. Debian 12 has 7.0, Debian 13 has 8.0;
+    Holdfast answers as 7.2."""
+    found = re.search(r" v=(\d+)\.(\d+)", run("redis-server", "--version"))
+    return (int(found[1]), int(found[2])) >= (major, minor)
+
+
+def in_our_words(reply):
+    """A reply of Redis with the texts of REWORDED replaced."""
+    for version, theirs, ours in REWORDED:
+        if redis_since(*version):
+            reply = re.sub(theirs, ours, reply)
+    return reply
 
 
 class Redis:
@@ -47,6 +74,31 @@ class Redis:
     def __exit__(self, *_):
         self.stop()
         self.directory.cleanup()
+
+
+def key_digests(client):
+    """{key: its digest} in the client's database. Since 7.2, Redis writes scores into its digests
+    in another form than Holdfast, so a sorted set is represented by its members and scores."""
+    keys = client("KEYS", "*")
+    digests = dict(zip(keys, client.pipeline([("DEBUG", "DIGEST-VALUE", key) for key in keys])))
+    if redis_since(7, 2):
+        for key, kind in zip(keys, client.pipeline([("TYPE", key) for key in keys])):
+            if kind == "zset":
+                items = client("ZRANGE", key, 0, -1, "WITHSCORES")
+                digests[key] = items[::2], list(map(float, items[1::2])), client("TTL", key) > 0
+    return digests
+
+
+def digest(port):
+    """A value that is equal for two servers, Redis or Holdfast, if their data is."""
+    with Client(port, timeout=60) as client:
+        if not redis_since(7, 2):
+            return client("DEBUG", "DIGEST")
+        databases = {}
+        for db in re.findall(rb"^db(\d+):", client("INFO", "keyspace"), re.M):
+            client("SELECT", db)
+            databases[db] = key_digests(client)
+        return databases
 
 
 def raw_reply(client):
@@ -100,7 +152,7 @@ def compare(redis, server, name, steps, first=(), same=None):
     got = run_steps(server.port, before + list(steps))
     return [f"{name}: {step}\n  Redis:    {w[:400]!r}\n  Holdfast: {g[:400]!r}"
             for (step, w), (_, g) in zip(wanted, got)
-            if w != g and not (same and same(step, w, g))]
+            if in_our_words(w) != g and not (same and same(step, w, g))]
 
 
 def check_same(cases, config="conf/memory.yaml", redis_options=(), sets=(), same=None):

@@ -2,7 +2,7 @@
 import time
 
 from harness import Client, Failed, Server, check, check_equal, main
-from reference import Redis, check_same
+from reference import Redis, check_same, in_our_words, redis_since
 
 A, B = 0, 1
 
@@ -277,6 +277,9 @@ def known(step, wanted, got):
         return b"notes" in wanted
     if step[1:] == ("FUNCTION", "DUMP"):  # compressed by another hand; see the test of dumps
         return len(wanted) == len(got)
+    if step[1:] == ("FUNCTION", "HELP") and redis_since(8, 0):  # it has dropped one line
+        return (in_our_words(wanted).split(b"\r\n")[1:] ==
+                got.replace(b"+    * Library description\r\n", b"").split(b"\r\n")[1:])
     script = step[2] if len(step) > 2 else ""
     if script.startswith("local r={} for k in pairs(") and b"_COPYRIGHT" in wanted:
         return False

@@ -25,10 +25,10 @@ begin
   Fail.perform_async
   Add.perform_in(0.3, 200, 1)
   Add.perform_in(1000, 201, 1)
-  redis = Redis.new(url: ENV["HOLDFAST_URL"])
-  wait_for("all jobs") { redis.hlen("sums") == 201 }
-  ensure_that("each ran once") { redis.hgetall("sums").all? { |a, sum| sum.to_i == a.to_i + 1 } }
-  wait_for("the retry") { redis.get("runs") == "2" && Sidekiq::RetrySet.new.size.zero? }
+  wait_for("all jobs") { Sidekiq.redis { |r| r.hlen("sums") } == 201 }
+  sums = Sidekiq.redis { |r| r.hgetall("sums") }
+  ensure_that("each ran once") { sums.all? { |a, sum| sum.to_i == a.to_i + 1 } }
+  wait_for("the retry") { Sidekiq.redis { |r| r.get("runs") } == "2" && Sidekiq::RetrySet.new.size.zero? }
   wait_for("the failure") { Sidekiq::DeadSet.new.map(&:klass) == ["Fail"] }
   ensure_that("a job is put off") { Sidekiq::ScheduledSet.new.map(&:args) == [[201, 1]] }
   Sidekiq::ScheduledSet.new.first.delete
@@ -46,7 +46,7 @@ begin
   queue.find_job(queue.first.jid).delete
   ensure_that("one less") { queue.size == 4 }
   queue.clear
-  redis.flushall
+  Sidekiq.redis(&:flushall)
 ensure
   Process.kill("KILL", worker) if worker
 end

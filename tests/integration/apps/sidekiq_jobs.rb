@@ -3,7 +3,8 @@ require "sidekiq"
 
 Sidekiq.configure_server do |config|
   config.redis = { url: ENV["HOLDFAST_URL"] }
-  config.options[:poll_interval_average] = 0.2
+  options = Sidekiq::VERSION.to_i >= 7 ? config : config.options
+  options[:poll_interval_average] = 0.2
 end
 Sidekiq.configure_client { |config| config.redis = { url: ENV["HOLDFAST_URL"] } }
 

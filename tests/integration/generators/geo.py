@@ -1,4 +1,7 @@
 """Geo commands."""
+import re
+
+from reference import redis_since
 
 UNORDERED = set()
 KEYS = ["g0", "g1", "g2"]
@@ -116,9 +119,20 @@ def commands(rng):
     return rng.choices(MAKERS, WEIGHTS)[0](rng)
 
 
+def with_17_decimals(reply):
+    """Redis 8.0 gives coordinates in their shortest form, Redis 7 with 17 decimals. Distances have
+    four decimals in both."""
+    def widened(found):
+        text = (b"%.17f" % float(found[2])).rstrip(b"0").rstrip(b".")
+        return b"," + text if found[1] == b"," else b"$%d\r\n%s" % (len(text), text)
+    return re.sub(rb"(,|\$\d+\r\n)(-?\d+\.\d{5,}(?:e-\d+)?)(?=\r)", widened, reply)
+
+
 def SKIP(command, wanted, got):
     """Redis 7.0 shows scores that are distances with seventeen digits; with COUNT members of equal
     distance come in any order (docs/COMPATIBILITY.md)."""
+    if redis_since(8, 0):
+        wanted, got = with_17_decimals(wanted), with_17_decimals(got)
     if "COUNT" in command:
         return sorted(wanted.split(b"\r\n")) == sorted(got.split(b"\r\n"))
-    return command[0] == "ZRANGE" and "WITHSCORES" in command
+    return wanted == got or (command[0] == "ZRANGE" and "WITHSCORES" in command)

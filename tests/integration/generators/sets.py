@@ -1,8 +1,12 @@
 """Sets. What is drawn by chance is compared only where there is no choice."""
+from reference import redis_since
 
 UNORDERED = {"SMEMBERS", "SINTER", "SUNION", "SDIFF", "SSCAN", "SPOP", "SRANDMEMBER"}
 KEYS = [f"k{i}" for i in range(8)]
 SETUP = [["SET", "str", "no set"], ["CONFIG", "SET", "set-max-intset-entries", "60"]]
+# Holdfast encodes a stored result as Redis encodes a set that it loads: by the limit for intsets.
+if redis_since(7, 2):
+    SETUP.append(["CONFIG", "SET", "set-max-listpack-entries", "60"])
 WORDS = ["", "a", "b", "abc", "x" * 64, "y" * 65, "9223372036854775808", "-9223372036854775808",
          "9223372036854775807", "007", "-0", " 1", "\x00\xff", "1.5", "32768", "-2147483649"]
 

@@ -1,4 +1,5 @@
 """SORT and SORT_RO over lists, sets and sorted sets, by and with what other keys say."""
+from reference import redis_since
 
 UNORDERED = set()
 SETUP = [["RPUSH", "l", "3", "1", "2", "10", "x1"], ["SADD", "s", "5", "7", "1"],
@@ -7,6 +8,11 @@ KEYS = ["l", "l2", "s", "z", "string", "absent", "dest"]
 ELEMENTS = ["1", "2", "3", "10", "-5", "2.5", "1e3", "a", "b", "abc", "", "3", " 1", "x->y"]
 PATTERNS = ["w_*", "h_*->w", "h_*->absent", "*", "#", "nostar", "w_*->", "string*", "->*",
             "h_*->w*"]
+
+
+def CHANGED(command):
+    """Redis 8.0 no longer reads a number that begins with a space."""
+    return command[-1] == " 1" and redis_since(8, 0)
 
 
 def key(rng):

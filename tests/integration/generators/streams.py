@@ -4,6 +4,8 @@ Ids are given, never "*", because two servers have two clocks; idle times are ei
 """
 import re
 
+from reference import redis_since
+
 UNORDERED = set()
 KEYS = ["x0", "x1", "x2", "x3"]
 GROUPS = ["g0", "g1", "g2"]
@@ -20,6 +22,9 @@ def number_after(word):
 # which Redis makes since 7.2; and times.
 BLANKED = [number_after(w) for w in ("radix-tree-nodes", "radix-tree-keys", "consumers")]
 IDLE = re.compile(rb"(\*4\r\n\$\d+\r\n\d+-\d+\r\n\$\d+\r\n[^\r]*\r\n):\d+\r\n")
+# Redis 7.0 miscounts these when unread entries are trimmed or deleted; the latest 7.2 does not.
+if not redis_since(7, 2):
+    BLANKED.append(re.compile(rb"(\r\n(?:entries-read|lag)\r\n)(?::-?\d+|\$-1|_)\r\n"))
 
 
 def blanked(reply):
@@ -37,6 +42,8 @@ def SKIP(command, wanted, got):
         return wanted[:1] != b"-" and got[:1] != b"-"
     if words[0] in ("XREAD", "XREADGROUP") and "+" in words:  # an id since 7.4
         return b"Invalid stream ID" in wanted
+    if b"not allowed with BLOCK option from scripts" in got:  # allowed since 7.4
+        return redis_since(7, 4) and wanted.startswith(b"-ERR timeout is")
     return blanked(wanted) == blanked(got)
 
 
