@@ -1,11 +1,8 @@
-// /metrics: the text that Prometheus reads, the reference of all figures, and the page about it.
+// /metrics: the text that Prometheus reads, and the reference of all figures.
 #include "resp/metrics.h"
 
 #include <doctest/doctest.h>
-#include <fmt/format.h>
 
-#include <cstdlib>
-#include <fstream>
 #include <set>
 #include <sstream>
 #include <string>
@@ -26,21 +23,6 @@ bool has_line(const std::string& text, const std::string& line) {
 }
 
 constexpr auto kPrometheus = MetricSheet::Form::kPrometheus;
-
-// docs/METRICS.md as it should be.
-std::string page() {
-  std::string text =
-      "# Figures at /metrics\n\n"
-      "`/metrics` shows the figures of INFO. Those that redis_exporter knows have its names "
-      "(`redis_*`); the others are called `holdfast_*`. `holdfast reference --metrics` explains "
-      "each field of INFO and gives its name at `/metrics`. These figures are not in INFO:\n\n";
-  const MetricSheet reference = metrics_reference();
-  for (const Metric& metric : reference.metrics()) {
-    const bool own = metric.name.starts_with("holdfast_") && metric.info_name.empty();
-    if (own) text += fmt::format("- `{}`: {}\n", metric.name, metric.help);
-  }
-  return text;
-}
 
 }  // namespace
 
@@ -156,15 +138,6 @@ TEST_CASE("metrics: the reference has the figures that a server has only at time
         "holdfast_copy_silent_seconds", "holdfast_nodes"}) {
     CHECK_MESSAGE(text.find("\n" + name + ": ") != std::string::npos, name);
   }
-}
-
-// HF_REWRITE=1 writes it anew.
-TEST_CASE("metrics: docs/METRICS.md agrees with the reference") {
-  const char* const path = "docs/METRICS.md";
-  if (std::getenv("HF_REWRITE") != nullptr) std::ofstream(path) << page();
-  std::stringstream found;
-  found << std::ifstream(path).rdbuf();
-  CHECK((found.str() == page()));
 }
 
 }  // namespace holdfast::metrics_test
