@@ -1,109 +1,37 @@
 #!/usr/bin/env bash
-# Runs the commands of README.md and docs/*.md as they are written.
+# Checks the manual: the user pages stay short and do not send their readers into the contributors'
+# pages, and the commands of README.md and docs/*.md work as written.
 # Usage: scripts/docs_check.sh [--long] [PAGE...]
 #
-# All ```sh blocks of a page run in order, in one shell, on a machine that seems to be its own: files that
-# they write, ports and processes are gone at the end (namespaces; root, or a kernel that lets users have
-# them). A server that a block starts goes on until the page ends. Pages that say sudo are tried as
-# somebody who needs it, if this is run by root. More words behind ```sh:
-#   long      takes minutes: only with --long
-#   machines  runs three times, for me=1, 2 and 3: the addresses 10.0.0.1 to 3 are this machine's
-#   by-hand   is not run: it takes a real machine (tests/packaging/life.sh) or changes what is installed
+# The ```sh blocks of a page run in order, in one shell, as an ordinary user who has Holdfast
+# installed and may use sudo. Each page gets namespaces of its own, so its files, ports and processes
+# are gone when it ends. A word after ```sh changes how the block runs:
+#   long      only with --long
+#   machines  three times, for me=1, 2 and 3; the addresses 10.0.0.1 to 10.0.0.3 are local
+#   by-hand   never: it needs a real machine, an image or a cluster, or installs something
+# shellcheck disable=SC2317  # the pages call the stand-ins
 set -euo pipefail
-[ "${1:-}" = --as-user ] || cd "$(dirname "$0")/.."
-root=$PWD
+max_words=10000
 
-# --- the machine of a page ---
+# --- the text ---
 
-# What a page's shell has. Servers are started in the background, and waited for.
-prelude() {
-  set -eEuo pipefail
-  export PATH=$root/build:$PATH
-  ready() {  # ready COMMAND...: starts a server
-    local log
-    log=$(mktemp)
-    command "$@" >"$log" 2>&1 &
-    until grep -q '^ready: ' "$log"; do
-      kill -0 $! 2>/dev/null || { cat "$log" >&2; return 1; }
-      sleep 0.05
-    done
-  }
-  holdfast() {
-    case $1 in *.yaml | *.conf) ready "$root/build/holdfast" "$@" ;; *) "$root/build/holdfast" "$@" ;; esac
-  }
-  build/holdfast() { holdfast "$@"; }
-  make() { if [ "$1" = run ]; then ready make "$@"; else command make "$@"; fi; }
-  redis-cli() { command redis-cli -e "$@"; }  # an error in an answer is one
-  sudo() { "$@"; }  # also of the functions here
-  systemctl() {  # of the units holdfast and holdfast@NODE
-    local unit name action=$1
-    shift
-    for unit in "$@"; do
-      [ "$unit" != --now ] || continue
-      name=${unit#holdfast@}
-      if [ -e "/run/$name" ]; then
-        kill "$(cat "/run/$name")"
-        while kill -0 "$(cat "/run/$name")" 2>/dev/null; do sleep 0.05; done
-        rm "/run/$name"
-      fi
-      if [ "$action" != stop ]; then
-        holdfast "/etc/holdfast/$name.yaml"
-        echo $! >"/run/$name"
-      fi
-    done
-  }
-}
+pages_in() { grep -oE '\]\([A-Z_]+\.md' | sed 's|^..|docs/|' | sort -u; }
 
-make_machine() {  # make_machine SCRATCH
-  local place directory
-  ip link set lo up
-  for place in 1 2 3; do ip address add "10.0.0.$place/32" dev lo; done
-  for directory in "$root" /etc /var/lib /run /tmp; do
-    place=$1/${directory//\//-}
-    mkdir -p "$place" "$place.work"
-    mount -t overlay overlay -o "lowerdir=$directory,upperdir=$place,workdir=$place.work" "$directory"
-  done
-  cd "$root"
-}
-
-inside() {  # inside PAGE SCRATCH
-  make_machine "$2"
-  rm -rf data
-  mkdir -p /etc/holdfast /var/lib/holdfast
-  cp packaging/holdfast.yaml /etc/holdfast/
-  if grep -q '^sudo ' "$2/commands" && [ "$(id -u)" -eq 0 ] && command -v sudo >/dev/null; then
-    as_ordinary_user "$1" "$2"
+check_text() {
+  local pages internal words
+  mapfile -t pages < <(sed '/^## For contributors/,$d' docs/README.md | pages_in | grep -v BENCHMARKS)
+  internal=$(sed -n '/^## For contributors/,$p' docs/README.md | pages_in | sed 's|^docs/||')
+  if grep -nwF "$internal" "${pages[@]}"; then
+    echo "FAILED  these lines send users to a contributors' page; give the fact in place"
+    return 1
   fi
-  run_page "$1" "$2/commands"
-}
-
-# In a home of his own, with the program; what is in /etc/holdfast is not for him.
-as_ordinary_user() {
-  local home=/tmp/reader
-  echo "reader:x:1234:1234::$home:/bin/bash" >>/etc/passwd
-  echo 'reader:*:20000:0:99999:7:::' >>/etc/shadow
-  echo 'reader ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/reader
-  chmod 750 /etc/holdfast
-  mkdir -p $home/build
-  cp -L build/holdfast $home/build/
-  cp "$0" "$2/commands" $home/
-  chown -R 1234:1234 $home
-  cd $home
-  exec setpriv --reuid=1234 --regid=1234 --clear-groups env HOME=$home "$home/$(basename "$0")" --as-user "$1" commands
-}
-
-run_page() {  # run_page PAGE COMMANDS
-  prelude
-  if [ "$(id -u)" -ne 0 ]; then
-    sudo() { command sudo PATH="$PATH" root="$root" bash -c "$(declare -f); set -eEuo pipefail; \"\$@\"" sudo "$@"; }
+  words=$(cat README.md docs/README.md "${pages[@]}" | LC_ALL=C.UTF-8 wc -w)
+  if [ "$words" -gt $max_words ]; then
+    echo "FAILED  the user pages have $words words; $max_words are allowed"
+    return 1
   fi
-  trap 'echo "FAILED  $page, block at line $block: $BASH_COMMAND" >&2' ERR
-  page=$1 block=0
-  # shellcheck disable=SC1090
-  . "$2"
+  echo "ok      the user pages have $words of $max_words words"
 }
-
-# --- the commands of a page ---
 
 commands_of() {  # commands_of PAGE: its blocks, as a script
   awk -v long="$long" '
@@ -118,28 +46,139 @@ commands_of() {  # commands_of PAGE: its blocks, as a script
     in_block { text = text $0 "\n" }' "$1"
 }
 
+# --- the reader's shell ---
+
+# A reader gives each server a terminal of its own. Here it runs in the background instead.
+serve() {  # serve COMMAND...
+  local log
+  log=$(mktemp)
+  ( exec "$@" ) >"$log" 2>&1 &
+  until grep -q '^ready: ' "$log"; do
+    kill -0 $! 2>/dev/null || { cat "$log" >&2; return 1; }
+    sleep 0.05
+  done
+}
+
+stop() {  # stop PID
+  kill "$1"
+  while kill -0 "$1" 2>/dev/null; do sleep 0.05; done
+}
+
+# Stand-ins for the commands that would block, race, or need a whole machine.
+define_commands() {
+  holdfast() {
+    case ${1:-} in '' | --* | *.yaml | *.conf) serve holdfast "$@" ;; *) command holdfast "$@" ;; esac
+  }
+  ./holdfast() { holdfast "$@"; }
+  make() {
+    case $1 in
+      run) stop $!; serve make --old-file=build-all run ;;  # in place of the page's first server
+      test) ;;  # this script is a part of it
+      *) command make "$@" ;;
+    esac
+  }
+  redis-cli() { command redis-cli -e "$@"; }  # an error reply fails the page
+  redis-server() {
+    command redis-server "$@" --repl-diskless-sync-delay 0  # saves five seconds
+    until redis-cli ping >/dev/null 2>&1; do sleep 0.05; done
+  }
+  systemctl() {  # for the units holdfast and holdfast@NODE
+    local unit name action=$1
+    [ "$(id -u)" -eq 0 ] || { echo "systemctl: needs sudo" >&2; return 1; }
+    for unit in "${@:2}"; do
+      [ "$unit" != --now ] || continue
+      name=${unit#holdfast@}
+      if [ -e "/run/$name.pid" ]; then
+        stop "$(cat "/run/$name.pid")"
+        rm "/run/$name.pid"
+      fi
+      if [ "$action" != stop ] && [ "$action" != disable ]; then
+        holdfast "/etc/holdfast/$name.yaml"
+        echo $! >"/run/$name.pid"
+      fi
+    done
+  }
+  sudo() { $as_root env PATH="$PATH" bash -c "$(declare -f); set -eEuo pipefail; \"\$@\"" sudo "$@"; }
+}
+
+run_page() {  # run_page PAGE
+  if [ "$(id -u)" -eq 0 ] || [ -r /etc/holdfast ]; then
+    echo "the reader is not an ordinary user" >&2
+    return 1
+  fi
+  define_commands
+  page=$1 block=0
+  set -E
+  trap 'echo "FAILED  $page, block at line $block: $BASH_COMMAND" >&2' ERR
+  # shellcheck disable=SC1091
+  . ./commands
+}
+
+# --- the reader's machine ---
+
+make_machine() {  # make_machine SCRATCH
+  local me home=$1/tmp/reader
+  ip link set lo up
+  for me in 1 2 3; do ip address add "10.0.0.$me/32" dev lo; done
+  # Everything is copied before /tmp is covered, because the checkout may be there.
+  mkdir -p "$1"/{etc/holdfast,etc.work,run,lib/holdfast} "$home"/{bin,build}
+  chmod 1777 "$1/tmp"
+  cp packaging/holdfast.yaml "$1/etc/holdfast/"
+  cp -r "$0" Makefile conf "$1/commands" "$home/"
+  cp scripts/cluster.sh "$home/bin/holdfast-cluster"
+  cp -L build/holdfast "$home/bin/"
+  ln -s ../bin/holdfast "$home/build/"
+  mount -t overlay overlay -o "lowerdir=/etc,upperdir=$1/etc,workdir=$1/etc.work" /etc
+  mount --bind "$1/run" /run
+  mount --bind "$1/lib" /var/lib
+  mount --rbind "$1/tmp" /tmp
+  cd /tmp/reader
+}
+
+# Started by root, the reader is a real account with the real sudo. Anyone else has only one user ID
+# to work with: the reader is that ID without capabilities, and sudo is a user namespace that has them.
+become_reader() {  # become_reader STARTER-UID COMMAND...
+  local reader=(unshare --map-user=1234 --map-group=1234) as_root='unshare --map-root-user'
+  chmod 000 /etc/holdfast /var/lib/holdfast
+  if [ "$1" -eq 0 ]; then
+    sed -i '1i reader:x:1234:1234::/tmp/reader:/bin/bash' /etc/passwd
+    echo 'reader:*:20000:0:99999:7:::' >>/etc/shadow
+    printf '%s\n' 'Defaults !fqdn, !use_pty' 'reader ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers
+    chown -R 1234:1234 .
+    reader=(setpriv --reuid=1234 --regid=1234 --clear-groups) as_root='command sudo'
+  fi
+  exec "${reader[@]}" env -i HOME="$PWD" PATH="$PWD/bin:/usr/bin:/bin" as_root="$as_root" "${@:2}"
+}
+
 case ${1:-} in
-  --inside) inside "$2" "$3"; exit ;;
-  --as-user) root=$HOME; run_page "$2" "./$3"; exit ;;
-  --probe) make_machine "$2"; exit ;;
+  --inside) make_machine "$2"; become_reader "$3" ./docs_check.sh --reader "$4" ;;
+  --reader) run_page "$2"; exit ;;
 esac
-long=0
+
+cd "$(dirname "$0")/.."
+umask 022
+long=0 status=0
 if [ "${1:-}" = --long ]; then long=1; shift; fi
 [ $# -gt 0 ] || set -- README.md docs/*.md
+check_text || status=1
+
 machine=(unshare --mount --net --pid --fork --kill-child --mount-proc)
 [ "$(id -u)" -eq 0 ] || machine+=(--map-root-user)
-status=0
 scratch=$(mktemp -d /var/tmp/docs-check.XXXXXX)
-trap 'rm -rf "$scratch"' EXIT
-if ! why=$("${machine[@]}" "$0" --probe "$scratch/probe" 2>&1); then
-  echo "docs-check: skipped: no namespaces or overlays here: $why"
-  exit 0
+empty_scratch() { chmod -R u+rwX "$scratch"; rm -rf "${scratch:?}"/*; }
+trap 'empty_scratch; rmdir "$scratch"' EXIT
+mkdir "$scratch"/{etc,etc.work}
+if ! why=$("${machine[@]}" mount -t overlay overlay \
+  -o "lowerdir=/etc,upperdir=$scratch/etc,workdir=$scratch/etc.work" /etc 2>&1); then
+  echo "docs-check: commands skipped: no namespaces or overlays here: $why"
+  exit $status
 fi
 for page in "$@"; do
-  rm -rf "${scratch:?}"/*
+  empty_scratch
   commands_of "$page" >"$scratch/commands"
   [ -s "$scratch/commands" ] || continue
-  if timeout $((long ? 3600 : 120)) "${machine[@]}" "$0" --inside "$page" "$scratch" >"$scratch/out" 2>&1; then
+  if timeout $((long ? 3600 : 120)) "${machine[@]}" scripts/docs_check.sh --inside "$scratch" "$(id -u)" "$page" \
+    </dev/null >"$scratch/out" 2>&1; then
     echo "ok      $page"
   else
     status=1
