@@ -174,7 +174,7 @@ ExitCode Machine::stop() {
 }
 
 Result<ExitCode> run_machine(const Options& options,
-                             void (*on_ready)(const std::vector<Address>&)) {
+                             const OnReady& on_ready) {
   const sigset_t signals = supervised_signals();
   ::sigprocmask(SIG_BLOCK, &signals, nullptr);
   Machine machine;

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <optional>
 #include <string>
 
@@ -57,8 +58,10 @@ class Machine {
   bool ready_ = false;
 };
 
+using OnReady = std::function<void(const std::vector<Address>&)>;
+
 // Runs the server that `options` describe until it stops. `on_ready` gets the common port.
 // REQUIRES: MachineData::prepare() has succeeded.
-Result<ExitCode> run_machine(const Options& options, void (*on_ready)(const std::vector<Address>&));
+Result<ExitCode> run_machine(const Options& options, const OnReady& on_ready);
 
 }  // namespace holdfast

@@ -30,13 +30,8 @@
 namespace holdfast {
 namespace {
 
-// The options of the server that run() has started; null until then.
-const Options* running_options = nullptr;
-
 // Tells why there is no server here: on standard error, and in the log if that is a file.
-int fail(ExitCode code, const std::string& error, const LogOptions& log) {
-  const std::string message =
-      running_options == nullptr ? error : with_advice(error, *running_options);
+int fail(ExitCode code, const std::string& message, const LogOptions& log) {
   std::fprintf(stderr, "holdfast: %s\n", message.c_str());
   if (!log.file.empty()) {
     log_error("not started", {{"exit_code", static_cast<int>(code)}, {"reason", message}});
@@ -53,6 +48,10 @@ ExitCode exit_code_of(const Status& status) {
     default:
       return ExitCode::kUnavailable;
   }
+}
+
+int not_started(const Status& why, const Options& options) {
+  return fail(exit_code_of(why), with_advice(why.message(), options), options.log);
 }
 
 constexpr uint64_t kOwnFiles = 256;  // engine, listeners, log
@@ -79,13 +78,10 @@ bool allow_files(uint64_t clients, std::string* message) {
   return false;
 }
 
-void say_ready(const std::vector<Address>& addresses) {
+// `greeted`: the options of a server that a person has started, or null.
+void say_ready(const std::vector<Address>& addresses, const Options* greeted) {
   std::printf("ready: resp=%s\n", addresses.empty() ? "none" : addresses[0].to_string().c_str());
-  static bool greeted = false;  // a node may start again within the process
-  const Options& options = *running_options;
-  if (options.config_file.empty() && !options.log.json && !std::exchange(greeted, true)) {
-    std::fputs(greeting(options, addresses).c_str(), stdout);
-  }
+  if (greeted != nullptr) std::fputs(greeting(*greeted, addresses).c_str(), stdout);
   std::fflush(stdout);
   tell_service_manager("READY=1");
 }
@@ -93,7 +89,7 @@ void say_ready(const std::vector<Address>& addresses) {
 // Runs nodes of that kind, one after the other, until one ends for good. The gateway within a node
 // goes on meanwhile, with its clients.
 template <typename Kind>
-int serve(Options& options, const MachineNode* machine = nullptr) {
+int serve(Options& options, const OnReady& on_ready, const MachineNode* machine) {
   constexpr bool kHasData = std::is_same_v<Kind, Node>;
   LibeventReactor reactor;
   reactor.set_poll(options.poll_us);
@@ -161,8 +157,8 @@ int serve(Options& options, const MachineNode* machine = nullptr) {
     }
     node.emplace(std::move(system), options);
     const Status started = node->start();
-    if (!started.ok()) return fail(exit_code_of(started), started.message(), options.log);
-    say_ready(node->addresses());
+    if (!started.ok()) return not_started(started, options);
+    on_ready(node->addresses());
     reactor.run();
     beacon.reset();
     node.reset();
@@ -170,10 +166,14 @@ int serve(Options& options, const MachineNode* machine = nullptr) {
   return static_cast<int>(end == ExitCode::kAgain ? ExitCode::kOk : end);
 }
 
+int serve_role(Options& options, const OnReady& on_ready, const MachineNode* machine = nullptr) {
+  return options.mode == Mode::kGateway ? serve<GatewayProcess>(options, on_ready, machine)
+                                        : serve<Node>(options, on_ready, machine);
+}
+
 int serve_in_child(ChildServer& child) {
-  Options& options = child.options();
-  return options.mode == Mode::kGateway ? serve<GatewayProcess>(options)
-                                        : serve<Node>(options, child.machine);
+  const auto on_ready = [](const std::vector<Address>& addresses) { say_ready(addresses, nullptr); };
+  return serve_role(child.options(), on_ready, child.machine);
 }
 
 int run(const RunCommand& command) {
@@ -186,7 +186,6 @@ int run(const RunCommand& command) {
   if (command.config_path.empty()) adapt_defaults(&config.value(), room_for_clients());
   exclude_from_rewrite(config.value().external);
   Options options = config.value().options;
-  running_options = &options;
   for (const std::string& warning : config.value().warnings) log_warning(warning);
   std::string names;
   for (const auto& [name, why] : config.value().notes) names += (names.empty() ? "" : ", ") + name;
@@ -209,15 +208,16 @@ int run(const RunCommand& command) {
   std::signal(SIGPIPE, SIG_IGN);
   MachineData data;
   if (const Status prepared = data.prepare(options); !prepared.ok()) {
-    return fail(exit_code_of(prepared), prepared.message(), log);
+    return not_started(prepared, options);
   }
-  if (options.machine_processes > 1) {
-    const Result<ExitCode> end = run_machine(options, say_ready);
-    if (!end.ok()) return fail(exit_code_of(end.status()), end.status().message(), log);
-    return static_cast<int>(end.value());
-  }
-  const bool gateway = options.mode == Mode::kGateway;
-  return gateway ? serve<GatewayProcess>(options) : serve<Node>(options);
+  bool greets = options.config_file.empty() && !options.log.json;
+  const auto on_ready = [&](const std::vector<Address>& addresses) {
+    // Only once: a node may start again within the process.
+    say_ready(addresses, std::exchange(greets, false) ? &options : nullptr);
+  };
+  if (options.machine_processes == 1) return serve_role(options, on_ready);
+  const Result<ExitCode> end = run_machine(options, on_ready);
+  return end.ok() ? static_cast<int>(end.value()) : not_started(end.status(), options);
 }
 
 }  // namespace
