@@ -189,6 +189,7 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
   }
   if (poses && t.section("Health")) {
     const std::string why = why_not_ready();
+    t.line("readiness", why.empty() ? "ready" : "not ready: " + why);
     if (!why.empty()) totals.problems.push_back({"", "commands of clients wait: " + why});
     problem_figures(totals.problems, t);
   }

@@ -157,9 +157,9 @@ std::string why_not_ready(Server& server) {
     const Shard* only = server.shards().only();
     return only == nullptr ? "it starts" : std::string(why_not_ready(*only, now_ns));
   }
-  const ClusterMap& map = *server.hooks().cluster_map();
-  if (map.revision == 0) return "no coordinator has told it yet what to serve";
-  for (const ClusterShard& shard : map.shards) {
+  const ClusterMap* map = server.hooks().cluster_map ? server.hooks().cluster_map() : nullptr;
+  if (map == nullptr || map->revision == 0) return "no coordinator has told it yet what to serve";
+  for (const ClusterShard& shard : map->shards) {
     const std::vector<Member>& members = shard.record.active.members;
     if (std::ranges::find(members, server.hooks().cluster_self()) == members.end()) continue;
     const Shard* here = server.router().find_hosted(shard.id);

@@ -40,6 +40,10 @@ void health_section(const FigureSource& s, MetricSheet& t) {
     t.gauge("certificate_days_left", "", life.days_left(s.now_ms / 1000),
             "Days until the certificate in tls.cert_file expires; absent without one.");
   }
+  if (s.server != nullptr && t.is_info()) {
+    const std::string why = why_not_ready(*s.server);
+    t.line("readiness", why.empty() ? "ready" : "not ready: " + why);
+  }
   problem_figures(s.server == nullptr ? std::vector<Problem>() : find_problems(*s.server), t);
 }
 

@@ -154,7 +154,7 @@ TEST_CASE("gateway: INFO tells what its nodes say is wrong, and who says nothing
   client->send("INFO health\r\n");
   CHECK(w.sim.run_until([&] { return client->received.ends_with("\r\n\r\n"); }));
   CHECK(
-      client->received.ends_with("# Health\r\nproblems:2\r\n"
+      client->received.ends_with("# Health\r\nreadiness:ready\r\nproblems:2\r\n"
                                  "problem0:node 127.0.0.1:7001: it burns\r\n"
                                  "problem1:node 127.0.0.1:7002 does not say how it is\r\n\r\n"));
 }
