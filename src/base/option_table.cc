@@ -300,7 +300,9 @@ const OptionSpec kTable[] = {
      "than half of them have it. Set this on the coordinators, before they create the cluster."},
     {integer(&O::cluster_first_nodes, 0, 4096), "cluster.first_nodes", "", "", kAtStart,
      "How many storage nodes to wait for before shards are placed on them. 0: as many as "
-     "cluster.replicas. Only coordinators use this, when they create a cluster."},
+     "cluster.replicas. Coordinators use this when they create a cluster. In a group: how many of "
+     "cluster.members start it, lowest numbers first (0: all). The others join when they start "
+     "with an empty data.dir."},
     {integer(&O::cluster_failure_timeout_ms, 250, 60000), "cluster.failure_timeout_ms", "", "ms",
      kAtStart,
      "A primary that has been silent for this long is replaced. Use the same value on all nodes, "

@@ -214,8 +214,21 @@ Result<ClusterStatus> ask_cluster(RespClient& server) {
   return cluster;
 }
 
+const RespValue* listed_member(const RespValue& shard_info, int64_t node) {
+  for (const RespValue& member : shard_info.field("members").elements) {
+    if (member.field("node").number == node) return &member;
+  }
+  return nullptr;
+}
+
 void ask_group(RespClient& server, std::vector<std::string>* problems) {
+  // With cluster.first_nodes, cluster.members may list nodes that have yet to be started.
+  const Result<RespValue> first = server.ask_ok({"CONFIG", "GET", "cluster.first_nodes"});
+  const Result<RespValue> shard = server.ask_ok({"SHARD", "INFO"});
+  const bool grows =
+      first.ok() && shard.ok() && first.value().field("cluster.first_nodes").text != "0";
   for (const GroupMember& member : members_in(server, "cluster.members")) {
+    if (grows && listed_member(shard.value(), member.node) == nullptr) continue;
     ask_health(fmt::format("node {}", member.node), Address::tcp(member.host, member.resp_port),
                server.credentials(), problems);
   }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "node/cluster_status.h"
+#include "node/remove_member.h"
 #include "node/resp_client.h"
 #include "node/tool_output.h"
 #include "node/tools.h"
@@ -145,9 +146,20 @@ std::vector<std::string> left(RespClient& leader, const ReshapeCommand& command,
   return lines;
 }
 
+ExitCode not_ordered(const Status& why) {
+  const bool refused = why.code() == Code::kInvalid;
+  return fail(refused ? ExitCode::kUsage : ExitCode::kUnavailable, why.message());
+}
+
 }  // namespace
 
 ExitCode run_reshape(const ReshapeCommand& command) {
+  if (command.node != 0 && is_in_group(command.server)) {
+    const Status removed = remove_member(command.server, command.node);
+    if (!removed.ok()) return not_ordered(removed);
+    say("done");
+    return ExitCode::kOk;
+  }
   const auto leader = connect_to_leader(command.server);
   if (!leader.ok()) return fail(ExitCode::kUnavailable, leader.status().message());
   RespClient& coordinator = *leader.value();
@@ -155,10 +167,7 @@ ExitCode run_reshape(const ReshapeCommand& command) {
     const Status ordered =
         command.node == 0 ? spread(coordinator)
                           : order(coordinator, {"NODE", "LEAVE", std::to_string(command.node)});
-    if (!ordered.ok()) {
-      const bool refused = ordered.code() == Code::kInvalid;
-      return fail(refused ? ExitCode::kUsage : ExitCode::kUnavailable, ordered.message());
-    }
+    if (!ordered.ok()) return not_ordered(ordered);
   }
   bool uneven = false;
   std::vector<std::string> lines = left(coordinator, command, &uneven), before;

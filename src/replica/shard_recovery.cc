@@ -25,9 +25,8 @@ Status other_entry() {
 Status with_advice(const Status& status, bool in_group) {
   if (status.code() != Code::kCorrupt || !in_group) return status;
   return Status::corrupt(status.message() +
-                         ". The group has copies: empty data.dir and start this node again, then, "
-                         "on the primary, SHARD REMOVEMEMBER with its number and the store that "
-                         "SHARD INFO shows of it, and SHARD ADDMEMBER with its number");
+                         ". The group has copies: empty data.dir and start this node again. "
+                         "The primary then sends it a new copy");
 }
 
 // A member of a group gives up what is damaged and can be had from the others, as little as it may.

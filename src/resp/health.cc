@@ -46,7 +46,10 @@ class Finder {
     if (one_of_several || core.alone()) return;
     const size_t voters = core.membership().voters.size();
     if (voters == 0) {
-      add("no-primary", "this group is new: it begins when all its members have been started");
+      add("no-primary",
+          "this node has no data. A new group begins when all its members have been started; in an "
+          "existing group, the primary sends a copy. If the other members have no primary, see "
+          "docs/GROUPS.md, \"A group that has lost its majority\"");
     } else if (!core.hears_leader(now_ns_)) {
       const std::string of_them =
           std::to_string(majority(voters)) + " of the " + std::to_string(voters);
@@ -72,8 +75,8 @@ class Finder {
       add("member " + node, node + " of this group is not reached" +
                                 (address.empty() ? "" : ", at " + address + ": start it"));
     } else if (peer.member != member) {
-      add("member " + node, node + " of this group has another store: its copy is lost. SHARD " +
-                                "REMOVEMEMBER, then ADDMEMBER, bring it back");
+      add("member " + node, node + " of this group has another store: its copy is lost. The " +
+                                "primary sends it a new one if its data.dir was empty");
     }
   }
 
@@ -155,7 +158,13 @@ std::string why_not_ready(Server& server) {
   const int64_t now_ns = server.clock().boot_ns();
   if (!server.shards().in_cluster()) {
     const Shard* only = server.shards().only();
-    return only == nullptr ? "it starts" : std::string(why_not_ready(*only, now_ns));
+    if (only == nullptr) return "it starts";
+    const std::string_view why = why_not_ready(*only, now_ns);
+    // A rolling restart must not take the next member while this one cannot stand in for it.
+    const ReplicaCore& core = only->replica()->core();
+    const std::vector<Member>& voters = core.membership().voters;
+    const bool votes = std::ranges::find(voters, core.self()) != voters.end();
+    return std::string(why.empty() && !votes ? "this member has no vote yet" : why);
   }
   const ClusterMap* map = server.hooks().cluster_map ? server.hooks().cluster_map() : nullptr;
   if (map == nullptr || map->revision == 0) return "no coordinator has told it yet what to serve";

@@ -299,8 +299,7 @@ def test_damaged_superblocks():
         group.start(node, wait=False)
         _, error = group.servers[node].process.communicate(timeout=30)
         check(group.servers[node].process.returncode != 0, "it started")
-        for words in ("no superblock is whole", "empty data.dir", "SHARD REMOVEMEMBER",
-                      "SHARD ADDMEMBER"):
+        for words in ("no superblock is whole", "empty data.dir", "a new copy"):
             check(words in error, error)
         group.start(node, wait=False)
         primary = group.primary()

@@ -460,7 +460,7 @@ TEST_CASE("repair: superblocks: one copy is enough; without any, the start says 
     const Status status = open_and_recover(replica.shard).status();
     CHECK(status.code() == Code::kCorrupt);
     CHECK(status.message().find("no superblock is whole") != std::string::npos);
-    CHECK(status.message().find("SHARD ADDMEMBER") != std::string::npos);
+    CHECK(status.message().find("empty data.dir") != std::string::npos);
   }
   node.engine.reset();
   CHECK(node.disk.durable_content("store/wal").value() == before);  // D12
