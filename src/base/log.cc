@@ -58,6 +58,7 @@ struct LogState {
   std::atomic<LogLevel> level = LogLevel::kInfo;
   std::atomic<bool> json = false;
   std::atomic<LogHook> hook = nullptr;
+  std::string process;  // empty: lines do not name it
   std::mutex mutex;
   std::atomic<bool> to_journal = stderr_is_journal();
   std::string file;                                          // under mutex
@@ -111,6 +112,10 @@ std::string json_line(LogLevel level, std::string_view message,
       append_json_string(out, field.value);
     }
   }
+  if (!state().process.empty()) {
+    out += ",\"process\":";
+    append_json_string(out, state().process);
+  }
   return out + "}";
 }
 
@@ -141,6 +146,7 @@ std::string text_line(LogLevel level, std::string_view message,
     append_escaped(out, field.value, false);
     out += '"';
   }
+  if (!state().process.empty()) out += " process=" + state().process;
   return out;
 }
 
@@ -170,6 +176,8 @@ void reopen_log() {
 }
 
 void set_log_hook(LogHook hook) { state().hook = hook; }
+
+void set_log_process(std::string_view name) { state().process = name; }
 
 void log_line(LogLevel level, std::string_view message, std::initializer_list<LogField> fields) {
   if (const LogHook hook = state().hook) hook(level, message, fields);

@@ -14,4 +14,8 @@ using LogHook = void (*)(LogLevel level, std::string_view message,
 // Null: none.
 void set_log_hook(LogHook hook);
 
+// Adds the field "process" to every line, for processes that share a log. REQUIRES: no other thread
+// runs yet.
+void set_log_process(std::string_view name);
+
 }  // namespace holdfast

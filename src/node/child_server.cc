@@ -14,6 +14,7 @@
 #include <cstdlib>
 
 #include "base/log.h"
+#include "base/log_hook.h"
 #include "base/random.h"
 #include "base/sha.h"
 #include "node/exit_codes.h"
@@ -75,6 +76,7 @@ void ChildServer::run_child(pid_t parent, int output) {
   ::dup2(output, STDOUT_FILENO);
   (void)configure_log({});  // closes the parent's log file while its descriptor is still valid
   close_inherited_files();
+  if (options_.machine_processes > 1) set_log_process(name_);
   if (const Status logging = configure_log(options_.log); !logging.ok()) {
     log_error("not started", {{"reason", logging.message()}});
     ::_exit(static_cast<int>(ExitCode::kUnavailable));

@@ -92,6 +92,16 @@ Result<std::vector<ShardFinder::Found>> ShardFinder::ask(const Address& server) 
                ? Result<std::vector<Found>>(Status::unavailable("the cluster has no shards yet"))
                : found;
   }
+  // A cluster's gateway names the nodes, and any of them knows the shards.
+  if (map.value().text.find("through a gateway") != std::string::npos) {
+    const Result<RespValue> slots = client.ask({"CLUSTER", "SLOTS"});
+    if (!slots.ok()) return slots.status();
+    for (const RespValue& range : slots.value().elements) {
+      const std::vector<RespValue>& node = range.elements.at(2).elements;
+      auto behind = ask(Address::tcp(node.at(0).text, static_cast<uint16_t>(node.at(1).number)));
+      if (behind.ok()) return behind;
+    }
+  }
   const Result<RespValue> info = client.ask({"INFO", "replication"});
   if (!info.ok()) return info.status();
   const std::string_view text = info.value().text;

@@ -161,7 +161,9 @@ std::string Router::not_served(bool reads_backups, const Route& route, uint32_t 
   }
   // Without keys: whatever is served here.
   const Shard* first = shards_.first();
-  if (first == nullptr || (writes && !first->serves())) return std::string(errors::kNotServed);
+  // In a machine no other node has the shard, so DBSIZE or SCAN would silently miss its keys.
+  const bool must_serve = writes || options_.machine_processes > 1;
+  if (first == nullptr || (must_serve && !first->serves())) return std::string(errors::kNotServed);
   const bool stopped = writes && std::ranges::any_of(shards_.served(), [&](const Shard* shard) {
                          return cannot_write(*shard);
                        });
