@@ -146,7 +146,7 @@ void RedisSource::send(std::string_view text) {
 // Whatever ends it before its end, all of it is copied anew.
 void RedisSource::copy_begins(Shard& shard) {
   stream_->state = SourceStream::State::kCopies;
-  stream_->copied = stream_->at.left_out = stream_->at.failed = 0;
+  stream_->at.failed = 0;
   stream_->at.master_id = Followed::kPartial;
   shard.emit(Effect::remember(stream_->at.decide()));
   log_info("copying a server that is followed", {{"host", stream_->at.host}});

@@ -222,6 +222,8 @@ void SourceConn::begin_copy(std::string_view reply) {
     return refuse("not understood: " + std::string(reply));
   }
   master_id_ = reply.substr(0, space);
+  // The counts start here, because take_key() may see keys before COPY-BEGINS has run.
+  stream_->copied = stream_->at.left_out = 0;
   append_command(&made_, {"REPLCONF", "COPY-BEGINS"});
   append_command(&made_, {"FLUSHALL"});
   append_command(&made_, {"FUNCTION", "FLUSH"});
