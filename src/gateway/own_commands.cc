@@ -87,8 +87,8 @@ void config_set(GatewaySession& session, CommandArgs args) {
                                   name + "'");
     }
     const bool is_address = of("resp.bind") || of("resp.port") || of("tls.port");
-    const bool own = of("gateway.") || (options.mode == Mode::kGateway &&
-                                        (of("resp.") || of("log.") || of("tls.")) && !is_address);
+    const bool of_process = of("resp.") || of("log.") || of("tls.") || of("threads.");
+    const bool own = of("gateway.") || (options.mode == Mode::kGateway && of_process && !is_address);
     const Status set = own && option->runtime ? option->set(changed, args[i + 1])
                        : own                  ? Status::invalid("can't set immutable config")
                              : Status::invalid("a gateway does not use it: ask the nodes");
