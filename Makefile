@@ -225,7 +225,7 @@ museum: ## historical mistakes of replication, each made alone: the simulator mu
 fuzz: ## libFuzzer targets, FUZZ_SECONDS each
 	@scripts/fuzz.sh $(or $(FUZZ_SECONDS),60)
 
-bench: build build/tests/load ## side by side with Debian's redis-server, as ratios; BENCH_ARGS="--section NAME": one part
+bench: build build/tests/load ## side by side with Redis and Valkey of Debian 13, as ratios; BENCH_ARGS="--section NAME": one part
 	@scripts/bench.py $(BENCH_ARGS)
 
 wal-bench: ## the log alone, beside the device and fio
@@ -262,7 +262,8 @@ tidy:
 	@python3 scripts/tidy.py
 
 format: ## rewrite sources with clang-format
-	@git ls-files 'src/*.cc' 'src/*.h' 'tests/*.cc' 'tests/*.h' | xargs clang-format -i
+	@scripts/deps.sh clang-format-22
+	@git ls-files 'src/*.cc' 'src/*.h' 'tests/*.cc' 'tests/*.h' | xargs clang-format-22 -i
 
 dashboard-picture: build ## docs/dashboard.png, of a cluster that works
 	@scripts/deps.sh chromium

@@ -105,7 +105,7 @@ class LibeventListener final : public Listener {
 
   // Not if another server has meanwhile put its own socket there.
   void remove_socket_file() {
-    struct stat now {};
+    struct stat now{};
     const bool ours = ::lstat(address_.path.c_str(), &now) == 0 && now.st_ino == bound_.st_ino &&
                       now.st_dev == bound_.st_dev;
     if (ours) ::unlink(address_.path.c_str());
@@ -118,7 +118,7 @@ class LibeventListener final : public Listener {
   event* event_ = nullptr;
   TimerId pause_ = 0;
   bool short_of_resources_ = false;
-  struct stat bound_ {};  // the unix socket file as we made it
+  struct stat bound_{};  // the unix socket file as we made it
   Lifetime lifetime_;
 };
 
@@ -128,7 +128,7 @@ Status in_use(const Address& address) {
 
 // Removes the socket file of a server that is gone. kExists if it is alive, or no socket at all.
 Status remove_stale_socket(const Address& address, const SocketAddress& to) {
-  struct stat info {};
+  struct stat info{};
   if (::lstat(address.path.c_str(), &info) != 0) {
     if (errno == ENOENT) return {};
     return Status::from_errno("listen " + address.to_string(), errno);

@@ -35,7 +35,7 @@ constexpr std::string_view kPriorities[] = {"<7>", "<6>", "<4>", "<3>"};
 
 bool stderr_is_journal() {
   const char* journal = std::getenv("JOURNAL_STREAM");
-  struct stat file {};
+  struct stat file{};
   return journal != nullptr && ::fstat(STDERR_FILENO, &file) == 0 &&
          fmt::format("{}:{}", file.st_dev, file.st_ino) == journal;
 }

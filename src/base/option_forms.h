@@ -24,7 +24,7 @@ namespace holdfast::kinds {
 
 // A field of a struct within Options.
 auto within(auto outer, auto inner) {
-  return [ outer, inner ](auto& o) -> auto& { return o.*outer.*inner; };
+  return [outer, inner](auto& o) -> auto& { return o.*outer.*inner; };
 }
 
 template <typename Field>
@@ -66,7 +66,7 @@ OptionKind integer(auto field, int64_t min, int64_t max, std::string_view type =
 }
 
 // "auto" leaves the field empty.
-inline OptionKind integer_or_auto(std::optional<int> Options::*field, int min, int max) {
+inline OptionKind integer_or_auto(std::optional<int> Options::* field, int min, int max) {
   const auto print = [](std::optional<int> value) { return value ? kAsNumber(*value) : "auto"; };
   const auto parse = [=](std::string_view text) -> Result<std::optional<int>> {
     if (same_word(text, "auto")) return std::optional<int>();
@@ -92,7 +92,7 @@ OptionKind byte_size(auto field, uint64_t min, uint64_t max = kMaxBytes) {
 }
 
 // A size, or a percentage of the memory that this process may use.
-inline OptionKind memory_size(uint64_t Options::*field) {
+inline OptionKind memory_size(uint64_t Options::* field) {
   OptionKind size = byte_size(field, 0);
   size.allowed += ", or 1% to 100%";
   size.store = [field, store_bytes = size.store](Options& o, std::string_view text) {
@@ -110,15 +110,14 @@ inline OptionKind memory_size(uint64_t Options::*field) {
   return size;
 }
 
-inline OptionKind yes_no(bool Options::*field) {
+inline OptionKind yes_no(bool Options::* field) {
   const auto parse = [](std::string_view text) -> Result<bool> {
     const auto is = [text](std::string_view word) { return same_word(text, word); };
     if (is("yes") || is("true") || is("on") || is("1")) return true;
     if (is("no") || is("false") || is("off") || is("0")) return false;
     return refused(text, "is not yes or no");
   };
-  return kind(
-      field, "yes or no", "yes, no", [](bool yes) { return yes ? "yes" : "no"; }, parse);
+  return kind(field, "yes or no", "yes, no", [](bool yes) { return yes ? "yes" : "no"; }, parse);
 }
 
 // A fixed set of words. The first word of a value is the one printed; later ones are only accepted.
@@ -161,7 +160,7 @@ OptionKind file_path(auto field, size_t min_bytes = 0, size_t max_bytes = 4095) 
   return kind(field, "path", fmt::format("{} to {} bytes", min_bytes, max_bytes), kAsText, parse);
 }
 
-inline OptionKind endpoint(std::string Options::*field) {
+inline OptionKind endpoint(std::string Options::* field) {
   const auto parse = [](std::string_view text) -> Result<std::string> {
     if (text.empty()) return std::string();
     const Result<Address> address = Address::parse(text);
@@ -171,7 +170,7 @@ inline OptionKind endpoint(std::string Options::*field) {
   return kind(field, "endpoint", "HOST:PORT, as in 127.0.0.1:7411; empty: none", kAsText, parse);
 }
 
-inline OptionKind socket_mode(uint32_t Options::*field) {
+inline OptionKind socket_mode(uint32_t Options::* field) {
   const auto print = [](uint32_t mode) { return fmt::format("{:03o}", mode); };
   const auto parse = [](std::string_view text) -> Result<uint32_t> {
     uint32_t mode = 0;
@@ -182,7 +181,7 @@ inline OptionKind socket_mode(uint32_t Options::*field) {
   return kind(field, "octal file mode", "000 to 777", print, parse);
 }
 
-inline OptionKind event_classes(NotifyMask Options::*field) {
+inline OptionKind event_classes(NotifyMask Options::* field) {
   const auto parse = [](std::string_view text) -> Result<NotifyMask> {
     if (const std::optional<NotifyMask> mask = parse_notify_classes(text)) return *mask;
     return refused(text, "has an unknown class");
@@ -220,7 +219,7 @@ inline std::string word_of(const GroupMember& item) { return item.text(); }
 
 // `parse_word` returns a Result with one item. The last word of `type` names the items.
 template <typename Item>
-OptionKind list_of(std::vector<Item> Options::*field, std::string_view type, std::string allowed,
+OptionKind list_of(std::vector<Item> Options::* field, std::string_view type, std::string allowed,
                    size_t most, auto parse_word) {
   const auto print = [](const std::vector<Item>& items) {
     std::string out;
@@ -248,7 +247,7 @@ OptionKind list_of(std::vector<Item> Options::*field, std::string_view type, std
   return list;
 }
 
-inline OptionKind members(std::vector<GroupMember> Options::*field) {
+inline OptionKind members(std::vector<GroupMember> Options::* field) {
   const auto parse = [](std::string_view word) -> Result<GroupMember> {
     GroupMember member;
     if (!GroupMember::parse(word, &member)) return refused(word, "is not a member");
@@ -259,7 +258,7 @@ inline OptionKind members(std::vector<GroupMember> Options::*field) {
                  GroupMember::kMost, parse);
 }
 
-inline OptionKind endpoints(std::vector<std::string> Options::*field) {
+inline OptionKind endpoints(std::vector<std::string> Options::* field) {
   const auto parse = [](std::string_view word) -> Result<std::string> {
     const Result<Address> address = Address::parse(word);
     if (!address.ok() || address.value().port == 0) return refused(word, "is not an endpoint");
@@ -279,7 +278,7 @@ inline bool can_be_host(std::string_view text) {
   });
 }
 
-inline OptionKind hosts(std::vector<std::string> Options::*field) {
+inline OptionKind hosts(std::vector<std::string> Options::* field) {
   const auto parse = [](std::string_view word) -> Result<std::string> {
     const bool optional = word.starts_with('-');
     const std::string_view host = without_brackets(word.substr(optional ? 1 : 0));

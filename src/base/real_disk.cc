@@ -53,8 +53,8 @@ struct Lacking {
 // until it is written. ZFS reserves nothing, and compresses zeros into holes again.
 bool holes_lack_room(int fd) {
   constexpr int64_t kZfsMagic = 0x2fc12fc1;
-  struct statfs system {};
-  struct stat file {};
+  struct statfs system{};
+  struct stat file{};
   if (::fstatfs(fd, &system) != 0 || ::fstat(fd, &file) != 0) return true;
   if (system.f_type == TMPFS_MAGIC) return file.st_blocks * S_BLKSIZE < file.st_size;
   return system.f_type != kZfsMagic;
@@ -200,7 +200,7 @@ class RealFile final : public File {
   }
 
   Result<uint64_t> size() override {
-    struct stat info {};
+    struct stat info{};
     if (::fstat(fd_, &info) != 0) return Status::from_errno("size of " + path_, errno);
     if (!S_ISBLK(info.st_mode)) return static_cast<uint64_t>(info.st_size);
     uint64_t bytes = 0;
@@ -220,8 +220,7 @@ class RealFile final : public File {
   }
 
   bool removed() override {
-    struct stat named {
-    }, open{};
+    struct stat named{}, open{};
     if (::stat(path_.c_str(), &named) != 0) return errno == ENOENT || errno == ENOTDIR;
     if (::fstat(fd_, &open) != 0) return false;
     return named.st_ino != open.st_ino || named.st_dev != open.st_dev;
@@ -367,7 +366,7 @@ bool lock(int fd) {
 }
 
 void make_like(int fd, const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   if (::stat(path.c_str(), &info) != 0) return;
   (void)::fchmod(fd, info.st_mode & 07777);
   // Only root may give files away.
@@ -406,7 +405,7 @@ Status RealDisk::make_directory(const std::string& path) {
       continue;
     }
     const int error_number = errno;
-    struct stat info {};
+    struct stat info{};
     const bool there = ::stat(part.c_str(), &info) == 0 && S_ISDIR(info.st_mode);
     if (!there) return Status::from_errno("make directory " + part, error_number);
   }
@@ -450,7 +449,7 @@ Status RealDisk::sync_directory(const std::string& directory) {
 }
 
 DiskRoom RealDisk::room(const std::string& directory) {
-  struct statvfs of {};
+  struct statvfs of{};
   if (::statvfs(directory.c_str(), &of) != 0) return {};
   return {uint64_t{of.f_blocks} * of.f_frsize, uint64_t{of.f_bavail} * of.f_frsize};
 }

@@ -25,8 +25,7 @@ void cluster_slots(GatewaySession& session, CommandArgs) {
 void cluster_shards(GatewaySession& session, CommandArgs) {
   const ClusterMap& map = session.gateway().topology().map();
   session.answer([&](ReplyWriter& reply) {
-    reply_cluster_shards(
-        map, [](const ClusterShard&, const Member&) { return 0; }, reply);
+    reply_cluster_shards(map, [](const ClusterShard&, const Member&) { return 0; }, reply);
   });
 }
 

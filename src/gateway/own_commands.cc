@@ -88,9 +88,10 @@ void config_set(GatewaySession& session, CommandArgs args) {
     }
     const bool is_address = of("resp.bind") || of("resp.port") || of("tls.port");
     const bool of_process = of("resp.") || of("log.") || of("tls.") || of("threads.");
-    const bool own = of("gateway.") || (options.mode == Mode::kGateway && of_process && !is_address);
+    const bool own =
+        of("gateway.") || (options.mode == Mode::kGateway && of_process && !is_address);
     const Status set = own && option->runtime ? option->set(changed, args[i + 1])
-                       : own                  ? Status::invalid("can't set immutable config")
+                       : own ? Status::invalid("can't set immutable config")
                              : Status::invalid("a gateway does not use it: ask the nodes");
     if (!set.ok()) {
       return session.answer_error("ERR CONFIG SET failed (possibly related to argument '" + name +

@@ -107,7 +107,7 @@ class ClusterWriter {
         json_.field("command", slow.second.text);
       });
     });
-    const auto series = [&](std::string_view name, uint64_t LoadPoint::*what) {
+    const auto series = [&](std::string_view name, uint64_t LoadPoint::* what) {
       json_.at(name).list(more.load, [&](const LoadPoint& point) { json_.value(point.*what); });
     };
     json_.at("last_seconds").object([&] {

@@ -48,8 +48,7 @@ std::string unknown_key(std::string_view key) {
 std::string shown_key(std::string_view key) {
   constexpr size_t kMaxShown = 80;
   std::string out(key.substr(0, kMaxShown));
-  std::ranges::replace_if(
-      out, [](char c) { return static_cast<unsigned char>(c) < 0x20; }, '?');
+  std::ranges::replace_if(out, [](char c) { return static_cast<unsigned char>(c) < 0x20; }, '?');
   return key.size() > kMaxShown ? out + "..." : out;
 }
 

@@ -173,8 +173,7 @@ ExitCode Machine::stop() {
   return end;
 }
 
-Result<ExitCode> run_machine(const Options& options,
-                             const OnReady& on_ready) {
+Result<ExitCode> run_machine(const Options& options, const OnReady& on_ready) {
   const sigset_t signals = supervised_signals();
   ::sigprocmask(SIG_BLOCK, &signals, nullptr);
   Machine machine;

@@ -172,7 +172,9 @@ int serve_role(Options& options, const OnReady& on_ready, const MachineNode* mac
 }
 
 int serve_in_child(ChildServer& child) {
-  const auto on_ready = [](const std::vector<Address>& addresses) { say_ready(addresses, nullptr); };
+  const auto on_ready = [](const std::vector<Address>& addresses) {
+    say_ready(addresses, nullptr);
+  };
   return serve_role(child.options(), on_ready, child.machine);
 }
 

@@ -375,8 +375,7 @@ Status Node::make_server() {
     return agent_ != nullptr ? agent_->net() : group_->net();
   });
   look_for_problems();
-  hand_over_when_full(
-      reactor_, [this] { return all_shards(); }, lifetime_.alive());
+  hand_over_when_full(reactor_, [this] { return all_shards(); }, lifetime_.alive());
   const Status users = server_->front().access().load_users();
   return users.ok() ? server_->listen() : users;
 }

@@ -250,9 +250,7 @@ void fields(Fields& io, RecordIs& m, Bytes& bulk) {
 // --- all of them ---
 
 template <typename Body>
-concept HasBulk = requires(Fields& io, Body& body, Bytes& bulk) {
-  fields(io, body, bulk);
-};
+concept HasBulk = requires(Fields& io, Body& body, Bytes& bulk) { fields(io, body, bulk); };
 
 template <typename Body>
 void message_fields(Fields& io, Body& body, Bytes& bulk) {

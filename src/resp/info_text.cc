@@ -121,7 +121,7 @@ void fragmentation_figures(const MemoryReport& memory, MetricSheet& t) {
 void memory_section(const FigureSource& s, MetricSheet& t) {
   constexpr std::string_view kLogs = "Memory for log entries that other members may still need.";
   const MemoryReport memory = s.server == nullptr ? MemoryReport() : memory_report(*s.server);
-  const auto cold = [&s](auto ColdStats::*count) {
+  const auto cold = [&s](auto ColdStats::* count) {
     return s.shards.sum([count](Shard& shard) { return shard.cold_values().stats().*count; });
   };
   used_memory_figure(memory.used, t);
@@ -219,7 +219,7 @@ void persistence_section(const FigureSource& s, MetricSheet& t) {
   const auto checkpoints = [&shards](auto figure) {
     return shards.sum([figure](Shard& shard) { return (shard.checkpoint().*figure)(); });
   };
-  const auto recovered = [&shards](auto RecoveryReport::*figure) {
+  const auto recovered = [&shards](auto RecoveryReport::* figure) {
     return shards.sum([figure](Shard& shard) { return shard.recovery().*figure; });
   };
   int64_t saved_ms = 0;

@@ -29,7 +29,7 @@ class Containment {
  private:
   // The hash is seeded and 64 bits wide: two keys of an entry do not share it.
   static uint64_t id(const Effect& effect) {
-    return effect.key.hash ^ uint64_t { effect.db } * 0x9e3779b97f4a7c15ULL;
+    return effect.key.hash ^ uint64_t{effect.db} * 0x9e3779b97f4a7c15ULL;
   }
 
   const Seq seq_;

@@ -75,7 +75,7 @@ struct IncrexOptions {
 bool read_increx_options(CommandContext& c, IncrexOptions* options) {
   struct Word {
     std::string_view word;
-    size_t IncrexOptions::*at;
+    size_t IncrexOptions::* at;
     bool takes_argument;
   };
   constexpr Word kWords[] = {

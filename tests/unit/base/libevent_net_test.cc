@@ -152,7 +152,7 @@ TEST_CASE("libevent net: unix sockets") {
   const Address address = Address::unix_socket(directory.file("hf.sock"));
   {
     Server<Echo> server(world.net, address, {.unix_mode = 0640});
-    struct stat info {};
+    struct stat info{};
     REQUIRE(::stat(address.path.c_str(), &info) == 0);
     CHECK((info.st_mode & 0777) == 0640);
     auto client = connect_to(world.net, address);

@@ -69,7 +69,7 @@ struct Journal {
     const int file = ::open(path.c_str(), O_CREAT | O_WRONLY | O_APPEND, 0600);
     ::dup2(file, STDERR_FILENO);
     ::close(file);
-    struct stat is {};
+    struct stat is{};
     REQUIRE(::stat(path.c_str(), &is) == 0);
     const std::string stream = std::to_string(is.st_dev) + ":" + std::to_string(is.st_ino);
     ::setenv("JOURNAL_STREAM", stream.c_str(), 1);

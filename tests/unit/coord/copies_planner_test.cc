@@ -77,9 +77,8 @@ struct Cluster {
     return 0;
   }
   size_t copies(NodeId node) const {
-    return static_cast<size_t>(std::ranges::count_if(map.shards, [node](const auto& shard) {
-      return shard.record.active.has({node, 1});
-    }));
+    return static_cast<size_t>(std::ranges::count_if(
+        map.shards, [node](const auto& shard) { return shard.record.active.has({node, 1}); }));
   }
   size_t spread() const {
     size_t least = SIZE_MAX, most = 0;

@@ -310,9 +310,7 @@ TEST_CASE("disk engine: a ring that others have filled has room for the shard th
   // Committed by that, perhaps; then it can go, and the others go on.
   const auto let_go = [&store](ShardId shard, Seq seq) {
     REQUIRE(
-        store.wait([&](Engine::Done d) {
-               store.engine->finish_checkpoint(shard, {seq, "s"}, d);
-             })
+        store.wait([&](Engine::Done d) { store.engine->finish_checkpoint(shard, {seq, "s"}, d); })
             .ok());
     REQUIRE(store.wait([&](Engine::Done d) { store.engine->release_prefix(shard, seq, d); }).ok());
   };
@@ -440,10 +438,8 @@ TEST_CASE("disk engine: verify finds every bit that turns in live bytes, and a w
   {
     Store store(disk);
     REQUIRE(store.append(1, 5).ok());
-    REQUIRE(store.wait([&](Engine::Done d) {
-                   store.engine->save_hard_state(kShard, {3, 1}, d);
-                 })
-                .ok());
+    REQUIRE(
+        store.wait([&](Engine::Done d) { store.engine->save_hard_state(kShard, {3, 1}, d); }).ok());
     REQUIRE(store.checkpoint(3).ok());
     REQUIRE(store.append(6, 9).ok());
     REQUIRE(store.checkpoint(7).ok());

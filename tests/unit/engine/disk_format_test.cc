@@ -352,7 +352,9 @@ TEST_CASE("a hash stream does not depend on what its memory held before") {
   const uint64_t expected = hash64({bytes.data(), bytes.size()}, kSeed);
   for (size_t dirtied = 64; dirtied <= 576; dirtied += 64) {
     CAPTURE(dirtied);
-    { HashStream before(kSeed); }
+    {
+      HashStream before(kSeed);
+    }
     auto* memory = static_cast<volatile char*>(std::aligned_alloc(64, 576));
     for (size_t i = 0; i < dirtied; ++i) memory[i] = 0x55;
     std::free(const_cast<char*>(memory));

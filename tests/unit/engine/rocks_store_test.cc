@@ -38,7 +38,7 @@ class LockHolder {
     child_ = ::fork();
     if (child_ == 0) {
       const int file = ::open((directory + "/LOCK").c_str(), O_RDWR | O_CREAT, 0644);
-      struct flock lock {};
+      struct flock lock{};
       lock.l_type = F_WRLCK;
       lock.l_whence = SEEK_SET;
       const char result = ::fcntl(file, F_SETLK, &lock) == 0 ? 'y' : 'n';

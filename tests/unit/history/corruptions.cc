@@ -123,9 +123,8 @@ bool torn_write(History& history, Random& random) {
 
 // Nothing is ever removed, and a reply from after an acknowledged write does not have it.
 bool lost_write(History& history, Random& random) {
-  const auto write = find(history, random, [](const Operation& op) {
-    return one_of(op.kind, {kSadd, kRpush, kIncr});
-  });
+  const auto write = find(
+      history, random, [](const Operation& op) { return one_of(op.kind, {kSadd, kRpush, kIncr}); });
   if (!write) return false;
   const Operation written = history.operation(*write);
   const auto read = find(history, random, [&](const Operation& op) {

@@ -244,8 +244,8 @@ TEST_CASE("handshake: a proof is good for one conversation only") {
   before.dialled.feed(proof);
   REQUIRE(before.both_done());
 
-  Handshake dialled = Handshake::accept(
-      node(2), [](const Member&) { return std::nullopt; }, nonce('c'));
+  Handshake dialled =
+      Handshake::accept(node(2), [](const Member&) { return std::nullopt; }, nonce('c'));
   dialled.feed(hello);
   dialled.feed(proof);
   CHECK(dialled.state() == Handshake::State::kRefused);
