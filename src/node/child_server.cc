@@ -18,6 +18,7 @@
 #include "base/random.h"
 #include "base/sha.h"
 #include "node/exit_codes.h"
+#include "node/memory.h"
 
 namespace holdfast {
 namespace {
@@ -72,6 +73,7 @@ void ChildServer::run_child(pid_t parent, int output) {
   ::prctl(PR_SET_NAME, ("holdfast-" + std::to_string(options_.cluster_node)).c_str());
   ::setpgid(0, 0);
   restore_signals();
+  memory_after_fork();
   ::unsetenv("NOTIFY_SOCKET");  // only the parent reports to the service manager
   ::dup2(output, STDOUT_FILENO);
   (void)configure_log({});  // closes the parent's log file while its descriptor is still valid

@@ -81,6 +81,11 @@ std::string memory_allocator_name() {
 
 void memory_purge() { mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0); }
 
+void memory_after_fork() {
+  bool on = true;
+  mallctl("background_thread", nullptr, nullptr, &on, sizeof on);
+}
+
 #else
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
@@ -112,6 +117,8 @@ std::string memory_allocator_report() { return "Stats not supported for the curr
 std::string memory_allocator_name() { return "libc"; }
 
 void memory_purge() { malloc_trim(0); }
+
+void memory_after_fork() {}
 
 #endif
 

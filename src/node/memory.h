@@ -13,5 +13,7 @@ std::string memory_allocator_name();  // "jemalloc-5.3.0" or "libc"
 AllocatorUsage memory_usage();
 std::string memory_allocator_report();  // the allocator's own account, for people
 void memory_purge();                    // gives free pages back to the kernel
+// Call in a forked child: the allocator's thread, which returns free pages, did not come along.
+void memory_after_fork();
 
 }  // namespace holdfast
