@@ -56,6 +56,10 @@ LDFLAGS += -fsanitize=address,undefined
 else ifeq ($(FLAVOR),tsan)
 CXXFLAGS += -O1 -fsanitize=thread -Wno-maybe-uninitialized
 LDFLAGS += -fsanitize=thread
+else ifeq ($(FLAVOR),quick-tsan)
+CXXFLAGS += -O0 -fsanitize=thread
+LDFLAGS += -fsanitize=thread
+PRECOMPILED := $(B)/standard.h
 else ifeq ($(FLAVOR),mutant)
 CXXFLAGS += -O2 -DHOLDFAST_MUTANTS
 else ifeq ($(FLAVOR),fuzz)
@@ -84,7 +88,7 @@ LIB_OBJ := $(call objects,$(LIB_SRC)) $(B)/dashboard_page.o
 TEST_OBJ := $(call objects,$(TEST_SRC))
 
 .PHONY: all build help deps run test unit integration clients crash failover moves upgrade mutants sim sim-protocol museum fuzz bench wal-bench lint tidy format \
-	asan tsan clean cluster install deb docs-check demo static static-program toolchain packages apt-repository image \
+	asan tsan tsan-network tsan-network-build clean cluster install deb docs-check demo static static-program toolchain packages apt-repository image \
 	packages-test chart-test arm64-test
 
 all: build
@@ -251,6 +255,13 @@ asan: ## all unit and integration tests under AddressSanitizer and UBSan
 tsan: ## unit tests and a short load under ThreadSanitizer
 	@$(MAKE) --no-print-directory FLAVOR=tsan -j$(JOBS) build build/tsan/unit_tests
 	@TSAN_OPTIONS=suppressions=tests/support/tsan.supp build/tsan/unit_tests
+
+tsan-network-build:
+	@$(MAKE) --no-print-directory FLAVOR=quick-tsan -j$(JOBS) build build/quick-tsan/unit_tests \
+	  TEST_DIRS="$(patsubst %,tests/unit/base/%_test.cc,reactor net tls_net threaded_net)"
+
+tsan-network: tsan-network-build ## the tests of sockets, TLS and the server under ThreadSanitizer, with network threads
+	@scripts/tsan_network.sh build/quick-tsan
 
 cluster: build-all ## start a local cluster (3 coordinators, 3 storage nodes, a gateway), and say how to use it
 	@scripts/cluster.sh start

@@ -264,9 +264,11 @@ def info(client):
 
 
 def main(names):
+    """Runs the tests whose names contain the argument, or with "-WORD" those that lack it."""
     passed = failed = 0
+    word = sys.argv[1] if len(sys.argv) > 1 else ""
     for name, test in list(names.items()):
-        if not name.startswith("test_") or (len(sys.argv) > 1 and sys.argv[1] not in name):
+        if not name.startswith("test_") or (word.lstrip("-") in name) == word.startswith("-"):
             continue
         start = time.monotonic()
         try:
