@@ -237,6 +237,7 @@ wal-bench: ## the log alone, beside the device and fio
 	@$(MAKE) --no-print-directory -j$(JOBS) build/wal_bench
 	@build/wal_bench
 
+# qemu's default processor has extensions that are slow to emulate, and that a Raspberry Pi 4 lacks.
 arm64-test: ## under qemu: ARM64's unit tests of base, engine, store and replica (or ONLY), and stores moved between processors
 	@scripts/deps.sh qemu-user
 	@$(MAKE) --no-print-directory ARCH=arm64 toolchain
@@ -244,7 +245,7 @@ arm64-test: ## under qemu: ARM64's unit tests of base, engine, store and replica
 	@rm -f build/arm64/$(FLAVOR)/unit_tests
 	@$(MAKE) --no-print-directory -j$(JOBS) ARCH=arm64 $(addprefix build/arm64/$(FLAVOR)/,holdfast-static unit_tests) \
 	  TEST_DIRS="$(addprefix tests/unit/,$(or $(ONLY),base engine store replica))"
-	@qemu-aarch64 build/arm64/$(FLAVOR)/unit_tests $(TEST_ARGS)
+	@qemu-aarch64 -cpu cortex-a72 build/arm64/$(FLAVOR)/unit_tests $(TEST_ARGS)
 	@HOLDFAST_ARM64=build/arm64/$(FLAVOR)/holdfast-static PYTHONPATH=tests/integration /usr/bin/python3 tests/packaging/arm64_test.py
 
 asan: ## all unit and integration tests under AddressSanitizer and UBSan

@@ -9,13 +9,14 @@ import tempfile
 from harness import BINARY, Server, check_equal, main, run
 
 ARM64 = os.path.abspath(os.environ["HOLDFAST_ARM64"])
+QEMU = ["qemu-aarch64", "-cpu", "cortex-a72"]
 
 
 class Arm64Server(Server):
     page_size = []  # qemu's option
 
     def command(self):
-        return ["qemu-aarch64", *self.page_size, ARM64, *super().command()[1:]]
+        return [*QEMU, *self.page_size, ARM64, *super().command()[1:]]
 
 
 class LargePageServer(Arm64Server):
@@ -59,7 +60,7 @@ def pass_around(servers, *sets):
                 left = contents(client)
                 server.kill()
         if not sets:
-            for program in [BINARY], ["qemu-aarch64", ARM64]:
+            for program in [BINARY], [*QEMU, ARM64]:
                 run(*program, "verify", f"{directory}/data")
 
 
