@@ -9,6 +9,7 @@ and network threads are off, since both spend time while idle. Run it on a quiet
 import argparse
 import pathlib
 import statistics
+import subprocess
 import tempfile
 
 from benchmark import servers
@@ -21,7 +22,8 @@ KEYS = 100_000
 def microseconds(server: servers.Rival, args: list[str], requests: int) -> float:
     servers.settle([server], 3)
     before = server.processor_s()
-    servers.benchmark(server, args, requests, KEYS)
+    subprocess.run(servers.benchmark_command(server, args, requests, KEYS), check=True,
+                   stdout=subprocess.DEVNULL)
     return (server.processor_s() - before) * 1e6 / requests
 
 
@@ -30,21 +32,26 @@ def main() -> None:
     parser.add_argument("--processes", type=int, default=4)
     parser.add_argument("--requests", type=int, default=200_000)
     parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--port", type=int, default=16380, help="the first of processes + 2 ports")
     parser.add_argument("--program", type=pathlib.Path, default=servers.ROOT / "build/holdfast")
     given = parser.parse_args()
     servers.Client.command = servers.Client.REDIS_BENCHMARK  # the one that knows clusters
     with tempfile.TemporaryDirectory(dir=servers.ROOT / "build") as directory:
-        def start(processes: int) -> servers.Rival:
-            sets = [f"machine.processes={processes}", "reactor.poll_us=0", "threads.network=0"]
-            return servers.start_holdfast(pathlib.Path(directory), True, sets, f"of-{processes}",
-                                          given.program.resolve())
+        def start(processes: int, port: int) -> servers.Rival:
+            sets = [f"machine.processes={processes}", f"resp.port={port}", f"data.dir=at-{port}",
+                    "reactor.poll_us=0", "threads.network=0"]
+            command = [str(given.program.resolve()), str(servers.ROOT / "conf/standalone.yaml"),
+                       *(word for each in sets for word in ("--set", each))]
+            return servers.Rival(f"holdfast-{port}", command, port, pathlib.Path(directory))
         try:
-            one, several = start(1), start(given.processes)
+            one, several = start(1, given.port), start(given.processes, given.port + 1)
             several.cli("DBSIZE")  # returns when all shards are served
+            # redis-benchmark takes the port that it is given for the first node's.
+            cluster = ["--cluster", "-p", str(several.port + 1)]
             ways: list[tuple[servers.Rival, list[str]]] = [
-                (one, []), (several, ["--cluster"]), (several, [])]
+                (one, []), (several, cluster), (several, [])]
             for server, way in ways:  # so that GETs find their keys
-                servers.benchmark(server, [*way, "-t", "set", "-P", "16"], given.requests, KEYS)
+                microseconds(server, [*way, "-t", "set", "-P", "16"], given.requests)
             print("| microseconds | one process | cluster client | common port |")
             print("|---|--:|--:|--:|")
             for name, args in CASES.items():
