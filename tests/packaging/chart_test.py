@@ -145,9 +145,9 @@ class Release:
         elif verb == "exec":
             self.kube.pods[words[0]].execute(*words[2:])
         elif verb == "run":  # with this machine's redis-cli
-            self.kube.pods[f"{self.name}-1"].execute(
+            wait_for(text, lambda: "OK" in self.kube.pods[f"{self.name}-1"].execute(
                 shutil.which("redis-cli"), *words[words.index("--") + 2:],
-                input=self.kube.secrets[self.name]["password"] + "\n")
+                input=self.kube.secrets[self.name]["password"] + "\n").split())
         elif verb == "patch":
             self.kube.secrets[words[1]] |= json.loads(words[3])["stringData"]
         elif verb == "delete":
@@ -225,8 +225,9 @@ def life_of_a_group(kube, *sets, tls=None):
                         client("SHARD", "HANDOVER", 5)
                 for command in ("remove 5", "remove 4", "replicas=3", "delete pvc"):
                     release.do(command)
-    for command in ("install holdfast-cluster", "holdfast backup", "holdfast restore"):
-        release.do(command)
+    release.do("install holdfast-cluster")
+    release.do("holdfast backup")
+    wait_for("the restore", lambda: release.do("holdfast restore") or True)
     print(f"        {release.check_data('holdfast-cluster')} keys copied into a cluster")
 
 

@@ -3,7 +3,7 @@ environment, user, volumes and probes, each with a network namespace and a new a
 life; a name server; a service; and the StatefulSet controller's order of work.
 
 Waits are shortened: probes run every 50 ms, a dead pod leaves the service at once, preStop lasts
-0.3 s, and minReadySeconds is ignored. StatefulSets are updated one after the other.
+0.3 s, and minReadySeconds 1 s. StatefulSets are updated one after the other.
 Resource limits and scheduling are not simulated. Runs inside the namespaces of chart.sh.
 """
 import base64
@@ -102,7 +102,7 @@ class Pod:
             input=f"link set lo up\naddress add {self.address}/16 dev eth0\nlink set eth0 up\n")
 
     def make_root(self, kube):
-        """The pod's user can write nowhere but on its volume."""
+        """The pod's user can write nowhere but on its volumes."""
         self.root = kube.directory / self.link
         (self.root / "etc").mkdir(parents=True)
         (self.root / "etc/hosts").write_text(f"{self.address} {self.host} {self.name}\n")
@@ -114,7 +114,7 @@ class Pod:
             self.mount(f"/{name}", f"/{name}", "ro")
         self.mount(kube.directory / "bin", IMAGE_ENV["PATH"], "ro")
         group = self.template["spec"]["securityContext"]["fsGroup"]
-        secrets = {v["name"]: v["secret"] for v in self.template["spec"].get("volumes", [])}
+        secrets = {v["name"]: v.get("secret") for v in self.template["spec"]["volumes"]}
         for mount in self.container["volumeMounts"]:
             if secret := secrets.get(mount["name"]):
                 directory = self.root / mount["mountPath"][1:]
@@ -259,6 +259,8 @@ class Kube:
             if restart or pod.template != self.sets[name]["spec"]["template"]:
                 pod.stop()
                 self.start(self.missing(name))
+                self.wait_ready(pod.name)
+                time.sleep(min(self.sets[name]["spec"]["minReadySeconds"], 1))
             self.wait_ready(pod.name)
 
     def wait_ready(self, *names):

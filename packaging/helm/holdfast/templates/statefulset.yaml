@@ -104,12 +104,16 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
-            {{- with .Values.tlsSecret }}
+            - {name: tmp, mountPath: /tmp}  # for `holdfast restore`
+            {{- if .Values.tlsSecret }}
             - {name: tls, mountPath: /tls, readOnly: true}
+            {{- end }}
       volumes:
+        - {name: tmp, emptyDir: {}}
+        {{- with .Values.tlsSecret }}
         - name: tls
           secret: {secretName: {{ quote . }}, defaultMode: 288}  # 0440
-            {{- end }}
+        {{- end }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:
