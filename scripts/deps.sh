@@ -11,7 +11,8 @@ if [ "${1:-}" = --check ]; then
   cd "$(dirname "$0")/.."
   scratch=$(mktemp -d)
   trap 'rm -rf "$scratch"' EXIT
-  grep -rhoE '^ *# *include <[^>]+>' src | sed -E 's/.*(<.*>)/\1/' | sort -u |
+  # Headers of x86 instructions come with the compiler, and ARM64 does without them.
+  grep -rhoE '^ *# *include <[^>]+>' src | sed -E '/intrin\.h/d; s/.*(<.*>)/\1/' | sort -u |
     sed 's/.*/#if !__has_include(&)\n#error no &\n#endif/' >"$scratch/program"
   echo 'int main() {}' >>"$scratch/program"
   "${@:2}" -o "$scratch/built" <"$scratch/program" 2>"$scratch/errors" && exit
