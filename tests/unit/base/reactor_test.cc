@@ -55,14 +55,15 @@ TEST_CASE_TEMPLATE("reactor: cancel", World, RealWorld, PollingWorld, SimWorld) 
   World world;
   bool wrong = false;
   bool done = false;
+  TimerId second = 0;
+  world.reactor.run_after(3, [&] { world.reactor.cancel(second); });
   const TimerId first = world.reactor.run_after(5, [&] { wrong = true; });
-  const TimerId second = world.reactor.run_after(6, [&] { wrong = true; });
+  second = world.reactor.run_after(6, [&] { wrong = true; });
   CHECK(first != 0);
   CHECK(first != second);
   world.reactor.cancel(first);
   world.reactor.cancel(first);
   world.reactor.cancel(0);
-  world.reactor.run_after(3, [&] { world.reactor.cancel(second); });
   const TimerId last = world.reactor.run_after(15, [&] { done = true; });
   CHECK(world.run_until([&] { return done; }));
   world.reactor.cancel(last);
