@@ -89,7 +89,7 @@ TEST_OBJ := $(call objects,$(TEST_SRC))
 
 .PHONY: all build help deps run test unit integration clients crash failover moves upgrade mutants sim sim-protocol museum fuzz bench wal-bench lint tidy format \
 	asan tsan tsan-network tsan-network-build clean cluster install deb docs-check demo static static-program toolchain packages apt-repository image \
-	packages-test chart-test arm64-test
+	packages-test chart-test arm64-tools arm64-build arm64-test
 
 all: build
 ifeq ($(B),build/release)
@@ -237,14 +237,19 @@ wal-bench: ## the log alone, beside the device and fio
 	@$(MAKE) --no-print-directory -j$(JOBS) build/wal_bench
 	@build/wal_bench
 
-# qemu's default processor has extensions that are slow to emulate, and that a Raspberry Pi 4 lacks.
-arm64-test: ## under qemu: ARM64's unit tests of base, engine, store and replica (or ONLY), and stores moved between processors
+arm64-tools:
 	@scripts/deps.sh qemu-user
 	@$(MAKE) --no-print-directory ARCH=arm64 toolchain
-	@$(MAKE) --no-print-directory -j$(JOBS) FLAVOR=release build
+	@$(MAKE) --no-print-directory ARCH=arm64 build/arm64/sysroot/complete
+
+arm64-build: arm64-tools
 	@rm -f build/arm64/$(FLAVOR)/unit_tests
 	@$(MAKE) --no-print-directory -j$(JOBS) ARCH=arm64 $(addprefix build/arm64/$(FLAVOR)/,holdfast-static unit_tests) \
 	  TEST_DIRS="$(addprefix tests/unit/,$(or $(ONLY),base engine store replica))"
+
+# qemu's default processor has extensions that are slow to emulate, and that a Raspberry Pi 4 lacks.
+arm64-test: arm64-build ## under qemu: ARM64's unit tests of base, engine, store and replica (or ONLY), and stores moved between processors
+	@$(MAKE) --no-print-directory -j$(JOBS) FLAVOR=release build
 	@qemu-aarch64 -cpu cortex-a72 build/arm64/$(FLAVOR)/unit_tests $(TEST_ARGS)
 	@HOLDFAST_ARM64=build/arm64/$(FLAVOR)/holdfast-static PYTHONPATH=tests/integration /usr/bin/python3 tests/packaging/arm64_test.py
 

@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
 # Everything a change must pass, in the order that fails fastest: house lint, build, unit tests,
-# simulation, integration tests with real processes and clients. Ends with "N passed, N failed".
+# simulation, integration tests with real processes and clients, then ARM64 and ThreadSanitizer.
+# Ends with "N passed, N failed".
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
+mkdir -p build
 jobs=$(nproc)
 passed=0 failed=0
 
@@ -19,19 +21,55 @@ step() {  # step NAME COMMAND...
   fi
 }
 
+declare -A started
+start() {  # start NAME COMMAND...: runs it in the background, for `step NAME finish NAME`
+  "${@:2}" >"build/$1.log" 2>&1 &
+  started[$1]=$!
+}
+finish() {  # finish NAME
+  local status=0
+  wait "${started[$1]}" || status=1
+  cat "build/$1.log"
+  return "$status"
+}
+
+make=(make --no-print-directory -s)
+# Unoptimised code is slow under qemu, so only short tests of sums, numbers and formats run there.
+arm64_tests=(base/{crc32c,sha,double_text,geohash}_test.cc engine/disk_format_test.cc
+  store/{key,bits,zset,rdb_file}_test.cc)
+arm64=("${make[@]}" FLAVOR=quick "ONLY=${arm64_tests[*]}")
+# Takes only the processor time that the other steps leave unused.
+idle=(chrt --idle 0)
+
+# While the build runs, and one after the other: apt allows one at a time.
+install_tools() {
+  scripts/lint.sh --tools
+  [ "$(uname -m)" = x86_64 ] && "${make[@]}" arm64-tools
+}
+
 step tidy python3 scripts/tidy.py
-step build make --no-print-directory -s -j"$jobs" build build/release/unit_tests build/release/sim \
+start tools install_tools
+step build "${make[@]}" -j"$jobs" build build/release/unit_tests build/release/sim \
   build/release/sim_protocol build/release/power_cut build/release/{wal,wire,table}_bench
-# The lint takes the processor time that the next steps leave unused.
-nice -n 19 scripts/lint.sh >build/lint.log 2>&1 &
-lint=$!
+if ! finish tools; then
+  echo "== arm64: skipped, for want of a cross compiler or its libraries"
+  arm64=()
+fi
+start lint "${idle[@]}" scripts/lint.sh
+[ ${#arm64[@]} -eq 0 ] || start arm64 "${idle[@]}" "${arm64[@]}" JOBS=1 arm64-build
+start tsan "${idle[@]}" "${make[@]}" JOBS=1 tsan-network-build
 step unit build/release/unit_tests
 step sim build/release/sim --seeds 300
 step sim_protocol build/release/sim_protocol --seeds 300
 step power_cut build/release/power_cut --states 3000
-step lint wait "$lint"
-cat build/lint.log
 step docs scripts/docs_check.sh
 step integration tests/integration/run.sh
+step tsan-build finish tsan
+step tsan scripts/tsan_network.sh build/quick-tsan
+if [ ${#arm64[@]} -gt 0 ]; then
+  step arm64-build finish arm64
+  step arm64 "${arm64[@]}" arm64-test
+fi
+step lint finish lint
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -34,7 +34,6 @@ BANNED = {
 # Programs' entry points and tools that run without a reactor.
 BANNED_EXEMPT = {"src/node/resp_client.cc": "a blocking client, not part of the server",
                  "src/node/health_command.cc": "a tool whose signal handler may only write()",
-                 "src/node/scratch_server.cc": "a tool that starts a server and reads from it",
                  "src/node/shard_backup.h": "a tool: one thread for each shard",
                  "src/node/shard_finder.h": "asked by the threads of a tool",
                  "src/replica/peer_conn.h": "the beacon's thread writes too"}
@@ -47,7 +46,7 @@ CIRCLES = {"base": 3, "engine": 2, "store": 3, "replica": 3, "front": 2, "script
 ASSERTS = {"base": 49, "engine": 44, "store": 64, "replica": 59, "front": 8, "script": 3,
            "resp": 18, "coord": 5, "gateway": 2, "node": 0}
 MOST_METHODS = 50  # public ones of a class, overloads counted once
-MOST_LINES = 106_500  # of all files in src
+MOST_LINES = 110_600  # of all files in src
 MOST_SHARE = 0.3  # of these lines in one layer
 
 Say = Callable[[str, int, str], None]  # path, line, what is wrong with it

@@ -185,6 +185,8 @@ def test_large_values_and_deep_pipelines():
 
 def test_no_room_to_copy_a_large_value():
     """A reader holds it: who changes a byte of it needs as much memory once more."""
+    if "TSAN_OPTIONS" in os.environ:
+        raise Skipped("ThreadSanitizer ends the process when memory runs out")
     with Server() as server, Client(server.port, timeout=30) as c, \
             Client(server.port, timeout=30) as reader:
         c("SET", "large", "x" * 200_000_000)
