@@ -114,6 +114,17 @@ $(B)/standard.h: | $(PREPARED)
 	@grep -rhE '^#include <([a-z_]+|fmt/format.h)>' src | sort -u >$@
 	@$(CXX) $(CXXFLAGS) -x c++-header -o $@.gch $@
 
+# The files of the commands are many and small, so the headers that they share are read only once.
+# Only without optimisation: with it, gcc 14 then raises false warnings in the standard library.
+ifdef PRECOMPILED
+COMMAND_OBJ := $(filter $(B)/src/resp/commands/%,$(LIB_OBJ))
+$(COMMAND_OBJ): $(B)/commands.h.gch
+$(COMMAND_OBJ): PRECOMPILED := $(B)/commands.h
+$(B)/commands.h.gch: | $(PREPARED)
+	@printf '#include "resp/%s.h"\n' commands/families context server >$(basename $@)
+	@$(CXX) $(CXXFLAGS) -x c++-header -o $@ $(basename $@)
+endif
+
 $(SYSROOT)/complete: scripts/sysroot.sh
 	@echo "fetch $(@D)"
 	@scripts/sysroot.sh $(ARCH) $(TRIPLET) $(@D)
