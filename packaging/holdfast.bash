@@ -30,7 +30,8 @@ _holdfast() {
     inspect) words='--log --records --help' ;;
     reference) words='--man --metrics --help' ;;
     check | health) words="$settings --help" ;;
-    verify | rescue | version | demo) words=--help ;;
+    demo) words='--seconds --help' ;;
+    verify | rescue | version) words=--help ;;
     *) words="$settings --empty --help --version" ;;
   esac
   [ "$COMP_CWORD" -gt 1 ] || words+=' demo check health status reference version inspect verify rescue rebalance remove import cut-over compare backup restore export'

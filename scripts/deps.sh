@@ -19,7 +19,7 @@ if [ "${1:-}" = --check ]; then
   missing=$(sed -nE 's/.*#error no (.*)/\1/p; s/.*(cannot find|library not found:) ([^:]*).*/\2/p' \
     "$scratch/errors" | sort -u | xargs)
   [ -n "$missing" ] || cat "$scratch/errors" >&2
-  echo "not installed: ${missing:-what it takes to build}. On Debian 12 \`make deps\` installs it." >&2
+  echo "not installed: ${missing:-what it takes to build}. On Debian \`make deps\` installs it." >&2
   exit 1
 fi
 

@@ -1,6 +1,8 @@
 // See cli.h.
 #include "node/cli.h"
 
+#include <fmt/format.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdio>
@@ -355,7 +357,8 @@ std::string unknown_flag(const CLI::App& app) {
     if (option != nullptr && command.get_option_no_throw("--set") != nullptr) {
       meant = "set " + std::string(option->name) + "=VALUE";
     }
-    return meant.empty() ? usage(error).message : error + "; did you mean '--" + meant + "'?";
+    return meant.empty() ? usage(error).message
+                         : fmt::format("{}; did you mean '--{}'?", error, meant);
   }
   return {};
 }

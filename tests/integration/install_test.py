@@ -65,7 +65,7 @@ def test_a_build_says_at_once_what_is_missing():
         done = subprocess.run(["make", "build", f"B={directory}/b", "LIBS=-lnosuch"], cwd=ROOT,
                               capture_output=True, text=True, timeout=60)
         check("c++" not in done.stdout, done.stdout)
-        check("nosuch. On Debian 12 `make deps` installs it" in done.stderr, done.stderr)
+        check("nosuch. On Debian `make deps` installs it" in done.stderr, done.stderr)
 
 
 def test_readiness_is_told():
