@@ -61,8 +61,9 @@ class ClientConn : public ConnHandler {
   // With what is being run, which may lie in the shared buffer.
   size_t query_buffer_bytes() const { return std::max(buffer_.size(), input_bytes_); }
   size_t query_buffer_capacity() const;
-  // These two include what waits for a network thread, or came from one.
+  // Replies that the kernel does not have yet, including those that a network thread holds.
   uint64_t unsent_bytes() const { return output.unsent_bytes() + conn_->queued().output; }
+  // Memory for input and output, including the bytes that wait between threads.
   size_t buffer_memory() const;
   virtual ClientClass client_class() const = 0;
   virtual ClientFacts facts() const = 0;

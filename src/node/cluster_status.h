@@ -64,7 +64,7 @@ struct ClusterStatus {
 // Goes to the leading coordinator if this server is not it: no other knows how the copies are.
 // kNotFound: the server is of no cluster with coordinators. Another error: nobody can tell.
 Result<ClusterStatus> ask_cluster(RespClient& server);
-// That node's entry in an answer to SHARD INFO; null: it is no member.
+// The entry for `node` in an answer to SHARD INFO, or null if the node is not a member.
 const RespValue* listed_member(const RespValue& shard_info, int64_t node);
 // Adds what the members of a group without coordinators say of themselves.
 void ask_group(RespClient& server, std::vector<std::string>* problems);
