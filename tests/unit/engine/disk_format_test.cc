@@ -13,6 +13,7 @@
 #include "engine/disk/logged_record.h"
 #include "engine/disk/record.h"
 #include "engine/disk/wal_format.h"
+#include "tests/unit/engine/engine_fixtures.h"
 
 namespace holdfast::disk_format_test {
 using namespace holdfast::disk;
