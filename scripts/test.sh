@@ -37,7 +37,7 @@ make=(make --no-print-directory -s)
 # Unoptimised code is slow under qemu, so only short tests of sums, numbers and formats run there.
 arm64_tests=(base/{crc32c,sha,double_text,geohash}_test.cc engine/disk_format_test.cc
   store/{key,bits,zset,rdb_file}_test.cc)
-arm64=("${make[@]}" FLAVOR=quick "ONLY=${arm64_tests[*]}")
+arm64=("${make[@]}" FLAVOR=quick "ONLY=${arm64_tests[*]}" "TEST_ARGS=-tce='*4 GiB*'")
 # Takes only the processor time that the other steps leave unused.
 idle=(chrt --idle 0)
 
