@@ -5,6 +5,8 @@
 
 #include <cstring>
 
+#include "base/wide_registers.h"
+
 #ifdef __SSE4_2__
 #include <nmmintrin.h>
 #endif
@@ -51,7 +53,9 @@ uint32_t crc32c(const void* data, size_t size, uint32_t crc) {
   for (; size > kMost; size -= kMost, bytes += kMost) {
     crc = ~crc32_iscsi(bytes, static_cast<int>(kMost), ~crc);
   }
-  return ~crc32_iscsi(bytes, static_cast<int>(size), ~crc);
+  crc = ~crc32_iscsi(bytes, static_cast<int>(size), ~crc);
+  clear_wide_registers();
+  return crc;
 }
 
 // Each bit behind the first bytes multiplies their sum by x.

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/codec.h"
+#include "base/wide_registers.h"
 #include "store/collection.h"
 #include "store/rdb_codec.h"
 #include "store/types/hash.h"
@@ -19,8 +20,10 @@ constexpr char kFunction = static_cast<char>(0xf5);
 
 uint64_t crc64(std::string_view bytes, uint64_t before) {
   // ISA-L's function starts from and gives the complement.
-  return ~crc64_jones_refl(~before, reinterpret_cast<const unsigned char*>(bytes.data()),
-                           bytes.size());
+  const uint64_t crc = ~crc64_jones_refl(
+      ~before, reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size());
+  clear_wide_registers();
+  return crc;
 }
 
 void put_dump_footer(uint16_t version, std::string* payload) {

@@ -5,6 +5,12 @@
 
 #include <string>
 
+#include "base/wide_registers.h"
+
+#ifdef __x86_64__
+#include <cpuid.h>
+#endif
+
 namespace holdfast::crc32c_test {
 
 TEST_CASE("crc32c: known values") {
@@ -25,6 +31,25 @@ TEST_CASE("crc32c: short and long pieces give the same") {
     CHECK(crc32c(bytes.data() + cut, size - cut, crc32c(bytes.data(), cut)) == by_one);
   }
 }
+
+#ifdef __x86_64__
+TEST_CASE("crc32c: leaves the upper parts of the vector registers clear") {
+  unsigned eax = 0, ebx = 0, ecx = 0, edx = 0;
+  const bool can_ask = __get_cpuid_count(0xd, 1, &eax, &ebx, &ecx, &edx) != 0 && (eax & 4) != 0;
+  if (!can_ask || !__builtin_cpu_supports("avx")) return;
+  const auto in_use = [] {
+    unsigned low = 0, high = 0;
+    asm volatile("xgetbv" : "=a"(low), "=d"(high) : "c"(1) : "memory");
+    return low & 0x44;  // of YMM and of ZMM
+  };
+  const std::string bytes(4096, 'x');
+  clear_wide_registers();
+  const unsigned clear = in_use();  // some processors always say that they are in use
+  (void)crc32c(bytes.data(), bytes.size());
+  const unsigned after = in_use();
+  CHECK(after == clear);
+}
+#endif
 
 TEST_CASE("crc32c: of two pieces that were summed apart") {
   std::string bytes;
