@@ -49,11 +49,10 @@ std::unique_ptr<UringWriter> UringWriter::create(LibeventReactor& reactor, int f
   std::unique_ptr<UringWriter> made(new UringWriter(reactor, fd, std::move(path)));
   made->ring_ = ring;
   made->event_fd_ = event_fd;
+  // Each completion is an edge, so the eventfd need not be read.
   made->watcher_ = event_new(
-      reactor.base(), event_fd, EV_READ | EV_PERSIST,
-      [](int read_fd, short, void* self) {
-        uint64_t count = 0;
-        [[maybe_unused]] const ssize_t got = ::read(read_fd, &count, sizeof count);
+      reactor.base(), event_fd, EV_READ | EV_PERSIST | EV_ET,
+      [](int, short, void* self) {
         auto* writer = static_cast<UringWriter*>(self);
         writer->reactor_.note_event();
         writer->reap();

@@ -123,6 +123,7 @@ void Output::hold_from(uint64_t position, const CommitPoint& what) {
       return;
     }
   }
+  if (holds_.empty()) return holds_.push_back({position, what});  // insert() would allocate
   // Nearly always behind all others; what a command pushed is held when its replies are already.
   auto at = holds_.end();
   while (at != holds_.begin() && std::prev(at)->from >= position) --at;

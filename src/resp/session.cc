@@ -158,7 +158,7 @@ void Session::prefetch_keys(const KeyspaceOf& keyspace_of) {
       keyspace->prefetch_slot(db, parsed.key.slot);
     }
   }
-  if (batch.size() == 1) return;
+  if (batch.size() <= 1) return;
   for (const ParsedRequest& parsed : batch) {
     if (parsed.key_index == 0 || parsed.same_key) continue;
     if (auto* keyspace = keyspace_of(parsed.key.slot)) keyspace->prefetch_bucket(db, parsed.key);
@@ -273,7 +273,7 @@ size_t Session::run_requests(std::string_view input) {
       return input.size();
     }
     used = parsed_to;  // empty requests too
-    if (count == 0) {
+    if (count == 0 || used == input.size()) {
       all_ran();
       return used;
     }

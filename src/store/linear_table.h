@@ -261,10 +261,10 @@ void LinearTable<Entry, Traits>::prefetch_entry(uint64_t hash) const {
   const Bucket& bucket = buckets_[address(hash)];
   const unsigned hit = matches(bucket, tag_of(hash));
   if (hit != 0) {
-    // What is in front of a short value often spans two lines.
+    // An entry with a short value often spans two lines.
     const auto* entry = static_cast<const char*>(bucket.places[std::countr_zero(hit)]);
     prefetch_line(entry);
-    prefetch_line(entry + 63);
+    prefetch_line(entry + 64);
   } else if ((bucket.used & kLinked) != 0) {
     prefetch_line(bucket.places[kPlaces - 1]);
   }
