@@ -8,8 +8,10 @@ and network threads are off, since both spend time while idle. Run it on a quiet
 """
 import argparse
 import pathlib
+import signal
 import statistics
 import subprocess
+import sys
 import tempfile
 
 from benchmark import servers
@@ -35,6 +37,7 @@ def main() -> None:
     parser.add_argument("--port", type=int, default=16380, help="the first of processes + 2 ports")
     parser.add_argument("--program", type=pathlib.Path, default=servers.ROOT / "build/holdfast")
     given = parser.parse_args()
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))  # stops the servers
     servers.Client.command = servers.Client.REDIS_BENCHMARK  # the one that knows clusters
     with tempfile.TemporaryDirectory(dir=servers.ROOT / "build") as directory:
         def start(processes: int, port: int) -> servers.Rival:

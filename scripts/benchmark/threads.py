@@ -30,12 +30,19 @@ def data_thread_s(server: Rival) -> float:
     return int(pathlib.Path(f"/proc/{pid}/task/{pid}/schedstat").read_text().split()[0]) / 1e9
 
 
-def measure(server: Rival, args: Sequence[str], requests: int, keys: int) -> tuple[float, ...]:
-    """Microseconds a command of the data thread and of the process, and requests per second."""
-    before = data_thread_s(server), server.processor_s()
+def run(server: Rival, args: Sequence[str], requests: int, keys: int) -> tuple[float, float, float]:
+    """Seconds of the data thread and of the process, and requests per second."""
+    data, whole = data_thread_s(server), server.processor_s()
     rate, _ = benchmark(server, args, requests, keys)
-    after = data_thread_s(server), server.processor_s()
-    return *((now - was) / requests * 1e6 for now, was in zip(after, before)), rate
+    return data_thread_s(server) - data, server.processor_s() - whole, rate
+
+
+def measure(server: Rival, args: Sequence[str], requests: int, keys: int) -> tuple[float, ...]:
+    """Like run(), in microseconds a command. What it costs to connect is measured first and left
+    out, since one TLS handshake can take as long as a thousand commands."""
+    *connecting, _ = run(server, args, 1, keys)
+    *spent, rate = run(server, args, requests, keys)
+    return *((each - less) / requests * 1e6 for each, less in zip(spent, connecting)), rate
 
 
 def threads(options: argparse.Namespace, directory: pathlib.Path) -> None:
