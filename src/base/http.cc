@@ -158,8 +158,8 @@ class HttpServer::Connection final : public ConnHandler {
   int64_t deadline_ns_ = 0;
 };
 
-HttpServer::HttpServer(Reactor& reactor, Net& net, const std::string& password)
-    : reactor_(reactor), net_(net), password_(password) {}
+HttpServer::HttpServer(Reactor& reactor, Net& net, std::function<std::string()> password)
+    : reactor_(reactor), net_(net), password_(std::move(password)) {}
 
 HttpServer::~HttpServer() { reactor_.cancel(timer_); }
 
@@ -214,8 +214,9 @@ HttpAnswer HttpServer::answer(const HttpRequest& request) {
     return refusal(404, text);
   }
   Path& found = path->second;
-  const bool open = password_.empty() || found.access == HttpAccess::kOpen;
-  if (!open && !http_password_is(request.authorization, password_)) {
+  const std::string password = password_();
+  const bool open = password.empty() || found.access == HttpAccess::kOpen;
+  if (!open && !http_password_is(request.authorization, password)) {
     return refusal(401, "http.password is asked for, with any user name");
   }
   const int64_t now_ns = reactor_.clock().mono_ns();

@@ -50,9 +50,8 @@ class HttpServer {
   static constexpr int64_t kKeptMs = 100;
   static constexpr int64_t kIdleMs = 75'000;  // a Prometheus that asks each minute stays connected
 
-  // `password` outlives the server and may change; empty: none is asked for. Any user name goes
-  // with it.
-  HttpServer(Reactor& reactor, Net& net, const std::string& password);
+  // `password` is called for each request; empty: none is asked for. Any user name goes with it.
+  HttpServer(Reactor& reactor, Net& net, std::function<std::string()> password);
   ~HttpServer();
   HttpServer(const HttpServer&) = delete;
   HttpServer& operator=(const HttpServer&) = delete;
@@ -81,7 +80,7 @@ class HttpServer {
 
   Reactor& reactor_;
   Net& net_;
-  const std::string& password_;
+  const std::function<std::string()> password_;
   std::map<std::string, Path, std::less<>> paths_;
   std::vector<std::unique_ptr<Listener>> listeners_;
   std::vector<std::unique_ptr<Connection>> connections_;  // the newest last

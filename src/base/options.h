@@ -130,11 +130,15 @@ struct Options {
   std::vector<std::string> nbd_bind = {"127.0.0.1"};
   uint16_t http_port = 0;  // 0: none
   std::vector<std::string> http_bind = {"127.0.0.1"};
-  std::string http_password;  // empty: none is asked for
+  std::string http_password;          // empty: none is asked for, unless:
+  bool http_shares_password = false;  // an empty http_password stands for resp_password
 
   LogOptions log;
 
   std::string config_file;  // absolute path of the file read at start; empty if none
+  // Names of options from the environment, from a file of their own, or from --password. CONFIG
+  // REWRITE leaves them as config_file has them.
+  std::vector<std::string_view> external;
 
   // What was set under names of Redis's that have no effect here (redis_settings.h).
   std::map<std::string, std::string, std::less<>> redis_settings;
@@ -149,6 +153,10 @@ struct Options {
   int gateway_connections = 1;             // to each node, for each protocol
   int64_t gateway_retry_ms = 10000;
   uint64_t gateway_queue_bytes = 64ULL << 20;  // that wait on one connection
+
+  const std::string& dashboard_password() const {
+    return http_shares_password && http_password.empty() ? resp_password : http_password;
+  }
 };
 
 }  // namespace holdfast

@@ -160,13 +160,17 @@ Status Access::load_configured_users() {
   return {};
 }
 
+// A default user that resp.password alone describes is left out: that may be a secret from
+// elsewhere, and its hash here would outlive a change of it.
 std::vector<std::string> Access::configured_users() const {
   Acl without(clients_.commands());
   without.set_default_password(options_.resp_password);
-  const std::string text = acl_.file_text();
+  const std::string text = acl_.file_text(), plain_default = without.file_text();
   std::vector<std::string> users;
-  if (!options_.resp_acl_file.empty() || text == without.file_text()) return users;
-  for (const std::string_view line : lines_of(text)) users.emplace_back(line.substr(5));
+  if (!options_.resp_acl_file.empty()) return users;
+  for (const std::string_view line : lines_of(text)) {
+    if (line != lines_of(plain_default)[0]) users.emplace_back(line.substr(5));
+  }
   return users;
 }
 

@@ -63,7 +63,7 @@ void add_default_dashboard(Config* config) {
   if (config->is_set("http.port") || options.http_bind.empty()) return;
   if (options.resp_port == 0 || port > UINT16_MAX) return;
   options.http_port = static_cast<uint16_t>(port);
-  if (!config->is_set("http.password")) options.http_password = options.resp_password;
+  options.http_shares_password = !config->is_set("http.password");
 }
 
 // Across options; only when each of them is good, or one mistake would be told twice.

@@ -14,7 +14,6 @@
 #pragma once
 
 #include <map>
-#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -33,8 +32,6 @@ struct Config {
   Options options;
   // Where each option was set: "FILE:LINE", "--set KEY" or a variable. The rest have defaults.
   std::map<const OptionSpec*, std::string> places;
-  // Options from the environment, from a file of their own, or from --password.
-  std::set<const OptionSpec*> external;
   std::map<std::string, std::string> notes;  // what was said and has no effect here, and why
   std::vector<std::string> warnings;         // what may not be what was wanted
   bool of_redis = false;                     // the file is a redis.conf
@@ -84,8 +81,5 @@ std::string yaml_value(const OptionSpec& option, const Options& options);
 Result<std::string> rewritten_config(std::string_view old_text, const Options& current);
 // Does that to current.config_file, which is replaced atomically.
 Status rewrite_config(const Options& current, Disk& disk);
-// From now on, rewrite_config() leaves these options as the file has them. Like the log's
-// configuration, this holds for the whole process.
-void exclude_from_rewrite(std::set<const OptionSpec*> options);
 
 }  // namespace holdfast

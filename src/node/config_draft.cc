@@ -81,7 +81,7 @@ Status ConfigDraft::set(const OptionSpec& option, std::string_view value, std::s
 
 Status ConfigDraft::set_external(const OptionSpec& option, std::string_view value,
                                  std::string place) {
-  config_.external.insert(&option);
+  config_.options.external.push_back(option.name);
   return set(option, value, std::move(place));
 }
 

@@ -207,16 +207,7 @@ std::optional<std::string> with_option(const std::string& text, const OptionSpec
   return std::nullopt;
 }
 
-std::set<const OptionSpec*>& excluded_from_rewrite() {
-  static std::set<const OptionSpec*> options;
-  return options;
-}
-
 }  // namespace
-
-void exclude_from_rewrite(std::set<const OptionSpec*> options) {
-  excluded_from_rewrite() = std::move(options);
-}
 
 Result<std::string> rewritten_config(std::string_view old_text, const Options& current) {
   const std::string plain = plain_text(old_text);
@@ -261,7 +252,8 @@ Status rewrite_config(const Options& current, Disk& disk) {
   const Result<Config> in_file = read_config_values(old_text.value(), path);
   if (!in_file.ok()) return in_file.status();
   Options wanted = current;
-  for (const OptionSpec* option : excluded_from_rewrite()) {
+  for (const std::string_view name : current.external) {
+    const OptionSpec* option = find_option(name);
     const Status kept = option->set(wanted, option->get(in_file.value().options));
     if (!kept.ok()) return kept;
   }

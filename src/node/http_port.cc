@@ -11,7 +11,8 @@ namespace holdfast {
 Result<std::unique_ptr<HttpServer>> open_http(const NodeSystem& system, const Options& options,
                                               HttpPages pages) {
   if (options.http_port == 0) return std::unique_ptr<HttpServer>();
-  auto server = std::make_unique<HttpServer>(system.reactor, system.net, options.http_password);
+  auto server = std::make_unique<HttpServer>(system.reactor, system.net,
+                                             [&options] { return options.dashboard_password(); });
   const auto live = [](const HttpRequest&) { return HttpAnswer{.body = "alive\n"}; };
   const auto ready = [why_not = pages.why_not_ready](const HttpRequest&) {
     const std::string why = why_not();
@@ -35,7 +36,7 @@ Result<std::unique_ptr<HttpServer>> open_http(const NodeSystem& system, const Op
   for (const Address& address : server->addresses()) {
     const std::string local = local_address_of({address.host}, address.port).to_string();
     log_info("listening", {{"http", address.to_string()}, {"dashboard", "http://" + local + "/"}});
-    if (!address.is_loopback() && options.http_password.empty()) {
+    if (!address.is_loopback() && options.dashboard_password().empty()) {
       log_warning("whoever reaches this port sees all figures; set http.password",
                   {{"http", address.to_string()}});
     }

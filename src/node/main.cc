@@ -186,7 +186,6 @@ int run(const RunCommand& command) {
   if (!config.ok()) return fail(ExitCode::kConfig, config.status().message(), log);
   if (!logging.ok()) return fail(ExitCode::kUnavailable, logging.message(), {});
   if (command.config_path.empty()) adapt_defaults(&config.value(), room_for_clients());
-  exclude_from_rewrite(config.value().external);
   Options options = config.value().options;
   for (const std::string& warning : config.value().warnings) log_warning(warning);
   std::string names;

@@ -1,5 +1,7 @@
 """The first minute: a start without a file, errors with advice, secrets from outside, health."""
+import base64
 import contextlib
+import http.client
 import os
 import pathlib
 import re
@@ -8,6 +10,7 @@ import signal
 import socket
 import subprocess
 import tempfile
+import urllib.parse
 import urllib.request
 
 from certificates import Authority
@@ -111,6 +114,36 @@ def test_rewrite_keeps_secrets_out():
         told = run(BINARY, "check", config, env=os.environ | env)
         check(f"# HOLDFAST_RESP_PASSWORD_FILE ({directory}/secret)" in told, told)
         check("hunter" not in told, told)
+
+
+def test_rewrite_of_users_keeps_the_hash_of_a_secret_out():
+    with scratch() as directory:
+        config = directory / "redis.conf"
+        config.write_text("maxmemory 1gb\n")
+        with Server(config=config, env={"HOLDFAST_RESP_PASSWORD": "hunter2"}) as server, \
+                server.client() as c:
+            c("AUTH", "hunter2")
+            c("ACL", "SETUSER", "bob", "on", "nopass")
+            c("CONFIG", "REWRITE")
+        text = config.read_text()
+        check("user bob" in text and "#" not in text, text)
+
+
+def test_the_dashboard_follows_the_password():
+    port, = free_ports(1)
+    with scratch() as directory, started(directory, "--port", port) as server, Client(port) as c:
+        dashboard = urllib.parse.urlsplit(re.search(r"http://\S+", server.greeting)[0]).netloc
+
+        def status(password):
+            with contextlib.closing(http.client.HTTPConnection(dashboard, timeout=30)) as page:
+                login = base64.b64encode(b"any:" + password).decode()
+                page.request("GET", "/", headers={"Authorization": f"Basic {login}"})
+                return page.getresponse().status
+        check_equal(status(b""), 200)
+        c("CONFIG", "SET", "requirepass", "one")
+        check_equal((status(b""), status(b"one")), (401, 200))
+        c("CONFIG", "SET", "http.password", "two")
+        check_equal((status(b"one"), status(b"two")), (401, 200))
 
 
 def test_health_with_tls():

@@ -43,7 +43,7 @@ struct Site {
 
   SimWorld world;
   std::string password;
-  HttpServer server{world.reactor, world.net, password};
+  HttpServer server{world.reactor, world.net, [this] { return password; }};
 };
 
 std::string body_of(const std::string& answer) {

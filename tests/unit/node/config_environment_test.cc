@@ -67,7 +67,7 @@ TEST_CASE("environment: variables of Kubernetes and of tools are no options") {
                               {"HOLDFAST_HTTP_SERVICE_PORT_WEB", "9380"},
                               {"HOLDFAST_FAIL_FILE", "wal"},
                               {"HOLDFAST_NO_URING", "1"}});
-  CHECK(config.external.empty());
+  CHECK(config.options.external.empty());
   CHECK(config.warnings.empty());
 }
 
@@ -123,8 +123,9 @@ TEST_CASE("without a file: the dashboard follows the port and the password") {
   for (const char* none : {"--port=0", "--port=65000", "http.port=0"}) {
     CHECK(options({none}).http_port == 0);
   }
-  CHECK(options({"--password=a"}).http_password == "a");
-  CHECK(options({"--password=a", "http.port=1"}).http_password == "");
+  CHECK(options({"--password=a"}).dashboard_password() == "a");
+  CHECK(options({"--password=a", "http.password=b"}).dashboard_password() == "b");
+  CHECK(options({"--password=a", "http.port=1"}).dashboard_password() == "");
   CHECK(good({}).options.http_port == 0);
 }
 
