@@ -168,11 +168,15 @@ std::string why_not_ready(Server& server) {
   }
   const ClusterMap* map = server.hooks().cluster_map ? server.hooks().cluster_map() : nullptr;
   if (map == nullptr || map->revision == 0) return "no coordinator has told it yet what to serve";
+  const Member self = server.hooks().cluster_self();
   for (const ClusterShard& shard : map->shards) {
     const std::vector<Member>& members = shard.record.active.members;
-    if (std::ranges::find(members, server.hooks().cluster_self()) == members.end()) continue;
+    const auto member = std::ranges::find(members, self.node, &Member::node);
+    if (member == members.end()) continue;
     const Shard* here = server.router().find_hosted(shard.id);
-    const std::string_view why = here == nullptr ? "not opened yet" : why_not_ready(*here, now_ns);
+    const std::string_view why = *member != self   ? "its copy was on a disk that is gone"
+                                 : here == nullptr ? "not opened yet"
+                                                   : why_not_ready(*here, now_ns);
     if (!why.empty()) return "shard " + std::to_string(shard.id) + ": " + std::string(why);
   }
   return {};

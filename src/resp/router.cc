@@ -25,6 +25,19 @@ std::string served_at(const ServerHooks& hooks, SlotId slot) {
   return here ? std::string() : address;
 }
 
+// The map makes this node the primary of slots that it does not serve yet, as after a restart or a
+// failover. Nobody else is asked for their keys, so DBSIZE, SCAN or FLUSHALL would miss them.
+bool lacks_own_shard(const ServerHooks& hooks, const Shards& shards) {
+  if (!hooks.cluster_map) return false;
+  const NodeId self = hooks.cluster_self().node;
+  const std::vector<ClusterShard>& mapped = hooks.cluster_map()->shards;
+  return mapped.empty() || std::ranges::any_of(mapped, [&](const ClusterShard& shard) {
+           if (shard.primary().node != self || shard.slots.empty()) return false;
+           const Shard* here = shards.find(shard.id);
+           return here == nullptr || !here->serves();
+         });
+}
+
 }  // namespace
 
 bool needs_data(uint32_t flags, const Command& command) {
@@ -161,9 +174,11 @@ std::string Router::not_served(bool reads_backups, const Route& route, uint32_t 
   }
   // Without keys: whatever is served here.
   const Shard* first = shards_.first();
-  // In a machine no other node has the shard, so DBSIZE or SCAN would silently miss its keys.
-  const bool must_serve = writes || options_.machine_processes > 1;
-  if (first == nullptr || (must_serve && !first->serves())) return std::string(errors::kNotServed);
+  const bool script = (flags & kNoMandatoryKeys) != 0;  // its commands are checked as they run
+  if (first == nullptr || (writes && !first->serves()) ||
+      (!script && lacks_own_shard(hooks_, shards_))) {
+    return std::string(errors::kNotServed);
+  }
   const bool stopped = writes && std::ranges::any_of(shards_.served(), [&](const Shard* shard) {
                          return cannot_write(*shard);
                        });
@@ -201,6 +216,7 @@ bool Router::waits_for_move(uint32_t flags, const Command& command, const Route&
 
 bool Router::may_look_everywhere(const Command& command) const {
   if (!needs_data(command.spec.flags, command)) return true;
+  if (lacks_own_shard(hooks_, shards_)) return false;
   return std::ranges::all_of(shards_.served(), [&command](const Shard* shard) {
     return shard->lease_valid() && !(command.has(kWrite) && shard->failed());
   });

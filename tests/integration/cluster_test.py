@@ -219,6 +219,19 @@ def test_data_goes_on_without_coordinators_and_views_stay():
             check_equal(c("GET", "k"), b"alone")
 
 
+def test_a_primary_that_does_not_serve_yet_refuses_commands_on_all_keys():
+    with Cluster(coordinators=1) as cluster:
+        primary = cluster.whole()
+        check_equal(cluster.ask(primary, "SET", "k", "v"), "OK")
+        for name in cluster.coordinators() + cluster.storage():
+            cluster.servers[name].kill()
+        cluster.servers[primary].start()
+        with cluster.client(primary) as c:
+            for command in (["DBSIZE"], ["SCAN", 0], ["KEYS", "*"], ["RANDOMKEY"],
+                            ["EVAL", "return redis.call('DBSIZE')", 0]):
+                check("CLUSTERDOWN" in c.error(*command), command)
+
+
 def test_an_operator_moves_primaries_and_drains_nodes():
     with Cluster() as cluster:
         primary = cluster.whole()
@@ -291,6 +304,17 @@ def test_a_node_that_is_gone_for_good_is_forgotten():
         check("no such node" in forget(spare), "twice")
         cluster.servers[spare].start()
         wait_for("it is a node again", lambda: len(nodes(cluster.storage()[0])) == 4)
+
+
+def test_a_node_that_lost_its_disk_is_not_ready_without_a_new_copy():
+    with Cluster(coordinators=1) as cluster:
+        cluster.whole()
+        for name in cluster.storage():
+            cluster.servers[name].kill()
+        shutil.rmtree(cluster.directory / "s1/data")
+        cluster.servers["s1"].start()
+        with cluster.client("s1") as c:
+            wait_for("the reason", lambda: "disk that is gone" in info(c)["readiness"])
 
 
 def test_a_node_that_lost_its_disk_gets_everything_again():
