@@ -20,7 +20,7 @@ _holdfast() {
   case $command in
     status) words="$access --json --help" ;;
     rebalance) words="--plan --wait $access --help" ;;
-    remove) words="--wait $access --help" ;;
+    remove) words="--forget --wait $access --help" ;;
     import) words="--check --replace --db --to $access --help" ;;
     cut-over) words="--accept $access $source --help" ;;
     compare) words="$access $source --help" ;;

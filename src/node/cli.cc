@@ -238,6 +238,8 @@ void describe(CLI::App& app, Parsed& out) {
   remove->add_option("NODE", out.reshape.node, "The node's number")
       ->required()
       ->check(CLI::PositiveNumber);
+  remove->add_flag("--forget", out.reshape.forget,
+                   "Strike a node that has stopped for good from the cluster's list");
   for (CLI::App* command : {rebalance, remove}) {
     add_server(*command, "Host of any node of the cluster", out.reshape.server);
     command->add_flag("--wait", out.reshape.wait,

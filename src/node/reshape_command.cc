@@ -126,7 +126,7 @@ std::vector<std::string> left(RespClient& leader, const ReshapeCommand& command,
     }
     for (const RespValue& work : answer.value().elements) lines.push_back(line_of(work));
   };
-  add({"SHARD", "MOVES"});
+  if (!command.forget) add({"SHARD", "MOVES"});
   if (command.node == 0) {
     if (lines.empty()) add({"SHARD", "BALANCE", "PLAN"});
     *uneven = lines.empty();
@@ -137,11 +137,13 @@ std::vector<std::string> left(RespClient& leader, const ReshapeCommand& command,
     }
     return lines;
   }
-  const Result<RespValue> nodes = leader.ask({"NODE", "LIST"});
-  for (const RespValue& node : nodes.ok() ? nodes.value().elements : std::vector<RespValue>()) {
+  const Result<RespValue> nodes = leader.ask_ok({"NODE", "LIST"});
+  if (!nodes.ok()) return {nodes.status().message()};
+  for (const RespValue& node : nodes.value().elements) {
+    if (node.field("node").number != command.node) continue;
     const int64_t copies = node.field("copies").number;
-    if (node.field("node").number != command.node || copies == 0) continue;
-    lines.push_back(fmt::format("node {} has {} copies", command.node, copies));
+    if (copies > 0) lines.push_back(fmt::format("node {} has {} copies", command.node, copies));
+    if (command.forget) lines.push_back(fmt::format("node {} is still listed", command.node));
   }
   return lines;
 }
@@ -164,9 +166,10 @@ ExitCode run_reshape(const ReshapeCommand& command) {
   if (!leader.ok()) return fail(ExitCode::kUnavailable, leader.status().message());
   RespClient& coordinator = *leader.value();
   if (!command.plan) {
-    const Status ordered =
-        command.node == 0 ? spread(coordinator)
-                          : order(coordinator, {"NODE", "LEAVE", std::to_string(command.node)});
+    const std::string verb = command.forget ? "FORGET" : "LEAVE";
+    const Status ordered = command.node == 0
+                               ? spread(coordinator)
+                               : order(coordinator, {"NODE", verb, std::to_string(command.node)});
     if (!ordered.ok()) return not_ordered(ordered);
   }
   bool uneven = false;

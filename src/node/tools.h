@@ -63,6 +63,7 @@ struct ReshapeCommand {
   uint32_t node = 0;    // that is to go; 0: slots and copies are spread evenly
   bool plan = false;    // only tell what would move
   bool wait = false;
+  bool forget = false;  // the node has stopped for good: NODE FORGET
 };
 // kUnhealthy: not done yet; kUnavailable: no coordinator answers; kUsage: it is refused.
 ExitCode run_reshape(const ReshapeCommand& command);
