@@ -253,8 +253,9 @@ std::optional<std::vector<HeldSlots>> Moves::held_slots() const {
   const Holdings& holdings = keyspace.catalog().holdings();
   if (!holdings.known || mutant(Mutant::kServeByMap)) return {};
   std::vector<HeldSlots> held = holdings.slots;
-  // Slots that came are served when that is a fact.
-  if (keyspace.catalog().shaped_at() > shard_.commit_seq()) {
+  // Slots that came are served when that is a fact. It is one before the next move can begin.
+  const bool next_began = holdings.part.role != MovePart::kNone;
+  if (!next_began && keyspace.catalog().shaped_at() > shard_.commit_seq()) {
     std::erase_if(held, [&](const HeldSlots& each) {
       return each.since != 0 && each.since == holdings.last_move;
     });
