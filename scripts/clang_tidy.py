@@ -17,7 +17,9 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 WORK = ROOT / "build/lint"
 # Debian 12 and 13 both have it. Debian 12's default, 14, is half as fast and refuses valid code.
 TOOL = "clang-tidy-22"
-FLAGS = ["-std=c++20", "-Isrc", "-I.", "-isystem", "/usr/include/lua5.1", "-DHF_JEMALLOC"]
+# This clang refuses the way in which Debian 13's fmt checks format strings. gcc still checks them.
+FLAGS = ["-std=c++20", "-Isrc", "-I.", "-isystem", "/usr/include/lua5.1", "-DHF_JEMALLOC",
+         "-DFMT_CONSTEVAL="]
 # Directories whose files have private names in common, or are programs.
 ALONE = ("src/resp/commands", "src/store/types", "tests/bench", "tests/fuzz", "tests/programs")
 
