@@ -253,8 +253,10 @@ arm64-tools:
 	@$(MAKE) --no-print-directory ARCH=arm64 toolchain
 	@$(MAKE) --no-print-directory ARCH=arm64 build/arm64/sysroot/complete
 
+# A directory's tests are one object file, which is out of date when ONLY names other files.
 arm64-build: arm64-tools
-	@rm -f build/arm64/$(FLAVOR)/unit_tests
+	@mkdir -p build/arm64/$(FLAVOR) && cd build/arm64/$(FLAVOR) && \
+	  { echo '$(ONLY)' | cmp -s - only || { rm -rf tests/unit unit_tests && echo '$(ONLY)' >only; }; }
 	@$(MAKE) --no-print-directory -j$(JOBS) ARCH=arm64 $(addprefix build/arm64/$(FLAVOR)/,holdfast-static unit_tests) \
 	  TEST_DIRS="$(addprefix tests/unit/,$(or $(ONLY),base engine store replica))"
 

@@ -35,15 +35,26 @@ unpack_packages() {
   for package in archives/*.deb; do dpkg-deb -x "$package" "$root"; done
 }
 
+# unpack_source NAME: with Debian's patches. Not every mirror serves the .dsc file that a plain
+# `apt-get source` asks for; the signed index has the same checksums.
+unpack_source() {
+  apt_get source --tar-only "$1"
+  apt_get source --diff-only "$1"
+  mkdir "$1"
+  tar -xf "$1"_*.orig.tar.?z -C "$1" --strip-components=1
+  tar -xf "$1"_*.debian.tar.?z -C "$1"
+  dpkg-source --before-build "$1"
+}
+
 # Debian has these only as shared libraries, so they are compiled from its source packages.
 compile_missing_archives() {
-  apt_get source libisal fmtlib xxhash
-  make -C libisal-*/ -f Makefile.unx lib units=crc lib_name="$lib/libisal.a" have_threads=n \
+  for name in libisal fmtlib xxhash; do unpack_source "$name"; done
+  make -C libisal/ -f Makefile.unx lib units=crc lib_name="$lib/libisal.a" have_threads=n \
     host_cpu="${triplet%%-*}" CC="$triplet-gcc" AR="$triplet-ar"
-  "$triplet-g++" -std=c++20 -O2 -I fmtlib-*/include -c fmtlib-*/src/format.cc
+  "$triplet-g++" -std=c++20 -O2 -I fmtlib/include -c fmtlib/src/format.cc
   "$triplet-ar" rcs "$lib/libfmt.a" format.o
   if [ "$arch" = amd64 ]; then
-    "$triplet-gcc" -O3 -c xxhash-*/xxh_x86dispatch.c
+    "$triplet-gcc" -O3 -c xxhash/xxh_x86dispatch.c
     "$triplet-ar" rs "$lib/libxxhash.a" xxh_x86dispatch.o
   fi
 }

@@ -38,23 +38,20 @@ make=(make --no-print-directory -s)
 arm64_tests=(base/{crc32c,sha,double_text,geohash}_test.cc engine/disk_format_test.cc
   store/{key,bits,zset,rdb_file}_test.cc)
 arm64=("${make[@]}" FLAVOR=quick "ONLY=${arm64_tests[*]}" "TEST_ARGS=-tce='*4 GiB*'")
+[ "$(uname -m)" = x86_64 ] || arm64=()  # on ARM64, the ordinary steps cover it
 # Takes only the processor time that the other steps leave unused.
 idle=(chrt --idle 0)
 
 # While the build runs, and one after the other: apt allows one at a time.
 install_tools() {
-  scripts/lint.sh --tools
-  [ "$(uname -m)" = x86_64 ] && "${make[@]}" arm64-tools
+  scripts/lint.sh --tools && { [ ${#arm64[@]} -eq 0 ] || "${make[@]}" arm64-tools; }
 }
 
 step tidy python3 scripts/tidy.py
 start tools install_tools
 step build "${make[@]}" -j"$jobs" build build/release/unit_tests build/release/sim \
   build/release/sim_protocol build/release/power_cut build/release/{wal,wire,table}_bench
-if ! finish tools; then
-  echo "== arm64: skipped, for want of a cross compiler or its libraries"
-  arm64=()
-fi
+step tools finish tools
 start lint "${idle[@]}" scripts/lint.sh
 [ ${#arm64[@]} -eq 0 ] || start arm64 "${idle[@]}" "${arm64[@]}" JOBS=1 arm64-build
 start tsan "${idle[@]}" "${make[@]}" JOBS=1 tsan-network-build
