@@ -43,7 +43,7 @@ def test_lint_and_types():
 def test_wrong_values_are_refused():
     for wrong in ("replicas=4", "replicas=1", "replica=3", "mode=sentinel", "storage.size=8GB",
                   "resources.limits.memory=512m", "service.port=0", "tlsSecret=My_Secret",
-                  "settings.resp.port=1", "settings.resp.password=x"):
+                  "settings.resp.port=1", "settings.resp.password=x", "settings.requirepass=x"):
         done = subprocess.run(["helm", "template", CHART, "--set", wrong], capture_output=True,
                               text=True)
         name = wrong.split("=")[0].split(".")[-1]
@@ -141,13 +141,10 @@ class Release:
             line = line.replace(old, new)
         program, _, _, verb, *words = shlex.split(line)
         if program == "helm":
-            self.kube.helm(words[0], words[words.index("--set") + 1], SMALL)
+            inherited = self.kube.values[self.name] if "-f" in words else []
+            self.kube.helm(words[0], *inherited, words[words.index("--set") + 1])
         elif verb == "exec":
             self.kube.pods[words[0]].execute(*words[2:])
-        elif verb == "run":  # with this machine's redis-cli
-            wait_for(text, lambda: "OK" in self.kube.pods[f"{self.name}-1"].execute(
-                shutil.which("redis-cli"), *words[words.index("--") + 2:],
-                input=self.kube.secrets[self.name]["password"] + "\n").split())
         elif verb == "patch":
             self.kube.secrets[words[1]] |= json.loads(words[3])["stringData"]
         elif verb == "delete":
@@ -261,10 +258,9 @@ def test_a_cluster():
                 with release.connect((pod.address, pod.ports["node"]), timeout=5) as client:
                     check(client("DBSIZE") > 0, "the new pod serves no keys")
             with release.step("four pods to three"):
-                notes = kube.notes["holdfast"]
-                for command in ("remove 14", "replicas=3", "delete pvc", "NODE FORGET"):
-                    release.do(command)
-                    kube.notes["holdfast"] = notes
+                for command in ("1LAST --wait", "replicas=FEWER", "delete pvc"):
+                    release.do(command, LAST="4", FEWER="3")
+                wait_for("it is forgotten", lambda: release.do("--forget", LAST="4") or True)
 
 
 def test_pauses_of_the_tests_above():

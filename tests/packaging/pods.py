@@ -38,7 +38,8 @@ def render(release, *sets):
     """The objects and the notes of a release."""
     out = json.loads(run("helm", "install", release, CHART, "--dry-run=client", "-o", "json",
                          "-n", NAMESPACE, *(f"--set={each}" for each in sets)))
-    return [o for o in yaml.safe_load_all(out["manifest"]) if o], out["info"]["notes"]
+    texts = [*(hook["manifest"] for hook in out.get("hooks", [])), out["manifest"]]
+    return [o for text in texts for o in yaml.safe_load_all(text) if o], out["info"]["notes"]
 
 
 def serve_names(server):

@@ -10,7 +10,7 @@ replicas: 3
 
 image:
   repository: holdfast  # build it with `make image` and push it to your registry
-  tag: ""               # empty: the chart's appVersion
+  tag: ""               # empty: the chart's appVersion; give each build its own tag
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 

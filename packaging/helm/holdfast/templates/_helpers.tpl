@@ -38,7 +38,7 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 {{- $texts := dict }}
 {{- range $key, $value := $flat }}
-  {{- if regexMatch "(password|secret)$" $key }}
+  {{- if regexMatch "(?i)(password|secret|requirepass|masterauth)$" $key }}
     {{- fail (printf "settings: %s would be visible in the pod's arguments; use existingSecret or extraEnv" $key) }}
   {{- else if regexMatch "^(mode|data\\.dir|(resp|http|gateway)\\.port|cluster\\.(replication|node|members|coordinators|listen|announce|announce_links))$" $key }}
     {{- fail (printf "settings: the chart depends on its own value of %s; leave it out" $key) }}

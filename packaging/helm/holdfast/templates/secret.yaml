@@ -1,6 +1,9 @@
-{{- if not .Values.existingSecret }}
+{{- /*
+A hook, so that the secret is in no revision: `helm rollback` would bring an old password back.
+Like the volumes, it outlives the release.
+*/}}
 {{- $name := include "holdfast.name" . }}
-{{- $old := (lookup "v1" "Secret" .Release.Namespace $name).data | default dict }}
+{{- if not (or .Values.existingSecret (lookup "v1" "Secret" .Release.Namespace $name)) }}
 apiVersion: v1
 kind: Secret
 metadata:
@@ -8,8 +11,8 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "holdfast.labels" . | nindent 4 }}
   annotations:
-    helm.sh/resource-policy: keep  # like the volumes; another release may use it, too
+    helm.sh/hook: pre-install,pre-upgrade
 data:
-  password: {{ get $old "password" | default (randAlphaNum 32 | b64enc) | quote }}
-  link-secret: {{ get $old "link-secret" | default (randAlphaNum 43 | b64enc) | quote }}
+  password: {{ randAlphaNum 32 | b64enc | quote }}
+  link-secret: {{ randAlphaNum 43 | b64enc | quote }}
 {{- end }}
