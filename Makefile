@@ -220,8 +220,10 @@ failover: build ## kill, stop, pause, cut off primaries, ROUNDS of each kind, cl
 moves: build ## slots move, ROUNDS times, and a process is killed within KILLS moves: how long they stand still, nothing lost
 	@HOLDFAST_MOVE_ROUNDS=$(or $(ROUNDS),200) HOLDFAST_MOVE_KILLS=$(or $(KILLS),200) /usr/bin/python3 tests/integration/moves_test.py
 
-upgrade: build ## a cluster goes from the released version to this one and back, under load; builds that version from git
-	@HOLDFAST_OLD=$${HOLDFAST_OLD:-$$(scripts/released_version.sh)} /usr/bin/python3 tests/integration/upgrade_test.py
+upgrade: build ## a cluster goes from each released version (built from git), or HOLDFAST_OLD, to this one and back, under load
+	@for commit in $(if $(HOLDFAST_OLD),given,a931763 0b24581); do \
+	  old=$${HOLDFAST_OLD:-$$(scripts/released_version.sh $$commit)} && \
+	  HOLDFAST_OLD=$$old /usr/bin/python3 tests/integration/upgrade_test.py || exit; done
 
 mutants: ## each forbidden mistake, made alone: a test must fail
 	@scripts/mutants.sh $(ONLY)

@@ -1,15 +1,15 @@
-"""A cluster goes from the released version to this one and back, node by node, while clients work:
+"""A cluster goes from a released version to this one and back, node by node, while clients work:
 no command through a gateway fails, and nothing acknowledged is lost. What only this version knows
 stays through the other.
 
-HOLDFAST_OLD: the program of the released version. `make upgrade` builds it.
+HOLDFAST_OLD: the program of a released version. `make upgrade` builds each of them.
 """
 import contextlib
 import os
 
 import load
 from harness import (BINARY, Client, ReplyError, Server, Skipped, check, check_equal, info,
-                     main, wait_for)
+                     main, run, wait_for)
 from rolling_restart_test import LocalCluster, clients_of, restart_each
 
 
@@ -68,10 +68,11 @@ def slots_move_when_all_are_upgraded(cluster, threads):
     """The gateways may stay as they were: they follow MOVED."""
     cluster.binary = BINARY
     restart_each(cluster, threads, "c")
-    with contextlib.closing(leader(cluster)) as c:
-        for command in (("SHARD", "SPLIT", 1), ("WAL", "CREATE", "log", "SIZE", "16mb")):
-            refused = c.error(*command)
-            check("upgrade or forget node 11, node 12, node 13" in refused, refused)
+    if "rebalance" not in run(old_binary(), "--help"):  # the first release cannot move slots
+        with contextlib.closing(leader(cluster)) as c:
+            for command in (("SHARD", "SPLIT", 1), ("WAL", "CREATE", "log", "SIZE", "16mb")):
+                refused = c.error(*command)
+                check("upgrade or forget node 11, node 12, node 13" in refused, refused)
     restart_each(cluster, threads, "s")
     with contextlib.closing(leader(cluster)) as c:
         wait_for("the nodes to be connected",
