@@ -64,13 +64,14 @@ def root_file_system(program: pathlib.Path, sysroot: pathlib.Path) -> bytes:
         "etc/group": b"root:x:0:\nholdfast:x:999:\n",
         "etc/passwd": b"root:x:0:0::/:/nonexistent\nholdfast:x:999:999::/data:/nonexistent\n",
         "etc/ssl/certs/ca-certificates.crt": b"\n".join(path.read_bytes() for path in authorities),
+        "tmp/": b"",
         "usr/bin/holdfast": program.read_bytes(),
         "usr/share/doc/holdfast/copyright": (ROOT / "debian/copyright").read_bytes(),
     }
     for name, path in notices.items():
         files[f"usr/share/doc/holdfast/notices/{name}"] = path.read_bytes()
     # A new volume takes its mode from /data, and the server may run as any user.
-    return archive(files, {"data/": 0o777, "usr/bin/holdfast": 0o755})
+    return archive(files, {"data/": 0o777, "tmp/": 0o1777, "usr/bin/holdfast": 0o755})
 
 
 def digest(content: bytes) -> str:

@@ -49,7 +49,7 @@ unpack_source() {
 # Debian has these only as shared libraries, so they are compiled from its source packages.
 compile_missing_archives() {
   for name in libisal fmtlib xxhash; do unpack_source "$name"; done
-  make -C libisal/ -f Makefile.unx lib units=crc lib_name="$lib/libisal.a" have_threads=n \
+  MAKEFLAGS="" make -C libisal/ -f Makefile.unx lib units=crc lib_name="$lib/libisal.a" have_threads=n \
     host_cpu="${triplet%%-*}" CC="$triplet-gcc" AR="$triplet-ar"
   "$triplet-g++" -std=c++20 -O2 -I fmtlib/include -c fmtlib/src/format.cc
   "$triplet-ar" rcs "$lib/libfmt.a" format.o

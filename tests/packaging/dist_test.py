@@ -152,12 +152,14 @@ def podman_with_image():
             podman("rm", "--all", "--force", "--volumes")
 
 
+def limits():
+    """podman's default limits may be above this process's own."""
+    return f"--ulimit=nofile={resource.getrlimit(resource.RLIMIT_NOFILE)[1]}", "--ulimit=nproc=4096"
+
+
 def start_container(podman, *options):
-    # podman's default limits may be above this process's own.
-    files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     podman("run", "--detach", "--name=server", "--network=host", "--read-only", "--cap-drop=all",
-           "--read-only-tmpfs=false", f"--ulimit=nofile={files}", "--ulimit=nproc=4096", *options,
-           "holdfast")
+           "--read-only-tmpfs=false", *limits(), *options, "holdfast")
     wait_for("healthy", lambda: podman("healthcheck", "run", "server") == "")
 
 
@@ -179,6 +181,19 @@ def test_image_runs_as_any_user_with_a_secret():
             check(client.error("SET", "a", 1).startswith("NOAUTH"), "without the password")
             check_equal(client.pipeline([("AUTH", "sesame"), ("SET", "a", 1)]), ["OK", "OK"])
         stop_container(podman)
+
+
+def test_the_image_for_a_registry_has_every_processor():
+    with fresh_root() as copy:
+        run("skopeo", "copy", "--all", f"oci-archive:{DIST}/holdfast-image.tar", f"dir:{copy}")
+        listed = json.loads((copy / "manifest.json").read_text())["manifests"]
+        check_equal({f"holdfast-image-{each['platform']['architecture']}.tar" for each in listed},
+                    {image.name for image in DIST.glob("holdfast-image-*.tar")})
+
+
+def test_image_runs_the_demo():
+    with podman_with_image() as podman:
+        podman("run", "--rm", "--network=host", *limits(), "holdfast", "demo")
 
 
 def test_image_holds_ten_times_its_memory():
