@@ -17,10 +17,9 @@ namespace {
 
 class LibeventThread final : public ReactorThread {
  public:
-  explicit LibeventThread(int64_t poll_us)
-      : thread_([this, poll_us] {
+  LibeventThread()
+      : thread_([this] {
           pthread_setname_np(pthread_self(), "network");
-          reactor_.set_poll(poll_us);
           reactor_.run();
         }) {}
   ~LibeventThread() override { stop(); }
@@ -53,10 +52,10 @@ Status check_descriptors() {
 
 }  // namespace
 
-Result<std::unique_ptr<ReactorThread>> start_network_thread(int64_t poll_us) {
+Result<std::unique_ptr<ReactorThread>> start_network_thread() {
   if (Status status = check_descriptors(); !status.ok()) return status;
   try {
-    return std::unique_ptr<ReactorThread>(std::make_unique<LibeventThread>(poll_us));
+    return std::unique_ptr<ReactorThread>(std::make_unique<LibeventThread>());
   } catch (const std::system_error& error) {
     return Status::from_errno("start a thread", error.code().value());
   }

@@ -18,6 +18,6 @@ class ReactorThread {
 };
 
 // A real thread with a LibeventReactor. Fails if the process is out of threads or descriptors.
-Result<std::unique_ptr<ReactorThread>> start_network_thread(int64_t poll_us);
+Result<std::unique_ptr<ReactorThread>> start_network_thread();
 
 }  // namespace holdfast

@@ -100,8 +100,7 @@ int serve(Options& options, const OnReady& on_ready, const MachineNode* machine)
   if (const Status status = tls.configure(options.tls); !status.ok()) {
     return fail(ExitCode::kConfig, status.message(), options.log);
   }
-  ThreadedNet net(reactor, tls, options.network_threads, usable_processors(),
-                  [&options] { return start_network_thread(options.poll_us); });
+  ThreadedNet net(reactor, tls, options.network_threads, usable_processors(), start_network_thread);
   SeededRandom random(secure_seed());
   std::optional<ReactorScope> scope;  // of the node
   std::optional<Kind> node;

@@ -22,9 +22,7 @@ namespace {
 const Address kAnyPort = Address::tcp("127.0.0.1", 0);
 const ListenOptions kClients{.for_clients = true};
 
-NetworkThreads::Start threads_of(RealWorld&) {
-  return [] { return start_network_thread(0); };
-}
+NetworkThreads::Start threads_of(RealWorld&) { return start_network_thread; }
 NetworkThreads::Start threads_of(SimWorld& world) {
   return sim_threads(world.reactor, "", world.random.next());
 }
