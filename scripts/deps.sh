@@ -33,7 +33,7 @@ if [ "${1:-}" = --build ]; then
 else
   packages+=(
     doctest-dev libhiredis-dev                                 # tests
-    e2fsprogs iproute2 openssl                                 # their disks, networks and keys
+    e2fsprogs iproute2 mount openssl                           # their disks, networks and keys
     redis-server redis-tools python3 python3-redis nodejs npm  # clients and the rival
   )
 fi
