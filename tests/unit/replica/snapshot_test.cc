@@ -394,7 +394,8 @@ TEST_CASE("snapshot: where memory is short, values stay on the device") {
     if (object != nullptr) ++left;
     if (object != nullptr && object->cold()) ++cold;
   }
-  CHECK(cold > left / 2);
+  CHECK(left > world.kLarge / 5);
+  CHECK(cold == left);
   world.check_same();
   world.checkpoint(world.b());
   world.check_same();
