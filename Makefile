@@ -107,7 +107,8 @@ $(B)/packages:
 	@scripts/deps.sh --check $(CXX) $(CXXFLAGS) -x c++ - -x none $(subst =fuzzer,=fuzzer-no-link,$(LDFLAGS)) $(LIBS)
 	@touch $@
 PREPARED := $(if $(CROSS),$(SYSROOT)/complete,$(B)/packages)
-$(LIB_OBJ) $(TEST_OBJ) $(B)/src/node/main.o $(B)/revision.o $(B)/packaging/static.o: | $(PREPARED) $(PRECOMPILED)
+SIM_OBJ := $(call objects,$(SIM_SRC))
+$(LIB_OBJ) $(TEST_OBJ) $(SIM_OBJ) $(B)/src/node/main.o $(B)/revision.o $(B)/packaging/static.o: | $(PREPARED) $(PRECOMPILED)
 
 $(B)/standard.h: | $(PREPARED)
 	@mkdir -p $(@D)

@@ -94,6 +94,14 @@ enum class Mutant {
   kProgressApart,       // M5
   kGiveUpByTimer,       // M7
   kForgetMove,          // M9
+  // Faults that Holdfast itself once had, in one shape or with one class of commands.
+  kOfOurOwn = 400,        //
+  kScriptUnnumbered,      // I42
+  kFlushWhatIsServed,     // C16
+  kResendDollar,          // C17
+  kWaitBehindStuckShard,  // C19
+  kSendIntoFullQueue,     // C4
+  kCountCutReplica,       // C20
 };
 
 #ifdef HOLDFAST_MUTANTS
