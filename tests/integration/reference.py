@@ -39,7 +39,8 @@ def in_our_words(reply):
 
 
 class Redis:
-    def __init__(self, *options):
+    def __init__(self, *options, program="redis-server"):
+        self.program = program
         self.options = [str(o) for o in options]
 
     def __enter__(self):
@@ -53,7 +54,7 @@ class Redis:
         with open(config, "a", encoding="utf-8"):
             pass
         self.process = subprocess.Popen(
-            ["redis-server", config, "--port", str(self.port), "--save", "",
+            [self.program, config, "--port", str(self.port), "--save", "",
              "--dir", self.directory.name, "--logfile", "log"]
             + self.options, stdout=subprocess.DEVNULL)
         for _ in range(100):
@@ -61,7 +62,7 @@ class Redis:
                 return Client(self.port).close()
             except OSError:
                 time.sleep(0.05)
-        raise RuntimeError("redis-server did not start")
+        raise RuntimeError(f"{self.program} did not start")
 
     def log(self):
         with open(os.path.join(self.directory.name, "log"), encoding="utf-8") as f:
