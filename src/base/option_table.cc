@@ -191,6 +191,9 @@ const OptionSpec kTable[] = {
     {file_path(&O::data_dir, 1), "data.dir", "dir", "", kAtStart,
      "Data directory, which is created if it does not exist. A relative path starts at the "
      "server's working directory. Only one process may use it at a time."},
+    {integer(&O::data_set_aside_s, 0, kMaxInt), "data.set_aside_s", "", "s", kRuntime,
+     "How long data stays in data.dir/set-aside after a full copy has replaced it, or its shard "
+     "was given up. 0: such data is deleted at once."},
 
     {choice(&O::engine_type, kEngineWords), "engine.type", "", "", kAtStart,
      "Where the data is stored. disk: on disk, in Holdfast's own engine. rocks: on disk, in "

@@ -79,6 +79,7 @@ struct Options {
   TlsOptions tls;
 
   std::string data_dir = "./data";
+  int64_t data_set_aside_s = 7 * 86'400;
   EngineType engine_type = EngineType::kDisk;
   uint64_t engine_wal_bytes = 1ULL << 30;
   bool engine_accept_uncertain_tail = false;
