@@ -49,7 +49,8 @@ const WordSet<LogLevel> kLogLevelWords{"debug, info, warning, error, off",
                                         {"off", LogLevel::kOff},
                                         {"verbose", LogLevel::kDebug},
                                         {"notice", LogLevel::kInfo},
-                                        {"warn", LogLevel::kWarning}}};
+                                        {"warn", LogLevel::kWarning},
+                                        {"nothing", LogLevel::kOff}}};
 const WordSet<Demand> kDemandWords{"no, yes, optional",
                                    {{"no", Demand::kNo},
                                     {"yes", Demand::kYes},
@@ -328,10 +329,12 @@ const OptionSpec kTable[] = {
 
     {any_text(&O::source_user), "source.user", "masteruser", "", kRuntime,
      "The user as which this server logs in to a Redis that it replicates (REPLICAOF). Empty: the "
-     "default user."},
+     "default user.",
+     "primaryuser"},
     {secret(&O::source_password), "source.password", "masterauth", "", kRuntime,
      "The password of source.user. Empty: the server does not log in. Make the configuration file "
-     "readable only by its owner."},
+     "readable only by its owner.",
+     "primaryauth"},
 
     {port(&O::gateway_port), "gateway.port", "", "", kAtStart,
      "A second port of a storage node or group member, for clients without cluster support. "
