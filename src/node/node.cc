@@ -129,16 +129,18 @@ Status Node::start() {
   if (status.ok()) status = can_listen_for_nodes(system_.net, options_);
   if (status.ok()) make_network();
   if (status.ok()) status = make_server();
-  if (status.ok()) status = open_gateway();
+  // A process of a Machine leaves the common port to the others until it has loaded its store.
+  if (status.ok() && system_.machine == nullptr) status = open_gateway();
   if (status.ok()) status = open_http();
   if (status.ok()) status = make_engine();
   if (status.ok()) status = recover();
+  if (status.ok() && system_.machine != nullptr) status = open_gateway();
   if (status.ok()) status = join();
   if (status.ok()) status = open_nbd();
   if (!status.ok()) return status;
   log_listening(addresses(), options_.resp_protected_mode,
                 server_->front().access().acl().default_user().no_password());
-  if (system_.machine == nullptr) return {};
+  if (system_.machine == nullptr || system_.gateway == nullptr) return {};
   system_.machine->share_figures(*server_, *system_.gateway, lifetime_);
   while (!stopping_ && !MachineNode::is_ready(*server_, *system_.gateway)) system_.turn(true);
   return {};
@@ -517,7 +519,7 @@ void Node::stop() {
     shard->replica()->hand_over();
   }
   const int64_t deadline_ns = reactor_.clock().mono_ns() + kHandOverMs * 1'000'000;
-  if (system_.machine == nullptr) return hand_over(deadline_ns);
+  if (system_.machine == nullptr || system_.gateway == nullptr) return hand_over(deadline_ns);
   reactor_.run_after(MachineNode::kStopDelayMs, [this, deadline_ns] { hand_over(deadline_ns); });
 }
 
