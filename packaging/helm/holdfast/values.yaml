@@ -55,11 +55,19 @@ service:
 # caches names (CoreDNS: 30 s), so that all pods know the new address before the next pod stops.
 minReadySeconds: 30
 
+# RollingUpdate: an upgrade restarts the pods one by one, and is refused while that could stop a
+# second pod. OnDelete: a pod gets the new values only when you delete it. To switch an existing
+# release to OnDelete with Helm 4, add --server-side=false.
+updateStrategy: RollingUpdate
+
 clusterDomain: cluster.local
 podAnnotations: {}
 priorityClassName: ""
 nodeSelector: {}
 tolerations: []
+
+# Pods prefer separate nodes and zones, but share a node if they must. To forbid that, add a
+# required podAntiAffinity here.
 affinity: {}
 
 # Any user will do. OpenShift picks its own: set runAsUser, runAsGroup and fsGroup to null there.

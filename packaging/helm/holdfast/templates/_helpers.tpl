@@ -1,6 +1,17 @@
-{{/* Short enough for the labels that Kubernetes derives from NAME-coordinator. */}}
+{{/*
+The name must be short enough for the labels that Kubernetes derives from NAME-coordinator. It also
+names a service, so it cannot contain a dot, nor begin with a digit unless this Kubernetes has
+accepted such a service before.
+*/}}
 {{- define "holdfast.name" -}}
-{{ contains "holdfast" .Release.Name | ternary .Release.Name (print .Release.Name "-holdfast") | trunc 40 | trimSuffix "-" }}
+{{- $release := replace "." "-" .Release.Name }}
+{{- $name := contains "holdfast" $release | ternary $release (print $release "-holdfast") | trunc 40 | trimSuffix "-" }}
+{{- if regexMatch "^[0-9]" $name }}
+  {{- if not (lookup "v1" "Service" .Release.Namespace $name) }}
+    {{- $name = print "holdfast-" $release | trunc 40 | trimSuffix "-" }}
+  {{- end }}
+{{- end }}
+{{- $name }}
 {{- end }}
 
 {{- define "holdfast.secret" -}}
@@ -26,6 +37,19 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- join " " $members }}
 {{- end }}
 
+{{/* One setting as the text of an argument. Kubernetes would expand $(NAME) there, and reads $$ as $. */}}
+{{- define "holdfast.text" -}}
+{{- if kindIs "slice" . }}
+  {{- range $i, $item := . }}{{ if $i }} {{ end }}{{ include "holdfast.text" $item }}{{ end }}
+{{- else if kindIs "bool" . }}
+  {{- ternary "yes" "no" . }}
+{{- else if kindIs "string" . }}
+  {{- replace "$" "$$" . }}
+{{- else }}
+  {{- toJson . }}
+{{- end }}
+{{- end }}
+
 {{/* The value `settings` as a flat map from option to text, in JSON. */}}
 {{- define "holdfast.settings" -}}
 {{- $flat := dict }}
@@ -42,14 +66,8 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
     {{- fail (printf "settings: %s would be visible in the pod's arguments; use existingSecret or extraEnv" $key) }}
   {{- else if regexMatch "^(mode|data\\.dir|(resp|http|gateway)\\.port|cluster\\.(replication|node|members|coordinators|listen|announce|announce_links))$" $key }}
     {{- fail (printf "settings: the chart depends on its own value of %s; leave it out" $key) }}
-  {{- else if kindIs "bool" $value }}
-    {{- $_ := set $texts $key (ternary "yes" "no" $value) }}
-  {{- else if kindIs "slice" $value }}
-    {{- $_ := set $texts $key (join " " $value) }}
-  {{- else if kindIs "string" $value }}
-    {{- $_ := set $texts $key (replace "$" "$$" $value) }}
   {{- else if not (kindIs "invalid" $value) }}
-    {{- $_ := set $texts $key (toJson $value) }}
+    {{- $_ := set $texts $key (include "holdfast.text" $value) }}
   {{- end }}
 {{- end }}
 {{- toJson $texts }}
@@ -102,4 +120,45 @@ because those win over the image's environment, and because a change then restar
     "cluster.members" (include "holdfast.members" (list $root $name 5))) }}
 {{- end }}
 {{- mergeOverwrite $options $settings | toJson }}
+{{- end }}
+
+{{/*
+(list ROOT STATEFULSET REPLICAS): refuses an upgrade that could stop a second pod. The controller
+replaces pods from the highest down and waits for each, but it looks neither at lower pods nor at
+the disruption budget. So the upgrade is safe only if no pod is down below one that is ready.
+*/}}
+{{- define "holdfast.refuseWhileDown" -}}
+{{- $namespace := (first .).Release.Namespace }}
+{{- $name := index . 1 }}
+{{- $down := "" }}
+{{- $running := lookup "apps/v1" "StatefulSet" $namespace $name }}
+{{- range $i := until (min (dig "spec" "replicas" 0 $running) (last .) | int) }}
+  {{- $podName := printf "%s-%d" $name (add1 $i) }}
+  {{- $pod := lookup "v1" "Pod" $namespace $podName }}
+  {{- $ready := false }}
+  {{- range dig "status" "conditions" list $pod }}
+    {{- if and (eq .type "Ready") (eq .status "True") }}{{ $ready = not $pod.metadata.deletionTimestamp }}{{ end }}
+  {{- end }}
+  {{- if not $ready }}
+    {{- $down = $podName }}
+  {{- else if $down }}
+    {{- /* Helm 4 applies on the server by default, which cannot remove the field rollingUpdate. */}}
+    {{- $flag := hasPrefix "v3" (first $).Capabilities.HelmVersion.Version | ternary "" " --server-side=false" }}
+    {{- fail (printf "pod %s is not ready, and an upgrade would stop %s too, which could halt all writes. Wait until it is ready. If it needs the new values to recover, upgrade with --set updateStrategy=OnDelete%s, delete that pod, and upgrade with --set updateStrategy=RollingUpdate once it is ready" $down $podName $flag) }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/*
+(list ROOT LABELS): the value `affinity` in JSON, with a preference for nodes that have none of these
+pods. A strict rule could keep a pod from the node that has its volume. A lenient spread constraint
+would not do either: the scheduler ignores it on nodes without a zone.
+*/}}
+{{- define "holdfast.affinity" -}}
+{{- $affinity := deepCopy ((first .).Values.affinity | default dict) }}
+{{- $key := "preferredDuringSchedulingIgnoredDuringExecution" }}
+{{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (last . | fromJson)) }}
+{{- $anti := get $affinity "podAntiAffinity" | default dict }}
+{{- $_ := set $anti $key (append (get $anti $key | default list) (dict "weight" 100 "podAffinityTerm" $term)) }}
+{{- set $affinity "podAntiAffinity" $anti | toJson }}
 {{- end }}

@@ -8,8 +8,15 @@
 {{- if eq .Values.mode "cluster" }}
   {{- $sets = append $sets (dict "name" (print $name "-coordinator") "component" "coordinator" "replicas" 3 "sizes" .Values.coordinators) }}
 {{- end }}
+{{- $onDelete := eq (get .Values "updateStrategy") "OnDelete" }}
+{{- /*
+A pod that is told to stop goes on until the service sends it no more new connections. Before 1.34,
+the controller ignores minReadySeconds for parallel pods, so the pod also waits out that time.
+*/}}
+{{- $linger := semverCompare "<1.34.0-0" .Capabilities.KubeVersion.Version | ternary .Values.minReadySeconds 0 | max 5 }}
 {{- range $set := $sets }}
 {{- with $ }}
+{{- if not $onDelete }}{{ include "holdfast.refuseWhileDown" (list . $set.name $set.replicas) }}{{ end }}
 {{- /* A selector cannot be changed, so the mode in it stops a change of mode where lookup does not work. */}}
 {{- $labels := merge (include "holdfast.labels" . | fromYaml) (dict "app.kubernetes.io/component" $set.component "holdfast/mode" .Values.mode) | toJson }}
 {{- $secret := include "holdfast.secret" . | quote }}
@@ -26,6 +33,9 @@ spec:
   ordinals: {start: 1}           # node numbers start at 1
   podManagementPolicy: Parallel  # no pod is ready until a majority runs
   minReadySeconds: {{ .Values.minReadySeconds }}
+  {{- if $onDelete }}
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
+  {{- end }}
   selector:
     matchLabels: {{ $labels }}
   template:
@@ -35,19 +45,15 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: {{ add $linger 55 }}
       securityContext: {{ toJson .Values.podSecurityContext }}
-      {{- range $key := list "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" "affinity" }}
+      {{- range $key := list "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" }}
       {{- with get $.Values $key }}
       {{ $key }}: {{ toJson . }}
       {{- end }}
       {{- end }}
+      affinity: {{ include "holdfast.affinity" (list . $labels) }}
       topologySpreadConstraints:
-        - topologyKey: kubernetes.io/hostname
-          maxSkew: 1
-          whenUnsatisfiable: DoNotSchedule
-          nodeTaintsPolicy: Honor  # a node that takes no pods must not count as an empty one
-          labelSelector: {matchLabels: {{ $labels }}}
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
@@ -96,7 +102,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 12
           lifecycle:
-            preStop: {sleep: {seconds: 5}}  # until the service sends no more new connections here
+            preStop: {sleep: {seconds: {{ $linger }}}}
           resources: {{ toJson $set.sizes.resources }}
           securityContext:
             allowPrivilegeEscalation: false
