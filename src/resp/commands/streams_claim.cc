@@ -129,7 +129,7 @@ bool claims(const CommandContext& c, const ClaimOptions& options, const StreamPe
   if (options.deliveries >= 0) {
     *deliveries = static_cast<uint64_t>(options.deliveries);
   } else if (!options.just_ids) {
-    ++*deliveries;
+    *deliveries = StreamPending::next_count(*deliveries);
   }
   return true;
 }
@@ -223,7 +223,8 @@ StreamId choose_claims(CommandContext& c, const AutoclaimOptions& options, const
       continue;
     }
     if (options.min_idle_ms > 0 && c.now_ms - pending.delivered_ms < options.min_idle_ms) continue;
-    chosen->claim(at.id(), pending.deliveries + (options.just_ids ? 0 : 1));
+    const uint64_t count = pending.deliveries;
+    chosen->claim(at.id(), options.just_ids ? count : StreamPending::next_count(count));
     --wanted;
   }
   return at ? at.id() : StreamId();
@@ -250,10 +251,6 @@ void xautoclaim_command(CommandContext& c) {
 }
 
 // --- XNACK: a consumer gives entries back, and others may claim them at once ---
-
-// What nobody has is pending for a consumer of this name, since the beginning of time: no claim
-// finds it too fresh. So it is in copies that come from Redis, too (store/rdb_saved_value.h).
-constexpr std::string_view kNobody = "released";
 
 struct ReleaseOptions {
   int64_t deliveries = -1;  // -1: as the mode says
@@ -311,7 +308,7 @@ void xnack_command(CommandContext& c) {
   c.reply.integer(count);
   if (count == 0) return;
   std::string& operands = c.operands();
-  begin_claim(operands, c, found, kNobody, false, 0);  // handed out long ago
+  begin_claim(operands, c, found, kStreamNobody, false, 0);
   StreamIdWriter writer(operands);
   for (const auto& [id, deliveries] : released) {
     writer.put(id);

@@ -51,6 +51,12 @@ bool find_group_of_stream(CommandContext& c, FoundGroup* found) {
   return found->group != nullptr || refuse(c, no_such_group(c));
 }
 
+// A group cannot have read more entries than were ever added; its lag would be negative.
+int64_t entries_read(const GroupOptions& options, const Stream* stream) {
+  const uint64_t added = stream == nullptr ? 0 : stream->entries_added();
+  return std::min(options.entries_read, static_cast<int64_t>(added));
+}
+
 void xgroup_create_command(CommandContext& c) {
   GroupOptions options;
   FoundGroup found;
@@ -67,7 +73,8 @@ void xgroup_create_command(CommandContext& c) {
   if (found.group != nullptr || found.name == kStreamProducers) {
     return c.fail("BUSYGROUP Consumer Group name already exists");
   }
-  set_group(c, EffectType::kStreamGroupCreate, found.key, found.name, last, options.entries_read);
+  set_group(c, EffectType::kStreamGroupCreate, found.key, found.name, last,
+            entries_read(options, found.stream));
   c.reply.ok();
   c.notify(NotifyClass::kStream, "xgroup-create", found.key);
 }
@@ -84,7 +91,8 @@ void xgroup_setid_command(CommandContext& c) {
   } else if (!any_stream_id_argument(c, 4, 0, &last)) {
     return;
   }
-  set_group(c, EffectType::kStreamGroupSet, found.key, found.name, last, options.entries_read);
+  set_group(c, EffectType::kStreamGroupSet, found.key, found.name, last,
+            entries_read(options, found.stream));
   c.reply.ok();
   c.notify(NotifyClass::kStream, "xgroup-setid", found.key);
 }

@@ -62,7 +62,8 @@ void reply_stream_facts(ReplyWriter& reply, const Stream& stream) {
   number(reply, "iids-duplicates", producers->tags->sent_again);
 }
 
-// Those of producers are there once one has sent something.
+// The fields of producers appear only once the stream has used IDMP or XCFGSET. Clients that were
+// written for Redis 7, such as go-redis, fail on a field that they do not know.
 size_t facts(const Stream& stream) { return stream.producers() == nullptr ? 7 : 13; }
 
 void reply_edge(ReplyWriter& reply, const Stream& stream, std::string_view name, bool last) {

@@ -250,7 +250,7 @@ void claim_idle(CommandContext& c, FoundGroup& found, std::string_view consumer,
     c.reply.integer(c.now_ms - each.delivered_ms);
     c.reply.integer(static_cast<int64_t>(each.deliveries));
     writer.put(each.id);
-    put_varint(operands, each.deliveries + 1);
+    put_varint(operands, StreamPending::next_count(each.deliveries));
   }
   c.edit(EffectType::kStreamClaim, found.key, operands);
   found.find(c.find_write(found.key));
@@ -273,7 +273,8 @@ void read_history(CommandContext& c, const ReadOptions& options, const FoundGrou
     ++replied;
     if (reply_entry_of(c.reply, *found.stream, at.id())) {
       writer.put(at.id());
-      put_varint(operands, found.group->pending.find(at.id())->deliveries + 1);
+      put_varint(operands,
+                 StreamPending::next_count(found.group->pending.find(at.id())->deliveries));
       delivered = true;
     } else {
       c.reply.array(2);

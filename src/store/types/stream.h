@@ -62,6 +62,11 @@ struct StreamPending {
   int64_t delivered_ms;
   uint64_t deliveries;
   StreamConsumers::value_type* consumer;
+
+  // The count after one more delivery. It stays at the maximum, where XNACK FATAL puts it.
+  static uint64_t next_count(uint64_t deliveries) {
+    return deliveries < INT64_MAX ? deliveries + 1 : INT64_MAX;
+  }
 };
 
 struct StreamGroup {
@@ -270,6 +275,9 @@ class StreamIterator {
 
 // As RDB has a block and its id.
 void put_stream_block(const StreamId& id, std::string_view block, bool compress, std::string* out);
+
+// What the stream knows of producers, in the form that ends its DUMP; empty if it knows nothing.
+std::string dump_producers(const Stream& stream);
 
 extern const CollectionType kStreamType;
 

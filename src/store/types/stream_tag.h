@@ -25,4 +25,8 @@ struct StreamTag {
 inline constexpr std::string_view kStreamProducers("\0producers", 10);
 inline constexpr uint64_t kProducersDuration = 100, kProducersMaxSize = 100;  // as in Redis
 
+// Redis leaves the entries that XNACK gives back without an owner. Here every pending entry has
+// one, so they belong to a consumer of this name, with a delivery time of 0 that any claim accepts.
+inline constexpr std::string_view kStreamNobody = "released";
+
 }  // namespace holdfast

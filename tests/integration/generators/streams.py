@@ -12,6 +12,9 @@ GROUPS = ["g0", "g1", "g2"]
 CONSUMERS = ["a", "b", "c", "17", "a rather long name of a consumer"]
 SETUP = [["SET", "s0", "no stream"], ["CONFIG", "SET", "stream-node-max-entries", "7"]]
 AGE = 10 ** 9
+# Holdfast limits ENTRIESREAD to the entries added, as Redis 8.8 does and 8.0 does not. With Redis
+# 7.0 the counts are not compared.
+FEW, MORE = (0, 0) if redis_since(7, 2) else (3, 10)
 
 
 def number_after(word):
@@ -172,12 +175,12 @@ def xgroup(rng):
         if rng.random() < 0.3:
             out.append("MKSTREAM")
         if rng.random() < 0.3:
-            out += ["ENTRIESREAD", str(rng.choice([0, 3, -1, -2, "x"]))]
+            out += ["ENTRIESREAD", str(rng.choice([0, FEW, -1, -2, "x"]))]
         return out
     if r < 0.6:
         out = ["XGROUP", "SETID", k, g, "$" if rng.random() < 0.3 else an_id(rng)]
         if rng.random() < 0.3:
-            out += ["ENTRIESREAD", str(rng.choice([0, 3, 10, -1, -2, "x"]))]
+            out += ["ENTRIESREAD", str(rng.choice([0, FEW, MORE, -1, -2, "x"]))]
         return out
     if r < 0.65:
         return ["XGROUP", "DESTROY", k, g]
