@@ -203,8 +203,13 @@ void describe_backup(CLI::App& app, Parsed& out) {
   restore->add_flag("--exact", out.restore.exact,
                     "Replace existing keys, and delete those that are not in the backup");
   add_path(*to_file, "FILE", out.restore.export_path, "The file to write");
-  to_file->add_flag("--no-field-expiry", out.restore.no_field_expiry,
-                    "Omit the expiry times of hash fields, for Valkey and Redis before 7.4");
+  CLI::Option* no_expiry = to_file->add_flag(
+      "--no-field-expiry", out.restore.no_field_expiry,
+      "Omit the expiry times of hash fields, for Redis before 7.4 and Valkey before 9");
+  to_file
+      ->add_flag("--for-valkey", out.restore.for_valkey,
+                 "Write the format of Valkey 9, which Redis cannot read")
+      ->excludes(no_expiry);
 }
 
 void describe(CLI::App& app, Parsed& out) {

@@ -297,18 +297,20 @@ Result<ExitCode> Restore::run() {
   if (has_failed(restored)) return restored;
   const Result<int64_t> expiring = scratch.count_expiring_hashes();
   const std::string unfinished = command_.export_path + ".part";
-  Status saved = scratch.save(unfinished, !command_.no_field_expiry);
+  RdbDialect dialect = command_.for_valkey ? RdbDialect::kValkey9 : RdbDialect::kRedis74;
+  if (command_.no_field_expiry) dialect = RdbDialect::kRedis70;
+  Status saved = scratch.save(unfinished, dialect);
   if (saved.ok()) saved = disk_.rename(unfinished, command_.export_path);
   if (!saved.ok()) return saved;
   const std::string upto = command_.entry != 0 ? "up to entry " + std::to_string(command_.entry)
                                                : "as of " + moment_text(moment_ms_);
   say("{}: {}", command_.export_path, upto);
-  if (!expiring.ok() || expiring.value() > 0) {
+  if (!command_.for_valkey && (!expiring.ok() || expiring.value() > 0)) {
     say("hashes with fields that expire: {}. {}",
         expiring.ok() ? std::to_string(expiring.value()) : "not known",
-        command_.no_field_expiry
-            ? "In this file those fields never expire."
-            : "They need Redis 7.4 or later; for other servers use --no-field-expiry.");
+        command_.no_field_expiry ? "In this file those fields never expire."
+                                 : "They need Redis 7.4 or later. Use --for-valkey for Valkey 9, "
+                                   "and --no-field-expiry for older servers.");
   }
   return restored;
 }

@@ -21,7 +21,7 @@ Status ScratchServer::start() {
 }
 
 Status save_rdb(const ServerChoice& server, ShardId shard, const std::string& path,
-                bool field_expiry) {
+                RdbDialect dialect) {
   constexpr int kLongestStepS = 60;  // the server may have to read values from its device
   RealDisk disk;
   auto file = disk.open(path, {.create = true});
@@ -32,7 +32,8 @@ Status save_rdb(const ServerChoice& server, ShardId shard, const std::string& pa
   RespClient& client = *connected.value();
   client.wait_up_to(kLongestStepS);
   std::vector<std::string> terms = {"REPLCONF", "rdb-only", "1", "capa", "eof"};
-  if (field_expiry) terms.insert(terms.end(), {"capa", "field-expiry"});
+  if (dialect == RdbDialect::kRedis74) terms.insert(terms.end(), {"capa", "field-expiry"});
+  if (dialect == RdbDialect::kValkey9) terms.insert(terms.end(), {"version", "9.0.0"});
   if (shard != 0) terms.insert(terms.end(), {"shard", std::to_string(shard)});
   status = client.ask(terms).status();
   if (status.ok()) status = client.send("*1\r\n$4\r\nSYNC\r\n");
@@ -46,8 +47,8 @@ Status save_rdb(const ServerChoice& server, ShardId shard, const std::string& pa
   return status.ok() ? file.value()->sync() : status;
 }
 
-Status ScratchServer::save(const std::string& path, bool field_expiry) const {
-  return save_rdb(choice_, 0, path, field_expiry);
+Status ScratchServer::save(const std::string& path, RdbDialect dialect) const {
+  return save_rdb(choice_, 0, path, dialect);
 }
 
 Result<int64_t> ScratchServer::count_expiring_hashes() const {

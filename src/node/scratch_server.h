@@ -11,6 +11,7 @@
 #include "node/child_server.h"
 #include "node/resp_client.h"
 #include "node/temporary_directory.h"
+#include "store/rdb_value.h"
 
 namespace holdfast {
 
@@ -18,8 +19,8 @@ class ScratchServer {
  public:
   Status start();
   const ServerChoice& choice() const { return choice_; }
-  const std::string& directory() const { return directory_.path(); }     // goes with it
-  Status save(const std::string& path, bool field_expiry = true) const;  // see save_rdb()
+  const std::string& directory() const { return directory_.path(); }  // goes with it
+  Status save(const std::string& path, RdbDialect dialect = RdbDialect::kRedis74) const;
   // How many hashes have fields that expire.
   Result<int64_t> count_expiring_hashes() const;
 
@@ -30,9 +31,8 @@ class ScratchServer {
   ServerChoice choice_;
 };
 
-// Saves a shard of a running server (0 outside a cluster) as an RDB file. `field_expiry`: with the
-// times at which hash fields expire.
+// Saves a shard of a running server (0 outside a cluster) as an RDB file.
 Status save_rdb(const ServerChoice& server, ShardId shard, const std::string& path,
-                bool field_expiry = true);
+                RdbDialect dialect = RdbDialect::kRedis74);
 
 }  // namespace holdfast

@@ -131,6 +131,7 @@ struct RestoreCommand {
   bool exact = false;            // and delete all that it has besides
   std::string export_path;       // an RDB file, and no server; empty: a server
   bool no_field_expiry = false;  // the file leaves out when hash fields expire
+  bool for_valkey = false;       // the file has the format of Valkey 9
 };
 ExitCode run_restore(const RestoreCommand& command);
 ExitCode verify_backup(const std::string& directory);

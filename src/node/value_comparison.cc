@@ -8,6 +8,7 @@
 #include "base/double_text.h"
 #include "base/parse_number.h"
 #include "front/append_command.h"
+#include "store/types/stream_tag.h"
 
 namespace holdfast {
 namespace {
@@ -315,7 +316,11 @@ Status ValueComparison::compare_pending(Reading& stream, const std::string& grou
         ask_both({{"XPENDING", stream.key, group, id, "+", std::to_string(kFirstPart)}}, &a, &b);
     if (!asked.ok()) return asked;
     for (RespValue* list : {&a[0], &b[0]}) {
-      for (RespValue& entry : list->elements) entry.elements[2] = {};  // how long it is idle
+      for (RespValue& entry : list->elements) {
+        RespValue& owner = entry.elements[1];  // After XNACK, Redis gives an empty name.
+        if (owner.text.empty() || owner.text == kStreamNobody) owner = {};
+        entry.elements[2] = {};  // how long it is idle
+      }
     }
     if (!same(a[0], b[0])) stream.differs = "pending entries";
     got = a[0].elements.size();

@@ -36,6 +36,21 @@ constexpr std::string_view kUpdateFields =
     "redis.call('HSET', KEYS[1], ARGV[i], ARGV[i + 1])\n"
     "if at and at > 0 then redis.call('HPEXPIREAT', KEYS[1], at, 'FIELDS', 1, ARGV[i]) end end";
 
+// XNACK came with Redis 8.8. Older servers get XCLAIM, but not for a deleted entry, which XCLAIM
+// would acknowledge: there it stays pending with its consumer.
+constexpr std::string_view kRelease =
+    "local key, group = KEYS[1], ARGV[1]\n"
+    "for i = 3, #ARGV, 2 do\n"
+    "local id, n = ARGV[i], ARGV[i + 1]\n"
+    "local done = redis.pcall('XNACK', key, group, 'FAIL', 'IDS', 1, id, 'RETRYCOUNT', n, "
+    "'FORCE')\n"
+    "if type(done) == 'table' and redis.call('XRANGE', key, id, id)[1] then\n"
+    "redis.call('XCLAIM', key, group, ARGV[2], 0, id, 'TIME', 0, 'RETRYCOUNT', n, 'FORCE', "
+    "'JUSTID')\n"
+    "end end";
+// Runs a command that the follower need not know.
+constexpr std::string_view kIfKnown = "redis.pcall(ARGV[1], KEYS[1], unpack(ARGV, 2))";
+
 }  // namespace
 
 int EffectCommands::append(const Effect& effect, std::string* out) {
@@ -241,7 +256,7 @@ void EffectCommands::edit_stream(const Effect& effect, Reader& operands) {
 
 void EffectCommands::edit_group(const Effect& effect, Reader& operands) {
   const std::string_view key = effect.key.bytes, group = operands.sized_bytes();
-  if (group == kStreamProducers) return;  // Redis 7.0 knows none
+  if (group == kStreamProducers) return edit_producers(effect, operands);
   switch (effect.type) {
     case EffectType::kStreamGroupCreate:
       add({"XGROUP", "CREATE", key, group, id(take_stream_id(operands)), "MKSTREAM"});
@@ -284,6 +299,7 @@ void EffectCommands::claim(std::string_view key, std::string_view group, Reader&
   operands.varint();          // seen at
   operands.fixed<uint8_t>();  // active
   const auto delivered_ms = static_cast<int64_t>(operands.varint());
+  if (consumer == kStreamNobody && delivered_ms == 0) return release(key, group, operands);
   int64_t deliveries = 0;
   const auto end_claim = [&] {
     if (words_.empty()) return;
@@ -298,6 +314,35 @@ void EffectCommands::claim(std::string_view key, std::string_view group, Reader&
     add({id(claimed)});
   }
   end_claim();
+}
+
+void EffectCommands::release(std::string_view key, std::string_view group, Reader& operands) {
+  add({"EVAL", kRelease, "1", key, group, kStreamNobody});
+  for (StreamIdReader ids(operands); !operands.at_end();) {
+    add({id(ids.take()), number(static_cast<int64_t>(operands.varint()))});
+  }
+  end();
+}
+
+// The follower forgets messages by itself, so it needs only the limits and each new tag.
+void EffectCommands::edit_producers(const Effect& effect, Reader& operands) {
+  const std::string_view key = effect.key.bytes;
+  if (effect.type == EffectType::kStreamGroupCreate) {
+    const StreamId limits = take_stream_id(operands);
+    end({"EVAL", kIfKnown, "1", key, "XCFGSET", "IDMP-DURATION",
+         number(static_cast<int64_t>(limits.ms)), "IDMP-MAXSIZE",
+         number(static_cast<int64_t>(limits.seq))});
+  } else if (effect.type == EffectType::kStreamClaim) {
+    const std::string_view producer = operands.sized_bytes();
+    operands.varint();          // seen at
+    operands.fixed<uint8_t>();  // active
+    std::string record;         // the tag's two halves, then the producer
+    put_fixed(record, operands.varint());
+    const StreamId entry = take_stream_id(operands);
+    put_fixed(record, operands.varint());
+    record += producer;
+    end({"EVAL", kIfKnown, "1", key, "XIDMPRECORD", "", word(record), id(entry)});
+  }
 }
 
 }  // namespace holdfast

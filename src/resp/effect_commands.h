@@ -60,6 +60,8 @@ class EffectCommands {
   void edit_group(const Effect& effect, Reader& operands);
   void read(std::string_view key, std::string_view group, Reader& operands);
   void claim(std::string_view key, std::string_view group, Reader& operands);
+  void release(std::string_view key, std::string_view group, Reader& operands);
+  void edit_producers(const Effect& effect, Reader& operands);
 
   const bool fields_expire_;
   bool scripted_expiry_ = false;

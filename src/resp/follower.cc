@@ -71,6 +71,11 @@ bool Follower::work(ClientConn& client, int64_t now_ms) {
 
 // --- the copy ---
 
+RdbDialect Follower::dialect() const {
+  if (knows_expiries()) return RdbDialect::kRedis74;
+  return terms.valkey_9 ? RdbDialect::kValkey9 : RdbDialect::kRedis70;
+}
+
 // What follows it is the log behind what is committed now; the databases have to be mapped as they
 // are then.
 bool Follower::begin_copy(ClientConn& client) {
@@ -87,12 +92,12 @@ bool Follower::begin_copy(ClientConn& client) {
   std::string libraries = dump_functions(codes);
   libraries.resize(libraries.size() - kDumpFooterBytes);
   copy_ = std::make_shared<RdbExport>(terms.keys ? shards_ : std::vector<Shard*>(), libraries,
-                                      knows_expiries());
+                                      dialect());
   if (terms.reads_to_mark) {
     client.output.append("$EOF:" + id_ + "\r\n");
   } else if (!terms.silent) {
     std::string empty;
-    RdbExport({}, {}, false).take(&empty);
+    RdbExport({}, {}, RdbDialect::kRedis70).take(&empty);
     client.output.append("$" + std::to_string(empty.size()) + "\r\n" + empty);
   }
   state_ = State::kCopies;

@@ -36,6 +36,7 @@ struct FollowerTerms {
   bool functions = true;              // likewise
   bool reads_to_mark = false;         // it needs no length of the copy
   bool fields_expire = false;         // it surely knows hashes whose fields do
+  bool valkey_9 = false;              // it reads the files of Valkey 9
   bool silent = false;                // it never says how far it is
   bool notes = false;                 // it keeps what it is sent (CommittedCommands)
   std::optional<ShardId> shard = {};  // it wants that one only, of several
@@ -109,6 +110,7 @@ class Follower {
 
   // Of fields of hashes, surely. What is kept may be read by a Redis 7.0 one day.
   bool knows_expiries() const { return terms.fields_expire && !terms.notes; }
+  RdbDialect dialect() const;
   bool more_to_send() const;
   uint64_t log_bytes() const;
   bool begin_copy(ClientConn& client);

@@ -18,7 +18,10 @@ Migration::Migration(const MigrationHost& host, Shard& shard, int db, MigrationT
       db_(db),
       keys_(names.size()),
       conn_(std::move(conn)) {
-  for (size_t i = 0; i < names.size(); ++i) keys_[i].name = names[i];
+  for (size_t i = 0; i < names.size(); ++i) {
+    keys_[i].name = names[i];
+    to_encode_.push_back(&keys_[i]);
+  }
   if (conn_ == nullptr) {
     end_with("IOERR error or timeout connecting to the client");
   } else {
@@ -63,25 +66,36 @@ void Migration::turn() {
 
 void Migration::hear(std::string_view answer) {
   const bool refuses = answer.starts_with('-');
-  if (refuses && error_.empty()) {
-    error_ = "ERR Target instance replied with error: " + std::string(answer.substr(1));
-  }
+  const auto refusal = [answer] {
+    return "ERR Target instance replied with error: " + std::string(answer.substr(1));
+  };
   if (greetings_ > 0) {
-    if (refuses) return end_with(error_);
+    if (refuses) return end_with(refusal());
     if (--greetings_ == 0) conn_->db = terms.db;
     return;
   }
-  while (answered_ < next_ && !keys_[answered_].sent) ++answered_;
   // Whoever says anything else is no such server.
-  if (answered_ == next_ || (!refuses && answer != "+OK")) {
+  if (unanswered_.empty() || (!refuses && answer != "+OK")) {
     return end_with("IOERR error or timeout reading to target instance");
   }
-  keys_[answered_++].taken = !refuses;
+  Key& key = *unanswered_.front();
+  unanswered_.pop_front();
+  key.taken = !refuses;
+  // Asking what the target is would cost every migration a round trip, and its user a permission.
+  if (key.expiring_hash && !key.for_valkey && answer.starts_with("-ERR Bad data format")) {
+    key.for_valkey = true;
+    to_encode_.push_back(&key);
+  } else if (refuses && error_.empty()) {
+    error_ = refusal();
+    if (key.for_valkey) error_ += " (a hash with expiring fields needs Redis 7.4 or Valkey 9)";
+  }
 }
 
 void Migration::encode_part() {
   try {
-    while (next_ < keys_.size() && part_.size() < kPartBytes) encode(keys_[next_++]);
+    for (; !to_encode_.empty() && part_.size() < kPartBytes; to_encode_.pop_front()) {
+      encode(*to_encode_.front());
+    }
   } catch (const ValueUnreadable&) {
     return end_with(std::string(errors::kUnreadable));
   }
@@ -97,10 +111,15 @@ void Migration::encode(Key& key) {
   key.expire_at_ms = object->expire_at_ms();
   const int64_t left_ms = key.expire_at_ms == 0 ? 0 : key.expire_at_ms - now_ms;
   if (left_ms < 0) return;
-  key.sent = true;
+  unanswered_.push_back(&key);
   if (!terms.copies) host_.watched_keys.watch(key.watch, db_, ref, now_ms);
   const std::string ttl = std::to_string(key.expire_at_ms == 0 ? 0 : std::max<int64_t>(left_ms, 1));
-  const std::string value = dump_value(*object);
+  std::string value = dump_value(*object);
+  key.expiring_hash = is_expiring_hash(value);
+  if (key.expiring_hash && key.for_valkey) {
+    value = for_valkey_9(std::string_view(value).substr(0, value.size() - kDumpFooterBytes));
+    put_dump_footer(kRdbVersionOfValkey9, &value);
+  }
   if (terms.replaces) {
     append_command(&part_, {"RESTORE", key.name, ttl, value, "REPLACE"});
   } else {
@@ -111,9 +130,8 @@ void Migration::encode(Key& key) {
 // Whether it is over, and whether the other server still does something.
 void Migration::look_at_target() {
   if (over_) return;
-  while (answered_ < next_ && !keys_[answered_].sent) ++answered_;
-  const bool owes = greetings_ > 0 || answered_ < next_;
-  if (!owes && next_ == keys_.size() && part_.empty()) {
+  const bool owes = greetings_ > 0 || !unanswered_.empty();
+  if (!owes && to_encode_.empty() && part_.empty()) {
     over_ = true;
     return;
   }

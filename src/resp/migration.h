@@ -11,6 +11,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <string>
@@ -51,10 +52,11 @@ class Migration {
  public:
   struct Key {
     std::string_view name;
-    bool sent = false;         // it was there
-    int64_t expire_at_ms = 0;  // when it was sent
-    bool taken = false;        // by the other server
-    Transaction watch;         // spoiled when it is changed here
+    int64_t expire_at_ms = 0;    // when it was sent
+    bool taken = false;          // by the other server
+    bool expiring_hash = false;  // Redis and Valkey read different forms of it.
+    bool for_valkey = false;     // Redis's form was refused.
+    Transaction watch;           // spoiled when it is changed here
   };
 
   // The shard, and the bytes of the names, outlive it. `db`: where they are. Null `conn`: there is
@@ -69,7 +71,7 @@ class Migration {
   void turn();
   bool over() const { return over_; }
   // Another turn would send more, and nothing else may bring one about.
-  bool wants_turn() const { return !over_ && greetings_ == 0 && next_ < keys_.size() && sends(); }
+  bool wants_turn() const { return !over_ && greetings_ == 0 && !to_encode_.empty() && sends(); }
 
   const MigrationTerms terms;
   // Once it is over.
@@ -93,9 +95,8 @@ class Migration {
   const int db_;           // as clients number it
   std::vector<Key> keys_;  // whose places are known to who watches them
   std::unique_ptr<TargetConn> conn_;
-  size_t greetings_ = 0;      // that are not answered
-  size_t next_ = 0;           // key to be encoded
-  size_t answered_ = 0;       // keys before this one are
+  size_t greetings_ = 0;  // that are not answered
+  std::deque<Key*> to_encode_, unanswered_;
   std::string part_;          // encoded, not sent
   CommitPoint part_shows_{};  // what it waits for
   std::string error_;

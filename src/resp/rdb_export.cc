@@ -8,18 +8,20 @@
 #include "replica/shard.h"
 #include "resp/effect_commands.h"
 #include "store/rdb_codec.h"
-#include "store/rdb_value.h"
+#include "store/rdb_file.h"
+#include "store/types/stream.h"
 
 namespace holdfast {
 namespace {
 
-constexpr char kExpiresMs = '\xfc', kDatabase = '\xfe', kEnd = '\xff';
+constexpr char kAbout = '\xfa', kExpiresMs = '\xfc', kDatabase = '\xfe', kEnd = '\xff';
 
 }  // namespace
 
-RdbExport::RdbExport(std::vector<Shard*> shards, std::string_view sections, bool fields_expire)
-    : shards_(std::move(shards)), fields_expire_(fields_expire) {
-  part_ = "REDIS00" + std::to_string(kRdbVersionWritten);
+RdbExport::RdbExport(std::vector<Shard*> shards, std::string_view sections, RdbDialect dialect)
+    : shards_(std::move(shards)), dialect_(dialect) {
+  part_ = dialect == RdbDialect::kValkey9 ? "VALKEY0" + std::to_string(kRdbVersionOfValkey9)
+                                          : "REDIS00" + std::to_string(kRdbVersionWritten);
   part_ += sections;
   for (Shard* shard : shards_) mapped_at_.push_back(shard->keyspace().catalog().mapped_at());
 }
@@ -90,25 +92,37 @@ void RdbExport::put_slot(Shard& shard, int db, SlotId slot) {
 }
 
 void RdbExport::put_key(const Object& object) {
+  std::string value = dump_value(object);
+  value.resize(value.size() - kDumpFooterBytes);
+  if (is_expiring_hash(value)) value = expiring_hash(object.key(), std::move(value));
+  if (object.type() == ObjectType::kStream && Stream::of(object).producers() != nullptr) {
+    // In a file, unlike in a payload of DUMP, nothing can follow the value.
+    const std::string producers = dump_producers(Stream::of(object));
+    value.resize(value.size() - producers.size());
+    part_.push_back(kAbout);
+    put_rdb_string(kRdbProducersField, &part_);
+    put_rdb_string(producers, &part_);
+  }
   if (object.expire_at_ms() != 0) {
     part_.push_back(kExpiresMs);
     put_fixed(part_, object.expire_at_ms());
   }
-  std::string value = dump_value(object);
-  value.resize(value.size() - kDumpFooterBytes);
-  if (!fields_expire_ && object.type() == ObjectType::kHash) {
-    std::vector<FieldExpiry> expiries;
-    value = for_redis_7_0(value, &expiries);
-    if (!expiries.empty()) {
-      if (std::exchange(expiring_db_, db_) != db_) {
-        append_command(&expiries_, {"SELECT", std::to_string(db_)});
-      }
-      EffectCommands(false).append_expiries(object.key(), expiries, &expiries_);
-    }
-  }
   part_.push_back(value[0]);
   put_rdb_string(object.key(), &part_);
   part_.append(value, 1);
+}
+
+// Gives the hash in the reader's dialect.
+std::string RdbExport::expiring_hash(std::string_view key, std::string value) {
+  if (dialect_ == RdbDialect::kRedis74) return value;
+  if (dialect_ == RdbDialect::kValkey9) return for_valkey_9(value);
+  std::vector<FieldExpiry> expiries;
+  value = for_redis_7_0(value, &expiries);
+  if (std::exchange(expiring_db_, db_) != db_) {
+    append_command(&expiries_, {"SELECT", std::to_string(db_)});
+  }
+  EffectCommands(false).append_expiries(key, expiries, &expiries_);
+  return value;
 }
 
 }  // namespace holdfast

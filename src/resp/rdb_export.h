@@ -1,4 +1,4 @@
-// RdbExport: all that a server has, as an RDB file of Redis 7.0, made while it goes on serving.
+// RdbExport: all that a server has, as an RDB file, made while it goes on serving.
 //
 // Slots are read one by one, each in one go: every key is as it was at some moment since the
 // beginning, but not all at the same one. It is known which (shows()), so who then gets the log has
@@ -14,14 +14,14 @@
 #include <vector>
 
 #include "replica/shards.h"
+#include "store/rdb_value.h"
 
 namespace holdfast {
 
 class RdbExport {
  public:
-  // `sections`: to come before the keys. `fields_expire`: the reader surely knows hashes whose
-  // fields do; else they are without. The shards outlive it.
-  RdbExport(std::vector<Shard*> shards, std::string_view sections, bool fields_expire);
+  // `sections`: to come before the keys. The shards outlive it.
+  RdbExport(std::vector<Shard*> shards, std::string_view sections, RdbDialect dialect);
 
   // Appends the next part, of about kPartBytes; false: that was the last. Throws ValueUnreadable.
   bool take(std::string* out);
@@ -39,10 +39,11 @@ class RdbExport {
 
   void put_slot(Shard& shard, int db, SlotId slot);
   void put_key(const Object& object);
+  std::string expiring_hash(std::string_view key, std::string value);
   void look_for_changes();
 
   const std::vector<Shard*> shards_;
-  const bool fields_expire_;
+  const RdbDialect dialect_;
   std::map<std::pair<const Shard*, DbId>, Read> read_;
   std::vector<Seq> mapped_at_;  // by shard
   bool spoilt_ = false;

@@ -135,6 +135,8 @@ RdbFile::Found RdbFile::take_key(uint8_t type, RdbWalk& in) {
   if (!in.ok()) return Found::kNothing;
   key_ = {db_, std::move(name), std::exchange(expire_at_ms_, 0)};
   value_ = std::move(value);
+  if (!value_.payload.empty()) value_.payload += producers_;
+  producers_.clear();
   // Redis passes over them, too.
   return value_.payload.empty() && value_.foreign.empty() ? Found::kNothing : Found::kKey;
 }
@@ -143,6 +145,7 @@ void RdbFile::take_about(RdbWalk& in) {
   const std::string name = in.string(), value = in.string();
   const bool tells = name == "aof-base" || name == "aof-preamble";  // since 7.0, and before
   if (in.ok() && tells) is_base_ = value == "1";
+  if (in.ok() && name == kRdbProducersField) producers_ = value;
 }
 
 void RdbFile::take_template(RdbWalk& in) {

@@ -18,6 +18,10 @@
 
 namespace holdfast {
 
+// The name of an auxiliary field, which other readers skip. It holds dump_producers() of the stream
+// that comes next.
+inline constexpr std::string_view kRdbProducersField = "holdfast-producers";
+
 class RdbFile {
  public:
   enum class Found : uint8_t {
@@ -61,6 +65,7 @@ class RdbFile {
   RdbTemplates templates_;
   uint64_t db_ = 0;
   int64_t expire_at_ms_ = 0;  // of the next key
+  std::string producers_;     // of the next key
   Key key_;
   RdbSavedValue value_;
 };

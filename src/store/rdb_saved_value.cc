@@ -116,40 +116,49 @@ void skip_pending(RdbWalk& in) {
   }
 }
 
-void skip_consumer(uint8_t type, RdbWalk& in) {
-  in.strings(1);
-  in.bytes(type >= kStream3 ? 2 * sizeof(int64_t) : sizeof(int64_t));
-  for (uint64_t count = in.length(); count > 0 && in.ok(); --count) in.bytes(kRawIdBytes);
+// Gives the ids, without their number.
+std::string_view take_raw_ids(RdbWalk& in) {
+  const uint64_t count = in.length();
+  const size_t start = in.at();
+  for (uint64_t i = 0; i < count && in.ok(); ++i) in.bytes(kRawIdBytes);
+  return in.since(start);
 }
 
-// Entries without a consumer, as those of one more.
-std::string released_consumer(std::string_view ids) {
-  std::string out;
-  put_rdb_string("released", &out);
-  put_fixed(out, int64_t{0});   // seen
-  put_fixed(out, int64_t{-1});  // never active
-  return out.append(ids);
-}
-
+// Entries without an owner go to the consumer kStreamNobody. A group that was once in a Holdfast
+// may have that consumer already.
 void take_group(uint8_t type, RdbWalk& in, std::string* out) {
   size_t start = in.at();
   in.strings(1);
   in.lengths(type >= kStream2 ? 3 : 2);  // last entry, and how many were read
   skip_pending(in);
   out->append(in.since(start));
-  const uint64_t consumers = in.length();
-  start = in.at();
-  for (uint64_t i = 0; i < consumers && in.ok(); ++i) skip_consumer(type, in);
-  const std::string_view each = in.since(start);
-  std::string released;
-  if (type >= kStream5) {
+  uint64_t count = 0;
+  std::string consumers, nobody, unowned;  // `nobody`: that consumer's name and times
+  for (uint64_t left = in.length(); left > 0 && in.ok(); --left) {
     start = in.at();
-    const uint64_t count = in.length();
-    for (uint64_t i = 0; i < count && in.ok(); ++i) in.bytes(kRawIdBytes);
-    if (count > 0) released = released_consumer(in.since(start));
+    const bool is_nobody = in.string() == kStreamNobody;
+    in.bytes(type >= kStream3 ? 2 * sizeof(int64_t) : sizeof(int64_t));
+    if (is_nobody) {
+      nobody = in.since(start);
+      unowned += take_raw_ids(in);
+    } else {
+      take_raw_ids(in);
+      consumers += in.since(start);
+      ++count;
+    }
   }
-  put_rdb_length(consumers + (released.empty() ? 0 : 1), out);
-  out->append(each).append(released);
+  if (type >= kStream5) unowned += take_raw_ids(in);
+  if (nobody.empty() && !unowned.empty()) {
+    put_rdb_string(kStreamNobody, &nobody);
+    put_fixed(nobody, int64_t{0});   // seen
+    put_fixed(nobody, int64_t{-1});  // never active
+  }
+  if (!nobody.empty()) {
+    put_rdb_length(unowned.size() / kRawIdBytes, &nobody);
+    ++count;
+  }
+  put_rdb_length(count, out);
+  out->append(consumers).append(nobody).append(unowned);
 }
 
 // What producers have sent, as the group that it is here (stream_tag.h); nothing, if nothing was.

@@ -8,12 +8,15 @@
 #include "base/wide_registers.h"
 #include "store/collection.h"
 #include "store/rdb_codec.h"
+#include "store/rdb_saved_value.h"
 #include "store/types/hash.h"
 
 namespace holdfast {
 namespace {
 
 constexpr char kTypeString = 0, kTypeHash = 4, kTypeExpiringHash = 24, kTypeStream = 21;
+constexpr uint8_t kLastShared = 21;  // Redis and Valkey give higher types different meanings.
+constexpr char kTypeValkeyHash = 22;
 constexpr char kFunction = static_cast<char>(0xf5);
 
 }  // namespace
@@ -48,7 +51,7 @@ std::string dump_value(const Object& object) {
 }
 
 std::string for_redis_7_0(std::string_view encoded, std::vector<FieldExpiry>* expiries) {
-  if (encoded[0] != kTypeExpiringHash && encoded[0] != kTypeStream) return std::string(encoded);
+  if (!is_expiring_hash(encoded) && encoded[0] != kTypeStream) return std::string(encoded);
   ObjectType type;
   Collection value;
   const bool is_one = decode_collection(encoded, {}, &type, &value);
@@ -69,6 +72,24 @@ std::string for_redis_7_0(std::string_view encoded, std::vector<FieldExpiry>* ex
   return form;
 }
 
+bool is_expiring_hash(std::string_view encoded) { return encoded.starts_with(kTypeExpiringHash); }
+
+std::string for_valkey_9(std::string_view encoded) {
+  ObjectType type;
+  Collection hash;
+  const bool is_one = decode_collection(encoded, {}, &type, &hash);
+  HF_ASSERT(is_one && type == ObjectType::kHash);
+  std::string form(1, kTypeValkeyHash);
+  put_rdb_length(hash_size(hash), &form);
+  for (HashCursor at(hash); at.next();) {
+    put_rdb_string(at.field(), &form);
+    put_rdb_string(at.value(), &form);
+    put_fixed(form, at.expire_at_ms() == 0 ? int64_t{-1} : at.expire_at_ms());
+  }
+  destroy_collection(type, hash);
+  return form;
+}
+
 bool dump_is_intact(std::string_view payload) {
   if (payload.size() < kDumpFooterBytes) return false;
   const char* footer = payload.data() + payload.size() - kDumpFooterBytes;
@@ -82,14 +103,22 @@ uint16_t dump_version(std::string_view payload) {
 
 bool dump_is_known(std::string_view payload) {
   if (payload.size() == kDumpFooterBytes) return true;  // it is no value at all
-  constexpr uint8_t kLastShared = 21;                   // of Redis and Valkey
-  constexpr uint8_t kValkeyHash = 22;
-  constexpr uint16_t kFirstOfValkey = 80;
   const auto type = static_cast<uint8_t>(payload[0]);
-  const bool of_valkey = dump_version(payload) >= kFirstOfValkey;
-  if (type > kLastShared && of_valkey != (type == kValkeyHash)) return false;
+  const bool of_valkey = dump_version(payload) >= kRdbVersionOfValkey9;
+  if (type > kLastShared && of_valkey != (type == kTypeValkeyHash)) return false;
   ObjectType known;
   return type == kTypeString || type_of_rdb(type, &known);
+}
+
+std::string as_known_dump(std::string_view payload) {
+  RdbWalk in(payload.substr(0, payload.size() - kDumpFooterBytes));
+  const auto type = in.fixed<uint8_t>();
+  if (type <= kLastShared) return {};  // A module's value must not turn into a string unasked.
+  const bool of_valkey = dump_version(payload) >= kRdbVersionOfValkey9;
+  std::string known = take_saved_value(type, of_valkey, {}, in).payload;
+  if (!in.ok() || known.empty()) return {};
+  put_dump_footer(kRdbVersionWritten, &known);
+  return known;
 }
 
 bool restore_value(std::string_view payload, uint64_t max_size, const CollectionLimits& limits,

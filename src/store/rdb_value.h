@@ -20,6 +20,14 @@
 namespace holdfast {
 
 inline constexpr uint16_t kRdbVersionWritten = 10;  // Redis 7.0
+inline constexpr uint16_t kRdbVersionOfValkey9 = 80;
+
+// The readers of RDB differ in how they want a hash whose fields expire.
+enum class RdbDialect : uint8_t {
+  kRedis70,  // It has no form for the times. Every server reads this dialect.
+  kRedis74,  // Holdfast's own
+  kValkey9,
+};
 
 // `before`: of the bytes in front of these.
 uint64_t crc64(std::string_view bytes, uint64_t before = 0);
@@ -34,6 +42,10 @@ struct FieldExpiry {
 // What encode() gave, in a form that Redis 7.0 knows: of a hash without the expiries of its fields,
 // which are added to `expiries`, of a stream without when its consumers were active.
 std::string for_redis_7_0(std::string_view encoded, std::vector<FieldExpiry>* expiries);
+// Whether the value, as encode() or DUMP gives it, is a hash with fields that expire.
+bool is_expiring_hash(std::string_view encoded);
+// Such a hash in Valkey's form, which needs kRdbVersionOfValkey9.
+std::string for_valkey_9(std::string_view encoded);
 
 inline constexpr size_t kDumpFooterBytes = 10;
 // Completes a payload of which type and value are there.
@@ -46,6 +58,9 @@ bool dump_is_intact(std::string_view payload);
 uint16_t dump_version(std::string_view payload);
 // Whether values of its type are known here. What a type means does not change with the version.
 bool dump_is_known(std::string_view payload);
+// Rewrites a payload of a newer Redis (rdb_saved_value.h) as one that is known; empty if it cannot.
+// REQUIRES: dump_is_intact(payload) and !dump_is_known(payload).
+std::string as_known_dump(std::string_view payload);
 
 struct RestoredValue {
   ObjectType type = ObjectType::kString;

@@ -46,5 +46,10 @@ std::string read(std::string_view input, size_t part) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   if (read(input, size + 1) != read(input, 13)) std::abort();
+  std::string payload(input);  // The same bytes as one value of a newer Redis, given to RESTORE.
+  holdfast::put_dump_footer(15, &payload);
+  if (!holdfast::dump_is_known(payload)) payload = holdfast::as_known_dump(payload);
+  holdfast::RestoredValue value;
+  if (!payload.empty()) holdfast::restore_value(payload, uint64_t{1} << 20, {}, &value);
   return 0;
 }

@@ -55,13 +55,17 @@ bool parse_options(CommandContext& c, RestoreOptions* options) {
 // Reads the value; replies why it cannot be read.
 bool decode(CommandContext& c, std::string_view payload, RestoredValue* value) {
   if (!dump_is_intact(payload)) return refuse(c, "ERR DUMP payload version or checksum are wrong");
+  std::string rewritten;
   if (!dump_is_known(payload)) {
     constexpr uint16_t kRedis72 = 11;
     const uint16_t version = dump_version(payload);
-    return refuse(c, version <= kRedis72
-                         ? "ERR Bad data format"
-                         : "ERR Bad data format: a value of this type, of RDB version " +
-                               std::to_string(version) + ", cannot be read here");
+    if (version <= kRedis72) return refuse(c, "ERR Bad data format");
+    rewritten = as_known_dump(payload);
+    if (rewritten.empty()) {
+      return refuse(c, "ERR Bad data format: a value of this type, of RDB version " +
+                           std::to_string(version) + ", cannot be read here");
+    }
+    payload = rewritten;
   }
   if (!restore_value(payload, c.options().resp_max_bulk_bytes, c.keyspace().limits(), value)) {
     return refuse(c, "ERR Bad data format");

@@ -99,7 +99,11 @@ bool take_term(CommandContext& c, size_t i, FollowerTerms* terms) {
     if (parse_position(value, &terms->behind)) return true;
     c.fail("ERR an entry is EPOCH:SEQ:CRC");
     return false;
-  } else if (!c.is(i, "version")) {  // a Valkey's
+  } else if (c.is(i, "version")) {  // Only Valkey sends it, as in "9.1.0".
+    int major = 0;
+    (void)parse_number(value.substr(0, value.find('.')), &major);
+    terms->valkey_9 = major >= 9;
+  } else {
     c.fail("ERR Unrecognized REPLCONF option: " + std::string(c.args[i]));
     return false;
   }

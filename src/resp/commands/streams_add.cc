@@ -125,26 +125,41 @@ void xcfgset_command(CommandContext& c) {
   producers_of(c, stream.key)->tags->sent_again = sent_again;
 }
 
-void xidmprecord_command(CommandContext& c) {
-  StreamId id;
-  if (c.args[2].empty() || c.args[3].empty()) {
-    return c.fail("ERR XIDMPRECORD requires a non-empty producer ID and idempotent ID");
+// The log holds only the tag of an idempotent ID. So EffectCommands sends an empty producer, which
+// other servers refuse, and in place of the idempotent ID the tag and then the producer's name.
+bool parse_record(CommandContext& c, std::string_view* producer, StreamTag* tag) {
+  *producer = c.args[2];
+  if (producer->empty() && c.from_source()) {
+    Reader in(c.args[3]);
+    *tag = {in.fixed<uint64_t>() & INT64_MAX, in.fixed<uint64_t>()};
+    *producer = in.bytes(in.left());
+  } else {
+    *tag = StreamTag::of(*producer, c.args[3]);
   }
-  if (!stream_id_argument(c, 4, &id)) return;
+  if (!producer->empty() && !c.args[3].empty()) return true;
+  return refuse(c, "ERR XIDMPRECORD requires a non-empty producer ID and idempotent ID");
+}
+
+void xidmprecord_command(CommandContext& c) {
+  std::string_view producer;
+  StreamTag tag;
+  StreamId id;
+  if (!parse_record(c, &producer, &tag) || !stream_id_argument(c, 4, &id)) return;
   const Lookup found = find_to_change(c, 1, ObjectType::kStream, IfAbsent::kNoSuchKey);
   if (found.answered) return;
   const Stream& stream = Stream::of(*found.object);
-  if (!stream.contains(id)) return c.fail("ERR the stream has no entry with this ID");
-  const StreamTag tag = StreamTag::of(c.args[2], c.args[3]);
+  if (!stream.contains(id)) return c.fail("ERR No such message in stream");
   const StreamId* sent = find_sent(c, stream, tag);
-  if (sent != nullptr && *sent != id) {
-    return c.fail("ERR this idempotent ID is that of another entry");
+  if (sent != nullptr && *sent == id) return c.reply.ok();
+  // A source may have forgotten the earlier entry sooner than this server does.
+  if (sent != nullptr && !c.from_source()) {
+    return c.fail("ERR IID already exists for this producer with a different stream ID");
   }
   const StreamGroup* producers = stream.producers();
-  if (sent == nullptr && producers != nullptr && producers->pending.find(id) != nullptr) {
+  if (producers != nullptr && producers->pending.find(id) != nullptr) {
     return c.fail("ERR this entry has an idempotent ID already");
   }
-  if (sent == nullptr) remember_sent(c, found.key, c.args[2], tag, id);
+  remember_sent(c, found.key, producer, tag, id);
   c.reply.ok();
 }
 
@@ -286,6 +301,22 @@ bool choose_id(CommandContext& c, const AddOptions& options, const StreamId& las
                 "ERR The ID specified in XADD is equal or smaller than the target stream top item");
 }
 
+// A source has decided already: Redis passes on a new message with its id, and a duplicate with the
+// "*" that its client sent. That holds even if the first message is no longer remembered here.
+bool reply_if_duplicate(CommandContext& c, const AddOptions& options, const Stream& stream,
+                        const StreamTag& tag) {
+  if (options.id_given || stream.producers() == nullptr) return false;
+  const StreamId* sent = find_sent(c, stream, tag);
+  if (sent == nullptr && !c.from_source()) return false;
+  ++stream.producers()->tags->sent_again;
+  if (sent == nullptr) {
+    c.reply.null();
+  } else {
+    reply_stream_id(c.reply, *sent);
+  }
+  return true;
+}
+
 void xadd_command(CommandContext& c) {
   AddOptions options;
   if (!parse_options(c, true, &options)) return;
@@ -295,7 +326,7 @@ void xadd_command(CommandContext& c) {
     return c.fail("ERR The ID specified in XADD must be greater than 0-0");
   }
   if (options.id_given && !options.producer.empty() && !c.from_source()) {
-    return c.fail("ERR IDMP/IDMPAUTO can be used only with auto-generated IDs");
+    return c.fail("ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs");
   }
   const Lookup stream = find_to_change(c, 1, ObjectType::kStream);
   if (stream.answered) return;
@@ -304,13 +335,7 @@ void xadd_command(CommandContext& c) {
   if (!options.producer.empty()) {
     tag = options.message.empty() ? tag_of_content(options.producer, c, first)
                                   : StreamTag::of(options.producer, options.message);
-    // A source has decided already, and tells the id.
-    const StreamId* sent =
-        !stream || c.from_source() ? nullptr : find_sent(c, Stream::of(*stream.object), tag);
-    if (sent != nullptr) {
-      ++Stream::of(*stream.object).producers()->tags->sent_again;
-      return reply_stream_id(c.reply, *sent);
-    }
+    if (stream && reply_if_duplicate(c, options, Stream::of(*stream.object), tag)) return;
   }
   const StreamId last = stream ? Stream::of(*stream.object).last_id() : StreamId();
   StreamId id;

@@ -6,6 +6,9 @@
 //
 // A block is its id (16 bytes, big-endian) and its listpack, both strings. Ids elsewhere are two
 // lengths, but those of pending entries: 16 bytes as they are. Times are 8 bytes, little-endian.
+//
+// Form 21 is Holdfast's own, and has the producers (stream_tag.h) among its groups. DUMP writes
+// form 19 and puts them behind the value, where Redis, Valkey and older versions do not look.
 #include <algorithm>
 #include <memory>
 #include <string>
@@ -97,11 +100,18 @@ void encode_stream_state(const Stream& stream, uint8_t rdb_type, std::string* ou
     put_length_id(stream.max_deleted_id_, out);
     put_rdb_length(stream.entries_added_, out);
   }
-  // What goes to a Redis has no producers.
   const StreamGroup* producers = rdb_type >= kRdbWithActive ? stream.producers() : nullptr;
   put_rdb_length(stream.groups_.size() + (producers != nullptr ? 1 : 0), out);
   for (const auto& [name, group] : stream.groups_) put_group(name, group, rdb_type, out);
   if (producers != nullptr) put_group(kStreamProducers, *producers, rdb_type, out);
+}
+
+std::string dump_producers(const Stream& stream) {
+  std::string out;
+  if (stream.producers() != nullptr) {
+    put_group(kStreamProducers, *stream.producers(), kRdbWithActive, &out);
+  }
+  return out;
 }
 
 namespace {
@@ -120,6 +130,7 @@ std::unique_ptr<CollectionImage> begin_image(const Collection& value) {
 
 void dump(const Collection& value, std::string* out) {
   encode_stream(stream_in(value), kRdbWithAdded, true, out);
+  out->append(dump_producers(stream_in(value)));
 }
 
 // --- reading ---
@@ -203,6 +214,11 @@ bool take_group(Reader& in, uint8_t rdb_type, Stream* stream) {
   return owned == group->pending.size();  // X3
 }
 
+bool producers_follow(Reader ahead) {
+  std::string name;
+  return take_rdb_string(ahead, kStreamProducers.size(), &name) && name == kStreamProducers;
+}
+
 bool take_stream(Reader& in, uint8_t rdb_type, Stream* stream) {
   uint64_t count = 0, length = 0;
   if (!take_rdb_length(in, &count)) return false;
@@ -222,6 +238,7 @@ bool take_stream(Reader& in, uint8_t rdb_type, Stream* stream) {
   for (; count > 0; --count) {
     if (!take_group(in, rdb_type, stream)) return false;
   }
+  if (producers_follow(in) && !take_group(in, kRdbWithActive, stream)) return false;
   return in.ok();
 }
 

@@ -97,37 +97,37 @@ TEST_CASE("xadd idmp: the oldest are forgotten, by number and by time") {
 
 TEST_CASE("xadd idmp, xcfgset: mistakes are answered as in Redis") {
   Producers f;
-  const std::string own_id = "-ERR IDMP/IDMPAUTO can be used only with auto-generated IDs\r\n";
+  const std::string own_id =
+      "-ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs\r\n";
   const std::string twice = "-ERR IDMP/IDMPAUTO specified multiple times\r\n";
   const std::string seconds = "-ERR IDMP-DURATION must be between 1 and 86400 seconds\r\n";
   const std::string entries = "-ERR IDMP-MAXSIZE must be between 1 and 10000 entries\r\n";
   const std::string no_number = "-ERR value is not an integer or out of range\r\n";
-  play(f,
-       {
-           {{"XADD", "s", "IDMP", "p", "1", "1-1", "f", "v"}, own_id},
-           {{"XADD", "s", "IDMP", "p", "1", "IDMPAUTO", "p", "*", "f", "v"}, twice},
-           {{"XADD", "s", "IDMP", "", "1", "*", "f", "v"},
-            "-ERR IDMP requires a non-empty producer ID\r\n"},
-           {{"XADD", "s", "IDMP", "p", "", "*", "f", "v"},
-            "-ERR IDMP requires a non-empty idempotent ID\r\n"},
-           {{"XADD", "s", "IDMPAUTO", "", "*", "f", "v"},
-            "-ERR IDMPAUTO requires a non-empty producer ID\r\n"},
-           {{"XADD", "s", "IDMP", "p", "*", "f", "v"},
-            "-ERR Invalid stream ID specified as stream command argument\r\n"},
-           {{"XCFGSET", "s", "IDMP-DURATION", "1"}, "-ERR no such key\r\n"},
-           {{"XADD", "s", "1-1", "f", "v"}, "$3\r\n1-1\r\n"},
-           {{"XCFGSET", "s"}, "-ERR At least one parameter must be specified\r\n"},
-           {{"XCFGSET", "s", "IDMP-DURATION"}, kSyntax},
-           {{"XCFGSET", "s", "IDMP", "1"}, kSyntax},
-           {{"XCFGSET", "s", "IDMP-DURATION", "0"}, seconds},
-           {{"XCFGSET", "s", "IDMP-DURATION", "86401"}, seconds},
-           {{"XCFGSET", "s", "IDMP-MAXSIZE", "-5"}, entries},
-           {{"XCFGSET", "s", "IDMP-MAXSIZE", "3.14"}, no_number},
-           {{"XIDMPRECORD", "s", "p", "1", "2-1"}, "-ERR the stream has no entry with this ID\r\n"},
-           {{"XIDMPRECORD", "s", "p", "1", "1-1"}, "+OK\r\n"},
-           {{"XGROUP", "CREATE", "s", std::string("\0producers", 10), "0"},
-            "-BUSYGROUP Consumer Group name already exists\r\n"},
-       });
+  play(f, {
+              {{"XADD", "s", "IDMP", "p", "1", "1-1", "f", "v"}, own_id},
+              {{"XADD", "s", "IDMP", "p", "1", "IDMPAUTO", "p", "*", "f", "v"}, twice},
+              {{"XADD", "s", "IDMP", "", "1", "*", "f", "v"},
+               "-ERR IDMP requires a non-empty producer ID\r\n"},
+              {{"XADD", "s", "IDMP", "p", "", "*", "f", "v"},
+               "-ERR IDMP requires a non-empty idempotent ID\r\n"},
+              {{"XADD", "s", "IDMPAUTO", "", "*", "f", "v"},
+               "-ERR IDMPAUTO requires a non-empty producer ID\r\n"},
+              {{"XADD", "s", "IDMP", "p", "*", "f", "v"},
+               "-ERR Invalid stream ID specified as stream command argument\r\n"},
+              {{"XCFGSET", "s", "IDMP-DURATION", "1"}, "-ERR no such key\r\n"},
+              {{"XADD", "s", "1-1", "f", "v"}, "$3\r\n1-1\r\n"},
+              {{"XCFGSET", "s"}, "-ERR At least one parameter must be specified\r\n"},
+              {{"XCFGSET", "s", "IDMP-DURATION"}, kSyntax},
+              {{"XCFGSET", "s", "IDMP", "1"}, kSyntax},
+              {{"XCFGSET", "s", "IDMP-DURATION", "0"}, seconds},
+              {{"XCFGSET", "s", "IDMP-DURATION", "86401"}, seconds},
+              {{"XCFGSET", "s", "IDMP-MAXSIZE", "-5"}, entries},
+              {{"XCFGSET", "s", "IDMP-MAXSIZE", "3.14"}, no_number},
+              {{"XIDMPRECORD", "s", "p", "1", "2-1"}, "-ERR No such message in stream\r\n"},
+              {{"XIDMPRECORD", "s", "p", "1", "1-1"}, "+OK\r\n"},
+              {{"XGROUP", "CREATE", "s", std::string("\0producers", 10), "0"},
+               "-BUSYGROUP Consumer Group name already exists\r\n"},
+          });
 }
 
 TEST_CASE("xadd idmp: a source has decided, and what it sent before is known") {
