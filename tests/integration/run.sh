@@ -6,7 +6,8 @@ export here
 
 # Files run one at a time, because most depend on how soon a failure is detected, except these:
 # Files that no delay can fail, and that write little, run meanwhile at a low priority.
-background=(differential_types every_command differential pubsub memory_return acl settings)
+background=(differential_types every_command differential pubsub memory_return acl settings
+  partners)
 # Files that need no more than one core to keep their deadlines run afterwards, two at a time and
 # the longest first. At most one of them may build or install anything in the tree.
 paired=(applications memory_limit full_disk wal import redis_cli crash failed_write volume scrub)
