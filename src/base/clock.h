@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include <cstdint>
+#include <optional>
 
 namespace holdfast {
 
@@ -25,17 +26,24 @@ class Clock {
   virtual int64_t mono_ns() = 0;
   // Like mono_ns but running on while the machine sleeps (CLOCK_BOOTTIME): for leases.
   virtual int64_t boot_ns() = 0;
-  // Microseconds since 1970-01-01 UTC. May jump either way. For expiry and for showing to people.
-  virtual int64_t wall_us() = 0;
+  // Microseconds since 1970-01-01 UTC, as the machine has it. May jump either way.
+  virtual int64_t machine_us() = 0;
 
+  // The time for expiry and for showing to people: machine_us(), until an offset is set.
+  int64_t wall_us() { return wall_offset_us_ ? boot_ns() / 1000 + *wall_offset_us_ : machine_us(); }
   int64_t wall_ms() { return wall_us() / 1000; }
+  // From now on wall_us() is the boot clock plus this, whatever the machine's clock does.
+  void set_wall_offset(int64_t us) { wall_offset_us_ = us; }
+
+ private:
+  std::optional<int64_t> wall_offset_us_;
 };
 
 class RealClock final : public Clock {
  public:
   int64_t mono_ns() override;
   int64_t boot_ns() override;
-  int64_t wall_us() override;
+  int64_t machine_us() override;
 };
 
 }  // namespace holdfast

@@ -12,6 +12,6 @@ int64_t read_clock_ns(clockid_t clock) {
 
 int64_t RealClock::mono_ns() { return read_clock_ns(CLOCK_MONOTONIC); }
 int64_t RealClock::boot_ns() { return read_clock_ns(CLOCK_BOOTTIME); }
-int64_t RealClock::wall_us() { return read_clock_ns(CLOCK_REALTIME) / 1000; }
+int64_t RealClock::machine_us() { return read_clock_ns(CLOCK_REALTIME) / 1000; }
 
 }  // namespace holdfast

@@ -165,6 +165,7 @@ void ClusterCore::decided(int64_t now_ns, Actions* actions) {
 
 void ClusterCore::tick(int64_t now_ns, Actions* actions) {
   passed(now_ns);
+  watch();
   if (!leading_) return moves_.watch(map_, now_);
   waits_for_.clear();
   ask_for_maps(actions);

@@ -151,6 +151,12 @@ class ClusterCore {
     int64_t wished_until_ns = 0;
   };
 
+  struct Doubt {
+    int looks = 0;             // that found it
+    int spare_looks = 0;       // it is forgotten when more than these have not found it
+    std::string gateway_text;  // a gateway's doubt is shown even between its reports of it
+  };
+
   void passed(int64_t now_ns);
   bool alive(NodeId node, int64_t within_ns) const;
   bool fresh(const Member& member) const;
@@ -190,6 +196,15 @@ class ClusterCore {
   void end_shards();
   Status all_know(const std::set<NodeId>& who, std::string_view what,
                   const std::vector<NodeId>& but) const;
+  // cluster_watch.cc
+  bool is_cut(NodeId one, NodeId other) const;
+  // Why that copy could not help to commit a write now; empty: it could.
+  std::string fault_of(const ClusterShard& shard, const Member& member) const;
+  uint32_t copies_without(const ClusterShard& shard, NodeId node, int64_t now_ns) const;
+  std::vector<Problem> doubts(int64_t now_ns) const;
+  std::vector<Problem> gateway_doubts(int64_t now_ns) const;
+  void watch();
+  void add_lasting_doubts(int64_t now_ns, std::vector<Problem>* found) const;
   // cluster_copies.cc
   bool change_members(const ClusterShard& shard, Shard& state, Actions* actions);
   bool has_caught_up(const ClusterShard& shard, Shard& state) const;
@@ -227,6 +242,9 @@ class ClusterCore {
   std::vector<ShardId> wants_decision_;  // whose are in wished_
   std::map<ShardId, Shard> shards_;
   std::map<NodeId, Node> nodes_;
+  int64_t watched_ns_ = 0;
+  std::map<ShardId, std::deque<Seq>> committed_;  // at the last few looks, the oldest first
+  std::map<std::string, Doubt> doubts_;           // by the names of their problems
   ClusterMoves moves_;
   CopiesPlanner copies_{ClusterMap{}};  // of map_
   int64_t copies_planned_ns_ = 0;

@@ -101,12 +101,7 @@ Status ClusterCore::can_stop(NodeId node, int64_t now_ns) const {
     if (!shards_.at(shard.id).change->idle()) {
       return Status::unavailable(of_shard(shard.id) + " changes its view");
     }
-    const auto others =
-        static_cast<uint32_t>(std::ranges::count_if(view.members, [&](const Member& each) {
-          const ReplicaReport* replica = replica_report(each, shard.id);
-          return each.node != node && silent_ns(each.node, now_ns) < options_.suspect_ns &&
-                 replica != nullptr && replica->epoch == view.epoch;
-        }));
+    const uint32_t others = copies_without(shard, node, now_ns);
     if (others < view.write_quorum) {
       return Status::unavailable(of_shard(shard.id) + " would have " + std::to_string(others) +
                                  " of the " + std::to_string(view.write_quorum) +
@@ -253,6 +248,7 @@ std::vector<Problem> ClusterCore::problems(int64_t now_ns) const {
       found.push_back({copy, copy + " " + std::string(wrong)});
     }
   }
+  add_lasting_doubts(now_ns, &found);
   return found;
 }
 

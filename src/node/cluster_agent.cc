@@ -28,6 +28,15 @@ Status check_announced(const Options& options) {
                          "\" is not an address that others can use; allowed: HOST:PORT");
 }
 
+// Leaves out what the version at the other end of the link would refuse.
+NodeReport as_known(NodeReport report, const PeerLink& link) {
+  if (!link.has(kFeatureMoves)) report.zone.clear();
+  if (link.has(kFeatureWatch)) return report;
+  report.unheard.clear();
+  for (ReplicaReport& replica : report.replicas) replica.damaged = false;
+  return report;
+}
+
 }  // namespace
 
 ClusterAgent::ClusterAgent(const NodeSystem& system, const Options& options, Hooks hooks)
@@ -170,6 +179,10 @@ void ClusterAgent::on_message(const Message& message) {
   }
   if (const auto* figures = std::get_if<Figures>(&message.body)) {
     if (hooks_.figures) hooks_.figures(message.from.node, *figures);
+    return;
+  }
+  if (const auto* time = std::get_if<TimeIs>(&message.body)) {
+    if (hooks_.time) hooks_.time(message.from.node, *time);
     return;
   }
   if (const auto* busy = std::get_if<Busy>(&message.body)) {
@@ -355,23 +368,35 @@ void ClusterAgent::report() {
     const ReplicaCore& core = hosted.shard->replica()->core();
     report.replicas.push_back({id, core.role(), core.epoch(), core.last().seq, core.committed().seq,
                                hosted.shard->accepts_writes(), core.disk_stalled(now_ns),
-                               core.hears_leader(now_ns), core.promised().voted_for != 0});
+                               core.hears_leader(now_ns), core.promised().voted_for != 0,
+                               !core.trusted() || !core.whole()});
   }
   std::erase_if(suspects_, [now_ns](const auto& each) { return each.second < now_ns; });
   for (const auto& [node, until] : suspects_) {
     if (report.suspects.size() < NodeReport::kMaxSuspects) report.suspects.push_back(node);
   }
+  report.zone = options_.cluster_zone;
+  report.unheard = unheard();
   for (const GroupMember& coordinator : coordinators_) {
     const PeerLink* link = peers_->link(coordinator.node);
-    const bool knows_zones = link != nullptr && link->has(kFeatureMoves);
-    report.zone = knows_zones ? options_.cluster_zone : std::string();
-    peers_->send_to(coordinator.node, {0, 0, self_, kCoordinatorMember, report});
+    if (link == nullptr) continue;
+    peers_->send_to(coordinator.node, {0, 0, self_, kCoordinatorMember, as_known(report, *link)});
   }
   constexpr int64_t kLoadsNs = 1'000'000'000;
   const bool moving = std::ranges::any_of(shards_, [](const auto& each) {
     return each.second.moves != nullptr && each.second.moves->active();
   });
   if (moving || now_ns - loads_told_ns_ >= kLoadsNs) report_loads();
+}
+
+std::vector<NodeId> ClusterAgent::unheard() const {
+  std::vector<NodeId> nodes;
+  for (const NodeRecord& node : map_.nodes) {
+    const PeerLink* link = peers_->link(node.id);  // a gateway has none
+    if (link == nullptr || link->hears() || node.state == NodeState::kDown) continue;
+    if (nodes.size() < NodeReport::kMaxSuspects) nodes.push_back(node.id);
+  }
+  return nodes;
 }
 
 // What the map has to follow; only where slots may move does everybody know the message.

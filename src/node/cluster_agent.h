@@ -39,6 +39,7 @@ class ClusterAgent {
     std::function<void()> slots_changed = {};         // of the shards here, by their own logs
     std::function<uint64_t()> commands = {};          // of clients, so far
     std::function<void(NodeId, const Figures&)> figures = {};
+    std::function<void(NodeId, const TimeIs&)> time = {};
     // Some here may have ended. Not of a map that this node kept: versions that know of no devices
     // leave them out.
     std::function<void(const ClusterMap&)> look_at_devices = {};
@@ -102,6 +103,7 @@ class ClusterAgent {
   bool is_coordinator(NodeId node) const;
   void send_to_coordinators(const Message& message);
   void report();
+  std::vector<NodeId> unheard() const;
   void report_loads();
   void report_later();
   int64_t pause_of_moves_ns() const;

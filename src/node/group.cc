@@ -149,6 +149,8 @@ void Group::on_message(const Message& message) {
     unformed_[message.from.node] = {message.from.store, message.epoch == 0};
   } else if (const auto* figures = std::get_if<Figures>(&message.body)) {
     if (figures_) figures_(message.from.node, *figures);
+  } else if (const auto* time = std::get_if<TimeIs>(&message.body)) {
+    if (time_) time_(message.from.node, *time);
   } else if (std::holds_alternative<Busy>(message.body)) {
     shard_->replica()->step(MemberBusy{message.from});
     if (others_.on_message) others_.on_message(message);

@@ -55,6 +55,7 @@ class Group {
   };
   void allow_others(Others others) { others_ = std::move(others); }
   void on_figures(std::function<void(NodeId, const Figures&)> hook) { figures_ = std::move(hook); }
+  void on_time(std::function<void(NodeId, const TimeIs&)> hook) { time_ = std::move(hook); }
   // After it has recovered: listens for the others and looks for them. Called again when the
   // options name other members.
   Status start(Shard& shard);
@@ -99,6 +100,7 @@ class Group {
   std::vector<GroupMember> decided_;         // if there are any, they count
   Others others_;
   std::function<void(NodeId, const Figures&)> figures_;
+  std::function<void(NodeId, const TimeIs&)> time_;
   Shard* shard_ = nullptr;
   std::unique_ptr<PeerNet> peers_;
   struct Unbound {

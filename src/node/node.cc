@@ -152,12 +152,14 @@ void Node::make_network() {
   const auto figures = [this](NodeId from, const Figures& told) {
     dashboard_->receive(from, told);
   };
+  const auto time = [this](NodeId from, const TimeIs& told) { timekeeper_->receive(from, told); };
   shards_ = std::make_unique<Shards>(seed, options_.mode == Mode::kStorage);
   if (options_.mode != Mode::kStorage) {
     const bool coordinator = options_.mode == Mode::kCoordinator;
     group_ = std::make_unique<Group>(
         system_, options_, coordinator ? options_.cluster_coordinators : options_.cluster_members);
     group_->on_figures(figures);
+    group_->on_time(time);
     return;
   }
   ClusterAgent::Hooks hooks;
@@ -179,6 +181,7 @@ void Node::make_network() {
     server_->front().published_elsewhere(message);
   };
   hooks.figures = figures;
+  hooks.time = time;
   hooks.write_failed = [this](const Status& failure) { log_failed(failure); };
   agent_ = std::make_unique<ClusterAgent>(system_, options_, std::move(hooks));
   left_copies_ = std::make_unique<LeftCopies>(
@@ -346,7 +349,9 @@ void Node::assign_slots(bool always) {
 }
 
 Status Node::make_server() {
+  timekeeper_ = std::make_unique<Timekeeper>(reactor_, [this] { return net(); });
   ServerHooks hooks = system_.facts;
+  hooks.problems = [this] { return timekeeper_->problems(); };
   hooks.shutdown = [this] { stop(); };
   hooks.rewrite = [this](const Options& options) { return rewrite_config(options, system_.disk); };
   hooks.disk = &system_.disk;
@@ -373,9 +378,7 @@ Status Node::make_server() {
   server_ = std::make_unique<Server>(reactor_, system_.net, system_.random, options_, *shards_,
                                      std::move(hooks));
   server_->on_log_failure([this](const Status& failure) { log_failed(failure); });
-  dashboard_ = std::make_unique<Dashboard>(*server_, system_.gateway, [this] {
-    return agent_ != nullptr ? agent_->net() : group_->net();
-  });
+  dashboard_ = std::make_unique<Dashboard>(*server_, system_.gateway, [this] { return net(); });
   look_for_problems();
   hand_over_when_full(reactor_, [this] { return all_shards(); }, lifetime_.alive());
   const Status users = server_->front().access().load_users();

@@ -30,6 +30,7 @@
 #include "node/nbd_server.h"
 #include "node/node_devices.h"
 #include "node/node_system.h"
+#include "node/timekeeper.h"
 #include "replica/shards.h"
 #include "resp/health.h"
 #include "resp/server.h"
@@ -81,6 +82,7 @@ class Node {
   void let_go(ShardId id, Epoch epoch);
   void cannot_open(const Status& why);
   void make_network();
+  PeerNet* net() { return agent_ != nullptr ? agent_->net() : group_->net(); }
   Status recover();
   Status check_kind(std::vector<RecoveredShard>* found);
   bool begins_cluster(const HardState& promise) const;
@@ -110,6 +112,7 @@ class Node {
   std::unique_ptr<Group> group_;             // null: a storage node
   std::unique_ptr<ClusterAgent> agent_;      // null: no storage node
   std::unique_ptr<LeftCopies> left_copies_;  // likewise
+  std::unique_ptr<Timekeeper> timekeeper_;
   std::map<ShardId, HostedShard> hosted_;
   std::unique_ptr<Shards> shards_;            // those
   std::unique_ptr<NodeDevices> devices_;      // null: it keeps none

@@ -9,6 +9,7 @@
 
 #include "base/escape.h"
 #include "base/json_writer.h"
+#include "base/net.h"
 #include "node/cluster_status.h"
 #include "node/exit_codes.h"
 #include "node/info_reply.h"
@@ -29,6 +30,19 @@ bool is_figure(std::string_view name, std::string_view value) {
   return value.size() <= kMostDigits && is_digits(value.substr(0, point)) &&
          (point == value.size() || is_digits(value.substr(point + 1))) &&
          (point == 1 || value[0] != '0');
+}
+
+// A gateway of its own hears only the primary of a group, and the other members may know more.
+void ask_group_behind(std::string_view info, const Credentials& credentials,
+                      std::vector<std::string>* problems) {
+  constexpr std::string_view kAddress = "address=";
+  const std::string_view row = info_field(info, "gateway_node0");
+  if (!row.starts_with(kAddress)) return;
+  const Result<Address> at = Address::parse(row.substr(0, row.find(',')).substr(kAddress.size()));
+  RespClient primary(credentials);
+  if (at.ok() && primary.connect(at.value().host, at.value().port).ok()) {
+    ask_group(primary, problems);
+  }
 }
 
 }  // namespace
@@ -102,12 +116,15 @@ int run_status(const StatusCommand& command) {
   const Result<ClusterStatus> cluster = ask_cluster(client);
   std::vector<std::string> problems =
       cluster.ok() ? cluster.value().problems : info_problems(info.value().text);
+  const std::string& text = info.value().text;
   if (cluster.status().code() == Code::kNotFound) {
     ask_group(client, &problems);
+    if (problems.empty()) ask_group_behind(text, client.credentials(), &problems);
   } else if (!cluster.ok()) {
     problems.push_back("the cluster does not say how it is: " + cluster.status().message());
+  } else if (problems.empty()) {
+    problems = info_problems(text);  // a gateway may not reach nodes that are well
   }
-  const std::string& text = info.value().text;
   if (command.json) {
     // "server" has had texts only since its first version: scripts compare them.
     JsonWriter listed;

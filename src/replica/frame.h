@@ -73,6 +73,7 @@ enum class FrameType : uint8_t {
   kVerdict = 47,
   kLoads = 48,
   kFigures = 49,
+  kTimeIs = 50,
 };
 
 inline constexpr uint8_t kFlagLz4 = 1;   // the payload is compressed

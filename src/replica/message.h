@@ -109,6 +109,7 @@ struct ReplicaReport {
   bool hears_leader = false;  // of the epoch, lately
   // It is what a single server had, and nobody has been promised anything of it since.
   bool single = false;
+  bool damaged = false;  // it lacks records or the end of its log; sent with kFeatureWatch only
 
   bool operator==(const ReplicaReport&) const = default;
 };
@@ -125,11 +126,14 @@ struct NodeReport {
   std::vector<ReplicaReport> replicas;
   std::vector<NodeId> suspects;  // nodes that it cannot reach, or that do not answer
   std::string zone = {};         // told to who knows moves
+  // Storage nodes to which its link does not work, at most kMaxSuspects; with kFeatureWatch only.
+  std::vector<NodeId> unheard = {};
 };
 // From a coordinator: what is decided (cluster_map.h).
 struct MapIs {
   uint64_t revision = 0;
   Bytes map;
+  uint64_t identity = 0;  // ClusterMap::identity; sent only with kFeatureIdentity
 };
 // From the coordinator to a primary: let that member lead, in order. HandedOver is the answer.
 struct HandOverTo {
@@ -293,12 +297,22 @@ struct Figures {
   std::optional<MoreFigures> more = {};
 };
 
+// --- the wall clocks of nodes (node/timekeeper.h) ---
+
+// Asks for the receiver's time, or answers.
+struct TimeIs {
+  static constexpr int64_t kMostUs = INT64_MAX / 4;  // so that differences do not overflow
+
+  int64_t asked_us = 0;  // by the boot clock of the node that asks
+  int64_t time_us = 0;   // since 1970; 0: this is the question
+};
+
 using MessageBody =
     std::variant<Prepare, PrepareOk, PrepareReject, Heartbeat, HeartbeatOk, LogMatch, MatchPoint,
                  Stale, Fence, FenceOk, Form, Ready, Activate, HandedOver, VoteRequest, Vote,
                  TimeoutNow, SnapshotBegin, SnapshotChunk, SnapshotEnd, SnapshotOk, GetRecord,
                  RecordIs, Unformed, NodeReport, MapIs, HandOverTo, Published, Busy, Pull, Pulled,
-                 Verdict, Loads, Figures>;
+                 Verdict, Loads, Figures, TimeIs>;
 
 struct Message {
   ShardId shard = 0;

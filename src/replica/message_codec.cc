@@ -19,7 +19,7 @@ constexpr std::string_view kNames[] = {
     "Activate",      "HandedOver",  "VoteRequest",   "Vote",      "TimeoutNow",  "SnapshotBegin",
     "SnapshotChunk", "SnapshotEnd", "SnapshotOk",    "GetRecord", "RecordIs",    "Unformed",
     "NodeReport",    "MapIs",       "HandOverTo",    "Published", "Busy",        "Pull",
-    "Pulled",        "Verdict",     "Loads",         "Figures"};
+    "Pulled",        "Verdict",     "Loads",         "Figures",   "TimeIs"};
 static_assert(std::size(kNames) == std::variant_size_v<MessageBody>);
 
 constexpr size_t kFirst = static_cast<size_t>(FrameType::kPrepare);
@@ -77,12 +77,23 @@ void fields(Fields& io, NodeReport& m) {
     io.number(replica.shard);
     io.fixed(replica.role, Role::kPoisoned);
     io.numbers(replica.epoch, replica.last, replica.committed);
-    io.flags({&replica.accepting, &replica.stalled, &replica.hears_leader, &replica.single});
+    io.flags({&replica.accepting, &replica.stalled, &replica.hears_leader, &replica.single,
+              &replica.damaged});
   }
   for (NodeId& node : io.list(m.suspects, NodeReport::kMaxSuspects)) io.number(node);
-  if (!io.goes_on(!m.zone.empty())) return;
+  if (!io.goes_on(!m.zone.empty() || !m.unheard.empty())) return;
   io.text(m.zone, NodeReport::kMaxAddress);
-  io.require(!m.zone.empty());
+  if (!io.goes_on(!m.unheard.empty())) {
+    io.require(!m.zone.empty());
+    return;
+  }
+  for (NodeId& node : io.list(m.unheard, NodeReport::kMaxSuspects)) io.number(node);
+  io.require(!m.unheard.empty());
+}
+
+void fields(Fields& io, TimeIs& m) {
+  io.number(m.asked_us, TimeIs::kMostUs);
+  io.number(m.time_us, TimeIs::kMostUs);
 }
 
 void fields(Fields& io, VoteRequest& m) {
@@ -288,7 +299,7 @@ constexpr auto kHasBulk = bulk_table(kAll);
 
 // The place of a message's type in MessageBody: types are numbered in its order.
 size_t index_of(FrameType type) { return static_cast<size_t>(type) - kFirst; }
-static_assert(kFirst + std::size(kNames) - 1 == static_cast<size_t>(FrameType::kFigures));
+static_assert(kFirst + std::size(kNames) - 1 == static_cast<size_t>(FrameType::kTimeIs));
 
 }  // namespace
 

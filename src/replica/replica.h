@@ -48,6 +48,8 @@ class Replica final : public LogSource {
   // Fresh readings of the clock, as leases need them.
   bool lease_valid() const { return lease_end_ns_ == INT64_MAX || now_ns() < lease_end_ns_; }
   bool accepting() const { return core_ != nullptr && core_->accepting(now_ns()); }
+  // An entry that was committed here five to ten seconds ago. A member that lacks it lags far.
+  Seq committed_earlier() const { return old_; }
 
   Result<LogSlice> read_entries(Seq from, uint64_t max_bytes) override;
 

@@ -39,6 +39,9 @@ inline constexpr uint32_t kFeatureFeeds = 32;     // the receiver knows logs and
 inline constexpr uint32_t kFeatureFigures = 16;   // the receiver knows Figures
 inline constexpr uint32_t kFeatureDevices = 64;   // the receiver knows maps with devices
 inline constexpr uint32_t kFeatureMoreFigures = 128;  // the receiver knows Figures::more
+inline constexpr uint32_t kFeatureIdentity = 256;     // the receiver knows MapIs::identity
+// The receiver knows TimeIs, and reports of unheard nodes and damaged copies.
+inline constexpr uint32_t kFeatureWatch = 512;
 
 // What a handshake has settled.
 struct LinkSession {

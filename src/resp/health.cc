@@ -26,6 +26,7 @@ class Finder {
     of_.clear();
     look_for_coordinators();
     look_at_certificate();
+    look_at_process();
     look_at_source();
     look_at_memory();
     if (ClusterAdmin* admin = server_.hooks().admin; admin != nullptr && admin->leads()) {
@@ -64,6 +65,16 @@ class Finder {
       add("no-quorum", "writes are refused: most of the members do not answer");
     }
     for (const Member& member : core.membership().voters) look_at(member, core.self());
+    for (const PeerStatus& peer : core.peer_status()) look_at(peer, *shard.replica());
+  }
+
+  // Only the primary knows how far a member is. A member that it does not reach is told already.
+  void look_at(const PeerStatus& peer, const Replica& replica) {
+    if (link_to(server_, peer.member.node).member != peer.member) return;
+    const bool lags = peer.durable != 0 && peer.durable < replica.committed_earlier();
+    if (!lags && peer.state != "snapshot") return;
+    const std::string node = "node " + std::to_string(peer.member.node);
+    add("behind " + node, node + " of this group is still catching up: stop no other member");
   }
 
   void look_at(const Member& member, const Member& self) {
@@ -72,8 +83,9 @@ class Finder {
     const GroupPeer peer = link_to(server_, member.node);
     if (!peer.up) {
       const std::string address = client_address_of(server_, member.node);
-      add("member " + node, node + " of this group is not reached" +
-                                (address.empty() ? "" : ", at " + address + ": start it"));
+      add("member " + node,
+          node + " of this group is not reached" +
+              (address.empty() ? "" : ", at " + address + ": start it, or check the network"));
     } else if (peer.member != member) {
       add("member " + node, node + " of this group has another store: its copy is lost. The " +
                                 "primary sends it a new one if its data.dir was empty");
@@ -119,6 +131,11 @@ class Finder {
     add("memory",
         "memory.limit is reached and nothing can be freed: commands that add data are refused "
         "(OOM). Raise it, delete keys, or let memory.policy evict some");
+  }
+
+  void look_at_process() {
+    if (!server_.hooks().problems) return;
+    for (const Problem& problem : server_.hooks().problems()) add(problem.name, problem.text);
   }
 
   void look_at_certificate() {

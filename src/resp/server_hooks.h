@@ -6,9 +6,11 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "base/disk.h"
 #include "base/options.h"
+#include "base/problem.h"
 #include "base/process.h"
 #include "front/relay.h"
 #include "replica/cluster_map.h"
@@ -27,6 +29,7 @@ struct GroupPeer {
 };
 
 class ClusterAdmin;
+class SetAside;
 
 // All optional: without a hook the figure is 0, as in the simulation.
 struct ServerHooks {
@@ -37,9 +40,10 @@ struct ServerHooks {
   std::function<Status(const Options&)> change_group;
   std::function<Status(const TlsOptions&)> change_tls;  // CONFIG SET of tls.*; likewise
   std::function<CertificateLife()> certificate;
-  std::function<uint64_t()> memory_used;         // bytes allocated now
-  std::function<std::string()> allocator_name;   // "jemalloc-5.3.0"
-  std::function<std::string()> allocator_stats;  // MEMORY MALLOC-STATS
+  std::function<std::vector<Problem>()> problems;  // that only the process around it knows of
+  std::function<uint64_t()> memory_used;           // bytes allocated now
+  std::function<std::string()> allocator_name;     // "jemalloc-5.3.0"
+  std::function<std::string()> allocator_stats;    // MEMORY MALLOC-STATS
   std::function<AllocatorUsage()> allocator_usage;
   std::function<void()> purge_memory;  // MEMORY PURGE
   std::function<ProcessUsage()> process_usage;
@@ -57,6 +61,7 @@ struct ServerHooks {
   ClusterAdmin* admin = nullptr;  // of a coordinator; see Server::set_admin()
   WalDevices* wal = nullptr;      // null: it keeps none, as below
   Volumes* volumes = nullptr;     //
+  SetAside* set_aside = nullptr;  // null: nothing is kept on a disk
   Disk* disk = nullptr;           // where the ACL file is; null: it can be neither read nor written
   uint64_t startup_memory = 0;    // bytes allocated before any data was loaded
 

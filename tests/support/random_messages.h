@@ -118,12 +118,16 @@ class RandomMessages {
     b.replicas.resize(random_.below(NodeReport::kMaxReplicas / 2));
     for (ReplicaReport& one : b.replicas) {
       const auto role = static_cast<Role>(random_.below(5));
-      one = {number32(), role, number(), number(), number(), coin(), coin(), coin()};
+      one = {number32(), role,   number(), number(), number(),
+             coin(),     coin(), coin(),   coin(),   coin()};
     }
     b.suspects.resize(random_.below(NodeReport::kMaxSuspects + 1));
     for (NodeId& node : b.suspects) node = number32();
     b.zone = text(NodeReport::kMaxAddress);
+    b.unheard.resize(random_.below(3));
+    for (NodeId& node : b.unheard) node = number32();
   }
+  void fill(TimeIs& b) { b = {number32(), static_cast<int64_t>(number() / 8)}; }
   void fill(MapIs& b) { b = {number(), bytes()}; }
   void fill(HandOverTo& b) { b = {member()}; }
   void fill(Busy& b) { b = {number32()}; }
@@ -225,10 +229,14 @@ class MessageText {
     add(b.revision, b.address, b.resp_address, b.replicas.size());
     for (const ReplicaReport& r : b.replicas) {
       add(uint64_t{r.shard}, static_cast<uint64_t>(r.role), r.epoch, r.last, r.committed,
-          r.accepting, r.stalled, r.hears_leader, r.single);
+          r.accepting, r.stalled, r.hears_leader, r.single, r.damaged);
     }
     for (const NodeId node : b.suspects) field(node);
     add(b.zone);
+    for (const NodeId node : b.unheard) field(node);
+  }
+  void show(const TimeIs& b) {
+    add(static_cast<uint64_t>(b.asked_us), static_cast<uint64_t>(b.time_us));
   }
   void show(const MapIs& b) { add(b.revision, b.map); }
   void show(const HandOverTo& b) { add(b.to); }

@@ -28,7 +28,7 @@ class World {
     bool up = true;
     bool takes_writes = true;
     std::map<ShardId, ReplicaReport> replicas;
-    std::vector<NodeId> suspects;
+    std::vector<NodeId> suspects, unheard;
     std::string zone;
   };
 
@@ -73,6 +73,7 @@ class World {
     report.resp_address = "h:" + std::to_string(node.member.node);
     for (const auto& [id, replica] : node.replicas) report.replicas.push_back(replica);
     report.suspects = node.suspects;
+    report.unheard = node.unheard;
     report.zone = node.zone;
     ClusterCore::Actions actions;
     core.report(node.member, report, now, &actions);

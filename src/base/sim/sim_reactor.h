@@ -38,7 +38,7 @@ class SimClock final : public Clock {
   explicit SimClock(const int64_t& now_ns) : now_ns_(now_ns) {}
   int64_t mono_ns() override { return now_ns_; }
   int64_t boot_ns() override { return now_ns_ + asleep_ns_ + now_ns_ / 1'000'000 * drift_ppm_; }
-  int64_t wall_us() override { return kEpochUs + now_ns_ / 1000 + wall_step_us_; }
+  int64_t machine_us() override { return kEpochUs + now_ns_ / 1000 + wall_step_us_; }
 
   void step_wall(int64_t by_us) { wall_step_us_ += by_us; }
   void sleep_through(int64_t ns) { asleep_ns_ += ns; }

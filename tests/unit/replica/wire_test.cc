@@ -123,7 +123,8 @@ std::vector<MessageBody> examples() {
           Pulled{17, 5, 2, at, 163, 9, true, 0xdeadbeef, shared("effects")},
           Verdict{17, true},
           Loads{{{1, 4, holdings(), 900, 7, 8}}},
-          Figures{"u", 5, 1, 80, 300, 9, 0, {{1, 301, 900}}, {"full"}, {{2, 3, "get k"}}}};
+          Figures{"u", 5, 1, 80, 300, 9, 0, {{1, 301, 900}}, {"full"}, {{2, 3, "get k"}}},
+          TimeIs{9, 300}};
 }
 
 }  // namespace
@@ -199,6 +200,8 @@ TEST_CASE("wire: the bytes of every message") {
       "01041902006300c801c80110100101110264a30102ac02efbeadde7884070708010100",
       "48013100200000008877665544332211030000000000000005000000842988f2"
       "0175050150ac02090001ad0284070466756c6c020305676574206b0101010300",
+      "480132000300000088776655443322110300000000000000050000006adce62f"
+      "09ac02",
   };
   const auto bodies = examples();
   REQUIRE(bodies.size() == RandomMessages::kTypes);
