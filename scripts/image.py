@@ -26,7 +26,7 @@ SECOND = 10**9
 # container; the server refuses such clients until it has a password.
 SETTINGS = {
     "Entrypoint": ["holdfast"],
-    "Env": ["PATH=/usr/bin", "HOLDFAST_RESP_BIND=*", "HOLDFAST_HTTP_BIND=*",
+    "Env": ["PATH=/usr/bin", "HOLDFAST_RESP_BIND=* -::*", "HOLDFAST_HTTP_BIND=* -::*",
             "HOLDFAST_MEMORY_LIMIT=50%"],
     "User": "999:999",
     "WorkingDir": "/",

@@ -122,6 +122,27 @@ class LibeventListener final : public Listener {
   Lifetime lifetime_;
 };
 
+// Listens on all addresses of a name.
+struct NameListener final : Listener {
+  const Address& address() const override { return first->address(); }
+  void accept_waiting() override {
+    first->accept_waiting();
+    for (const std::unique_ptr<Listener>& each : *further) each->accept_waiting();
+  }
+
+  std::unique_ptr<Listener> first;
+  std::shared_ptr<std::vector<std::unique_ptr<Listener>>> further;
+};
+
+SocketAddress with_port(SocketAddress address, uint16_t port) {
+  if (address.family() == AF_INET) {
+    reinterpret_cast<sockaddr_in*>(address.raw())->sin_port = htons(port);
+  } else {
+    reinterpret_cast<sockaddr_in6*>(address.raw())->sin6_port = htons(port);
+  }
+  return address;
+}
+
 Status in_use(const Address& address) {
   return {Code::kExists, "listen " + address.to_string() + ": address in use"};
 }
@@ -172,9 +193,51 @@ Status bind_and_listen(int fd, const Address& address, const SocketAddress& to,
 Result<std::unique_ptr<Listener>> LibeventNet::listen(const Address& address,
                                                       const ListenOptions& options,
                                                       OnAccept on_accept) {
-  auto found = resolve(address, true);
+  const auto found = resolve(address, true);
   if (!found.ok()) return found.status();
-  const SocketAddress& to = found.value().front();
+  const std::vector<SocketAddress>& all = found.value();
+  Result<std::unique_ptr<Listener>> first = Status::unavailable("no address");
+  auto to = all.begin();
+  while (to != all.end() && !first.ok() && first.status().code() != Code::kExists) {
+    give_up_further(to_address(*to));
+    first = listen_at(address, *to++, options, on_accept);
+  }
+  if (!first.ok() || to == all.end()) return first;
+
+  auto listener = std::make_unique<NameListener>();
+  listener->first = std::move(first.value());
+  listener->further = std::make_shared<Listeners>();
+  std::set<std::string> hosts = {listener->address().host};  // a resolver may repeat an address
+  for (; to != all.end(); ++to) {
+    const Address next = Address::tcp(to_address(*to).host, listener->address().port);
+    if (!hosts.insert(next.host).second) continue;
+    auto one = listen_at(next, with_port(*to, next.port), options, on_accept);
+    if (one.ok()) {
+      listener->further->push_back(std::move(one.value()));
+    } else if (one.status().code() == Code::kExists) {
+      log_warning("another address of this name is already in use",
+                  {{"name", address.host}, {"address", next.to_string()}});
+    }
+  }
+  further_.push_back(listener->further);
+  return std::unique_ptr<Listener>(std::move(listener));
+}
+
+// A name gives way to an address that is asked for explicitly, as in "localhost 127.0.0.1".
+void LibeventNet::give_up_further(const Address& wanted) {
+  std::erase_if(further_, [](const auto& each) { return each.expired(); });
+  for (const std::weak_ptr<Listeners>& each : further_) {
+    std::erase_if(*each.lock(), [&wanted](const std::unique_ptr<Listener>& listener) {
+      const Address& taken = listener->address();
+      return taken.port == wanted.port && hosts_overlap(taken.host, wanted.host);
+    });
+  }
+}
+
+Result<std::unique_ptr<Listener>> LibeventNet::listen_at(const Address& address,
+                                                         const SocketAddress& to,
+                                                         const ListenOptions& options,
+                                                         const OnAccept& on_accept) {
   Descriptor fd(::socket(to.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (fd.get() < 0) return Status::from_errno("socket for " + address.to_string(), errno);
   if (shared_ports_.contains(address.port)) {
@@ -185,8 +248,8 @@ Result<std::unique_ptr<Listener>> LibeventNet::listen(const Address& address,
     return status;
   }
   Address bound = address.is_unix() ? address : local_address(fd.get());
-  return std::unique_ptr<Listener>(std::make_unique<LibeventListener>(
-      reactor_, fd.release(), std::move(bound), std::move(on_accept)));
+  return std::unique_ptr<Listener>(
+      std::make_unique<LibeventListener>(reactor_, fd.release(), std::move(bound), on_accept));
 }
 
 Result<std::unique_ptr<Conn>> LibeventNet::connect(const Address& wanted) {

@@ -1,7 +1,8 @@
 // LibeventNet: TCP and unix sockets on a LibeventReactor.
 //
 // IPv4, IPv6 and host names, which are looked up by other threads (names.h) but for listen(). A
-// name that stands for several addresses is tried in the resolver's order until one accepts. TCP
+// name that stands for several addresses is tried in the resolver's order until one accepts, and
+// a listener takes all of its addresses that this machine has. TCP
 // connections send without delay (TCP_NODELAY): a turn's replies are already gathered into one
 // write.
 //
@@ -15,6 +16,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "base/libevent_reactor.h"
 #include "base/names.h"
@@ -41,9 +43,18 @@ class LibeventNet final : public Net {
   }
 
  private:
+  using Listeners = std::vector<std::unique_ptr<Listener>>;
+
+  Result<std::unique_ptr<Listener>> listen_at(const Address& address, const SocketAddress& to,
+                                              const ListenOptions& options,
+                                              const OnAccept& on_accept);
+  void give_up_further(const Address& wanted);
+
   LibeventReactor& reactor_;
   std::set<uint16_t> shared_ports_;
   std::map<std::string, std::string> shortcuts_;
+  // The sockets of each listening name beyond its first.
+  std::vector<std::weak_ptr<Listeners>> further_;
   Names names_;
 };
 

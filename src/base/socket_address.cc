@@ -62,6 +62,19 @@ std::vector<SocketAddress> resolve_number(const Address& address) {
   return found.ok() ? std::move(found.value()) : std::vector<SocketAddress>();
 }
 
+bool is_host_name(std::string_view host) {
+  return host.find(':') == host.npos && host.find_first_not_of("0123456789.*") != host.npos;
+}
+
+bool hosts_overlap(std::string_view a, std::string_view b) {
+  for (std::string_view* host : {&a, &b}) {
+    if (host->starts_with('-')) host->remove_prefix(1);
+  }
+  const auto is_v6 = [](std::string_view host) { return host.find(':') != host.npos; };
+  return a == b || (!is_host_name(a) && !is_host_name(b) && is_v6(a) == is_v6(b) &&
+                    (listens_everywhere(a) || listens_everywhere(b)));
+}
+
 Address to_address(const SocketAddress& from) {
   char text[INET6_ADDRSTRLEN] = "";
   if (from.family() == AF_INET) {

@@ -27,6 +27,11 @@ Result<std::vector<SocketAddress>> resolve(const Address& address, bool to_liste
 // The same without a lookup, to connect; empty if the host is a name.
 std::vector<SocketAddress> resolve_number(const Address& address);
 
+// Whether the host must be looked up, being neither a numeric address nor "*".
+bool is_host_name(std::string_view host);
+// Whether two listeners on these hosts would compete for the same port. Names are not looked up.
+bool hosts_overlap(std::string_view a, std::string_view b);
+
 // Of a TCP socket: host in numeric form, and port.
 Address to_address(const SocketAddress& from);
 

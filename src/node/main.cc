@@ -3,6 +3,7 @@
 
 #include <csignal>
 #include <cstdio>
+#include <cstdlib>
 #include <memory>
 #include <optional>
 #include <type_traits>
@@ -94,7 +95,7 @@ int serve(Options& options, const OnReady& on_ready, const MachineNode* machine)
   LibeventReactor reactor;
   reactor.set_poll(options.poll_us);
   LibeventNet sockets(reactor);
-  if (machine != nullptr) machine->prepare(sockets);
+  if (machine != nullptr && options.mode == Mode::kStorage) machine->prepare(sockets);
   RealDisk disk;
   TlsNet tls(reactor, sockets, disk);
   if (const Status status = tls.configure(options.tls); !status.ok()) {
@@ -224,6 +225,9 @@ int run(const RunCommand& command) {
 }  // namespace holdfast
 
 int main(int argc, char** argv) {
+  // Where there is no /etc/host.conf, as in a minimal container, glibc would otherwise find only
+  // the first address that /etc/hosts has for a name.
+  ::setenv("RESOLV_MULTI", "on", 0);
   holdfast::ChildServer::serve = holdfast::serve_in_child;
   return holdfast::run_cli(argc, argv, [=](const holdfast::RunCommand& command) {
     holdfast::hide_secrets(argc, argv);

@@ -1,6 +1,7 @@
 """As much of Kubernetes as it takes to run the chart: pods with their rendered arguments,
 environment, user, volumes and probes, each with a network namespace and a new address for each
-life; a name server; a service; and the StatefulSet controller's order of work.
+life; a name server; a service; and the StatefulSet controller's order of work. Pods have two
+addresses, but as with a service of one family, the name server knows only the IPv4 one.
 
 Waits are shortened: probes run every 50 ms, a dead pod leaves the service at once, preStop lasts
 0.3 s, and minReadySeconds 1 s. StatefulSets are updated one after the other.
@@ -28,8 +29,8 @@ CHART = ROOT / "packaging/helm/holdfast"
 NAMESPACE = "shop"
 SEARCH = f"{NAMESPACE}.svc.cluster.local"
 BRIDGE = "10.77.0.1"
-IMAGE_ENV = {"PATH": "/bin-of-image", "HOLDFAST_RESP_BIND": "*", "HOLDFAST_HTTP_BIND": "*",
-             "HOLDFAST_MEMORY_LIMIT": "50%"}
+IMAGE_ENV = {"PATH": "/bin-of-image", "HOLDFAST_RESP_BIND": "* -::*",
+             "HOLDFAST_HTTP_BIND": "* -::*", "HOLDFAST_MEMORY_LIMIT": "50%"}
 ADDRESSES = (f"10.77.{n // 250}.{n % 250 + 2}" for n in itertools.count())
 NAMES = {}  # what the name server answers
 
@@ -40,6 +41,11 @@ def render(release, *sets):
                          "-n", NAMESPACE, *(f"--set={each}" for each in sets)))
     texts = [*(hook["manifest"] for hook in out.get("hooks", [])), out["manifest"]]
     return [o for text in texts for o in yaml.safe_load_all(text) if o], out["info"]["notes"]
+
+
+def expand(argument, env):
+    """Replaces $(NAME) and $$ as the kubelet does."""
+    return re.sub(r"\$\$|\$\((\w+)\)", lambda found: env[found[1]] if found[1] else "$", argument)
 
 
 def serve_names(server):
@@ -77,6 +83,7 @@ class Pod:
         self.container, = self.template["spec"]["containers"]
         self.ports = {p["name"]: p["containerPort"] for p in self.container["ports"]}
         self.address = next(ADDRESSES)
+        self.address6 = "fd77::" + self.address
         self.link = "p" + self.address
         self.log = kube.directory / f"{self.name}.log"
         self.ready = self.ending = False
@@ -100,13 +107,15 @@ class Pod:
         run("ip", "link", "add", self.link, "master", "pods", "up", "type", "veth",
             "peer", "name", "eth0", "netns", self.link)
         run("ip", "-n", self.link, "-batch", "-",
-            input=f"link set lo up\naddress add {self.address}/16 dev eth0\nlink set eth0 up\n")
+            input=f"link set lo up\naddress add {self.address}/16 dev eth0\n"
+                  f"address add {self.address6}/64 dev eth0 nodad\nlink set eth0 up\n")
 
     def make_root(self, kube):
         """The pod's user can write nowhere but on its volumes."""
         self.root = kube.directory / self.link
         (self.root / "etc").mkdir(parents=True)
-        (self.root / "etc/hosts").write_text(f"{self.address} {self.host} {self.name}\n")
+        (self.root / "etc/hosts").write_text("".join(
+            f"{address} {self.host} {self.name}\n" for address in (self.address6, self.address)))
         (self.root / "etc/resolv.conf").write_text(
             f"nameserver {BRIDGE}\nsearch {SEARCH}\noptions ndots:5\n")
         for name in ("lib", "lib64"):
@@ -141,7 +150,7 @@ class Pod:
                 f"--userspec={user['runAsUser']}:{user['runAsGroup']}", self.root, *words]
 
     def start(self):
-        words = [re.sub(r"\$\((\w+)\)", lambda found: self.env[found[1]], word)
+        words = [expand(word, self.env)
                  for word in self.container["command"] + self.container["args"]]
         with self.log.open("a") as log:
             self.process = subprocess.Popen(self.inside(words), env=self.env, stdout=log,
