@@ -110,6 +110,11 @@ Status Group::listen(Shard& shard, const GroupMember& own) {
     if (others_.on_link) others_.on_link(peer, up);
   };
   hooks.on_drained = [](NodeId) {};
+  hooks.is_spare = [this](NodeId node) {
+    if (is_founder(node)) return false;
+    const Membership& members = shard_->replica()->core().membership();
+    return !has_node(members.voters, node) && !has_node(members.learners, node);
+  };
   auto peers = std::make_unique<PeerNet>(reactor_, system_.net, system_.random, std::move(identity),
                                          system_.peers, std::move(hooks), system_.nonce);
   const Status listening = peers->listen(Address::tcp(own.host, own.port));

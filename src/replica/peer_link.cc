@@ -6,8 +6,14 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/socket_address.h"
 
 namespace holdfast {
+namespace {
+
+constexpr int64_t kSpareRetryMs = 10'000;
+
+}  // namespace
 
 PeerLink::PeerLink(PeerContext& context, Member wanted, std::vector<Address> addresses, Dial dial)
     : context_(context), wanted_(wanted), dial_(dial), retry_ms_(context.options.min_retry_ms) {
@@ -79,7 +85,8 @@ void PeerLink::greeted(Greeter& greeter) {
 }
 
 void PeerLink::retry(const std::string& why, bool refused) {
-  if (why != std::exchange(places_[at_].failure, why)) {
+  const bool expected = !refused && context_.hooks.is_spare(wanted_.node);
+  if (!expected && why != std::exchange(places_[at_].failure, why)) {
     log_warning(refused ? "peer refused" : "peer not reached",
                 {{"node", wanted_.node}, {"address", address().to_string()}, {"why", why}});
   }
@@ -91,11 +98,21 @@ void PeerLink::retry(const std::string& why, bool refused) {
   // From half of it on: nodes that lost each other together do not come back in step.
   const int64_t half = retry_ms_ / 2;
   const auto jitter = static_cast<int64_t>(context_.random.below(static_cast<uint64_t>(half) + 1));
+  const bool seldom = expected && retry_ms_ == most && is_host_name(address().host);
   retry_ms_ = std::min(2 * retry_ms_, most);
+  connect_after(half + jitter,
+                seldom ? context_.reactor.clock().mono_ns() + kSpareRetryMs * kNsPerMs : 0);
+}
+
+// A spare is not dialled before `spare_due_ns`. The timer still runs at the usual pace, so that a
+// spare that has joined through another member is dialled soon.
+void PeerLink::connect_after(int64_t delay_ms, int64_t spare_due_ns) {
   context_.reactor.cancel(retry_timer_);
-  retry_timer_ = context_.reactor.run_after(half + jitter, [this] {
+  retry_timer_ = context_.reactor.run_after(delay_ms, [this, spare_due_ns] {
     retry_timer_ = 0;
-    connect();
+    const bool early = context_.reactor.clock().mono_ns() < spare_due_ns;
+    if (!early || !context_.hooks.is_spare(wanted_.node)) return connect();
+    connect_after(context_.options.max_retry_ms, spare_due_ns);
   });
 }
 

@@ -10,6 +10,7 @@
 //    from where its receiver then is;
 //  - attempts to connect are min_retry_ms to max_retry_ms apart, with jitter; at once max_retry_ms
 //    after a refusal, which time does not heal. Each tries all addresses that the node may have.
+//    Failures to reach a spare are not logged, and its host name is looked up only every 10 s.
 //
 // Held by a shared_ptr. Threads: the reactor's.
 #pragma once
@@ -36,6 +37,8 @@ struct PeerHooks {
   std::function<void(Member peer, bool up)> on_link;
   // A send() to this node was refused for want of room, and now there is some.
   std::function<void(NodeId)> on_drained;
+  // Whether that node is a spare: one that may join some day, and need not exist until then.
+  std::function<bool(NodeId)> is_spare = [](NodeId) { return false; };
 };
 
 // What all links of a node share.
@@ -124,6 +127,7 @@ class PeerLink final : public PeerConn::Owner, public std::enable_shared_from_th
   void connect();
   void greeted(Greeter& greeter);
   void retry(const std::string& why, bool refused);
+  void connect_after(int64_t delay_ms, int64_t spare_due_ns);
   void drop_conn(const std::string& why);
 
   PeerContext& context_;
