@@ -41,6 +41,14 @@ Result<Address> probe_ports(const Options& options) {
   return listeners.value().front()->address();
 }
 
+// Some file systems cannot hold sockets, such as FAT and the shared folders of virtual machines.
+// `stores` may not exist yet, so the trial is made in the directory above it.
+bool holds_sockets(const std::string& stores) {
+  LibeventReactor reactor;
+  LibeventNet net(reactor);
+  return net.listen(Address::unix_socket(stores + ".sock"), {}, [](std::unique_ptr<Conn>) {}).ok();
+}
+
 }  // namespace
 
 Status Machine::plan(const Options& options, const std::string& directory) {
@@ -56,7 +64,7 @@ Status Machine::plan(const Options& options, const std::string& directory) {
 
 Status Machine::plan_processes(const Options& options, const std::string& directory) {
   constexpr size_t kLongestSocketDirectory = 107 - std::string_view("/node-64.sock").size();
-  const bool fits = directory.size() <= kLongestSocketDirectory;
+  const bool fits = directory.size() <= kLongestSocketDirectory && holds_sockets(directory);
   if (const Status created = fits ? Status() : sockets_.create(); !created.ok()) return created;
   const auto all = machine_options(options, directory, fits ? directory : sockets_.path(), ports_);
   if (!all.ok()) return all.status();
@@ -67,13 +75,15 @@ Status Machine::plan_processes(const Options& options, const std::string& direct
   const Status made = make_node_directories(disk, directory, options.machine_processes);
   if (!made.ok()) return made;
   figures_.emplace(options.machine_processes);
-  processes_.emplace_back("coordinator", all.value().coordinator);
+  const auto add = [this](std::string name, const Options& own, const MachineNode& place) {
+    Process& process = processes_.emplace_back(std::move(name), own);
+    process.place = place;
+    process.place.figures = &*figures_;
+    process.server.machine = &process.place;
+  };
+  add("coordinator", all.value().coordinator, all.value().places.front());
   for (const MachineNode& place : all.value().places) {
-    Process& node = processes_.emplace_back("node-" + std::to_string(place.index + 1),
-                                            all.value().nodes[place.index]);
-    node.place = place;
-    node.place.figures = &*figures_;
-    node.server.machine = &node.place;
+    add("node-" + std::to_string(place.index + 1), all.value().nodes[place.index], place);
   }
   return {};
 }
@@ -93,6 +103,7 @@ std::optional<ExitCode> Machine::start() {
     }
     if (const std::optional<ExitCode> end = wait_for_signal(kStartPollMs)) return end;
     ready_ = std::ranges::all_of(processes_, [](Process& each) { return each.server.is_ready(); });
+    publish_readiness();
   }
   return std::nullopt;
 }
@@ -102,7 +113,15 @@ ExitCode Machine::watch() {
     for (Process& process : processes_) {
       if (const std::optional<ExitCode> end = supervise(process)) return *end;
     }
+    publish_readiness();
     if (const std::optional<ExitCode> end = wait_for_signal(kWatchPollMs)) return *end;
+  }
+}
+
+void Machine::publish_readiness() {
+  if (!figures_) return;
+  for (Process& node : processes_ | std::views::drop(1)) {
+    figures_->set_ready(node.place.index, node.server.is_ready());
   }
 }
 
@@ -155,6 +174,7 @@ std::optional<ExitCode> Machine::wait_for_signal(int64_t ms) {
 }
 
 ExitCode Machine::stop() {
+  if (figures_) figures_->set_ready(0, false);
   ExitCode end = ExitCode::kOk;
   const auto stop_all = [&end](auto&& some) {
     const int64_t deadline_ms = machine_now_ms() + kLongestStopMs;

@@ -48,10 +48,11 @@ class Machine {
 
   Status plan_processes(const Options& options, const std::string& directory);
   std::optional<ExitCode> supervise(Process& process);
+  void publish_readiness();
   std::optional<ExitCode> wait_for_signal(int64_t ms);
 
   ReservedPorts ports_;
-  TemporaryDirectory sockets_;  // used only if the path of the stores is too long for a socket
+  TemporaryDirectory sockets_;  // used only if the sockets cannot be beside the stores
   std::optional<MachineFigures> figures_;
   std::deque<Process> processes_;  // the coordinator first
   Address address_;

@@ -57,6 +57,7 @@ void* map_shared(size_t bytes) {
 struct MachineFigures::Row {
   static_assert(std::atomic<double>::is_always_lock_free);
   std::array<std::atomic<double>, kSummedFigures.size()> values;
+  std::atomic<bool> ready;
 };
 
 MachineFigures::MachineFigures(size_t nodes)
@@ -96,7 +97,19 @@ std::string MachineFigures::with_sums(std::string_view info) const {
     replace(kSummedFigures[i].name, fmt::format("{:.{}f}", sum, kSummedFigures[i].decimals));
   }
   replace("process_id", std::to_string(::getppid()));  // the one to send signals to
+  if (const std::string why = why_not_ready(); !why.empty()) {
+    replace("readiness", "not ready: " + why);
+  }
   return text;
+}
+
+void MachineFigures::set_ready(size_t node, bool ready) { rows_[node].ready = ready; }
+
+std::string MachineFigures::why_not_ready() const {
+  for (size_t node = 0; node < nodes_; ++node) {
+    if (!rows_[node].ready) return fmt::format("process node-{} is not serving its keys", node + 1);
+  }
+  return {};
 }
 
 void MachineNode::prepare(LibeventNet& net) const {

@@ -1,5 +1,5 @@
 // MachineNode: what a storage node needs to be one of the processes of a Machine (machine.h). The
-// parent fills it in, and the node uses it after the fork.
+// parent fills it in, and the node uses it after the fork. The coordinator uses only `figures`.
 #pragma once
 
 #include <cstddef>
@@ -18,7 +18,7 @@ class LibeventNet;
 class Server;
 
 // The INFO figures of all nodes, in memory that their processes share. Each node publishes its own,
-// and the INFO of any gateway shows the sums.
+// and the INFO of any gateway shows the sums. The parent publishes which nodes are ready.
 class MachineFigures {
  public:
   explicit MachineFigures(size_t nodes);
@@ -30,6 +30,10 @@ class MachineFigures {
   void publish(size_t node, Server& server, Gateway& gateway);
   // Returns a gateway's INFO with the sums in place of its own figures.
   std::string with_sums(std::string_view info) const;
+
+  void set_ready(size_t node, bool ready);
+  // Returns an empty string if all nodes are ready.
+  std::string why_not_ready() const;
 
  private:
   struct Row;

@@ -13,8 +13,10 @@ import time
 import redis
 
 from certificates import Authority
-from children import children_of, is_running
-from harness import BINARY, ROOT, Client, Server, check, check_equal, info, main, run, wait_for
+from children import children_of, is_running, status_of
+from harness import (BINARY, ROOT, Client, Failed, Server, check, check_equal, free_ports, info,
+                     main, run, wait_for)
+from http_test import get
 from node_packages import node_at
 
 SMALL = ["engine.wal_bytes=8mb", "checkpoint.log_bytes=2mb"]
@@ -81,6 +83,57 @@ def test_kill_of_each_process_loses_nothing():
         server.start()
         names = [name for writer in writers for name in writer.acknowledged]
         check_equal(server.client()("MGET", *names), [name.encode() for name in names])
+
+
+def stop_while_loading(server, name):
+    """Kills node 1, and stops its successor with SIGSTOP before that has loaded its store."""
+    def lines(text):
+        return sum(text in line and "node-1" in line for line in server.log().splitlines())
+
+    for _ in range(10):
+        opened, loaded = lines("listening http"), lines("recovered")
+        os.kill(children_of(server.process.pid)[name], signal.SIGKILL)
+        wait_for("a new process", lambda: lines("listening http") > opened)
+        pid = children_of(server.process.pid)[name]
+        os.kill(pid, signal.SIGSTOP)
+        wait_for("it has stopped", lambda: status_of(pid)["State"][0] == "T")
+        if lines("recovered") == loaded:
+            return pid
+        os.kill(pid, signal.SIGCONT)
+    raise Failed("the store always loaded too quickly")
+
+
+def test_a_process_that_loads_is_not_ready_and_takes_no_clients():
+    http = free_ports(1)[0]
+    with machine(2, f"http.port={http}") as server:
+        check_equal(get(http, "/ready"), (200, "ready\n"))
+        nodes = redis.RedisCluster(host="127.0.0.1", port=server.port)
+        first = next(line for line in server.log().splitlines()
+                     if "listening resp=127" in line and "node-1" in line)
+        own, other = ([key for key in KEYS
+                       if (f":{nodes.get_node_from_key(key).port} " in first) == wanted][0]
+                      for wanted in (True, False))
+        server.client()("EVAL", "for i = 1, 100000 do redis.call('SADD', KEYS[1], 'm' .. i) end",
+                        1, own)
+        pid = stop_while_loading(server, "holdfast-1")
+        check_equal(get(http, "/ready"),
+                    (503, "not ready: process node-1 is not serving its keys\n"))
+        for _ in range(20):
+            with server.client() as client:
+                check_equal(client("SET", other, "v"), "OK")
+        readiness = server.client()("INFO", "health").decode()
+        check("readiness:not ready" in readiness, readiness)
+        os.kill(pid, signal.SIGCONT)
+        wait_for("it is ready again", lambda: get(http, "/ready")[0] == 200, 120)
+
+
+def test_sockets_go_elsewhere_if_the_data_directory_cannot_hold_them():
+    with tempfile.TemporaryDirectory() as directory:
+        # Directories in their places make sockets fail, as a file system without them does.
+        for name in "machine-2.sock", "machine-2/node-1.sock":
+            pathlib.Path(directory, "data", name).mkdir(parents=True)
+        with machine(2, directory=directory, env={"TMPDIR": directory}) as server:
+            check_equal(server.client()("MSET", *KEYS), "OK")
 
 
 def test_it_is_one_server():
