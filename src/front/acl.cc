@@ -143,7 +143,7 @@ std::string Acl::load(std::string_view text, std::string_view file, const OnLeav
 void Acl::parse_line(std::string_view line, const std::string& place, size_t number, Users* users,
                      std::string* errors) const {
   const std::vector<std::string_view> words = words_of(line);
-  if (words.empty()) return;
+  if (words.empty() || words[0].starts_with('#')) return;
   if (!equals_ignoring_case(words[0], "user") || words.size() < 2) {
     errors->append(place + " should start with user keyword followed by the username. ");
     return;

@@ -13,6 +13,56 @@ constexpr std::array<std::string_view, 21> kCategories = {
     "string",   "bitmap", "hyperloglog", "geo",       "stream",     "pubsub",      "admin",
     "fast",     "slow",   "blocking",    "dangerous", "connection", "transaction", "scripting"};
 
+// Categories and commands that Redis 8.8 or Valkey 9.1 has and Holdfast lacks. Rules may name them,
+// so that the ACL files of those servers load. Such a rule is kept, but allows and forbids nothing.
+constexpr std::string_view kAbsent[] = {"@array",
+                                        "arcount",
+                                        "ardel",
+                                        "ardelrange",
+                                        "arget",
+                                        "argetrange",
+                                        "argrep",
+                                        "arinfo",
+                                        "arinsert",
+                                        "arlastitems",
+                                        "arlen",
+                                        "armget",
+                                        "armset",
+                                        "arnext",
+                                        "arop",
+                                        "arring",
+                                        "arscan",
+                                        "arseek",
+                                        "arset",
+                                        "cluster|cancelslotmigrations",
+                                        "cluster|flushslot",
+                                        "cluster|getslotmigrations",
+                                        "cluster|migrateslots",
+                                        "cluster|migration",
+                                        "cluster|slot-stats",
+                                        "cluster|syncslots",
+                                        "clusterscan",
+                                        "hotkeys",
+                                        "hotkeys|get",
+                                        "hotkeys|help",
+                                        "hotkeys|reset",
+                                        "hotkeys|start",
+                                        "hotkeys|stop",
+                                        "trimslots",
+                                        "vadd",
+                                        "vcard",
+                                        "vdim",
+                                        "vemb",
+                                        "vgetattr",
+                                        "vinfo",
+                                        "vismember",
+                                        "vlinks",
+                                        "vrandmember",
+                                        "vrange",
+                                        "vrem",
+                                        "vsetattr",
+                                        "vsim"};
+
 // Which arguments of a command are channels that need permission. (Nobody needs one to leave.)
 struct Channels {
   size_t first = 0;  // 0: none
@@ -89,13 +139,19 @@ AclError AclSelector::apply(std::string_view rule) {
     return add_keys(rule);
   } else if (rule.starts_with('&')) {
     return add_channels(rule.substr(1));
-  } else if (rule.starts_with("+@") || rule.starts_with("-@")) {
-    return change_category(rule.substr(2), rule[0] == '+');
-  } else if (rule.starts_with('+')) {
-    return add_command(rule.substr(1));
-  } else if (rule.starts_with('-')) {
-    return remove_command(rule.substr(1));
-  } else {
+  } else if (rule.starts_with('+') || rule.starts_with('-')) {
+    const bool allow = rule[0] == '+';
+    const std::string_view name = rule.substr(1);
+    const AclError error = name.starts_with('@') ? change_category(name.substr(1), allow)
+                           : allow               ? add_command(name)
+                                                 : remove_command(name);
+    if (error != AclError::kUnknownCommand || std::ranges::count(kAbsent, lower_case(name)) == 0) {
+      return error;
+    }
+    note_rule(name, allow);
+  } else if (is("resetdbs") || equals_ignoring_case(rule.substr(0, 3), "db=")) {
+    return AclError::kDatabases;
+  } else if (!is("alldbs")) {  // Valkey's word for what every user may do here
     return AclError::kSyntax;
   }
   return AclError::kNone;

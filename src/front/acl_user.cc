@@ -45,6 +45,9 @@ std::string_view acl_error_text(AclError error) {
              "hexadecimal characters";
     case AclError::kArgumentOfSubcommand:
       return "Allowing first-arg of a subcommand is not supported";
+    case AclError::kDatabases:
+      return "Holdfast cannot restrict a user to some databases. Use 'alldbs' with key patterns, "
+             "or a separate server";
     case AclError::kNone:
       break;
   }

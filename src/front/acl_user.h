@@ -67,6 +67,7 @@ enum class AclError : uint8_t {
   kNoSuchPassword,
   kBadHash,
   kArgumentOfSubcommand,
+  kDatabases,
 };
 // In Redis's words, without the rule it is about.
 std::string_view acl_error_text(AclError error);

@@ -522,7 +522,7 @@ GOOD_FILES = [
     "",
 ]
 BAD_FILES = [
-    "# comment\nuser default on nopass ~* +@all\n",
+    "comment\nuser default on nopass ~* +@all\n",
     "user\nuse bob on\n",
     "user bob on +nosuch -@nosuch +get x y\nuser joe on ~* ~a\n",
     "user bob on\nuser bob off\nuser b\vb on\n",
