@@ -1,7 +1,11 @@
 // See client_listeners.h.
 #include "base/client_listeners.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
+
+#include "base/socket_address.h"
 
 namespace holdfast {
 namespace {
@@ -48,6 +52,36 @@ Address link_address(const Options& options) {
 }
 
 }  // namespace
+
+Status check_ports_differ(const Options& options) {
+  std::vector<std::pair<std::string, Address>> all;
+  for (const Wanted& each : wanted_by(options)) {
+    all.emplace_back(each.address.port == options.resp_port ? "resp.port" : "tls.port",
+                     each.address);
+  }
+  const auto add = [&](const char* name, const std::vector<std::string>& hosts, uint16_t port) {
+    for (const std::string& host : hosts) all.emplace_back(name, Address::tcp(host, port));
+  };
+  all.emplace_back(options.mode == Mode::kStorage       ? "cluster.listen"
+                   : options.mode == Mode::kCoordinator ? "cluster.coordinators"
+                                                        : "cluster.members",
+                   link_address(options));
+  if (options.mode == Mode::kStandalone || options.mode == Mode::kStorage) {
+    add("gateway.port", options.resp_bind, options.gateway_port);
+  }
+  add("nbd.port", options.nbd_bind, options.nbd_port);
+  add("http.port", options.http_bind, options.http_port);
+  for (size_t i = 0; i < all.size(); ++i) {
+    const auto& [name, address] = all[i];
+    for (const auto& [other_name, other] : std::span(all).first(i)) {
+      if (address.port == 0 || address.port != other.port || name == other_name) continue;
+      if (!hosts_overlap(address.host, other.host)) continue;
+      return Status::invalid(fmt::format("{}: port {} is already used for {}; choose another", name,
+                                         address.port, other_name));
+    }
+  }
+  return {};
+}
 
 Result<Listeners> listen_for_clients(Net& net, const Options& options,
                                      const Net::OnAccept& on_accept) {

@@ -18,4 +18,7 @@ Result<Listeners> listen_for_clients(Net& net, const Options& options,
 // asked before anything is made or loaded.
 Status can_listen_for_nodes(Net& net, const Options& options);
 
+// Refuses options that give one port to two services. The message begins with an option's name.
+Status check_ports_differ(const Options& options);
+
 }  // namespace holdfast

@@ -31,13 +31,19 @@ using kinds::same_word, kinds::shown;
 
 // As in Redis k is 1000 and kb 1024; ki and kib cannot mean anything else.
 Result<uint64_t> parse_bytes(std::string_view text) {
-  const size_t digits = std::min(text.find_first_not_of("0123456789"), text.size());
+  constexpr std::string_view kDigits = "0123456789";
+  const size_t digits = std::min(text.find_first_not_of(kDigits), text.size());
   uint64_t number = 0;
   if (parse_number(text.substr(0, digits), &number) != std::errc()) {
     return Status::invalid(shown(text) + " is not a size in bytes");
   }
-  const std::string_view unit =
-      text.substr(std::min(text.find_first_not_of(' ', digits), text.size()));
+  std::string_view unit = text.substr(digits);
+  std::string_view decimals;
+  if (unit.starts_with('.')) {
+    decimals = unit.substr(1, unit.find_first_not_of(kDigits, 1) - 1);
+    if (!decimals.empty()) unit.remove_prefix(1 + decimals.size());
+  }
+  unit.remove_prefix(std::min(unit.find_first_not_of(' '), unit.size()));
   uint64_t factor = 1;
   if (!unit.empty() && !same_word(unit, "b")) {
     const std::string_view rest = unit.substr(1);
@@ -49,10 +55,17 @@ Result<uint64_t> parse_bytes(std::string_view text) {
     }
     for (size_t i = 0; i <= power % 4; ++i) factor *= binary ? 1024 : 1000;
   }
-  if (number > std::numeric_limits<uint64_t>::max() / factor) {
+  if (factor == 1 && !decimals.empty()) {
+    return Status::invalid(shown(text) + " is not a whole number of bytes");
+  }
+  uint64_t fraction = 0;  // in bytes, rounded down
+  for (auto digit = decimals.rbegin(); digit != decimals.rend(); ++digit) {
+    fraction = (static_cast<uint64_t>(*digit - '0') * factor + fraction) / 10;
+  }
+  if (number > (std::numeric_limits<uint64_t>::max() - fraction) / factor) {
     return Status::invalid(shown(text) + " is more than 64 bits can hold");
   }
-  return number * factor;
+  return number * factor + fraction;
 }
 
 }  // namespace holdfast

@@ -1,5 +1,5 @@
-// See redis_settings.h. The names, defaults and bounds are those of redis-server 7.0.15 (CONFIG GET
-// and SET), and two that 7.2 added.
+// See redis_settings.h. The defaults and bounds are those of Redis, as CONFIG GET and SET show
+// them, or those of Valkey where only Valkey has the setting.
 #include "base/redis_settings.h"
 
 #include <fmt/format.h>
@@ -44,6 +44,13 @@ constexpr std::string_view kAcl = "what a user may do is up to the ACL";
 constexpr std::string_view kCrash = "what a crash leaves behind is up to the system";
 constexpr std::string_view kEnd = "nothing is left to save at the end";
 constexpr std::string_view kLatency = "the latency of commands is always tracked";
+constexpr std::string_view kLogFormat = "set log.format instead";
+constexpr std::string_view kBatches = "the server chooses the size of its batches";
+constexpr std::string_view kSlowLog = "the slow log keeps 32 arguments of 128 bytes each";
+constexpr std::string_view kIdempotence = "use XCFGSET to change it for a stream";
+constexpr std::string_view kTypes = "there are no arrays or vector sets";
+constexpr std::string_view kTcp = "connections use ordinary TCP";
+constexpr std::string_view kStatistics = "these statistics are not collected";
 
 // --- kinds of rows ---
 constexpr Setting yes_no(std::string_view name, bool initial, std::string_view why,
@@ -53,6 +60,10 @@ constexpr Setting yes_no(std::string_view name, bool initial, std::string_view w
 constexpr Setting choice(std::string_view name, std::string_view initial, std::string_view words,
                          std::string_view why) {
   return {name, Setting::kChoice, initial, why, {}, words};
+}
+constexpr Setting choices(std::string_view name, std::string_view initial, std::string_view words,
+                          std::string_view why) {
+  return {name, Setting::kChoices, initial, why, {}, words};
 }
 constexpr Setting number(std::string_view name, std::string_view initial, int64_t min, int64_t max,
                          std::string_view why, std::string_view old_name = {}) {
@@ -96,6 +107,7 @@ std::string no_dump(const Options&) {
 }
 std::string in_cluster(const Options& o) { return o.mode == Mode::kStorage ? "yes" : "no"; }
 
+constexpr std::string_view kShutdownWords = "default, save, nosave, now, force, safe, failover";
 constexpr int64_t kMaxInt = kinds::kMaxInt;
 constexpr int64_t kMaxLong = kinds::kMaxBytes;
 
@@ -108,6 +120,7 @@ constexpr std::array kSettings = {
     number("auto-aof-rewrite-percentage", "100", 0, kMaxInt, kLog),
     bytes("auto-aof-rewrite-min-size", "67108864", 0, kLog),
     yes_no("aof-load-truncated", true, kLog),
+    number("aof-load-corrupt-tail-max-size", "0", 0, kMaxLong, kLog),
     yes_no("aof-use-rdb-preamble", true, kLog),
     yes_no("aof-timestamp-enabled", false, kLog),
     yes_no("aof-disable-auto-gc", false, kLog),
@@ -119,6 +132,7 @@ constexpr std::array kSettings = {
     at_start(yes_no("rdbchecksum", true, kBackup)),
     yes_no("rdb-save-incremental-fsync", true, kBackup),
     yes_no("rdb-del-sync-files", false, kBackup),
+    choice("rdb-version-check", "strict", "strict, relaxed", kBackup),
     choice("sanitize-dump-payload", "no", "no, yes, clients", "RESTORE checks all that it reads"),
 
     // Replication.
@@ -135,12 +149,16 @@ constexpr std::array kSettings = {
     yes_no("repl-diskless-sync", true, kReplication),
     number("repl-diskless-sync-delay", "5", 0, kMaxInt, kReplication),
     number("repl-diskless-sync-max-replicas", "0", 0, kMaxInt, kReplication),
-    choice("repl-diskless-load", "disabled", "disabled, on-empty-db, swapdb", kReplication),
+    choice("repl-diskless-load", "disabled",
+           "disabled, on-empty-db, swapdb, flushdb, flush-before-load", kReplication),
     number("repl-ping-replica-period", "10", 1, kMaxInt, kReplication, "repl-ping-slave-period"),
     number("repl-timeout", "60", 1, kMaxInt, kReplication),
     yes_no("repl-disable-tcp-nodelay", false, kReplication),
     bytes("repl-backlog-size", "1048576", 1, kReplication),
     number("repl-backlog-ttl", "3600", 0, kMaxLong, kReplication),
+    bytes("replica-full-sync-buffer-limit", "0", 0, kReplication),
+    yes_no("dual-channel-replication-enabled", false, kReplication),
+    only_initial(yes_no("import-mode", false, "keys expire even while they are being imported")),
     choice("propagation-error-behavior", "ignore", "ignore, panic, panic-on-replicas",
            kReplication),
     only_initial(number("min-replicas-to-write", "0", 0, kMaxInt, kQuorum, "min-slaves-to-write")),
@@ -167,6 +185,34 @@ constexpr std::array kSettings = {
     yes_no("cluster-allow-reads-when-down", false, kCluster),
     yes_no("cluster-allow-pubsubshard-when-down", true, kCluster),
     bytes("cluster-link-sendbuf-limit", "0", 0, kCluster),
+    text("cluster-announce-client-ipv4", "", kCluster),
+    text("cluster-announce-client-ipv6", "", kCluster),
+    number("cluster-announce-client-port", "0", 0, 65535, kCluster),
+    number("cluster-announce-client-tls-port", "0", 0, 65535, kCluster),
+    number("cluster-blacklist-ttl", "60", 0, kMaxLong, kCluster),
+    choice("cluster-config-save-behavior", "sync", "sync, best-effort", kCluster),
+    at_start(number("cluster-databases", "1", 1, kMaxInt, "a cluster has only database 0")),
+    number("cluster-manual-failover-timeout", "5000", 1, kMaxInt, kCluster),
+    bytes("cluster-slot-migration-handoff-max-lag-bytes", "1048576", 0, kCluster),
+    number("cluster-slot-migration-write-pause-timeout", "10000", 0, kMaxLong, kCluster),
+    number("cluster-slot-migration-log-max-len", "1000", 0, kMaxLong, kCluster),
+    text("slot-migration-max-failover-repl-bytes", "0", kCluster),  // a size, or -1
+    number("cluster-compatibility-sample-ratio", "0", 0, 100, kStatistics),
+    choices("cluster-slot-stats-enabled", "no", "no, yes, cpu, net, mem", kStatistics),
+    text("availability-zone", "", "set cluster.zone instead"),
+
+    // Connections.
+    number("max-new-connections-per-cycle", "10", 1, 1000, kBatches),
+    number("max-new-tls-connections-per-cycle", "1", 1, 1000, kBatches),
+    number("lookahead", "16", 1, kMaxInt, kBatches),
+    number("prefetch-batch-max-size", "16", 0, 128, kBatches),
+    at_start(yes_no("mptcp", false, kTcp)),
+    at_start(yes_no("repl-mptcp", false, kTcp)),
+    only_initial(number("rdma-port", "0", 0, 65535, kTcp)),
+    text("rdma-bind", "", kTcp),
+    at_start(number("rdma-rx-size", "1048576", 64 << 10, 16 << 20, kTcp)),
+    at_start(number("rdma-completion-vector", "-1", -1, 1024, kTcp)),
+    only_initial(at_start(text("unixsocketgroup", "", "the socket has the server's own group"))),
 
     // TLS.
     yes_no("tls-prefer-server-ciphers", false, kTls),
@@ -180,6 +226,20 @@ constexpr std::array kSettings = {
     text("tls-client-key-file-pass", "", kTlsRoles),
     text("tls-dh-params-file", "", kTls),
     only_initial(text("tls-ca-cert-dir", "", "tls.ca_file names the authorities, all in one file")),
+    only_initial(choice("tls-auth-clients-user", "off", "CN, URI, off",
+                        "a certificate does not log a client in; use AUTH")),
+
+    // Commands and data types.
+    only_initial(number("stream-idmp-duration", "100", 1, 86400, kIdempotence)),
+    only_initial(number("stream-idmp-maxsize", "100", 1, 10000, kIdempotence)),
+    number("array-slice-size", "4096", 256, 65536, kTypes),
+    number("array-sparse-kmax", "10", 0, 256, kTypes),
+    number("array-sparse-kmin", "5", 0, 256, kTypes),
+    yes_no("vset-force-single-threaded-execution", false, kTypes),
+    number("slowlog-entry-max-argc", "32", 2, kMaxInt, kSlowLog),
+    number("slowlog-entry-max-string-len", "128", 1, kMaxLong, kSlowLog),
+    at_start(text("hash-seed", "", "the order of SCAN differs between nodes and between starts")),
+    yes_no("extended-redis-compatibility", false, "the server always answers as Redis does"),
 
     // Memory.
     number("maxmemory-samples", "5", 1, kMaxInt, kEviction),
@@ -197,6 +257,8 @@ constexpr std::array kSettings = {
     number("active-defrag-cycle-min", "1", 1, 99, kAllocator),
     number("active-defrag-cycle-max", "25", 1, 99, kAllocator),
     number("active-defrag-max-scan-fields", "1000", 1, kMaxLong, kAllocator),
+    number("active-defrag-cycle-us", "500", 0, 100000, kAllocator),
+    yes_no("key-memory-histograms", false, kStatistics),
     yes_no("jemalloc-bg-thread", true, kAllocator),
     yes_no("activerehashing", true, kTables),
     number("list-compress-depth", "0", 0, kMaxInt, "lists are kept as they are"),
@@ -218,11 +280,11 @@ constexpr std::array kSettings = {
     at_start(yes_no("disable-thp", true, kProcess)),
     choice("oom-score-adj", "no", "no, yes, relative, absolute", kProcess),
     numbers("oom-score-adj-values", "0 200 800", kProcess),
-    at_start(text("server_cpulist", "", kProcess)),
-    at_start(text("bio_cpulist", "", kProcess)),
-    at_start(text("aof_rewrite_cpulist", "", kProcess)),
-    at_start(text("bgsave_cpulist", "", kProcess)),
-    at_start(number("io-threads", "1", 1, 128, kThreads)),
+    at_start(text("server-cpulist", "", kProcess, "server_cpulist")),
+    at_start(text("bio-cpulist", "", kProcess, "bio_cpulist")),
+    at_start(text("aof-rewrite-cpulist", "", kProcess, "aof_rewrite_cpulist")),
+    at_start(text("bgsave-cpulist", "", kProcess, "bgsave_cpulist")),
+    at_start(number("io-threads", "1", 1, 256, kThreads)),
     at_start(yes_no("io-threads-do-reads", false, kThreads)),
     text("bind-source-addr", "", kReplication),
     at_start(number("socket-mark-id", "0", 0, 4294967295, kProcess)),
@@ -233,11 +295,14 @@ constexpr std::array kSettings = {
                     "user, local0, local1, local2, local3, local4, local5, local6, local7",
                     kSystemLog)),
     at_start(yes_no("always-show-logo", false, kSystemLog)),
+    choice("log-format", "legacy", "legacy, logfmt, json", kLogFormat),
+    choice("log-timestamp-format", "legacy", "legacy, iso8601, milliseconds", kLogFormat),
+    yes_no("hide-user-data-from-log", false, "the log names keys that are damaged or not copied"),
     yes_no("crash-log-enabled", true, kCrash),
     yes_no("crash-memcheck-enabled", true, kCrash),
     text("ignore-warnings", "", kCrash),
-    choice("shutdown-on-sigint", "default", "default, save, nosave, now, force", kEnd),
-    choice("shutdown-on-sigterm", "default", "default, save, nosave, now, force", kEnd),
+    choices("shutdown-on-sigint", "default", kShutdownWords, kEnd),
+    choices("shutdown-on-sigterm", "default", kShutdownWords, kEnd),
     number("shutdown-timeout", "10", 0, kMaxInt, kEnd),
     at_start(choice("enable-protected-configs", "no", "no, yes, local", kAcl)),
     at_start(choice("enable-debug-command", "no", "no, yes, local", kAcl)),
@@ -262,6 +327,18 @@ Result<std::string> checked_word(std::string_view words, std::string_view value,
     if (kinds::same_word(word, value)) return std::string(word);
   }
   return Status::invalid(std::move(refusal));
+}
+
+Result<std::string> checked_choices(const Setting& setting, std::string_view value) {
+  const std::string refusal = kNotOneOf + std::string(setting.words);
+  std::vector<std::string> chosen;
+  for (const std::string_view each : kinds::split_words(value)) {
+    Result<std::string> word = checked_word(setting.words, each, refusal);
+    if (!word.ok()) return word;
+    chosen.push_back(std::move(word.value()));
+  }
+  if (chosen.empty()) return Status::invalid(refusal);
+  return fmt::to_string(fmt::join(chosen, " "));
 }
 
 Result<std::string> checked_range(const Setting& setting, auto number) {
@@ -296,6 +373,8 @@ Result<std::string> checked(const Setting& setting, std::string_view value) {
       return checked_word("yes, no", value, kNotYesNo);
     case Setting::kChoice:
       return checked_word(setting.words, value, kNotOneOf + std::string(setting.words));
+    case Setting::kChoices:
+      return checked_choices(setting, value);
     case Setting::kInteger:
       if (parse_number(value, &number) != std::errc()) return Status::invalid(kNotInteger);
       return checked_range(setting, number);

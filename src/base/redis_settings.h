@@ -3,7 +3,8 @@
 // the server does; for the others `why` says what makes them needless. A value that asks for a
 // promise which is not kept here is refused.
 //
-// With Redis's names in the option table (option_table.h) these are all names that Redis has.
+// With Redis's names in the option table (option_table.h) these are all the names that CONFIG GET *
+// lists in Redis 8.8 and Valkey 9.1.
 #pragma once
 
 #include <cstdint>
@@ -20,6 +21,7 @@ struct RedisSetting {
   enum Kind : uint8_t {
     kYesNo,
     kChoice,
+    kChoices,  // one or more, separated by blanks
     kInteger,
     kBytes,
     kBytesOrPercent,
@@ -33,7 +35,7 @@ struct RedisSetting {
   std::string_view initial;  // Redis's default
   std::string_view why;      // a sentence's end, behind "has no effect here: "; empty: it has one
   std::string_view old_name = {};
-  std::string_view words = {};  // kChoice: "no, yes"
+  std::string_view words = {};  // kChoice and kChoices: "no, yes"
   int64_t min = 0;
   int64_t max = 0;
   Change change = kAnyTime;
@@ -41,6 +43,8 @@ struct RedisSetting {
   bool only_initial = false;
   // What is so, whatever was set; null: what was set.
   std::string (*get)(const Options&) = nullptr;
+
+  bool is_list() const { return kind == kChoices || kind == kNumbers; }
 };
 
 std::span<const RedisSetting> redis_settings();

@@ -7,6 +7,7 @@
 #include "base/tls_context.h"
 #include "front/acl.h"
 #include "front/command_table.h"
+#include "node/machine_options.h"
 #include "node/tool_output.h"
 #include "node/tools.h"
 #include "resp/all_commands.h"
@@ -68,6 +69,11 @@ ExitCode run_check(const RunCommand& command) {
   if (!users.ok()) return fail(ExitCode::kConfig, "resp.acl_file: " + users.message());
   const Status certificates = check_certificates(config.value().options.tls);
   if (!certificates.ok()) return fail(ExitCode::kConfig, certificates.message());
+  if (const Options& options = config.value().options; options.machine_processes > 1) {
+    ReservedPorts ports;
+    const Status planned = machine_options(options, {}, {}, ports).status();
+    if (!planned.ok()) return fail(ExitCode::kConfig, planned.message());
+  }
   RealDisk disk;
   const Status data = check_redis_data(disk, config.value());
   if (!data.ok()) config.value().warnings.push_back(data.message());

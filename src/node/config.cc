@@ -9,6 +9,7 @@
 #include <fstream>
 #include <tuple>
 
+#include "base/client_listeners.h"
 #include "base/plain_text.h"
 #include "base/redis_settings.h"
 #include "base/tls_context.h"
@@ -56,14 +57,35 @@ void override_with(std::string_view text, ConfigDraft* draft) {
 }
 
 // A server without a file has a dashboard, behind the server's own password if there is one.
-void add_default_dashboard(Config* config) {
+void add_default_dashboard(ConfigDraft* draft) {
   constexpr int kPortsAbove = 3000;
-  Options& options = config->options;
+  Options& options = draft->options();
   const int port = options.resp_port + kPortsAbove;
-  if (config->is_set("http.port") || options.http_bind.empty()) return;
+  if (draft->is_set("http.port") || options.http_bind.empty()) return;
   if (options.resp_port == 0 || port > UINT16_MAX) return;
   options.http_port = static_cast<uint16_t>(port);
-  options.http_shares_password = !config->is_set("http.password");
+  options.http_shares_password = !draft->is_set("http.password");
+}
+
+bool is_loopback(std::string_view host) {
+  if (host.starts_with('-')) host.remove_prefix(1);
+  return host == "localhost" || Address::tcp(std::string(host), 0).is_loopback();
+}
+
+// These are warnings, not errors, because Prometheus may be scraping the port without a password.
+void warn_of_open_dashboard(ConfigDraft* draft) {
+  const Options& options = draft->options();
+  if (options.http_port == 0 || !options.dashboard_password().empty()) return;
+  const bool clients_log_in =
+      !options.resp_password.empty() || !options.resp_acl_file.empty() || !options.users.empty();
+  if (!std::ranges::all_of(options.http_bind, is_loopback)) {
+    draft->warn(
+        "the dashboard and /metrics are open to anyone who can reach http.port; set http.password");
+  } else if (clients_log_in && !draft->is_set("http.password")) {
+    draft->warn(
+        "clients need a password, but the dashboard and /metrics are open to all users of this "
+        "machine; set http.password, or set it to \"\" if that is intended");
+  }
 }
 
 // Across options; only when each of them is good, or one mistake would be told twice.
@@ -105,8 +127,10 @@ void check_together(ConfigDraft* draft) {
   if (options.mode == Mode::kStandalone && !options.cluster_coordinators.empty()) {
     draft->warn("cluster.coordinators has no effect, as mode is standalone");
   }
-  const Status machine = check_machine(options);
-  const std::string role = (machine.ok() ? check_role(options) : machine).message();
+  Status status = check_machine(options);
+  if (status.ok()) status = check_role(options);
+  if (status.ok()) status = check_ports_differ(options);
+  const std::string role = status.message();
   if (!role.empty()) draft->refuse({std::string_view(role).substr(0, role.find(':'))}, role);
 }
 
@@ -145,6 +169,14 @@ Result<Config> load_config_text(std::string_view text, const std::string& name,
         "password; to give it one, set HOLDFAST_RESP_PASSWORD");
   }
   check_together(&draft);
+  if (name == kNoFile && text.empty()) add_default_dashboard(&draft);
+  warn_of_open_dashboard(&draft);
+  draft.warn_of_variables();
+  if (!options.resp_acl_file.empty()) {
+    // A file that cannot be read is reported when the users are loaded.
+    const Result<std::string> users = read_config_file(options.resp_acl_file);
+    if (users.ok()) draft.warn_of_variables_in_rules(users.value(), options.resp_acl_file);
+  }
   if (log != nullptr) *log = draft.options().log;
   return draft.finish();
 }
@@ -157,11 +189,7 @@ Result<Config> read_config_values(std::string_view text, const std::string& name
 
 Result<Config> load_config(const std::string& path, const std::vector<std::string>& overrides,
                            LogOptions* log, const Environment& environment) {
-  if (path.empty()) {
-    Result<Config> config = load_config_text("", std::string(kNoFile), overrides, log, environment);
-    if (config.ok()) add_default_dashboard(&config.value());
-    return config;
-  }
+  if (path.empty()) return load_config_text("", std::string(kNoFile), overrides, log, environment);
   const Result<std::string> text = read_config_file(path);
   if (!text.ok()) return text.status();
   Result<Config> config = load_config_text(text.value(), path, overrides, log, environment);

@@ -20,6 +20,22 @@ std::string_view section_of(std::string_view name) {
   return dot == std::string_view::npos ? std::string_view() : name.substr(0, dot);
 }
 
+// Recognizes ${NAME} and $(NAME) anywhere, but $NAME only as the whole value and in capitals,
+// because many a real password has a dollar sign in it.
+bool looks_like_a_variable(std::string_view value) {
+  constexpr std::string_view kName = "ABCDEFGHIJKLMNOPQRSTUVWXYZ_0123456789";
+  const auto encloses = [value](std::string_view open, char close) {
+    return value.find(close, value.find(open)) != value.npos;
+  };
+  return encloses("${", '}') || encloses("$(", ')') ||
+         (value.size() > 1 && value[0] == '$' && value.find_first_not_of(kName, 1) == value.npos);
+}
+
+std::string advice_on_variables(const OptionSpec& option) {
+  return "variables are not expanded; to take the value from the environment, set " +
+         variable_of(option.name);
+}
+
 }  // namespace
 
 const OptionSpec* own_option(std::string_view name) {
@@ -76,7 +92,25 @@ Status ConfigDraft::set(const OptionSpec& option, std::string_view value, std::s
   }
   const Status status = option.set(config_.options, value);
   if (status.ok()) config_.places[&option] = std::move(place);
-  return status;
+  if (status.ok() || !looks_like_a_variable(value)) return status;
+  return Status::invalid(advice_on_variables(option));
+}
+
+void ConfigDraft::warn_of_variables() {
+  for (const auto& [option, place] : config_.places) {
+    if (option->type == "path" || !looks_like_a_variable(option->get(config_.options))) continue;
+    warn(place + ": " + std::string(option->name) + " is taken literally, because " +
+         advice_on_variables(*option));
+  }
+}
+
+void ConfigDraft::warn_of_variables_in_rules(std::string_view rules, const std::string& place) {
+  const auto is_variable = [](std::string_view rule) {
+    return rule.starts_with('>') && looks_like_a_variable(rule.substr(1));
+  };
+  if (std::ranges::none_of(kinds::split_words(rules), is_variable)) return;
+  warn(place + ": a user's password is taken literally, because variables are not expanded; " +
+       "write the password itself, or # and its SHA-256 hash");
 }
 
 Status ConfigDraft::set_external(const OptionSpec& option, std::string_view value,

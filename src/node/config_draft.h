@@ -45,7 +45,12 @@ class ConfigDraft {
     config_.notes.insert_or_assign(std::move(name), why);
   }
   void warn(std::string text) { config_.warnings.push_back(std::move(text)); }
+  // Warns of values such as "${PASSWORD}", which are taken literally.
+  void warn_of_variables();
+  // Does the same for the passwords among ACL rules.
+  void warn_of_variables_in_rules(std::string_view rules, const std::string& place);
   void is_of_redis() { config_.of_redis = true; }
+  bool is_set(std::string_view name) const { return config_.is_set(name); }
   // Whether anybody said anything.
   bool is_empty() const { return config_.places.empty(); }
   // Of two options that do not go together: names who said the first of `keys` that somebody wrote.
@@ -74,6 +79,8 @@ std::string unknown_key(std::string_view key);
 // A key in an error: one line, whatever the file says.
 std::string shown_key(std::string_view key);
 std::string_view without_line_ends(std::string_view value);
+// The environment variable that sets an option: HOLDFAST_RESP_PORT for resp.port.
+std::string variable_of(std::string_view option_name);
 // True for secrets: an empty one from outside the file is an accident that would open the server.
 bool must_not_be_empty(const OptionSpec& option);
 

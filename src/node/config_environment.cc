@@ -18,14 +18,6 @@ namespace {
 constexpr std::string_view kPrefix = "HOLDFAST_";
 constexpr std::string_view kFileSuffix = "_FILE";
 
-std::string variable_of(std::string_view option_name) {
-  std::string name(kPrefix);
-  for (const char c : option_name) {
-    name += c == '.' || c == '-' ? '_' : static_cast<char>(std::toupper(c));
-  }
-  return name;
-}
-
 // Whether `name` sets `option`, directly or by naming a file.
 bool sets(std::string_view name, const OptionSpec& option) {
   const std::string variable = variable_of(option.name);
@@ -72,6 +64,14 @@ void warn_if_mistyped(const std::string& name, ConfigDraft* draft) {
 }
 
 }  // namespace
+
+std::string variable_of(std::string_view option_name) {
+  std::string name(kPrefix);
+  for (const char c : option_name) {
+    name += c == '.' || c == '-' ? '_' : static_cast<char>(std::toupper(c));
+  }
+  return name;
+}
 
 Environment holdfast_variables() {
   Environment variables;

@@ -55,10 +55,35 @@ constexpr Promise kPromises[] = {
     {"rename-command", "",
      "commands keep their names; take one away from a user with \"user NAME ... -command\", see "
      "docs/ACL.md"},
+    {"lua-enable-deprecated-api", "no", "scripts cannot use getfenv, setfenv or newproxy"},
+    {"lua-enable-insecure-api", "no", "scripts cannot use getfenv, setfenv or newproxy"},
     {"loadmodule", "", "there is nothing to load modules into"},
     {"sentinel", "",
      "this file is for Redis Sentinel; here the nodes replace a primary themselves"},
 };
+
+// Redis or Valkey takes these from a file but leaves them out of CONFIG GET *.
+constexpr std::string_view kUnlisted[] = {"cluster-message-gossip-perc",
+                                          "cluster-ping-interval",
+                                          "cluster-slot-migration-max-archived-tasks",
+                                          "cluster-slot-migration-sync-buffer-drain-timeout",
+                                          "debug-context",
+                                          "enable-debug-assert",
+                                          "events-per-io-thread",
+                                          "io-threads-always-active",
+                                          "key-load-delay",
+                                          "lazyexpire-nested-arbitrary-keys",
+                                          "list-max-ziplist-entries",
+                                          "list-max-ziplist-value",
+                                          "loading-process-events-interval-bytes",
+                                          "lua-replicate-commands",
+                                          "min-io-threads-avoid-copy-reply",
+                                          "min-string-size-avoid-copy-reply",
+                                          "min-string-size-avoid-copy-reply-threaded",
+                                          "rdb-key-save-delay",
+                                          "repl-rdb-channel",
+                                          "use-exit-on-panic",
+                                          "watchdog-period"};
 
 const Promise* promise_of(std::string_view name) {
   const auto found = std::ranges::find_if(
@@ -163,13 +188,10 @@ class RedisReader {
     }
     if (const OptionSpec* option = find_option(name)) return take_option(name, *option, values);
     if (setting != nullptr) return take_setting(name, *setting, values);
-    // Redis has forgotten these itself, and takes them.
-    constexpr std::string_view kForgotten[] = {"list-max-ziplist-entries", "list-max-ziplist-value",
-                                               "lua-replicate-commands"};
-    if (std::ranges::count(kForgotten, name) > 0) {
-      return draft_.note(name, "nor has it in Redis since version 7");
+    if (std::ranges::count(kUnlisted, name) > 0) {
+      return draft_.note(name, "it is obsolete, or tunes the internals of Redis or Valkey");
     }
-    error(shown_key(name) + ": neither Redis nor Holdfast has this directive");
+    error(shown_key(name) + ": not a directive of Redis 8.8, Valkey 9.1 or Holdfast");
   }
 
   // The one value; null when an error was told.
@@ -211,7 +233,7 @@ class RedisReader {
 
   void take_setting(const std::string& name, const RedisSetting& setting, const Words& values) {
     std::string value = joined(values);
-    if (setting.kind != RedisSetting::kNumbers && !is_one(name, values)) return;
+    if (!setting.is_list() && !is_one(name, values)) return;
     // Each line has one more condition, but for the first, which ends those of Redis.
     if (setting.name == "save" && saves_ && !value.empty()) {
       value = redis_setting_text(setting, draft_.options()) + " " + value;
@@ -229,6 +251,7 @@ class RedisReader {
     if (!acl_->names.insert(name).second) return error("user: " + name + " is there twice");
     const std::string why = acl_->acl.set_user(name, std::span(values).subspan(1));
     if (!why.empty()) return error("user: " + why);
+    draft_.warn_of_variables_in_rules(joined(values), place_);
     std::string line = name;
     for (const std::string_view rule : std::span(values).subspan(1)) {
       if (!rule.empty()) line += " " + acl_rule(rule);

@@ -161,9 +161,8 @@ std::string with_settings_and_users(std::string text, const Options& current) {
   for (const RedisSetting& setting : redis_settings()) {
     const std::string value = redis_setting_text(setting, current);
     if (setting.get != nullptr || value == redis_setting_text(setting, said)) continue;
-    text =
-        with_directives(text, {setting.name, setting.old_name},
-                        {directive(setting.name, value, setting.kind == RedisSetting::kNumbers)});
+    text = with_directives(text, {setting.name, setting.old_name},
+                           {directive(setting.name, value, setting.is_list())});
   }
   if (said.users == current.users) return text;
   std::vector<std::string> users;
@@ -207,6 +206,19 @@ std::optional<std::string> with_option(const std::string& text, const OptionSpec
   return std::nullopt;
 }
 
+// Explains why with_option() failed. The message leaves out the value, which may be a secret.
+std::string why_not_rewritten(const OptionSpec& option, const Options& current) {
+  if (with_option("", option, current).has_value()) {
+    return "cannot be rewritten in this form; write each key on a line of its own";
+  }
+  const std::string value = option.get(current);
+  const std::string invisible = invisible_character(value);
+  const std::string fault = !is_utf8(value)      ? "is not UTF-8"
+                            : !invisible.empty() ? "has the invisible character " + invisible
+                                                 : "would not be read back as it is";
+  return "cannot be saved, because its value " + fault + "; set another value first";
+}
+
 }  // namespace
 
 Result<std::string> rewritten_config(std::string_view old_text, const Options& current) {
@@ -221,9 +233,8 @@ Result<std::string> rewritten_config(std::string_view old_text, const Options& c
     if (option.get(read.value().options) == option.get(current)) continue;
     std::optional<std::string> changed = with_option(text, option, current);
     if (!changed.has_value()) {
-      return Status::invalid(current.config_file + ": " + std::string(option.name) +
-                             ": cannot be rewritten in this form; write each key on a line of its "
-                             "own");
+      return Status::invalid(current.config_file + ": " + std::string(option.name) + ": " +
+                             why_not_rewritten(option, current));
     }
     text = std::move(*changed);
     read = read_config_values(text, current.config_file);

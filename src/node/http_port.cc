@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "node/bind_each.h"
 #include "node/first_start.h"
+#include "node/machine_node.h"
 
 namespace holdfast {
 Result<std::unique_ptr<HttpServer>> open_http(const NodeSystem& system, const Options& options,
@@ -14,8 +15,9 @@ Result<std::unique_ptr<HttpServer>> open_http(const NodeSystem& system, const Op
   auto server = std::make_unique<HttpServer>(system.reactor, system.net,
                                              [&options] { return options.dashboard_password(); });
   const auto live = [](const HttpRequest&) { return HttpAnswer{.body = "alive\n"}; };
-  const auto ready = [why_not = pages.why_not_ready](const HttpRequest&) {
-    const std::string why = why_not();
+  const auto ready = [why_not = pages.why_not_ready, machine = system.machine](const HttpRequest&) {
+    std::string why = why_not();
+    if (why.empty() && machine != nullptr) why = machine->figures->why_not_ready();
     return why.empty() ? HttpAnswer{.body = "ready\n"}
                        : HttpAnswer{.status = 503, .body = "not ready: " + why + "\n"};
   };
@@ -36,10 +38,6 @@ Result<std::unique_ptr<HttpServer>> open_http(const NodeSystem& system, const Op
   for (const Address& address : server->addresses()) {
     const std::string local = local_address_of({address.host}, address.port).to_string();
     log_info("listening", {{"http", address.to_string()}, {"dashboard", "http://" + local + "/"}});
-    if (!address.is_loopback() && options.dashboard_password().empty()) {
-      log_warning("whoever reaches this port sees all figures; set http.password",
-                  {{"http", address.to_string()}});
-    }
   }
   return server;
 }

@@ -10,12 +10,6 @@ from harness import (BINARY, Client, Failed, ReplyError, Server, check, check_eq
                      main, run, wait_for)
 from reference import Redis, encoded, raw_reply
 
-# Holdfast has the settings of Redis 7.2. Redis 7.4 and 8.0 added these.
-NEWER = {"aof-rewrite-cpulist", "bgsave-cpulist", "bio-cpulist", "server-cpulist",
-         "cluster-compatibility-sample-ratio", "hide-user-data-from-log",
-         "max-new-connections-per-cycle", "max-new-tls-connections-per-cycle",
-         "replica-full-sync-buffer-limit"}
-
 
 def answer(client, *words):
     client.send_raw(encoded(words))
@@ -30,8 +24,6 @@ def test_every_setting_of_redis_is_answered_as_redis_answers_it():
         check(len(settings) > 180, f"only {len(settings)} settings")
         different = []
         for name, value in sorted(settings.items()):
-            if name in NEWER:
-                continue
             ours = str(server.port) if name == "port" else value
             wanted = answer(there, "CONFIG", "SET", name, value)
             got = answer(here, "CONFIG", "SET", name, ours)

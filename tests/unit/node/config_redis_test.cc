@@ -169,7 +169,7 @@ TEST_CASE("redis.conf: mistakes, all at once") {
   CHECK(errors("port abc\nprot 1\nport 1 2\ntimeout 5 # s\nrequirepass \"a\nhz x\ndatabases 32\n"
                "user bob +nosuch\nuser joe on\nuser joe on\n") ==
         "redis.conf:1: port: \"abc\" is not a port; allowed: 0 to 65535\n"
-        "redis.conf:2: prot: neither Redis nor Holdfast has this directive\n"
+        "redis.conf:2: prot: not a directive of Redis 8.8, Valkey 9.1 or Holdfast\n"
         "redis.conf:3: port: takes one value\n"
         "redis.conf:4: timeout: takes one value; a comment has a line of its own in this kind of "
         "file\n"

@@ -1,0 +1,95 @@
+"""What `holdfast check` and the log say about settings that are wrong or probably not meant."""
+import pathlib
+import subprocess
+import tempfile
+
+from harness import BINARY, Server, check, check_equal, free_ports, main
+from http_test import get
+
+
+def checked(text, *sets):
+    """Runs `holdfast check` on a file with this text, or without a file if it is None."""
+    with tempfile.NamedTemporaryFile("w") as file:
+        file.write(text or "")
+        file.flush()
+        return subprocess.run([BINARY, "check", *([] if text is None else [file.name]),
+                               *(f"--set={each}" for each in sets)], capture_output=True, text=True)
+
+
+def warnings(text, *sets):
+    done = checked(text, *sets)
+    check_equal(done.returncode, 0, done.stderr)
+    return "\n".join(line for line in done.stdout.splitlines() if line.startswith("# Warning"))
+
+
+def refusal(text, *sets):
+    done = checked(text, *sets)
+    check_equal(done.returncode, 78, f"exit code for {text!r} {sets}")
+    return done.stderr
+
+
+def test_a_variable_is_not_expanded_in_silence():
+    for text, advice in (("resp:\n  password: ${PW}\n", "HOLDFAST_RESP_PASSWORD"),
+                         ("cluster.secret: a$(PW)b\n", "HOLDFAST_CLUSTER_SECRET"),
+                         ("masterauth $PW\n", "HOLDFAST_SOURCE_PASSWORD"),
+                         ("user app on >${PW}\n", "SHA-256")):
+        said = warnings(text)
+        check("taken literally" in said and advice in said and "PW" not in said, f"{text}: {said}")
+    check_equal(warnings("resp.password: $ecret$\n"), "")
+    check_equal(warnings("resp.password: ${PW}\n", "resp.password=real"), "")
+    check("HOLDFAST_RESP_PORT" in refusal("resp.port: ${PORT}\n"), "a port")
+    with tempfile.NamedTemporaryFile("w") as users:
+        users.write("user app on >${PW}\n")
+        users.flush()
+        check("taken literally" in warnings(f"resp.acl_file: {users.name}\n"), "an ACL file")
+    with Server("resp.password=${PW}") as server:
+        check("HOLDFAST_RESP_PASSWORD" in server.log(), server.log())
+        check_equal(server.client()("AUTH", "${PW}"), "OK")
+
+
+def test_an_open_dashboard_is_named():
+    for text, *sets in (["http: {port: 9000, bind: 0.0.0.0}\nresp.password: x\n"],
+                        ["http: {port: 9000, bind: '-::*'}\n"], [None, "http.bind=*"],
+                        [None, "resp.password=x", "http.port=9000"]):
+        check("set http.password" in warnings(text, *sets), f"no warning for {text} {sets}")
+    for sets in (["resp.password=x", "http.bind=*"], ["http.port=9000"],
+                 ["http.port=9000", "http.bind=*", "http.password=y"],
+                 ["resp.password=x", "http.port=9000", "http.password="]):
+        check_equal(warnings(None, *sets), "", sets)
+    port, = free_ports(1)
+    with Server("resp.password=x", f"http.port={port}") as server:
+        check_equal(server.log().count("set http.password"), 1, server.log())
+        check_equal(get(port, "/metrics")[0], 200, "a scrape without a password")
+
+
+def test_one_port_for_two_services_is_refused():
+    for *sets, name in (["http.port=7000", "resp.port"],
+                        ["http.port=7000", "http.bind=*", "machine.processes=2", "resp.port"],
+                        ["http.port=7001", "gateway.port=7001", "gateway.port"],
+                        ["nbd.port=7000", "resp.port"],
+                        ["http.port=7001", "cluster.replication=raft", "cluster.node=1",
+                         "cluster.members=1=127.0.0.1:7001/7000", "cluster.members"]):
+        check(f"already used for {name}" in refusal("resp.port: 7000\n", *sets), sets)
+    check("needs a port above it" in refusal("http.port: 65535\nmachine.processes: 2\n"), "65535")
+    check_equal(warnings("resp.port: 7000\nhttp: {port: 7000, bind: 127.0.0.2}\n"), "")
+
+
+def test_a_size_may_have_a_fraction():
+    check("memory.limit: 1610612736 " in checked("memory.limit: 1.5 GB\n").stdout, "1.5 GB")
+    check("is not a size" in refusal("memory.limit: 1.5\n"), "a fraction of a byte")
+
+
+def test_rewrite_blames_a_value_that_yaml_cannot_hold():
+    with tempfile.TemporaryDirectory() as directory:
+        file = pathlib.Path(directory, "holdfast.yaml")
+        file.write_text("log.format: text\n")
+        with Server(config=file) as server, server.client() as client:
+            for value, why in (b"caf\xe9", "is not UTF-8"), ("a\u00a0b", "U+00A0"):
+                client("CONFIG", "SET", "source.password", value)
+                error = client.error("CONFIG", "REWRITE")
+                check("source.password" in error and why in error, error)
+        check_equal(file.read_text(), "log.format: text\n")
+
+
+if __name__ == "__main__":
+    main(globals())
