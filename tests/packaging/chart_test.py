@@ -3,6 +3,7 @@ write. Operators' commands are taken from the chart's notes. Run it through char
 import contextlib
 import itertools
 import json
+import re
 import shlex
 import shutil
 import socket
@@ -11,8 +12,9 @@ import threading
 import time
 
 from certificates import Authority
+from control_plane import ControlPlane, is_ready
 from harness import ROOT, Client, ReplyError, check, check_equal, main, run, wait_for
-from pods import CHART, Kube, make_network, render
+from pods import CHART, Kube, expand, make_network, render
 
 LONGEST_PAUSE = 1.0
 TOO_LONG = []  # steps with a longer pause
@@ -48,6 +50,94 @@ def test_wrong_values_are_refused():
                               text=True)
         name = wrong.split("=")[0].split(".")[-1]
         check(done.returncode != 0 and name in done.stderr, f"{wrong}: {done.stderr}")
+
+
+def pod_spec(objects):
+    return next(o for o in objects if o["kind"] == "StatefulSet")["spec"]["template"]["spec"]
+
+
+def test_settings_reach_the_server_as_they_were_written():
+    objects, _ = render("db", "settings.gateway.seeds={$(POD):1,a$$b:2,7}",
+                        "settings.cluster.zone=$(POD)")
+    container, = pod_spec(objects)["containers"]
+    arguments = [expand(each, {"POD": "expanded", "ORDINAL": "1"}) for each in container["args"]]
+    for wanted in "--set=gateway.seeds=$(POD):1 a$$b:2 7", "--set=cluster.zone=$(POD)":
+        check(wanted in arguments, f"{wanted} is not in {arguments}")
+
+
+def test_any_release_name_gives_valid_service_names():
+    for release, wanted in (("db", "db-holdfast"), ("1db", "holdfast-1db"), ("7", "holdfast-7"),
+                            ("a.b", "a-b-holdfast"), ("1" * 53, "holdfast-" + "1" * 31)):
+        names = [o["metadata"]["name"] for o in render(release)[0] if o["kind"] == "Service"]
+        check_equal(names, [wanted, f"{wanted}-pods"])
+
+
+def test_own_affinity_is_kept():
+    key = "preferredDuringSchedulingIgnoredDuringExecution"
+    objects, _ = render("db", "mode=cluster", f"affinity.podAntiAffinity.{key}[0].weight=7",
+                        "affinity.nodeAffinity.a=b")
+    for each in (o for o in objects if o["kind"] == "StatefulSet"):
+        affinity = pod_spec([each])["affinity"]
+        check_equal(affinity["nodeAffinity"], {"a": "b"})
+        check_equal([term["weight"] for term in affinity["podAntiAffinity"][key]], [7, 100])
+
+
+def test_pods_wait_out_min_ready_seconds_where_the_controller_does_not():
+    for version, seconds in ("1.33.4", 30), ("1.34.0", 5):
+        text = run("helm", "template", CHART, "--kube-version", version)
+        check_equal(re.findall(r"(?:sleep: \{seconds|GracePeriodSeconds): (\d+)", text),
+                    [str(seconds + 55), str(seconds)], version)
+
+
+def test_real_controllers_upgrade_a_release_whose_pod_is_stuck():
+    values = "--set=storage.className=local,minReadySeconds=0"
+    upgrade = ["upgrade", "db", CHART, "--reuse-values"]
+    names = [f"db-holdfast-{n}" for n in (1, 2, 3)]
+    with ControlPlane() as kube:
+        def helm(*words):
+            done = kube.helm(*words)
+            check(done.returncode == 0, done.stderr)
+
+        def ready(wanted, replaced=()):
+            """Waits for these pods, none with a UID in `replaced`. Returns their UIDs and nodes."""
+            def look():
+                pods = [pod for name, pod in kube.pods().items() if name in wanted
+                        and is_ready(pod) and pod["metadata"]["uid"] not in replaced]
+                return len(pods) == len(wanted) and pods
+            pods = wait_for(f"{wanted} are ready", look, 300)
+            return [p["metadata"]["uid"] for p in pods], [p["spec"]["nodeName"] for p in pods]
+
+        # In the released chart, a pod cannot return to its volume once there is an empty node.
+        released = kube.directory / "released.tgz"
+        run("git", "-C", ROOT, "archive", "--prefix=holdfast/", "-o", released,
+            f"5bc569a:{CHART.relative_to(ROOT)}")
+        kube.add_node("a")
+        kube.add_node("b")
+        helm("install", "db", released, values)
+        first, nodes = ready(names)
+        kube.add_node("c")
+        stuck = next(name for name, node in zip(names, nodes) if nodes.count(node) == 2)
+        kube.delete(stuck)
+        wait_for("it is stuck", lambda: "topology spread" in str(kube.pods().get(stuck)), 120)
+
+        refused = kube.helm(*upgrade)
+        check(f"pod {stuck} is not ready" in refused.stderr, refused.stderr)
+        hold, go_on = map(str.split, re.findall(r"upgrade with (.*?)(?:,| once)", refused.stderr))
+        helm(*upgrade, *hold)
+        wait_for("the controller has seen it", lambda: kube.has_seen("db-holdfast"), 120)
+        kube.delete(stuck)
+        second, _ = ready(names)
+        check_equal(len(set(first) & set(second)), 2, "pods that were left alone")
+        helm(*upgrade, *go_on)
+        check_equal(ready(names, replaced=first)[1], nodes, "nodes")
+
+        # The highest pod is replaced first, so an upgrade can repair it.
+        kube.broken.add(names[2])
+        wait_for("it is down", lambda: not is_ready(kube.pods()[names[2]]))
+        helm(*upgrade, "--set=image.tag=repaired")
+
+        helm("install", "1db", CHART, values)
+        check_equal(sorted(ready([f"holdfast-1db-{n}" for n in (1, 2, 3)])[1]), ["a", "b", "c"])
 
 
 class PodClient(Client):
