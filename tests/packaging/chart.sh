@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Checks the Helm chart without a Kubernetes cluster: lints it, checks what it renders against the
 # API's types, and runs its pods in network namespaces. Needs root, helm, npm, redis-cli,
-# iproute2 and python3-yaml. Usage: tests/packaging/chart.sh [PART OF A TEST'S NAME]
+# iproute2 and python3-yaml; one test also needs conda-forge's kubernetes-server and etcd.
+# Usage: tests/packaging/chart.sh [PART OF A TEST'S NAME]
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 
