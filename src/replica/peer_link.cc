@@ -12,6 +12,7 @@ namespace holdfast {
 namespace {
 
 constexpr int64_t kSpareRetryMs = 10'000;
+constexpr int64_t kSpareLookMs = 100;
 
 }  // namespace
 
@@ -104,15 +105,15 @@ void PeerLink::retry(const std::string& why, bool refused) {
                 seldom ? context_.reactor.clock().mono_ns() + kSpareRetryMs * kNsPerMs : 0);
 }
 
-// A spare is not dialled before `spare_due_ns`. The timer still runs at the usual pace, so that a
-// spare that has joined through another member is dialled soon.
+// A spare is not dialled before `spare_due_ns`. Meanwhile the timer looks whether it has joined
+// through another member, because it may then soon be needed for a majority.
 void PeerLink::connect_after(int64_t delay_ms, int64_t spare_due_ns) {
   context_.reactor.cancel(retry_timer_);
   retry_timer_ = context_.reactor.run_after(delay_ms, [this, spare_due_ns] {
     retry_timer_ = 0;
     const bool early = context_.reactor.clock().mono_ns() < spare_due_ns;
     if (!early || !context_.hooks.is_spare(wanted_.node)) return connect();
-    connect_after(context_.options.max_retry_ms, spare_due_ns);
+    connect_after(kSpareLookMs, spare_due_ns);
   });
 }
 
