@@ -42,6 +42,36 @@ bool Session::is_paused(const Command& command, std::span<const std::string_view
   return front.pauses(*this, command, args, writes);
 }
 
+// Why the command has to go elsewhere, or come again later; empty if it may run here. A request
+// must not overtake one for its slot that was refused. In a group, all keys count as one slot.
+std::string Session::not_served(const Command& command, std::span<const std::string_view> args,
+                                const Route& route, const WriteTag& number) {
+  const Router& router = server_.router();
+  uint32_t flags = effective_flags(command);
+  // The subscribers of gateways listen at a group's primary, so messages go where writes go.
+  const bool publishes = command.has(kPubSub) && command.has(kMayReplicate);
+  if (publishes && of_gateway() && route.shard != nullptr) flags |= kWrite;
+  std::string reason;
+  if (of_gateway()) reason = router.refusal_if_stranded(flags, command, route);
+  if (reason.empty()) reason = router.not_served(reads_backups(), route, flags, command, args);
+  const bool serves = route.shard != nullptr && route.shard->serves();
+  const bool one_slot = !route.crosses_slots &&
+                        (route.slot != Route::kNoSlot || (of_gateway() && route.shard != nullptr));
+  if (!one_slot) return reason;
+  if (reason.empty()) {
+    if (!serves || !needs_data(flags, command)) return reason;
+    const bool overtakes =
+        refuses_slot(route.slot) ||
+        (of_gateway() && refused_writes_->overtakes(number, route.slot, received_ns_));
+    if (!overtakes) return reason;
+    reason = errors::kServedSince;
+  } else if (!serves || reason == errors::kMoving) {
+    slot_refused(route.slot);
+  }
+  if (of_gateway()) refused_writes_->note(number, route.slot, received_ns_);
+  return reason;
+}
+
 // Empty if the command may run, or be queued. A write that was carried out before under this
 // `number` needs no room: it is only answered again.
 std::string Session::refusal(const Command& command, std::span<const std::string_view> args,
@@ -53,17 +83,8 @@ std::string Session::refusal(const Command& command, std::span<const std::string
   if (server_.follows()) reason = server_.source().refusal(source.get(), command, flags);
   if (!reason.empty()) return reason;
   if (route.shard == nullptr || !route.shard->replica()->core().alone() || route.crosses_slots) {
-    reason = server_.router().not_served(reads_backups(), route, flags, command, args);
-    if (!reason.empty()) {
-      const bool served =
-          route.shard != nullptr && route.shard->serves() && reason != errors::kMoving;
-      const bool one_slot = route.slot != Route::kNoSlot && !route.crosses_slots;
-      if (one_slot && !served) slot_refused(route.slot);
-      return reason;
-    }
-  }
-  if (refuses_slot(route.slot) && route.shard != nullptr && route.shard->serves()) {
-    return std::string(errors::kServedSince);
+    reason = not_served(command, args, route, number);
+    if (!reason.empty()) return reason;
   }
   // Whatever is queued takes memory.
   const bool needs_memory = (flags & kDenyOom) != 0 || queues(command);

@@ -48,6 +48,12 @@ bool needs_data(uint32_t flags, const Command& command) {
   });
 }
 
+bool may_write(uint32_t flags) {
+  constexpr uint32_t kWritingScript = kNoMandatoryKeys | kMayReplicate;
+  const bool script = (flags & kWritingScript) == kWritingScript;
+  return (flags & kWrite) != 0 || (script && !mutant(Mutant::kScriptUnnumbered));
+}
+
 // --- where a command runs ---
 
 Route Router::route_in_cluster(const Transaction* transaction, const Command* command,
@@ -161,7 +167,7 @@ std::string Router::not_served(bool reads_backups, const Route& route, uint32_t 
   }
   if (route.crosses_slots) return std::string(errors::kCrossSlot);
   if (waits_for_move(flags, command, route)) return std::string(errors::kMoving);
-  const bool writes = (flags & kWrite) != 0;
+  const bool writes = may_write(flags);
   const auto cannot_write = [](const Shard& shard) {
     return !shard.failed() && !shard.accepts_writes();
   };
@@ -175,7 +181,7 @@ std::string Router::not_served(bool reads_backups, const Route& route, uint32_t 
   // Without keys: whatever is served here.
   const Shard* first = shards_.first();
   const bool script = (flags & kNoMandatoryKeys) != 0;  // its commands are checked as they run
-  if (first == nullptr || (writes && !first->serves()) ||
+  if (first == nullptr || ((flags & kWrite) != 0 && !first->serves()) ||
       (!script && lacks_own_shard(hooks_, shards_))) {
     return std::string(errors::kNotServed);
   }
@@ -183,6 +189,28 @@ std::string Router::not_served(bool reads_backups, const Route& route, uint32_t 
                          return cannot_write(*shard);
                        });
   return stopped ? std::string(errors::kNoReplicas) : std::string();
+}
+
+// --- shards without a majority ---
+
+const std::vector<Shard*>& Router::find_stranded() {
+  if (mutant(Mutant::kWaitBehindStuckShard)) return stranded_;
+  stranded_ = hosted_shards();
+  std::erase_if(stranded_, [](const Shard* shard) {
+    return !shard->serves() || shard->failed() || shard->accepts_writes() ||
+           shard->replica()->core().hands_over();
+  });
+  return stranded_;
+}
+
+std::string_view Router::refusal_if_stranded(uint32_t flags, const Command& command,
+                                             const Route& route) const {
+  const bool keyless = route.shard == nullptr && route.slot == Route::kNoSlot;
+  const bool concerned = std::ranges::any_of(stranded_, [&](const Shard* shard) {
+    return shard->serves() && (keyless || shard == route.shard);
+  });
+  if (!concerned || !needs_data(flags, command)) return {};
+  return "CLUSTERDOWN Most copies of a shard do not answer; 'holdfast status' names their nodes";
 }
 
 // --- slots and primaries that change ---
@@ -197,7 +225,7 @@ bool Router::awaits_primary(bool reads_backups, uint32_t flags, const Command& c
                                      : route.slot == Route::kNoSlot && shards_.any(hands_over);
   if (!goes && (shard == nullptr || shard->serves() || shard->failed())) return false;
   if (route.crosses_slots || !needs_data(flags, command)) return false;
-  if (goes) return (flags & kWrite) != 0;
+  if (goes) return may_write(flags);
   const ReplicaCore& core = shard->replica()->core();
   const bool known = core.leader().valid() && core.leader() != core.self();
   return !known && !backup_answers(reads_backups, *shard, flags);

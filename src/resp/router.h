@@ -21,6 +21,9 @@ namespace holdfast {
 
 // True if the command reads or changes data.
 bool needs_data(uint32_t flags, const Command& command);
+// True if the command writes, or runs a script that may. A script is admitted as a whole, because
+// it cannot be sent elsewhere once it has begun.
+bool may_write(uint32_t flags);
 
 class Router {
  public:
@@ -45,6 +48,13 @@ class Router {
   // The error that says where to ask instead.
   std::string moved(const Route& route, const Command& command,
                     std::span<const std::string_view> args) const;
+  // A *stranded* shard is led here, but commits nothing, because its majority does not answer.
+  // Finds those that are, and returns them. Until the next call, refusal_if_stranded() goes by
+  // that.
+  const std::vector<Shard*>& find_stranded();
+  // The error for a command that would wait for a stranded shard; empty for any other.
+  std::string_view refusal_if_stranded(uint32_t flags, const Command& command,
+                                       const Route& route) const;
   // True if the slot, or any slot for a command without keys, is being handed to another shard.
   bool waits_for_move(uint32_t flags, const Command& command, const Route& route) const;
   // True if another node is about to serve the command, and it is not known yet which one.
@@ -77,6 +87,7 @@ class Router {
   const Options& options_;
   Shards& shards_;
   const ServerHooks& hooks_;
+  std::vector<Shard*> stranded_;
   std::vector<FoundKey> found_keys_;  // kept, so that routing allocates nothing
 };
 

@@ -142,9 +142,6 @@ std::string ScriptRun::refusal_of_keys(const Command& command,
   } else if (context.slot() != route.slot && !(any_slot_ && &context.shard() == route.shard)) {
     return kOtherSlot;
   }
-  if (command.has(kWrite) && !context.shard().failed() && !context.shard().accepts_writes()) {
-    return "-" + std::string(errors::kNoReplicas);
-  }
   return {};
 }
 

@@ -151,9 +151,7 @@ void Server::serve_ready_keys() {
 // What is going to be refused for want of room need not wait. What a script does is known only when
 // it has run.
 bool Server::waits_for_log(uint32_t flags, const Route& route) const {
-  if (behind_.empty()) return false;
-  const bool script = (flags & kNoMandatoryKeys) != 0 && (flags & kReadonly) == 0;
-  if (!script && (flags & kWrite) == 0) return false;
+  if (behind_.empty() || !may_write(flags)) return false;
   const auto holds_up = [&](Shard& shard) {
     return std::ranges::find(behind_, &shard) != behind_.end() &&
            ((flags & kDenyOom) == 0 || !shard.engine().out_of_space());
@@ -195,6 +193,7 @@ void Server::every_100ms() {
   reactor_.run_after(kTickMs, lifetime_.guard([this] { every_100ms(); }));
   const int64_t now_ms = clock().wall_ms();
   front_.every_100ms(now_ms);
+  release_gateways();
   serve_ready_keys();
   executor_.imports =
       std::ranges::any_of(sessions(), [](const Session& one) { return one.source != nullptr; });

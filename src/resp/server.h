@@ -161,6 +161,7 @@ class Server {
   void configure(Shard& shard) const;  // by the options
   void serving_changed(Shard& shard, bool serves);
   void slots_changed();
+  void release_gateways();
   void forget_tracked_keys();
   // following.cc
   std::unique_ptr<RedisSource> make_source(Net& net);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/log.h"
 #include "base/mutant.h"
 #include "front/errors.h"
 #include "replica/replica.h"
@@ -61,6 +62,28 @@ void Server::confirm_reads() {
         waits->unblock();
       }
     }));
+  }
+}
+
+// The clients of a gateway share its connection, so whatever waits there for a stranded shard holds
+// up their commands for all other shards. A request that waits is refused. A reply that waits can
+// only be given up with the connection, and the gateway sends the unanswered commands again.
+void Server::release_gateways() {
+  const std::vector<Shard*>& stranded = router_.find_stranded();
+  if (stranded.empty()) return;
+  for (Session& session : sessions()) {
+    if (!session.of_gateway() || session.closing()) continue;
+    const auto awaited = std::ranges::find_if(stranded, [&session](const Shard* shard) {
+      return session.output.waits_for(*shard) || session.depends_on.of(shard) > shard->commit_seq();
+    });
+    const BlockReason reason = session.block_reason();
+    if (awaited != stranded.end()) {
+      log_warning("a gateway's connection is closed: a reply waits for a shard without a majority",
+                  {{"client", session.id()}, {"shard", uint64_t{(*awaited)->id()}}});
+      session.close_now("the outcome is not known: no majority");
+    } else if (reason == BlockReason::kLease || reason == BlockReason::kLog) {
+      session.unblock();  // it looks again
+    }
   }
 }
 

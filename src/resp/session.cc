@@ -22,7 +22,8 @@ constexpr uint64_t kMostGuessedBytes = 4096;  // beside a longer argument, a cac
 // took memory for all of them at once.
 constexpr uint64_t kSendAtOnceBytes = 64 * 1024;
 // A request for slots that are being handed over looks again after so long, a few times. The
-// clients of a gateway share a connection: they wait with it, and it asks again by itself.
+// clients of a gateway share a connection and wait with it, so a gateway waits once, and not at all
+// while it is retrying what was refused.
 constexpr int64_t kMoveMs = 20;
 constexpr int kMostLooks = 10;
 
@@ -295,10 +296,17 @@ BlockReason Session::reason_to_wait(size_t request, const Route& route, int64_t 
   if (command == nullptr) return BlockReason::kNone;
   const uint32_t flags = effective_flags(*command);
   if (front.paused(now_ms) && is_paused(*command, args_of(parsed))) return BlockReason::kPause;
+  // Older gateways do not name their connections.
+  if (!of_gateway() && (tag.given() || settings.name == kGatewayName)) {
+    refused_writes_ = std::make_unique<RefusedWrites>();
+  }
+  if (of_gateway() && !server_.router().refusal_if_stranded(flags, *command, route).empty()) {
+    return BlockReason::kNone;  // it is refused
+  }
   if (server_.waits_for_lease(*this, *command, route, parsed.end)) return BlockReason::kLease;
-  if (tag.given()) of_gateway_ = true;
   // One that waited in vain does so for all that came with it.
-  if (moves_awaited_ < (of_gateway_ ? 1 : kMostLooks)) {
+  const int most_looks = !of_gateway() ? kMostLooks : refused_writes_->lately(received_ns_) ? 0 : 1;
+  if (moves_awaited_ < most_looks) {
     if (server_.router().waits_for_move(flags, *command, route) ||
         server_.router().awaits_primary(reads_backups(), flags, *command, route)) {
       return BlockReason::kMove;

@@ -22,6 +22,7 @@
 #include "front/commit_point.h"
 #include "front/front_client.h"
 #include "resp/executor.h"
+#include "resp/refused_writes.h"
 #include "resp/route.h"
 #include "resp/transaction.h"
 #include "store/key.h"
@@ -114,6 +115,8 @@ class Session final : public FrontClient, public CallOrigin {
   }
   // Flags of the command; of EXEC with those of all that it will run.
   uint32_t effective_flags(const Command& command) const;
+  // The client is a gateway, and may carry the commands of many clients of its own.
+  bool of_gateway() const { return refused_writes_ != nullptr; }
   // READONLY. Only a primary tells of changes, so a client that caches must ask there.
   bool reads_backups() const { return settings.reads_backups && tracking == nullptr; }
 
@@ -202,6 +205,8 @@ class Session final : public FrontClient, public CallOrigin {
   bool is_paused(const Command& command, std::span<const std::string_view> args) const;
   std::string refusal(const Command& command, std::span<const std::string_view> args,
                       const Route& route, const WriteTag& number);
+  std::string not_served(const Command& command, std::span<const std::string_view> args,
+                         const Route& route, const WriteTag& number);
   void finish_reply(const Command* ran, uint64_t start, const Dependency& rests_on);
   void settle_pushes();
   void key_wait_ends(std::string_view error);
@@ -226,8 +231,9 @@ class Session final : public FrontClient, public CallOrigin {
   Answered answered_;
   bool wants_late_reply_ = true;  // CLIENT REPLY, as it was for the command that blocked
 
-  std::vector<int> refused_slots_;   // of the input that is being run
-  std::optional<int> blocked_slot_;  // see refuse_when_unblocked()
+  std::vector<int> refused_slots_;                 // of the input that is being run
+  std::optional<int> blocked_slot_;                // see refuse_when_unblocked()
+  std::unique_ptr<RefusedWrites> refused_writes_;  // null: it is no gateway
 
   int64_t received_ns_ = 0;  // when the request that runs was read, though it may have waited since
   int64_t waits_since_ns_ = 0;           // the first request of the buffer; 0: it does not wait
@@ -235,7 +241,6 @@ class Session final : public FrontClient, public CallOrigin {
   size_t confirmed_bytes_ = 0;           // of the buffer
   size_t values_awaited_ = 0;
   bool values_arrived_ = false;  // the next request runs in any case
-  bool of_gateway_ = false;      // it numbers writes
   int moves_awaited_ = 0;        // looks at who serves the next request, in vain
 };
 

@@ -19,13 +19,15 @@ bool tells_to_go_elsewhere(std::string_view reply) {
 
 // That the write was carried out, and what it answered: the output from `reply_start` on.
 void remember(Shard& shard, const WriteTag& tag, const Output& output, uint64_t reply_start) {
-  if (shard.failed() || !shard.accepts_writes()) return;
+  // A change is never logged without its number, whatever has happened since it was admitted.
+  const bool changed = shard.has_emitted() && !mutant(Mutant::kScriptUnnumbered);
+  if (shard.failed() || !(changed || shard.accepts_writes())) return;
   const uint64_t size = output.position() - reply_start;
   std::string reply;
   Remembered remembered{tag, size <= Remembered::kMaxReplyBytes, {}};
   if (remembered.has_reply) {
     output.copy_from(reply_start, &reply);
-    if (tells_to_go_elsewhere(reply)) return;
+    if (!changed && tells_to_go_elsewhere(reply)) return;
     remembered.reply = reply;
   }
   shard.emit(Effect::remember(remembered.encode()));
