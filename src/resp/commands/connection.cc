@@ -156,9 +156,9 @@ constexpr CommandSpec kCommands[] = {
     kConnectionRows.row(
         "within", 2, kAnyTime | kSkipMonitor | kSkipSlowlog, {}, within, "0.4.0",
         "O(N) where N is the number of ranges",
-        "Says which slots the next DBSIZE, KEYS, FLUSHALL, FLUSHDB, WAIT or WAITAOF is "
-        "about. Its answer then begins with those that are not served here. For gateways: "
-        "it has no answer.",
+        "Says which slots the next command on all shards, such as DBSIZE, FLUSHALL, FUNCTION LOAD "
+        "or WAIT, is about. Its answer then begins with those that are not served here. For "
+        "gateways: it has no answer.",
         "slots"),
     kConnectionRows.row("hello", -1, kAnyTime, {}, hello, "6.0.0", "O(1)",
                         "Handshakes with the Redis server.",

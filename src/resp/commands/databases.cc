@@ -13,6 +13,7 @@
 #include "front/command_table.h"
 #include "resp/commands/collection_scan.h"
 #include "resp/commands/families.h"
+#include "resp/commands/within.h"
 #include "resp/context.h"
 #include "resp/followers.h"
 #include "resp/server.h"
@@ -35,35 +36,13 @@ void reply_keys(CommandContext& c, const std::vector<std::string_view>& keys) {
   for (const std::string_view key : keys) c.reply.bulk(key);
 }
 
-// For a gateway, which asks for some slots (WITHIN): those of them that are served here. The others
-// it is told in front of the answer, and asks for where they are. False, and the error is replied:
-// none is served here.
-bool begin_within(CommandContext& c, std::vector<SlotId>* slots) {
-  if (c.within == nullptr) return true;
-  std::vector<SlotRange> elsewhere;
-  for (const SlotRange& range : *c.within) {
-    for (uint32_t s = range.first; s <= range.last; ++s) {
-      const auto slot = static_cast<SlotId>(s);
-      if (c.server.shards().serving(slot) != nullptr) {
-        slots->push_back(slot);
-      } else {
-        add_slot(&elsewhere, slot);
-      }
-    }
-  }
-  if (slots->empty()) return refuse(c, errors::kNotServed);
-  c.reply.array(2);
-  c.reply.bulk(slots_text(elsewhere));
-  return true;
-}
-
 void dbsize_command(CommandContext& c) {
   const Shards& shards = c.server.shards();
-  std::vector<SlotId> slots;
-  if (!begin_within(c, &slots)) return;
+  const std::optional<Within> within = begin_within(c);
+  if (!within) return;
   c.observe_database(c.db());
   uint64_t keys = c.within == nullptr ? shards.size(c.db()) : 0;
-  for (const SlotId slot : slots) {
+  for (const SlotId slot : within->slots) {
     keys += shards.serving(slot)->keyspace().size_of_slot(c.db(), slot);
   }
   c.reply.integer(static_cast<int64_t>(keys));
@@ -71,8 +50,8 @@ void dbsize_command(CommandContext& c) {
 
 void keys_command(CommandContext& c) {
   const Shards& shards = c.server.shards();
-  std::vector<SlotId> slots;
-  if (!begin_within(c, &slots)) return;
+  const std::optional<Within> within = begin_within(c);
+  if (!within) return;
   c.observe_database(c.db());
   const std::string_view pattern = c.args[1];
   const bool all = pattern == "*";
@@ -86,7 +65,7 @@ void keys_command(CommandContext& c) {
     cursor = shards.scan(c.db(), cursor, [&visit](Object* object) { visit(*object); });
     if (cursor == 0) break;
   }
-  for (const SlotId slot : slots) {
+  for (const SlotId slot : within->slots) {
     shards.serving(slot)->keyspace().visit_slot(c.db(), slot, visit);
   }
   reply_keys(c, keys);
@@ -144,6 +123,7 @@ const Object* first_live(const CommandContext& c) {
 }
 
 void randomkey_command(CommandContext& c) {
+  if (!begin_within(c)) return;
   c.observe_database(c.db());
   const Object* object = c.server.shards().random_object(c.db(), c.random());
   for (int i = 0; i < kRandomTries && object != nullptr && expired(c, *object); ++i) {
@@ -208,10 +188,10 @@ bool feeds_fit(CommandContext& c) {
   return true;
 }
 
-void flush(CommandContext& c, DbId db) {
+void flush(CommandContext& c, const Within& within, DbId db) {
   c.observe_database(db);  // "it is empty now" must hold even if it was empty before
   const bool followed = !c.server.followers().empty();
-  for (Shard* shard : c.server.shards().served()) {
+  for (Shard* shard : within.shards) {
     const Keyspace& keyspace = shard->keyspace();
     if (keyspace.shown_size(db) == 0) continue;
     if (keyspace.catalog().holdings().part.role == MovePart::kNone) {
@@ -225,16 +205,18 @@ void flush(CommandContext& c, DbId db) {
 }
 
 void flushdb_command(CommandContext& c) {
-  std::vector<SlotId> slots;
-  if (!check_flush_mode(c) || !feeds_fit(c) || !begin_within(c, &slots)) return;
-  flush(c, c.db());
+  if (!check_flush_mode(c) || !feeds_fit(c)) return;
+  const std::optional<Within> within = begin_within(c);
+  if (!within) return;
+  flush(c, *within, c.db());
   c.server.front().tracking().flushed();
   c.reply.ok();
 }
 
 void flushall_command(CommandContext& c) {
-  std::vector<SlotId> slots;
-  if (!check_flush_mode(c) || !feeds_fit(c) || !begin_within(c, &slots)) return;
+  if (!check_flush_mode(c) || !feeds_fit(c)) return;
+  const std::optional<Within> within = begin_within(c);
+  if (!within) return;
   // A database with a feed's stream is flushed fastest when the others are empty, so it comes last.
   std::bitset<kDbCount> has_feed;
   for (Shard* shard : c.server.shards().served()) {
@@ -242,7 +224,7 @@ void flushall_command(CommandContext& c) {
   }
   for (const bool last : {false, true}) {
     for (DbId db = 0; db < kDbCount; ++db) {
-      if (has_feed[db] == last) flush(c, db);
+      if (has_feed[db] == last) flush(c, *within, db);
     }
   }
   c.server.front().tracking().flushed();

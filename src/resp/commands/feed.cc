@@ -9,6 +9,7 @@
 #include "replica/replica.h"
 #include "resp/commands/arguments.h"
 #include "resp/commands/families.h"
+#include "resp/commands/within.h"
 #include "resp/context.h"
 #include "resp/server.h"
 #include "store/feed.h"
@@ -19,8 +20,7 @@ namespace {
 
 // The shards here whose changes are told. One without slots takes the feeds of whom it gets some
 // from.
-std::vector<Shard*> shards_with_keys(CommandContext& c) {
-  std::vector<Shard*> shards = c.server.shards().served();
+std::vector<Shard*> shards_with_keys(CommandContext& c, std::vector<Shard*> shards) {
   if (!c.server.shards().in_cluster()) return shards;
   std::erase_if(shards, [&c](Shard* shard) { return c.server.shards().slots_of(*shard).none(); });
   return shards;
@@ -101,8 +101,10 @@ void create(CommandContext& c) {
   if (const std::string node = who_is_too_old(c); !node.empty()) {
     return c.fail("ERR node " + node + " has an older version, or cannot be reached: upgrade it");
   }
+  const std::optional<Within> within = begin_within(c);
+  if (!within) return;
   std::vector<Shard*> lack;  // the feed
-  for (Shard* shard : shards_with_keys(c)) {
+  for (Shard* shard : shards_with_keys(c, within->shards)) {
     c.bind_all(*shard);
     const Feeds& feeds = c.keyspace().catalog().feeds();
     const auto same = std::ranges::find(feeds, feed.name, &Feed::name);
@@ -123,8 +125,10 @@ void create(CommandContext& c) {
 
 void drop(CommandContext& c) {
   if (!may_change(c)) return;
+  const std::optional<Within> within = begin_within(c);
+  if (!within) return;
   int64_t ended = 0;
-  for (Shard* shard : c.server.shards().served()) {
+  for (Shard* shard : within->shards) {
     c.bind_all(*shard);
     c.observe(c.keyspace().catalog().feeds_at());
     Feeds feeds = c.keyspace().catalog().feeds();
@@ -141,8 +145,10 @@ void list(CommandContext& c) {
     const Feed* feed;
     std::string stream;
   };
+  const std::optional<Within> within = begin_within(c);
+  if (!within) return;
   std::vector<Row> rows;
-  for (Shard* shard : shards_with_keys(c)) {
+  for (Shard* shard : shards_with_keys(c, within->shards)) {
     c.observe(*shard, shard->keyspace().catalog().feeds_at());
     for (const Feed& feed : shard->keyspace().catalog().feeds())
       c.observe_database(*shard, feed.db);

@@ -10,6 +10,7 @@
 #include "front/help.h"
 #include "resp/commands/families.h"
 #include "resp/commands/scripting.h"
+#include "resp/commands/within.h"
 #include "resp/script_run.h"
 #include "resp/server.h"
 #include "resp/session.h"
@@ -101,7 +102,9 @@ void load(CommandContext& c) {
   const std::string_view code = c.args[c.argc() - 1];
   std::vector<Compiled> all;
   std::string error;
-  for (Shard* shard : c.server.shards().served()) {
+  const std::optional<Within> within = begin_within(c);
+  if (!within) return;
+  for (Shard* shard : within->shards) {
     all.push_back({shard, &functions_of(c, *shard)});
     if (compile_new(*all.back().functions, code, replace, &all.back(), &error)) continue;
     for (Compiled& compiled : all) compiled.drop();
@@ -115,7 +118,9 @@ void load(CommandContext& c) {
 void delete_library(CommandContext& c) {
   const std::string name(c.args[2]);
   bool found = false;
-  for (Shard* shard : c.server.shards().served()) {
+  const std::optional<Within> within = begin_within(c);
+  if (!within) return;
+  for (Shard* shard : within->shards) {
     Functions& functions = functions_of(c, *shard);
     if (!functions.libraries().contains(name)) continue;
     CommandContext::emit_on(*shard, Effect::erase_library(name));
@@ -129,7 +134,9 @@ void delete_library(CommandContext& c) {
 void flush(CommandContext& c) {
   const bool known = c.argc() == 2 || (c.argc() == 3 && (c.is(2, "SYNC") || c.is(2, "ASYNC")));
   if (!known) return c.fail("ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
-  for (Shard* shard : c.server.shards().served()) {
+  const std::optional<Within> within = begin_within(c);
+  if (!within) return;
+  for (Shard* shard : within->shards) {
     flush_libraries(*shard, functions_of(c, *shard));
   }
   c.reply.ok();
@@ -272,7 +279,9 @@ void restore(CommandContext& c) {
   }
   std::vector<Compiled> all;
   std::string error;
-  for (Shard* shard : c.server.shards().served()) {
+  const std::optional<Within> within = begin_within(c);
+  if (!within) return;
+  for (Shard* shard : within->shards) {
     all.push_back({shard, &functions_of(c, *shard)});
     Compiled& last = all.back();
     if (compile_all(*last.functions, codes, policy, &last.libraries, &error)) continue;
