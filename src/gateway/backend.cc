@@ -78,12 +78,7 @@ void Backend::send(NodeCall& call, std::string_view bytes, bool asking, std::str
   }
   call.preludes_left = call.preludes;
   call.prelude_errors.clear();
-  if (call.runs_scripts && !std::exchange(named_, true)) {
-    // Unlike CLIENT SETNAME, HELLO is allowed to every user.
-    queue_.append(
-        encode_command({"HELLO", std::to_string(options_.protocol), "SETNAME", kGatewayName}));
-    ++call.preludes_left;
-  }
+  call.prefix_unknown = false;
   if (!head.empty()) queue_.append(head);
   if (call.caching != Caching::kUnsaid && call.number == 0) {
     queue_.append(
@@ -167,21 +162,21 @@ void Backend::write_greeting() {
     password = tries_previous_ ? own.resp_previous_password : password_at_nodes(own);
   }
   const bool logs_in = options_.login == BackendOptions::Login::kClient || !password.empty();
+  // HELLO names the connection because, unlike CLIENT SETNAME, it is allowed to every user. Its
+  // answer also shows that a node is there, and not just a proxy that took the connection.
+  optional_at_ = 0;
   if (logs_in && options_.protocol == 3) {
-    add({"HELLO", "3", "AUTH", user.empty() ? "default" : user, password});
+    add({"HELLO", "3", "AUTH", user.empty() ? "default" : user, password, "SETNAME", kGatewayName});
   } else if (options_.protocol == 3) {
-    add({"HELLO", "3"});
-  } else if (logs_in && user.empty()) {
-    add({"AUTH", password});
-  } else if (logs_in) {
-    add({"AUTH", user, password});
+    add({"HELLO", "3", "SETNAME", kGatewayName});
+  } else {
+    if (logs_in && user.empty()) add({"AUTH", password});
+    if (logs_in && !user.empty()) add({"AUTH", user, password});
+    add({"HELLO", "2", "SETNAME", kGatewayName});  // fails before a login, and before Redis 6
+    optional_at_ = 1 + (options_.database != 0 ? 1 : 0) + options_.setup_replies;
   }
   if (options_.database != 0) add({"SELECT", std::to_string(options_.database)});
   greeting_ += options_.setup;
-  // Before it has answered, nobody knows that a node is there: a proxy may have taken the
-  // connection. What is lost then would look as if it had ended the node.
-  any_greeting_ = greetings_left_ == 0;
-  if (any_greeting_) add({"PING"});
 }
 
 void Backend::send_greeting() {
@@ -211,7 +206,7 @@ void Backend::greeted() {
 }
 
 bool Backend::take_greeting(std::string_view piece, bool done) {
-  if (framer_.kind() == '-' && !any_greeting_) return take_refusal(piece, done);
+  if (framer_.kind() == '-' && greetings_left_ != optional_at_) return take_refusal(piece, done);
   if (done && --greetings_left_ == 0) greeted();
   return true;
 }
@@ -287,7 +282,7 @@ NodeCall* Backend::pop() {
 
 void Backend::take_prelude(NodeCall& call, std::string_view piece, bool done) {
   if (framer_.kind() == '-' && kept_.size() < kMaxErrorBytes) kept_.append(piece);
-  if (!done) return;
+  if (!done || take_unknown_prefix(call)) return;
   if (framer_.kind() == '-') {
     call.prelude_errors.emplace_back(call.preludes_left, error_in(kept_));
   }
@@ -295,14 +290,28 @@ void Backend::take_prelude(NodeCall& call, std::string_view piece, bool done) {
   --call.preludes_left;
 }
 
+// TAG and WITHIN have no reply, except from a server that does not know them. True: the error at
+// hand is such a reply, and the one that the call waits for is still to come.
+bool Backend::take_unknown_prefix(NodeCall& call) {
+  constexpr std::string_view kUnknown = "-ERR unknown command ";
+  if (!kept_.starts_with(kUnknown) || kept_.size() == kUnknown.size()) return false;
+  const std::string_view name = std::string_view(kept_).substr(kUnknown.size() + 1);  // no quote
+  if (!name.starts_with("TAG") && !name.starts_with("WITHIN")) return false;
+  call.prefix_unknown = true;
+  call.number = 0;
+  kept_.clear();
+  return true;
+}
+
 // An error is looked at before anybody sees it. True: the call was refused, and is over here.
 bool Backend::take_error(NodeCall& call) {
   std::string_view line = error_in(kept_);
   NodeRefusal refusal = classify_refusal(line);
-  // Of a transaction: why it was discarded was said when the command was queued.
-  if (refusal.kind == RefusalKind::kNone && !call.prelude_errors.empty() &&
-      line.starts_with("EXECABORT")) {
-    const std::string& reason = call.prelude_errors.front().second;
+  // The reason for a discarded transaction came when a command was queued, or comes with EXEC.
+  if (line.starts_with("EXECABORT Transaction discarded")) {
+    const size_t colon = line.find(": ");
+    std::string_view reason = colon == std::string_view::npos ? line : line.substr(colon + 2);
+    if (!call.prelude_errors.empty()) reason = call.prelude_errors.front().second;
     refusal = classify_refusal(reason);
     if (refusal.kind != RefusalKind::kNone) line = reason;
   }
@@ -324,8 +333,7 @@ bool Backend::take_error(NodeCall& call) {
 void Backend::take_piece(NodeCall& call, std::string_view piece, bool done, int64_t now_ns) {
   if (framer_.kind() == '-') {
     kept_.append(piece);
-    if (!done) return;
-    if (take_error(call)) return;
+    if (!done || take_unknown_prefix(call) || take_error(call)) return;
     call.failed = true;
     piece = kept_;
   }
@@ -369,7 +377,6 @@ void Backend::close(std::string_view reason) {
   conn_.reset();
   framer_ = {};
   kept_.clear();
-  named_ = false;
   write_wanted_ = false;
   // One that worked may be tried again at once.
   if (!was_ready) not_before_ns_ = context_.reactor.clock().mono_ns() + kBackoffNs;

@@ -166,6 +166,7 @@ class Backend final : public ConnHandler {
   bool take_refusal(std::string_view piece, bool done);
   void take_piece(NodeCall& call, std::string_view piece, bool done, int64_t now_ns);
   void take_prelude(NodeCall& call, std::string_view piece, bool done);
+  bool take_unknown_prefix(NodeCall& call);
   bool take_error(NodeCall& call);
   NodeCall* pop();
   void fail_all(std::string_view refusal);
@@ -181,7 +182,7 @@ class Backend final : public ConnHandler {
   std::string greeting_;
   size_t greeting_sent_ = 0;
   uint32_t greetings_left_ = 0;  // answers to the greeting that are still to come
-  bool any_greeting_ = false;    // an error is one, too
+  uint32_t optional_at_ = 0;     // when so many are left, the next one may be an error
   bool tries_previous_ = false;  // this connection logs in with resp.previous_password
   std::string refusal_;  // the line with which the node refused this connection; empty: it did not
 
@@ -191,8 +192,7 @@ class Backend final : public ConnHandler {
   size_t unanswered_ = 0;
   uint64_t answered_ = 0;  // position behind the last answered call
   ReplyFramer framer_;
-  std::string kept_;    // an error, a greeting or a push in the making
-  bool named_ = false;  // see kGatewayName
+  std::string kept_;  // an error, a greeting or a push in the making
   bool flush_pending_ = false;
   bool write_wanted_ = false;
   bool suspected_ = false;

@@ -29,15 +29,20 @@ constexpr CommandPlan all(Merge merge, bool writes) {
           .merge = merge,
           .alone = true,
           .writes = writes,
-          .in_multi = false};
+          .in_multi = false,
+          .repeatable = !writes};
 }
 constexpr CommandPlan every_slot(Merge merge, bool writes) {
   CommandPlan plan = all(merge, writes);
   plan.every_slot = true;
   return plan;
 }
+constexpr CommandPlan flushes() {
+  CommandPlan plan = every_slot(Merge::kOk, true);
+  plan.repeatable = true;
+  return plan;
+}
 constexpr CommandPlan kAnyNode{.route = CommandRoute::kAny, .writes = false};
-constexpr CommandPlan kOfChannel{.route = CommandRoute::kChannel, .key = 1};
 constexpr CommandPlan kScans{
     .route = CommandRoute::kScan, .merge = Merge::kScan, .writes = false, .in_multi = false};
 // A busy node would not read it behind what makes it busy, so it has a connection of its own.
@@ -63,9 +68,9 @@ constexpr Row kRows[] = {
 
     {"dbsize", every_slot(Merge::kSum, false)},
     {"keys", every_slot(Merge::kConcat, false)},
-    {"randomkey", all(Merge::kRandom, false)},
-    {"flushall", every_slot(Merge::kOk, true)},
-    {"flushdb", every_slot(Merge::kOk, true)},
+    {"randomkey", every_slot(Merge::kRandom, false)},
+    {"flushall", flushes()},
+    {"flushdb", flushes()},
     {"swapdb", all(Merge::kFirst, true)},
     {"bgsave", all(Merge::kFirst, true)},
     {"bgrewriteaof", all(Merge::kFirst, true)},
@@ -76,19 +81,20 @@ constexpr Row kRows[] = {
     {"function|kill", kKills},
     {"script|load", all(Merge::kFirst, false)},
     {"script|exists", all(Merge::kAllTrue, false)},
+    {"script|show", all(Merge::kAnyOk, false)},
     {"script|flush", all(Merge::kOk, false)},
-    {"function|load", all(Merge::kFirst, true)},
-    {"function|delete", all(Merge::kOk, true)},
-    {"function|flush", all(Merge::kOk, true)},
-    {"function|restore", all(Merge::kOk, true)},
+    {"function|load", every_slot(Merge::kFirst, true)},
+    {"function|delete", every_slot(Merge::kOk, true)},
+    {"function|flush", flushes()},
+    {"function|restore", every_slot(Merge::kOk, true)},
     {"function|list", kAnyNode},
     {"function|dump", kAnyNode},
     {"function|stats", kAnyNode},
-    {"feed|create", all(Merge::kOk, true)},
-    {"feed|drop", all(Merge::kSum, true)},
-    {"feed|list", all(Merge::kConcat, false)},
-    {"publish", kOfChannel},
-    {"spublish", kOfChannel},
+    {"feed|create", every_slot(Merge::kOk, true)},
+    {"feed|drop", every_slot(Merge::kSum, true)},
+    {"feed|list", every_slot(Merge::kUnion, false)},
+    {"publish", {.route = CommandRoute::kAny}},
+    {"spublish", {.route = CommandRoute::kChannel, .key = 1}},
     {"pubsub|channels", all(Merge::kUnion, false)},
     {"pubsub|shardchannels", all(Merge::kUnion, false)},
     {"pubsub|numsub", all(Merge::kSums, false)},
@@ -121,6 +127,9 @@ constexpr Row kRows[] = {
     {"slowlog|traces", all(Merge::kConcat, false)},
     {"slowlog|len", all(Merge::kSum, false)},
     {"slowlog|reset", all(Merge::kOk, false)},
+    {"commandlog|get", all(Merge::kConcat, false)},
+    {"commandlog|len", all(Merge::kSum, false)},
+    {"commandlog|reset", all(Merge::kOk, false)},
     {"latency|latest", all(Merge::kConcat, false)},
     {"latency|history", all(Merge::kConcat, false)},
     {"latency|reset", all(Merge::kSum, false)},

@@ -27,8 +27,8 @@ enum class CommandRoute : uint8_t {
   kKeys,      // to the node of all its keys, which must have one slot; without keys: to any
   kSplit,     // to the nodes of its keys, each a part
   kAll,       // to every primary
-  kAny,       // to any node: all answer alike
-  kChannel,   // to the node of the channel that it names
+  kAny,       // to one node for all: Topology::hub()
+  kChannel,   // to the node of the shard channel that it names
   kDevice,    // to the node of the device that it names
   kScan,      // from one node to the next
   kHere,      // answered by the gateway
@@ -42,7 +42,7 @@ enum class Merge : uint8_t {
   kSums,      // arrays of name and integer: the integers are added
   kLeast,     // integers, or arrays of them: the least of each place
   kOk,        // OK if all are, else the first error
-  kAnyOk,     // OK if any is, else the first error
+  kAnyOk,     // the first answer that is no error, else the first error
   kFirst,     // the first answer, if there is no error
   kShortest,  // the shortest answer: "no" rather than "yes", and none rather than either
   kGather,    // elements in the order of the keys
@@ -66,6 +66,7 @@ struct CommandPlan {
   bool writes = true;       // sending it twice may do it twice
   bool in_multi = true;     // it may be queued
   bool every_slot = false;  // kAll: each slot is to be asked for once, wherever it is then
+  bool repeatable = false;  // kAll: all primaries may be asked again if they change meanwhile
   // kHere; null: the command's own handler needs neither data nor a node.
   void (*here)(GatewaySession&, CommandArgs) = nullptr;
 };

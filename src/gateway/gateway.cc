@@ -155,7 +155,7 @@ Backend& Gateway::shared(GatewayNode& node, int protocol, int database, uint64_t
 }
 
 SlotId Gateway::any_slot() const {
-  return topology_.primaries().empty() ? SlotId{0} : topology_.primaries()[0]->first_slot;
+  return topology_.hub() == nullptr ? SlotId{0} : topology_.hub()->first_slot;
 }
 
 // Shards whose node is not known count too: what asks all has to wait for them.
@@ -228,6 +228,7 @@ void Gateway::learned(MapPoller::Learned learned) {
   if (map_is_told_) return;
   const uint64_t before = topology_.generation();
   topology_.unsharded = learned.unsharded;
+  seeds_are_holdfast_ = learned.holdfast;
   learned.map.revision = ++learned_revision_;
   topology_.set_map(std::move(learned.map));
   map_changed(before);

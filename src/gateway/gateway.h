@@ -97,8 +97,8 @@ class Gateway {
   std::vector<std::string_view>& args() { return args_; }
   std::vector<FoundKey>& found_keys() { return found_keys_; }
   std::string& scratch() { return scratch_; }
-  // Nodes that a coordinator told of know writes again by their numbers.
-  bool numbers_writes() const { return map_is_told_; }
+  // Only Holdfast knows TAG and WITHIN. Seeds may be other servers.
+  bool nodes_are_holdfast() const { return map_is_told_ || seeds_are_holdfast_; }
   // False until the first map shows whether there is one server or a cluster behind this gateway.
   bool knows_shape() const {
     return map_is_told_ || learned_revision_ > 0 ||
@@ -111,7 +111,7 @@ class Gateway {
 
   // The connection for the session's commands to that node.
   Backend& shared(GatewayNode& node, int protocol, int database, uint64_t session);
-  // A slot whose node answers what any node can.
+  // A slot of Topology::hub().
   SlotId any_slot() const;
   // One slot of each node that has some; never empty.
   std::vector<SlotId> slots_of_all() const;
@@ -164,6 +164,7 @@ class Gateway {
   Topology topology_;
   std::unique_ptr<MapPoller> poller_;
   bool map_is_told_ = false;
+  bool seeds_are_holdfast_ = false;
   uint64_t learned_revision_ = 0;
   const int64_t start_wall_ms_;
   std::string run_id_;

@@ -9,8 +9,6 @@
 namespace holdfast {
 namespace {
 
-constexpr std::string_view kQuestion = "*2\r\n$7\r\nCLUSTER\r\n$5\r\nSLOTS\r\n";
-
 // Of a node that does not know its host it is that of the one that was asked.
 std::string host_and_port(std::string_view host, int64_t port, const std::string& asked) {
   const Result<Address> own = Address::parse(asked);
@@ -126,6 +124,7 @@ void MapPoller::schedule(int64_t delay_ms) {
 
 void MapPoller::next_node() {
   ++at_;
+  question_ = Question::kIsHoldfast;
   leaving_ = std::move(backend_);
 }
 
@@ -144,13 +143,26 @@ void MapPoller::ask() {
   if (backend_ == nullptr) {
     BackendOptions options;
     options.quiet = true;
+    options.on_break = [this] { question_ = Question::kIsHoldfast; };
     backend_ = std::make_unique<Backend>(context_, known_[at_ % known_.size()], options);
   }
+  send(question_);
+  schedule(kEveryMs);
+}
+
+// Holdfast does not answer WITHIN, and answers HELLO whatever its state. The first reply of any
+// other server, or of another gateway, is an error.
+void MapPoller::send(Question question, uint32_t skipped_replies) {
+  question_ = question;
   call_ = context_.calls.take();
   call_->sink = this;
-  call_->started_ns = asked_ns_ = now_ns;
-  backend_->send(*call_, kQuestion, false);
-  schedule(kEveryMs);
+  call_->preludes = skipped_replies;
+  call_->started_ns = asked_ns_ = context_.reactor.clock().mono_ns();
+  const std::string bytes = question == Question::kIsHoldfast
+                                ? encode_command({"WITHIN", "0-0"}) + encode_command({"HELLO"})
+                            : question == Question::kSlots ? encode_command({"CLUSTER", "SLOTS"})
+                                                           : encode_command({"DBSIZE"});
+  backend_->send(*call_, bytes, false);
 }
 
 void MapPoller::finish(NodeCall& call) {
@@ -164,10 +176,17 @@ void MapPoller::on_reply(NodeCall& call, std::string_view piece, bool done) {
   if (!done) return;
   const std::string answer = std::move(answer_);
   const std::string asked = backend_->address();
+  const bool prefix_unknown = call.prefix_unknown;
   finish(call);
   ClusterMap map;
-  if (answer.starts_with("-ERR This instance has cluster support disabled")) {
+  if (question_ == Question::kIsHoldfast) {
+    const bool hello_to_come = !prefix_unknown && answer.starts_with("-ERR");
+    holdfast_ = !prefix_unknown && !hello_to_come;
+    send(Question::kSlots, hello_to_come ? 1 : 0);
+  } else if (question_ == Question::kPrimary) {
     note(map_of_one(asked), true);
+  } else if (answer.starts_with("-ERR This instance has cluster support disabled")) {
+    send(Question::kPrimary);
   } else if (map_of_slots(answer, asked, &map) && !map.shards.empty()) {
     note(std::move(map), false);
   } else {
@@ -186,10 +205,14 @@ void MapPoller::note(ClusterMap map, bool unsharded) {
       known_.push_back(node.resp_address);
     }
   }
-  on_map_({std::move(map), unsharded});
+  on_map_({std::move(map), unsharded, holdfast_});
 }
 
-void MapPoller::on_refused(NodeCall& call, const NodeRefusal&, std::string_view) { on_lost(call); }
+void MapPoller::on_refused(NodeCall& call, const NodeRefusal& refusal, std::string_view) {
+  if (question_ != Question::kPrimary || refusal.address.empty()) return on_lost(call);
+  finish(call);
+  note(map_of_one(refusal.address), true);
+}
 
 void MapPoller::on_lost(NodeCall& call) {
   const int64_t now_ns = context_.reactor.clock().mono_ns();

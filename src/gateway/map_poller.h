@@ -2,7 +2,8 @@
 // tells: from the seeds first, then from any node that it has heard of.
 //
 // It asks every second, and at once when poll_now() says that something is different. A server that
-// is not part of a cluster serves all slots.
+// is not part of a cluster serves all slots, unless it is a member of a group and redirects a read
+// to its primary.
 // Threads: the reactor's. No hook destroys it.
 #pragma once
 
@@ -28,6 +29,7 @@ class MapPoller final : public ReplySink {
   struct Learned {
     ClusterMap map;
     bool unsharded = false;
+    bool holdfast = false;  // the node that answered is one
   };
   using OnMap = std::function<void(Learned)>;
 
@@ -46,6 +48,9 @@ class MapPoller final : public ReplySink {
   void on_lost(NodeCall& call) override;
 
  private:
+  // Each connection goes through these in order, and repeats the last one that applies.
+  enum class Question : uint8_t { kIsHoldfast, kSlots, kPrimary };
+
   static constexpr int64_t kEveryMs = 1000;
   static constexpr int64_t kAgainMs = 20;  // between two questions, at least
   static constexpr int64_t kSayAgainNs = 5'000'000'000;
@@ -53,6 +58,7 @@ class MapPoller final : public ReplySink {
 
   void schedule(int64_t delay_ms);
   void ask();
+  void send(Question question, uint32_t skipped_replies = 0);
   void next_node();
   void finish(NodeCall& call);
   void note(ClusterMap map, bool unsharded);
@@ -65,6 +71,8 @@ class MapPoller final : public ReplySink {
   std::unique_ptr<Backend> backend_;
   std::unique_ptr<Backend> leaving_;
   NodeCall* call_ = nullptr;
+  Question question_ = Question::kIsHoldfast;
+  bool holdfast_ = false;
   std::string answer_;
   TimerId timer_ = 0;
   int64_t due_ns_ = 0;

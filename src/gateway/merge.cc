@@ -183,7 +183,8 @@ std::string one_of(std::span<const std::string_view> parts, Random& random) {
 std::string merge_answers(Merge merge, std::span<const std::string_view> parts,
                           std::span<const uint32_t> order, Random& random) {
   if (merge == Merge::kAnyOk) {
-    const auto ok = std::ranges::find(parts, std::string_view("+OK\r\n"));
+    const auto ok =
+        std::ranges::find_if(parts, [](std::string_view part) { return !part.starts_with('-'); });
     return std::string(ok == parts.end() ? parts[0] : *ok);
   }
   for (const std::string_view part : parts) {

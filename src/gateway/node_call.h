@@ -46,11 +46,12 @@ struct Fanout {
   std::vector<NodeCall*> parts;
   std::vector<std::string> words;  // Merge::kInfo: the sections that are asked for
   std::vector<uint32_t> order;     // Merge::kGather: the part of each key, in the order of the keys
-  // CommandPlan::every_slot, where slots may move: what is asked; and from which part on it is to
-  // be seen what slots were not where they were asked for.
+  // The rest is for a request that every primary gets, and that may need further parts.
   std::string request;
   CommandPlan plan;
-  size_t not_seen = 0;
+  uint64_t generation = 0;  // of the topology, when the first parts were sent
+  bool within = false;      // each part names its slots (WITHIN)
+  size_t not_seen = 0;      // the slots that earlier parts missed have been asked for again
 };
 
 // What a connection of a session's own is for. A session has at most one of each kind to a node.
@@ -102,7 +103,8 @@ struct NodeCallState {
   bool failed = false;      // the answer is an error
   bool fails_fast = false;  // it is not worth waiting for
   bool runs_scripts = false;
-  bool asks_outcome = false;  // see GatewaySession::ask_outcome
+  bool prefix_unknown = false;  // its node does not know the TAG or WITHIN in front of it
+  bool asks_outcome = false;    // see GatewaySession::ask_outcome
 };
 
 struct NodeCall : NodeCallState {

@@ -35,7 +35,8 @@ void monitor(GatewaySession& session, CommandArgs args) {
 // would wait on connections that they share with others' reads.
 void pause(GatewaySession& session, CommandArgs args) {
   if (!session.permitted(*session.last_command, args) || !session.apply_here(args)) return;
-  session.forward_to_all(session.raw(), {.merge = Merge::kOk, .writes = false}, false);
+  constexpr CommandPlan kPlan{.merge = Merge::kOk, .writes = false, .repeatable = true};
+  session.forward_to_all(session.raw(), kPlan, false);
 }
 
 // Paused nodes would not answer whether the user may do this. They check it when they get it.

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/mutant.h"
 #include "front/call.h"
 #include "front/errors.h"
 #include "gateway/gateway.h"
@@ -81,8 +82,7 @@ bool GatewaySession::apply_here(CommandArgs args) {
 // --- input ---
 
 bool GatewaySession::waits_for_others() const {
-  const bool waits = !idle() && last_command != nullptr && last_command->has(kBlocking);
-  return waits || subscribed() || subscribing_ || monitor;
+  return (blocks_ && !idle()) || subscribed() || subscribing_ || monitor;
 }
 
 size_t GatewaySession::process(std::string_view input) {
@@ -213,9 +213,12 @@ void GatewaySession::record(const NodeCall& call) {
 }
 
 void GatewaySession::settle(NodeCall& call) {
-  record(call);
   --in_flight_;
-  if (!waiting_.empty()) note_overtaking(call);
+  if (!waiting_.empty()) {
+    if (read_too_early(call)) return wake();
+    note_overtaking(call);
+  }
+  record(call);
   call.bytes.reset();
   call.done = true;
   if (&call == question_) question_ = nullptr;
@@ -261,22 +264,39 @@ void GatewaySession::part_settled(NodeCall& part) {
   whole.answered_ns = fanout.parts.back()->answered_ns;
   std::vector<std::string_view> answers;
   for (const NodeCall* each : fanout.parts) answers.emplace_back(each->reply);
-  if (!fanout.request.empty()) {
-    std::vector<SlotRange> elsewhere;
-    for (size_t i = 0; i < answers.size(); ++i) {
-      std::vector<SlotRange> known;
+  std::vector<SlotRange> elsewhere;
+  bool accounted = true;  // every node has said which slots its answer covers
+  for (size_t i = 0; i < answers.size(); ++i) {
+    const size_t size = answers[i].size();
+    std::vector<SlotRange> known;
+    if (fanout.within && !fanout.parts[i]->prefix_unknown) {
       answers[i] = answer_within(answers[i], i < fanout.not_seen ? &known : &elsewhere);
     }
-    const bool failed = std::ranges::any_of(fanout.parts, &NodeCall::failed);
-    if (!elsewhere.empty() && !failed) return ask_within(fanout, elsewhere);
+    accounted = accounted && answers[i].size() < size;
+  }
+  if (std::ranges::none_of(fanout.parts, &NodeCall::failed)) {
+    if (!elsewhere.empty()) return ask_within(fanout, elsewhere);
+    // A part that went to a new primary may have left out some slots, or covered others twice.
+    const bool rerouted = fanout.generation != gateway_.topology().generation() &&
+                          (fanout.not_seen > 0 || std::ranges::any_of(fanout.parts, [](auto* each) {
+                             return each->attempts > 0;
+                           }));
+    if (rerouted && !accounted && fanout.plan.repeatable && !mutant(Mutant::kFlushWhatIsServed)) {
+      free_parts(fanout);
+      return ask_all(fanout, false);
+    }
   }
   std::string text = gateway_.merge(*this, static_cast<Merge>(fanout.merge), whole, answers);
-  for (NodeCall* each : fanout.parts) {
-    kept_bytes_ -= each->reply.size();
-    gateway_.context().calls.give_back(each);
+  free_parts(fanout);
+  complete(whole, std::move(text));
+}
+
+void GatewaySession::free_parts(Fanout& fanout) {
+  for (NodeCall* part : fanout.parts) {
+    kept_bytes_ -= part->reply.size();
+    gateway_.context().calls.give_back(part);
   }
   fanout.parts.clear();
-  complete(whole, std::move(text));
 }
 
 void GatewaySession::complete(NodeCall& whole, std::string text) {

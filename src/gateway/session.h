@@ -5,7 +5,8 @@
 // G2 Commands of one client on one key are carried out in the order in which the client sent them,
 //    also when some are refused and sent again: nothing new is sent while one waits to be sent
 //    again, it is sent again only when all others have been answered, and a command that a later
-//    one on its keys has overtaken meanwhile is answered with its refusal.
+//    write on its keys has overtaken meanwhile is answered with its refusal. A read that has
+//    overtaken a write is sent again behind it.
 // G3 A command that changes something is sent again only if it was certainly not carried out, or if
 //    it has a number, by which the nodes know it again and do it once. If neither is so and nobody
 //    knows, the client's connection is closed, which is how clients learn of it.
@@ -21,6 +22,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -88,8 +90,10 @@ class GatewaySession final : public FrontClient, public ReplySink {
 
   // A node's answer to a question that the current command depends on. Null: the node is being
   // asked, the handler must return without an effect, and the command runs again when the answer
-  // is there. `how` says which connection the question takes.
-  const std::string* consult(const std::string& question, const NodeCallState& how);
+  // is there. `how` says which connection the question takes, and `slot` which node, if that
+  // matters.
+  const std::string* consult(const std::string& question, const NodeCallState& how,
+                             std::optional<SlotId> slot = {});
   // True if the nodes let this client run the command. Otherwise it is refused, or will run again.
   bool permitted(const Command& command, CommandArgs args);
   void select(int database);
@@ -169,6 +173,7 @@ class GatewaySession final : public FrontClient, public ReplySink {
   static std::string error_code(std::string_view error);
   void complete(NodeCall& whole, std::string text);
   void part_settled(NodeCall& part);
+  void free_parts(Fanout& fanout);
   void free_calls();
   void close_unknown(std::string_view reason);
   // session_dispatch.cc
@@ -184,8 +189,10 @@ class GatewaySession final : public FrontClient, public ReplySink {
   bool has_room(GatewayNode* node);
   bool has_room(SlotId slot);
   bool to_slot(SlotId slot, bool keyed, const CommandPlan& plan, CommandArgs args);
+  bool fix_ids(SlotId slot, CommandArgs args);
   Fanout& start_fanout(const CommandPlan& plan);
   NodeCall& add_part(Fanout& fanout, SlotId slot, const CommandPlan& plan);
+  void ask_all(Fanout& fanout, bool fails_fast);
   void ask_within(Fanout& fanout, const std::vector<SlotRange>& slots);
   void note_written(SlotId slot) { written_parts_ |= uint64_t{1} << slot / kSlotsOfPart; }
   // session_retry.cc
@@ -199,6 +206,7 @@ class GatewaySession final : public FrontClient, public ReplySink {
   void answer_failure(NodeCall& call, std::string_view error);
   void end_lost_script(NodeCall& call);
   void answer_unwatched(NodeCall& call);
+  bool read_too_early(NodeCall& done);
   void note_overtaking(const NodeCall& done);
   // transaction_commands.cc
   void answer_queued();
@@ -220,9 +228,10 @@ class GatewaySession final : public FrontClient, public ReplySink {
   Gateway& gateway_;
   int64_t now_ns_ = 0;  // when the input at hand was read
 
-  std::string encoded_;  // an inline request
+  std::string encoded_;  // a request that cannot go on as it came
   std::string_view raw_;
   bool traced_ = false;  // it begins with TRACE
+  bool blocks_ = false;  // it may wait for others
   const CommandPlan* plan_ = nullptr;
 
   Output aside_;  // an answer that is not next

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <map>
 
+#include "base/mutant.h"
 #include "front/append_command.h"
 #include "front/errors.h"
 #include "gateway/gateway.h"
@@ -69,7 +70,8 @@ void GatewaySession::refuse_as_told(const Command& command, std::string_view err
   if (sets_state && classify_refusal(error).kind != RefusalKind::kNone) close_after_reply();
 }
 
-const std::string* GatewaySession::consult(const std::string& question, const NodeCallState& how) {
+const std::string* GatewaySession::consult(const std::string& question, const NodeCallState& how,
+                                           std::optional<SlotId> slot) {
   const auto [verdict, is_new] = verdicts_.try_emplace(question);
   if (!is_new) return &verdict->second;
   NodeCall& call = take_call();
@@ -83,7 +85,7 @@ const std::string* GatewaySession::consult(const std::string& question, const No
   question_ = &call;
   verdict_ = &verdict->second;
   wants_idle_ = true;
-  forward(call, gateway_.any_slot(), question, {.writes = false});
+  forward(call, slot.value_or(gateway_.any_slot()), question, {.writes = false});
   return nullptr;
 }
 
@@ -156,6 +158,7 @@ bool GatewaySession::execute(CommandArgs args, std::string_view raw, bool last) 
   }
   raw_ = raw;
   last_command = command;
+  blocks_ = command->has(kBlocking) && !queued && may_wait(*command, args);
   const bool ran = queued && plan.route != CommandRoute::kRefused ? queue(*command, plan, args)
                                                                   : run_plan(*command, plan, args);
   if (!ran) return false;
@@ -244,6 +247,7 @@ bool GatewaySession::to_slot(SlotId slot, bool keyed, const CommandPlan& plan, C
     wants_idle_ = true;
     return false;
   }
+  if (waits && !fix_ids(slot, args)) return question_ == nullptr;
   Topology& topology = gateway_.topology();
   std::string device;  // where it is
   if (plan.route == CommandRoute::kDevice) device = topology.address_of_device(args[plan.key]);
@@ -256,6 +260,29 @@ bool GatewaySession::to_slot(SlotId slot, bool keyed, const CommandPlan& plan, C
   if (keyed && !traced_) give_number(call, plan);
   forward(call, slot, raw_, plan);
   if (waits) wants_idle_ = true;
+  return true;
+}
+
+// If XREAD were sent again with "$", it would skip the entries that were added meanwhile. So the
+// node is asked first where each stream ends. False: the command is refused, or will run again.
+bool GatewaySession::fix_ids(SlotId slot, CommandArgs args) {
+  const std::vector<RelativeId> relative = relative_ids(*last_command, args);
+  if (relative.empty() || mutant(Mutant::kResendDollar)) return true;
+  std::vector<std::string_view> words(args.begin(), args.end());
+  for (const auto [key, id] : relative) {
+    const std::string* newest =
+        consult(encode_command({"XREVRANGE", args[key], "+", "-", "COUNT", "1"}),
+                {.of_gateway = true}, slot);
+    if (newest == nullptr) return false;
+    if (classify_refusal(error_in(*newest)).kind != RefusalKind::kNone) {
+      refuse(last_command, error_in(*newest));
+      return false;
+    }
+    words[id] = fixed_id(args[id], *newest);
+  }
+  encoded_.clear();
+  append_command(&encoded_, words);
+  raw_ = encoded_;
   return true;
 }
 
@@ -299,20 +326,27 @@ NodeCall& GatewaySession::add_part(Fanout& fanout, SlotId slot, const CommandPla
 Fanout& GatewaySession::forward_to_all(std::string_view bytes, const CommandPlan& plan,
                                        bool fails_fast) {
   Fanout& fanout = start_fanout(plan);
-  if (plan.every_slot && gateway_.topology().map().elastic) {
-    wants_idle_ = true;  // what comes behind it must not come before slots that it finds later
-    fanout.request = bytes;
-    fanout.plan = plan;
-    ask_within(fanout, {{0, kSlotCount - 1}});
-    return fanout;
+  fanout.request = bytes;
+  fanout.plan = plan;
+  // What comes behind it must not overtake the parts that are added later.
+  if (plan.every_slot || plan.repeatable) wants_idle_ = true;
+  ask_all(fanout, fails_fast);
+  return fanout;
+}
+
+void GatewaySession::ask_all(Fanout& fanout, bool fails_fast) {
+  fanout.generation = gateway_.topology().generation();
+  if (fanout.plan.every_slot && gateway_.nodes_are_holdfast() &&
+      !mutant(Mutant::kFlushWhatIsServed)) {
+    return ask_within(fanout, {{0, kSlotCount - 1}});
   }
+  fanout.within = false;
+  fanout.not_seen = 0;
   for (const SlotId slot : gateway_.slots_of_all()) {
-    NodeCall& part = add_part(fanout, slot, plan);
-    part.fails_fast = fails_fast;
+    add_part(fanout, slot, fanout.plan).fails_fast = fails_fast;
   }
   const std::vector<NodeCall*> parts = fanout.parts;
-  for (NodeCall* part : parts) send(*part, bytes);
-  return fanout;
+  for (NodeCall* part : parts) send(*part, fanout.request);
 }
 
 // Each node for those that it has, as far as is known. It says which it has not.
@@ -330,6 +364,7 @@ void GatewaySession::ask_within(Fanout& fanout, const std::vector<SlotRange>& sl
       add_slot(part, static_cast<SlotId>(slot));
     }
   }
+  fanout.within = true;
   fanout.not_seen = fanout.parts.size();
   std::string bytes;
   for (const auto& [node, of_node] : of_nodes) {
@@ -357,7 +392,7 @@ void GatewaySession::wait_for_copies() {
   wants_idle_ = true;
   Fanout& fanout = start_fanout(plan);
   fanout.plan = plan;
-  if (gateway_.numbers_writes()) {
+  if (gateway_.nodes_are_holdfast()) {
     fanout.request = raw_;
     return ask_within(fanout, written);
   }
@@ -418,7 +453,7 @@ bool GatewaySession::scan(const CommandPlan& plan, CommandArgs args) {
   SlotId slot = 0;
   if (!parse_cursor(args[1], &cursor)) return refused(last_command, errors::kInvalidCursor);
   split_cursor(cursor, &of_node, &slot);
-  const bool by_slots = gateway_.numbers_writes();
+  const bool by_slots = gateway_.nodes_are_holdfast();
   if (cursor == 0) slot = by_slots ? SlotId{0} : gateway_.slots_of_all().front();
   if (by_slots && (cursor == 0 || ScanCursor::names_slot(cursor))) {
     of_node = (cursor == 0 ? ScanCursor::at_slot(0) : cursor) | ScanCursor::kInOrder;
@@ -447,6 +482,7 @@ bool GatewaySession::queue(const Command& command, const CommandPlan& plan, Comm
   }
   int slot = -1;
   const bool keyed = goes_by_keys(plan) || plan.route == CommandRoute::kSplit;
+  if (plan.route == CommandRoute::kChannel) slot = gateway_.topology().slot_for(args[plan.key]);
   if ((keyed && !one_slot(command, args, &slot)) ||
       (slot >= 0 && transaction_.slot >= 0 && slot != transaction_.slot)) {
     return refused(&command, kSeveralSlots);

@@ -51,13 +51,12 @@ bool share_a_key(const NodeCall& a, const NodeCall& b) {
 
 }  // namespace
 
-// A write that the nodes know again: its keys say which shard remembers it. Only nodes that a
-// coordinator told of are asked to.
+// A write that the nodes know again: its keys say which shard remembers it.
 void GatewaySession::give_number(NodeCall& call, const CommandPlan& plan) {
   // TAG and CLIENT CACHING both have to stand right before the command. Without a NO the client
   // only gets a needless invalidation, but without a YES it would miss one.
   if (call.caching == Caching::kYes) return;
-  if (plan.writes && gateway_.numbers_writes()) call.number = next_number_++;
+  if (plan.writes && gateway_.nodes_are_holdfast()) call.number = next_number_++;
 }
 
 // What goes to the node in front of it; empty without a number. Until the next one is asked for.
@@ -181,6 +180,20 @@ void GatewaySession::end_lost_script(NodeCall& call) {
   answer_failure(call, "ERR " + std::to_string(call.times_lost) +
                            " node(s) that had this script ended, or were replaced, before they "
                            "answered: it is not sent again, and may have been carried out or not");
+}
+
+// A node that refuses writes may still serve reads. True: `done` is a read that did not see an
+// earlier write of this client, so its answer is dropped and it waits behind that write.
+bool GatewaySession::read_too_early(NodeCall& done) {
+  if (!done.read_only || done.failed || done.watched) return false;
+  const bool missed_write = std::ranges::any_of(waiting_, [&done](const NodeCall* call) {
+    return call->sequence < done.sequence && !call->read_only && share_a_key(*call, done);
+  });
+  if (!missed_write) return false;
+  done.refused_ns = 0;  // its own time for retries begins when the write's is over
+  wait_for_retry(done, RefusalKind::kLater, "TRYAGAIN An earlier write is still to be carried out");
+  update_reading();
+  return true;
 }
 
 // `done` was carried out although something that was sent before it is still to be.

@@ -34,7 +34,7 @@ bool Subscriber::everywhere(Kind kind, std::string_view name) {
 std::vector<GatewayNode*> Subscriber::nodes_for(Kind kind, const std::string& name) const {
   const Topology& topology = gateway_.topology();
   if (everywhere(kind, name)) return topology.primaries();
-  GatewayNode* owner = topology.owner(slot_of(name));
+  GatewayNode* owner = kind == kShard ? topology.owner(slot_of(name)) : topology.hub();
   return owner == nullptr ? std::vector<GatewayNode*>() : std::vector<GatewayNode*>{owner};
 }
 
@@ -158,8 +158,7 @@ void Subscriber::on_push(Link& link, std::string_view frame) {
     if (subscribed(kShard, name.text)) deliver(frame);
   } else if (type.text == "pmessage") {
     if (!cursor.next(&channel) || !subscribed(kPattern, name.text)) return;
-    const bool its_own = gateway_.topology().owner(slot_of(channel.text)) == link.node;
-    if (its_own || is_event_channel(channel.text)) deliver(frame);
+    if (link.node == gateway_.topology().hub() || is_event_channel(channel.text)) deliver(frame);
   } else if (type.text.ends_with("unsubscribe")) {
     // By itself only when its slot has moved.
     const bool asked = pending_.kind == kShard && pending_.names.contains(std::string(name.text));

@@ -1,10 +1,10 @@
 // Subscriber: carries the subscriptions of one client to the nodes, on connections of its own, one
 // to each node that matters.
 //
-// A channel is listened to at the node of its slot, to which PUBLISH goes as well; a pattern at
-// every node, of which each counts for the channels of its own slots only. So a message is
-// delivered once, also where nodes tell each other of every message. Channels of keyspace events,
-// which no node tells another, are listened to everywhere.
+// Messages come from one node, Topology::hub(), to which PUBLISH goes as well. So each arrives once
+// and in order, although nodes pass every message on to each other. Keyspace events are not passed
+// on, so their channels, and patterns, are listened to at every primary. A shard channel is
+// listened to at the node of its slot.
 //
 // When slots move or a connection breaks, subscriptions are made anew; what was published meanwhile
 // is missed, as with any broken connection. Threads: the reactor's.

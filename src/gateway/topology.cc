@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <tuple>
 #include <utility>
 
 #include "base/assert.h"
@@ -27,7 +28,10 @@ bool Topology::set_map(ClusterMap map) {
     node->leads = false;
   }
   for (const NodeRecord& each : map_.nodes) {
-    if (!each.resp_address.empty()) node(each.resp_address).id = each.id;
+    if (each.resp_address.empty()) continue;
+    GatewayNode& known = node(each.resp_address);
+    known.id = each.id;
+    known.down = each.state == NodeState::kDown;
   }
   std::array<uint16_t, kSlotCount> owner;
   owner.fill(0);
@@ -47,10 +51,12 @@ bool Topology::set_map(ClusterMap map) {
   }
   if (devices != devices_) ++generation_;
   devices_ = std::move(devices);
-  if (owner == owner_) return true;
-  owner_ = owner;
-  ++generation_;
-  find_primaries();
+  if (owner != owner_) {
+    owner_ = owner;
+    ++generation_;
+    find_primaries();
+  }
+  choose_hub();
   return true;
 }
 
@@ -62,6 +68,7 @@ void Topology::learn(const SlotRange& slots, GatewayNode& node) {
   if (!changed) return;
   ++generation_;
   find_primaries();
+  choose_hub();
 }
 
 SlotRange Topology::moved_with(SlotId slot) const {
@@ -93,6 +100,15 @@ void Topology::find_primaries() {
       primaries_.push_back(node);
     }
   }
+}
+
+// The choice goes by address and not by slot, so that most handovers do not move subscribers. A
+// node that is down stays a primary if its shard has no majority.
+void Topology::choose_hub() {
+  const auto best = std::ranges::min_element(
+      primaries_, {}, [](const GatewayNode* node) { return std::tie(node->down, node->address); });
+  GatewayNode* const hub = best == primaries_.end() ? nullptr : *best;
+  if (std::exchange(hub_, hub) != hub) ++generation_;
 }
 
 }  // namespace holdfast

@@ -2,9 +2,9 @@
 // given, and from what nodes have said since (MOVED).
 //
 // T1 Of two maps the one with the larger revision holds; an older one is dropped. T2 What a node
-// says about a slot holds until the next map. T3 generation() changes whenever the node of any slot
-// or device does: a client with commands on the way must not send more of them elsewhere meanwhile,
-// or they could be carried out in another order.
+// says about a slot holds until the next map. T3 generation() changes whenever the hub, or the node
+// of any slot or device, does: a client with commands on the way must not send more of them
+// elsewhere meanwhile, or they could be carried out in another order.
 //
 // Threads: the reactor's. Nodes live as long as the topology: who points at one may keep it. There
 // are at most 65535 different addresses in its life.
@@ -33,6 +33,7 @@ struct GatewayNode {
   uint16_t number = 0;     // among the topology's nodes, from 1
   NodeId id = 0;           // in the map; 0: it is not in it
   bool primary = false;    // it serves a slot
+  bool down = false;       // it does not report to the coordinators
   bool leads = false;      // a shard, by the map, which may be a device
   SlotId first_slot = 0;   // of those that it serves
   int64_t retired_ns = 0;  // since when it serves none, with commands on its connections
@@ -68,6 +69,9 @@ class Topology {
   }
   // Every node that serves slots, in the order of the first slot of each.
   const std::vector<GatewayNode*>& primaries() const { return primaries_; }
+  // The primary that carries all published messages, so that they keep their order, and answers
+  // what any node can. Gateways with the same map choose the same one. Null: there is no primary.
+  GatewayNode* hub() const { return hub_; }
   uint64_t generation() const { return generation_; }
   // All slots have a node.
   bool complete() const { return unowned_ == 0; }
@@ -78,12 +82,14 @@ class Topology {
 
  private:
   void find_primaries();
+  void choose_hub();
 
   ClusterMap map_;
   std::map<std::string, std::unique_ptr<GatewayNode>, std::less<>> nodes_;
   std::vector<GatewayNode*> by_number_ = {nullptr};  // 0: nobody
   std::array<uint16_t, kSlotCount> owner_;           // half the cache lines of pointers, and less
   std::vector<GatewayNode*> primaries_;
+  GatewayNode* hub_ = nullptr;
   std::map<std::string, std::string, std::less<>> devices_;  // and who leads them
   uint64_t generation_ = 1;
   int unowned_ = kSlotCount;

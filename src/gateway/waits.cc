@@ -10,6 +10,7 @@
 #include "front/append_command.h"
 #include "front/parser.h"
 #include "gateway/backend.h"
+#include "gateway/reply_framer.h"
 
 namespace holdfast {
 namespace {
@@ -74,6 +75,29 @@ std::string with_time_left(const Command& command, std::string_view request, int
   std::string changed(request.substr(0, begins));
   append_command(&changed, args);
   return changed;
+}
+
+std::vector<RelativeId> relative_ids(const Command& command, CommandArgs args) {
+  std::vector<RelativeId> found;
+  if (command.spec.name != "xread") return found;
+  size_t first = 1;  // of the keys
+  while (first < args.size() && !equals_ignoring_case(args[first - 1], "streams")) ++first;
+  if ((args.size() - first) % 2 != 0) return found;
+  const size_t streams = (args.size() - first) / 2;
+  for (size_t key = first; key < first + streams; ++key) {
+    const size_t id = key + streams;
+    if (args[id] == "$" || args[id] == "+") found.push_back({key, id});
+  }
+  return found;
+}
+
+// With "+", a stream that has an entry answers at once, so there is no wait to be repeated.
+std::string_view fixed_id(std::string_view id, std::string_view newest) {
+  ReplyCursor cursor(newest);
+  ReplyElement entries, entry, entry_id;
+  if (!cursor.next(&entries) || !entries.is_aggregate()) return id;
+  if (entries.count <= 0) return "0-0";
+  return id == "$" && cursor.next(&entry) && cursor.next(&entry_id) ? entry_id.text : id;
 }
 
 }  // namespace holdfast

@@ -3,6 +3,7 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "gateway/command_plan.h"
 
@@ -15,5 +16,15 @@ bool may_wait(const Command& command, CommandArgs args);
 // its node says what the end of the time means. Empty: it goes as it is, as its time has no end, or
 // is none that could be read.
 std::string with_time_left(const Command& command, std::string_view request, int64_t waited_ms);
+
+// An ID of XREAD that means the end of its stream at the time when the node gets the command.
+struct RelativeId {
+  size_t key, id;  // arguments
+};
+// The "$" and "+" of an XREAD; nothing for any other command.
+std::vector<RelativeId> relative_ids(const Command& command, CommandArgs args);
+// An ID that means the same as `id` does now, and keeps its meaning. `newest`: the node's reply to
+// XREVRANGE key + - COUNT 1, into which the result may point. If that is an error, `id` stays.
+std::string_view fixed_id(std::string_view id, std::string_view newest);
 
 }  // namespace holdfast

@@ -62,6 +62,7 @@ class FakeNode {
   }
   std::string address() const { return address_.to_string(); }
   bool mute = false;              // answers are lost
+  bool knows_within = true;       // false: the script has to answer it
   bool gone = false;              // a proxy takes its connections, and ends them
   std::vector<std::string> seen;  // commands, words joined by blanks
 
@@ -72,8 +73,8 @@ class FakeNode {
       Peer::on_readable();
       std::vector<std::string_view> args;
       while (parser.parse(received, &parsed, &args, {}) == RequestParser::Outcome::kCommand) {
-        if (std::exchange(fresh, false) && args[0] == "PING") {
-          send("+PONG\r\n");
+        if (args[0] == "HELLO" && args.size() == 4 && args[1] == "2") {  // the greeting
+          send("*0\r\n");
           args.clear();
           continue;
         }
@@ -82,7 +83,7 @@ class FakeNode {
           args.clear();
           continue;
         }
-        if (args[0] == "WITHIN") {
+        if (args[0] == "WITHIN" && node.knows_within) {
           node.seen.push_back("WITHIN " + std::string(args[1]));
           args.clear();
           continue;
@@ -122,7 +123,6 @@ class FakeNode {
     FakeNode& node;
     RequestParser parser;
     size_t parsed = 0;
-    bool fresh = true;
     bool in_multi = false;
     std::vector<std::string> tag;  // of the next one
     std::deque<Request> queued;

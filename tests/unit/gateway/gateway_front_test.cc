@@ -37,11 +37,8 @@ struct World {
     return peer;
   }
 
-  // What the node was sent since the last time, without the greetings of connections.
-  Words sent() {
-    std::erase(node.seen, "PING");
-    return std::exchange(node.seen, {});
-  }
+  // What the node was sent since the last time.
+  Words sent() { return std::exchange(node.seen, {}); }
 
   // All that arrives within a moment.
   std::string ask(Peer& peer, const std::string& requests) {

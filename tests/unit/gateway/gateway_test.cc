@@ -32,7 +32,6 @@ struct World {
   std::vector<std::pair<ShardId, NodeId>> suspects;
   std::unique_ptr<Gateway> gateway;
   uint64_t revision = 0;
-  bool elastic = false;
   SlotId border = 8192;  // the first slot of the second node
 
   explicit World(uint64_t queue_bytes = 64 << 20) {
@@ -64,7 +63,6 @@ struct World {
       }
       map.shards.push_back(shard);
     }
-    map.elastic = elastic;
     gateway->set_map(std::move(map));
   }
 
@@ -122,8 +120,6 @@ TEST_CASE("gateway: commands over many keys are split and merged") {
 
 TEST_CASE("gateway: what is about all keys asks for each slot once, wherever that is then") {
   World w;
-  w.elastic = true;
-  w.give_map("127.0.0.1:7001", "127.0.0.1:7002");
   auto client = w.client();
   const std::string key = key_of('a', 1);
   w.a.set_script([times = 0](const std::vector<std::string>& args) mutable -> std::string {
@@ -142,6 +138,70 @@ TEST_CASE("gateway: what is about all keys asks for each slot once, wherever tha
         std::vector<std::string>{"WITHIN 8192-16383", "DBSIZE", "WITHIN 8000-8191", "DBSIZE"});
   CHECK(w.a.seen[0] == "WITHIN 0-8191");
   CHECK(w.a.seen.back() == "GET " + key);  // not before all slots have answered
+}
+
+TEST_CASE("gateway: nodes that do not know WITHIN are all asked again after a failover") {
+  World w;
+  int keys_at_a = 5;
+  w.a.knows_within = false;
+  w.a.set_script([&](const std::vector<std::string>& args) -> std::string {
+    if (args[0] == "WITHIN") return "-ERR unknown command 'WITHIN', with args beginning with: \r\n";
+    if (args[0] == "KEYS") return "*2\r\n$3\r\n1-2\r\n$1\r\nk\r\n";
+    return ":" + std::to_string(keys_at_a) + "\r\n";
+  });
+  w.b.cut(true);
+  auto client = w.client();
+  client->send("DBSIZE\r\nKEYS *\r\n");
+  w.sim.run_for(100);
+  CHECK(client->received.empty());
+  keys_at_a = 8;
+  w.give_map("127.0.0.1:7001", "127.0.0.1:7001");
+  // The first key only looks like a list of slots.
+  CHECK(w.gets(*client, ":8\r\n*2\r\n$3\r\n1-2\r\n$1\r\nk\r\n"));
+}
+
+TEST_CASE("gateway: a read that has overtaken a refused write is sent again behind it (G2)") {
+  World w;
+  auto client = w.client();
+  const std::string key = key_of('a', 1);
+  int refusals = 3, value = 0;
+  w.a.set_script([&](const std::vector<std::string>& args) -> std::string {
+    if (args[0] == "INCR" && refusals-- > 0) return "-TRYAGAIN not now\r\n";
+    return ":" + std::to_string(args[0] == "INCR" ? ++value : value) + "\r\n";
+  });
+  client->send(encoded({"INCR", key}) + encoded({"GET", key}));
+  CHECK(w.gets(*client, ":1\r\n:1\r\n"));
+  // A write that is given up does not take the read with it.
+  refusals = INT32_MAX;
+  client->received.clear();
+  client->send(encoded({"INCR", key}) + encoded({"GET", key}));
+  CHECK(w.gets(*client, "-TRYAGAIN not now\r\n:1\r\n"));
+}
+
+TEST_CASE("gateway: a transaction that is refused only at its EXEC is sent again") {
+  World w;
+  auto client = w.client();
+  w.a.set_script([execs = 0](const std::vector<std::string>& args) mutable -> std::string {
+    if (args[0] != "EXEC") return "+OK\r\n";
+    return ++execs == 1 ? "-EXECABORT Transaction discarded because of: NOREPLICAS no\r\n"
+                        : "*1\r\n:1\r\n";
+  });
+  client->send("MULTI\r\n" + encoded({"INCR", key_of('a', 1)}) + "EXEC\r\n");
+  CHECK(w.gets(*client, "+OK\r\n+QUEUED\r\n*1\r\n:1\r\n"));
+}
+
+TEST_CASE("gateway: all messages go through one primary that is up") {
+  World w;
+  auto client = w.client();
+  const std::string channel = key_of('b', 1);
+  client->send(encoded({"PUBLISH", channel, "x"}));
+  CHECK(w.gets(*client, "+a PUBLISH " + channel + "\r\n"));
+  ClusterMap map = w.gateway->topology().map();
+  map.nodes[0].state = NodeState::kDown;
+  w.gateway->set_map(std::move(map));
+  client->received.clear();
+  client->send(encoded({"PUBLISH", channel, "x"}));
+  CHECK(w.gets(*client, "+b PUBLISH " + channel + "\r\n"));
 }
 
 TEST_CASE("gateway: INFO tells what its nodes say is wrong, and who says nothing") {

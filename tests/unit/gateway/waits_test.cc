@@ -57,4 +57,26 @@ TEST_CASE("waits: what has no end, or is no time, goes as it is") {
   CHECK(left({"WAIT", "1", "0"}, 2500).empty());
 }
 
+TEST_CASE("waits: the IDs that mean the end of a stream") {
+  const auto ids = [](const std::vector<std::string_view>& words) {
+    std::string text;
+    for (const auto [key, id] : relative_ids(*commands().find(words[0]), words)) {
+      text.append(words[key]).append(words[id]);
+    }
+    return text;
+  };
+  CHECK(ids({"XREAD", "BLOCK", "0", "streams", "a", "$", "streams", "$", "5", "+"}) ==
+        "a$streams+");
+  CHECK(ids({"XREAD", "BLOCK", "0", "STREAMS", "a", "b", "$"}).empty());
+  CHECK(ids({"XREAD", "BLOCK", "0", "$"}).empty());
+  CHECK(ids({"BLPOP", "streams", "a", "$"}).empty());
+
+  const std::string newest = "*1\r\n*2\r\n$3\r\n7-1\r\n*2\r\n$1\r\nf\r\n$1\r\nv\r\n";
+  CHECK(fixed_id("$", newest) == "7-1");
+  CHECK(fixed_id("+", newest) == "+");
+  CHECK(fixed_id("$", "*0\r\n") == "0-0");
+  CHECK(fixed_id("+", "*0\r\n") == "0-0");
+  CHECK(fixed_id("$", "-WRONGTYPE no\r\n") == "$");
+}
+
 }  // namespace holdfast::waits_test
