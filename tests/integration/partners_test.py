@@ -291,6 +291,17 @@ def test_a_holdfast_that_follows_keeps_producers():
             check_remembers_producers(follower)
 
 
+def test_a_partner_that_follows_gets_a_copy_that_it_can_read():
+    for partner in PARTNERS:
+        with both(partner) as (ours, theirs):
+            fill(ours)
+            theirs("REPLICAOF", "127.0.0.1", ours.port)
+            wait_for("the copy", lambda: info(theirs)["master_link_status"] == "up")
+            ask(ours, "XNACK stream g FAIL IDS 1 1", "XADD once IDMP p 4 * n 4", "SET last 1")
+            wait_for("the writes", lambda: theirs("GET", "last"))
+            check_same_data(ours, theirs)
+
+
 def test_producers_survive_a_change_of_processes():
     with tempfile.TemporaryDirectory() as directory:
         for processes in (1, 2):

@@ -180,7 +180,7 @@ TEST_CASE("rdb file: what a stream's consumers gave back stays pending") {
         released);
   // What a producer has sent is known.
   CHECK(read(file("REDIS0013", key(26, "s", head + consumer + producers)), 9, record) ==
-        "0 s -ERR this idempotent ID is that of another entry |end|");
+        "0 s -ERR IID already exists for this producer with a different stream ID |end|");
 }
 
 TEST_CASE("rdb file: what others write is named") {
