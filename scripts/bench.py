@@ -13,7 +13,7 @@ replicated  three copies beside etcd with three members and Redis with WAIT
 restart   from the start of the process to the first correct answer
 latency   what one client sees while others write, and while large collections are saved;
           plot: build/latency.svg
-memory    resident bytes of many small keys
+memory    resident bytes of a key or element, beside Redis 8.8 and Valkey 9.1 from conda-forge
 large     how long others wait while one client moves a value of 400 MB
 scrape    what /metrics costs a server that is asked each second
 tls       engine mem beside Redis and Valkey without persistence, all with TLS
@@ -27,7 +27,7 @@ against   this build beside another one, --against PROGRAM: processor time a com
 
 In most of them a program with one thread (tests/programs/load.cc) runs each case --runs times
 against each server in turn; the tables show the medians and the ratios of the medians. A ratio
-above 1 is Holdfast's win, except in memory, the share of Redis's memory, and in against.
+above 1 is Holdfast's win, except in memory, the share of a rival's memory, and in against.
 
 Usage: scripts/bench.py [--section NAME]... [--runs N] [--requests N] [--keys N] [--only CASE]...
        [--rival NAME] [--installed-rivals] [--io-threads N] [--network-threads N...]

@@ -1,36 +1,38 @@
-"""Section memory: resident bytes of many small keys, strings and collections."""
+"""Section memory: resident bytes of many small keys, and of the elements of large ones.
+
+Redis and Valkey have become much leaner than Debian's versions, so this section compares with
+those that the integration tests use (tests/integration/partners.py).
+"""
 import argparse
 import pathlib
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 
-from benchmark.servers import Rival, encoded, fill, pipe_in, start_holdfast, start_redis
+from benchmark import rivals
+from benchmark.servers import Rival, encoded, filled, pipe_in, start_holdfast, start_redis
 
 FIELDS = 5  # elements of a small collection
+Command = Callable[[int], Sequence[bytes]]  # writes key or element number i
 
 
-def small(command: bytes,
-          element: Callable[[int, int], Sequence[bytes]]) -> Callable[[int], Iterator[bytes]]:
+def small(command: bytes, element: Callable[[int, int], Sequence[bytes]]) -> Command:
     """One small collection a key."""
-    def commands(count: int) -> Iterator[bytes]:
-        for i in range(count):
-            elements = [word for j in range(FIELDS) for word in element(i, j)]
-            yield encoded(command, b"key:%012d" % i, *elements)
-    return commands
+    return lambda i: (command, b"key:%012d" % i,
+                      *[word for j in range(FIELDS) for word in element(i, j)])
 
 
-def stream(count: int) -> Iterator[bytes]:
-    for i in range(count):
-        yield encoded(b"XADD", b"stream", b"%d-0" % (i + 1), b"sensor", b"%d" % (i % 100),
-                      b"value", b"%d" % (i * 7919 % 100000))
-
-
-COLLECTIONS = {
+CASES: dict[str, Command] = {
+    "strings": lambda i: (b"SET", *filled(i)),
+    "strings that expire": lambda i: (b"SET", *filled(i), b"EX", b"86400"),
+    "counters": lambda i: (b"INCRBY", filled(i)[0], b"%d" % i),
     "hashes": small(b"HSET", lambda i, j: (b"field%d" % j, b"value:%d" % (i + j))),
     "lists": small(b"RPUSH", lambda i, j: (b"element:%d" % (i + j),)),
     "sets": small(b"SADD", lambda i, j: (b"member:%d" % (i + j),)),
     "sets of numbers": small(b"SADD", lambda i, j: (b"%d" % (i + j),)),
     "sorted sets": small(b"ZADD", lambda i, j: (b"%d" % (i * j % 1000), b"member:%d" % j)),
-    "one stream": stream,
+    "one hash": lambda i: (b"HSET", b"hash", *filled(i)),
+    "one sorted set": lambda i: (b"ZADD", b"zset", b"%d" % (i * 7919 % 100000), filled(i)[0]),
+    "one stream": lambda i: (b"XADD", b"stream", b"%d-0" % (i + 1), b"sensor", b"%d" % (i % 100),
+                             b"value", b"%d" % (i * 7919 % 100000)),
 }
 
 
@@ -52,26 +54,23 @@ def resident(server: Rival, load: Callable[[Rival], object]) -> int:
     return taken
 
 
-def measure(options: argparse.Namespace, directory: pathlib.Path,
-            load: Callable[[Rival], object]) -> tuple[int, int]:
-    return (resident(start_holdfast(directory, False, options.holdfast_set), load),
-            resident(start_redis(directory), load))
-
-
-def row(name: str, count: int, taken: tuple[int, int]) -> None:
-    ours, theirs = taken
-    print(f"{name:<16}{ours / 1e6:>12,.0f}{theirs / 1e6:>12,.0f}{ours / theirs:>8.2f}"
-          f"{ours / count:>14.1f}{theirs / count:>12.1f}", flush=True)
-
-
 def memory(options: argparse.Namespace, directory: pathlib.Path) -> None:
+    current = [] if options.installed_rivals else rivals.partners()
+    others = [p for p in current if options.rival in (None, p.name)] or options.rivals
     keys = options.memory_keys
-    print(f"\nmemory: {keys:,} keys of 16 bytes with values of 32 bytes, and {keys // 10:,} small "
-          f"collections of {FIELDS} elements; a stream of as many entries\n")
-    print(f"{'resident MB':<16}{'Holdfast':>12}{'Redis':>12}{'ratio':>8}{'bytes a key':>14}"
-          f"{'Redis':>12}")
-    row("strings", keys, measure(options, directory, lambda server: fill(server, keys)))
-    for name, commands in COLLECTIONS.items():
-        count = keys // 10
-        row(name, count, measure(options, directory,
-                                 lambda server: pipe_in(server, commands(count))))
+    print(f"\nmemory: {keys:,} strings, and {keys // 10:,} keys or elements in the other cases. "
+          f"Keys have 16 bytes, strings 32, and small collections {FIELDS} elements.\n"
+          "The ratio is to the leanest rival.\n")
+    titles = ["Holdfast", *(program.title for program in others)]
+    print(f"{'resident bytes each':<20}{''.join(f'{title:>14}' for title in titles)}{'ratio':>8}")
+    for name, command in CASES.items():
+        count = keys if name == "strings" else keys // 10
+
+        def load(server: Rival) -> None:
+            pipe_in(server, (encoded(*command(i)) for i in range(count)))
+
+        ours = resident(start_holdfast(directory, False, options.holdfast_set), load)
+        theirs = [resident(start_redis(directory, name=p.name, program=p.server), load)
+                  for p in others]
+        each = "".join(f"{taken / count:>14.1f}" for taken in [ours, *theirs])
+        print(f"{name:<20}{each}{ours / max(1, min(theirs)):>8.2f}", flush=True)

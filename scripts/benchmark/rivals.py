@@ -3,6 +3,7 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 from typing import NamedTuple
 
 from benchmark.servers import ROOT
@@ -11,12 +12,9 @@ NAMES = ("redis", "valkey")
 
 
 class Program(NamedTuple):
-    name: str   # one of NAMES
-    title: str  # with the version that it reports: "Valkey 8.1.1"
-
-    @property
-    def server(self) -> str:
-        return f"{self.name}-server"
+    name: str    # one of NAMES
+    title: str   # with the version that it reports: "Valkey 8.1.1"
+    server: str  # what to run
 
 
 def prefer_newest() -> None:
@@ -27,9 +25,18 @@ def prefer_newest() -> None:
         print("bench: scripts/rivals.sh failed; comparing with the installed servers instead")
 
 
-def find(name: str) -> Program | None:
-    if not shutil.which(f"{name}-server"):
-        return None
-    said = subprocess.run([f"{name}-server", "--version"], capture_output=True, text=True).stdout
+def described(name: str, server: str) -> Program:
+    said = subprocess.run([server, "--version"], capture_output=True, text=True).stdout
     found = re.match(r"(\w+) server v=(\S+)", said)
-    return Program(name, f"{found[1]} {found[2]}" if found else name)
+    return Program(name, f"{found[1]} {found[2]}" if found else name, server)
+
+
+def find(name: str) -> Program | None:
+    return described(name, f"{name}-server") if shutil.which(f"{name}-server") else None
+
+
+def partners() -> list[Program]:
+    """The current Redis and Valkey, which the integration tests install; none if that fails."""
+    servers = subprocess.run([sys.executable, ROOT / "tests/integration/partners.py"],
+                             stdout=subprocess.PIPE, text=True).stdout.splitlines()
+    return [described(name, server) for name, server in zip(NAMES, servers)]

@@ -6,12 +6,14 @@
 
 A partner is installed from conda-forge into build/partners when a test first needs it. If
 HOLDFAST_PARTNERS names a directory, it must hold redis-8.8/bin and valkey-9.1/bin already.
+Run as a program, this file prints the paths of their servers.
 """
 import dataclasses
 import fcntl
 import os
 import pathlib
 import shutil
+import sys
 
 from harness import ROOT, Failed, Skipped, check, run
 from reference import Redis
@@ -59,3 +61,9 @@ class Partner:
 REDIS = Partner("redis", "8.8")
 VALKEY = Partner("valkey", "9.1")
 PARTNERS = (REDIS, VALKEY)
+
+if __name__ == "__main__":
+    try:
+        print(*(partner.program(f"{partner.name}-server") for partner in PARTNERS), sep="\n")
+    except (Failed, Skipped) as reason:
+        sys.exit(str(reason))
