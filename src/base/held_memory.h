@@ -16,11 +16,17 @@ class HeldMemory {
   HeldMemory(const HeldMemory&) = delete;
   HeldMemory& operator=(const HeldMemory&) = delete;
 
+  // So much of it has been freed.
+  void shrink(uint64_t bytes) {
+    bytes_ -= bytes;
+    all_bytes -= bytes;
+  }
+
   static uint64_t total() { return all_bytes; }  // of the process
 
  private:
   static inline std::atomic<uint64_t> all_bytes = 0;
-  const uint64_t bytes_;
+  uint64_t bytes_;
 };
 
 }  // namespace holdfast

@@ -183,6 +183,8 @@ struct Command {
   std::string full_name;  // "config|get"
   // It needs the values of its keys, not only to know that they are there. (SET asks for itself.)
   const bool reads_values;
+  // All that it needs of a collection is its length, which may be known without the value.
+  const bool reads_length;
   std::vector<std::unique_ptr<Command>> subcommands;
 
   const Command* subcommand(std::string_view name) const;  // case-insensitive; null if none

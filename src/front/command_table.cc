@@ -103,7 +103,9 @@ Command::Command(const CommandSpec& s, const Command* container)
                                      : container->full_name + "|" + std::string(s.name)),
       reads_values(s.name != "set" &&
                    std::any_of(s.keys.begin(), s.keys.end(),
-                               [&s](const KeySpec& key) { return needs_value(s, key); })) {
+                               [&s](const KeySpec& key) { return needs_value(s, key); })),
+      reads_length(s.name == "llen" || s.name == "hlen" || s.name == "scard" || s.name == "zcard" ||
+                   s.name == "xlen") {
   for (const CommandSpec& sub : s.subcommands) {
     subcommands.push_back(std::make_unique<Command>(sub, this));
   }

@@ -7,7 +7,6 @@
 
 #include "base/assert.h"
 #include "base/codec.h"
-#include "base/held_memory.h"
 #include "base/log.h"
 #include "base/mutant.h"
 #include "replica/elected_core.h"
@@ -490,13 +489,8 @@ void Checkpoint::write_slice() {
   };
   if (!large_image_.empty()) {
     const Image& image = slice_.front();
-    const auto held = std::make_shared<HeldMemory>(memory());
-    engine_.write_large_record(
-        shard_, {image.db, image.slot, key_of(image).bytes, image.ref},
-        std::exchange(large_image_, {}),
-        [held, written](const Status& status, const std::vector<RecordRef>& refs) {
-          written(status, refs);
-        });
+    engine_.write_large_record(shard_, {image.db, image.slot, key_of(image).bytes, image.ref},
+                               std::exchange(large_image_, {}), written);
     return;
   }
   std::vector<RecordWrite> writes;

@@ -66,20 +66,31 @@ void ColdValues::fetched(DbId db, const std::string& key, RecordRef ref,
 
 void ColdValues::arrived(RecordRef ref) {
   auto node = fetches_.extract(ref);
+  if (node.mapped().empty()) return;
+  pinned_.insert(ref);
   for (const Done& done : node.mapped()) done();
+  reactor_.post(lifetime_.guard([this, ref] { pinned_.erase(pinned_.find(ref)); }));
 }
 
-uint64_t ColdValues::cool(uint64_t bytes, int64_t budget_us) {
+uint64_t ColdValues::cool(uint64_t bytes, int64_t budget_us, const Stays& stays) {
   if (!supported()) return 0;
   constexpr int kStepsPerLook = 16;
   const int64_t deadline_ns = reactor_.clock().mono_ns() + budget_us * 1000;
   const uint64_t round = keyspace_.cold().rounds();
+  const std::function<bool(const Object&)> may_go = [&](const Object& object) {
+    return engine_.on_device(object.ref()) && !pinned_.contains(object.ref()) &&
+           !(stays && stays(object));
+  };
   uint64_t freed = 0;
   // Two rounds and a bit: the first takes the marks of use away.
   while (freed < bytes && keyspace_.cold().rounds() < round + 3) {
     for (int i = 0; i < kStepsPerLook && freed < bytes; ++i) {
-      freed += keyspace_.cold().cool_some([this](RecordRef ref) { return engine_.on_device(ref); });
+      freed += keyspace_.cold().cool_some(may_go);
     }
+    if (reactor_.clock().mono_ns() >= deadline_ns) break;
+  }
+  constexpr uint32_t kFreedPerLook = 1024;  // elements; the ends of turns free what is left
+  while (freed > 0 && keyspace_.garbage().collect(kFreedPerLook)) {
     if (reactor_.clock().mono_ns() >= deadline_ns) break;
   }
   stats_.cooled_bytes += freed;

@@ -12,6 +12,7 @@
 #include <memory>
 #include <string>
 #include <unordered_map>
+#include <unordered_set>
 #include <vector>
 
 #include "base/lifetime.h"
@@ -49,10 +50,16 @@ class ColdValues {
   bool supported() const { return engine_.info().refs; }
   // Has the object's value read; `done` (may be empty) runs in a later turn, also when it could not
   // be read: then Keyspace::find_value() will tell. REQUIRES: object.cold().
+  // A value that `done` waits for is pinned: it stays in memory until the tasks that `done` posts
+  // have run.
   void fetch(DbId db, const KeyRef& key, const Object& object, Done done);
   size_t fetching() const { return fetches_.size(); }
   // Forgets values until about `bytes` are freed, for at most `budget_us`; gives what was freed.
-  uint64_t cool(uint64_t bytes, int64_t budget_us);
+  // Those of which `stays` (may be empty) says so are left alone.
+  using Stays = std::function<bool(const Object&)>;
+  uint64_t cool(uint64_t bytes, int64_t budget_us, const Stays& stays = {});
+  // Some memory is about to be free, or to be fit for cool(), without anybody's help.
+  bool frees_soon() const { return !pinned_.empty() || keyspace_.garbage().count() > 0; }
   const ColdStats& stats() const { return stats_; }
 
  private:
@@ -68,6 +75,7 @@ class ColdValues {
 
   Damaged damaged_;
   std::unordered_map<RecordRef, std::vector<Done>> fetches_;
+  std::unordered_multiset<RecordRef> pinned_;
   ColdStats stats_;
   Lifetime lifetime_;
 };

@@ -14,39 +14,53 @@ constexpr uint64_t kProgressEvery = 5'000'000;
 Status RecordLoader::add(const RecordKey& record, std::string_view image) {
   if (record.db >= kDbCount) return Status::corrupt("a record of a database that cannot be");
   const KeyRef key = keyspace_.key(record.key);
-  Record& added =
-      batch_.emplace_back(Record{record.db, record.ref, {{}, key.hash, key.slot}, 0, 0, 0});
+  const Record place{record.db, record.ref, {{}, key.hash, key.slot}, 0, 0, 0};
+  if (image.size() >= kAskBytes) {  // too large to be copied, or to be loaded along with others
+    if (Status status = load_batch(); !status.ok()) return status;
+    count_bytes(image.size());
+    return load_one(place, key, image);
+  }
+  Record& added = batch_.emplace_back(place);
   added.key_at = bytes_.size();
   bytes_.append(record.key);
   added.image_at = bytes_.size();
   bytes_.append(image);
   added.end = bytes_.size();
-  return batch_.size() < kBatch ? Status() : load_batch();
+  return batch_.size() < kBatch && bytes_.size() < kAskBytes ? Status() : load_batch();
 }
 
 Status RecordLoader::load_batch() {
   for (const Record& record : batch_) keyspace_.prefetch_slot(record.db, record.key.slot);
   for (const Record& record : batch_) keyspace_.prefetch_bucket(record.db, record.key);
   const std::string_view bytes(bytes_);
-  bytes_since_asked_ += bytes.size();
-  if (bytes_since_asked_ >= kAskBytes) make_room();
+  count_bytes(bytes.size());
   for (const Record& record : batch_) {
     KeyRef key = record.key;
     key.bytes = bytes.substr(record.key_at, record.image_at - record.key_at);
     const std::string_view image = bytes.substr(record.image_at, record.end - record.image_at);
-    const Result<Object*> object = load(record, key, image);
-    if (!object.ok()) return object.status();
-    object.value()->clear_used();  // nobody has asked for it
-    if (record.ref != 0 && object.value()->mod_seq() <= covered_) {
-      object.value()->set_ref(record.ref);
-    } else if (record.ref != 0) {
-      newer_.push_back({record.db, std::string(key.bytes), record.ref});
-    }
-    if (++count_ % kProgressEvery == 0) log_info("loading records", {{"records", count_}});
+    if (Status status = load_one(record, key, image); !status.ok()) return status;
   }
   batch_.clear();
   bytes_.clear();
   return {};
+}
+
+Status RecordLoader::load_one(const Record& record, const KeyRef& key, std::string_view image) {
+  const Result<Object*> object = load(record, key, image);
+  if (!object.ok()) return object.status();
+  object.value()->clear_used();  // nobody has asked for it
+  if (record.ref != 0 && object.value()->mod_seq() <= covered_) {
+    object.value()->set_ref(record.ref);
+  } else if (record.ref != 0) {
+    newer_.push_back({record.db, std::string(key.bytes), record.ref});
+  }
+  if (++count_ % kProgressEvery == 0) log_info("loading records", {{"records", count_}});
+  return {};
+}
+
+void RecordLoader::count_bytes(uint64_t bytes) {
+  bytes_since_asked_ += bytes;
+  if (bytes_since_asked_ >= kAskBytes) make_room();
 }
 
 void RecordLoader::make_room() {
@@ -58,9 +72,10 @@ void RecordLoader::make_room() {
   uint64_t freed = 0;
   int steps = 0;
   while (freed < wanted && steps < kMostSteps && keyspace_.cold().rounds() < last_round) {
-    freed += keyspace_.cold().cool_some([](RecordRef) { return true; });
+    freed += keyspace_.cold().cool_some([](const Object&) { return true; });
     ++steps;
   }
+  while (keyspace_.garbage().collect(UINT32_MAX)) continue;  // no turn ends during a start
   none_left_ = freed == 0 && keyspace_.cold().rounds() == last_round;
 }
 

@@ -31,7 +31,7 @@ class RecordLoader {
   RecordLoader(Keyspace& keyspace, Seq covered, std::function<bool()> memory_is_short)
       : keyspace_(keyspace), covered_(covered), memory_is_short_(std::move(memory_is_short)) {}
 
-  // Takes a copy.
+  // The image need not outlive the call.
   Status add(const RecordKey& record, std::string_view image);
   // Loads what is left. Nothing else may be called afterwards but the following.
   Status finish() { return load_batch(); }
@@ -58,6 +58,8 @@ class RecordLoader {
   };
 
   Status load_batch();
+  Status load_one(const Record& record, const KeyRef& key, std::string_view image);
+  void count_bytes(uint64_t bytes);
   void make_room();
   Result<Object*> load(const Record& record, const KeyRef& key, std::string_view image);
 

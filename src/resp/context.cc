@@ -48,10 +48,13 @@ KeyRef CommandContext::key(size_t i) const {
 }
 
 Object* CommandContext::find(DbId db, const KeyRef& key, bool with_value) {
-  Object* object = with_value ? keyspace_->find_value(db, key) : keyspace_->find(db, key);
+  Object* object = keyspace_->find(db, key);
   if (object == nullptr) {
     observe(keyspace_->erased_at(db, key));
     return nullptr;
+  }
+  if (with_value && object->cold() && !(command.reads_length && object->cold_size().length > 0)) {
+    object = keyspace_->find_value(db, key);
   }
   const int64_t expire_at_ms = object->expire_at_ms();
   const bool erases = executor.erases_expired() && !from_source();

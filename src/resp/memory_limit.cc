@@ -14,13 +14,36 @@ constexpr int64_t kUrgentBudgetUs = 3000;  // when commands wait
 constexpr int64_t kEvictBudgetUs = 2000;
 constexpr uint64_t kCheckpointShare = 8;  // of the limit: as much log makes a checkpoint due
 constexpr int64_t kExhaustedMs = 100;     // after nothing was left that could be forgotten
+constexpr int64_t kWantedMs = 5000;       // so long a large value stays after it was wanted
+constexpr int64_t kFutileMs = 5000;       // between checkpoints that such a value makes futile
 
 // Values are forgotten from here on, so that commands seldom have to wait.
 uint64_t low_mark(uint64_t limit) { return limit - limit / 16; }
 // Keys are erased down to here.
 uint64_t evict_mark(uint64_t limit) { return limit - limit / 64; }
+// A value of this size is large. None below a megabyte is, as it is read back in no time.
+uint64_t large_mark(uint64_t limit) { return std::max<uint64_t>(limit / 4, 1 << 20); }
 
 }  // namespace
+
+void MemoryLimit::want(const Object& object) {
+  const uint64_t bytes = object.cold() ? object.cold_size().bytes : object.memory();
+  if (options_.memory_limit == 0 || bytes < large_mark(options_.memory_limit)) return;
+  wanted_ = {std::string(object.key()), bytes, reactor_.clock().mono_ns()};
+}
+
+void MemoryLimit::want_all(const Command& command, std::span<const std::string_view> args, int db) {
+  if (evicts() || !can_cool() || !command.reads_values || command.reads_length) return;
+  std::vector<FoundKey> keys;
+  if (!command.arity_ok(args.size()) || !find_keys(command.spec, args, &keys)) return;
+  for (const FoundKey& found : keys) {
+    const KeyRef key = shards_.key(args[found.index]);
+    Shard* shard = shards_.of_slot(key.slot);
+    const Object* object =
+        shard == nullptr ? nullptr : shard->keyspace().find(shards_.physical(db), key);
+    if (object != nullptr && !object->cold()) want(*object);
+  }
+}
 
 // While there is a limit: a server without one sleeps when it is idle.
 void MemoryLimit::watch() {
@@ -58,7 +81,9 @@ uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t bytes, int64_t budget
   Shard& shard = hosted.shard;
   Keyspace& keyspace = shard.keyspace();
   Checkpoint& checkpoint = shard.checkpoint();
-  const uint64_t freed = shard.cold_values().cool(bytes, budget_us);
+  const uint64_t freed = shard.cold_values().cool(bytes, budget_us, [this](const Object& object) {
+    return wanted_.bytes > 0 && object.key() == wanted_.key;
+  });
   if (freed > 0) {
     hosted.fruitful_round = keyspace.cold().rounds();
     hosted.fruitful_checkpoint = checkpoint.finished_count();
@@ -68,11 +93,13 @@ uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t bytes, int64_t budget
   const bool changed = shard.changes_since_checkpoint() > 0;
   const bool much =
       shard.engine().log_bytes_of(shard.id()) > options_.memory_limit / kCheckpointShare;
-  if (!checkpoint.running() && changed && (fruitless || much)) checkpoint.start();
   // A checkpoint that began since would have found it. Others may change a backup without end.
   const bool looked = checkpoint.finished_count() >= hosted.fruitful_checkpoint + 2;
+  const bool futile = looked && wanted_.bytes > 0 &&
+                      reactor_.clock().wall_ms() - checkpoint.finished_wall_ms() < kFutileMs;
+  if (!checkpoint.running() && changed && (fruitless || much) && !futile) checkpoint.start();
   const bool may_find = !looked && (changed || checkpoint.running());
-  if (!fruitless || may_find) *exhausted = false;
+  if (!fruitless || may_find || shard.cold_values().frees_soon()) *exhausted = false;
   return freed;
 }
 
@@ -115,6 +142,9 @@ void MemoryLimit::relieve() {
   const uint64_t limit = options_.memory_limit;
   uint64_t used = limit > 0 ? host_.used(low_mark(limit)) : 0;
   uint64_t freed = 0;
+  const int64_t now_ns = reactor_.clock().mono_ns();
+  if (holds_up_writes()) wanted_.at_ns = now_ns;  // a command that waits cannot ask again
+  if (now_ns - wanted_.at_ns > kWantedMs * kNsPerMs) wanted_ = {};
   const uint64_t mark = evicts() ? limit : low_mark(limit);
   const auto serves = [](Shard& shard) { return shard.serves() && !shard.failed(); };
   for (const auto& hosted : hosted_) {

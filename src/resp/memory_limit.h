@@ -2,12 +2,19 @@
 // stay on the device only, or, by memory.policy, keys are evicted. Commands that could need more
 // memory wait while some can be freed, and are refused when none can.
 //
+// The large value that was wanted last stays in memory for a while. If it does not fit, commands
+// are refused: to forget it would make room only until its next command, at the cost of writing and
+// reading all of it each time.
+//
 // Threads: the reactor's only.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <span>
+#include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/reactor.h"
@@ -54,6 +61,15 @@ class MemoryLimit {
   // Memory is over its limit and shrinking: values that are to be read from the device wait.
   bool makes_room() const { return over_ && frees_; }
 
+  // A command needs that value, whether it is going to run, to wait or to be refused.
+  void want(const Object& object);
+  // The same of all its values, but only while memory is over the limit. `db` is logical.
+  void want(const Command& command, std::span<const std::string_view> args, int db) {
+    if (over_) want_all(command, args, db);
+  }
+  // The size of the large value that stays; 0: there is none.
+  uint64_t wanted_bytes() const { return wanted_.bytes; }
+
  private:
   struct Hosted {
     Hosted(Reactor& reactor, Shard& its_shard) : shard(its_shard), eviction(reactor, its_shard) {}
@@ -65,6 +81,12 @@ class MemoryLimit {
     uint64_t fruitful_checkpoint = 0;
   };
 
+  struct Wanted {
+    std::string key;
+    uint64_t bytes = 0;
+    int64_t at_ns = 0;
+  };
+
   bool evicts() const {
     return options_.memory_policy != EvictionPolicy::kNone && !host_.follows();
   }
@@ -72,6 +94,7 @@ class MemoryLimit {
   bool can_cool() const {
     return shards_.any([](Shard& shard) { return shard.cold_values().supported(); });
   }
+  void want_all(const Command& command, std::span<const std::string_view> args, int db);
   void relieve();
   uint64_t cool_values(uint64_t used);
   uint64_t cool_values(Hosted& hosted, uint64_t bytes, int64_t budget_us, bool* exhausted);
@@ -90,6 +113,7 @@ class MemoryLimit {
   bool exhausted_ = false;     // and there is nothing that could be kept on the device only
   int64_t cool_again_ns_ = 0;  // if it is exhausted
   bool frees_ = false;         // the last look at it freed some
+  Wanted wanted_;
 };
 
 }  // namespace holdfast

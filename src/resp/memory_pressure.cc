@@ -43,6 +43,8 @@ size_t Server::fetch_values(Session& session, const Command* command,
     if (!waits && shard->cold_values().fetching() >= ColdValues::kMaxAhead) continue;
     const Object* object = shard->keyspace().find(db, key);
     if (object == nullptr || !object->cold()) continue;
+    if (command->reads_length && object->cold_size().length > 0) continue;
+    if (waits) memory_.want(*object);
     ++wanted;
     if (memory_.makes_room()) continue;
     shard->cold_values().fetch(db, key, *object,

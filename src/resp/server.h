@@ -85,7 +85,7 @@ class Server {
   Router& router() { return router_; }
   const Router& router() const { return router_; }
   Executor& executor() { return executor_; }
-  const MemoryLimit& memory() const { return memory_; }
+  MemoryLimit& memory() { return memory_; }
   Shards& shards() { return shards_; }
   const CommandTable& commands() const { return commands_; }
   ServerStats& stats() { return front_.stats(); }

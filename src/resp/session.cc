@@ -314,6 +314,7 @@ BlockReason Session::reason_to_wait(size_t request, const Route& route, int64_t 
     moves_awaited_ = 0;
   }
   if (server_.waits_for_log(flags, route)) return BlockReason::kLog;
+  server_.memory().want(*command, args_of(parsed), settings.db);
   if ((flags & kDenyOom) != 0 && server_.memory().holds_up_writes()) return BlockReason::kMemory;
   if (!may_be_cold(server_.shards(), route) || std::exchange(values_arrived_, false)) {
     return BlockReason::kNone;

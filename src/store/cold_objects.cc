@@ -70,7 +70,7 @@ Object* ColdObjects::put(DbId db, const KeyRef& key, ObjectType type, uint64_t s
   return object;
 }
 
-uint64_t ColdObjects::cool_some(const std::function<bool(RecordRef)>& on_device) {
+uint64_t ColdObjects::cool_some(const std::function<bool(const Object&)>& may_go) {
   candidates_.clear();
   const DbId db = hand_db_;
   hand_cursor_ = keyspace_.scan(db, hand_cursor_, [&](Object* object) {
@@ -82,7 +82,7 @@ uint64_t ColdObjects::cool_some(const std::function<bool(RecordRef)>& on_device)
     }
     if (object->used()) {
       object->clear_used();
-    } else if (on_device(object->ref())) {
+    } else if (may_go(*object)) {
       candidates_.push_back(object);
     }
   });
@@ -95,8 +95,9 @@ uint64_t ColdObjects::cool_some(const std::function<bool(RecordRef)>& on_device)
     const KeyRef key = keyspace_.key(object->key());
     Object** place = keyspace_.slot(db, key.slot).table.find(key);
     const size_t before = object->memory();
-    Object* cold = Object::into_cold(object, object->is_collection() ? 0 : object->string_size());
+    Object* cold = Object::without_value(*object);
     keyspace_.replace(db, key, place, cold);
+    keyspace_.garbage().add(object);
     freed += before - std::min(before, cold->memory());
     may_exist_ = true;
     ++count_;

@@ -44,8 +44,9 @@ class ColdObjects {
   // Puts the object of a record into the keyspace without its value.
   Object* put(DbId db, const KeyRef& key, ObjectType type, uint64_t size, int64_t expire_at_ms);
   // Looks at the next objects, some tens, and forgets the values of those that were not used since
-  // the last look, if `on_device` says so of their record. Gives the bytes freed.
-  uint64_t cool_some(const std::function<bool(RecordRef)>& on_device);
+  // the last look, if `may_go` allows it. Gives the bytes freed, of which large collections are
+  // left to the Garbage.
+  uint64_t cool_some(const std::function<bool(const Object&)>& may_go);
   // Rounds that cool_some() has made through all keys.
   uint64_t rounds() const { return rounds_; }
 

@@ -12,6 +12,11 @@
 namespace holdfast {
 namespace {
 
+// The payload of a cold object is the size of its value in the record. That is not known of a
+// collection that has been in memory, which has this bit instead, then its length in 31 bits and
+// its memory in 32.
+constexpr uint64_t kCounted = uint64_t{1} << 63;
+
 constexpr size_t kIntPayload = sizeof(int64_t);
 constexpr size_t kPointerPayload = sizeof(void*);
 constexpr uint64_t kEmbstrLimit = 44;  // OBJECT ENCODING says embstr up to here, as Redis does
@@ -166,9 +171,18 @@ std::string_view Object::string(IntScratch& scratch) const {
 }
 
 uint64_t Object::string_size() const {
-  if (cold()) return load_fixed<uint64_t>(payload());
+  if (cold()) {
+    const auto known = load_fixed<uint64_t>(payload());
+    return (known & kCounted) != 0 ? 0 : known;
+  }
   IntScratch scratch;
   return string(scratch).size();
+}
+
+Object::ColdSize Object::cold_size() const {
+  const auto known = load_fixed<uint64_t>(payload());
+  if ((known & kCounted) == 0) return {known, 0};
+  return {known & UINT32_MAX, (known & ~kCounted) >> 32};
 }
 
 bool Object::integer(int64_t* out) const {
@@ -356,11 +370,18 @@ Object* Object::into_shorter(Object* old, uint64_t size) {
   return object;
 }
 
-Object* Object::into_cold(Object* old, uint64_t size) {
-  HF_ASSERT(old->has_ref() && !old->cold());
-  Object* object = create_cold(old->key(), old->type(), size, old->expire_at_ms());
-  object->inherit_rest(*old);
-  destroy(old);
+Object* Object::without_value(const Object& old) {
+  HF_ASSERT(old.has_ref() && !old.cold());
+  uint64_t known;
+  if (old.is_collection()) {
+    const uint64_t length = collection_type(old.type()).size(old.collection());
+    known = kCounted | (length <= INT32_MAX ? length << 32 : 0) |
+            std::min<uint64_t>(old.memory(), UINT32_MAX);
+  } else {
+    known = old.string_size();
+  }
+  Object* object = create_cold(old.key(), old.type(), known, old.expire_at_ms());
+  object->inherit_rest(old);
   return object;
 }
 

@@ -5,8 +5,8 @@
 //   [long key length 4 B]                              only when the key is 64 KiB or longer
 //   key bytes
 //   payload: an integer (8 B), the value's bytes (up to 1 KiB), a pointer to a RawString, to a
-//            LargeString or to a collection, or the size (8 B) of a value that is on the device
-//            only
+//            LargeString or to a collection, or what is known (8 B) of a value that is on the
+//            device only
 //
 // A 16-byte key with a 32-byte value takes 64 bytes in all.
 //
@@ -96,6 +96,12 @@ class Object {
   void set_used() { set_flag(kUsed, true); }
   void clear_used() { set_flag(kUsed, false); }
   bool cold() const { return encoding() == Encoding::kCold; }
+  struct ColdSize {
+    uint64_t bytes;   // roughly, once the value is read
+    uint64_t length;  // of a collection; 0: not known
+  };
+  // REQUIRES: cold().
+  ColdSize cold_size() const;
 
   // 0 when it never expires.
   int64_t expire_at_ms() const { return has_prefix() ? prefix()->expire_at_ms : 0; }
@@ -130,8 +136,9 @@ class Object {
   static Object* into_prefixed(Object* object, int64_t expire_at_ms);
   // With the first `size` bytes of its value. REQUIRES: size > kMaxEmbedded.
   static Object* into_shorter(Object* object, uint64_t size);
-  // Without its value, which takes `size` bytes in its record. REQUIRES: has_ref(), !cold().
-  static Object* into_cold(Object* object, uint64_t size);
+  // Without its value. Unlike the others, this leaves `object` to the caller, as a large one takes
+  // long to free. REQUIRES: has_ref(), !cold().
+  static Object* without_value(const Object& object);
   // With its value again. REQUIRES: cold(), the type being the object's.
   static Object* into_warm(Object* object, std::string_view value);
   static Object* into_warm(Object* object, Collection value);

@@ -125,6 +125,45 @@ def test_refused_when_nothing_can_be_freed():
         server.stop()
 
 
+def test_a_list_that_outgrows_the_limit_is_refused():
+    """It is not written to the device and read back for each further job."""
+    with Server(f"memory.limit={LIMIT_MB}mb") as server, server.client(timeout=60) as c:
+        push = ("RPUSH", "jobs", *[NOISE[:VALUE]] * 200)
+
+        def refused_for_its_size():  # right at the limit, the buffers of the moment decide
+            while isinstance(reply := c.pipeline([push])[0], int):
+                assert reply * VALUE < 1.1 * (LIMIT_MB << 20), "the list has outgrown the limit"
+            return str(reply).startswith("OOM ") and b"a single value of" in c("INFO", "health")
+        wait_for("OOM, and a problem that says why", refused_for_its_size)
+        length = c("LLEN", "jobs")
+        check(length * VALUE > LIMIT_MB << 19, f"only {length} jobs were taken")
+        check_equal(len(c("LPOP", "jobs", length // 2)), length // 2, "a consumer goes on")
+        wait_for("room", lambda: isinstance(c.pipeline([push])[0], int))
+
+
+def test_large_values_that_fit_one_at_a_time_are_taken():
+    with Server(f"memory.limit={LIMIT_MB}mb") as server, server.client(timeout=60) as c:
+        for key in range(5):
+            for _ in range(LIMIT_MB * 2):
+                c("RPUSH", f"list:{key}", *[NOISE[:VALUE]] * 200)
+        check_equal(c("LLEN", "list:0"), LIMIT_MB * 400)
+
+
+def test_the_length_of_a_collection_on_the_device_is_known():
+    with Server() as server, server.client() as c:
+        for i in range(200):
+            c.pipeline([("RPUSH", "LLEN", i), ("HSET", "HLEN", i, i), ("SADD", "SCARD", i),
+                        ("ZADD", "ZCARD", i, i), ("XADD", "XLEN", "*", "f", i)])
+        c("DEBUG", "RELOAD")
+        check(c("DEBUG", "COOL") > 0, "nothing went to the device")
+        for name in ("LLEN", "HLEN", "SCARD", "ZCARD", "XLEN"):
+            check_equal(c(name, name), 200, name)
+        check(c.error("LLEN", "HLEN").startswith("WRONGTYPE "), "the type is known, too")
+        check_equal(info(c, "cold_values_fetched") + info(c, "cold_values_waited_for"), 0, "reads")
+        check_equal(c("LINDEX", "LLEN", 199), b"199")
+        check_equal(info(c, "cold_values_fetched"), 1, "reads")
+
+
 def test_a_damaged_value_is_an_error_and_nothing_else():
     with Server() as server:
         with server.client() as c:

@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/held_memory.h"
 #include "engine/disk/data_store.h"
 #include "engine/disk/record_pieces.h"
 
@@ -17,6 +18,7 @@ struct DataStore::LargeRecord {
   RecordRef old;
   std::vector<std::string> image;
   Engine::RecordsDone done;
+  std::unique_ptr<HeldMemory> held;  // what is left of the image
   uint64_t segment = 0;
   Extent extent = {};
   std::optional<RecordPieces> pieces = {};
@@ -32,6 +34,7 @@ struct DataStore::LargeRecord {
       filled += count;
       at += count;
       if (count < rest.size()) break;
+      held->shrink(image[part].capacity());
       std::string().swap(image[part++]);
       at = 0;
     }
@@ -41,11 +44,17 @@ struct DataStore::LargeRecord {
 
 void DataStore::write_large(ShardId shard, const RecordKey& key, std::vector<std::string> image,
                             Engine::RecordsDone done) {
-  size_t size = 0;
-  for (const std::string& part : image) size += part.size();
+  size_t size = 0, memory = 0;
+  for (const std::string& part : image) {
+    size += part.size();
+    memory += part.capacity();
+  }
   const RecordHeader header{shard, key.db, key.slot};
-  auto record = std::make_shared<LargeRecord>(
-      LargeRecord{{shard, key.db}, key.ref, std::move(image), std::move(done)});
+  auto record = std::make_shared<LargeRecord>(LargeRecord{{shard, key.db},
+                                                          key.ref,
+                                                          std::move(image),
+                                                          std::move(done),
+                                                          std::make_unique<HeldMemory>(memory)});
   when_space([this, record, header, size, key = std::string(key.key)] {
     if (!failure_.ok()) {
       post([this, record] { record->done(failure_, {}); });

@@ -21,7 +21,9 @@ std::string_view type_name(ObjectType type);
 
 // The elements of a collection; none without one.
 inline uint64_t size_of(const Object* object) {
-  return object == nullptr ? 0 : collection_type(object->type()).size(object->collection());
+  if (object == nullptr) return 0;
+  if (object->cold()) return object->cold_size().length;  // see Command::reads_length
+  return collection_type(object->type()).size(object->collection());
 }
 
 // The bytes of a string; none without one.
