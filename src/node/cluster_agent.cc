@@ -85,11 +85,16 @@ ReplicaOptions ClusterAgent::replica_options() const {
 }
 
 ReplicaHooks ClusterAgent::replica_hooks() {
-  return {lifetime_.guard([this](const Message& message) {
+  ReplicaHooks hooks;
+  hooks.send = lifetime_.guard([this](const Message& message) {
     if (peers_ == nullptr) return;
     if (message.to == kCoordinatorMember) return send_to_coordinators(message);
     peers_->send(message);
-  })};
+  });
+  hooks.link = [this, alive = lifetime_.alive()](NodeId node) {
+    return *alive && peers_ != nullptr ? peers_->link(node) : nullptr;
+  };
+  return hooks;
 }
 
 Status ClusterAgent::start(StoreId store, const std::string& resp_address) {
@@ -102,7 +107,6 @@ Status ClusterAgent::start(StoreId store, const std::string& resp_address) {
   PeerHooks hooks;
   hooks.on_message = [this](const Message& message) { on_message(message); };
   hooks.on_link = [this](const Member& peer, bool up) { on_link(peer, up); };
-  hooks.on_drained = [](NodeId) {};
   peers_ = std::make_unique<PeerNet>(reactor_, system_.net, system_.random, std::move(identity),
                                      system_.peers, std::move(hooks), system_.nonce);
   if (options_.mode == Mode::kStorage) {
@@ -161,6 +165,9 @@ void ClusterAgent::send_to_coordinators(const Message& message) {
 
 void ClusterAgent::on_link(const Member& peer, bool up) {
   log_info(up ? "node connected" : "node disconnected", {{"node", uint64_t{peer.node}}});
+  for (const auto& [id, hosted] : shards_) {
+    if (up && hosted.moves != nullptr) hosted.moves->connected(peer.node);
+  }
   if (!up) {
     for (const auto& [id, hosted] : shards_) hosted.shard->disconnected(peer);
   } else if (is_coordinator(peer.node)) {
@@ -307,7 +314,7 @@ void ClusterAgent::look_at_devices() {
 
 void ClusterAgent::add(ShardId id, Shard& shard) {
   Moves::Hooks hooks;
-  hooks.send = [this](const Message& message) { peers_->send(message); };
+  hooks.links = replica_hooks();
   hooks.slots_changed = [this] {
     hooks_.slots_changed();
     report_loads();
@@ -416,17 +423,13 @@ void ClusterAgent::suspect(NodeId node) {
   suspects_[node] = reactor_.clock().boot_ns() + kSuspectNs;
 }
 
-// Half of a link's room is the log's: nobody writes slower because others publish.
 bool ClusterAgent::publish(const Published& message) {
   bool to_all = true;
   for (const NodeRecord& node : map_.nodes) {
     const PeerLink* link = peers_->link(node.id);
     if (link == nullptr || !link->has(kFeaturePublished)) continue;
-    const size_t queued = link->queued_bytes();
-    const bool room =
-        queued == 0 || queued + message.text->size() <= system_.peers.max_queue_bytes / 2;
     const Message to_node{0, 0, self_, {node.id, 0}, message};
-    if (!room || peers_->send(to_node) != SendResult::kQueued) to_all = false;
+    if (peers_->send(to_node) != SendResult::kQueued) to_all = false;
   }
   return to_all;
 }

@@ -74,9 +74,14 @@ ReplicaOptions Group::replica_options() const {
 }
 
 ReplicaHooks Group::hooks() {
-  return {lifetime_.guard([this](const Message& message) {
+  ReplicaHooks hooks;
+  hooks.send = lifetime_.guard([this](const Message& message) {
     if (peers_ != nullptr) peers_->send(message);
-  })};
+  });
+  hooks.link = [this, alive = lifetime_.alive()](NodeId node) {
+    return *alive && peers_ != nullptr ? peers_->link(node) : nullptr;
+  };
+  return hooks;
 }
 
 Status Group::start(Shard& shard) {
@@ -109,7 +114,6 @@ Status Group::listen(Shard& shard, const GroupMember& own) {
     }
     if (others_.on_link) others_.on_link(peer, up);
   };
-  hooks.on_drained = [](NodeId) {};
   hooks.is_spare = [this](NodeId node) {
     if (is_founder(node)) return false;
     const Membership& members = shard_->replica()->core().membership();

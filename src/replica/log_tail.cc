@@ -73,7 +73,7 @@ void LogTail::append(const LogSlice& slice) {
 void LogTail::trim() {
   const size_t least = memory_bytes_ > 0 ? 1 : 0;  // the newest may be wanted, whatever its size
   while (recent_bytes_ > memory_bytes_ && recent_.size() > least &&
-         recent_.front().last.seq <= on_device_) {
+         recent_.front().last.seq <= std::min(on_device_, held_behind_)) {
     recent_bytes_ -= recent_.front().entries.size();
     recent_.pop_front();
   }
@@ -81,7 +81,7 @@ void LogTail::trim() {
 
 void LogTail::evict(Seq upto) {
   constexpr int kMostSlices = 1024;
-  upto = std::min(upto, on_device_);
+  upto = std::min({upto, on_device_, held_behind_});
   for (int i = 0; i < kMostSlices && !recent_.empty() && recent_.front().last.seq <= upto; ++i) {
     recent_bytes_ -= recent_.front().entries.size();
     recent_.pop_front();
@@ -154,12 +154,27 @@ Result<LogSlice> LogTail::slice(Seq from, uint64_t max_bytes) const {
   if (!previous.ok()) return previous.status();
   if (from > last().seq) return LogSlice{previous.value(), nullptr, previous.value()};
   if (const LogSlice* slice = recent(from)) {
-    return part_of(*slice, from, slice->last.seq, max_bytes);
+    const LogSlice part = part_of(*slice, from, slice->last.seq, max_bytes);
+    return held_behind_ == kNothingHeld ? part : with_following(part, max_bytes);
   }
   Result<LogSlice> read = source_.read_entries(from, max_bytes);
   if (!read.ok()) return read.status();
   read.value().previous = previous.value();
   return part_of(read.value(), from, on_device_, UINT64_MAX);
+}
+
+// A member that is far behind would never catch up if each small group were a message of its own.
+LogSlice LogTail::with_following(LogSlice first, uint64_t max_bytes) const {
+  std::string entries;
+  while (const LogSlice* next = recent(first.last.seq + 1)) {
+    const size_t size = std::max(entries.size(), first.entries.size());
+    if (next->previous != first.last || size + next->entries.size() > max_bytes) break;
+    if (entries.empty()) first.entries.append_to(&entries, 0, first.entries.size());
+    next->entries.append_to(&entries, 0, next->entries.size());
+    first.last = next->last;
+  }
+  if (!entries.empty()) first.entries = std::make_shared<const std::string>(std::move(entries));
+  return first;
 }
 
 Result<std::vector<LogSlice>> LogTail::read_back(const LogPosition& previous, const Bytes& entries,
@@ -175,8 +190,9 @@ Result<std::vector<LogSlice>> LogTail::read_back(const LogPosition& previous, co
 }
 
 bool LogTail::may_hold(const LogPosition& at) const {
-  if (at.seq < base_.seq || at.seq > last().seq) return false;
+  if (at.seq > last().seq) return false;
   const auto own = known(at.seq);
+  if (at.seq < base_.seq && (at.seq < held_behind_ || !own)) return false;
   return !own || *own == at;
 }
 

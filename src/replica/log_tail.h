@@ -39,6 +39,8 @@ Result<LogSlice> check_entries(const LogPosition& previous, const Bytes& entries
 
 class LogTail {
  public:
+  static constexpr Seq kNothingHeld = UINT64_MAX;
+
   // The source outlives this. `log`: all that was logged so far, entries behind `base` being there
   // to be read; what lies before is known by its position alone. `memory_bytes`: of entries that
   // are kept in memory although they are on the device.
@@ -66,6 +68,11 @@ class LogTail {
     memory_bytes_ = memory_bytes;
     trim();
   }
+  // Entries behind that one stay in memory, however many they are, and even once they are released.
+  void hold(Seq behind) {
+    held_behind_ = behind;
+    trim();
+  }
   // Drops entries up to there from memory if they are on the device; a limited number per call.
   void evict(Seq upto);
   // Everything so far is replaced by a state that contains the log up to this.
@@ -77,6 +84,8 @@ class LogTail {
   // end.
   Result<LogSlice> slice(Seq from, uint64_t max_bytes) const;
   uint64_t memory() const { return recent_bytes_; }  // of the entries that are kept in it
+  // The same with what each group takes beside its entries, which counts when groups are small.
+  uint64_t footprint() const { return recent_bytes_ + recent_.size() * 2 * sizeof(LogSlice); }
   // slice() from there on needs no reading.
   bool in_memory(Seq seq) const { return seq > last().seq || recent(seq) != nullptr; }
   // Entries that were read back behind `previous`, as far as they are of this log, in parts like
@@ -93,6 +102,7 @@ class LogTail {
   const LogSlice* recent(Seq seq) const;
   // As position(), as far as that needs no reading.
   std::optional<LogPosition> known(Seq seq) const;
+  LogSlice with_following(LogSlice first, uint64_t max_bytes) const;
   void trim();
 
   LogSource& source_;
@@ -100,6 +110,7 @@ class LogTail {
   LogPosition base_;
   LogSummary log_;
   Seq on_device_;
+  Seq held_behind_ = kNothingHeld;
   std::deque<LogSlice> recent_;
   uint64_t recent_bytes_ = 0;
 };

@@ -10,8 +10,15 @@
 #include "base/mutant.h"
 #include "replica/replica.h"
 #include "store/collection_pieces.h"
+#include "store/types/list.h"
 
 namespace holdfast {
+namespace {
+
+// The length of an entry has 32 bits, and the target adds some effects of its own.
+constexpr uint64_t kMostEntryBytes = UINT32_MAX - (16 << 20);
+
+}  // namespace
 
 uint32_t count_by_slot(const Keyspace& keyspace, const SlotRange& slots) {
   std::string counts;
@@ -22,7 +29,7 @@ uint32_t count_by_slot(const Keyspace& keyspace, const SlotRange& slots) {
 }
 
 MoveSource::MoveSource(Reactor& reactor, Shard& shard, const Move& move, const Pull& pull,
-                       size_t chunk_bytes, PauseNs pause_ns, SendChunk send)
+                       size_t chunk_bytes, PauseNs pause_ns, HasRoom has_room, SendChunk send)
     : reactor_(reactor),
       shard_(shard),
       slots_(move.slots),
@@ -31,6 +38,7 @@ MoveSource::MoveSource(Reactor& reactor, Shard& shard, const Move& move, const P
       wants_libraries_(pull.wants_libraries),
       chunk_bytes_(chunk_bytes),
       pause_ns_(std::move(pause_ns)),
+      has_room_(std::move(has_room)),
       send_(std::move(send)),
       share_(reactor.clock()),
       next_(std::max<uint32_t>(pull.next, move.slots.first)) {
@@ -90,7 +98,7 @@ void MoveSource::acknowledged(uint64_t chunks) {
 void MoveSource::work() {
   share_.begin();
   while (!ended_ && !log_->waits() && fetching_ == 0 && sent_ - acknowledged_ < kWindow &&
-         unacknowledged_bytes_ < kMostBytes) {
+         unacknowledged_bytes_ < kMostBytes && has_room_()) {
     if (rests() || !step()) return;
     if (share_.over()) return reactor_.post([] {});  // goes on in the next turn
   }
@@ -100,6 +108,7 @@ void MoveSource::work() {
 bool MoveSource::rests() {
   constexpr uint64_t kFarBehind = 4096;  // entries
   if (copied() || shard_.last_seq() - log_->at().seq > kFarBehind) return false;
+  if (!shard_.replica()->core().tail().in_memory(log_->at().seq + 1)) return false;
   const int64_t left_ns = sent_ns_ + pause_ns_() - reactor_.clock().mono_ns();
   if (left_ns <= 0) return false;
   if (!std::exchange(rests_, true)) {
@@ -115,7 +124,7 @@ bool MoveSource::rests() {
 // True when there may be more to do at once.
 bool MoveSource::step() {
   if (images_.empty() && next_ <= slots_.last) gather();
-  if (fetching_ > 0) return false;
+  if (fetching_ > 0 || ended_) return false;
   const Seq committed = shard_.commit_seq();
   const Seq upto = images_.empty() ? committed : std::min(committed, shows_);
   const bool read = read_log(upto);
@@ -267,7 +276,7 @@ bool MoveSource::fetch_values() {
   std::vector<const Object*> cold;
   while (slot <= slots_.last && bytes < chunk_bytes_ && looked < kSlotsPerTurn) {
     place = keyspace.scan_slot(db, static_cast<SlotId>(slot), place, [&](const Object* object) {
-      bytes += object->cold() ? object->string_size() : object->memory();
+      bytes += object->cold() ? object->cold_size().bytes : object->memory();
       if (object->cold()) cold.push_back(object);
     });
     if (place != 0) continue;
@@ -292,8 +301,17 @@ void MoveSource::add_image(const Object& object) {
   std::string value;
   if (object.cold()) {
     value = keyspace.cold().read(db, object);
+  } else if (object.type() == ObjectType::kList) {
+    value.reserve(object.memory());
+    encode_list_record(object.collection(), &value);  // encode() would take seconds to compress it
   } else if (object.is_collection()) {
     collection_type(object.type()).encode(object.collection(), &value);
+  }
+  if (writer_.size() + value.size() > kMostEntryBytes) {
+    log_error("slots cannot be moved while they have a value of 4 GiB: shorten or delete it",
+              {{"move", move_}, {"key", std::string(key.bytes.substr(0, 64))}});
+    ended_ = true;
+    return;
   }
   if (object.type() == ObjectType::kString) {
     const std::string_view text = object.cold() ? value : object.string(scratch);

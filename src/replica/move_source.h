@@ -12,7 +12,7 @@
 // The target's position (MovePart: at, next) is all that another process needs to go on.
 //
 // Bounds: a chunk has about `chunk_bytes` (more, if one object or entry has), kWindow of them are
-// on their way, or kMostBytes.
+// on their way, or kMostBytes. Nothing is read or sent while the link has no room for it.
 //
 // Threads: the reactor's.
 #pragma once
@@ -40,10 +40,11 @@ class MoveSource {
   using SendChunk = std::function<void(Pulled chunk)>;
   // How long clients are to have to themselves between two chunks.
   using PauseNs = std::function<int64_t()>;
+  using HasRoom = std::function<bool()>;  // for one more chunk, of any size
 
   // The shard outlives it, and has the slots.
   MoveSource(Reactor& reactor, Shard& shard, const Move& move, const Pull& pull, size_t chunk_bytes,
-             PauseNs pause_ns, SendChunk send);
+             PauseNs pause_ns, HasRoom has_room, SendChunk send);
   MoveSource(const MoveSource&) = delete;
   MoveSource& operator=(const MoveSource&) = delete;
 
@@ -56,7 +57,7 @@ class MoveSource {
 
  private:
   static constexpr uint64_t kWindow = 32;
-  // On their way, too, but for one large value: links drop what is too much for them.
+  // On their way, too, but for one large value.
   static constexpr uint64_t kMostBytes = 4 << 20;
   static constexpr uint32_t kSlotsPerTurn = 256;  // looked at, empty ones too
   static constexpr int64_t kQuietNs = 200'000'000;
@@ -88,6 +89,7 @@ class MoveSource {
   const bool wants_libraries_;
   const size_t chunk_bytes_;
   const PauseNs pause_ns_;
+  const HasRoom has_room_;
   const SendChunk send_;
   TimeShare share_;
 
@@ -124,7 +126,7 @@ class MoveSource {
   int64_t sent_ns_ = 0;
   bool rests_ = false;  // it is woken
   int64_t copied_ns_ = 0;
-  bool ended_ = false;  // the last chunk was sent, or the log does not reach back
+  bool ended_ = false;  // the last chunk was sent, or the stream cannot go on
   Lifetime lifetime_;
 };
 

@@ -48,7 +48,7 @@ void MoveTarget::ask() {
 void MoveTarget::receive(const Pulled& chunk) {
   if (stream_ == 0 || chunk.stream != stream_ || chunk.number != received_) return;
   ++received_;
-  patience_ns_ = most_patience_ns_;
+  patience_ns_ = std::max(patience_ns_, kSilenceNs);
   heard_ns_ = reactor_.clock().mono_ns();
   chunks_.push_back(chunk);
 }
@@ -57,14 +57,14 @@ bool MoveTarget::may_apply() const {
   return !shard_.wants_pause() && !shard_.engine().out_of_space();
 }
 
-bool MoveTarget::work() {
+bool MoveTarget::work(bool source_delayed) {
   const int64_t now_ns = reactor_.clock().mono_ns();
+  if (source_delayed) heard_ns_ = now_ns;
   if (stream_ == 0) {
     patience_ns_ = kFirstSilenceNs;
     ask();
   } else if (chunks_.empty() && applied_.empty() && now_ns - heard_ns_ > patience_ns_) {
-    if (received_ > 0) most_patience_ns_ = std::min(2 * most_patience_ns_, kMostSilenceNs);
-    patience_ns_ = std::min(2 * patience_ns_, most_patience_ns_);
+    patience_ns_ = std::min(2 * patience_ns_, kMostSilenceNs);
     ask();
   }
   share_.begin();

@@ -31,17 +31,17 @@ class MoveTarget {
         share_(reactor.clock()) {}
 
   void receive(const Pulled& chunk);
-  // The source has another primary, or none is known: what comes from there is of another stream.
+  // The source has another primary or connection, or none is known: another stream is needed.
   void source_changed() { stream_ = 0; }
   // Asks, applies and acknowledges. At the end of each turn; false: the copy is not what it should
-  // be, and is to be refused.
-  bool work();
+  // be, and is to be refused. `source_delayed`: the source's silence means nothing now.
+  bool work(bool source_delayed);
 
   uint64_t keys_left() const { return keys_left_; }
 
  private:
   // So long a stream may be silent; at first, as the source may not know of the move yet, then
-  // twice as long each time. One that had begun may be at a very large value.
+  // twice as long each time, as its chunks may be waiting behind much else on a slow link.
   static constexpr int64_t kSilenceNs = 1'000'000'000, kFirstSilenceNs = 10'000'000,
                            kMostSilenceNs = 30'000'000'000;
 
@@ -58,7 +58,7 @@ class MoveTarget {
   uint64_t received_ = 0;  // chunks of it
   uint64_t told_ = 0;      // that are committed
   int64_t heard_ns_ = 0;   // of the stream, or when it was asked for
-  int64_t patience_ns_ = kFirstSilenceNs, most_patience_ns_ = kSilenceNs;
+  int64_t patience_ns_ = kFirstSilenceNs;
   std::deque<Pulled> chunks_;                     // to be applied
   std::deque<std::pair<Seq, uint64_t>> applied_;  // entries, and how many chunks they complete
   uint64_t keys_left_ = 0;

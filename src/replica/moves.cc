@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/mutant.h"
+#include "replica/frame.h"
 #include "replica/replica.h"
 
 namespace holdfast {
@@ -33,6 +34,10 @@ void Moves::map_changed(const ClusterMap& map) {
   tick_later();
 }
 
+void Moves::connected(NodeId node) {
+  if (node == other_.node && target_ != nullptr) target_->source_changed();
+}
+
 // Messages may be lost, and a stream be silent.
 void Moves::tick_later() {
   constexpr int64_t kTickMs = 20;
@@ -48,7 +53,7 @@ void Moves::send(MessageBody body) {
   if (!other_.valid()) return;
   const ReplicaCore& core = shard_.replica()->core();
   const ShardId to = move_->from == shard_.id() ? move_->to : move_->from;
-  hooks_.send({to, core.epoch(), core.self(), other_, std::move(body)});
+  hooks_.links.send({to, core.epoch(), core.self(), other_, std::move(body)});
 }
 
 void Moves::look() {
@@ -194,7 +199,7 @@ void Moves::lead_target() {
       send(pull);
     });
   }
-  if (!target_->work()) refuse();
+  if (!target_->work(hooks_.links.is_delayed(other_))) refuse();
 }
 
 void Moves::refuse() {
@@ -241,9 +246,12 @@ void Moves::receive(const Message& message) {
     source_ = std::make_unique<MoveSource>(
         reactor_, shard_, *move_, *pull, hooks_.chunk_bytes,
         [this] { return target_serves_ || hooks_.serves_clients() ? hooks_.pause_ns() : 0; },
+        [this, to = message.from] {
+          return hooks_.links.has_room(to, move_->to, FrameType::kPulled);
+        },
         [this, to = message.from](Pulled next) {
           const ReplicaCore& core = shard_.replica()->core();
-          hooks_.send({move_->to, core.epoch(), core.self(), to, std::move(next)});
+          hooks_.links.send({move_->to, core.epoch(), core.self(), to, std::move(next)});
         });
   }
 }

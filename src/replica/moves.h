@@ -38,7 +38,7 @@ namespace holdfast {
 class Moves {
  public:
   struct Hooks {
-    std::function<void(const Message&)> send;
+    ReplicaHooks links;
     // Other slots are to be served than before, or are no more; see held_slots().
     std::function<void()> slots_changed;
     size_t chunk_bytes = MoveSource::kChunkBytes;
@@ -54,6 +54,8 @@ class Moves {
 
   void map_changed(const ClusterMap& map);
   void receive(const Message& message);
+  // There is a new connection to that node: whatever was on its way before is lost.
+  void connected(NodeId node);
 
   // The slots that the shard may serve, as its log says; none: the map says it.
   std::optional<std::vector<HeldSlots>> held_slots() const;

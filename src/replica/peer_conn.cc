@@ -108,12 +108,19 @@ void PeerConn::take(std::string_view bytes) {
     stats_.frames_in += decoder_.frames() - std::exchange(counted, decoder_.frames());
     switch (got) {
       case Decoder::Got::kMore:
-        if (counted != before) heard_ns_ = now_ns();
+        if (counted == before) return;
+        heard_ns_ = now_ns();
+        if (decoder_.is_within(FrameType::kSnapshotChunk) ||
+            decoder_.is_within(FrameType::kPulled)) {
+          note_delay();
+        }
         return;
       case Decoder::Got::kMessage:
         ++stats_.messages_in;
-        // It takes nothing meanwhile.
-        if (std::holds_alternative<Busy>(decoder_.message().body)) moved_ns_ = now_ns();
+        if (std::holds_alternative<Busy>(decoder_.message().body)) {
+          moved_ns_ = now_ns();  // it takes nothing meanwhile
+          note_delay();
+        }
         owner_.on_message(std::move(decoder_.message()));
         break;
       case Decoder::Got::kPing:
@@ -128,11 +135,23 @@ void PeerConn::take(std::string_view bytes) {
   }
 }
 
+void PeerConn::note_delay() { delayed_until_ns_ = now_ns() + options_.silence_ms * kNsPerMs; }
+
 // --- writing ---
 
-size_t PeerConn::writable_bytes() const {
-  const size_t queued = queued_bytes();
-  return queued >= options_.max_queue_bytes ? 0 : options_.max_queue_bytes - queued;
+PeerConn::Flow PeerConn::flow_of(ShardId shard, FrameType type) {
+  const bool of_snapshot = type == FrameType::kSnapshotBegin || type == FrameType::kSnapshotEnd;
+  return {shard, of_snapshot ? FrameType::kSnapshotChunk : type};
+}
+
+// Published messages have no window that bounds them, so they get half of the queue and no more.
+// Any other flow may have at least one message waiting.
+bool PeerConn::has_room(ShardId shard, FrameType type) const {
+  const auto flow = flow_bytes_.find(flow_of(shard, type));
+  const size_t own = flow == flow_bytes_.end() ? 0 : flow->second;
+  if (type == FrameType::kPublished) return own <= options_.max_queue_bytes / 2;
+  const size_t share = type == FrameType::kPrepare ? options_.log_share_bytes : 0;
+  return own <= share || queued_bytes() < options_.max_queue_bytes;
 }
 
 bool PeerConn::send(Payload payload) {
@@ -146,11 +165,11 @@ bool PeerConn::send(Payload payload) {
     urgent_bytes_ += size;
     urgent_.push_back(std::move(payload));
   } else {
-    if (size > writable_bytes() && queued_bytes() > 0) {
+    if (!has_room(payload.shard, payload.type)) {
       ++stats_.dropped_full;
-      refused_ = true;
       return false;
     }
+    flow_bytes_[flow_of(payload.shard, payload.type)] += size;
     bulk_bytes_ += size;
     bulk_.push_back(std::move(payload));
   }
@@ -175,7 +194,9 @@ bool PeerConn::frame_next() {
     const size_t before = bulk_sent_;
     writing_.push_back(encoder_.next(bulk_.front(), &bulk_sent_));
     if (bulk_sent_ == Encoder::kAllSent) {
-      bulk_bytes_ -= bulk_.front().size() - before;
+      const Payload& framed = bulk_.front();
+      flow_bytes_[flow_of(framed.shard, framed.type)] -= framed.size();
+      bulk_bytes_ -= framed.size() - before;
       bulk_sent_ = 0;
       bulk_.pop_front();
     } else {
@@ -231,8 +252,7 @@ void PeerConn::pump() {
   do {
     refill();
   } while (!writing_.empty() && moved < kTurnBytes && write_some(&moved));
-  // Who was refused is told from on_writable().
-  conn_->want_write((!writing_.empty() || refused_) && !write_failed_);
+  conn_->want_write(!writing_.empty() && !write_failed_);
 }
 
 void PeerConn::say_busy(const Payload& busy) {
@@ -245,12 +265,6 @@ void PeerConn::say_busy(const Payload& busy) {
   if (put.kind == IoResult::kDone) busy_rest_.erase(0, put.bytes);
 }
 
-void PeerConn::on_writable() {
-  const auto self = shared_from_this();
-  pump();
-  if (!refused_ || queued_bytes() > options_.max_queue_bytes / 2) return;
-  refused_ = false;
-  owner_.on_drained();
-}
+void PeerConn::on_writable() { pump(); }
 
 }  // namespace holdfast

@@ -3,8 +3,9 @@
 // What must hold:
 //  - messages with bulk leave in the order in which they were sent; urgent ones and pings overtake
 //    them, between two frames;
-//  - what waits to be sent is bounded: bulk by max_queue_bytes (a single larger message passes when
-//    nothing else waits), urgent messages by kMaxUrgentQueueBytes;
+//  - what waits to be sent is bounded: urgent messages by kMaxUrgentQueueBytes, bulk as has_room()
+//    says. Whether bulk is taken never depends on its size, so a sender can ask before it encodes;
+//  - no flow (one shard's messages of one kind) keeps another out: each has a share of its own;
 //  - the connection is given up when no whole frame came for silence_ms, or none of our bytes were
 //    taken for as long. If it was we who did not run, the count begins anew;
 //  - nothing is written and nobody is called back inside send(); nobody is called back inside
@@ -16,10 +17,12 @@
 
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/net.h"
@@ -35,6 +38,9 @@ struct PeerOptions {
   int64_t min_retry_ms = 20;    // between attempts to connect; doubles with each
   int64_t max_retry_ms = 1000;
   size_t max_queue_bytes = 64 << 20;
+  // Each shard may queue this much of its log even when the queue is full. It exceeds
+  // ReplicaOptions::window_bytes, so only entries that are sent a second time can be refused.
+  size_t log_share_bytes = 16 << 20;
   bool lz4 = false;  // offered; used when both sides offer it
   // Sees what is sent, before it is; null: nobody looks.
   std::function<void(const Message&)> watch = {};
@@ -76,8 +82,6 @@ class PeerConn final : public ConnHandler, public std::enable_shared_from_this<P
     virtual ~Owner() = default;
     virtual void on_message(Message message) = 0;
     virtual void on_pong() = 0;  // the other side has read what we sent
-    // A send() was refused, and now half of the queue is free.
-    virtual void on_drained() = 0;
     // The connection is closed. Not called for close().
     virtual void on_lost(const std::string& why) = 0;
   };
@@ -100,14 +104,17 @@ class PeerConn final : public ConnHandler, public std::enable_shared_from_this<P
   bool hears() const {
     return reactor_.clock().mono_ns() - heard_ns_ < 2 * options_.ping_ms * kNsPerMs;
   }
-  // False: the queue is full. flush() must follow in this turn.
+  // The other side is at a long task, or a large part of a copy is arriving from it. Meanwhile it
+  // means nothing that other bulk does not arrive.
+  bool is_delayed() const { return reactor_.clock().mono_ns() < delayed_until_ns_; }
+  // Whether send() takes bulk of that shard and type now.
+  bool has_room(ShardId shard, FrameType type) const;
+  // False: there is no room. flush() must follow in this turn.
   bool send(Payload payload);
   void flush() { pump(); }
   // Any thread: writes the message at once, if the other side knows it and nothing is half written.
   // It counts in no statistics. REQUIRES: PeerConnShared::sending is held; `busy` is a Busy.
   void say_busy(const Payload& busy);
-  // How much more bulk send() takes.
-  size_t writable_bytes() const;
   size_t queued_bytes() const { return bulk_bytes_ + urgent_bytes_ + writing_bytes_; }
 
   void on_readable() override;
@@ -119,10 +126,14 @@ class PeerConn final : public ConnHandler, public std::enable_shared_from_this<P
   static constexpr size_t kTurnBytes = 4 << 20;  // moved at a time, so that others get their turn
   static constexpr size_t kMaxParts = 64;
 
+  using Flow = std::pair<ShardId, FrameType>;
+  static Flow flow_of(ShardId shard, FrameType type);
+
   void arm_tick();
   void tick();
   void lost(const std::string& why);
   void take(std::string_view bytes);
+  void note_delay();
   void take_pong(uint64_t token);
   bool frame_next();
   void refill();
@@ -143,20 +154,21 @@ class PeerConn final : public ConnHandler, public std::enable_shared_from_this<P
 
   std::deque<Payload> urgent_;
   std::deque<Payload> bulk_;
-  size_t bulk_sent_ = 0;  // of the first one's bulk, framed
+  std::map<Flow, size_t> flow_bytes_;  // of the messages in bulk_
+  size_t bulk_sent_ = 0;               // of the first one's bulk, framed
   std::deque<Frame> writing_;
   size_t written_ = 0;  // of the first one
   std::vector<iovec> parts_;
   size_t urgent_bytes_ = 0;   // in urgent_
   size_t bulk_bytes_ = 0;     // in bulk_, not framed
   size_t writing_bytes_ = 0;  // in writing_, not written
-  bool refused_ = false;      // a send() since the queue was half empty
   bool write_failed_ = false;
   std::string busy_rest_;  // what say_busy() could not write yet
 
   int64_t last_tick_ns_ = 0;
-  int64_t heard_ns_ = 0;      // the last whole frame
-  int64_t moved_ns_ = 0;      // the last byte written, or the time when there was nothing to write
+  int64_t heard_ns_ = 0;  // the last whole frame
+  int64_t moved_ns_ = 0;  // the last byte written, or the time when there was nothing to write
+  int64_t delayed_until_ns_ = 0;
   uint64_t ping_ = 0;         // the last one's token
   bool ping_due_ = false;     // to be framed
   int64_t ping_sent_ns_ = 0;  // 0: no pong is expected

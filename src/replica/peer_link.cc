@@ -154,8 +154,6 @@ void PeerLink::on_message(Message message) { context_.hooks.on_message(std::move
 // Only now: a side that ends connections right behind the handshake is not dialled in a hurry.
 void PeerLink::on_pong() { retry_ms_ = context_.options.min_retry_ms; }
 
-void PeerLink::on_drained() { context_.hooks.on_drained(wanted_.node); }
-
 void PeerLink::on_lost(const std::string& why) {
   const auto self = shared_from_this();
   drop_conn(why);

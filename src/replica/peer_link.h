@@ -35,8 +35,6 @@ struct PeerHooks {
   std::function<void(Message)> on_message;
   // The link is up or down. Between two ups there is a down.
   std::function<void(Member peer, bool up)> on_link;
-  // A send() to this node was refused for want of room, and now there is some.
-  std::function<void(NodeId)> on_drained;
   // Whether that node is a spare: one that may join some day, and need not exist until then.
   std::function<bool(NodeId)> is_spare = [](NodeId) { return false; };
 };
@@ -62,7 +60,7 @@ enum class Dial : uint8_t {
 
 enum class SendResult : uint8_t {
   kQueued,       // will be sent, unless the connection ends before
-  kFull,         // the queue is full: on_drained follows, unless the link goes down
+  kFull,         // the queue has no room for it: see PeerLink::has_room()
   kDown,         // there is no connection, or no such node
   kOtherMember,  // the node is there with another store: that member is gone
 };
@@ -103,14 +101,16 @@ class PeerLink final : public PeerConn::Owner, public std::enable_shared_from_th
   bool has(uint32_t feature) const {
     return conn_ != nullptr && (conn_->session().features & feature) != 0;
   }
-  // 0 while down.
-  size_t writable_bytes() const { return conn_ ? conn_->writable_bytes() : 0; }
+  // As PeerConn has them. While it is down there is nothing to wait for.
+  bool has_room(ShardId shard, FrameType type) const {
+    return conn_ == nullptr || conn_->has_room(shard, type);
+  }
+  bool is_delayed() const { return conn_ != nullptr && conn_->is_delayed(); }
   size_t queued_bytes() const { return conn_ ? conn_->queued_bytes() : 0; }
   const PeerStats& stats() const { return stats_; }
 
   void on_message(Message message) override;
   void on_pong() override;
-  void on_drained() override;
   void on_lost(const std::string& why) override;
 
  private:

@@ -121,9 +121,14 @@ struct LeftOut {
 struct LogFollowed {
   bool followed = true;
 };
-using Event = std::variant<Tick, Received, Proposed, Written, ReadAsked, HandOver, Found,
-                           ChangeMembers, StoreFailed, Released, SnapshotInstalled, SnapshotSent,
-                           LogRead, MemberBusy, StateWhole, LeftOut, LearnerIs, LogFollowed>;
+// The entries behind that one stay in memory (LogTail::hold).
+struct LogHeld {
+  Seq behind = LogTail::kNothingHeld;
+};
+using Event =
+    std::variant<Tick, Received, Proposed, Written, ReadAsked, HandOver, Found, ChangeMembers,
+                 StoreFailed, Released, SnapshotInstalled, SnapshotSent, LogRead, MemberBusy,
+                 StateWhole, LeftOut, LearnerIs, LogFollowed, LogHeld>;
 
 // --- actions, to be done in order ---
 

@@ -14,11 +14,21 @@
 
 namespace holdfast {
 
+enum class FrameType : uint8_t;
 struct Message;
+class PeerLink;
 
 // To be set by who owns the group's network.
 struct ReplicaHooks {
   std::function<void(const Message&)> send;
+  // The link to that node, or null. If this is not set, links have no limit and no delay.
+  std::function<const PeerLink*(NodeId)> link = {};
+
+  // False: send() would drop such a message, because the link's queue is full. A sender that cannot
+  // afford the loss asks first, and asks again when its last message is acknowledged.
+  bool has_room(const Member& to, ShardId shard, FrameType type) const;
+  // True: that member's silence means nothing now (PeerConn::is_delayed).
+  bool is_delayed(const Member& from) const;
 };
 
 // What the shard does with what the core decides. Called inside step().

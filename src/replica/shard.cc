@@ -208,6 +208,7 @@ void Shard::submit() {
   trace.logged_ns = reactor_.clock().mono_ns();
   traces_.logged(trace);
   uncommitted_bytes_ += bytes;
+  snapshots_->catch_ups().wrote(bytes);
   LogSlice slice{replica_->core().last(), group.bytes, last_};
   replica_->propose(std::move(group), std::move(slice));
 }
@@ -248,7 +249,7 @@ void Shard::checkpoint_finished() {
   const bool short_of_room = options_.is_device || engine_.wants_checkpoint(options_.id) ||
                              before > kMostLogs * options_.checkpoint_log_bytes;
   if (log_needed() >= releasable_.seq || short_of_room) {
-    if (snapshots_->log_needed() < releasable_.seq) snapshots_->give_up("the log has no more room");
+    snapshots_->log_released(releasable_.seq);
     replica_->step(Released{releasable_});
     if (releasable_.seq > 0) {
       engine_.release_prefix(options_.id, releasable_.seq, [](const Status&) {});

@@ -127,6 +127,7 @@ class Shard final : private ReplicaOwner {
   Replica* replica() { return replica_.get(); }
   const Replica* replica() const { return replica_.get(); }
   const Repairs* repairs() const { return repairs_.get(); }
+  const Snapshots* snapshots() const { return snapshots_.get(); }  // null after end()
   // Commands of clients may run, as far as the lease allows.
   bool serves() const { return serves_; }
   // It follows, and its keyspace is what the log had made of it at some commit, not older than what
@@ -212,9 +213,10 @@ class Shard final : private ReplicaOwner {
   const Status& failure() const { return failure_; }
   // Bytes logged and not committed.
   uint64_t uncommitted_bytes() const { return uncommitted_bytes_; }
-  // Nothing more should be written: too much is not committed, or the log has no room.
+  // Nothing more should be written: too much is not committed, the log has no room, or a member
+  // has to catch up.
   bool wants_pause() const {
-    return uncommitted_bytes_ > kMaxUncommittedBytes || engine_.wants_pause();
+    return slowed_ || uncommitted_bytes_ > kMaxUncommittedBytes || engine_.wants_pause();
   }
   // Of what this replica wrote as primary. Who ends a command adds its trace.
   WriteTraces& traces() { return traces_; }
@@ -309,6 +311,7 @@ class Shard final : private ReplicaOwner {
   std::vector<MissingRecord> missing_;  // found damaged at start
   bool serves_ = false;
   bool deposed_ = false;
+  bool slowed_ = false;  // by CatchUps
 
   Epoch epoch_ = 1;
   LogPosition last_;  // applied

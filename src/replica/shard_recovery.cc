@@ -384,8 +384,9 @@ Status Shard::start_replica(ReplicaState state, const Membership& newest) {
 // --- another state in place of this one ---
 
 void Shard::start_snapshots(Random& random) {
-  SnapshotHost host{reactor_,  engine_, keyspace_,   checkpoint_,
-                    *replica_, random,  options_.id, committed_};
+  SnapshotHost host{reactor_, engine_,     keyspace_,  checkpoint_,   *replica_,
+                    random,   options_.id, committed_, options_.hooks};
+  host.catch_up = {options_.checkpoint_log_bytes, [this](bool pause) { slowed_ = pause; }};
   host.base = [this] { return snapshot_base(); };
   host.state = [this](const LogSummary& base) { return checkpoint_state(base); };
   host.applied = [this] { return last_.seq; };

@@ -158,7 +158,7 @@ Status SnapshotReceiver::read_rows(const SnapshotChunk& chunk) {
   if (chunk.number != chunks_ || chunk.records == nullptr) {
     return Status::corrupt("a part of it is missing");
   }
-  rows_ = chunk.records;
+  rows_ = chunk.records.together();
   return visit_rows(*rows_, [&](DbId db, std::string_view key, std::string_view image) {
     const Result<RecordImage> decoded = decode_record(key, image);
     if (!decoded.ok()) return decoded.status();
@@ -284,7 +284,7 @@ void SnapshotReceiver::tick() {
     return;
   }
   const bool listens = state_ == State::kReceives && ready_ && !busy_;
-  if (!listens) heard_ns_ = now_ns;
+  if (!listens || host_.links.is_delayed(from_)) heard_ns_ = now_ns;
   if (now_ns - heard_ns_ > kSilenceMs * 1'000'000) {
     give_up("no more of it has come");
   } else {

@@ -16,6 +16,14 @@ void SnapshotRows::add(DbId db, std::string_view key, std::string_view image) {
 
 Bytes SnapshotRows::take() { return std::make_shared<const std::string>(std::exchange(rows_, {})); }
 
+Bytes SnapshotRows::one(DbId db, std::string_view key, std::string image) {
+  SnapshotRows head;
+  put_fixed(head.rows_, db);
+  put_bytes(head.rows_, key);
+  put_varint(head.rows_, image.size());
+  return Bytes::joined({head.take(), std::make_shared<const std::string>(std::move(image))});
+}
+
 Status visit_rows(std::string_view rows, const RowVisitor& visit) {
   Reader in(rows);
   while (!in.at_end()) {

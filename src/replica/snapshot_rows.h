@@ -18,6 +18,9 @@ class SnapshotRows {
   size_t bytes() const { return rows_.size(); }
   Bytes take();  // and begins anew
 
+  // A single row, in parts, so that a large image is not copied.
+  static Bytes one(DbId db, std::string_view key, std::string image);
+
  private:
   std::string rows_;
 };

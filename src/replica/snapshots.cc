@@ -16,12 +16,12 @@ Snapshots::~Snapshots() = default;
 void Snapshots::send_to(const Member& to) {
   // One that was given up a moment ago may still be there.
   senders_[to] = std::make_unique<SnapshotSender>(
-      host_, to, [this, to](bool installed) { sent(to, installed); });
+      host_, catch_ups_, to, [this, to](bool installed) { sent(to, installed); });
 }
 
 // Inside a call of the sender: it goes in a later turn.
 void Snapshots::sent(const Member& to, bool installed) {
-  host_.reactor.post(lifetime_.guard([this, to, installed] {
+  Task report = lifetime_.guard([this, to, installed] {
     const auto found = senders_.find(to);
     if (found == senders_.end() || !found->second->ended()) return;
     if (installed) {
@@ -30,7 +30,12 @@ void Snapshots::sent(const Member& to, bool installed) {
     }
     senders_.erase(found);
     host_.replica.step(SnapshotSent{to, installed});
-  }));
+  });
+  if (senders_.at(to)->hopeless()) {
+    host_.reactor.run_after(kHopelessMs, std::move(report));
+  } else {
+    host_.reactor.post(std::move(report));
+  }
 }
 
 void Snapshots::receive(const Message& message) {
@@ -55,17 +60,24 @@ void Snapshots::committed() {
 }
 
 void Snapshots::role_changed() {
-  if (!host_.replica.core().serving()) give_up("this replica does not lead any more");
+  if (!host_.replica.core().serving()) {
+    for (auto& [to, sender] : senders_) sender->give_up("this replica does not lead any more");
+  }
   if (receiver_ != nullptr) receiver_->role_changed();
 }
 
 void Snapshots::disconnected(const Member& member) {
   const auto found = senders_.find(member);
   if (found != senders_.end()) found->second->give_up("the connection is gone");
+  catch_ups_.disconnected(member);
 }
 
-void Snapshots::give_up(std::string_view why) {
-  for (auto& [to, sender] : senders_) sender->give_up(why);
+void Snapshots::log_released(Seq upto) {
+  for (auto& [to, sender] : senders_) {
+    if (sender->ended() || sender->base() >= upto || catch_ups_.holds_log_for(to)) continue;
+    catch_ups_.outrun(to);
+    sender->give_up("the log has no more room");
+  }
 }
 
 bool Snapshots::installing() const { return receiver_ != nullptr && !receiver_->installed(); }
@@ -75,7 +87,8 @@ Seq Snapshots::log_needed() const {
   const int64_t since_ns = host_.reactor.clock().mono_ns() - last_installed_ns_;
   if (last_base_ != 0 && since_ns < kStartNs) needed = last_base_;
   for (const auto& [to, sender] : senders_) {
-    if (!sender->ended()) needed = std::min(needed, sender->base());
+    if (!sender->ended() && !catch_ups_.holds_log_for(to))
+      needed = std::min(needed, sender->base());
   }
   return needed;
 }

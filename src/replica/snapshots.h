@@ -14,6 +14,7 @@
 #include "base/random.h"
 #include "base/reactor.h"
 #include "engine/engine.h"
+#include "replica/catch_ups.h"
 #include "replica/checkpoint.h"
 #include "replica/replica.h"
 #include "store/keyspace.h"
@@ -31,6 +32,8 @@ struct SnapshotHost {
   Random& random;
   ShardId shard;
   const LogSummary& committed;
+  const ReplicaHooks& links;
+  CatchUps::Limits catch_up = {};
   // Of a copy that begins now: the log up to it, and the state as a checkpoint would keep it.
   std::function<LogSummary()> base = {};
   std::function<std::string(const LogSummary& base)> state = {};
@@ -65,8 +68,10 @@ class Snapshots {
   // Of another role, or of another epoch than before.
   void role_changed();
   void disconnected(const Member& member);
-  // The log has no room: what is being sent is given up.
-  void give_up(std::string_view why);
+  // The engine is about to release the log up to that entry. A snapshot that needs it is given up.
+  void log_released(Seq upto);
+  CatchUps& catch_ups() { return catch_ups_; }
+  const CatchUps& catch_ups() const { return catch_ups_; }
 
   // The keyspace is of no use: another state is taking its place.
   bool installing() const;
@@ -76,10 +81,12 @@ class Snapshots {
 
  private:
   static constexpr int64_t kStartNs = 60'000'000'000;
+  static constexpr int64_t kHopelessMs = 60'000;  // before a hopeless snapshot is tried again
 
   void sent(const Member& to, bool installed);
 
   const SnapshotHost host_;
+  CatchUps catch_ups_{host_.reactor, host_.replica, host_.catch_up};
   std::map<Member, std::unique_ptr<SnapshotSender>> senders_;
   std::unique_ptr<SnapshotReceiver> receiver_;
   Seq last_base_ = 0;  // of the last that was installed somewhere

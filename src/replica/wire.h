@@ -123,6 +123,8 @@ class Decoder {
   uint64_t frames() const { return count_; }
   // Kept of frames and messages that are not complete.
   size_t held_bytes() const { return body_.size() + partial_.size(); }
+  // Some fragments of a message of that type have arrived, and more are to come.
+  bool is_within(FrameType type) const { return partial_of_ && partial_of_->type == type; }
 
  private:
   Got broken(Status why);

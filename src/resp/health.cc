@@ -7,8 +7,10 @@
 #include "base/log.h"
 #include "base/net.h"
 #include "replica/replica.h"
+#include "replica/snapshots.h"
 #include "resp/cluster_admin.h"
 #include "resp/copies.h"
+#include "resp/memory_report.h"
 #include "resp/redis_source.h"
 #include "resp/server.h"
 
@@ -44,6 +46,7 @@ class Finder {
     if (core.disk_stalled(now_ns_)) add("stalled", "the device does not complete what is written");
     if (!core.trusted()) add("log", "the end of the log was lost: it comes from the other members");
     if (!core.whole()) add("records", "records are damaged: they come from the other members");
+    look_at_snapshots(shard);
     if (one_of_several || core.alone()) return;
     const size_t voters = core.membership().voters.size();
     if (voters == 0) {
@@ -126,8 +129,28 @@ class Finder {
                   (problem.empty() ? std::string(": it is not reached") : ": " + problem));
   }
 
+  void look_at_snapshots(const Shard& shard) {
+    if (shard.snapshots() == nullptr) return;
+    for (const CatchUps::Trouble& trouble : shard.snapshots()->catch_ups().troubles()) {
+      const std::string node = "node " + std::to_string(trouble.node);
+      add("snapshot " + node,
+          "the copy for " + node + " was given up " +
+              (trouble.failures == 1 ? "once" : std::to_string(trouble.failures) + " times") +
+              " (" + trouble.reason + "). " +
+              (trouble.slows_writers ? "Writes are slowed until the next one has arrived"
+                                     : "It is tried again"));
+    }
+  }
+
   void look_at_memory() {
     if (!server_.memory().out_of_memory()) return;
+    if (const uint64_t bytes = server_.memory().wanted_bytes(); bytes > 0) {
+      return add("memory",
+                 "memory.limit is reached: a single value of " + human_bytes(bytes) +
+                     " must stay in memory while it is used, so commands that add data are "
+                     "refused (OOM). Raise the limit, shorten the value, or spread it over "
+                     "several keys");
+    }
     add("memory",
         "memory.limit is reached and nothing can be freed: commands that add data are refused "
         "(OOM). Raise it, delete keys, or let memory.policy evict some");

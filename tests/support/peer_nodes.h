@@ -39,7 +39,6 @@ struct Node {
       links[peer.node] = up;
       changes += up ? 'u' : 'd';
     };
-    hooks.on_drained = [this](NodeId) { ++drained; };
     const auto nonce = [&world] {
       Handshake::Nonce made;
       for (char& c : made) c = static_cast<char>(world.random.next());
@@ -71,7 +70,6 @@ struct Node {
   std::vector<Message> heard;
   std::map<NodeId, bool> links;
   std::string changes;
-  int drained = 0;
   std::function<void(const Message&)> on_message;
   std::unique_ptr<PeerNet> peers;
 };

@@ -216,28 +216,66 @@ TEST_CASE("peer net: removing a peer from inside a callback") {
 }
 
 TEST_CASE(
-    "peer net: a full queue refuses bulk, lets urgent messages pass, and tells when it drains") {
-  TwoNodes two(1, {.max_queue_bytes = 1 << 20});
+    "peer net: a full queue refuses bulk, says so beforehand, and lets urgent messages pass") {
+  TwoNodes two(1, {.max_queue_bytes = 1 << 20, .log_share_bytes = 0});
   REQUIRE(two.meet());
   const PeerLink& link = *two.a.peers->link(2);
-  CHECK(link.writable_bytes() == 1 << 20);
   Seq seq = 0;
-  while (two.a.send(2, prepare(++seq, 100'000)) == SendResult::kQueued) CHECK(seq < 100);
+  while (link.has_room(0, FrameType::kPrepare)) {
+    REQUIRE(two.a.send(2, prepare(++seq, 100'000)) == SendResult::kQueued);
+  }
   CHECK(seq == 11);
-  CHECK(link.queued_bytes() <= 1 << 20);
-  CHECK(link.writable_bytes() < 100'100);
+  CHECK(two.a.send(2, prepare(12, 1)) == SendResult::kFull);
   CHECK(two.a.stats(2).dropped_full == 1);
   CHECK(two.a.send(2, Heartbeat{1, 1}) == SendResult::kQueued);
   two.world.run_for(2000);
-  CHECK(two.a.drained == 1);
+  CHECK(link.has_room(0, FrameType::kPrepare));
   CHECK(link.queued_bytes() == 0);
-  CHECK(two.b.prepared().size() == 10);
+  CHECK(two.b.prepared().size() == 11);
   // The heartbeat overtook all but what was on its way.
   CHECK(std::holds_alternative<Heartbeat>(two.b.heard[0].body));
 }
 
+TEST_CASE("peer net: a snapshot that fills the queue keeps out nothing but its own messages") {
+  TwoNodes two(1, {.max_queue_bytes = 64 << 10, .log_share_bytes = 1 << 20});
+  REQUIRE(two.meet());
+  const PeerLink& link = *two.a.peers->link(2);
+  const Bytes large = std::make_shared<const std::string>(200'000, 'l');
+  CHECK(two.a.send(2, SnapshotChunk{1, 0, large}) == SendResult::kQueued);
+  CHECK_FALSE(link.has_room(0, FrameType::kSnapshotChunk));
+  CHECK_FALSE(link.has_room(0, FrameType::kSnapshotEnd));
+  CHECK(link.has_room(1, FrameType::kSnapshotChunk));  // of another shard
+
+  CHECK(two.a.send(2, Pulled{.effects = large}) == SendResult::kQueued);
+  CHECK_FALSE(link.has_room(0, FrameType::kPulled));
+  for (Seq seq = 1; seq <= 6; ++seq) {
+    CHECK(two.a.send(2, prepare(seq, 200'000)) == SendResult::kQueued);
+  }
+  CHECK(two.a.send(2, prepare(7)) == SendResult::kFull);
+  Published published;
+  published.text = large.cut(0, 20'000);
+  CHECK(two.a.send(2, published) == SendResult::kQueued);
+  CHECK(two.a.send(2, published) == SendResult::kQueued);
+  CHECK(two.a.send(2, published) == SendResult::kFull);
+  two.world.run_for(2000);
+  CHECK(two.b.heard.size() == 10);
+}
+
+TEST_CASE("peer net: a link is delayed while a large part of a copy arrives") {
+  TwoNodes two;
+  REQUIRE(two.meet());
+  const PeerLink& link = *two.b.peers->link(1);
+  CHECK_FALSE(link.is_delayed());
+  two.a.send(2, SnapshotChunk{1, 0, std::make_shared<const std::string>(20 << 20, 'l')});
+  REQUIRE(two.world.run_until([&] { return link.is_delayed(); }));
+  CHECK(two.b.heard.empty());
+  REQUIRE(two.world.run_until([&] { return !two.b.heard.empty(); }));
+  two.world.run_for(PeerOptions{}.silence_ms);
+  CHECK_FALSE(link.is_delayed());
+}
+
 TEST_CASE("peer net: one message larger than the queue passes; heartbeats are not behind it") {
-  TwoNodes two(1, {.max_queue_bytes = 1 << 20});
+  TwoNodes two(1, {.max_queue_bytes = 1 << 20, .log_share_bytes = 0});
   REQUIRE(two.meet());
   CHECK(two.a.send(2, prepare(1, 20 << 20)) == SendResult::kQueued);
   CHECK(two.a.send(2, prepare(2, 1)) == SendResult::kFull);
@@ -266,7 +304,6 @@ TEST_CASE("peer net: over real sockets, a heartbeat overtakes a large message") 
       heard[id - 1].push_back(std::move(message));
     };
     hooks.on_link = [](Member, bool) {};
-    hooks.on_drained = [](NodeId) {};
     auto& node = nodes[id - 1];
     node =
         std::make_unique<PeerNet>(world.reactor, world.net, random, identity(id),
@@ -341,7 +378,6 @@ TEST_CASE("peer net: over real sockets, a busy node's word comes from another th
       beats += std::holds_alternative<Heartbeat>(message.body);
     };
     hooks.on_link = [](Member, bool) {};
-    hooks.on_drained = [](NodeId) {};
     nodes[id - 1] = std::make_unique<PeerNet>(world.reactor, world.net, random, identity(id),
                                               PeerOptions{}, hooks);
     REQUIRE(nodes[id - 1]->listen(Address::tcp("127.0.0.1", 0)).ok());

@@ -156,7 +156,7 @@ TEST_CASE(
     "peer strangers: a peer that does not read is given up, and costs no more than the queue") {
   SimWorld world;
   Quiet quiet;
-  Node node(world, identity(2), {.max_queue_bytes = 1 << 20});
+  Node node(world, identity(2), {.max_queue_bytes = 1 << 20, .log_share_bytes = 0});
   node.peers->set_peer(1, address(1));
   Stranger stranger(world, identity(1), {2, 0});
   stranger.end->conn->want_read(false);

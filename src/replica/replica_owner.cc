@@ -1,0 +1,18 @@
+// See replica_owner.h.
+#include "replica/replica_owner.h"
+
+#include "replica/peer_link.h"
+
+namespace holdfast {
+
+bool ReplicaHooks::has_room(const Member& to, ShardId shard, FrameType type) const {
+  const PeerLink* found = link ? link(to.node) : nullptr;
+  return found == nullptr || found->has_room(shard, type);
+}
+
+bool ReplicaHooks::is_delayed(const Member& from) const {
+  const PeerLink* found = link ? link(from.node) : nullptr;
+  return found != nullptr && found->is_delayed();
+}
+
+}  // namespace holdfast
