@@ -3,8 +3,11 @@
 
 #include <event2/event.h>
 #include <limits.h>
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -270,6 +273,16 @@ void LibeventConn::want_write(bool on) {
   if (on == want_write_) return;
   want_write_ = on;
   if (state_ == State::kOpen) set_event(write_event_, on);
+}
+
+bool LibeventConn::peer_closed() const {
+  pollfd asked{fd_, POLLRDHUP, 0};  // a reset is reported without being asked for
+  return ::poll(&asked, 1, 0) == 1;
+}
+
+size_t LibeventConn::undelivered() const {
+  int bytes = 0;
+  return ::ioctl(fd_, SIOCOUTQ, &bytes) == 0 ? static_cast<size_t>(bytes) : 0;
 }
 
 bool LibeventConn::move_to(Reactor& reactor) {

@@ -41,6 +41,8 @@ class LibeventConn final : public Conn {
   void want_write(bool on) override;
   void set_keepalive(int seconds) override;
   void limit_unsent(int bytes) override;
+  bool peer_closed() const override;
+  size_t undelivered() const override;
   bool move_to(Reactor& reactor) override;
   const Address& peer() const override { return peer_; }
   const Address& local() const override { return local_; }

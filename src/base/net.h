@@ -100,9 +100,13 @@ class Conn {
     size_t input = 0, output = 0;
   };
   virtual Queued queued() const { return {}; }
+  // These two ask the kernel, at the cost of a system call: whether the other side has stopped
+  // sending, even if no read has come to that yet, and how many written bytes it has not taken.
+  virtual bool peer_closed() const { return false; }
+  virtual size_t undelivered() const { return 0; }
   // Gives the connection to the thread of another reactor, wanting neither reads nor writes. The
-  // old thread may still use set_keepalive(), peer(), local() and fd(). False if it cannot move
-  // now; once it has moved, that happens only while unsent().
+  // old thread may still use set_keepalive(), peer_closed(), undelivered(), peer(), local() and
+  // fd(). False if it cannot move now; once it has moved, that happens only while unsent().
   virtual bool move_to(Reactor&) { return false; }
 
   virtual const Address& peer() const = 0;

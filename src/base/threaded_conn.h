@@ -40,6 +40,8 @@ class ThreadedConn final : public Conn, private ConnHandler {
   void set_keepalive(int seconds) override { socket_.set_keepalive(seconds); }
   bool unsent() const override;
   Queued queued() const override;
+  bool peer_closed() const override { return socket_.peer_closed(); }
+  size_t undelivered() const override { return socket_.undelivered(); }
   const Address& peer() const override { return socket_.peer(); }
   const Address& local() const override { return socket_.local(); }
   int fd() const override { return socket_.fd(); }

@@ -64,6 +64,8 @@ class TlsConn final : public Conn, public ConnHandler {
   void want_write(bool on) override;
   void set_keepalive(int seconds) override { inner_->set_keepalive(seconds); }
   void limit_unsent(int bytes) override { inner_->limit_unsent(bytes); }
+  bool peer_closed() const override { return inner_->peer_closed(); }
+  size_t undelivered() const override { return inner_->undelivered(); }
   bool move_to(Reactor& reactor) override;
   const Address& peer() const override { return inner_->peer(); }
   const Address& local() const override { return inner_->local(); }

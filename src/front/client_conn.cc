@@ -10,6 +10,7 @@ namespace holdfast {
 namespace {
 
 constexpr char kTlsHandshake = 0x16;  // no request begins so
+constexpr std::string_view kClosedByClient = "the client closed the connection";
 
 }  // namespace
 
@@ -87,9 +88,7 @@ void ClientConn::refuse_tls() {
 }
 
 void ClientConn::end_input() {
-  if ((answered() && sent_all()) || waits_for_others()) {
-    return close_now("the client closed the connection");
-  }
+  if ((answered() && sent_all()) || paused || waits_for_others()) return close_now(kClosedByClient);
   input_ended_ = true;
   update_reading();
   flush_soon();
@@ -129,7 +128,10 @@ void ClientConn::process_buffered() {
     const size_t used = process(buffer_.view());
     drop_input(buffer_.view(), closing() ? buffer_.size() : used);
   }
-  if (input_ended_) flush_soon();
+  if (input_ended_) {  // what has just run may have begun to wait for others
+    send_now();
+    end_input();
+  }
   if (!closing_) update_reading();
 }
 
@@ -150,6 +152,11 @@ void ClientConn::close_now(std::string_view reason) {
   clients_.to_free.push_back(this);
 }
 
+bool ClientConn::close_if_gone() {
+  if (conn_->peer_closed()) close_now(kClosedByClient);
+  return closing_;
+}
+
 // --- output ---
 
 void ClientConn::flush_soon() {
@@ -168,9 +175,10 @@ void ClientConn::flush() {
     const size_t count = output.gather(parts, kWriteBytes, owners);
     if (count == 0) break;
     const IoResult result = conn_->write_shared({parts, count}, {owners, count});
-    if (result.kind == IoResult::kClosed) return close_now("the client closed the connection");
+    if (result.kind == IoResult::kClosed) return close_now(kClosedByClient);
     full = result.kind == IoResult::kWouldBlock;
     if (full) break;
+    last_active_ms_ = clients_.clock().wall_ms();
     clients_.stats.output_bytes += result.bytes;
     output.consume(result.bytes);
     written += result.bytes;
@@ -198,15 +206,26 @@ void ClientConn::check_piled_up(uint64_t bytes) {
   close_now("output limit");
 }
 
+// The kernel keeps megabytes of a reply, so a slow reader can go for a long time without a write.
+void ClientConn::note_reading(int64_t now_ms) {
+  const uint64_t unsent = unsent_bytes();
+  if (unsent == 0) return;
+  const uint64_t delivered = output.position() - unsent - conn_->undelivered();
+  if (delivered != std::exchange(delivered_, delivered)) last_active_ms_ = now_ms;
+}
+
+// A client is not idle while it is the server that keeps it waiting.
+bool ClientConn::does_nothing() const {
+  return is_idle() && !output.held() && !resume_pending_ && (may_run() || closing());
+}
+
 void ClientConn::check_limits(int64_t now_ms) {
   const Options& options = clients_.options();
-  if (input_ended_ && now_ms - last_active_ms_ > kLingerMs) {
-    return close_now("the client closed the connection");
-  }
-  if (options.resp_idle_timeout_s > 0 && is_idle() &&
-      now_ms - last_active_ms_ > options.resp_idle_timeout_s * 1000) {
-    return close_now("idle timeout");
-  }
+  const int64_t timeout_ms = options.resp_idle_timeout_s * 1000;
+  if (input_ended_ || timeout_ms > 0) note_reading(now_ms);
+  const int64_t silent_ms = now_ms - last_active_ms_;
+  if (input_ended_ && silent_ms > kLingerMs) return close_now(kClosedByClient);
+  if (timeout_ms > 0 && silent_ms > timeout_ms && does_nothing()) return close_now("idle timeout");
   const OutputLimit& limit = options.resp_output_limits[static_cast<size_t>(client_class())];
   if (limit.soft_bytes == 0 || unsent_bytes() <= limit.soft_bytes) {
     soft_limit_since_ms_ = 0;

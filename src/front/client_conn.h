@@ -6,7 +6,7 @@
 // leave (Output).
 //
 // Who sends no more (`printf ... | nc -N`) gets the answers to all that it sent. One that waits for
-// others, or for messages, is taken for gone.
+// others, for messages or for the end of a pause is taken for gone, and the rest is dropped.
 //
 // Threads: the reactor's only. Owned by Clients; closing is deferred to the end of the turn.
 #pragma once
@@ -54,9 +54,12 @@ class ClientConn : public ConnHandler {
   ReplyWriter reply{&output};
   ClientSettings settings;
   std::string library_name, library_version;  // CLIENT SETINFO
+  bool follows_redirects = false;             // CLIENT CAPA
+  bool paused = false;                        // its next request waits for the end of CLIENT PAUSE
   const Command* last_command = nullptr;
 
   int64_t created_ms() const { return created_ms_; }
+  // When it last sent a request or took some of a reply.
   int64_t last_active_ms() const { return last_active_ms_; }
   // With what is being run, which may lie in the shared buffer.
   size_t query_buffer_bytes() const { return std::max(buffer_.size(), input_bytes_); }
@@ -74,6 +77,9 @@ class ClientConn : public ConnHandler {
   void close_after_reply();
   // At the end of this turn, output dropped.
   virtual void close_now(std::string_view reason);
+  // For a client whose wait is about to end. It may have closed the connection although no read has
+  // reported that yet, above all when a network thread reads it. Returns true if it has.
+  bool close_if_gone();
 
   // --- reading, writing ---
   // Called whenever it could have changed whether there is room for more input.
@@ -139,6 +145,8 @@ class ClientConn : public ConnHandler {
   IoResult read_more(std::string_view* input);
   void refuse_tls();
   void end_input();
+  void note_reading(int64_t now_ms);
+  bool does_nothing() const;
   void drop_input(std::string_view input, size_t used);
   bool query_buffer_over_limit();
 
@@ -156,6 +164,7 @@ class ClientConn : public ConnHandler {
   bool flush_pending_ = false;
   bool resume_pending_ = false;
   int64_t soft_limit_since_ms_ = 0;
+  uint64_t delivered_ = 0;  // bytes of replies that the client had taken at the last look
 };
 
 }  // namespace holdfast

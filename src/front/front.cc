@@ -168,16 +168,19 @@ bool Front::log_in(Call& call, std::string_view name, std::string_view password)
 // --- CLIENT PAUSE ---
 
 // What is going to be refused in any case need not wait, and CLIENT UNPAUSE must get through.
-bool Front::pauses(const FrontClient& client, const Command& command,
+bool Front::pauses(FrontClient& client, const Command& command,
                    std::span<const std::string_view> args, bool writes) const {
   if (!command.arity_ok(args.size()) || command.full_name.starts_with("client|")) return false;
   if (access_.needs_auth(client) && !command.has(kNoAuth)) return false;
-  return (writes || !pause_.writes_only) && access_.check(client, command, args).allowed();
+  client.paused = (writes || !pause_.writes_only) && access_.check(client, command, args).allowed();
+  return client.paused;
 }
 
 void Front::end_pause() {
   pause_ = {};
-  for (FrontClient& client : clients_.all_as<FrontClient>()) client.pause_ended();
+  for (FrontClient& client : clients_.all_as<FrontClient>()) {
+    if (std::exchange(client.paused, false) && !client.close_if_gone()) client.pause_ended();
+  }
 }
 
 // --- replies ---

@@ -87,9 +87,10 @@ class Front {
   // --- CLIENT PAUSE ---
   Pause& pause() { return pause_; }
   bool paused(int64_t now_ms) const { return pause_.until_ms != 0 && now_ms < pause_.until_ms; }
-  // True when the command has to wait for the end of the pause. REQUIRES: paused().
-  bool pauses(const FrontClient& client, const Command& command,
-              std::span<const std::string_view> args, bool writes) const;
+  // True when the command has to wait for the end of the pause; the client is then marked as
+  // paused. REQUIRES: paused().
+  bool pauses(FrontClient& client, const Command& command, std::span<const std::string_view> args,
+              bool writes) const;
   void end_pause();
 
   // --- replies ---

@@ -36,7 +36,7 @@ FrontClient::Greeting Session::greeting() const {
 }
 
 // REQUIRES: Front::paused().
-bool Session::is_paused(const Command& command, std::span<const std::string_view> args) const {
+bool Session::is_paused(const Command& command, std::span<const std::string_view> args) {
   const bool writes = (effective_flags(command) & (kWrite | kMayReplicate)) != 0 &&
                       command.arity_ok(args.size()) && !declares_no_writes(server_, command, args);
   return front.pauses(*this, command, args, writes);
@@ -203,6 +203,8 @@ void Session::settle_pushes() {
 void Session::run_again(int64_t now_ms) {
   KeyWait& wait = *key_wait_;
   const Command& command = wait.command;
+  // What is taken for a client that has left would be lost. MIGRATE has still to erase its keys.
+  if (command.has(kWrite) && wait.migration == nullptr && close_if_gone()) return;
   const uint64_t start = output.position();
   const Route route{.shard = &wait.shard, .slot = wait.slot};
   Dependency rests_on;

@@ -202,7 +202,7 @@ class Session final : public FrontClient, public CallOrigin {
   // `clock_ns`: monotonic time of the call's start, set to its end.
   void execute(const ParsedRequest& request, std::span<const std::string_view> args,
                const Route& route, int64_t now_ms, int64_t* clock_ns);
-  bool is_paused(const Command& command, std::span<const std::string_view> args) const;
+  bool is_paused(const Command& command, std::span<const std::string_view> args);
   std::string refusal(const Command& command, std::span<const std::string_view> args,
                       const Route& route, const WriteTag& number);
   std::string not_served(const Command& command, std::span<const std::string_view> args,
