@@ -85,12 +85,15 @@ MemoryLimit::Host Server::memory_host() {
     return all - std::min(all, work.work());
   };
   const auto looked = [this] {
-    for (Session& session : sessions()) {
-      const BlockReason reason = session.block_reason();
-      const bool goes_on = (reason == BlockReason::kMemory && !memory_.holds_up_writes()) ||
-                           (reason == BlockReason::kRoom && !memory_.makes_room());
-      if (goes_on) session.unblock();
-    }
+    std::erase_if(memory_waiters_, [this](uint64_t id) {
+      Session* waiter = session(id);
+      const BlockReason reason = waiter == nullptr ? BlockReason::kNone : waiter->block_reason();
+      if (reason != BlockReason::kMemory && reason != BlockReason::kRoom) return true;
+      const bool waits =
+          reason == BlockReason::kMemory ? memory_.holds_up_writes() : memory_.makes_room();
+      if (!waits) waiter->unblock();
+      return !waits;
+    });
   };
   return {used, [this] { return follows(); }, looked};
 }

@@ -134,6 +134,8 @@ class Server {
   // counted.
   size_t fetch_values(Session& session, const Command* command,
                       std::span<const std::string_view> args, bool waits);
+  // The session is blocked for memory, and is unblocked when there is some.
+  void wait_for_memory(const Session& session) { memory_waiters_.insert(session.id()); }
   // True when the command writes, and the log has to come nearer first.
   bool waits_for_log(uint32_t flags, const Route& route) const;
 
@@ -200,6 +202,7 @@ class Server {
   AclUser source_user_{"source", front_.access().acl().commands(), true};  // who may do everything
   std::unique_ptr<RedisSource> source_;
   Executor executor_{clock(), random_, options_, shards_, router_, front_, hooks_, *source_};
+  std::set<uint64_t> memory_waiters_;  // sessions
   MemoryLimit memory_{reactor_, options_, shards_, front_, stats(), latency(), memory_host()};
   Scripting scripting_{{reactor_.clock(), options_, hooks_.memory_for_one()}};
   const int64_t start_wall_ms_;

@@ -250,6 +250,9 @@ size_t Session::run_requests(std::string_view input) {
         } else {
           block(reason);
         }
+        if (reason == BlockReason::kMemory || reason == BlockReason::kRoom) {
+          server_.wait_for_memory(*this);
+        }
         break;
       }
       if (source != nullptr && source->state == SourceStream::State::kFollows) {
