@@ -20,8 +20,8 @@ WARN := -Wall -Wextra -Wshadow -Wconversion -Wno-sign-conversion -Werror
 CXXFLAGS := -std=c++20 -g1 -fno-omit-frame-pointer $(WARN) -Isrc -I. -isystem $(if $(CROSS),$(SYSROOT))/usr/include/lua5.1 -MMD -MP -pthread
 LDFLAGS := -pthread $(shell command -v mold >/dev/null 2>&1 && echo -fuse-ld=mold)
 # Lua as C++: its errors are exceptions, so destructors run. Its libraries are C and call it by name.
-# What cjson takes on trust goes by src/script/lua_guards.cc before.
-LUA := -Wl,--wrap=strbuf_resize,--wrap=lua_checkstack -l:liblua5.1-cjson.a -l:liblua5.1-bitop.a -l:liblua5.1-c++.a
+# Some of cjson's calls go by src/script/lua_cjson.cc first.
+LUA := -Wl,--wrap=strbuf_resize,--wrap=lua_checkstack,--wrap=lua_createtable -l:liblua5.1-cjson.a -l:liblua5.1-bitop.a -l:liblua5.1-c++.a
 LIBS := $(LUA) -levent -levent_pthreads -lssl -lcrypto -lrocksdb -lyaml-cpp -lfmt -lisal -luring -llz4 -lxxhash
 STATIC_LDFLAGS := -pthread -static-pie -Wl,--gc-sections --sysroot=$(SYSROOT) -B$(SYSROOT)/usr/lib/$(TRIPLET)
 # Archives do not name the libraries that they need.

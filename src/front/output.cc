@@ -48,10 +48,12 @@ size_t Output::used(size_t chunk) const {
 void Output::add_chunk(size_t size) {
   if (size > end_at_ || appended_ > end_at_ - size) throw ReplyTooLong{};
   const size_t capacity = std::max(size, kChunkBytes);
+  if (bounded() && !allowance_.covers(owned_ + capacity)) throw ReplyTooLong{};
   char* data =
       capacity == kChunkBytes ? spare_chunks.take() : static_cast<char*>(std::malloc(capacity));
   if (data == nullptr) throw std::bad_alloc();
   prefer_large_pages(data, capacity);
+  owned_ += capacity;
   push_chunk({data, 0, capacity, nullptr});
 }
 
@@ -64,7 +66,9 @@ void Output::push_chunk(Chunk chunk) {
 }
 
 void Output::free_chunk(const Chunk& chunk) {
+  allocated_ -= chunk.capacity;
   if (chunk.shared != nullptr) return;
+  owned_ -= chunk.capacity;
   if (chunk.capacity == kChunkBytes) return spare_chunks.give(chunk.data);
   std::free(chunk.data);
 }
@@ -89,7 +93,6 @@ void Output::rewind(uint64_t position) {
     end_ -= cut;
     if (chunks_.back().shared == nullptr) room_ += cut;
     if (cut < in_last || chunks_.size() == 1) break;
-    allocated_ -= chunks_.back().capacity;
     free_chunk(chunks_.back());
     chunks_.pop_back();
     end_ = chunks_.back().data + chunks_.back().size;
@@ -186,7 +189,6 @@ void Output::consume(size_t size) {
   first_offset_ += size;
   while (chunks_.size() > 1 && first_offset_ >= used(0)) {
     first_offset_ -= used(0);
-    allocated_ -= chunks_.front().capacity;
     free_chunk(chunks_.front());
     chunks_.pop_front();
   }
@@ -200,7 +202,6 @@ void Output::clear() {
   first_offset_ = 0;
   end_ = nullptr;
   room_ = 0;
-  allocated_ = 0;
   sent_ = appended_;
 }
 

@@ -20,12 +20,13 @@
 #include <string_view>
 #include <utility>
 
+#include "base/allowance.h"
 #include "base/bytes.h"
 #include "front/commit_point.h"
 
 namespace holdfast {
 
-// Thrown by an Output that would become longer than it may (Output::end_at).
+// Thrown by an Output that would become longer than it may (Output::bound).
 struct ReplyTooLong {};
 
 class Output {
@@ -74,9 +75,14 @@ class Output {
   // The same without a copy, where that pays.
   void append_shared(const Bytes& bytes);
 
-  // It may not become longer than about this position; gives what held before. Only while what
-  // appends to it catches ReplyTooLong.
-  uint64_t end_at(uint64_t position) { return std::exchange(end_at_, position); }
+  // Until unbound(), throws ReplyTooLong instead of growing by more than about `length`, or taking
+  // more memory than `spare` allows. Shared bytes count towards the length, but take no memory.
+  void bound(uint64_t length, const Allowance::Spare& spare) {
+    end_at_ = appended_ + length;
+    allowance_ = {owned_, spare};
+  }
+  void unbound() { end_at_ = UINT64_MAX; }
+  bool bounded() const { return end_at_ != UINT64_MAX; }
 
   // Position of the next byte in the session's whole output.
   uint64_t position() const { return appended_; }
@@ -129,7 +135,7 @@ class Output {
 
   void add_chunk(size_t size);
   void push_chunk(Chunk chunk);
-  static void free_chunk(const Chunk& chunk);
+  void free_chunk(const Chunk& chunk);
   size_t used(size_t chunk) const;
 
   std::deque<Chunk> chunks_;
@@ -138,8 +144,10 @@ class Output {
   size_t room_ = 0;
   uint64_t appended_ = 0;
   uint64_t end_at_ = UINT64_MAX;
+  Allowance allowance_;  // of owned_, while bounded()
   uint64_t sent_ = 0;
   size_t allocated_ = 0;
+  size_t owned_ = 0;        // the part of allocated_ that is not shared
   std::deque<Hold> holds_;  // by position; of neighbours of one shard the seqs increase
 };
 

@@ -34,6 +34,18 @@ CommitPoint Executor::end(CommandContext& context, const Route& route, const Cal
   return wrote;
 }
 
+// The processes of one server share their container. In a simulation, its size is not known.
+uint64_t Executor::usable_memory() const {
+  const uint64_t usable = hooks_.process.usable_memory_bytes;
+  return usable == 0 ? UINT64_MAX : usable / options_.machine_processes;
+}
+
+// The other half stays for the log, for other clients, and for what the allocator holds unused.
+uint64_t Executor::spare_memory() const {
+  const uint64_t usable = usable_memory();
+  return (usable - std::min(usable, hooks_.used_bytes())) / 2;
+}
+
 void Executor::run(CommandContext& context, int64_t* clock_ns) {
   const Command& command = context.command;
   const bool shown = !command.has(kSkipMonitor) && !command.has(kAdmin);
@@ -43,13 +55,13 @@ void Executor::run(CommandContext& context, int64_t* clock_ns) {
   const bool runs_again = context.origin.key_wait() != nullptr;
   Output& output = context.reply.output();
   const uint64_t start = output.position();
-  const uint64_t outer_end = output.end_at(start + hooks_.memory_for_one());
-  if (outer_end < start + hooks_.memory_for_one()) output.end_at(outer_end);
+  const bool bounds = !output.bounded();  // the commands of EXEC share its reply and its bound
+  if (bounds) output.bound(hooks_.memory_for_one(), spare_);
   try {
     command.spec.handler.run(context);
-    output.end_at(outer_end);
+    if (bounds) output.unbound();
   } catch (...) {
-    output.end_at(outer_end);
+    if (bounds) output.unbound();
     answer_thrown(context, start);
   }
   FrontClient& client = context.client;
@@ -61,10 +73,8 @@ void Executor::run(CommandContext& context, int64_t* clock_ns) {
 
 void Executor::run_undoable(CommandContext& context, const Route& route, int64_t* clock_ns) {
   constexpr uint64_t kLeastUndoBytes = 16 << 20;
-  const uint64_t most_bytes = options_.memory_limit == 0
-                                  ? hooks_.memory_for_one()
-                                  : std::clamp<uint64_t>(options_.memory_limit / 4, kLeastUndoBytes,
-                                                         hooks_.memory_for_one());
+  const uint64_t memory = options_.memory_limit > 0 ? options_.memory_limit : usable_memory();
+  const uint64_t most_bytes = std::clamp(memory / 4, kLeastUndoBytes, hooks_.memory_for_one());
   Shard* const own = route.everywhere ? nullptr : &context.shard();
   rollback_.begin(route.everywhere ? std::span(shards_.all()) : std::span(&own, 1), most_bytes);
   const int db = context.client.settings.db;

@@ -67,7 +67,10 @@ class Executor {
   Random& random() const { return random_; }
   Shards& shards() const { return shards_; }
   const Rollback& rollback() const { return rollback_; }
-  SlowLog& slowlog() { return slowlog_; }
+  // What one reply or script may take of the memory that the process has left.
+  uint64_t spare_memory() const;
+  CommandLogs& logs() { return logs_; }
+  void trim_logs();  // to the lengths in the options
   LatencyMonitor& latency() { return latency_; }
   std::string& operands();  // see CommandContext::operands()
   // False while another server decides which keys there are. What has expired is then absent, and
@@ -76,6 +79,7 @@ class Executor {
   bool imports = false;  // a client does (CLIENT IMPORT-SOURCE), as of the last look
 
  private:
+  uint64_t usable_memory() const;
   void answer_thrown(CommandContext& context, uint64_t start);
   void record_call(CommandContext& context, uint64_t errors_before, int64_t took_ns);
 
@@ -88,6 +92,7 @@ class Executor {
   ServerStats& stats_ = front_.stats();
   const ServerHooks& hooks_;
   RedisSource& source_;
+  const Allowance::Spare spare_ = [this] { return spare_memory(); };
   Rollback rollback_{front_.pubsub(), front_.relay()};
   SlowLog slowlog_;
   LatencyMonitor latency_;

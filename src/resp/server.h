@@ -204,7 +204,8 @@ class Server {
   Executor executor_{clock(), random_, options_, shards_, router_, front_, hooks_, *source_};
   std::set<uint64_t> memory_waiters_;  // sessions
   MemoryLimit memory_{reactor_, options_, shards_, front_, stats(), latency(), memory_host()};
-  Scripting scripting_{{reactor_.clock(), options_, hooks_.memory_for_one()}};
+  Scripting scripting_{{reactor_.clock(), options_, hooks_.memory_for_one(),
+                        [this] { return executor_.spare_memory(); }}};
   const int64_t start_wall_ms_;
   std::string run_id_;
   Batch batch_;

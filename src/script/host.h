@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/allowance.h"
 #include "base/clock.h"
 #include "base/options.h"
 #include "front/reply_writer.h"
@@ -17,6 +18,7 @@ struct ScriptLimits {
   Clock& clock;
   const Options& options;
   uint64_t most_bytes;  // that one script may keep
+  Allowance::Spare spare_memory;
 };
 
 // Serves one run of a script.

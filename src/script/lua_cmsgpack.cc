@@ -22,7 +22,7 @@ constexpr uint64_t kValuesAtOnce = 100'000;
 
 class Packer {
  public:
-  explicit Packer(lua_State* lua) : lua_(lua), longest_(LuaMemory::of(lua).longest_text) {}
+  explicit Packer(lua_State* lua) : lua_(lua), longest_(LuaBudget::of(lua).longest_text) {}
 
   // The value on top of the stack, which it takes.
   void value(int level);

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <new>
+#include <utility>
 
 #include "base/assert.h"
 #include "base/double_text.h"
@@ -86,7 +87,7 @@ std::vector<std::string_view> script_flag_names(uint32_t flags) {
   return names;
 }
 
-LuaMachine::LuaMachine(const ScriptLimits& limits) : limits_(limits), lua_(open_sandbox(&memory_)) {
+LuaMachine::LuaMachine(const ScriptLimits& limits) : limits_(limits), lua_(open_sandbox(&budget_)) {
   if (lua_ == nullptr) throw std::bad_alloc();
   lua_pushlightuserdata(lua_, &g_machine_key);
   lua_pushlightuserdata(lua_, this);
@@ -108,7 +109,7 @@ void LuaMachine::add_function(const char* name, int (*function)(lua_State*)) {
 
 void LuaMachine::lock() {
   lua_getglobal(lua_, "redis");
-  set_protected_global(lua_, "redis");
+  set_server_globals(lua_);
   lock_globals(lua_);
 }
 
@@ -128,7 +129,7 @@ void LuaMachine::push_strings(std::span<const std::string_view> strings) {
 
 void LuaMachine::run(const ScriptCall& call, bool eval, std::string_view name) {
   HF_ASSERT(host_ == nullptr);
-  const size_t before = memory_.used;
+  const size_t before = budget_.used;
   reply_.set_protocol(2);
   reset_environment(lua_);
   if (limits_.options.script_busy_ms > 0) {
@@ -153,7 +154,7 @@ void LuaMachine::run(const ScriptCall& call, bool eval, std::string_view name) {
     write_value(lua_, reply_.protocol(), &call.reply);
   }
   constexpr size_t kMuch = 4 << 20;
-  if (memory_.used < before + kMuch) return;
+  if (budget_.used < before + kMuch) return;
   // Lua by itself would keep as much until scripts have made more.
   lua_settop(lua_, error_function - 1);
   for (const char* strings : {"KEYS", "ARGV"}) {
@@ -163,17 +164,20 @@ void LuaMachine::run(const ScriptCall& call, bool eval, std::string_view name) {
   }
   size_t last = 0;
   do {  // each time it halves the buffer in which it joins strings
-    last = memory_.used;
+    last = budget_.used;
     lua_gc(lua_, LUA_GCCOLLECT, 0);
-  } while (memory_.used < last && memory_.used > before + kMuch);
+  } while (budget_.used < last && budget_.used > before + kMuch);
 }
 
 int LuaMachine::protected_call(int arguments, int results, int error_function) {
-  memory_.most = std::max(memory_.used, limits_.most_bytes);
-  memory_.longest_text = limits_.options.resp_max_bulk_bytes;
+  budget_.most = std::max(budget_.used, limits_.most_bytes);
+  budget_.allowance = {budget_.used, limits_.spare_memory};
+  budget_.longest_text = limits_.options.resp_max_bulk_bytes;
   const int status = lua_pcall(lua_, arguments, results, error_function);
-  memory_.most = SIZE_MAX;
-  if (status == LUA_ERRMEM) lua_gc(lua_, LUA_GCCOLLECT, 0);  // what it had took all there was
+  budget_.most = SIZE_MAX;
+  budget_.allowance = {};
+  // What it has left behind may take all the memory there is.
+  if (std::exchange(budget_.ended, false) || status == LUA_ERRMEM) lua_gc(lua_, LUA_GCCOLLECT, 0);
   return status;
 }
 
@@ -205,7 +209,7 @@ void LuaMachine::interrupt(lua_State* lua) {
     error = "FUNCTION LOAD timeout";
   }
   if (error.empty()) return;
-  lua_sethook(lua, hook, LUA_MASKLINE, 0);  // no pcall of the script's goes on behind it
+  budget_.ended = true;
   raise_error(lua, error);
 }
 
@@ -258,6 +262,10 @@ int LuaMachine::call_command(lua_State* lua, bool raise) {
   if (count == 1) {
     reply = {static_cast<const char*>(parts[0].iov_base), parts[0].iov_len};
   } else {
+    // Large values are shared with the keyspace, and take memory only from here on.
+    if (!budget_.grants(budget_.used + output_.unsent_bytes())) {
+      return raise_error(lua, "not enough memory");
+    }
     joined_.clear();
     output_.copy_to(&joined_);
     reply = joined_;

@@ -46,7 +46,7 @@ class LuaMachine {
 
   lua_State* lua() { return lua_; }
   // Bytes that the state takes.
-  size_t memory() const { return memory_.used; }
+  size_t memory() const { return budget_.used; }
 
   // Adds a function to the library `redis` before lock(); upvalue 1 is the LuaMachine.
   void add_function(const char* name, int (*function)(lua_State*));
@@ -74,7 +74,7 @@ class LuaMachine {
   static void hook(lua_State* lua, lua_Debug*);
 
   const ScriptLimits& limits_;
-  LuaMemory memory_;
+  LuaBudget budget_;
   lua_State* lua_;
   ScriptHost* host_ = nullptr;  // while a script runs
   int64_t alone_until_ns_ = 0;  // 0: not run_alone

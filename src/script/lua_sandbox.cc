@@ -28,17 +28,19 @@ char g_load_key;     // in the registry: the globals while a library is loaded
 
 constexpr int kMostGap = 1'000'000;  // in front of a table, which table.insert would fill
 
+constexpr const char* kServerNames[] = {"redis", "server"};  // the second is Valkey's
+
 constexpr const char* kReadonly = "Attempt to modify a readonly table";
 
-void* allocate(void* memory, void* block, size_t old_size, size_t new_size) {
-  LuaMemory& state = *static_cast<LuaMemory*>(memory);
+void* allocate(void* budget, void* block, size_t old_size, size_t new_size) {
+  LuaBudget& state = *static_cast<LuaBudget*>(budget);
   if (new_size == 0) {
     std::free(block);
     state.used -= old_size;
     return nullptr;
   }
   const size_t used = state.used - old_size + new_size;
-  if (new_size > old_size && used > state.most) return nullptr;
+  if (new_size > old_size && !state.grants(used)) return nullptr;
   void* grown = std::realloc(block, new_size);
   if (grown != nullptr) state.used = used;
   return grown;
@@ -170,9 +172,24 @@ int safe_insert(lua_State* lua) {
   return 0;
 }
 
+// --- functions that catch errors ---
+
+// Raises the error on top of the stack again if it is one that no script may catch.
+void raise_if_ended(lua_State* lua) {
+  if (LuaBudget::of(lua).ended) lua_error(lua);
+}
+
+// Calls the function below the arguments. False: it has failed, and has left its error.
+bool try_call(lua_State* lua, int arguments, int results) {
+  if (lua_pcall(lua, arguments, results, 0) == 0) return true;
+  raise_if_ended(lua);
+  return false;
+}
+
 // Returns to Lua the function, or nil and the message.
 int return_loaded(lua_State* lua, std::string_view text, const char* name) {
   if (load_text(lua, text, name)) return 1;
+  raise_if_ended(lua);
   lua_pushnil(lua);
   lua_insert(lua, -2);
   return 2;
@@ -204,8 +221,8 @@ int safe_load(lua_State* lua) {
 // An error of redis.call is a table; a script that catches it gets its text, as from older servers.
 int text_pcall(lua_State* lua) {
   luaL_checkany(lua, 1);
-  const int status = lua_pcall(lua, lua_gettop(lua) - 1, LUA_MULTRET, 0);
-  if (status != 0 && lua_istable(lua, -1)) {
+  const bool ok = try_call(lua, lua_gettop(lua) - 1, LUA_MULTRET);
+  if (!ok && lua_istable(lua, -1)) {
     lua_getfield(lua, -1, "err");
     if (lua_isstring(lua, -1) != 0) {
       lua_replace(lua, -2);
@@ -213,9 +230,35 @@ int text_pcall(lua_State* lua) {
       lua_pop(lua, 1);
     }
   }
-  lua_pushboolean(lua, status == 0 ? 1 : 0);
+  lua_pushboolean(lua, ok ? 1 : 0);
   lua_insert(lua, 1);
   return lua_gettop(lua);
+}
+
+// Lua's own would run the handler where the error is raised, even within the hook that kills the
+// script, where nothing could stop it. Without the library `debug`, no script can tell this apart.
+int safe_xpcall(lua_State* lua) {
+  luaL_checkany(lua, 2);
+  lua_settop(lua, 2);
+  lua_insert(lua, 1);  // handler, function
+  const bool ok = try_call(lua, 0, LUA_MULTRET);
+  if (ok) {
+    lua_remove(lua, 1);
+  } else if (!try_call(lua, 1, 1)) {
+    lua_pop(lua, 1);
+    lua_pushliteral(lua, "error in error handling");
+  }
+  lua_pushboolean(lua, ok ? 1 : 0);
+  lua_insert(lua, 1);
+  return lua_gettop(lua);
+}
+
+lua_CFunction g_resume;  // the packaged one, which is the same for every state
+
+int safe_resume(lua_State* lua) {
+  const int results = g_resume(lua);
+  raise_if_ended(lua);
+  return results;
 }
 
 // --- math.random: the same numbers everywhere, for one seed ---
@@ -299,6 +342,10 @@ void replace_functions(lua_State* lua) {
   lua_register(lua, "loadstring", safe_loadstring);
   lua_register(lua, "load", safe_load);
   lua_register(lua, "pcall", text_pcall);
+  lua_register(lua, "xpcall", safe_xpcall);
+  lua_getglobal(lua, "coroutine");
+  g_resume = replace_function(lua, "resume", safe_resume);
+  lua_pop(lua, 1);
   lua_getglobal(lua, "next");
   lua_pushcclosure(lua, safe_pairs, 1);
   lua_setglobal(lua, "pairs");
@@ -327,6 +374,7 @@ int set_up(lua_State* lua) {
   open(lua, "cmsgpack", open_cmsgpack);
   open(lua, "bit", luaopen_bit);
   guard_libraries(lua);
+  extend_cjson(lua);
   lua_pushlightuserdata(lua, &g_random_key);
   new (lua_newuserdata(lua, sizeof(Lrand48))) Lrand48;
   lua_rawset(lua, LUA_REGISTRYINDEX);
@@ -355,18 +403,18 @@ bool load_text(lua_State* lua, std::string_view text, const char* name) {
   return luaL_loadbuffer(lua, harmless.data(), harmless.size(), name) == 0;
 }
 
-const LuaMemory& LuaMemory::of(lua_State* lua) {
-  void* memory;
-  lua_getallocf(lua, &memory);
-  return *static_cast<LuaMemory*>(memory);
+const LuaBudget& LuaBudget::of(lua_State* lua) {
+  void* budget;
+  lua_getallocf(lua, &budget);
+  return *static_cast<LuaBudget*>(budget);
 }
 
 void pause_script(lua_State* lua) {
   if (const lua_Hook hook = lua_gethook(lua)) hook(lua, nullptr);
 }
 
-lua_State* open_sandbox(LuaMemory* memory) {
-  lua_State* lua = lua_newstate(allocate, memory);
+lua_State* open_sandbox(LuaBudget* budget) {
+  lua_State* lua = lua_newstate(allocate, budget);
   if (lua == nullptr) return nullptr;
   if (lua_cpcall(lua, set_up, nullptr) != 0) {
     lua_close(lua);
@@ -375,9 +423,13 @@ lua_State* open_sandbox(LuaMemory* memory) {
   return lua;
 }
 
-void set_protected_global(lua_State* lua, const char* name) {
+void set_server_globals(lua_State* lua) {
   protect(lua);
-  set_script_global(lua, name);
+  for (const char* name : kServerNames) {
+    lua_pushvalue(lua, -1);
+    set_script_global(lua, name);
+  }
+  lua_pop(lua, 1);
 }
 
 void set_script_global(lua_State* lua, const char* name) {
@@ -396,7 +448,8 @@ void lock_globals(lua_State* lua) {
     lua_getfield(lua, -1, name);
     lua_remove(lua, -2);
     if (lua_istable(lua, -1)) {
-      set_protected_global(lua, name);
+      protect(lua);
+      set_script_global(lua, name);
     } else {
       lua_pop(lua, 1);
     }
@@ -443,9 +496,11 @@ void make_load_globals(lua_State* lua) {
   refuse_missing(lua);
   protect(lua);
   lua_pushlightuserdata(lua, &g_load_key);
-  lua_createtable(lua, 0, 1);
-  lua_pushvalue(lua, -3);
-  lua_setfield(lua, -2, "redis");
+  lua_createtable(lua, 0, 2);
+  for (const char* name : kServerNames) {
+    lua_pushvalue(lua, -3);
+    lua_setfield(lua, -2, name);
+  }
   refuse_missing(lua);
   lua_rawset(lua, LUA_REGISTRYINDEX);
   lua_pop(lua, 1);

@@ -13,35 +13,47 @@
 #include <cstdint>
 #include <string_view>
 
+#include "base/allowance.h"
+
 struct lua_State;
 
 namespace holdfast {
 
-// What a state takes, in bytes.
-struct LuaMemory {
+// What a state takes, in bytes, and how far the script that runs in it may go.
+struct LuaBudget {
   size_t used = 0;
-  // It gets no more: only where errors are caught (lua_pcall).
+  // It gets no more than both of these allow: only where errors are caught (lua_pcall).
   size_t most = SIZE_MAX;
+  Allowance allowance;
   // A function of a library makes no longer text.
   size_t longest_text = 1 << 30;
+  // The script was killed or has run out of memory. It cannot catch the error that says so: pcall,
+  // xpcall, coroutine.resume and load raise it again. Otherwise it could succeed half done.
+  bool ended = false;
 
-  static const LuaMemory& of(lua_State* lua);
+  // Ends the script if the state may not grow to so many bytes.
+  bool grants(size_t bytes) {
+    if (bytes <= most && allowance.covers(bytes)) return true;
+    ended = true;
+    return false;
+  }
+
+  static const LuaBudget& of(lua_State* lua);
 };
 
 // To be called now and then by functions that may take long: others are served meanwhile, and the
 // script may be ended, by an error.
 void pause_script(lua_State* lua);
 
-// Makes a state with the libraries; null when there is no memory. `memory` outlives the state.
-lua_State* open_sandbox(LuaMemory* memory);
+// Makes a state with the libraries; null when there is no memory. `budget` outlives the state.
+lua_State* open_sandbox(LuaBudget* budget);
 
 // Compiles text and leaves the function, or the message, on the stack. Compiled code is refused
 // like any text that makes no sense: it could do anything.
 bool load_text(lua_State* lua, std::string_view text, const char* name);
 
-// The table on top of the stack becomes the global `name`, read-only, with every table in it. Taken
-// from the stack.
-void set_protected_global(lua_State* lua, const char* name);
+// The table on top of the stack, which is taken, becomes the read-only global `redis` or `server`.
+void set_server_globals(lua_State* lua);
 // A changeable global of the script's (KEYS, ARGV): the value on top of the stack, which is taken.
 void set_script_global(lua_State* lua, const char* name);
 
@@ -52,8 +64,8 @@ void lock_globals(lua_State* lua);
 // the stack. A script that ran before may have changed both.
 void reset_environment(lua_State* lua);
 
-// While a library is loaded scripts see one global, `redis`: the table on top of the stack, which
-// is taken.
+// While a library is loaded scripts see only `redis` or `server`: the table on top of the stack,
+// which is taken.
 void make_load_globals(lua_State* lua);
 void use_load_globals(lua_State* lua, bool on);
 

@@ -35,6 +35,18 @@ inline void set_function(lua_State* lua, const char* name, lua_CFunction functio
   lua_setfield(lua, -2, name);
 }
 
+// Puts `guard` in the place of a C function of the table on top, and returns that function. Its
+// upvalue, in which a function of cjson finds its settings, is passed on.
+inline lua_CFunction replace_function(lua_State* lua, const char* name, lua_CFunction guard) {
+  lua_getfield(lua, -1, name);
+  const lua_CFunction packaged = lua_tocfunction(lua, -1);
+  const bool has_upvalue = lua_getupvalue(lua, -1, 1) != nullptr;
+  lua_pushcclosure(lua, guard, has_upvalue ? 1 : 0);
+  lua_setfield(lua, -3, name);
+  lua_pop(lua, 1);
+  return packaged;
+}
+
 // Pushes what the registry has for an address.
 inline void push_registered(lua_State* lua, void* key) {
   lua_pushlightuserdata(lua, key);

@@ -119,7 +119,8 @@ SANDBOX = [
     "local r={} for k in pairs(math) do r[#r+1]=k end table.sort(r) return r",
     "local r={} for k in pairs(coroutine) do r[#r+1]=k end table.sort(r) return r",
     "local r={} for k in pairs(bit) do r[#r+1]=k end table.sort(r) return r",
-    "local r={} for k in pairs(cjson) do r[#r+1]=k end table.sort(r) return r",
+    "local r={} for k in pairs(cjson) do r[#r+1]=k~='decode_array_with_array_mt' and k or nil end "
+    "table.sort(r) return r",  # Redis 8.8 has that function
     "local r={} for k in pairs(cmsgpack) do r[#r+1]=k end table.sort(r) return r",
     "local r={} for k in pairs(struct) do r[#r+1]=k end table.sort(r) return r",
     "local r={} for k in pairs(redis) do r[#r+1]=k end table.sort(r) return r",
