@@ -30,13 +30,15 @@ const WordSet<Mode> kModeWords{"standalone, storage, coordinator, gateway",
 const WordSet<Replication> kReplicationWords{
     "none, raft", {{"none", Replication::kNone}, {"raft", Replication::kRaft}}};
 const WordSet<EvictionPolicy> kEvictionWords{
-    "noeviction, allkeys-lru, allkeys-lfu, allkeys-random, volatile-lru, volatile-lfu, "
-    "volatile-random, volatile-ttl",
+    "noeviction, allkeys-lru, allkeys-lrm, allkeys-lfu, allkeys-random, volatile-lru, "
+    "volatile-lrm, volatile-lfu, volatile-random, volatile-ttl",
     {{"noeviction", EvictionPolicy::kNone},
      {"allkeys-lru", EvictionPolicy::kAllKeysLru},
+     {"allkeys-lrm", EvictionPolicy::kAllKeysLrm},
      {"allkeys-lfu", EvictionPolicy::kAllKeysLfu},
      {"allkeys-random", EvictionPolicy::kAllKeysRandom},
      {"volatile-lru", EvictionPolicy::kVolatileLru},
+     {"volatile-lrm", EvictionPolicy::kVolatileLrm},
      {"volatile-lfu", EvictionPolicy::kVolatileLfu},
      {"volatile-random", EvictionPolicy::kVolatileRandom},
      {"volatile-ttl", EvictionPolicy::kVolatileTtl}}};
@@ -234,8 +236,8 @@ const OptionSpec kTable[] = {
     {choice(&O::memory_policy, kEvictionWords), "memory.policy", "maxmemory-policy", "", kRuntime,
      "Which keys to delete at memory.limit. noeviction: none; values move to disk instead. The "
      "other policies are for caches. allkeys-* may delete any key, volatile-* only keys with an "
-     "expiry time. lru picks the least recently used, lfu the least frequently used, random any, "
-     "and ttl those that expire soonest."},
+     "expiry time. lru picks the least recently used, lrm the least recently modified, lfu the "
+     "least frequently used, random any, and ttl those that expire soonest."},
     {integer(&O::lfu_log_factor, 0, kMaxInt), "memory.lfu_log_factor", "lfu-log-factor", "",
      kRuntime,
      "Under the lfu policies, each key has a usage counter from 0 to 255, which rises more slowly "
@@ -372,9 +374,25 @@ const OptionSpec kTable[] = {
     {integer(&O::slowlog_slower_than_us, -1, kMaxBytes), "slowlog.slower_than_us",
      "slowlog-log-slower-than", "us", kRuntime,
      "Commands that run for at least this long are recorded in the slow log (SLOWLOG). 0: all "
-     "commands. -1: none."},
+     "commands. -1: none.",
+     "commandlog-execution-slower-than"},
     {integer(&O::slowlog_max_len, 0, 1000000), "slowlog.max_len", "slowlog-max-len", "entries",
-     kRuntime, "How many entries the slow log keeps. The oldest are dropped first."},
+     kRuntime, "How many entries the slow log keeps. The oldest are dropped first.",
+     "commandlog-slow-execution-max-len"},
+
+    {integer(&O::commandlog_request_bytes, -1, kMaxBytes), "commandlog.request_bytes",
+     "commandlog-request-larger-than", "bytes", kRuntime,
+     "Requests of at least this size are recorded for COMMANDLOG. 0: all requests. -1: none."},
+    {integer(&O::commandlog_max_requests, 0, 1000000), "commandlog.max_requests",
+     "commandlog-large-request-max-len", "entries", kRuntime,
+     "How many large requests COMMANDLOG keeps. The oldest are dropped first."},
+    {integer(&O::commandlog_reply_bytes, -1, kMaxBytes), "commandlog.reply_bytes",
+     "commandlog-reply-larger-than", "bytes", kRuntime,
+     "Commands whose reply has at least this size are recorded for COMMANDLOG. 0: all commands. "
+     "-1: none."},
+    {integer(&O::commandlog_max_replies, 0, 1000000), "commandlog.max_replies",
+     "commandlog-large-reply-max-len", "entries", kRuntime,
+     "How many commands with large replies COMMANDLOG keeps. The oldest are dropped first."},
 
     {byte_size(&O::hll_sparse_max_bytes, 18, 16384), "hyperloglog.sparse_max_bytes",
      "hll-sparse-max-bytes", "bytes", kRuntime,

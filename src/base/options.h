@@ -35,9 +35,14 @@ enum class EvictionPolicy : uint8_t {
   kVolatileTtl,
   kAllKeysLfu,
   kVolatileLfu,
+  kAllKeysLrm,
+  kVolatileLrm,
 };
 constexpr bool counts_uses(EvictionPolicy policy) {
   return policy == EvictionPolicy::kAllKeysLfu || policy == EvictionPolicy::kVolatileLfu;
+}
+constexpr bool ignores_reads(EvictionPolicy policy) {
+  return policy == EvictionPolicy::kAllKeysLrm || policy == EvictionPolicy::kVolatileLrm;
 }
 
 // Bounds of one client class's unsent replies; 0 is no bound (Redis's meaning).
@@ -100,6 +105,10 @@ struct Options {
   int64_t script_busy_ms = 5000;           // 0: a script may run for ever
   int64_t slowlog_slower_than_us = 10000;  // <0: off, 0: everything
   uint64_t slowlog_max_len = 128;
+  int64_t commandlog_request_bytes = 1 << 20;  // <0: off, 0: everything
+  int64_t commandlog_reply_bytes = 1 << 20;    // likewise
+  uint64_t commandlog_max_requests = 128;
+  uint64_t commandlog_max_replies = 128;
   uint64_t hll_sparse_max_bytes = 3000;  // a HyperLogLog above this is dense
   int64_t latency_threshold_ms = 0;      // 0: off
 

@@ -1,8 +1,10 @@
 // ClientChoice: which clients CLIENT KILL and CLIENT LIST are about, at a server and at a gateway.
+// Both take Valkey's filters, which include Redis's. A client must pass all that are given.
 #pragma once
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <span>
 #include <string>
 #include <string_view>
@@ -15,31 +17,39 @@ namespace holdfast {
 
 class ClientChoice {
  public:
-  // From all arguments of the command; `is_user`: whether there is a user of that name. The error
-  // to be answered if they are wrong, else empty.
-  std::string parse_kill(std::span<const std::string_view> args,
-                         const std::function<bool(std::string_view)>& is_user);
+  // `me` has sent the command.
+  ClientChoice(const ClientConn& me, int64_t now_ms) : me_(me), now_ms_(now_ms) {}
+
+  // Each takes all arguments of its command, which must outlive the choice. Returns the error to be
+  // answered if they are wrong, else an empty string.
+  std::string parse_kill(std::span<const std::string_view> args);
   std::string parse_list(std::span<const std::string_view> args);
 
   // A line for each, in the order that CLIENT LIST ID names them.
-  std::string lines(const Clients& clients, int64_t now_ms) const;
+  std::string lines() const;
   // Closes them; returns how many.
-  int64_t close(const ClientConn& me, int64_t now_ms) const;
+  int64_t close() const;
 
  private:
-  std::string parse_option(std::string_view name, std::string_view value,
-                           const std::function<bool(std::string_view)>& is_user);
-  std::string parse_type(std::string_view type);
-  bool has(const ClientFacts& client, int64_t now_ms) const;
+  using Test = std::function<bool(const ClientFacts&)>;
+  struct Filter {
+    std::string name;  // in lower case, without "not-"
+    bool negated = false;
+    Test test;
+  };
 
-  bool by_id_ = false;
-  std::vector<int64_t> ids_;
-  int64_t min_age_s_ = 0;
-  std::string_view address_, local_address_, user_;
-  bool by_type_ = false;
-  bool never_there_ = false;  // TYPE master: a class that no client of ours has
-  ClientClass type_ = ClientClass::kNormal;
-  bool skip_me_ = true;
+  std::string parse_filters(std::span<const std::string_view> args);
+  std::string parse_ids(std::span<const std::string_view>* args, Filter* filter);
+  std::string parse_value(std::string_view value, Filter* filter) const;
+  bool has(const ClientConn& client, const ClientFacts& facts) const;
+
+  const ClientConn& me_;
+  const int64_t now_ms_;
+  bool kills_ = false;
+  bool skip_me_ = false;
+  // By name and negation. As in Redis, a filter replaces an earlier one of its kind.
+  std::map<std::pair<std::string, bool>, Test> tests_;
+  std::vector<int64_t> ids_;  // of the filter ID
 };
 
 }  // namespace holdfast

@@ -71,6 +71,7 @@ std::string client_line(const ClientFacts& client, int64_t now_ms) {
       .number("resp", client.protocol)
       .text("lib-name", client.library_name)
       .text("lib-ver", client.library_version);
+  if (!client.capabilities.empty()) line.text("capa", client.capabilities);
   return line.finish();
 }
 

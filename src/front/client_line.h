@@ -24,6 +24,7 @@ struct ClientFacts {
   int64_t last_active_ms = 0;
   int db = 0;
   int protocol = 2;
+  std::string_view capabilities;  // a letter for each
   size_t channels = 0, patterns = 0, shard_channels = 0;
   int64_t queued = -1;  // commands behind MULTI; -1: there was none
   size_t queued_bytes = 0;

@@ -40,6 +40,7 @@ ClientFacts FrontClient::common_facts(bool blocked, bool spoiled) const {
           .last_active_ms = last_active_ms(),
           .db = settings.db,
           .protocol = reply.protocol(),
+          .capabilities = follows_redirects ? "r" : "",
           .channels = subscription_count(SubscriptionKind::kChannel),
           .patterns = subscription_count(SubscriptionKind::kPattern),
           .shard_channels = subscription_count(SubscriptionKind::kShard),

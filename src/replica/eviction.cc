@@ -8,11 +8,13 @@ namespace {
 
 bool volatile_only(EvictionPolicy policy) {
   return policy == EvictionPolicy::kVolatileLru || policy == EvictionPolicy::kVolatileLfu ||
-         policy == EvictionPolicy::kVolatileRandom || policy == EvictionPolicy::kVolatileTtl;
+         policy == EvictionPolicy::kVolatileLrm || policy == EvictionPolicy::kVolatileRandom ||
+         policy == EvictionPolicy::kVolatileTtl;
 }
 
 bool by_use(EvictionPolicy policy) {
-  return policy == EvictionPolicy::kAllKeysLru || policy == EvictionPolicy::kVolatileLru;
+  return policy == EvictionPolicy::kAllKeysLru || policy == EvictionPolicy::kVolatileLru ||
+         ignores_reads(policy);
 }
 
 }  // namespace

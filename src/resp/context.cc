@@ -87,6 +87,7 @@ Object* CommandContext::find_read(DbId db, const KeyRef& key) {
     return nullptr;
   }
   ++client.front.stats().keyspace_hits;
+  if (ignores_reads(options_.memory_policy)) return object;
   object->set_used();
   if (!client.settings.no_touch) keyspace_->note_use(*object);
   return object;

@@ -67,7 +67,11 @@ void Executor::run(CommandContext& context, int64_t* clock_ns) {
   FrontClient& client = context.client;
   if (client.tracking != nullptr) front_.tracking().remember(client, command, context.args);
   *clock_ns = clock_.mono_ns();
-  if (!context.waits()) record_call(context, errors_before, *clock_ns - start_ns);
+  if (!context.waits()) {
+    const int64_t took_ns = *clock_ns - start_ns;
+    record_call(context, errors_before, took_ns);
+    if (!command.has(kSkipSlowlog)) log_call(context, took_ns / 1000, output.position() - start);
+  }
   if (front_.monitored() && shown && !runs_again) context.show_to_monitors();
 }
 
@@ -158,17 +162,29 @@ void Executor::record_call(CommandContext& context, uint64_t errors_before, int6
       stats_.calls.count_error(context.reply.last_error_code());
     }
   }
-  const int64_t took_us = took_ns / 1000;
-  if (options_.slowlog_slower_than_us >= 0 && took_us >= options_.slowlog_slower_than_us &&
-      !command.has(kSkipSlowlog)) {
-    slowlog_.record(context.args, context.now_ms / 1000, took_us, options_.slowlog_slower_than_us,
-                    options_.slowlog_max_len, context.client.conn().peer().to_string(),
-                    context.client.settings.name);
-  }
   if (options_.latency_threshold_ms > 0) {
     latency_.record(command.has(kFast) ? "fast-command" : "command", context.now_ms / 1000,
-                    took_us / 1000, options_.latency_threshold_ms);
+                    took_ns / 1'000'000, options_.latency_threshold_ms);
   }
+}
+
+void Executor::log_call(const CommandContext& context, int64_t took_us, uint64_t reply_bytes) {
+  const auto log = [&context](CommandLog& to, int64_t amount, int64_t threshold, uint64_t max_len) {
+    if (threshold < 0 || amount < threshold) return;  // before the address is made
+    to.record(context.args, context.now_ms / 1000, amount, threshold, max_len,
+              context.client.conn().peer().to_string(), context.client.settings.name);
+  };
+  log(logs_.slow, took_us, options_.slowlog_slower_than_us, options_.slowlog_max_len);
+  log(logs_.large_requests, request_bytes(context.args, options_.commandlog_request_bytes),
+      options_.commandlog_request_bytes, options_.commandlog_max_requests);
+  log(logs_.large_replies, static_cast<int64_t>(reply_bytes), options_.commandlog_reply_bytes,
+      options_.commandlog_max_replies);
+}
+
+void Executor::trim_logs() {
+  logs_.slow.trim(options_.slowlog_max_len);
+  logs_.large_requests.trim(options_.commandlog_max_requests);
+  logs_.large_replies.trim(options_.commandlog_max_replies);
 }
 
 std::string& Executor::operands() {

@@ -14,9 +14,9 @@
 
 #include "base/clock.h"
 #include "base/options.h"
+#include "front/command_log.h"
 #include "front/front.h"
 #include "front/latency.h"
-#include "front/slowlog.h"
 #include "replica/shards.h"
 #include "resp/context.h"
 #include "resp/rollback.h"
@@ -82,6 +82,7 @@ class Executor {
   uint64_t usable_memory() const;
   void answer_thrown(CommandContext& context, uint64_t start);
   void record_call(CommandContext& context, uint64_t errors_before, int64_t took_ns);
+  void log_call(const CommandContext& context, int64_t took_us, uint64_t reply_bytes);
 
   Clock& clock_;
   Random& random_;
@@ -94,7 +95,7 @@ class Executor {
   RedisSource& source_;
   const Allowance::Spare spare_ = [this] { return spare_memory(); };
   Rollback rollback_{front_.pubsub(), front_.relay()};
-  SlowLog slowlog_;
+  CommandLogs logs_;
   LatencyMonitor latency_;
   std::string operands_;
 };

@@ -14,7 +14,8 @@ constexpr std::string_view kHarmless[] = {
     "atomic",         "unwatch",       "wait",           "waitaof",       "role",
     "config|get",     "client|id",     "client|getname", "client|info",   "client|list",
     "client|caching", "acl|whoami",    "script|load",    "script|exists", "function|list",
-    "function|stats", "function|dump", "slowlog|get",    "slowlog|len"};
+    "function|stats", "function|dump", "slowlog|get",    "slowlog|len",   "script|show",
+    "commandlog|get", "commandlog|len"};
 
 // Changes of single keys can be undone. Changes of whole databases, of functions, of the server
 // (a checkpoint too: U2) and of the connection cannot.

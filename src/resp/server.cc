@@ -258,7 +258,7 @@ void Server::configure(Shard& shard) const {
 
 void Server::apply_setting(const OptionSpec& option) {
   if (option.name == "log.level") set_log_level(options_.log.level);
-  if (option.name == "slowlog.max_len") slowlog().trim(options_.slowlog_max_len);
+  executor_.trim_logs();
   if (option.name == "memory.limit") memory_limit_changed_ = true;  // see after_command()
   for (Shard* shard : shards_.all()) configure(*shard);
   front_.apply_setting(option.name);

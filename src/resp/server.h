@@ -90,7 +90,6 @@ class Server {
   const CommandTable& commands() const { return commands_; }
   ServerStats& stats() { return front_.stats(); }
   const ServerStats& stats() const { return front_.stats(); }
-  SlowLog& slowlog() { return executor_.slowlog(); }
   LatencyMonitor& latency() { return executor_.latency(); }
   const ServerHooks& hooks() const { return hooks_; }
   // A coordinator's, when it is there; it outlives the server's commands.

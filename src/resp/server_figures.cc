@@ -27,7 +27,7 @@ uint64_t room_taken(const Engine& engine) {
 }
 
 // The command and its keys. Its other words may be secrets, or a script that has some.
-std::string text_of(const CommandTable& commands, const SlowLogEntry& entry) {
+std::string text_of(const CommandTable& commands, const CommandLogEntry& entry) {
   constexpr size_t kMost = 200;
   const std::vector<std::string_view> args(entry.args.begin(), entry.args.end());
   const Command* command = commands.find(args[0]);
@@ -81,9 +81,9 @@ Figures ServerFigures::take() {
     if (figures.problems.size() == Figures::kMaxProblems) break;
     figures.problems.push_back(problem.text.substr(0, Figures::kMaxText));
   }
-  for (const SlowLogEntry& entry : server_.slowlog().entries()) {
+  for (const CommandLogEntry& entry : server_.executor().logs().slow.entries()) {
     if (figures.slow.size() == Figures::kMaxSlow) break;
-    figures.slow.push_back({entry.wall_seconds * 1000, static_cast<uint64_t>(entry.microseconds),
+    figures.slow.push_back({entry.wall_seconds * 1000, static_cast<uint64_t>(entry.amount),
                             text_of(server_.commands(), entry)});
   }
   return figures;

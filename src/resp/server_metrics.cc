@@ -16,13 +16,13 @@
 namespace holdfast {
 namespace {
 
-void add_slow(const SlowLog& slowlog, const LatencyMonitor& latency, MetricSheet& t) {
+void add_slow(const CommandLog& slowlog, const LatencyMonitor& latency, MetricSheet& t) {
   const auto& slow = slowlog.entries();
   t.gauge("", "redis_slowlog_length", slow.size(), "Entries in SLOWLOG.");
   t.gauge("", "redis_slowlog_last_id", slow.empty() ? 0 : slow.front().id,
           "ID of the newest entry in SLOWLOG.");
   t.gauge("", "redis_last_slow_execution_duration_seconds",
-          slow.empty() ? 0 : double(slow.front().microseconds) / 1e6,
+          slow.empty() ? 0 : double(slow.front().amount) / 1e6,
           "Duration of the newest command in SLOWLOG.");
   for (const auto& [event, spikes] : t.each(latency.events())) {
     if (!t.shows(!spikes.samples.empty())) continue;
@@ -136,7 +136,7 @@ void add_metrics(const FigureSource& s, MetricSheet& t,
     add_slow({}, {}, t);
     state_metrics(false, {}, {}, 0, t);
   } else {
-    add_slow(server->slowlog(), server->latency(), t);
+    add_slow(server->executor().logs().slow, server->latency(), t);
     state_metrics(why_not_ready(*server).empty(), find_problems(*server),
                   s.hooks.certificate_life(), s.now_ms, t);
   }

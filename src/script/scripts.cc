@@ -88,7 +88,7 @@ const Script* Scripts::load(std::string_view text, std::string* error) {
     lua_pop(lua, 1);
     return nullptr;
   }
-  Script script{luaL_ref(lua, LUA_REGISTRYINDEX), header.flags, to_hex(sha)};
+  Script script{luaL_ref(lua, LUA_REGISTRYINDEX), header.flags, to_hex(sha), std::string(text)};
   script_bytes_ += text.size() + sizeof(Script);
   return &scripts_.emplace(sha, std::move(script)).first->second;
 }

@@ -20,6 +20,7 @@ struct Script {
   int function = 0;  // a reference in the machine's registry
   uint32_t flags = 0;
   std::string sha;  // 40 digits
+  std::string text;
 };
 
 // The first line of a script, "#!lua name=x flags=a,b", taken apart.

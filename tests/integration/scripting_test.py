@@ -1,4 +1,5 @@
 """Scripts: the same on redis-server and on Holdfast give the same bytes, in both protocols."""
+import re
 import time
 
 from harness import Client, Failed, Server, check, check_equal, main
@@ -281,6 +282,9 @@ def known(step, wanted, got):
     if step[1:] == ("FUNCTION", "HELP") and redis_since(8, 0):  # it has dropped one line
         return (in_our_words(wanted).split(b"\r\n")[1:] ==
                 got.replace(b"+    * Library description\r\n", b"").split(b"\r\n")[1:])
+    if step[1:] == ("SCRIPT", "HELP"):  # SHOW is Valkey's
+        return (in_our_words(wanted).split(b"\r\n")[1:] ==
+                re.sub(rb"\+SHOW .*\n.*\n", b"", got).split(b"\r\n")[1:])
     script = step[2] if len(step) > 2 else ""
     if script.startswith("local r={} for k in pairs(") and b"_COPYRIGHT" in wanted:
         return False

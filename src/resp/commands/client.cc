@@ -17,22 +17,20 @@ namespace {
 // --- choosing clients ---
 
 void kill_clients(Call& c) {
-  ClientChoice choice;
-  const std::string error = choice.parse_kill(
-      c.args,
-      [&clients = c.client.clients()](std::string_view user) { return clients.is_user(user); });
+  ClientChoice choice(c.client, c.now_ms);
+  const std::string error = choice.parse_kill(c.args);
   if (!error.empty()) return c.fail(error);
-  const int64_t closed = choice.close(c.client, c.now_ms);
+  const int64_t closed = choice.close();
   if (c.argc() > 3) return c.reply.integer(closed);
   if (closed == 0) return c.fail("ERR No such client");
   c.reply.ok();
 }
 
 void list(Call& c) {
-  ClientChoice choice;
+  ClientChoice choice(c.client, c.now_ms);
   const std::string error = choice.parse_list(c.args);
   if (!error.empty()) return c.fail(error);
-  c.reply.verbatim("txt", choice.lines(c.client.clients(), c.now_ms));
+  c.reply.verbatim("txt", choice.lines());
 }
 
 void info(Call& c) { c.reply.verbatim("txt", client_line(c.client.facts(), c.now_ms)); }
@@ -62,6 +60,12 @@ void set_info(Call& c) {
     return c.fail("ERR " + attribute + " cannot contain spaces, newlines or special characters.");
   }
   (is_name ? c.client.library_name : c.client.library_version) = c.args[3];
+  c.reply.ok();
+}
+
+// As in Valkey, a capability that is not known is ignored.
+void set_capabilities(Call& c) {
+  for (size_t i = 2; i < c.argc(); ++i) c.client.follows_redirects |= c.is(i, "redirect");
   c.reply.ok();
 }
 
@@ -149,16 +153,27 @@ constexpr uint32_t kPrivileged = kPlain | kAdmin;
 constexpr std::string_view kAllClients = "O(N) where N is the number of client connections";
 constexpr std::string_view kAllPaused = "O(N) Where N is the number of paused clients";
 constexpr std::string_view kSomeUnblock = "O(log N) where N is the number of client connections";
+// CLIENT LIST takes these filters. CLIENT KILL takes at least one of them, or an address.
 constexpr std::string_view kKillSyntax =
-    "<ip:port | <[ID client-id] | [TYPE <NORMAL | MASTER | SLAVE | REPLICA | PUBSUB>] | "
-    "[USER username] | [ADDR ip:port] | [LADDR ip:port] | [SKIPME <YES | NO>] | [MAXAGE maxage] "
-    "[[ID client-id] | [TYPE <NORMAL | MASTER | SLAVE | REPLICA | PUBSUB>] | [USER username] | "
-    "[ADDR ip:port] | [LADDR ip:port] | [SKIPME <YES | NO>] | [MAXAGE maxage] ...]>>";
+    "<ip:port | [ID client-id [client-id ...]] "
+    "[TYPE <NORMAL | MASTER | PRIMARY | SLAVE | REPLICA | PUBSUB>] "
+    "[USER username] [ADDR ip:port] [LADDR ip:port] [SKIPME <YES | NO>] [MAXAGE maxage] "
+    "[NAME name] [IDLE idle:integer] [FLAGS flags] [LIB-NAME libname] [LIB-VER libver] "
+    "[DB db] [CAPA capa] [IP ip] [NOT-ID client-id [client-id ...]] "
+    "[NOT-TYPE <NORMAL | MASTER | PRIMARY | SLAVE | REPLICA | PUBSUB>] [NOT-USER username] "
+    "[NOT-ADDR ip:port] [NOT-LADDR ip:port] [NOT-NAME name] [NOT-FLAGS flags] "
+    "[NOT-LIB-NAME libname] [NOT-LIB-VER libver] [NOT-DB db] [NOT-CAPA capa] "
+    "[NOT-IP ip]>";
+constexpr std::string_view kListSyntax =
+    kKillSyntax.substr(kKillSyntax.find('['), kKillSyntax.rfind(']') + 1 - kKillSyntax.find('['));
 
 constexpr CommandSpec kSubcommands[] = {
     kConnectionRows.row("caching", 3, kPlain, {}, client_caching, "6.0.0", "O(1)",
                         "Instructs the server whether to track the keys in the next request.",
                         "<YES | NO>"),
+    kConnectionRows.row("capa", -3, kPlain | kAllowBusy, {}, set_capabilities, "8.0.0", "O(1)",
+                        "Tells the server what the client can handle, such as REDIRECT.",
+                        "capability [capability ...]"),
     kConnectionRows.row("getname", 2, kPlain, {}, get_name, "2.6.9", "O(1)",
                         "Returns the name of the connection."),
     kConnectionRows.row(
@@ -174,9 +189,8 @@ constexpr CommandSpec kSubcommands[] = {
     kConnectionRows.row("import-source", 3, kPrivileged, {}, import_source, "8.1.0", "O(1)",
                         "Marks this connection as one that brings data from elsewhere.",
                         "<ON | OFF>"),
-    kConnectionRows.row(
-        "list", -2, kPrivileged, {}, list, "2.4.0", kAllClients, "Lists open connections.",
-        "[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID client-id [client-id ...]]"),
+    kConnectionRows.row("list", -2, kPrivileged, {}, list, "2.4.0", kAllClients,
+                        "Lists open connections.", kListSyntax),
     kConnectionRows.row("no-evict", 3, kPrivileged, {}, no_evict, "7.0.0", "O(1)",
                         "Sets the client eviction mode of the connection.", "<ON | OFF>"),
     kConnectionRows.row(

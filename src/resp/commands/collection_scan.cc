@@ -27,7 +27,8 @@ bool parse_scan_options(CommandContext& c, size_t from, ScanArguments* scan) {
       if (scan->pattern == "*") scan->pattern.reset();
     } else if (more && c.is(i, "type") && c.command.spec.name == "scan") {
       scan->type = c.args[++i];
-    } else if (c.is(i, "novalues") && c.command.spec.name == "hscan") {
+    } else if ((c.is(i, "novalues") && c.command.spec.name == "hscan") ||
+               (c.is(i, "noscores") && c.command.spec.name == "zscan")) {
       scan->no_values = true;
     } else {
       return refuse(c);

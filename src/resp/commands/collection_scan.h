@@ -21,7 +21,7 @@ struct ScanArguments {
   uint64_t count = 10;
   std::optional<std::string_view> pattern;  // none for "*"
   std::optional<std::string_view> type;     // of SCAN
-  bool no_values = false;                   // of HSCAN
+  bool no_values = false;                   // NOVALUES of HSCAN, NOSCORES of ZSCAN
 
   bool wants(std::string_view name) const { return !pattern || glob_match(*pattern, name); }
   // One call looks at no more than ten buckets for each entry that it was asked for.

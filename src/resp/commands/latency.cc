@@ -1,4 +1,4 @@
-// LATENCY and SLOWLOG: which events and which calls were slow.
+// LATENCY, SLOWLOG and COMMANDLOG: which events were slow, and which calls were slow or large.
 #include <algorithm>
 #include <string>
 #include <vector>
@@ -13,24 +13,36 @@
 namespace holdfast {
 namespace {
 
-// --- SLOWLOG ---
+// --- SLOWLOG and COMMANDLOG ---
 
-void slowlog_get_command(CommandContext& c) {
+// Each of these two has replied with an error if it returns false or null.
+bool parse_entry_count(CommandContext& c, int64_t* count) {
   constexpr std::string_view kBadCount = "ERR count should be greater than or equal to -1";
-  int64_t count = 10;
-  if (c.argc() > 3) return fail_subcommand(c);
-  if (c.argc() == 3 && !c.integer(2, &count, kBadCount)) return;
-  if (count < -1) return c.fail(kBadCount);
-  const auto& entries = c.server.slowlog().entries();
+  if (!c.integer(2, count, kBadCount)) return false;
+  if (*count < -1) c.fail(kBadCount);
+  return *count >= -1;
+}
+
+CommandLog* named_log(CommandContext& c, size_t argument) {
+  CommandLogs& logs = c.executor.logs();
+  if (c.is(argument, "slow")) return &logs.slow;
+  if (c.is(argument, "large-request")) return &logs.large_requests;
+  if (c.is(argument, "large-reply")) return &logs.large_replies;
+  c.fail("ERR type should be one of the following: slow, large-request, large-reply");
+  return nullptr;
+}
+
+void reply_log(CommandContext& c, const CommandLog& log, int64_t count) {
+  const auto& entries = log.entries();
   const size_t shown =
       count < 0 ? entries.size() : std::min(entries.size(), static_cast<size_t>(count));
   c.reply.array(shown);
   for (size_t i = 0; i < shown; ++i) {
-    const SlowLogEntry& entry = entries[i];
+    const CommandLogEntry& entry = entries[i];
     c.reply.array(6);
     c.reply.integer(static_cast<int64_t>(entry.id));
     c.reply.integer(entry.wall_seconds);
-    c.reply.integer(entry.microseconds);
+    c.reply.integer(entry.amount);
     c.reply.array(entry.args.size());
     for (const std::string& arg : entry.args) c.reply.bulk(arg);
     c.reply.bulk(entry.client_address);
@@ -38,14 +50,38 @@ void slowlog_get_command(CommandContext& c) {
   }
 }
 
-void slowlog_len_command(CommandContext& c) {
-  c.reply.integer(static_cast<int64_t>(c.server.slowlog().entries().size()));
+void reset_log(CommandContext& c, CommandLog& log) {
+  log.clear();
+  if (&log == &c.executor.logs().slow) {
+    for (Shard* shard : c.server.shards().all()) shard->traces().forget_slow();
+  }
+  c.reply.ok();
 }
 
-void slowlog_reset_command(CommandContext& c) {
-  c.server.slowlog().clear();
-  for (Shard* shard : c.server.shards().all()) shard->traces().forget_slow();
-  c.reply.ok();
+void slowlog_get_command(CommandContext& c) {
+  int64_t count = 10;
+  if (c.argc() > 3) return fail_subcommand(c);
+  if (c.argc() == 2 || parse_entry_count(c, &count)) reply_log(c, c.executor.logs().slow, count);
+}
+
+void slowlog_len_command(CommandContext& c) {
+  c.reply.integer(std::ssize(c.executor.logs().slow.entries()));
+}
+
+void slowlog_reset_command(CommandContext& c) { reset_log(c, c.executor.logs().slow); }
+
+void commandlog_get_command(CommandContext& c) {
+  int64_t count = 0;
+  if (!parse_entry_count(c, &count)) return;
+  if (const CommandLog* log = named_log(c, 3)) reply_log(c, *log, count);
+}
+
+void commandlog_len_command(CommandContext& c) {
+  if (const CommandLog* log = named_log(c, 2)) c.reply.integer(std::ssize(log->entries()));
+}
+
+void commandlog_reset_command(CommandContext& c) {
+  if (CommandLog* log = named_log(c, 2)) reset_log(c, *log);
 }
 
 // --- LATENCY ---
@@ -184,6 +220,22 @@ constexpr CommandSpec kSlowlog[] = {
     kServerRows.help("6.2.0"),
 };
 
+constexpr std::string_view kLogTypes = "<SLOW | LARGE-REQUEST | LARGE-REPLY>";
+
+constexpr CommandSpec kCommandlog[] = {
+    kServerRows.row("get", 4, kAdminFlags, {}, commandlog_get_command, "8.1.0",
+                    "O(N) where N is the number of entries returned",
+                    "Returns a log's newest entries (-1 means all): id, timestamp, microseconds or "
+                    "bytes, arguments, client address and client name.",
+                    "count <SLOW | LARGE-REQUEST | LARGE-REPLY>"),
+    kServerRows.row("len", 3, kAdminFlags, {}, commandlog_len_command, "8.1.0", "O(1)",
+                    "Returns the number of entries in a log.", kLogTypes),
+    kServerRows.row("reset", 3, kAdminFlags, {}, commandlog_reset_command, "8.1.0",
+                    "O(N) where N is the number of entries in the log",
+                    "Clears all entries from a log.", kLogTypes),
+    kServerRows.help("8.1.0"),
+};
+
 constexpr CommandSpec kLatency[] = {
     kServerRows.row("latest", 2, kLatencyFlags, {}, latency_latest_command, "2.8.13", "O(1)",
                     "Returns the latest latency samples for all events."),
@@ -206,6 +258,9 @@ constexpr CommandSpec kLatency[] = {
 
 constexpr CommandSpec kCommands[] = {
     kServerRows.container("slowlog", kSlowlog, "2.2.12", "A container for slow log commands."),
+    kServerRows.container("commandlog", kCommandlog, "8.1.0",
+                          "A container for the logs of slow commands, large requests and large "
+                          "replies."),
     kServerRows.container("latency", kLatency, "2.8.13",
                           "A container for latency diagnostics commands."),
 };

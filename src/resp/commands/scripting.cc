@@ -113,6 +113,12 @@ void exists(CommandContext& c) {
   }
 }
 
+void show(CommandContext& c) {
+  const Script* script = c.server.scripting().scripts().find(c.args[2]);
+  if (script == nullptr) return c.fail("NOSCRIPT No matching script.");
+  c.reply.bulk(script->text);
+}
+
 void flush(CommandContext& c) {
   const bool known = c.argc() == 2 || (c.argc() == 3 && (c.is(2, "SYNC") || c.is(2, "ASYNC")));
   if (!known) return c.fail("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
@@ -142,7 +148,8 @@ void help(Call& c) {
               "    * ASYNC: Asynchronously flush the scripts cache.",
               "    * SYNC: Synchronously flush the scripts cache.", "KILL",
               "    Kill the currently executing Lua script.", "LOAD <script>",
-              "    Load a script into the scripts cache without executing it."});
+              "    Load a script into the scripts cache without executing it.", "SHOW <sha1>",
+              "    Return the text of a script in the scripts cache."});
 }
 
 constexpr uint32_t kEvalFlags = kNoScript | kStale | kSkipMonitor | kNoMandatoryKeys | kMovableKeys;
@@ -168,6 +175,8 @@ constexpr CommandSpec kScript[] = {
     kScriptingRows.row("load", 3, kNoScript | kStale, {}, load, "2.6.0",
                        "O(N) with N being the length in bytes of the script body.",
                        "Loads a server-side Lua script to the script cache.", "script"),
+    kScriptingRows.row("show", 3, kNoScript | kStale, {}, show, "8.0.0", "O(1)",
+                       "Returns the text of a script in the script cache.", "sha1"),
 };
 
 constexpr CommandSpec kCommands[] = {

@@ -264,7 +264,7 @@ void zscan_command(CommandContext& c) {
     if (!scan.wants(item.member)) return;
     char text[kMaxDoubleText];
     scan.add(item.member);
-    scan.add(format_double(item.score, text));
+    if (!scan.no_values) scan.add(format_double(item.score, text));
   };
   if (zset.index() != nullptr) {
     return scan.reply_from(zset.index()->table(), [&visit](const ScoredMember& entry) {
@@ -309,7 +309,7 @@ constexpr CommandSpec kCommands[] = {
         "O(1) for every call. O(N) for a complete iteration, including enough command calls for "
         "the cursor to return back to 0. N is the number of elements inside the collection..",
         "Incrementally iterate sorted sets elements and associated scores",
-        "key cursor [MATCH pattern] [COUNT count]"),
+        "key cursor [MATCH pattern] [COUNT count] [NOSCORES]"),
     kZsetRows.row("zscore", 3, kReadonly | kFast, {kReadsKey}, zscore_command, "1.2.0", "O(1)",
                   "Get the score associated with the given member in a sorted set", "key member"),
 };

@@ -1,5 +1,5 @@
 // The slow log itself, and SLOWLOG.
-#include "front/slowlog.h"
+#include "front/command_log.h"
 
 #include <doctest/doctest.h>
 
@@ -14,7 +14,7 @@ namespace holdfast::slowlog_test {
 
 namespace {
 
-void record(SlowLog& log, const std::vector<std::string_view>& args, int64_t microseconds = 20,
+void record(CommandLog& log, const std::vector<std::string_view>& args, int64_t microseconds = 20,
             int64_t threshold = 10, uint64_t max_len = 4) {
   log.record(args, 1000, microseconds, threshold, max_len, "127.0.0.1:5", "me");
 }
@@ -22,12 +22,12 @@ void record(SlowLog& log, const std::vector<std::string_view>& args, int64_t mic
 }  // namespace
 
 TEST_CASE("slow log: newest first, at most so many, ids go on after a reset") {
-  SlowLog log;
+  CommandLog log;
   for (const std::string_view key : {"1", "2", "3", "4", "5"}) record(log, {"GET", key});
   REQUIRE(log.entries().size() == 4);
   CHECK(log.entries().front().args == std::vector<std::string>{"GET", "5"});
   CHECK(log.entries().front().id == 4);
-  CHECK(log.entries().front().microseconds == 20);
+  CHECK(log.entries().front().amount == 20);
   CHECK(log.entries().front().client_name == "me");
   log.trim(1);
   CHECK(log.entries().size() == 1);
@@ -38,7 +38,7 @@ TEST_CASE("slow log: newest first, at most so many, ids go on after a reset") {
 }
 
 TEST_CASE("slow log: the threshold") {
-  SlowLog log;
+  CommandLog log;
   record(log, {"GET"}, 9, 10);
   record(log, {"GET"}, 100, -1);    // off
   record(log, {"GET"}, 100, 0, 0);  // no room
@@ -49,7 +49,7 @@ TEST_CASE("slow log: the threshold") {
 }
 
 TEST_CASE("slow log: long arguments and many of them are cut, passwords left out") {
-  SlowLog log;
+  CommandLog log;
   const std::string long_one(200, 'x');
   std::vector<std::string_view> args(40, "a");
   args[1] = long_one;
