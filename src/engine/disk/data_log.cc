@@ -13,14 +13,19 @@ namespace holdfast::disk {
 
 // --- whole groups ---
 
-void DataStore::spill(Bytes bytes, std::function<void(const Status&, const SpilledGroup&)> done) {
-  when_space([this, bytes = std::move(bytes), done = std::move(done)] {
+void DataStore::spill(Bytes bytes, std::function<void(const Status&, const SpilledGroup&)> done,
+                      WhenFull when_full) {
+  when_space([this, bytes = std::move(bytes), done = std::move(done), when_full] {
     if (!failure_.ok()) {
       post([this, done] { done(failure_, {}); });
       return true;
     }
     const auto extent = allocate(blocks_for(bytes.size()));
-    if (!extent) return false;
+    if (!extent) {
+      if (when_full == WhenFull::kWait) return false;
+      post([done] { done({Code::kNoSpace, "the device is full"}, {}); });
+      return true;
+    }
     AlignedBuffer blocks(extent->bytes());
     for (size_t at = 0; at < bytes.size();) {
       const std::string_view run = bytes.from(at);

@@ -116,7 +116,9 @@ class DataStore {
   void became_current();
 
   // --- groups of the log (data_log.cc) ---
-  void spill(Bytes bytes, std::function<void(const Status&, const SpilledGroup&)> done);
+  enum class WhenFull : uint8_t { kWait, kFail };
+  void spill(Bytes bytes, std::function<void(const Status&, const SpilledGroup&)> done,
+             WhenFull when_full = WhenFull::kWait);
   Result<std::string> read_spilled(const SpilledGroup& spilled);
   // The same without waiting. REQUIRES: the log names it until `done` runs, or `done` looks.
   void fetch_spilled(const SpilledGroup& spilled, Engine::LogRead done);

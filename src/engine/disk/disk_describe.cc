@@ -141,6 +141,10 @@ std::vector<Problem> DiskEngine::problems() const {
                                         " is full: commands that add data are refused. Free some "
                                         "space, or delete keys"});
   }
+  if (full_looks_ >= 2 && wants_pause()) {
+    found.push_back(
+        {"log-full", "the log in " + directory_ + " has no room for writes: " + why_log_is_full()});
+  }
   if (scrub_ != nullptr && scrub_->report().damaged_records > 0) {
     found.push_back({"damaged-records", std::to_string(scrub_->report().damaged_records) +
                                             " records in " + directory_ +

@@ -26,6 +26,7 @@ DiskEngine::~DiskEngine() {
   reactor_.cancel(log_timer_);
   reactor_.cancel(watch_timer_);
   reactor_.cancel(fill_timer_);
+  reactor_.cancel(room_timer_);
 }
 
 // Until all that was asked for is done, or the device does nothing any more: what is done asks for
@@ -46,6 +47,7 @@ bool DiskEngine::finish_writes() {
 }
 
 void DiskEngine::close() {
+  carry_.reset();
   finish_writes();
   if (wal_ == nullptr) return;
   wal_->bear_witness();  // to all that was acknowledged
@@ -68,6 +70,7 @@ void DiskEngine::close() {
   reactor_.cancel(std::exchange(log_timer_, 0));
   reactor_.cancel(std::exchange(watch_timer_, 0));
   reactor_.cancel(std::exchange(fill_timer_, 0));
+  reactor_.cancel(std::exchange(room_timer_, 0));
 }
 
 bool DiskEngine::refused(const Done& done) {
@@ -90,6 +93,11 @@ void DiskEngine::look_around() {
   constexpr uint64_t kIdleBytes = 1 << 20;
   watch_timer_ = reactor_.run_after(kLookMs, [this] { look_around(); });
   idle_ = stats_.appended_bytes - std::exchange(seen_bytes_, stats_.appended_bytes) < kIdleBytes;
+  const uint64_t kept_from = wal_->kept_from();
+  const bool stands = std::exchange(kept_from_, kept_from) == kept_from;
+  full_looks_ = stands && wants_pause() ? full_looks_ + 1 : 0;
+  carry_failure_ = {};
+  make_room_soon();
   const bool removed = store_.wal->removed() || store_.data->removed();
   if (removed == removed_) return;
   removed_ = removed;
@@ -201,7 +209,7 @@ void DiskEngine::forward() {
   for (size_t i = 0; i < queue_.size();) {
     const ShardId shard = queue_[i]->record.shard;
     const bool behind_another = std::ranges::find(waiting, shard) != waiting.end();
-    const bool fits = queue_[i]->record.type == WalRecordType::kTruncate || has_room(shard);
+    const bool fits = queue_[i]->record.type == WalRecordType::kTruncate || has_room(*queue_[i]);
     if (behind_another || !queue_[i]->ready || !fits) {
       if (!behind_another) waiting.push_back(shard);
       ++i;
@@ -210,30 +218,17 @@ void DiskEngine::forward() {
     const std::unique_ptr<Append> append = std::move(queue_[i]);
     queue_.erase(queue_.begin() + static_cast<ptrdiff_t>(i));
     if (append->bytes != nullptr) append->record.payload = append->bytes;
+    note_log_change(shard);
     wal_->append(std::move(append->record));
   }
+  make_room_soon();
   if (growth_ != nullptr) growth_->follow();
-}
-
-// An eighth of the ring is for the shard whose entries are the oldest. They may have to be
-// committed before they can go, and that takes an entry more: if others had filled the ring,
-// nothing would ever make it free.
-bool DiskEngine::has_room(ShardId shard) const {
-  const uint64_t taken = wal_->pending_bytes() / kWalPayload + 1;
-  if (wal_->free_blocks() > store_.superblock.wal_blocks / 8 + taken) return true;
-  std::optional<ShardId> oldest;
-  uint64_t block = UINT64_MAX;
-  for (const auto& [id, log] : logs_) {
-    if (log.groups().empty() || log.groups().front().at.batch.block >= block) continue;
-    oldest = id;
-    block = log.groups().front().at.batch.block;
-  }
-  return !oldest || *oldest == shard;
 }
 
 void DiskEngine::truncate_suffix(ShardId shard, Seq last_kept, Done done) {
   if (refused(done)) return;
   logs_[shard].truncate(last_kept);
+  note_log_change(shard);
   auto append = std::make_unique<Append>();
   append->record = {WalRecordType::kTruncate,
                     shard,
@@ -253,6 +248,7 @@ void DiskEngine::release_prefix(ShardId shard, Seq seq, Done done) {
   const auto meta = metas_.find(shard);
   HF_ASSERT(meta != metas_.end() && seq <= meta->second.seq);  // E5
   logs_[shard].release(seq);
+  note_log_change(shard);
   data_->owes(log_bytes());
   trim();
   reactor_.post([done = std::move(done)] { done({}); });
@@ -320,6 +316,7 @@ void DiskEngine::forget(ShardId shard, Done done) {
 void DiskEngine::write_records(ShardId shard, const std::vector<RecordWrite>& writes,
                                RecordsDone done) {
   if (refused([done](const Status& status) { done(status, {}); })) return;
+  note_activity(shard);
   data_->write(
       shard, writes,
       [this, shard](const RecordWrite& write) {
@@ -336,6 +333,7 @@ void DiskEngine::write_records(ShardId shard, const std::vector<RecordWrite>& wr
 void DiskEngine::write_large_record(ShardId shard, const RecordKey& key,
                                     std::vector<std::string> image, RecordsDone done) {
   if (refused([done](const Status& status) { done(status, {}); })) return;
+  note_activity(shard);
   data_->write_large(
       shard, key, std::move(image),
       [this, done = std::move(done)](const Status& status, const std::vector<RecordRef>& refs) {
@@ -548,11 +546,7 @@ WalPosition DiskEngine::older_wal() const {
 // want it.
 void DiskEngine::trim() {
   uint64_t block = older_wal().block;
-  for (const auto& [shard, log] : logs_) {
-    if (!log.groups().empty() && log.groups().front().placed()) {
-      block = std::min(block, log.groups().front().at.batch.block);
-    }
-  }
+  for (const auto& [shard, log] : logs_) block = std::min(block, log.first_block());
   while (!spills_.empty() && spills_.front().block < block) {
     data_->give_back(spills_.front().extent);
     spills_.pop_front();
@@ -588,6 +582,7 @@ void DiskEngine::clean(ShardId shard, RecordOwner& owner, const Done& done) {
     owner.visit(record, image);
     return true;
   };
+  note_activity(shard);
   if (scrub_->take_damaged(shard, visit)) return done({});
   data_->clean(shard, owner, [this, done](const Status& status) { done(with_place(status)); });
 }

@@ -14,7 +14,8 @@
 //
 // Groups too large for a record of the log, and the large values of others, go to the data file
 // first; the log then holds where they are. They are acknowledged when both are durable, in order
-// with all others. A value that went there is a record, which the next checkpoint takes.
+// with all others. A value that went there is a record, which the next checkpoint takes. The log of
+// a shard that can take no checkpoint goes there too, before it blocks the others (disk_carry.cc).
 #pragma once
 
 #include <deque>
@@ -128,6 +129,7 @@ class DiskEngine final : public Engine {
     Bytes bytes;
     bool ready = true;
   };
+  struct Carry;
   struct LogFetch {
     ShardId shard;
     Seq from, to;
@@ -153,7 +155,7 @@ class DiskEngine final : public Engine {
   Status with_place(Status status) const;
 
   void forward();
-  bool has_room(ShardId shard) const;
+  bool has_room(const Append& append) const;
   bool append_large(ShardId shard, const LogGroup& group, disk::LoggedGroup* logged,
                     Append* append);
   void in_data(const Status& status, Append* append, disk::WalRecordType type,
@@ -164,6 +166,7 @@ class DiskEngine final : public Engine {
                                           bool on_device) const;
   Status visit_group(const disk::LoggedGroup& group, const EntryVisitor& visit, bool* more);
   const disk::LoggedGroup* still_logged(const LogFetch& fetch) const;
+  void fetch_again(const LogFetch& fetch);
   void take_fetched(const LogFetch& fetch, disk::WalReader* reader);
   void fetch_large(const LogFetch& fetch, const disk::WalRecord& record);
   void end_checkpoint(ShardId shard, std::optional<CheckpointMeta> meta, Done done);
@@ -184,6 +187,19 @@ class DiskEngine final : public Engine {
   bool refused(const Done& done);
   void fail(const Status& status);
   void look_around();
+  void note_activity(ShardId shard);
+  std::string why_log_is_full() const;
+  // disk_carry.cc
+  const std::pair<const ShardId, disk::ShardLog>* oldest_log() const;  // null: all are empty
+  void note_log_change(ShardId shard);
+  void make_room_soon();
+  void make_room();
+  const disk::LoggedGroup* last_to_carry(ShardId shard, const disk::ShardLog& log) const;
+  void carry_on(const std::shared_ptr<Carry>& carry);
+  void write_piece(const std::shared_ptr<Carry>& carry);
+  void give_up_carry(const Status& why);
+  void log_carried();
+  void carried(Carry& carry);
 
   Reactor& reactor_;
   Disk& disk_;
@@ -220,8 +236,13 @@ class DiskEngine final : public Engine {
   TimerId log_timer_ = 0;
   TimerId watch_timer_ = 0;
   TimerId fill_timer_ = 0;
-  bool removed_ = false;  // the files
-  bool idle_ = false;     // little was appended in the last second
+  TimerId room_timer_ = 0;
+  std::shared_ptr<Carry> carry_;  // null: no log is being carried forward
+  Status carry_failure_;          // of the last attempt, since look_around()
+  uint64_t kept_from_ = 0;        // the block at which the ring began at the last look_around()
+  int full_looks_ = 0;            // in a row, at which writes waited and nothing had been freed
+  bool removed_ = false;          // the files
+  bool idle_ = false;             // little was appended in the last second
   uint64_t seen_bytes_ = 0;
   Status failure_;
   EngineStats stats_;

@@ -109,12 +109,20 @@ Seq DiskEngine::fetch_log(ShardId shard, Seq from, Seq to, uint64_t max_bytes,
   LogFetch fetch{shard, from, to, first->at, end, done};
   wal_->read(block, end - block,
              [this, fetch = std::move(fetch)](const Status& status, AlignedBuffer blocks) {
-               if (still_logged(fetch) == nullptr) return fetch.done(not_kept());
+               if (still_logged(fetch) == nullptr) return fetch_again(fetch);
                if (!status.ok()) return fetch.done(with_place(status));
                WalReader reader(reader_->identity(), fetch.at.first_block(), std::move(blocks));
                take_fetched(fetch, &reader);
              });
   return std::min(last, to);
+}
+
+// The entries are not where they were read. They still exist if they were carried forward.
+void DiskEngine::fetch_again(const LogFetch& fetch) {
+  const auto log = logs_.find(fetch.shard);
+  const bool held = log != logs_.end() && holds(log->second, fetch.from, fetch.from);
+  if (!held || !log->second.at_or_above(fetch.from)->carried) return fetch.done(not_kept());
+  fetch_log(fetch.shard, fetch.from, fetch.to, 1, fetch.done);
 }
 
 // Those groups that the reader has in whole.
@@ -143,7 +151,7 @@ void DiskEngine::take_fetched(const LogFetch& fetch, WalReader* reader) {
 void DiskEngine::fetch_large(const LogFetch& fetch, const WalRecord& record) {
   const LogRead done = [this, fetch](const Result<std::string>& bytes) {
     const LoggedGroup* group = still_logged(fetch);
-    if (group == nullptr) return fetch.done(not_kept());
+    if (group == nullptr) return fetch_again(fetch);
     std::string entries;
     const Status status =
         bytes.ok() ? append_entries(*group, bytes.value(), fetch.from, fetch.to, &entries)

@@ -39,12 +39,40 @@ bool DiskEngine::wants_checkpoint(ShardId shard) const {
   if (since <= ring / 4 && wal_->free_blocks() >= ring / 8 * 3) return false;
   bool held = false;
   for (const auto& [id, log] : logs_) {
-    const bool old = !log.groups().empty() && log.groups().front().placed() &&
-                     log.groups().front().at.batch.block + ring / 4 < wal_->end().block;
+    const uint64_t end = wal_->end().block;
+    const bool old = log.first_block() < end && end - log.first_block() > ring / 4;
     if (old && id == shard) return true;
     held = held || old;
   }
   return !held;
+}
+
+// An eighth of the ring is for the shard whose entries are the oldest. They may have to be
+// committed before they can go, and that takes an entry more. If there are other shards, it must
+// still leave a few blocks, with which its log can be carried forward.
+bool DiskEngine::has_room(const Append& append) const {
+  const uint64_t ring = store_.superblock.wal_blocks;
+  const uint64_t taken = wal_->pending_bytes() / kWalPayload + 1;
+  if (wal_->free_blocks() > ring / 8 + taken) return true;
+  const auto* oldest = oldest_log();
+  if (oldest == nullptr) return true;
+  if (oldest->first != append.record.shard) return false;
+  const uint64_t own = append.bytes.size() / kWalPayload;
+  return logs_.size() < 2 || wal_->free_blocks() > ring / 32 + taken + own;
+}
+
+void DiskEngine::note_activity(ShardId shard) {
+  const auto log = logs_.find(shard);
+  if (log != logs_.end()) log->second.active_ns = reactor_.clock().mono_ns();
+}
+
+std::string DiskEngine::why_log_is_full() const {
+  const auto* oldest = oldest_log();
+  const std::string whose =
+      oldest == nullptr || logs_.size() < 2 ? "" : " of shard " + std::to_string(oldest->first);
+  std::string why = "they wait for a checkpoint" + whose;
+  if (carry_failure_.ok()) return why + ". If that lasts, check the disk and the other copies";
+  return why + ", whose entries cannot be moved out of the way: " + carry_failure_.message();
 }
 
 bool DiskEngine::wants_pause() const {

@@ -46,6 +46,27 @@ void ShardLog::release(Seq seq) {
   }
 }
 
+void ShardLog::replace_placed(std::vector<LoggedGroup> copies) {
+  ShardLog moved;
+  for (LoggedGroup& copy : copies) moved.append(std::move(copy));
+  moved.release(first_block() == LoggedGroup::kUnplaced ? moved.last() : first() - 1);
+  Seq last_placed = 0;
+  for (; !groups_.empty() && groups_.front().placed(); groups_.pop_front()) {
+    LoggedGroup& old = groups_.front();
+    HF_ASSERT(old.first >= moved.first() && old.last <= moved.last());
+    last_placed = old.last;
+    for (LoggedRecord& record : old.records) {
+      if (record.seq > old.last) break;
+      const auto copy = std::ranges::lower_bound(moved.groups_, record.seq, {}, &LoggedGroup::last);
+      copy->records.push_back(std::move(record));
+    }
+  }
+  moved.truncate(last_placed);
+  for (LoggedGroup& unplaced : groups_) moved.append(std::move(unplaced));
+  groups_ = std::move(moved.groups_);
+  bytes_ = moved.bytes_;
+}
+
 std::deque<LoggedGroup>::const_iterator ShardLog::at_or_above(Seq seq) const {
   return std::lower_bound(groups_.begin(), groups_.end(), seq,
                           [](const LoggedGroup& group, Seq wanted) { return group.last < wanted; });

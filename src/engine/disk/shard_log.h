@@ -23,6 +23,7 @@ struct LoggedGroup {
   WalPlace at;                             // block kUnplaced: not on the device yet
   Bytes in_memory;                         // until it is
   std::vector<LoggedRecord> records = {};  // of its large values
+  bool carried = false;  // it is a copy of older groups, made since the store was opened
 
   static constexpr uint64_t kUnplaced = UINT64_MAX;
   bool placed() const { return at.batch.block != kUnplaced; }
@@ -34,6 +35,10 @@ class ShardLog {
   Seq last() const { return groups_.empty() ? 0 : groups_.back().last; }
   uint64_t bytes() const { return bytes_; }
   const std::deque<LoggedGroup>& groups() const { return groups_; }
+  // Where its part of the ring begins; kUnplaced if it has none.
+  uint64_t first_block() const {
+    return groups_.empty() ? LoggedGroup::kUnplaced : groups_.front().at.batch.block;
+  }
 
   // REQUIRES: the log is empty, or group.first == last() + 1.
   void append(LoggedGroup group);
@@ -42,6 +47,9 @@ class ShardLog {
   void truncate(Seq last_kept);
   // Forgets groups that end at or below `seq`.
   void release(Seq seq);
+  // Puts `copies` in the place of the groups that are on the device. Entries that were truncated
+  // since the copies were made stay so. REQUIRES: the copies hold all entries of those groups.
+  void replace_placed(std::vector<LoggedGroup> copies);
   // The first group with an entry of that number or above.
   std::deque<LoggedGroup>::const_iterator at_or_above(Seq seq) const;
   // The first group with an entry above `seq`, or null.
@@ -49,6 +57,8 @@ class ShardLog {
   // The record of the key as the entry left it, if it has one, or null; `on_device`: only if the
   // log on the device names it.
   const LoggedRecord* record_of(const RecordKey& key, Seq seq, bool on_device) const;
+
+  int64_t active_ns = 0;  // when the shard last logged something, or worked at a checkpoint
 
  private:
   std::deque<LoggedGroup> groups_;

@@ -46,6 +46,23 @@ Wal::~Wal() {
 }
 
 void Wal::append(WalAppend append) {
+  enqueue(std::move(append));
+  issue();
+}
+
+// A batch begins in a new block, and has room for whole blocks.
+void Wal::append_in_one_block(std::vector<WalAppend> appends) {
+  appends.front().begins_batch = true;
+  uint64_t bytes = 0;
+  for (WalAppend& each : appends) {
+    bytes += kWalRecordHeader + each.bytes().size();
+    enqueue(std::move(each));
+  }
+  HF_ASSERT(bytes <= kWalPayload);
+  issue();
+}
+
+void Wal::enqueue(WalAppend append) {
   HF_ASSERT(append.bytes().size() <= max_payload());
   if (mutant(Mutant::kRetryFailedFlush)) failure_ = {};
   if (!failure_.ok()) {
@@ -57,7 +74,6 @@ void Wal::append(WalAppend append) {
   pending_bytes_ += append.bytes().size();
   pending_entries_ += entries_of(append);
   pending_.push_back(std::move(append));
-  issue();
 }
 
 void Wal::hurry() {
@@ -126,7 +142,7 @@ void Wal::issue() {
     size_t count = 0;
     for (; count < pending_.size() && bytes < kBatchBytes; ++count) {
       const uint64_t more = kWalRecordHeader + pending_[count].bytes().size();
-      if (bytes + more > room) break;
+      if (bytes + more > room || (count > 0 && pending_[count].begins_batch)) break;
       bytes += more;
     }
     if (count == 0) return;  // the ring is full: trim() goes on

@@ -45,6 +45,7 @@ struct WalAppend {
   Seq last = 0;
   Bytes payload;                                             // null: empty; else in one part
   std::function<void(const Status&, const WalPlace&)> done;  // may be empty
+  bool begins_batch = false;
 
   std::string_view bytes() const { return payload == nullptr ? std::string_view() : *payload; }
 };
@@ -78,6 +79,8 @@ class Wal {
 
   // REQUIRES: the payload is at most max_payload(). Waits for room if the ring is full.
   void append(WalAppend append);
+  // A crash leaves all of these records or none. REQUIRES: they fit into one block.
+  void append_in_one_block(std::vector<WalAppend> appends);
   // Issues what waits for more entries. What waits still, waits for room.
   void hurry();
   uint64_t max_payload() const { return max_payload_; }
@@ -100,6 +103,7 @@ class Wal {
   const WalPosition& first_in_flight() const {
     return in_flight_.empty() ? next_ : in_flight_.front().at;
   }
+  uint64_t kept_from() const { return keep_from_; }
   uint64_t durable_block() const { return durable_block_; }
   uint64_t free_blocks() const {
     const uint64_t free = identity_.ring_blocks - (next_.block - keep_from_);
@@ -126,6 +130,7 @@ class Wal {
     bool written = false;
   };
 
+  void enqueue(WalAppend append);
   bool may_issue();
   bool gathers();
   void issue();
