@@ -8,6 +8,8 @@ Commands come on standard input, one a line, and each is answered with a line: O
     cut NODE      nothing goes to or from that node any more, links and clients
     isolate NODE  the same for its links to other nodes; its clients still reach it
     heal NODE     all of it goes on, with what was sent meanwhile
+    part A B      nothing goes between these two nodes any more; 0 stands for all clients
+    join A B      undoes that
 
 Who opened a link is read from its first frame (docs/PROTOCOL.md, Hello): so a link is cut when one
 of its two ends is.
@@ -49,6 +51,8 @@ class Connection:
     def stuck(self):
         relay = self.relay
         if self.node in relay.cut or self.dialler in relay.cut:
+            return True
+        if frozenset((self.node, self.dialler if self.links else 0)) in relay.parted:
             return True
         return self.links and (self.node in relay.isolated or self.dialler in relay.isolated)
 
@@ -112,6 +116,7 @@ class Relay:
     def __init__(self):
         self.selector = selectors.DefaultSelector()
         self.cut, self.isolated = set(), set()
+        self.parted = set()
         self.connections = set()
 
     def want(self, end, events, connection):
@@ -142,6 +147,10 @@ class Relay:
             self.cut.add(node)
         elif words[0] == "isolate":
             self.isolated.add(node)
+        elif words[0] == "part":
+            self.parted.add(frozenset(map(int, words[1:])))
+        elif words[0] == "join":
+            self.parted.discard(frozenset(map(int, words[1:])))
         elif words[0] == "heal":
             self.cut.discard(node)
             self.isolated.discard(node)

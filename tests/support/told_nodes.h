@@ -27,6 +27,7 @@ class World {
     ClusterMap map;  // that it knows
     bool up = true;
     bool takes_writes = true;
+    bool hears_primaries = true;
     std::map<ShardId, ReplicaReport> replicas;
     std::vector<NodeId> suspects, unheard;
     std::string zone;
@@ -72,6 +73,7 @@ class World {
     report.address = "h:" + std::to_string(100 + node.member.node);
     report.resp_address = "h:" + std::to_string(node.member.node);
     for (const auto& [id, replica] : node.replicas) report.replicas.push_back(replica);
+    for (ReplicaReport& replica : report.replicas) replica.hears_leader &= node.hears_primaries;
     report.suspects = node.suspects;
     report.unheard = node.unheard;
     report.zone = node.zone;
