@@ -82,7 +82,8 @@ std::string Session::refusal(const Command& command, std::span<const std::string
   const uint32_t flags = effective_flags(command);
   if (server_.follows()) reason = server_.source().refusal(source.get(), command, flags);
   if (!reason.empty()) return reason;
-  if (route.shard == nullptr || !route.shard->replica()->core().alone() || route.crosses_slots) {
+  if (route.shard == nullptr || !route.shard->replica()->core().alone() || route.crosses_slots ||
+      refuses_slot(route.slot)) {
     reason = not_served(command, args, route, number);
     if (!reason.empty()) return reason;
   }

@@ -613,7 +613,9 @@ TEST_CASE("gateway: nothing runs beside a command that waits, and leaving ends i
 TEST_CASE("gateway: a command that waits goes to the next node when its own is gone (G3)") {
   World w;
   const std::string key = key_of('a', 1), popped = "*2\r\n$1\r\nk\r\n$1\r\nv\r\n";
-  const auto waits = [](const std::vector<std::string>&) { return std::string(); };
+  const auto waits = [](const std::vector<std::string>& args) {
+    return std::string(args[0] == "XREVRANGE" ? "*1\r\n*2\r\n$3\r\n7-1\r\n*0\r\n" : "");
+  };
   w.a.set_script(waits);
   w.b.set_script(waits);
   auto client = w.client(), reader = w.client();
@@ -633,6 +635,7 @@ TEST_CASE("gateway: a command that waits goes to the next node when its own is g
       CHECK(left == doctest::Approx(20.5).epsilon(0.01));
     } else {
       CHECK(std::stod(seen.substr(12)) == doctest::Approx(30'000).epsilon(0.01));
+      CHECK(seen.ends_with(" STREAMS " + key + " 7-1"));  // where the stream ended at first
     }
   }
   // Once more, long after the first time, and from what is left.
