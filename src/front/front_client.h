@@ -19,8 +19,8 @@ class AclUser;
 class Call;
 class Front;
 
-// The name that a gateway gives its connection before it sends a script over it. The node then
-// knows that the client means the whole cluster by FLUSHALL, KEYS and the like.
+// The name that a gateway gives its connections. The node then knows that many clients may share
+// one, and that their scripts mean the whole cluster by FLUSHALL, KEYS and the like.
 constexpr std::string_view kGatewayName = "holdfast-gateway";
 
 // CLIENT TRACKING's options of one session.

@@ -67,14 +67,18 @@ void Server::confirm_reads() {
 
 // The clients of a gateway share its connection, so whatever waits there for a stranded shard holds
 // up their commands for all other shards. A request that waits is refused. A reply that waits can
-// only be given up with the connection, and the gateway sends the unanswered commands again.
+// only be given up with the connection. That costs the other clients a retry, so the majority is
+// first given as much time as a primary would get before a failover.
 void Server::release_gateways() {
   const std::vector<Shard*>& stranded = router_.find_stranded();
   if (stranded.empty()) return;
+  const int64_t earlier_ns = clock().boot_ns() - options_.cluster_failure_timeout_ms * 1'000'000;
   for (Session& session : sessions()) {
     if (!session.of_gateway() || session.closing()) continue;
-    const auto awaited = std::ranges::find_if(stranded, [&session](const Shard* shard) {
-      return session.output.waits_for(*shard) || session.depends_on.of(shard) > shard->commit_seq();
+    const auto awaited = std::ranges::find_if(stranded, [&](const Shard* shard) {
+      const bool waits =
+          session.output.waits_for(*shard) || session.depends_on.of(shard) > shard->commit_seq();
+      return waits && !shard->replica()->core().accepting(earlier_ns);
     });
     const BlockReason reason = session.block_reason();
     if (awaited != stranded.end()) {
