@@ -2,6 +2,7 @@
 
 #include <fmt/chrono.h>
 
+#include <algorithm>
 #include <ctime>
 #include <filesystem>
 #include <memory>
@@ -11,6 +12,7 @@
 #include "base/real_disk.h"
 #include "engine/disk/disk_engine.h"
 #include "engine/rocks_engine.h"
+#include "node/kept_map.h"
 #include "node/tool_output.h"
 #include "node/tools.h"
 #include "replica/rescue.h"
@@ -20,10 +22,10 @@ namespace {
 
 namespace fs = std::filesystem;
 
-void tell(const RescueCommand& command, const Rescued& rescued) {
+void tell(const std::string& directory, const Rescued& rescued) {
   std::string nodes;
   for (const Member& member : rescued.members.voters) nodes += " " + std::to_string(member.node);
-  say("{} is a single server's store now, with {} records and {} entries of the log.", command.to,
+  say("{} is a single server's store now, with {} records and {} entries of the log.", directory,
       rescued.records, rescued.entries);
   if (!nodes.empty()) say("It is made of one copy of the group of nodes{}.", nodes);
   const std::tm time = fmt::gmtime(static_cast<std::time_t>(rescued.last_ms / 1000));
@@ -31,7 +33,12 @@ void tell(const RescueCommand& command, const Rescued& rescued) {
       rescued.last_ms == 0 ? "" : fmt::format(" of {:%Y-%m-%d %H:%M:%S} UTC", time));
   say("Start it with data.dir: {} and cluster.replication: none. Keep clients away from the old\n"
       "members: they know nothing of what happens from now on.",
-      command.to);
+      directory);
+}
+
+ExitCode fail_with(const Status& status, const std::string& what) {
+  return fail(status.code() == Code::kCorrupt ? ExitCode::kDataError : ExitCode::kUnavailable,
+              what);
 }
 
 }  // namespace
@@ -42,34 +49,54 @@ ExitCode run_rescue(const RescueCommand& command) {
   if (!fs::is_directory(from, ignored)) {
     return fail(ExitCode::kUnavailable, command.from + ": there is no such directory");
   }
+  const bool rocks = fs::exists(from / "CURRENT", ignored);
+  if (!rocks && !fs::exists(from / "wal", ignored) && !fs::exists(from / "data", ignored)) {
+    return fail(ExitCode::kUnavailable, command.from + ": there is no store in this directory");
+  }
   if (fs::exists(to, ignored) && !fs::is_empty(to, ignored)) {
     return fail(ExitCode::kUnavailable, command.to + ": not empty; name a new directory");
   }
-  fs::create_directories(to, ignored);
   LibeventReactor reactor;
   RealDisk disk;
   SeededRandom random(secure_seed());
   const auto engine = [&](const std::string& directory) -> std::unique_ptr<Engine> {
-    if (fs::exists(from / "CURRENT"))
-      return std::make_unique<RocksEngine>(reactor, directory, RocksOptions{});
-    return std::make_unique<DiskEngine>(reactor, disk, random, directory, DiskEngineOptions{});
+    if (rocks) return std::make_unique<RocksEngine>(reactor, directory, RocksOptions{});
+    return std::make_unique<DiskEngine>(reactor, disk, random, directory,
+                                        DiskEngineOptions{.alone = directory != command.from});
   };
-  const auto source = engine(command.from), target = engine(command.to);
-  const auto opened = target->open();
-  if (!opened.ok()) return fail(ExitCode::kUnavailable, opened.status().message());
-  const Result<Rescued> rescued =
-      rescue_store(*source, *target, [&reactor](const std::function<bool()>& done) {
-        while (!done()) reactor.run_turn();
-      });
-  source->close();
-  target->close();
-  if (rescued.ok()) {
-    tell(command, rescued.value());
-    return ExitCode::kOk;
+  const WaitUntil wait_until = [&reactor](const std::function<bool()>& done) {
+    while (!done()) reactor.run_turn();
+  };
+  const auto source = engine(command.from);
+  Result<std::vector<RecoveredShard>> found = source->open();
+  if (!found.ok()) return fail_with(found.status(), command.from + ": " + found.status().message());
+  std::erase_if(found.value(), [](const RecoveredShard& shard) {
+    return shard.last_seq == 0 && shard.checkpoint.seq == 0;
+  });
+  ExitCode code = ExitCode::kOk;
+  if (found.value().empty()) code = fail(ExitCode::kUnavailable, command.from + ": it has no data");
+  const bool of_cluster = fs::exists(from / KeptMap::kFileName, ignored);
+  for (const RecoveredShard& shard : found.value()) {
+    // A cluster that began with a single server's store has that as shard 1.
+    const std::string directory =
+        of_cluster || shard.shard != 0
+            ? fmt::format("{}/shard-{}", command.to, std::max<ShardId>(shard.shard, 1))
+            : command.to;
+    fs::create_directories(directory, ignored);
+    const auto target = engine(directory);
+    const Status opened = target->open().status();
+    const Result<Rescued> rescued =
+        opened.ok() ? rescue_shard(*source, shard, *target, wait_until) : opened;
+    if (opened.ok()) target->close();
+    if (rescued.ok()) {
+      tell(directory, rescued.value());
+    } else {
+      code = fail_with(rescued.status(), fmt::format("{}: {}; {} is of no use", command.from,
+                                                     rescued.status().message(), directory));
+    }
   }
-  const Status& status = rescued.status();
-  return fail(status.code() == Code::kCorrupt ? ExitCode::kDataError : ExitCode::kUnavailable,
-              command.from + ": " + status.message() + "; " + command.to + " is of no use");
+  source->close();
+  return code;
 }
 
 }  // namespace holdfast

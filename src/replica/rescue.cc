@@ -7,13 +7,14 @@
 
 #include "replica/checkpoint.h"
 #include "replica/elected_core.h"
+#include "store/effect.h"
 #include "store/entry.h"
 #include "store/keyspace.h"
 
 namespace holdfast {
 namespace {
 
-constexpr ShardId kShard = 0;
+constexpr ShardId kShard = 0;  // of the new store
 constexpr size_t kPieceBytes = 1 << 20;
 
 class Rescue {
@@ -21,15 +22,10 @@ class Rescue {
   Rescue(Engine& from, Engine& to, const WaitUntil& wait_until)
       : from_(from), to_(to), wait_until_(wait_until) {}
 
-  Result<Rescued> run() {
-    const Result<std::vector<RecoveredShard>> opened = from_.open();
-    if (!opened.ok()) return opened.status();
-    const RecoveredShard shard = recovered_shard(opened.value(), kShard);
-    if (shard.last_seq == 0 && shard.checkpoint.seq == 0) {
-      return Status::invalid("it holds no data of a single server or of a group's member");
-    }
+  Result<Rescued> run(const RecoveredShard& shard) {
     Status status = copy_checkpoint(shard);
     if (status.ok()) status = copy_log(shard);
+    if (status.ok() && knows_slots_) status = hold_all_slots();
     if (!status.ok()) return status;
     return std::move(rescued_);
   }
@@ -53,7 +49,8 @@ class Rescue {
       status = Status::invalid("it holds a part of a snapshot only: take another copy");
     }
     if (!status.ok()) return status;
-    if (status = copy_records(); !status.ok()) return status;
+    knows_slots_ = keyspace.catalog().holdings().known;
+    if (status = copy_records(shard.shard); !status.ok()) return status;
     rescued_.last_seq = shard.checkpoint.seq;
     end_ = {1, log.last.seq, log.last.crc};
     if (shard.checkpoint.seq == 0) return {};
@@ -62,10 +59,10 @@ class Rescue {
     return done([&](const Engine::Done& d) { to_.finish_checkpoint(kShard, meta, d); });
   }
 
-  Status copy_records() {
+  Status copy_records(ShardId shard) {
     Status status;
     const Status visited =
-        from_.visit_records(kShard, [&](const RecordKey& key, std::string_view image) {
+        from_.visit_records(shard, [&](const RecordKey& key, std::string_view image) {
           keys_.push_back({key.db, key.slot, std::string(key.key)});
           images_.emplace_back(image);
           bytes_ += key.key.size() + image.size();
@@ -108,7 +105,7 @@ class Rescue {
       status = done([&](const Engine::Done& d) { to_.append(kShard, std::move(all), d); });
     };
     const Status read =
-        from_.read_log(kShard, first, shard.last_seq, [&](Seq, std::string_view entry) {
+        from_.read_log(shard.shard, first, shard.last_seq, [&](Seq, std::string_view entry) {
           const Result<EntryHeader> header = read_entry_header(entry);
           status = header.status();
           if (!status.ok()) return false;
@@ -121,8 +118,26 @@ class Rescue {
     return status;
   }
 
+  // A cluster's shard serves only its own slots, and hides those that are moving.
+  Status hold_all_slots() {
+    Holdings all;
+    all.add({{0, kSlotCount - 1}, 0});
+    std::string buffer;
+    EntryWriter writer(&buffer);
+    writer.begin({.epoch = end_.epoch,
+                  .seq = end_.seq + 1,
+                  .log_clock_ms = rescued_.last_ms,
+                  .previous_crc = end_.crc});
+    const std::string holdings = all.encode();
+    writer.add(Effect::hold(holdings));
+    writer.end();
+    const LogGroup group{end_.seq + 1, end_.seq + 1, writer.take()};
+    return done([&](const Engine::Done& d) { to_.append(kShard, group, d); });
+  }
+
   void append(EntryHeader header, std::string_view entry, std::string* out) {
     if (auto members = members_named(header, entry)) rescued_.members = std::move(*members);
+    knows_slots_ = knows_slots_ || header.version >= kEntryVersionSlots;
     ++rescued_.entries;
     rescued_.last_seq = header.seq;
     rescued_.last_ms = std::max(rescued_.last_ms, header.log_clock_ms);
@@ -150,12 +165,14 @@ class Rescue {
   std::vector<Place> keys_;
   std::vector<std::string> images_;
   size_t bytes_ = 0;
+  bool knows_slots_ = false;
 };
 
 }  // namespace
 
-Result<Rescued> rescue_store(Engine& from, Engine& to, const WaitUntil& wait_until) {
-  return Rescue(from, to, wait_until).run();
+Result<Rescued> rescue_shard(Engine& from, const RecoveredShard& shard, Engine& to,
+                             const WaitUntil& wait_until) {
+  return Rescue(from, to, wait_until).run(shard);
 }
 
 }  // namespace holdfast

@@ -1,4 +1,4 @@
-// Rescue: makes a single server's store of one copy of a group that is lost, as it is after the
+// Rescue: makes a single server's store of one copy of a shard that is lost, as it is after the
 // last entry of that copy's log. The copy stays as it is: should the others come back, it is one of
 // them still, while the new store has an identity of its own and is no part of anything.
 #pragma once
@@ -22,8 +22,9 @@ struct Rescued {
 // Lets the reactor turn until that is so.
 using WaitUntil = std::function<void(const std::function<bool()>&)>;
 
-// From one engine, which is not open, to another one, which is open and empty. What is in memory at
-// a time is a few MiB, whatever the size of the store.
-Result<Rescued> rescue_store(Engine& from, Engine& to, const WaitUntil& wait_until);
+// From a shard that one engine has found to another engine, which is open and empty. What is in
+// memory at a time is a few MiB, whatever the size of the store.
+Result<Rescued> rescue_shard(Engine& from, const RecoveredShard& shard, Engine& to,
+                             const WaitUntil& wait_until);
 
 }  // namespace holdfast

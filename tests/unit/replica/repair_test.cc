@@ -415,7 +415,9 @@ TEST_CASE("rescue: one copy of a group becomes a single server's store, whole an
   {
     DiskEngine to(w.reactor, disk, w.random, "store", {});
     REQUIRE(to.open().ok());
-    const Result<Rescued> rescued = rescue_store(from, to, wait);
+    const auto found = from.open();
+    REQUIRE(found.ok());
+    const Result<Rescued> rescued = rescue_shard(from, recovered_shard(found.value(), 0), to, wait);
     REQUIRE_MESSAGE(rescued.ok(), rescued.status().message());
     CHECK(rescued.value().members.voters.size() == 3);
     CHECK(rescued.value().records > 0);

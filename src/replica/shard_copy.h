@@ -1,0 +1,75 @@
+// ShardCopy: writes all that a shard has into another store, a little in each turn of the reactor.
+//
+// The keys become the records of the target's shard 0. Entries that the shard has logged but not
+// applied, because nobody has told it that they are committed, become the target's log. Such a
+// store is for rescue_shard() to read. A record or an entry that is damaged is left out and logged.
+//
+// The shard takes no checkpoint meanwhile, because that would move records, and because a large
+// collection can have only one image in the making.
+//
+// Threads: the reactor's.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "base/lifetime.h"
+#include "base/reactor.h"
+#include "engine/engine.h"
+#include "replica/shard.h"
+#include "store/collection_image.h"
+
+namespace holdfast {
+
+class ShardCopy {
+ public:
+  // `to` is open and empty. `done` is called once, in a turn of its own, and may destroy the copy
+  // and the target. kStale: a key has changed meanwhile. All references outlive the copy.
+  ShardCopy(Reactor& reactor, Shard& from, Engine& to, Engine::Done done);
+  ~ShardCopy() { from_.checkpoint().go_on(); }
+  ShardCopy(const ShardCopy&) = delete;
+  ShardCopy& operator=(const ShardCopy&) = delete;
+
+ private:
+  static constexpr size_t kSliceKeys = 1024;
+  static constexpr size_t kSliceBytes = 256 << 10;
+  static constexpr size_t kMostReads = 32;  // of values that are on the device only, at a time
+
+  struct Row {
+    DbId db = 0;
+    std::string key, image;
+  };
+
+  void next(void (ShardCopy::*step)(), const Status& status = {});
+  uint64_t fingerprint() const;
+  void copy_keys();
+  void list_keys();
+  void read(const Row& row, const Object& object);
+  void write_slice();
+  void copy_large();
+  void copy_log();
+  RecordKey key_of(const Row& row) const;
+
+  Reactor& reactor_;
+  Shard& from_;
+  Engine& to_;
+  const Engine::Done done_;
+  const uint64_t fingerprint_;  // at the beginning
+  const Seq applied_;
+  const Seq logged_;
+  Seq copied_;  // of the log
+
+  int db_ = 0;
+  uint64_t cursor_ = 0;
+  std::deque<Row> listed_;  // without images
+  std::vector<Row> slice_;
+  size_t reads_ = 0;
+  std::unique_ptr<CollectionImage> large_;  // of the first listed key
+  std::vector<std::string> large_parts_;
+  Lifetime lifetime_;
+};
+
+}  // namespace holdfast
