@@ -47,14 +47,17 @@ void ClusterCore::lead(ClusterMap map, int64_t now_ns, Actions* actions) {
   moves_.forget();
   copies_ = CopiesPlanner(map_);
   note_own_place();
-  for (const ClusterShard& shard : map_.shards) {
-    ViewChange::Options options = options_.view_change;
-    options.shard = shard.id;
-    Shard& state = shards_[shard.id];
-    state.change = std::make_unique<ViewChange>(options, shard.record);
-    state.since_ns = now_;
-  }
+  for (const ClusterShard& shard : map_.shards) start_over(shard);
   actions->emplace_back(Publish{});
+}
+
+// Forgets all that is under way for the shard, and goes on from its record.
+void ClusterCore::start_over(const ClusterShard& shard) {
+  ViewChange::Options options = options_.view_change;
+  options.shard = shard.id;
+  Shard& state = shards_[shard.id] = {};
+  state.change = std::make_unique<ViewChange>(options, shard.record);
+  state.since_ns = now_;
 }
 
 // Where it listens is what its own configuration says: it may have been moved while it was stopped.
@@ -84,9 +87,14 @@ void ClusterCore::passed(int64_t now_ns) {
 }
 
 void ClusterCore::report(const Member& from, const NodeReport& report, int64_t now_ns,
-                         Actions* actions) {
+                         Actions* actions, uint64_t identity) {
   passed(now_ns);
-  nodes_[from.node] = {from, report, now_ns, 0};
+  Node heard{from, report, now_ns, 0, identity};
+  if (is_stranger(heard)) {
+    strangers_[from.node] = std::move(heard);
+    return;
+  }
+  nodes_[from.node] = std::move(heard);
   if (!leading_) return;
   note_node(from.node, nodes_[from.node]);
   propose(actions);
@@ -143,12 +151,7 @@ void ClusterCore::decided(int64_t now_ns, Actions* actions) {
   proposing_ = false;
   actions->emplace_back(Publish{});
   for (const ClusterShard& shard : map_.shards) {
-    Shard& state = shards_[shard.id];
-    if (state.change != nullptr) continue;
-    ViewChange::Options options = options_.view_change;
-    options.shard = shard.id;
-    state.change = std::make_unique<ViewChange>(options, shard.record);
-    state.since_ns = now_;
+    if (shards_[shard.id].change == nullptr) start_over(shard);
   }
   for (const ShardId id : std::exchange(deciding_, {})) {
     ViewChange::Actions done;
@@ -171,6 +174,7 @@ void ClusterCore::tick(int64_t now_ns, Actions* actions) {
   ask_for_maps(actions);
   for (const auto& [id, heard] : nodes_) note_node(id, heard);
   bootstrap();
+  keep_identity();
   for (const ClusterShard& shard : map_.shards) {
     Shard& state = shards_[shard.id];
     const View& forming = state.change->record().forming;
@@ -273,7 +277,8 @@ const NodeReport* ClusterCore::last_report(NodeId node) const {
 // What a report says of the node itself.
 void ClusterCore::note_node(NodeId id, const Node& heard) {
   if (heard.report.address.empty()) return;  // a gateway
-  if (heard.report.revision > map_.revision) return;
+  if (heard.report.revision > map_.revision || is_stranger(heard)) return;
+  if (wished_.shards.empty() && has_copies(heard.report)) return;  // it may turn out to be one
   NodeRecord* known = wished_.node(id);
   if (known == nullptr) {
     if (now_ - heard.heard_ns >= options_.down_ns) return;  // long ago, and forgotten meanwhile
@@ -463,7 +468,7 @@ bool ClusterCore::replace_missing(const ClusterShard& shard, Shard& state, Actio
                              fresh(found->second.member) && !mutant(Mutant::kCountAnyStore);
     if (!other_store && alive(member.node, options_.replace_ns)) continue;
     const Member instead = other_store ? found->second.member : choose_replacement(shard, member);
-    if (!instead.valid() || hasty(state)) continue;
+    if (!instead.valid() || has_copy_of_past_era(instead.node) || hasty(state)) continue;
     state.changes.push_back(now_);
     std::vector<Member> members = view.members;
     *std::ranges::find(members, member) = instead;
@@ -480,7 +485,8 @@ std::vector<Member> ClusterCore::able_nodes() const {
   std::vector<Member> able;
   for (const NodeRecord& node : wished_.nodes) {
     const Member member{node.id, node.store};
-    if (node.state == NodeState::kUp && fresh(member)) able.push_back(member);
+    if (node.state != NodeState::kUp || !fresh(member)) continue;
+    if (!has_copy_of_past_era(node.id)) able.push_back(member);
   }
   return able;
 }

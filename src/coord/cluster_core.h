@@ -11,7 +11,8 @@
 //  - who leads the coordinators anew begins with the committed map; what nodes are is learnt from
 //    their reports again, which they send to every coordinator;
 //  - a node that knows a newer map than was ever committed here is not believed, and nothing is
-//    decided over it: these coordinators have lost what they had (recover()).
+//    decided over it: these coordinators have lost what they had (recover());
+//  - a node of another cluster is never taken into the map (cluster_strangers.cc).
 //
 // Time: as in replica_core.h. Threads: the owner's.
 #pragma once
@@ -55,6 +56,7 @@ class ClusterCore {
     ViewChange::Options view_change = {};
     std::vector<GroupMember> coordinators = {};  // as configured here
     NodeId self = 0;                             // the one that this is
+    uint64_t new_identity = 0;  // random, for a cluster that has none; 0: it gets none
   };
   // Make this the group's map; then call decided(). `why`: for the history.
   struct Propose {
@@ -76,8 +78,12 @@ class ClusterCore {
   void follow(ClusterMap map);
   bool leading() const { return leading_; }
 
-  // Every coordinator hears them, and remembers them for when it leads.
-  void report(const Member& from, const NodeReport& report, int64_t now_ns, Actions* actions);
+  // Every coordinator hears them, and remembers them for when it leads. `identity`: by which the
+  // node knew its cluster when it connected; 0: it knew none.
+  void report(const Member& from, const NodeReport& report, int64_t now_ns, Actions* actions,
+              uint64_t identity = 0);
+  // It has reported, and is no stranger: it may be sent the map.
+  bool admits(const Member& member) const;
   // It computes and cannot report meanwhile (beacon.h): what it reported last still holds.
   void busy(const Member& from, int64_t now_ns);
   // The connection to a node broke.
@@ -121,6 +127,9 @@ class ClusterCore {
   // What does not go on, and why; empty: everything does. For operators.
   const std::string& waits_for() const { return waits_for_; }
   std::vector<Problem> problems(int64_t now_ns) const;
+  // Further problems, which only an operator's decision can end.
+  void tell_of_strangers(int64_t now_ns, std::vector<Problem>* found) const;
+  void tell_of_lost_shards(int64_t now_ns, std::vector<Problem>* found) const;
   // Null: it has not reported.
   const NodeReport* last_report(NodeId node) const;
   // Since when it was not heard from; negative: never.
@@ -135,6 +144,7 @@ class ClusterCore {
     NodeReport report;
     int64_t heard_ns = 0;
     int64_t lost_ns = 0;  // the connection broke then; 0: it did not since the last report
+    uint64_t identity = 0;
   };
   struct Shard {
     std::unique_ptr<ViewChange> change;
@@ -221,6 +231,14 @@ class ClusterCore {
   void ask_for_maps(Actions* actions);
   void learn(const MapIs& told);
   Result<ShardRecord> recovered(const ClusterShard& shard) const;
+  bool has_copy_of_past_era(NodeId node) const;
+  // cluster_strangers.cc
+  static bool has_copies(const NodeReport& report);
+  bool is_stranger(const Node& node) const;
+  void keep_identity();
+  Result<uint64_t> identity_of_nodes() const;
+
+  void start_over(const ClusterShard& shard);
   void propose(Actions* actions);
   void wish(const std::string& why);
   uint32_t first_nodes() const {
@@ -249,6 +267,7 @@ class ClusterCore {
   CopiesPlanner copies_{ClusterMap{}};  // of map_
   int64_t copies_planned_ns_ = 0;
   std::string copies_lack_;
+  std::map<NodeId, Node> strangers_;
   std::vector<NodeId> voters_;  // of the coordinators
   std::set<NodeId> know_moves_, know_devices_;
   ClusterMap told_;  // the newest that a node knows, if it is newer than map_

@@ -188,9 +188,11 @@ Result<uint64_t> ClusterCore::carry_out(const ShardOrder& order, int64_t now_ns,
     const Status status = all_know(know_devices_, "WAL devices and volumes can be made", {});
     if (!status.ok()) return status;
   }
+  const auto* rescue = std::get_if<RescueShard>(&order);
   if (!next.elastic) {
     std::vector<NodeId> gone;
     if (const auto* lose = std::get_if<LoseShard>(&order)) gone = lose->nodes;
+    if (rescue != nullptr) gone = rescue->nodes;
     if (const auto* remove = std::get_if<RemoveCoordinator>(&order)) gone = {remove->node};
     const Status status = all_know(know_moves_, "slots can move", gone);
     if (!status.ok()) return status;
@@ -203,6 +205,7 @@ Result<uint64_t> ClusterCore::carry_out(const ShardOrder& order, int64_t now_ns,
     }
   }
   wished_ = std::move(next);
+  if (rescue != nullptr) start_over(*wished_.shard(rescue->shard));
   wish(why);
   propose(actions);
   return answer;

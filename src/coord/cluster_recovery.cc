@@ -1,4 +1,4 @@
-// ClusterCore: coordinators that have lost their data, and what the nodes know. See cluster_core.h.
+// ClusterCore: coordinators or shards that have lost their data. See cluster_core.h.
 //
 // The newest map that a node kept may be older than the last one: it was lost with the coordinators
 // before any node wrote it. So a shard's newest view known is not taken for its last one, unless
@@ -46,8 +46,10 @@ void ClusterCore::ask_for_maps(Actions* actions) {
       nodes_, [newest](const auto& each) { return each.second.report.revision == newest; });
   waits(of_node(knows->first) + " knows revision " + std::to_string(newest) +
         " of the cluster's map, these coordinators only " + std::to_string(map_.revision) +
-        ": they have lost their data, or the node is of another cluster. See docs/CLUSTER.md, "
-        "\"Coordinators that are lost\"");
+        (map_.shards.empty() ? ": they have lost their data. See docs/CLUSTER.md, "
+                               "\"Coordinators that are lost\""
+                             : ": the node is of another cluster, and must be stopped; or the "
+                               "coordinators were started with an old copy of their data"));
   if (told_.revision >= newest || now_ - asked_ns_ < kAskNs) return;
   asked_ns_ = now_;
   const MapIs question{0, std::make_shared<const std::string>()};
@@ -56,17 +58,21 @@ void ClusterCore::ask_for_maps(Actions* actions) {
 
 Status ClusterCore::recover(const std::vector<NodeId>& gone, int64_t now_ns, Actions* actions) {
   passed(now_ns);
-  if (newest_reported() <= map_.revision) {
-    if (map_.shards.empty()) {  // who knows one may report later
-      return Status::unavailable(
-          "no node that reports knows a cluster: start all storage nodes, and try again");
-    }
-    return Status::invalid("no node knows more than these coordinators do");
+  if (!map_.shards.empty()) {
+    return Status::invalid(
+        "these coordinators have a cluster, which this would replace: only coordinators that were "
+        "started with empty data.dirs recover");
+  }
+  if (newest_reported() <= map_.revision) {  // who knows one may report later
+    return Status::unavailable(
+        "no node that reports knows a cluster: start all storage nodes, and try again");
   }
   if (told_.revision < newest_reported()) {
     return Status::unavailable("the nodes have not told what they know yet: try again");
   }
   if (proposing_) return may_propose();
+  const Result<uint64_t> identity = identity_of_nodes();
+  if (!identity.ok()) return identity.status();
   for (const NodeRecord& node : told_.nodes) {
     const bool named = std::ranges::find(gone, node.id) != gone.end();
     if (named == !reports(node.id)) continue;
@@ -80,6 +86,7 @@ Status ClusterCore::recover(const std::vector<NodeId>& gone, int64_t now_ns, Act
     if (!record.ok()) return record.status();
     shard.record = std::move(record.value());
   }
+  map.identity = identity.value();
   map.revision += kUnseen;
   map.last_number += kUnseen;
   map.coordinators.clear();  // these are others
@@ -140,6 +147,42 @@ Result<ShardRecord> ClusterCore::recovered(const ClusterShard& shard) const {
   }
   record.allocated += kUnseen;
   return record;
+}
+
+// A member is missing if its node is down, or has come back with another store.
+void ClusterCore::tell_of_lost_shards(int64_t now_ns, std::vector<Problem>* found) const {
+  for (const ClusterShard& shard : map_.shards) {
+    const View& view = shard.record.active;
+    std::string missing;
+    size_t left = view.members.size();
+    for (const Member& member : view.members) {
+      const NodeRecord* node = map_.node(member.node);
+      const bool same = node != nullptr && node->store == member.store;
+      if (same && silent_ns(member.node, now_ns) < options_.down_ns) continue;
+      missing += " " + std::to_string(member.node);
+      --left;
+    }
+    if (view.epoch == 0 || left >= std::max(view.fence_quorum(), view.write_quorum)) continue;
+    std::string text = of_shard(shard.id) + " has " + std::to_string(left) + " of its " +
+                       std::to_string(view.members.size()) +
+                       " copies, and cannot go on. Bring the others back. Only if their disks are "
+                       "gone for good, SHARD ";
+    text += (left == 0 ? "LEAVE " : "RESCUE ") + std::to_string(shard.id) + " LOST" + missing;
+    text += left == 0 ? " gives up its data" : " goes on without them, and may lose recent writes";
+    found->push_back({of_shard(shard.id) + ": lost", std::move(text)});
+  }
+}
+
+// Such a copy has missed a SHARD RESCUE. Its node sets it aside as soon as it has the map, and must
+// not be asked to continue its log before that.
+bool ClusterCore::has_copy_of_past_era(NodeId node) const {
+  const NodeReport* report = last_report(node);
+  if (report == nullptr) return false;
+  return std::ranges::any_of(report->replicas, [this](const ReplicaReport& replica) {
+    const ClusterShard* shard = map_.shard(replica.shard);
+    return shard != nullptr && replica.last != 0 &&
+           era_of(replica.epoch) < era_of(shard->record.allocated);
+  });
 }
 
 // Members of the next view. A view that was recovered, or whose primary was none of those wished

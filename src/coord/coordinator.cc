@@ -1,9 +1,12 @@
 // See coordinator.h.
 #include "coord/coordinator.h"
 
+#include <algorithm>
+
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mutant.h"
+#include "base/parse_number.h"
 #include "replica/replica.h"
 
 namespace holdfast {
@@ -12,6 +15,7 @@ namespace {
 constexpr int64_t kTickMs = 10;
 constexpr DbId kDb = 0;
 constexpr std::string_view kMapKey = "map";
+constexpr std::string_view kIdentityKey = "identity";
 
 std::string history_key(uint64_t revision) { return "history:" + std::to_string(revision); }
 
@@ -66,12 +70,7 @@ void Coordinator::look_at_group() {
     logged_ = 0;
   }
   if (!core_.leading() && serves) {
-    ClusterMap map;
-    if (const std::string bytes = stored(kMapKey); !bytes.empty()) {
-      Result<ClusterMap> decoded = decode_cluster_map(bytes);
-      HF_ASSERT(decoded.ok());  // the engine has checked the bytes
-      map = std::move(decoded.value());
-    }
+    ClusterMap map = stored_map();
     log_info("this coordinator leads the cluster", {{"revision", map.revision}});
     ClusterCore::Actions actions;
     core_.lead(std::move(map), now_ns(), &actions);
@@ -92,10 +91,9 @@ void Coordinator::follow() {
   const Object* object = keyspace.find(kDb, keyspace.key(kMapKey));
   const Seq changed = object == nullptr ? followed_ : object->mod_seq();
   if (changed == followed_) return;
-  Result<ClusterMap> map = decode_cluster_map(stored(kMapKey));
+  core_.follow(stored_map());
   followed_ = changed;
-  HF_ASSERT(map.ok());
-  core_.follow(std::move(map.value()));
+  peers_.set_cluster_identity(core_.map().identity);
   note_decision();
 }
 
@@ -103,8 +101,11 @@ void Coordinator::receive(const Message& message) {
   if (std::holds_alternative<Busy>(message.body)) return busy(message.from);
   ClusterCore::Actions actions;
   if (const auto* report = std::get_if<NodeReport>(&message.body)) {
-    core_.report(message.from, *report, now_ns(), &actions);
-    if (core_.leading() && report->revision < core_.map().revision) send_map(message.from.node);
+    const NodeId node = message.from.node;
+    core_.report(message.from, *report, now_ns(), &actions, peers_.link(node)->cluster_identity());
+    // A node that was upgraded has the newest map, but not the identity.
+    const bool lacks = report->revision < core_.map().revision || !sent_map_.contains(node);
+    if (core_.leading() && lacks) send_map(node);
   } else {
     core_.receive(message, now_ns(), &actions);
   }
@@ -124,6 +125,7 @@ void Coordinator::busy(const Member& member) {
 }
 
 void Coordinator::link_changed(const Member& peer, bool up) {
+  sent_map_.erase(peer.node);
   if (!up) core_.link_lost(peer.node, now_ns());
   look_at_peers();
 }
@@ -139,7 +141,10 @@ void Coordinator::look_at_peers() {
 
 std::vector<Problem> Coordinator::problems() {
   look_at_peers();
-  return core_.problems(now_ns());
+  std::vector<Problem> found = core_.problems(now_ns());
+  core_.tell_of_strangers(now_ns(), &found);
+  core_.tell_of_lost_shards(now_ns(), &found);
+  return found;
 }
 
 std::set<NodeId> Coordinator::who_has(uint32_t feature) const {
@@ -176,6 +181,9 @@ void Coordinator::log_proposal() {
   };
   shard_.begin_command(reactor_.clock().wall_ms());
   put(std::string(kMapKey), encode_cluster_map(proposal_.map));
+  if (proposal_.map.identity != core_.map().identity) {
+    put(std::string(kIdentityKey), std::to_string(proposal_.map.identity));
+  }
   put(history_key(revision), proposal_.why);
   if (revision > kHistory) {
     const std::string oldest = history_key(revision - kHistory);
@@ -191,11 +199,23 @@ std::string Coordinator::stored(std::string_view key) const {
   return stored_in(shard_.keyspace(), key);
 }
 
+ClusterMap Coordinator::stored_map() const {
+  const std::string bytes = stored(kMapKey);
+  if (bytes.empty()) return {};
+  Result<ClusterMap> map = decode_cluster_map(bytes);
+  HF_ASSERT(map.ok());  // the engine has checked the bytes
+  (void)parse_number(stored(kIdentityKey), &map.value().identity);
+  return std::move(map.value());
+}
+
 // What was decided before this coordinator started has no time: nobody wrote one down.
 void Coordinator::note_decision() {
   const uint64_t revision = core_.map().revision;
   if (heard_ms_.empty()) heard_ms_[revision] = 0;
-  for (uint64_t each = heard_ms_.rbegin()->first + 1; each <= revision; ++each) {
+  // VIEW RECOVER skips a million revisions.
+  const uint64_t known =
+      std::max(heard_ms_.rbegin()->first, revision - std::min(revision, kHistory));
+  for (uint64_t each = known + 1; each <= revision; ++each) {
     heard_ms_[each] = reactor_.clock().wall_ms();
     if (heard_ms_.size() > kHistory) heard_ms_.erase(heard_ms_.begin());
   }
@@ -220,16 +240,21 @@ void Coordinator::publish() {
   encoded_ = encode(MapReader::kKnowsAll);
   for_older_ = encode(MapReader::kKnowsNoDevices);
   for_oldest_ = encode(MapReader::kKnowsNoMoves);
-  if (core_.map().revision == 0) return;
+  peers_.set_cluster_identity(core_.map().identity);
   for (const NodeId node : peers_.nodes()) send_map(node);
 }
 
+// A node of an older version would delete its copies for the map of another cluster, so only a node
+// whose report was accepted gets it.
 void Coordinator::send_map(NodeId node) {
   const PeerLink& link = *peers_.link(node);
+  if (core_.map().revision == 0 || !link.up() || !core_.admits(link.peer())) return;
+  sent_map_.insert(node);
+  const uint64_t identity = link.has(kFeatureIdentity) ? core_.map().identity : 0;
   const Bytes& map = link.has(kFeatureDevices) ? encoded_
                      : link.has(kFeatureMoves) ? for_older_
                                                : for_oldest_;
-  peers_.send({0, 0, kCoordinatorMember, {node, 0}, MapIs{core_.map().revision, map}});
+  peers_.send({0, 0, kCoordinatorMember, {node, 0}, MapIs{core_.map().revision, map, identity}});
 }
 
 }  // namespace holdfast

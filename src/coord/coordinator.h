@@ -2,13 +2,15 @@
 // keeps what is decided, and the links to all nodes.
 //
 // The coordinators are a shard of their own (id 0) that elects its primary; its keyspace holds the
-// map ("map") and why it became so ("history:REVISION", the newest kHistory). So durability,
-// elections, snapshots and recovery are those of any shard. Who is its primary leads the cluster.
+// map ("map"), its "identity", and why it became so ("history:REVISION", the newest kHistory). So
+// durability, elections, snapshots and recovery are those of any shard. Who is its primary leads
+// the cluster.
 //
 // Threads: the reactor's.
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -72,6 +74,7 @@ class Coordinator {
   void send_map(NodeId node);
   void note_decision();
   std::string stored(std::string_view key) const;
+  ClusterMap stored_map() const;
 
   Reactor& reactor_;
   Shard& shard_;
@@ -84,6 +87,7 @@ class Coordinator {
   Seq followed_ = 0;                      // the entry that changed the map which core_ follows
   Bytes encoded_;                         // the committed map
   Bytes for_older_, for_oldest_;          // for nodes that know of no devices, and of no moves
+  std::set<NodeId> sent_map_;             // nodes that were sent it over their present connection
   Lifetime lifetime_;
 };
 

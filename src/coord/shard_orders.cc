@@ -72,6 +72,45 @@ struct Orders {
     return uint64_t{slots};
   }
 
+  // With a write quorum of one, every copy that is left has to testify for the next view.
+  Result<uint64_t> operator()(const RescueShard& rescue) {
+    const Result<ClusterShard*> found = find(rescue.shard);
+    if (!found.ok()) return found.status();
+    ClusterShard& shard = *found.value();
+    const std::string name = of_shard(shard.id);
+    View& view = shard.record.active;
+    const Result<std::vector<Member>> left = left_of(view, rescue.nodes);
+    if (!left.ok()) return left.status();
+    if (left.value().empty() || view.epoch == 0) {
+      return Status::invalid(name + " has no copy left: SHARD LEAVE ... LOST gives it up");
+    }
+    for (const Member& member : left.value()) {
+      const NodeRecord* node = map.node(member.node);
+      if (places.connected.contains(member.node) && node != nullptr &&
+          node->store == member.store) {
+        continue;
+      }
+      return Status::unavailable("the copy on " + of_node(member.node) +
+                                 " is not there: bring it back, or name the node as lost");
+    }
+    if (left.value().size() >= std::max(view.fence_quorum(), view.write_quorum)) {
+      return Status::invalid(name + " has enough copies to go on by itself");
+    }
+    if (const Move* move = map.move_of(shard.id); move != nullptr) {
+      return Status::invalid(name + " takes part in " + of_move(move->id) +
+                             ", and its copies may not know how that ended: give it up with SHARD "
+                             "LEAVE ... LOST, and read what is set aside with holdfast rescue");
+    }
+    if (shard.copies == 0) shard.copies = static_cast<uint32_t>(view.members.size());
+    view.members = left.value();
+    view.write_quorum = 1;
+    shard.learner = {};
+    shard.record.forming = {};
+    shard.record.allocated = (era_of(shard.record.allocated) + 1) * kEpochsPerEra;
+    say(name + " is rescued; acknowledged writes may be lost");
+    return uint64_t{view.members.size()};
+  }
+
   Result<uint64_t> operator()(const MoveSlots& move) {
     const Result<ClusterShard*> to = find_with_slots(move.to);
     if (!to.ok()) return to.status();
@@ -287,19 +326,29 @@ struct Orders {
     return Status::not_found("no such " + std::string(device_kind_name(device.kind)));
   }
 
-  // Who is there, or may be, cannot serve or elect a primary without those that are named.
-  Status is_lost(const LoseShard& lose, const View& view) const {
-    std::string others;
-    size_t left = 0;
+  // The members that are not on the nodes named as lost. A named node may be connected only if it
+  // has come back with another store.
+  Result<std::vector<Member>> left_of(const View& view, const std::vector<NodeId>& lost) const {
+    std::vector<Member> left;
     for (const Member& member : view.members) {
-      if (std::ranges::find(lose.nodes, member.node) == lose.nodes.end()) {
-        ++left;
-        others += " " + std::to_string(member.node);
-      } else if (places.connected.contains(member.node)) {
+      const NodeRecord* node = map.node(member.node);
+      const bool named = std::ranges::find(lost, member.node) != lost.end();
+      const bool same_store = node == nullptr || node->store == member.store;
+      if (named && same_store && places.connected.contains(member.node)) {
         return Status::invalid(of_node(member.node) + " is connected: it is not lost");
       }
+      if (!named) left.push_back(member);
     }
-    if (view.members.empty() || left < majority(view.members.size())) return {};
+    return left;
+  }
+
+  // Who is there, or may be, cannot serve or elect a primary without those that are named.
+  Status is_lost(const LoseShard& lose, const View& view) const {
+    const Result<std::vector<Member>> left = left_of(view, lose.nodes);
+    if (!left.ok()) return left.status();
+    if (view.members.empty() || left.value().size() < majority(view.members.size())) return {};
+    std::string others;
+    for (const Member& member : left.value()) others += " " + std::to_string(member.node);
     return Status::invalid(
         "name all nodes with a copy of it that will never run again; not named:" + others);
   }

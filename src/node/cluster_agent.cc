@@ -2,6 +2,7 @@
 #include "node/cluster_agent.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "base/log.h"
 #include "base/mutant.h"
@@ -114,13 +115,13 @@ Status ClusterAgent::start(StoreId store, const std::string& resp_address) {
     if (!listening.ok()) return listening;
     peers_->accept_unknown();  // others may have a newer map
   }
-  look_for_coordinators();
   reactor_.add_turn_end(lifetime_.guard([this] { peers_->flush(); }));
   if (options_.mode == Mode::kStorage) {
     auto kept = KeptMap::open(reactor_, system_.disk, options_.data_dir, options_.cluster_id);
     if (kept.ok()) {
       if (const std::string& found = kept.value()->found(); !found.empty()) {
-        take_map({kept.value()->found_revision(), std::make_shared<const std::string>(found)},
+        take_map({kept.value()->found_revision(), std::make_shared<const std::string>(found),
+                  kept.value()->found_identity()},
                  true);
       }
       kept_ = std::move(kept.value());
@@ -129,6 +130,7 @@ Status ClusterAgent::start(StoreId store, const std::string& resp_address) {
       log_warning("the cluster map cannot be kept", {{"why", kept.status().message()}});
     }
   }
+  look_for_coordinators();  // no sooner, as they are told the identity that was kept
   report_later();
   return {};
 }
@@ -224,20 +226,26 @@ void ClusterAgent::tell_map() {
 
 void ClusterAgent::take_map(const MapIs& message, bool kept) {
   const bool newer = message.revision > map_.revision || mutant(Mutant::kTakeOlderMap);
-  if (!newer || message.map == nullptr) return;
+  const bool adds_identity =
+      message.revision == map_.revision && map_.identity == 0 && message.identity != 0;
+  if ((!newer && !adds_identity) || message.map == nullptr) return;
   Result<ClusterMap> decoded = decode_cluster_map(*message.map);
   if (!decoded.ok() || decoded.value().revision != message.revision) {
     log_warning("a cluster map that cannot be read", {{"why", decoded.status().message()}});
     return;
   }
+  decoded.value().identity = message.identity;
+  refuses_map_ = is_foreign(decoded.value());
+  if (refuses_map_) return;
   for (const NodeRecord& node : map_.nodes) {
     const bool forgotten = decoded.value().node(node.id) == nullptr;
     if (forgotten && node.id != self_.node) peers_->remove_peer(node.id);
   }
   map_ = std::move(decoded.value());
   slots_ = SlotOwners(map_);
+  peers_->set_cluster_identity(map_.identity);
   look_for_coordinators();
-  if (kept_ != nullptr) kept_->keep(message.revision, message.map);
+  if (kept_ != nullptr) kept_->keep(message.revision, message.map, map_.identity);
   if (hooks_.look_at_devices && !kept) hooks_.look_at_devices(map_);
   if (options_.mode == Mode::kStorage) {
     for (const NodeRecord& node : map_.nodes) {
@@ -258,6 +266,29 @@ void ClusterAgent::take_map(const MapIs& message, bool kept) {
     if (hosted.moves != nullptr) hosted.moves->map_changed(map_);
   }
   if (hooks_.map_changed) hooks_.map_changed(map_);
+}
+
+// Where an older version has left one of the two maps without an identity, they are of the same
+// cluster if a shard of the new one has a copy on a store that the old one knows.
+bool ClusterAgent::is_foreign(const ClusterMap& map) const {
+  if (map_.shards.empty()) return false;
+  if (map.identity != 0 && map_.identity != 0) return map.identity != map_.identity;
+  const auto known = [this](const Member& member) { return map_.knows_store(member.store); };
+  return std::ranges::none_of(map.shards, [&](const ClusterShard& shard) {
+    return std::ranges::any_of(shard.record.active.members, known);
+  });
+}
+
+std::vector<Problem> ClusterAgent::problems() const {
+  const auto refuses = [this](const GroupMember& coordinator) {
+    const PeerLink* link = peers_->link(coordinator.node);
+    return link != nullptr && link->refused_as_stranger();
+  };
+  if (!refuses_map_ && std::ranges::none_of(coordinators_, refuses)) return {};
+  return {{"stranger",
+           "this node belongs to another cluster than the coordinators that it finds, so it keeps "
+           "its data and does not join them. Correct cluster.coordinators, or start it with an "
+           "empty data.dir to join their cluster"}};
 }
 
 bool ClusterAgent::is_member(const ClusterShard& shard) const {
@@ -285,24 +316,34 @@ bool ClusterAgent::is_left_out(const Shard& copy) const {
   if (!was_member && core.last().seq != 0) return false;
   const ClusterShard* shard = map_.shard(copy.id());
   if (shard == nullptr) return copy.id() <= map_.last_shard;
+  if (is_of_past_era(copy)) return true;
   const Epoch active = shard->record.active.epoch;
   return active != 0 && active >= core.epoch() && !is_member(*shard);
 }
 
+// The shard was rescued without this copy, whose log may have entries that the shard's lacks.
+bool ClusterAgent::is_of_past_era(const Shard& copy) const {
+  const ClusterShard* shard = map_.shard(copy.id());
+  const Epoch promised = copy.replica()->core().epoch();
+  return shard != nullptr && promised != 0 && era_of(promised) < era_of(shard->record.active.epoch);
+}
+
 // A map that this node kept may be of a version that knows of no devices.
 void ClusterAgent::let_go(bool kept) {
-  std::vector<std::pair<ShardId, Epoch>> gone;
+  std::vector<std::tuple<ShardId, Epoch, bool>> gone;
   for (const auto& [id, hosted] : shards_) {
     if (!is_left_out(*hosted.shard) || (kept && hosted.moves == nullptr)) continue;
     const ClusterShard* shard = map_.shard(id);
-    const Epoch epoch = shard == nullptr ? hosted.shard->epoch() + 1 : shard->record.active.epoch;
+    // Such a copy stays in its era, so that it is still known for what it is after a restart.
+    const bool may_be_last = shard == nullptr || is_of_past_era(*hosted.shard);
+    const Epoch epoch = may_be_last ? hosted.shard->epoch() + 1 : shard->record.active.epoch;
     if (hosted.moves != nullptr) {
-      gone.emplace_back(id, epoch);
+      gone.emplace_back(id, epoch, may_be_last);
     } else {
       hosted.shard->replica()->step(LeftOut{epoch});  // NodeDevices looks at the rest
     }
   }
-  for (const auto& [id, epoch] : gone) hooks_.let_go(id, epoch);
+  for (const auto& [id, epoch, may_be_last] : gone) hooks_.let_go(id, epoch, may_be_last);
 }
 
 // Again when the map is kept: see NodeDevices::look_at().

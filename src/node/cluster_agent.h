@@ -3,7 +3,7 @@
 // has one too: it hosts nothing and needs the map.
 //
 // The newest map decides; one that is older than what was seen is dropped (I40). A storage node
-// keeps it: coordinators that have lost theirs ask for it.
+// keeps it: coordinators that have lost theirs ask for it. The map of another cluster is refused.
 //
 // Threads: the reactor's.
 #pragma once
@@ -44,7 +44,8 @@ class ClusterAgent {
     // leave them out.
     std::function<void(const ClusterMap&)> look_at_devices = {};
     // This node is to have no copy of it any more, and is to promise that epoch before it goes.
-    std::function<void(ShardId, Epoch)> let_go = {};
+    // `may_be_last`: the copy may have data that no other has.
+    std::function<void(ShardId, Epoch, bool may_be_last)> let_go = {};
     std::function<void(const Status&)> write_failed = {};  // of the map: the node has to stop
   };
 
@@ -88,6 +89,8 @@ class ClusterAgent {
   // Where a command for that slot belongs; empty: nobody serves it.
   std::string address_of(SlotId slot) const;
   GroupPeer peer(NodeId node) const;
+  // The coordinators that it has found belong to another cluster.
+  std::vector<Problem> problems() const;
   // Null before start().
   PeerNet* net() { return peers_.get(); }
 
@@ -96,6 +99,8 @@ class ClusterAgent {
   void on_link(const Member& peer, bool up);
   void take_map(const MapIs& message, bool kept = false);
   bool is_member(const ClusterShard& shard) const;
+  bool is_foreign(const ClusterMap& map) const;
+  bool is_of_past_era(const Shard& copy) const;
   void let_go(bool kept);
   void look_at_devices();
   void tell_map();
@@ -131,6 +136,7 @@ class ClusterAgent {
   int64_t loads_told_ns_ = 0;
   uint64_t commands_ = 0;  // at the last report
   bool serves_clients_ = false;
+  bool refuses_map_ = false;  // the newest one that was sent, as foreign
   Lifetime lifetime_;
 };
 

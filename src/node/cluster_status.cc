@@ -136,9 +136,9 @@ Result<ClusterStatus> ask_one(RespClient& server, bool* copies_known) {
   return cluster;
 }
 
-// Adds the problems that the server at that address reports. A failure to report is a problem too.
+// Adds the problems and notes of the server at that address. A failure to report is a problem too.
 void ask_health(const std::string& who, const Result<Address>& at, const Credentials& credentials,
-                std::vector<std::string>* problems) {
+                std::vector<std::string>* problems, std::vector<std::string>* notes) {
   RespClient client(credentials);
   Status status = at.status();
   if (at.ok()) status = client.connect(at.value().host, at.value().port);
@@ -153,6 +153,9 @@ void ask_health(const std::string& who, const Result<Address>& at, const Credent
   if (!info.ok()) return add(who + " does not say how it is: " + info.status().message());
   for (const std::string& problem : info_problems(info.value().text)) {
     if (!known(problem)) add(fmt::format("{}: {}", who, problem));  // several may see it
+  }
+  for (const std::string& note : info_list(info.value().text, "note")) {
+    notes->push_back(fmt::format("{}: {}", who, note));
   }
 }
 
@@ -202,14 +205,15 @@ Result<ClusterStatus> ask_cluster(RespClient& server) {
   if (!cluster.ok()) ask_each(nodes_behind(server), nullptr);
   if (!cluster.ok()) return cluster;
   std::vector<std::string>& problems = cluster.value().problems;
+  std::vector<std::string>& notes = cluster.value().notes;
   if (!copies_known) problems.emplace_back("no coordinator tells how the copies are");
   for (const Address& each : coordinators) {
-    ask_health("coordinator " + each.to_string(), each, server.credentials(), &problems);
+    ask_health("coordinator " + each.to_string(), each, server.credentials(), &problems, &notes);
   }
   for (const NodeStatus& node : cluster.value().nodes) {
     if (node.state == "down") continue;  // already among the problems
     ask_health(fmt::format("node {}", node.id), Address::parse(node.address), server.credentials(),
-               &problems);
+               &problems, &notes);
   }
   return cluster;
 }
@@ -221,7 +225,8 @@ const RespValue* listed_member(const RespValue& shard_info, int64_t node) {
   return nullptr;
 }
 
-void ask_group(RespClient& server, std::vector<std::string>* problems) {
+void ask_group(RespClient& server, std::vector<std::string>* problems,
+               std::vector<std::string>* notes) {
   // With cluster.first_nodes, cluster.members may list nodes that have yet to be started.
   const Result<RespValue> first = server.ask_ok({"CONFIG", "GET", "cluster.first_nodes"});
   const Result<RespValue> shard = server.ask_ok({"SHARD", "INFO"});
@@ -230,7 +235,7 @@ void ask_group(RespClient& server, std::vector<std::string>* problems) {
   for (const GroupMember& member : members_in(server, "cluster.members")) {
     if (grows && listed_member(shard.value(), member.node) == nullptr) continue;
     ask_health(fmt::format("node {}", member.node), Address::tcp(member.host, member.resp_port),
-               server.credentials(), problems);
+               server.credentials(), problems, notes);
   }
 }
 

@@ -59,6 +59,7 @@ struct ClusterStatus {
   std::vector<Shard> shards;
   std::vector<std::string> problems;  // empty: all is well
   std::optional<More> more = {};
+  std::vector<std::string> notes = {};  // worth knowing, though nothing is wrong
 };
 
 // Goes to the leading coordinator if this server is not it: no other knows how the copies are.
@@ -67,7 +68,8 @@ Result<ClusterStatus> ask_cluster(RespClient& server);
 // The entry for `node` in an answer to SHARD INFO, or null if the node is not a member.
 const RespValue* listed_member(const RespValue& shard_info, int64_t node);
 // Adds what the members of a group without coordinators say of themselves.
-void ask_group(RespClient& server, std::vector<std::string>* problems);
+void ask_group(RespClient& server, std::vector<std::string>* problems,
+               std::vector<std::string>* notes);
 
 // To the coordinator that leads the cluster of that server.
 Result<std::unique_ptr<RespClient>> connect_to_leader(const ServerChoice& server);

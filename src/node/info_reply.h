@@ -17,13 +17,18 @@ inline std::string_view info_field(std::string_view info, std::string_view name)
   return {};
 }
 
+// The values of the fields PREFIX0, PREFIX1 and so on.
+inline std::vector<std::string> info_list(std::string_view info, const std::string& prefix) {
+  std::vector<std::string> values;
+  for (const auto& [name, text] : info_fields(info)) {
+    if (name == prefix + std::to_string(values.size())) values.emplace_back(text);
+  }
+  return values;
+}
+
 // What is wrong, as its section "Health" has it.
 inline std::vector<std::string> info_problems(std::string_view info) {
-  std::vector<std::string> problems;
-  for (const auto& [name, text] : info_fields(info)) {
-    if (name == "problem" + std::to_string(problems.size())) problems.emplace_back(text);
-  }
-  return problems;
+  return info_list(info, "problem");
 }
 
 }  // namespace holdfast

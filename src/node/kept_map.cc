@@ -2,6 +2,7 @@
 #include "node/kept_map.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/codec.h"
 #include "base/crc32c.h"
@@ -12,10 +13,19 @@ namespace {
 
 constexpr uint32_t kMagic = 0x314d4648;  // "HFM1"
 constexpr size_t kHeadBytes = 28;        // magic, CRC, cluster, revision, length
+constexpr size_t kIdentityBytes = 12;    // behind the map, with its CRC
 constexpr uint64_t kPlaceBytes = 16 << 20;
 constexpr int64_t kAwaitRoomMs = 1000;
 
-std::string encode(uint64_t cluster, uint64_t revision, std::string_view map) {
+// 0: there is none, as older versions leave zeros behind the map.
+uint64_t read_identity(std::string_view behind_map) {
+  Reader in(behind_map);
+  const auto identity = in.fixed<uint64_t>();
+  const auto crc = in.fixed<uint32_t>();
+  return in.ok() && crc == crc32c(behind_map.data(), sizeof identity) ? identity : 0;
+}
+
+std::string encode(uint64_t cluster, uint64_t revision, std::string_view map, uint64_t identity) {
   std::string body;
   put_fixed(body, cluster);
   put_fixed(body, revision);
@@ -24,7 +34,11 @@ std::string encode(uint64_t cluster, uint64_t revision, std::string_view map) {
   std::string out;
   put_fixed(out, kMagic);
   put_fixed(out, crc32c(body.data(), body.size()));
-  return out + body;
+  out += body;
+  if (identity == 0) return out;
+  put_fixed(out, identity);
+  put_fixed(out, crc32c(out.data() + out.size() - sizeof identity, sizeof identity));
+  return out;
 }
 
 }  // namespace
@@ -67,15 +81,18 @@ Status KeptMap::read() {
     AlignedBuffer read(kBlock);
     if (Status status = file_->fill(from, &read); !status.ok()) return status;
     const uint64_t most = std::min(size.value() - from, kPlaceBytes) / kBlock * kBlock;
-    const uint64_t wanted = kHeadBytes + load_fixed<uint32_t>(read.data() + kHeadBytes - 4);
-    if (wanted > kBlock && wanted <= most) {
-      read = AlignedBuffer(round_up(wanted, kBlock));
+    const uint64_t end = kHeadBytes + load_fixed<uint32_t>(read.data() + kHeadBytes - 4);
+    if (end + kIdentityBytes > kBlock && end <= most) {
+      read = AlignedBuffer(std::min<uint64_t>(round_up(end + kIdentityBytes, kBlock), most));
       if (Status status = file_->fill(from, &read); !status.ok()) return status;
     }
     uint64_t revision = 0;
     std::string map;
     const std::string_view bytes(read.data(), read.size());
-    if (!read_kept_map(bytes, cluster_, &revision, &map) || revision <= found_revision_) continue;
+    if (!read_kept_map(bytes, cluster_, &revision, &map)) continue;
+    const uint64_t identity = read_identity(bytes.substr(end));
+    if (std::pair(revision, identity) <= std::pair(found_revision_, found_identity_)) continue;
+    found_identity_ = kept_identity_ = identity_ = identity;
     found_revision_ = kept_revision_ = revision;
     found_ = std::move(map);
     newest_place_ = place;
@@ -83,29 +100,32 @@ Status KeptMap::read() {
   return {};
 }
 
-void KeptMap::keep(uint64_t revision, Bytes map) {
-  if (map->size() > kPlaceBytes - kHeadBytes) {
+void KeptMap::keep(uint64_t revision, Bytes map, uint64_t identity) {
+  if (map->size() > kPlaceBytes - kHeadBytes - kIdentityBytes) {
     return log_warning("the cluster map is too large to be kept", {{"bytes", map->size()}});
   }
   revision_ = revision;
+  identity_ = identity;
   map_ = std::move(map);
   write();
 }
 
 void KeptMap::write() {
-  if (writing_ || has(revision_)) return;
+  if (writing_ || (has(revision_) && identity_ == kept_identity_)) return;
   writing_ = true;
-  const std::string bytes = encode(cluster_, revision_, *map_);
+  const std::string bytes = encode(cluster_, revision_, *map_, identity_);
   AlignedBuffer buffer(round_up(bytes.size(), kBlock));
   std::ranges::copy(bytes, buffer.data());
   const auto go_on = [this] {
     writing_ = false;
     write();
   };
-  const auto written = [this, go_on, revision = revision_](const Status& status) {
+  const auto written = [this, go_on, revision = revision_,
+                        identity = identity_](const Status& status) {
     if (status.ok()) {
       newest_place_ ^= 1;
       kept_revision_ = revision;
+      kept_identity_ = identity;
       go_on();
     } else if (status.code() == Code::kNoSpace) {
       reactor_.run_after(kAwaitRoomMs, lifetime_.guard(go_on));

@@ -36,7 +36,9 @@ class KeptMap {
   // As it was at open(), encoded; empty: none.
   const std::string& found() const { return found_; }
   uint64_t found_revision() const { return found_revision_; }
-  void keep(uint64_t revision, Bytes map);
+  uint64_t found_identity() const { return found_identity_; }
+  // `identity`: ClusterMap::identity. It may come later than the map, with the same revision.
+  void keep(uint64_t revision, Bytes map, uint64_t identity = 0);
   // A map of this revision, or a newer one, is on the device.
   bool has(uint64_t revision) const { return revision <= kept_revision_; }
   std::function<void(const Status&)> on_failure;  // nothing is kept any more
@@ -52,9 +54,12 @@ class KeptMap {
   std::unique_ptr<File> file_;
   std::string found_;
   uint64_t found_revision_ = 0;
+  uint64_t found_identity_ = 0;
   uint64_t newest_place_ = 0;  // of two, where the newest one lies: the other is written next
   uint64_t revision_ = 0;      // of map_
   uint64_t kept_revision_ = 0;
+  uint64_t identity_ = 0;  // likewise
+  uint64_t kept_identity_ = 0;
   Bytes map_;
   bool writing_ = false;  // also between two tries, and after a failure
   Lifetime lifetime_;

@@ -4,12 +4,15 @@
 // that says so is kept there: a node that started with an older one would be a member again, and
 // would have forgotten what it promised.
 //
+// A copy that may hold data which no other has is set aside before any of that.
+//
 // The shards themselves stay, empty, since clients may refer to them.
 //
 // Threads: the reactor's.
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <set>
 #include <vector>
@@ -17,6 +20,7 @@
 #include "base/lifetime.h"
 #include "base/reactor.h"
 #include "engine/engine.h"
+#include "replica/set_aside.h"
 #include "replica/shard.h"
 #include "store/keyspace.h"
 
@@ -36,24 +40,30 @@ class LeftCopies {
     std::function<void()> forgotten;                 // one of them, by the device
   };
 
-  // `reactor` outlives it.
-  LeftCopies(Reactor& reactor, Hooks hooks) : reactor_(reactor), hooks_(std::move(hooks)) {}
+  // Both references outlive it.
+  LeftCopies(Reactor& reactor, SetAside& set_aside, Hooks hooks)
+      : reactor_(reactor), set_aside_(set_aside), hooks_(std::move(hooks)) {}
 
-  // `revision`: of the map that says so. REQUIRES: the shard serves nobody.
-  void take(HostedShard copy, uint64_t revision);
+  // Fences the copy, which is to promise `epoch` before it goes. `revision`: of the map that says
+  // so. `may_be_last`: it is set aside first.
+  void take(HostedShard copy, Epoch epoch, uint64_t revision, bool may_be_last);
   // The device has something of it still, so this node cannot have another copy yet.
   bool on_device(ShardId shard) const { return on_device_.contains(shard); }
 
  private:
   static constexpr int64_t kPollMs = 20;
 
+  void set_aside(Shard& shard, Epoch epoch, uint64_t revision);
+  void leave(Shard& shard, Epoch epoch, uint64_t revision);
   void free(Shard& shard, uint64_t revision);
   void forget(Shard& shard, uint64_t revision);
 
   Reactor& reactor_;
+  SetAside& set_aside_;
   const Hooks hooks_;
   std::vector<HostedShard> left_;
   std::set<ShardId> on_device_;
+  std::map<ShardId, std::shared_ptr<SetAside::Job>> jobs_;
   Lifetime lifetime_;
 };
 

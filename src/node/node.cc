@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <iterator>
 
 #include "base/log.h"
 #include "base/option_table.h"
@@ -97,15 +98,14 @@ void Node::host(const ClusterShard& shard) {
 }
 
 // Others serve its slots from now on. What is not committed here does not matter.
-void Node::let_go(ShardId id, Epoch epoch) {
+void Node::let_go(ShardId id, Epoch epoch, bool may_be_last) {
   HostedShard copy = std::move(hosted_.extract(id).mapped());
   Shard& shard = *copy.shard;
   log_info("this node has no copy any more", {{"shard", uint64_t{id}}});
   shard.events().on_outdated = {};
-  shard.replica()->step(LeftOut{epoch});
+  left_copies_->take(std::move(copy), epoch, agent_->map().revision, may_be_last);
   agent_->drop(id);
   shards_->remove(shard);
-  left_copies_->take(std::move(copy), agent_->map().revision);
   assign_slots(true);
 }
 
@@ -164,7 +164,9 @@ void Node::make_network() {
   }
   ClusterAgent::Hooks hooks;
   hooks.host = [this](const ClusterShard& shard) { host(shard); };
-  hooks.let_go = [this](ShardId id, Epoch epoch) { let_go(id, epoch); };
+  hooks.let_go = [this](ShardId id, Epoch epoch, bool may_be_last) {
+    let_go(id, epoch, may_be_last);
+  };
   hooks.look_at_devices = [this](const ClusterMap& map) {
     if (devices_ != nullptr) devices_->look_at(map);
   };
@@ -185,10 +187,11 @@ void Node::make_network() {
   hooks.write_failed = [this](const Status& failure) { log_failed(failure); };
   agent_ = std::make_unique<ClusterAgent>(system_, options_, std::move(hooks));
   left_copies_ = std::make_unique<LeftCopies>(
-      reactor_, LeftCopies::Hooks{[this](uint64_t revision) { return agent_->has_kept(revision); },
-                                  [this] {
-                                    if (!stopping_) agent_->host_missing();
-                                  }});
+      reactor_, set_aside_,
+      LeftCopies::Hooks{[this](uint64_t revision) { return agent_->has_kept(revision); },
+                        [this] {
+                          if (!stopping_) agent_->host_missing();
+                        }});
 }
 
 // A storage node hosts what its store holds, and what it is told to later; others have one shard.
@@ -351,13 +354,14 @@ void Node::assign_slots(bool always) {
 Status Node::make_server() {
   timekeeper_ = std::make_unique<Timekeeper>(reactor_, [this] { return net(); });
   ServerHooks hooks = system_.facts;
-  hooks.problems = [this] { return timekeeper_->problems(); };
+  hooks.problems = [this] { return own_problems(); };
   hooks.shutdown = [this] { stop(); };
   hooks.rewrite = [this](const Options& options) { return rewrite_config(options, system_.disk); };
   hooks.disk = &system_.disk;
   if (options_.mode != Mode::kCoordinator && options_.engine_type != EngineType::kMem) {
     devices_ = std::make_unique<NodeDevices>(system_, options_, agent_.get(),
                                              [this](std::string_view why) { start_anew(why); });
+    hooks.set_aside = &set_aside_;
     hooks.wal = &devices_->wal();
     hooks.volumes = &devices_->volumes();
   }
@@ -420,6 +424,14 @@ void Node::tell_gateway() {
   system_.gateway->set_map(std::move(map), true);
 }
 
+// Those that the server cannot see for itself.
+std::vector<Problem> Node::own_problems() const {
+  std::vector<Problem> found = timekeeper_->problems();
+  std::ranges::move(set_aside_.problems(), std::back_inserter(found));
+  if (agent_ != nullptr) std::ranges::move(agent_->problems(), std::back_inserter(found));
+  return found;
+}
+
 void Node::look_for_problems() {
   constexpr int64_t kLookMs = 1000;
   reactor_.run_after(kLookMs, lifetime_.guard([this] {
@@ -466,6 +478,7 @@ void Node::make_coordinator() {
   cluster.first_nodes = options_.cluster_first_nodes;
   cluster.coordinators = options_.cluster_coordinators;
   cluster.self = options_.cluster_node;
+  cluster.new_identity = system_.random.next() | 1;
   cluster.suspect_ns = options_.cluster_failure_timeout_ms * ClusterCore::Options::kMs;
   coordinator_ = std::make_unique<Coordinator>(reactor_, only_shard(), *group_->net(), cluster);
   admin_ =

@@ -79,7 +79,7 @@ class Node {
   // With those of devices.
   std::vector<Shard*> all_shards() const;
   void host(const ClusterShard& shard);
-  void let_go(ShardId id, Epoch epoch);
+  void let_go(ShardId id, Epoch epoch, bool may_be_last);
   void cannot_open(const Status& why);
   void make_network();
   PeerNet* net() { return agent_ != nullptr ? agent_->net() : group_->net(); }
@@ -94,6 +94,7 @@ class Node {
   Status open_gateway();
   Status open_http();
   void tell_gateway();
+  std::vector<Problem> own_problems() const;
   void look_for_problems();
   Status join();
   void make_coordinator();
@@ -109,6 +110,7 @@ class Node {
   Reactor& reactor_;
   Options& options_;
   std::unique_ptr<Engine> engine_;
+  SetAside set_aside_{reactor_, system_.disk, system_.random, options_};
   std::unique_ptr<Group> group_;             // null: a storage node
   std::unique_ptr<ClusterAgent> agent_;      // null: no storage node
   std::unique_ptr<LeftCopies> left_copies_;  // likewise

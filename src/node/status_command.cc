@@ -34,14 +34,14 @@ bool is_figure(std::string_view name, std::string_view value) {
 
 // A gateway of its own hears only the primary of a group, and the other members may know more.
 void ask_group_behind(std::string_view info, const Credentials& credentials,
-                      std::vector<std::string>* problems) {
+                      std::vector<std::string>* problems, std::vector<std::string>* notes) {
   constexpr std::string_view kAddress = "address=";
   const std::string_view row = info_field(info, "gateway_node0");
   if (!row.starts_with(kAddress)) return;
   const Result<Address> at = Address::parse(row.substr(0, row.find(',')).substr(kAddress.size()));
   RespClient primary(credentials);
   if (at.ok() && primary.connect(at.value().host, at.value().port).ok()) {
-    ask_group(primary, problems);
+    ask_group(primary, problems, notes);
   }
 }
 
@@ -117,26 +117,35 @@ int run_status(const StatusCommand& command) {
   std::vector<std::string> problems =
       cluster.ok() ? cluster.value().problems : info_problems(info.value().text);
   const std::string& text = info.value().text;
+  std::vector<std::string> notes;
+  if (cluster.ok()) notes = cluster.value().notes;
   if (cluster.status().code() == Code::kNotFound) {
-    ask_group(client, &problems);
-    if (problems.empty()) ask_group_behind(text, client.credentials(), &problems);
+    ask_group(client, &problems, &notes);
+    if (problems.empty()) ask_group_behind(text, client.credentials(), &problems, &notes);
   } else if (!cluster.ok()) {
     problems.push_back("the cluster does not say how it is: " + cluster.status().message());
   } else if (problems.empty()) {
     problems = info_problems(text);  // a gateway may not reach nodes that are well
   }
+  if (notes.empty()) notes = info_list(text, "note");
   if (command.json) {
     // "server" has had texts only since its first version: scripts compare them.
-    JsonWriter listed;
-    listed.list(problems, [&listed](const std::string& each) { listed.value(each); });
+    const auto list = [](const std::vector<std::string>& texts) {
+      JsonWriter listed;
+      listed.list(texts, [&listed](const std::string& each) { listed.value(each); });
+      return listed.take();
+    };
     std::string out = "{\"server\":" + info_json(text, false) +
-                      ",\"info\":" + info_json(text, true) + ",\"problems\":" + listed.take();
+                      ",\"info\":" + info_json(text, true) + ",\"problems\":" + list(problems);
+    if (!notes.empty()) out += ",\"notes\":" + list(notes);
     if (cluster.ok()) out += ",\"cluster\":" + cluster_json(cluster.value());
     std::printf("%s}\n", out.c_str());
   } else {
     const bool colours = ::isatty(STDOUT_FILENO) != 0;
     if (cluster.ok()) std::fputs((format_cluster(cluster.value(), colours) + "\n").c_str(), stdout);
-    std::fputs((format_status(text) + "\n" + format_problems(problems, colours)).c_str(), stdout);
+    std::string out = format_status(text) + "\n";
+    for (const std::string& note : notes) out += note + "\n";
+    std::fputs((out + format_problems(problems, colours)).c_str(), stdout);
   }
   return static_cast<int>(problems.empty() ? ExitCode::kOk : ExitCode::kUnhealthy);
 }

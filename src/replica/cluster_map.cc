@@ -168,6 +168,15 @@ uint64_t ClusterMap::copies_on(const NodeRecord& node) const {
       shards, [&](const ClusterShard& shard) { return shard.record.active.has(self); }));
 }
 
+bool ClusterMap::knows_store(StoreId store) const {
+  const auto has_it = [store](const ClusterShard& shard) {
+    const std::vector<Member>& members = shard.record.active.members;
+    return std::ranges::find(members, store, &Member::store) != members.end();
+  };
+  return std::ranges::find(nodes, store, &NodeRecord::store) != nodes.end() ||
+         std::ranges::any_of(shards, has_it);
+}
+
 std::string encode_cluster_map(const ClusterMap& map, MapReader reader) {
   const bool devices = std::ranges::any_of(map.shards, &ClusterShard::is_device);
   if (devices && reader != MapReader::kKnowsAll) {

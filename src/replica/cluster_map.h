@@ -124,6 +124,11 @@ struct ClusterMap {
   // In order of their numbers; none: as each node's cluster.coordinators says.
   std::vector<GroupMember> coordinators;
 
+  // A random number that tells this cluster from every other; 0: it has no shards yet, or a version
+  // without identities leads it. It is kept and sent beside the encoded map and not in it, because
+  // such versions must still be able to read the map.
+  uint64_t identity = 0;
+
   // Null: there is none.
   const NodeRecord* node(NodeId id) const;
   NodeRecord* node(NodeId id);
@@ -138,6 +143,8 @@ struct ClusterMap {
   std::string_view state_of(const NodeRecord& node) const;
   uint64_t primaries_on(const NodeRecord& node) const;
   uint64_t copies_on(const NodeRecord& node) const;
+  // Whether that store is a node's, or a member of a shard.
+  bool knows_store(StoreId store) const;
   bool operator==(const ClusterMap&) const = default;
 };
 

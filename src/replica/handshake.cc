@@ -27,6 +27,7 @@ struct Hello {
   uint8_t min_version = 0, max_version = 0, role = 0, flags = 0;
   uint32_t features = 0;
   Member from, wanted;
+  uint64_t cluster_identity = 0;
 };
 
 Hello parse_hello(std::string_view payload) {
@@ -42,6 +43,10 @@ Hello parse_hello(std::string_view payload) {
   hello.wanted.node = in.fixed<NodeId>();
   hello.wanted.store = in.fixed<StoreId>();
   HF_ASSERT(in.ok() && in.left() >= std::tuple_size_v<Handshake::Nonce>);
+  if ((hello.features & kFeatureIdentity) != 0 &&
+      payload.size() >= kHelloBytes + sizeof(uint64_t)) {
+    hello.cluster_identity = load_fixed<uint64_t>(payload.data() + kHelloBytes);
+  }
   return hello;
 }
 
@@ -75,6 +80,8 @@ std::string_view refusal_text(Refusal why) {
       return "wrong secret";
     case Refusal::kNumberInUse:
       return "another node has this cluster.node";
+    case Refusal::kStranger:
+      return "the two nodes belong to different clusters";
   }
   return "unknown reason";
 }
@@ -101,6 +108,7 @@ Handshake Handshake::dial(const LinkIdentity& identity, Member wanted, const Non
   put_fixed(hello, wanted.store);
   hello += view_of(nonce);
   HF_ASSERT(hello.size() == kHelloBytes);
+  if (identity.cluster_identity != 0) put_fixed(hello, identity.cluster_identity);
   made.said_ = hello;
   made.send(FrameType::kHello, hello);
   return made;
@@ -211,6 +219,10 @@ std::optional<Handshake::Refused> Handshake::judge_hello(std::string_view payloa
     return Refused{Refusal::kNoCommonVersion};
   }
   if (hello.role != static_cast<uint8_t>(identity_.role)) return Refused{Refusal::kOtherRole};
+  peer_cluster_identity_ = hello.cluster_identity;
+  if (are_strangers(hello.cluster_identity, identity_.cluster_identity)) {
+    return Refused{Refusal::kStranger};
+  }
   if (hello.from.node == identity_.self.node) return Refused{Refusal::kSelf};
   if (hello.wanted.node != identity_.self.node) return Refused{Refusal::kOtherNode};
   if (hello.wanted.store != 0 && hello.wanted.store != identity_.self.store) {

@@ -4,6 +4,7 @@
 //
 // What must hold when both sides are done:
 //  - same cluster, same role of the connection, a version both speak, features both have;
+//  - they do not know their cluster by different identities (ClusterMap::identity);
 //  - each is the node that the other wanted, with the store that the other expects, if it expects
 //    one; a node does not talk to itself;
 //  - if one side has a secret, both have the same: each has proven it over both nonces and all that
@@ -46,17 +47,24 @@ enum class Refusal : uint8_t {
   kSecretMissing = 10,   // we have a secret, the other side has none
   kWrongSecret = 11,     //
   kNumberInUse = 12,     // another node has our id, and is there
+  kStranger = 13,        // its cluster has our cluster.id, but another identity
 };
 // "other cluster": for log lines.
 std::string_view refusal_text(Refusal why);
+
+// Of two identities of clusters, each of which may be unknown.
+inline bool are_strangers(uint64_t one, uint64_t other) {
+  return one != 0 && other != 0 && one != other;
+}
 
 // What a node says of itself, and insists on.
 struct LinkIdentity {
   uint64_t cluster = 0;
   Member self;
   LinkRole role = LinkRole::kReplica;
-  uint32_t features = 0;  // offered
-  std::string secret;     // empty: none. As good as it is random: 32 random bytes
+  uint32_t features = 0;          // offered
+  std::string secret;             // empty: none. As good as it is random: 32 random bytes
+  uint64_t cluster_identity = 0;  // ClusterMap::identity; 0: not known
 };
 
 class Handshake {
@@ -88,6 +96,8 @@ class Handshake {
   bool refused_by_peer() const { return refused_by_peer_; }
   // Who the other side says it is; no node while it has not said.
   Member peer() const { return session_.peer; }
+  // The identity of its cluster, which only a side that dials tells; 0: none was told.
+  uint64_t peer_cluster_identity() const { return peer_cluster_identity_; }
 
  private:
   Handshake(const LinkIdentity& identity, bool dials, const Nonce& nonce);
@@ -117,6 +127,7 @@ class Handshake {
   std::string output_;  // not taken yet
   std::string said_;    // the payloads of Hello and of Welcome up to its proof
   LinkSession session_;
+  uint64_t peer_cluster_identity_ = 0;
 };
 
 }  // namespace holdfast

@@ -171,6 +171,9 @@ void fields(Fields& io, SnapshotChunk& m, Bytes& bulk) {
 void fields(Fields& io, MapIs& m, Bytes& bulk) {
   io.number(m.revision);
   bulk_is(io, bulk, m.map);
+  if (!io.goes_on(m.identity != 0)) return;
+  io.fixed(m.identity);
+  io.require(m.identity != 0);
 }
 
 void fields(Fields& io, Published& m, Bytes& bulk) {

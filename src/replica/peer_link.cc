@@ -82,6 +82,7 @@ void PeerLink::greeted(Greeter& greeter) {
   if (greeter.ok()) return adopt(greeter);
   // That the number is in use may be over in a moment, with the connection that was lost.
   const bool for_good = greeter.refused() && greeter.handshake().refusal() != Refusal::kNumberInUse;
+  refused_as_stranger_ = for_good && greeter.handshake().refusal() == Refusal::kStranger;
   retry(greeter.why(), for_good);
 }
 
@@ -126,6 +127,8 @@ void PeerLink::adopt(Greeter& greeter) {
   tried_ = 0;
   for (Place& place : places_) place.failure.clear();
   ++stats_.connects;
+  refused_as_stranger_ = false;
+  cluster_identity_ = greeter.handshake().peer_cluster_identity();
   const LinkSession& session = greeter.handshake().session();
   conn_ = std::make_shared<PeerConn>(context_.reactor, greeter.take_conn(), session,
                                      context_.options, context_.conns, stats_, *this);
@@ -137,6 +140,12 @@ void PeerLink::adopt(Greeter& greeter) {
   const auto conn = conn_;
   context_.hooks.on_link(session.peer, true);
   if (conn == conn_) conn->start(greeter.early());
+}
+
+void PeerLink::drop_stranger() {
+  if (conn_ && are_strangers(cluster_identity_, context_.identity.cluster_identity)) {
+    on_lost(std::string(refusal_text(Refusal::kStranger)));
+  }
 }
 
 void PeerLink::drop_conn(const std::string& why) {

@@ -107,6 +107,12 @@ class PeerLink final : public PeerConn::Owner, public std::enable_shared_from_th
   }
   bool is_delayed() const { return conn_ != nullptr && conn_->is_delayed(); }
   size_t queued_bytes() const { return conn_ ? conn_->queued_bytes() : 0; }
+  // See Handshake::peer_cluster_identity(); of the newest connection.
+  uint64_t cluster_identity() const { return cluster_identity_; }
+  // The other node has refused the last attempt to connect, because this one is a stranger.
+  bool refused_as_stranger() const { return refused_as_stranger_; }
+  // Ends the connection of a node that has turned out to belong to another cluster.
+  void drop_stranger();
   const PeerStats& stats() const { return stats_; }
 
   void on_message(Message message) override;
@@ -137,6 +143,8 @@ class PeerLink final : public PeerConn::Owner, public std::enable_shared_from_th
   size_t tried_ = 0;  // of the places, since the last pause
   Dial dial_;
   bool stopped_ = false;
+  bool refused_as_stranger_ = false;
+  uint64_t cluster_identity_ = 0;
   std::shared_ptr<Greeter> greeter_;
   std::shared_ptr<PeerConn> conn_;
   TimerId retry_timer_ = 0;

@@ -37,7 +37,7 @@ PeerNet::PeerNet(Reactor& reactor, Net& net, Random& random, LinkIdentity identi
                PeerConnShared(kReadBufferBytes)} {
   context_.identity.features |= kFeaturePublished | kFeatureBusy | kFeatureMoves | kFeatureFigures |
                                 kFeatureFeeds | kFeatureDevices | kFeatureMoreFigures;
-  context_.identity.features |= kFeatureWatch;
+  context_.identity.features |= kFeatureIdentity | kFeatureWatch;
   if (options.lz4) context_.identity.features |= kFeatureLz4;
 }
 
@@ -62,6 +62,11 @@ void PeerNet::set_peer(NodeId node, std::vector<Address> addresses, StoreId stor
       std::make_shared<PeerLink>(context_, Member{node, store}, std::move(addresses), dial);
   links_[node] = link;
   link->start();
+}
+
+void PeerNet::set_cluster_identity(uint64_t identity) {
+  if (std::exchange(context_.identity.cluster_identity, identity) == identity) return;
+  for (const auto& [node, link] : std::map(links_)) link->drop_stranger();
 }
 
 void PeerNet::hurry(NodeId node) {

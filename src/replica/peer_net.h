@@ -55,6 +55,8 @@ class PeerNet {
                 Dial dial = Dial::kLowerId);
   // From now on, nodes that are not known may connect (those with the secret), and are known then.
   void accept_unknown() { accepts_unknown_ = true; }
+  // From now on, nodes that know their cluster by another identity are refused; 0: none is.
+  void set_cluster_identity(uint64_t identity);
   // Somebody says that the node is there (again): it is dialled at once, if we are who dials.
   void hurry(NodeId node);
   // Forgets it and closes its connection; on_link says down.

@@ -68,6 +68,12 @@ struct Membership {
   bool operator==(const Membership&) const = default;
 };
 
+// SHARD RESCUE lets a shard go on from copies that may lack acknowledged writes. Its epochs then
+// jump to the next era, by which every other copy can tell that its log no longer leads to the
+// shard's.
+inline constexpr Epoch kEpochsPerEra = 100'000'000;
+inline uint64_t era_of(Epoch epoch) { return epoch / kEpochsPerEra; }
+
 inline uint32_t majority(size_t members) { return static_cast<uint32_t>(members / 2 + 1); }
 
 }  // namespace holdfast

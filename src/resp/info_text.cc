@@ -6,6 +6,7 @@
 #include "base/option_table.h"
 #include "base/redis_settings.h"
 #include "replica/repairs.h"
+#include "replica/set_aside.h"
 #include "resp/copies.h"
 #include "resp/failover.h"
 #include "resp/health.h"
@@ -45,6 +46,10 @@ void health_section(const FigureSource& s, MetricSheet& t) {
     t.line("readiness", why.empty() ? "ready" : "not ready: " + why);
   }
   problem_figures(s.server == nullptr ? std::vector<Problem>() : find_problems(*s.server), t);
+  if (s.hooks.set_aside == nullptr || !t.is_info()) return;
+  for (size_t i = 0; const std::string& text : s.hooks.set_aside->describe()) {
+    t.line("note" + std::to_string(i++), text);
+  }
 }
 
 InfoClients count_clients(Server& server) {

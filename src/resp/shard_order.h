@@ -29,6 +29,12 @@ struct LoseShard {
   ShardId shard = 0;
   std::vector<NodeId> nodes;
 };
+// The same is so, but the shard goes on from the longest log among the copies that are left. What
+// only the lost ones had is lost. Answer: how many are left.
+struct RescueShard {
+  ShardId shard = 0;
+  std::vector<NodeId> nodes;
+};
 // Answer: the goal's number.
 struct MoveSlots {
   ShardId to = 0;
@@ -81,9 +87,10 @@ struct DropDevice {
 struct ResizeDevice {
   DeviceRecord device;
 };
-using ShardOrder = std::variant<JoinShard, LeaveShard, LoseShard, MoveSlots, SplitShard, MergeShard,
-                                CancelGoal, BalanceSlots, SetCopies, LeaveNode, AddCoordinator,
-                                RemoveCoordinator, MakeDevice, DropDevice, ResizeDevice>;
+using ShardOrder =
+    std::variant<JoinShard, LeaveShard, LoseShard, MoveSlots, SplitShard, MergeShard, CancelGoal,
+                 BalanceSlots, SetCopies, LeaveNode, AddCoordinator, RemoveCoordinator, MakeDevice,
+                 DropDevice, ResizeDevice, RescueShard>;
 
 // A goal, a move that is a step of one or of what nobody asked for, or a shard that leaves.
 struct SlotWork {

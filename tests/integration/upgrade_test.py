@@ -11,6 +11,8 @@ import load
 from harness import (BINARY, Client, ReplyError, Server, Skipped, check, check_equal, info,
                      main, run, wait_for)
 from rolling_restart_test import LocalCluster, clients_of, restart_each
+from strangers_test import (KEYS, count, fill, hand_over_often, is_refused, small_cluster, status,
+                            swap_disks)
 
 
 def old_binary():
@@ -52,16 +54,56 @@ def test_a_cluster_is_upgraded_and_taken_back():
         threads = clients_of(cluster)
         with load.running(threads):
             for binary in (BINARY, old):
+                if binary == old:
+                    drawn = common_identity(cluster)
                 cluster.binary = binary
                 pauses = restart_each(cluster, threads)
                 print("        longest pause in ms: " + ", ".join(
                     f"{name} {pause * 1000:.0f}" for name, pause in pauses.items()), flush=True)
             slots_move_when_all_are_upgraded(cluster, threads)
+            check_equal(common_identity(cluster), drawn, "the identity, there and back")
         with Client(cluster.port("g1")) as c:
             for thread in threads:
                 check(thread.acknowledged, "nothing was written")
                 thread.check(c)
         print(f"        {sum(len(t.answered) for t in threads)} writes")
+
+
+def common_identity(cluster):
+    """Waits until the coordinators and all storage nodes know the cluster by the same one."""
+    def of(client):
+        with contextlib.closing(client):
+            client("HELLO", 3)
+            return client("VIEW", "LIST")["identity"]
+
+    def common():
+        known = {of(leader(cluster)), *(of(Client(cluster.port(n))) for n in cluster.names("s"))}
+        return known.pop() if len(known) == 1 else None
+    return wait_for("one identity", common)
+
+
+def test_nodes_of_the_old_version_are_told_from_strangers():
+    """The stranger is an old node at new coordinators, and then a new node at old ones."""
+    old = old_binary()
+    with small_cluster() as cluster:
+        def restart(binary, names, out, into=None):
+            for name in names:
+                cluster.servers[name].binary = binary
+            swap_disks(cluster, names, out, into)
+
+        fill(cluster, "new")
+        restart(old, list(cluster.servers), out="new")
+        fill(cluster, "old")
+        hand_over_often(cluster)
+        restart(BINARY, ["c1", "s1", "s2"], out="old", into="new")
+        wait_for("the old node to be refused", lambda: "copies that this cluster did not give it"
+                 in status(cluster, "c1")[1])
+        check_equal(count(cluster, "new"), KEYS)
+
+        restart(old, ["c1", "s2"], out="new", into="old")
+        wait_for("the new node to refuse", lambda: is_refused(cluster, "s1"))
+        cluster.primary()
+        check_equal(count(cluster, "old", "g@s2"), KEYS)
 
 
 def slots_move_when_all_are_upgraded(cluster, threads):

@@ -61,7 +61,7 @@ void reply_view(ReplyWriter& reply, const ClusterMap& map, const ClusterShard& s
 void reply_views(ReplyWriter& reply, const ClusterMap& map, Server& server) {
   const Facts facts{reply};
   const ClusterAdmin* admin = server.hooks().admin;
-  reply.map(admin != nullptr ? 4 : 2);
+  reply.map(admin != nullptr ? 5 : 3);
   facts.number("revision", map.revision);
   if (admin != nullptr) {
     facts.text("waits_for", admin->waits_for());
@@ -73,6 +73,7 @@ void reply_views(ReplyWriter& reply, const ClusterMap& map, Server& server) {
   reply.bulk("views");
   reply.array(map.shards.size());
   for (const ClusterShard& shard : map.shards) reply_view(reply, map, shard);
+  facts.text("identity", map.identity == 0 ? "" : hex16(map.identity));
 }
 
 void view_list(CommandContext& c) {

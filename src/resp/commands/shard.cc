@@ -232,9 +232,13 @@ constexpr CommandSpec kShard[] = {
                  "[node [node ...]]"),
     operator_row("leave", -3, kOperatorChange, shard_leave,
                  "Gives a shard's slots to the others, and ends it; with OFF it stays. LOST ends a "
-                 "shard whose copies on these nodes will never run again: what it had is lost, and "
-                 "the reply is how many slots begin empty.",
+                 "shard whose copies on these nodes will never run again: its other copies are set "
+                 "aside, and the reply is how many slots begin empty.",
                  "shard [OFF | LOST node [node ...]]"),
+    operator_row("rescue", -5, kOperatorChange, shard_rescue,
+                 "Lets a shard that has lost most of its copies go on from the rest. Writes that "
+                 "only these nodes had are lost.",
+                 "shard LOST node [node ...]"),
     operator_row("move", -4, kOperatorChange, shard_move,
                  "Moves slots, given as 100, 0-99 or 0..99, to a shard, and returns the number of "
                  "that goal.",

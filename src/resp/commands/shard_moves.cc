@@ -51,6 +51,24 @@ void shard_leave(CommandContext& c) {
   carry_out(c, *admin, leave, false);
 }
 
+// SHARD RESCUE shard LOST node ...
+void shard_rescue(CommandContext& c) {
+  ClusterAdmin* admin = leading_admin(c);
+  RescueShard rescue;
+  if (admin == nullptr || !id_argument(c, 2, &rescue.shard)) return;
+  if (!c.is(3, "lost")) return c.fail();
+  for (size_t i = 4; i < c.argc(); ++i) {
+    if (!id_argument(c, i, &rescue.nodes.emplace_back())) return;
+  }
+  const Result<uint64_t> left = admin->carry_out(rescue);
+  if (!left.ok()) return reply_decided(c, left.status());
+  c.observe(c.shard().last_seq());
+  c.reply.bulk("Shard " + std::to_string(rescue.shard) + " goes on from " +
+               (left.value() == 1 ? "its last copy" : "the newest of its remaining copies") +
+               ". Writes that had reached only the lost nodes are lost, even if they were "
+               "acknowledged.");
+}
+
 // SHARD MOVE to slots [slots ...]
 void shard_move(CommandContext& c) {
   ClusterAdmin* admin = leading_admin(c);

@@ -8,6 +8,7 @@ namespace holdfast {
 
 void shard_join(CommandContext& c);
 void shard_leave(CommandContext& c);
+void shard_rescue(CommandContext& c);
 void shard_move(CommandContext& c);
 void shard_split(CommandContext& c);
 void shard_merge(CommandContext& c);

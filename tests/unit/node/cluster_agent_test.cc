@@ -72,7 +72,8 @@ struct Agent : peer_nodes::Quiet {
                             {},
                             {},
                             {},
-                            [this](ShardId shard, Epoch) { gone.push_back(shard); }});
+                            {},
+                            [this](ShardId shard, Epoch, bool) { gone.push_back(shard); }});
     REQUIRE(agent->start(kStore, "10.0.0.11:6379").ok());
     REQUIRE(world.run_until([this] { return first.up(kSelf) && second.up(kSelf); }));
   }
@@ -83,9 +84,10 @@ struct Agent : peer_nodes::Quiet {
     }
     return found;
   }
-  void tell(const peer_nodes::Node& by, const Member& from, const ClusterMap& map) {
+  void tell(const peer_nodes::Node& by, const Member& from, const ClusterMap& map,
+            uint64_t cluster = 77) {
     auto bytes = std::make_shared<const std::string>(encode_cluster_map(map));
-    by.peers->send({0, 0, from, {kSelf, 0}, MapIs{map.revision, bytes}});
+    by.peers->send({0, 0, from, {kSelf, 0}, MapIs{map.revision, bytes, cluster}});
     world.reactor.run_for(20);
   }
 
@@ -192,6 +194,24 @@ TEST_CASE("cluster agent: the map is kept, and told to coordinators that have lo
   });
   REQUIRE(told != a.second.heard.end());
   CHECK(*std::get<MapIs>(told->body).map == encode_cluster_map(map_of(7, self)));
+}
+
+TEST_CASE("cluster agent: the identity is kept, and the map of another cluster is refused") {
+  Agent a;
+  const Member self{kSelf, Agent::kStore};
+  a.tell(a.first, kCoordinatorMember, map_of(5, self), 0);
+  a.tell(a.first, kCoordinatorMember, map_of(6, {12, 1}), 88);  // no store is common
+  CHECK(a.agent->problems().size() == 1);
+  a.tell(a.first, kCoordinatorMember, map_of(5, self), 77);
+  CHECK(a.agent->problems().empty());
+  a.agent.reset();
+  a.start();
+  CHECK(a.agent->map().identity == 77);
+  a.tell(a.first, kCoordinatorMember, map_of(9, self), 88);
+  CHECK(a.agent->map().revision == 5);
+  CHECK(a.agent->problems().size() == 1);
+  a.tell(a.first, kCoordinatorMember, map_of(6, self), 0);  // an older version leads again
+  CHECK(a.agent->map().revision == 6);
 }
 
 TEST_CASE("cluster agent: a map that another node tells, or that cannot be read, is not taken") {

@@ -1,0 +1,65 @@
+// ClusterCore: which nodes belong to this cluster. See cluster_core.h.
+//
+// A node of another cluster, a *stranger*, is kept out of the map and is not sent it, or it would
+// delete its copies. The handshake refuses a node that knows its cluster by another identity. What
+// is left for here is a node that knows none, because it last ran an older version.
+#include <algorithm>
+
+#include "coord/cluster_core.h"
+#include "replica/handshake.h"
+
+namespace holdfast {
+
+// The data of a single server is nobody's copy yet.
+bool ClusterCore::has_copies(const NodeReport& report) {
+  return std::ranges::any_of(report.replicas, [](const ReplicaReport& replica) {
+    return replica.last != 0 && replica.epoch != 0 && !replica.single;
+  });
+}
+
+// Coordinators without shards may have lost their data, so they listen to every node.
+bool ClusterCore::is_stranger(const Node& node) const {
+  const ClusterMap& map = leading_ ? wished_ : map_;
+  if (map.shards.empty()) return false;
+  if (node.identity != 0 && map.identity != 0) return are_strangers(node.identity, map.identity);
+  return has_copies(node.report) && !map.knows_store(node.member.store);
+}
+
+bool ClusterCore::admits(const Member& member) const {
+  const auto found = nodes_.find(member.node);
+  return found != nodes_.end() && found->second.member == member && !is_stranger(found->second);
+}
+
+// A new cluster gets its identity together with its shards, and one that an older version has made
+// gets it as soon as this version leads.
+void ClusterCore::keep_identity() {
+  std::erase_if(nodes_, [this](const auto& each) { return is_stranger(each.second); });
+  if (wished_.shards.empty() || wished_.identity != 0 || options_.new_identity == 0) return;
+  wished_.identity = options_.new_identity;
+  wish("the cluster has drawn its identity");
+}
+
+// The identity by which the nodes know their cluster; 0 if they know none.
+Result<uint64_t> ClusterCore::identity_of_nodes() const {
+  const Node* first = nullptr;
+  for (const auto& [id, node] : nodes_) {
+    if (node.identity == 0 || !reports(id)) continue;
+    if (first == nullptr) first = &node;
+    if (first->identity == node.identity) continue;
+    return Status::invalid(of_node(first->member.node) + " and " + of_node(id) +
+                           " belong to different clusters: stop the nodes of one of them");
+  }
+  return first == nullptr ? uint64_t{0} : first->identity;
+}
+
+void ClusterCore::tell_of_strangers(int64_t now_ns, std::vector<Problem>* found) const {
+  for (const auto& [id, node] : strangers_) {
+    if (now_ns - node.heard_ns >= options_.down_ns) continue;
+    found->push_back({"stranger " + of_node(id),
+                      of_node(id) + " (" + node.report.resp_address +
+                          ") is refused, because it has copies that this cluster did not give it. "
+                          "Stop it, or start it with an empty data.dir"});
+  }
+}
+
+}  // namespace holdfast
