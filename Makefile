@@ -222,7 +222,7 @@ moves: build ## slots move, ROUNDS times, and a process is killed within KILLS m
 	@HOLDFAST_MOVE_ROUNDS=$(or $(ROUNDS),200) HOLDFAST_MOVE_KILLS=$(or $(KILLS),200) /usr/bin/python3 tests/integration/moves_test.py
 
 upgrade: build ## a cluster goes from each released version (built from git), or HOLDFAST_OLD, to this one and back, under load
-	@for commit in $(if $(HOLDFAST_OLD),given,a931763 0b24581); do \
+	@for commit in $(if $(HOLDFAST_OLD),given,a931763 0b24581 5bc569a); do \
 	  old=$${HOLDFAST_OLD:-$$(scripts/released_version.sh $$commit)} && \
 	  HOLDFAST_OLD=$$old /usr/bin/python3 tests/integration/upgrade_test.py || exit; done
 
