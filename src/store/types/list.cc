@@ -181,7 +181,9 @@ size_t memory(const Collection& list) {
   return is_pack(list) ? pack_of(list).memory() : chain_of(list).memory();
 }
 
-constexpr size_t kMostPlain = 1 << 30;  // an image's size is a number of 32 bits
+// Messages and entries carry less than 4 GiB, so a larger list is compressed. That takes one turn
+// of many seconds.
+constexpr size_t kMostPlain = size_t{3} << 30;
 
 using PutString = void (*)(std::string_view value, std::string* out);
 
