@@ -130,7 +130,8 @@ bool CatchUps::has_caught_up(CatchUp& one, const PeerStatus& peer) {
 double CatchUps::bytes_per_second(const CatchUp& one) const {
   constexpr double kLeastS = 10;
   constexpr uint64_t kLastShare = 16;
-  const uint64_t memory = std::max(limits_.memory_bytes, kLeastBytes);
+  constexpr uint64_t kMostBytes = 256 << 20;
+  const uint64_t memory = std::clamp(limits_.memory_bytes, kLeastBytes, kMostBytes);
   const uint64_t used = std::min(memory, replica_.core().tail().footprint());
   const double taken_s = static_cast<double>(now_ns() - one.began_ns) / kNsPerSecond;
   const uint64_t keys_left = one.keys - std::min(one.keys, one.keys_sent);

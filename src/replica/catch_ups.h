@@ -25,7 +25,7 @@ namespace holdfast {
 class CatchUps {
  public:
   struct Limits {
-    uint64_t memory_bytes = 0;               // for the log that is held; at least kLeastBytes
+    uint64_t memory_bytes = 0;               // for the log that is held; taken as 32 to 256 MiB
     std::function<void(bool)> pause_writes;  // true: no more writes until it is called with false
   };
   // A member that has not caught up yet, and for which snapshots were given up.

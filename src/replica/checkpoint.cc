@@ -218,7 +218,7 @@ void Checkpoint::begin() {
   slice_newest_ = std::max(writing_.flushed_at(), keyspace_.catalog().changed_at());
   slice_logged_ = 0;
   begun_ = false;
-  cleans_ = !all_committed_;  // a start has no time for it
+  cleans_ = !all_committed_ || durable_;  // the replay at a start has no time for it
   later(&Checkpoint::next_slice);
 }
 
@@ -451,6 +451,7 @@ void Checkpoint::gather(Image image, std::string_view bytes, Take take) {
     if (!listed_elsewhere) object->set_clean();
     image.mod_seq = object->mod_seq();
     image.logged = !object->is_collection() && object->string_size() >= LogGroup::kLarge &&
+                   (!all_committed_ || image.mod_seq <= committed_.last.seq) &&
                    engine_.has_logged_record(shard_, {image.db, key.slot, bytes}, image.mod_seq);
     if (image.logged) {
       slice_logged_ = std::max(slice_logged_, image.mod_seq);
@@ -506,7 +507,8 @@ void Checkpoint::write_slice() {
 }
 
 // An object that is still as its image has the record from now on; a record that was overtaken
-// while the slice was on its way is given back by the next checkpoint.
+// while the slice was on its way is given back by the next checkpoint. So is one that is newer than
+// what has been applied: a ref would take the place of the mod_seq that the replay still needs.
 void Checkpoint::keep_refs(const std::vector<RecordRef>& refs) {
   if (refs.empty()) return;
   HF_ASSERT(refs.size() == slice_.size());
@@ -519,7 +521,8 @@ void Checkpoint::keep_refs(const std::vector<RecordRef>& refs) {
     const KeyRef key = key_of(image);
     Object* object = keyspace_.find(image.db, key);
     const bool same = object != nullptr && !object->dirty() && !object->has_ref() &&
-                      object->mod_seq() == image.mod_seq;
+                      object->mod_seq() == image.mod_seq &&
+                      (!all_committed_ || image.mod_seq <= committed_.last.seq);
     if (same) {
       object->set_ref(refs[i]);
     } else {

@@ -86,8 +86,8 @@ class Checkpoint : private RecordOwner {
     keyspace_.move_record(db, key, ref, {}, committed_.last.seq, &tracked_);
   }
 
-  // While a log is replayed that is committed up to its end: records may be newer than what was
-  // replayed, and need not wait for it.
+  // While the keyspace shows only what is committed, as at a start and on a follower: objects may
+  // be newer than what was applied, and need not wait for it.
   void set_all_committed(bool on) { all_committed_ = on; }
   // More is committed or durable, perhaps: a waiting slice may go on.
   void committed();

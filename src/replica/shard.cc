@@ -369,6 +369,7 @@ void Shard::on_committed(const LogPosition& upto) {
   HF_ASSERT(last_ == replica_->core().last());
   epoch_ = replica_->core().epoch();
   serves_ = true;
+  checkpoint_.set_all_committed(false);
   if (events_.on_serving) events_.on_serving(true);
 }
 
@@ -484,6 +485,7 @@ void Shard::fail(const Status& status) {
 
 void Shard::end() {
   deposed_ = true;
+  replica_->step(LogHeld{});
   replica_->end();
   snapshots_.reset();
   repairs_->forget();

@@ -377,6 +377,7 @@ Status Shard::start_replica(ReplicaState state, const Membership& newest) {
   start_snapshots(random);
   replica_->start(replica, std::move(state), members_);
   serves_ = replica_->core().ready();
+  checkpoint_.set_all_committed(!serves_);  // see take_state()
   start_repairs();
   return {};
 }
@@ -417,6 +418,9 @@ void Shard::take_state(const LogSummary& log, const Membership& members) {
   committed_ = log;
   last_ = checkpointed_ = releasable_ = checkpoint_at_ = kept_log_.trimmed_ = log.last;
   log_bytes_kept_ = 0;
+  // Objects may be ahead of the log by more than the log has room for. They are committed, so the
+  // checkpoints that make room need not wait until the log has reached them.
+  checkpoint_.set_all_committed(true);
   checkpoint_.go_on();
   replica_->step(SnapshotInstalled{log, members});
   set_whole(true);

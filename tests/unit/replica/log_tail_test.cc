@@ -56,6 +56,25 @@ TEST_CASE("log tail: what left the memory is read back") {
   CHECK(t.log.reads > 0);
 }
 
+TEST_CASE("log tail: what is held stays in memory when it is released, and is read in one piece") {
+  Tail t(1);
+  t.append(1, 2);
+  const LogPosition base = t.tail.last();
+  t.tail.hold(base.seq);
+  for (int i = 0; i < 5; ++i) t.append(1, 2);
+  t.tail.release(t.tail.last());
+  t.tail.evict(12);
+  CHECK(t.tail.may_hold(base));
+  const LogSlice all = t.tail.slice(3, 1 << 20).value();
+  CHECK(check_entries(base, all.entries).value().last == t.tail.last());
+  CHECK(all.last == t.tail.last());
+  CHECK(t.tail.slice(3, 1).value().last.seq == 3);
+  CHECK(t.log.reads == 0);
+  t.tail.hold(LogTail::kNothingHeld);
+  CHECK_FALSE(t.tail.in_memory(3));
+  CHECK_FALSE(t.tail.may_hold(base));
+}
+
 TEST_CASE("log tail: entries stay in memory until they are on the device") {
   Tail t(1);
   t.append(1, 2, false);

@@ -4,12 +4,15 @@
 
 #include <map>
 #include <memory>
+#include <set>
 
 #include "base/sim/sim_disk.h"
 #include "base/sim/sim_reactor.h"
 #include "engine/disk/disk_engine.h"
 #include "engine/mem_engine.h"
 #include "replica/replica.h"
+#include "replica/snapshot_rows.h"
+#include "replica/snapshots.h"
 #include "tests/support/contents.h"
 #include "tests/support/disk_group.h"
 #include "tests/support/random_replica.h"
@@ -71,7 +74,7 @@ class World {
     node.start_anew = false;
     node.engine = node.media.open(reactor);
     ShardOptions options;
-    options.checkpoint_log_bytes = 1 << 30;
+    options.checkpoint_log_bytes = checkpoint_log_bytes;
     options.replica.self.node = node.id;
     options.replica.memory_bytes = 64 << 10;
     options.random = &random;
@@ -109,13 +112,24 @@ class World {
     const bool snapshot = std::holds_alternative<SnapshotChunk>(message.body);
     if (lose_end && std::holds_alternative<SnapshotEnd>(message.body)) return;
     if (snapshot && lose_chunks != 0 && random.one_in(lose_chunks)) return;
-    chunks += snapshot ? 1 : 0;
+    if (snapshot) count(std::get<SnapshotChunk>(message.body));
     const bool rest = std::holds_alternative<SnapshotEnd>(message.body);
     reactor.run_after(snapshot || rest ? chunk_ms : 0, [this, message] {
       const auto to = nodes.find(message.to.node);
       if (to == nodes.end() || to->second->replica == nullptr) return;
       to->second->shard().replica()->receive(message);
     });
+  }
+
+  void count(const SnapshotChunk& chunk) {
+    ++chunks;
+    const Bytes records = chunk.records.together();
+    const Status read = visit_rows(*records, [this](DbId, std::string_view key, std::string_view) {
+      ++rows;
+      keys.emplace(key);
+      return Status();
+    });
+    CHECK(read.ok());
   }
 
   // Time passes, with writes at A if `load`.
@@ -190,14 +204,16 @@ class World {
   SeededRandom random;
   const bool shared;
   uint64_t larges = 0;
+  uint64_t checkpoint_log_bytes = 1 << 30;  // of nodes that start
   std::map<NodeId, std::unique_ptr<Node>> nodes;
   bool load = false;
   bool cool = false;  // A's values are on the device only, whenever they may be
   bool memory_is_short = false;
   uint64_t lose_chunks = 0;
   bool lose_end = false;
-  uint64_t chunks = 0;
-  int64_t chunk_ms = 0;  // that each is on its way
+  uint64_t chunks = 0, rows = 0;
+  std::set<std::string> keys;  // of those rows
+  int64_t chunk_ms = 0;        // that each is on its way
 };
 
 }  // namespace
@@ -488,6 +504,92 @@ TEST_CASE("snapshot: of values that change, move and vanish while they are read"
     CHECK(world.b().starts == 1);
     world.check_same();
   }
+}
+
+TEST_CASE("snapshot: a large slot is read in parts, each key once, while its table shrinks") {
+  constexpr int kKeys = 20'000;
+  World<DiskMedia> world(24);
+  RandomReplica& replica = *world.a().replica;
+  const auto name = [](int i) { return "{tag}" + std::to_string(i); };
+  for (int i = 0; i < kKeys; ++i) {
+    replica.command(Effect::put_string(0, replica.keyspace.key(name(i)), std::string(300, 'v'), 0));
+    if (i % 1000 == 0) world.step_all(20);
+  }
+  for (int i = 0; i < 3; ++i) world.checkpoint(world.a());
+  world.chunk_ms = 50;
+  world.add_b();
+  REQUIRE(world.until([&] { return world.chunks > 0; }, 20'000));
+  for (int i = 0; i < kKeys; ++i) {
+    if (i % 8 != 0) replica.command(Effect::erase(0, replica.keyspace.key(name(i))));
+  }
+  world.check_same();
+  CHECK(world.rows == world.keys.size());
+  CHECK(world.rows < kKeys * 2 / 3);  // most were gone before their turn came
+}
+
+// The member takes 12 s for its snapshot. Even the slowed writer fills the log several times
+// meanwhile, so the member needs checkpoints before its log has reached the newest objects.
+TEST_CASE("snapshot: one that writes outrun is followed by one that ends, as writers are slowed") {
+  World<DiskMedia> world(25);
+  world.checkpoint_log_bytes = 32 << 20;  // and so the memory for the log that is held
+  world.restart(world.a());
+  REQUIRE(world.until([&] { return world.a().shard().serves(); }, 5000));
+  world.fill();
+  for (uint64_t i = 0; i < world.kLarge; ++i) world.put_large(i);
+  world.load = false;
+  world.chunk_ms = 4000;
+  world.add_b();
+  Shard& shard = world.a().shard();
+  const CatchUps& catch_ups = shard.snapshots()->catch_ups();
+  const std::string value(30'000, 'w');
+  uint64_t slowed_writes = 0, pauses = 0, failures = 0, most_memory = 0;
+  const auto write = [&] {
+    const auto troubles = catch_ups.troubles();
+    const bool slowed = !troubles.empty() && troubles[0].slows_writers;
+    if (!troubles.empty()) failures = troubles[0].failures;
+    most_memory = std::max(most_memory, world.a().core().tail().memory());
+    if (shard.wants_pause()) {
+      pauses += slowed ? 1 : 0;
+    } else {
+      world.a().replica->command(Effect::put_string(0, shard.keyspace().key("hot"), value, 0));
+      // A push shows if it is applied twice, and database 9 is read last.
+      std::string push(1, '\1');
+      put_bytes(push, "job");
+      world.a().replica->command(
+          Effect::edit(EffectType::kListPush, 9, shard.keyspace().key("jobs"), push));
+      slowed_writes += slowed ? 1 : 0;
+    }
+    return world.installed() && troubles.empty();
+  };
+  REQUIRE(world.until(write, 60'000));
+  CHECK(failures == 1);
+  CHECK(slowed_writes > 100);
+  CHECK(pauses > slowed_writes);
+  CHECK(most_memory < 32 << 20);
+  world.check_same();
+  CHECK(!shard.wants_pause());
+  CHECK(world.a().core().tail().memory() < 1 << 20);
+}
+
+TEST_CASE("snapshot: writers are not slowed for long by a member that makes no progress") {
+  World<DiskMedia> world(26);
+  world.fill();
+  world.load = false;
+  world.lose_end = true;
+  world.chunk_ms = 2000;
+  world.add_b();
+  Shard& shard = world.a().shard();
+  const std::string value(10'000, 'w');
+  const auto slowed = [&] {
+    if (!shard.wants_pause()) {
+      world.a().replica->command(Effect::put_string(0, shard.keyspace().key("hot"), value, 0));
+    }
+    const auto troubles = shard.snapshots()->catch_ups().troubles();
+    return !troubles.empty() && troubles[0].slows_writers;
+  };
+  REQUIRE(world.until(slowed, 30'000));
+  CHECK(world.until([&] { return !slowed(); }, 45'000));
+  CHECK(world.a().core().tail().memory() < 1 << 20);
 }
 
 TEST_CASE_TEMPLATE("snapshot: interrupted at any moment, it begins anew", M, MEDIA) {
