@@ -427,7 +427,8 @@ TEST_CASE("options: Redis's settings that have no effect are checked and kept") 
   CHECK(set("maxmemory-clients", "5%%") == "ERR argument must be a memory or percent value");
   CHECK(set("repl-diskless-load", "SwapDB") == "swapdb");
   CHECK(set("repl-diskless-load", "q") ==
-        "ERR argument(s) must be one of the following: disabled, on-empty-db, swapdb");
+        "ERR argument(s) must be one of the following: disabled, on-empty-db, swapdb, flushdb, "
+        "flush-before-load");
   CHECK(set("save", " 3600 1  300 100") == "3600 1 300 100");
   CHECK(set("save", "x") == "ERR Invalid save parameters");
   // What is asked for in earnest is not waved through.
