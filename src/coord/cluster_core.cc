@@ -114,7 +114,7 @@ void ClusterCore::link_lost(NodeId node, int64_t now_ns) {
 
 void ClusterCore::receive(const Message& message, int64_t now_ns, Actions* actions) {
   passed(now_ns);
-  if (const auto* map = std::get_if<MapIs>(&message.body)) return learn(*map);
+  if (const auto* map = std::get_if<MapIs>(&message.body)) return learn(message.from.node, *map);
   if (const auto* loads = std::get_if<Loads>(&message.body)) {
     moves_.report(map_, message.from, *loads);
     if (!leading_) return;
@@ -171,6 +171,7 @@ void ClusterCore::tick(int64_t now_ns, Actions* actions) {
   watch();
   if (!leading_) return moves_.watch(map_, now_);
   waits_for_.clear();
+  forget_strangers();
   ask_for_maps(actions);
   for (const auto& [id, heard] : nodes_) note_node(id, heard);
   bootstrap();

@@ -229,12 +229,13 @@ class ClusterCore {
   bool reports(NodeId node) const;
   bool has_lost_its_map() const;
   void ask_for_maps(Actions* actions);
-  void learn(const MapIs& told);
+  void learn(NodeId from, const MapIs& told);
   Result<ShardRecord> recovered(const ClusterShard& shard) const;
   bool has_copy_of_past_era(NodeId node) const;
   // cluster_strangers.cc
   static bool has_copies(const NodeReport& report);
   bool is_stranger(const Node& node) const;
+  void forget_strangers();
   void keep_identity();
   Result<uint64_t> identity_of_nodes() const;
 

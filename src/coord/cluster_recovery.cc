@@ -33,10 +33,13 @@ bool ClusterCore::has_lost_its_map() const {
   return map_.shards.empty() && newest_reported() > map_.revision;
 }
 
-void ClusterCore::learn(const MapIs& told) {
+void ClusterCore::learn(NodeId from, const MapIs& told) {
   if (told.map == nullptr || told.revision <= std::max(told_.revision, map_.revision)) return;
   Result<ClusterMap> map = decode_cluster_map(*told.map);
-  if (map.ok() && map.value().revision == told.revision) told_ = std::move(map.value());
+  if (!map.ok() || map.value().revision != told.revision) return;
+  told_ = std::move(map.value());
+  if (const auto node = nodes_.find(from); node != nodes_.end())
+    told_.identity = node->second.identity;
 }
 
 void ClusterCore::ask_for_maps(Actions* actions) {
@@ -63,6 +66,7 @@ Status ClusterCore::recover(const std::vector<NodeId>& gone, int64_t now_ns, Act
         "these coordinators have a cluster, which this would replace: only coordinators that were "
         "started with empty data.dirs recover");
   }
+  forget_strangers();
   if (newest_reported() <= map_.revision) {  // who knows one may report later
     return Status::unavailable(
         "no node that reports knows a cluster: start all storage nodes, and try again");

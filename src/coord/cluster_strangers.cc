@@ -30,10 +30,21 @@ bool ClusterCore::admits(const Member& member) const {
   return found != nodes_.end() && found->second.member == member && !is_stranger(found->second);
 }
 
+// Coordinators without shards may have heard nodes of two clusters. Once those of one have stopped,
+// what they told must not be taken for the other's.
+void ClusterCore::forget_strangers() {
+  std::erase_if(nodes_, [this](const auto& each) { return is_stranger(each.second); });
+  if (!wished_.shards.empty()) return;
+  const Result<uint64_t> left = identity_of_nodes();
+  if (!left.ok()) return;
+  std::erase_if(
+      nodes_, [&](const auto& each) { return are_strangers(each.second.identity, left.value()); });
+  if (are_strangers(told_.identity, left.value())) told_ = {};
+}
+
 // A new cluster gets its identity together with its shards, and one that an older version has made
 // gets it as soon as this version leads.
 void ClusterCore::keep_identity() {
-  std::erase_if(nodes_, [this](const auto& each) { return is_stranger(each.second); });
   if (wished_.shards.empty() || wished_.identity != 0 || options_.new_identity == 0) return;
   wished_.identity = options_.new_identity;
   wish("the cluster has drawn its identity");
