@@ -9,18 +9,17 @@ from harness import BINARY, ReplyError, check, check_equal, info, main, wait_for
 KEYS = 200
 
 
-def small_cluster(**options):
-    return Cluster(PATIENT, "engine.wal_bytes=8mb", coordinators=1, gateway_ports=True, **options)
+def small_cluster(gateway_ports=True):
+    return Cluster(PATIENT, "engine.wal_bytes=8mb", coordinators=1, gateway_ports=gateway_ports)
 
 
 def fill(cluster, prefix):
-    cluster.whole()
-    with cluster.client("g@s1", timeout=30) as c:
+    with cluster.client(cluster.whole(), timeout=30) as c:
         check_equal(c.pipeline([("SET", f"{prefix}{i}", i) for i in range(KEYS)]), ["OK"] * KEYS)
 
 
-def count(cluster, prefix, gateway="g@s1"):
-    with cluster.client(gateway, timeout=30) as c:
+def count(cluster, prefix, door="g@s1"):
+    with cluster.client(door, timeout=30) as c:
         return sum(c.pipeline([("EXISTS", f"{prefix}{i}") for i in range(KEYS)]))
 
 

@@ -85,12 +85,14 @@ def common_identity(cluster):
 def test_nodes_of_the_old_version_are_told_from_strangers():
     """The stranger is an old node at new coordinators, and then a new node at old ones."""
     old = old_binary()
-    with small_cluster() as cluster:
+    with small_cluster(gateway_ports=False) as cluster:
         def restart(binary, names, out, into=None):
             for name in names:
                 cluster.servers[name].binary = binary
             swap_disks(cluster, names, out, into)
 
+        for server in cluster.servers.values():
+            server.sets.remove("http.port=0")  # the first release has no such option
         fill(cluster, "new")
         restart(old, list(cluster.servers), out="new")
         fill(cluster, "old")
@@ -98,12 +100,11 @@ def test_nodes_of_the_old_version_are_told_from_strangers():
         restart(BINARY, ["c1", "s1", "s2"], out="old", into="new")
         wait_for("the old node to be refused", lambda: "copies that this cluster did not give it"
                  in status(cluster, "c1")[1])
-        check_equal(count(cluster, "new"), KEYS)
+        check_equal(count(cluster, "new", cluster.primary()), KEYS)
 
         restart(old, ["c1", "s2"], out="new", into="old")
         wait_for("the new node to refuse", lambda: is_refused(cluster, "s1"))
-        cluster.primary()
-        check_equal(count(cluster, "old", "g@s2"), KEYS)
+        check_equal(count(cluster, "old", cluster.primary()), KEYS)
 
 
 def slots_move_when_all_are_upgraded(cluster, threads):
