@@ -191,7 +191,7 @@ void ClusterAgent::on_message(const Message& message) {
     return;
   }
   if (const auto* time = std::get_if<TimeIs>(&message.body)) {
-    if (hooks_.time) hooks_.time(message.from.node, *time);
+    if (hooks_.time_is) hooks_.time_is(message.from.node, *time);
     return;
   }
   if (const auto* busy = std::get_if<Busy>(&message.body)) {

@@ -39,7 +39,7 @@ class ClusterAgent {
     std::function<void()> slots_changed = {};         // of the shards here, by their own logs
     std::function<uint64_t()> commands = {};          // of clients, so far
     std::function<void(NodeId, const Figures&)> figures = {};
-    std::function<void(NodeId, const TimeIs&)> time = {};
+    std::function<void(NodeId, const TimeIs&)> time_is = {};
     // Some here may have ended. Not of a map that this node kept: versions that know of no devices
     // leave them out.
     std::function<void(const ClusterMap&)> look_at_devices = {};

@@ -183,7 +183,7 @@ void Node::make_network() {
     server_->front().published_elsewhere(message);
   };
   hooks.figures = figures;
-  hooks.time = time;
+  hooks.time_is = time;
   hooks.write_failed = [this](const Status& failure) { log_failed(failure); };
   agent_ = std::make_unique<ClusterAgent>(system_, options_, std::move(hooks));
   left_copies_ = std::make_unique<LeftCopies>(
