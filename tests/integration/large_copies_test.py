@@ -96,7 +96,10 @@ def copy_to_an_empty_disk(fill):
 
 
 def test_one_large_list_is_copied():
-    copy_to_an_empty_disk(lambda c: fill_list(c, "list", 1000 if FULL_SIZE else 70))
+    def fill(client):
+        fill_list(client, "list", 1000 if FULL_SIZE else 100)
+        client("DEBUG", "POPULATE", 2000, "small", 2000)  # their chunks find the queue full
+    copy_to_an_empty_disk(fill)
 
 
 def test_large_hashes_are_copied():
