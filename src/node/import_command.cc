@@ -37,6 +37,7 @@ class Import {
 
   Status run();
   void print() const;
+  bool took_something() const { return keys_ + libraries_ + commands_ > 0; }
   bool left_something_out() const { return !left_out_.empty(); }
 
  private:
@@ -352,7 +353,8 @@ ExitCode run_import(const ImportCommand& given) {
   Import import(command);
   const Status done = import.run();
   ProgressLine::clear();
-  if (!command.quiet || import.left_something_out()) import.print();
+  const bool has_result = done.ok() || import.took_something();
+  if ((has_result && !command.quiet) || import.left_something_out()) import.print();
   if (done.ok()) return import.left_something_out() ? ExitCode::kUnhealthy : ExitCode::kOk;
   const bool of_file = done.code() == Code::kCorrupt || done.code() == Code::kInvalid;
   return fail(of_file ? ExitCode::kDataError : ExitCode::kUnavailable,

@@ -23,6 +23,17 @@ bool has_variable(std::string_view path) {
   return false;
 }
 
+// Recognizes "host:/dir", "host:~/dir" and "user@host:dir", as scp and rsync take them. Other
+// colons are left alone, because names with a time of day have them.
+bool is_on_another_host(std::string_view path) {
+  const std::string_view first = path.substr(0, path.find('/'));
+  const size_t colon = first.rfind(':');
+  if (colon == first.npos) return false;
+  const bool remote = first.ends_with(':') || first[colon + 1] == '~' || first.find('@') < colon;
+  std::error_code ignored;
+  return remote && !std::filesystem::exists(first, ignored);
+}
+
 size_t edit_distance(std::string_view a, std::string_view b) {
   std::vector<size_t> row(b.size() + 1);
   for (size_t j = 0; j <= b.size(); ++j) row[j] = j;
@@ -47,6 +58,11 @@ Result<std::string> typed_path(std::string_view text) {
   std::error_code ignored;
   if (text.find("://") != text.npos) {
     return refused("is an address; what is wanted is a path on this machine");
+  }
+  if (is_on_another_host(text)) {
+    return refused(
+        "names another host; what is wanted is a path on this machine. If it is one, write ./ "
+        "before it");
   }
   if (!text.starts_with('~')) {
     // What is there was meant.

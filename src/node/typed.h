@@ -10,7 +10,8 @@
 namespace holdfast {
 
 // "~/x" is in the home directory. What only shells and other programs understand is refused, as
-// "$HOME/x" and "s3://bucket/x": taken by the letter, it would be a new directory of that name.
+// "$HOME/x", "s3://bucket/x" and "me@host:/x": taken by the letter, it would be a new directory of
+// that name.
 Result<std::string> typed_path(std::string_view text);
 
 // The one of `words` that differs in the fewest letters; empty: none is near enough.
