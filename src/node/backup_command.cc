@@ -14,6 +14,7 @@
 #include "node/backup_files.h"
 #include "node/backup_origin.h"
 #include "node/moment.h"
+#include "node/one_moment.h"
 #include "node/shard_backup.h"
 #include "node/shard_finder.h"
 #include "node/tool_output.h"
@@ -51,6 +52,7 @@ class Backup {
   std::unique_ptr<ShardBackup> start(ShardId shard, std::optional<BackupPart> part);
   Status look();
   Status look_at(Pulled& shard);
+  Status end_at_one_moment();
   bool done();
   Status what_lacks(const ShardBackup& shard) const;
   void tell_problems();
@@ -206,6 +208,11 @@ Status Backup::look() {
   if (ends_ms_ == 0 &&
       std::ranges::all_of(shards_, [](const Pulled& shard) { return shard.now->whole(); })) {
     for (const Pulled& shard : shards_) ends_ms_ = std::max(ends_ms_, shard.now->clock_ms());
+    const Status exact = command_.follow || shards_.size() == 1 ? Status() : end_at_one_moment();
+    if (!exact.ok()) {
+      std::fprintf(stderr, "the shards may be a few milliseconds apart in this backup: %s\n",
+                   exact.message().c_str());
+    }
   }
   if (command_.follow && clock_.mono_ns() - looked_ns_ > kLookForShardsNs) {
     if (const Status looked = look_for_shards(); !looked.ok()) return looked;
@@ -231,6 +238,27 @@ Status Backup::look_at(Pulled& shard) {
                  ended ? (": " + shard.now->problem()).c_str() : "");
     shard.next = start(shard.now->shard(), {});
     shard.begun_ms = clock_.wall_ms();
+  }
+  return {};
+}
+
+// Clocks cannot tell the order of writes that follow each other closely, but a pause can.
+Status Backup::end_at_one_moment() {
+  const auto found = finder_.find();
+  if (!found.ok()) return found.status();
+  std::vector<ShardBackup::Hold> held;
+  for (Pulled& shard : shards_) held.push_back(shard.now->hold());
+  const auto commits = commits_at_one_moment(found.value(), credentials_);
+  if (!commits.ok()) return commits.status();
+  const auto has_commit = [&](const Pulled& shard) {
+    return commits.value().contains(shard.now->shard());
+  };
+  if (commits.value().size() != shards_.size() || !std::ranges::all_of(shards_, has_commit)) {
+    return Status::unavailable("the cluster has other shards now");
+  }
+  ends_ms_ = std::max(ends_ms_, clock_.wall_ms()) + 1;
+  for (Pulled& shard : shards_) {
+    shard.now->end_at({commits.value().at(shard.now->shard()), ends_ms_});
   }
   return {};
 }

@@ -311,6 +311,7 @@ Status BackupWriter::add_copy(std::string_view bytes) {
 
 Status BackupWriter::add_log(std::string_view bytes) {
   constexpr ParserLimits kNone{.max_bulk_bytes = UINT32_MAX};
+  if (end_ && written_.clock_ms == end_->clock_ms) return {};
   pending_.append(bytes);
   std::vector<std::string_view> words;
   while (looked_ < pending_.size()) {
@@ -333,8 +334,8 @@ Status BackupWriter::add_log(std::string_view bytes) {
 
 // `size`: of the line with its end, behind what was looked at.
 Status BackupWriter::take_note(std::string_view line, size_t size) {
-  const bool begins = line.starts_with("#AT:"), ends = line.starts_with("#UPTO:");
-  if (!begins && !ends) {
+  bool ends = line.starts_with("#UPTO:");
+  if (!ends && !line.starts_with("#AT:")) {
     looked_ += size;
     if (line.starts_with("#WHOLE")) next_.whole = true;
     return {};
@@ -346,8 +347,21 @@ Status BackupWriter::take_note(std::string_view line, size_t size) {
       parse_number(line.substr(clock + 1), &noted.clock_ms) != std::errc()) {
     return Status::corrupt("a note is not understood: " + std::string(line));
   }
+  if (convert_ms_) noted.clock_ms = convert_ms_(noted.clock_ms);
   // The server's clock may have been set back.
   noted.clock_ms = std::max(noted.clock_ms, next_.clock_ms);
+  if (end_ && (ends ? noted.at.seq >= end_->seq : noted.at.seq > end_->seq)) {
+    if (noted.at.seq > end_->seq) noted.at = next_.at;
+    noted.clock_ms = end_->clock_ms;
+    ends = true;
+    pending_.resize(looked_ + size);
+  } else if (end_) {
+    noted.clock_ms = std::min(noted.clock_ms, end_->clock_ms - 1);
+  }
+  const std::string note =
+      fmt::format("#{}:{}:{}\r\n", ends ? "UPTO" : "AT", position_text(noted.at), noted.clock_ms);
+  pending_.replace(looked_, size, note);
+  size = note.size();
   ended_ = ends ? noted : next_;
   ended_size_ = looked_ + (ends ? size : 0);
   next_ = noted;

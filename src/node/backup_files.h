@@ -17,9 +17,12 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/disk.h"
@@ -72,10 +75,19 @@ Result<std::vector<BackupPart>> parts_at(const FoundBackup& backup, int64_t mome
 // Reads all of it. kCorrupt: says what is damaged, and what can still be restored.
 Status verify_part(Disk& disk, const BackupPart& part);
 
+// The last entry that a part is to have, and the time that the part then ends with. All that was
+// written before is older than that time.
+struct BackupEnd {
+  Seq seq = 0;
+  int64_t clock_ms = 0;
+};
+
 // Writes a part, as it comes.
 class BackupWriter {
  public:
-  explicit BackupWriter(Disk& disk) : disk_(disk) {}
+  // `convert_ms`, if given, converts the times of the server's notes to those of the backup.
+  explicit BackupWriter(Disk& disk, std::function<int64_t(int64_t)> convert_ms = {})
+      : disk_(disk), convert_ms_(std::move(convert_ms)) {}
 
   Status begin(const std::string& directory);
   // Goes on behind the last point of a part that is there.
@@ -84,6 +96,8 @@ class BackupWriter {
   Status add_copy(std::string_view bytes);
   // Takes commands and notes, and writes what is whole entries.
   Status add_log(std::string_view bytes);
+  // Whatever comes after that entry is dropped. REQUIRES: no later entry was added yet.
+  void end_at(const BackupEnd& end) { end_ = end; }
   // On stable media, with a point; so there is a part, once all of the copy's moment has come.
   Status sync();
   // The same for good: that point too.
@@ -113,6 +127,8 @@ class BackupWriter {
   Status write_entries();
 
   Disk& disk_;
+  const std::function<int64_t(int64_t)> convert_ms_;
+  std::optional<BackupEnd> end_;
   BackupPart names_;  // of the files; without points
   std::unique_ptr<File> copy_, log_, points_;
   uint64_t copied_ = 0, logged_ = 0, points_end_ = 0, crc_ = 0;

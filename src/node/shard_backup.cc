@@ -4,6 +4,7 @@
 #include <poll.h>
 
 #include <algorithm>
+#include <cstdio>
 #include <utility>
 
 #include "base/clock.h"
@@ -89,14 +90,42 @@ Status ShardBackup::follow() {
   client.wait_up_to(kPatienceS);
   begun_ns_ = RealClock().mono_ns();
   bytes_ = 0;
+  time_client_.reset();  // the primary may be another one
+  measured_ns_ = 0;
   status = greet(client);
-  return status.ok() ? take_log(client) : status;
+  return status.ok() ? take_log(client, primary.value()) : status;
+}
+
+// The shards of a cluster need one clock for all. Outside of a cluster, the server's clock counts.
+void ShardBackup::make_writer() {
+  std::function<int64_t(int64_t)> convert_ms;
+  if (work_.shard != 0) convert_ms = [this](int64_t ms) { return remote_clock_.to_local_ms(ms); };
+  writer_.emplace(disk_, std::move(convert_ms));
+}
+
+void ShardBackup::measure_clock(const Address& primary) {
+  constexpr int64_t kEveryNs = 2 * kNsPerSecond;
+  constexpr int kFirstReadings = 8;
+  const int64_t now_ns = RealClock().mono_ns();
+  if (work_.shard == 0 || now_ns - measured_ns_ < kEveryNs) return;
+  measured_ns_ = now_ns;
+  const int readings = time_client_ ? 1 : kFirstReadings;
+  Status status;
+  if (!time_client_) {
+    status = time_client_.emplace(work_.credentials).connect(primary.host, primary.port);
+  }
+  for (int i = 0; i < readings && status.ok(); ++i) status = remote_clock_.measure(*time_client_);
+  if (status.ok()) return;
+  time_client_.reset();
+  if (std::exchange(warned_of_clock_, true)) return;
+  std::fprintf(stderr, "the clock of shard %u cannot be read, so its times may be off: %s\n",
+               work_.shard, status.message().c_str());
 }
 
 // It goes on behind what there is, or copies everything.
 Status ShardBackup::greet(RespClient& client) {
   if (!writer_ && work_.part) {
-    writer_.emplace(disk_);
+    make_writer();
     if (const Status opened = writer_->go_on(*work_.part); !opened.ok()) return opened;
     clock_ms_ = writer_->clock_ms();
     whole_ = true;
@@ -125,7 +154,7 @@ Status ShardBackup::greet(RespClient& client) {
 
 Status ShardBackup::take_copy(RespClient& client) {
   ++copies_;
-  writer_.emplace(disk_);
+  make_writer();
   if (const Status begun = writer_->begin(work_.directory); !begun.ok()) return begun;
   tell({});
   const Status copied = client.receive_copy([this](std::string_view part) {
@@ -136,8 +165,14 @@ Status ShardBackup::take_copy(RespClient& client) {
   return client.send("*3\r\n$8\r\nREPLCONF\r\n$3\r\nACK\r\n$1\r\n0\r\n");  // the rest may come
 }
 
+Status ShardBackup::add_log(std::string_view part) {
+  const std::lock_guard lock(adding_);
+  if (end_) writer_->end_at(*end_);
+  return writer_->add_log(part);
+}
+
 // What has come is on disk soon, be the server silent or not.
-Status ShardBackup::take_log(RespClient& client) {
+Status ShardBackup::take_log(RespClient& client, const Address& primary) {
   constexpr int64_t kSyncNs = kNsPerSecond / 5;
   RealClock clock;
   int64_t due_ns = 0;
@@ -147,7 +182,8 @@ Status ShardBackup::take_log(RespClient& client) {
       const Result<std::string> part = client.receive_some();
       if (!part.ok()) return later(part.status());
       pace(part.value().size());
-      if (const Status added = writer_->add_log(part.value()); !added.ok()) return added;
+      measure_clock(primary);
+      if (const Status added = add_log(part.value()); !added.ok()) return added;
     }
     const bool first = writer_->whole() && !whole_;
     if (!first && clock.mono_ns() < due_ns) continue;

@@ -16,6 +16,7 @@
 #include "base/disk.h"
 #include "base/net.h"
 #include "node/backup_files.h"
+#include "node/one_moment.h"
 #include "node/resp_client.h"
 
 namespace holdfast {
@@ -47,6 +48,11 @@ class ShardBackup {
   // Why it does not go on, for now or for good; empty: it does.
   std::string problem() const;
   bool ended() const { return ended_; }  // for good
+  // Nothing is added to the part while the lock is held.
+  using Hold = std::unique_lock<std::mutex>;
+  Hold hold() { return Hold(adding_); }
+  // See BackupWriter::end_at(). REQUIRES: hold(), since before that entry was the newest.
+  void end_at(const BackupEnd& end) { end_ = end; }
   // Ends it. What it wrote is on stable media, or why not.
   Status end();
 
@@ -58,13 +64,22 @@ class ShardBackup {
   Status follow();
   Status greet(RespClient& client);
   Status take_copy(RespClient& client);
-  Status take_log(RespClient& client);
+  Status take_log(RespClient& client, const Address& primary);
+  Status add_log(std::string_view part);
+  void make_writer();
+  void measure_clock(const Address& primary);
   void pace(uint64_t bytes);
   void tell(const Status& status);
 
   Disk& disk_;
   const Work work_;
   std::optional<BackupWriter> writer_;
+  std::mutex adding_;
+  std::optional<BackupEnd> end_;  // guarded by adding_
+  RemoteClock remote_clock_;      // of the primary
+  std::optional<RespClient> time_client_;
+  int64_t measured_ns_ = 0;
+  bool warned_of_clock_ = false;
   int64_t begun_ns_ = 0;
   int64_t heard_ns_ = 0;  // anything of the shard's
   int copies_ = 0;        // that were begun

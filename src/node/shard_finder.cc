@@ -4,21 +4,11 @@
 #include <algorithm>
 #include <map>
 
+#include "base/option_lists.h"
 #include "base/parse_number.h"
 #include "node/info_reply.h"
 
 namespace holdfast {
-namespace {
-
-// Of "ip=HOST,port=PORT,...".
-std::string part(std::string_view line, std::string_view name) {
-  const size_t at = line.find(name);
-  if (at == std::string_view::npos) return {};
-  const size_t begin = at + name.size();
-  return std::string(line.substr(begin, line.find(',', begin) - begin));
-}
-
-}  // namespace
 
 ShardFinder::ShardFinder(const ServerChoice& server, Credentials credentials)
     : credentials_(std::move(credentials)),
@@ -106,11 +96,7 @@ Result<std::vector<ShardFinder::Found>> ShardFinder::ask(const Address& server) 
   if (!info.ok()) return info.status();
   const std::string_view text = info.value().text;
   if (info.value().error()) return Status::unavailable(info.value().text);
-  for (int i = 0;; ++i) {
-    const std::string_view line = info_field(text, "slave" + std::to_string(i));
-    if (line.empty()) break;
-    remember(part(line, "ip=") + ":" + part(line, "port="));
-  }
+  for (const std::string& member : members_of_group(client)) remember(member);
   Address primary = server;
   // One that follows a Redis has all of its own data, too.
   if (info_field(text, "role") == "slave" && info_field(text, "master_sync_left_out").empty()) {
@@ -123,6 +109,24 @@ Result<std::vector<ShardFinder::Found>> ShardFinder::ask(const Address& server) 
   }
   found.push_back({0, primary});
   return found;
+}
+
+std::vector<std::string> members_of_group(RespClient& server) {
+  std::vector<std::string> addresses;
+  const Result<RespValue> info = server.ask({"INFO", "replication"});
+  if (!info.ok()) return {};
+  for (const auto member : kinds::split_words(info_field(info.value().text, "group_members"))) {
+    addresses.emplace_back(member.substr(0, member.find('/')));
+  }
+  if (!addresses.empty()) return addresses;
+  // Older versions name their members only here, which not every user may ask for.
+  const Result<RespValue> shard = server.ask({"SHARD", "INFO"});
+  if (!shard.ok()) return {};
+  for (const RespValue& member : shard.value().field("members").elements) {
+    const std::string& address = member.field("address").text;
+    if (!address.empty()) addresses.push_back(address);
+  }
+  return addresses;
 }
 
 ServerChoice at_primary(ServerChoice server) {

@@ -39,6 +39,9 @@ class ShardFinder {
   std::vector<std::string> servers_;  // HOST:PORT; the one that answered last comes first
 };
 
+// "HOST:PORT" of each member of the group that the server belongs to; none for a single server.
+// Servers that merely replicate it are not members.
+std::vector<std::string> members_of_group(RespClient& server);
 // Of a group the primary, whichever member is given: only that can be written to, and says whom it
 // follows. Whatever else is there, or is not: the server that was given.
 ServerChoice at_primary(ServerChoice server);

@@ -63,6 +63,23 @@ FoundBackup found(SimDisk& disk) {
 
 }  // namespace
 
+TEST_CASE("backup files: times are converted, and a part ends at the entry that it is told") {
+  const int64_t end_ms = clock_ms(2) - 1000;  // The server's clock says that entry 3 came later.
+  for (const std::string& rest : {entry(4) + note(4), note(3) + entry(4) + note(4)}) {
+    SimDisk disk(1);
+    BackupWriter writer(disk, [](int64_t ms) { return ms - 1000; });
+    REQUIRE(writer.begin(std::string(kPart)).ok());
+    REQUIRE(writer.add_log("#WHOLE\r\n" + entry(1) + note(1)).ok());
+    CHECK(writer.clock_ms() == clock_ms(1) + 5 - 1000);
+    writer.end_at({3, end_ms});
+    for (const char byte : entry(2) + entry(3) + rest) REQUIRE(writer.add_log({&byte, 1}).ok());
+    CHECK((writer.at() == position(3) && writer.clock_ms() == end_ms));
+    const std::string log = disk.read_file(BackupPart{0, std::string(kPart)}.log()).value();
+    CHECK(log.find(position_text(position(3)) + ":" + std::to_string(end_ms - 1)) != log.npos);
+    CHECK(log.find("k4") == log.npos);
+  }
+}
+
 TEST_CASE("backup files: through power cuts, what is named is there, and it goes on behind it") {
   int went_on = 0;
   for (uint64_t seed = 1; seed <= 200; ++seed) {

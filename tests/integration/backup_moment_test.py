@@ -1,0 +1,150 @@
+"""A backup is of one server, and of one moment: whoever replicates that server, and whatever the
+clocks of a cluster say."""
+import os
+import pathlib
+import subprocess
+import tempfile
+import threading
+import time
+
+from backup_test import Following, holdfast, newest_ms, now_ms
+from cluster import PATIENT, Cluster
+from follow_test import follow, replication
+from harness import BINARY, Server, check, check_equal, free_ports, main, run, wait_for
+from health_test import shifted_clock
+from replication_test import Group
+
+KEYS = ("b", "c", "a")  # one in each of three shards
+
+
+class Chain(threading.Thread):
+    """Sets each key to 1, then each to 2, and so on, never before the last write was answered."""
+
+    def __init__(self, client):
+        super().__init__(daemon=True)
+        self.client, self.done, self.ending = client, 0, threading.Event()
+
+    def run(self):
+        while not self.ending.is_set():
+            for key in KEYS:
+                self.client("SET", key, self.done + 1)
+            self.done += 1
+
+    def stop(self):
+        self.ending.set()
+        self.join()
+
+
+def restart_with(cluster, name, env):
+    server = cluster.servers[name]
+    server.kill()
+    server.env = env
+    server.start()
+    cluster.whole()
+
+
+def restored(directory, target, *arguments):
+    holdfast("restore", directory, "--exact", "--port", target.port, *arguments)
+    with target.client() as c:
+        return [int(value or 0) for value in c("MGET", *KEYS)]
+
+
+def test_a_cluster_is_of_one_moment_whatever_its_clocks_say():
+    with Cluster(PATIENT, coordinators=1, shards=3, replicas=1, gateways=1) as cluster, \
+            Server() as target, tempfile.TemporaryDirectory() as home, \
+            shifted_clock() as (env, shift):
+        cluster.whole()
+        ahead = cluster.primary(2)
+        shift(30)
+        restart_with(cluster, ahead, env)
+        with cluster.client(ahead) as c:
+            check(now_ms(c) / 1000 > time.time() + 20, "the clock was not shifted")
+        port = cluster.ports["s1"]
+        with cluster.client("g1", timeout=60) as c:
+            chain = Chain(c)
+            chain.start()
+            wait_for("writes", lambda: chain.done > 10)
+            for number in range(2):
+                before = chain.done
+                holdfast("backup", f"{home}/{number}", "--port", port)
+                values = restored(f"{home}/{number}", target)
+                check(values[0] >= values[1] >= values[2] >= max(before, values[0] - 1), values)
+            chain.stop()
+
+            following = Following(f"{home}/live", port)
+            try:
+                wait_for("a whole copy", lambda: len(list(
+                    pathlib.Path(home).glob("live/shard-*/*/*.manifest"))) == 3)
+                moments = {}
+                for value in (-1, -2):
+                    for key in KEYS:
+                        c("SET", key, value)
+                    time.sleep(0.2)
+                    moments[value] = int(1000 * time.time())
+                    time.sleep(0.2)
+                wait_for("the rest", lambda: newest_ms(f"{home}/live") > moments[-2])
+            finally:
+                following.end()
+        for value, moment in moments.items():
+            check_equal(restored(f"{home}/live", target, "--to", moment), 3 * [value])
+
+
+def goes_on(following, directory, client):
+    client("INCR", "counter")
+    written = now_ms(client)
+    wait_for("the write", lambda: newest_ms(directory) > written or
+             following.process.poll() is not None)
+    check(following.process.poll() is None, "the backup has ended")
+
+
+def test_a_replica_is_not_taken_for_its_source():
+    with Server(f"resp.port={free_ports(1)[0]}") as server, Server() as replica, \
+            tempfile.TemporaryDirectory() as directory:
+        follow(replica, server)
+        with replica.client() as c:
+            wait_for("its copy", lambda: replication(c)["master_link_status"] == "up")
+        following = Following(directory, server.port)
+        try:
+            wait_for("a whole copy", lambda: newest_ms(directory) > 0)
+            server.stop()
+            time.sleep(6)  # The backup looks for its shards every five seconds.
+            server.start()
+            with server.client() as c:
+                goes_on(following, directory, c)
+        finally:
+            following.end()
+
+
+def test_it_finds_the_next_primary_of_a_group():
+    with Group() as group, tempfile.TemporaryDirectory() as directory:
+        first = group.primary()
+        following = Following(directory, group.ports[first])
+        try:
+            wait_for("a whole copy", lambda: newest_ms(directory) > 0)
+            group.kill(first)
+            with group.client(group.primary()) as c:
+                goes_on(following, directory, c)
+        finally:
+            following.end()
+
+
+def test_a_path_on_another_host_is_refused():
+    with Server() as server, tempfile.TemporaryDirectory() as home:
+        def back_up(path):
+            return subprocess.run([BINARY, "backup", path, "--port", str(server.port)], cwd=home,
+                                  capture_output=True, text=True, timeout=60, check=False)
+
+        for path in ("me@host:/dir", "me@host:dir", "host:/dir", "host:~/dir", "host:", "[::1]:/d"):
+            check("names another host" in back_up(path).stderr, path)
+        check_equal(os.listdir(home), [])
+        check_equal(back_up("2026-12-20T07:30:00").returncode, 0)
+
+
+def test_an_import_that_never_began_reports_no_keys():
+    with Server() as server, tempfile.TemporaryDirectory() as home:
+        check_equal(run(BINARY, "import", f"{home}/nothing.rdb", "--port", server.port, expect=69),
+                    "")
+
+
+if __name__ == "__main__":
+    main(globals())
