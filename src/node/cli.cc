@@ -139,7 +139,8 @@ void describe_following(CLI::App& app, Parsed& out) {
   add_server(*cut_over, "Host of the server that takes over", out.cut_over.server);
   add_access(*cut_over, out.cut_over.source);
   cut_over->add_flag("--accept", out.cut_over.accept,
-                     "Proceed even if data was skipped, or Redis cannot be made to refuse writes");
+                     "Proceed even if data, users or settings are missing, or Redis cannot be "
+                     "made to refuse writes");
   cut_over->footer(std::string("Redis refuses writes from then on.\n") + kPassword);
   CLI::App* compare = app.add_subcommand("compare", "Compare the data of two running servers");
   const auto is_address = [](const std::string& text) {

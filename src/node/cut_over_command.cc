@@ -9,10 +9,12 @@
 #include <csignal>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "base/clock.h"
 #include "base/parse_number.h"
 #include "node/info_reply.h"
+#include "node/settings_comparison.h"
 #include "node/shard_finder.h"
 #include "node/tool_output.h"
 #include "node/tools.h"
@@ -130,6 +132,7 @@ class CutOver {
     for (RespClient* client : {&ours_, &theirs_, &prober_}) client->wait_up_to(kAnswersS);
     Status status = check_whole();
     if (status.ok()) status = check_kind();
+    if (status.ok()) status = check_settings();
     // Behind a new copy the stream takes a moment to begin: nobody is to wait for that.
     if (status.ok()) status = wait_for_all();
     if (!status.ok()) return status;
@@ -189,6 +192,46 @@ class CutOver {
     return Status::unavailable(where_ + " is one of " + masters +
                                " masters of a Redis Cluster, and has a part of the data only: "
                                "`holdfast import` takes the file of each");
+  }
+
+  // Lists what `server` lacks, under a heading. What cannot be compared is only mentioned.
+  std::string lacking_at(RespClient& server, const std::string& name) const {
+    std::string lines;
+    for (const auto& [what, find] :
+         {std::pair{"users", &missing_users}, std::pair{"settings", &missing_settings}}) {
+      const Result<std::vector<std::string>> commands = find(theirs_, server);
+      if (!commands.ok()) {
+        say("the {} of {} were not compared: {}", what, name, commands.status().message());
+        continue;
+      }
+      for (const std::string& command : commands.value()) lines += "\n  " + command;
+    }
+    return lines.empty() ? lines : "\n" + name + " needs:" + lines;
+  }
+
+  // Each member of a group has users and settings of its own, and any may become the primary.
+  Status check_settings() const {
+    const std::vector<std::string> members = members_of_group(ours_);
+    std::string lacking = members.empty() ? lacking_at(ours_, "this server") : "";
+    for (const std::string& member : members) {
+      const Result<Address> at = Address::parse(member);
+      RespClient client(ours_.credentials());
+      const Status status =
+          at.ok() ? client.connect(at.value().host, at.value().port) : at.status();
+      if (status.ok()) {
+        lacking += lacking_at(client, member);
+      } else {
+        say("{} was not compared: {}", member, status.message());
+      }
+    }
+    if (lacking.empty()) return {};
+    const std::string told =
+        where_ + " has users or settings that its clients would miss." + lacking;
+    if (accept_) say("{}", told);
+    return accept_ ? Status()
+                   : Status::unavailable(told +
+                                         "\nRun those commands, then CONFIG REWRITE (and ACL SAVE "
+                                         "if there is an ACL file); or go on with --accept");
   }
 
   Status pause_writes() {

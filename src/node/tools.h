@@ -93,7 +93,7 @@ ExitCode run_import(const ImportCommand& command);
 struct CutOverCommand {
   ServerChoice server;
   ServerChoice source{.source = true};  // how to get in at the Redis; `server` knows where it is
-  // Although some of the data could not be taken, or the Redis goes on taking writes.
+  // Although data, users or settings are missing, or the Redis goes on taking writes.
   bool accept = false;
 };
 // kUnavailable: all stays as it was.
