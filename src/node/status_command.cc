@@ -63,6 +63,12 @@ std::string format_status(std::string_view info) {
                    {"role", "role"},
                    {"process_id", "pid"},
                    {"uptime_in_seconds", "up seconds"}});
+  if (!info_field(info, "master_sync_left_out").empty()) {  // It follows another server.
+    topic("source", {{"master_host", "host"},
+                     {"master_port", "port"},
+                     {"master_link_status", "link"},
+                     {"master_lag_seconds", "seconds behind"}});
+  }
   topic("clients", {{"connected_clients", "connected"},
                     {"blocked_clients", "blocked"},
                     {"maxclients", "at most"},

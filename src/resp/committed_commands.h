@@ -43,6 +43,8 @@ class CommittedCommands {
   Seq at() const { return log_.at().seq; }
   // All that was committed is taken.
   bool at_end() const { return at() >= shard_.commit_seq() && !completes_copy_; }
+  // The copy and all that was taken since are of one moment.
+  bool whole() const { return whole_; }
   // It cannot go on; says why.
   std::string_view lost() const;
 

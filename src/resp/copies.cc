@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/net.h"
+#include "base/quoted.h"
 #include "replica/replica.h"
 #include "resp/followers.h"
 #include "resp/redis_source.h"
@@ -25,7 +26,7 @@ bool is_linked(Server& server, const Member& member) {
 
 std::string_view link_of(const RedisSource& source) {
   if (source.connected()) return "connected";
-  return source.copies() ? "sync" : "connecting";
+  return source.syncs() ? "sync" : "connecting";
 }
 
 }  // namespace
@@ -61,6 +62,18 @@ std::vector<Copy> connected_copies(Server& server) {
                       .silent_s = one.silent_s});
   }
   return copies;
+}
+
+std::string group_members(Server& server) {
+  const Shard* shard = server.shards().in_cluster() ? nullptr : server.shards().only();
+  if (shard == nullptr || shard->replica() == nullptr) return {};
+  std::string members;
+  for (const Member& member : shard->replica()->core().membership().voters) {
+    const std::string address = client_address_of(server, member.node);
+    if (address.empty()) continue;
+    members += (members.empty() ? "" : " ") + address + "/" + hex16(member.store);
+  }
+  return members;
 }
 
 std::optional<Master> master_of(Server& server) {

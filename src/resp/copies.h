@@ -36,6 +36,9 @@ struct Copy {
 // The connected copies of Shards::first().
 std::vector<Copy> connected_copies(Server& server);
 
+// "HOST:PORT/STORE" for each voting member of this server's group, with spaces between them.
+std::string group_members(Server& server);
+
 // Of a server that does not lead.
 struct Master {
   std::string host;

@@ -28,6 +28,10 @@ Followed Followed::read(const Outcomes& outcomes) {
   followed.left_out = in.varint();
   followed.failed = in.varint();
   followed.takes_over = in.fixed<uint8_t>() != 0;
+  if (in.ok() && in.left() > 0) {  // Older versions neither write nor read the rest.
+    followed.replaces_data = in.fixed<uint8_t>() != 0;
+    followed.members = in.sized_bytes();
+  }
   if (!in.ok()) {
     followed = {};
     followed.decision = decided.number;
@@ -45,6 +49,10 @@ Followed Followed::read(const Outcomes& outcomes) {
   return followed;
 }
 
+Seq Followed::decided_at(const Outcomes& outcomes) const {
+  return outcomes.find({kFollower, kDecisions, decision, decision}).seq;
+}
+
 std::string Followed::decide() {
   std::string text;
   put_bytes(text, host);
@@ -55,6 +63,8 @@ std::string Followed::decide() {
   put_varint(text, left_out);
   put_varint(text, failed);
   put_fixed(text, static_cast<uint8_t>(takes_over ? 1 : 0));
+  put_fixed(text, static_cast<uint8_t>(replaces_data ? 1 : 0));
+  put_bytes(text, members);
   return remembered(kDecisions, ++decision, text);
 }
 

@@ -25,7 +25,9 @@ struct Followed {
   uint64_t failed = 0;    // commands that the Redis has carried out, and this server has not
   // It is to take over from this server, which it has followed, and was not seen to do so yet.
   bool takes_over = false;
-  uint64_t decision = 0;  // its number
+  bool replaces_data = false;  // The partial copy has taken the place of data that was here.
+  std::string members;         // The source's group, as INFO's field group_members names it.
+  uint64_t decision = 0;       // its number
 
   static constexpr std::string_view kPartial = "?";
 
@@ -33,6 +35,8 @@ struct Followed {
   bool partial() const { return master_id == kPartial; }
 
   static Followed read(const Outcomes& outcomes);
+  // The entry that holds the decision; 0 if that is older than the checkpoint.
+  Seq decided_at(const Outcomes& outcomes) const;
   // For Effect::remember: all of it, as the next decision; or how far it is since.
   std::string decide();
   std::string progress() const;

@@ -61,6 +61,8 @@ bool Follower::work(ClientConn& client, int64_t now_ms) {
       return begin_copy(client);
     case State::kCopies:
       return copy_some(client);
+    case State::kCompletes:
+      return complete_copy(client);
     case State::kWaits:
       return false;
     case State::kStreams:
@@ -145,8 +147,9 @@ bool Follower::copy_some(ClientConn& client) {
     problem_ = "a database was flushed or swapped while it was copied";
     return false;
   }
+  const bool completes = terms.wants_whole && terms.reads_to_mark && !terms.copy_only;
   if (terms.reads_to_mark) {
-    part += more ? "" : id_;
+    part += more || completes ? "" : id_;
   } else if (terms.silent) {
     more = gather(more, &part);
   } else {
@@ -168,8 +171,22 @@ bool Follower::copy_some(ClientConn& client) {
   }
   for (const auto& log : logs_) log->set_copy(terms.keys ? copy_ : nullptr);
   copy_ = nullptr;
-  state_ = terms.silent ? State::kStreams : State::kWaits;
-  return false;
+  state_ = completes ? State::kCompletes : terms.silent ? State::kStreams : State::kWaits;
+  return completes;
+}
+
+// These commands are a part of the copy, so no offset counts them.
+bool Follower::complete_copy(ClientConn& client) {
+  std::string commands;
+  for (const auto& log : logs_) log->take(kPartBytes, &db_, &commands);
+  if (std::ranges::all_of(logs_, [](const auto& log) { return log->whole(); })) {
+    commands += id_;
+    db_ = -1;  // The stream begins by selecting a database.
+    state_ = State::kWaits;
+  }
+  client.output.append(commands);
+  client.flush_soon();
+  return state_ == State::kCompletes && more_to_send();
 }
 
 // Who has to know a file's length beforehand gets an empty one, and all keys behind it.
@@ -262,9 +279,7 @@ bool Follower::has(const CommitPoint& written, bool synced) const {
   return (synced ? synced_seq_ : confirmed_seq_) >= written.seq;
 }
 
-bool Follower::up_to_date() const {
-  return state_ == State::kStreams && confirmed_ >= changed_ && !more_to_send();
-}
+bool Follower::up_to_date() const { return sent_all() && confirmed_ >= changed_; }
 
 bool Follower::resume(uint64_t offset, ClientConn& client) {
   if (state_ != State::kStreams || offset > sent_ || !problem_.empty()) return false;

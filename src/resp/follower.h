@@ -37,6 +37,7 @@ struct FollowerTerms {
   bool reads_to_mark = false;         // it needs no length of the copy
   bool fields_expire = false;         // it surely knows hashes whose fields do
   bool valkey_9 = false;              // it reads the files of Valkey 9
+  bool wants_whole = false;           // its copy is to end at one moment (State::kCompletes)
   bool silent = false;                // it never says how far it is
   bool notes = false;                 // it keeps what it is sent (CommittedCommands)
   std::optional<ShardId> shard = {};  // it wants that one only, of several
@@ -79,6 +80,8 @@ class Follower {
   const std::vector<Shard*>& shards() const { return shards_; }
   // As far as it has confirmed. Behind that it may have been asked how far it is.
   uint64_t offset() const { return confirmed_; }
+  uint64_t sent_offset() const { return sent_; }
+  bool sent_all() const { return state_ == State::kStreams && !more_to_send(); }
   // The newest entry of the first shard that it has confirmed.
   Seq confirmed_seq() const { return up_to_date() ? logs_.front()->at() : confirmed_seq_; }
   int64_t heard_ns() const { return heard_ns_; }
@@ -90,6 +93,9 @@ class Follower {
   enum class State : uint8_t {
     kBegins,
     kCopies,
+    // The keys were read at different moments. The changes since then follow the file, and only
+    // then comes the mark, so that a follower never has a whole copy that is of no moment.
+    kCompletes,
     kWaits,  // a Redis takes what follows the copy only once it has spoken
     kStreams,
   };
@@ -115,6 +121,7 @@ class Follower {
   uint64_t log_bytes() const;
   bool begin_copy(ClientConn& client);
   bool copy_some(ClientConn& client);
+  bool complete_copy(ClientConn& client);
   bool gather(bool more, std::string* part);
   std::string as_commands(std::string_view part);
   bool stream_some(ClientConn& client, int64_t now_ms);

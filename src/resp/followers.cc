@@ -66,6 +66,7 @@ void Followers::work() {
     ClientConn* client = client_of(one);
     if (client == nullptr) continue;
     more = work_for(one, *client, now_ms) || more;
+    one.sent_all = one.follower->sent_all();
     const std::string& problem = one.follower->problem();
     if (problem.empty()) continue;
     log_warning("a server that follows this one has to begin anew",
@@ -118,7 +119,8 @@ std::vector<Followers::Connected> Followers::connected() const {
     const ClientConn* client = client_of(one);
     if (client == nullptr || one.follower->terms.copy_only || one.follower->terms.notes) continue;
     const int64_t heard_ns = one.follower->heard_ns();
-    all.push_back({*client, one.follower, heard_ns == 0 ? 0 : (now_ns - heard_ns) / kNsPerSecond});
+    all.push_back({*client, one.follower, heard_ns == 0 ? 0 : (now_ns - heard_ns) / kNsPerSecond,
+                   one.sent_all ? static_cast<int64_t>(one.follower->sent_offset()) : -1});
   }
   return all;
 }

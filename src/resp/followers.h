@@ -43,6 +43,7 @@ class Followers {
     std::shared_ptr<Follower> follower;
     std::string host() const;
     int64_t silent_s = 0;
+    int64_t sent_offset = -1;  // in its stream; -1 while more waits to be sent
   };
   // But for tools that want a copy, or a backup.
   std::vector<Connected> connected() const;
@@ -60,6 +61,7 @@ class Followers {
     // them before.
     int64_t rests_until_ns = 0;
     uint64_t input_bytes = 0;
+    bool sent_all = false;  // when the last turn ended
   };
 
   ClientConn* client_of(const Known& known) const;

@@ -14,7 +14,7 @@ std::unique_ptr<RedisSource> Server::make_source(Net& net) {
     source_user_.apply(rule, true);
   }
   return std::make_unique<RedisSource>(RedisSourceHost{
-      reactor_, net, options_, shards_, front_.clients(),
+      reactor_, net, options_, hooks_, shards_, front_.clients(),
       [this](std::unique_ptr<Conn> conn, std::shared_ptr<SourceStream> stream) -> ClientConn& {
         auto& session = static_cast<Session&>(front_.clients().adopt(std::move(conn)));
         session.user = &source_user_;

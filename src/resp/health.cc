@@ -29,7 +29,7 @@ class Finder {
     look_for_coordinators();
     look_at_certificate();
     look_at_process();
-    look_at_source();
+    for (const Problem& problem : server_.source().problems()) add(problem.name, problem.text);
     look_at_memory();
     if (ClusterAdmin* admin = server_.hooks().admin; admin != nullptr && admin->leads()) {
       for (Problem& problem : admin->problems()) found_.push_back(std::move(problem));
@@ -113,20 +113,6 @@ class Finder {
     };
     if (!reaches_some(configured) && !reaches_some(server_.hooks().cluster_map()->coordinators))
       add("coordinators", "no coordinator is reached: nobody takes over if a node fails");
-  }
-
-  // A Redis that is gone says nothing: what counts is that its changes arrive.
-  void look_at_source() {
-    const RedisSource& source = server_.source();
-    if (!source.follows() || source.connected()) return;
-    const Followed& at = source.stream().at;
-    const std::string whom = Address::tcp(at.host, at.port).to_string();
-    const std::string& problem = source.stream().problem;
-    add("source",
-        source.copies()
-            ? "the copy of " + whom + " is not complete yet"
-            : "changes of " + whom + ", which this server follows, do not arrive" +
-                  (problem.empty() ? std::string(": it is not reached") : ": " + problem));
   }
 
   void look_at_snapshots(const Shard& shard) {

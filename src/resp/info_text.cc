@@ -9,6 +9,7 @@
 #include "replica/set_aside.h"
 #include "resp/copies.h"
 #include "resp/failover.h"
+#include "resp/followers.h"
 #include "resp/health.h"
 #include "resp/info_sections.h"
 #include "resp/memory_report.h"
@@ -360,6 +361,17 @@ std::string_view failover_state(Server& server) {
   return asks ? "failover-in-progress" : "no-failover";
 }
 
+// What a Holdfast that follows this one wants to know (source_watch.h).
+void standby_lines(Server& server, MetricSheet& t) {
+  if (const std::string members = group_members(server); !members.empty()) {
+    t.line("group_members", members);
+  }
+  for (const Followers::Connected& one : server.followers().connected()) {
+    if (!one.follower->terms.wants_whole) continue;  // Redis and Valkey have no use for it.
+    t.line("stream_offset_" + one.follower->id(), std::to_string(one.sent_offset));
+  }
+}
+
 void replication_section(const FigureSource& s, MetricSheet& t) {
   Server* server = s.server;
   const Shard* shard = s.shards.first();  // of several, one that serves
@@ -375,6 +387,7 @@ void replication_section(const FigureSource& s, MetricSheet& t) {
   }
   repair_figures(shard, t);
   if (server != nullptr) {
+    standby_lines(*server, t);
     t.line("master_failover_state", failover_state(*server));
     t.line("master_replid", server->run_id());
   }
@@ -461,7 +474,7 @@ void master_figures(const FigureSource& s, const Master& master, const RedisSour
           "Seconds since a followed Redis was heard from. In a group: 0 if connected, else -1.",
           labels);
   t.gauge("master_sync_in_progress", "redis_master_sync_in_progress",
-          source != nullptr && source->copies(), "1 while a followed Redis is being copied.",
+          source != nullptr && source->syncs(), "1 while a followed Redis is being copied.",
           labels);
   t.gauge("slave_read_repl_offset", "",
           shard == nullptr ? master.offset : shard->replica()->core().last().seq,
@@ -471,6 +484,9 @@ void master_figures(const FigureSource& s, const Master& master, const RedisSour
   if (t.shows(source != nullptr)) {
     t.gauge("master_sync_left_out", "", source == nullptr ? 0 : source->stream().at.left_out,
             "Keys of a followed Redis (REPLICAOF) that could not be taken from its copy.");
+    t.gauge("master_lag_seconds", "holdfast_source_lag_seconds",
+            source == nullptr ? -1 : source->lag_s(),
+            "Seconds that this server is behind the one it follows (REPLICAOF); -1 if unknown.");
   }
   t.gauge("slave_priority", "redis_slave_priority",
           redis_setting_text("replica-priority", s.options), "The setting replica-priority.");

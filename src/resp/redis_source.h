@@ -4,22 +4,31 @@
 // A session carries the stream out as it comes (SourceConn); other clients may read. What has
 // expired is absent to them, and erased when the source says so.
 //
+// A new copy replaces data only when it is whole (IncomingCopy), and when that data has been set
+// aside. If the source is a member of a group and is lost, another member is followed.
+//
 // Threads: the reactor's. Outlives the server's sessions.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "base/lifetime.h"
 #include "base/net.h"
 #include "base/options.h"
+#include "base/problem.h"
 #include "base/reactor.h"
 #include "front/clients.h"
 #include "front/command.h"
 #include "replica/shards.h"
+#include "resp/incoming_copy.h"
+#include "resp/server_hooks.h"
 #include "resp/source_conn.h"
+#include "resp/source_watch.h"
 
 namespace holdfast {
 
@@ -28,6 +37,7 @@ struct RedisSourceHost {
   Reactor& reactor;
   Net& net;
   const Options& options;
+  const ServerHooks& hooks;
   Shards& shards;
   Clients& clients;
   // A session that carries out what comes from there.
@@ -45,9 +55,15 @@ class RedisSource {
   bool follows() const { return stream_ != nullptr; }
   // What is here is a part of a copy.
   bool copies() const { return follows() && stream_->at.partial(); }
+  // A copy is on its way, whether or not the old data is still here.
+  bool syncs() const;
+  // The whole of that copy is on this server's disk, and needs only to be loaded.
+  bool has_whole_copy() const { return incoming_.whole(); }
   const SourceStream& stream() const { return *stream_; }  // REQUIRES: follows()
   bool connected() const;
   int64_t silent_s() const { return client() == nullptr ? -1 : silent_s_; }
+  int64_t lag_s() const { return watch_ ? watch_->lag_s() : -1; }  // -1: unknown
+  std::vector<Problem> problems() const;
   // That session carries the stream out, and is no client that imports.
   bool is_stream(const SourceStream* of) const { return follows() && of == stream_.get(); }
   // To be called right after it was decided that the followed server takes over: nobody has asked
@@ -76,19 +92,35 @@ class RedisSource {
   static constexpr int64_t kTellMs = 20;  // it may wait for that, with all its writes
   static constexpr int64_t kSilenceS = 60;
   static constexpr int64_t kLongestWaitS = 60;
+  static constexpr int64_t kGoneS = 3;      // without an answer, before that is a problem
+  static constexpr int64_t kLostS = 5;      // before another member is looked for
+  static constexpr int64_t kMostLagS = 10;  // before that is a problem
 
   void tick();
   void go_on();
   void lead_again();
   void read_log();
+  void decide(Followed whom, std::string_view what);
   void connect();
+  void set_old_data_aside();
+  void remove_spent_copy();
+  Target target_at(const std::string& host, uint16_t port) const;
+  void watch();
+  bool is_silent(int64_t seconds) const;
+  void look_for_another_member();
+  std::string link_problem() const;
   void stop();
   ClientConn* client() const;
   void send(std::string_view text);
 
   const RedisSourceHost host_;
   std::shared_ptr<SourceStream> stream_;
-  uint64_t client_ = 0;  // the session's id
+  IncomingCopy incoming_;
+  std::shared_ptr<void> setting_aside_;
+  std::optional<SourceWatch> watch_;  // of the source
+  std::optional<SourceWatch> scout_;  // of another member of its group, while it is lost
+  size_t scouted_ = 0;                // members that were tried
+  uint64_t client_ = 0;               // the session's id
   // It is to take over, and is asked to when this entry, which says so, is committed; 0: it was.
   Seq asks_behind_ = 0;
   int64_t silent_s_ = 0;

@@ -5,6 +5,9 @@
 // everything, which comes as an RDB file, and makes commands of that; what the session has to know
 // comes in between (REPLCONF COPY-BEGINS, COPY-ENDS, CONTINUES).
 //
+// A copy that would replace data goes to an IncomingCopy first, and becomes commands only when all
+// of it has come and has been checked.
+//
 // Bounds: of a copy, what one key needs is in memory, once as it came and once as a command. The
 // rest waits at the source, which may lose patience (its client-output-buffer-limit).
 //
@@ -22,6 +25,7 @@
 #include "base/net.h"
 #include "base/reactor.h"
 #include "resp/followed.h"
+#include "resp/incoming_copy.h"
 #include "store/rdb_file.h"
 #include "store/rdb_key_command.h"
 
@@ -29,7 +33,13 @@ namespace holdfast {
 
 // What is known of a stream by who carries it out.
 struct SourceStream {
-  enum class State : uint8_t { kGreets, kCopies, kFollows };
+  enum class State : uint8_t {
+    kGreets,
+    kReceives,  // A copy goes to the IncomingCopy, and the old data is still here.
+    kReceived,  // All of it is there. Whoever runs the stream sets kCopies to have it loaded.
+    kCopies,
+    kFollows,
+  };
 
   State state = State::kGreets;
   Followed at;                  // behind the newest command
@@ -50,15 +60,19 @@ struct SourceTerms {
   uint16_t own_port = 0;
   uint64_t max_value_bytes = 512ULL << 20;  // that a session takes
   std::function<void(Task)> post = {};      // to the reactor
+  // Where a copy waits until it is whole; null: it is loaded as it comes. It outlives the reading.
+  IncomingCopy* incoming = nullptr;
+  std::function<void()> on_received = {};  // The state has become kReceived.
 };
 
 class SourceConn final : public Conn, private ConnHandler {
  public:
+  // Without `conn`, it loads the whole copy that terms.incoming has, and then ends.
   SourceConn(std::unique_ptr<Conn> conn, SourceTerms terms, std::shared_ptr<SourceStream> stream);
 
   void set_handler(ConnHandler* handler) override { handler_ = handler; }
   IoResult read(char* out, size_t capacity) override;
-  IoResult writev(std::span<const iovec> parts) override { return conn_->writev(parts); }
+  IoResult writev(std::span<const iovec> parts) override;
   void want_read(bool on) override;
   void want_write(bool on) override;
   void set_keepalive(int seconds) override { conn_->set_keepalive(seconds); }
@@ -68,7 +82,7 @@ class SourceConn final : public Conn, private ConnHandler {
   int fd() const override { return conn_->fd(); }
 
  private:
-  enum class Phase : uint8_t { kGreets, kWaitsForCopy, kCopies, kSkipsMark, kStreams, kRefused };
+  enum class Phase : uint8_t { kGreets, kWaitsForCopy, kCopies, kCompletes, kStreams, kRefused };
 
   void on_readable() override { handler_->on_readable(); }
   void on_writable() override;
@@ -76,6 +90,10 @@ class SourceConn final : public Conn, private ConnHandler {
   void ask();
   IoResult give(char* out, size_t capacity);
   bool read_raw(IoResult* result);
+  void read_incoming();
+  void closed();
+  bool receives() const { return stream_->state == SourceStream::State::kReceives; }
+  bool waits_to_load() const { return stream_->state == SourceStream::State::kReceived; }
   void call_soon();
   bool advance();
   bool take_reply(std::string* reply);
@@ -85,9 +103,13 @@ class SourceConn final : public Conn, private ConnHandler {
   void expect_copy(std::string_view length);
   bool take_some();
   void take_key();
+  bool take_completion();
+  void consume(size_t size);
+  void keep(std::string_view bytes);
   void end_copy();
   void refuse(std::string why);
 
+  bool loads_;  // The bytes come from terms_.incoming.
   const std::unique_ptr<Conn> conn_;
   const SourceTerms terms_;
   const std::shared_ptr<SourceStream> stream_;
@@ -106,7 +128,9 @@ class SourceConn final : public Conn, private ConnHandler {
   size_t given_ = 0;      // of them
   std::string master_id_;
   uint64_t offset_ = 0;
-  size_t mark_bytes_ = 0;  // behind the copy
+  std::string mark_;     // that ends the copy; empty: the RDB file does
+  uint64_t loaded_ = 0;  // bytes of terms_.incoming
+  std::string behind_;   // what came after the copy that is being loaded
   RdbFile file_;
   RdbKeyCommand key_;
   uint64_t db_ = 0;

@@ -13,9 +13,13 @@ namespace {
 
 using namespace holdfast;
 
-std::string commands_of(std::string_view answers, size_t part) {
+std::string commands_of(std::string_view answers, size_t part, bool keeps_copy) {
   const auto stream = std::make_shared<SourceStream>();
-  return SourceReader(answers, part, {}, stream).commands + stream->problem;
+  IncomingCopy incoming(nullptr, "");
+  SourceTerms terms;
+  if (keeps_copy) terms.incoming = &incoming;
+  terms.on_received = [&stream] { stream->state = SourceStream::State::kCopies; };
+  return SourceReader(answers, part, terms, stream).commands + stream->problem;
 }
 
 }  // namespace
@@ -26,6 +30,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   static const Status configured = configure_log(quiet);
   if (!configured.ok()) std::abort();
   const std::string_view answers(reinterpret_cast<const char*>(data), size);
-  if (commands_of(answers, size + 1) != commands_of(answers, 11)) std::abort();
+  for (const bool keeps : {false, true}) {
+    if (commands_of(answers, size + 1, keeps) != commands_of(answers, 11, keeps)) std::abort();
+  }
   return 0;
 }

@@ -283,7 +283,7 @@ def master_that_sends(dump):
     def serve(listener):
         conn, _ = listener.accept()
         with conn, contextlib.suppress(OSError):
-            for answer in (b"+PONG\r\n", b"+OK\r\n", b"+OK\r\n",
+            for answer in (b"+PONG\r\n", b"+OK\r\n", b"+OK\r\n", b"-ERR unknown\r\n",
                            b"+FULLRESYNC x 1\r\n$EOF:" + 40 * b"m" + b"\r\n" + dump):
                 conn.recv(1000)
                 conn.sendall(answer)
@@ -389,8 +389,11 @@ def test_what_is_refused():
                     server_of("ACL", "SETUSER", "ops", "on", ">pass", "allcommands", "allkeys")
             said = refusal("cut-over", "--port", server.port)
             check("NOAUTH" in said, said)
-            run(BINARY, "cut-over", "--port", server.port, "--user", "ops", "--source-user", "ops",
-                env={**os.environ, "HOLDFAST_PASSWORD": "pass", "REDISCLI_AUTH": "pass"})
+            as_ops = ("cut-over", "--port", server.port, "--user", "ops", "--source-user", "ops")
+            env = {**os.environ, "HOLDFAST_PASSWORD": "pass", "REDISCLI_AUTH": "pass"}
+            run(BINARY, *as_ops, env=env, expect=69)  # Its clients would send a password in vain.
+            c("CONFIG", "SET", "requirepass", "secret")
+            run(BINARY, *as_ops, env=env)
             check_equal(c("ROLE")[0], b"master")
 
 

@@ -36,6 +36,12 @@ void role(CommandContext& c) {
   }
 }
 
+uint64_t count_all_keys(CommandContext& c) {
+  uint64_t keys = 0;
+  for (int db = 0; db < kDbCount; ++db) keys += c.keyspace().size(static_cast<DbId>(db));
+  return keys;
+}
+
 // Whom to follow is an entry of the log, as what is written is.
 void follow(CommandContext& c, Followed whom) {
   if (c.shard().failed()) return c.fail(errors::kLogFailed);
@@ -43,6 +49,13 @@ void follow(CommandContext& c, Followed whom) {
   whom.decision = before.decision;
   if (before.partial() && whom.any()) {
     whom.master_id = before.master_id;
+    whom.replaces_data = before.replaces_data;
+  } else if (before.partial() && c.server.source().has_whole_copy()) {
+    return c.fail("LOADING a whole copy of the followed server is being loaded: try again soon");
+  } else if (before.partial() && before.replaces_data && count_all_keys(c) > 0) {
+    return c.fail(
+        "ERR only a part of the new copy is here. The member that was primary has all of it, so "
+        "SHARD HANDOVER to it; or FLUSHALL first, to go on without data");
   } else if (before.partial()) {  // a part is of no use
     for (int db = 0; db < kDbCount; ++db) c.emit(Effect::flush_db(static_cast<DbId>(db)));
   }
@@ -83,8 +96,7 @@ void replica_of(CommandContext& c) {
   if (!c.keyspace().catalog().feeds().empty() && !source.follows()) {
     return c.fail("ERR this server has feeds, whose streams a copy would replace: FEED DROP first");
   }
-  uint64_t keys = 0;
-  for (int db = 0; db < kDbCount; ++db) keys += c.keyspace().size(static_cast<DbId>(db));
+  const uint64_t keys = count_all_keys(c);
   if (keys > 0 && !source.follows()) {
     if (!is_sentinel(c)) {
       return c.fail(

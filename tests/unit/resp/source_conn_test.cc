@@ -20,7 +20,8 @@ struct Talk {
   bool refused = false;
 };
 
-Talk talk(const std::string& answers, size_t part, const Followed& at = {}) {
+Talk talk(const std::string& answers, size_t part, const Followed& at = {},
+          IncomingCopy* incoming = nullptr) {
   Talk talk;
   talk.stream = std::make_shared<SourceStream>();
   talk.stream->at = at;
@@ -28,6 +29,8 @@ Talk talk(const std::string& answers, size_t part, const Followed& at = {}) {
   terms.password = "pass";
   terms.own_host = "db.example";
   terms.own_port = 6380;
+  terms.incoming = incoming;
+  terms.on_received = [&talk] { talk.stream->state = SourceStream::State::kCopies; };
   const SourceReader reader(answers, part, terms, talk.stream);
   talk.asked = reader.asked;
   talk.commands = reader.commands;
@@ -52,7 +55,7 @@ constexpr std::string_view kStream = "*1\r\n$4\r\nPING\r\n*2\r\n$4\r\nINCR\r\n$1
 }  // namespace
 
 TEST_CASE("source: a copy in either form, then the stream") {
-  const std::string greeting = "+PONG\r\n+OK\r\n+OK\r\n+OK\r\n\n\n+FULLRESYNC abc 17\r\n\n";
+  const std::string greeting = "+PONG\r\n+OK\r\n+OK\r\n+OK\r\n+OK\r\n\n\n+FULLRESYNC abc 17\r\n\n";
   const std::string mark(40, 'm');
   const std::string wanted = commands({{"REPLCONF", "COPY-BEGINS"},
                                        {"FLUSHALL"},
@@ -75,17 +78,42 @@ TEST_CASE("source: a copy in either form, then the stream") {
             commands({{"PING"},
                       {"AUTH", "pass"},
                       {"REPLCONF", "listening-port", "6380", "ip-address", "db.example"},
-                      {"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "field-expiry"},
+                      {"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "field-expiry", "capa",
+                       "whole"},
+                      {"REPLCONF", "version", "9.1.0"},
                       {"PSYNC", "?", "-1"}}));
     }
   }
+}
+
+TEST_CASE("source: of a copy that replaces data, nothing is carried out until all has come") {
+  const std::string mark(40, 'm');
+  const std::string completion = commands({{"SET", "k", "later"}});
+  const std::string answers =
+      "+PONG\r\n+OK\r\n+OK\r\n+OK\r\n+OK\r\n+FULLRESYNC abc 17\r\n$EOF:" + mark + "\r\n" + copy() +
+      completion + mark;
+  IncomingCopy incoming(nullptr, "");
+  for (size_t size = 0; size < answers.size(); ++size) {
+    CHECK(talk(answers.substr(0, size), 7, {}, &incoming).commands.empty());
+    CHECK(!incoming.whole());
+  }
+  std::string damaged = answers;
+  damaged[answers.find("\x01v") + 1] = 'w';
+  const Talk refused = talk(damaged, 7, {}, &incoming);
+  CHECK((refused.refused && refused.commands.empty()));
+
+  const std::string all = answers + std::string(kStream);
+  const std::string wanted = talk(all, 1000).commands;
+  CHECK(wanted.ends_with(completion + commands({{"REPLCONF", "COPY-ENDS", "abc", "17"}}) +
+                         std::string(kStream)));
+  for (const size_t part : {1, 7, 1000}) CHECK(talk(all, part, {}, &incoming).commands == wanted);
 }
 
 TEST_CASE("source: it goes on where it was, also with a new master") {
   Followed at;
   at.master_id = "abc";
   at.offset = 41;
-  const std::string greeting = "+PONG\r\n+OK\r\n+OK\r\n+OK\r\n";
+  const std::string greeting = "+PONG\r\n+OK\r\n+OK\r\n+OK\r\n+OK\r\n";
   const Talk same = talk(greeting + "+CONTINUE\r\n" + std::string(kStream), 5, at);
   CHECK(same.asked.ends_with(commands({{"PSYNC", "abc", "42"}})));
   CHECK(same.commands == commands({{"REPLCONF", "CONTINUES"}}) + std::string(kStream));
@@ -95,7 +123,7 @@ TEST_CASE("source: it goes on where it was, also with a new master") {
 
 TEST_CASE("source: who does not serve us is told apart") {
   CHECK(talk("-NOAUTH needed\r\n-WRONGPASS no\r\n", 9).stream->problem == "-WRONGPASS no");
-  const std::string greeting = "+PONG\r\n+OK\r\n+OK\r\n-ERR unknown\r\n";
+  const std::string greeting = "+PONG\r\n+OK\r\n+OK\r\n+OK\r\n-ERR unknown\r\n";
   const Talk loading = talk(greeting + "-NOMASTERLINK Can't SYNC\r\n", 9);
   CHECK((loading.refused && loading.stream->problem == "-NOMASTERLINK Can't SYNC"));
   const Talk bad = talk(greeting + "+FULLRESYNC abc 1\r\n$9\r\nREDIS9999", 9);

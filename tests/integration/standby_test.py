@@ -1,0 +1,215 @@
+"""A server or group that follows another as its standby: it never trades its data for a part of a
+copy, it finds its source's group again, and it says what it lacks."""
+import contextlib
+import os
+import signal
+import subprocess
+
+from cluster import PATIENT, Cluster
+from follow_test import (caught_up, follow, master_that_sends, redis, refusal, refuses_writes,
+                         replication)
+from harness import (BINARY, Client, Server, check, check_equal, free_ports, info, main, run,
+                     wait_for)
+from reference import Redis
+from replication_test import Group
+
+KEYS = 3000
+
+
+def fill_and_follow(server, theirs):
+    theirs("CONFIG", "SET", "shutdown-timeout", 0)  # It is not to wait for its replica.
+    theirs.pipeline([("SET", f"k{i}", i) for i in range(KEYS)])
+    follow(server, theirs)
+    caught_up(server, theirs)
+
+
+def force_a_copy(theirs):
+    """The new copy has one key more."""
+    theirs.pipeline([("MULTI",), ("CLIENT", "KILL", "TYPE", "replica"), ("SET", "new", 1),
+                     ("DEBUG", "CHANGE-REPL-ID"), ("EXEC",)])
+
+
+def break_off_a_copy(server, old, theirs):
+    theirs("CONFIG", "SET", "rdb-key-save-delay", 100000)
+    force_a_copy(theirs)
+    with server.client() as ours:
+        wait_for("a new copy", lambda: replication(ours)["master_sync_in_progress"] == "1")
+        check_equal(ours("GET", "k1"), b"1")
+    old.stop()
+
+
+def hold_up_a_load(server, old, theirs):
+    """Leaves the server between its old data and the new, and the Redis stopped."""
+    with server.client() as ours:
+        ours("CLIENT", "PAUSE", 600000, "WRITE")
+        force_a_copy(theirs)
+        wait_for("the load", lambda: "LOADING" in ours.error("GET", "k1"))
+        wait_for("its entry", lambda: info(ours)["commit_seq"] == info(ours)["last_seq"])
+        check("LOADING" in ours.error("REPLICAOF", "NO", "ONE"), "a whole copy was given up")
+    old.stop()
+
+
+def takes_over_with(server, keys):
+    with server.client() as c:
+        check_equal((c("REPLICAOF", "NO", "ONE"), c("DBSIZE")), ("OK", keys))
+    wait_for("the file to go", lambda: not list(server.directory.glob("data/incoming-copy*")))
+
+
+def status(server):
+    done = subprocess.run([BINARY, "status", "--port", str(server.port)], capture_output=True,
+                          text=True, timeout=60, check=False)
+    return done.returncode, done.stdout
+
+
+def complains(server, text):
+    with server.client() as c:
+        wait_for(text, lambda: text in c("INFO", "health").decode())
+    code, said = status(server)
+    check(code == 1 and text in said, said)
+
+
+def test_the_old_data_outlives_a_broken_copy():
+    for config in ("conf/standalone.yaml", "conf/memory.yaml"):
+        with redis() as old, Client(old.port) as theirs, Server(config=config) as server:
+            fill_and_follow(server, theirs)
+            break_off_a_copy(server, old, theirs)
+            wait_for("the reason", lambda: "before its copy was whole" in server.log())
+            if config != "conf/memory.yaml":
+                server.kill()
+                server.start()
+            takes_over_with(server, KEYS)
+
+
+def test_a_group_keeps_the_old_data_too():
+    with redis() as old, Client(old.port) as theirs, Group() as group:
+        first = group.primary()
+        fill_and_follow(group.servers[first], theirs)
+        break_off_a_copy(group.servers[first], old, theirs)
+        group.kill(first)
+        takes_over_with(group.servers[group.primary()], KEYS)
+
+
+def test_an_interrupted_load_needs_no_source():
+    with redis() as old, Client(old.port) as theirs, Server() as server:
+        fill_and_follow(server, theirs)
+        hold_up_a_load(server, old, theirs)
+        server.kill()
+        server.start()
+        with server.client() as c:
+            wait_for("the new data", lambda: c("GET", "new") == b"1")
+        takes_over_with(server, KEYS + 1)
+
+
+def test_a_group_does_not_go_on_with_half_a_load():
+    with redis() as old, Client(old.port) as theirs, Group() as group:
+        first = group.primary()
+        fill_and_follow(group.servers[first], theirs)
+        hold_up_a_load(group.servers[first], old, theirs)
+        group.kill(first)
+        second = group.primary()
+        with group.client(second) as c:
+            check("SHARD HANDOVER" in c.error("REPLICAOF", "NO", "ONE"), "no advice")
+            group.start(first)
+            wait_for("a handover", lambda: c("SHARD", "HANDOVER", first))
+        wait_for("the new data", lambda: group.ask(first, "GET", "new") == b"1")
+        takes_over_with(group.servers[first], KEYS + 1)
+
+
+def test_a_standby_finds_the_other_members():
+    with Group() as group, Server() as standby:
+        first = group.primary()
+        group.ask(first, "SET", "k", 1)
+        follow(standby, group.servers[first])
+        with standby.client() as c:
+            wait_for("the lag", lambda: replication(c)["master_lag_seconds"] == "0")
+            wait_for("its log", lambda: info(c)["commit_seq"] == info(c)["last_seq"])
+        standby.kill()
+        group.kill(first)
+        group.ask(group.primary(), "SET", "k", 2)
+        standby.start()
+        with standby.client() as c:
+            wait_for("the write", lambda: c("GET", "k") == b"2")
+
+
+def test_a_copy_ends_with_all_keys_at_one_moment():
+    """The key b is in an early slot, so it is sent long before the copy ends."""
+    with Server() as server, server.client(timeout=60) as c, server.client(timeout=60) as follower:
+        c.pipeline([("SET", f"k{i}", os.urandom(200_000)) for i in range(150)])
+        c("SET", "b", "first")
+        follower("REPLCONF", "capa", "eof", "capa", "whole")
+        follower("PSYNC", "?", "-1")
+        mark = follower.file.readline().strip().removeprefix(b"$EOF:")
+        copy = bytearray()
+        while b"\x01b\x05first" not in copy[-70000:]:
+            copy += follower.file.read1(65536)
+        c("SET", "b", "later")
+        while not copy.endswith(mark):
+            copy += follower.file.read1(1 << 20)
+        check(Client.encode("SET", "b", "later") in copy[-200:], copy[-200:])
+
+
+def test_a_copy_that_fails_says_why():
+    with master_that_sends(b"REDIS0010") as port, Server() as server, server.client() as c:
+        c("REPLICAOF", "127.0.0.1", port)
+        complains(server, "closed the connection before its copy was whole")
+
+
+def test_status_names_the_source_and_what_is_missing():
+    with Redis("--databases", "20", "--repl-diskless-sync-delay", "0") as old, \
+            Client(old.port) as theirs, Server() as server, server.client() as ours:
+        fill_and_follow(server, theirs)
+        wait_for("the lag", lambda: replication(ours)["master_lag_seconds"] == "0")
+        code, said = status(server)
+        check(code == 0 and f"host 127.0.0.1, port {old.port}, link up, seconds behind" in said,
+              said)
+        old.process.send_signal(signal.SIGSTOP)
+        try:
+            complains(server, "it has not answered for")
+            check_equal(replication(ours)["master_link_status"], "up")
+            check(int(replication(ours)["master_lag_seconds"]) > 0, "no lag")
+        finally:
+            old.process.send_signal(signal.SIGCONT)
+        theirs.pipeline([("SELECT", 17), ("SET", "k", 1)])
+        complains(server, "commands that failed: 2")
+
+
+def test_one_node_of_a_cluster_is_named_as_such():
+    with contextlib.ExitStack() as stack:
+        cluster = stack.enter_context(Cluster(PATIENT, coordinators=1, storage=2, shards=2,
+                                              replicas=1))
+        node = stack.enter_context(Redis("--cluster-enabled", "yes", "--cluster-port",
+                                         free_ports(1)[0], "--repl-diskless-sync-delay", "0"))
+        stack.enter_context(Client(node.port))("CLUSTER", "ADDSLOTSRANGE", 0, 8191)
+        server = stack.enter_context(Server())
+        for source in (node, cluster.servers[cluster.whole()]):
+            follow(server, source)
+            complains(server, f"{source.port} is one node of a cluster")
+
+
+def test_cut_over_names_the_users_and_settings_that_are_missing():
+    with redis() as old, Client(old.port) as theirs, Group() as group:
+        theirs("ACL", "SETUSER", "app", "on", ">secret", "~app:*", "+@read", "+set")
+        theirs("CONFIG", "SET", "maxmemory", "1gb", "maxmemory-policy", "allkeys-lru",
+               "notify-keyspace-events", "Ex")
+        server = group.servers[group.primary()]
+        follow(server, old)
+        caught_up(server, theirs)
+        said = refusal("cut-over", "--port", server.port)
+        check_equal(theirs("SET", "k", 1), "OK")
+        for line in said.splitlines():
+            if line.endswith(" needs:"):
+                port = int(line.split()[0].split(":")[1])
+            elif line.startswith("  "):
+                with Client(port) as c:
+                    check_equal(c(*line.split()), "OK")
+        run(BINARY, "cut-over", "--port", server.port)
+        check(refuses_writes(old), "two take writes")
+        for node in group.servers:
+            with group.client(node) as c:
+                for name in ("maxmemory", "maxmemory-policy", "notify-keyspace-events"):
+                    check_equal(c("CONFIG", "GET", name), theirs("CONFIG", "GET", name))
+                check_equal(c("AUTH", "app", "secret"), "OK")
+
+
+if __name__ == "__main__":
+    main(globals())
