@@ -92,7 +92,6 @@ void RedisSource::connect() {
   const Followed& at = stream_->at;
   stream_->state = State::kGreets;
   silent_s_ = waited_s_ = 0;
-  setting_aside_ = nullptr;
   std::unique_ptr<Conn> conn;  // A load that was interrupted needs none.
   if (!at.partial() || !incoming_.whole()) {
     Result<std::unique_ptr<Conn>> made = host_.net.connect(Address::tcp(at.host, at.port));
@@ -139,7 +138,8 @@ void RedisSource::set_old_data_aside() {
       if (ClientConn* loader = client()) loader->on_readable();
     }));
   };
-  load({});
+  if (host_.hooks.set_aside == nullptr) return load({});
+  setting_aside_ = host_.hooks.set_aside->begin(*host_.shards.only(), "replaced", load);
 }
 
 // A whole copy stays for as long as the log may say that only a part of it is loaded.
@@ -164,6 +164,7 @@ void RedisSource::tick() {
   look_for_another_member();
   ClientConn* source = client();
   if (source == nullptr) {
+    setting_aside_ = nullptr;
     if (++waited_s_ >= waits_s_) go_on();
     return;
   }

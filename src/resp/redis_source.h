@@ -24,6 +24,7 @@
 #include "base/reactor.h"
 #include "front/clients.h"
 #include "front/command.h"
+#include "replica/set_aside.h"
 #include "replica/shards.h"
 #include "resp/incoming_copy.h"
 #include "resp/server_hooks.h"
@@ -116,7 +117,7 @@ class RedisSource {
   const RedisSourceHost host_;
   std::shared_ptr<SourceStream> stream_;
   IncomingCopy incoming_;
-  std::shared_ptr<void> setting_aside_;
+  std::shared_ptr<SetAside::Job> setting_aside_;
   std::optional<SourceWatch> watch_;  // of the source
   std::optional<SourceWatch> scout_;  // of another member of its group, while it is lost
   size_t scouted_ = 0;                // members that were tried

@@ -4,6 +4,7 @@ import contextlib
 import os
 import signal
 import subprocess
+import tempfile
 
 from cluster import PATIENT, Cluster
 from follow_test import (caught_up, follow, master_that_sends, redis, refusal, refuses_writes,
@@ -113,6 +114,21 @@ def test_a_group_does_not_go_on_with_half_a_load():
             wait_for("a handover", lambda: c("SHARD", "HANDOVER", first))
         wait_for("the new data", lambda: group.ask(first, "GET", "new") == b"1")
         takes_over_with(group.servers[first], KEYS + 1)
+
+
+def test_what_an_empty_source_replaces_is_set_aside():
+    with redis() as old, Server() as server, server.client() as ours, \
+            tempfile.TemporaryDirectory() as home:
+        with Client(old.port) as theirs:
+            fill_and_follow(server, theirs)
+        old.stop()
+        old.start()
+        wait_for("the empty copy", lambda: ours("DBSIZE") == 0)
+        kept, = server.directory.glob("data/set-aside/*")
+        check(kept.name in status(server)[1], status(server)[1])
+        run(BINARY, "rescue", kept, f"{home}/data")
+        with Server(directory=home) as rescued, rescued.client() as c:
+            check_equal((c("DBSIZE"), c("ROLE")[0]), (KEYS, b"master"))
 
 
 def test_a_standby_finds_the_other_members():
