@@ -343,6 +343,11 @@ bool ClusterCore::take_in_single() {
 // is placed over data that is there already: then it is these coordinators that have lost theirs.
 void ClusterCore::bootstrap() {
   if (!wished_.shards.empty() || take_in_single()) return;
+  if (keeps_data_already()) {
+    return waits(
+        "nodes have data of a cluster that these coordinators do not know: start the coordinators "
+        "with their data, or see docs/CLUSTER.md, \"Coordinators that are lost\"");
+  }
   std::vector<Member> nodes;
   for (const NodeRecord& node : wished_.nodes) {
     if (fresh({node.id, node.store})) nodes.push_back({node.id, node.store});
@@ -351,11 +356,6 @@ void ClusterCore::bootstrap() {
   if (nodes.size() < wanted) {
     return waits("a new cluster: " + std::to_string(nodes.size()) + " of " +
                  std::to_string(wanted) + " storage nodes report");
-  }
-  if (keeps_data_already()) {
-    return waits(
-        "nodes have data of a cluster that these coordinators do not know: start the coordinators "
-        "with their data, or see docs/CLUSTER.md, \"Coordinators that are lost\"");
   }
   CopiesPlanner copies(wished_);
   for (uint32_t i = 0; i < options_.shards; ++i) {

@@ -22,6 +22,8 @@ bool ClusterCore::is_stranger(const Node& node) const {
   const ClusterMap& map = leading_ ? wished_ : map_;
   if (map.shards.empty()) return false;
   if (node.identity != 0 && map.identity != 0) return are_strangers(node.identity, map.identity);
+  const NodeRecord* known = map.node(node.member.node);
+  if (known != nullptr && known->store == node.member.store) return false;
   return has_copies(node.report) && !map.knows_store(node.member.store);
 }
 
