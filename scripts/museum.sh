@@ -36,6 +36,8 @@ room() {
 }
 only="$*"
 room 100 "build/mutant/$program"
-room 200 build/mutant/sim --second-kind
-room 300 build/mutant/sim --third-kind
+room 200 build/mutant/sim --with cluster
+room 300 build/mutant/sim --with moves
+seeds=$((seeds < 300 ? seeds : 300)) # as many as `make test` runs
+room 400 build/mutant/sim
 exit $((missed > 0))

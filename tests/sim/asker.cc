@@ -30,7 +30,11 @@ void Asker::ask(Request request, int64_t now_ns) {
   HF_ASSERT(connected() && !waits());
   asked_ = std::move(request);
   asked_ns_ = now_ns;
-  out_ += request_bytes(asked_);
+  send(asked_);
+}
+
+void Asker::send(const Request& request) {
+  out_ += request_bytes(request);
   conn_->want_write(true);
 }
 
@@ -45,9 +49,19 @@ void Asker::on_writable() {
   conn_->want_write(false);
 }
 
+void Asker::pass_on_told() {
+  if (!hooks_.told) return;
+  Reply reply;
+  while (const size_t length = parse_reply(in_, &reply)) {
+    in_.erase(0, length);
+    hooks_.told(reply);
+  }
+}
+
 void Asker::on_readable() {
   char buffer[4096];
   while (true) {
+    pass_on_told();
     const IoResult result = conn_->read(buffer, sizeof buffer);
     if (result.kind == IoResult::kWouldBlock) break;
     if (result.kind == IoResult::kClosed) return lost();

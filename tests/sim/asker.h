@@ -12,7 +12,7 @@
 namespace holdfast {
 
 using Request = std::vector<std::string>;
-// To that host's clients' port; null: refused.
+// Connects to "HOST:PORT", or to the clients' port of "HOST". Returns null if that is refused.
 using ConnectTo = std::function<std::unique_ptr<Conn>(const std::string& host)>;
 
 class Asker final : public ConnHandler {
@@ -20,6 +20,8 @@ class Asker final : public ConnHandler {
   struct Hooks {
     std::function<void(const Request&, const Reply&)> answered;  // may disconnect
     std::function<void()> lost;                                  // the connection ended by itself
+    // Takes the replies to send(), and published messages. Without it, they are violations.
+    std::function<void(const Reply&)> told = {};
   };
 
   Asker(ConnectTo connect, Hooks hooks) : connect_(std::move(connect)), hooks_(std::move(hooks)) {}
@@ -30,6 +32,8 @@ class Asker final : public ConnHandler {
   void disconnect();
   // REQUIRES: connected(), !waits().
   void ask(Request request, int64_t now_ns);
+  // Sends a request whose reply goes to Hooks::told. REQUIRES: connected().
+  void send(const Request& request);
   bool waits() const { return !asked_.empty(); }
   int64_t asked_ns() const { return asked_ns_; }
 
@@ -38,6 +42,7 @@ class Asker final : public ConnHandler {
 
  private:
   void lost();
+  void pass_on_told();
 
   const ConnectTo connect_;
   const Hooks hooks_;

@@ -22,6 +22,7 @@ namespace holdfast {
 namespace {
 
 constexpr size_t kTimelineShown = 60;  // of a seed that runs alone: everything
+constexpr size_t kSeedsForAllMarks = 300;
 
 struct Totals {
   uint64_t passed = 0, failed = 0, faults = 0;
@@ -80,7 +81,7 @@ class Campaign {
  public:
   Campaign(CampaignOptions options, const RunSeed& run) : options_(std::move(options)), run_(run) {}
 
-  int run(const std::vector<uint64_t>& seeds, size_t jobs, bool single, bool stop) {
+  int run(const std::vector<uint64_t>& seeds, size_t jobs, bool partial, bool stop) {
     const auto start = std::chrono::steady_clock::now();
     std::vector<Job> running;
     for (size_t job = 0; job < jobs; ++job) running.push_back(fork_job(seeds, job, jobs, stop));
@@ -98,7 +99,7 @@ class Campaign {
     for (const Job& job : running) waitpid(job.pid, nullptr, 0);
     const double seconds =
         std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
-    return report(seeds.size(), seconds, single || stop);
+    return report(seeds.size(), seconds, partial || stop);
   }
 
  private:
@@ -170,7 +171,7 @@ class Campaign {
     for (const auto& [name, count] : totals_.marks) {
       std::printf("%12llu %s\n", static_cast<unsigned long long>(count), name.c_str());
     }
-    if (!partial && seeds >= 50 && totals_.failed == 0) {
+    if (!partial && seeds >= kSeedsForAllMarks && totals_.failed == 0) {
       for (const std::string& name : options_.marks) {
         if (totals_.marks[name] > 0) continue;
         std::printf("mark never reached: %s\n", name.c_str());
@@ -204,13 +205,36 @@ std::vector<uint64_t> remembered(const std::string& path) {
   return seeds;
 }
 
+// Adds the first `count` seeds from `first` on whose stories have all the wanted words. Returns
+// false if there seem to be none.
+bool add_seeds(const CampaignOptions& options, const std::vector<std::string>& wanted,
+               uint64_t first, uint64_t count, std::vector<uint64_t>* seeds) {
+  constexpr uint64_t kMaxSkipped = 100'000;
+  uint64_t skipped = 0;
+  for (uint64_t seed = first; count > 0 && skipped < kMaxSkipped; ++seed) {
+    const std::string story = " " + (options.story ? options.story(seed) : "") + " ";
+    const auto has = [&story](const std::string& word) {
+      return story.find(" " + word + " ") != std::string::npos;
+    };
+    if (std::ranges::all_of(wanted, has)) {
+      seeds->push_back(seed);
+      --count;
+      skipped = 0;
+    } else {
+      ++skipped;
+    }
+  }
+  return count == 0;
+}
+
 }  // namespace
 
 int run_campaign(int argc, char** argv, CampaignOptions options, const RunSeed& run) {
   std::vector<uint64_t> seeds = remembered(options.seeds_file);
   uint64_t count = options.seeds, first = 1;
   size_t jobs = std::max(1U, std::thread::hardware_concurrency());
-  bool single = false, stop = false, second_only = false, third_only = false;
+  bool single = false, stop = false;
+  std::vector<std::string> wanted;
   for (int i = 1; i < argc; ++i) {
     const std::string_view flag = argv[i];
     const uint64_t value = i + 1 < argc ? std::strtoull(argv[i + 1], nullptr, 10) : 0;
@@ -218,30 +242,20 @@ int run_campaign(int argc, char** argv, CampaignOptions options, const RunSeed& 
     if (flag == "--first") first = value;
     if (flag == "--jobs") jobs = std::max<uint64_t>(1, value);
     if (flag == "--until-failure") stop = true;
-    if (flag == "--second-kind") second_only = true;
-    if (flag == "--third-kind") third_only = true;
+    if (flag == "--with" && i + 1 < argc) wanted.emplace_back(argv[i + 1]);
     if (flag == "--seed") {
       seeds = {value};
       single = true;
     }
   }
-  if (stop && !single) seeds.clear();  // how many it takes, not whether it is remembered
-  for (uint64_t i = 0; !single && i < count; ++i) {
-    const uint64_t second = options.second_kind, third = options.third_kind;
-    if (second == 0) {
-      seeds.push_back(first + i);
-    } else if (second_only || third_only) {
-      seeds.push_back((third_only ? third : second) + first + i);
-    } else if (i % 12 == 9 && options.fourth_kind != 0) {
-      seeds.push_back(options.fourth_kind + first + i / 12);
-    } else if (i % 6 == 3) {
-      seeds.push_back(third + first + i / 6);
-    } else {
-      seeds.push_back(i % 3 == 2 ? second + first + i / 3 : first + i - i / 3);
-    }
-    if (i % 7 == 6 && first < options.variant) seeds.back() += options.variant;
+  // These campaigns ask how many seeds it takes, or for one kind of seed.
+  if ((stop || !wanted.empty()) && !single) seeds.clear();
+  if (!single && !add_seeds(options, wanted, first, count, &seeds)) {
+    std::fprintf(stderr, "no seed has a story with these words; see tests/sim/story.cc\n");
+    return 2;
   }
-  return Campaign(std::move(options), run).run(seeds, std::min(jobs, seeds.size()), single, stop);
+  return Campaign(std::move(options), run)
+      .run(seeds, std::min(jobs, seeds.size()), single || !wanted.empty(), stop);
 }
 
 }  // namespace holdfast

@@ -1,13 +1,13 @@
 // Campaign: runs many seeds of a simulation on all cores, each seed twice, and says what happened.
 //
-//   PROGRAM [--seeds N] [--first S] [--seed S] [--jobs N] [--until-failure] [--second-kind]
+//   PROGRAM [--seeds N] [--first S] [--seed S] [--jobs N] [--until-failure] [--with WORD]...
 //
-// --second-kind: only seeds of that (CampaignOptions).
+// --with takes only seeds whose story has that word (CampaignOptions::story).
 // --until-failure stops at the first seed that fails, runs each once, and no remembered ones.
 //
 // A seed fails when an oracle is broken, when two runs of it differ, or when it ends its process.
-// A campaign of 50 seeds or more fails when a mark was never reached. Seeds that failed once, one a
-// line in the campaign's file, run first.
+// A campaign of 300 seeds or more, without --with, fails when a mark was never reached. Seeds that
+// failed once, one a line in the campaign's file, run first.
 #pragma once
 
 #include <cstdint>
@@ -35,11 +35,8 @@ struct CampaignOptions {
   std::string seeds_file;          // remembered seeds
   std::vector<std::string> marks;  // that must be reached
   uint64_t seeds = 200;
-  // Not 0: every third seed counts from here.
-  uint64_t second_kind = 0;
-  uint64_t third_kind = 0;   // the same of every sixth
-  uint64_t fourth_kind = 0;  // and of every twelfth
-  uint64_t variant = 0;      // is added to every seventh seed, of whatever kind, that is below it
+  // Returns the words that describe what a seed plays. Empty if all seeds are alike.
+  std::function<std::string(uint64_t seed)> story = {};
 };
 
 using RunSeed = std::function<SeedResult(uint64_t seed)>;

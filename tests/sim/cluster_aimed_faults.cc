@@ -74,7 +74,7 @@ void ClusterWorld::cut_off_from_members(ClusterNode& node, int64_t ms) {
 
 // What was told and is not on stable media is lost with the power that goes a moment later.
 void ClusterWorld::sends(ClusterNode& node, const Message& message) {
-  seen_[message.shard].told.sends(message);
+  if (!strangers_) seen_[message.shard].told.sends(message);
   if (calm_ || std::ranges::find(enabled_, kAfterVotes) == enabled_.end()) return;
   const auto* vote = std::get_if<Vote>(&message.body);
   const bool asks = std::holds_alternative<VoteRequest>(message.body);
@@ -115,12 +115,12 @@ void ClusterWorld::operator_fault(int kind) {
 bool ClusterWorld::all_is_well() {
   if (coordinated()) return converged();
   if (operator_ == nullptr || !operator_->idle()) return false;
-  for (const auto& node : nodes_) {
+  for (const auto& node : keepers()) {
     const ReplicaCore* core = node->core(0);
     if (core == nullptr) return false;
     const Membership& members = core->membership();
-    if (!members.learners.empty() || members.voters.size() != nodes_.size()) return false;
-    for (const auto& other : nodes_) {
+    if (!members.learners.empty() || members.voters.size() != keepers().size()) return false;
+    for (const auto& other : keepers()) {
       if (!other->running()) return false;
       const Member member = other->core(0)->self();
       if (std::ranges::find(members.voters, member) == members.voters.end()) return false;
@@ -131,8 +131,8 @@ bool ClusterWorld::all_is_well() {
 
 // For a while, and one at a time; two have to be left.
 void ClusterWorld::take_out() {
-  if (operator_ == nullptr || nodes_.size() < 3 || !all_is_well()) return;
-  ClusterNode& node = any();
+  if (operator_ == nullptr || keepers().size() < 3 || !all_is_well()) return;
+  ClusterNode& node = any_keeper();
   const NodeId id = node.number();
   note("the operator takes out " + node.host());
   mark("members taken out");
@@ -142,9 +142,8 @@ void ClusterWorld::take_out() {
 
 // One copy is gone. The others are enough, as long as it is the only one.
 void ClusterWorld::replace_disk() {
-  if (nodes_.size() < 3 || !all_is_well()) return;
-  ClusterNode& node = any();
-  if (node.mode() == Mode::kGateway) return;
+  if (keepers().size() < 3 || story_.shape == Story::Shape::kProcesses || !all_is_well()) return;
+  ClusterNode& node = any_keeper();
   if (node.mode() == Mode::kCoordinator && node.options().cluster_coordinators.size() < 3) return;
   if (operator_ != nullptr && random_.one_in(3)) return mislay_disks();
   note(node.host() + " gets an empty disk");
@@ -161,10 +160,10 @@ void ClusterWorld::replace_disk() {
 // acknowledged meanwhile would be lost, and whatever they answered would be wrong.
 void ClusterWorld::mislay_disks() {
   mark("majorities without their disks");
-  const size_t first = random_.below(nodes_.size());
+  const size_t members = keepers().size(), first = random_.below(members);
   const int64_t ms = 500 + up_to(4000);
-  for (size_t i = 0; i <= nodes_.size() / 2; ++i) {
-    ClusterNode& node = *nodes_[(first + i) % nodes_.size()];
+  for (size_t i = 0; i <= members / 2; ++i) {
+    ClusterNode& node = *nodes_[(first + i) % members];
     note(node.host() + " gets an empty disk for " + std::to_string(ms) + " ms");
     node.lose_power();
     after(ms, [this, &node, disk = node.replace_disk()] {
@@ -194,8 +193,12 @@ void ClusterWorld::stop_in_order(ClusterNode& node) {
 }
 
 void ClusterWorld::hand_over() {
+  if (coordinated()) {
+    const uint64_t shard = 1 + random_.below(nodes_.front()->options().cluster_shards);
+    return coordinator_clients_.front()->order({"SHARD", "HANDOVER", std::to_string(shard)});
+  }
   ClusterNode* leads = primary();
-  ClusterNode& to = any();
+  ClusterNode& to = any_keeper();
   if (operator_ == nullptr || leads == nullptr || leads == &to) return;
   note("the operator wants " + to.host() + " to lead");
   operator_->hand_over(to.number());

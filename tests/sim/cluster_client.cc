@@ -170,7 +170,7 @@ void ClusterClient::take_replies() {
 void ClusterClient::redirected(const Reply& reply) {
   if (!Workload::refused(reply) || stays()) return;
   const std::string code = reply.code();
-  if (code == "MOVED" && manner_.through_gateway) {
+  if (code == "MOVED" && manner_.door != Door::kDirect) {
     throw Violation("a gateway sends its client elsewhere: " + reply.text);
   }
   if (code == "MOVED") {  // MOVED 5 10.0.0.2:6379

@@ -18,13 +18,14 @@ namespace holdfast {
 
 class ClusterClient final : public ConnHandler {
  public:
+  enum class Door : uint8_t { kDirect, kMembersGateway, kLoneGateway };
   struct Manner {
     int64_t think_ms = 20;  // at most, between two things it asks
     size_t pipeline = 4;
     int64_t patience_ms = 1000;
     // Only reads, from one node whatever that says: it asks a primary that was deposed, too.
     bool watches = false;
-    bool through_gateway = false;  // where nobody is sent elsewhere
+    Door door = Door::kDirect;  // A gateway sends nobody elsewhere.
   };
 
   // `servers`: where it may ask. All references outlive it, but for events: it may be destroyed at

@@ -15,19 +15,24 @@ void ClusterWorld::schedule_fault() {
 
 // Half of the seeds mix anything; the others are made for leases, votes, members, devices.
 void ClusterWorld::draw_faults() {
-  const std::vector<int> made_for[] = {{4, 16, 24, 25, 26, 26},
+  const std::vector<int> made_for[] = {{4, 15, 24, 25, 26, 26},
                                        {0, 2, 8, 27, 28},
-                                       {0, 2, 14, 29, 30, 33},
+                                       {0, 2, 14, 29, 30},
                                        {2, 3, 8, 10, 31, 32},
                                        {0, 14, 15, 34, 34, 35}};
   if (nodes_.size() > 1 && random_.one_in(2)) {
     enabled_ = made_for[random_.below(std::size(made_for))];
-    return;
-  }
-  for (int fault = 0; fault < kFaultKinds; ++fault) {
-    if (random_.one_in(2)) enabled_.push_back(fault);
+  } else {
+    for (int fault = 0; fault < kFaultKinds; ++fault) {
+      if (random_.one_in(2)) enabled_.push_back(fault);
+    }
   }
   if (enabled_.empty()) enabled_ = {0};
+  // Handovers are as frequent as kills and power cuts.
+  constexpr int kCrashes = 4, kHandOver = 33;
+  std::erase(enabled_, kHandOver);
+  const auto crashes = std::ranges::count_if(enabled_, [](int kind) { return kind < kCrashes; });
+  enabled_.insert(enabled_.end(), std::max<size_t>(crashes, 1), kHandOver);
 }
 
 // Faults by number: 0-7 of processes, 8-13 of disks and clocks, 14-23 of the network, 24-28 aimed,
@@ -141,8 +146,10 @@ void ClusterWorld::network_fault(int kind) {
   switch (kind) {
     case 14:
     case 15:
-    case 16:
       partition();
+      break;
+    case 16:
+      cut_pair();
       break;
     case 17:
       swizzle();
@@ -196,6 +203,16 @@ void ClusterWorld::partition() {
   }
   note(text);
   cut_for(std::move(cuts), 1 + up_to(random_.one_in(4) ? 5000 : 900));
+}
+
+void ClusterWorld::cut_pair() {
+  const std::string from = any().host(), to = any().host();
+  if (from == to) return;
+  mark("pairs cut");
+  std::vector<std::pair<std::string, std::string>> cuts = {{from, to}};
+  if (!random_.one_in(3)) cuts.emplace_back(to, from);
+  note("cut off" + std::string(cuts.size() == 1 ? " one way: " : ": ") + from + " from " + to);
+  cut_for(std::move(cuts), 1 + up_to(random_.one_in(2) ? 5000 : 900));
 }
 
 void ClusterWorld::cut_for(std::vector<std::pair<std::string, std::string>> links, int64_t ms) {

@@ -8,6 +8,9 @@ namespace {
 
 constexpr uint16_t kPeerPort = 7000;
 constexpr uint16_t kRespPort = 6379;
+constexpr uint16_t kGatewayPort = 6380;
+
+using Door = ClusterClient::Door;
 
 std::string client_host(size_t client) { return "client" + std::to_string(client); }
 
@@ -21,19 +24,26 @@ ClusterNode::Knobs ClusterWorld::draw_knobs() {
   options.resp_bind = {"0.0.0.0"};
   options.resp_port = kRespPort;
   options.resp_protected_mode = false;
-  options.transaction_rollback = rolls_back();
+  options.transaction_rollback = story_.rollback;
   options.cluster_secret = random_.one_in(2) ? "the secret of this cluster" : "";
   options.checkpoint_log_bytes = 4096ULL << random_.below(11);
   options.engine_wal_bytes = (512ULL << 10) << random_.below(5);
   if (random_.one_in(4)) options.memory_limit = 64ULL << 20;
   knobs.grow_bytes = (16ULL << 10) << random_.below(5);
   knobs.lz4 = random_.one_in(2);
-  knobs.network_threads = seed_ % kClusters >= kThreads;
+  knobs.network_threads = story_.threads;
+  if (!random_.one_in(3)) options.gateway_port = kGatewayPort;
+  if (story_.small_queues) {
+    knobs.link_queue_bytes = (16ULL << 10) << random_.below(4);
+    options.gateway_queue_bytes = (64ULL << 10) << random_.below(3);
+  }
   return knobs;
 }
 
 void ClusterWorld::make_node(const ClusterNode::Knobs& common) {
   ClusterNode::Knobs knobs = common;
+  const Mode mode = knobs.options.mode;
+  if (mode == Mode::kGateway || mode == Mode::kCoordinator) knobs.options.gateway_port = 0;
   knobs.drift_ppm = up_to(998) - 499;
   if (std::abs(knobs.drift_ppm) > 400) mark("clocks that drift");
   knobs.boot_ns = up_to(1'000'000'000'000);
@@ -48,17 +58,23 @@ void ClusterWorld::make_node(const ClusterNode::Knobs& common) {
 }
 
 void ClusterWorld::make_group() {
-  const auto count = static_cast<uint32_t>(1 + random_.below(5));
-  const bool alone = count == 1 && random_.one_in(2);
+  const bool alone = story_.shape == Story::Shape::kSingle;
+  const auto count = static_cast<uint32_t>(alone ? 1 : 1 + random_.below(5));
   ClusterNode::Knobs knobs = draw_knobs();
+  ClusterNode::Knobs gateway = knobs;
   knobs.options.replication = alone ? Replication::kNone : Replication::kRaft;
   for (uint32_t node = 1; node <= count; ++node) {
     knobs.options.cluster_members.push_back({node, cluster_host(node), kPeerPort, kRespPort});
+    gateway.options.gateway_seeds.push_back(cluster_host(node) + ":" + std::to_string(kRespPort));
   }
   for (uint32_t node = 1; node <= count; ++node) {
     knobs.options.cluster_node = node;
     make_node(knobs);
   }
+  if (random_.one_in(3)) return;
+  gateway.options.mode = Mode::kGateway;
+  gateway.options.cluster_node = count + 1;
+  make_node(gateway);
 }
 
 void ClusterWorld::make_cluster() {
@@ -68,16 +84,35 @@ void ClusterWorld::make_cluster() {
   ClusterNode::Knobs knobs = draw_knobs();
   Options& options = knobs.options;
   options.engine_wal_bytes = (512ULL << 10) << random_.below(3);  // there are many of them
-  const bool moves = seed_ >= kMoving;
-  if (moves && random_.one_in(2)) {  // a slot takes several chunks, a collection several pieces
+  if (story_.moves && random_.one_in(2)) {
+    // A slot takes several chunks, and a collection several pieces.
     knobs.move_chunk_bytes = 1;
     CollectionLimits& limits = options.collections;
     limits.hash_max_listpack_entries = limits.set_max_intset_entries = 0;
     limits.set_max_listpack_entries = limits.zset_max_listpack_entries = 0;
   }
-  options.cluster_shards = 1 + static_cast<uint32_t>(random_.below(2)) + (moves ? 1 : 0);
+  options.cluster_shards = 1 + static_cast<uint32_t>(random_.below(2)) + (story_.moves ? 1 : 0);
+  // A node that leads several shards hands them to several others when it fails.
+  if (!story_.moves && random_.one_in(2)) options.cluster_shards = keepers + 2;
   options.cluster_replicas = random_.one_in(4) ? 5 : 3;
   if (options.cluster_replicas > keepers) options.cluster_replicas = 3;
+  if (story_.trials) options.cluster_first_nodes = keepers;  // so that shards have other members
+  add_to_cluster(knobs, coordinators, keepers, gateways);
+}
+
+// The processes are laid out as machine_options() does, but each has a simulated host of its own.
+void ClusterWorld::make_processes() {
+  const auto count = static_cast<uint32_t>(2 + random_.below(3));
+  ClusterNode::Knobs knobs = draw_knobs();
+  knobs.options.cluster_shards = knobs.options.cluster_first_nodes = count;
+  knobs.options.cluster_replicas = 1;
+  knobs.options.gateway_port = kGatewayPort;
+  add_to_cluster(knobs, 1, count, 0);
+}
+
+void ClusterWorld::add_to_cluster(ClusterNode::Knobs knobs, uint32_t coordinators, uint32_t keepers,
+                                  uint32_t gateways) {
+  Options& options = knobs.options;
   for (uint32_t node = 1; node <= coordinators; ++node) {
     options.cluster_coordinators.push_back({node, cluster_host(node), kPeerPort, kRespPort});
   }
@@ -88,19 +123,27 @@ void ClusterWorld::make_cluster() {
                                                     : Mode::kGateway;
     options.cluster_listen = cluster_host(node) + ":" + std::to_string(kPeerPort);
     options.cluster_announce = cluster_host(node) + ":" + std::to_string(kRespPort);
-    if (moves && seed_ % 2 == 0) options.cluster_zone = node % 3 == 0 ? "a" : "b";
+    if (story_.one_slot) options.cluster_zone = node % 3 == 0 ? "a" : "b";
     make_node(knobs);
   }
 }
 
-void ClusterWorld::make_clients() {
-  Hosts servers, gateways;
+ClusterWorld::Hosts ClusterWorld::doors(Door kind) const {
+  Hosts found;
   for (const auto& node : nodes_) {
-    if (node->mode() == Mode::kGateway) gateways.push_back(node->host());
-    if (node->mode() == Mode::kStandalone || node->mode() == Mode::kStorage) {
-      servers.push_back(node->host());
+    if (node->mode() == Mode::kCoordinator) continue;
+    if (kind == Door::kMembersGateway) {
+      const uint16_t port = node->options().gateway_port;
+      if (port != 0) found.push_back(node->host() + ":" + std::to_string(port));
+    } else if (node->keeps_data() == (kind == Door::kDirect)) {
+      found.push_back(node->host());
     }
   }
+  return found;
+}
+
+void ClusterWorld::make_clients() {
+  const Hosts servers = doors(Door::kDirect);
   const size_t count = 2 + random_.below(7);
   const int64_t think_ms = static_cast<int64_t>(count) * (6 + up_to(30));
   for (size_t i = 0; i < count; ++i) {
@@ -111,8 +154,9 @@ void ClusterWorld::make_clients() {
     manner.pipeline = 1 + random_.below(slow ? 16 : 6);
     manner.patience_ms = 300 + up_to(slow ? 5000 : 2000);
     if (i == 0) manner.patience_ms = 100 + up_to(200);  // it is the first at a new primary
-    manner.through_gateway = !gateways.empty() && !random_.one_in(3);
-    make_client(manner, manner.through_gateway ? gateways : servers);
+    manner.door = static_cast<Door>(random_.below(3));
+    if (doors(manner.door).empty()) manner.door = Door::kDirect;
+    make_client(manner, doors(manner.door));
   }
   if (servers.size() < 2) return;
   for (size_t i = random_.one_in(2) ? servers.size() : random_.below(2); i > 0; --i) {
@@ -141,31 +185,32 @@ void ClusterWorld::make_operator() {
       nodes.push_back(std::to_string(node->number()));
       servers.push_back(node->host());
     }
-    if (seed_ >= kLogs) {
+    if (story_.log) {
       log_writer_ = std::make_unique<LogWriter>(coordinators, servers, reactor_, random_, marks_,
                                                 connects_from("application"));
-      if (seed_ % 2 == 1) {
+      if (story_.feed) {
         feed_reader_ = std::make_unique<FeedReader>(servers, reactor_, connects_from("subscriber"));
       }
     }
-    const uint64_t least = seed_ % 4 == 0 || seed_ >= kMoving ? 1 : 0;  // see lose_coordinators()
-    for (uint64_t i = std::max(random_.below(4), least); i > 0; --i) {
+    for (uint64_t i = 1 + random_.below(3); i > 0; --i) {
       coordinator_clients_.push_back(std::make_unique<CoordinatorClient>(
           coordinators, nodes, reactor_, random_, marks_, map_told_,
           connects_from("operator" + std::to_string(i))));
-      if (seed_ >= kMoving) coordinator_clients_.back()->move(workload_->slots());
+      if (story_.moves) coordinator_clients_.back()->move(workload_->slots());
     }
     return;
   }
   if (!nodes_.front()->grouped()) return;
-  operator_ = std::make_unique<ClusterOperator>(nodes_.size(), reactor_, random_, marks_,
+  operator_ = std::make_unique<ClusterOperator>(keepers().size(), reactor_, random_, marks_,
                                                 connects_from("operator"));
 }
 
 ConnectTo ClusterWorld::connects_from(const std::string& host) {
   return [net = std::shared_ptr<Net>(net_.at(host))](
              const std::string& server) -> std::unique_ptr<Conn> {
-    auto conn = net->connect(Address::tcp(server, kRespPort));
+    const bool has_port = server.find(':') != std::string::npos;
+    auto conn =
+        net->connect(has_port ? Address::parse(server).value() : Address::tcp(server, kRespPort));
     return conn.ok() ? std::move(conn.value()) : nullptr;
   };
 }

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/reactor_scope.h"
 #include "node/gateway_process.h"
 #include "node/node.h"
 #include "replica/replica.h"
@@ -27,26 +28,47 @@ struct ClusterNode::Process {
                        sim_threads(node.reactor_, node.host_, random.next()));
       change_threads(node.marks_);
     }
-    NodeSystem system{reactor, threaded ? *threaded : *net, *node.disk_, random, node.hooks_.ended};
+    reactor.clock().drift(node.knobs_.drift_ppm);
+    reactor.clock().sleep_through(node.knobs_.boot_ns);
+    reactor.clock().step_wall(node.wall_step_us_);
+    if (options.gateway_port == 0) return;
+    GatewayHooks hooks;
+    hooks.on_suspect = [this](ShardId, NodeId primary) {
+      if (keeper != nullptr) keeper->suspect(primary);
+    };
+    own_gateway = std::make_unique<Gateway>(reactor, sockets(), random, options, std::move(hooks));
+  }
+  Net& sockets() { return threaded ? *threaded : *net; }
+  Status start(ClusterNode& node) {
+    scope.emplace(reactor);
+    NodeSystem system{*scope, sockets(), *node.disk_, random, node.hooks_.ended};
     system.peers.lz4 = node.knobs_.lz4;
+    system.peers.max_queue_bytes = node.knobs_.link_queue_bytes;
     system.peers.watch = node.hooks_.sends;
     system.nonce = [this] {
       Handshake::Nonce nonce;
       for (char& byte : nonce) byte = static_cast<char>(random.next());
       return nonce;
     };
+    system.gateway = own_gateway.get();
     system.engine.grow_bytes = node.knobs_.grow_bytes;
     system.move_chunk_bytes = node.knobs_.move_chunk_bytes;
     system.joined = [this] { has_peers = true; };
-    if (node.keeps_data()) {
-      // Always nearly full: all that is not in use is forgotten.
-      system.facts.memory_used = [limit = node.knobs_.options.memory_limit] { return limit - 1; };
-      keeper = std::make_unique<Node>(std::move(system), options);
-    } else {
+    if (!node.keeps_data()) {
       gateway = std::make_unique<GatewayProcess>(std::move(system), options);
+      return gateway->start();
     }
+    // Always nearly full: all that is not in use is forgotten.
+    system.facts.memory_used = [limit = node.knobs_.options.memory_limit] { return limit - 1; };
+    keeper = std::make_unique<Node>(std::move(system), options);
+    return keeper->start();
   }
-  Status start() { return keeper != nullptr ? keeper->start() : gateway->start(); }
+  void end_server() {
+    has_peers = false;
+    keeper.reset();
+    gateway.reset();
+    scope.reset();
+  }
   // Keeps the clients' connections on the move.
   void change_threads(MarkCounts& marks) {
     if (threaded->threads_in_use() > 0) ++marks["network threads changed"];
@@ -60,7 +82,9 @@ struct ClusterNode::Process {
   SeededRandom random;
   Options options;  // as CONFIG SET leaves them
   std::optional<ThreadedNet> threaded;
-  std::unique_ptr<Node> keeper;  // either this one
+  std::unique_ptr<Gateway> own_gateway;  // null without gateway.port
+  std::optional<ReactorScope> scope;     // of the server, which is one of the next two
+  std::unique_ptr<Node> keeper;
   std::unique_ptr<GatewayProcess> gateway;
   bool has_peers = false;
 };
@@ -83,12 +107,9 @@ ClusterNode::Start ClusterNode::start() {
   ++life_;
   net_.power_on(host_);
   reactor_.set_running(host_);
-  auto process = std::make_unique<Process>(*this);
-  SimClock& clock = process->reactor.clock();
-  clock.drift(knobs_.drift_ppm);
-  clock.sleep_through(knobs_.boot_ns);
-  clock.step_wall(wall_step_us_);
-  if (const Status status = process->start(); !status.ok()) {
+  std::unique_ptr<Process> process = std::move(process_);
+  if (process == nullptr) process = std::make_unique<Process>(*this);
+  if (const Status status = process->start(*this); !status.ok()) {
     const bool broken = status.code() == Code::kIo || status.code() == Code::kPoisoned;
     if (!disk_->powered() || broken) return Start::kDiskFailed;
     if (status.code() == Code::kNoSpace) return Start::kNoRoom;
@@ -112,9 +133,15 @@ void ClusterNode::count_process() {
     marks_["replies held for a commit"] += process_->keeper->server().stats().replies_held;
 }
 
-void ClusterNode::kill() {
-  if (!running()) return;
+bool ClusterNode::running() const { return process_ != nullptr && process_->scope.has_value(); }
+
+void ClusterNode::end_server() {
   count_process();
+  process_->end_server();
+}
+
+void ClusterNode::kill() {
+  if (running()) count_process();
   process_.reset();
 }
 
@@ -152,7 +179,7 @@ void ClusterNode::say_busy() {
 
 void ClusterNode::step_wall(int64_t us) {
   wall_step_us_ += us;
-  if (running()) process_->reactor.clock().step_wall(us);
+  if (process_ != nullptr) process_->reactor.clock().step_wall(us);
 }
 
 std::vector<Shard*> ClusterNode::shards() const {
@@ -171,6 +198,9 @@ const ReplicaCore* ClusterNode::core(ShardId id) const {
   const Shard* hosted = shard(id);
   return hosted == nullptr || hosted->replica() == nullptr ? nullptr : &hosted->replica()->core();
 }
+
+// What `status` asks of a server changes nothing, but is not declared const.
+Server& ClusterNode::server() const { return const_cast<Server&>(process_->keeper->server()); }
 
 const Coordinator* ClusterNode::coordinator() const {
   return running() && keeps_data() ? process_->keeper->coordinator() : nullptr;

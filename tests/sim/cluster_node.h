@@ -2,7 +2,8 @@
 // its process, which is src/node/ with a simulated NodeSystem.
 //
 // A process ends by kill (what the system has, stays), by power loss (the disk keeps what it must),
-// by itself after a failed write, or to start anew when it was deposed with uncommitted effects.
+// or by itself after a failed write. A server that was deposed with uncommitted effects starts anew
+// within its process, whose gateway (gateway.port) keeps its clients meanwhile.
 #pragma once
 
 #include <functional>
@@ -20,7 +21,9 @@
 #include "coord/coordinator.h"
 #include "node/exit_codes.h"
 #include "replica/move_source.h"
+#include "replica/peer_conn.h"
 #include "replica/shard.h"
+#include "resp/server.h"
 #include "tests/sim/campaign.h"
 
 namespace holdfast {
@@ -33,6 +36,7 @@ class ClusterNode {
     bool lz4 = false;
     bool network_threads = false;
     size_t move_chunk_bytes = MoveSource::kChunkBytes;
+    size_t link_queue_bytes = PeerOptions().max_queue_bytes;
     int64_t drift_ppm = 0;
     int64_t boot_ns = 0;  // that its machine is older than the simulation
   };
@@ -56,6 +60,8 @@ class ClusterNode {
 
   // REQUIRES: !running(). Throws Violation when the store cannot be recovered.
   Start start();
+  // Ends the server but not the process, in which start() then makes the next one.
+  void end_server();
   void kill();
   void lose_power();
   // As SIGTERM does; it ends later. REQUIRES: running().
@@ -67,7 +73,7 @@ class ClusterNode {
   bool grouped() const { return knobs_.options.replication != Replication::kNone; }
   // From its next start on.
   void configure(Replication replication) { knobs_.options.replication = replication; }
-  bool running() const { return process_ != nullptr; }
+  bool running() const;
   // Counts the starts; tells whether the process is still the one that an event was meant for.
   uint64_t life() const { return life_; }
   const std::string& host() const { return host_; }
@@ -85,6 +91,8 @@ class ClusterNode {
   std::vector<Shard*> shards() const;
   Shard* shard(ShardId id) const;             // null: not hosted now
   const ReplicaCore* core(ShardId id) const;  // null: not hosted now, or alone
+  // REQUIRES: running(), keeps_data().
+  Server& server() const;
   // Null: this process is no coordinator.
   const Coordinator* coordinator() const;
   // The one that it goes by; null: none.

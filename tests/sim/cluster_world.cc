@@ -13,15 +13,17 @@ constexpr int64_t kLookMs = 100;
 }  // namespace
 
 ClusterWorld::ClusterWorld(uint64_t seed)
-    : seed_(seed),
+    : story_(seed),
       random_(seed),
       net_(reactor_, random_),
-      workload_(
-          std::make_unique<Workload>(random_, seed >= kMoving && seed % 2 == 0, rolls_back())) {
-  if (seed < kClusters) {
-    make_group();
-  } else {
+      workload_(std::make_unique<Workload>(random_, story_.one_slot, story_.rollback)) {
+  note("the story: " + story_.words());
+  if (story_.shape == Story::Shape::kCluster) {
     make_cluster();
+  } else if (story_.shape == Story::Shape::kProcesses) {
+    make_processes();
+  } else {
+    make_group();
   }
   make_clients();
   make_operator();
@@ -29,7 +31,6 @@ ClusterWorld::ClusterWorld(uint64_t seed)
   fault_every_ms_ = 40 + up_to(1200);
   rare_recovery_faults_ = random_.one_in(2);
   draw_faults();
-  draw_weather();
 }
 
 ClusterWorld::~ClusterWorld() = default;
@@ -46,7 +47,7 @@ void ClusterWorld::logged(std::string_view message, std::initializer_list<LogFie
   std::string line = reactor_.running() + ": " + std::string(message);
   for (const LogField& field : fields) line += " " + std::string(field.key) + "=" + field.value;
   note(line);
-  if (message == "role" && line.find("role=primary") != std::string::npos) {
+  if (message == "role" && !strangers_ && line.find("role=primary") != std::string::npos) {
     for (const auto& node : nodes_) {
       if (node->host() == reactor_.running()) note_primaries(*node);
     }
@@ -73,6 +74,10 @@ void ClusterWorld::note_primaries(const ClusterNode& node) {
                      std::to_string(now_ms()) + " ms, entry " + std::to_string(core->last().seq) +
                      ", committed before: " + std::to_string(core->committed().seq));
   }
+}
+
+std::span<const std::unique_ptr<ClusterNode>> ClusterWorld::keepers() const {
+  return {nodes_.begin(), std::ranges::find(nodes_, false, &ClusterNode::keeps_data)};
 }
 
 ClusterNode* ClusterWorld::primary() {
@@ -117,7 +122,7 @@ void ClusterWorld::start(ClusterNode& node) {
   if (started == ClusterNode::Start::kOk) {
     for (const Shard* shard : node.shards()) {
       const ReplicaCore* core = node.core(shard->id());
-      if (core == nullptr) continue;
+      if (core == nullptr || strangers_) continue;
       const Seen& seen = seen_[shard->id()];
       const auto view = seen.views.find(core->epoch());
       const bool elected = shard->id() == 0;
@@ -175,6 +180,8 @@ void ClusterWorld::ended(ClusterNode& node, ExitCode code, const std::string& wh
     if (!node.running() || node.life() != life) return;
     if (code == ExitCode::kIoError) {
       node.lose_power();  // which makes the file usable again
+    } else if (code == ExitCode::kAgain) {
+      node.end_server();
     } else {
       node.kill();
     }
@@ -197,7 +204,7 @@ void ClusterWorld::begin_alone() {
     for (const auto& node : nodes_) {
       if (node.get() == &first) continue;
       start_after(*node, up_to(500));
-      operator_->take_back(node->number());
+      if (node->keeps_data()) operator_->take_back(node->number());
     }
   });
 }
@@ -261,18 +268,20 @@ void ClusterWorld::begin_feed() {
 }
 
 void ClusterWorld::run() {
-  if (operator_ != nullptr && nodes_.size() > 1 && seed_ % 4 == 0) {
+  if (story_.begins_alone && keepers().size() > 1) {
     begin_alone();
   } else {
     for (const auto& node : nodes_) start_after(*node, up_to(500));
   }
+  if (story_.trials) run_trials();
+  draw_weather();
   if (feed_reader_ != nullptr) begin_feed();
   for (const auto& client : clients_) client->start();
   if (operator_ != nullptr) operator_->start();
   for (const auto& client : coordinator_clients_) client->start();
   if (log_writer_ != nullptr) log_writer_->start();
   schedule_fault();
-  bool loses_coordinators = coordinated() && seed_ % 4 == 0;
+  bool loses_coordinators = story_.loses_coordinators;
   while (now_ms() < chaos_ms_) {
     reactor_.run_for(kLookMs);
     look();
@@ -288,15 +297,18 @@ void ClusterWorld::run() {
   if (workload_->undecided()) mark("histories without a verdict");
   marks_["acknowledged"] += workload_->acknowledged();
   marks_["transactions and scripts undone"] += workload_->undone();
+  for (const auto& [name, count] : workload_->marks()) marks_[name] += count;
   marks_["refused"] += workload_->refused();
   marks_["refused: the device is full"] += workload_->refused_by_full_device();
   marks_["unknown outcomes"] += workload_->unknown();
   for (const auto& client : clients_) {
     marks_["clients sent elsewhere"] += client->moved();
     marks_["clients that waited in vain"] += client->timeouts();
-    if (client->manner().through_gateway) {
-      marks_["acknowledged through a gateway"] += client->acknowledged();
-    }
+    const ClusterClient::Door door = client->manner().door;
+    if (door == ClusterClient::Door::kDirect) continue;
+    const bool lone = door == ClusterClient::Door::kLoneGateway;
+    marks_[lone ? "acknowledged through a lone gateway"
+                : "acknowledged through a member's gateway"] += client->acknowledged();
   }
 }
 

@@ -2,20 +2,20 @@
 // disks, network and clocks; two to eight clients, others that only read and stay with one node
 // each whatever becomes of it, and an operator. Everything that happens follows from the seed.
 //
-// Below kClusters a seed is of a group that elects its primary, of one to five nodes, or of one
-// node alone. From there on it is of a cluster: one or three coordinators, three to five storage
-// nodes with one or two shards, and gateways, which some of the clients go through. From kMoving on
-// its slots move between shards, those of the clients' objects above all. From kLogs on it has a
-// WAL device as well, and an application that writes to it; every other one of these has a feed.
+// The seed's Story (story.h) gives the shape: a single server, a group, a cluster whose slots stay
+// or move, or the processes of one machine. Clients reach it directly, through the gateways of its
+// nodes, or through lone gateways.
+//
+// Most seeds begin with trials (cluster_trials.cc): one known change or fault at a time in a
+// healthy system, so that oracles can say what must still work. Random faults follow.
 //
 // Faults, of which each seed turns on some: processes killed, power lost (of one, of all, in the
 // middle of a write, within recovery), failed, slow and stalled disks, pauses, partitions (also
-// one-way, also clogs opened in random order), resets, slow networks, wall clock steps, drifting
-// boot clocks, clients that stop reading, primaries that only their clients reach, power lost right
-// after a vote, full devices, disks that are replaced, also those of all coordinators, or that
-// most members of a group start without for a while; members
-// taken out and back, handovers, processes that are stopped in order. Small logs and checkpoints,
-// so that logs are released.
+// one-way, of one pair, and clogs opened in random order), resets, slow networks, wall clock steps,
+// drifting boot clocks, clients that stop reading, primaries that only their clients reach, power
+// lost right after a vote, full devices, disks that are replaced, also those of all coordinators,
+// or that most members of a group start without for a while; members taken out and back, handovers,
+// processes that are stopped in order. Small logs and checkpoints, so that logs are released.
 //
 // Oracles:
 //   C1  the history of the clients is linearizable, its transactions strictly serializable
@@ -38,6 +38,15 @@
 //   C15 what an undone transaction wrote is in no keyspace, so in no feed, and in no log, which
 //       is what backups and followers are made from
 //   C9  what coordinators tell of the map is never older than what they told (coordinator_client.h)
+// Of the trials:
+//   C16 commands on whole databases cover every shard, or fail
+//   C17 through a gateway, one change of the primary is only a pause: each write is done once and
+//   in
+//       order, and a blocked reader gets the next entry
+//   C18 published messages arrive, in order, whichever gateways publisher and subscriber use
+//   C19 a shard without a majority holds up no other, and its commands end
+//   C20 `status` and CAN-STOP agree with what the simulator knows
+//   C21 nodes that meet another cluster keep their data
 // A broken oracle throws Violation.
 #pragma once
 
@@ -45,6 +54,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -57,6 +67,8 @@
 #include "tests/sim/coordinator_client.h"
 #include "tests/sim/feed_reader.h"
 #include "tests/sim/log_writer.h"
+#include "tests/sim/probe.h"
+#include "tests/sim/story.h"
 #include "tests/sim/violation.h"
 #include "tests/sim/workload.h"
 
@@ -64,10 +76,6 @@ namespace holdfast {
 
 class ClusterWorld {
  public:
-  static constexpr uint64_t kClusters = 1'000'000, kMoving = 2'000'000, kLogs = 3'000'000;
-  // In each of these ranges, seeds from this far in have network threads.
-  static constexpr uint64_t kThreads = 500'000;
-
   explicit ClusterWorld(uint64_t seed);
   ~ClusterWorld();
 
@@ -89,19 +97,26 @@ class ClusterWorld {
 
   void make_group();
   void make_cluster();
+  void make_processes();
+  void add_to_cluster(ClusterNode::Knobs knobs, uint32_t coordinators, uint32_t keepers,
+                      uint32_t gateways);
   void make_node(const ClusterNode::Knobs& knobs);
   ClusterNode::Knobs draw_knobs();
+  Hosts doors(ClusterClient::Door kind) const;
   void make_clients();
   void make_client(const ClusterClient::Manner& manner, const Hosts& servers);
   void make_operator();
   ConnectTo connects_from(const std::string& host);
-  bool coordinated() const { return nodes_.front()->mode() == Mode::kCoordinator; }
+  bool coordinated() const { return story_.coordinated(); }
   void note(const std::string& what);
   void note_primaries(const ClusterNode& node);
   void mark(const std::string& name) { ++marks_[name]; }
   int64_t up_to(int64_t most) { return static_cast<int64_t>(random_.below(uint64_t(most) + 1)); }
   void after(int64_t ms, std::function<void()> task) { reactor_.run_after(ms, std::move(task)); }
   ClusterNode& any() { return *nodes_[random_.below(nodes_.size())]; }
+  // The nodes that keep data come first, and lone gateways after them.
+  std::span<const std::unique_ptr<ClusterNode>> keepers() const;
+  ClusterNode& any_keeper() { return *nodes_[random_.below(keepers().size())]; }
   // Of some shard; null: no shard has one.
   ClusterNode* primary();
   ClusterNode* primary(ShardId shard);
@@ -133,6 +148,7 @@ class ClusterWorld {
   void power_off_soon(ClusterNode& node);
   void tell_busy(ClusterNode& node, int64_t until_ns);
   void partition();
+  void cut_pair();
   void swizzle();
   void clock_step(ClusterNode& node);
   void cut_for(std::vector<std::pair<std::string, std::string>> links, int64_t ms);
@@ -150,11 +166,36 @@ class ClusterWorld {
   void stop_in_order(ClusterNode& node);
   void heal();
 
+  // --- trials: cluster_trials.cc, cluster_hard_trials.cc ---
+  void run_trials();
+  void settle(const std::string& what);
+  std::unique_ptr<Probe> probe(const std::string& door);
+  std::unique_ptr<Probe> probe_gateway();
+  Reply expect(Probe& probe, const std::string& oracle, int64_t patience_ms);
+  Reply call(Probe& probe, const Request& request);
+  ShardId shard_of(const std::string& key);
+  std::string key_in(ShardId shard);
+  std::vector<Member> members_of(ShardId shard);
+  void order(const Request& request);
+  void make_primary(ShardId shard, NodeId node);
+  void move_away(const std::string& key);
+  void change_primary(const std::string& key, const Probe& spared);
+  void try_counting();
+  void try_stream_reader();
+  void try_whole_database();
+  void try_messages();
+  void try_large_values();
+  void try_stuck_shard();
+  void try_healthy_shard(ShardId healthy, ShardId stuck, const std::vector<NodeId>& lost);
+  void try_cut_link();
+  void expect_cut_is_told(ShardId shard, const ClusterNode& leads, const ClusterNode& replica);
+  void expect_all_is_well();
+  void try_strangers();
+
   // --- oracles: cluster_oracles.cc ---
   void look();
   void look_at(const ClusterNode& node, Shard& shard);
   void look_at_log(const ClusterNode& node, Shard& shard, const ReplicaCore& core);
-  bool rolls_back() const { return seed_ % 5 < 2; }  // by the setting; otherwise by ATOMIC
   void compare_contents(const ClusterNode& node, Shard& shard);
   void watch_checkpoints(const ClusterNode& node, const Shard& shard);
   void look_at_map();
@@ -167,7 +208,7 @@ class ClusterWorld {
   void calm();
 
   SimReactor reactor_;
-  const uint64_t seed_;
+  const Story story_;
   SeededRandom random_;
   SimNet net_;
   MarkCounts marks_;
@@ -181,7 +222,9 @@ class ClusterWorld {
   std::vector<std::unique_ptr<CoordinatorClient>> coordinator_clients_;
   std::unique_ptr<LogWriter> log_writer_;    // null: none
   std::unique_ptr<FeedReader> feed_reader_;  // likewise
+  std::unique_ptr<Probe> orders_;            // carries the last order of a trial
   bool calm_ = false;
+  bool strangers_ = false;     // Two clusters share the addresses, so `seen_` applies to neither.
   bool copy_missing_ = false;  // a disk was replaced, and it may not have everything again
 
   // Knobs.

@@ -2,6 +2,7 @@
 #include "tests/sim/coordinator_client.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "tests/sim/violation.h"
 
@@ -53,6 +54,7 @@ Request CoordinatorClient::next() {
   const std::string shard = std::to_string(1 + random_.below(kShards));
   const std::string& node = nodes_[random_.below(nodes_.size())];
   if (recovers_ && random_.one_in(2)) return {"VIEW", "RECOVER"};
+  if (changes_ && !ordered_.empty()) return std::exchange(ordered_, {});
   if (changes_ && !slots_.empty() && random_.one_in(5)) return next_move();
   if (!changes_ || !random_.one_in(12)) return {"VIEW", "LIST"};
   switch (random_.below(6)) {

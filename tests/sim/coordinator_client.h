@@ -30,6 +30,8 @@ class CoordinatorClient {
   void start();
   // It moves slots, too, these above all.
   void move(std::vector<SlotId> slots) { slots_ = std::move(slots); }
+  // Its next request is this one.
+  void order(Request request) { ordered_ = std::move(request); }
   // It only looks from now on.
   void change_nothing() { changes_ = false; }
   // The coordinators have lost their data: what they told is forgotten, an answer that is still on
@@ -53,6 +55,7 @@ class CoordinatorClient {
   MarkCounts& marks_;
   Told& told_;
   Asker asker_;
+  Request ordered_;  // empty: none
   bool changes_ = true;
   bool recovers_ = false;
   int64_t known_ = 0;  // the newest revision that was told when it asked

@@ -1,7 +1,7 @@
 // Runs seeds of the simulation of whole nodes: each twice, with the same trace, and every mark at
 // least once.
 //
-//   sim [--seeds N] [--seed S] [--first S] [--jobs N] [--until-failure]
+//   sim [--seeds N] [--seed S] [--first S] [--jobs N] [--until-failure] [--with WORD]...
 // A failing seed prints itself, what was broken, its timeline and the command that repeats it; put
 // it into tests/sim/seeds.txt, whose seeds run first in every campaign.
 #include <cstdio>
@@ -24,7 +24,22 @@ const std::vector<std::string> kMarks = {
     "moves taken",
     "VIEW LIST",
     "WAL APPEND",
-    "acknowledged through a gateway",
+    "acknowledged through a lone gateway",
+    "acknowledged through a member's gateway",
+    "acknowledged in a function",
+    "acknowledged in a script",
+    "acknowledged in a script in a transaction",
+    "blocking pops",
+    "pairs cut",
+    "trials: copies of large values",
+    "trials: cut links",
+    "trials: exact counts",
+    "trials: flushes",
+    "trials: messages",
+    "trials: moves of large values",
+    "trials: shards without a majority",
+    "trials: strangers",
+    "trials: stream readers",
     "SHARD ADDMEMBER",
     "SHARD HANDOVER",
     "SHARD REMOVEMEMBER",
@@ -120,9 +135,7 @@ int main(int argc, char** argv) {
   holdfast::set_assert_handler(broken);
   holdfast::set_log_level(holdfast::LogLevel::kOff);
   holdfast::set_log_hook(logged);
-  return holdfast::run_campaign(
-      argc, argv,
-      {"sim", "tests/sim/seeds.txt", kMarks, 300, ClusterWorld::kClusters, ClusterWorld::kMoving,
-       ClusterWorld::kLogs, ClusterWorld::kThreads},
-      run_seed);
+  const auto story = [](uint64_t seed) { return holdfast::Story(seed).words(); };
+  return holdfast::run_campaign(argc, argv, {"sim", "tests/sim/seeds.txt", kMarks, 300, story},
+                                run_seed);
 }

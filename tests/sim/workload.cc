@@ -34,6 +34,8 @@ std::vector<Value> values_of(const Reply& reply) {
   return values;
 }
 
+bool in_multi(Workload::Way way) { return way >= Workload::Way::kScriptInMulti; }
+
 [[noreturn]] void unexpected(const Reply& reply) {
   throw Violation("an unexpected reply: " + std::string(1, reply.type) + reply.text);
 }
@@ -58,6 +60,7 @@ Workload::Workload(Random& random, bool one_slot, bool rollback)
   large_percent_ = random_.one_in(2) ? 0 : some(20);
   hot_ = 1 + some(2);
   hot_percent_ = some(70);
+  script_percent_ = random_.one_in(3) ? 0 : some(60);
 }
 
 void Workload::add(const std::string& name, ObjectKind kind, uint64_t count, uint32_t members) {
@@ -79,7 +82,32 @@ std::vector<SlotId> Workload::slots() const {
   return slots;
 }
 
+std::vector<std::string> Workload::load_library() {
+  return {"FUNCTION", "LOAD", "REPLACE",
+          "#!lua name=workload\n"
+          "redis.register_function('run', function(_, args) return redis.call(unpack(args)) end)"};
+}
+
+std::vector<std::vector<std::string>> Workload::wrap(Way way,
+                                                     const std::vector<std::string>& words) {
+  if (way == Way::kPlain) return {words};
+  std::vector<std::string> call = {"EVAL", "return redis.call(unpack(ARGV))", "1", words[1]};
+  if (way == Way::kFunction || way == Way::kFunctionInMulti) call = {"FCALL", "run", "1", words[1]};
+  call.insert(call.end(), words.begin(), words.end());
+  if (!in_multi(way)) return {call};
+  return {{"MULTI"}, call, {"EXEC"}};
+}
+
+const Reply& Workload::unwrap(Way way, const Reply& last) {
+  if (!in_multi(way) || last.error()) return last;
+  if (last.elements.size() != 1) unexpected(last);
+  return last.elements[0];
+}
+
 Asked Workload::next(uint32_t client) {
+  if (script_percent_ > 0 && std::exchange(library_missing_, false)) {
+    return {{load_library()}, [](std::span<const Reply>) {}};
+  }
   const uint64_t draw = random_.below(100);
   if (draw < stir_percent_) return stir();
   if (random_.below(100) < transaction_percent_) return ask_transaction(client);
@@ -120,9 +148,12 @@ std::vector<std::function<Asked()>> Workload::final_reads(uint32_t client) {
 // --- asking ---
 
 Asked Workload::ask(uint32_t client, const Object& object, OpKind kind, Value argument,
-                    std::vector<std::string> words) {
+                    const std::vector<std::string>& words) {
   const auto op = history_.invoke(client, object.id, kind, history_.next_moment(), argument);
-  return {{std::move(words)}, [this, op](std::span<const Reply> got) { take(op, got[0]); }};
+  const bool scripted = object.keys.size() == 1 && random_.below(100) < script_percent_;
+  const Way way = scripted ? static_cast<Way>(1 + random_.below(kWays - 1)) : Way::kPlain;
+  return {wrap(way, words),
+          [this, op, way](std::span<const Reply> got) { take_wrapped(op, way, got.back()); }};
 }
 
 Asked Workload::read(uint32_t client, const Object& object) {
@@ -170,7 +201,7 @@ Asked Workload::ask_group(uint32_t client, const Object& object, bool read) {
     values.push_back(next_value_++);
     words.push_back(std::to_string(values.back()));
   }
-  if (read) return ask(client, object, OpKind::kMget, 0, std::move(words));
+  if (read) return ask(client, object, OpKind::kMget, 0, words);
   const auto op = history_.invoke_mset(client, object.id, history_.next_moment(), values);
   return {{std::move(words)}, [this, op](std::span<const Reply> got) { take(op, got[0]); }};
 }
@@ -192,9 +223,21 @@ Asked Workload::ask_list(uint32_t client, const Object& object) {
   const std::string& key = object.keys[0];
   const uint64_t draw = random_.below(12);
   if (draw == 0) return ask(client, object, OpKind::kDel, 0, {"DEL", key});
+  if (draw == 1) return blocking_pop(client, object);
   if (draw < 4) return ask(client, object, OpKind::kLpop, 0, {"LPOP", key});
   const Value value = next_value_++;
   return ask(client, object, OpKind::kRpush, value, {"RPUSH", key, std::to_string(value)});
+}
+
+// A pop that times out has found the list empty, as an LPOP that returns nil.
+Asked Workload::blocking_pop(uint32_t client, const Object& object) {
+  const auto op = history_.invoke(client, object.id, OpKind::kLpop, history_.next_moment());
+  return {{{"BLPOP", object.keys[0], random_.one_in(2) ? "0.02" : "0.2"}},
+          [this, op](std::span<const Reply> got) {
+            const bool popped = got[0].elements.size() == 2;
+            if (popped) ++marks_["blocking pops"];
+            take(op, popped ? got[0].elements[1] : got[0]);
+          }};
 }
 
 Asked Workload::ask_transaction(uint32_t client) {
@@ -243,7 +286,7 @@ Asked Workload::stir() {
   const std::string number = std::to_string(random_.below(100));
   const std::string soon = std::to_string(1 + random_.below(3000));
   std::vector<std::string> words;
-  switch (random_.below(10)) {
+  switch (random_.below(12)) {
     case 0:
       words = {"SET", key + "s", number, "PX", soon};
       break;
@@ -273,6 +316,12 @@ Asked Workload::stir() {
                "2",       key + "n",
                key + "l", number};
       if (fails_next()) return failing_script(key);
+      break;
+    case 9:
+      words = {"PUBLISH", key, number};
+      break;
+    case 10:
+      words = {"DBSIZE"};
       break;
     default:
       words = {"LTRIM", key + "l", "-10", "-1"};
@@ -362,6 +411,35 @@ void Workload::take(history::OpId op, const Reply& reply) {
       history_.ok(op, now, value_of(reply));
   }
   ++acknowledged_;
+  expect_in_order(history_.operation(op));
+}
+
+// The history takes pipelined operations for concurrent, but a connection keeps its order.
+void Workload::expect_in_order(const history::Operation& operation) {
+  if (history_.kind(operation.object) != ObjectKind::kCounter) return;
+  const Value count = operation.result == kNil ? 0 : operation.result;
+  Value& last = last_counts_[{operation.client, operation.object}];
+  if (count < last) {
+    throw Violation("C1: a command of client " + std::to_string(operation.client) + " on " +
+                    history_.name(operation.object) + " overtook an earlier one");
+  }
+  last = count;
+}
+
+void Workload::take_wrapped(history::OpId op, Way way, const Reply& last) {
+  if (way == Way::kPlain) return take(op, last);
+  const Reply& reply = unwrap(way, last);
+  if (outcome_unknown(reply)) return;
+  if (reply.error() && reply.text.find("Function not found") != std::string::npos) {
+    library_missing_ = true;
+    return history_.fail(op);
+  }
+  if (!reply.error()) {
+    ++marks_[in_multi(way)           ? "acknowledged in a script in a transaction"
+             : way == Way::kFunction ? "acknowledged in a function"
+                                     : "acknowledged in a script"];
+  }
+  take(op, reply);
 }
 
 void Workload::take_transaction(history::TransactionId id, std::span<const Reply> replies) {

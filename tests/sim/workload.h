@@ -5,17 +5,22 @@
 // only stir the keyspace (expiries, hashes, sorted sets, streams, large values): of these the
 // replicas' contents are compared.
 //
+// An operation on one key is sent as a plain command, in a script or a function, or in one of these
+// inside a transaction. A pop may block.
+//
 // Outcomes: a reply is one; an error that says that nothing was done fails the operation; without
 // either it stays open.
 #pragma once
 
 #include <functional>
+#include <map>
 #include <span>
 #include <string>
 #include <vector>
 
 #include "base/random.h"
 #include "base/types.h"
+#include "tests/sim/campaign.h"
 #include "tests/sim/reply.h"
 #include "tests/support/history/history.h"
 #include "tests/support/history/transactions.h"
@@ -39,6 +44,15 @@ class Workload {
   static constexpr std::string_view kUndone = "was undone";
   uint64_t undone() const { return undone_; }
 
+  // The ways to have one command on one key carried out.
+  enum class Way : uint8_t { kPlain, kScript, kFunction, kScriptInMulti, kFunctionInMulti };
+  static constexpr uint64_t kWays = 5;
+  // Returns the requests that carry out `words`, whose second is the key.
+  static std::vector<std::vector<std::string>> wrap(Way way, const std::vector<std::string>& words);
+  // Returns the command's own reply, given the reply to the last of those requests.
+  static const Reply& unwrap(Way way, const Reply& last);
+  static std::vector<std::string> load_library();
+
   Asked next(uint32_t client);
   // Of an object that others write often.
   Asked next_read(uint32_t client);
@@ -55,6 +69,7 @@ class Workload {
   uint64_t refused() const { return refused_; }
   uint64_t refused_by_full_device() const { return device_full_; }
   uint64_t unknown() const;
+  const MarkCounts& marks() const { return marks_; }
 
   // The reply says that nothing was done.
   static bool refused(const Reply& reply);
@@ -71,12 +86,13 @@ class Workload {
   void add(const std::string& name, history::ObjectKind kind, uint64_t count, uint32_t members);
   const Object& any_object();
   Asked ask(uint32_t client, const Object& object, history::OpKind kind, Value argument,
-            std::vector<std::string> words);
+            const std::vector<std::string>& words);
   Asked ask_register(uint32_t client, const Object& object);
   Asked ask_group(uint32_t client, const Object& object, bool read);
   Asked ask_counter(uint32_t client, const Object& object);
   Asked ask_set(uint32_t client, const Object& object);
   Asked ask_list(uint32_t client, const Object& object);
+  Asked blocking_pop(uint32_t client, const Object& object);
   Asked ask_transaction(uint32_t client);
   Asked transaction(uint32_t client, const std::vector<history::Step>& steps);
   Asked stir();
@@ -87,6 +103,8 @@ class Workload {
   Asked read_whole(uint32_t client, const Object& object);
   void note_refusal(const Reply& reply);
   void take(history::OpId op, const Reply& reply);
+  void take_wrapped(history::OpId op, Way way, const Reply& last);
+  void expect_in_order(const history::Operation& operation);
   void take_transaction(history::TransactionId id, std::span<const Reply> replies);
 
   Random& random_;
@@ -100,6 +118,10 @@ class Workload {
   std::vector<std::pair<history::KeyId, std::string>> lists_;
   Value next_value_ = 1;
   uint64_t stir_percent_ = 0, transaction_percent_ = 0, read_percent_ = 0, large_percent_ = 0;
+  uint64_t script_percent_ = 0;
+  bool library_missing_ = true;  // on some shard, as far as clients know
+  std::map<std::pair<uint32_t, history::ObjectId>, Value> last_counts_;  // by client and counter
+  MarkCounts marks_;
   uint64_t acknowledged_ = 0, refused_ = 0, device_full_ = 0;
   bool undecided_ = false;
 };

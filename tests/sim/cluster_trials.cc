@@ -1,0 +1,255 @@
+// The trials of ClusterWorld that change a primary under one class of commands, and what all trials
+// share. Those with lasting faults are in cluster_hard_trials.cc.
+//
+// A trial runs in a healthy system before the workload begins, and knows the one thing that goes
+// wrong. So it can demand answers and exact results, where random faults excuse nearly any error.
+#include <algorithm>
+
+#include "store/key.h"
+#include "tests/sim/cluster_world.h"
+
+namespace holdfast {
+namespace {
+
+constexpr int64_t kSettleMs = 20'000;
+constexpr int64_t kPauseMs = 9'000;  // that one change may take: less than gateway.retry_ms
+
+std::string text_of(const Reply& reply) { return reply.type + reply.text; }
+
+}  // namespace
+
+void ClusterWorld::run_trials() {
+  calm_ = true;
+  heal();
+  settle("the start");
+  const bool has_gateway = probe_gateway() != nullptr;
+  if (has_gateway) {
+    call(*probe_gateway(), Workload::load_library());
+    try_counting();
+    try_stream_reader();
+    try_whole_database();
+    try_messages();
+    try_messages();
+  }
+  const uint64_t hard = random_.below(4);
+  if (story_.shape == Story::Shape::kCluster && !story_.moves && hard == 0) try_strangers();
+  if (has_gateway && coordinated() && hard != 0) try_stuck_shard();
+  if (has_gateway && story_.small_queues) try_large_values();
+  try_cut_link();
+  orders_.reset();
+  note("the trials end");
+  calm_ = false;
+  chaos_ms_ += now_ms();
+}
+
+// Waits until every node runs and has everything, and no change is under way.
+void ClusterWorld::settle(const std::string& what) {
+  const int64_t end_ms = now_ms() + kSettleMs;
+  for (int good = 0; good < 3; good = converged() ? good + 1 : 0) {
+    if (now_ms() > end_ms) throw Violation("C4: no rest within 20 s after " + what);
+    reactor_.run_for(100);
+  }
+  if (!strangers_) look();
+}
+
+std::unique_ptr<Probe> ClusterWorld::probe(const std::string& door) {
+  return std::make_unique<Probe>(reactor_, connects_from("probe"), door);
+}
+
+// Returns a probe at any gateway, or null if there is none.
+std::unique_ptr<Probe> ClusterWorld::probe_gateway() {
+  Hosts all = doors(ClusterClient::Door::kLoneGateway);
+  const Hosts of_members = doors(ClusterClient::Door::kMembersGateway);
+  if (all.empty() || (!of_members.empty() && random_.one_in(2))) all = of_members;
+  return all.empty() ? nullptr : probe(all[random_.below(all.size())]);
+}
+
+// Returns the next reply, which must come and must not be an error.
+Reply ClusterWorld::expect(Probe& probe, const std::string& oracle, int64_t patience_ms) {
+  const std::optional<Reply> reply = probe.next(patience_ms);
+  if (reply && !reply->error()) return *reply;
+  throw Violation(oracle + ": " + probe.door() +
+                  (reply            ? " answers " + reply->text
+                   : probe.closed() ? " closes the connection"
+                                    : " does not answer"));
+}
+
+Reply ClusterWorld::call(Probe& probe, const Request& request) {
+  probe.send(request);
+  return expect(probe, "C4: " + request[0] + " in a healthy system", kPauseMs);
+}
+
+ShardId ClusterWorld::shard_of(const std::string& key) {
+  return coordinated() ? SlotOwners(leading_coordinator()->map()).owner(slot_of(key)) : 0;
+}
+
+// Returns a key of that shard, or nothing if the shard has few slots or none.
+std::string ClusterWorld::key_in(ShardId shard) {
+  for (int i = 0; i < 100; ++i) {
+    std::string key = "{trial" + std::to_string(i) + "}";
+    if (shard_of(key) == shard) return key;
+  }
+  return {};
+}
+
+std::vector<Member> ClusterWorld::members_of(ShardId shard) {
+  if (coordinated()) return leading_coordinator()->map().shard(shard)->record.active.members;
+  return primary(0)->core(0)->membership().voters;
+}
+
+// Sends an operator's command, and does not wait for it.
+void ClusterWorld::order(const Request& request) {
+  std::string text = "the operator orders";
+  for (const std::string& word : request) text += " " + word;
+  note(text);
+  const ClusterNode* leads = primary(0);
+  if (leads == nullptr) throw Violation("C4: a healthy system has no leader");
+  orders_ = probe(leads->host());
+  orders_->send(request);
+}
+
+void ClusterWorld::make_primary(ShardId shard, NodeId node) {
+  if (primary(shard)->number() == node) return;
+  order({"SHARD", "HANDOVER", std::to_string(shard), std::to_string(node)});
+  settle("a handover");
+}
+
+void ClusterWorld::move_away(const std::string& key) {
+  const ShardId to = shard_of(key) % nodes_.front()->options().cluster_shards + 1;
+  order({"SHARD", "MOVE", std::to_string(to), std::to_string(slot_of(key))});
+}
+
+// Begins one change after which another process serves `key`. The gateway of `spared` stays up.
+void ClusterWorld::change_primary(const std::string& key, const Probe& spared) {
+  const ShardId shard = shard_of(key);
+  ClusterNode& leads = *primary(shard);
+  const std::vector<Member> members = members_of(shard);
+  const bool may_end = !spared.door().starts_with(leads.host() + ":");
+  const uint64_t how = random_.below(4);
+  if (how == 0 && story_.moves) return move_away(key);
+  if (how == 1 && may_end) return stop_in_order(leads);
+  if ((how == 2 || members.size() < 2) && may_end) return kill(leads);
+  for (const Member& member : members) {
+    if (member.node == leads.number()) continue;
+    const std::string to = std::to_string(member.node);
+    return order(coordinated() ? Request{"SHARD", "HANDOVER", std::to_string(shard), to}
+                               : Request{"SHARD", "HANDOVER", to});
+  }
+}
+
+// C17: pipelines of increments, made in every way, count 1, 2, 3 and so on.
+void ClusterWorld::try_counting() {
+  using Way = Workload::Way;
+  const std::string key = "{count}";
+  const auto client = probe_gateway();
+  note("a trial counts at " + client->door());
+  const int64_t change_at = 1 + up_to(3);
+  int64_t count = 0, end_ms = INT64_MAX;
+  for (int64_t round = 0; now_ms() < end_ms; ++round) {
+    std::vector<Way> ways(1 + random_.below(6));
+    for (Way& way : ways) {
+      way = static_cast<Way>(random_.below(Workload::kWays));
+      for (const Request& request : Workload::wrap(way, {"INCR", key})) client->send(request);
+    }
+    if (round == change_at) {
+      reactor_.run_for(up_to(3));
+      change_primary(key, *client);
+      end_ms = now_ms() + 300;
+    }
+    for (const Way way : ways) {
+      Reply last;
+      for (size_t i = Workload::wrap(way, {"INCR", key}).size(); i > 0; --i) {
+        last = expect(*client, "C17", kPauseMs);
+      }
+      const Reply& reply = Workload::unwrap(way, last);
+      if (reply.type == ':' && reply.number == ++count) continue;
+      throw Violation("C17: increment " + std::to_string(count) + " returns " + text_of(reply));
+    }
+  }
+  mark("trials: exact counts");
+  settle("a change of the primary");
+}
+
+// C17: a reader that waits for new entries gets the first that is added after a change.
+void ClusterWorld::try_stream_reader() {
+  const std::string key = "{stream}";
+  const auto reader = probe_gateway();
+  const auto writer = probe(reader->door());
+  note("a trial reads a stream at " + reader->door());
+  if (random_.one_in(2)) call(*writer, {"XADD", key, "1-1", "is", "old"});
+  call(*reader, {"XLEN", key});
+  reader->send({"XREAD", "BLOCK", "0", "STREAMS", key, "$"});
+  reactor_.run_for(100);
+  const ShardId shard = shard_of(key);
+  const ClusterNode* before = primary(shard);
+  change_primary(key, *reader);
+  // An entry that the old primary took would wake the reader before the change.
+  reactor_.run_until([&] { return primary(shard) != before || !before->running(); }, 500);
+  writer->send({"XADD", key, "2-1", "is", "new"});
+  expect(*writer, "C17", kPauseMs);
+  const Reply read = expect(*reader, "C17: a blocked XREAD", kPauseMs);
+  const auto& entries = read.elements.at(0).elements.at(1).elements;
+  if (entries.size() != 1 || entries[0].elements.at(0).text != "2-1") {
+    throw Violation("C17: a blocked XREAD returns other entries than the new one");
+  }
+  mark("trials: stream readers");
+  settle("a change of the primary");
+}
+
+// C16. The gateway may fail these commands, since it does not number those that write.
+void ClusterWorld::try_whole_database() {
+  constexpr size_t kKeys = 40;
+  const auto client = probe_gateway();
+  note("a trial lists or flushes all keys at " + client->door());
+  Request write = {"MSET"}, exist = {"EXISTS"};
+  for (size_t i = 0; i < kKeys; ++i) {
+    exist.push_back("all:" + std::to_string(i));
+    write.insert(write.end(), {exist.back(), "x"});
+  }
+  call(*client, write);
+  const int64_t size = call(*client, {"DBSIZE"}).number;
+  const bool flushes = !random_.one_in(3);
+  change_primary(exist[1 + random_.below(kKeys)], *client);
+  reactor_.run_for(up_to(random_.one_in(2) ? 5 : 100));
+  if (flushes) {
+    client->send({random_.one_in(2) ? "FLUSHALL" : "FLUSHDB"});
+    const std::optional<Reply> flushed = client->next(2 * kPauseMs);
+    settle("a change of the primary");
+    const int64_t left = call(*probe_gateway(), exist).number;
+    if (!flushed || flushed->error()) return;
+    if (left > 0) throw Violation("C16: a flush says OK, and leaves " + std::to_string(left));
+    return mark("trials: flushes");
+  }
+  client->send({"DBSIZE"});
+  client->send({"KEYS", "all:*"});
+  const int64_t counted = expect(*client, "C16: DBSIZE", kPauseMs).number;
+  const size_t listed = expect(*client, "C16: KEYS", kPauseMs).elements.size();
+  if (counted != size || listed != kKeys) throw Violation("C16: DBSIZE or KEYS miscounts");
+  settle("a change of the primary");
+}
+
+// C18.
+void ClusterWorld::try_messages() {
+  constexpr int kMessages = 30, kChannels = 7;
+  const auto subscriber = probe_gateway(), publisher = probe_gateway();
+  note("a trial publishes at " + publisher->door() + " for " + subscriber->door());
+  reactor_.run_for(1200);  // A gateway with seeds hears of a new primary within a second.
+  if (random_.one_in(2)) {
+    call(*subscriber, {"PSUBSCRIBE", "channel*"});
+  } else {
+    for (int i = 0; i < kChannels; ++i) {
+      call(*subscriber, {"SUBSCRIBE", "channel" + std::to_string(i)});
+    }
+  }
+  for (int i = 0; i < kMessages; ++i) {
+    publisher->send({"PUBLISH", "channel" + std::to_string(i % kChannels), std::to_string(i)});
+  }
+  for (int i = 0; i < kMessages; ++i) {
+    const std::string got = expect(*subscriber, "C18", kPauseMs).elements.back().text;
+    if (got == std::to_string(i)) continue;
+    throw Violation("C18: message " + got + " comes in place of " + std::to_string(i));
+  }
+  mark("trials: messages");
+}
+
+}  // namespace holdfast

@@ -1,0 +1,40 @@
+// See story.h.
+#include "tests/sim/story.h"
+
+#include "base/random.h"
+
+namespace holdfast {
+
+Story::Story(uint64_t seed) {
+  SeededRandom random(~seed);  // The world draws from the seed itself.
+  const uint64_t twelfth = random.below(12);
+  shape = twelfth < 1    ? Shape::kSingle
+          : twelfth < 5  ? Shape::kGroup
+          : twelfth < 11 ? Shape::kCluster
+                         : Shape::kProcesses;
+  moves = shape == Shape::kCluster && random.one_in(2);
+  one_slot = moves && random.one_in(2);
+  log = moves && random.one_in(3);
+  feed = log && random.one_in(2);
+  threads = random.one_in(7);
+  rollback = random.below(5) < 2;
+  begins_alone = shape == Shape::kGroup && random.one_in(4);
+  loses_coordinators = shape == Shape::kCluster && random.one_in(4);
+  small_queues = random.one_in(2);
+  // A feed must see the first write, and a group that begins alone is not whole at the start.
+  trials = !feed && !begins_alone && !random.one_in(3);
+}
+
+std::string Story::words() const {
+  constexpr const char* kShapes[] = {"single", "group", "cluster", "processes"};
+  std::string text = kShapes[static_cast<int>(shape)];
+  if (shape == Shape::kCluster) text += moves ? " moves" : " still";
+  if (log) text += " log";
+  if (feed) text += " feed";
+  if (threads) text += " threads";
+  if (small_queues) text += " small-queues";
+  if (trials) text += " trials";
+  return text;
+}
+
+}  // namespace holdfast

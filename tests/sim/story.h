@@ -1,0 +1,37 @@
+// Story: what a seed of the whole-node simulation plays. Every part is drawn from the seed, so any
+// range of seeds has the same mixture.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+namespace holdfast {
+
+struct Story {
+  enum class Shape : uint8_t {
+    kSingle,
+    kGroup,      // one to five members that elect their primary
+    kCluster,    // one or three coordinators, and three to five storage nodes
+    kProcesses,  // as machine.processes lays them out: one copy of each shard, a gateway in each
+  };
+
+  explicit Story(uint64_t seed);
+
+  bool coordinated() const { return shape == Shape::kCluster || shape == Shape::kProcesses; }
+  // Names the shape and the features, as `sim --with WORD` selects them.
+  std::string words() const;
+
+  Shape shape = Shape::kSingle;
+  bool moves = false;     // Slots and copies move.
+  bool one_slot = false;  // All objects of the workload share a slot, and nodes have zones.
+  bool log = false;       // An application writes to a WAL device.
+  bool feed = false;
+  bool threads = false;       // Nodes have network threads.
+  bool rollback = false;      // Transactions roll back by the setting, and not by ATOMIC.
+  bool begins_alone = false;  // The group grows out of a single server.
+  bool loses_coordinators = false;
+  bool small_queues = false;  // Queues and chunks are so small that a value of some KB is large.
+  bool trials = false;        // The trials of cluster_trials.cc come before the random faults.
+};
+
+}  // namespace holdfast
