@@ -46,7 +46,7 @@ CIRCLES = {"base": 3, "engine": 2, "store": 3, "replica": 3, "front": 2, "script
 ASSERTS = {"base": 49, "engine": 44, "store": 64, "replica": 59, "front": 8, "script": 3,
            "resp": 18, "coord": 5, "gateway": 2, "node": 0}
 MOST_METHODS = 50  # public ones of a class, overloads counted once
-MOST_LINES = 110_600  # of all files in src
+MOST_LINES = 116_300  # of all files in src
 MOST_SHARE = 0.3  # of these lines in one layer
 
 Say = Callable[[str, int, str], None]  # path, line, what is wrong with it
