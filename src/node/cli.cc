@@ -286,11 +286,13 @@ void describe(CLI::App& app, Parsed& out) {
     command->footer("Nothing is written. Exit code 65: something is damaged.\n");
   }
   CLI::App* rescue = app.add_subcommand(
-      "rescue", "Convert one copy from a lost group into a single server's data");
-  add_path(*rescue, "FROM", out.rescue.from, "The copy: a stopped node's data.dir");
+      "rescue", "Convert a lost group's or shard's copy into a single server's data");
+  add_path(*rescue, "FROM", out.rescue.from,
+           "A stopped node's data.dir, or data that was set aside");
   add_path(*rescue, "TO", out.rescue.to, "A new directory");
   rescue->footer(
-      "Choose the copy with the longest log: writes acknowledged after its end are lost.\n");
+      "Choose the copy with the longest log: writes acknowledged after its end are lost.\n"
+      "Each shard of a storage node goes to TO/shard-N.\n");
   inspect->add_flag("--log", out.inspect.log, "Also list every record of the write-ahead log");
   inspect->add_flag("--records", out.inspect.records, "Also list every live record");
   // Set last, because a subcommand inherits the footer that its parent has when it is added.
