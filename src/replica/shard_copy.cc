@@ -8,6 +8,20 @@
 #include "replica/replica.h"
 
 namespace holdfast {
+namespace {
+
+// The outcomes also say which server is followed. A server that started from the copy would follow
+// it too, and so lose the data a second time.
+std::string state_without_outcomes(const Catalog& catalog, Seq seq) {
+  Keyspace bare(0);
+  bare.map_databases(catalog.db_map(), seq);
+  bare.hold(catalog.holdings(), seq);
+  bare.catalog().set_feeds(catalog.feeds(), seq);
+  for (const auto& [name, code] : catalog.libraries()) bare.catalog().put_library(name, code, seq);
+  return encode_checkpoint_state({{1, seq, 0}, {}}, {}, bare);
+}
+
+}  // namespace
 
 ShardCopy::ShardCopy(Reactor& reactor, Shard& from, Engine& to, Engine::Done done)
     : reactor_(reactor),
@@ -59,8 +73,7 @@ void ShardCopy::copy_keys() {
   Keyspace& keyspace = from_.keyspace();
   list_keys();
   if (listed_.empty() && db_ == kDbCount) {
-    const CheckpointMeta meta{applied_,
-                              encode_checkpoint_state({{1, applied_, 0}, {}}, {}, keyspace)};
+    const CheckpointMeta meta{applied_, state_without_outcomes(keyspace.catalog(), applied_)};
     return to_.finish_checkpoint(
         0, meta, lifetime_.guard([this](const Status& s) { next(&ShardCopy::copy_log, s); }));
   }
