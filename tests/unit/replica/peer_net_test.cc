@@ -246,7 +246,9 @@ TEST_CASE("peer net: a snapshot that fills the queue keeps out nothing but its o
   CHECK_FALSE(link.has_room(0, FrameType::kSnapshotEnd));
   CHECK(link.has_room(1, FrameType::kSnapshotChunk));  // of another shard
 
-  CHECK(two.a.send(2, Pulled{.effects = large}) == SendResult::kQueued);
+  Pulled pulled;
+  pulled.effects = large;
+  CHECK(two.a.send(2, pulled) == SendResult::kQueued);
   CHECK_FALSE(link.has_room(0, FrameType::kPulled));
   for (Seq seq = 1; seq <= 6; ++seq) {
     CHECK(two.a.send(2, prepare(seq, 200'000)) == SendResult::kQueued);
