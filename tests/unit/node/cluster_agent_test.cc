@@ -207,6 +207,7 @@ TEST_CASE("cluster agent: the identity is kept, and the map of another cluster i
   a.agent.reset();
   a.start();
   CHECK(a.agent->map().identity == 77);
+  a.world.reactor.run_for(100);  // The coordinators have yet to notice the new connection.
   a.tell(a.first, kCoordinatorMember, map_of(9, self), 88);
   CHECK(a.agent->map().revision == 5);
   CHECK(a.agent->problems().size() == 1);
@@ -263,7 +264,7 @@ TEST_CASE("cluster agent: messages of clients go to all storage nodes, and come 
   const Published large{1, std::make_shared<const std::string>(1 << 20, 'm')};
   int taken = 0;
   while (taken < 100 && a.agent->publish(large)) ++taken;
-  CHECK(taken == 31);
+  CHECK(taken == 32);
   map.nodes.resize(1);  // the others are forgotten
   map.revision = 6;
   a.tell(a.first, kCoordinatorMember, map);

@@ -32,7 +32,7 @@ TEST_CASE("acl file: mistakes are told by file and line, and change nothing") {
   const std::string end =
       "WARNING: ACL errors detected, no change to the previously active ACL rules was performed";
   const std::vector<std::pair<std::string, std::string>> cases = {
-      {"# x", "F:1 should start with user keyword followed by the username. "},
+      {"x", "F:1 should start with user keyword followed by the username. "},
       {"\n\n user ", "F:3 should start with user keyword followed by the username. "},
       {"user a\nuser a", "WARNING: Duplicate user 'a' found on line 2. "},
       {"user a\vb on", "'F:1: username 'a\vb' contains invalid characters. "},

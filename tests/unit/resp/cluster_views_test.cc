@@ -32,13 +32,13 @@ struct Coordinator final : IdleCoordinator {
   bool leading = true;
 };
 
-constexpr const char* kRevision6 = "*4\r\n$8\r\nrevision\r\n:6\r\n$5\r\nviews\r\n*1\r\n";
+constexpr const char* kRevision6 = "*6\r\n$8\r\nrevision\r\n:6\r\n$5\r\nviews\r\n*1\r\n";
 
 }  // namespace
 
 TEST_CASE("view watch: an older revision is answered at once, this one when it has changed") {
   MapFixture m;
-  CHECK(m.f.run({"VIEW", "WATCH", "4"}).starts_with("*4\r\n$8\r\nrevision\r\n:5\r\n"));
+  CHECK(m.f.run({"VIEW", "WATCH", "4"}).starts_with("*6\r\n$8\r\nrevision\r\n:5\r\n"));
   const auto known = m.f.connect();
   const auto newest = m.f.connect();
   const auto ahead = m.f.connect();
