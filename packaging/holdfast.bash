@@ -26,7 +26,7 @@ _holdfast() {
     compare) words="$access $source --help" ;;
     backup) words="--follow --prune --renew --rate $access --help" ;;
     restore) words="--to --entry --replace --exact $access --help" ;;
-    export) words='--to --entry --no-field-expiry --help' ;;
+    export) words='--to --entry --for-valkey --no-field-expiry --help' ;;
     inspect) words='--log --records --help' ;;
     reference) words='--man --metrics --help' ;;
     check | health) words="$settings --help" ;;
