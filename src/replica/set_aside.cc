@@ -19,6 +19,13 @@ namespace {
 constexpr char kAsideDirectory[] = "/set-aside";
 constexpr char kCompleteFile[] = "/complete";
 
+uint64_t keys_in(Disk& disk, const std::string& directory) {
+  const Result<std::string> text = disk.read_file(directory + kCompleteFile);
+  uint64_t keys = UINT64_MAX;  // A directory of unknown size is not taken for the smaller one.
+  if (text.ok()) (void)parse_number(text.value(), &keys);
+  return keys;
+}
+
 }  // namespace
 
 class SetAside::Job {
@@ -43,10 +50,13 @@ class SetAside::Job {
   static constexpr int64_t kRetryNs = 10'000'000'000;
   static constexpr uint64_t kStepBytes = 1 << 20;  // by which the files grow
 
+  uint64_t keys() const {
+    uint64_t count = 0;
+    for (DbId db = 0; db < kDbCount; ++db) count += shard_.keyspace().size(db);
+    return count;
+  }
   bool has_data() const {
-    bool any = shard_.replica()->core().last().seq > shard_.last_seq();
-    for (DbId db = 0; db < kDbCount; ++db) any = any || shard_.keyspace().size(db) != 0;
-    return any;
+    return keys() > 0 || shard_.replica()->core().last().seq > shard_.last_seq();
   }
 
   // The node's own store needs room too, so a tenth of the disk, or 1 GiB, has to stay free.
@@ -87,7 +97,9 @@ class SetAside::Job {
   void copied(Status status) {
     if (status.code() == Code::kStale) return end(status);
     if (status.ok()) store_->close();
-    if (status.ok()) status = owner_.disk_.replace_file(owner_.path(kept_) + kCompleteFile, {});
+    if (status.ok())
+      status =
+          owner_.disk_.replace_file(owner_.path(kept_) + kCompleteFile, std::to_string(keys()));
     if (!status.ok()) return fail(status.message());
     log_warning("data was set aside", {{"directory", owner_.path(kept_)}});
     end({});
@@ -169,10 +181,12 @@ void SetAside::look() {
     const int64_t keep_s = options_.data_set_aside_s;
     const bool stays =
         keep_s != 0 && kept.since_s > now_s - keep_s && disk_.exists(path(kept) + kCompleteFile);
-    const size_t count = kept_.size();
-    if (stays && count >= 2 && kept_[count - 2].name == kept.name) {
-      to_remove.push_back(std::move(kept_.back()));
-      kept_.pop_back();
+    // Of four with one name, the smaller of the two in the middle goes.
+    const auto keys = [this](const Kept& each) { return keys_in(disk_, path(each)); };
+    if (stays && kept_.size() >= 3 && kept_.end()[-3].name == kept.name) {
+      const auto smaller = kept_.end() - (keys(kept_.end()[-2]) > keys(kept_.back()) ? 1 : 2);
+      to_remove.push_back(std::move(*smaller));
+      kept_.erase(smaller);
     }
     (stays ? kept_ : to_remove).push_back(std::move(kept));
   }

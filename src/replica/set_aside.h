@@ -5,9 +5,9 @@
 // rescue` reads. The time is that of the wall clock when it was begun. A directory counts once it
 // has the file "complete"; one without it is removed, unless it is being written.
 //
-// Bounds: a directory is removed after data.set_aside_s, and of one name only the oldest and the
-// newest stay. A copy is never allowed to fill the disk: it starts over when there is more room.
-// An operator may remove a directory at any time.
+// Bounds: a directory is removed after data.set_aside_s, and of one name only three stay: the
+// oldest, the newest, and the one with the most keys between them. A copy is never allowed to fill
+// the disk: it starts over when there is more room. An operator may remove a directory at any time.
 //
 // Threads: the reactor's.
 #pragma once

@@ -9,8 +9,8 @@ import tempfile
 from cluster import PATIENT, Cluster
 from follow_test import (caught_up, follow, master_that_sends, redis, refusal, refuses_writes,
                          replication)
-from harness import (BINARY, Client, Server, check, check_equal, free_ports, info, main, run,
-                     wait_for)
+from harness import (BINARY, Client, ReplyError, Server, check, check_equal, free_ports, info, main,
+                     run, wait_for)
 from reference import Redis
 from replication_test import Group
 
@@ -22,6 +22,13 @@ def fill_and_follow(server, theirs):
     theirs.pipeline([("SET", f"k{i}", i) for i in range(KEYS)])
     follow(server, theirs)
     caught_up(server, theirs)
+
+
+def holds(client, keys):
+    """Also while a copy is loaded, when DBSIZE is refused."""
+    with contextlib.suppress(ReplyError):
+        return client("DBSIZE") == keys
+    return False
 
 
 def force_a_copy(theirs):
@@ -123,12 +130,30 @@ def test_what_an_empty_source_replaces_is_set_aside():
             fill_and_follow(server, theirs)
         old.stop()
         old.start()
-        wait_for("the empty copy", lambda: ours("DBSIZE") == 0)
+        wait_for("the empty copy", lambda: holds(ours, 0))
         kept, = server.directory.glob("data/set-aside/*")
         check(kept.name in status(server)[1], status(server)[1])
         run(BINARY, "rescue", kept, f"{home}/data")
         with Server(directory=home) as rescued, rescued.client() as c:
             check_equal((c("DBSIZE"), c("ROLE")[0]), (KEYS, b"master"))
+
+
+def test_a_source_that_keeps_crashing_does_not_displace_the_real_data():
+    with redis() as old, Server() as server, server.client() as ours:
+        follow(server, old)
+        for keys in (1, KEYS, 2, 3, 4):
+            with Client(old.port) as theirs:
+                theirs("CONFIG", "SET", "shutdown-timeout", 0)
+                theirs("MSET", *(word for i in range(keys) for word in (f"k{i}", i)))
+            wait_for("the keys", lambda n=keys: holds(ours, n))
+            old.stop()
+            old.start()
+            wait_for("the empty copy", lambda: holds(ours, 0))
+
+        def counts():
+            return [int(file.read_text())
+                    for file in sorted(server.directory.glob("data/set-aside/*/complete"))]
+        wait_for("the oldest, largest and newest to stay", lambda: counts() == [1, KEYS, 4])
 
 
 def test_a_standby_finds_the_other_members():
