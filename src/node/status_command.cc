@@ -130,8 +130,12 @@ int run_status(const StatusCommand& command) {
     if (problems.empty()) ask_group_behind(text, client.credentials(), &problems, &notes);
   } else if (!cluster.ok()) {
     problems.push_back("the cluster does not say how it is: " + cluster.status().message());
-  } else if (problems.empty()) {
-    problems = info_problems(text);  // a gateway may not reach nodes that are well
+  } else {
+    // The cluster does not ask a gateway, nor a node that it refuses or takes for down.
+    for (const std::string& own : info_problems(text)) {
+      const auto tells = [&own](const std::string& each) { return each.ends_with(own); };
+      if (std::ranges::none_of(problems, tells)) problems.push_back(own);
+    }
   }
   if (notes.empty()) notes = info_list(text, "note");
   if (command.json) {

@@ -82,6 +82,7 @@ def test_an_old_node_keeps_its_data_and_the_new_cluster_too():
             swap_disks(cluster, ["s3"], out="new", into="old")
             wait_for("the old node to be refused", lambda: is_refused(cluster, "s3"))
             check(identities["old"] != identities["new"], identities)
+            wait_for("the cluster to miss it", lambda: "is down" in status(cluster, "c1")[1])
             code, text = status(cluster, "s3")
             check(code == 1 and "belongs to another cluster" in text, text)
             check("Coordinators that are lost" not in text, text)
