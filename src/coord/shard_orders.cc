@@ -349,8 +349,8 @@ struct Orders {
     if (view.members.empty() || left.value().size() < majority(view.members.size())) return {};
     std::string others;
     for (const Member& member : left.value()) others += " " + std::to_string(member.node);
-    return Status::invalid(
-        "name all nodes with a copy of it that will never run again; not named:" + others);
+    return Status::invalid("it can still get a majority from nodes" + others +
+                           ": name those of them that are lost too");
   }
 
   Status may_leave(ShardId id) const {

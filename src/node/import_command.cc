@@ -301,7 +301,10 @@ Status Import::answered(std::string_view key, const RespValue& answer) {
   if (not_set || text.starts_with("BUSYKEY")) {
     leave_out("there already (--replace takes the file's)", key);
   } else if (text.starts_with("ERR Bad data format")) {
-    leave_out("refused as damaged", key);
+    leave_out(
+        "damaged, or in a form that this server does not read (for Valkey, see export "
+        "--for-valkey)",
+        key);
   } else if (answer.error()) {
     return Status::unavailable("the server refused " + quoted(key, kQuotedBytes) + ": " + text);
   } else {

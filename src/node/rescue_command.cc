@@ -29,10 +29,10 @@ void tell(const std::string& directory, const Rescued& rescued) {
       rescued.records, rescued.entries);
   if (!nodes.empty()) say("It is made of one copy of the group of nodes{}.", nodes);
   const std::tm time = fmt::gmtime(static_cast<std::time_t>(rescued.last_ms / 1000));
-  say("It ends with entry {}{}. What other members answered behind that is lost.", rescued.last_seq,
+  say("It ends with entry {}{}, and has no write that came later.", rescued.last_seq,
       rescued.last_ms == 0 ? "" : fmt::format(" of {:%Y-%m-%d %H:%M:%S} UTC", time));
-  say("Start it with data.dir: {} and cluster.replication: none. Keep clients away from the old\n"
-      "members: they know nothing of what happens from now on.",
+  say("Start it with data.dir: {} and cluster.replication: none. If it replaces a group, keep\n"
+      "clients away from the old members: they know nothing of what happens from now on.",
       directory);
 }
 
