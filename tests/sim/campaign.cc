@@ -30,6 +30,11 @@ struct Totals {
   MarkCounts marks;
 };
 
+struct Manner {
+  bool twice = true;  // Each seed runs a second time, which must give the same trace.
+  bool stop = false;  // The first failure ends the campaign.
+};
+
 struct Job {
   pid_t pid = 0;
   FILE* out = nullptr;
@@ -53,20 +58,20 @@ std::string run_seed(uint64_t seed, bool twice, bool alone, const RunSeed& run, 
 }
 
 // A line a seed: "begin S", then "pass S", or "fail S LENGTH" and the text; the totals at the end.
-void work(const std::vector<uint64_t>& seeds, size_t job, size_t jobs, bool stop, FILE* out,
+void work(const std::vector<uint64_t>& seeds, size_t job, size_t jobs, Manner manner, FILE* out,
           const RunSeed& run) {
   Totals totals;
   for (size_t i = job; i < seeds.size(); i += jobs) {
     const auto seed = static_cast<unsigned long long>(seeds[i]);
     std::fprintf(out, "begin %llu\n", seed);
     std::fflush(out);
-    const std::string failure = run_seed(seeds[i], !stop, seeds.size() == 1, run, &totals);
+    const std::string failure = run_seed(seeds[i], manner.twice, seeds.size() == 1, run, &totals);
     if (failure.empty()) {
       std::fprintf(out, "pass %llu\n", seed);
     } else {
       std::fprintf(out, "fail %llu %zu\n", seed, failure.size());
       std::fwrite(failure.data(), 1, failure.size(), out);
-      if (stop) break;
+      if (manner.stop) break;
     }
   }
   std::fprintf(out, "faults %llu\nvirtual %lld\n", static_cast<unsigned long long>(totals.faults),
@@ -81,10 +86,11 @@ class Campaign {
  public:
   Campaign(CampaignOptions options, const RunSeed& run) : options_(std::move(options)), run_(run) {}
 
-  int run(const std::vector<uint64_t>& seeds, size_t jobs, bool partial, bool stop) {
+  int run(const std::vector<uint64_t>& seeds, size_t jobs, bool partial, Manner manner) {
+    const bool stop = manner.stop;
     const auto start = std::chrono::steady_clock::now();
     std::vector<Job> running;
-    for (size_t job = 0; job < jobs; ++job) running.push_back(fork_job(seeds, job, jobs, stop));
+    for (size_t job = 0; job < jobs; ++job) running.push_back(fork_job(seeds, job, jobs, manner));
     std::vector<std::thread> readers;
     readers.reserve(running.size());
     for (Job& job : running) {
@@ -103,7 +109,7 @@ class Campaign {
   }
 
  private:
-  Job fork_job(const std::vector<uint64_t>& seeds, size_t job, size_t jobs, bool stop) {
+  Job fork_job(const std::vector<uint64_t>& seeds, size_t job, size_t jobs, Manner manner) {
     int pipe_ends[2];
     if (pipe(pipe_ends) != 0) std::abort();
     std::fflush(stdout);
@@ -112,7 +118,7 @@ class Campaign {
       prctl(PR_SET_PDEATHSIG, SIGKILL);
       close(pipe_ends[0]);
       FILE* out = fdopen(pipe_ends[1], "w");
-      work(seeds, job, jobs, stop, out, run_);
+      work(seeds, job, jobs, manner, out, run_);
       std::fclose(out);
       std::_Exit(0);
     }
@@ -178,7 +184,7 @@ class Campaign {
         ++totals_.failed;
       }
     }
-    std::printf("%.1f seeds/s (each run twice), %.1f virtual hours, %llu faults\n",
+    std::printf("%.1f seeds/s, %.1f virtual hours, %llu faults\n",
                 double(totals_.passed + totals_.failed) / seconds,
                 double(totals_.virtual_ms) / 3.6e6,
                 static_cast<unsigned long long>(totals_.faults));
@@ -233,7 +239,8 @@ int run_campaign(int argc, char** argv, CampaignOptions options, const RunSeed& 
   std::vector<uint64_t> seeds = remembered(options.seeds_file);
   uint64_t count = options.seeds, first = 1;
   size_t jobs = std::max(1U, std::thread::hardware_concurrency());
-  bool single = false, stop = false;
+  bool single = false;
+  Manner manner;
   std::vector<std::string> wanted;
   for (int i = 1; i < argc; ++i) {
     const std::string_view flag = argv[i];
@@ -241,7 +248,8 @@ int run_campaign(int argc, char** argv, CampaignOptions options, const RunSeed& 
     if (flag == "--seeds") count = value;
     if (flag == "--first") first = value;
     if (flag == "--jobs") jobs = std::max<uint64_t>(1, value);
-    if (flag == "--until-failure") stop = true;
+    if (flag == "--once") manner.twice = false;
+    if (flag == "--until-failure") manner = {.twice = false, .stop = true};
     if (flag == "--with" && i + 1 < argc) wanted.emplace_back(argv[i + 1]);
     if (flag == "--seed") {
       seeds = {value};
@@ -249,13 +257,13 @@ int run_campaign(int argc, char** argv, CampaignOptions options, const RunSeed& 
     }
   }
   // These campaigns ask how many seeds it takes, or for one kind of seed.
-  if ((stop || !wanted.empty()) && !single) seeds.clear();
+  if ((manner.stop || !wanted.empty()) && !single) seeds.clear();
   if (!single && !add_seeds(options, wanted, first, count, &seeds)) {
     std::fprintf(stderr, "no seed has a story with these words; see tests/sim/story.cc\n");
     return 2;
   }
   return Campaign(std::move(options), run)
-      .run(seeds, std::min(jobs, seeds.size()), single || !wanted.empty(), stop);
+      .run(seeds, std::min(jobs, seeds.size()), single || !wanted.empty(), manner);
 }
 
 }  // namespace holdfast

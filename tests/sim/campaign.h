@@ -1,7 +1,9 @@
 // Campaign: runs many seeds of a simulation on all cores, each seed twice, and says what happened.
 //
-//   PROGRAM [--seeds N] [--first S] [--seed S] [--jobs N] [--until-failure] [--with WORD]...
+//   PROGRAM [--seeds N] [--first S] [--seed S] [--jobs N] [--once] [--until-failure]
+//           [--with WORD]...
 //
+// --once does not repeat each seed, and so takes half the time.
 // --with takes only seeds whose story has that word (CampaignOptions::story).
 // --until-failure stops at the first seed that fails, runs each once, and no remembered ones.
 //

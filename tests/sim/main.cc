@@ -1,7 +1,7 @@
 // Runs seeds of the simulation of whole nodes: each twice, with the same trace, and every mark at
 // least once.
 //
-//   sim [--seeds N] [--seed S] [--first S] [--jobs N] [--until-failure] [--with WORD]...
+//   sim [--seeds N] [--seed S] [--first S] [--jobs N] [--once] [--until-failure] [--with WORD]...
 // A failing seed prints itself, what was broken, its timeline and the command that repeats it; put
 // it into tests/sim/seeds.txt, whose seeds run first in every campaign.
 #include <cstdio>

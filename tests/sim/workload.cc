@@ -373,8 +373,9 @@ Asked Workload::failing_script(const std::string& tag) {
 // --- answers ---
 
 bool Workload::refused(const Reply& reply) {
-  constexpr std::string_view kNothingDone[] = {"MOVED",   "CLUSTERDOWN", "NOREPLICAS", "MISCONF",
-                                               "LOADING", "TRYAGAIN",    "EXECABORT",  "BUSY"};
+  constexpr std::string_view kNothingDone[] = {"MOVED",     "CLUSTERDOWN", "NOREPLICAS",
+                                               "MISCONF",   "LOADING",     "TRYAGAIN",
+                                               "EXECABORT", "BUSY",        "UNBLOCKED"};
   return reply.error() && std::ranges::find(kNothingDone, reply.code()) != std::end(kNothingDone);
 }
 
