@@ -161,7 +161,7 @@ void ClusterWorld::try_counting() {
       for (size_t i = Workload::wrap(way, {"INCR", key}).size(); i > 0; --i) {
         last = expect(*client, "C17", kPauseMs);
       }
-      const Reply& reply = Workload::unwrap(way, last);
+      const Reply reply = Workload::unwrap(way, last);
       if (reply.type == ':' && reply.number == ++count) continue;
       throw Violation("C17: increment " + std::to_string(count) + " returns " + text_of(reply));
     }

@@ -98,7 +98,7 @@ std::vector<std::vector<std::string>> Workload::wrap(Way way,
   return {{"MULTI"}, call, {"EXEC"}};
 }
 
-const Reply& Workload::unwrap(Way way, const Reply& last) {
+Reply Workload::unwrap(Way way, const Reply& last) {
   if (!in_multi(way) || last.error()) return last;
   if (last.elements.size() != 1) unexpected(last);
   return last.elements[0];
@@ -429,7 +429,7 @@ void Workload::expect_in_order(const history::Operation& operation) {
 
 void Workload::take_wrapped(history::OpId op, Way way, const Reply& last) {
   if (way == Way::kPlain) return take(op, last);
-  const Reply& reply = unwrap(way, last);
+  const Reply reply = unwrap(way, last);
   if (outcome_unknown(reply)) return;
   if (reply.error() && reply.text.find("Function not found") != std::string::npos) {
     library_missing_ = true;

@@ -50,7 +50,7 @@ class Workload {
   // Returns the requests that carry out `words`, whose second is the key.
   static std::vector<std::vector<std::string>> wrap(Way way, const std::vector<std::string>& words);
   // Returns the command's own reply, given the reply to the last of those requests.
-  static const Reply& unwrap(Way way, const Reply& last);
+  static Reply unwrap(Way way, const Reply& last);
   static std::vector<std::string> load_library();
 
   Asked next(uint32_t client);
