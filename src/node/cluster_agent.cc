@@ -201,6 +201,9 @@ void ClusterAgent::on_message(const Message& message) {
     }
     return;
   }
+  // Older coordinators take a stranger for a new store, and would have its copies overwritten.
+  const Member& from = message.from;
+  if (refuses_map_ && (from == kCoordinatorMember || !map_.knows_store(from.store))) return;
   const auto found = shards_.find(message.shard);
   if (found == shards_.end()) return;
   const bool moves = std::holds_alternative<Pull>(message.body) ||
@@ -269,14 +272,21 @@ void ClusterAgent::take_map(const MapIs& message, bool kept) {
 }
 
 // Where an older version has left one of the two maps without an identity, they are of the same
-// cluster if a shard of the new one has a copy on a store that the old one knows.
+// cluster if the old one knows at least half of the members of a shard. Fewer prove nothing: older
+// coordinators make strangers members, though never a majority, since those do not answer.
 bool ClusterAgent::is_foreign(const ClusterMap& map) const {
   if (map_.shards.empty()) return false;
   if (map.identity != 0 && map_.identity != 0) return map.identity != map_.identity;
-  const auto known = [this](const Member& member) { return map_.knows_store(member.store); };
-  return std::ranges::none_of(map.shards, [&](const ClusterShard& shard) {
-    return std::ranges::any_of(shard.record.active.members, known);
-  });
+  const auto has_view = [](const ClusterShard& shard) {
+    return !shard.record.active.members.empty();
+  };
+  const auto is_known = [&](const ClusterShard& shard) {
+    const std::vector<Member>& members = shard.record.active.members;
+    const auto known = std::ranges::count_if(
+        members, [this](const Member& member) { return map_.knows_store(member.store); });
+    return known > 0 && 2 * known >= std::ssize(members);
+  };
+  return std::ranges::any_of(map_.shards, has_view) && std::ranges::none_of(map.shards, is_known);
 }
 
 std::vector<Problem> ClusterAgent::problems() const {

@@ -6,6 +6,7 @@ HOLDFAST_OLD: the program of a released version. `make upgrade` builds each of t
 """
 import contextlib
 import os
+import time
 
 import load
 from harness import (BINARY, Client, ReplyError, Server, Skipped, check, check_equal, info,
@@ -102,9 +103,13 @@ def test_nodes_of_the_old_version_are_told_from_strangers():
                  in status(cluster, "c1")[1])
         check_equal(count(cluster, "new", cluster.primary()), KEYS)
 
+        logged = len(cluster.servers["s1"].log())
         restart(old, ["c1", "s2"], out="new", into="old")
         wait_for("the new node to refuse", lambda: is_refused(cluster, "s1"))
         check_equal(count(cluster, "old", cluster.primary()), KEYS)
+        time.sleep(1)  # The old coordinators take it for a new store, and try to send it a copy.
+        check(is_refused(cluster, "s1"), "it has joined the other cluster")
+        check("receiving a snapshot" not in cluster.servers["s1"].log()[logged:], "overwritten")
 
 
 def slots_move_when_all_are_upgraded(cluster, threads):

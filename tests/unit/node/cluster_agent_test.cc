@@ -215,6 +215,17 @@ TEST_CASE("cluster agent: the identity is kept, and the map of another cluster i
   CHECK(a.agent->map().revision == 6);
 }
 
+TEST_CASE("cluster agent: older coordinators of another cluster cannot make it their member") {
+  Agent a;
+  const Member self{kSelf, Agent::kStore};
+  a.tell(a.first, kCoordinatorMember, map_of(5, self));
+  ClusterMap foreign = map_of(9, self);
+  foreign.shards[0].record.active.members = {self, {12, 1}, {13, 2}};
+  a.tell(a.first, kCoordinatorMember, foreign, 0);
+  CHECK(a.agent->map().revision == 5);
+  CHECK(a.agent->problems().size() == 1);
+}
+
 TEST_CASE("cluster agent: a map that another node tells, or that cannot be read, is not taken") {
   Agent a;
   a.tell(a.first, peer_nodes::member(1), map_of(5, {kSelf, Agent::kStore}));
