@@ -145,7 +145,6 @@ void ClusterWorld::replace_disk() {
   if (keepers().size() < 3 || story_.shape == Story::Shape::kProcesses || !all_is_well()) return;
   ClusterNode& node = any_keeper();
   if (node.mode() == Mode::kCoordinator && node.options().cluster_coordinators.size() < 3) return;
-  if (operator_ != nullptr && random_.one_in(3)) return mislay_disks();
   note(node.host() + " gets an empty disk");
   mark("disks replaced");
   copy_missing_ = true;

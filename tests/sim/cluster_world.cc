@@ -282,9 +282,14 @@ void ClusterWorld::run() {
   if (log_writer_ != nullptr) log_writer_->start();
   schedule_fault();
   bool loses_coordinators = story_.loses_coordinators;
+  bool mislays_disks = story_.mislays_disks && keepers().size() >= 3;
   while (now_ms() < chaos_ms_) {
     reactor_.run_for(kLookMs);
     look();
+    if (mislays_disks && converged()) {
+      mislays_disks = false;
+      mislay_disks();
+    }
     if (loses_coordinators && all_is_well()) {
       loses_coordinators = false;
       after(up_to(2000), [this] { lose_coordinators(); });

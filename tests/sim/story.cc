@@ -23,6 +23,7 @@ Story::Story(uint64_t seed) {
   small_queues = random.one_in(2);
   // A feed must see the first write, and a group that begins alone is not whole at the start.
   trials = !feed && !begins_alone && !random.one_in(3);
+  mislays_disks = shape == Shape::kGroup && random.one_in(4);
 }
 
 std::string Story::words() const {

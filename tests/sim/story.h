@@ -30,8 +30,9 @@ struct Story {
   bool rollback = false;      // Transactions roll back by the setting, and not by ATOMIC.
   bool begins_alone = false;  // The group grows out of a single server.
   bool loses_coordinators = false;
-  bool small_queues = false;  // Queues and chunks are so small that a value of some KB is large.
-  bool trials = false;        // The trials of cluster_trials.cc come before the random faults.
+  bool mislays_disks = false;  // Most members of the group start with empty disks for a while.
+  bool small_queues = false;   // Queues and chunks are so small that a value of some KB is large.
+  bool trials = false;         // The trials of cluster_trials.cc come before the random faults.
 };
 
 }  // namespace holdfast
