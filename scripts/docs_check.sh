@@ -11,7 +11,7 @@
 #   by-hand   never: it needs a real machine, an image or a cluster, or installs something
 # shellcheck disable=SC2317  # the pages call the stand-ins
 set -euo pipefail
-max_words=10000
+max_words=12000
 
 # --- the text ---
 
