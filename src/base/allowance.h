@@ -1,7 +1,7 @@
 // Allowance: how far one piece of work, such as a reply or a script, may let its memory grow.
 //
-// That depends on how much memory is left, which is slow to find out. So the first kUnasked bytes
-// are granted at once, and only work that needs more asks, a single time.
+// The bound depends on how much memory is left, which is slow to find out. So the first kUnasked
+// bytes are granted at once, and only work that needs more asks, a single time.
 #pragma once
 
 #include <cstdint>

@@ -100,7 +100,7 @@ class Conn {
     size_t input = 0, output = 0;
   };
   virtual Queued queued() const { return {}; }
-  // These two ask the kernel, at the cost of a system call: whether the other side has stopped
+  // The next two methods each cost a system call. They tell whether the other side has stopped
   // sending, even if no read has come to that yet, and how many written bytes it has not taken.
   virtual bool peer_closed() const { return false; }
   virtual size_t undelivered() const { return 0; }

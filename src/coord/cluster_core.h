@@ -82,7 +82,7 @@ class ClusterCore {
   // node knew its cluster when it connected; 0: it knew none.
   void report(const Member& from, const NodeReport& report, int64_t now_ns, Actions* actions,
               uint64_t identity = 0);
-  // It has reported, and is no stranger: it may be sent the map.
+  // Whether the member may be sent the map: it has reported, and is no stranger.
   bool admits(const Member& member) const;
   // It computes and cannot report meanwhile (beacon.h): what it reported last still holds.
   void busy(const Member& from, int64_t now_ns);

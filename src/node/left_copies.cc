@@ -14,7 +14,7 @@ void LeftCopies::take(HostedShard copy, Epoch epoch, uint64_t revision, bool may
   left_.push_back(std::move(copy));
   on_device_.insert(shard.id());
   if (!may_be_last) return leave(shard, epoch, revision);
-  // LeftOut would drop the end of the log, so the copy is only fenced for now.
+  // LeftOut would drop the end of the log, so the copy is only fenced until it is set aside.
   const Member self = shard.replica()->core().self();
   shard.replica()->receive({shard.id(), 0, kCoordinatorMember, self, Stale{epoch}});
   set_aside(shard, epoch, revision);

@@ -1,7 +1,7 @@
 // Timekeeper sets the wall clock by which a node expires keys. A key that has expired is gone for
 // good, so the node does not believe its machine's clock at once when that jumps.
 //
-// It works in two steps:
+// The time is chosen in two steps:
 //  1. The node's *own time* is that of its machine, but ignores a jump until it has lasted for
 //     kPatienceUs. Meanwhile it runs on by the boot clock.
 //  2. Nodes tell each other their own times. A node goes by its own unless most of them agree on

@@ -55,7 +55,7 @@ class ColdValues {
   void fetch(DbId db, const KeyRef& key, const Object& object, Done done);
   size_t fetching() const { return fetches_.size(); }
   // Forgets values until about `bytes` are freed, for at most `budget_us`; gives what was freed.
-  // Those of which `stays` (may be empty) says so are left alone.
+  // A value for which `stays` returns true is left alone. `stays` may be empty.
   using Stays = std::function<bool(const Object&)>;
   uint64_t cool(uint64_t bytes, int64_t budget_us, const Stays& stays = {});
   // Some memory is about to be free, or to be fit for cool(), without anybody's help.

@@ -84,7 +84,7 @@ class LogTail {
   // end.
   Result<LogSlice> slice(Seq from, uint64_t max_bytes) const;
   uint64_t memory() const { return recent_bytes_; }  // of the entries that are kept in it
-  // The same with what each group takes beside its entries, which counts when groups are small.
+  // Returns memory() plus the overhead of each group, which matters when groups are small.
   uint64_t footprint() const { return recent_bytes_ + recent_.size() * 2 * sizeof(LogSlice); }
   // slice() from there on needs no reading.
   bool in_memory(Seq seq) const { return seq > last().seq || recent(seq) != nullptr; }

@@ -42,7 +42,7 @@ class SnapshotSender {
 
   Seq base() const { return base_; }
   bool ended() const { return ended_; }
-  // It met a value that no message can carry, so the next one will fail in the same way.
+  // Whether the snapshot met a value that no message can carry, so that a retry would fail too.
   bool hopeless() const { return hopeless_; }
 
   void acknowledged(const SnapshotOk& ok);

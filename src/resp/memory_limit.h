@@ -63,7 +63,7 @@ class MemoryLimit {
 
   // A command needs that value, whether it is going to run, to wait or to be refused.
   void want(const Object& object);
-  // The same of all its values, but only while memory is over the limit. `db` is logical.
+  // Wants all values of the command, but only while memory is over the limit. `db` is logical.
   void want(const Command& command, std::span<const std::string_view> args, int db) {
     if (over_) want_all(command, args, db);
   }

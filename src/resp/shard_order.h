@@ -29,8 +29,8 @@ struct LoseShard {
   ShardId shard = 0;
   std::vector<NodeId> nodes;
 };
-// The same is so, but the shard goes on from the longest log among the copies that are left. What
-// only the lost ones had is lost. Answer: how many are left.
+// A shard that has lost most of its copies goes on from the longest log among those that are left.
+// What only the lost ones had is lost. Answer: how many are left.
 struct RescueShard {
   ShardId shard = 0;
   std::vector<NodeId> nodes;

@@ -67,7 +67,7 @@ class SourceWatch {
   bool in_cluster_ = false;  // so CLUSTER INFO is asked for, too
   bool part_of_cluster_ = false;
   std::optional<std::string> members_;
-  // These times count calls of tick().
+  // The times on the next line are counted in calls of tick().
   int64_t ticks_ = 0, asked_at_ = 0, answered_at_ = 0, cut_off_at_ = 0, current_at_ = -1;
   // When the source had which offset, as far as this server has not reached it.
   std::deque<std::pair<int64_t, uint64_t>> samples_;
