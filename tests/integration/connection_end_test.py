@@ -43,9 +43,11 @@ def test_paused_commands_of_a_closed_client_are_dropped():
 def test_a_closed_client_does_not_begin_to_wait():
     with Server(config="conf/memory.yaml") as server, server.client() as other:
         with server.client() as worker:
-            worker.send_raw(Client.encode("DEBUG", "SLEEP", 0.2) + Client.encode("BLPOP", "q", 0))
+            commands = [("DEBUG", "SLEEP", 0.2), ("PING",), ("BLPOP", "q", 0)]
+            worker.send_raw(b"".join(Client.encode(*command) for command in commands))
             worker.socket.shutdown(socket.SHUT_WR)
-            check_equal(worker.read(), "OK")
+            # OK can leave a turn before BLPOP runs, but PONG leaves only after it.
+            check_equal([worker.read(), worker.read()], ["OK", "PONG"])
             other("RPUSH", "q", "job")
             check_equal(other("LLEN", "q"), 1)
 
