@@ -69,21 +69,23 @@ CXXFLAGS += -O1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recove
 LDFLAGS += -fsanitize=fuzzer,address,undefined
 endif
 
-LAYERS := base engine store replica front script resp coord gateway node
-LIB_SRC := $(filter-out src/node/main.cc,$(foreach l,$(LAYERS),$(shell find src/$(l) -name '*.cc')))
+MAIN_SRC := src/node/main.cc
+LIB_SRC := $(filter-out $(MAIN_SRC),$(shell find src -name '*.cc'))
 TEST_DIRS := tests/unit
 TEST_SRC := $(shell find $(TEST_DIRS) tests/support -name '*.cc')
 SIM_SRC := $(filter-out tests/sim/protocol_%.cc tests/sim/sim_replica.cc,$(wildcard tests/sim/*.cc))
 
-# The files of a directory are compiled as one, in less than a third of the time. Not where they have
-# private functions of the same names, nor what several programs need. SPLIT=1 compiles each by itself, for who changes one again and again.
-ALONE := src/resp/commands/% src/store/types/% tests/support/command_fixture.cc
-ifdef SPLIT
-ALONE := %
-endif
-objects = $(addprefix $(B)/,$(patsubst %.cc,%.o,$(filter $(ALONE),$1)) \
-  $(addsuffix all.o,$(sort $(dir $(filter-out $(ALONE),$1)))))
-files_in = $(sort $(filter-out $(ALONE),$(filter $(wildcard $1/*.cc),$(LIB_SRC) $(TEST_SRC) $(SIM_SRC))))
+# A layer with all its folders is compiled as one unit, and so is each folder of tests: headers and
+# templates are then compiled once, which saves two thirds of the time. The commands are a unit of
+# their own, so that no unit keeps the others waiting. SPLIT=1 compiles each file by itself.
+COMMANDS := src/resp/commands
+ALONE := $(if $(SPLIT),%,tests/support/command_fixture.cc)
+layer_of = src/$(word 2,$(subst /, ,$1))
+unit_of = $(if $(filter $(COMMANDS)/%,$1),$(COMMANDS),$(if $(filter src/%,$1),$(call layer_of,$1),$(patsubst %/,%,$(dir $1))))
+objects = $(sort $(foreach file,$1,$(B)/$(if $(filter $(ALONE),$(file)),$(file:.cc=.o),$(call unit_of,$(file))/all.o)))
+files_in = $(sort $(foreach file,$(filter-out $(ALONE),$(filter $1/%,$(LIB_SRC) $(TEST_SRC) $(SIM_SRC))),\
+  $(if $(filter $1,$(call unit_of,$(file))),$(file))))
+MAIN_OBJ := $(B)/$(MAIN_SRC:.cc=.o)
 LIB_OBJ := $(call objects,$(LIB_SRC)) $(B)/dashboard_page.o
 TEST_OBJ := $(call objects,$(TEST_SRC))
 
@@ -108,23 +110,12 @@ $(B)/packages:
 	@touch $@
 PREPARED := $(if $(CROSS),$(SYSROOT)/complete,$(B)/packages)
 SIM_OBJ := $(call objects,$(SIM_SRC))
-$(LIB_OBJ) $(TEST_OBJ) $(SIM_OBJ) $(B)/src/node/main.o $(B)/revision.o $(B)/packaging/static.o: | $(PREPARED) $(PRECOMPILED)
+$(LIB_OBJ) $(TEST_OBJ) $(SIM_OBJ) $(MAIN_OBJ) $(B)/revision.o $(B)/packaging/static.o: | $(PREPARED) $(PRECOMPILED)
 
 $(B)/standard.h: | $(PREPARED)
 	@mkdir -p $(@D)
 	@grep -rhE '^#include <([a-z_]+|fmt/format.h)>' src | sort -u >$@
 	@$(CXX) $(CXXFLAGS) -x c++-header -o $@.gch $@
-
-# The files of the commands are many and small, so the headers that they share are read only once.
-# Only without optimisation: with it, gcc 14 then raises false warnings in the standard library.
-ifdef PRECOMPILED
-COMMAND_OBJ := $(filter $(B)/src/resp/commands/%,$(LIB_OBJ))
-$(COMMAND_OBJ): $(B)/commands.h.gch
-$(COMMAND_OBJ): PRECOMPILED := $(B)/commands.h
-$(B)/commands.h.gch: | $(PREPARED)
-	@printf '#include "resp/%s.h"\n' commands/families context server >$(basename $@)
-	@$(CXX) $(CXXFLAGS) -x c++-header -o $@ $(basename $@)
-endif
 
 $(SYSROOT)/complete: scripts/sysroot.sh
 	@echo "fetch $(@D)"
@@ -150,11 +141,11 @@ $(B)/revision.o $(B)/dashboard_page.o: %.o: %.cc
 	@$(CXX) $(CXXFLAGS) -c -o $@ $<
 FORCE:
 
-$(B)/holdfast: $(B)/src/node/main.o $(B)/revision.o $(B)/libholdfast.a
+$(B)/holdfast: $(MAIN_OBJ) $(B)/revision.o $(B)/libholdfast.a
 	@echo "link $@"
 	@$(CXX) $(LDFLAGS) -o $@ $^ $(LIBS)
 
-STATIC_INPUT := $(B)/src/node/main.o $(B)/revision.o $(B)/packaging/static.o $(B)/libholdfast.a
+STATIC_INPUT := $(MAIN_OBJ) $(B)/revision.o $(B)/packaging/static.o $(B)/libholdfast.a
 $(B)/holdfast-static: $(STATIC_INPUT) $(SYSROOT)/complete
 	@echo "link $@"
 	@$(CXX) $(STATIC_LDFLAGS) -o $@ $(STATIC_INPUT) $(LIBS) $(STATIC_LIBS)
@@ -175,7 +166,7 @@ $(B)/%.o: %.cc
 .SECONDEXPANSION:
 $(B)/%/all.o: $$(call files_in,$$*)
 	@mkdir -p $(@D)
-	@echo "c++ $*/*.cc"
+	@echo "c++ $*"
 	@printf '#include "%s"\n' $(call files_in,$*) | $(CXX) $(CXXFLAGS) $(PRECOMPILED:%=-include %) -c -o $@ -x c++ -
 
 # --- tasks ---
@@ -369,7 +360,7 @@ $(B)/sim_protocol: $(patsubst %,$(B)/tests/sim/%.o,protocol_main protocol_world 
 	@echo "link $@"
 	@$(CXX) $(LDFLAGS) -o $@ $^ $(LIBS)
 
-$(B)/sim: $(call objects,$(SIM_SRC) tests/support/command_fixture.cc $(wildcard tests/support/history/*.cc)) $(B)/libholdfast.a
+$(B)/sim: $(call objects,$(SIM_SRC) tests/support/command_fixture.cc $(wildcard tests/support/*/*.cc)) $(B)/libholdfast.a
 	@echo "link $@"
 	@$(CXX) $(LDFLAGS) -o $@ $^ $(LIBS)
 

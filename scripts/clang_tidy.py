@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """clang-tidy for the given C++ files. Usage: scripts/clang_tidy.py FILE...
 
-The files of a directory are checked as one, as they are compiled: most of the time goes into the
+The files of a layer are checked as one, as they are compiled: most of the time goes into the
 headers that they share. What passed is not checked again until it, or a file that it includes,
 changes: build/lint/passed remembers.
 """
@@ -20,8 +20,8 @@ TOOL = "clang-tidy-22"
 # This clang refuses the way in which Debian 13's fmt checks format strings. gcc still checks them.
 FLAGS = ["-std=c++20", "-Isrc", "-I.", "-isystem", "/usr/include/lua5.1", "-DHF_JEMALLOC",
          "-DFMT_CONSTEVAL="]
-# Directories whose files have private names in common, or are programs.
-ALONE = ("src/resp/commands", "src/store/types", "tests/bench", "tests/fuzz", "tests/programs")
+# Directories whose files are programs.
+ALONE = ("tests/bench", "tests/fuzz", "tests/programs")
 
 
 def unit_of(path: str) -> str:
@@ -29,6 +29,9 @@ def unit_of(path: str) -> str:
     directory, _, name = path.rpartition("/")
     if directory in ALONE and name.endswith(".cc"):
         return path
+    if directory.startswith("src/"):
+        layer = "/".join(directory.split("/")[:2])
+        return f"{layer}/commands" if "/commands" in directory else layer
     # Two simulators.
     return f"{directory}/protocol" if name.startswith("protocol_") else directory
 

@@ -13,7 +13,7 @@
 
 namespace holdfast {
 
-inline constexpr int64_t kNsPerMs = 1'000'000, kNsPerSecond = 1'000'000'000;
+inline constexpr int64_t kNsPerMs = 1'000'000, kNsPerSecond = 1'000'000'000, kMsPerSecond = 1000;
 
 // One of the kernel's clocks, read anew.
 int64_t read_clock_ns(clockid_t clock);

@@ -4,14 +4,11 @@
 #include <algorithm>
 #include <string>
 
-#include "base/option_kinds.h"
 #include "base/plain_text.h"
 #include "base/sha.h"
 
 namespace holdfast {
 namespace {
-
-using kinds::same_word;
 
 constexpr std::string_view kNoRequest =
     "this is no request of HTTP; clients of Redis are served at another port";
@@ -73,7 +70,7 @@ ParsedHttp parse_first_line(std::string_view line) {
 bool has_word(std::string_view list, std::string_view word) {
   while (!list.empty()) {
     const size_t comma = std::min(list.find(','), list.size());
-    if (same_word(trimmed(list.substr(0, comma)), word)) return true;
+    if (equals_ignoring_case(trimmed(list.substr(0, comma)), word)) return true;
     list.remove_prefix(std::min(comma + 1, list.size()));
   }
   return false;
@@ -81,15 +78,15 @@ bool has_word(std::string_view list, std::string_view word) {
 
 // False: the header says something that must not be passed over.
 bool take_header(std::string_view name, std::string_view value, int* hosts, ParsedHttp* parsed) {
-  if (same_word(name, "host")) return ++*hosts == 1;
-  if (same_word(name, "connection")) {
+  if (equals_ignoring_case(name, "host")) return ++*hosts == 1;
+  if (equals_ignoring_case(name, "connection")) {
     parsed->keep_alive =
         !has_word(value, "close") && (parsed->keep_alive || has_word(value, "keep-alive"));
-  } else if (same_word(name, "authorization")) {
+  } else if (equals_ignoring_case(name, "authorization")) {
     if (!parsed->request.authorization.empty()) return false;
     parsed->request.authorization = value;
-  } else if (same_word(name, "transfer-encoding") ||
-             (same_word(name, "content-length") && value != "0")) {
+  } else if (equals_ignoring_case(name, "transfer-encoding") ||
+             (equals_ignoring_case(name, "content-length") && value != "0")) {
     *parsed = refuse(413, "a request has no body here");
   }
   return true;
@@ -150,8 +147,8 @@ bool http_password_is(std::string_view authorization, std::string_view password)
   const size_t blank = std::min(authorization.find(' '), authorization.size());
   const std::string_view scheme = authorization.substr(0, blank);
   const std::string_view rest = trimmed(authorization.substr(blank));
-  if (same_word(scheme, "bearer")) return equal_in_constant_time(rest, password);
-  if (!same_word(scheme, "basic")) return false;
+  if (equals_ignoring_case(scheme, "bearer")) return equal_in_constant_time(rest, password);
+  if (!equals_ignoring_case(scheme, "basic")) return false;
   const std::string pair = from_base64(rest);
   const size_t colon = pair.find(':');
   return colon != std::string::npos &&

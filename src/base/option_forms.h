@@ -69,7 +69,7 @@ OptionKind integer(auto field, int64_t min, int64_t max, std::string_view type =
 inline OptionKind integer_or_auto(std::optional<int> Options::* field, int min, int max) {
   const auto print = [](std::optional<int> value) { return value ? kAsNumber(*value) : "auto"; };
   const auto parse = [=](std::string_view text) -> Result<std::optional<int>> {
-    if (same_word(text, "auto")) return std::optional<int>();
+    if (equals_ignoring_case(text, "auto")) return std::optional<int>();
     int value = 0;
     if (parse_number(text, &value) != std::errc()) return refused(text, "is not auto or a number");
     if (value < min || value > max) return refused(text, "is out of range");
@@ -112,7 +112,7 @@ inline OptionKind memory_size(uint64_t Options::* field) {
 
 inline OptionKind yes_no(bool Options::* field) {
   const auto parse = [](std::string_view text) -> Result<bool> {
-    const auto is = [text](std::string_view word) { return same_word(text, word); };
+    const auto is = [text](std::string_view word) { return equals_ignoring_case(text, word); };
     if (is("yes") || is("true") || is("on") || is("1")) return true;
     if (is("no") || is("false") || is("off") || is("0")) return false;
     return refused(text, "is not yes or no");
@@ -135,7 +135,7 @@ OptionKind choice(auto field, const WordSet<T>& set) {
   };
   const auto parse = [set](std::string_view text) -> Result<T> {
     for (const auto& [word, value] : set.words) {
-      if (same_word(text, word)) return value;
+      if (equals_ignoring_case(text, word)) return value;
     }
     return refused(text, "is not known");
   };
@@ -198,12 +198,13 @@ OptionKind protocols(auto field) {
   const auto parse = [](std::string_view text) -> Result<TlsProtocols> {
     bool has_12 = false, has_13 = false;
     for (const std::string_view word : split_words(text)) {
-      if (same_word(word, "TLSv1.2")) {
+      if (equals_ignoring_case(word, "TLSv1.2")) {
         has_12 = true;
-      } else if (same_word(word, "TLSv1.3")) {
+      } else if (equals_ignoring_case(word, "TLSv1.3")) {
         has_13 = true;
       } else {
-        const bool old = same_word(word, "TLSv1") || same_word(word, "TLSv1.1");
+        const bool old =
+            equals_ignoring_case(word, "TLSv1") || equals_ignoring_case(word, "TLSv1.1");
         return refused(word, old ? "protects nobody any more" : "is not a protocol");
       }
     }
@@ -313,7 +314,7 @@ inline Status store_output_limits(Options& o, std::string_view text) {
   if (words.empty() || words.size() % 4 != 0) return refused(text, "is not made of groups of four");
   auto limits = o.resp_output_limits;
   for (size_t i = 0; i < words.size(); i += 4) {
-    const auto is = [&](std::string_view name) { return same_word(words[i], name); };
+    const auto is = [&](std::string_view name) { return equals_ignoring_case(words[i], name); };
     const int which = is("normal") ? 0 : is("replica") || is("slave") ? 1 : is("pubsub") ? 2 : -1;
     if (which < 0) return refused(words[i], "is not a client class");
     const Result<uint64_t> hard = parse_bytes(words[i + 1]), soft = parse_bytes(words[i + 2]);

@@ -1,5 +1,6 @@
 // See option_kinds.h.
 #include "base/option_kinds.h"
+#include "base/plain_text.h"
 
 #include <fmt/format.h>
 
@@ -8,11 +9,6 @@
 
 namespace holdfast {
 namespace kinds {
-
-bool same_word(std::string_view a, std::string_view b) {
-  const auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? char(c - 'A' + 'a') : c; };
-  return std::ranges::equal(a, b, {}, lower, lower);
-}
 
 std::string shown(std::string_view value) {
   constexpr size_t kMaxShown = 60;
@@ -27,7 +23,7 @@ std::string shown(std::string_view value) {
 
 }  // namespace kinds
 
-using kinds::same_word, kinds::shown;
+using kinds::shown;
 
 // As in Redis k is 1000 and kb 1024; ki and kib cannot mean anything else.
 Result<uint64_t> parse_bytes(std::string_view text) {
@@ -45,9 +41,10 @@ Result<uint64_t> parse_bytes(std::string_view text) {
   }
   unit.remove_prefix(std::min(unit.find_first_not_of(' '), unit.size()));
   uint64_t factor = 1;
-  if (!unit.empty() && !same_word(unit, "b")) {
+  if (!unit.empty() && !equals_ignoring_case(unit, "b")) {
     const std::string_view rest = unit.substr(1);
-    const bool binary = same_word(rest, "b") || same_word(rest, "i") || same_word(rest, "ib");
+    const bool binary = equals_ignoring_case(rest, "b") || equals_ignoring_case(rest, "i") ||
+                        equals_ignoring_case(rest, "ib");
     const size_t power = std::string_view("kmgtKMGT").find(unit[0]);
     if (power == std::string_view::npos || (!binary && !rest.empty())) {
       return Status::invalid(shown(text) +

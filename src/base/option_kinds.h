@@ -19,8 +19,7 @@ namespace kinds {
 inline constexpr int64_t kMaxBytes = std::numeric_limits<int64_t>::max();
 inline constexpr int64_t kMaxInt = std::numeric_limits<int32_t>::max();
 
-bool same_word(std::string_view a, std::string_view b);  // case-insensitive, ASCII
-std::string shown(std::string_view value);               // quoted, short, printable
+std::string shown(std::string_view value);  // quoted, short, printable
 
 }  // namespace kinds
 }  // namespace holdfast

@@ -5,6 +5,7 @@
 #include "base/option_table.h"
 
 #include "base/option_forms.h"
+#include "base/plain_text.h"
 
 namespace holdfast {
 
@@ -489,9 +490,10 @@ std::span<const OptionSpec> option_table() { return kTable; }
 
 const OptionSpec* find_option(std::string_view name) {
   for (const OptionSpec& option : kTable) {
-    if (same_word(option.name, name)) return &option;
-    if (!option.redis_name.empty() && same_word(option.redis_name, name)) return &option;
-    if (!option.redis_old_name.empty() && same_word(option.redis_old_name, name)) return &option;
+    if (equals_ignoring_case(option.name, name)) return &option;
+    if (!option.redis_name.empty() && equals_ignoring_case(option.redis_name, name)) return &option;
+    if (!option.redis_old_name.empty() && equals_ignoring_case(option.redis_old_name, name))
+      return &option;
   }
   return nullptr;
 }

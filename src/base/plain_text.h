@@ -18,6 +18,8 @@ std::string plain_text(std::string_view file);
 std::vector<std::string_view> lines_of(std::string_view text);
 // Without blanks and tabs around it.
 std::string_view trimmed(std::string_view text);
+// Only the letters of ASCII have a case here.
+bool equals_ignoring_case(std::string_view a, std::string_view b);
 
 // Length of the valid UTF-8 sequence at the start of `text`, or 0 (RFC 3629: no overlong forms, no
 // surrogates, nothing above U+10FFFF). REQUIRES: text is not empty.

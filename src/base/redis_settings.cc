@@ -11,6 +11,7 @@
 #include "base/double_text.h"
 #include "base/option_kinds.h"
 #include "base/option_lists.h"
+#include "base/plain_text.h"
 
 namespace holdfast {
 namespace {
@@ -324,7 +325,7 @@ std::string between(auto min, auto max) {
 Result<std::string> checked_word(std::string_view words, std::string_view value,
                                  std::string refusal) {
   for (const std::string_view word : kinds::split_words(words)) {
-    if (kinds::same_word(word, value)) return std::string(word);
+    if (equals_ignoring_case(word, value)) return std::string(word);
   }
   return Status::invalid(std::move(refusal));
 }
@@ -411,8 +412,8 @@ std::span<const RedisSetting> redis_settings() { return kSettings; }
 
 const RedisSetting* find_redis_setting(std::string_view name) {
   const auto found = std::ranges::find_if(kSettings, [name](const Setting& each) {
-    return kinds::same_word(each.name, name) ||
-           (!each.old_name.empty() && kinds::same_word(each.old_name, name));
+    return equals_ignoring_case(each.name, name) ||
+           (!each.old_name.empty() && equals_ignoring_case(each.old_name, name));
   });
   return found == kSettings.end() ? nullptr : &*found;
 }
@@ -463,7 +464,7 @@ std::string_view redis_change_refusal(std::string_view name) {
   constexpr std::string_view kProtected = "can't set protected config";
   constexpr std::array<std::string_view, 5> kOptionsAtStart = {"unixsocket", "unixsocketperm",
                                                                "tcp-backlog", "aclfile", "logfile"};
-  const auto is = [name](std::string_view other) { return kinds::same_word(name, other); };
+  const auto is = [name](std::string_view other) { return equals_ignoring_case(name, other); };
   if (is("dir")) return kProtected;
   if (std::ranges::any_of(kOptionsAtStart, is)) return kImmutable;
   const RedisSetting* setting = find_redis_setting(name);
@@ -473,8 +474,8 @@ std::string_view redis_change_refusal(std::string_view name) {
 
 bool does_as_much(const OptionSpec& option, const Options& options, std::string_view value) {
   if (option.redis_name != "appendfsync") return false;
-  if (kinds::same_word(value, "no")) return true;
-  return kinds::same_word(value, "everysec") && options.durability != Durability::kNone;
+  if (equals_ignoring_case(value, "no")) return true;
+  return equals_ignoring_case(value, "everysec") && options.durability != Durability::kNone;
 }
 
 }  // namespace holdfast

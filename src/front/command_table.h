@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/plain_text.h"
 #include "front/command.h"
 
 namespace holdfast {
@@ -42,7 +43,6 @@ std::vector<std::string_view> key_flag_names(uint16_t flags);
 bool in_category(const CommandSpec& spec, std::string_view name);
 
 // ASCII only, as all names of commands.
-bool equals_ignoring_case(std::string_view a, std::string_view b);
 std::string lower_case(std::string_view text);
 
 }  // namespace holdfast

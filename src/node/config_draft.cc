@@ -40,7 +40,7 @@ std::string advice_on_variables(const OptionSpec& option) {
 
 const OptionSpec* own_option(std::string_view name) {
   const OptionSpec* option = find_option(name);
-  return option != nullptr && kinds::same_word(option->name, name) ? option : nullptr;
+  return option != nullptr && equals_ignoring_case(option->name, name) ? option : nullptr;
 }
 
 bool is_section(std::string_view name) {

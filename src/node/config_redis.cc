@@ -87,7 +87,7 @@ constexpr std::string_view kUnlisted[] = {"cluster-message-gossip-perc",
 
 const Promise* promise_of(std::string_view name) {
   const auto found = std::ranges::find_if(
-      kPromises, [name](const Promise& each) { return kinds::same_word(each.name, name); });
+      kPromises, [name](const Promise& each) { return equals_ignoring_case(each.name, name); });
   return found == std::end(kPromises) ? nullptr : &*found;
 }
 
@@ -99,8 +99,8 @@ const OptionSpec* redis_option(std::string_view name) {
 
 bool is_directive(std::string_view name) {
   return redis_option(name) != nullptr || find_redis_setting(name) != nullptr ||
-         promise_of(name) != nullptr || kinds::same_word(name, "include") ||
-         kinds::same_word(name, "user");
+         promise_of(name) != nullptr || equals_ignoring_case(name, "include") ||
+         equals_ignoring_case(name, "user");
 }
 
 std::string joined(const Words& words) {
@@ -183,7 +183,7 @@ class RedisReader {
     const Promise* promise = promise_of(setting == nullptr ? name : setting->name);
     if (promise != nullptr) {
       const bool harmless =
-          !promise->harmless.empty() && kinds::same_word(joined(values), promise->harmless);
+          !promise->harmless.empty() && equals_ignoring_case(joined(values), promise->harmless);
       return harmless ? void() : error(name + ": " + std::string(promise->instead));
     }
     if (const OptionSpec* option = find_option(name)) return take_option(name, *option, values);

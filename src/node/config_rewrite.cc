@@ -112,7 +112,7 @@ std::string with_directives(std::string_view text, const std::vector<std::string
     const std::string_view start = trimmed(line);
     const std::string_view name = start.substr(0, start.find_first_of(" \t"));
     const bool is_one = std::ranges::any_of(names, [name](std::string_view each) {
-      return !each.empty() && kinds::same_word(each, name);
+      return !each.empty() && equals_ignoring_case(each, name);
     });
     if (is_one) {
       place();

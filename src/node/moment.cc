@@ -6,12 +6,11 @@
 #include <cstdlib>
 #include <ctime>
 
+#include "base/clock.h"
 #include "base/parse_number.h"
 
 namespace holdfast {
 namespace {
-
-constexpr int64_t kMsPerSecond = 1000;
 
 // Two digits from there on; -1: there is something else.
 int two_digits(std::string_view text, size_t at) {

@@ -8,7 +8,7 @@ namespace holdfast {
 namespace {
 
 constexpr unsigned char kLength32 = 0x80, kLength64 = 0x81;
-constexpr unsigned char kInt8 = 0xc0, kInt16 = 0xc1, kInt32 = 0xc2, kLzf = 0xc3;
+constexpr unsigned char kRdbInt8 = 0xc0, kRdbInt16 = 0xc1, kRdbInt32 = 0xc2, kLzf = 0xc3;
 
 constexpr size_t kLongestInt32 = 11;    // "-2147483648"
 constexpr size_t kCompressedFrom = 21;  // shorter strings are never compressed
@@ -53,13 +53,13 @@ bool put_integer(std::string_view value, std::string* out) {
   int64_t number;
   if (value.size() > kLongestInt32 || !parse_int64(value, &number)) return false;
   if (number >= INT8_MIN && number <= INT8_MAX) {
-    out->push_back(static_cast<char>(kInt8));
+    out->push_back(static_cast<char>(kRdbInt8));
     put_fixed(*out, static_cast<int8_t>(number));
   } else if (number >= INT16_MIN && number <= INT16_MAX) {
-    out->push_back(static_cast<char>(kInt16));
+    out->push_back(static_cast<char>(kRdbInt16));
     put_fixed(*out, static_cast<int16_t>(number));
   } else if (number >= INT32_MIN && number <= INT32_MAX) {
-    out->push_back(static_cast<char>(kInt32));
+    out->push_back(static_cast<char>(kRdbInt32));
     put_fixed(*out, static_cast<int32_t>(number));
   } else {
     return false;
@@ -80,10 +80,10 @@ bool put_compressed(std::string_view value, std::string* out) {
 
 bool take_integer(Reader& reader, unsigned char first, std::string* value) {
   int64_t number = 0;
-  if (first == kInt8)
+  if (first == kRdbInt8)
     number = int64_t{reader.fixed<int8_t>()};  // NOLINT(bugprone-signed-char-misuse)
-  if (first == kInt16) number = reader.fixed<int16_t>();
-  if (first == kInt32) number = reader.fixed<int32_t>();
+  if (first == kRdbInt16) number = reader.fixed<int16_t>();
+  if (first == kRdbInt32) number = reader.fixed<int32_t>();
   char digits[24];
   value->assign(format_int64(number, digits));
   return reader.ok();
@@ -105,7 +105,7 @@ bool take_rdb_string(Reader& reader, uint64_t max_size, std::string* value) {
   const unsigned char first = reader.fixed<uint8_t>();
   if (!reader.ok()) return false;
   if (first == kLzf) return take_compressed(reader, max_size, value);
-  if (first >= kInt8 && first <= kInt32) return take_integer(reader, first, value);
+  if (first >= kRdbInt8 && first <= kRdbInt32) return take_integer(reader, first, value);
   uint64_t length = 0;
   if (!read_length(reader, first, &length) || length > max_size) return false;
   value->assign(reader.bytes(length));
@@ -115,8 +115,8 @@ bool take_rdb_string(Reader& reader, uint64_t max_size, std::string* value) {
 bool skip_rdb_string(Reader& reader) {
   const auto first = reader.fixed<uint8_t>();
   uint64_t length = 0;
-  if (first >= kInt8 && first <= kInt32) {
-    length = uint64_t{1} << (first - kInt8);
+  if (first >= kRdbInt8 && first <= kRdbInt32) {
+    length = uint64_t{1} << (first - kRdbInt8);
   } else if (first == kLzf) {
     uint64_t size = 0;
     if (!take_rdb_length(reader, &length) || !take_rdb_length(reader, &size)) return false;

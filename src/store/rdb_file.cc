@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "base/clock.h"
 #include "base/parse_number.h"
 #include "store/rdb_value.h"
 
@@ -67,7 +68,6 @@ RdbFile::Found RdbFile::take_header(RdbWalk& in) {
 }
 
 RdbFile::Found RdbFile::take_section(RdbWalk& in) {
-  constexpr int64_t kMsPerSecond = 1000;
   const auto opcode = in.fixed<uint8_t>();
   switch (opcode) {
     case kTemplate:

@@ -43,7 +43,7 @@ enum Type : uint8_t {
   kTemplateArrayRef = 32,
 };
 
-constexpr size_t kRawIdBytes = 16;
+constexpr size_t kSavedIdBytes = 16;
 
 RdbSavedValue value_of(uint8_t type, std::string_view bytes) {
   std::string payload(1, static_cast<char>(type));
@@ -111,7 +111,7 @@ bool skip_plain(uint8_t type, bool of_valkey, RdbWalk& in, bool* empty) {
 
 void skip_pending(RdbWalk& in) {
   for (uint64_t count = in.length(); count > 0 && in.ok(); --count) {
-    in.bytes(kRawIdBytes + sizeof(int64_t));
+    in.bytes(kSavedIdBytes + sizeof(int64_t));
     in.lengths(1);
   }
 }
@@ -120,7 +120,7 @@ void skip_pending(RdbWalk& in) {
 std::string_view take_raw_ids(RdbWalk& in) {
   const uint64_t count = in.length();
   const size_t start = in.at();
-  for (uint64_t i = 0; i < count && in.ok(); ++i) in.bytes(kRawIdBytes);
+  for (uint64_t i = 0; i < count && in.ok(); ++i) in.bytes(kSavedIdBytes);
   return in.since(start);
 }
 
@@ -154,7 +154,7 @@ void take_group(uint8_t type, RdbWalk& in, std::string* out) {
     put_fixed(nobody, int64_t{-1});  // never active
   }
   if (!nobody.empty()) {
-    put_rdb_length(unowned.size() / kRawIdBytes, &nobody);
+    put_rdb_length(unowned.size() / kSavedIdBytes, &nobody);
     ++count;
   }
   put_rdb_length(count, out);

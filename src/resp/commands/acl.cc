@@ -37,7 +37,7 @@ void users(CommandContext& c) {
   for (const auto& [name, user] : c.server.front().access().acl().users()) c.reply.bulk(name);
 }
 
-void list(CommandContext& c) {
+void acl_list(CommandContext& c) {
   c.reply.array(c.server.front().access().acl().users().size());
   for (const auto& [name, user] : c.server.front().access().acl().users()) {
     c.reply.bulk("user " + name + " " + user->describe());
@@ -105,12 +105,12 @@ void dry_run(CommandContext& c) {
   c.reply.bulk(acl_denial_text(decision, *user, *command, call, true));
 }
 
-void load(CommandContext& c) {
+void acl_load(CommandContext& c) {
   if (c.options().resp_acl_file.empty() || c.server.hooks().disk == nullptr) return c.fail(kNoFile);
   fail_if(c, c.server.front().access().load_acl_file(c.client));
 }
 
-void save(CommandContext& c) {
+void acl_save(CommandContext& c) {
   if (c.options().resp_acl_file.empty() || c.server.hooks().disk == nullptr) return c.fail(kNoFile);
   fail_if(c, c.server.front().access().save_acl_file());
 }
@@ -169,7 +169,7 @@ void reply_denial(CommandContext& c, const AclLog::Entry& entry) {
   number("timestamp-last-updated", entry.last_ms);
 }
 
-void log(CommandContext& c) {
+void acl_log(CommandContext& c) {
   if (c.argc() > 3) return fail_subcommand(c);
   int64_t count = kShownDenials;
   if (c.argc() == 3 && c.is(2, "RESET")) {
@@ -186,56 +186,57 @@ void log(CommandContext& c) {
   }
 }
 
-constexpr uint32_t kPlain = kNoScript | kLoading | kStale;
-constexpr uint32_t kPrivileged = kPlain | kAdmin;
+constexpr uint32_t kAclPlain = kNoScript | kLoading | kStale;
+constexpr uint32_t kAclPrivileged = kAclPlain | kAdmin;
 constexpr std::string_view kPerUser = "O(N). Where N is the number of configured users.";
 
-constexpr CommandSpec kSubcommands[] = {
-    kServerRows.row("cat", -2, kPlain, {}, categories, "6.0.0",
+constexpr CommandSpec kAclSubcommands[] = {
+    kServerRows.row("cat", -2, kAclPlain, {}, categories, "6.0.0",
                     "O(1) since the categories and commands are a fixed set.",
                     "Lists the ACL categories, or the commands inside a category.", "[category]"),
-    kServerRows.row("deluser", -3, kPrivileged, {}, delete_users, "6.0.0",
+    kServerRows.row("deluser", -3, kAclPrivileged, {}, delete_users, "6.0.0",
                     "O(1) amortized time considering the typical user.",
                     "Deletes ACL users, and terminates their connections.",
                     "username [username ...]"),
     kServerRows.row(
-        "dryrun", -4, kPrivileged, {}, dry_run, "7.0.0", "O(1).",
+        "dryrun", -4, kAclPrivileged, {}, dry_run, "7.0.0", "O(1).",
         "Simulates the execution of a command by a user, without executing the command.",
         "username command [arg [arg ...]]"),
     kServerRows.row(
-        "genpass", -2, kPlain, {}, generate_password, "6.0.0", "O(1)",
+        "genpass", -2, kAclPlain, {}, generate_password, "6.0.0", "O(1)",
         "Generates a pseudorandom, secure password that can be used to identify ACL users.",
         "[bits]"),
     kServerRows.row(
-        "getuser", 3, kPrivileged, {}, get_user, "6.0.0",
+        "getuser", 3, kAclPrivileged, {}, get_user, "6.0.0",
         "O(N). Where N is the number of password, command and pattern rules that the user has.",
         "Lists the ACL rules of a user.", "username"),
     kServerRows.help("6.0.0"),
-    kServerRows.row("list", 2, kPrivileged, {}, list, "6.0.0", kPerUser,
+    kServerRows.row("list", 2, kAclPrivileged, {}, acl_list, "6.0.0", kPerUser,
                     "Dumps the effective rules in ACL file format."),
-    kServerRows.row("load", 2, kPrivileged, {}, load, "6.0.0", kPerUser,
+    kServerRows.row("load", 2, kAclPrivileged, {}, acl_load, "6.0.0", kPerUser,
                     "Reloads the rules from the configured ACL file."),
-    kServerRows.row("log", -2, kPrivileged, {}, log, "6.0.0",
+    kServerRows.row("log", -2, kAclPrivileged, {}, acl_log, "6.0.0",
                     "O(N) with N being the number of entries shown.",
                     "Lists recent security events generated due to ACL rules.", "[count | RESET]"),
-    kServerRows.row("save", 2, kPrivileged, {}, save, "6.0.0", kPerUser,
+    kServerRows.row("save", 2, kAclPrivileged, {}, acl_save, "6.0.0", kPerUser,
                     "Saves the effective ACL rules in the configured ACL file."),
-    kServerRows.row("setuser", -3, kPrivileged, {}, set_user, "6.0.0",
+    kServerRows.row("setuser", -3, kAclPrivileged, {}, set_user, "6.0.0",
                     "O(N). Where N is the number of rules provided.",
                     "Creates and modifies an ACL user and its rules.",
                     "username [rule [rule ...]]"),
-    kServerRows.row("users", 2, kPrivileged, {}, users, "6.0.0", kPerUser, "Lists all ACL users."),
-    kServerRows.row("whoami", 2, kPlain, {}, who_am_i, "6.0.0", "O(1)",
+    kServerRows.row("users", 2, kAclPrivileged, {}, users, "6.0.0", kPerUser,
+                    "Lists all ACL users."),
+    kServerRows.row("whoami", 2, kAclPlain, {}, who_am_i, "6.0.0", "O(1)",
                     "Returns the authenticated username of the current connection."),
 };
 
-constexpr CommandSpec kCommands[] = {
-    kServerRows.container("acl", kSubcommands, "6.0.0",
+constexpr CommandSpec kAclCommands[] = {
+    kServerRows.container("acl", kAclSubcommands, "6.0.0",
                           "A container for Access List Control commands."),
 };
 
 }  // namespace
 
-std::span<const CommandSpec> acl_commands() { return kCommands; }
+std::span<const CommandSpec> acl_commands() { return kAclCommands; }
 
 }  // namespace holdfast

@@ -80,7 +80,7 @@ void start_checkpoints(CommandContext& c) {
   for (Shard* shard : c.server.shards().all()) shard->checkpoint().start();
 }
 
-void save(CommandContext& c) {
+void admin_save(CommandContext& c) {
   if (c.server.shards().checkpoint_runs()) return c.fail(kSaveRunning);
   wait_for_checkpoint(c);
 }
@@ -146,7 +146,7 @@ constexpr CommandSpec kModuleSubcommands[] = {
 
 constexpr uint32_t kSaving = kAdmin | kNoScript | kNoAsyncLoading;
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kAdminCommands[] = {
     kServerRows.row("monitor", 1, kAdmin | kNoScript | kLoading | kStale, {}, monitor, "1.0.0", {},
                     "Listens for all requests received by the server in real-time."),
     kGenericRows.in(kCatConnection)
@@ -165,7 +165,7 @@ constexpr CommandSpec kCommands[] = {
                     "saving data, otherwise O(1)",
                     "Synchronously saves the database(s) to disk and shuts down the Redis server.",
                     "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]"),
-    kServerRows.row("save", 1, kSaving | kNoMulti, {}, save, "1.0.0",
+    kServerRows.row("save", 1, kSaving | kNoMulti, {}, admin_save, "1.0.0",
                     "O(N) where N is the total number of keys in all databases",
                     "Synchronously saves the database(s) to disk."),
     kServerRows.row("bgsave", -1, kSaving, {}, background_save, "1.0.0", "O(1)",
@@ -183,6 +183,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> admin_commands() { return kCommands; }
+std::span<const CommandSpec> admin_commands() { return kAdminCommands; }
 
 }  // namespace holdfast

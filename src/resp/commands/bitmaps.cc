@@ -294,7 +294,7 @@ void bitfield_command(CommandContext& c) {
   run_field_ops(c, key, ops, grows);
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kBitmapCommands[] = {
     kBitmapRows.row("bitcount", -2, kReadonly, {kReadsKey}, bitcount_command, "2.6.0", "O(N)",
                     "Counts the number of set bits (population counting) in a string.",
                     "key [start end [BYTE | BIT]]"),
@@ -329,6 +329,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> bitmap_commands() { return kCommands; }
+std::span<const CommandSpec> bitmap_commands() { return kBitmapCommands; }
 
 }  // namespace holdfast

@@ -26,14 +26,14 @@ void kill_clients(Call& c) {
   c.reply.ok();
 }
 
-void list(Call& c) {
+void client_list(Call& c) {
   ClientChoice choice(c.client, c.now_ms);
   const std::string error = choice.parse_list(c.args);
   if (!error.empty()) return c.fail(error);
   c.reply.verbatim("txt", choice.lines());
 }
 
-void info(Call& c) { c.reply.verbatim("txt", client_line(c.client.facts(), c.now_ms)); }
+void client_info(Call& c) { c.reply.verbatim("txt", client_line(c.client.facts(), c.now_ms)); }
 
 void id(Call& c) { c.reply.integer(static_cast<int64_t>(c.client.id())); }
 
@@ -147,8 +147,8 @@ void unblock(CommandContext& c) {
   c.reply.integer(waits && session->end_block(error) ? 1 : 0);
 }
 
-constexpr uint32_t kPlain = kNoScript | kLoading | kStale;
-constexpr uint32_t kPrivileged = kPlain | kAdmin;
+constexpr uint32_t kClientPlain = kNoScript | kLoading | kStale;
+constexpr uint32_t kClientPrivileged = kClientPlain | kAdmin;
 
 constexpr std::string_view kAllClients = "O(N) where N is the number of client connections";
 constexpr std::string_view kAllPaused = "O(N) Where N is the number of paused clients";
@@ -167,69 +167,69 @@ constexpr std::string_view kKillSyntax =
 constexpr std::string_view kListSyntax =
     kKillSyntax.substr(kKillSyntax.find('['), kKillSyntax.rfind(']') + 1 - kKillSyntax.find('['));
 
-constexpr CommandSpec kSubcommands[] = {
-    kConnectionRows.row("caching", 3, kPlain, {}, client_caching, "6.0.0", "O(1)",
+constexpr CommandSpec kClientSubcommands[] = {
+    kConnectionRows.row("caching", 3, kClientPlain, {}, client_caching, "6.0.0", "O(1)",
                         "Instructs the server whether to track the keys in the next request.",
                         "<YES | NO>"),
-    kConnectionRows.row("capa", -3, kPlain | kAllowBusy, {}, set_capabilities, "8.0.0", "O(1)",
-                        "Tells the server what the client can handle, such as REDIRECT.",
+    kConnectionRows.row("capa", -3, kClientPlain | kAllowBusy, {}, set_capabilities, "8.0.0",
+                        "O(1)", "Tells the server what the client can handle, such as REDIRECT.",
                         "capability [capability ...]"),
-    kConnectionRows.row("getname", 2, kPlain, {}, get_name, "2.6.9", "O(1)",
+    kConnectionRows.row("getname", 2, kClientPlain, {}, get_name, "2.6.9", "O(1)",
                         "Returns the name of the connection."),
     kConnectionRows.row(
-        "getredir", 2, kPlain, {}, client_getredir, "6.0.0", "O(1)",
+        "getredir", 2, kClientPlain, {}, client_getredir, "6.0.0", "O(1)",
         "Returns the client ID to which the connection's tracking notifications are redirected."),
     kConnectionRows.help("5.0.0"),
-    kConnectionRows.row("id", 2, kPlain, {}, id, "5.0.0", "O(1)",
+    kConnectionRows.row("id", 2, kClientPlain, {}, id, "5.0.0", "O(1)",
                         "Returns the unique client ID of the connection."),
-    kConnectionRows.row("info", 2, kPlain, {}, info, "6.2.0", "O(1)",
+    kConnectionRows.row("info", 2, kClientPlain, {}, client_info, "6.2.0", "O(1)",
                         "Returns information about the connection."),
-    kConnectionRows.row("kill", -3, kPrivileged, {}, kill_clients, "2.4.0", kAllClients,
+    kConnectionRows.row("kill", -3, kClientPrivileged, {}, kill_clients, "2.4.0", kAllClients,
                         "Terminates open connections.", kKillSyntax),
-    kConnectionRows.row("import-source", 3, kPrivileged, {}, import_source, "8.1.0", "O(1)",
+    kConnectionRows.row("import-source", 3, kClientPrivileged, {}, import_source, "8.1.0", "O(1)",
                         "Marks this connection as one that brings data from elsewhere.",
                         "<ON | OFF>"),
-    kConnectionRows.row("list", -2, kPrivileged, {}, list, "2.4.0", kAllClients,
+    kConnectionRows.row("list", -2, kClientPrivileged, {}, client_list, "2.4.0", kAllClients,
                         "Lists open connections.", kListSyntax),
-    kConnectionRows.row("no-evict", 3, kPrivileged, {}, no_evict, "7.0.0", "O(1)",
+    kConnectionRows.row("no-evict", 3, kClientPrivileged, {}, no_evict, "7.0.0", "O(1)",
                         "Sets the client eviction mode of the connection.", "<ON | OFF>"),
     kConnectionRows.row(
-        "no-touch", 3, kPlain, {}, no_touch, "7.2.0", "O(1)",
+        "no-touch", 3, kClientPlain, {}, no_touch, "7.2.0", "O(1)",
         "Controls whether commands sent by the client affect the LRU/LFU of accessed keys.",
         "<ON | OFF>"),
-    kConnectionRows.row("pause", -3, kPrivileged, {}, pause, "2.9.50", "O(1)",
+    kConnectionRows.row("pause", -3, kClientPrivileged, {}, pause, "2.9.50", "O(1)",
                         "Suspends commands processing.", "timeout [WRITE | ALL]"),
-    kConnectionRows.row("reply", 3, kPlain, {}, reply_mode, "3.2.0", "O(1)",
+    kConnectionRows.row("reply", 3, kClientPlain, {}, reply_mode, "3.2.0", "O(1)",
                         "Instructs the server whether to reply to commands.", "<ON | OFF | SKIP>"),
-    kConnectionRows.row("setinfo", 4, kPlain, {}, set_info, "7.2.0", "O(1)",
+    kConnectionRows.row("setinfo", 4, kClientPlain, {}, set_info, "7.2.0", "O(1)",
                         "Sets information specific to the client or connection.",
                         "<LIB-NAME libname | LIB-VER libver>"),
-    kConnectionRows.row("setname", 3, kPlain, {}, set_name, "2.6.9", "O(1)",
+    kConnectionRows.row("setname", 3, kClientPlain, {}, set_name, "2.6.9", "O(1)",
                         "Sets the connection name.", "connection-name"),
     kConnectionRows.row(
-        "tracking", -3, kPlain, {}, client_tracking, "6.0.0",
+        "tracking", -3, kClientPlain, {}, client_tracking, "6.0.0",
         "O(1). Some options may introduce additional complexity.",
         "Controls server-assisted client-side caching for the connection.",
         "<ON | OFF> [REDIRECT client-id] [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] "
         "[OPTOUT] [NOLOOP]"),
     kConnectionRows.row(
-        "trackinginfo", 2, kPlain, {}, client_tracking_info, "6.2.0", "O(1)",
+        "trackinginfo", 2, kClientPlain, {}, client_tracking_info, "6.2.0", "O(1)",
         "Returns information about server-assisted client-side caching for the connection."),
     kConnectionRows.row(
-        "unblock", -3, kPrivileged, {}, unblock, "5.0.0", kSomeUnblock,
+        "unblock", -3, kClientPrivileged, {}, unblock, "5.0.0", kSomeUnblock,
         "Unblocks a client blocked by a blocking command from a different connection.",
         "client-id [TIMEOUT | ERROR]"),
-    kConnectionRows.row("unpause", 2, kPrivileged, {}, unpause, "6.2.0", kAllPaused,
+    kConnectionRows.row("unpause", 2, kClientPrivileged, {}, unpause, "6.2.0", kAllPaused,
                         "Resumes processing commands from paused clients."),
 };
 
-constexpr CommandSpec kCommands[] = {
-    kConnectionRows.container("client", kSubcommands, "2.4.0",
+constexpr CommandSpec kClientCommands[] = {
+    kConnectionRows.container("client", kClientSubcommands, "2.4.0",
                               "A container for client connection commands."),
 };
 
 }  // namespace
 
-std::span<const CommandSpec> client_commands() { return kCommands; }
+std::span<const CommandSpec> client_commands() { return kClientCommands; }
 
 }  // namespace holdfast

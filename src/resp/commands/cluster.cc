@@ -87,7 +87,7 @@ void replicas(CommandContext& c) {
   }
 }
 
-void info(CommandContext& c) {
+void cluster_info(CommandContext& c) {
   const ClusterMap* map = cluster(c);
   if (map == nullptr) return;
   std::string text = cluster_info_text(*map);
@@ -191,7 +191,7 @@ void count_failure_reports(CommandContext& c) {
   c.reply.integer(node->state == NodeState::kDown ? 1 : 0);
 }
 
-void help(Call& c) {
+void cluster_help(Call& c) {
   reply_help(
       c, {"COUNT-FAILURE-REPORTS <node-id>",
           "    Return number of failure reports for <node-id>.",
@@ -232,45 +232,45 @@ void read_mode(CommandContext& c) {
   c.reply.ok();
 }
 
-constexpr uint32_t kChange = kAdmin | kStale | kNoAsyncLoading;
+constexpr uint32_t kClusterChange = kAdmin | kStale | kNoAsyncLoading;
 
-constexpr CommandSpec kSubcommands[] = {
-    kClusterRows.row("addslots", -3, kChange, {}, decided_elsewhere, "3.0.0",
+constexpr CommandSpec kClusterSubcommands[] = {
+    kClusterRows.row("addslots", -3, kClusterChange, {}, decided_elsewhere, "3.0.0",
                      "O(N) where N is the total number of hash slot arguments",
                      "Assigns new hash slots to a node.", "slot [slot ...]"),
     kClusterRows.row(
-        "addslotsrange", -4, kChange, {}, decided_elsewhere, "7.0.0",
+        "addslotsrange", -4, kClusterChange, {}, decided_elsewhere, "7.0.0",
         "O(N) where N is the total number of the slots between the start slot and end slot "
         "arguments.",
         "Assigns new hash slot ranges to a node.", "start-slot end-slot [start-slot end-slot ...]"),
-    kClusterRows.row("bumpepoch", 2, kChange, {}, decided_elsewhere, "3.0.0", "O(1)",
+    kClusterRows.row("bumpepoch", 2, kClusterChange, {}, decided_elsewhere, "3.0.0", "O(1)",
                      "Advances the cluster config epoch."),
     kClusterRows.row("count-failure-reports", 3, kAdmin | kStale, {}, count_failure_reports,
                      "3.0.0", "O(N) where N is the number of failure reports",
                      "Returns the number of active failure reports active for a node.", "node-id"),
     kClusterRows.row("countkeysinslot", 3, kStale, {}, count_keys_in_slot, "3.0.0", "O(1)",
                      "Returns the number of keys in a hash slot.", "slot"),
-    kClusterRows.row("delslots", -3, kChange, {}, decided_elsewhere, "3.0.0",
+    kClusterRows.row("delslots", -3, kClusterChange, {}, decided_elsewhere, "3.0.0",
                      "O(N) where N is the total number of hash slot arguments",
                      "Sets hash slots as unbound for a node.", "slot [slot ...]"),
     kClusterRows.row(
-        "delslotsrange", -4, kChange, {}, decided_elsewhere, "7.0.0",
+        "delslotsrange", -4, kClusterChange, {}, decided_elsewhere, "7.0.0",
         "O(N) where N is the total number of the slots between the start slot and end slot "
         "arguments.",
         "Sets hash slot ranges as unbound for a node.",
         "start-slot end-slot [start-slot end-slot ...]"),
-    kClusterRows.row("failover", -2, kChange, {}, decided_elsewhere, "3.0.0", "O(1)",
+    kClusterRows.row("failover", -2, kClusterChange, {}, decided_elsewhere, "3.0.0", "O(1)",
                      "Forces a replica to perform a manual failover of its master.",
                      "[FORCE | TAKEOVER]"),
-    kClusterRows.row("flushslots", 2, kChange, {}, decided_elsewhere, "3.0.0", "O(1)",
+    kClusterRows.row("flushslots", 2, kClusterChange, {}, decided_elsewhere, "3.0.0", "O(1)",
                      "Deletes all slots information from a node."),
-    kClusterRows.row("forget", 3, kChange, {}, decided_elsewhere, "3.0.0", "O(1)",
+    kClusterRows.row("forget", 3, kClusterChange, {}, decided_elsewhere, "3.0.0", "O(1)",
                      "Removes a node from the nodes table.", "node-id"),
     kClusterRows.row("getkeysinslot", 4, kStale, {}, get_keys_in_slot, "3.0.0",
                      "O(log(N)) where N is the number of requested keys",
                      "Returns the key names in a hash slot.", "slot count"),
-    kClusterRows.help(help, "5.0.0"),
-    kClusterRows.row("info", 2, kStale, {}, info, "3.0.0", "O(1)",
+    kClusterRows.help(cluster_help, "5.0.0"),
+    kClusterRows.row("info", 2, kStale, {}, cluster_info, "3.0.0", "O(1)",
                      "Returns information about the state of a node."),
     kClusterRows.row("keyslot", 3, kStale, {}, keyslot, "3.0.0",
                      "O(N) where N is the number of bytes in the key",
@@ -278,7 +278,7 @@ constexpr CommandSpec kSubcommands[] = {
     kClusterRows.row("links", 2, kStale, {}, links, "7.0.0",
                      "O(N) where N is the total number of Cluster nodes",
                      "Returns a list of all TCP links to and from peer nodes."),
-    kClusterRows.row("meet", -4, kChange, {}, decided_elsewhere, "3.0.0", "O(1)",
+    kClusterRows.row("meet", -4, kClusterChange, {}, decided_elsewhere, "3.0.0", "O(1)",
                      "Forces a node to handshake with another node.", "ip port [cluster-bus-port]"),
     kClusterRows.row("myid", 2, kStale, {}, myid, "3.0.0", "O(1)", "Returns the ID of a node."),
     kClusterRows.row("myshardid", 2, kStale, {}, myshardid, "7.2.0", "O(1)",
@@ -288,18 +288,18 @@ constexpr CommandSpec kSubcommands[] = {
                      "Returns the cluster configuration for a node."),
     kClusterRows.row("replicas", 3, kAdmin | kStale, {}, replicas, "5.0.0", "O(1)",
                      "Lists the replica nodes of a master node.", "node-id"),
-    kClusterRows.row("replicate", 3, kChange, {}, decided_elsewhere, "3.0.0", "O(1)",
+    kClusterRows.row("replicate", 3, kClusterChange, {}, decided_elsewhere, "3.0.0", "O(1)",
                      "Configure a node as replica of a master node.", "node-id"),
     kClusterRows.row(
         "reset", -2, kAdmin | kNoScript | kStale, {}, decided_elsewhere, "3.0.0",
         "O(N) where N is the number of known nodes. The command may execute a FLUSHALL as a side "
         "effect.",
         "Resets a node.", "[HARD | SOFT]"),
-    kClusterRows.row("saveconfig", 2, kChange, {}, decided_elsewhere, "3.0.0", "O(1)",
+    kClusterRows.row("saveconfig", 2, kClusterChange, {}, decided_elsewhere, "3.0.0", "O(1)",
                      "Forces a node to save the cluster configuration to disk."),
-    kClusterRows.row("set-config-epoch", 3, kChange, {}, decided_elsewhere, "3.0.0", "O(1)",
+    kClusterRows.row("set-config-epoch", 3, kClusterChange, {}, decided_elsewhere, "3.0.0", "O(1)",
                      "Sets the configuration epoch for a new node.", "config-epoch"),
-    kClusterRows.row("setslot", -4, kChange, {}, decided_elsewhere, "3.0.0", "O(1)",
+    kClusterRows.row("setslot", -4, kClusterChange, {}, decided_elsewhere, "3.0.0", "O(1)",
                      "Binds a hash slot to a node.",
                      "slot <IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE>"),
     kClusterRows.row("shards", 2, kStale, {}, shards, "7.0.0",
@@ -312,8 +312,8 @@ constexpr CommandSpec kSubcommands[] = {
                      "Returns the mapping of cluster slots to nodes."),
 };
 
-constexpr CommandSpec kCommands[] = {
-    kClusterRows.container("cluster", kSubcommands, "3.0.0",
+constexpr CommandSpec kClusterCommands[] = {
+    kClusterRows.container("cluster", kClusterSubcommands, "3.0.0",
                            "A container for Redis Cluster commands."),
     kClusterRows.in(kCatConnection)
         .row("asking", 1, kFast, {}, asking, "3.0.0", "O(1)",
@@ -328,6 +328,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> cluster_commands() { return kCommands; }
+std::span<const CommandSpec> cluster_commands() { return kClusterCommands; }
 
 }  // namespace holdfast

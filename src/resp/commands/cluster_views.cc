@@ -290,7 +290,7 @@ constexpr CommandSpec kNode[] = {
     operator_help(),
 };
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kViewCommands[] = {
     operator_container("view", "A container for commands about who serves which shard.", kView),
     operator_container("node", "A container for commands about the nodes of a cluster.", kNode),
     operator_row("epoch", 1, kOperatorLook, epoch,
@@ -299,6 +299,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> cluster_view_commands() { return kCommands; }
+std::span<const CommandSpec> cluster_view_commands() { return kViewCommands; }
 
 }  // namespace holdfast

@@ -22,7 +22,7 @@ namespace holdfast {
 namespace {
 
 // As Redis does: sorted, each under its name, or as it was asked for if that is no pattern.
-void get_command(Call& c) {
+void config_get(Call& c) {
   const Options& options = c.client.clients().options();
   std::map<std::string, std::string, std::less<>> found;
   const auto offer = [&](std::string_view name, const auto& get) {
@@ -56,7 +56,7 @@ void refuse(CommandContext& c, std::string_view name, std::string_view reason) {
 }
 
 // One pair of CONFIG SET, by what it names; both are null for what needs no change.
-struct Change {
+struct ConfigChange {
   const OptionSpec* option = nullptr;
   const RedisSetting* setting = nullptr;
   std::string_view name;
@@ -83,14 +83,14 @@ bool is_membership(const OptionSpec& option) {
 bool is_secured(const OptionSpec& option) { return option.name.starts_with("tls."); }
 
 // Of nodes the others have been told where clients reach them.
-bool may_change(const OptionSpec& option, const Options& options) {
+bool may_change_config(const OptionSpec& option, const Options& options) {
   const bool is_node =
       options.mode != Mode::kStandalone || options.replication != Replication::kNone;
   return option.runtime && !(is_address(option) && is_node);
 }
 
 // False when an error was replied.
-bool find_change(CommandContext& c, size_t i, Change* found) {
+bool find_change(CommandContext& c, size_t i, ConfigChange* found) {
   *found = {find_option(c.args[i]), find_redis_setting(c.args[i]), c.args[i], c.args[i + 1]};
   if (found->option == nullptr && found->setting == nullptr) {
     c.fail("ERR Unknown option or number of arguments for CONFIG SET - '" + std::string(c.args[i]) +
@@ -99,7 +99,7 @@ bool find_change(CommandContext& c, size_t i, Change* found) {
   }
   std::string_view reason = redis_change_refusal(found->name);
   if (reason.empty() && found->option != nullptr) {
-    const bool may = may_change(*found->option, c.options());
+    const bool may = may_change_config(*found->option, c.options());
     const bool kept_as_it_is = !may || is_address(*found->option) || is_membership(*found->option);
     if (kept_as_it_is && holds_already(*found->option, c.options(), found->value)) {
       found->option = nullptr;
@@ -117,20 +117,20 @@ void tell_without_effect(const RedisSetting& setting) {
            {{"setting", setting.name}, {"reason", setting.why}});
 }
 
-using Changes = std::vector<Change>;
+using Changes = std::vector<ConfigChange>;
 
 // The first change of an option of that kind; null: there is none.
-const Change* find_of(const Changes& changes, bool (*is_one)(const OptionSpec&)) {
-  const auto found = std::ranges::find_if(changes, [is_one](const Change& change) {
+const ConfigChange* find_of(const Changes& changes, bool (*is_one)(const OptionSpec&)) {
+  const auto found = std::ranges::find_if(changes, [is_one](const ConfigChange& change) {
     return change.option != nullptr && is_one(*change.option);
   });
   return found == changes.end() ? nullptr : &*found;
 }
 
 // What is left of a group may be cleared. More than that a server without one has no use for.
-const Change* useless_alone(const Changes& changes, const Options& changed) {
+const ConfigChange* useless_alone(const Changes& changes, const Options& changed) {
   const Options cleared;
-  for (const Change& change : changes) {
+  for (const ConfigChange& change : changes) {
     if (change.option == nullptr || !is_membership(*change.option)) continue;
     if (change.option->get(changed) != change.option->get(cleared)) return &change;
   }
@@ -139,7 +139,7 @@ const Change* useless_alone(const Changes& changes, const Options& changed) {
 
 // False when an error was replied.
 bool change_group(CommandContext& c, const Changes& changes, const Options& changed) {
-  const Change* regroups = find_of(changes, is_membership);
+  const ConfigChange* regroups = find_of(changes, is_membership);
   if (regroups == nullptr) return true;
   std::string reason;
   const auto& change = c.server.hooks().change_group;
@@ -152,7 +152,7 @@ bool change_group(CommandContext& c, const Changes& changes, const Options& chan
     reason = "change the group in a command of its own";
   } else if (!was_alone || changed.replication != Replication::kNone) {
     reason = change(changed).message();
-  } else if (const Change* useless = useless_alone(changes, changed)) {
+  } else if (const ConfigChange* useless = useless_alone(changes, changed)) {
     regroups = useless;
     reason =
         "this server is in no group; to found one, set cluster.replication to raft, cluster.node "
@@ -163,14 +163,14 @@ bool change_group(CommandContext& c, const Changes& changes, const Options& chan
 }
 
 // All of them are named rightly before the first is tried, as in Redis.
-void set_command(CommandContext& c) {
+void config_set(CommandContext& c) {
   if (c.argc() % 2 != 0) return c.fail();
   Changes changes;
   for (size_t i = 2; i < c.argc(); i += 2) {
-    Change change;
+    ConfigChange change;
     if (!find_change(c, i, &change)) return;
     if (change.option == nullptr && change.setting == nullptr) continue;
-    const auto same = [&change](const Change& other) {
+    const auto same = [&change](const ConfigChange& other) {
       return other.option == change.option && other.setting == change.setting;
     };
     if (std::ranges::any_of(changes, same)) return refuse(c, change.name, "duplicate parameter");
@@ -186,7 +186,7 @@ void set_command(CommandContext& c) {
     if (!kept.ok()) return refuse(c, name, kept.message());
   }
   if (!change_group(c, changes, changed)) return;
-  const Change* secures = find_of(changes, is_secured);
+  const ConfigChange* secures = find_of(changes, is_secured);
   const auto& change_tls = c.server.hooks().change_tls;
   if (secures != nullptr) {
     if (!change_tls) return refuse(c, secures->name, "can't set immutable config");
@@ -194,7 +194,7 @@ void set_command(CommandContext& c) {
     if (!done.ok()) return refuse(c, secures->name, done.message());
   }
   std::swap(c.server.options(), changed);
-  if (const Change* moves = find_of(changes, is_address)) {
+  if (const ConfigChange* moves = find_of(changes, is_address)) {
     const Status listens = c.server.front().clients().listen_again();
     if (!listens.ok()) {
       std::swap(c.server.options(), changed);
@@ -240,31 +240,31 @@ void help_command(Call& c) {
                  "    Rewrite the configuration file."});
 }
 
-constexpr uint32_t kFlags = kAdmin | kNoScript | kLoading | kStale;
+constexpr uint32_t kConfigFlags = kAdmin | kNoScript | kLoading | kStale;
 
-constexpr CommandSpec kSubcommands[] = {
-    kServerRows.row("get", -3, kFlags, {}, get_command, "2.0.0",
+constexpr CommandSpec kConfigSubcommands[] = {
+    kServerRows.row("get", -3, kConfigFlags, {}, config_get, "2.0.0",
                     "O(N) when N is the number of configuration parameters provided",
                     "Returns the effective values of configuration parameters.",
                     "parameter [parameter ...]"),
-    kServerRows.row("set", -4, kFlags, {}, set_command, "2.0.0",
+    kServerRows.row("set", -4, kConfigFlags, {}, config_set, "2.0.0",
                     "O(N) when N is the number of configuration parameters provided",
                     "Sets configuration parameters in-flight.",
                     "parameter value [parameter value ...]"),
-    kServerRows.row("rewrite", 2, kFlags, {}, rewrite_command, "2.8.0", "O(1)",
+    kServerRows.row("rewrite", 2, kConfigFlags, {}, rewrite_command, "2.8.0", "O(1)",
                     "Persists the effective configuration to file."),
-    kServerRows.row("resetstat", 2, kFlags, {}, resetstat_command, "2.0.0", "O(1)",
+    kServerRows.row("resetstat", 2, kConfigFlags, {}, resetstat_command, "2.0.0", "O(1)",
                     "Resets the server's statistics."),
     kServerRows.help(help_command, "5.0.0"),
 };
 
-constexpr CommandSpec kCommands[] = {
-    kServerRows.container("config", kSubcommands, "2.0.0",
+constexpr CommandSpec kConfigCommands[] = {
+    kServerRows.container("config", kConfigSubcommands, "2.0.0",
                           "A container for server configuration commands."),
 };
 
 }  // namespace
 
-std::span<const CommandSpec> config_commands() { return kCommands; }
+std::span<const CommandSpec> config_commands() { return kConfigCommands; }
 
 }  // namespace holdfast

@@ -134,10 +134,11 @@ void within(CommandContext& c) {
   session_of(c).within = std::move(slots);
 }
 
-constexpr uint32_t kAnyTime = kNoScript | kLoading | kStale | kFast | kNoAuth | kAllowBusy;
-constexpr uint32_t kEnds = kAnyTime | kNotQueued | kWhileSubscribed;
+constexpr uint32_t kConnectionAnyTime =
+    kNoScript | kLoading | kStale | kFast | kNoAuth | kAllowBusy;
+constexpr uint32_t kEnds = kConnectionAnyTime | kNotQueued | kWhileSubscribed;
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kConnectionCommands[] = {
     kConnectionRows.row("ping", -1, kFast | kWhileSubscribed, {}, ping, "1.0.0", "O(1)",
                         "Returns the server's liveliness response.", "[message]"),
     kConnectionRows.row("echo", 2, kLoading | kStale | kFast, {}, echo, "1.0.0", "O(1)",
@@ -146,27 +147,27 @@ constexpr CommandSpec kCommands[] = {
     kConnectionRows.row("reset", 1, kEnds, {}, reset, "6.2.0", "O(1)", "Resets the connection."),
     kConnectionRows.row("select", 2, kLoading | kStale | kFast, {}, select, "1.0.0", "O(1)",
                         "Changes the selected database.", "index"),
-    kConnectionRows.row("auth", -2, kAnyTime, {}, auth, "1.0.0",
+    kConnectionRows.row("auth", -2, kConnectionAnyTime, {}, auth, "1.0.0",
                         "O(N) where N is the number of passwords defined for the user",
                         "Authenticates the connection.", "[username] password"),
     kConnectionRows.row(
-        "tag", 5, kAnyTime | kSkipMonitor | kSkipSlowlog, {}, tag, "0.4.0", "O(1)",
+        "tag", 5, kConnectionAnyTime | kSkipMonitor | kSkipSlowlog, {}, tag, "0.4.0", "O(1)",
         "Numbers the next write, which is then done once. For gateways: it has no answer.",
         "gateway session number first"),
     kConnectionRows.row(
-        "within", 2, kAnyTime | kSkipMonitor | kSkipSlowlog, {}, within, "0.4.0",
+        "within", 2, kConnectionAnyTime | kSkipMonitor | kSkipSlowlog, {}, within, "0.4.0",
         "O(N) where N is the number of ranges",
         "Says which slots the next command on all shards, such as DBSIZE, FLUSHALL, FUNCTION LOAD "
         "or WAIT, is about. Its answer then begins with those that are not served here. For "
         "gateways: it has no answer.",
         "slots"),
-    kConnectionRows.row("hello", -1, kAnyTime, {}, hello, "6.0.0", "O(1)",
+    kConnectionRows.row("hello", -1, kConnectionAnyTime, {}, hello, "6.0.0", "O(1)",
                         "Handshakes with the Redis server.",
                         "[protover [AUTH username password] [SETNAME clientname]]"),
 };
 
 }  // namespace
 
-std::span<const CommandSpec> connection_commands() { return kCommands; }
+std::span<const CommandSpec> connection_commands() { return kConnectionCommands; }
 
 }  // namespace holdfast

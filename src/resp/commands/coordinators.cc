@@ -14,7 +14,7 @@ namespace holdfast {
 namespace {
 
 // COORDINATOR ADD 4=10.0.0.4:7501/7401
-void add(CommandContext& c) {
+void coordinator_add(CommandContext& c) {
   ClusterAdmin* admin = leading_admin(c);
   if (admin == nullptr) return;
   AddCoordinator order;
@@ -33,7 +33,7 @@ void remove(CommandContext& c) {
   reply_decided(c, admin->carry_out(order).status());
 }
 
-void list(CommandContext& c) {
+void coordinator_list(CommandContext& c) {
   const ClusterMap* map = known_map(c);
   if (map == nullptr) return;
   const std::vector<GroupMember>& all =
@@ -52,23 +52,23 @@ void list(CommandContext& c) {
 }
 
 constexpr CommandSpec kCoordinator[] = {
-    operator_row("add", 3, kOperatorChange, add,
+    operator_row("add", 3, kOperatorChange, coordinator_add,
                  "Lets another coordinator take part. It is started with an empty data.dir.",
                  "node=host:port/resp-port"),
     operator_row("remove", 3, kOperatorChange, remove,
                  "Lets the other coordinators decide without one, so that it can be stopped.",
                  "node"),
-    operator_row("list", 2, kOperatorLook, list, "Returns all coordinators."),
+    operator_row("list", 2, kOperatorLook, coordinator_list, "Returns all coordinators."),
     operator_help(),
 };
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kCoordinatorCommands[] = {
     operator_container("coordinator", "A container for commands about the cluster's coordinators.",
                        kCoordinator),
 };
 
 }  // namespace
 
-std::span<const CommandSpec> coordinator_commands() { return kCommands; }
+std::span<const CommandSpec> coordinator_commands() { return kCoordinatorCommands; }
 
 }  // namespace holdfast

@@ -18,7 +18,7 @@
 namespace holdfast {
 namespace {
 
-struct Wanted {
+struct WantedCopies {
   int64_t local = 0;  // WAITAOF: 1: this server's own media, too
   int64_t copies = 0;
   bool synced = false;  // WAITAOF: on media
@@ -30,7 +30,7 @@ struct Counted {
 
 class CopyWait {
  public:
-  CopyWait(CommandContext& c, const Wanted& wanted)
+  CopyWait(CommandContext& c, const WantedCopies& wanted)
       : server_(c.server), wanted_(wanted), durable_(is_durable(c)) {
     find_written(c);
   }
@@ -100,13 +100,13 @@ class CopyWait {
   }
 
   Server& server_;
-  const Wanted wanted_;
+  const WantedCopies wanted_;
   const bool durable_;
   std::vector<CommitPoint> written_;
   std::optional<std::string> elsewhere_;  // see Session::within
 };
 
-void wait_for_copies(CommandContext& c, const Wanted& wanted, int64_t timeout_ms) {
+void wait_for_copies(CommandContext& c, const WantedCopies& wanted, int64_t timeout_ms) {
   const auto wait = std::make_shared<const CopyWait>(c, wanted);
   if (!wait->served()) return c.fail(errors::kNotServed);
   const Counted now = wait->count();
@@ -130,14 +130,14 @@ bool refused_as_replica(CommandContext& c) {
 }  // namespace
 
 void wait_for_replicas(CommandContext& c) {
-  Wanted wanted;
+  WantedCopies wanted;
   int64_t timeout_ms;
   if (!c.integer(1, &wanted.copies) || !timeout_argument(c, 2, &timeout_ms)) return;
   if (!refused_as_replica(c)) wait_for_copies(c, wanted, timeout_ms);
 }
 
 void wait_for_files(CommandContext& c) {
-  Wanted wanted{.synced = true};
+  WantedCopies wanted{.synced = true};
   int64_t timeout_ms;
   uint64_t copies;
   if (!c.integer_between(1, 0, 1, &wanted.local)) return;

@@ -27,7 +27,7 @@ namespace {
 // Expired keys that RANDOMKEY draws before it looks for a live one in order.
 constexpr int kRandomTries = 100;
 
-bool expired(const CommandContext& c, const Object& object) {
+bool expired_key(const CommandContext& c, const Object& object) {
   return object.expire_at_ms() != 0 && object.expire_at_ms() <= c.now_ms;
 }
 
@@ -57,7 +57,7 @@ void keys_command(CommandContext& c) {
   const bool all = pattern == "*";
   std::vector<std::string_view> keys;
   const auto visit = [&](const Object& object) {
-    if (expired(c, object) || !(all || glob_match(pattern, object.key()))) return;
+    if (expired_key(c, object) || !(all || glob_match(pattern, object.key()))) return;
     keys.push_back(object.key());
   };
   uint64_t cursor = 0;
@@ -98,7 +98,7 @@ void scan_command(CommandContext& c) {
     const uint64_t before = cursor;
     cursor = c.server.shards().scan(c.db(), cursor, [&](Object* object) {
       ++seen;
-      if ((types & type_bit(object->type())) == 0 || expired(c, *object)) return;
+      if ((types & type_bit(object->type())) == 0 || expired_key(c, *object)) return;
       if (options.wants(object->key())) keys.push_back(object->key());
     });
     if (cursor == 0 || cursor == before || seen >= options.count) break;  // before: see kInOrder
@@ -116,7 +116,7 @@ const Object* first_live(const CommandContext& c) {
   uint64_t cursor = 0;
   do {
     cursor = c.server.shards().scan(c.db(), cursor, [&](Object* object) {
-      if (found == nullptr && !expired(c, *object)) found = object;
+      if (found == nullptr && !expired_key(c, *object)) found = object;
     });
   } while (cursor != 0 && found == nullptr);
   return found;
@@ -126,10 +126,10 @@ void randomkey_command(CommandContext& c) {
   if (!begin_within(c)) return;
   c.observe_database(c.db());
   const Object* object = c.server.shards().random_object(c.db(), c.random());
-  for (int i = 0; i < kRandomTries && object != nullptr && expired(c, *object); ++i) {
+  for (int i = 0; i < kRandomTries && object != nullptr && expired_key(c, *object); ++i) {
     object = c.server.shards().random_object(c.db(), c.random());
   }
-  if (object != nullptr && expired(c, *object)) object = first_live(c);
+  if (object != nullptr && expired_key(c, *object)) object = first_live(c);
   if (object == nullptr) return c.reply.null();
   c.reply.bulk(object->key());
 }
@@ -188,7 +188,7 @@ bool feeds_fit(CommandContext& c) {
   return true;
 }
 
-void flush(CommandContext& c, const Within& within, DbId db) {
+void database_flush(CommandContext& c, const Within& within, DbId db) {
   c.observe_database(db);  // "it is empty now" must hold even if it was empty before
   const bool followed = !c.server.followers().empty();
   for (Shard* shard : within.shards) {
@@ -208,7 +208,7 @@ void flushdb_command(CommandContext& c) {
   if (!check_flush_mode(c) || !feeds_fit(c)) return;
   const std::optional<Within> within = begin_within(c);
   if (!within) return;
-  flush(c, *within, c.db());
+  database_flush(c, *within, c.db());
   c.server.front().tracking().flushed();
   c.reply.ok();
 }
@@ -224,14 +224,14 @@ void flushall_command(CommandContext& c) {
   }
   for (const bool last : {false, true}) {
     for (DbId db = 0; db < kDbCount; ++db) {
-      if (has_feed[db] == last) flush(c, *within, db);
+      if (has_feed[db] == last) database_flush(c, *within, db);
     }
   }
   c.server.front().tracking().flushed();
   c.reply.ok();
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kDatabaseCommands[] = {
     kServerRows.in(kCatKeyspace)
         .row("dbsize", 1, kReadonly | kFast, {}, dbsize_command, "1.0.0", "O(1)",
              "Return the number of keys in the selected database"),
@@ -264,6 +264,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> database_commands() { return kCommands; }
+std::span<const CommandSpec> database_commands() { return kDatabaseCommands; }
 
 }  // namespace holdfast

@@ -157,7 +157,7 @@ void string_match(CommandContext& c) { c.reply.integer(glob_match(c.args[2], c.a
 
 void error(CommandContext& c) { c.fail(c.args[2]); }
 
-void log(CommandContext& c) {
+void debug_log(CommandContext& c) {
   log_warning("DEBUG LOG", {{"message", c.args[2]}});
   c.reply.ok();
 }
@@ -201,7 +201,7 @@ void populate(CommandContext& c) {
   c.reply.ok();
 }
 
-void help(Call& c) {
+void debug_help(Call& c) {
   reply_help(c, {
                     "DIGEST",
                     "    A hash of all data, equal to that of a Redis server with the same data.",
@@ -243,13 +243,13 @@ struct Subcommand {
 
 constexpr size_t kAnyNumber = ~size_t{0};
 
-constexpr Subcommand kSubcommands[] = {
+constexpr Subcommand kDebugSubcommands[] = {
     {"cool", 2, 2, cool},
     {"digest", 2, 2, digest},
     {"digest-value", 2, kAnyNumber, digest_value},
     {"error", 3, 3, error},
-    {"help", 2, 2, help},
-    {"log", 3, 3, log},
+    {"help", 2, 2, debug_help},
+    {"log", 3, 3, debug_log},
     {"object", 3, 4, object},
     {"populate", 3, 5, populate},
     {"protocol", 3, 3, protocol},
@@ -262,21 +262,21 @@ constexpr Subcommand kSubcommands[] = {
 };
 
 // In Redis too these are no subcommands in the command table's sense.
-void debug(CommandContext& c) {
-  for (const Subcommand& sub : kSubcommands) {
+void debug_command(CommandContext& c) {
+  for (const Subcommand& sub : kDebugSubcommands) {
     if (c.is(1, sub.name) && c.argc() >= sub.least && c.argc() <= sub.most)
       return sub.handler.run(c);
   }
   fail_subcommand(c);
 }
 
-constexpr CommandSpec kCommands[] = {
-    kServerRows.row("debug", -2, kAdmin | kNoScript | kLoading | kStale, {}, debug, "1.0.0",
+constexpr CommandSpec kDebugCommands[] = {
+    kServerRows.row("debug", -2, kAdmin | kNoScript | kLoading | kStale, {}, debug_command, "1.0.0",
                     "Depends on subcommand.", "A container for debugging commands."),
 };
 
 }  // namespace
 
-std::span<const CommandSpec> debug_commands() { return kCommands; }
+std::span<const CommandSpec> debug_commands() { return kDebugCommands; }
 
 }  // namespace holdfast

@@ -28,7 +28,7 @@ void dump_command(CommandContext& c) {
   c.reply.bulk(dump_value(*object));
 }
 
-bool parse_options(CommandContext& c, RestoreOptions* options) {
+bool parse_restore_options(CommandContext& c, RestoreOptions* options) {
   for (size_t i = 4; i < c.argc(); ++i) {
     const bool has_value = i + 1 < c.argc();
     if (c.is(i, "replace")) {
@@ -75,7 +75,7 @@ bool decode(CommandContext& c, std::string_view payload, RestoredValue* value) {
 
 void restore_command(CommandContext& c) {
   RestoreOptions options;
-  if (!parse_options(c, &options)) return;
+  if (!parse_restore_options(c, &options)) return;
   const KeyRef key = c.key(1);
   const Object* old = c.find_write(key);
   if (old != nullptr && !options.replace) return c.fail("BUSYKEY Target key name already exists.");
@@ -106,7 +106,7 @@ void restore_command(CommandContext& c) {
   c.reply.ok();
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kDumpCommands[] = {
     kGenericRows.row(
         "dump", 2, kReadonly, {kReadsKey}, dump_command, "2.6.0",
         "O(1) to access the key and additional O(N*M) to serialize it, where N is the number of "
@@ -130,6 +130,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> dump_commands() { return kCommands; }
+std::span<const CommandSpec> dump_commands() { return kDumpCommands; }
 
 }  // namespace holdfast

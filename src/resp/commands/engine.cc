@@ -14,7 +14,7 @@
 namespace holdfast {
 namespace {
 
-using Facts = std::vector<EngineFact>;
+using EngineFacts = std::vector<EngineFact>;
 
 // False, and the error is replied, when nothing is stored here. Shards share the engine.
 bool has_engine(CommandContext& c) {
@@ -24,7 +24,7 @@ bool has_engine(CommandContext& c) {
 
 std::string engine_name(CommandContext& c) { return std::string(c.shard().engine().info().name); }
 
-void reply_facts(CommandContext& c, const Facts& facts) {
+void reply_facts(CommandContext& c, const EngineFacts& facts) {
   c.reply.map(facts.size());
   for (const EngineFact& fact : facts) {
     c.reply.bulk(fact.name);
@@ -38,28 +38,28 @@ void reply_facts(CommandContext& c, const Facts& facts) {
 
 void reply_part(CommandContext& c, EnginePart part, const char* what) {
   if (!has_engine(c)) return;
-  const Facts facts = c.shard().engine().describe(part);
+  const EngineFacts facts = c.shard().engine().describe(part);
   if (facts.empty()) return c.fail("ERR the engine '" + engine_name(c) + "' has no " + what);
   reply_facts(c, facts);
 }
 
-void info(CommandContext& c) {
+void engine_info(CommandContext& c) {
   if (!has_engine(c)) return;
   const Engine& engine = c.shard().engine();
   const EngineStats stats = engine.stats();
-  Facts facts = {{"engine", engine_name(c)},
-                 {"durability", find_option("durability")->get(c.options())},
-                 {"data_dir", c.options().data_dir},
-                 {"appended_groups", stats.appended_groups},
-                 {"appended_bytes", stats.appended_bytes},
-                 {"flushes", stats.flushes},
-                 {"flush_usec_last", stats.flush_ns_last / 1000},
-                 {"flush_usec_max", stats.flush_ns_max / 1000},
-                 {"log_bytes", stats.log_bytes},
-                 {"record_bytes", stats.record_bytes},
-                 {"scrub_damaged_records", stats.damaged_records},
-                 {"out_of_space", uint64_t{engine.out_of_space()}},
-                 {"poisoned", uint64_t{c.shard().failed()}}};
+  EngineFacts facts = {{"engine", engine_name(c)},
+                       {"durability", find_option("durability")->get(c.options())},
+                       {"data_dir", c.options().data_dir},
+                       {"appended_groups", stats.appended_groups},
+                       {"appended_bytes", stats.appended_bytes},
+                       {"flushes", stats.flushes},
+                       {"flush_usec_last", stats.flush_ns_last / 1000},
+                       {"flush_usec_max", stats.flush_ns_max / 1000},
+                       {"log_bytes", stats.log_bytes},
+                       {"record_bytes", stats.record_bytes},
+                       {"scrub_damaged_records", stats.damaged_records},
+                       {"out_of_space", uint64_t{engine.out_of_space()}},
+                       {"poisoned", uint64_t{c.shard().failed()}}};
   for (EngineFact& fact : engine.describe(EnginePart::kFiles)) facts.push_back(std::move(fact));
   reply_facts(c, facts);
 }
@@ -111,36 +111,37 @@ void checkpoint(CommandContext& c) {
   c.reply.simple("Checkpoint started");
 }
 
-constexpr uint32_t kFlags = kAdmin | kNoScript | kLoading | kStale;
-constexpr std::string_view kSince = "0.1.0";  // of Holdfast: Redis has none of this
+constexpr uint32_t kEngineFlags = kAdmin | kNoScript | kLoading | kStale;
+constexpr std::string_view kEngineSince = "0.1.0";  // of Holdfast: Redis has none of this
 
 constexpr CommandSpec kEngine[] = {
-    kServerRows.row("info", 2, kFlags, {}, info, kSince, "O(1)",
+    kServerRows.row("info", 2, kEngineFlags, {}, engine_info, kEngineSince, "O(1)",
                     "Returns what the storage engine is, has written and has room for."),
-    kServerRows.row("superblock", 2, kFlags, {}, superblock, kSince, "O(1)",
+    kServerRows.row("superblock", 2, kEngineFlags, {}, superblock, kEngineSince, "O(1)",
                     "Returns the newest superblock and the one before it."),
-    kServerRows.row("wal", 2, kFlags, {}, wal, kSince, "O(1)",
+    kServerRows.row("wal", 2, kEngineFlags, {}, wal, kEngineSince, "O(1)",
                     "Returns the state of the log's ring."),
-    kServerRows.row("segments", 2, kFlags, {}, segments, kSince,
+    kServerRows.row("segments", 2, kEngineFlags, {}, segments, kEngineSince,
                     "O(N) where N is the number of segments",
                     "Returns how many records the data file holds, and how many of them are live."),
-    kServerRows.row("scrub", -2, kFlags, {}, scrub, kSince, "O(1)",
+    kServerRows.row("scrub", -2, kEngineFlags, {}, scrub, kEngineSince, "O(1)",
                     "Returns how far the scrub is and what it found damaged. START begins to check "
                     "everything on the device in the background; STOP ends that.",
                     "[START | STOP]"),
-    kServerRows.row("checkpoint", -2, kFlags, {}, checkpoint, kSince, "O(1)",
+    kServerRows.row("checkpoint", -2, kEngineFlags, {}, checkpoint, kEngineSince, "O(1)",
                     "Returns the last checkpoint and how far a running one is. NOW starts one in "
                     "the background, as BGSAVE does.",
                     "[NOW]"),
-    kServerRows.help(kSince),
+    kServerRows.help(kEngineSince),
 };
 
-constexpr CommandSpec kCommands[] = {
-    kServerRows.container("engine", kEngine, kSince, "A container for storage engine commands."),
+constexpr CommandSpec kEngineCommands[] = {
+    kServerRows.container("engine", kEngine, kEngineSince,
+                          "A container for storage engine commands."),
 };
 
 }  // namespace
 
-std::span<const CommandSpec> engine_commands() { return kCommands; }
+std::span<const CommandSpec> engine_commands() { return kEngineCommands; }
 
 }  // namespace holdfast

@@ -4,6 +4,7 @@
 // the key at once; times that do not fit into 64 bits of milliseconds are refused.
 #include <string>
 
+#include "base/clock.h"
 #include "resp/commands/families.h"
 #include "resp/context.h"
 #include "resp/server.h"
@@ -12,12 +13,11 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kMsPerSecond = 1000;
 constexpr int64_t kTtlNoKey = -2;
 constexpr int64_t kTtlNone = -1;
 
 // When the expiry may be set: conditions on the one that the key has.
-struct Condition {
+struct KeyCondition {
   bool if_none = false;     // NX
   bool if_any = false;      // XX
   bool if_later = false;    // GT
@@ -32,7 +32,7 @@ struct Condition {
   }
 };
 
-bool parse_condition(CommandContext& c, Condition* condition) {
+bool parse_key_condition(CommandContext& c, KeyCondition* condition) {
   for (size_t i = 3; i < c.argc(); ++i) {
     if (c.is(i, "nx")) {
       condition->if_none = true;
@@ -76,10 +76,10 @@ void touch(CommandContext& c, Object* object) {
   if (!c.client.settings.no_touch) c.keyspace().note_use(*object);
 }
 
-void expire(CommandContext& c, int64_t base_ms, int64_t unit_ms) {
-  Condition condition;
+void key_expire(CommandContext& c, int64_t base_ms, int64_t unit_ms) {
+  KeyCondition condition;
   int64_t at_ms;
-  if (!parse_condition(c, &condition) || !parse_time(c, base_ms, unit_ms, &at_ms)) return;
+  if (!parse_key_condition(c, &condition) || !parse_time(c, base_ms, unit_ms, &at_ms)) return;
   const KeyRef key = c.key(1);
   Object* object = c.find_write(key);
   if (object == nullptr) {
@@ -102,10 +102,10 @@ void expire(CommandContext& c, int64_t base_ms, int64_t unit_ms) {
   c.reply.integer(1);
 }
 
-void expire_command(CommandContext& c) { expire(c, c.now_ms, kMsPerSecond); }
-void pexpire_command(CommandContext& c) { expire(c, c.now_ms, 1); }
-void expireat_command(CommandContext& c) { expire(c, 0, kMsPerSecond); }
-void pexpireat_command(CommandContext& c) { expire(c, 0, 1); }
+void expire_command(CommandContext& c) { key_expire(c, c.now_ms, kMsPerSecond); }
+void pexpire_command(CommandContext& c) { key_expire(c, c.now_ms, 1); }
+void expireat_command(CommandContext& c) { key_expire(c, 0, kMsPerSecond); }
+void pexpireat_command(CommandContext& c) { key_expire(c, 0, 1); }
 
 void persist_command(CommandContext& c) {
   const KeyRef key = c.key(1);
@@ -145,7 +145,7 @@ void pexpiretime_command(CommandContext& c) { tell_expiry(c, 0, 1); }
 constexpr KeySpec kWritten = KeySpec::range(kKeyRW | kKeyUpdate, 1, 1);
 constexpr KeySpec kRead = KeySpec::range(kKeyRO | kKeyAccess, 1, 1);
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kExpiryCommands[] = {
     kGenericRows.row("expire", -3, kWrite | kFast, {kWritten}, expire_command, "1.0.0", "O(1)",
                      "Set a key's time to live in seconds", "key seconds [NX | XX | GT | LT]"),
     kGenericRows.row("expireat", -3, kWrite | kFast, {kWritten}, expireat_command, "1.2.0", "O(1)",
@@ -172,6 +172,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> expiry_commands() { return kCommands; }
+std::span<const CommandSpec> expiry_commands() { return kExpiryCommands; }
 
 }  // namespace holdfast

@@ -46,7 +46,7 @@ std::string who_is_too_old(CommandContext& c) {
 
 // A shard that gets its first slots takes the feeds with them, as they are. False: there is an
 // error.
-bool may_change(CommandContext& c) {
+bool may_change_feeds(CommandContext& c) {
   if (!c.server.hooks().cluster_map) return true;
   const ClusterMap& map = *c.server.hooks().cluster_map();
   for (const Move& move : map.moves) {
@@ -82,7 +82,7 @@ void add_feed(CommandContext& c, const Feed& feed) {
 }
 
 // FEED CREATE name MATCH pattern [MAXLEN count] [VALUES bytes]
-void create(CommandContext& c) {
+void feed_create(CommandContext& c) {
   constexpr uint64_t kLength = 1'000'000, kValueBytes = 1 << 20, kMostValueBytes = 16 << 20;
   constexpr size_t kMostFeeds = 64;
   Feed feed{std::string(c.args[2]), {}, c.db(), std::string(c.args[4]), kLength, kValueBytes};
@@ -97,7 +97,7 @@ void create(CommandContext& c) {
   if (c.server.shards().in_cluster() && feed.name.find('{') != std::string::npos) {
     return c.fail("ERR in a cluster the name of a feed has no '{': each shard adds its own tag");
   }
-  if (!may_change(c)) return;
+  if (!may_change_feeds(c)) return;
   if (const std::string node = who_is_too_old(c); !node.empty()) {
     return c.fail("ERR node " + node + " has an older version, or cannot be reached: upgrade it");
   }
@@ -123,8 +123,8 @@ void create(CommandContext& c) {
   c.reply.ok();
 }
 
-void drop(CommandContext& c) {
-  if (!may_change(c)) return;
+void feed_drop(CommandContext& c) {
+  if (!may_change_feeds(c)) return;
   const std::optional<Within> within = begin_within(c);
   if (!within) return;
   int64_t ended = 0;
@@ -140,7 +140,7 @@ void drop(CommandContext& c) {
   c.reply.integer(ended);
 }
 
-void list(CommandContext& c) {
+void feed_list(CommandContext& c) {
   struct Row {
     const Feed* feed;
     std::string stream;
@@ -174,29 +174,31 @@ void list(CommandContext& c) {
   }
 }
 
-constexpr std::string_view kSince = "0.1.0";  // of Holdfast: Redis has none of this
+constexpr std::string_view kFeedSince = "0.1.0";  // of Holdfast: Redis has none of this
 
 constexpr CommandSpec kFeed[] = {
     kStreamRows.in(0).row("create", -5, kWrite | kDenyOom | kAdmin | kNoScript | kOnAllShards,
-                          {KeySpec::range(kKeyRW | kKeyUpdate, 2, 2)}, create, kSince, "O(1)",
+                          {KeySpec::range(kKeyRW | kKeyUpdate, 2, 2)}, feed_create, kFeedSince,
+                          "O(1)",
                           "Tells each change of the keys that match in the stream of that name; in "
                           "a cluster, in one stream for each shard.",
                           "stream MATCH pattern [MAXLEN count] [VALUES bytes]"),
     kStreamRows.in(0).row("drop", 3, kWrite | kAdmin | kNoScript | kOnAllShards,
-                          {KeySpec::range(kKeyRW | kKeyUpdate, 2, 2)}, drop, kSince, "O(1)",
-                          "Ends a feed. Its stream stays.", "stream"),
-    kStreamRows.in(0).row("list", 2, kReadonly | kAdmin | kNoScript, {}, list, kSince,
+                          {KeySpec::range(kKeyRW | kKeyUpdate, 2, 2)}, feed_drop, kFeedSince,
+                          "O(1)", "Ends a feed. Its stream stays.", "stream"),
+    kStreamRows.in(0).row("list", 2, kReadonly | kAdmin | kNoScript, {}, feed_list, kFeedSince,
                           "O(N) where N is the number of feeds",
                           "Returns all feeds and their streams."),
-    kStreamRows.in(0).help(kSince),
+    kStreamRows.in(0).help(kFeedSince),
 };
 
-constexpr CommandSpec kCommands[] = {
-    kStreamRows.container("feed", kFeed, kSince, "A container for commands on feeds of changes."),
+constexpr CommandSpec kFeedCommands[] = {
+    kStreamRows.container("feed", kFeed, kFeedSince,
+                          "A container for commands on feeds of changes."),
 };
 
 }  // namespace
 
-std::span<const CommandSpec> feed_commands() { return kCommands; }
+std::span<const CommandSpec> feed_commands() { return kFeedCommands; }
 
 }  // namespace holdfast

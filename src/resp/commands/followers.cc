@@ -5,6 +5,7 @@
 #include "base/option_kinds.h"
 #include "base/option_lists.h"
 #include "base/parse_number.h"
+#include "base/plain_text.h"
 #include "base/quoted.h"
 #include "replica/shard.h"
 #include "resp/commands/families.h"
@@ -69,7 +70,7 @@ void copy_to(CommandContext& c) {
 bool take_filter(CommandContext& c, std::string_view words, FollowerTerms* terms) {
   terms->keys = terms->functions = false;
   for (const std::string_view word : kinds::split_words(words)) {
-    terms->functions = kinds::same_word(word, "functions");
+    terms->functions = equals_ignoring_case(word, "functions");
     if (terms->functions) continue;
     c.fail("ERR Unsupported rdb-filter-only option: " + std::string(word));
     return false;
@@ -153,7 +154,7 @@ void replconf(CommandContext& c) {
 }
 
 // `redis-cli --rdb`, and servers older than PSYNC.
-void sync(CommandContext& c) {
+void follower_sync(CommandContext& c) {
   if (!may_be_followed(c)) return;
   follower_of(session_of(c)).terms.silent = true;
   copy_to(c);
@@ -245,7 +246,7 @@ bool parse_failover(CommandContext& c, FailoverArguments* into) {
   return true;
 }
 
-void failover(CommandContext& c) {
+void follower_failover(CommandContext& c) {
   FailoverArguments arguments;
   if (!parse_failover(c, &arguments)) return;
   Failover& running = c.server.failover();
@@ -275,11 +276,11 @@ void failover(CommandContext& c) {
   c.fail("ERR FAILOVER target HOST and PORT is not a replica.");
 }
 
-constexpr CommandSpec kCommands[] = {
-    kServerRows.row("failover", -1, kAdmin | kNoScript | kStale, {}, failover, "6.2.0", "O(1)",
-                    "Starts a coordinated failover from a server to one of its replicas.",
+constexpr CommandSpec kFollowerCommands[] = {
+    kServerRows.row("failover", -1, kAdmin | kNoScript | kStale, {}, follower_failover, "6.2.0",
+                    "O(1)", "Starts a coordinated failover from a server to one of its replicas.",
                     "[TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]"),
-    kServerRows.row("sync", -1, kAdmin | kNoScript | kNoMulti, {}, sync, "1.0.0",
+    kServerRows.row("sync", -1, kAdmin | kNoScript | kNoMulti, {}, follower_sync, "1.0.0",
                     "O(N) where N is the number of keys",
                     "An internal command used in replication."),
     kServerRows.row("psync", -3, kAdmin | kNoScript | kNoMulti, {}, psync, "2.8.0", "O(1)",
@@ -291,6 +292,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> follower_commands() { return kCommands; }
+std::span<const CommandSpec> follower_commands() { return kFollowerCommands; }
 
 }  // namespace holdfast

@@ -91,7 +91,7 @@ bool compile_new(Functions& functions, std::string_view code, bool replace, Comp
   return clash == nullptr;
 }
 
-void load(CommandContext& c) {
+void function_load(CommandContext& c) {
   bool replace = false;
   for (size_t i = 2; i + 1 < c.argc(); ++i) {
     if (!c.is(i, "REPLACE")) {
@@ -131,7 +131,7 @@ void delete_library(CommandContext& c) {
   c.reply.ok();
 }
 
-void flush(CommandContext& c) {
+void function_flush(CommandContext& c) {
   const bool known = c.argc() == 2 || (c.argc() == 3 && (c.is(2, "SYNC") || c.is(2, "ASYNC")));
   if (!known) return c.fail("ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
   const std::optional<Within> within = begin_within(c);
@@ -174,7 +174,7 @@ void reply_library(CommandContext& c, const Library& library, bool with_code) {
   c.reply.bulk(library.code);
 }
 
-void list(CommandContext& c) {
+void function_list(CommandContext& c) {
   bool with_code = false, has_pattern = false;
   std::string_view pattern;
   for (size_t i = 2; i < c.argc(); ++i) {
@@ -226,7 +226,7 @@ void stats(CommandContext& c) {
       static_cast<int64_t>(c.server.scripting().functions(c.shard().keyspace()).count()));
 }
 
-void kill(CommandContext& c) { kill_script(c, false); }
+void function_kill(CommandContext& c) { kill_script(c, false); }
 
 // --- DUMP, RESTORE: Redis's own form ---
 
@@ -299,7 +299,7 @@ void restore(CommandContext& c) {
   c.reply.ok();
 }
 
-void help(Call& c) {
+void function_help(Call& c) {
   reply_help(
       c,
       {"LOAD [REPLACE] <FUNCTION CODE>",
@@ -348,28 +348,28 @@ void help(Call& c) {
 }
 
 constexpr uint32_t kCallFlags = kNoScript | kStale | kSkipMonitor | kNoMandatoryKeys | kMovableKeys;
-constexpr uint32_t kChange = kWrite | kNoScript;
+constexpr uint32_t kFunctionChange = kWrite | kNoScript;
 
 constexpr CommandSpec kFunction[] = {
-    kScriptingRows.row("delete", 3, kChange, {}, delete_library, "7.0.0", "O(1)",
+    kScriptingRows.row("delete", 3, kFunctionChange, {}, delete_library, "7.0.0", "O(1)",
                        "Deletes a library and its functions.", "library-name"),
     kScriptingRows.row("dump", 2, kNoScript, {}, dump, "7.0.0",
                        "O(N) where N is the number of functions",
                        "Dumps all libraries into a serialized binary payload."),
-    kScriptingRows.row("flush", -2, kChange, {}, flush, "7.0.0",
+    kScriptingRows.row("flush", -2, kFunctionChange, {}, function_flush, "7.0.0",
                        "O(N) where N is the number of functions deleted",
                        "Deletes all libraries and functions.", "[ASYNC | SYNC]"),
-    kScriptingRows.help(help, "7.0.0"),
-    kScriptingRows.row("kill", 2, kNoScript | kAllowBusy, {}, kill, "7.0.0", "O(1)",
+    kScriptingRows.help(function_help, "7.0.0"),
+    kScriptingRows.row("kill", 2, kNoScript | kAllowBusy, {}, function_kill, "7.0.0", "O(1)",
                        "Terminates a function during execution."),
-    kScriptingRows.row("list", -2, kNoScript, {}, list, "7.0.0",
+    kScriptingRows.row("list", -2, kNoScript, {}, function_list, "7.0.0",
                        "O(N) where N is the number of functions",
                        "Returns information about all libraries.",
                        "[LIBRARYNAME library-name-pattern] [WITHCODE]"),
-    kScriptingRows.row("load", -3, kChange | kDenyOom, {}, load, "7.0.0",
+    kScriptingRows.row("load", -3, kFunctionChange | kDenyOom, {}, function_load, "7.0.0",
                        "O(1) (considering compilation time is redundant)", "Creates a library.",
                        "[REPLACE] function-code"),
-    kScriptingRows.row("restore", -3, kChange | kDenyOom, {}, restore, "7.0.0",
+    kScriptingRows.row("restore", -3, kFunctionChange | kDenyOom, {}, restore, "7.0.0",
                        "O(N) where N is the number of functions on the payload",
                        "Restores all libraries from a payload.",
                        "serialized-value [FLUSH | APPEND | REPLACE]"),
@@ -377,7 +377,7 @@ constexpr CommandSpec kFunction[] = {
                        "Returns information about a function during execution."),
 };
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kFunctionCommands[] = {
     kScriptingRows.row("fcall", -3, kCallFlags | kMayReplicate,
                        {KeySpec::counted(kKeyRW | kKeyAccess | kKeyUpdate, 2)}, fcall, "7.0.0",
                        "Depends on the function that is executed.", "Invokes a function.",
@@ -391,6 +391,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> function_commands() { return kCommands; }
+std::span<const CommandSpec> function_commands() { return kFunctionCommands; }
 
 }  // namespace holdfast

@@ -265,7 +265,7 @@ size_t take_fixed(CommandContext& c, const Object* source, SearchCall* call) {
   return geo_point_argument(c, 2, &call->shape.center) && take_radius(c, 4, &call->shape) ? 6 : 0;
 }
 
-bool take_options(CommandContext& c, size_t i, const Object* source, SearchCall* call) {
+bool take_geo_options(CommandContext& c, size_t i, const Object* source, SearchCall* call) {
   for (; i < c.argc(); ++i) {
     const bool more = i + 1 < c.argc();
     if (take_word(c, i, call)) continue;
@@ -285,7 +285,7 @@ bool take_options(CommandContext& c, size_t i, const Object* source, SearchCall*
   return true;
 }
 
-bool check_options(CommandContext& c, const SearchCall& call) {
+bool check_geo_options(CommandContext& c, const SearchCall& call) {
   const std::string name(c.args[0]);
   const bool by_center = call.by_options && !call.has_polygon;
   if (call.store_at != 0 && (call.with_distance || call.with_hash || call.with_point)) {
@@ -362,8 +362,8 @@ void run(CommandContext& c, bool by_options, bool by_member) {
   if (!c.expect_type(source, ObjectType::kZset)) return;
   if (call.stores_to_first) call.store_at = 1;
   const size_t options_at = take_fixed(c, source, &call);
-  if (options_at == 0 || !take_options(c, options_at, source, &call)) return;
-  if (!check_options(c, call)) return;
+  if (options_at == 0 || !take_geo_options(c, options_at, source, &call)) return;
+  if (!check_geo_options(c, call)) return;
   std::vector<Found> found;
   if (source != nullptr) {
     found = search(Zset(source->collection()), call);
@@ -391,7 +391,7 @@ constexpr std::string_view kSearchCost =
     "O(N+log(M)) where N is the number of elements in the grid-aligned bounding box area around "
     "the shape provided as the filter and M is the number of items inside the shape";
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kGeoCommands[] = {
     kGeoRows.row(
         "geoadd", -5, kWrite | kDenyOom, {kUpdatesKey}, geoadd_command, "3.2.0",
         "O(log(N)) for each item added, where N is the number of elements in the sorted set.",
@@ -459,6 +459,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> geo_commands() { return kCommands; }
+std::span<const CommandSpec> geo_commands() { return kGeoCommands; }
 
 }  // namespace holdfast

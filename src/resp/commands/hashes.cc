@@ -100,7 +100,7 @@ void hincrbyfloat_command(CommandContext& c) {
 
 // --- reading ---
 
-void reply_value(CommandContext& c, const Lookup& hash, std::string_view field) {
+void reply_hash_value(CommandContext& c, const Lookup& hash, std::string_view field) {
   IntScratch scratch;
   const auto value = field_value(hash, field, scratch);
   if (!value) return c.reply.null();
@@ -109,14 +109,14 @@ void reply_value(CommandContext& c, const Lookup& hash, std::string_view field) 
 
 void hget_command(CommandContext& c) {
   const Lookup hash = find_to_read(c, 1, ObjectType::kHash);
-  if (!hash.answered) reply_value(c, hash, c.args[2]);
+  if (!hash.answered) reply_hash_value(c, hash, c.args[2]);
 }
 
 void hmget_command(CommandContext& c) {
   const Lookup hash = find_to_read(c, 1, ObjectType::kHash);
   if (hash.answered) return;
   c.reply.array(c.argc() - 2);
-  for (size_t i = 2; i < c.argc(); ++i) reply_value(c, hash, c.args[i]);
+  for (size_t i = 2; i < c.argc(); ++i) reply_hash_value(c, hash, c.args[i]);
 }
 
 void hlen_command(CommandContext& c) {
@@ -195,7 +195,7 @@ void hscan_command(CommandContext& c) {
   scan.reply(0);
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kHashCommands[] = {
     kHashRows.row("hdel", -3, kWrite | kFast, {kRemovesFromKey}, hdel_command, "2.0.0",
                   "O(N) where N is the number of fields to be removed.",
                   "Deletes one or more fields and their values from a hash. Deletes the hash if no "
@@ -254,7 +254,7 @@ constexpr CommandSpec kCommands[] = {
 }  // namespace
 
 std::span<const CommandSpec> hash_commands() {
-  static const auto all = joined_rows({kCommands, hash_expiry_rows()});
+  static const auto all = joined_rows({kHashCommands, hash_expiry_rows()});
   return all;
 }
 

@@ -4,6 +4,7 @@
 #include <string>
 #include <unordered_set>
 
+#include "base/clock.h"
 #include "resp/commands/hashes.h"
 #include "resp/commands/rows.h"
 #include "store/types/hash.h"
@@ -11,7 +12,6 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kMsPerSecond = 1000;
 // What Redis keeps of a point in time.
 constexpr int64_t kMaxTimeMs = (int64_t{1} << 46) - 1;
 
@@ -20,22 +20,22 @@ constexpr int64_t kNoField = -2;
 constexpr int64_t kNoExpiry = -1;
 constexpr int64_t kNotMet = 0;
 constexpr int64_t kDone = 1;
-constexpr int64_t kDeleted = 2;
+constexpr int64_t kFieldDeleted = 2;
 
-enum class Condition : uint8_t { kNone, kIfNone, kIfAny, kIfLater, kIfEarlier };
+enum class FieldCondition : uint8_t { kNone, kIfNone, kIfAny, kIfLater, kIfEarlier };
 
 // `current` 0: no expiry.
-bool allows(Condition condition, int64_t current, int64_t at_ms) {
+bool allows(FieldCondition condition, int64_t current, int64_t at_ms) {
   switch (condition) {
-    case Condition::kNone:
+    case FieldCondition::kNone:
       return true;
-    case Condition::kIfNone:
+    case FieldCondition::kIfNone:
       return current == 0;
-    case Condition::kIfAny:
+    case FieldCondition::kIfAny:
       return current != 0;
-    case Condition::kIfLater:
+    case FieldCondition::kIfLater:
       return current != 0 && at_ms > current;
-    case Condition::kIfEarlier:
+    case FieldCondition::kIfEarlier:
       return current == 0 || at_ms < current;
   }
   return true;
@@ -69,19 +69,19 @@ bool parse_field_time(CommandContext& c, size_t i, int64_t base_ms, int64_t unit
   return true;
 }
 
-Condition parse_condition(CommandContext& c) {
-  if (c.is(3, "nx")) return Condition::kIfNone;
-  if (c.is(3, "xx")) return Condition::kIfAny;
-  if (c.is(3, "gt")) return Condition::kIfLater;
-  return c.is(3, "lt") ? Condition::kIfEarlier : Condition::kNone;
+FieldCondition parse_field_condition(CommandContext& c) {
+  if (c.is(3, "nx")) return FieldCondition::kIfNone;
+  if (c.is(3, "xx")) return FieldCondition::kIfAny;
+  if (c.is(3, "gt")) return FieldCondition::kIfLater;
+  return c.is(3, "lt") ? FieldCondition::kIfEarlier : FieldCondition::kNone;
 }
 
-void expire(CommandContext& c, int64_t base_ms, int64_t unit_ms) {
+void field_expire(CommandContext& c, int64_t base_ms, int64_t unit_ms) {
   int64_t at_ms;
   const Lookup hash = find_to_change(c, 1, ObjectType::kHash);
   if (hash.answered || !parse_field_time(c, 2, base_ms, unit_ms, &at_ms)) return;
-  const Condition condition = parse_condition(c);
-  const size_t fields_at = condition == Condition::kNone ? 3 : 4;
+  const FieldCondition condition = parse_field_condition(c);
+  const size_t fields_at = condition == FieldCondition::kNone ? 3 : 4;
   if (!parse_last_fields(c, fields_at, "ERR Parameter `numFields` should be greater than 0"))
     return;
   const size_t first = fields_at + 2;
@@ -105,7 +105,7 @@ void expire(CommandContext& c, int64_t base_ms, int64_t unit_ms) {
       put_bytes(operands, field);
       if (passed) ++deleted;
       if (c.argc() - first > 1) done.insert(field);
-      c.reply.integer(passed ? kDeleted : kDone);
+      c.reply.integer(passed ? kFieldDeleted : kDone);
     }
   }
   if (operands.empty()) return;
@@ -129,10 +129,10 @@ void tell(CommandContext& c, int64_t base_ms, int64_t unit_ms) {
   }
 }
 
-void hexpire_command(CommandContext& c) { expire(c, c.now_ms, kMsPerSecond); }
-void hpexpire_command(CommandContext& c) { expire(c, c.now_ms, 1); }
-void hexpireat_command(CommandContext& c) { expire(c, 0, kMsPerSecond); }
-void hpexpireat_command(CommandContext& c) { expire(c, 0, 1); }
+void hexpire_command(CommandContext& c) { field_expire(c, c.now_ms, kMsPerSecond); }
+void hpexpire_command(CommandContext& c) { field_expire(c, c.now_ms, 1); }
+void hexpireat_command(CommandContext& c) { field_expire(c, 0, kMsPerSecond); }
+void hpexpireat_command(CommandContext& c) { field_expire(c, 0, 1); }
 
 void httl_command(CommandContext& c) { tell(c, c.now_ms, kMsPerSecond); }
 void hpttl_command(CommandContext& c) { tell(c, c.now_ms, 1); }
@@ -211,7 +211,7 @@ bool parse_expiry(CommandContext& c, size_t* i, std::string_view other, FieldOpt
                           &options->at_ms);
 }
 
-bool parse_options(CommandContext& c, size_t width, FieldOptions* options) {
+bool parse_field_options(CommandContext& c, size_t width, FieldOptions* options) {
   const bool sets = width == 2;
   const std::string_view other = sets ? "KEEPTTL" : "PERSIST";
   for (size_t i = 2; i < c.argc(); ++i) {
@@ -306,7 +306,7 @@ void hgetdel_command(CommandContext& c) {
 
 void hgetex_command(CommandContext& c) {
   FieldOptions options;
-  if (!parse_options(c, 1, &options)) return;
+  if (!parse_field_options(c, 1, &options)) return;
   const Lookup hash = find_to_change(c, 1, ObjectType::kHash);
   if (hash.answered) return;
   const bool passed = options.expiry == FieldOptions::Expiry::kAt && c.has_passed(options.at_ms);
@@ -318,7 +318,7 @@ void hgetex_command(CommandContext& c) {
 
 void hsetex_command(CommandContext& c) {
   FieldOptions options;
-  if (!parse_options(c, 2, &options)) return;
+  if (!parse_field_options(c, 2, &options)) return;
   const Lookup hash = find_to_change(c, 1, ObjectType::kHash);
   if (hash.answered) return;
   if (!condition_holds(c, hash, options)) return c.reply.integer(0);
@@ -349,7 +349,7 @@ void hsetex_command(CommandContext& c) {
 
 constexpr std::string_view kPerField = "O(N) where N is the number of specified fields";
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kFieldExpiryCommands[] = {
     kHashRows.row("hexpire", -6, kWrite | kDenyOom | kFast, {kUpdatesKey}, hexpire_command, "7.4.0",
                   kPerField, "Set expiry for hash field using relative time to expire (seconds)",
                   "key seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]"),
@@ -401,6 +401,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> hash_expiry_rows() { return kCommands; }
+std::span<const CommandSpec> hash_expiry_rows() { return kFieldExpiryCommands; }
 
 }  // namespace holdfast

@@ -23,7 +23,7 @@ bool value_of(CommandContext& c, const Object* object, IntScratch& scratch,
   return refuse(c, kNotOne);
 }
 
-void put(CommandContext& c, const KeyRef& key, const std::string& value) {
+void hll_put(CommandContext& c, const KeyRef& key, const std::string& value) {
   const Object* old = c.find_write(key);
   c.put_string(key, value, old == nullptr ? 0 : old->expire_at_ms());
 }
@@ -62,7 +62,7 @@ bool add_to_sparse(CommandContext& c, const KeyRef& key, std::string value, bool
   }
   if (!*changed) return true;
   hll::mark_outdated(&value);
-  put(c, key, value);
+  hll_put(c, key, value);
   return true;
 }
 
@@ -137,7 +137,7 @@ void pfmerge_command(CommandContext& c) {
   }
   if (!ok) return c.fail(kDamaged);
   hll::mark_outdated(&value);
-  put(c, key, value);
+  hll_put(c, key, value);
   c.notify(NotifyClass::kString, "pfadd", key);
   c.reply.ok();
 }
@@ -149,7 +149,7 @@ void debug_registers(CommandContext& c, const KeyRef& key, std::string value) {
   if (!hll::merge(value, &registers)) return c.fail(kDamaged);
   if (!hll::dense(value)) {  // Redis converts before it looks
     hll::make_dense(&value);
-    put(c, key, value);
+    hll_put(c, key, value);
   }
   c.reply.array(hll::kRegisters);
   for (const uint8_t rank : registers) c.reply.integer(rank);
@@ -158,7 +158,7 @@ void debug_registers(CommandContext& c, const KeyRef& key, std::string value) {
 void debug_to_dense(CommandContext& c, const KeyRef& key, std::string value) {
   const bool converts = !hll::dense(value);
   if (!hll::make_dense(&value)) return c.fail(kDamaged);
-  if (converts) put(c, key, value);
+  if (converts) hll_put(c, key, value);
   c.reply.integer(converts ? 1 : 0);
 }
 
@@ -204,7 +204,7 @@ void pfselftest_command(CommandContext& c) {
   c.reply.ok();
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kHllCommands[] = {
     kHyperLogLogRows.row("pfadd", -2, kWrite | kDenyOom | kFast, {kAddsToKey}, pfadd_command,
                          "2.8.9", "O(1) to add every element.",
                          "Adds the specified elements to the specified HyperLogLog.",
@@ -232,6 +232,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> hyperloglog_commands() { return kCommands; }
+std::span<const CommandSpec> hyperloglog_commands() { return kHllCommands; }
 
 }  // namespace holdfast

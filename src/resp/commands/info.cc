@@ -77,7 +77,7 @@ void lolwut_command(CommandContext& c) {
   c.reply.verbatim("txt", text);
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kInfoCommands[] = {
     kServerRows.in(kCatDangerous)
         .row("info", -1, kLoading | kStale, {}, info_command, "1.0.0", "O(1)",
              "Returns information and statistics about the server.", "[section [section ...]]"),
@@ -87,6 +87,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> info_commands() { return kCommands; }
+std::span<const CommandSpec> info_commands() { return kInfoCommands; }
 
 }  // namespace holdfast

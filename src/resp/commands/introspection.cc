@@ -121,7 +121,7 @@ void command_command(Call& c) {
 
 void count_command(Call& c) { c.reply.integer(static_cast<int64_t>(table(c).commands().size())); }
 
-void info_command(Call& c) {
+void command_info(Call& c) {
   if (c.argc() == 2) return command_command(c);
   c.reply.array(c.argc() - 2);
   for (size_t i = 2; i < c.argc(); ++i) reply_info(c, table(c).find_full(c.args[i]));
@@ -286,41 +286,41 @@ void getkeysandflags_command(Call& c) {
 }
 
 constexpr CommandRows kRows = kServerRows.in(kCatConnection);
-constexpr uint32_t kFlags = kLoading | kStale;
+constexpr uint32_t kCommandFlags = kLoading | kStale;
 
-constexpr CommandSpec kSubcommands[] = {
-    kRows.row("count", 2, kFlags, {}, count_command, "2.8.13", "O(1)",
+constexpr CommandSpec kCommandSubcommands[] = {
+    kRows.row("count", 2, kCommandFlags, {}, count_command, "2.8.13", "O(1)",
               "Returns a count of commands."),
-    kRows.row("docs", -2, kFlags, {}, docs_command, "7.0.0",
+    kRows.row("docs", -2, kCommandFlags, {}, docs_command, "7.0.0",
               "O(N) where N is the number of commands to look up",
               "Returns documentary information about one, multiple or all commands.",
               "[command-name [command-name ...]]"),
-    kRows.row("getkeys", -3, kFlags, {}, getkeys_command, "2.8.13",
+    kRows.row("getkeys", -3, kCommandFlags, {}, getkeys_command, "2.8.13",
               "O(N) where N is the number of arguments to the command",
               "Extracts the key names from an arbitrary command.", "command [arg [arg ...]]"),
-    kRows.row("getkeysandflags", -3, kFlags, {}, getkeysandflags_command, "7.0.0",
+    kRows.row("getkeysandflags", -3, kCommandFlags, {}, getkeysandflags_command, "7.0.0",
               "O(N) where N is the number of arguments to the command",
               "Extracts the key names and access flags for an arbitrary command.",
               "command [arg [arg ...]]"),
-    kRows.row("info", -2, kFlags, {}, info_command, "2.8.13",
+    kRows.row("info", -2, kCommandFlags, {}, command_info, "2.8.13",
               "O(N) where N is the number of commands to look up",
               "Returns information about one, multiple or all commands.",
               "[command-name [command-name ...]]"),
-    kRows.row("list", -2, kFlags, {}, list_command, "7.0.0",
+    kRows.row("list", -2, kCommandFlags, {}, list_command, "7.0.0",
               "O(N) where N is the total number of Redis commands",
               "Returns a list of command names.",
               "[FILTERBY <MODULE module-name | ACLCAT category | PATTERN pattern>]"),
     kServerRows.in(kCatConnection).help("5.0.0"),
 };
 
-constexpr CommandSpec kCommands[] = {
-    kRows.row("command", -1, kFlags, {}, command_command, "2.8.13",
+constexpr CommandSpec kIntrospectionCommands[] = {
+    kRows.row("command", -1, kCommandFlags, {}, command_command, "2.8.13",
               "O(N) where N is the total number of Redis commands",
-              "Returns detailed information about all commands.", {}, kSubcommands),
+              "Returns detailed information about all commands.", {}, kCommandSubcommands),
 };
 
 }  // namespace
 
-std::span<const CommandSpec> introspection_commands() { return kCommands; }
+std::span<const CommandSpec> introspection_commands() { return kIntrospectionCommands; }
 
 }  // namespace holdfast

@@ -227,7 +227,7 @@ constexpr CommandSpec kObjectSubcommands[] = {
 constexpr int kRemoved = kKeyRM | kKeyDelete;
 constexpr int kMovedAway = kKeyRW | kKeyAccess | kKeyDelete;
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kKeyCommands[] = {
     kGenericRows.row("copy", -3, kWrite | kDenyOom,
                      {kReadsKey, KeySpec::range(kKeyOW | kKeyUpdate, 2, 2)}, copy_command, "6.2.0",
                      "O(N) worst case for collections, where N is the number of nested items. O(1) "
@@ -290,6 +290,6 @@ std::string_view type_name(ObjectType type) {
   HF_ASSERT(false);
 }
 
-std::span<const CommandSpec> key_commands() { return kCommands; }
+std::span<const CommandSpec> key_commands() { return kKeyCommands; }
 
 }  // namespace holdfast

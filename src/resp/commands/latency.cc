@@ -256,7 +256,7 @@ constexpr CommandSpec kLatency[] = {
     kServerRows.help("2.8.13"),
 };
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kLatencyCommands[] = {
     kServerRows.container("slowlog", kSlowlog, "2.2.12", "A container for slow log commands."),
     kServerRows.container("commandlog", kCommandlog, "8.1.0",
                           "A container for the logs of slow commands, large requests and large "
@@ -267,6 +267,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> latency_commands() { return kCommands; }
+std::span<const CommandSpec> latency_commands() { return kLatencyCommands; }
 
 }  // namespace holdfast

@@ -29,7 +29,7 @@ void reply_elements(ReplyWriter& reply, const Collection& list, int64_t index, u
 }
 
 // Takes `count` elements off one end.
-void drop(CommandContext& c, const KeyRef& key, ListSide side, uint64_t count) {
+void list_drop(CommandContext& c, const KeyRef& key, ListSide side, uint64_t count) {
   if (count == 0) return;
   std::string& operands = c.operands();
   put_list_pop(operands, side, count);
@@ -127,8 +127,8 @@ void ltrim_command(CommandContext& c) {
   if (list.answered) return;
   const uint64_t size = list.size();
   const RankRange kept = rank_range(start, end, size);
-  drop(c, list.key, ListSide::kFront, kept.first);
-  drop(c, list.key, ListSide::kBack, size - kept.end);
+  list_drop(c, list.key, ListSide::kFront, kept.first);
+  list_drop(c, list.key, ListSide::kBack, size - kept.end);
   c.reply.ok();
   c.notify(NotifyClass::kList, "ltrim", list.key);
   if (kept.size() == 0) c.notify_generic("del", list.key);
@@ -156,14 +156,14 @@ void lrem_command(CommandContext& c) {
   if (left == 0) c.notify_generic("del", list.key);
 }
 
-struct Search {
+struct ListSearch {
   int64_t rank = 1;
   bool counted = false;  // an array is wanted
   uint64_t count = 1;    // 0: all
   uint64_t most = 0;     // elements to look at; 0: all
 };
 
-bool parse_search(CommandContext& c, Search* search) {
+bool parse_search(CommandContext& c, ListSearch* search) {
   for (size_t i = 3; i < c.argc(); i += 2) {
     if (i + 1 == c.argc()) return refuse(c);
     if (c.is(i, "rank")) {
@@ -187,7 +187,7 @@ bool parse_search(CommandContext& c, Search* search) {
 }
 
 // Indexes of the equal elements that were asked for.
-std::vector<uint64_t> find_all(const Collection& list, const Search& search,
+std::vector<uint64_t> find_all(const Collection& list, const ListSearch& search,
                                std::string_view element) {
   std::vector<uint64_t> found;
   const bool forward = search.rank > 0;
@@ -206,7 +206,7 @@ std::vector<uint64_t> find_all(const Collection& list, const Search& search,
 }
 
 void lpos_command(CommandContext& c) {
-  Search search;
+  ListSearch search;
   if (!parse_search(c, &search)) return;
   const Object* object = c.find_read(c.key(1));
   if (!c.expect_type(object, ObjectType::kList)) return;
@@ -226,7 +226,7 @@ void lpos_command(CommandContext& c) {
 
 // After the reply: takes `count` elements off a list of `size`, and tells of it.
 void take(CommandContext& c, const KeyRef& key, ListSide side, uint64_t count, uint64_t size) {
-  drop(c, key, side, count);
+  list_drop(c, key, side, count);
   c.notify(NotifyClass::kList, side == ListSide::kFront ? "lpop" : "rpop", key);
   if (count == size) c.notify_generic("del", key);
 }
@@ -245,7 +245,7 @@ void pop_many(CommandContext& c, const Lookup& list, ListSide side, uint64_t cou
   if (count > 0) take(c, list.key, side, count, list.size());
 }
 
-void pop(CommandContext& c, ListSide side) {
+void list_pop(CommandContext& c, ListSide side) {
   if (c.argc() > 3) return c.fail(wrong_arity(c));
   const bool many = c.argc() == 3;
   uint64_t count = 1;
@@ -257,10 +257,10 @@ void pop(CommandContext& c, ListSide side) {
   pop_one(c, list, side);
 }
 
-void lpop_command(CommandContext& c) { pop(c, ListSide::kFront); }
-void rpop_command(CommandContext& c) { pop(c, ListSide::kBack); }
+void lpop_command(CommandContext& c) { list_pop(c, ListSide::kFront); }
+void rpop_command(CommandContext& c) { list_pop(c, ListSide::kBack); }
 
-void blocking_pop(CommandContext& c, ListSide side) {
+void blocking_list_pop(CommandContext& c, ListSide side) {
   const Lookup list = find_for_blocking_pop(c, ObjectType::kList);
   if (list.answered) return;
   c.reply.array(2);
@@ -268,8 +268,8 @@ void blocking_pop(CommandContext& c, ListSide side) {
   pop_one(c, list, side);
 }
 
-void blpop_command(CommandContext& c) { blocking_pop(c, ListSide::kFront); }
-void brpop_command(CommandContext& c) { blocking_pop(c, ListSide::kBack); }
+void blpop_command(CommandContext& c) { blocking_list_pop(c, ListSide::kFront); }
+void brpop_command(CommandContext& c) { blocking_list_pop(c, ListSide::kBack); }
 
 // LMPOP and BLMPOP.
 void lmpop_command(CommandContext& c) {
@@ -319,7 +319,7 @@ void lmove_command(CommandContext& c) {
 
 void rpoplpush_command(CommandContext& c) { move(c, ListSide::kBack, ListSide::kFront); }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kListCommands[] = {
     kListRows.row("lpush", -3, kWrite | kDenyOom | kFast, {kAddsToKey}, lpush_command, "1.0.0",
                   "O(1) for each element added, so O(N) to add N elements when the command is "
                   "called with multiple arguments.",
@@ -425,6 +425,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> list_commands() { return kCommands; }
+std::span<const CommandSpec> list_commands() { return kListCommands; }
 
 }  // namespace holdfast

@@ -113,13 +113,13 @@ constexpr CommandSpec kMemory[] = {
                     "Returns helpful text about the different subcommands."),
 };
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kMemoryCommands[] = {
     kServerRows.container("memory", kMemory, "4.0.0",
                           "A container for memory diagnostics commands."),
 };
 
 }  // namespace
 
-std::span<const CommandSpec> memory_commands() { return kCommands; }
+std::span<const CommandSpec> memory_commands() { return kMemoryCommands; }
 
 }  // namespace holdfast

@@ -14,7 +14,7 @@
 namespace holdfast {
 namespace {
 
-constexpr size_t kKey = 3, kOptions = 6;
+constexpr size_t kKey = 3, kFirstOption = 6;
 
 // `first_key`, `keys`: which arguments are keys.
 struct MigrateCall {
@@ -26,7 +26,7 @@ struct MigrateCall {
 // Replies what is wrong.
 bool parse_migrate(CommandContext& c, MigrateCall* call) {
   MigrationTerms& terms = call->terms;
-  for (size_t i = kOptions; i < c.argc(); ++i) {
+  for (size_t i = kFirstOption; i < c.argc(); ++i) {
     const size_t more = c.argc() - 1 - i;
     if (c.is(i, "COPY")) {
       terms.copies = true;
@@ -120,11 +120,11 @@ constexpr int kMoved = kKeyRW | kKeyAccess | kKeyDelete;
 
 constexpr OptionArguments kOptionArguments[] = {{"auth", 1}, {"auth2", 2}};
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kMigrateCommands[] = {
     kGenericRows.in(kCatKeyspace | kCatDangerous)
         .row("migrate", -6, kWrite | kMovableKeys | kBlocking | kNoScript | kNoMulti,
              {KeySpec::range(kMoved, kKey, kKey),
-              KeySpec::all_behind(kMoved | kKeyIncomplete, "KEYS", kOptions)},
+              KeySpec::all_behind(kMoved | kKeyIncomplete, "KEYS", kFirstOption)},
              migrate, "2.6.0", "O(N) where N is the size of the values",
              "Transfers keys to another server.",
              "host port key destination-db timeout [COPY] [REPLACE] "
@@ -134,6 +134,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> migrate_commands() { return kCommands; }
+std::span<const CommandSpec> migrate_commands() { return kMigrateCommands; }
 
 }  // namespace holdfast

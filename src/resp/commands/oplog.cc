@@ -17,7 +17,7 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kMostEntries = 1000;  // of one reply: they are read in one go
+constexpr int64_t kMaxOplogEntries = 1000;  // of one reply: they are read in one go
 
 void reply_entry(ReplyWriter& reply, const EntryText& entry) {
   const Facts facts{reply};
@@ -36,7 +36,7 @@ void reply_entry(ReplyWriter& reply, const EntryText& entry) {
 }
 
 // False, and the reason is replied.
-bool read_entries(CommandContext& c, Seq from, Seq to, std::vector<EntryText>* entries) {
+bool read_oplog_entries(CommandContext& c, Seq from, Seq to, std::vector<EntryText>* entries) {
   Status damaged;
   const Status read = read_committed(c.shard(), from, to, [&](Seq, std::string_view bytes) {
     Result<EntryText> entry = describe_entry(bytes, c.keyspace());
@@ -65,7 +65,7 @@ bool arguments(CommandContext& c, size_t most, size_t* count) {
 
 void reply_entries(CommandContext& c, Seq from, Seq to) {
   std::vector<EntryText> entries;
-  if (!read_entries(c, from, to, &entries)) return;
+  if (!read_oplog_entries(c, from, to, &entries)) return;
   c.reply.array(entries.size());
   for (const EntryText& entry : entries) reply_entry(c.reply, entry);
 }
@@ -75,7 +75,7 @@ void tail(CommandContext& c) {
   size_t count = 0;
   int64_t most = 10;
   if (!arguments(c, 3, &count)) return;
-  if (count == 3 && !c.integer_between(2, 1, kMostEntries, &most)) return;
+  if (count == 3 && !c.integer_between(2, 1, kMaxOplogEntries, &most)) return;
   const Seq first = first_logged(c.shard());
   const Seq last = c.shard().commit_seq();
   if (first == 0) return c.reply.array(0);
@@ -84,15 +84,15 @@ void tail(CommandContext& c) {
 }
 
 // OPLOG RANGE from to [SHARD id]
-void range(CommandContext& c) {
+void oplog_range(CommandContext& c) {
   size_t count = 0;
   int64_t from = 0, to = 0;
   if (!arguments(c, 4, &count)) return;
   if (count != 4) return c.fail();
   if (!c.integer_between(2, 1, INT64_MAX, &from) || !c.integer_between(3, 1, INT64_MAX, &to))
     return;
-  if (to - from >= kMostEntries) {
-    return c.fail("ERR at most " + std::to_string(kMostEntries) + " entries at a time");
+  if (to - from >= kMaxOplogEntries) {
+    return c.fail("ERR at most " + std::to_string(kMaxOplogEntries) + " entries at a time");
   }
   reply_entries(c, static_cast<Seq>(from), static_cast<Seq>(to));
 }
@@ -106,25 +106,25 @@ void entry(CommandContext& c) {
   if (!c.integer_between(2, 1, INT64_MAX, &seq)) return;
   std::vector<EntryText> entries;
   const auto at = static_cast<Seq>(seq);
-  if (read_entries(c, at, at, &entries)) reply_entry(c.reply, entries.at(0));
+  if (read_oplog_entries(c, at, at, &entries)) reply_entry(c.reply, entries.at(0));
 }
 
 constexpr CommandSpec kOplog[] = {
     operator_row("tail", -2, kOperatorLook, tail,
                  "Returns the last committed entries of a shard's log.", "[count] [SHARD id]"),
-    operator_row("range", -4, kOperatorLook, range, "Returns entries of a shard's log.",
+    operator_row("range", -4, kOperatorLook, oplog_range, "Returns entries of a shard's log.",
                  "from to [SHARD id]"),
     operator_row("entry", -3, kOperatorLook, entry, "Returns an entry of a shard's log, in words.",
                  "seq [SHARD id]"),
     operator_help(),
 };
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kOplogCommands[] = {
     operator_container("oplog", "A container for commands about a shard's log.", kOplog),
 };
 
 }  // namespace
 
-std::span<const CommandSpec> oplog_commands() { return kCommands; }
+std::span<const CommandSpec> oplog_commands() { return kOplogCommands; }
 
 }  // namespace holdfast

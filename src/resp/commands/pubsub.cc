@@ -17,7 +17,7 @@ namespace {
 
 constexpr auto kChannel = SubscriptionKind::kChannel;
 constexpr auto kPattern = SubscriptionKind::kPattern;
-constexpr auto kShard = SubscriptionKind::kShard;
+constexpr auto kShardChannel = SubscriptionKind::kShard;
 
 void confirm(Call& c, SubscriptionKind kind, std::optional<std::string_view> name) {
   const auto count = [&c](SubscriptionKind of) { return c.client.subscription_count(of); };
@@ -28,13 +28,13 @@ void confirm(Call& c, SubscriptionKind kind, std::optional<std::string_view> nam
   } else {
     c.reply.null();
   }
-  c.reply.integer(
-      static_cast<int64_t>(kind == kShard ? count(kShard) : count(kChannel) + count(kPattern)));
+  c.reply.integer(static_cast<int64_t>(kind == kShardChannel ? count(kShardChannel)
+                                                             : count(kChannel) + count(kPattern)));
 }
 
 void subscribe_command(Call& c) {
   const SubscriptionKind kind = subscription_kind(c.command.full_name);
-  if (kind == kShard && c.client.in_multi) {
+  if (kind == kShardChannel && c.client.in_multi) {
     return c.fail("ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
   }
   for (const std::string_view name : c.args.subspan(1)) {
@@ -86,9 +86,9 @@ void reply_subscribers(CommandContext& c, SubscriptionKind kind) {
 }
 
 void channels_subcommand(CommandContext& c) { reply_channels(c, kChannel); }
-void shardchannels_subcommand(CommandContext& c) { reply_channels(c, kShard); }
+void shardchannels_subcommand(CommandContext& c) { reply_channels(c, kShardChannel); }
 void numsub_subcommand(CommandContext& c) { reply_subscribers(c, kChannel); }
-void shardnumsub_subcommand(CommandContext& c) { reply_subscribers(c, kShard); }
+void shardnumsub_subcommand(CommandContext& c) { reply_subscribers(c, kShardChannel); }
 
 void numpat_subcommand(CommandContext& c) {
   c.reply.integer(static_cast<int64_t>(c.server.front().pubsub().channels(kPattern).size()));
@@ -98,7 +98,7 @@ constexpr uint32_t kListen = kPubSub | kNoScript | kLoading | kStale | kWhileSub
 constexpr uint32_t kSend = kPubSub | kLoading | kStale | kFast | kMayReplicate;
 constexpr uint32_t kAsk = kPubSub | kLoading | kStale;
 
-constexpr CommandSpec kSubcommands[] = {
+constexpr CommandSpec kPubsubSubcommands[] = {
     kPubSubRows.row(
         "channels", -2, kAsk, {}, channels_subcommand, "2.8.0",
         "O(N) where N is the number of active channels, and assuming constant time pattern "
@@ -124,7 +124,7 @@ constexpr CommandSpec kSubcommands[] = {
 
 constexpr KeySpec kShardChannels = KeySpec::range(kKeyNotKey, 1, -1);
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kPubsubCommands[] = {
     kPubSubRows.row("subscribe", -2, kListen, {}, subscribe_command, "2.0.0",
                     "O(N) where N is the number of channels to subscribe to.",
                     "Listen for messages published to the given channels", "channel [channel ...]"),
@@ -159,11 +159,12 @@ constexpr CommandSpec kCommands[] = {
         "spublish", 3, kSend, {KeySpec::range(kKeyNotKey, 1, 1)}, spublish_command, "7.0.0",
         "O(N) where N is the number of clients subscribed to the receiving shard channel.",
         "Post a message to a shard channel", "shardchannel message"),
-    kPubSubRows.container("pubsub", kSubcommands, "2.8.0", "A container for Pub/Sub commands"),
+    kPubSubRows.container("pubsub", kPubsubSubcommands, "2.8.0",
+                          "A container for Pub/Sub commands"),
 };
 
 }  // namespace
 
-std::span<const CommandSpec> pubsub_commands() { return kCommands; }
+std::span<const CommandSpec> pubsub_commands() { return kPubsubCommands; }
 
 }  // namespace holdfast

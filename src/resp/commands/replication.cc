@@ -109,7 +109,7 @@ void replica_of(CommandContext& c) {
   follow(c, std::move(whom));
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kReplicationCommands[] = {
     kServerRows.in(kCatAdmin | kCatDangerous)
         .row("role", 1, kNoScript | kLoading | kStale | kFast, {}, role, "2.8.12", "O(1)",
              "Returns the replication role."),
@@ -125,6 +125,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> replication_commands() { return kCommands; }
+std::span<const CommandSpec> replication_commands() { return kReplicationCommands; }
 
 }  // namespace holdfast

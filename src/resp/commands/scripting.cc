@@ -99,7 +99,7 @@ namespace {
 
 // --- SCRIPT ---
 
-void load(CommandContext& c) {
+void script_load(CommandContext& c) {
   std::string error;
   const Script* script = c.server.scripting().scripts().load(c.args[2], &error);
   if (script == nullptr) return c.fail(error);
@@ -119,16 +119,16 @@ void show(CommandContext& c) {
   c.reply.bulk(script->text);
 }
 
-void flush(CommandContext& c) {
+void script_flush(CommandContext& c) {
   const bool known = c.argc() == 2 || (c.argc() == 3 && (c.is(2, "SYNC") || c.is(2, "ASYNC")));
   if (!known) return c.fail("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
   c.server.scripting().scripts().flush();
   c.reply.ok();
 }
 
-void kill(CommandContext& c) { kill_script(c, true); }
+void script_kill(CommandContext& c) { kill_script(c, true); }
 
-void debug(CommandContext& c) {
+void script_debug(CommandContext& c) {
   if (c.is(2, "NO")) return c.reply.ok();
   if (c.is(2, "YES") || c.is(2, "SYNC")) {
     return c.fail("ERR this server has no debugger for scripts");
@@ -136,7 +136,7 @@ void debug(CommandContext& c) {
   c.fail("ERR Use SCRIPT DEBUG YES/SYNC/NO");
 }
 
-void help(Call& c) {
+void script_help(Call& c) {
   reply_help(c,
              {"DEBUG (YES|SYNC|NO)", "    Set the debug mode for subsequent scripts executed.",
               "EXISTS <sha1> [<sha1> ...]",
@@ -158,28 +158,28 @@ constexpr auto kReadUse = KeySpec::counted(kKeyRO | kKeyAccess, 2);
 constexpr std::string_view kRunTime = "Depends on the script that is executed.";
 
 constexpr CommandSpec kScript[] = {
-    kScriptingRows.row("debug", 3, kNoScript, {}, debug, "3.2.0", "O(1)",
+    kScriptingRows.row("debug", 3, kNoScript, {}, script_debug, "3.2.0", "O(1)",
                        "Sets the debug mode of server-side Lua scripts.", "<YES | SYNC | NO>"),
     kScriptingRows.row(
         "exists", -3, kNoScript, {}, exists, "2.6.0",
         "O(N) with N being the number of scripts to check (so checking a single script "
         "is an O(1) operation).",
         "Determines whether server-side Lua scripts exist in the script cache.", "sha1 [sha1 ...]"),
-    kScriptingRows.row("flush", -2, kNoScript, {}, flush, "2.6.0",
+    kScriptingRows.row("flush", -2, kNoScript, {}, script_flush, "2.6.0",
                        "O(N) with N being the number of scripts in cache",
                        "Removes all server-side Lua scripts from the script cache.",
                        "[ASYNC | SYNC]"),
-    kScriptingRows.help(help, "5.0.0"),
-    kScriptingRows.row("kill", 2, kNoScript | kAllowBusy, {}, kill, "2.6.0", "O(1)",
+    kScriptingRows.help(script_help, "5.0.0"),
+    kScriptingRows.row("kill", 2, kNoScript | kAllowBusy, {}, script_kill, "2.6.0", "O(1)",
                        "Terminates a server-side Lua script during execution."),
-    kScriptingRows.row("load", 3, kNoScript | kStale, {}, load, "2.6.0",
+    kScriptingRows.row("load", 3, kNoScript | kStale, {}, script_load, "2.6.0",
                        "O(N) with N being the length in bytes of the script body.",
                        "Loads a server-side Lua script to the script cache.", "script"),
     kScriptingRows.row("show", 3, kNoScript | kStale, {}, show, "8.0.0", "O(1)",
                        "Returns the text of a script in the script cache.", "sha1"),
 };
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kScriptCommands[] = {
     kScriptingRows.row("eval", -3, kEvalFlags | kMayReplicate, {kAnyUse}, eval, "2.6.0", kRunTime,
                        "Executes a server-side Lua script.",
                        "script numkeys [key [key ...]] [arg [arg ...]]"),
@@ -198,6 +198,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> scripting_commands() { return kCommands; }
+std::span<const CommandSpec> scripting_commands() { return kScriptCommands; }
 
 }  // namespace holdfast

@@ -173,7 +173,7 @@ bool read_sets(CommandContext& c, size_t first, size_t last, Sets* sets) {
 }
 
 // Stores the set at argument 1 and replies its size; an empty one erases the key.
-void store(CommandContext& c, const Collection& result) {
+void set_store(CommandContext& c, const Collection& result) {
   const KeyRef key = c.key(1);
   const uint64_t size = set_size(result);
   if (size == 0) {
@@ -191,7 +191,7 @@ void store(CommandContext& c, const Collection& result) {
 // Calls visit(member) for each that is in all sets, until it returns false. The smallest set is
 // gone through and asked for in the others, smaller ones first.
 template <typename Visit>
-void intersect(Sets& sets, Visit&& visit) {
+void set_intersect(Sets& sets, Visit&& visit) {
   std::sort(sets.begin(), sets.end(),
             [](const auto& a, const auto& b) { return a.size() < b.size(); });
   if (sets[0].size() == 0) return;
@@ -204,7 +204,7 @@ void intersect(Sets& sets, Visit&& visit) {
   }
 }
 
-void unite(Sets& sets, SetBuilder* result) {
+void set_unite(Sets& sets, SetBuilder* result) {
   for (const auto& set : sets) {
     if (!set) continue;
     SetCursor cursor(set.collection());
@@ -214,7 +214,7 @@ void unite(Sets& sets, SetBuilder* result) {
 
 // Whichever is cheaper: to ask for each member of the first set in the others, or to take the
 // members of the others out of the first.
-void subtract(Sets& sets, SetBuilder* result) {
+void set_subtract(Sets& sets, SetBuilder* result) {
   if (sets[0].size() == 0) return;
   uint64_t all = 0;
   for (const auto& set : sets) all += set.size();
@@ -238,20 +238,20 @@ void subtract(Sets& sets, SetBuilder* result) {
 }
 
 void keep_common(Sets& sets, SetBuilder* result) {
-  intersect(sets, [&](std::string_view member) {
+  set_intersect(sets, [&](std::string_view member) {
     result->add(member);
     return true;
   });
 }
 
 // Replies with what `operation` makes of the sets; a command that writes stores it instead.
-void combine(CommandContext& c, void (*operation)(Sets&, SetBuilder*)) {
+void set_combine(CommandContext& c, void (*operation)(Sets&, SetBuilder*)) {
   const bool stores = c.command.has(kWrite);
   Sets sets;
   if (!read_sets(c, stores ? 2 : 1, c.argc(), &sets)) return;
   SetBuilder result(c.keyspace().limits());
   operation(sets, &result);
-  if (stores) return store(c, result.set());
+  if (stores) return set_store(c, result.set());
   reply_set(c, result.set());
 }
 
@@ -260,7 +260,7 @@ void sinter_command(CommandContext& c) {
   if (!read_sets(c, 1, c.argc(), &sets)) return;
   std::string& members = c.operands();
   uint64_t count = 0;
-  intersect(sets, [&](std::string_view member) {
+  set_intersect(sets, [&](std::string_view member) {
     put_bytes(members, member);
     ++count;
     return true;
@@ -282,13 +282,13 @@ void sintercard_command(CommandContext& c) {
   Sets sets;
   if (!read_sets(c, 2, end, &sets)) return;
   uint64_t count = 0;
-  intersect(sets, [&](std::string_view) { return ++count != limit; });
+  set_intersect(sets, [&](std::string_view) { return ++count != limit; });
   c.reply.integer(static_cast<int64_t>(count));
 }
 
-void sinterstore_command(CommandContext& c) { combine(c, keep_common); }
-void sunion_command(CommandContext& c) { combine(c, unite); }
-void sdiff_command(CommandContext& c) { combine(c, subtract); }
+void sinterstore_command(CommandContext& c) { set_combine(c, keep_common); }
+void sunion_command(CommandContext& c) { set_combine(c, set_unite); }
+void sdiff_command(CommandContext& c) { set_combine(c, set_subtract); }
 
 constexpr auto kReadAll = KeySpec::range(kKeyRO | kKeyAccess, 1, -1);
 constexpr auto kReadRest = KeySpec::range(kKeyRO | kKeyAccess, 2, -1);
@@ -298,7 +298,7 @@ constexpr std::string_view kUnionCost =
 constexpr std::string_view kIntersectionCost =
     "O(N*M) worst case where N is the cardinality of the smallest set and M is the number of sets.";
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kSetCommands[] = {
     kSetRows.row("sadd", -3, kWrite | kDenyOom | kFast, {kAddsToKey}, sadd_command, "1.0.0",
                  "O(1) for each element added, so O(N) to add N elements when the command is "
                  "called with multiple arguments.",
@@ -362,6 +362,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> set_commands() { return kCommands; }
+std::span<const CommandSpec> set_commands() { return kSetCommands; }
 
 }  // namespace holdfast

@@ -85,7 +85,7 @@ void reply_member(CommandContext& c, const ReplicaCore& core, const Member& memb
 }
 
 // SHARD INFO [id]
-void info(CommandContext& c) {
+void shard_info(CommandContext& c) {
   if (c.argc() > 3) return c.fail();
   if (!bind_shard(c, c.argc() == 3 ? 2 : 0)) return;
   const ReplicaCore* core = group_core(c);
@@ -127,7 +127,7 @@ void ask_coordinator(CommandContext& c, Status (ClusterAdmin::*what)(ShardId, No
   reply_decided(c, (admin->*what)(shard, node));
 }
 
-void failover(CommandContext& c) { ask_coordinator(c, &ClusterAdmin::fail_over); }
+void shard_failover(CommandContext& c) { ask_coordinator(c, &ClusterAdmin::fail_over); }
 
 // SHARD HANDOVER node, of a group that elects its primary.
 void handover(CommandContext& c) {
@@ -148,7 +148,7 @@ void handover(CommandContext& c) {
   c.reply.ok();
 }
 
-void change(CommandContext& c, const ReplicaCore& core, const Membership& to) {
+void shard_change(CommandContext& c, const ReplicaCore& core, const Membership& to) {
   const Status may = core.may_change(to);
   if (!may.ok()) return c.fail("ERR " + may.message());
   c.shard().replica()->step(ChangeMembers{to});
@@ -179,7 +179,7 @@ void add_member(CommandContext& c) {
   }
   if (!link.up) return c.fail(name + " is not connected");
   to.learners.push_back(link.member);
-  change(c, *core, to);
+  shard_change(c, *core, to);
 }
 
 // SHARD REMOVEMEMBER node [store]
@@ -203,11 +203,11 @@ void remove_member(CommandContext& c) {
   if (found.size() > 1) return c.fail(name + " has several stores in this group; name one of them");
   std::erase(to.voters, found.front());
   std::erase(to.learners, found.front());
-  change(c, *core, to);
+  shard_change(c, *core, to);
 }
 
-constexpr CommandSpec kShard[] = {
-    operator_row("info", -2, kOperatorLook, info,
+constexpr CommandSpec kShardRows[] = {
+    operator_row("info", -2, kOperatorLook, shard_info,
                  "Returns the role and the log of this replica, and the members of its group.",
                  "[id]"),
     operator_row("handover", -3, kOperatorChange, handover,
@@ -215,7 +215,7 @@ constexpr CommandSpec kShard[] = {
                  "the node alone; a coordinator takes the shard, and the node if it matters.",
                  "[shard] node"),
     operator_row(
-        "failover", -3, kOperatorChange, failover,
+        "failover", -3, kOperatorChange, shard_failover,
         "Makes a new view of a shard, without asking its primary. Only a coordinator does this.",
         "shard [node]"),
     operator_row("addmember", 3, kOperatorChange, add_member,
@@ -262,12 +262,12 @@ constexpr CommandSpec kShard[] = {
     operator_help(),
 };
 
-constexpr CommandSpec kCommands[] = {
-    operator_container("shard", "A container for commands about a group of replicas.", kShard),
+constexpr CommandSpec kShardCommands[] = {
+    operator_container("shard", "A container for commands about a group of replicas.", kShardRows),
 };
 
 }  // namespace
 
-std::span<const CommandSpec> shard_commands() { return kCommands; }
+std::span<const CommandSpec> shard_commands() { return kShardCommands; }
 
 }  // namespace holdfast

@@ -277,9 +277,9 @@ constexpr std::string_view kComplexity =
     "O(N+M*log(M)) where N is the number of elements in the list or set to sort, and M the number "
     "of returned elements. When the elements are not sorted, complexity is O(N).";
 
-constexpr OptionArguments kOptions[] = {{"limit", 2}, {"store", 1}, {"by", 1}, {"get", 1}};
+constexpr OptionArguments kSortOptions[] = {{"limit", 2}, {"store", 1}, {"by", 1}, {"get", 1}};
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kSortCommands[] = {
     kGenericRows.in(kSorted).row("sort", -2, kWrite | kDenyOom | kMovableKeys,
                                  {KeySpec::range(kKeyRO | kKeyAccess, 1, 1),
                                   KeySpec::option(kKeyOW | kKeyUpdate, "STORE", 2)},
@@ -288,7 +288,7 @@ constexpr CommandSpec kCommands[] = {
                                  "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern "
                                  "...]] [ASC | DESC] [ALPHA] "
                                  "[STORE destination]",
-                                 {}, kOptions),
+                                 {}, kSortOptions),
     kGenericRows.in(kSorted).row(
         "sort_ro", -2, kReadonly | kMovableKeys, {KeySpec::range(kKeyRO | kKeyAccess, 1, 1)},
         sort_ro_command, "7.0.0", kComplexity,
@@ -299,6 +299,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> sort_commands() { return kCommands; }
+std::span<const CommandSpec> sort_commands() { return kSortCommands; }
 
 }  // namespace holdfast

@@ -27,7 +27,7 @@ void xlen_command(CommandContext& c) {
   c.reply.integer(static_cast<int64_t>(stream.size()));
 }
 
-void reply_range(CommandContext& c, bool backward) {
+void xrange(CommandContext& c, bool backward) {
   StreamId low, high;
   if (!range_low_argument(c, backward ? 3 : 2, &low)) return;
   if (!range_high_argument(c, backward ? 2 : 3, &high)) return;
@@ -44,8 +44,8 @@ void reply_range(CommandContext& c, bool backward) {
   reply_stream_range(c.reply, Stream::of(*stream.object), low, high, most, backward);
 }
 
-void xrange_command(CommandContext& c) { reply_range(c, false); }
-void xrevrange_command(CommandContext& c) { reply_range(c, true); }
+void xrange_command(CommandContext& c) { xrange(c, false); }
+void xrevrange_command(CommandContext& c) { xrange(c, true); }
 
 struct SetIdOptions {
   StreamId last;
@@ -53,7 +53,7 @@ struct SetIdOptions {
   StreamId max_deleted;  // 0-0: not given
 };
 
-bool parse_options(CommandContext& c, SetIdOptions* options) {
+bool parse_xsetid_options(CommandContext& c, SetIdOptions* options) {
   if (!stream_id_argument(c, 2, &options->last)) return false;
   for (size_t i = 3; i < c.argc(); i += 2) {
     const bool more = i + 1 < c.argc();
@@ -77,7 +77,7 @@ bool parse_options(CommandContext& c, SetIdOptions* options) {
 
 void xsetid_command(CommandContext& c) {
   SetIdOptions options;
-  if (!parse_options(c, &options)) return;
+  if (!parse_xsetid_options(c, &options)) return;
   const Lookup found = find_to_change(c, 1, ObjectType::kStream, IfAbsent::kNoSuchKey);
   if (found.answered) return;
   const Stream& stream = Stream::of(*found.object);
@@ -105,7 +105,7 @@ void xsetid_command(CommandContext& c) {
   c.notify(NotifyClass::kStream, "xsetid", found.key);
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kStreamCommands[] = {
     kStreamRows.row("xlen", 2, kReadonly | kFast, {kLooksAtKey}, xlen_command, "5.0.0", "O(1)",
                     "Return the number of messages in a stream.", "key"),
     kStreamRows.row(
@@ -271,7 +271,7 @@ uint64_t reply_stream_range(ReplyWriter& reply, const Stream& stream, const Stre
 
 std::span<const CommandSpec> stream_commands() {
   static const auto all =
-      joined_rows({kCommands, stream_add_rows(), stream_claim_rows(), stream_delete_rows(),
+      joined_rows({kStreamCommands, stream_add_rows(), stream_claim_rows(), stream_delete_rows(),
                    stream_group_rows(), stream_info_rows(), stream_read_rows()});
   return all;
 }

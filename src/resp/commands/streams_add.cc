@@ -22,7 +22,8 @@ const StreamGroup* producers_of(CommandContext& c, const KeyRef& key) {
 }
 
 // A message is as old as its id says, as in Redis.
-bool expired(const CommandContext& c, const StreamGroup& producers, const StreamId& id) {
+bool expired_stream_entry(const CommandContext& c, const StreamGroup& producers,
+                          const StreamId& id) {
   const auto now_ms = static_cast<uint64_t>(c.now_ms);
   return now_ms > id.ms && now_ms - id.ms >= 1000 * producers.last_id.ms;
 }
@@ -50,7 +51,7 @@ void forget_some(CommandContext& c, const KeyRef& key, std::string_view producer
     names.insert(producers->pending.find(id)->consumer->first);
   };
   for (auto at = producers->pending.first(); at && ids.size() < kMostAtOnce; at.next()) {
-    if (!expired(c, *producers, at.id())) break;
+    if (!expired_stream_entry(c, *producers, at.id())) break;
     forget(at.id());
   }
   const auto& own = producers->consumer(producer)->second.pending;
@@ -70,7 +71,8 @@ const StreamId* find_sent(CommandContext& c, const Stream& stream, const StreamT
   const StreamGroup* producers = stream.producers();
   if (producers == nullptr) return nullptr;
   const auto at = producers->tags->ids.find(tag);
-  if (at == producers->tags->ids.end() || expired(c, *producers, at->second)) return nullptr;
+  if (at == producers->tags->ids.end() || expired_stream_entry(c, *producers, at->second))
+    return nullptr;
   return &at->second;
 }
 
@@ -165,7 +167,7 @@ void xidmprecord_command(CommandContext& c) {
 
 // --- XADD, XTRIM ---
 
-struct AddOptions {
+struct XaddOptions {
   bool make_key = true;
   StreamTrim trim;
   std::optional<StreamRefs> refs;
@@ -219,7 +221,7 @@ bool check_trim(CommandContext& c, bool limit_given, StreamTrim* trim) {
 }
 
 // "IDMP producer id" or "IDMPAUTO producer", of which *i is the first word; it becomes the last.
-bool parse_producer(CommandContext& c, size_t* i, AddOptions* options) {
+bool parse_producer(CommandContext& c, size_t* i, XaddOptions* options) {
   const bool by_content = c.is(*i, "idmpauto");
   if (!options->producer.empty()) return refuse(c, "ERR IDMP/IDMPAUTO specified multiple times");
   options->producer = c.args[++*i];
@@ -245,7 +247,7 @@ StreamTag tag_of_content(std::string_view producer, CommandContext& c, size_t fi
 
 // The options of XADD up to the id, or of XTRIM up to the end. `id_at` is behind the arguments when
 // there is no id.
-bool parse_options(CommandContext& c, bool adds, AddOptions* options) {
+bool parse_xadd_options(CommandContext& c, bool adds, XaddOptions* options) {
   bool limit_given = false;
   size_t i = 2;
   for (; i < c.argc(); ++i) {
@@ -282,7 +284,7 @@ bool parse_options(CommandContext& c, bool adds, AddOptions* options) {
 }
 
 // The id of the new entry; replies why there is none.
-bool choose_id(CommandContext& c, const AddOptions& options, const StreamId& last, StreamId* id) {
+bool choose_id(CommandContext& c, const XaddOptions& options, const StreamId& last, StreamId* id) {
   if (last == StreamId::max()) {
     return refuse(c, "ERR The stream has exhausted the last possible ID, unable to add more items");
   }
@@ -303,7 +305,7 @@ bool choose_id(CommandContext& c, const AddOptions& options, const StreamId& las
 
 // A source has decided already: Redis passes on a new message with its id, and a duplicate with the
 // "*" that its client sent. That holds even if the first message is no longer remembered here.
-bool reply_if_duplicate(CommandContext& c, const AddOptions& options, const Stream& stream,
+bool reply_if_duplicate(CommandContext& c, const XaddOptions& options, const Stream& stream,
                         const StreamTag& tag) {
   if (options.id_given || stream.producers() == nullptr) return false;
   const StreamId* sent = find_sent(c, stream, tag);
@@ -318,8 +320,8 @@ bool reply_if_duplicate(CommandContext& c, const AddOptions& options, const Stre
 }
 
 void xadd_command(CommandContext& c) {
-  AddOptions options;
-  if (!parse_options(c, true, &options)) return;
+  XaddOptions options;
+  if (!parse_xadd_options(c, true, &options)) return;
   const size_t first = options.id_at + 1;
   if (c.argc() < first + 2 || (c.argc() - first) % 2 != 0) return c.fail(wrong_arity(c));
   if (options.id_given && options.seq_given && options.id.zero()) {
@@ -360,15 +362,15 @@ void xadd_command(CommandContext& c) {
 }
 
 void xtrim_command(CommandContext& c) {
-  AddOptions options;
-  if (!parse_options(c, false, &options)) return;
+  XaddOptions options;
+  if (!parse_xadd_options(c, false, &options)) return;
   const Lookup stream = find_to_change(c, 1, ObjectType::kStream, IfAbsent::kZero);
   if (stream.answered) return;
   const StreamRefs refs = options.refs.value_or(StreamRefs::kKeep);
   c.reply.integer(static_cast<int64_t>(trim_stream(c, stream.key, options.trim, refs)));
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kXaddCommands[] = {
     kStreamRows.row("xadd", -5, kWrite | kDenyOom | kFast, {kUpdatesKey}, xadd_command, "5.0.0",
                     "O(1) when adding a new entry, O(N) when trimming where N being the number of "
                     "entries evicted.",
@@ -394,6 +396,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> stream_add_rows() { return kCommands; }
+std::span<const CommandSpec> stream_add_rows() { return kXaddCommands; }
 
 }  // namespace holdfast

@@ -74,7 +74,7 @@ bool option_with_number(CommandContext& c, size_t i, std::string_view name, int6
   return c.integer(i, out, "ERR Invalid " + std::string(name) + " option argument for XCLAIM");
 }
 
-bool parse_option(CommandContext& c, size_t* i, ClaimOptions* options) {
+bool parse_xclaim_option(CommandContext& c, size_t* i, ClaimOptions* options) {
   const bool more = *i + 1 < c.argc();
   if (c.is(*i, "force")) {
     options->force = true;
@@ -96,7 +96,7 @@ bool parse_option(CommandContext& c, size_t* i, ClaimOptions* options) {
   return true;
 }
 
-bool parse_options(CommandContext& c, ClaimOptions* options) {
+bool parse_xclaim_options(CommandContext& c, ClaimOptions* options) {
   if (!c.integer(4, &options->min_idle_ms, "ERR Invalid min-idle-time argument for XCLAIM")) {
     return false;
   }
@@ -106,7 +106,7 @@ bool parse_options(CommandContext& c, ClaimOptions* options) {
     options->ids.push_back(id);
   }
   for (; i < c.argc(); ++i) {
-    if (!parse_option(c, &i, options)) return false;
+    if (!parse_xclaim_option(c, &i, options)) return false;
   }
   // A client's clock may be wrong; that is no reason to fail.
   const int64_t at_ms = options->delivered_ms;
@@ -151,7 +151,7 @@ void raise_last_id(CommandContext& c, FoundGroup& found, const StreamId& last) {
 void xclaim_command(CommandContext& c) {
   FoundGroup found;
   ClaimOptions options;
-  if (!find_group(c, &found) || !parse_options(c, &options)) return;
+  if (!find_group(c, &found) || !parse_xclaim_options(c, &options)) return;
   raise_last_id(c, found, options.last_id);
   const std::string_view consumer = c.args[3];
   consumer_asks(c, found, consumer);
@@ -189,7 +189,7 @@ struct AutoclaimOptions {
 
 constexpr int64_t kLooksPerEntry = 10;  // pending entries that are looked at for each wanted
 
-bool parse_options(CommandContext& c, AutoclaimOptions* options) {
+bool parse_xclaim_options(CommandContext& c, AutoclaimOptions* options) {
   if (!c.integer(4, &options->min_idle_ms, "ERR Invalid min-idle-time argument for XAUTOCLAIM")) {
     return false;
   }
@@ -233,7 +233,7 @@ StreamId choose_claims(CommandContext& c, const AutoclaimOptions& options, const
 void xautoclaim_command(CommandContext& c) {
   AutoclaimOptions options;
   FoundGroup found;
-  if (!parse_options(c, &options) || !find_group(c, &found)) return;
+  if (!parse_xclaim_options(c, &options) || !find_group(c, &found)) return;
   const std::string_view consumer = c.args[3];
   consumer_asks(c, found, consumer);
   Claims chosen(c, found, consumer, c.now_ms);
@@ -258,7 +258,7 @@ struct ReleaseOptions {
   IdArguments ids;
 };
 
-bool parse_options(CommandContext& c, ReleaseOptions* options) {
+bool parse_xclaim_options(CommandContext& c, ReleaseOptions* options) {
   for (size_t i = 4; i < c.argc(); ++i) {
     const bool more = i + 1 < c.argc();
     if (c.is(i, "IDS") && more) {
@@ -286,7 +286,7 @@ void xnack_command(CommandContext& c) {
     return c.fail("ERR mode must be SILENT, FAIL, or FATAL");
   }
   ReleaseOptions options;
-  if (!parse_options(c, &options)) return;
+  if (!parse_xclaim_options(c, &options)) return;
   std::map<StreamId, uint64_t> released;  // and how often it was handed out
   int64_t count = 0;
   for (size_t i = 0; i < options.ids.count; ++i) {
@@ -317,7 +317,7 @@ void xnack_command(CommandContext& c) {
   c.edit(EffectType::kStreamClaim, found.key, operands);
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kXclaimCommands[] = {
     kStreamRows.row("xautoclaim", -6, kWrite | kFast, {kRemovesFromKey}, xautoclaim_command,
                     "6.2.0", "O(1) if COUNT is small.",
                     "Changes, or acquires, ownership of messages in a consumer group, as if the "
@@ -339,6 +339,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> stream_claim_rows() { return kCommands; }
+std::span<const CommandSpec> stream_claim_rows() { return kXclaimCommands; }
 
 }  // namespace holdfast

@@ -65,7 +65,7 @@ struct DeleteOptions {
 };
 
 // "IDS numids id ..." and what becomes of references, in any order.
-bool parse_options(CommandContext& c, size_t from, DeleteOptions* options) {
+bool parse_xdel_options(CommandContext& c, size_t from, DeleteOptions* options) {
   bool refs_given = false;
   for (size_t i = from; i < c.argc(); ++i) {
     const auto refs = refs_option(c, i);
@@ -147,7 +147,7 @@ void xdelex_command(CommandContext& c) {
   if (stream.answered) return;
   DeleteOptions options;
   std::vector<StreamId> ids;
-  if (!parse_options(c, 2, &options)) return;
+  if (!parse_xdel_options(c, 2, &options)) return;
   if (stream && !stream_ids_argument(c, options.ids.first, options.ids.count, &ids)) return;
   c.reply.array(options.ids.count);
   if (!stream) {
@@ -163,7 +163,7 @@ void xackdel_command(CommandContext& c) {
   const Lookup stream = find_to_change(c, 1, ObjectType::kStream);
   DeleteOptions options;
   std::vector<StreamId> ids;
-  if (stream.answered || !parse_options(c, 3, &options)) return;
+  if (stream.answered || !parse_xdel_options(c, 3, &options)) return;
   const FoundGroup found = group_of(c, stream, 2);
   const bool any = found.group != nullptr;
   if (any && !stream_ids_argument(c, options.ids.first, options.ids.count, &ids)) return;
@@ -181,7 +181,7 @@ void xackdel_command(CommandContext& c) {
   deletion.emit(c, found.key);
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kXdelCommands[] = {
     kStreamRows.row("xackdel", -6, kWrite | kFast, {kRemovesFromKey}, xackdel_command, "8.2.0",
                     "O(1) for each message ID processed.",
                     "Acknowledges messages of a consumer group and deletes them.",
@@ -221,6 +221,6 @@ uint64_t trim_stream(CommandContext& c, const KeyRef& key, const StreamTrim& tri
   return removed;
 }
 
-std::span<const CommandSpec> stream_delete_rows() { return kCommands; }
+std::span<const CommandSpec> stream_delete_rows() { return kXdelCommands; }
 
 }  // namespace holdfast

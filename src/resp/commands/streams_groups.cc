@@ -16,7 +16,7 @@ struct GroupOptions {
   int64_t entries_read = StreamGroup::kUnknownRead;
 };
 
-bool parse_options(CommandContext& c, bool creates, GroupOptions* options) {
+bool parse_xgroup_options(CommandContext& c, bool creates, GroupOptions* options) {
   for (size_t i = 5; i < c.argc(); ++i) {
     if (creates && c.is(i, "mkstream")) {
       options->make_key = true;
@@ -35,7 +35,7 @@ bool parse_options(CommandContext& c, bool creates, GroupOptions* options) {
 }
 
 // Finds the stream of XGROUP, and the group if it is there. False when an error was replied.
-bool find_stream(CommandContext& c, bool may_be_absent, FoundGroup* found) {
+bool find_stream_for_xgroup(CommandContext& c, bool may_be_absent, FoundGroup* found) {
   const Lookup stream = find_to_change(c, 2, ObjectType::kStream);
   if (stream.answered) return false;
   *found = group_of(c, stream, 3);
@@ -47,7 +47,7 @@ bool find_stream(CommandContext& c, bool may_be_absent, FoundGroup* found) {
 }
 
 bool find_group_of_stream(CommandContext& c, FoundGroup* found) {
-  if (!find_stream(c, false, found)) return false;
+  if (!find_stream_for_xgroup(c, false, found)) return false;
   return found->group != nullptr || refuse(c, no_such_group(c));
 }
 
@@ -60,8 +60,8 @@ int64_t entries_read(const GroupOptions& options, const Stream* stream) {
 void xgroup_create_command(CommandContext& c) {
   GroupOptions options;
   FoundGroup found;
-  if (!parse_options(c, true, &options)) return;
-  if (!find_stream(c, options.make_key, &found)) return;
+  if (!parse_xgroup_options(c, true, &options)) return;
+  if (!find_stream_for_xgroup(c, options.make_key, &found)) return;
   constexpr size_t kMostArguments = 8;
   if (c.argc() > kMostArguments) return fail_subcommand(c);
   StreamId last;
@@ -82,7 +82,7 @@ void xgroup_create_command(CommandContext& c) {
 void xgroup_setid_command(CommandContext& c) {
   GroupOptions options;
   FoundGroup found;
-  if (!parse_options(c, false, &options)) return;
+  if (!parse_xgroup_options(c, false, &options)) return;
   if (!find_group_of_stream(c, &found)) return;
   if (c.argc() != 5 && c.argc() != 7) return fail_subcommand(c);
   StreamId last;
@@ -99,7 +99,7 @@ void xgroup_setid_command(CommandContext& c) {
 
 void xgroup_destroy_command(CommandContext& c) {
   FoundGroup found;
-  if (!find_stream(c, false, &found)) return;
+  if (!find_stream_for_xgroup(c, false, &found)) return;
   if (found.group == nullptr) return c.reply.integer(0);
   std::string& operands = c.operands();
   put_bytes(operands, found.name);
@@ -178,7 +178,7 @@ struct PendingOptions {
   size_t consumer_at = 0;  // 0: of all
 };
 
-bool parse_options(CommandContext& c, PendingOptions* options) {
+bool parse_xgroup_options(CommandContext& c, PendingOptions* options) {
   size_t at = 3;
   if (c.is(at, "idle")) {
     if (!c.integer(4, &options->min_idle_ms)) return false;
@@ -221,7 +221,7 @@ void xpending_command(CommandContext& c) {
   const bool summary = c.argc() == 3;
   if (!summary && (c.argc() < 6 || c.argc() > 9)) return c.fail();
   PendingOptions options;
-  if (!summary && !parse_options(c, &options)) return;
+  if (!summary && !parse_xgroup_options(c, &options)) return;
   FoundGroup found;
   if (!find_group(c, &found)) return;
   if (summary) return reply_summary(c, *found.group);
@@ -259,7 +259,7 @@ constexpr CommandSpec kGroup[] = {
                     "key group <id | $> [ENTRIESREAD entries-read:integer]"),
 };
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kXgroupCommands[] = {
     kStreamRows.row("xack", -4, kWrite | kFast, {kUpdatesKey}, xack_command, "5.0.0",
                     "O(1) for each message ID processed.",
                     "Returns the number of messages that were successfully acknowledged by the "
@@ -279,6 +279,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> stream_group_rows() { return kCommands; }
+std::span<const CommandSpec> stream_group_rows() { return kXgroupCommands; }
 
 }  // namespace holdfast

@@ -37,7 +37,7 @@ void entries_read_and_lag(ReplyWriter& reply, const Stream& stream, const Stream
 }
 
 // Null when an error was replied.
-const Stream* find_stream(CommandContext& c) {
+const Stream* find_stream_for_xinfo(CommandContext& c) {
   const Lookup found = find_to_read(c, 2, ObjectType::kStream, IfAbsent::kNoSuchKey);
   return found.answered ? nullptr : &Stream::of(*found.object);
 }
@@ -137,7 +137,7 @@ void reply_full(ReplyWriter& reply, const Stream& stream, uint64_t most) {
 }
 
 void xinfo_stream_command(CommandContext& c) {
-  const Stream* stream = find_stream(c);
+  const Stream* stream = find_stream_for_xinfo(c);
   if (stream == nullptr) return;
   if (c.argc() == 3) {
     c.reply.map(facts(*stream) + 3);
@@ -160,7 +160,7 @@ void xinfo_stream_command(CommandContext& c) {
 }
 
 void xinfo_groups_command(CommandContext& c) {
-  const Stream* stream = find_stream(c);
+  const Stream* stream = find_stream_for_xinfo(c);
   if (stream == nullptr) return;
   c.reply.array(stream->groups().size());
   for (const auto& [name, group] : stream->groups()) {
@@ -175,7 +175,7 @@ void xinfo_groups_command(CommandContext& c) {
 }
 
 void xinfo_consumers_command(CommandContext& c) {
-  const Stream* stream = find_stream(c);
+  const Stream* stream = find_stream_for_xinfo(c);
   if (stream == nullptr) return;
   const StreamGroup* group = stream->group(c.args[3]);
   if (group == nullptr) return c.fail(no_such_group(c));
@@ -206,13 +206,13 @@ constexpr CommandSpec kInfo[] = {
                     "key [FULL [COUNT count]]"),
 };
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kXinfoCommands[] = {
     kStreamRows.container("xinfo", kInfo, "5.0.0",
                           "A container for stream introspection commands."),
 };
 
 }  // namespace
 
-std::span<const CommandSpec> stream_info_rows() { return kCommands; }
+std::span<const CommandSpec> stream_info_rows() { return kXinfoCommands; }
 
 }  // namespace holdfast

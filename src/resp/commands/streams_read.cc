@@ -47,7 +47,7 @@ bool take_streams(CommandContext& c, size_t at, ReadOptions* options) {
                 "specified.");
 }
 
-bool parse_options(CommandContext& c, ReadOptions* options) {
+bool parse_xread_options(CommandContext& c, ReadOptions* options) {
   for (size_t i = 1; i < c.argc() && options->streams_at == 0; ++i) {
     const size_t more = c.argc() - i - 1;
     if (c.is(i, "block") && more > 0) {
@@ -152,7 +152,7 @@ void begin_stream(CommandContext& c, const ReadStream& read) {
   c.reply.bulk(read.key.bytes);
 }
 
-bool read_entries(CommandContext& c, const ReadOptions& options, const ReadStream& read) {
+bool read_xread_entries(CommandContext& c, const ReadOptions& options, const ReadStream& read) {
   const Object* object = c.find_write(read.key);
   if (object == nullptr) return false;
   const Stream& stream = Stream::of(*object);
@@ -338,12 +338,13 @@ void xread_command(CommandContext& c) {
   ReadOptions options;
   options.grouped = grouped;
   std::vector<ReadStream> reads;
-  if (!parse_options(c, &options) || !find_streams(c, options, &reads)) return;
+  if (!parse_xread_options(c, &options) || !find_streams(c, options, &reads)) return;
   const uint64_t start = c.reply.output().position();
   const ReplyWriter::Late streams = c.reply.late();
   uint64_t replied = 0;
   for (const ReadStream& read : reads) {
-    const bool any = grouped ? read_for_group(c, options, read) : read_entries(c, options, read);
+    const bool any =
+        grouped ? read_for_group(c, options, read) : read_xread_entries(c, options, read);
     if (any) ++replied;
   }
   if (replied > 0) {
@@ -357,7 +358,7 @@ void xread_command(CommandContext& c) {
 
 constexpr OptionArguments kReading[] = {{"count", 1}, {"block", 1}, {"group", 2}, {"claim", 1}};
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kXreadCommands[] = {
     kStreamRows.row(
         "xread", -4, kReadonly | kBlocking | kMovableKeys,
         {KeySpec::half_behind(kKeyRO | kKeyAccess, "STREAMS", 1)}, xread_command, "5.0.0",
@@ -384,6 +385,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> stream_read_rows() { return kCommands; }
+std::span<const CommandSpec> stream_read_rows() { return kXreadCommands; }
 
 }  // namespace holdfast

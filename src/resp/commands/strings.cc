@@ -83,7 +83,7 @@ struct LcsOptions {
   int64_t min_length = 0;
 };
 
-bool read_options(CommandContext& c, LcsOptions* options) {
+bool read_lcs_options(CommandContext& c, LcsOptions* options) {
   for (size_t i = 3; i < c.argc(); ++i) {
     if (c.is(i, "IDX")) {
       options->positions = true;
@@ -104,7 +104,7 @@ bool read_options(CommandContext& c, LcsOptions* options) {
   return true;
 }
 
-void reply_range(CommandContext& c, const LcsRange& range) {
+void reply_string_range(CommandContext& c, const LcsRange& range) {
   c.reply.array(2);
   c.reply.integer(static_cast<int64_t>(range.start));
   c.reply.integer(static_cast<int64_t>(range.end));
@@ -120,8 +120,8 @@ void reply_positions(CommandContext& c, const LcsOptions& options, const Lcs& lc
   c.reply.array(shown.size());
   for (const LcsMatch* match : shown) {
     c.reply.array(options.with_length ? 3 : 2);
-    reply_range(c, match->a);
-    reply_range(c, match->b);
+    reply_string_range(c, match->a);
+    reply_string_range(c, match->b);
     if (options.with_length) c.reply.integer(static_cast<int64_t>(match->length()));
   }
   c.reply.bulk("len");
@@ -137,7 +137,7 @@ void lcs_command(CommandContext& c) {
     }
   }
   LcsOptions options;
-  if (!read_options(c, &options)) return;
+  if (!read_lcs_options(c, &options)) return;
   IntScratch scratch_a, scratch_b;
   const std::string_view text_a = string_of(a, scratch_a);
   const std::string_view text_b = string_of(b, scratch_b);
@@ -154,7 +154,7 @@ void lcs_command(CommandContext& c) {
   }
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kStringCommands[] = {
     kStringRows.row("append", 3, kWrite | kDenyOom | kFast, {kAddsToKey}, append_command, "2.0.0",
                     "O(1). The amortized time complexity is O(1) assuming the appended value is "
                     "small and the already present value is of any size.",
@@ -184,7 +184,7 @@ constexpr CommandSpec kCommands[] = {
 }  // namespace
 
 std::span<const CommandSpec> string_commands() {
-  static const auto all = joined_rows({kCommands, string_value_rows(), string_number_rows()});
+  static const auto all = joined_rows({kStringCommands, string_value_rows(), string_number_rows()});
   return all;
 }
 

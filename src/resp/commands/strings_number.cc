@@ -198,7 +198,7 @@ void increx_command(CommandContext& c) {
   if (expiry.has(kPersist) && old_at_ms != 0) c.notify_generic("persist", key);
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kCounterCommands[] = {
     kStringRows.row("decr", 2, kWrite | kDenyOom | kFast, {kChangesKey}, decr_command, "1.0.0",
                     "O(1)",
                     "Decrements the integer value of a key by one. Uses 0 as initial value if the "
@@ -235,6 +235,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> string_number_rows() { return kCommands; }
+std::span<const CommandSpec> string_number_rows() { return kCounterCommands; }
 
 }  // namespace holdfast

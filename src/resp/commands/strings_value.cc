@@ -47,7 +47,7 @@ const OptionWord* option_word(const Call& c, size_t i) {
 }
 
 // The options from argument `from` on; false when an error was replied.
-bool read_options(CommandContext& c, size_t from, unsigned allowed, SetOptions* options) {
+bool read_set_options(CommandContext& c, size_t from, unsigned allowed, SetOptions* options) {
   for (size_t i = from; i < c.argc(); ++i) {
     const OptionWord* word = option_word(c, i);
     const bool more = word != nullptr && (word->option & (kTakesTime | kCompares)) != 0;
@@ -106,21 +106,21 @@ constexpr unsigned kForSet = kNx | kXx | kGet | kKeepTtl | kTakesTime | kCompare
 constexpr unsigned kForGetEx = kPersist | kTakesTime;
 constexpr unsigned kForMsetEx = kNx | kXx | kKeepTtl | kTakesTime;
 
-void reply_value(CommandContext& c, const Object* object) {
+void reply_string_value(CommandContext& c, const Object* object) {
   if (object == nullptr) return c.reply.null();
   IntScratch scratch;
   c.reply.bulk(object->string(scratch));
 }
 
-void put(CommandContext& c, const KeyRef& key, std::string_view value) {
+void string_put(CommandContext& c, const KeyRef& key, std::string_view value) {
   if (c.notifies()) c.find_write(key);
   c.put_string(key, value, 0);
   c.notify_string("set", key);
 }
 
 // Stores a value whose expiry may lie in the past already: then the key is simply gone.
-void store(CommandContext& c, const KeyRef& key, std::string_view value, int64_t expire_at_ms,
-           const SetOptions& options, bool exists) {
+void string_store(CommandContext& c, const KeyRef& key, std::string_view value,
+                  int64_t expire_at_ms, const SetOptions& options, bool exists) {
   const bool gone = expire_at_ms != 0 && c.has_passed(expire_at_ms);
   if (!gone) {
     c.put_string(key, value, expire_at_ms);
@@ -142,21 +142,21 @@ bool check_condition(CommandContext& c, const Object* old, const SetOptions& opt
 void set_with_options(CommandContext& c, const KeyRef& key) {
   SetOptions options;
   int64_t expire_at_ms;
-  if (!read_options(c, 3, kForSet, &options) || !read_time(c, options, &expire_at_ms)) return;
+  if (!read_set_options(c, 3, kForSet, &options) || !read_time(c, options, &expire_at_ms)) return;
   const bool shows_old = options.has(kGet), needs_old = options.has(kGet | kCompares);
   if (needs_old) c.find_value(key);
   const Object* old = shows_old ? c.find_read(key) : c.find_write(key);
   if (needs_old && !c.expect_type(old, ObjectType::kString)) return;
   bool holds;
   if (!check_condition(c, old, options, &holds)) return;
-  if (shows_old) reply_value(c, old);
+  if (shows_old) reply_string_value(c, old);
   if (!holds) {
     if (!shows_old) c.reply.null();
     return;
   }
   const bool exists = old != nullptr;
   if (options.has(kKeepTtl) && exists) expire_at_ms = old->expire_at_ms();
-  store(c, key, c.args[2], expire_at_ms, options, exists);
+  string_store(c, key, c.args[2], expire_at_ms, options, exists);
   if (!shows_old) c.reply.ok();
 }
 
@@ -172,20 +172,20 @@ void set_with_time(CommandContext& c, unsigned option) {
 }
 
 void put_pairs(CommandContext& c) {
-  for (size_t i = 1; i < c.argc(); i += 2) put(c, c.key(i), c.args[i + 1]);
+  for (size_t i = 1; i < c.argc(); i += 2) string_put(c, c.key(i), c.args[i + 1]);
 }
 
 void set_command(CommandContext& c) {
   const KeyRef key = c.key(1);
   if (c.argc() > 3) return set_with_options(c, key);
-  put(c, key, c.args[2]);
+  string_put(c, key, c.args[2]);
   c.reply.ok();
 }
 
 void setnx_command(CommandContext& c) {
   const KeyRef key = c.key(1);
   const bool absent = c.find_write(key) == nullptr;
-  if (absent) put(c, key, c.args[2]);
+  if (absent) string_put(c, key, c.args[2]);
   c.reply.integer(absent ? 1 : 0);
 }
 
@@ -194,31 +194,31 @@ void psetex_command(CommandContext& c) { set_with_time(c, kPx); }
 
 void get_command(CommandContext& c) {
   const Object* object = c.find_read(c.key(1));
-  if (c.expect_type(object, ObjectType::kString)) reply_value(c, object);
+  if (c.expect_type(object, ObjectType::kString)) reply_string_value(c, object);
 }
 
 void getset_command(CommandContext& c) {
   const Lookup old = find_to_read(c, 1, ObjectType::kString);
   if (old.answered) return;
-  reply_value(c, old.object);
-  put(c, old.key, c.args[2]);
+  reply_string_value(c, old.object);
+  string_put(c, old.key, c.args[2]);
 }
 
 void getdel_command(CommandContext& c) {
   const Lookup old = find_to_read(c, 1, ObjectType::kString);
   if (old.answered) return;
-  reply_value(c, old.object);
+  reply_string_value(c, old.object);
   if (old) delete_key(c, old.key);
 }
 
 void getex_command(CommandContext& c) {
   SetOptions options;
-  if (!read_options(c, 2, kForGetEx, &options)) return;
+  if (!read_set_options(c, 2, kForGetEx, &options)) return;
   const Lookup string = find_to_read(c, 1, ObjectType::kString, IfAbsent::kNull);
   if (string.answered) return;
   int64_t expire_at_ms;  // as in Redis, looked at only if the key is there
   if (!read_time(c, options, &expire_at_ms)) return;
-  reply_value(c, string.object);
+  reply_string_value(c, string.object);
   if (options.has(kTakesTime)) {
     if (c.has_passed(expire_at_ms)) {
       delete_key(c, string.key);
@@ -236,7 +236,8 @@ void mget_command(CommandContext& c) {
   c.reply.array(c.argc() - 1);
   for (size_t i = 1; i < c.argc(); ++i) {
     const Object* object = c.find_read(c.key(i));
-    reply_value(c, object != nullptr && object->type() == ObjectType::kString ? object : nullptr);
+    reply_string_value(
+        c, object != nullptr && object->type() == ObjectType::kString ? object : nullptr);
   }
 }
 
@@ -263,7 +264,8 @@ void msetex_command(CommandContext& c) {
   if (end > c.argc()) return c.fail("ERR wrong number of key-value pairs");
   SetOptions options;
   int64_t expire_at_ms;
-  if (!read_options(c, end, kForMsetEx, &options) || !read_time(c, options, &expire_at_ms)) return;
+  if (!read_set_options(c, end, kForMsetEx, &options) || !read_time(c, options, &expire_at_ms))
+    return;
   for (size_t i = 2; i < end && options.has(kNx | kXx); i += 2) {
     if (options.has(c.find_write(c.key(i)) != nullptr ? kNx : kXx)) return c.reply.integer(0);
   }
@@ -271,7 +273,7 @@ void msetex_command(CommandContext& c) {
     const KeyRef key = c.key(i);
     const Object* old = c.find_write(key);
     if (options.has(kKeepTtl)) expire_at_ms = old == nullptr ? 0 : old->expire_at_ms();
-    store(c, key, c.args[i + 1], expire_at_ms, options, old != nullptr);
+    string_store(c, key, c.args[i + 1], expire_at_ms, options, old != nullptr);
   }
   c.reply.integer(1);
 }
@@ -315,7 +317,7 @@ void delex_command(CommandContext& c) {
 
 constexpr auto kInsertOnly = KeySpec::range(kKeyOW | kKeyInsert, 1, 1);
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kStringValueCommands[] = {
     kStringRows.row(
         "delex", -2, kWrite | kFast,
         {KeySpec::range(kKeyRW | kKeyDelete | kKeyVariableFlags, 1, 1)}, delex_command, "8.4.0",
@@ -391,6 +393,6 @@ bool read_time(CommandContext& c, const SetOptions& options, int64_t* at_ms) {
   return !options.has(kTakesTime) || time_argument(c, options.time_at, options.given, at_ms);
 }
 
-std::span<const CommandSpec> string_value_rows() { return kCommands; }
+std::span<const CommandSpec> string_value_rows() { return kStringValueCommands; }
 
 }  // namespace holdfast

@@ -126,7 +126,7 @@ void slowlog_traces_command(CommandContext& c) {
 
 namespace {
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kTraceCommands[] = {
     operator_row("trace", -2, kNoScript | kStale | kTraces, trace_command,
                  "Runs a command and returns what became of it, step by step.",
                  "command [arg [arg ...]]"),
@@ -134,6 +134,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> trace_commands() { return kCommands; }
+std::span<const CommandSpec> trace_commands() { return kTraceCommands; }
 
 }  // namespace holdfast

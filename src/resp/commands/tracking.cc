@@ -11,7 +11,7 @@ namespace holdfast {
 namespace {
 
 // One option at *i, which is moved to its last word; false when an error was replied.
-bool parse_option(Call& c, size_t* i, ClientTracking* options) {
+bool parse_tracking_option(Call& c, size_t* i, ClientTracking* options) {
   const bool has_value = *i + 1 < c.argc();
   if (c.is(*i, "redirect") && has_value) {
     ++*i;
@@ -80,7 +80,7 @@ bool check_prefixes(Call& c, const std::vector<std::string_view>& prefixes) {
 }
 
 // Whether the options go together and with what the client has set before.
-bool check_options(Call& c, const ClientTracking& options, bool has_prefixes) {
+bool check_tracking_options(Call& c, const ClientTracking& options, bool has_prefixes) {
   const ClientTracking* current = c.client.tracking.get();
   std::string_view error;
   if (has_prefixes && !options.broadcast) {
@@ -110,7 +110,8 @@ void turn_on(Call& c, ClientTracking& options) {
     if (c.is(i, "redirect")) ++i;
     if (c.is(i, "prefix")) prefixes.push_back(c.args[++i]);
   }
-  if (!check_options(c, options, !prefixes.empty()) || !check_prefixes(c, prefixes)) return;
+  if (!check_tracking_options(c, options, !prefixes.empty()) || !check_prefixes(c, prefixes))
+    return;
   options.prefixes.insert(prefixes.begin(), prefixes.end());
   if (options.broadcast && prefixes.empty()) options.prefixes.emplace();
   c.client.front.tracking().enable(c.client, options);
@@ -122,7 +123,7 @@ void turn_on(Call& c, ClientTracking& options) {
 void client_tracking(Call& c) {
   ClientTracking options;
   for (size_t i = 3; i < c.argc(); ++i) {
-    if (!parse_option(c, &i, &options)) return;
+    if (!parse_tracking_option(c, &i, &options)) return;
   }
   if (c.is(2, "on")) return turn_on(c, options);
   if (!c.is(2, "off")) return c.fail();

@@ -93,16 +93,17 @@ void exec_command(CommandContext& c) {
   c.client.discard_transaction();
 }
 
-constexpr uint32_t kAnyTime = kNoScript | kLoading | kStale;
-constexpr uint32_t kAtOnce = kAnyTime | kNotQueued;
+constexpr uint32_t kTransactionAnyTime = kNoScript | kLoading | kStale;
+constexpr uint32_t kAtOnce = kTransactionAnyTime | kNotQueued;
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kTransactionCommands[] = {
     kTransactionRows.row("multi", 1, kAtOnce | kFast | kAllowBusy, {}, multi, "1.2.0", "O(1)",
                          "Starts a transaction."),
     kTransactionRows.row("exec", 1, kAtOnce | kSkipSlowlog | kRunsQueue, {}, exec_command, "1.2.0",
                          "Depends on commands in the transaction",
                          "Executes all commands in a transaction."),
-    kTransactionRows.row("atomic", 1, kAnyTime | kFast | kRollsBack, {}, atomic, "0.1.0", "O(1)",
+    kTransactionRows.row("atomic", 1, kTransactionAnyTime | kFast | kRollsBack, {}, atomic, "0.1.0",
+                         "O(1)",
                          "Makes the transaction undo its writes if one of its commands fails."),
     kTransactionRows.row("discard", 1, kAtOnce | kFast | kAllowBusy, {}, discard, "2.0.0",
                          "O(N), when N is the number of queued commands",
@@ -111,12 +112,12 @@ constexpr CommandSpec kCommands[] = {
                          watch, "2.2.0", "O(1) for every key.",
                          "Monitors changes to keys to determine the execution of a transaction.",
                          "key [key ...]"),
-    kTransactionRows.row("unwatch", 1, kAnyTime | kFast | kAllowBusy, {}, unwatch, "2.2.0", "O(1)",
-                         "Forgets about watched keys of a transaction."),
+    kTransactionRows.row("unwatch", 1, kTransactionAnyTime | kFast | kAllowBusy, {}, unwatch,
+                         "2.2.0", "O(1)", "Forgets about watched keys of a transaction."),
 };
 
 }  // namespace
 
-std::span<const CommandSpec> transaction_commands() { return kCommands; }
+std::span<const CommandSpec> transaction_commands() { return kTransactionCommands; }
 
 }  // namespace holdfast

@@ -31,7 +31,7 @@ bool size_argument(CommandContext& c, size_t i, uint64_t* bytes) {
   return refuse(c, "ERR a volume's size is a multiple of 4096 bytes, and at most 1024gb");
 }
 
-void create(CommandContext& c) {
+void volume_create(CommandContext& c) {
   DeviceRecord volume{DeviceRecord::kVolume, std::string(c.args[2])};
   if (size_argument(c, 3, &volume.bytes)) make_device(c, volume);
 }
@@ -45,9 +45,11 @@ void resize(CommandContext& c) {
   resize_device(c, volume);
 }
 
-void drop(CommandContext& c) { drop_device(c, {DeviceRecord::kVolume, std::string(c.args[2])}); }
+void volume_drop(CommandContext& c) {
+  drop_device(c, {DeviceRecord::kVolume, std::string(c.args[2])});
+}
 
-void list(CommandContext& c) {
+void volume_list(CommandContext& c) {
   std::vector<DeviceRecord> all;
   if (!list_devices(c, DeviceRecord::kVolume, &all)) return;
   c.reply.array(all.size());
@@ -65,7 +67,7 @@ void list(CommandContext& c) {
 // --- what is in one ---
 
 // VOLUME OPEN name opener [AGAIN]
-void open(CommandContext& c) {
+void volume_open(CommandContext& c) {
   Volume* volume = named_volume(c);
   if (volume == nullptr) return;
   const bool again = c.argc() == 5 && c.is(4, "AGAIN");
@@ -101,7 +103,7 @@ bool may_use(CommandContext& c, Volume& volume) {
 }
 
 // VOLUME READ name offset size [FENCE number]
-void read(CommandContext& c) {
+void volume_read(CommandContext& c) {
   Volume* volume = named_volume(c);
   uint64_t offset = 0, size = 0;
   if (volume == nullptr || !range_of(c, *volume, true, Volume::kMostAtOnce, &offset, &size)) {
@@ -116,7 +118,7 @@ void read(CommandContext& c) {
 }
 
 // VOLUME WRITE name offset bytes FENCE number, VOLUME ZERO name offset size FENCE number
-void change(CommandContext& c, bool zeroes) {
+void volume_change(CommandContext& c, bool zeroes) {
   Volume* volume = named_volume(c);
   uint64_t offset = 0, size = 0;
   const uint64_t most = zeroes ? UINT32_MAX : Volume::kMostAtOnce;
@@ -127,43 +129,43 @@ void change(CommandContext& c, bool zeroes) {
   c.reply.ok();
 }
 
-void write(CommandContext& c) { change(c, false); }
-void zero(CommandContext& c) { change(c, true); }
+void write(CommandContext& c) { volume_change(c, false); }
+void zero(CommandContext& c) { volume_change(c, true); }
 
-constexpr uint32_t kReads = kReadonly | kAdmin | kNoScript | kNoMulti | kOnVolume;
-constexpr uint32_t kChanges = kWrite | kAdmin | kNoScript | kNoMulti | kOnVolume;
+constexpr uint32_t kVolumeReads = kReadonly | kAdmin | kNoScript | kNoMulti | kOnVolume;
+constexpr uint32_t kVolumeChanges = kWrite | kAdmin | kNoScript | kNoMulti | kOnVolume;
 
 constexpr CommandSpec kVolume[] = {
-    device_row("create", 4, kManagesDevices, create, "O(1)",
+    device_row("create", 4, kManagesDevices, volume_create, "O(1)",
                "Makes a volume, which reads as zeros.", "name bytes"),
-    device_row("drop", 3, kManagesDevices, drop, "O(1)", "Removes a volume and all that it holds.",
-               "name"),
-    device_row("list", 2, kManagesDevices, list, "O(N) where N is the number of volumes",
+    device_row("drop", 3, kManagesDevices, volume_drop, "O(1)",
+               "Removes a volume and all that it holds.", "name"),
+    device_row("list", 2, kManagesDevices, volume_list, "O(N) where N is the number of volumes",
                "Returns all volumes."),
-    device_row("open", -4, kChanges, open, "O(1)",
+    device_row("open", -4, kVolumeChanges, volume_open, "O(1)",
                "Fences all who write to a volume, and returns the number that this opener has to "
                "name. With AGAIN it fails if another one has opened the volume since.",
                "name opener [AGAIN]"),
-    device_row("read", -5, kReads, read, "O(N) where N is the number of bytes",
+    device_row("read", -5, kVolumeReads, volume_read, "O(N) where N is the number of bytes",
                "Returns bytes of a volume.", "name offset size [FENCE number]"),
     device_row("resize", 4, kManagesDevices, resize, "O(1)",
                "Changes the size of a volume. Clients see that when they connect anew.",
                "name bytes"),
-    device_row("write", 7, kChanges, write, "O(N) where N is the number of bytes",
+    device_row("write", 7, kVolumeChanges, write, "O(N) where N is the number of bytes",
                "Changes bytes of a volume, and returns when they are on stable media.",
                "name offset bytes FENCE number"),
-    device_row("zero", 7, kChanges, zero, "O(N) where N is the number of bytes",
+    device_row("zero", 7, kVolumeChanges, zero, "O(N) where N is the number of bytes",
                "Makes bytes of a volume zero, and returns when that is on stable media.",
                "name offset size FENCE number"),
     device_help(),
 };
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kVolumeCommands[] = {
     device_container("volume", kOnVolume, "A container for commands on block devices.", kVolume),
 };
 
 }  // namespace
 
-std::span<const CommandSpec> volume_commands() { return kCommands; }
+std::span<const CommandSpec> volume_commands() { return kVolumeCommands; }
 
 }  // namespace holdfast

@@ -60,7 +60,7 @@ void reply_when_durable(CommandContext& c, WalDevice& device, Seq seq, Seq numbe
   c.observe(device.shard(), seq);
 }
 
-void create(CommandContext& c) {
+void wal_create(CommandContext& c) {
   if (!c.is(3, "SIZE")) return c.fail();
   const Result<uint64_t> bytes = parse_bytes(c.args[4]);
   if (!bytes.ok() || bytes.value() < WalDevice::kLeastBytes ||
@@ -70,9 +70,9 @@ void create(CommandContext& c) {
   make_device(c, {DeviceRecord::kWal, std::string(c.args[2]), bytes.value()});
 }
 
-void drop(CommandContext& c) { drop_device(c, {DeviceRecord::kWal, std::string(c.args[2])}); }
+void wal_drop(CommandContext& c) { drop_device(c, {DeviceRecord::kWal, std::string(c.args[2])}); }
 
-void open(CommandContext& c) {
+void wal_open(CommandContext& c) {
   WalDevice* device = named_device(c);
   if (device == nullptr) return;
   if (!device->has_reserve()) return c.fail("WALFULL there is no room: WAL TRIM makes some");
@@ -218,7 +218,7 @@ void append(CommandContext& c) {
 }
 
 // WAL SYNC name [lsn]
-void sync(CommandContext& c) {
+void wal_sync(CommandContext& c) {
   WalDevice* device = named_device(c);
   if (device == nullptr) return;
   uint64_t upto = device->shard().last_seq();
@@ -310,7 +310,7 @@ class WalRead {
 };
 
 // WAL READ name lsn [COUNT count] [BLOCK milliseconds]
-void read(CommandContext& c) {
+void wal_read(CommandContext& c) {
   WalDevice* device = named_device(c);
   if (device == nullptr) return;
   uint64_t from = 0, count = 1000;
@@ -359,7 +359,7 @@ void read(CommandContext& c) {
 
 // --- what there is ---
 
-void info(CommandContext& c) {
+void wal_info(CommandContext& c) {
   WalDevice* device = named_device(c);
   if (device == nullptr) return;
   const Shard& shard = device->shard();
@@ -373,50 +373,50 @@ void info(CommandContext& c) {
   facts.number("fence", device->fence());
 }
 
-void list(CommandContext& c) {
+void wal_list(CommandContext& c) {
   std::vector<DeviceRecord> all;
   if (!list_devices(c, DeviceRecord::kWal, &all)) return;
   c.reply.array(all.size());
   for (const DeviceRecord& device : all) c.reply.bulk(device.name);
 }
 
-constexpr uint32_t kChanges = kWrite | kNoScript | kNoMulti | kOnWal;
-constexpr uint32_t kReads = kReadonly | kNoScript | kNoMulti | kOnWal;
+constexpr uint32_t kWalChanges = kWrite | kNoScript | kNoMulti | kOnWal;
+constexpr uint32_t kWalReads = kReadonly | kNoScript | kNoMulti | kOnWal;
 
 constexpr CommandSpec kWal[] = {
     device_row(
-        "append", -6, kChanges, append, "O(N) where N is the number of bytes",
+        "append", -6, kWalChanges, append, "O(N) where N is the number of bytes",
         "Appends all of the records or none, and returns the LSN of the first when they are on "
         "stable media. With AFTER, only if that record is the last one.",
         "name [FENCE number] [AFTER lsn] [NOSYNC] RECORDS count record [record ...]"),
-    device_row("create", 5, kManagesDevices, create, "O(1)", "Makes a WAL device.",
+    device_row("create", 5, kManagesDevices, wal_create, "O(1)", "Makes a WAL device.",
                "name SIZE bytes"),
-    device_row("drop", 3, kManagesDevices, drop, "O(1)",
+    device_row("drop", 3, kManagesDevices, wal_drop, "O(1)",
                "Removes a WAL device and all that it holds.", "name"),
-    device_row("info", 3, kReads, info, "O(1)",
+    device_row("info", 3, kWalReads, wal_info, "O(1)",
                "Returns what a WAL device holds, and who may write to it.", "name"),
-    device_row("list", 2, kNoScript | kNoMulti, list, "O(N) where N is the number of devices",
+    device_row("list", 2, kNoScript | kNoMulti, wal_list, "O(N) where N is the number of devices",
                "Returns the names of all WAL devices."),
-    device_row("open", 3, kChanges, open, "O(1)",
+    device_row("open", 3, kWalChanges, wal_open, "O(1)",
                "Fences all earlier writers, and returns the number that the new one has to name.",
                "name"),
-    device_row("read", -4, kReads | kBlocking, read, "O(N) where N is the number of bytes",
+    device_row("read", -4, kWalReads | kBlocking, wal_read, "O(N) where N is the number of bytes",
                "Returns records from an LSN on (0: from the first), or waits for them.",
                "name lsn [COUNT count] [BLOCK milliseconds]"),
-    device_row("sync", -3, kReads, sync, "O(1)",
+    device_row("sync", -3, kWalReads, wal_sync, "O(1)",
                "Returns when records of a WAL device are on stable media.", "name [lsn]"),
-    device_row("trim", -4, kChanges | kBlocking, trim, "O(1)", "Drops the records before an LSN.",
-               "name lsn [FENCE number]"),
+    device_row("trim", -4, kWalChanges | kBlocking, trim, "O(1)",
+               "Drops the records before an LSN.", "name lsn [FENCE number]"),
     device_help(),
 };
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kWalCommands[] = {
     device_container("wal", kOnWal, "A container for commands on write-ahead logs of applications.",
                      kWal),
 };
 
 }  // namespace
 
-std::span<const CommandSpec> wal_commands() { return kCommands; }
+std::span<const CommandSpec> wal_commands() { return kWalCommands; }
 
 }  // namespace holdfast

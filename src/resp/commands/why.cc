@@ -17,11 +17,11 @@
 namespace holdfast {
 namespace {
 
-constexpr Seq kMostEntries = 10'000;
+constexpr Seq kMaxWhyEntries = 10'000;
 constexpr uint64_t kMostBytes = 16 << 20;
 constexpr uint64_t kPieceBytes = 1 << 20;
 
-struct Change {
+struct WhyChange {
   EntryHeader header;
   std::vector<std::string> effects;  // that have to do with the key
 };
@@ -36,14 +36,14 @@ bool concerns(const Effect& effect, DbId db, std::string_view key) {
 }
 
 // The log from its end backwards.
-class Search {
+class WhySearch {
  public:
-  Search(CommandContext& c, std::string_view key) : c_(c), key_(key) {}
+  WhySearch(CommandContext& c, std::string_view key) : c_(c), key_(key) {}
 
   // Looks until so many changes are found or it has looked far enough.
   Status run(size_t wanted);
   // Newest first.
-  const std::vector<Change>& changes() const { return changes_; }
+  const std::vector<WhyChange>& changes() const { return changes_; }
   // What it has looked at; from > to: nothing.
   Seq from() const { return from_; }
   Seq to() const { return to_; }
@@ -54,17 +54,17 @@ class Search {
 
   CommandContext& c_;
   const std::string_view key_;
-  std::vector<Change> changes_;
+  std::vector<WhyChange> changes_;
   Seq from_ = 0, to_ = 0;
   uint64_t bytes_ = 0;
 };
 
-Status Search::look_at(Seq from, Seq to) {
-  std::vector<Change> found;
+Status WhySearch::look_at(Seq from, Seq to) {
+  std::vector<WhyChange> found;
   Status damaged;
   const Status read = read_committed(c_.shard(), from, to, [&](Seq, std::string_view entry) {
     bytes_ += entry.size();
-    Change change;
+    WhyChange change;
     bool concerned = false;
     std::string number;
     damaged = read_effects(entry, c_.keyspace(), [&](const Effect& effect) {
@@ -87,20 +87,20 @@ Status Search::look_at(Seq from, Seq to) {
 }
 
 // The last change may lie before all that was looked at; its entry is known as long as the key is.
-Status Search::look_at_newest() {
+Status WhySearch::look_at_newest() {
   const Object* object = c_.keyspace().find(c_.db(), c_.keyspace().key(key_));
   if (object == nullptr || object->mod_seq() >= from_) return {};
   if (object->mod_seq() < first_logged(c_.shard())) return {};
   return look_at(object->mod_seq(), object->mod_seq());
 }
 
-Status Search::run(size_t wanted) {
+Status WhySearch::run(size_t wanted) {
   const Seq first = first_logged(c_.shard());
   to_ = c_.shard().commit_seq();
   from_ = to_ + 1;
   if (first == 0) return {};
   Seq piece = 64;
-  while (from_ > first && changes_.size() < wanted && to_ + 1 - from_ < kMostEntries &&
+  while (from_ > first && changes_.size() < wanted && to_ + 1 - from_ < kMaxWhyEntries &&
          bytes_ < kMostBytes) {
     const Seq begin = from_ - first > piece ? from_ - piece : first;
     const Status looked = look_at(begin, from_ - 1);
@@ -114,7 +114,7 @@ Status Search::run(size_t wanted) {
   return looked;
 }
 
-void reply_change(CommandContext& c, const Change& change) {
+void reply_change(CommandContext& c, const WhyChange& change) {
   const WriteTrace* write = c.shard().traces().write(change.header.seq);
   const GroupTrace* group = c.shard().traces().group_of(change.header.seq);
   CountedFacts facts(c.reply);
@@ -159,7 +159,7 @@ void why_command(CommandContext& c) {
   int64_t wanted = 10;
   if (c.argc() > 3) return c.fail();
   if (c.argc() == 3 && !c.integer_between(2, 1, 1000, &wanted)) return;
-  Search search(c, c.args[1]);
+  WhySearch search(c, c.args[1]);
   if (const Status status = search.run(static_cast<size_t>(wanted)); !status.ok()) {
     return c.fail("ERR " + status.message());
   }
@@ -173,7 +173,7 @@ void why_command(CommandContext& c) {
   facts.number("log_begins", first_logged(c.shard()));
   facts.name("writes");
   c.reply.array(search.changes().size());
-  for (const Change& change : search.changes()) reply_change(c, change);
+  for (const WhyChange& change : search.changes()) reply_change(c, change);
   undone_facts(c, facts, static_cast<size_t>(wanted));
   facts.end();
 }
@@ -185,10 +185,10 @@ constexpr CommandSpec why_row() {
   return row;
 }
 
-constexpr CommandSpec kCommands[] = {why_row()};
+constexpr CommandSpec kWhyCommands[] = {why_row()};
 
 }  // namespace
 
-std::span<const CommandSpec> why_commands() { return kCommands; }
+std::span<const CommandSpec> why_commands() { return kWhyCommands; }
 
 }  // namespace holdfast

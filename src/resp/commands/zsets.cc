@@ -18,7 +18,7 @@ namespace {
 
 // --- ZADD, ZINCRBY, ZREM ---
 
-struct AddOptions {
+struct ZaddOptions {
   bool nx = false;
   bool xx = false;
   bool gt = false;
@@ -28,7 +28,7 @@ struct AddOptions {
 };
 
 // Takes the options; gives the argument behind them.
-size_t take_options(const CommandContext& c, AddOptions* options) {
+size_t take_zadd_options(const CommandContext& c, ZaddOptions* options) {
   size_t i = 2;
   for (; i < c.argc(); ++i) {
     if (c.is(i, "nx")) {
@@ -51,7 +51,7 @@ size_t take_options(const CommandContext& c, AddOptions* options) {
 }
 
 // False when an error was replied.
-bool check_options(CommandContext& c, const AddOptions& options, size_t pairs_at) {
+bool check_zadd_options(CommandContext& c, const ZaddOptions& options, size_t pairs_at) {
   const size_t rest = c.argc() - pairs_at;
   if (rest == 0 || rest % 2 != 0) return refuse(c);
   if (options.nx && options.xx) {
@@ -93,7 +93,7 @@ class Scores {
 enum class Outcome : uint8_t { kNothing, kAdded, kUpdated, kUnchanged, kNotANumber };
 
 // What becomes of a member. `*score`: what was given; then what it has.
-Outcome resolve(const AddOptions& options, const Scores& scores, std::string_view member,
+Outcome resolve(const ZaddOptions& options, const Scores& scores, std::string_view member,
                 double* score) {
   double now;
   if (!scores.find(member, &now)) return options.xx ? Outcome::kNothing : Outcome::kAdded;
@@ -106,7 +106,7 @@ Outcome resolve(const AddOptions& options, const Scores& scores, std::string_vie
 
 // `item(i)`: the i-th member with the score that is given for it.
 template <typename Item>
-void add(CommandContext& c, const AddOptions& options, size_t items, Item item) {
+void zset_add(CommandContext& c, const ZaddOptions& options, size_t items, Item item) {
   const Lookup zset = find_to_change(c, 1, ObjectType::kZset);
   if (zset.answered) return;
   Scores scores(zset.object, items);
@@ -142,14 +142,14 @@ void add(CommandContext& c, const AddOptions& options, size_t items, Item item) 
 }
 
 // The arguments from `pairs_at` on: scores and members.
-void add_arguments(CommandContext& c, const AddOptions& options, size_t pairs_at) {
+void add_arguments(CommandContext& c, const ZaddOptions& options, size_t pairs_at) {
   const size_t pairs = (c.argc() - pairs_at) / 2;
   double score = 0;
   // All are checked before anything is changed; a single one need not be read twice.
   for (size_t i = pairs_at; i < c.argc(); i += 2) {
     if (!c.real(i, &score)) return;
   }
-  add(c, options, pairs, [&](size_t i) {
+  zset_add(c, options, pairs, [&](size_t i) {
     const size_t at = pairs_at + 2 * i;
     if (pairs > 1) parse_double(c.args[at], &score);
     return ZsetItem{c.args[at + 1], score};
@@ -157,13 +157,13 @@ void add_arguments(CommandContext& c, const AddOptions& options, size_t pairs_at
 }
 
 void zadd_command(CommandContext& c) {
-  AddOptions options;
-  const size_t pairs_at = take_options(c, &options);
-  if (check_options(c, options, pairs_at)) add_arguments(c, options, pairs_at);
+  ZaddOptions options;
+  const size_t pairs_at = take_zadd_options(c, &options);
+  if (check_zadd_options(c, options, pairs_at)) add_arguments(c, options, pairs_at);
 }
 
 void zincrby_command(CommandContext& c) {
-  AddOptions options;
+  ZaddOptions options;
   options.incr = true;
   add_arguments(c, options, 2);
 }
@@ -275,7 +275,7 @@ void zscan_command(CommandContext& c) {
   scan.reply(0);
 }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kZsetCommands[] = {
     kZsetRows.row(
         "zadd", -4, kWrite | kDenyOom | kFast, {kUpdatesKey}, zadd_command, "1.2.0",
         "O(log(N)) for each item added, where N is the number of elements in the sorted set.",
@@ -317,10 +317,10 @@ constexpr CommandSpec kCommands[] = {
 }  // namespace
 
 void zadd_items(CommandContext& c, std::span<const ZsetItem> items) {
-  AddOptions options;
-  take_options(c, &options);
+  ZaddOptions options;
+  take_zadd_options(c, &options);
   if (items.empty()) return c.fail();
-  add(c, options, items.size(), [items](size_t i) { return items[i]; });
+  zset_add(c, options, items.size(), [items](size_t i) { return items[i]; });
 }
 
 void store_zset(CommandContext& c, const KeyRef& key, const ZsetBuilder& zset,
@@ -337,7 +337,7 @@ void store_zset(CommandContext& c, const KeyRef& key, const ZsetBuilder& zset,
 }
 
 std::span<const CommandSpec> zset_commands() {
-  static const auto all = joined_rows({kCommands, zset_range_rows(), zset_combine_rows()});
+  static const auto all = joined_rows({kZsetCommands, zset_range_rows(), zset_combine_rows()});
   return all;
 }
 

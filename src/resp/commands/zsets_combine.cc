@@ -85,7 +85,7 @@ bool take_aggregate(CommandContext& c, size_t i, Aggregate* aggregate) {
                          aggregate);
 }
 
-bool take_options(CommandContext& c, size_t i, Combination* call, std::vector<Input>* inputs) {
+bool take_zset_options(CommandContext& c, size_t i, Combination* call, std::vector<Input>* inputs) {
   const bool weighs = call->operation != Operation::kDifference && !call->count_only;
   while (i < c.argc()) {
     const size_t behind = c.argc() - i - 1;
@@ -131,7 +131,7 @@ double combined(Aggregate how, double so_far, double score) {
   return so_far;
 }
 
-void unite(const Combination& call, const std::vector<Input>& inputs, ZsetBuilder* result) {
+void zset_unite(const Combination& call, const std::vector<Input>& inputs, ZsetBuilder* result) {
   for (const Input& input : inputs) {
     input.visit([&](std::string_view member, double given) {
       double score = or_zero(weighed(call.aggregate, input, given));
@@ -146,7 +146,7 @@ void unite(const Combination& call, const std::vector<Input>& inputs, ZsetBuilde
 // Calls visit(member, score) for the members of all inputs, the smallest being the first, until it
 // gives false.
 template <typename Visit>
-void intersect(const Combination& call, const std::vector<Input>& inputs, Visit visit) {
+void zset_intersect(const Combination& call, const std::vector<Input>& inputs, Visit visit) {
   inputs[0].visit([&](std::string_view member, double given) {
     double score = or_zero(weighed(call.aggregate, inputs[0], given));
     for (size_t i = 1; i < inputs.size(); ++i) {
@@ -158,7 +158,7 @@ void intersect(const Combination& call, const std::vector<Input>& inputs, Visit 
   });
 }
 
-void subtract(const std::vector<Input>& inputs, ZsetBuilder* result) {
+void zset_subtract(const std::vector<Input>& inputs, ZsetBuilder* result) {
   inputs[0].visit([&](std::string_view member, double score) {
     double unused;
     for (size_t i = 1; i < inputs.size(); ++i) {
@@ -171,19 +171,19 @@ void subtract(const std::vector<Input>& inputs, ZsetBuilder* result) {
 
 void reply_count(CommandContext& c, const Combination& call, const std::vector<Input>& inputs) {
   uint64_t count = 0;
-  intersect(call, inputs, [&](std::string_view, double) {
+  zset_intersect(call, inputs, [&](std::string_view, double) {
     ++count;
     return call.limit == 0 || count < call.limit;
   });
   c.reply.integer(static_cast<int64_t>(count));
 }
 
-void combine(CommandContext& c, Operation operation, bool count_only = false) {
+void zset_combine(CommandContext& c, Operation operation, bool count_only = false) {
   Combination call{operation, c.command.has(kWrite), count_only};
   const size_t count_at = call.store ? 2 : 1;
   std::vector<Input> inputs;
   if (!take_inputs(c, count_at, &inputs)) return;
-  if (!take_options(c, count_at + 1 + inputs.size(), &call, &inputs)) return;
+  if (!take_zset_options(c, count_at + 1 + inputs.size(), &call, &inputs)) return;
   if (call.operation != Operation::kDifference) {
     // Also decides in which order scores are added.
     std::stable_sort(inputs.begin(), inputs.end(),
@@ -193,16 +193,16 @@ void combine(CommandContext& c, Operation operation, bool count_only = false) {
   ZsetBuilder result(c.keyspace().limits().hash_seed);
   switch (call.operation) {
     case Operation::kUnion:
-      unite(call, inputs, &result);
+      zset_unite(call, inputs, &result);
       break;
     case Operation::kIntersection:
-      intersect(call, inputs, [&result](std::string_view member, double score) {
+      zset_intersect(call, inputs, [&result](std::string_view member, double score) {
         result.set(member, score);
         return true;
       });
       break;
     case Operation::kDifference:
-      subtract(inputs, &result);
+      zset_subtract(inputs, &result);
       break;
   }
   if (call.store) {
@@ -215,12 +215,12 @@ void combine(CommandContext& c, Operation operation, bool count_only = false) {
   }
 }
 
-void zunion_command(CommandContext& c) { combine(c, Operation::kUnion); }
-void zinter_command(CommandContext& c) { combine(c, Operation::kIntersection); }
-void zintercard_command(CommandContext& c) { combine(c, Operation::kIntersection, true); }
-void zdiff_command(CommandContext& c) { combine(c, Operation::kDifference); }
+void zunion_command(CommandContext& c) { zset_combine(c, Operation::kUnion); }
+void zinter_command(CommandContext& c) { zset_combine(c, Operation::kIntersection); }
+void zintercard_command(CommandContext& c) { zset_combine(c, Operation::kIntersection, true); }
+void zdiff_command(CommandContext& c) { zset_combine(c, Operation::kDifference); }
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kZsetCombineCommands[] = {
     kZsetRows.row("zdiff", -3, kReadonly | kMovableKeys, {KeySpec::counted(kKeyRO | kKeyAccess, 1)},
                   zdiff_command, "6.2.0",
                   "O(L + (N-K)log(N)) worst case where L is the total number of elements in all "
@@ -275,6 +275,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> zset_combine_rows() { return kCommands; }
+std::span<const CommandSpec> zset_combine_rows() { return kZsetCombineCommands; }
 
 }  // namespace holdfast

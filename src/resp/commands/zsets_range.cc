@@ -85,7 +85,7 @@ struct RangeCall {
 };
 
 // Takes the options; replies and returns false when they are wrong.
-bool take_options(CommandContext& c, RangeCall* call) {
+bool take_zrange_options(CommandContext& c, RangeCall* call) {
   for (size_t i = call->key() + 3; i < c.argc(); ++i) {
     if (!call->store && c.is(i, "withscores")) {
       call->with_scores = true;
@@ -115,14 +115,14 @@ bool take_options(CommandContext& c, RangeCall* call) {
 }
 
 // What is asked for, before it is known of which sorted set.
-struct Wanted {
+struct WantedRange {
   int64_t start = 0;
   int64_t stop = 0;
   ScoreRange scores;
   LexRange members;
 };
 
-bool take_bounds(CommandContext& c, const RangeCall& call, Wanted* wanted) {
+bool take_bounds(CommandContext& c, const RangeCall& call, WantedRange* wanted) {
   const size_t first = call.key() + 1;
   if (call.by == By::kRank) {
     return c.integer(first, &wanted->start) && c.integer(first + 1, &wanted->stop);
@@ -134,7 +134,7 @@ bool take_bounds(CommandContext& c, const RangeCall& call, Wanted* wanted) {
 }
 
 // Ranks from the lowest score on, also if the direction is the other.
-RankRange ranks_of(const Zset& zset, const RangeCall& call, const Wanted& wanted) {
+RankRange ranks_of(const Zset& zset, const RangeCall& call, const WantedRange& wanted) {
   const uint64_t size = zset.size();
   if (call.by == By::kRank) {
     RankRange ranks = rank_range(wanted.start, wanted.stop, size);
@@ -166,10 +166,10 @@ void visit_ranks(const Zset& zset, const RankRange& ranks, bool reverse, Visit v
   }
 }
 
-void range(CommandContext& c, By by, Direction direction) {
+void zset_range(CommandContext& c, By by, Direction direction) {
   RangeCall call{c.command.has(kWrite), by, direction};
-  Wanted wanted;
-  if (!take_options(c, &call) || !take_bounds(c, call, &wanted)) return;
+  WantedRange wanted;
+  if (!take_zrange_options(c, &call) || !take_bounds(c, call, &wanted)) return;
   const Object* object = c.find_read(c.key(call.key()));
   if (!c.expect_type(object, ObjectType::kZset)) return;
   if (call.store) {
@@ -190,18 +190,18 @@ void range(CommandContext& c, By by, Direction direction) {
               [&](const ZsetItem& item) { reply_item(c, item, call.with_scores); });
 }
 
-void zrange_command(CommandContext& c) { range(c, By::kOptions, Direction::kOptions); }
-void zrevrange_command(CommandContext& c) { range(c, By::kRank, Direction::kReverse); }
-void zrangebyscore_command(CommandContext& c) { range(c, By::kScore, Direction::kForward); }
-void zrevrangebyscore_command(CommandContext& c) { range(c, By::kScore, Direction::kReverse); }
-void zrangebylex_command(CommandContext& c) { range(c, By::kLex, Direction::kForward); }
-void zrevrangebylex_command(CommandContext& c) { range(c, By::kLex, Direction::kReverse); }
+void zrange_command(CommandContext& c) { zset_range(c, By::kOptions, Direction::kOptions); }
+void zrevrange_command(CommandContext& c) { zset_range(c, By::kRank, Direction::kReverse); }
+void zrangebyscore_command(CommandContext& c) { zset_range(c, By::kScore, Direction::kForward); }
+void zrevrangebyscore_command(CommandContext& c) { zset_range(c, By::kScore, Direction::kReverse); }
+void zrangebylex_command(CommandContext& c) { zset_range(c, By::kLex, Direction::kForward); }
+void zrevrangebylex_command(CommandContext& c) { zset_range(c, By::kLex, Direction::kReverse); }
 
 // Replies how many members are between the bounds in arguments 2 and 3; a command that writes
 // removes them too.
 void count_range(CommandContext& c, By by) {
   const RangeCall call{false, by, Direction::kForward};
-  Wanted wanted;
+  WantedRange wanted;
   if (!take_bounds(c, call, &wanted)) return;
   const bool removes = c.command.has(kWrite);
   const Lookup found = removes ? find_to_change(c, 1, ObjectType::kZset, IfAbsent::kZero)
@@ -219,7 +219,7 @@ void count_by_lex(CommandContext& c) { count_range(c, By::kLex); }
 // --- popping ---
 
 // Replies with `count` members from one end, each with its score, and takes them out.
-void pop(CommandContext& c, const Lookup& found, bool max, uint64_t count, bool nested) {
+void zset_pop(CommandContext& c, const Lookup& found, bool max, uint64_t count, bool nested) {
   const Zset zset(found.collection());
   const RankRange ranks = max ? RankRange{zset.size() - count, zset.size()} : RankRange{0, count};
   visit_ranks(zset, ranks, max, [&](const ZsetItem& item) {
@@ -239,22 +239,22 @@ void pop_command(CommandContext& c, bool max) {
   const uint64_t taken = std::min(count, zset.size());
   const bool nested = c.reply.resp3() && c.argc() == 3;
   c.reply.array(nested ? taken : taken * 2);
-  if (taken > 0) pop(c, zset, max, taken, nested);
+  if (taken > 0) zset_pop(c, zset, max, taken, nested);
 }
 
 void zpopmin_command(CommandContext& c) { pop_command(c, false); }
 void zpopmax_command(CommandContext& c) { pop_command(c, true); }
 
-void blocking_pop(CommandContext& c, bool max) {
+void blocking_zset_pop(CommandContext& c, bool max) {
   const Lookup zset = find_for_blocking_pop(c, ObjectType::kZset);
   if (zset.answered) return;
   c.reply.array(3);
   c.reply.bulk(zset.key.bytes);
-  pop(c, zset, max, 1, false);
+  zset_pop(c, zset, max, 1, false);
 }
 
-void bzpopmin_command(CommandContext& c) { blocking_pop(c, false); }
-void bzpopmax_command(CommandContext& c) { blocking_pop(c, true); }
+void bzpopmin_command(CommandContext& c) { blocking_zset_pop(c, false); }
+void bzpopmax_command(CommandContext& c) { blocking_zset_pop(c, true); }
 
 // ZMPOP and BZMPOP.
 void zmpop_command(CommandContext& c) {
@@ -265,7 +265,7 @@ void zmpop_command(CommandContext& c) {
   c.reply.array(2);
   c.reply.bulk(zset.key.bytes);
   c.reply.array(count);
-  pop(c, zset, max, count, true);
+  zset_pop(c, zset, max, count, true);
 }
 
 constexpr std::string_view kRangeCost =
@@ -278,7 +278,7 @@ constexpr std::string_view kRemovalCost =
 constexpr std::string_view kSeekCost =
     "O(log(N)) with N being the number of elements in the sorted set.";
 
-constexpr CommandSpec kCommands[] = {
+constexpr CommandSpec kZrangeCommands[] = {
     kZsetRows.row(
         "bzmpop", -5, kWrite | kBlocking | kMovableKeys,
         {KeySpec::counted(kKeyRW | kKeyAccess | kKeyDelete, 2)}, zmpop_command, "7.0.0",
@@ -370,6 +370,6 @@ constexpr CommandSpec kCommands[] = {
 
 }  // namespace
 
-std::span<const CommandSpec> zset_range_rows() { return kCommands; }
+std::span<const CommandSpec> zset_range_rows() { return kZrangeCommands; }
 
 }  // namespace holdfast

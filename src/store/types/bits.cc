@@ -16,7 +16,7 @@ uint64_t word_at(const char* bytes) {
   return word;
 }
 
-uint8_t byte_at(std::string_view bytes, uint64_t i) { return static_cast<uint8_t>(bytes[i]); }
+uint8_t byte_of(std::string_view bytes, uint64_t i) { return static_cast<uint8_t>(bytes[i]); }
 
 // Bits of byte `byte` that lie in from..to.
 uint8_t mask_of(uint64_t byte, uint64_t from, uint64_t to) {
@@ -35,7 +35,7 @@ void combine_into(std::string* out, std::string_view operand, Op op) {
     std::memcpy(out->data() + i, &word, sizeof word);
   }
   for (; i < operand.size(); ++i) {
-    (*out)[i] = static_cast<char>(op(byte_at(*out, i), byte_at(operand, i)));
+    (*out)[i] = static_cast<char>(op(byte_of(*out, i), byte_of(operand, i)));
   }
 }
 
@@ -49,7 +49,7 @@ struct Window {
         size(((offset & 7) + width + 7) >> 3),
         below(static_cast<unsigned>(size * 8 - (offset & 7) - width)) {
     for (uint64_t i = first; i < first + size; ++i) {
-      bits = bits << 8 | (i < bytes.size() ? byte_at(bytes, i) : uint8_t{0});
+      bits = bits << 8 | (i < bytes.size() ? byte_of(bytes, i) : uint8_t{0});
     }
   }
   uint64_t first;
@@ -86,7 +86,7 @@ uint64_t count_ones(std::string_view bytes) {
   for (; i + 8 <= bytes.size(); i += 8) {
     ones += static_cast<uint64_t>(std::popcount(word_at(bytes.data() + i)));
   }
-  for (; i < bytes.size(); ++i) ones += static_cast<uint64_t>(std::popcount(byte_at(bytes, i)));
+  for (; i < bytes.size(); ++i) ones += static_cast<uint64_t>(std::popcount(byte_of(bytes, i)));
   return ones;
 }
 
@@ -95,7 +95,7 @@ uint64_t count_ones(std::string_view bytes, uint64_t from, uint64_t to) {
   HF_ASSERT(from <= to && last < bytes.size());
   const auto masked = [&](uint64_t byte) {
     return static_cast<uint64_t>(
-        std::popcount(static_cast<uint8_t>(byte_at(bytes, byte) & mask_of(byte, from, to))));
+        std::popcount(static_cast<uint8_t>(byte_of(bytes, byte) & mask_of(byte, from, to))));
   };
   if (first == last) return masked(first);
   return masked(first) + count_ones(bytes.substr(first + 1, last - first - 1)) + masked(last);
@@ -108,12 +108,12 @@ int64_t find_bit(std::string_view bytes, bool value, uint64_t from, uint64_t to)
   const uint64_t word_without = value ? 0 : ~uint64_t{0};
   uint64_t byte = from >> 3;
   uint8_t mask = mask_of(byte, from, to);
-  while (((byte_at(bytes, byte) ^ without) & mask) == 0) {
+  while (((byte_of(bytes, byte) ^ without) & mask) == 0) {
     if (++byte > last) return -1;
     while (byte + 8 <= last && word_at(bytes.data() + byte) == word_without) byte += 8;
     mask = mask_of(byte, from, to);
   }
-  const auto found = static_cast<uint8_t>((byte_at(bytes, byte) ^ without) & mask);
+  const auto found = static_cast<uint8_t>((byte_of(bytes, byte) ^ without) & mask);
   return static_cast<int64_t>(byte * 8) + std::countl_zero(found);
 }
 

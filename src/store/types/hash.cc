@@ -26,9 +26,9 @@ Listpack hash_pack(const Collection& hash) {
 
 namespace {
 
-bool is_pack(const Collection& hash) { return hash.encoding != Encoding::kHashtable; }
+bool is_hash_pack(const Collection& hash) { return hash.encoding != Encoding::kHashtable; }
 
-HashTable& table_of(const Collection& hash) { return *static_cast<HashTable*>(hash.data); }
+HashTable& hash_table_of(const Collection& hash) { return *static_cast<HashTable*>(hash.data); }
 
 ExpiringListpack& expiring(const Collection& hash) {
   return *static_cast<ExpiringListpack*>(hash.data);
@@ -64,7 +64,7 @@ void refresh_next_expiry(const Collection& hash) {
 }  // namespace
 
 void hash_into_table(Collection* hash, uint64_t fields, uint64_t seed) {
-  if (!is_pack(*hash)) return;
+  if (!is_hash_pack(*hash)) return;
   auto table = std::make_unique<HashTable>(seed);
   if (hash->data != nullptr) {
     table->reserve(std::max(fields, hash_size(*hash)));
@@ -123,21 +123,21 @@ void set_in_pack(Collection* hash, std::string_view field, std::string_view valu
   if (persist) refresh_next_expiry(*hash);
 }
 
-void set(Reader& in, bool keep_expiry, const CollectionLimits& limits, Collection* hash) {
+void hash_put(Reader& in, bool keep_expiry, const CollectionLimits& limits, Collection* hash) {
   if (hash->data == nullptr) hash->data = Listpack::create(in.left());
   while (in.ok() && !in.at_end()) {
     const std::string_view field = in.sized_bytes();
     const std::string_view value = in.sized_bytes();
     if (!in.ok()) return;
-    if (is_pack(*hash)) {
+    if (is_hash_pack(*hash)) {
       const uint64_t longest = std::max(field.size(), value.size());
       if (longest > limits.hash_max_listpack_value ||
           !hash_pack(*hash).fits(field.size() + value.size())) {
         hash_into_table(hash, 0, limits.hash_seed);
       }
     }
-    if (!is_pack(*hash)) {
-      table_of(*hash).set(field, value, keep_expiry);
+    if (!is_hash_pack(*hash)) {
+      hash_table_of(*hash).set(field, value, keep_expiry);
       continue;
     }
     set_in_pack(hash, field, value, keep_expiry);
@@ -151,8 +151,8 @@ void erase(Reader& in, Collection* hash) {
   while (in.ok() && !in.at_end()) {
     const std::string_view field = in.sized_bytes();
     if (!in.ok() || hash->data == nullptr) return;
-    if (!is_pack(*hash)) {
-      table_of(*hash).erase(field);
+    if (!is_hash_pack(*hash)) {
+      hash_table_of(*hash).erase(field);
       continue;
     }
     Listpack pack = hash_pack(*hash);
@@ -164,19 +164,19 @@ void erase(Reader& in, Collection* hash) {
   if (hash->encoding == Encoding::kListpackEx) refresh_next_expiry(*hash);
 }
 
-constexpr uint64_t kExpiryBytes = 10;  // of a time in a listpack, at most
+constexpr uint64_t kHashExpiryBytes = 10;  // of a time in a listpack, at most
 
 void expire(Reader& in, const CollectionLimits& limits, Collection* hash) {
   while (in.ok() && !in.at_end()) {
     const auto at_ms = static_cast<int64_t>(in.varint());
     const std::string_view field = in.sized_bytes();
     if (!in.ok() || hash->data == nullptr) return;
-    const uint64_t needs = kExpiryBytes * hash_size(*hash);
-    if (is_pack(*hash) && !hash_pack(*hash).fits(needs)) {
+    const uint64_t needs = kHashExpiryBytes * hash_size(*hash);
+    if (is_hash_pack(*hash) && !hash_pack(*hash).fits(needs)) {
       hash_into_table(hash, 0, limits.hash_seed);
     }
-    if (!is_pack(*hash)) {
-      table_of(*hash).set_expiry(field, at_ms);
+    if (!is_hash_pack(*hash)) {
+      hash_table_of(*hash).set_expiry(field, at_ms);
       continue;
     }
     if (find_in_pack(*hash, field) == hash_pack(*hash).end()) continue;
@@ -191,12 +191,13 @@ void expire(Reader& in, const CollectionLimits& limits, Collection* hash) {
   if (hash->encoding == Encoding::kListpackEx) refresh_next_expiry(*hash);
 }
 
-void apply(EffectType type, Reader& operands, const CollectionLimits& limits, Collection* hash) {
+void hash_apply(EffectType type, Reader& operands, const CollectionLimits& limits,
+                Collection* hash) {
   switch (type) {
     case EffectType::kHashSet:
-      return set(operands, false, limits, hash);
+      return hash_put(operands, false, limits, hash);
     case EffectType::kHashUpdate:
-      return set(operands, true, limits, hash);
+      return hash_put(operands, true, limits, hash);
     case EffectType::kHashDelete:
       return erase(operands, hash);
     case EffectType::kHashExpire:
@@ -206,64 +207,65 @@ void apply(EffectType type, Reader& operands, const CollectionLimits& limits, Co
   }
 }
 
-Collection create() { return {Encoding::kListpack, nullptr}; }
+Collection hash_create() { return {Encoding::kListpack, nullptr}; }
 
-bool destroy_some(Collection& hash, uint64_t* budget) {
+bool hash_destroy_some(Collection& hash, uint64_t* budget) {
   if (hash.data == nullptr) return true;
   if (*budget == 0) return false;
-  if (is_pack(hash)) {
+  if (is_hash_pack(hash)) {
     Listpack::destroy(hash_pack(hash).block());
     if (hash.encoding == Encoding::kListpackEx) delete static_cast<ExpiringListpack*>(hash.data);
     --*budget;
   } else {
     const auto limit = static_cast<uint32_t>(std::min<uint64_t>(*budget, UINT32_MAX));
-    const uint32_t freed = table_of(hash).drain(limit);
+    const uint32_t freed = hash_table_of(hash).drain(limit);
     *budget -= freed;
-    if (table_of(hash).size() != 0) return false;
+    if (hash_table_of(hash).size() != 0) return false;
     delete static_cast<HashTable*>(hash.data);
   }
   hash.data = nullptr;
   return true;
 }
 
-size_t memory(const Collection& hash) {
+size_t hash_memory(const Collection& hash) {
   if (hash.data == nullptr) return 0;
-  if (!is_pack(hash)) return table_of(hash).memory();
+  if (!is_hash_pack(hash)) return hash_table_of(hash).memory();
   const size_t head = hash.encoding == Encoding::kListpackEx ? malloc_usable_size(hash.data) : 0;
   return head + hash_pack(hash).memory();
 }
 
-bool creates(EffectType type) {
+bool hash_creates(EffectType type) {
   return type == EffectType::kHashSet || type == EffectType::kHashUpdate;
 }
 
-constexpr char kRdbTypes[] = {kRdbHash,         kRdbHashZipmap,   kRdbHashZiplist,
-                              kRdbHashListpack, kRdbHashExpiring, kRdbHashExpiringListpack,
-                              kRdbHashValkey};
+constexpr char kHashRdbTypes[] = {kRdbHash,         kRdbHashZipmap,   kRdbHashZiplist,
+                                  kRdbHashListpack, kRdbHashExpiring, kRdbHashExpiringListpack,
+                                  kRdbHashValkey};
 
 }  // namespace
 
-const CollectionType kHashType = {create,  destroy_some,    hash_size,
-                                  memory,  encode_hash,     decode_hash,
-                                  creates, apply,           {kRdbTypes, sizeof kRdbTypes},
-                                  nullptr, begin_hash_image};
+const CollectionType kHashType = {
+    hash_create,  hash_destroy_some, hash_size,
+    hash_memory,  encode_hash,       decode_hash,
+    hash_creates, hash_apply,        {kHashRdbTypes, sizeof kHashRdbTypes},
+    nullptr,      begin_hash_image};
 
 // --- reading ---
 
 uint64_t hash_size(const Collection& hash) {
   if (hash.data == nullptr) return 0;
-  if (!is_pack(hash)) return table_of(hash).size();
+  if (!is_hash_pack(hash)) return hash_table_of(hash).size();
   return hash_pack(hash).count() / hash_pack_step(hash);
 }
 
 const HashTable* hash_table(const Collection& hash) {
-  return is_pack(hash) ? nullptr : &table_of(hash);
+  return is_hash_pack(hash) ? nullptr : &hash_table_of(hash);
 }
 
 std::optional<std::string_view> hash_get(const Collection& hash, std::string_view field,
                                          IntScratch& scratch) {
-  if (!is_pack(hash)) {
-    const HashEntry* entry = table_of(hash).find(field);
+  if (!is_hash_pack(hash)) {
+    const HashEntry* entry = hash_table_of(hash).find(field);
     if (entry == nullptr) return std::nullopt;
     return entry->value();
   }
@@ -274,8 +276,8 @@ std::optional<std::string_view> hash_get(const Collection& hash, std::string_vie
 }
 
 std::optional<int64_t> hash_expiry(const Collection& hash, std::string_view field) {
-  if (!is_pack(hash)) {
-    const HashEntry* entry = table_of(hash).find(field);
+  if (!is_hash_pack(hash)) {
+    const HashEntry* entry = hash_table_of(hash).find(field);
     if (entry == nullptr) return std::nullopt;
     return entry->expire_at_ms();
   }
@@ -288,8 +290,8 @@ std::optional<int64_t> hash_expiry(const Collection& hash, std::string_view fiel
 }
 
 HashCursor::HashCursor(const Collection& hash) {
-  if (!is_pack(hash)) {
-    entries_ = table_of(hash).table().begin();
+  if (!is_hash_pack(hash)) {
+    entries_ = hash_table_of(hash).table().begin();
     return;
   }
   pack_ = hash_pack(hash);
@@ -320,8 +322,8 @@ bool HashCursor::next() {
 
 HashField hash_random(const Collection& hash, Random& random, IntScratch& field_scratch,
                       IntScratch& value_scratch) {
-  if (!is_pack(hash)) {
-    const HashEntry* entry = table_of(hash).table().random_entry(
+  if (!is_hash_pack(hash)) {
+    const HashEntry* entry = hash_table_of(hash).table().random_entry(
         [&random](uint64_t below) { return random.below(below); });
     return {entry->field(), entry->value()};
   }
@@ -335,7 +337,7 @@ HashField hash_random(const Collection& hash, Random& random, IntScratch& field_
 
 int64_t hash_next_expiry_ms(const Collection& hash) {
   if (hash.encoding == Encoding::kListpackEx) return expiring(hash).next_ms;
-  if (hash.encoding == Encoding::kHashtable) return table_of(hash).next_expiry_ms();
+  if (hash.encoding == Encoding::kHashtable) return hash_table_of(hash).next_expiry_ms();
   return kNoFieldExpires;
 }
 
@@ -343,8 +345,8 @@ uint32_t hash_take_due(const Collection& hash, int64_t now_ms, uint32_t limit,
                        std::string* operands) {
   uint32_t taken = 0;
   if (hash_next_expiry_ms(hash) > now_ms) return 0;
-  if (!is_pack(hash)) {
-    table_of(hash).visit_due(now_ms, limit, [&](const HashEntry* entry) {
+  if (!is_hash_pack(hash)) {
+    hash_table_of(hash).visit_due(now_ms, limit, [&](const HashEntry* entry) {
       put_bytes(*operands, entry->field());
       ++taken;
     });
@@ -361,7 +363,7 @@ uint32_t hash_take_due(const Collection& hash, int64_t now_ms, uint32_t limit,
 
 uint32_t hash_place_in_keyspace(const Collection& hash) {
   if (hash.encoding == Encoding::kListpackEx) return expiring(hash).place_in_keyspace;
-  if (hash.encoding == Encoding::kHashtable) return table_of(hash).place_in_keyspace;
+  if (hash.encoding == Encoding::kHashtable) return hash_table_of(hash).place_in_keyspace;
   return UINT32_MAX;
 }
 
@@ -369,7 +371,7 @@ void set_hash_place_in_keyspace(const Collection& hash, uint32_t place) {
   if (hash.encoding == Encoding::kListpackEx) {
     expiring(hash).place_in_keyspace = place;
   } else {
-    table_of(hash).place_in_keyspace = place;
+    hash_table_of(hash).place_in_keyspace = place;
   }
 }
 

@@ -12,7 +12,7 @@
 namespace holdfast {
 namespace {
 
-constexpr uint64_t kMaxString = uint64_t{1} << 32;
+constexpr uint64_t kMaxHashString = uint64_t{1} << 32;
 
 // Adds fields one by one, as the effects do; tells when one comes twice.
 class HashBuilder {
@@ -78,7 +78,8 @@ bool decode_plain(Reader& in, bool expiring, const CollectionLimits& limits, Col
       expires += static_cast<uint64_t>(first_ms) - 1;
       if (expires == 0) return false;
     }
-    if (!take_rdb_string(in, kMaxString, &field) || !take_rdb_string(in, kMaxString, &value)) {
+    if (!take_rdb_string(in, kMaxHashString, &field) ||
+        !take_rdb_string(in, kMaxHashString, &value)) {
       return false;
     }
     if (!builder.add(field, value, static_cast<int64_t>(expires))) return false;
@@ -92,7 +93,8 @@ bool decode_valkey(Reader& in, const CollectionLimits& limits, Collection* out) 
   HashBuilder builder(limits, count, in.left());
   std::string field, value;
   for (uint64_t i = 0; i < count; ++i) {
-    if (!take_rdb_string(in, kMaxString, &field) || !take_rdb_string(in, kMaxString, &value)) {
+    if (!take_rdb_string(in, kMaxHashString, &field) ||
+        !take_rdb_string(in, kMaxHashString, &value)) {
       return false;
     }
     const auto expires = in.fixed<int64_t>();
@@ -125,7 +127,7 @@ bool decode_expiring_listpack(Reader& in, const CollectionLimits& limits, Collec
   return builder.take(out);
 }
 
-bool decode_listpack(Reader& in, const CollectionLimits& limits, Collection* out) {
+bool decode_hash_listpack(Reader& in, const CollectionLimits& limits, Collection* out) {
   std::string bytes;
   if (!take_rdb_string(in, Listpack::kMaxBytes, &bytes) || !Listpack::valid(bytes)) return false;
   const Listpack given(bytes.data());
@@ -137,9 +139,9 @@ bool decode_listpack(Reader& in, const CollectionLimits& limits, Collection* out
   return true;
 }
 
-bool decode_ziplist(Reader& in, const CollectionLimits& limits, Collection* out) {
+bool decode_hash_ziplist(Reader& in, const CollectionLimits& limits, Collection* out) {
   std::string bytes;
-  if (!take_rdb_string(in, kMaxString, &bytes)) return false;
+  if (!take_rdb_string(in, kMaxHashString, &bytes)) return false;
   std::vector<std::string> elements;
   if (!read_ziplist(bytes, &elements) || elements.size() % 2 != 0) return false;
   HashBuilder builder(limits, elements.size() / 2, bytes.size());
@@ -159,7 +161,7 @@ bool zipmap_length(Reader& in, uint8_t first, uint32_t* length) {
 
 bool decode_zipmap(Reader& in, const CollectionLimits& limits, Collection* out) {
   std::string bytes;
-  if (!take_rdb_string(in, kMaxString, &bytes)) return false;
+  if (!take_rdb_string(in, kMaxHashString, &bytes)) return false;
   Reader map(bytes);
   map.fixed<uint8_t>();
   HashBuilder builder(limits, 0, 0);
@@ -181,7 +183,7 @@ bool decode_zipmap(Reader& in, const CollectionLimits& limits, Collection* out) 
 }
 
 // `first_ms`: kNoFieldExpires, or when the first one does.
-void encode_head(int64_t first_ms, uint64_t fields, std::string* out) {
+void encode_hash_head(int64_t first_ms, uint64_t fields, std::string* out) {
   const bool expiring = first_ms != kNoFieldExpires;
   out->push_back(expiring ? kRdbHashExpiring : kRdbHash);
   if (expiring) put_fixed(*out, first_ms);
@@ -206,7 +208,7 @@ void encode_hash(const Collection& hash, std::string* out) {
     put_rdb_compressed(hash_pack(hash).bytes(), out);
     return;
   }
-  encode_head(first_ms, hash_size(hash), out);
+  encode_hash_head(first_ms, hash_size(hash), out);
   HashCursor cursor(hash);
   while (cursor.next()) {
     encode_field(first_ms, cursor.field(), cursor.value(), cursor.expire_at_ms(), out);
@@ -217,7 +219,7 @@ std::unique_ptr<CollectionImage> begin_hash_image(const Collection& hash) {
   if (hash.encoding != Encoding::kHashtable) return nullptr;
   const int64_t first_ms = hash_next_expiry_ms(hash);
   std::string head;
-  encode_head(first_ms, hash_size(hash), &head);
+  encode_hash_head(first_ms, hash_size(hash), &head);
   return static_cast<HashTable*>(hash.data)->begin_image(
       std::move(head), [first_ms](const HashEntry& entry, std::string* out) {
         encode_field(first_ms, entry.field(), entry.value(), entry.expire_at_ms(), out);
@@ -235,9 +237,9 @@ bool decode_hash(uint8_t rdb_type, Reader& in, const CollectionLimits& limits, C
     case kRdbHashValkey:
       return decode_valkey(in, limits, out);
     case kRdbHashListpack:
-      return decode_listpack(in, limits, out);
+      return decode_hash_listpack(in, limits, out);
     case kRdbHashZiplist:
-      return decode_ziplist(in, limits, out);
+      return decode_hash_ziplist(in, limits, out);
     case kRdbHashZipmap:
       return decode_zipmap(in, limits, out);
     default:

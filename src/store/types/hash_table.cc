@@ -12,7 +12,7 @@
 namespace holdfast {
 namespace {
 
-constexpr size_t kExpiryBytes = sizeof(int64_t) + sizeof(uint32_t);
+constexpr size_t kTableExpiryBytes = sizeof(int64_t) + sizeof(uint32_t);
 
 size_t varint_size(uint64_t value) {
   size_t size = 1;
@@ -37,7 +37,7 @@ struct HashEntry::Layout {
 inline HashEntry::Layout HashEntry::layout() const {
   Layout l;
   const char* at = load_varint(bytes(), &l.field_size);
-  if ((l.field_size & 1) != 0) at += kExpiryBytes;
+  if ((l.field_size & 1) != 0) at += kTableExpiryBytes;
   l.field_size >>= 1;
   l.value_head = static_cast<size_t>(at - bytes());
   at = load_varint(at, &l.value_size);
@@ -48,7 +48,7 @@ inline HashEntry::Layout HashEntry::layout() const {
 HashEntry* HashEntry::create(std::string_view field, std::string_view value, int64_t at_ms) {
   const bool expires = at_ms != 0;
   const uint64_t first = uint64_t{field.size()} << 1 | (expires ? 1 : 0);
-  const size_t total = varint_size(first) + (expires ? kExpiryBytes : 0) +
+  const size_t total = varint_size(first) + (expires ? kTableExpiryBytes : 0) +
                        varint_size(value.size()) + field.size() + value.size();
   char* block = static_cast<char*>(std::malloc(total));
   if (block == nullptr) throw std::bad_alloc();
@@ -56,7 +56,7 @@ HashEntry* HashEntry::create(std::string_view field, std::string_view value, int
   if (expires) {
     store_fixed(out, at_ms);
     store_fixed(out + sizeof at_ms, UINT32_MAX);
-    out += kExpiryBytes;
+    out += kTableExpiryBytes;
   }
   out = store_varint(out, value.size());
   append(append(out, field), value);

@@ -19,7 +19,7 @@ namespace {
 constexpr uint8_t kRdbList = 1, kRdbZiplist = 10, kRdbQuicklist2 = 18;
 constexpr uint64_t kPlainNode = 1, kPackedNode = 2;
 
-bool is_pack(const Collection& list) { return list.encoding == Encoding::kListpack; }
+bool is_list_pack(const Collection& list) { return list.encoding == Encoding::kListpack; }
 Listpack pack_of(const Collection& list) { return Listpack(list.data); }
 Quicklist& chain_of(const Collection& list) { return *static_cast<Quicklist*>(list.data); }
 
@@ -33,7 +33,7 @@ void into_chain(Collection* list, const ChunkLimit& limit) {
 
 // Before `elements` with `bytes` in all are added.
 void grow(Collection* list, size_t bytes, uint64_t elements, const ChunkLimit& limit) {
-  if (!is_pack(*list)) return;
+  if (!is_list_pack(*list)) return;
   const Listpack pack = pack_of(*list);
   if (!limit.allows(pack.total() + bytes, pack.count() + elements)) into_chain(list, limit);
 }
@@ -41,7 +41,7 @@ void grow(Collection* list, size_t bytes, uint64_t elements, const ChunkLimit& l
 // A chain of one small listpack becomes that listpack. `share`: how much of the limit is small;
 // less than all where a list shrinks, so that it does not go to and fro.
 void shrink(Collection* list, const ChunkLimit& limit, uint64_t share) {
-  if (is_pack(*list)) return;
+  if (is_list_pack(*list)) return;
   Quicklist& chain = chain_of(*list);
   const Quicklist::Chunk* only = chain.only_pack();
   if (only == nullptr) return;
@@ -58,7 +58,7 @@ void set_pack(Collection* list, const Listpack& pack) { list->data = pack.block(
 
 void push(Reader& in, const ChunkLimit& limit, Collection* list) {
   const bool front = in.fixed<ListSide>() == ListSide::kFront;
-  if (is_pack(*list)) {
+  if (is_list_pack(*list)) {
     size_t bytes = 0;
     uint64_t elements = 0;
     for (Reader ahead = in; !ahead.at_end() && ahead.ok(); ++elements) {
@@ -66,7 +66,7 @@ void push(Reader& in, const ChunkLimit& limit, Collection* list) {
     }
     grow(list, bytes, elements, limit);
   }
-  if (is_pack(*list)) {
+  if (is_list_pack(*list)) {
     Listpack pack = pack_of(*list);
     while (!in.at_end() && in.ok()) {
       pack.insert(front ? pack.first() : pack.end(), in.sized_bytes());
@@ -81,7 +81,7 @@ void pop(Reader& in, const ChunkLimit& limit, Collection* list) {
   const bool front = in.fixed<ListSide>() == ListSide::kFront;
   const uint64_t count = std::min(in.varint(), list_size(*list));
   if (count == 0) return;
-  if (is_pack(*list)) {
+  if (is_list_pack(*list)) {
     Listpack pack = pack_of(*list);
     pack.erase(front ? pack.first() : pack.seek(-static_cast<int64_t>(count)),
                static_cast<uint32_t>(count));
@@ -92,12 +92,12 @@ void pop(Reader& in, const ChunkLimit& limit, Collection* list) {
   shrink(list, limit, 2);
 }
 
-void set(Reader& in, const ChunkLimit& limit, Collection* list) {
+void list_set(Reader& in, const ChunkLimit& limit, Collection* list) {
   const uint64_t index = in.varint();
   const std::string_view element = in.sized_bytes();
   if (index >= list_size(*list)) return;
   grow(list, element.size(), 1, limit);
-  if (is_pack(*list)) {
+  if (is_list_pack(*list)) {
     Listpack pack = pack_of(*list);
     pack.replace(pack.seek(static_cast<int64_t>(index)), element);
     set_pack(list, pack);
@@ -113,7 +113,7 @@ void insert(Reader& in, const ChunkLimit& limit, Collection* list) {
   const uint64_t size = list_size(*list);
   if (size == 0 || index > size) return;
   grow(list, element.size(), 1, limit);
-  if (is_pack(*list)) {
+  if (is_list_pack(*list)) {
     Listpack pack = pack_of(*list);
     pack.insert(index == size ? pack.end() : pack.seek(static_cast<int64_t>(index)), element);
     set_pack(list, pack);
@@ -122,11 +122,11 @@ void insert(Reader& in, const ChunkLimit& limit, Collection* list) {
   chain_of(*list).insert(index, element, limit);
 }
 
-void remove(Reader& in, const ChunkLimit& limit, Collection* list) {
+void list_remove(Reader& in, const ChunkLimit& limit, Collection* list) {
   const bool front = in.fixed<ListSide>() == ListSide::kFront;
   const uint64_t count = in.varint();
   const std::string_view element = in.sized_bytes();
-  if (is_pack(*list)) {
+  if (is_list_pack(*list)) {
     Listpack pack = pack_of(*list);
     remove_from_pack(&pack, front, count, element);
     set_pack(list, pack);
@@ -136,9 +136,10 @@ void remove(Reader& in, const ChunkLimit& limit, Collection* list) {
   shrink(list, limit, 2);
 }
 
-bool creates(EffectType type) { return type == EffectType::kListPush; }
+bool list_creates(EffectType type) { return type == EffectType::kListPush; }
 
-void apply(EffectType type, Reader& operands, const CollectionLimits& limits, Collection* list) {
+void list_apply(EffectType type, Reader& operands, const CollectionLimits& limits,
+                Collection* list) {
   const ChunkLimit limit = ChunkLimit::of(limits);
   switch (type) {
     case EffectType::kListPush:
@@ -146,11 +147,11 @@ void apply(EffectType type, Reader& operands, const CollectionLimits& limits, Co
     case EffectType::kListPop:
       return pop(operands, limit, list);
     case EffectType::kListSet:
-      return set(operands, limit, list);
+      return list_set(operands, limit, list);
     case EffectType::kListInsert:
       return insert(operands, limit, list);
     case EffectType::kListRemove:
-      return remove(operands, limit, list);
+      return list_remove(operands, limit, list);
     default:
       HF_ASSERT(false);
   }
@@ -158,11 +159,11 @@ void apply(EffectType type, Reader& operands, const CollectionLimits& limits, Co
 
 // --- what every type has ---
 
-Collection create() { return {Encoding::kListpack, Listpack::create()}; }
+Collection list_create() { return {Encoding::kListpack, Listpack::create()}; }
 
-bool destroy_some(Collection& list, uint64_t* budget) {
+bool list_destroy_some(Collection& list, uint64_t* budget) {
   if (list.data == nullptr) return true;
-  if (is_pack(list)) {
+  if (is_list_pack(list)) {
     if (*budget == 0) return false;
     --*budget;
     Listpack::destroy(static_cast<char*>(list.data));
@@ -177,8 +178,8 @@ bool destroy_some(Collection& list, uint64_t* budget) {
   return true;
 }
 
-size_t memory(const Collection& list) {
-  return is_pack(list) ? pack_of(list).memory() : chain_of(list).memory();
+size_t list_memory(const Collection& list) {
+  return is_list_pack(list) ? pack_of(list).memory() : chain_of(list).memory();
 }
 
 // Messages and entries carry less than 4 GiB, so a larger list is compressed. That takes one turn
@@ -187,7 +188,7 @@ constexpr size_t kMostPlain = size_t{3} << 30;
 
 using PutString = void (*)(std::string_view value, std::string* out);
 
-void encode_head(uint64_t nodes, std::string* out) {
+void encode_list_head(uint64_t nodes, std::string* out) {
   out->push_back(static_cast<char>(kRdbQuicklist2));
   put_rdb_length(nodes, out);
 }
@@ -198,13 +199,13 @@ void encode_node(PutString put, bool plain, std::string_view bytes, std::string*
 }
 
 void encode_with(PutString put, const Collection& list, std::string* out) {
-  if (is_pack(list)) {
-    encode_head(1, out);
+  if (is_list_pack(list)) {
+    encode_list_head(1, out);
     encode_node(put, false, pack_of(list).bytes(), out);
     return;
   }
   const Quicklist& chain = chain_of(list);
-  encode_head(chain.chunks(), out);
+  encode_list_head(chain.chunks(), out);
   for (const Quicklist::Chunk* chunk = chain.first(); chunk != nullptr; chunk = chunk->next) {
     const bool plain = chunk->plain();
     encode_node(put, plain, plain ? chunk->plain_bytes() : chunk->pack().bytes(), out);
@@ -231,14 +232,14 @@ class ListImage final : public CollectionImage {
   std::string head_;
 };
 
-std::unique_ptr<CollectionImage> begin_image(const Collection& list) {
-  if (is_pack(list) || memory(list) > kMostPlain) return nullptr;
+std::unique_ptr<CollectionImage> begin_list_image(const Collection& list) {
+  if (is_list_pack(list) || list_memory(list) > kMostPlain) return nullptr;
   std::string head;
-  encode_head(chain_of(list).chunks(), &head);
+  encode_list_head(chain_of(list).chunks(), &head);
   return std::make_unique<ListImage>(chain_of(list), std::move(head));
 }
 
-void encode(const Collection& list, std::string* out) {
+void list_encode(const Collection& list, std::string* out) {
   encode_with(put_rdb_compressed, list, out);
 }
 
@@ -274,7 +275,7 @@ bool take_element(Reader& in, const ChunkLimit& limit, Quicklist* chain) {
   return true;
 }
 
-bool decode(uint8_t rdb_type, Reader& in, const CollectionLimits& limits, Collection* out) {
+bool list_decode(uint8_t rdb_type, Reader& in, const CollectionLimits& limits, Collection* out) {
   const ChunkLimit limit = ChunkLimit::of(limits);
   uint64_t parts = 1;
   if (rdb_type != kRdbZiplist && !take_rdb_length(in, &parts)) return false;
@@ -304,24 +305,24 @@ bool decode(uint8_t rdb_type, Reader& in, const CollectionLimits& limits, Collec
 }  // namespace
 
 void encode_list_record(const Collection& list, std::string* out) {
-  encode_with(memory(list) <= kMostPlain ? put_rdb_string : put_rdb_compressed, list, out);
+  encode_with(list_memory(list) <= kMostPlain ? put_rdb_string : put_rdb_compressed, list, out);
 }
 
 uint64_t list_size(const Collection& list) {
-  return is_pack(list) ? pack_of(list).count() : chain_of(list).size();
+  return is_list_pack(list) ? pack_of(list).count() : chain_of(list).size();
 }
 
 const CollectionType kListType = {
-    .create = create,
-    .destroy_some = destroy_some,
+    .create = list_create,
+    .destroy_some = list_destroy_some,
     .size = list_size,
-    .memory = memory,
-    .encode = encode,
-    .decode = decode,
-    .creates = creates,
-    .apply = apply,
+    .memory = list_memory,
+    .encode = list_encode,
+    .decode = list_decode,
+    .creates = list_creates,
+    .apply = list_apply,
     .rdb_types = "\x01\x0a\x0e\x12",
-    .begin_image = begin_image,
+    .begin_image = begin_list_image,
 };
 
 // --- ListCursor ---
@@ -330,7 +331,7 @@ ListCursor::ListCursor(const Collection& list, int64_t index, bool forward) : fo
   const auto size = static_cast<int64_t>(list_size(list));
   if (index < 0) index += size;
   if (index < 0 || index >= size) return;
-  if (is_pack(list)) {
+  if (is_list_pack(list)) {
     data_ = static_cast<char*>(list.data);
     at_ = pack_of(list).seek(index);
     return;

@@ -15,8 +15,8 @@
 namespace holdfast {
 namespace {
 
-constexpr unsigned char kEnd = 0xff;
-constexpr uint16_t kCountUnknown = UINT16_MAX;
+constexpr unsigned char kListpackEnd = 0xff;
+constexpr uint16_t kListpackCountUnknown = UINT16_MAX;
 constexpr size_t kMaxHead = 9;     // encoding byte and an integer of 64 bits
 constexpr size_t kMaxBacklen = 5;  // groups of seven bits of a 32-bit length
 
@@ -28,7 +28,7 @@ enum : unsigned char {
   kInt64 = 0xf4,
 };
 
-unsigned char byte_at(const char* p) { return static_cast<unsigned char>(*p); }
+unsigned char pack_byte(const char* p) { return static_cast<unsigned char>(*p); }
 
 size_t backlen_size(size_t length) {
   if (length <= 127) return 1;
@@ -49,7 +49,7 @@ void store_backlen(char* out, size_t length) {
 size_t load_backlen(const char* end, size_t* bytes) {
   size_t length = 0;
   for (size_t i = 0; i < kMaxBacklen; ++i) {
-    const unsigned char byte = byte_at(end - 1 - i);
+    const unsigned char byte = pack_byte(end - 1 - i);
     length |= size_t{byte & 0x7fU} << (7 * i);
     *bytes = i + 1;
     if ((byte & 0x80) == 0) break;
@@ -64,11 +64,12 @@ struct Shape {
 };
 
 Shape shape_at(const char* p, size_t left) {
-  const unsigned char first = byte_at(p);
+  const unsigned char first = pack_byte(p);
   if (first < 0x80) return {1, 0};
   if (first < 0xc0) return {1, first & 0x3fU};
   if (first < 0xe0) return {2, 0};
-  if (first < 0xf0) return left < 2 ? Shape{0, 0} : Shape{2, (first & 0xfU) << 8 | byte_at(p + 1)};
+  if (first < 0xf0)
+    return left < 2 ? Shape{0, 0} : Shape{2, (first & 0xfU) << 8 | pack_byte(p + 1)};
   switch (first) {
     case kString32:
       return left < 5 ? Shape{0, 0} : Shape{5, load_fixed<uint32_t>(p + 1)};
@@ -159,7 +160,7 @@ char* Listpack::create(size_t capacity) {
   if (block == nullptr) throw std::bad_alloc();
   store_fixed(block, static_cast<uint32_t>(kHeaderBytes + 1));
   store_fixed(block + 4, uint16_t{0});
-  block[kHeaderBytes] = static_cast<char>(kEnd);
+  block[kHeaderBytes] = static_cast<char>(kListpackEnd);
   return block;
 }
 
@@ -176,7 +177,7 @@ bool Listpack::valid(std::string_view bytes) {
   if (bytes.size() < kHeaderBytes + 1 || bytes.size() > kMaxBytes) return false;
   if (load_fixed<uint32_t>(bytes.data()) != bytes.size()) return false;
   const char* end = bytes.data() + bytes.size() - 1;
-  if (byte_at(end) != kEnd) return false;
+  if (pack_byte(end) != kListpackEnd) return false;
   const Listpack pack(const_cast<char*>(bytes.data()));
   uint32_t count = 0;
   for (const char* p = bytes.data() + kHeaderBytes; p < end; ++count) {
@@ -197,12 +198,12 @@ bool Listpack::valid(std::string_view bytes) {
     p += size + backlen;
   }
   const auto told = load_fixed<uint16_t>(bytes.data() + 4);
-  return told == kCountUnknown || told == count;
+  return told == kListpackCountUnknown || told == count;
 }
 
 uint32_t Listpack::count() const {
   const auto told = load_fixed<uint16_t>(block_ + 4);
-  if (told != kCountUnknown) return told;
+  if (told != kListpackCountUnknown) return told;
   uint32_t count = 0;
   for (Pos at = first(); at != end(); at = next(at)) ++count;
   return count;
@@ -228,7 +229,7 @@ Listpack::Pos Listpack::prev(Pos at) const {
 
 Listpack::Pos Listpack::seek(int64_t index) const {
   const auto told = load_fixed<uint16_t>(block_ + 4);
-  if (told != kCountUnknown) {
+  if (told != kListpackCountUnknown) {
     if (index >= told || index < -int64_t{told}) return end();
     // The nearer end is the quicker way.
     if (index >= 0 && index > told / 2) index -= told;
@@ -248,21 +249,21 @@ Listpack::Pos Listpack::seek(int64_t index) const {
 
 Listpack::Element Listpack::get(Pos at) const {
   const char* p = block_ + at;
-  const unsigned char first = byte_at(p);
+  const unsigned char first = pack_byte(p);
   if (first < 0x80) return {{}, first, true};
   if (first < 0xc0) return {{p + 1, first & 0x3fU}, 0, false};
   if (first < 0xe0) {
-    const int64_t bits = (first & 0x1f) << 8 | byte_at(p + 1);
+    const int64_t bits = (first & 0x1f) << 8 | pack_byte(p + 1);
     return {{}, bits >= 4096 ? bits - 8192 : bits, true};
   }
-  if (first < 0xf0) return {{p + 2, (first & 0xfU) << 8 | byte_at(p + 1)}, 0, false};
+  if (first < 0xf0) return {{p + 2, (first & 0xfU) << 8 | pack_byte(p + 1)}, 0, false};
   switch (first) {
     case kString32:
       return {{p + 5, load_fixed<uint32_t>(p + 1)}, 0, false};
     case kInt16:
       return {{}, load_fixed<int16_t>(p + 1), true};
     case kInt24: {
-      const uint32_t bits = load_fixed<uint16_t>(p + 1) | uint32_t{byte_at(p + 3)} << 16;
+      const uint32_t bits = load_fixed<uint16_t>(p + 1) | uint32_t{pack_byte(p + 3)} << 16;
       return {{}, static_cast<int32_t>(bits << 8) >> 8, true};
     }
     case kInt32:
@@ -331,15 +332,15 @@ void Listpack::set_capacity(size_t bytes) {
 
 void Listpack::set_count(int64_t by) {
   const auto told = load_fixed<uint16_t>(block_ + 4);
-  if (told == kCountUnknown) {
+  if (told == kListpackCountUnknown) {
     // It may be few enough again to be told.
     if (by > 0) return;
     const uint32_t counted = count();
-    if (counted < kCountUnknown) store_fixed(block_ + 4, static_cast<uint16_t>(counted));
+    if (counted < kListpackCountUnknown) store_fixed(block_ + 4, static_cast<uint16_t>(counted));
     return;
   }
   const int64_t count = told + by;
-  store_fixed(block_ + 4, static_cast<uint16_t>(std::min<int64_t>(count, kCountUnknown)));
+  store_fixed(block_ + 4, static_cast<uint16_t>(std::min<int64_t>(count, kListpackCountUnknown)));
 }
 
 // Writes the element at `at` in place of `old_size` bytes.

@@ -18,11 +18,12 @@ namespace {
 constexpr size_t kChunkBytes[] = {4096, 8192, 16384, 32768, 65536};  // of -1, -2, ...
 // With a limit on elements, this many bytes end a chunk all the same.
 constexpr size_t kSafeBytes = 8192;
-constexpr size_t kElementOverhead = 11;  // at most: head and length behind it
+constexpr size_t kQuicklistElementOverhead = 11;  // at most: head and length behind it
 
 bool has_room(const Quicklist::Chunk* chunk, size_t element, const ChunkLimit& limit) {
   return chunk != nullptr && !chunk->plain() &&
-         limit.allows(chunk->pack().total() + element + kElementOverhead, chunk->count + 1ULL);
+         limit.allows(chunk->pack().total() + element + kQuicklistElementOverhead,
+                      chunk->count + 1ULL);
 }
 
 bool has(const Listpack& pack, std::string_view element) {
@@ -279,7 +280,7 @@ void Quicklist::set(uint64_t index, std::string_view element, const ChunkLimit& 
     Listpack pack = edit(chunk);
     const Listpack::Pos at = pack.seek(offset);
     const size_t rest = pack.total() - (pack.next(at) - at);
-    if (limit.allows(rest + element.size() + kElementOverhead, chunk->count)) {
+    if (limit.allows(rest + element.size() + kQuicklistElementOverhead, chunk->count)) {
       pack.replace(at, element);
       chunk->data = pack.block();
       return;

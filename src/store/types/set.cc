@@ -13,10 +13,10 @@
 namespace holdfast {
 namespace {
 
-constexpr uint64_t kMaxString = uint64_t{1} << 32;
+constexpr uint64_t kMaxSetString = uint64_t{1} << 32;
 constexpr uint64_t kMaxIntset = 1 << 30;  // members, whatever the limit says
 
-SetTable& table_of(const Collection& set) { return *static_cast<SetTable*>(set.data); }
+SetTable& set_table_of(const Collection& set) { return *static_cast<SetTable*>(set.data); }
 
 uint64_t max_intset(const CollectionLimits& limits) {
   return std::min(limits.set_max_intset_entries, kMaxIntset);
@@ -87,7 +87,7 @@ bool add_to_pack(Collection* set, std::string_view member, const CollectionLimit
     return true;
   }
   into_table(set, 0, limits.hash_seed);
-  return table_of(*set).add(member);
+  return set_table_of(*set).add(member);
 }
 
 bool add_to_ints(Collection* set, std::string_view member, const CollectionLimits& limits) {
@@ -107,18 +107,18 @@ bool add_to_ints(Collection* set, std::string_view member, const CollectionLimit
     return add_to_pack(set, member, limits);
   }
   into_table(set, 0, limits.hash_seed);
-  return table_of(*set).add(member);
+  return set_table_of(*set).add(member);
 }
 
-bool add(Collection* set, std::string_view member, const CollectionLimits& limits) {
-  if (set->encoding == Encoding::kHashtable) return table_of(*set).add(member);
+bool set_add(Collection* set, std::string_view member, const CollectionLimits& limits) {
+  if (set->encoding == Encoding::kHashtable) return set_table_of(*set).add(member);
   if (set->encoding == Encoding::kListpack) return add_to_pack(set, member, limits);
   return add_to_ints(set, member, limits);
 }
 
-bool remove(Collection* set, std::string_view member) {
+bool set_remove(Collection* set, std::string_view member) {
   if (set->data == nullptr) return false;
-  if (set->encoding == Encoding::kHashtable) return table_of(*set).remove(member);
+  if (set->encoding == Encoding::kHashtable) return set_table_of(*set).remove(member);
   if (set->encoding == Encoding::kListpack) {
     Listpack pack(set->data);
     const Listpack::Pos at = pack.find(pack.first(), member);
@@ -136,9 +136,9 @@ bool remove(Collection* set, std::string_view member) {
 
 // --- the functions of the type ---
 
-Collection create() { return {Encoding::kIntset, nullptr}; }
+Collection set_create() { return {Encoding::kIntset, nullptr}; }
 
-bool destroy_some(Collection& set, uint64_t* budget) {
+bool set_destroy_some(Collection& set, uint64_t* budget) {
   if (set.data == nullptr) return true;
   if (*budget == 0) return false;
   if (set.encoding != Encoding::kHashtable) {
@@ -146,22 +146,22 @@ bool destroy_some(Collection& set, uint64_t* budget) {
     --*budget;
   } else {
     const auto limit = static_cast<uint32_t>(std::min<uint64_t>(*budget, UINT32_MAX));
-    *budget -= table_of(set).drain(limit);
-    if (table_of(set).size() != 0) return false;
+    *budget -= set_table_of(set).drain(limit);
+    if (set_table_of(set).size() != 0) return false;
     delete static_cast<SetTable*>(set.data);
   }
   set.data = nullptr;
   return true;
 }
 
-size_t memory(const Collection& set) {
+size_t set_memory(const Collection& set) {
   if (set.data == nullptr) return 0;
-  if (set.encoding == Encoding::kHashtable) return table_of(set).memory();
+  if (set.encoding == Encoding::kHashtable) return set_table_of(set).memory();
   return set.encoding == Encoding::kIntset ? Intset(set.data).memory()
                                            : Listpack(set.data).memory();
 }
 
-bool creates(EffectType type) { return type == EffectType::kSetAdd; }
+bool set_creates(EffectType type) { return type == EffectType::kSetAdd; }
 
 uint64_t count_operands(Reader in) {
   uint64_t count = 0;
@@ -169,7 +169,7 @@ uint64_t count_operands(Reader in) {
   return count;
 }
 
-void apply(EffectType type, Reader& in, const CollectionLimits& limits, Collection* set) {
+void set_apply(EffectType type, Reader& in, const CollectionLimits& limits, Collection* set) {
   HF_ASSERT(type == EffectType::kSetAdd || type == EffectType::kSetRemove);
   const bool adds = type == EffectType::kSetAdd;
   const uint64_t count = adds ? count_operands(in) : 0;
@@ -178,21 +178,21 @@ void apply(EffectType type, Reader& in, const CollectionLimits& limits, Collecti
     const std::string_view member = in.sized_bytes();
     if (!in.ok()) return;
     if (!adds) {
-      remove(set, member);
+      set_remove(set, member);
       continue;
     }
     if (set->data == nullptr) begin(set, member, count, limits);
-    add(set, member, limits);
+    set_add(set, member, limits);
   }
 }
 
 // --- RDB ---
 
 constexpr char kRdbSet = 2, kRdbSetIntset = 11, kRdbSetListpack = 20;
-constexpr char kRdbTypes[] = {kRdbSet, kRdbSetIntset, kRdbSetListpack};
+constexpr char kSetRdbTypes[] = {kRdbSet, kRdbSetIntset, kRdbSetListpack};
 
 // A listpack goes out member by member, which Redis before 7.2 reads too.
-void encode(const Collection& set, std::string* out) {
+void set_encode(const Collection& set, std::string* out) {
   if (set.encoding == Encoding::kIntset) {
     out->push_back(kRdbSetIntset);
     put_rdb_compressed(Intset(set.data).bytes(), out);
@@ -204,16 +204,16 @@ void encode(const Collection& set, std::string* out) {
   while (cursor.next()) put_rdb_string(cursor.member(), out);
 }
 
-std::unique_ptr<CollectionImage> begin_image(const Collection& set) {
+std::unique_ptr<CollectionImage> begin_set_image(const Collection& set) {
   if (set.encoding != Encoding::kHashtable) return nullptr;
   std::string head(1, kRdbSet);
   put_rdb_length(set_size(set), &head);
-  return table_of(set).begin_image(std::move(head), [](const SetEntry& entry, std::string* out) {
-    put_rdb_string(entry.member(), out);
-  });
+  return set_table_of(set).begin_image(
+      std::move(head),
+      [](const SetEntry& entry, std::string* out) { put_rdb_string(entry.member(), out); });
 }
 
-bool decode_members(Reader& in, const CollectionLimits& limits, Collection* out) {
+bool decode_set_members(Reader& in, const CollectionLimits& limits, Collection* out) {
   uint64_t count;
   if (!take_rdb_length(in, &count) || count == 0) return false;
   SetBuilder builder(limits);
@@ -221,7 +221,7 @@ bool decode_members(Reader& in, const CollectionLimits& limits, Collection* out)
   if (count > limits.set_max_intset_entries) builder.expect(std::min<uint64_t>(count, in.left()));
   std::string member;
   for (uint64_t i = 0; i < count; ++i) {
-    if (!take_rdb_string(in, kMaxString, &member) || !builder.add(member)) return false;
+    if (!take_rdb_string(in, kMaxSetString, &member) || !builder.add(member)) return false;
   }
   *out = builder.take();
   return true;
@@ -229,14 +229,14 @@ bool decode_members(Reader& in, const CollectionLimits& limits, Collection* out)
 
 bool decode_intset(Reader& in, const CollectionLimits& limits, Collection* out) {
   std::string bytes;
-  if (!take_rdb_string(in, kMaxString, &bytes) || !Intset::valid(bytes)) return false;
+  if (!take_rdb_string(in, kMaxSetString, &bytes) || !Intset::valid(bytes)) return false;
   if (Intset(bytes.data()).count() == 0) return false;
   *out = {Encoding::kIntset, Intset::copy(bytes)};
   if (set_size(*out) > max_intset(limits)) into_table(out, 0, limits.hash_seed);
   return true;
 }
 
-bool decode_listpack(Reader& in, const CollectionLimits& limits, Collection* out) {
+bool decode_set_listpack(Reader& in, const CollectionLimits& limits, Collection* out) {
   std::string bytes;
   if (!take_rdb_string(in, Listpack::kMaxBytes, &bytes) || !Listpack::valid(bytes)) return false;
   const Listpack given(bytes.data());
@@ -248,14 +248,14 @@ bool decode_listpack(Reader& in, const CollectionLimits& limits, Collection* out
   return true;
 }
 
-bool decode(uint8_t rdb_type, Reader& in, const CollectionLimits& limits, Collection* out) {
+bool set_decode(uint8_t rdb_type, Reader& in, const CollectionLimits& limits, Collection* out) {
   switch (static_cast<char>(rdb_type)) {
     case kRdbSet:
-      return decode_members(in, limits, out);
+      return decode_set_members(in, limits, out);
     case kRdbSetIntset:
       return decode_intset(in, limits, out);
     case kRdbSetListpack:
-      return decode_listpack(in, limits, out);
+      return decode_set_listpack(in, limits, out);
     default:
       return false;
   }
@@ -263,26 +263,26 @@ bool decode(uint8_t rdb_type, Reader& in, const CollectionLimits& limits, Collec
 
 }  // namespace
 
-const CollectionType kSetType = {create,  destroy_some, set_size,
-                                 memory,  encode,       decode,
-                                 creates, apply,        {kRdbTypes, sizeof kRdbTypes},
-                                 nullptr, begin_image};
+const CollectionType kSetType = {set_create,  set_destroy_some, set_size,
+                                 set_memory,  set_encode,       set_decode,
+                                 set_creates, set_apply,        {kSetRdbTypes, sizeof kSetRdbTypes},
+                                 nullptr,     begin_set_image};
 
 // --- reading ---
 
 uint64_t set_size(const Collection& set) {
   if (set.data == nullptr) return 0;
-  if (set.encoding == Encoding::kHashtable) return table_of(set).size();
+  if (set.encoding == Encoding::kHashtable) return set_table_of(set).size();
   return set.encoding == Encoding::kIntset ? Intset(set.data).count() : Listpack(set.data).count();
 }
 
 const SetTable* set_table(const Collection& set) {
-  return set.encoding == Encoding::kHashtable ? &table_of(set) : nullptr;
+  return set.encoding == Encoding::kHashtable ? &set_table_of(set) : nullptr;
 }
 
 bool set_contains(const Collection& set, std::string_view member) {
   if (set.data == nullptr) return false;
-  if (set.encoding == Encoding::kHashtable) return table_of(set).find(member) != nullptr;
+  if (set.encoding == Encoding::kHashtable) return set_table_of(set).find(member) != nullptr;
   if (set.encoding == Encoding::kListpack) {
     const Listpack pack(set.data);
     return pack.find(pack.first(), member) != pack.end();
@@ -292,7 +292,7 @@ bool set_contains(const Collection& set, std::string_view member) {
 }
 
 SetCursor::SetCursor(const Collection& set) : set_(set) {
-  if (set.encoding == Encoding::kHashtable) entries_ = table_of(set).table().begin();
+  if (set.encoding == Encoding::kHashtable) entries_ = set_table_of(set).table().begin();
   if (set.encoding == Encoding::kListpack) at_ = Listpack(set.data).first();
 }
 
@@ -320,7 +320,7 @@ bool SetCursor::next() {
 
 std::string_view set_random(const Collection& set, Random& random, IntScratch& scratch) {
   if (set.encoding == Encoding::kHashtable) {
-    return table_of(set)
+    return set_table_of(set)
         .table()
         .random_entry([&random](uint64_t below) { return random.below(below); })
         ->member();
@@ -337,8 +337,8 @@ SetBuilder::SetBuilder(const CollectionLimits& limits)
     : limits_(limits), set_({Encoding::kIntset, Intset::create()}) {}
 SetBuilder::~SetBuilder() { kSetType.destroy(set_); }
 void SetBuilder::expect(uint64_t members) { into_table(&set_, members, limits_.hash_seed); }
-bool SetBuilder::add(std::string_view member) { return holdfast::add(&set_, member, limits_); }
-bool SetBuilder::remove(std::string_view member) { return holdfast::remove(&set_, member); }
+bool SetBuilder::add(std::string_view member) { return set_add(&set_, member, limits_); }
+bool SetBuilder::remove(std::string_view member) { return set_remove(&set_, member); }
 Collection SetBuilder::take() {
   const Collection made = set_;
   set_ = {Encoding::kIntset, nullptr};

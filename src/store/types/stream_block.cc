@@ -9,7 +9,7 @@ namespace {
 constexpr int64_t kDead = 1, kSameFields = 2;  // flags
 constexpr uint64_t kFixedElements = 3;         // flags and both halves of the id
 // What an element takes at most beside its text, and an entry beside its elements.
-constexpr size_t kElementOverhead = 10;
+constexpr size_t kBlockElementOverhead = 10;
 constexpr size_t kEntryOverhead = 64;
 
 // Walks over elements that may be anything.
@@ -72,13 +72,13 @@ bool StreamPairs::storable() const {
     fields += in.sized_bytes().size();
     in.sized_bytes();
   }
-  return fields + bytes.size() + 3 * count * kElementOverhead + kEntryOverhead <
+  return fields + bytes.size() + 3 * count * kBlockElementOverhead + kEntryOverhead <
          Listpack::kFullBytes;
 }
 
 bool StreamBlock::fits(const StreamPairs& pairs) const {
   // The encoded pairs have a byte at least for each text.
-  return pack_.fits(pairs.bytes.size() + 2 * pairs.count * kElementOverhead + kEntryOverhead);
+  return pack_.fits(pairs.bytes.size() + 2 * pairs.count * kBlockElementOverhead + kEntryOverhead);
 }
 
 char* StreamBlock::create(const StreamPairs& pairs) {

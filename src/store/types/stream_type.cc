@@ -116,11 +116,11 @@ std::string dump_producers(const Stream& stream) {
 
 namespace {
 
-void encode(const Collection& value, std::string* out) {
+void stream_encode(const Collection& value, std::string* out) {
   encode_stream(stream_in(value), kRdbWithActive, false, out);
 }
 
-std::unique_ptr<CollectionImage> begin_image(const Collection& value) {
+std::unique_ptr<CollectionImage> begin_stream_image(const Collection& value) {
   auto& stream = *static_cast<Stream*>(value.data);
   std::string head, tail;
   put_head(stream.blocks(), kRdbWithActive, &head);
@@ -242,7 +242,8 @@ bool take_stream(Reader& in, uint8_t rdb_type, Stream* stream) {
   return in.ok();
 }
 
-bool decode(uint8_t rdb_type, Reader& in, const CollectionLimits& /*limits*/, Collection* out) {
+bool stream_decode(uint8_t rdb_type, Reader& in, const CollectionLimits& /*limits*/,
+                   Collection* out) {
   auto stream = std::make_unique<Stream>();
   if (!take_stream(in, rdb_type, stream.get())) return false;
   *out = {Encoding::kStream, stream.release()};
@@ -349,7 +350,7 @@ void apply_to_group(EffectType type, Reader& in, Stream& stream) {
   }
 }
 
-void apply(EffectType type, Reader& in, const CollectionLimits& limits, Collection* value) {
+void stream_apply(EffectType type, Reader& in, const CollectionLimits& limits, Collection* value) {
   Stream& stream = *static_cast<Stream*>(value->data);
   switch (type) {
     case EffectType::kStreamAdd:
@@ -370,9 +371,9 @@ void apply(EffectType type, Reader& in, const CollectionLimits& limits, Collecti
 
 // --- the rest ---
 
-Collection create() { return {Encoding::kStream, new Stream}; }
+Collection stream_create() { return {Encoding::kStream, new Stream}; }
 
-bool destroy_some(Collection& value, uint64_t* budget) {
+bool stream_destroy_some(Collection& value, uint64_t* budget) {
   auto* stream = static_cast<Stream*>(value.data);
   if (!stream->destroy_some(budget)) return false;
   delete stream;
@@ -380,17 +381,18 @@ bool destroy_some(Collection& value, uint64_t* budget) {
   return true;
 }
 
-uint64_t size(const Collection& value) { return stream_in(value).length(); }
-size_t memory(const Collection& value) { return stream_in(value).memory(); }
+uint64_t stream_size(const Collection& value) { return stream_in(value).length(); }
+size_t stream_memory(const Collection& value) { return stream_in(value).memory(); }
 
-bool creates(EffectType type) {
+bool stream_creates(EffectType type) {
   return type == EffectType::kStreamAdd || type == EffectType::kStreamGroupCreate;
 }
 
 }  // namespace
 
-const CollectionType kStreamType = {create,         destroy_some, size,       memory,
-                                    encode,         decode,       creates,    apply,
-                                    "\x0f\x13\x15", dump,         begin_image};
+const CollectionType kStreamType = {stream_create,  stream_destroy_some, stream_size,
+                                    stream_memory,  stream_encode,       stream_decode,
+                                    stream_creates, stream_apply,        "\x0f\x13\x15",
+                                    dump,           begin_stream_image};
 
 }  // namespace holdfast

@@ -7,9 +7,9 @@
 namespace holdfast {
 namespace {
 
-constexpr uint8_t kEnd = 0xff;
+constexpr uint8_t kZiplistEnd = 0xff;
 constexpr uint8_t kLongLength = 254;
-constexpr uint16_t kCountUnknown = UINT16_MAX;
+constexpr uint16_t kZiplistCountUnknown = UINT16_MAX;
 
 bool read_integer(Reader& in, uint8_t first, int64_t* value) {
   switch (first) {
@@ -67,12 +67,12 @@ bool read_ziplist(std::string_view bytes, std::vector<std::string>* elements) {
   while (true) {
     const auto before = in.fixed<uint8_t>();
     if (!in.ok()) return false;
-    if (before == kEnd) break;
+    if (before == kZiplistEnd) break;
     if (before == kLongLength) in.fixed<uint32_t>();
     elements->emplace_back();
     if (!read_element(in, &elements->back())) return false;
   }
-  return in.at_end() && (count == kCountUnknown || count == elements->size());
+  return in.at_end() && (count == kZiplistCountUnknown || count == elements->size());
 }
 
 }  // namespace holdfast

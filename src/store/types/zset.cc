@@ -21,16 +21,16 @@ using Pos = Listpack::Pos;
 constexpr double kMaxIntegral = 4611686018427387903.0;
 
 // RDB's types.
-constexpr uint8_t kRdbText = 3;      // members, scores as text
-constexpr uint8_t kRdbBinary = 5;    // members, scores of 8 bytes
-constexpr uint8_t kRdbZiplist = 12;  // before Redis 7
+constexpr uint8_t kRdbText = 3;          // members, scores as text
+constexpr uint8_t kRdbBinary = 5;        // members, scores of 8 bytes
+constexpr uint8_t kRdbZsetZiplist = 12;  // before Redis 7
 constexpr uint8_t kRdbListpack = 17;
 
 // Lengths of a score as text that mean something else.
 constexpr uint8_t kTextNan = 253, kTextInfinite = 254, kTextNegativeInfinite = 255;
 
 ZsetIndex& index_of(const Collection& value) { return *static_cast<ZsetIndex*>(value.data); }
-bool is_compact(const Collection& value) { return value.encoding == Encoding::kListpack; }
+bool is_listpack(const Collection& value) { return value.encoding == Encoding::kListpack; }
 
 // --- the compact form ---
 
@@ -111,8 +111,9 @@ bool fits_pack(const ZsetIndex& index, const CollectionLimits& limits) {
   return true;
 }
 
-void add(Collection& value, std::string_view member, double score, const CollectionLimits& limits) {
-  if (is_compact(value)) {
+void zset_add(Collection& value, std::string_view member, double score,
+              const CollectionLimits& limits) {
+  if (is_listpack(value)) {
     Listpack pack(value.data);
     const Pos found = pack.find(pack.first(), member, 1);
     if (found != pack.end()) {
@@ -135,8 +136,8 @@ void add(Collection& value, std::string_view member, double score, const Collect
   index_of(value).set(member, score);
 }
 
-void remove(Collection& value, std::string_view member) {
-  if (!is_compact(value)) {
+void zset_remove(Collection& value, std::string_view member) {
+  if (!is_listpack(value)) {
     index_of(value).erase(member);
     return;
   }
@@ -149,11 +150,11 @@ void remove(Collection& value, std::string_view member) {
 
 // --- CollectionType ---
 
-Collection create() { return {Encoding::kListpack, Listpack::create()}; }
+Collection zset_create() { return {Encoding::kListpack, Listpack::create()}; }
 
-bool destroy_some(Collection& value, uint64_t* budget) {
+bool zset_destroy_some(Collection& value, uint64_t* budget) {
   if (*budget == 0) return false;
-  if (is_compact(value)) {
+  if (is_listpack(value)) {
     Listpack::destroy(static_cast<char*>(value.data));
     --*budget;
     return true;
@@ -166,13 +167,13 @@ bool destroy_some(Collection& value, uint64_t* budget) {
   return done;
 }
 
-uint64_t size(const Collection& value) { return Zset(value).size(); }
+uint64_t zset_size(const Collection& value) { return Zset(value).size(); }
 
-size_t memory(const Collection& value) {
-  return is_compact(value) ? Listpack(value.data).memory() : index_of(value).memory();
+size_t zset_memory(const Collection& value) {
+  return is_listpack(value) ? Listpack(value.data).memory() : index_of(value).memory();
 }
 
-void encode_head(const ZsetIndex& index, std::string* out) {
+void encode_zset_head(const ZsetIndex& index, std::string* out) {
   out->push_back(static_cast<char>(kRdbBinary));
   put_rdb_length(index.size(), out);
 }
@@ -183,7 +184,7 @@ void encode_member(const ScoredMember& entry, std::string* out) {
 }
 
 void encode_index(const ZsetIndex& index, std::string* out) {
-  encode_head(index, out);
+  encode_zset_head(index, out);
   if (index.size() == 0) return;
   // The greatest first, as Redis writes them. Each lies elsewhere in memory, and is asked for
   // early.
@@ -199,10 +200,10 @@ void encode_index(const ZsetIndex& index, std::string* out) {
   }
 }
 
-std::unique_ptr<CollectionImage> begin_image(const Collection& value) {
-  if (is_compact(value)) return nullptr;
+std::unique_ptr<CollectionImage> begin_zset_image(const Collection& value) {
+  if (is_listpack(value)) return nullptr;
   std::string head;
-  encode_head(index_of(value), &head);
+  encode_zset_head(index_of(value), &head);
   return index_of(value).begin_image(std::move(head), encode_member);
 }
 
@@ -211,8 +212,8 @@ void encode_pack(const Listpack& pack, std::string* out) {
   put_rdb_compressed(pack.bytes(), out);
 }
 
-void encode(const Collection& value, std::string* out) {
-  if (is_compact(value)) {
+void zset_encode(const Collection& value, std::string* out) {
+  if (is_listpack(value)) {
     encode_pack(Listpack(value.data), out);
   } else {
     encode_index(index_of(value), out);
@@ -272,7 +273,7 @@ Collection settled(std::unique_ptr<ZsetIndex> index, const CollectionLimits& lim
 }
 
 // Written before Redis 7.
-bool decode_ziplist(Reader& in, const CollectionLimits& limits, Collection* out) {
+bool decode_zset_ziplist(Reader& in, const CollectionLimits& limits, Collection* out) {
   std::string bytes;
   std::vector<std::string> elements;
   if (!take_rdb_string(in, Listpack::kMaxBytes, &bytes) || !read_ziplist(bytes, &elements) ||
@@ -298,7 +299,8 @@ bool take_text_score(Reader& in, double* score) {
   return parse_double(in.bytes(length), score);
 }
 
-bool decode_members(uint8_t rdb_type, Reader& in, const CollectionLimits& limits, Collection* out) {
+bool decode_zset_members(uint8_t rdb_type, Reader& in, const CollectionLimits& limits,
+                         Collection* out) {
   uint64_t count = 0;
   if (!take_rdb_length(in, &count) || count == 0 || count > in.left()) return false;
   auto index = std::make_unique<ZsetIndex>(limits.hash_seed);
@@ -315,24 +317,25 @@ bool decode_members(uint8_t rdb_type, Reader& in, const CollectionLimits& limits
   return true;
 }
 
-bool decode(uint8_t rdb_type, Reader& in, const CollectionLimits& limits, Collection* out) {
+bool zset_decode(uint8_t rdb_type, Reader& in, const CollectionLimits& limits, Collection* out) {
   if (rdb_type == kRdbListpack) return decode_pack(in, limits, out);
-  if (rdb_type == kRdbZiplist) return decode_ziplist(in, limits, out);
-  return decode_members(rdb_type, in, limits, out);
+  if (rdb_type == kRdbZsetZiplist) return decode_zset_ziplist(in, limits, out);
+  return decode_zset_members(rdb_type, in, limits, out);
 }
 
-bool creates(EffectType type) { return type == EffectType::kZsetAdd; }
+bool zset_creates(EffectType type) { return type == EffectType::kZsetAdd; }
 
-void apply(EffectType type, Reader& operands, const CollectionLimits& limits, Collection* value) {
+void zset_apply(EffectType type, Reader& operands, const CollectionLimits& limits,
+                Collection* value) {
   while (operands.ok() && !operands.at_end()) {
     switch (type) {
       case EffectType::kZsetAdd: {
         const auto score = operands.fixed<double>();
-        add(*value, operands.sized_bytes(), score, limits);
+        zset_add(*value, operands.sized_bytes(), score, limits);
         break;
       }
       case EffectType::kZsetRemove:
-        remove(*value, operands.sized_bytes());
+        zset_remove(*value, operands.sized_bytes());
         break;
       default:
         HF_ASSERT(false);
@@ -343,8 +346,8 @@ void apply(EffectType type, Reader& operands, const CollectionLimits& limits, Co
 }  // namespace
 
 const CollectionType kZsetType = {
-    create, destroy_some,       size,    memory,     encode, decode, creates,
-    apply,  "\x03\x05\x0c\x11", nullptr, begin_image};
+    zset_create,  zset_destroy_some, zset_size,          zset_memory, zset_encode,     zset_decode,
+    zset_creates, zset_apply,        "\x03\x05\x0c\x11", nullptr,     begin_zset_image};
 
 // --- ranges ---
 
