@@ -24,8 +24,8 @@
 #include <mutex>
 
 #include "base/clock.h"
-#include "base/escape.h"
 #include "base/log_hook.h"
+#include "base/text/escape.h"
 
 namespace holdfast {
 namespace {

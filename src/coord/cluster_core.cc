@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 #include "base/mutant.h"
-#include "base/net.h"
+#include "base/net/net.h"
 
 namespace holdfast {
 namespace {

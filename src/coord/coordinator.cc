@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mutant.h"
-#include "base/parse_number.h"
+#include "base/text/parse_number.h"
 #include "replica/replica.h"
 
 namespace holdfast {

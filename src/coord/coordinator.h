@@ -16,7 +16,7 @@
 
 #include "base/lifetime.h"
 #include "base/mutant.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "coord/cluster_core.h"
 #include "replica/peer_net.h"
 #include "replica/shard.h"

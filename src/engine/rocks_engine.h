@@ -20,11 +20,11 @@
 #include <string>
 
 #include "base/codec.h"
-#include "base/options.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "engine/engine.h"
 #include "engine/rocks_shard_log.h"
 #include "engine/rocks_store.h"
+#include "options/options.h"
 
 namespace holdfast {
 

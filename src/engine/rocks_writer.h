@@ -26,10 +26,10 @@
 #include <vector>
 
 #include "base/lifetime.h"
-#include "base/options.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "engine/engine.h"
 #include "engine/rocks_witness.h"
+#include "options/options.h"
 
 namespace holdfast {
 

@@ -4,8 +4,8 @@
 #include <algorithm>
 
 #include "base/log.h"
-#include "base/plain_text.h"
 #include "base/sha.h"
+#include "base/text/plain_text.h"
 #include "front/client_line.h"
 
 namespace holdfast {

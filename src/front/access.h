@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/disk.h"
+#include "base/io/disk.h"
 #include "front/acl.h"
 #include "front/acl_log.h"
 #include "front/front_client.h"

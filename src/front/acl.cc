@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
-#include "base/plain_text.h"
+#include "base/text/plain_text.h"
 
 namespace holdfast {
 namespace {

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "base/double_text.h"
+#include "base/text/double_text.h"
 #include "front/command_table.h"
 #include "store/object.h"
 

@@ -18,12 +18,12 @@
 #include <string_view>
 
 #include "base/input_buffer.h"
-#include "base/net.h"
-#include "base/options.h"
+#include "base/net/net.h"
 #include "front/clients.h"
 #include "front/output.h"
 #include "front/parser.h"
 #include "front/reply_writer.h"
+#include "options/options.h"
 
 namespace holdfast {
 

@@ -6,9 +6,9 @@
 #include <string>
 #include <string_view>
 
-#include "base/net.h"
-#include "base/options.h"
+#include "base/net/net.h"
 #include "front/output.h"
+#include "options/options.h"
 
 namespace holdfast {
 

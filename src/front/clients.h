@@ -12,13 +12,13 @@
 #include <string_view>
 #include <vector>
 
-#include "base/client_listeners.h"
 #include "base/lifetime.h"
 #include "base/metrics.h"
-#include "base/net.h"
-#include "base/options.h"
-#include "base/reactor.h"
+#include "base/net/net.h"
+#include "base/reactor/reactor.h"
 #include "base/seldom.h"
+#include "options/client_listeners.h"
+#include "options/options.h"
 
 namespace holdfast {
 

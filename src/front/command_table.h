@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/plain_text.h"
+#include "base/text/plain_text.h"
 #include "front/command.h"
 
 namespace holdfast {

@@ -4,8 +4,8 @@
 #include <string>
 #include <string_view>
 
-#include "base/net.h"
-#include "base/options.h"
+#include "base/net/net.h"
+#include "options/options.h"
 
 namespace holdfast::errors {
 

@@ -7,7 +7,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "base/quoted.h"
+#include "base/text/quoted.h"
 #include "front/redact.h"
 
 namespace holdfast {

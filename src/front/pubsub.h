@@ -16,9 +16,9 @@
 #include <unordered_map>
 #include <vector>
 
-#include "base/notify_class.h"
 #include "base/types.h"
 #include "front/deliveries.h"
+#include "options/notify_class.h"
 #include "store/key.h"
 
 namespace holdfast {

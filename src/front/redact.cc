@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <array>
 
-#include "base/option_table.h"
 #include "front/command_table.h"
+#include "options/option_table.h"
 
 namespace holdfast {
 namespace {

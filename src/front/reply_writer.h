@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include "base/double_text.h"
+#include "base/text/double_text.h"
 #include "front/output.h"
 #include "store/object.h"
 

@@ -19,12 +19,12 @@
 #include <vector>
 
 #include "base/metrics.h"
-#include "base/net.h"
-#include "base/options.h"
-#include "base/reactor.h"
+#include "base/net/net.h"
+#include "base/reactor/reactor.h"
 #include "gateway/node_call.h"
 #include "gateway/reply_framer.h"
 #include "gateway/wire_chunks.h"
+#include "options/options.h"
 
 namespace holdfast {
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
-#include "base/quoted.h"
+#include "base/text/quoted.h"
 #include "front/append_command.h"
 #include "gateway/merge.h"
 

@@ -20,11 +20,10 @@
 #include <vector>
 
 #include "base/lifetime.h"
-#include "base/net.h"
-#include "base/options.h"
+#include "base/net/net.h"
 #include "base/process.h"
 #include "base/random.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "front/front.h"
 #include "gateway/backend.h"
 #include "gateway/command_plan.h"
@@ -32,6 +31,7 @@
 #include "gateway/map_poller.h"
 #include "gateway/session.h"
 #include "gateway/topology.h"
+#include "options/options.h"
 #include "resp/all_commands.h"
 #include "resp/metrics.h"
 

@@ -3,7 +3,7 @@
 
 #include <charconv>
 
-#include "base/net.h"
+#include "base/net/net.h"
 #include "front/errors.h"
 
 namespace holdfast {

@@ -3,10 +3,10 @@
 
 #include <algorithm>
 
-#include "base/notify_class.h"
 #include "front/errors.h"
 #include "gateway/gateway.h"
 #include "gateway/session.h"
+#include "options/notify_class.h"
 #include "store/key.h"
 
 namespace holdfast {

@@ -6,7 +6,7 @@
 #include <fstream>
 #include <iterator>
 
-#include "base/plain_text.h"
+#include "base/text/plain_text.h"
 #include "front/parser.h"
 
 namespace holdfast {

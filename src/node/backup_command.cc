@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "base/real_disk.h"
+#include "base/io/real_disk.h"
 #include "node/backup_files.h"
 #include "node/backup_origin.h"
 #include "node/moment.h"

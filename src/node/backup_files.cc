@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "base/codec.h"
-#include "base/parse_number.h"
+#include "base/text/parse_number.h"
 #include "node/aof_files.h"
 #include "node/moment.h"
 #include "store/entry_text.h"

@@ -25,7 +25,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/disk.h"
+#include "base/io/disk.h"
 #include "base/status.h"
 #include "front/parser.h"
 #include "store/log_position.h"

@@ -7,10 +7,10 @@
 #include <set>
 #include <string_view>
 
-#include "base/option_lists.h"
-#include "base/parse_number.h"
-#include "base/plain_text.h"
-#include "base/quoted.h"
+#include "base/text/parse_number.h"
+#include "base/text/plain_text.h"
+#include "base/text/quoted.h"
+#include "options/option_lists.h"
 
 namespace holdfast {
 namespace {

@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "base/disk.h"
+#include "base/io/disk.h"
 #include "base/status.h"
 #include "node/resp_client.h"
 #include "node/shard_finder.h"

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "base/net.h"
+#include "base/net/net.h"
 #include "base/status.h"
 
 namespace holdfast {

@@ -5,7 +5,7 @@
 
 #include <utility>
 
-#include "base/net.h"
+#include "base/net/net.h"
 #include "front/append_command.h"
 #include "node/shard_finder.h"
 #include "store/key.h"

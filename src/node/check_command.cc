@@ -2,14 +2,14 @@
 
 #include <map>
 
-#include "base/option_table.h"
-#include "base/real_disk.h"
-#include "base/tls_context.h"
+#include "base/io/real_disk.h"
+#include "base/net/tls_context.h"
 #include "front/acl.h"
 #include "front/command_table.h"
 #include "node/machine_options.h"
 #include "node/tool_output.h"
 #include "node/tools.h"
+#include "options/option_table.h"
 #include "resp/all_commands.h"
 
 namespace holdfast {

@@ -14,8 +14,8 @@
 #include <string>
 #include <utility>
 
-#include "base/options.h"
 #include "base/status.h"
+#include "options/options.h"
 
 namespace holdfast {
 

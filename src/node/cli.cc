@@ -10,8 +10,8 @@
 #include <map>
 #include <sstream>
 
-#include "base/net.h"
-#include "base/real_disk.h"
+#include "base/io/real_disk.h"
+#include "base/net/net.h"
 #include "base/version.h"
 #include "gateway/gateway_info.h"
 #include "node/config.h"

@@ -15,9 +15,9 @@
 #include <string>
 
 #include "base/lifetime.h"
-#include "base/options.h"
 #include "node/kept_map.h"
 #include "node/node_system.h"
+#include "options/options.h"
 #include "replica/cluster_map.h"
 #include "replica/moves.h"
 #include "replica/peer_net.h"

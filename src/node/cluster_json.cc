@@ -1,5 +1,5 @@
 // A ClusterStatus as JSON: for `holdfast status --json` and /api/cluster. See cluster_status.h.
-#include "base/json_writer.h"
+#include "base/text/json_writer.h"
 #include "base/version.h"
 #include "node/cluster_status.h"
 

@@ -6,10 +6,10 @@
 #include <algorithm>
 #include <map>
 
-#include "base/net.h"
-#include "base/option_table.h"
-#include "base/options.h"
+#include "base/net/net.h"
 #include "node/info_reply.h"
+#include "options/option_table.h"
+#include "options/options.h"
 
 namespace holdfast {
 namespace {

@@ -11,8 +11,8 @@
 #include <set>
 #include <vector>
 
-#include "base/parse_number.h"
-#include "base/quoted.h"
+#include "base/text/parse_number.h"
+#include "base/text/quoted.h"
 #include "node/info_reply.h"
 #include "node/shard_finder.h"
 #include "node/tool_output.h"

@@ -9,15 +9,15 @@
 #include <fstream>
 #include <tuple>
 
-#include "base/client_listeners.h"
-#include "base/plain_text.h"
-#include "base/redis_settings.h"
-#include "base/tls_context.h"
+#include "base/net/tls_context.h"
+#include "base/text/plain_text.h"
 #include "node/cluster_agent.h"
 #include "node/config_draft.h"
 #include "node/group.h"
 #include "node/machine_layout.h"
 #include "node/machine_options.h"
+#include "options/client_listeners.h"
+#include "options/redis_settings.h"
 
 namespace holdfast {
 namespace {

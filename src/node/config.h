@@ -18,10 +18,10 @@
 #include <string_view>
 #include <vector>
 
-#include "base/disk.h"
-#include "base/option_table.h"
-#include "base/options.h"
+#include "base/io/disk.h"
 #include "base/status.h"
+#include "options/option_table.h"
+#include "options/options.h"
 
 namespace holdfast {
 

@@ -4,9 +4,9 @@
 #include <algorithm>
 #include <limits>
 
-#include "base/option_kinds.h"
-#include "base/plain_text.h"
+#include "base/text/plain_text.h"
 #include "node/typed.h"
+#include "options/option_kinds.h"
 
 namespace holdfast {
 namespace {

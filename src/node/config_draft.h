@@ -11,8 +11,8 @@
 #include <string_view>
 #include <vector>
 
-#include "base/option_table.h"
 #include "node/config.h"
+#include "options/option_table.h"
 
 namespace holdfast {
 

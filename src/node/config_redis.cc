@@ -18,15 +18,15 @@
 #include <string>
 #include <vector>
 
-#include "base/option_kinds.h"
-#include "base/option_table.h"
-#include "base/plain_text.h"
-#include "base/redis_settings.h"
 #include "base/sha.h"
+#include "base/text/plain_text.h"
 #include "front/acl.h"
 #include "front/command_table.h"
 #include "front/parser.h"
 #include "node/config_draft.h"
+#include "options/option_kinds.h"
+#include "options/option_table.h"
+#include "options/redis_settings.h"
 #include "resp/all_commands.h"
 
 namespace holdfast {

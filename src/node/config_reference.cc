@@ -3,11 +3,11 @@
 
 #include <string>
 
-#include "base/option_kinds.h"
-#include "base/option_lists.h"
-#include "base/option_table.h"
 #include "node/config.h"
 #include "node/yaml.h"
+#include "options/option_kinds.h"
+#include "options/option_lists.h"
+#include "options/option_table.h"
 
 namespace holdfast {
 namespace {

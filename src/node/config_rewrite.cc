@@ -8,14 +8,14 @@
 #include <string>
 #include <vector>
 
-#include "base/option_kinds.h"
-#include "base/option_table.h"
-#include "base/plain_text.h"
-#include "base/quoted.h"
-#include "base/redis_settings.h"
+#include "base/text/plain_text.h"
+#include "base/text/quoted.h"
 #include "node/config.h"
 #include "node/config_draft.h"
 #include "node/yaml.h"
+#include "options/option_kinds.h"
+#include "options/option_table.h"
+#include "options/redis_settings.h"
 
 namespace holdfast {
 namespace {

@@ -2,10 +2,10 @@
 #include <map>
 #include <string>
 
-#include "base/option_table.h"
-#include "base/plain_text.h"
+#include "base/text/plain_text.h"
 #include "node/config_draft.h"
 #include "node/yaml.h"
+#include "options/option_table.h"
 
 namespace holdfast {
 namespace {

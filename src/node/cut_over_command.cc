@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "base/parse_number.h"
+#include "base/text/parse_number.h"
 #include "node/info_reply.h"
 #include "node/settings_comparison.h"
 #include "node/shard_finder.h"

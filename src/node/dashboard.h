@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "base/http.h"
+#include "base/net/http.h"
 #include "node/cluster_status.h"
 #include "node/figures_exchange.h"
 

@@ -9,7 +9,7 @@
 #include <memory>
 #include <vector>
 
-#include "base/reserved_ports.h"
+#include "base/net/reserved_ports.h"
 #include "front/append_command.h"
 #include "node/child_server.h"
 #include "node/cluster_status.h"

@@ -10,7 +10,7 @@
 #include <map>
 
 #include "base/lifetime.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "replica/message.h"
 #include "replica/peer_net.h"
 

@@ -8,9 +8,9 @@
 #include <array>
 #include <filesystem>
 
-#include "base/libevent_net.h"
-#include "base/libevent_reactor.h"
-#include "base/real_disk.h"
+#include "base/io/real_disk.h"
+#include "base/net/libevent_net.h"
+#include "base/reactor/libevent_reactor.h"
 #include "node/bind_each.h"
 
 namespace holdfast {

@@ -5,7 +5,7 @@
 #include <span>
 #include <string>
 
-#include "base/net.h"
+#include "base/net/net.h"
 #include "node/config.h"
 
 namespace holdfast {

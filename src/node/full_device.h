@@ -7,7 +7,7 @@
 #include <memory>
 #include <vector>
 
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "replica/shard.h"
 
 namespace holdfast {

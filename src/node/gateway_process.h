@@ -8,7 +8,6 @@
 #include <memory>
 #include <vector>
 
-#include "base/options.h"
 #include "base/status.h"
 #include "gateway/gateway.h"
 #include "node/cluster_agent.h"
@@ -16,6 +15,7 @@
 #include "node/http_port.h"
 #include "node/nbd_server.h"
 #include "node/node_system.h"
+#include "options/options.h"
 
 namespace holdfast {
 

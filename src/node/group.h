@@ -27,8 +27,8 @@
 #include <string>
 
 #include "base/lifetime.h"
-#include "base/options.h"
 #include "node/node_system.h"
+#include "options/options.h"
 #include "replica/peer_net.h"
 #include "replica/shard.h"
 #include "resp/server.h"

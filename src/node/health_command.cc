@@ -6,7 +6,7 @@
 
 #include <csignal>
 
-#include "base/real_disk.h"
+#include "base/io/real_disk.h"
 #include "node/first_start.h"
 #include "node/info_reply.h"
 #include "node/tool_output.h"

@@ -5,9 +5,9 @@
 #include <memory>
 #include <string>
 
-#include "base/http.h"
-#include "base/options.h"
+#include "base/net/http.h"
 #include "node/node_system.h"
+#include "options/options.h"
 #include "resp/metrics.h"
 
 namespace holdfast {

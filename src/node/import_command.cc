@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "base/parse_number.h"
-#include "base/quoted.h"
+#include "base/text/parse_number.h"
+#include "base/text/quoted.h"
 #include "front/parser.h"
 #include "node/aof_files.h"
 #include "node/bulk_sender.h"

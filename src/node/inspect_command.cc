@@ -1,7 +1,7 @@
 // `holdfast inspect`: see tools.h.
 
-#include "base/libevent_reactor.h"
-#include "base/real_disk.h"
+#include "base/io/real_disk.h"
+#include "base/reactor/libevent_reactor.h"
 #include "engine/disk/inspect.h"
 #include "node/tool_output.h"
 #include "node/tools.h"

@@ -13,9 +13,9 @@
 #include <string>
 
 #include "base/bytes.h"
-#include "base/disk.h"
+#include "base/io/disk.h"
 #include "base/lifetime.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "base/types.h"
 
 namespace holdfast {

@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "base/lifetime.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "engine/engine.h"
 #include "replica/set_aside.h"
 #include "replica/shard.h"

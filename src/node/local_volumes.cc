@@ -5,8 +5,8 @@
 
 #include "base/lifetime.h"
 #include "base/log.h"
-#include "base/quoted.h"
 #include "base/random.h"
+#include "base/text/quoted.h"
 #include "node/nbd_disk.h"
 #include "replica/volume.h"
 

@@ -7,12 +7,12 @@
 #include <csignal>
 #include <ranges>
 
-#include "base/client_listeners.h"
 #include "base/clock.h"
-#include "base/libevent_net.h"
-#include "base/real_disk.h"
+#include "base/io/real_disk.h"
+#include "base/net/libevent_net.h"
 #include "node/machine_layout.h"
 #include "node/machine_options.h"
+#include "options/client_listeners.h"
 
 namespace holdfast {
 namespace {

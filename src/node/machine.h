@@ -11,8 +11,8 @@
 #include <optional>
 #include <string>
 
-#include "base/net.h"
-#include "base/reserved_ports.h"
+#include "base/net/net.h"
+#include "base/net/reserved_ports.h"
 #include "node/child_server.h"
 #include "node/exit_codes.h"
 #include "node/machine_node.h"

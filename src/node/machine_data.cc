@@ -7,7 +7,7 @@
 #include <csignal>
 #include <cstdio>
 
-#include "base/real_disk.h"
+#include "base/io/real_disk.h"
 #include "node/backup_origin.h"
 #include "node/machine.h"
 #include "node/machine_layout.h"

@@ -7,9 +7,9 @@
 
 #include <memory>
 
-#include "base/disk.h"
-#include "base/options.h"
+#include "base/io/disk.h"
 #include "base/status.h"
+#include "options/options.h"
 
 namespace holdfast {
 

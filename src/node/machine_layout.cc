@@ -7,7 +7,7 @@
 #include <set>
 
 #include "base/log.h"
-#include "base/parse_number.h"
+#include "base/text/parse_number.h"
 
 namespace holdfast {
 namespace {

@@ -16,7 +16,7 @@
 #include <cstdint>
 #include <string>
 
-#include "base/disk.h"
+#include "base/io/disk.h"
 #include "base/status.h"
 
 namespace holdfast {

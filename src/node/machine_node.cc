@@ -11,7 +11,7 @@
 #include <cstdlib>
 #include <memory>
 
-#include "base/libevent_net.h"
+#include "base/net/libevent_net.h"
 #include "gateway/gateway.h"
 #include "node/info_reply.h"
 #include "resp/info_text.h"

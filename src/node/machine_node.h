@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "base/lifetime.h"
-#include "base/options.h"
+#include "options/options.h"
 
 namespace holdfast {
 

@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <set>
 
-#include "base/net.h"
-#include "base/real_disk.h"
+#include "base/io/real_disk.h"
+#include "base/net/net.h"
 #include "front/acl.h"
 #include "front/command_table.h"
 #include "node/child_server.h"

@@ -9,10 +9,10 @@
 #include <string>
 #include <vector>
 
-#include "base/options.h"
-#include "base/reserved_ports.h"
+#include "base/net/reserved_ports.h"
 #include "base/status.h"
 #include "node/machine_node.h"
+#include "options/options.h"
 
 namespace holdfast {
 

@@ -9,15 +9,15 @@
 #include <type_traits>
 #include <utility>
 
-#include "base/beacon.h"
-#include "base/libevent_net.h"
-#include "base/libevent_reactor.h"
+#include "base/io/real_disk.h"
 #include "base/log.h"
+#include "base/net/libevent_net.h"
+#include "base/net/threaded_net.h"
+#include "base/net/tls_net.h"
 #include "base/process.h"
-#include "base/reactor_scope.h"
-#include "base/real_disk.h"
-#include "base/threaded_net.h"
-#include "base/tls_net.h"
+#include "base/reactor/beacon.h"
+#include "base/reactor/libevent_reactor.h"
+#include "base/reactor/reactor_scope.h"
 #include "node/child_server.h"
 #include "node/cli.h"
 #include "node/config.h"

@@ -7,7 +7,7 @@
 #include <ctime>
 
 #include "base/clock.h"
-#include "base/parse_number.h"
+#include "base/text/parse_number.h"
 
 namespace holdfast {
 namespace {

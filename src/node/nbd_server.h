@@ -13,12 +13,12 @@
 #include <vector>
 
 #include "base/lifetime.h"
-#include "base/net.h"
-#include "base/options.h"
-#include "base/reactor.h"
+#include "base/net/net.h"
+#include "base/reactor/reactor.h"
 #include "base/status.h"
 #include "node/nbd_disk.h"
 #include "node/node_system.h"
+#include "options/options.h"
 
 namespace holdfast {
 

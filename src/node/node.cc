@@ -7,7 +7,6 @@
 #include <iterator>
 
 #include "base/log.h"
-#include "base/option_table.h"
 #include "engine/mem_engine.h"
 #include "engine/renamed_engine.h"
 #include "engine/rocks_engine.h"
@@ -15,6 +14,7 @@
 #include "node/full_device.h"
 #include "node/kept_map.h"
 #include "node/machine_node.h"
+#include "options/option_table.h"
 #include "replica/replica.h"
 #include "resp/server_metrics.h"
 

@@ -16,7 +16,6 @@
 #include <vector>
 
 #include "base/lifetime.h"
-#include "base/options.h"
 #include "base/status.h"
 #include "coord/coordinator.h"
 #include "engine/engine.h"
@@ -31,6 +30,7 @@
 #include "node/node_devices.h"
 #include "node/node_system.h"
 #include "node/timekeeper.h"
+#include "options/options.h"
 #include "replica/shards.h"
 #include "resp/health.h"
 #include "resp/server.h"

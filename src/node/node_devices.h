@@ -13,11 +13,11 @@
 #include <utility>
 #include <vector>
 
-#include "base/options.h"
 #include "base/status.h"
 #include "engine/engine.h"
 #include "node/cluster_agent.h"
 #include "node/node_system.h"
+#include "options/options.h"
 #include "replica/volume.h"
 #include "replica/wal_device.h"
 

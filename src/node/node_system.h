@@ -6,10 +6,10 @@
 #include <string_view>
 #include <vector>
 
-#include "base/disk.h"
-#include "base/net.h"
+#include "base/io/disk.h"
+#include "base/net/net.h"
 #include "base/random.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "engine/disk/disk_engine.h"
 #include "node/exit_codes.h"
 #include "replica/move_source.h"

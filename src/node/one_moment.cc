@@ -7,7 +7,7 @@
 #include <string>
 
 #include "base/clock.h"
-#include "base/parse_number.h"
+#include "base/text/parse_number.h"
 #include "front/append_command.h"
 
 namespace holdfast {

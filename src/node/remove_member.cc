@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/net.h"
+#include "base/net/net.h"
 #include "node/cluster_status.h"
 
 namespace holdfast {

@@ -7,9 +7,9 @@
 #include <filesystem>
 #include <memory>
 
-#include "base/libevent_reactor.h"
+#include "base/io/real_disk.h"
 #include "base/random.h"
-#include "base/real_disk.h"
+#include "base/reactor/libevent_reactor.h"
 #include "engine/disk/disk_engine.h"
 #include "engine/rocks_engine.h"
 #include "node/kept_map.h"

@@ -14,9 +14,9 @@
 #include <csignal>
 #include <cstdlib>
 
-#include "base/net.h"
-#include "base/parse_number.h"
-#include "base/real_disk.h"
+#include "base/io/real_disk.h"
+#include "base/net/net.h"
+#include "base/text/parse_number.h"
 #include "front/append_command.h"
 
 namespace holdfast {

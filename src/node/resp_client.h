@@ -10,9 +10,9 @@
 #include <utility>
 #include <vector>
 
-#include "base/socket_address.h"
+#include "base/net/socket_address.h"
+#include "base/net/tls_context.h"
 #include "base/status.h"
-#include "base/tls_context.h"
 
 namespace holdfast {
 

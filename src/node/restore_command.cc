@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <deque>
 
-#include "base/parse_number.h"
-#include "base/plain_text.h"
-#include "base/real_disk.h"
+#include "base/io/real_disk.h"
+#include "base/text/parse_number.h"
+#include "base/text/plain_text.h"
 #include "front/parser.h"
 #include "node/backup_files.h"
 #include "node/backup_origin.h"

@@ -1,7 +1,7 @@
 // See scratch_server.h.
 #include "node/scratch_server.h"
 
-#include "base/real_disk.h"
+#include "base/io/real_disk.h"
 #include "node/shard_finder.h"
 
 namespace holdfast {

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string>
 
-#include "base/reserved_ports.h"
+#include "base/net/reserved_ports.h"
 #include "base/status.h"
 #include "base/types.h"
 #include "node/child_server.h"

@@ -8,8 +8,8 @@
 #include <set>
 #include <string_view>
 
-#include "base/option_lists.h"
-#include "base/parse_number.h"
+#include "base/text/parse_number.h"
+#include "options/option_lists.h"
 
 namespace holdfast {
 namespace {

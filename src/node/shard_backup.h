@@ -13,8 +13,8 @@
 #include <string>
 #include <thread>
 
-#include "base/disk.h"
-#include "base/net.h"
+#include "base/io/disk.h"
+#include "base/net/net.h"
 #include "node/backup_files.h"
 #include "node/one_moment.h"
 #include "node/resp_client.h"

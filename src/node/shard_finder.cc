@@ -4,9 +4,9 @@
 #include <algorithm>
 #include <map>
 
-#include "base/option_lists.h"
-#include "base/parse_number.h"
+#include "base/text/parse_number.h"
 #include "node/info_reply.h"
+#include "options/option_lists.h"
 
 namespace holdfast {
 

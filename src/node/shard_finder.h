@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "base/net.h"
+#include "base/net/net.h"
 #include "base/status.h"
 #include "node/resp_client.h"
 #include "store/log_position.h"

@@ -7,9 +7,9 @@
 #include <algorithm>
 #include <cstdio>
 
-#include "base/escape.h"
-#include "base/json_writer.h"
-#include "base/net.h"
+#include "base/net/net.h"
+#include "base/text/escape.h"
+#include "base/text/json_writer.h"
 #include "node/cluster_status.h"
 #include "node/exit_codes.h"
 #include "node/info_reply.h"

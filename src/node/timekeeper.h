@@ -21,7 +21,7 @@
 
 #include "base/lifetime.h"
 #include "base/problem.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "replica/message.h"
 #include "replica/peer_net.h"
 

@@ -8,7 +8,7 @@
 #include <tuple>
 #include <vector>
 
-#include "base/option_kinds.h"
+#include "options/option_kinds.h"
 
 namespace holdfast {
 namespace {

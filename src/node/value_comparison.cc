@@ -5,8 +5,8 @@
 #include <cstdlib>
 #include <utility>
 
-#include "base/double_text.h"
-#include "base/parse_number.h"
+#include "base/text/double_text.h"
+#include "base/text/parse_number.h"
 #include "front/append_command.h"
 #include "store/types/stream_tag.h"
 

@@ -11,7 +11,7 @@
 #include <sstream>
 #include <stdexcept>
 
-#include "base/plain_text.h"
+#include "base/text/plain_text.h"
 
 namespace holdfast {
 namespace {

@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "base/lifetime.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "replica/replica.h"
 
 namespace holdfast {

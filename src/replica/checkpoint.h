@@ -22,7 +22,7 @@
 #include <vector>
 
 #include "base/lifetime.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "engine/engine.h"
 #include "replica/view.h"
 #include "store/collection_image.h"

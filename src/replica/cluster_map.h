@@ -12,9 +12,9 @@
 #include <string_view>
 #include <vector>
 
-#include "base/group_member.h"
 #include "base/status.h"
 #include "base/types.h"
+#include "options/group_member.h"
 #include "replica/view.h"
 #include "store/key.h"
 

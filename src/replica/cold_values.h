@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "base/lifetime.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "engine/engine.h"
 #include "store/keyspace.h"
 

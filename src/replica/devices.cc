@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "base/log.h"
-#include "base/parse_number.h"
+#include "base/text/parse_number.h"
 
 namespace holdfast {
 namespace {

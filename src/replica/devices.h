@@ -17,9 +17,9 @@
 #include <utility>
 #include <vector>
 
-#include "base/disk.h"
+#include "base/io/disk.h"
 #include "base/lifetime.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "replica/shard.h"
 
 namespace holdfast {

@@ -12,8 +12,8 @@
 #include <cstdint>
 #include <vector>
 
-#include "base/options.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
+#include "options/options.h"
 #include "replica/expire_due.h"
 #include "replica/shard.h"
 

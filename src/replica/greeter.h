@@ -8,8 +8,8 @@
 #include <memory>
 #include <string>
 
-#include "base/net.h"
-#include "base/reactor.h"
+#include "base/net/net.h"
+#include "base/reactor/reactor.h"
 #include "replica/handshake.h"
 
 namespace holdfast {

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/codec.h"
-#include "base/net.h"
+#include "base/net/net.h"
 
 namespace holdfast {
 namespace {

@@ -25,8 +25,8 @@
 #include <string>
 
 #include "base/lifetime.h"
-#include "base/reactor.h"
-#include "base/time_share.h"
+#include "base/reactor/reactor.h"
+#include "base/reactor/time_share.h"
 #include "replica/cluster_map.h"
 #include "replica/log_reader.h"
 #include "replica/message.h"

@@ -11,8 +11,8 @@
 #include <functional>
 
 #include "base/random.h"
-#include "base/reactor.h"
-#include "base/time_share.h"
+#include "base/reactor/reactor.h"
+#include "base/reactor/time_share.h"
 #include "replica/message.h"
 #include "replica/shard.h"
 

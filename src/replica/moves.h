@@ -26,7 +26,7 @@
 
 #include "base/lifetime.h"
 #include "base/random.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "replica/cluster_map.h"
 #include "replica/message.h"
 #include "replica/move_source.h"

@@ -25,8 +25,8 @@
 #include <utility>
 #include <vector>
 
-#include "base/net.h"
-#include "base/reactor.h"
+#include "base/net/net.h"
+#include "base/reactor/reactor.h"
 #include "replica/wire.h"
 
 namespace holdfast {

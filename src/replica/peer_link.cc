@@ -6,7 +6,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "base/socket_address.h"
+#include "base/net/socket_address.h"
 
 namespace holdfast {
 namespace {

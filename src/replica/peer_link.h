@@ -20,9 +20,9 @@
 #include <string>
 #include <vector>
 
-#include "base/net.h"
+#include "base/net/net.h"
 #include "base/random.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "replica/greeter.h"
 #include "replica/handshake.h"
 #include "replica/peer_conn.h"

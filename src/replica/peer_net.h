@@ -21,9 +21,9 @@
 #include <vector>
 
 #include "base/lifetime.h"
-#include "base/net.h"
+#include "base/net/net.h"
 #include "base/random.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "base/seldom.h"
 #include "replica/peer_link.h"
 

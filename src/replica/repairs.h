@@ -36,7 +36,7 @@
 #include <vector>
 
 #include "base/lifetime.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "engine/engine.h"
 #include "replica/checkpoint.h"
 #include "replica/replica.h"

@@ -12,7 +12,7 @@
 
 #include "base/lifetime.h"
 #include "base/random.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "engine/engine.h"
 #include "replica/replica_core.h"
 #include "replica/replica_owner.h"

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "base/log.h"
-#include "base/parse_number.h"
+#include "base/text/parse_number.h"
 #include "engine/disk/disk_engine.h"
 #include "replica/replica.h"
 #include "replica/shard_copy.h"

@@ -17,13 +17,13 @@
 #include <string>
 #include <vector>
 
-#include "base/disk.h"
+#include "base/io/disk.h"
 #include "base/lifetime.h"
-#include "base/options.h"
 #include "base/problem.h"
 #include "base/random.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "engine/engine.h"
+#include "options/options.h"
 
 namespace holdfast {
 

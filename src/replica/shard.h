@@ -33,7 +33,7 @@
 #include "base/lifetime.h"
 #include "base/metrics.h"
 #include "base/random.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "base/status.h"
 #include "engine/engine.h"
 #include "replica/change_listener.h"

@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "base/lifetime.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "engine/engine.h"
 #include "replica/shard.h"
 #include "store/collection_image.h"

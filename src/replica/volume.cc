@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "base/codec.h"
-#include "base/parse_number.h"
 #include "base/random.h"
+#include "base/text/parse_number.h"
 #include "replica/fences.h"
 
 namespace holdfast {

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
-#include "base/parse_number.h"
+#include "base/text/parse_number.h"
 #include "replica/fences.h"
 #include "replica/replica.h"
 #include "replica/wal_marks.h"

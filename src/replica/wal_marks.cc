@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "base/parse_number.h"
+#include "base/text/parse_number.h"
 #include "replica/replica.h"
 
 namespace holdfast {

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "base/net.h"
+#include "base/net/net.h"
 #include "front/facts.h"
 #include "resp/metrics.h"
 #include "store/key.h"

@@ -21,10 +21,10 @@
 #include <span>
 #include <string_view>
 
-#include "base/options.h"
 #include "base/random.h"
 #include "front/call.h"
 #include "front/commit_point.h"
+#include "options/options.h"
 #include "resp/blocked_keys.h"
 #include "resp/route.h"
 #include "store/effect.h"

@@ -3,8 +3,8 @@
 
 #include <algorithm>
 
-#include "base/net.h"
-#include "base/quoted.h"
+#include "base/net/net.h"
+#include "base/text/quoted.h"
 #include "replica/replica.h"
 #include "resp/followers.h"
 #include "resp/redis_source.h"

@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
-#include "base/double_text.h"
+#include "base/text/double_text.h"
 #include "store/types/list.h"
 #include "store/types/stream_effects.h"
 #include "store/types/stream_tag.h"

@@ -13,10 +13,10 @@
 #include <string_view>
 
 #include "base/clock.h"
-#include "base/options.h"
 #include "front/command_log.h"
 #include "front/front.h"
 #include "front/latency.h"
+#include "options/options.h"
 #include "replica/shards.h"
 #include "resp/context.h"
 #include "resp/rollback.h"

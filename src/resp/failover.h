@@ -13,7 +13,7 @@
 #include <string>
 
 #include "base/lifetime.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "replica/shard.h"
 #include "resp/followed.h"
 #include "resp/follower.h"

@@ -7,7 +7,7 @@
 #include "base/large_block.h"
 #include "base/log.h"
 #include "base/probe_room.h"
-#include "base/quoted.h"
+#include "base/text/quoted.h"
 #include "store/glob.h"
 #include "store/types/stream.h"
 #include "store/types/stream_effects.h"

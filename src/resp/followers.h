@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/lifetime.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "front/clients.h"
 #include "resp/follower.h"
 

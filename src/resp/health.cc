@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
-#include "base/net.h"
+#include "base/net/net.h"
 #include "replica/replica.h"
 #include "replica/snapshots.h"
 #include "resp/cluster_admin.h"

@@ -8,9 +8,9 @@
 #include <string_view>
 #include <vector>
 
+#include "base/net/tls_options.h"
 #include "base/problem.h"
 #include "base/process.h"
-#include "base/tls_options.h"
 #include "front/clients.h"
 #include "front/server_stats.h"
 #include "resp/metrics.h"

@@ -3,8 +3,8 @@
 
 #include <algorithm>
 
-#include "base/option_table.h"
-#include "base/redis_settings.h"
+#include "options/option_table.h"
+#include "options/redis_settings.h"
 #include "replica/repairs.h"
 #include "replica/set_aside.h"
 #include "resp/copies.h"

@@ -17,7 +17,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "front/front.h"
 #include "front/latency.h"
 #include "replica/eviction.h"

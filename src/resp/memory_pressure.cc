@@ -2,7 +2,7 @@
 // that have to be read back from the device.
 #include <algorithm>
 
-#include "base/parse_number.h"
+#include "base/text/parse_number.h"
 #include "replica/volume.h"
 #include "resp/memory_report.h"
 #include "resp/server.h"

@@ -6,7 +6,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
-#include "base/plain_text.h"
+#include "base/text/plain_text.h"
 #include "front/command_table.h"
 #include "resp/memory_report.h"
 

@@ -20,8 +20,8 @@
 #include <vector>
 
 #include "base/lifetime.h"
-#include "base/net.h"
-#include "base/reactor.h"
+#include "base/net/net.h"
+#include "base/reactor/reactor.h"
 #include "front/commit_point.h"
 #include "replica/shard.h"
 #include "resp/blocked_keys.h"

@@ -7,13 +7,13 @@
 #include <utility>
 
 #include "base/log.h"
-#include "base/option_lists.h"
-#include "base/parse_number.h"
-#include "base/quoted.h"
-#include "base/redis_settings.h"
+#include "base/text/parse_number.h"
+#include "base/text/quoted.h"
 #include "front/append_command.h"
 #include "front/client_conn.h"
 #include "front/errors.h"
+#include "options/option_lists.h"
+#include "options/redis_settings.h"
 
 namespace holdfast {
 

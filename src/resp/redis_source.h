@@ -18,12 +18,12 @@
 #include <vector>
 
 #include "base/lifetime.h"
-#include "base/net.h"
-#include "base/options.h"
+#include "base/net/net.h"
 #include "base/problem.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "front/clients.h"
 #include "front/command.h"
+#include "options/options.h"
 #include "replica/set_aside.h"
 #include "replica/shards.h"
 #include "resp/incoming_copy.h"

@@ -7,8 +7,8 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "base/notify_class.h"
-#include "base/quoted.h"
+#include "base/text/quoted.h"
+#include "options/notify_class.h"
 #include "replica/expire_due.h"
 #include "resp/failover.h"
 #include "resp/followers.h"

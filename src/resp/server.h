@@ -20,12 +20,12 @@
 #include <vector>
 
 #include "base/lifetime.h"
-#include "base/net.h"
-#include "base/option_table.h"
-#include "base/options.h"
+#include "base/net/net.h"
 #include "base/random.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "front/front.h"
+#include "options/option_table.h"
+#include "options/options.h"
 #include "replica/shards.h"
 #include "resp/all_commands.h"
 #include "resp/executor.h"

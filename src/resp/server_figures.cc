@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "base/escape.h"
+#include "base/text/escape.h"
 #include "resp/health.h"
 #include "resp/server.h"
 

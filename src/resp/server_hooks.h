@@ -8,11 +8,11 @@
 #include <string>
 #include <vector>
 
-#include "base/disk.h"
-#include "base/options.h"
+#include "base/io/disk.h"
 #include "base/problem.h"
 #include "base/process.h"
 #include "front/relay.h"
+#include "options/options.h"
 #include "replica/cluster_map.h"
 #include "replica/volume.h"
 #include "replica/wal_device.h"

@@ -17,7 +17,7 @@
 #include <string>
 #include <vector>
 
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "front/command.h"
 #include "front/commit_point.h"
 #include "front/front_client.h"

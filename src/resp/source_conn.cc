@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "base/log.h"
-#include "base/parse_number.h"
-#include "base/quoted.h"
+#include "base/text/parse_number.h"
+#include "base/text/quoted.h"
 #include "base/types.h"
 #include "front/append_command.h"
 

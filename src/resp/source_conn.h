@@ -22,8 +22,8 @@
 #include <vector>
 
 #include "base/lifetime.h"
-#include "base/net.h"
-#include "base/reactor.h"
+#include "base/net/net.h"
+#include "base/reactor/reactor.h"
 #include "resp/followed.h"
 #include "resp/incoming_copy.h"
 #include "store/rdb_file.h"

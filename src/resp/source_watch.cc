@@ -1,7 +1,7 @@
 // See source_watch.h.
 #include "resp/source_watch.h"
 
-#include "base/parse_number.h"
+#include "base/text/parse_number.h"
 #include "base/types.h"
 #include "front/append_command.h"
 

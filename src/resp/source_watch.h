@@ -17,7 +17,7 @@
 #include <utility>
 
 #include "base/clock.h"
-#include "base/net.h"
+#include "base/net/net.h"
 #include "resp/target_conn.h"
 
 namespace holdfast {

@@ -10,7 +10,7 @@
 #include <string>
 
 #include "base/clock.h"
-#include "base/net.h"
+#include "base/net/net.h"
 
 namespace holdfast {
 

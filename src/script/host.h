@@ -9,8 +9,8 @@
 
 #include "base/allowance.h"
 #include "base/clock.h"
-#include "base/options.h"
 #include "front/reply_writer.h"
+#include "options/options.h"
 
 namespace holdfast {
 

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/double_text.h"
 #include "base/log.h"
+#include "base/text/double_text.h"
 #include "front/front_client.h"
 #include "script/lua_reply.h"
 #include "script/lua_stack.h"

@@ -23,7 +23,7 @@
 
 #include "base/assert.h"
 #include "base/codec.h"
-#include "base/collection_limits.h"
+#include "options/collection_limits.h"
 #include "store/collection_image.h"
 #include "store/effect_type.h"
 #include "store/value_type.h"

@@ -5,8 +5,8 @@
 
 #include <algorithm>
 
-#include "base/parse_number.h"
-#include "base/quoted.h"
+#include "base/text/parse_number.h"
+#include "base/text/quoted.h"
 
 namespace holdfast {
 namespace {

@@ -8,7 +8,7 @@
 #include <algorithm>
 #include <array>
 
-#include "base/parse_number.h"
+#include "base/text/parse_number.h"
 
 namespace holdfast {
 namespace {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/clock.h"
-#include "base/parse_number.h"
+#include "base/text/parse_number.h"
 #include "store/rdb_value.h"
 
 namespace holdfast {

@@ -14,7 +14,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/collection_limits.h"
+#include "options/collection_limits.h"
 #include "store/object.h"
 
 namespace holdfast {

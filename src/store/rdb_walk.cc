@@ -1,7 +1,7 @@
 // See rdb_walk.h.
 #include "store/rdb_walk.h"
 
-#include "base/quoted.h"
+#include "base/text/quoted.h"
 #include "store/rdb_codec.h"
 
 namespace holdfast {

@@ -16,10 +16,10 @@
 #include <memory>
 #include <string>
 
-#include "base/libevent_reactor.h"
+#include "base/io/real_disk.h"
 #include "base/metrics.h"
 #include "base/random.h"
-#include "base/real_disk.h"
+#include "base/reactor/libevent_reactor.h"
 #include "engine/disk/disk_store.h"
 #include "engine/disk/wal.h"
 #include "engine/disk/wal_scan.h"

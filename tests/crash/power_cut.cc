@@ -23,11 +23,11 @@
 #include <vector>
 
 #include "base/log.h"
-#include "base/sim/sim_disk.h"
-#include "base/sim/sim_reactor.h"
 #include "engine/disk/disk_engine.h"
 #include "engine/disk/disk_store.h"
 #include "tests/support/random_replica.h"
+#include "tests/support/sim/sim_disk.h"
+#include "tests/support/sim/sim_reactor.h"
 
 namespace holdfast {
 namespace {

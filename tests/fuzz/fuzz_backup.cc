@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
-#include "base/sim/sim_disk.h"
 #include "node/backup_files.h"
+#include "tests/support/sim/sim_disk.h"
 
 namespace {
 

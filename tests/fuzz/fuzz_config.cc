@@ -6,10 +6,10 @@
 #include <string>
 #include <string_view>
 
-#include "base/option_table.h"
-#include "base/plain_text.h"
+#include "base/text/plain_text.h"
 #include "node/config.h"
 #include "node/config_draft.h"
+#include "options/option_table.h"
 
 namespace {
 

@@ -4,7 +4,7 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "base/http_parser.h"
+#include "base/net/http_parser.h"
 
 namespace {
 

@@ -5,10 +5,10 @@
 #include <string>
 #include <string_view>
 
-#include "base/option_table.h"
-#include "base/plain_text.h"
+#include "base/text/plain_text.h"
 #include "front/command_table.h"
 #include "node/config.h"
+#include "options/option_table.h"
 
 namespace {
 

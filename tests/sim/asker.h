@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "base/net.h"
+#include "base/net/net.h"
 #include "tests/sim/reply.h"
 
 namespace holdfast {

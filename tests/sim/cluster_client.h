@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "base/sim/sim_reactor.h"
 #include "tests/sim/asker.h"
 #include "tests/sim/workload.h"
+#include "tests/support/sim/sim_reactor.h"
 
 namespace holdfast {
 

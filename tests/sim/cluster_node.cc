@@ -5,7 +5,7 @@
 #include <optional>
 #include <utility>
 
-#include "base/reactor_scope.h"
+#include "base/reactor/reactor_scope.h"
 #include "node/gateway_process.h"
 #include "node/node.h"
 #include "replica/replica.h"

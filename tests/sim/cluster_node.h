@@ -13,18 +13,18 @@
 #include <string_view>
 #include <vector>
 
-#include "base/options.h"
 #include "base/random.h"
-#include "base/sim/sim_disk.h"
-#include "base/sim/sim_net.h"
-#include "base/sim/sim_reactor.h"
 #include "coord/coordinator.h"
 #include "node/exit_codes.h"
+#include "options/options.h"
 #include "replica/move_source.h"
 #include "replica/peer_conn.h"
 #include "replica/shard.h"
 #include "resp/server.h"
 #include "tests/sim/campaign.h"
+#include "tests/support/sim/sim_disk.h"
+#include "tests/support/sim/sim_net.h"
+#include "tests/support/sim/sim_reactor.h"
 
 namespace holdfast {
 

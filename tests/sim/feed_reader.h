@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "base/sim/sim_reactor.h"
 #include "replica/shard.h"
 #include "tests/sim/asker.h"
 #include "tests/sim/campaign.h"
+#include "tests/support/sim/sim_reactor.h"
 
 namespace holdfast {
 

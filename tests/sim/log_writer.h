@@ -10,10 +10,10 @@
 #include <vector>
 
 #include "base/random.h"
-#include "base/sim/sim_reactor.h"
 #include "base/types.h"
 #include "tests/sim/asker.h"
 #include "tests/sim/campaign.h"
+#include "tests/support/sim/sim_reactor.h"
 
 namespace holdfast {
 

@@ -7,8 +7,8 @@
 #include <string>
 #include <utility>
 
-#include "base/sim/sim_reactor.h"
 #include "tests/sim/asker.h"
+#include "tests/support/sim/sim_reactor.h"
 
 namespace holdfast {
 

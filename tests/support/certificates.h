@@ -10,7 +10,7 @@
 #include <string>
 
 #include "base/assert.h"
-#include "base/tls_options.h"
+#include "base/net/tls_options.h"
 #include "tests/support/scratch_directory.h"
 
 namespace holdfast {

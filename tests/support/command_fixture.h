@@ -15,13 +15,13 @@
 #include <string_view>
 #include <vector>
 
-#include "base/options.h"
 #include "base/random.h"
-#include "base/sim/sim_net.h"
-#include "base/sim/sim_reactor.h"
 #include "engine/mem_engine.h"
+#include "options/options.h"
 #include "replica/shard.h"
 #include "resp/server.h"
+#include "tests/support/sim/sim_net.h"
+#include "tests/support/sim/sim_reactor.h"
 
 namespace holdfast {
 

@@ -9,14 +9,14 @@
 #include <string>
 
 #include "base/codec.h"
-#include "base/sim/sim_disk.h"
-#include "base/sim/sim_reactor.h"
 #include "engine/disk/disk_engine.h"
 #include "engine/disk/inspect.h"
 #include "replica/repairs.h"
 #include "replica/replica.h"
 #include "tests/support/contents.h"
 #include "tests/support/random_replica.h"
+#include "tests/support/sim/sim_disk.h"
+#include "tests/support/sim/sim_reactor.h"
 
 namespace holdfast {
 

@@ -8,9 +8,9 @@
 #include <utility>
 #include <vector>
 
-#include "base/sim/sim_disk.h"
 #include "engine/disk/disk_engine.h"
 #include "tests/support/command_fixture.h"
+#include "tests/support/sim/sim_disk.h"
 
 namespace holdfast {
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/assert.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 
 namespace holdfast {
 

@@ -2,7 +2,7 @@
 // of a socket matters but what is read and written.
 #pragma once
 
-#include "base/net.h"
+#include "base/net/net.h"
 
 namespace holdfast {
 

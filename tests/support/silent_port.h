@@ -5,7 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/socket_address.h"
+#include "base/net/socket_address.h"
 
 namespace holdfast {
 

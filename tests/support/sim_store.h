@@ -5,10 +5,10 @@
 
 #include <string>
 
-#include "base/sim/sim_disk.h"
-#include "base/sim/sim_reactor.h"
 #include "engine/disk/disk_engine.h"
 #include "tests/support/random_replica.h"
+#include "tests/support/sim/sim_disk.h"
+#include "tests/support/sim/sim_reactor.h"
 
 namespace holdfast {
 

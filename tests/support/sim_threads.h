@@ -6,9 +6,9 @@
 #include <string>
 #include <utility>
 
+#include "base/net/threaded_net.h"
 #include "base/random.h"
-#include "base/sim/sim_reactor.h"
-#include "base/threaded_net.h"
+#include "tests/support/sim/sim_reactor.h"
 
 namespace holdfast {
 

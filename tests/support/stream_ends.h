@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/net.h"
+#include "base/net/net.h"
 
 namespace holdfast {
 

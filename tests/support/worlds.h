@@ -5,11 +5,11 @@
 #include <functional>
 #include <string>
 
-#include "base/libevent_net.h"
-#include "base/libevent_reactor.h"
+#include "base/net/libevent_net.h"
 #include "base/random.h"
-#include "base/sim/sim_net.h"
-#include "base/sim/sim_reactor.h"
+#include "base/reactor/libevent_reactor.h"
+#include "tests/support/sim/sim_net.h"
+#include "tests/support/sim/sim_reactor.h"
 
 namespace holdfast {
 

@@ -31,10 +31,10 @@
 #include <string>
 #include <vector>
 
-#include "base/block_writer.h"
-#include "base/disk.h"
+#include "base/io/block_writer.h"
+#include "base/io/disk.h"
 #include "base/lifetime.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "engine/disk/logged_record.h"
 #include "engine/disk/segments.h"
 #include "engine/disk/wal_format.h"

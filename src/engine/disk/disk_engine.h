@@ -27,9 +27,9 @@
 #include <vector>
 
 #include "base/codec.h"
-#include "base/disk.h"
+#include "base/io/disk.h"
 #include "base/random.h"
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "engine/disk/data_store.h"
 #include "engine/disk/disk_store.h"
 #include "engine/disk/scrub.h"

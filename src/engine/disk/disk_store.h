@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "base/disk.h"
+#include "base/io/disk.h"
 #include "base/random.h"
 #include "engine/disk/layout.h"
 

@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "base/disk.h"
-#include "base/reactor.h"
+#include "base/io/disk.h"
+#include "base/reactor/reactor.h"
 #include "base/status.h"
 
 namespace holdfast {

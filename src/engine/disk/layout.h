@@ -20,7 +20,7 @@
 #include <span>
 #include <string>
 
-#include "base/aligned_buffer.h"
+#include "base/io/aligned_buffer.h"
 #include "base/status.h"
 #include "base/types.h"
 #include "engine/engine.h"

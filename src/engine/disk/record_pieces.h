@@ -7,7 +7,7 @@
 #include <span>
 #include <string_view>
 
-#include "base/aligned_buffer.h"
+#include "base/io/aligned_buffer.h"
 #include "engine/disk/layout.h"
 #include "engine/disk/record.h"
 

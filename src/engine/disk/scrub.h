@@ -24,7 +24,7 @@
 #include <string>
 #include <vector>
 
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 #include "engine/disk/data_store.h"
 #include "engine/engine.h"
 

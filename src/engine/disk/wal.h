@@ -31,9 +31,9 @@
 #include <string>
 #include <vector>
 
-#include "base/block_writer.h"
 #include "base/bytes.h"
-#include "base/reactor.h"
+#include "base/io/block_writer.h"
+#include "base/reactor/reactor.h"
 #include "engine/disk/wal_format.h"
 
 namespace holdfast::disk {

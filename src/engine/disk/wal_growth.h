@@ -13,7 +13,7 @@
 #include <cstdint>
 #include <functional>
 
-#include "base/block_writer.h"
+#include "base/io/block_writer.h"
 #include "engine/disk/wal.h"
 
 namespace holdfast::disk {

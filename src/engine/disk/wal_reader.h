@@ -7,7 +7,7 @@
 #include <functional>
 #include <string>
 
-#include "base/disk.h"
+#include "base/io/disk.h"
 #include "engine/disk/wal_format.h"
 
 namespace holdfast::disk {

@@ -3,7 +3,7 @@
 // going on, and what changes something, only the leading coordinator.
 #include <string>
 
-#include "base/quoted.h"
+#include "base/text/quoted.h"
 #include "front/facts.h"
 #include "front/help.h"
 #include "replica/replica.h"

@@ -1,4 +1,4 @@
-// CONFIG: the option table (base/options.h) under our names and Redis's.
+// CONFIG: the option table (options/options.h) under our names and Redis's.
 //
 // SET is all or nothing: every pair is tried on a copy of the options, which then takes their
 // place.
@@ -9,10 +9,10 @@
 #include <vector>
 
 #include "base/log.h"
-#include "base/option_table.h"
-#include "base/redis_settings.h"
 #include "front/command_table.h"
 #include "front/help.h"
+#include "options/option_table.h"
+#include "options/redis_settings.h"
 #include "resp/commands/families.h"
 #include "resp/context.h"
 #include "resp/server.h"

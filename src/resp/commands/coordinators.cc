@@ -1,8 +1,8 @@
 // COORDINATOR: a command of our own: who decides for the cluster, which can change while it runs.
 #include <vector>
 
-#include "base/net.h"
-#include "base/quoted.h"
+#include "base/net/net.h"
+#include "base/text/quoted.h"
 #include "front/facts.h"
 #include "resp/commands/families.h"
 #include "resp/commands/known_map.h"

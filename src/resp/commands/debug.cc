@@ -4,9 +4,9 @@
 #include <cstdlib>
 
 #include "base/log.h"
-#include "base/option_kinds.h"
 #include "front/command_table.h"
 #include "front/help.h"
+#include "options/option_kinds.h"
 #include "replica/shard.h"
 #include "resp/commands/checkpoint_wait.h"
 #include "resp/commands/families.h"

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/option_table.h"
+#include "options/option_table.h"
 #include "resp/commands/families.h"
 #include "resp/context.h"
 #include "resp/server.h"

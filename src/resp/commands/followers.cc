@@ -2,11 +2,11 @@
 // stream of a followed server uses too; and FAILOVER, which gives them the lead.
 #include <string>
 
-#include "base/option_kinds.h"
-#include "base/option_lists.h"
-#include "base/parse_number.h"
-#include "base/plain_text.h"
-#include "base/quoted.h"
+#include "base/text/parse_number.h"
+#include "base/text/plain_text.h"
+#include "base/text/quoted.h"
+#include "options/option_kinds.h"
+#include "options/option_lists.h"
 #include "replica/shard.h"
 #include "resp/commands/families.h"
 #include "resp/context.h"

@@ -5,10 +5,10 @@
 #include <string_view>
 #include <vector>
 
-#include "base/geohash.h"
 #include "front/long_double.h"
 #include "resp/commands/families.h"
 #include "resp/commands/zsets.h"
+#include "store/types/geohash.h"
 
 namespace holdfast {
 namespace {

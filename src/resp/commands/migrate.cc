@@ -3,8 +3,8 @@
 #include <string>
 #include <vector>
 
-#include "base/parse_number.h"
-#include "base/quoted.h"
+#include "base/text/parse_number.h"
+#include "base/text/quoted.h"
 #include "resp/commands/families.h"
 #include "resp/context.h"
 #include "resp/migration.h"

@@ -3,7 +3,7 @@
 #include <string>
 
 #include "base/log.h"
-#include "base/parse_number.h"
+#include "base/text/parse_number.h"
 #include "replica/shard.h"
 #include "resp/commands/families.h"
 #include "resp/context.h"

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "base/quoted.h"
+#include "base/text/quoted.h"
 #include "front/errors.h"
 #include "front/facts.h"
 #include "replica/replica.h"

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <type_traits>
 
-#include "base/quoted.h"
+#include "base/text/quoted.h"
 #include "front/facts.h"
 #include "resp/commands/known_map.h"
 #include "resp/server.h"

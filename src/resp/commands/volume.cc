@@ -2,8 +2,8 @@
 #include <string>
 #include <vector>
 
-#include "base/option_kinds.h"
 #include "front/facts.h"
+#include "options/option_kinds.h"
 #include "replica/volume.h"
 #include "replica/volume_size.h"
 #include "resp/commands/arguments.h"

@@ -10,9 +10,9 @@
 #include <utility>
 #include <vector>
 
-#include "base/option_kinds.h"
 #include "front/facts.h"
 #include "front/help.h"
+#include "options/option_kinds.h"
 #include "replica/wal_device.h"
 #include "replica/wal_marks.h"
 #include "resp/commands/device_orders.h"

@@ -17,7 +17,7 @@
 #include <cstdint>
 #include <string_view>
 
-#include "base/collection_limits.h"
+#include "options/collection_limits.h"
 #include "store/types/listpack.h"
 
 namespace holdfast {

@@ -26,7 +26,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/collection_limits.h"
+#include "options/collection_limits.h"
 #include "store/collection_type.h"
 #include "store/object.h"
 #include "store/types/id_tree.h"

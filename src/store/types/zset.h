@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "base/double_text.h"
+#include "base/text/double_text.h"
 #include "store/collection_type.h"
 #include "store/types/listpack.h"
 #include "store/types/zset_index.h"

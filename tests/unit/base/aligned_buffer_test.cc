@@ -1,5 +1,5 @@
 // AlignedBuffer: sizes, addresses, and that what was freed may come again, but never shared.
-#include "base/aligned_buffer.h"
+#include "base/io/aligned_buffer.h"
 
 #include <doctest/doctest.h>
 

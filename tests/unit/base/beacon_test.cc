@@ -1,12 +1,12 @@
 // That others are told of a thread that computes, and of none that stands still or waits.
-#include "base/beacon.h"
+#include "base/reactor/beacon.h"
 
 #include <doctest/doctest.h>
 
 #include <chrono>
 #include <thread>
 
-#include "base/libevent_reactor.h"
+#include "base/reactor/libevent_reactor.h"
 
 namespace holdfast::beacon_test {
 namespace {

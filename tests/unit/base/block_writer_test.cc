@@ -1,5 +1,5 @@
 // What every BlockWriter must do, asked of io_uring, of the thread and of the simulation.
-#include "base/block_writer.h"
+#include "base/io/block_writer.h"
 
 #include <doctest/doctest.h>
 
@@ -8,10 +8,10 @@
 #include <thread>
 #include <vector>
 
-#include "base/real_disk.h"
-#include "base/sim/sim_disk.h"
-#include "base/thread_writer.h"
+#include "base/io/real_disk.h"
+#include "base/io/thread_writer.h"
 #include "tests/support/scratch_directory.h"
+#include "tests/support/sim/sim_disk.h"
 #include "tests/support/worlds.h"
 
 namespace holdfast::block_writer_test {

@@ -4,7 +4,7 @@
 #include <doctest/doctest.h>
 #include <time.h>
 
-#include "base/sim/sim_reactor.h"
+#include "tests/support/sim/sim_reactor.h"
 
 namespace holdfast::clock_test {
 

@@ -1,5 +1,5 @@
 // The disk contract, on the real file system and on the simulated disk.
-#include "base/disk.h"
+#include "base/io/disk.h"
 
 #include <doctest/doctest.h>
 
@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
-#include "base/real_disk.h"
-#include "base/sim/sim_disk.h"
+#include "base/io/real_disk.h"
 #include "tests/support/scratch_directory.h"
+#include "tests/support/sim/sim_disk.h"
 
 namespace holdfast::disk_test {
 namespace {

@@ -1,5 +1,5 @@
 // Floating point numbers as text: the forms that Redis 7.2 gives, and what it takes.
-#include "base/double_text.h"
+#include "base/text/double_text.h"
 
 #include <doctest/doctest.h>
 

@@ -1,5 +1,5 @@
 // The HTTP server: what it answers, to whom, and what it does not put up with.
-#include "base/http.h"
+#include "base/net/http.h"
 
 #include <doctest/doctest.h>
 
@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/http_parser.h"
+#include "base/net/http_parser.h"
 #include "base/random.h"
 #include "tests/support/stream_ends.h"
 #include "tests/support/worlds.h"

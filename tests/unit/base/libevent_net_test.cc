@@ -1,6 +1,6 @@
 // What only real sockets have: half-closed streams, unix sockets and their files, host names,
 // IPv6, and running out of descriptors.
-#include "base/libevent_net.h"
+#include "base/net/libevent_net.h"
 
 #include <doctest/doctest.h>
 #include <fcntl.h>
@@ -15,9 +15,9 @@
 #include <fstream>
 #include <vector>
 
-#include "base/libevent_conn.h"
 #include "base/log.h"
-#include "base/socket_address.h"
+#include "base/net/libevent_conn.h"
+#include "base/net/socket_address.h"
 #include "tests/support/scratch_directory.h"
 #include "tests/support/silent_port.h"
 #include "tests/support/stream_ends.h"

@@ -1,5 +1,5 @@
 // Host names that are looked up while everything else goes on.
-#include "base/names.h"
+#include "base/net/names.h"
 
 #include <doctest/doctest.h>
 

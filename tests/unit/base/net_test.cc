@@ -1,5 +1,5 @@
 // The network contract, on real sockets and on the simulated network.
-#include "base/net.h"
+#include "base/net/net.h"
 
 #include <doctest/doctest.h>
 

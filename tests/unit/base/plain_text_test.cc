@@ -1,5 +1,5 @@
 // Files as editors save them: encodings and line ends.
-#include "base/plain_text.h"
+#include "base/text/plain_text.h"
 
 #include <doctest/doctest.h>
 

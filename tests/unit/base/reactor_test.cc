@@ -1,5 +1,5 @@
 // The reactor contract, on the real and on the simulated one; then what only one of them has.
-#include "base/reactor.h"
+#include "base/reactor/reactor.h"
 
 #include <doctest/doctest.h>
 #include <signal.h>

@@ -1,5 +1,5 @@
 // What file systems and kernels lack, and copies of files.
-#include "base/real_disk.h"
+#include "base/io/real_disk.h"
 
 #include <doctest/doctest.h>
 #include <fcntl.h>
@@ -20,7 +20,7 @@
 #include <span>
 #include <thread>
 
-#include "base/thread_writer.h"
+#include "base/io/thread_writer.h"
 #include "tests/support/scratch_directory.h"
 #include "tests/support/worlds.h"
 

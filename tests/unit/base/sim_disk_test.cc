@@ -1,5 +1,5 @@
 // The simulated disk's crashes and faults: what may be lost is lost sometimes, what may not never.
-#include "base/sim/sim_disk.h"
+#include "tests/support/sim/sim_disk.h"
 
 #include <doctest/doctest.h>
 

@@ -1,5 +1,5 @@
 // What only the simulated network has: repeatable runs, and links that can be cut.
-#include "base/sim/sim_net.h"
+#include "tests/support/sim/sim_net.h"
 
 #include <doctest/doctest.h>
 

@@ -1,5 +1,5 @@
 // Network threads, real and simulated: a connection keeps the contract of a socket wherever it is.
-#include "base/threaded_net.h"
+#include "base/net/threaded_net.h"
 
 #include <doctest/doctest.h>
 
@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "base/real_disk.h"
-#include "base/remote_socket.h"
-#include "base/tls_net.h"
+#include "base/io/real_disk.h"
+#include "base/net/remote_socket.h"
+#include "base/net/tls_net.h"
 #include "tests/support/certificates.h"
 #include "tests/support/sim_threads.h"
 #include "tests/support/stream_ends.h"

@@ -1,5 +1,5 @@
 // TLS over real sockets and over the simulated network, which splits and delays everything.
-#include "base/tls_net.h"
+#include "base/net/tls_net.h"
 
 #include <doctest/doctest.h>
 
@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/real_disk.h"
+#include "base/io/real_disk.h"
 #include "tests/support/certificates.h"
 #include "tests/support/stream_ends.h"
 #include "tests/support/worlds.h"

@@ -3,8 +3,8 @@
 
 #include <memory>
 
-#include "base/sim/sim_disk.h"
-#include "base/sim/sim_reactor.h"
+#include "tests/support/sim/sim_disk.h"
+#include "tests/support/sim/sim_reactor.h"
 #include "tests/unit/engine/engine_fixtures.h"
 
 namespace holdfast::disk_carry_test {

@@ -6,9 +6,9 @@
 
 #include <cstdlib>
 
-#include "base/sim/sim_disk.h"
-#include "base/sim/sim_reactor.h"
 #include "engine/disk/inspect.h"
+#include "tests/support/sim/sim_disk.h"
+#include "tests/support/sim/sim_reactor.h"
 #include "tests/unit/engine/engine_fixtures.h"
 
 namespace holdfast::disk_engine_test {

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "base/codec.h"
-#include "base/real_disk.h"
+#include "base/io/real_disk.h"
 #include "engine/disk/disk_engine.h"
 #include "engine/mem_engine.h"
 #include "engine/rocks_engine.h"

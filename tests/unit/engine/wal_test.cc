@@ -4,10 +4,10 @@
 
 #include <doctest/doctest.h>
 
-#include "base/sim/sim_disk.h"
-#include "base/sim/sim_reactor.h"
 #include "engine/disk/disk_store.h"
 #include "engine/disk/wal_scan.h"
+#include "tests/support/sim/sim_disk.h"
+#include "tests/support/sim/sim_reactor.h"
 
 namespace holdfast::wal_test {
 using namespace holdfast::disk;

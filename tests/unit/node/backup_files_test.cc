@@ -8,11 +8,11 @@
 
 #include "base/codec.h"
 #include "base/random.h"
-#include "base/sim/sim_disk.h"
 #include "front/append_command.h"
 #include "node/moment.h"
 #include "store/entry_text.h"
 #include "store/rdb_value.h"
+#include "tests/support/sim/sim_disk.h"
 
 namespace holdfast::backup_files_test {
 namespace {

@@ -3,7 +3,7 @@
 
 #include <doctest/doctest.h>
 
-#include "base/sim/sim_disk.h"
+#include "tests/support/sim/sim_disk.h"
 
 namespace holdfast::backup_origin_test {
 

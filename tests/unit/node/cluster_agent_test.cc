@@ -8,11 +8,11 @@
 #include <string>
 #include <vector>
 
-#include "base/sim/sim_disk.h"
 #include "engine/mem_engine.h"
 #include "node/node_devices.h"
 #include "replica/replica.h"
 #include "tests/support/peer_nodes.h"
+#include "tests/support/sim/sim_disk.h"
 
 namespace holdfast::cluster_agent_test {
 namespace {

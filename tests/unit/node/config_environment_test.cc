@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "base/io/real_disk.h"
 #include "base/process.h"
-#include "base/real_disk.h"
 #include "node/config.h"
 #include "tests/support/scratch_directory.h"
 

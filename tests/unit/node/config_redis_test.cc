@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
-#include "base/option_table.h"
-#include "base/redis_settings.h"
 #include "node/config.h"
 #include "node/config_draft.h"
+#include "options/option_table.h"
+#include "options/redis_settings.h"
 #include "tests/support/scratch_directory.h"
 
 namespace holdfast::config_redis_test {

@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
-#include "base/option_table.h"
-#include "base/real_disk.h"
+#include "base/io/real_disk.h"
 #include "node/yaml.h"
+#include "options/option_table.h"
 
 namespace holdfast::config_test {
 namespace {

@@ -3,8 +3,8 @@
 
 #include <doctest/doctest.h>
 
-#include "base/sim/sim_reactor.h"
 #include "tests/support/scripted_engine.h"
+#include "tests/support/sim/sim_reactor.h"
 
 namespace holdfast::full_device_test {
 

@@ -3,8 +3,8 @@
 
 #include <doctest/doctest.h>
 
-#include "base/sim/sim_disk.h"
-#include "base/sim/sim_reactor.h"
+#include "tests/support/sim/sim_disk.h"
+#include "tests/support/sim/sim_reactor.h"
 
 namespace holdfast::kept_map_test {
 namespace {

@@ -7,12 +7,12 @@
 #include <string>
 #include <vector>
 
-#include "base/sim/sim_disk.h"
-#include "base/sim/sim_net.h"
-#include "base/sim/sim_reactor.h"
 #include "engine/disk/disk_engine.h"
 #include "replica/volume_size.h"
 #include "tests/support/command_fixture.h"
+#include "tests/support/sim/sim_disk.h"
+#include "tests/support/sim/sim_net.h"
+#include "tests/support/sim/sim_reactor.h"
 
 namespace holdfast::nbd_server_test {
 namespace {

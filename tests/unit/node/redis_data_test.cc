@@ -4,8 +4,8 @@
 #include <initializer_list>
 #include <string>
 
-#include "base/sim/sim_disk.h"
 #include "node/config.h"
+#include "tests/support/sim/sim_disk.h"
 
 namespace holdfast::redis_data_test {
 namespace {

@@ -10,7 +10,7 @@
 #include <iterator>
 #include <string_view>
 
-#include "base/net.h"
+#include "base/net/net.h"
 #include "tests/support/silent_port.h"
 
 namespace holdfast::resp_client_test {

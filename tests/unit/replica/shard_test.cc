@@ -6,11 +6,11 @@
 #include <map>
 
 #include "base/random.h"
-#include "base/sim/sim_reactor.h"
 #include "replica/expire_due.h"
 #include "replica/shards.h"
 #include "tests/support/random_replica.h"
 #include "tests/support/scripted_engine.h"
+#include "tests/support/sim/sim_reactor.h"
 
 namespace holdfast::shard_test {
 

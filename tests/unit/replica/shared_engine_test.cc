@@ -8,12 +8,12 @@
 #include <utility>
 #include <vector>
 
-#include "base/sim/sim_disk.h"
-#include "base/sim/sim_reactor.h"
 #include "engine/disk/disk_engine.h"
 #include "replica/log_reader.h"
 #include "tests/support/disk_group.h"
 #include "tests/support/random_replica.h"
+#include "tests/support/sim/sim_disk.h"
+#include "tests/support/sim/sim_reactor.h"
 
 namespace holdfast::shared_engine_test {
 

@@ -6,8 +6,6 @@
 #include <memory>
 #include <set>
 
-#include "base/sim/sim_disk.h"
-#include "base/sim/sim_reactor.h"
 #include "engine/disk/disk_engine.h"
 #include "engine/mem_engine.h"
 #include "replica/replica.h"
@@ -16,6 +14,8 @@
 #include "tests/support/contents.h"
 #include "tests/support/disk_group.h"
 #include "tests/support/random_replica.h"
+#include "tests/support/sim/sim_disk.h"
+#include "tests/support/sim/sim_reactor.h"
 
 namespace holdfast::snapshot_test {
 

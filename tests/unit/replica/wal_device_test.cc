@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "base/sim/sim_disk.h"
-#include "base/sim/sim_reactor.h"
 #include "engine/disk/disk_engine.h"
 #include "replica/wal_device.h"
+#include "tests/support/sim/sim_disk.h"
+#include "tests/support/sim/sim_reactor.h"
 
 namespace holdfast::wal_device_test {
 

@@ -5,11 +5,11 @@
 
 #include <string>
 
-#include "base/sim/sim_disk.h"
 #include "front/acl_log.h"
 #include "resp/all_commands.h"
 #include "resp/server.h"
 #include "tests/support/command_fixture.h"
+#include "tests/support/sim/sim_disk.h"
 
 namespace holdfast::acl_test {
 

@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "base/sim/sim_disk.h"
 #include "engine/disk/disk_engine.h"
 #include "replica/wal_device.h"
 #include "tests/support/command_fixture.h"
+#include "tests/support/sim/sim_disk.h"
 
 namespace holdfast::wal_command_test {
 namespace {

@@ -1,0 +1,232 @@
+// See http.h.
+#include "base/net/http.h"
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "base/net/http_parser.h"
+
+namespace holdfast {
+namespace {
+
+constexpr int64_t kLookMs = 1000;    // how exactly times are kept
+constexpr int64_t kLingerMs = 2000;  // for who was refused
+
+std::string_view reason_of(int status) {
+  constexpr std::pair<int, std::string_view> kReasons[] = {
+      {200, "OK"},
+      {302, "Found"},
+      {307, "Temporary Redirect"},
+      {400, "Bad Request"},
+      {401, "Unauthorized"},
+      {404, "Not Found"},
+      {405, "Method Not Allowed"},
+      {408, "Request Timeout"},
+      {413, "Content Too Large"},
+      {414, "URI Too Long"},
+      {431, "Request Header Fields Too Large"},
+      {503, "Service Unavailable"},
+      {505, "HTTP Version Not Supported"},
+  };
+  const auto* const found =
+      std::ranges::find(kReasons, status, &std::pair<int, std::string_view>::first);
+  return found == std::end(kReasons) ? std::string_view("Other") : found->second;
+}
+
+HttpAnswer refusal(int status, std::string_view why) {
+  HttpAnswer answer{.status = status, .body = std::string(why) + "\n"};
+  if (status == 405) answer.headers = "Allow: GET, HEAD\r\n";
+  if (status == 401) answer.headers = "WWW-Authenticate: Basic realm=\"Holdfast\"\r\n";
+  return answer;
+}
+
+}  // namespace
+
+// One client. Its requests are answered one after the other, the next one when the answer before
+// has been sent and the reactor has looked after others.
+class HttpServer::Connection final : public ConnHandler {
+ public:
+  Connection(HttpServer& server, std::unique_ptr<Conn> conn)
+      : server_(server), conn_(std::move(conn)) {
+    conn_->set_handler(this);
+    heard();
+    wait(kRequestMs);
+  }
+
+  int64_t heard_ns() const { return heard_ns_; }
+
+  // Each of these may destroy this connection, as the last thing that it does.
+  void on_readable() override {
+    char buffer[4096];
+    const IoResult got = conn_->read(buffer, sizeof buffer);
+    if (got.kind == IoResult::kWouldBlock) return;
+    if (got.kind == IoResult::kClosed) {
+      // Who sends no more (`nc -N`) still reads what was asked for.
+      input_ended_ = true;
+      conn_->want_read(false);
+      return refused_ ? end() : answer_next();
+    }
+    if (refused_) return;
+    heard();
+    if (input_.empty()) wait(kRequestMs);
+    input_.append(buffer, got.bytes);
+    answer_next();
+  }
+
+  void on_writable() override { output_.empty() ? answer_next() : send(); }
+
+  void look_at_time(int64_t now_ns) {
+    if (now_ns < deadline_ns_) return;
+    const bool waits_for_request = !input_.empty() && output_.empty() && !refused_;
+    waits_for_request ? refuse(408, "the request did not come in time") : end();
+  }
+
+ private:
+  void heard() { heard_ns_ = server_.reactor_.clock().mono_ns(); }
+  void wait(int64_t ms) { deadline_ns_ = server_.reactor_.clock().mono_ns() + ms * kNsPerMs; }
+  void end() { server_.forget(*this); }
+
+  void answer_next() {
+    if (!output_.empty()) return;
+    conn_->want_write(false);
+    const ParsedHttp parsed = parse_http(input_, kMostRequestBytes);
+    if (parsed.status == ParsedHttp::kPartial) {
+      if (input_ended_) end();
+      return;
+    }
+    if (parsed.status != 200) return refuse(parsed.status, parsed.why);
+    const HttpAnswer answer = server_.answer(parsed.request);
+    write(answer, parsed.request.head, parsed.keep_alive);
+    input_.erase(0, parsed.bytes);
+    send();
+  }
+
+  // What follows cannot be understood any more.
+  void refuse(int status, std::string_view why) {
+    refused_ = true;
+    input_.clear();
+    write(refusal(status, why), false, false);
+    send();
+  }
+
+  void write(const HttpAnswer& answer, bool head, bool keep_alive) {
+    const std::tm now = fmt::gmtime(static_cast<time_t>(server_.reactor_.clock().wall_ms() / 1000));
+    output_ = fmt::format(
+        "HTTP/1.1 {} {}\r\nDate: {:%a, %d %b %Y %H:%M:%S} GMT\r\nContent-Type: {}\r\n"
+        "Content-Length: {}\r\nConnection: {}\r\nCache-Control: no-store\r\n"
+        "X-Content-Type-Options: nosniff\r\n{}\r\n",
+        answer.status, reason_of(answer.status), now, answer.type, answer.body.size(),
+        keep_alive ? "keep-alive" : "close", answer.headers);
+    if (!head) output_ += answer.body;
+    closes_ = !keep_alive;
+    wait(kIdleMs);
+  }
+
+  void send() {
+    conn_->want_read(false);
+    while (sent_ < output_.size()) {
+      const iovec rest{output_.data() + sent_, output_.size() - sent_};
+      const IoResult put = conn_->writev({&rest, 1});
+      if (put.kind == IoResult::kClosed) return end();
+      if (put.kind == IoResult::kWouldBlock) return conn_->want_write(true);
+      sent_ += put.bytes;
+    }
+    if (conn_->unsent()) return conn_->want_write(true);
+    output_.clear();
+    sent_ = 0;
+    // A connection that is closed with bytes unread is reset, and its client may not see why: who
+    // was refused is listened to for a while.
+    if (refused_) wait(kLingerMs);
+    if ((closes_ && !refused_) || (input_ended_ && input_.empty())) return end();
+    conn_->want_read(!input_ended_);
+    conn_->want_write(!input_.empty());
+  }
+
+  HttpServer& server_;
+  std::unique_ptr<Conn> conn_;
+  std::string input_;   // not answered yet
+  std::string output_;  // not empty: an answer is on its way
+  size_t sent_ = 0;     // of it
+  bool input_ended_ = false;
+  bool closes_ = false;   // behind this answer
+  bool refused_ = false;  // all that still comes is dropped
+  int64_t heard_ns_ = 0;
+  int64_t deadline_ns_ = 0;
+};
+
+HttpServer::HttpServer(Reactor& reactor, Net& net, std::function<std::string()> password)
+    : reactor_(reactor), net_(net), password_(std::move(password)) {}
+
+HttpServer::~HttpServer() { reactor_.cancel(timer_); }
+
+void HttpServer::on(std::string path, Answer answer, HttpAccess access) {
+  paths_[std::move(path)] = {std::move(answer), access};
+}
+
+Status HttpServer::listen(const std::vector<Address>& addresses) {
+  for (Address address : addresses) {
+    // "Any port" means one port for all addresses.
+    if (!listeners_.empty()) address.port = listeners_[0]->address().port;
+    auto listener =
+        net_.listen(address, {}, [this](std::unique_ptr<Conn> conn) { accept(std::move(conn)); });
+    if (!listener.ok()) return listener.status();
+    listeners_.push_back(std::move(listener.value()));
+  }
+  return {};
+}
+
+std::vector<Address> HttpServer::addresses() const {
+  std::vector<Address> all;
+  for (const auto& listener : listeners_) all.push_back(listener->address());
+  return all;
+}
+
+void HttpServer::accept(std::unique_ptr<Conn> conn) {
+  if (connections_.size() == kMostConnections) {
+    const auto silent = std::ranges::min_element(
+        connections_, {}, [](const auto& connection) { return connection->heard_ns(); });
+    connections_.erase(silent);
+  }
+  connections_.push_back(std::make_unique<Connection>(*this, std::move(conn)));
+  if (timer_ == 0) timer_ = reactor_.run_after(kLookMs, [this] { look_at_times(); });
+}
+
+void HttpServer::forget(const Connection& connection) {
+  std::erase_if(connections_, [&connection](const auto& one) { return one.get() == &connection; });
+}
+
+void HttpServer::look_at_times() {
+  const int64_t now_ns = reactor_.clock().mono_ns();
+  // From behind: each may remove itself.
+  for (size_t i = connections_.size(); i-- > 0;) connections_[i]->look_at_time(now_ns);
+  timer_ = connections_.empty() ? 0 : reactor_.run_after(kLookMs, [this] { look_at_times(); });
+}
+
+HttpAnswer HttpServer::answer(const HttpRequest& request) {
+  const auto path = paths_.find(request.path);
+  if (path == paths_.end()) {
+    std::string text = "there is nothing at this path; there is:";
+    for (const auto& [name, what] : paths_) text += "\n" + name;
+    return refusal(404, text);
+  }
+  Path& found = path->second;
+  const std::string password = password_();
+  const bool open = password.empty() || found.access == HttpAccess::kOpen;
+  if (!open && !http_password_is(request.authorization, password)) {
+    return refusal(401, "http.password is asked for, with any user name");
+  }
+  const int64_t now_ns = reactor_.clock().mono_ns();
+  const bool fresh = found.last_ns != 0 && now_ns - found.last_ns < kKeptMs * kNsPerMs;
+  if (!fresh || found.last_query != request.query) {
+    found.last = found.answer(request);
+    found.last_query = request.query;
+    found.last_ns = now_ns;
+  }
+  return found.last;
+}
+
+}  // namespace holdfast

@@ -1,0 +1,90 @@
+// HttpServer: answers GET and HEAD for people, probes and scrapers: figures, health, a page. It
+// speaks HTTP/1.0 and 1.1, with connections that stay open, and reads no bodies.
+//
+// Bounds: kMostConnections, of which the one that was silent for longest makes room for a new one;
+// kMostRequestBytes for a request without its body, kRequestMs until it is whole, kIdleMs until the
+// next one. An answer is made once in kKeptMs: who asks for the same meanwhile gets that one, so
+// that many who ask cost no more than a few.
+//
+// Threads: the reactor's. It is destroyed outside of its own answers.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/net/net.h"
+#include "base/reactor/reactor.h"
+#include "base/status.h"
+
+namespace holdfast {
+
+// Views into what was received: good until the answer is given.
+struct HttpRequest {
+  std::string_view path;           // "/metrics"
+  std::string_view query;          // behind the question mark, as it came
+  std::string_view authorization;  // that header; HttpServer has checked it
+  bool head = false;               // only the headers of the answer are sent
+};
+
+struct HttpAnswer {
+  int status = 200;
+  std::string_view type = "text/plain; charset=utf-8";
+  std::string body;
+  std::string headers = {};  // further ones: whole lines, each with its \r\n
+};
+
+enum class HttpAccess : uint8_t { kPassword, kOpen };
+
+class HttpServer {
+ public:
+  using Answer = std::function<HttpAnswer(const HttpRequest&)>;
+
+  static constexpr size_t kMostConnections = 64;
+  static constexpr size_t kMostRequestBytes = 8192;
+  static constexpr int64_t kRequestMs = 10'000;
+  static constexpr int64_t kKeptMs = 100;
+  static constexpr int64_t kIdleMs = 75'000;  // a Prometheus that asks each minute stays connected
+
+  // `password` is called for each request; empty: none is asked for. Any user name goes with it.
+  HttpServer(Reactor& reactor, Net& net, std::function<std::string()> password);
+  ~HttpServer();
+  HttpServer(const HttpServer&) = delete;
+  HttpServer& operator=(const HttpServer&) = delete;
+
+  // Who asks for a path that was not given is told all of them. Health is kOpen: probes of service
+  // managers and balancers seldom have a password.
+  void on(std::string path, Answer answer, HttpAccess access = HttpAccess::kPassword);
+  // On all of them, or the reason why not.
+  Status listen(const std::vector<Address>& addresses);
+  std::vector<Address> addresses() const;  // ports resolved
+
+ private:
+  class Connection;
+  struct Path {
+    Answer answer;
+    HttpAccess access;
+    HttpAnswer last = {};
+    std::string last_query = {};
+    int64_t last_ns = 0;  // 0: there was none yet
+  };
+
+  void accept(std::unique_ptr<Conn> conn);
+  void forget(const Connection& connection);
+  void look_at_times();
+  HttpAnswer answer(const HttpRequest& request);
+
+  Reactor& reactor_;
+  Net& net_;
+  const std::function<std::string()> password_;
+  std::map<std::string, Path, std::less<>> paths_;
+  std::vector<std::unique_ptr<Listener>> listeners_;
+  std::vector<std::unique_ptr<Connection>> connections_;  // the newest last
+  TimerId timer_ = 0;
+};
+
+}  // namespace holdfast

@@ -1,0 +1,116 @@
+// See client_listeners.h.
+#include "options/client_listeners.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "base/net/socket_address.h"
+
+namespace holdfast {
+namespace {
+
+constexpr std::string_view kTlsOnly =
+    "-ERR Only TLS is taken at this port: connect with it, as 'redis-cli --tls' does\r\n";
+
+struct Wanted {
+  Address address;
+  bool optional;  // "-::1": it may be that this machine has no such address
+  bool tls_only;
+};
+
+// First the port that others are told of: the one for plain text, if there is one.
+std::vector<Wanted> wanted_by(const Options& options) {
+  const uint16_t tls_port = options.tls.port;
+  const bool only_tls_port = !options.resp_plain && tls_port != 0;
+  std::vector<Wanted> all;
+  const auto add = [&](uint16_t port, bool tls_only) {
+    for (const std::string& host : options.resp_bind) {
+      const bool optional = host.starts_with('-');
+      all.push_back({Address::tcp(host.substr(optional ? 1 : 0), port), optional, tls_only});
+    }
+  };
+  if (!only_tls_port) add(options.resp_port, !options.resp_plain);
+  if (tls_port != 0 && (only_tls_port || tls_port != options.resp_port)) add(tls_port, true);
+  if (!options.resp_unix_socket.empty()) {
+    all.push_back({Address::unix_socket(options.resp_unix_socket), false, false});
+  }
+  return all;
+}
+
+// Where other nodes reach this one; no host: nowhere.
+Address link_address(const Options& options) {
+  if (options.mode == Mode::kStorage) {
+    const Result<Address> listen = Address::parse(options.cluster_listen);
+    return listen.ok() ? listen.value() : Address{};
+  }
+  const bool coordinator = options.mode == Mode::kCoordinator;
+  if (!coordinator && options.replication == Replication::kNone) return {};
+  const auto& members = coordinator ? options.cluster_coordinators : options.cluster_members;
+  const auto self = std::ranges::find(members, options.cluster_node, &GroupMember::node);
+  return self == members.end() ? Address{} : Address::tcp(self->host, self->port);
+}
+
+}  // namespace
+
+Status check_ports_differ(const Options& options) {
+  std::vector<std::pair<std::string, Address>> all;
+  for (const Wanted& each : wanted_by(options)) {
+    all.emplace_back(each.address.port == options.resp_port ? "resp.port" : "tls.port",
+                     each.address);
+  }
+  const auto add = [&](const char* name, const std::vector<std::string>& hosts, uint16_t port) {
+    for (const std::string& host : hosts) all.emplace_back(name, Address::tcp(host, port));
+  };
+  all.emplace_back(options.mode == Mode::kStorage       ? "cluster.listen"
+                   : options.mode == Mode::kCoordinator ? "cluster.coordinators"
+                                                        : "cluster.members",
+                   link_address(options));
+  if (options.mode == Mode::kStandalone || options.mode == Mode::kStorage) {
+    add("gateway.port", options.resp_bind, options.gateway_port);
+  }
+  add("nbd.port", options.nbd_bind, options.nbd_port);
+  add("http.port", options.http_bind, options.http_port);
+  for (size_t i = 0; i < all.size(); ++i) {
+    const auto& [name, address] = all[i];
+    for (const auto& [other_name, other] : std::span(all).first(i)) {
+      if (address.port == 0 || address.port != other.port || name == other_name) continue;
+      if (!hosts_overlap(address.host, other.host)) continue;
+      return Status::invalid(fmt::format("{}: port {} is already used for {}; choose another", name,
+                                         address.port, other_name));
+    }
+  }
+  return {};
+}
+
+Result<Listeners> listen_for_clients(Net& net, const Options& options,
+                                     const Net::OnAccept& on_accept) {
+  Listeners listeners;
+  for (auto& [address, optional, tls_only] : wanted_by(options)) {
+    // "Any port" means one port for all addresses.
+    if (!address.is_unix() && address.port == 0 && !listeners.empty()) {
+      address.port = listeners[0]->address().port;
+    }
+    ListenOptions how{options.resp_backlog, options.resp_unix_socket_mode};
+    how.for_clients = true;
+    if (tls_only) how.tls_only = kTlsOnly;
+    auto listener = net.listen(address, how, on_accept);
+    if (listener.ok()) {
+      listeners.push_back(std::move(listener.value()));
+    } else if (!optional || listener.status().code() == Code::kExists) {
+      return listener.status();
+    }
+  }
+  if (listeners.empty()) {
+    return Status::unavailable("resp.bind: this machine has none of these addresses");
+  }
+  return listeners;
+}
+
+Status can_listen_for_nodes(Net& net, const Options& options) {
+  const Address link = link_address(options);
+  if (link.host.empty()) return {};
+  return net.listen(link, {}, [](std::unique_ptr<Conn>) {}).status();
+}
+
+}  // namespace holdfast
