@@ -39,7 +39,8 @@
 
 namespace holdfast {
 
-// One turn's entries, back to back as store/effect.h encodes them. first..last without a gap.
+// One turn's entries, back to back as store/effects/effect.h encodes them. first..last without a
+// gap.
 //
 // `large` names parts of the bytes that are so large that they should be written once only: an
 // engine may put each into a record right away, have the log refer to it, and let a checkpoint take
@@ -87,7 +88,7 @@ struct RecordKey {
 struct RecordWrite {
   RecordKey key;  // `ref`: of the record that this one replaces or erases
   bool erase = false;
-  std::string_view image;  // as store/effect.h encodes it
+  std::string_view image;  // as store/effects/effect.h encodes it
   // Not 0: instead of the image, the record that the entry of this number made of the key.
   // REQUIRES: has_logged_record() said so of it, and the entry is durable.
   Seq logged = 0;

@@ -16,8 +16,8 @@
 #include "base/text/parse_number.h"
 #include "node/aof_files.h"
 #include "node/moment.h"
-#include "store/entry_text.h"
-#include "store/rdb_value.h"
+#include "store/effects/entry_text.h"
+#include "store/rdb/rdb_value.h"
 
 namespace holdfast {
 namespace {

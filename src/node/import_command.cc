@@ -17,9 +17,9 @@
 #include "node/moment.h"
 #include "node/tool_output.h"
 #include "node/tools.h"
-#include "store/entry_text.h"
-#include "store/rdb_file.h"
-#include "store/rdb_key_command.h"
+#include "store/effects/entry_text.h"
+#include "store/rdb/rdb_file.h"
+#include "store/rdb/rdb_key_command.h"
 
 namespace holdfast {
 namespace {

@@ -5,7 +5,7 @@
 #include "engine/disk/inspect.h"
 #include "node/tool_output.h"
 #include "node/tools.h"
-#include "store/entry_text.h"
+#include "store/effects/entry_text.h"
 
 namespace holdfast {
 

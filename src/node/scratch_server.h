@@ -11,7 +11,7 @@
 #include "node/child_server.h"
 #include "node/resp_client.h"
 #include "node/temporary_directory.h"
-#include "store/rdb_value.h"
+#include "store/rdb/rdb_value.h"
 
 namespace holdfast {
 

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "base/clock.h"
-#include "store/entry_text.h"
+#include "store/effects/entry_text.h"
 
 namespace holdfast {
 namespace {

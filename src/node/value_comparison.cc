@@ -8,7 +8,7 @@
 #include "base/text/double_text.h"
 #include "base/text/parse_number.h"
 #include "front/append_command.h"
-#include "store/types/stream_tag.h"
+#include "store/types/stream/stream_tag.h"
 
 namespace holdfast {
 namespace {

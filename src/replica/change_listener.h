@@ -10,7 +10,7 @@
 #include <array>
 #include <cstdint>
 
-#include "store/effect.h"
+#include "store/effects/effect.h"
 
 namespace holdfast {
 

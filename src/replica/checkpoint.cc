@@ -10,7 +10,7 @@
 #include "base/log.h"
 #include "base/mutant.h"
 #include "replica/elected_core.h"
-#include "store/effect.h"
+#include "store/effects/effect.h"
 
 namespace holdfast {
 namespace {

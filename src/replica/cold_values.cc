@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
-#include "store/effect.h"
+#include "store/effects/effect.h"
 
 namespace holdfast {
 

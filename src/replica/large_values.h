@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "engine/engine.h"
-#include "store/effect.h"
+#include "store/effects/effect.h"
 #include "store/keyspace.h"
 
 namespace holdfast {

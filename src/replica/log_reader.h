@@ -15,7 +15,7 @@
 
 #include "base/bytes.h"
 #include "replica/shard.h"
-#include "store/entry.h"
+#include "store/effects/entry.h"
 #include "store/log_position.h"
 
 namespace holdfast {

@@ -13,7 +13,7 @@
 #include "base/bytes.h"
 #include "base/status.h"
 #include "replica/message.h"
-#include "store/entry.h"
+#include "store/effects/entry.h"
 
 namespace holdfast {
 

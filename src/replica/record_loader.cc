@@ -2,7 +2,7 @@
 #include "replica/record_loader.h"
 
 #include "base/log.h"
-#include "store/effect.h"
+#include "store/effects/effect.h"
 
 namespace holdfast {
 namespace {

@@ -40,7 +40,7 @@
 #include "engine/engine.h"
 #include "replica/checkpoint.h"
 #include "replica/replica.h"
-#include "store/effect.h"
+#include "store/effects/effect.h"
 #include "store/keyspace.h"
 
 namespace holdfast {

@@ -7,8 +7,8 @@
 
 #include "replica/checkpoint.h"
 #include "replica/elected_core.h"
-#include "store/effect.h"
-#include "store/entry.h"
+#include "store/effects/effect.h"
+#include "store/effects/entry.h"
 #include "store/keyspace.h"
 
 namespace holdfast {

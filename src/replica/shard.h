@@ -43,9 +43,9 @@
 #include "replica/large_values.h"
 #include "replica/replica_owner.h"
 #include "replica/write_traces.h"
-#include "store/effect.h"
+#include "store/effects/effect.h"
+#include "store/effects/undo.h"
 #include "store/keyspace.h"
-#include "store/undo.h"
 
 namespace holdfast {
 

@@ -12,7 +12,7 @@
 #include "replica/repairs.h"
 #include "replica/replica.h"
 #include "replica/snapshots.h"
-#include "store/entry_replay.h"
+#include "store/effects/entry_replay.h"
 
 namespace holdfast {
 namespace {

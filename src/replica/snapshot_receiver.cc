@@ -7,7 +7,7 @@
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "replica/snapshot_rows.h"
-#include "store/effect.h"
+#include "store/effects/effect.h"
 
 namespace holdfast {
 namespace {

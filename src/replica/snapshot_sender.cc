@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/mutant.h"
 #include "replica/message_codec.h"
-#include "store/effect.h"
+#include "store/effects/effect.h"
 
 namespace holdfast {
 namespace {

@@ -25,7 +25,7 @@
 
 #include "replica/shards.h"
 #include "resp/key_registry.h"
-#include "store/effect.h"
+#include "store/effects/effect.h"
 #include "store/outcomes.h"
 
 namespace holdfast {

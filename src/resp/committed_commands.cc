@@ -6,7 +6,7 @@
 
 #include "base/assert.h"
 #include "replica/log_tail.h"
-#include "store/entry_text.h"
+#include "store/effects/entry_text.h"
 
 namespace holdfast {
 

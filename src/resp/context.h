@@ -27,7 +27,7 @@
 #include "options/options.h"
 #include "resp/blocked_keys.h"
 #include "resp/route.h"
-#include "store/effect.h"
+#include "store/effects/effect.h"
 #include "store/keyspace.h"
 
 namespace holdfast {

@@ -6,8 +6,8 @@
 #include "base/assert.h"
 #include "base/text/double_text.h"
 #include "store/types/list.h"
-#include "store/types/stream_effects.h"
-#include "store/types/stream_tag.h"
+#include "store/types/stream/stream_effects.h"
+#include "store/types/stream/stream_tag.h"
 
 namespace holdfast {
 namespace {

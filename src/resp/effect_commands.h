@@ -13,9 +13,9 @@
 
 #include "base/codec.h"
 #include "front/append_command.h"
-#include "store/effect.h"
-#include "store/rdb_value.h"
-#include "store/types/stream_id.h"
+#include "store/effects/effect.h"
+#include "store/rdb/rdb_value.h"
+#include "store/types/stream/stream_id.h"
 
 namespace holdfast {
 

@@ -5,8 +5,8 @@
 #include <string>
 
 #include "store/feed.h"
-#include "store/types/stream.h"
-#include "store/types/stream_effects.h"
+#include "store/types/stream/stream.h"
+#include "store/types/stream/stream_effects.h"
 
 namespace holdfast {
 namespace {

@@ -9,8 +9,8 @@
 #include "base/probe_room.h"
 #include "base/text/quoted.h"
 #include "store/glob.h"
-#include "store/types/stream.h"
-#include "store/types/stream_effects.h"
+#include "store/types/stream/stream.h"
+#include "store/types/stream/stream_effects.h"
 
 namespace holdfast {
 namespace {

@@ -9,8 +9,8 @@
 #include "front/append_command.h"
 #include "replica/log_tail.h"
 #include "replica/replica.h"
-#include "store/rdb_key_command.h"
-#include "store/rdb_value.h"
+#include "store/rdb/rdb_key_command.h"
+#include "store/rdb/rdb_value.h"
 
 namespace holdfast {
 

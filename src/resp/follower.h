@@ -23,7 +23,7 @@
 #include "replica/shards.h"
 #include "resp/committed_commands.h"
 #include "resp/rdb_export.h"
-#include "store/rdb_file.h"
+#include "store/rdb/rdb_file.h"
 
 namespace holdfast {
 

@@ -6,7 +6,7 @@
 
 #include "front/append_command.h"
 #include "front/errors.h"
-#include "store/rdb_value.h"
+#include "store/rdb/rdb_value.h"
 
 namespace holdfast {
 

@@ -7,9 +7,9 @@
 #include "front/append_command.h"
 #include "replica/shard.h"
 #include "resp/effect_commands.h"
-#include "store/rdb_codec.h"
-#include "store/rdb_file.h"
-#include "store/types/stream.h"
+#include "store/rdb/rdb_codec.h"
+#include "store/rdb/rdb_file.h"
+#include "store/types/stream/stream.h"
 
 namespace holdfast {
 namespace {

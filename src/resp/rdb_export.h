@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "replica/shards.h"
-#include "store/rdb_value.h"
+#include "store/rdb/rdb_value.h"
 
 namespace holdfast {
 

@@ -26,8 +26,8 @@
 #include "base/reactor/reactor.h"
 #include "resp/followed.h"
 #include "resp/incoming_copy.h"
-#include "store/rdb_file.h"
-#include "store/rdb_key_command.h"
+#include "store/rdb/rdb_file.h"
+#include "store/rdb/rdb_key_command.h"
 
 namespace holdfast {
 

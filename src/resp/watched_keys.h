@@ -18,7 +18,7 @@
 
 #include "replica/shards.h"
 #include "resp/key_registry.h"
-#include "store/effect.h"
+#include "store/effects/effect.h"
 
 namespace holdfast {
 

@@ -5,7 +5,7 @@
 #include "store/types/hash.h"
 #include "store/types/list.h"
 #include "store/types/set.h"
-#include "store/types/stream.h"
+#include "store/types/stream/stream.h"
 #include "store/types/zset.h"
 
 namespace holdfast {

@@ -9,7 +9,7 @@
 #include <cstdint>
 #include <functional>
 
-#include "store/effect.h"
+#include "store/effects/effect.h"
 
 namespace holdfast {
 

@@ -25,7 +25,7 @@
 #include "base/codec.h"
 #include "options/collection_limits.h"
 #include "store/collection_image.h"
-#include "store/effect_type.h"
+#include "store/effects/effect_type.h"
 #include "store/value_type.h"
 
 namespace holdfast {

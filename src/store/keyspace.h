@@ -1,7 +1,8 @@
 // Keyspace: all keys of a shard, in 16 databases of 16384 slots with a table each.
 //
-// The state machine that the oplog drives: it changes only through effects (store/effect.h), each
-// under the seq of its entry, on the primary, on backups and in recovery alike. Reading is free.
+// The state machine that the oplog drives: it changes only through effects
+// (store/effects/effect.h), each under the seq of its entry, on the primary, on backups and in
+// recovery alike. Reading is free.
 //
 // Invariants:
 //   K1  every change sets the object's mod_seq to its entry's seq; an erase is noted in the erase
@@ -119,7 +120,7 @@ class Keyspace {
   }
   const CollectionLimits& limits() const { return limits_; }
 
-  // --- changing: called by apply() in store/effect.cc only ---
+  // --- changing: called by apply() in store/effects/effect.cc only ---
   Object* put_string(DbId db, const KeyRef& key, std::string_view value, int64_t expire_at_ms,
                      Seq seq);
   // Takes over the collection.
@@ -137,7 +138,7 @@ class Keyspace {
   void hold(Holdings holdings, Seq seq);
   void map_databases(const DbMap& map, Seq seq);
 
-  // --- taking changes back: called by store/undo.cc only ---
+  // --- taking changes back: called by store/effects/undo.cc only ---
   // Gives the key another object, or none, and returns the one that it had, or null. This does not
   // count as a change (K1).
   Object* exchange(DbId db, const KeyRef& key, Object* object) noexcept;

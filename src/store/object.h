@@ -148,7 +148,7 @@ class Object {
   enum class Version : uint64_t {};
   Version version() const { return Version{word_ & kVersion}; }
   void set_version(Version to) { word_ = (word_ & ~kVersion) | static_cast<uint64_t>(to); }
-  // For store/undo.h, and of no meaning once the entry mod_seq() has ended.
+  // For store/effects/undo.h, and of no meaning once the entry mod_seq() has ended.
   bool saved_in_parts() const { return has_flag(kInParts); }
   void set_saved_in_parts(bool on) { set_flag(kInParts, on); }
 

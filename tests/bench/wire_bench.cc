@@ -11,7 +11,7 @@
 #include "base/random.h"
 #include "node/memory.h"
 #include "replica/wire.h"
-#include "store/effect.h"
+#include "store/effects/effect.h"
 
 namespace {
 

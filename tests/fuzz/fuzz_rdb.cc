@@ -5,8 +5,8 @@
 #include <string>
 #include <string_view>
 
-#include "store/rdb_file.h"
-#include "store/rdb_value.h"
+#include "store/rdb/rdb_file.h"
+#include "store/rdb/rdb_value.h"
 
 namespace {
 

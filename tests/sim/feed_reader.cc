@@ -6,7 +6,7 @@
 #include <set>
 
 #include "resp/dataset_digest.h"
-#include "store/types/stream.h"
+#include "store/types/stream/stream.h"
 #include "tests/sim/violation.h"
 #include "tests/support/command_fixture.h"
 

@@ -10,12 +10,12 @@
 #include "base/codec.h"
 #include "base/random.h"
 #include "store/collection.h"
-#include "store/effect.h"
+#include "store/effects/effect.h"
 #include "store/keyspace.h"
 #include "store/types/hash.h"
 #include "store/types/list.h"
-#include "store/types/stream.h"
-#include "store/types/stream_effects.h"
+#include "store/types/stream/stream.h"
+#include "store/types/stream/stream_effects.h"
 
 namespace holdfast {
 

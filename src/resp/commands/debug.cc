@@ -15,7 +15,7 @@
 #include "resp/server.h"
 #include "resp/session.h"
 #include "store/glob.h"
-#include "store/rdb_value.h"
+#include "store/rdb/rdb_value.h"
 
 namespace holdfast {
 namespace {

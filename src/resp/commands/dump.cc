@@ -7,7 +7,7 @@
 
 #include "resp/commands/families.h"
 #include "resp/commands/values.h"
-#include "store/rdb_value.h"
+#include "store/rdb/rdb_value.h"
 
 namespace holdfast {
 namespace {

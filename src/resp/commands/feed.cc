@@ -13,7 +13,7 @@
 #include "resp/context.h"
 #include "resp/server.h"
 #include "store/feed.h"
-#include "store/types/stream_effects.h"
+#include "store/types/stream/stream_effects.h"
 
 namespace holdfast {
 namespace {

@@ -15,7 +15,7 @@
 #include "resp/redis_source.h"
 #include "resp/server.h"
 #include "resp/session.h"
-#include "store/entry_text.h"
+#include "store/effects/entry_text.h"
 
 namespace holdfast {
 namespace {

@@ -16,7 +16,7 @@
 #include "resp/session.h"
 #include "script/functions.h"
 #include "store/glob.h"
-#include "store/rdb_value.h"
+#include "store/rdb/rdb_value.h"
 
 namespace holdfast {
 namespace {

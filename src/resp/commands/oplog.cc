@@ -12,7 +12,7 @@
 #include "resp/commands/which_shard.h"
 #include "resp/context.h"
 #include "resp/server.h"
-#include "store/entry_text.h"
+#include "store/effects/entry_text.h"
 
 namespace holdfast {
 namespace {

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "resp/commands/values.h"
-#include "store/types/stream.h"
-#include "store/types/stream_effects.h"
+#include "store/types/stream/stream.h"
+#include "store/types/stream/stream_effects.h"
 
 namespace holdfast {
 

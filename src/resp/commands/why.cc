@@ -12,7 +12,7 @@
 #include "resp/commands/operator_rows.h"
 #include "resp/commands/trace.h"
 #include "resp/context.h"
-#include "store/entry_text.h"
+#include "store/effects/entry_text.h"
 
 namespace holdfast {
 namespace {

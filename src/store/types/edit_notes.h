@@ -1,5 +1,5 @@
-// How a collection is saved before an effect edits it, for store/undo.h: a compact one is copied,
-// and of a large one a note keeps the parts that the effect is about to change.
+// How a collection is saved before an effect edits it, for store/effects/undo.h: a compact one is
+// copied, and of a large one a note keeps the parts that the effect is about to change.
 //
 // Notes never leave the process: their bytes are no format.
 #pragma once

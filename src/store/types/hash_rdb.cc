@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "store/rdb_codec.h"
+#include "store/rdb/rdb_codec.h"
 #include "store/types/hash.h"
 #include "store/types/hash_forms.h"
 #include "store/types/ziplist.h"

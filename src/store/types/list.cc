@@ -9,7 +9,7 @@
 
 #include "base/assert.h"
 #include "store/collection_image.h"
-#include "store/rdb_codec.h"
+#include "store/rdb/rdb_codec.h"
 #include "store/types/frozen_chunks.h"
 #include "store/types/ziplist.h"
 

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "store/rdb_codec.h"
+#include "store/rdb/rdb_codec.h"
 #include "store/types/intset.h"
 
 namespace holdfast {

@@ -10,7 +10,7 @@
 
 #include "base/assert.h"
 #include "base/prefetch.h"
-#include "store/rdb_codec.h"
+#include "store/rdb/rdb_codec.h"
 #include "store/types/ziplist.h"
 
 namespace holdfast {

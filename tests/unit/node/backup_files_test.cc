@@ -10,8 +10,8 @@
 #include "base/random.h"
 #include "front/append_command.h"
 #include "node/moment.h"
-#include "store/entry_text.h"
-#include "store/rdb_value.h"
+#include "store/effects/entry_text.h"
+#include "store/rdb/rdb_value.h"
 #include "tests/support/sim/sim_disk.h"
 
 namespace holdfast::backup_files_test {

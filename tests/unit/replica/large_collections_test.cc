@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "store/types/list.h"
-#include "store/types/stream_effects.h"
+#include "store/types/stream/stream_effects.h"
 #include "tests/support/sim_store.h"
 
 namespace holdfast::large_collections_test {

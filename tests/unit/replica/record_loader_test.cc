@@ -3,7 +3,7 @@
 
 #include <doctest/doctest.h>
 
-#include "store/effect.h"
+#include "store/effects/effect.h"
 
 namespace holdfast::record_loader_test {
 

@@ -6,7 +6,7 @@
 
 #include "base/codec.h"
 #include "base/random.h"
-#include "store/rdb_value.h"
+#include "store/rdb/rdb_value.h"
 #include "tests/support/command_fixture.h"
 
 namespace holdfast::keys_test {

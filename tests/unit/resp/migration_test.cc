@@ -3,7 +3,7 @@
 
 #include <doctest/doctest.h>
 
-#include "store/rdb_value.h"
+#include "store/rdb/rdb_value.h"
 #include "tests/support/command_fixture.h"
 #include "tests/support/scripted_engine.h"
 

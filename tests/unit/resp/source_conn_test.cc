@@ -8,7 +8,7 @@
 
 #include "base/codec.h"
 #include "front/append_command.h"
-#include "store/rdb_value.h"
+#include "store/rdb/rdb_value.h"
 #include "tests/support/bytes_conn.h"
 
 namespace holdfast::source_conn_test {

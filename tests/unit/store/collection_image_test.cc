@@ -8,7 +8,7 @@
 #include <string>
 
 #include "store/collection.h"
-#include "store/effect.h"
+#include "store/effects/effect.h"
 #include "tests/support/contents.h"
 #include "tests/support/random_effects.h"
 

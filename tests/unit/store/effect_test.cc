@@ -1,7 +1,7 @@
 // Effects and entries: the bytes (pinned; docs/ONDISK.md shows the same example), damage, and
 // replay over records that are newer than the log.
-#include "store/effect.h"
-#include "store/entry_replay.h"
+#include "store/effects/effect.h"
+#include "store/effects/entry_replay.h"
 
 #include <doctest/doctest.h>
 

@@ -1,5 +1,5 @@
 // Entries of the log in words.
-#include "store/entry_text.h"
+#include "store/effects/entry_text.h"
 
 #include <doctest/doctest.h>
 

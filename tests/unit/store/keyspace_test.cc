@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "base/random.h"
-#include "store/effect.h"
+#include "store/effects/effect.h"
 
 namespace holdfast::keyspace_test {
 

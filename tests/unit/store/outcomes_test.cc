@@ -7,7 +7,7 @@
 #include <string>
 
 #include "replica/checkpoint.h"
-#include "store/effect.h"
+#include "store/effects/effect.h"
 
 namespace holdfast::outcomes_test {
 

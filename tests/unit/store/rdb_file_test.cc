@@ -1,6 +1,6 @@
 // RDB files: every section and type of versions 1 to 15 and of Valkey 9, in any parts, with what
 // becomes of them at a server that restores them; and bytes that are none.
-#include "store/rdb_file.h"
+#include "store/rdb/rdb_file.h"
 
 #include <doctest/doctest.h>
 
@@ -9,8 +9,8 @@
 
 #include "base/codec.h"
 #include "base/random.h"
-#include "store/rdb_codec.h"
-#include "store/rdb_value.h"
+#include "store/rdb/rdb_codec.h"
+#include "store/rdb/rdb_value.h"
 #include "store/types/listpack.h"
 #include "tests/support/command_fixture.h"
 

@@ -1,6 +1,6 @@
 // The serialized form of strings: payloads of redis-server 7.0.15, every border of every length
 // form, and arbitrary bytes.
-#include "store/rdb_value.h"
+#include "store/rdb/rdb_value.h"
 
 #include <doctest/doctest.h>
 
@@ -10,7 +10,7 @@
 #include "base/codec.h"
 #include "base/random.h"
 #include "store/collection.h"
-#include "store/lzf.h"
+#include "store/rdb/lzf.h"
 #include "store/types/hash.h"
 
 namespace holdfast::rdb_value_test {

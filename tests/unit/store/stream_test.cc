@@ -1,5 +1,5 @@
 // Streams: the id tree and the structure against simple models, the forms of RDB, effects.
-#include "store/types/stream.h"
+#include "store/types/stream/stream.h"
 
 #include <doctest/doctest.h>
 
@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "base/random.h"
-#include "store/rdb_value.h"
-#include "store/types/stream_effects.h"
+#include "store/rdb/rdb_value.h"
+#include "store/types/stream/stream_effects.h"
 
 namespace holdfast::stream_test {
 

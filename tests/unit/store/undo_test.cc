@@ -4,8 +4,8 @@
 
 #include <set>
 
+#include "store/effects/undo.h"
 #include "store/types/edit_notes.h"
-#include "store/undo.h"
 #include "tests/support/contents.h"
 #include "tests/support/random_effects.h"
 

@@ -1,0 +1,432 @@
+// See effect.h.
+#include "store/effects/effect.h"
+
+#include <algorithm>
+#include <cstring>
+#include <span>
+#include <utility>
+
+#include "base/codec.h"
+#include "base/large_block.h"
+#include "store/types/list.h"
+
+namespace holdfast {
+namespace {
+
+constexpr uint8_t kRecordVersion = 1;
+
+bool has_value(EffectType type) {
+  return type != EffectType::kErase && type != EffectType::kSetExpiry &&
+         type != EffectType::kFlushDb;
+}
+
+Effect read_effect(Reader& reader, const Keyspace& keyspace) {
+  Effect effect{};
+  effect.type = static_cast<EffectType>(reader.fixed<uint8_t>());
+  effect.db = reader.fixed<uint8_t>();
+  if (has_key(effect.type)) effect.key = keyspace.key(reader.sized_bytes());
+  switch (effect.type) {
+    case EffectType::kPutString:
+    case EffectType::kPutValue:
+    case EffectType::kSetExpiry:
+      effect.expire_at_ms = static_cast<int64_t>(reader.varint());
+      break;
+    case EffectType::kWriteRange:
+      effect.offset = reader.varint();
+      break;
+    default:
+      break;
+  }
+  if (has_value(effect.type)) effect.value = reader.sized_bytes();
+  return effect;
+}
+
+// What the codec cannot rule out by itself.
+bool valid(const Effect& effect) {
+  const bool known = (effect.type >= EffectType::kPutString && effect.type <= EffectType::kEmpty) ||
+                     effect.type == EffectType::kFeeds || edits_collection(effect.type);
+  if (!known) return false;
+  if (effect.db >= kDbCount) return false;
+  switch (effect.type) {
+    case EffectType::kMapDatabases: {
+      DbMap map;
+      return parse_db_map(effect.value, &map);
+    }
+    case EffectType::kPutLibrary: {
+      std::string_view name, code;
+      return parse_library_image(effect.value, &name, &code);
+    }
+    case EffectType::kRemember: {
+      Remembered remembered;
+      return Remembered::decode(effect.value, &remembered);
+    }
+    case EffectType::kHold: {
+      Holdings holdings;
+      return Holdings::decode(effect.value, &holdings);
+    }
+    case EffectType::kEmpty: {
+      SlotRange slots;
+      return parse_slots_image(effect.value, &slots);
+    }
+    case EffectType::kFeeds: {
+      Feeds feeds;
+      return decode_feeds(effect.value, &feeds);
+    }
+    default:
+      return true;
+  }
+}
+
+void encode_head(ObjectType type, Seq mod_seq, int64_t expire_at_ms, std::string* out) {
+  out->push_back(static_cast<char>(kRecordVersion));
+  out->push_back(static_cast<char>(type));
+  put_fixed<uint64_t>(*out, mod_seq);
+  put_varint(*out, static_cast<uint64_t>(expire_at_ms));
+}
+
+Status undecodable(std::string_view key) {
+  return Status::corrupt("record of key '" + std::string(key.substr(0, 64)) +
+                         "' cannot be decoded");
+}
+
+}  // namespace
+
+std::string library_image(std::string_view name, std::string_view code) {
+  std::string image;
+  put_varint(image, name.size());
+  return image.append(name).append(code);
+}
+
+bool parse_library_image(std::string_view image, std::string_view* name, std::string_view* code) {
+  Reader reader(image);
+  *name = reader.sized_bytes();
+  if (!reader.ok() || name->empty()) return false;
+  *code = reader.bytes(reader.left());
+  return true;
+}
+
+std::string slots_image(const SlotRange& slots) {
+  std::string image;
+  put_fixed(image, slots.first);
+  put_fixed(image, slots.last);
+  return image;
+}
+
+bool parse_slots_image(std::string_view image, SlotRange* slots) {
+  Reader reader(image);
+  slots->first = reader.fixed<SlotId>();
+  slots->last = reader.fixed<SlotId>();
+  return reader.ok() && reader.at_end() && slots->first <= slots->last && slots->last < kSlotCount;
+}
+
+bool apply(const Effect& effect, Seq seq, Keyspace& keyspace) {
+  if (edits_collection(effect.type)) {
+    return keyspace.edit(effect.db, effect.key, effect.type, effect.value, seq) == nullptr;
+  }
+  switch (effect.type) {
+    case EffectType::kPutString:
+      keyspace.put_string(effect.db, effect.key, effect.value, effect.expire_at_ms, seq);
+      return false;
+    case EffectType::kPutValue: {
+      ObjectType type;
+      Collection value;
+      HF_ASSERT(decode_collection(effect.value, keyspace.limits(), &type, &value));
+      keyspace.put_collection(effect.db, effect.key, type, value, effect.expire_at_ms, seq);
+      return false;
+    }
+    case EffectType::kWriteRange:
+      keyspace.write_range(effect.db, effect.key, effect.offset, effect.value, seq);
+      return false;
+    case EffectType::kErase:
+      keyspace.erase(effect.db, effect.key, seq);
+      return false;
+    case EffectType::kSetExpiry:
+      keyspace.set_expiry(effect.db, effect.key, effect.expire_at_ms, seq);
+      return false;
+    case EffectType::kFlushDb:
+      keyspace.flush(effect.db, seq);
+      return false;
+    case EffectType::kMapDatabases: {
+      DbMap map;
+      HF_ASSERT(parse_db_map(effect.value, &map));
+      keyspace.map_databases(map, seq);
+      return false;
+    }
+    case EffectType::kPutLibrary: {
+      std::string_view name, code;
+      HF_ASSERT(parse_library_image(effect.value, &name, &code));
+      keyspace.catalog().put_library(name, code, seq);
+      return false;
+    }
+    case EffectType::kEraseLibrary:
+      keyspace.catalog().erase_library(effect.value, seq);
+      return false;
+    case EffectType::kRemember: {
+      Remembered remembered;
+      HF_ASSERT(Remembered::decode(effect.value, &remembered));
+      keyspace.catalog().remember(remembered, seq);
+      return false;
+    }
+    case EffectType::kHold: {
+      Holdings holdings;
+      HF_ASSERT(Holdings::decode(effect.value, &holdings));
+      keyspace.hold(std::move(holdings), seq);
+      return false;
+    }
+    case EffectType::kEmpty: {
+      SlotRange slots;
+      HF_ASSERT(parse_slots_image(effect.value, &slots));
+      keyspace.empty_slots(slots, seq);
+      return false;
+    }
+    case EffectType::kFeeds: {
+      Feeds feeds;
+      HF_ASSERT(decode_feeds(effect.value, &feeds));
+      keyspace.catalog().set_feeds(std::move(feeds), seq);
+      return false;
+    }
+    default:
+      HF_ASSERT(false);
+  }
+}
+
+void EntryWriter::begin(const EntryHeader& header) {
+  HF_ASSERT(!open_);
+  open_ = true;
+  header_ = header;
+  header_.effects = 0;
+  start_ = out_->size();
+  shared_before_ = shared_bytes_;
+  first_shared_ = shared_.size();
+  static constexpr char kRoom[kEntryHeaderBytes] = {};
+  out_->append(kRoom, sizeof kRoom);
+}
+
+// Short effects are put together beside the entry, which then grows once.
+void EntryWriter::add(const Effect& effect) {
+  HF_ASSERT(open_);
+  ++header_.effects;
+  if (effect.type == EffectType::kRemember) {
+    header_.version = std::max(header_.version, kEntryVersionRemembers);
+  } else if (effect.type == EffectType::kHold || effect.type == EffectType::kEmpty) {
+    header_.version = std::max(header_.version, kEntryVersionSlots);
+  } else if (effect.type == EffectType::kFeeds) {
+    header_.version = kEntryVersionFeeds;
+  }
+  constexpr size_t kShort = 512;
+  const std::string_view key = has_key(effect.type) ? effect.key.bytes : std::string_view();
+  const std::string_view value = has_value(effect.type) ? effect.value : std::string_view();
+  const bool is_short = key.size() + value.size() <= kShort;
+  char scratch[2 + 3 * kMaxVarintBytes + kShort];
+  char* end = scratch;
+  const auto put = [&](std::string_view bytes) {
+    if (is_short) {
+      if (!bytes.empty()) std::memcpy(end, bytes.data(), bytes.size());  // empty: maybe no address
+      end += bytes.size();
+      return;
+    }
+    out_->append(scratch, static_cast<size_t>(end - scratch)).append(bytes);
+    end = scratch;
+  };
+  *end++ = static_cast<char>(effect.type);
+  *end++ = static_cast<char>(effect.db);
+  if (has_key(effect.type)) {
+    end = store_varint(end, key.size());
+    put(key);
+  }
+  if (effect.type == EffectType::kPutString || effect.type == EffectType::kPutValue ||
+      effect.type == EffectType::kSetExpiry) {
+    end = store_varint(end, static_cast<uint64_t>(effect.expire_at_ms));
+  } else if (effect.type == EffectType::kWriteRange) {
+    end = store_varint(end, effect.offset);
+  }
+  if (has_value(effect.type)) {
+    end = store_varint(end, value.size());
+    if (value.size() >= LargeBlock::kLeast) put({});
+    if (value.size() < LargeBlock::kLeast || !share(value)) put(value);
+  }
+  out_->append(scratch, static_cast<size_t>(end - scratch));
+}
+
+void EntryWriter::add_bytes(std::string_view bytes) {
+  HF_ASSERT(open_ && header_.kind != EntryKind::kEffects);
+  if (bytes.size() < LargeBlock::kLeast || !share(bytes)) out_->append(bytes);
+}
+
+// False: nobody has it to share.
+bool EntryWriter::share(std::string_view value) {
+  std::shared_ptr<LargeBlock> block = LargeBlock::of(value);
+  if (block == nullptr) return false;
+  const uint32_t crc = block->crc_of(value);
+  shared_.push_back({out_->size(), {std::move(block), value}, crc});
+  shared_bytes_ += value.size();
+  return true;
+}
+
+void EntryWriter::drop_effects() {
+  HF_ASSERT(open_);
+  out_->resize(start_ + kEntryHeaderBytes);
+  shared_.resize(first_shared_);
+  shared_bytes_ = shared_before_;
+  header_.effects = 0;
+}
+
+uint32_t EntryWriter::end() {
+  HF_ASSERT(open_);
+  open_ = false;
+  return seal_entry(header_, start_, out_, std::span(shared_).subspan(first_shared_));
+}
+
+// Who keeps the log in memory is not to keep the room that other turns have needed: what is large
+// and fills its room goes as it is, all else as a copy.
+Bytes EntryWriter::take() {
+  constexpr size_t kLarge = 64 << 10;
+  constexpr size_t kMostRoom = 256 << 10;  // that stays for what is written next
+  HF_ASSERT(!open_);
+  const bool fills_room = out_->capacity() - out_->size() <= out_->size() / 8;
+  const bool goes = out_->size() > kLarge && fills_room;
+  const auto text = goes ? std::make_shared<const std::string>(std::exchange(*out_, {}))
+                         : std::make_shared<const std::string>(*out_);
+  if (out_->capacity() <= kMostRoom) {
+    out_->clear();
+  } else {
+    std::string().swap(*out_);
+  }
+  if (shared_.empty()) return text;
+  const Bytes all(text);
+  std::vector<Bytes> parts;
+  size_t from = 0;
+  for (SharedPart& part : shared_) {
+    if (part.at > from) parts.push_back(all.cut(from, part.at - from));
+    parts.push_back(std::move(part.bytes));
+    from = part.at;
+  }
+  if (from < text->size()) parts.push_back(all.cut(from, text->size() - from));
+  shared_.clear();
+  shared_bytes_ = 0;
+  return Bytes::joined(std::move(parts));
+}
+
+Status read_effects(std::string_view entry, const Keyspace& keyspace,
+                    const std::function<void(const Effect&)>& visit) {
+  const Result<EntryHeader> header = read_entry_header(entry);
+  return header.ok() ? read_checked_effects(entry, keyspace, visit) : header.status();
+}
+
+Status read_checked_effects(std::string_view entry, const Keyspace& keyspace,
+                            const std::function<void(const Effect&)>& visit) {
+  const EntryHeader header = peek_entry_header(entry);
+  if (header.kind != EntryKind::kEffects) return {};
+  Reader reader(entry.substr(kEntryHeaderBytes, header.length - kEntryHeaderBytes));
+  for (uint32_t i = 0; i < header.effects; ++i) {
+    const Effect effect = read_effect(reader, keyspace);
+    if (!reader.ok() || !valid(effect)) {
+      return Status::corrupt("entry " + std::to_string(header.seq) + ": effect " +
+                             std::to_string(i) + " cannot be decoded");
+    }
+    visit(effect);
+  }
+  if (!reader.at_end()) return Status::corrupt("entry: bytes behind the last effect");
+  return {};
+}
+
+std::string string_record_head(Seq mod_seq, int64_t expire_at_ms, uint64_t size) {
+  std::string head;
+  encode_head(ObjectType::kString, mod_seq, expire_at_ms, &head);
+  put_varint(head, size);
+  return head;
+}
+
+void encode_record(const Object& object, std::string* out) {
+  encode_head(object.type(), object.mod_seq(), object.expire_at_ms(), out);
+  if (object.type() == ObjectType::kList) {
+    encode_list_record(object.collection(), out);
+    return;
+  }
+  if (object.is_collection()) {
+    collection_type(object.type()).encode(object.collection(), out);
+    return;
+  }
+  IntScratch scratch;
+  put_bytes(*out, object.string(scratch));
+}
+
+namespace {
+
+// The value as it is now: who changes it meanwhile changes a copy.
+class LargeStringImage final : public CollectionImage {
+ public:
+  explicit LargeStringImage(std::string_view value) : value_(LargeBlock::share(value)) {}
+  bool append_some(size_t bytes, std::string* out) override {
+    const std::string_view next = value_->substr(done_, bytes);
+    out->append(next);
+    done_ += next.size();
+    return done_ < value_.size();
+  }
+  bool lost() const override { return false; }
+
+ private:
+  const Bytes value_;
+  size_t done_ = 0;
+};
+
+}  // namespace
+
+std::unique_ptr<CollectionImage> begin_record(const Object& object, std::string* out) {
+  if (object.encoding() == Encoding::kLarge) {
+    IntScratch scratch;
+    const std::string_view value = object.string(scratch);
+    encode_head(object.type(), object.mod_seq(), object.expire_at_ms(), out);
+    put_varint(*out, value.size());
+    return std::make_unique<LargeStringImage>(value);
+  }
+  const auto begin = collection_type(object.type()).begin_image;
+  std::unique_ptr<CollectionImage> image = begin == nullptr ? nullptr : begin(object.collection());
+  if (image != nullptr) encode_head(object.type(), object.mod_seq(), object.expire_at_ms(), out);
+  return image;
+}
+
+void set_record_seq(std::string* image, Seq mod_seq) {
+  store_fixed<uint64_t>(image->data() + 2, mod_seq);
+}
+
+Result<RecordImage> decode_record(std::string_view key, std::string_view image) {
+  Reader reader(image);
+  RecordImage record;
+  const auto version = reader.fixed<uint8_t>();
+  record.type = static_cast<ObjectType>(reader.fixed<uint8_t>());
+  record.mod_seq = reader.fixed<uint64_t>();
+  record.expire_at_ms = static_cast<int64_t>(reader.varint());
+  bool ok = version == kRecordVersion && record.type <= ObjectType::kStream;
+  if (record.type == ObjectType::kString) {
+    record.value = reader.sized_bytes();
+    ok = ok && reader.at_end();
+  } else {
+    record.value = reader.bytes(reader.left());
+  }
+  if (ok && reader.ok()) return record;
+  return undecodable(key);
+}
+
+Result<Object*> load_record(DbId db, const KeyRef& key, std::string_view image,
+                            Keyspace& keyspace) {
+  const Result<RecordImage> record = decode_record(key.bytes, image);
+  if (!record.ok()) return record.status();
+  if (db >= kDbCount) return Status::corrupt("record of a database that cannot be");
+  const RecordImage& from = record.value();
+  if (from.type == ObjectType::kString) {
+    return keyspace.put_string(db, key, from.value, from.expire_at_ms, from.mod_seq);
+  }
+  ObjectType type;
+  Collection value;
+  if (!decode_collection(from.value, keyspace.limits(), &type, &value)) {
+    return undecodable(key.bytes);
+  }
+  if (type != from.type) {
+    destroy_collection(type, value);
+    return undecodable(key.bytes);
+  }
+  return keyspace.put_collection(db, key, type, value, from.expire_at_ms, from.mod_seq);
+}
+
+}  // namespace holdfast

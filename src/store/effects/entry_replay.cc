@@ -1,0 +1,136 @@
+// See entry_replay.h.
+#include "store/effects/entry_replay.h"
+
+#include <algorithm>
+#include <unordered_set>
+
+namespace holdfast {
+namespace {
+
+// Which effects of one entry the keyspace contains already, because it was loaded from records that
+// are newer than the entry. A push onto a list, say, must not be applied twice.
+class Containment {
+ public:
+  explicit Containment(Seq seq) : seq_(seq) {}
+
+  // To be asked before each effect, which is applied when the answer is false.
+  bool contains(const Effect& effect, Keyspace& keyspace) {
+    if (!has_key(effect.type)) return false;
+    const Object* object = keyspace.find(effect.db, effect.key);
+    if (object != nullptr && object->mod_seq() >= seq_) {
+      // This entry's own number says that it changed the object: now, or before the image was
+      // taken.
+      return object->mod_seq() > seq_ || !touched_.contains(id(effect));
+    }
+    if (effect.type != EffectType::kErase) touched_.insert(id(effect));
+    return false;
+  }
+
+ private:
+  // The hash is seeded and 64 bits wide: two keys of an entry do not share it.
+  static uint64_t id(const Effect& effect) {
+    return effect.key.hash ^ uint64_t{effect.db} * 0x9e3779b97f4a7c15ULL;
+  }
+
+  const Seq seq_;
+  std::unordered_set<uint64_t> touched_;  // keys that this entry has changed just now
+};
+
+}  // namespace
+
+Status EntryReplay::add(std::string_view entry) {
+  const Result<EntryHeader> header = read_entry_header(entry);
+  if (!header.ok()) return header.status();
+  const EntryHeader& h = header.value();
+  const Seq seq = log_.last.seq + 1;
+  if (h.seq != seq) {
+    return Status::corrupt("log entry " + std::to_string(seq) + " carries number " +
+                           std::to_string(h.seq));
+  }
+  if (h.previous_crc != log_.last.crc || h.epoch < log_.last.epoch) {
+    return Status::corrupt("log entry " + std::to_string(seq) + " does not follow the one before");
+  }
+  log_.advance({h.epoch, h.seq, h.crc});
+  log_clock_ms_ = std::max(log_clock_ms_, h.log_clock_ms);
+  ++count_;
+  if (entry.size() >= kBatchBytes) {
+    if (Status status = flush(); !status.ok()) return status;
+    entries_.push_back({seq, 0, entry.size()});
+    return apply_batch(entry);
+  }
+  entries_.push_back({seq, bytes_.size(), bytes_.size() + entry.size()});
+  bytes_.append(entry);
+  const bool full = entries_.size() >= kBatchEntries || bytes_.size() >= kBatchBytes;
+  return full ? flush() : Status();
+}
+
+Status EntryReplay::decode(std::string_view batch) {
+  for (Entry& entry : entries_) {
+    entry.first_effect = effects_.size();
+    const Status status = read_checked_effects(
+        batch.substr(entry.at, entry.end - entry.at), keyspace_, [&](const Effect& effect) {
+          effects_.push_back(effect);
+          if (has_key(effect.type)) keyspace_.prefetch_slot(effect.db, effect.key.slot);
+        });
+    if (!status.ok()) return status;
+  }
+  return {};
+}
+
+Status EntryReplay::flush() {
+  const Status status = apply_batch(bytes_);
+  bytes_.clear();
+  return status;
+}
+
+// An entry that cannot be applied for want of a value is applied again as a whole, so it must not
+// have begun.
+void EntryReplay::read_values(size_t first, size_t end) {
+  for (size_t e = first; e < end; ++e) {
+    const Effect& effect = effects_[e];
+    if (needs_value(effect.type)) keyspace_.find_value(effect.db, effect.key);
+  }
+}
+
+// Whether some key of these effects has a record that is not older than their entry.
+bool EntryReplay::contains_some(size_t first, size_t end, Seq seq) {
+  for (size_t e = first; e < end; ++e) {
+    const Effect& effect = effects_[e];
+    if (!has_key(effect.type)) continue;
+    const Object* object = keyspace_.find(effect.db, effect.key);
+    if (object != nullptr && object->mod_seq() >= seq) return true;
+  }
+  return false;
+}
+
+void EntryReplay::apply_entry(size_t first, size_t end, Seq seq) {
+  if (end - first > 1 && keyspace_.cold().may_exist()) read_values(first, end);
+  if (!contains_some(first, end, seq)) {
+    for (size_t e = first; e < end; ++e) apply(effects_[e], seq, keyspace_);
+    return;
+  }
+  Containment containment(seq);
+  for (size_t e = first; e < end; ++e) {
+    if (!containment.contains(effects_[e], keyspace_)) apply(effects_[e], seq, keyspace_);
+  }
+}
+
+Status EntryReplay::apply_batch(std::string_view batch) {
+  effects_.clear();
+  if (Status status = decode(batch); !status.ok()) return status;
+  for (const Effect& effect : effects_) {
+    if (has_key(effect.type)) keyspace_.prefetch_bucket(effect.db, effect.key);
+  }
+  for (const Effect& effect : effects_) {
+    if (has_key(effect.type)) keyspace_.prefetch_object(effect.db, effect.key);
+  }
+  for (size_t i = 0; i < entries_.size(); ++i) {
+    const size_t first = entries_[i].first_effect;
+    const size_t end = i + 1 < entries_.size() ? entries_[i + 1].first_effect : effects_.size();
+    apply_entry(first, end, entries_[i].seq);
+  }
+  entries_.clear();
+  return {};
+}
+
+}  // namespace holdfast

@@ -1,0 +1,73 @@
+// RdbFile: what a Redis or Valkey has saved, read a part at a time as it arrives.
+//
+//   header     "REDIS" and four digits, or "VALKEY" and three: the version. 15 is Redis 8.10, 11
+//              the last that both write, 80 Valkey 9
+//   sections   an opcode (242 to 255) and what it says of the file or of the next key; or a type,
+//              a key and its value (rdb_saved_value.h)
+//   end        the opcode 255 and CRC64 of all before it (0: not computed; none before version 5)
+//
+// Any bytes are safe to read.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "base/status.h"
+#include "store/rdb/rdb_saved_value.h"
+
+namespace holdfast {
+
+// The name of an auxiliary field, which other readers skip. It holds dump_producers() of the stream
+// that comes next.
+inline constexpr std::string_view kRdbProducersField = "holdfast-producers";
+
+class RdbFile {
+ public:
+  enum class Found : uint8_t {
+    kNothing,  // it goes on behind the end of the input
+    kKey,
+    kFunctions,  // a library: its code is value().payload
+    kEnd,
+  };
+  struct Key {
+    uint64_t db = 0;
+    std::string name;
+    int64_t expire_at_ms = 0;  // 0: never
+  };
+
+  // Whether a file that begins so is one.
+  static bool begins(std::string_view bytes);
+
+  // Takes what is next from the front of `input`; the rest is given again, with more behind it.
+  // An error ends it: the file is damaged, or has what is not known here.
+  Result<Found> next(std::string_view* input);
+
+  const Key& key() const { return key_; }
+  const RdbSavedValue& value() const { return value_; }
+  // It is the first part of an append-only file: commands follow.
+  bool is_base() const { return is_base_; }
+  // For put_dump_footer(): what the types of its values mean.
+  uint16_t version() const { return version_; }
+
+ private:
+  Found take_header(RdbWalk& in);
+  Found take_section(RdbWalk& in);
+  Found take_key(uint8_t type, RdbWalk& in);
+  Found take_end(RdbWalk& in);
+  void take_about(RdbWalk& in);
+  void take_template(RdbWalk& in);
+
+  uint16_t version_ = 0;  // 0: the header is still to come
+  bool of_valkey_ = false;
+  bool is_base_ = false;
+  uint64_t crc_ = 0;
+  RdbTemplates templates_;
+  uint64_t db_ = 0;
+  int64_t expire_at_ms_ = 0;  // of the next key
+  std::string producers_;     // of the next key
+  Key key_;
+  RdbSavedValue value_;
+};
+
+}  // namespace holdfast

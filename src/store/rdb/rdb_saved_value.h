@@ -1,0 +1,40 @@
+// Values as RDB files have them, made into what RESTORE takes.
+//
+// Most lie in the file as in a payload of DUMP. Newer servers write some types of ours in forms of
+// their own, which are rewritten without loss:
+//   22, 23   of Redis 7.4's release candidates: hashes with fields that expire
+//   26, 27   of Redis 8.6 and 8.8: streams. Entries that were given back by their consumers are
+//            pending for one called "released"
+//   29 - 32  of Redis 8.10: hashes whose fields' names are in a template
+//   7        of the module ReJSON: a document that is kept as text becomes a string
+//
+// Sources: the issues and pull requests of redis/librdb (#93, #98, #107) and redis/redis (#14797).
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "store/rdb/rdb_walk.h"
+
+namespace holdfast {
+
+// Fields' names, by the number that hashes give.
+using RdbTemplates = std::map<uint64_t, std::vector<std::string>>;
+
+struct RdbSavedValue {
+  std::string payload;  // type and value; empty: there is nothing that can be taken
+  std::string foreign;  // what it is then, for people; empty: a collection without elements
+};
+
+// The walk refuses what is malformed, or of a type without a known end.
+RdbSavedValue take_saved_value(uint8_t type, bool of_valkey, const RdbTemplates& templates,
+                               RdbWalk& in);
+
+// What modules write: an opcode before each part, and one for the end. Gives the last text in it.
+std::string_view skip_module_parts(RdbWalk& in);
+// "ReJSON-RL", from the number in the file.
+std::string rdb_module_name(uint64_t id);
+
+}  // namespace holdfast

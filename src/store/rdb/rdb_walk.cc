@@ -1,0 +1,36 @@
+// See rdb_walk.h.
+#include "store/rdb/rdb_walk.h"
+
+#include "base/text/quoted.h"
+#include "store/rdb/rdb_codec.h"
+
+namespace holdfast {
+
+void RdbWalk::at_key(std::string_view name) {
+  why_ = "at the key " + quoted(name, kQuotedBytes) + ": " + why_;
+}
+
+uint64_t RdbWalk::length() {
+  uint64_t length = 0;
+  if (ok() && !take_rdb_length(in_, &length) && in_.ok()) refuse("a length is none");
+  return ok() ? length : 0;
+}
+
+std::string RdbWalk::string() {
+  constexpr uint64_t kLongest = uint64_t{1} << 32;
+  std::string value;
+  if (ok() && !take_rdb_string(in_, kLongest, &value) && in_.ok()) refuse("a string is none");
+  return value;
+}
+
+void RdbWalk::lengths(uint64_t count) {
+  for (; count > 0 && ok(); --count) length();
+}
+
+void RdbWalk::strings(uint64_t count) {
+  for (; count > 0 && ok(); --count) {
+    if (!skip_rdb_string(in_) && in_.ok()) refuse("a string is none");
+  }
+}
+
+}  // namespace holdfast
