@@ -354,8 +354,8 @@ build/tests/%: tests/programs/%.cc
 	@$(CXX) -std=c++20 -I. -O1 -g $(WARN) -Wno-conversion -o $@ $< -lhiredis -levent -lssl -lcrypto
 
 # The protocol alone: so little that each mutant of the museum is a matter of seconds.
-PROTOCOL := base/assert base/bytes base/random base/crc32c base/status store/effects/entry replica/log_tail replica/replica_core \
-	replica/replica_leader replica/replica_follower replica/coordinated_core replica/elected_core coord/view_change
+PROTOCOL := base/assert base/bytes base/random base/crc32c base/status store/effects/entry replica/consensus/log_tail replica/consensus/replica_core \
+	replica/consensus/replica_leader replica/consensus/replica_follower replica/consensus/coordinated_core replica/consensus/elected_core coord/view_change
 $(B)/sim_protocol: $(patsubst %,$(B)/tests/sim/%.o,protocol_main protocol_world protocol_faults sim_replica campaign) $(PROTOCOL:%=$(B)/src/%.o)
 	@echo "link $@"
 	@$(CXX) $(LDFLAGS) -o $@ $^ $(LIBS)

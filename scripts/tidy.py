@@ -36,7 +36,7 @@ BANNED_EXEMPT = {"src/node/resp_client.cc": "a blocking client, not part of the 
                  "src/node/health_command.cc": "a tool whose signal handler may only write()",
                  "src/node/shard_backup.h": "a tool: one thread for each shard",
                  "src/node/shard_finder.h": "asked by the threads of a tool",
-                 "src/replica/peer_conn.h": "the beacon's thread writes too"}
+                 "src/replica/transport/peer_conn.h": "the beacon's thread writes too"}
 
 # The largest circle of modules (a .cc with its .h) that include each other, per layer: it may only
 # shrink, and its number here with it.

@@ -32,7 +32,7 @@
 #include "coord/names.h"
 #include "coord/view_change.h"
 #include "replica/cluster_map.h"
-#include "replica/message.h"
+#include "replica/consensus/message.h"
 
 namespace holdfast {
 

@@ -22,7 +22,7 @@
 #include <vector>
 
 #include "replica/cluster_map.h"
-#include "replica/message.h"
+#include "replica/consensus/message.h"
 #include "resp/shard_order.h"
 
 namespace holdfast {

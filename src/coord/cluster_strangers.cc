@@ -6,7 +6,7 @@
 #include <algorithm>
 
 #include "coord/cluster_core.h"
-#include "replica/handshake.h"
+#include "replica/transport/handshake.h"
 
 namespace holdfast {
 

@@ -18,8 +18,8 @@
 #include "base/mutant.h"
 #include "base/reactor/reactor.h"
 #include "coord/cluster_core.h"
-#include "replica/peer_net.h"
 #include "replica/shard.h"
+#include "replica/transport/peer_net.h"
 #include "resp/cluster_admin.h"
 
 namespace holdfast {

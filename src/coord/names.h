@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "replica/view.h"
+#include "replica/consensus/view.h"
 
 namespace holdfast {
 

@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "replica/cluster_map.h"
-#include "replica/message.h"
+#include "replica/consensus/message.h"
 
 namespace holdfast {
 

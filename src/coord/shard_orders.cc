@@ -5,7 +5,7 @@
 
 #include "coord/copies_planner.h"
 #include "coord/names.h"
-#include "replica/devices.h"
+#include "replica/devices/devices.h"
 #include "store/slot_set.h"
 
 namespace holdfast {

@@ -25,7 +25,7 @@
 #include <vector>
 
 #include "replica/cluster_map.h"
-#include "replica/replica_core.h"
+#include "replica/consensus/replica_core.h"
 
 namespace holdfast {
 

@@ -15,7 +15,7 @@
 #include <string_view>
 
 #include "front/commit_point.h"
-#include "replica/published.h"
+#include "replica/consensus/published.h"
 
 namespace holdfast {
 

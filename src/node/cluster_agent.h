@@ -19,9 +19,9 @@
 #include "node/node_system.h"
 #include "options/options.h"
 #include "replica/cluster_map.h"
-#include "replica/moves.h"
-#include "replica/peer_net.h"
+#include "replica/moves/moves.h"
 #include "replica/shard.h"
+#include "replica/transport/peer_net.h"
 #include "resp/server.h"
 
 namespace holdfast {

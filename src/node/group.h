@@ -29,8 +29,8 @@
 #include "base/lifetime.h"
 #include "node/node_system.h"
 #include "options/options.h"
-#include "replica/peer_net.h"
 #include "replica/shard.h"
+#include "replica/transport/peer_net.h"
 #include "resp/server.h"
 
 namespace holdfast {

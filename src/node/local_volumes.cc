@@ -8,7 +8,7 @@
 #include "base/random.h"
 #include "base/text/quoted.h"
 #include "node/nbd_disk.h"
-#include "replica/volume.h"
+#include "replica/devices/volume.h"
 
 namespace holdfast {
 namespace {

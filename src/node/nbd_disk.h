@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "node/nbd_session.h"
-#include "replica/volume.h"
+#include "replica/devices/volume.h"
 
 namespace holdfast {
 

@@ -9,7 +9,7 @@
 
 #include "base/log.h"
 #include "node/bind_each.h"
-#include "replica/volume.h"
+#include "replica/devices/volume.h"
 
 namespace holdfast {
 

@@ -1,4 +1,4 @@
-// NbdServer: volumes (replica/volume.h) for clients that speak NBD: kernels, qemu, nbdcopy.
+// NbdServer: volumes (replica/devices/volume.h) for clients that speak NBD: kernels, qemu, nbdcopy.
 //
 // A write is answered when it is on stable media, and so nothing is left to do for a flush.
 //

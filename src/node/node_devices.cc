@@ -6,8 +6,8 @@
 
 #include "base/log.h"
 #include "engine/disk/disk_engine.h"
+#include "replica/devices/volume_size.h"
 #include "replica/replica.h"
-#include "replica/volume_size.h"
 
 namespace holdfast {
 

@@ -18,8 +18,8 @@
 #include "node/cluster_agent.h"
 #include "node/node_system.h"
 #include "options/options.h"
-#include "replica/volume.h"
-#include "replica/wal_device.h"
+#include "replica/devices/volume.h"
+#include "replica/devices/wal_device.h"
 
 namespace holdfast {
 

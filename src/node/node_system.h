@@ -12,8 +12,8 @@
 #include "base/reactor/reactor.h"
 #include "engine/disk/disk_engine.h"
 #include "node/exit_codes.h"
-#include "replica/move_source.h"
-#include "replica/peer_net.h"
+#include "replica/moves/move_source.h"
+#include "replica/transport/peer_net.h"
 #include "resp/server.h"
 
 namespace holdfast {

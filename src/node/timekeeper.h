@@ -22,8 +22,8 @@
 #include "base/lifetime.h"
 #include "base/problem.h"
 #include "base/reactor/reactor.h"
-#include "replica/message.h"
-#include "replica/peer_net.h"
+#include "replica/consensus/message.h"
+#include "replica/transport/peer_net.h"
 
 namespace holdfast {
 

@@ -9,7 +9,7 @@
 #include "base/codec.h"
 #include "base/log.h"
 #include "base/mutant.h"
-#include "replica/elected_core.h"
+#include "replica/consensus/elected_core.h"
 #include "store/effects/effect.h"
 
 namespace holdfast {

@@ -24,7 +24,7 @@
 #include "base/lifetime.h"
 #include "base/reactor/reactor.h"
 #include "engine/engine.h"
-#include "replica/view.h"
+#include "replica/consensus/view.h"
 #include "store/collection_image.h"
 #include "store/dirty_keys.h"
 #include "store/key.h"

@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
-#include "replica/field_codec.h"
+#include "replica/transport/field_codec.h"
 
 namespace holdfast {
 namespace {

@@ -15,7 +15,7 @@
 #include "base/status.h"
 #include "base/types.h"
 #include "options/group_member.h"
-#include "replica/view.h"
+#include "replica/consensus/view.h"
 #include "store/key.h"
 
 namespace holdfast {

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "replica/log_tail.h"
+#include "replica/consensus/log_tail.h"
 #include "replica/replica.h"
 
 namespace holdfast {

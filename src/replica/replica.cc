@@ -6,8 +6,8 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "replica/coordinated_core.h"
-#include "replica/elected_core.h"
+#include "replica/consensus/coordinated_core.h"
+#include "replica/consensus/elected_core.h"
 
 namespace holdfast {
 namespace {

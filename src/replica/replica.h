@@ -14,7 +14,7 @@
 #include "base/random.h"
 #include "base/reactor/reactor.h"
 #include "engine/engine.h"
-#include "replica/replica_core.h"
+#include "replica/consensus/replica_core.h"
 #include "replica/replica_owner.h"
 
 namespace holdfast {

@@ -1,7 +1,7 @@
 // See replica_owner.h.
 #include "replica/replica_owner.h"
 
-#include "replica/peer_link.h"
+#include "replica/transport/peer_link.h"
 
 namespace holdfast {
 

@@ -8,8 +8,8 @@
 
 #include "base/status.h"
 #include "engine/engine.h"
-#include "replica/replica_options.h"
-#include "replica/view.h"
+#include "replica/consensus/replica_options.h"
+#include "replica/consensus/view.h"
 #include "store/log_position.h"
 
 namespace holdfast {

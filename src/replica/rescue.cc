@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "replica/checkpoint.h"
-#include "replica/elected_core.h"
+#include "replica/consensus/elected_core.h"
 #include "store/effects/effect.h"
 #include "store/effects/entry.h"
 #include "store/keyspace.h"

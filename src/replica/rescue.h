@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "engine/engine.h"
-#include "replica/view.h"
+#include "replica/consensus/view.h"
 
 namespace holdfast {
 

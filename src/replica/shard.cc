@@ -10,7 +10,7 @@
 #include "base/probe_room.h"
 #include "replica/repairs.h"
 #include "replica/replica.h"
-#include "replica/snapshots.h"
+#include "replica/snapshots/snapshots.h"
 #include "store/effects/entry_replay.h"
 
 namespace holdfast {

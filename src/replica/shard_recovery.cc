@@ -7,11 +7,11 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "replica/elected_core.h"
+#include "replica/consensus/elected_core.h"
 #include "replica/record_loader.h"
 #include "replica/repairs.h"
 #include "replica/replica.h"
-#include "replica/snapshots.h"
+#include "replica/snapshots/snapshots.h"
 #include "store/effects/entry_replay.h"
 
 namespace holdfast {

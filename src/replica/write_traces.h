@@ -18,7 +18,7 @@
 
 #include "base/metrics.h"
 #include "base/types.h"
-#include "replica/view.h"
+#include "replica/consensus/view.h"
 
 namespace holdfast {
 

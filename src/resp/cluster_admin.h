@@ -10,7 +10,7 @@
 #include "base/problem.h"
 #include "base/status.h"
 #include "replica/cluster_map.h"
-#include "replica/message.h"
+#include "replica/consensus/message.h"
 #include "resp/shard_order.h"
 
 namespace holdfast {

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "replica/log_tail.h"
+#include "replica/consensus/log_tail.h"
 #include "store/effects/entry_text.h"
 
 namespace holdfast {

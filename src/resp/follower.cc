@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "front/append_command.h"
-#include "replica/log_tail.h"
+#include "replica/consensus/log_tail.h"
 #include "replica/replica.h"
 #include "store/rdb/rdb_key_command.h"
 #include "store/rdb/rdb_value.h"

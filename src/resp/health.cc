@@ -7,7 +7,7 @@
 #include "base/log.h"
 #include "base/net/net.h"
 #include "replica/replica.h"
-#include "replica/snapshots.h"
+#include "replica/snapshots/snapshots.h"
 #include "resp/cluster_admin.h"
 #include "resp/copies.h"
 #include "resp/memory_report.h"

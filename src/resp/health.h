@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/problem.h"
-#include "replica/view.h"
+#include "replica/consensus/view.h"
 
 namespace holdfast {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/text/parse_number.h"
-#include "replica/volume.h"
+#include "replica/devices/volume.h"
 #include "resp/memory_report.h"
 #include "resp/server.h"
 

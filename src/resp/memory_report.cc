@@ -7,9 +7,9 @@
 #include <string_view>
 
 #include "base/held_memory.h"
+#include "replica/devices/volume.h"
+#include "replica/devices/wal_device.h"
 #include "replica/replica.h"
-#include "replica/volume.h"
-#include "replica/wal_device.h"
 #include "resp/feed_trim.h"
 #include "resp/server.h"
 #include "script/functions.h"

@@ -5,7 +5,7 @@
 
 #include "base/metrics.h"
 #include "base/types.h"
-#include "replica/message.h"
+#include "replica/consensus/message.h"
 
 namespace holdfast {
 

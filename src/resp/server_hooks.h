@@ -14,8 +14,8 @@
 #include "front/relay.h"
 #include "options/options.h"
 #include "replica/cluster_map.h"
-#include "replica/volume.h"
-#include "replica/wal_device.h"
+#include "replica/devices/volume.h"
+#include "replica/devices/wal_device.h"
 
 namespace holdfast {
 

@@ -10,7 +10,7 @@
 
 #include "base/random.h"
 #include "node/memory.h"
-#include "replica/wire.h"
+#include "replica/transport/wire.h"
 #include "store/effects/effect.h"
 
 namespace {

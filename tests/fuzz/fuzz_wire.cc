@@ -12,9 +12,9 @@
 #include <vector>
 
 #include "base/codec.h"
-#include "replica/handshake.h"
-#include "replica/snapshot_rows.h"
-#include "replica/wire.h"
+#include "replica/snapshots/snapshot_rows.h"
+#include "replica/transport/handshake.h"
+#include "replica/transport/wire.h"
 #include "tests/support/random_messages.h"
 
 namespace {

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "base/random.h"
-#include "replica/message.h"
+#include "replica/consensus/message.h"
 #include "tests/sim/asker.h"
 #include "tests/sim/campaign.h"
 #include "tests/support/sim/sim_reactor.h"

@@ -9,8 +9,8 @@
 
 #include <map>
 
-#include "replica/message.h"
-#include "replica/replica_core.h"
+#include "replica/consensus/message.h"
+#include "replica/consensus/replica_core.h"
 
 namespace holdfast {
 

@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
-#include "replica/coordinated_core.h"
-#include "replica/elected_core.h"
+#include "replica/consensus/coordinated_core.h"
+#include "replica/consensus/elected_core.h"
 
 namespace holdfast {
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/log.h"
-#include "replica/peer_net.h"
+#include "replica/transport/peer_net.h"
 #include "tests/support/worlds.h"
 
 namespace holdfast::peer_nodes {

@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "base/random.h"
-#include "replica/field_codec.h"
-#include "replica/message.h"
-#include "replica/message_codec.h"
+#include "replica/consensus/message.h"
+#include "replica/transport/field_codec.h"
+#include "replica/transport/message_codec.h"
 
 namespace holdfast {
 

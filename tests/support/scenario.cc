@@ -6,9 +6,9 @@
 #include <sstream>
 #include <utility>
 
-#include "replica/coordinated_core.h"
-#include "replica/elected_core.h"
-#include "replica/message_codec.h"
+#include "replica/consensus/coordinated_core.h"
+#include "replica/consensus/elected_core.h"
+#include "replica/transport/message_codec.h"
 #include "tests/support/core_fixture.h"
 
 namespace holdfast {

@@ -23,7 +23,7 @@
 
 #include "base/random.h"
 #include "coord/view_change.h"
-#include "replica/replica_core.h"
+#include "replica/consensus/replica_core.h"
 
 namespace holdfast {
 

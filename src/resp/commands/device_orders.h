@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "replica/cluster_map.h"
-#include "replica/devices.h"
+#include "replica/devices/devices.h"
 #include "resp/context.h"
 
 namespace holdfast {

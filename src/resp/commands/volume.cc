@@ -1,11 +1,11 @@
-// VOLUME: block devices for who speaks NBD (replica/volume.h).
+// VOLUME: block devices for who speaks NBD (replica/devices/volume.h).
 #include <string>
 #include <vector>
 
 #include "front/facts.h"
 #include "options/option_kinds.h"
-#include "replica/volume.h"
-#include "replica/volume_size.h"
+#include "replica/devices/volume.h"
+#include "replica/devices/volume_size.h"
 #include "resp/commands/arguments.h"
 #include "resp/commands/device_orders.h"
 #include "resp/commands/device_rows.h"

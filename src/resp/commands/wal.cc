@@ -1,4 +1,4 @@
-// WAL: write-ahead logs for applications (replica/wal_device.h).
+// WAL: write-ahead logs for applications (replica/devices/wal_device.h).
 //
 // A writer opens the device, which gives him a number that fences all writers before him, and names
 // that with each change. Its answer comes when the records are on stable media; what is read is.
@@ -13,8 +13,8 @@
 #include "front/facts.h"
 #include "front/help.h"
 #include "options/option_kinds.h"
-#include "replica/wal_device.h"
-#include "replica/wal_marks.h"
+#include "replica/devices/wal_device.h"
+#include "replica/devices/wal_marks.h"
 #include "resp/commands/device_orders.h"
 #include "resp/commands/device_rows.h"
 #include "resp/commands/families.h"

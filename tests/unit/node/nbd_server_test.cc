@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "engine/disk/disk_engine.h"
-#include "replica/volume_size.h"
+#include "replica/devices/volume_size.h"
 #include "tests/support/command_fixture.h"
 #include "tests/support/sim/sim_disk.h"
 #include "tests/support/sim/sim_net.h"

@@ -1,6 +1,6 @@
 // What a replica does in any group, and with a coordinator: promises, acknowledgements, the commit
 // rule, leases and reads, trust, snapshots. The simulator covers the interplay.
-#include "replica/coordinated_core.h"
+#include "replica/consensus/coordinated_core.h"
 
 #include <doctest/doctest.h>
 

@@ -1,5 +1,5 @@
 // Elections, handovers and changes of members, one replica against written messages.
-#include "replica/elected_core.h"
+#include "replica/consensus/elected_core.h"
 
 #include <doctest/doctest.h>
 

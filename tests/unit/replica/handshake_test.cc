@@ -1,6 +1,6 @@
 // The handshake: who gets through, who is refused and what both sides then know, and that damaged,
 // replayed or made-up bytes never end in a session.
-#include "replica/handshake.h"
+#include "replica/transport/handshake.h"
 
 #include <doctest/doctest.h>
 

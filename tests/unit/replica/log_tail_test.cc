@@ -1,5 +1,5 @@
 // LogTail: positions, slices, truncation, what must stay in memory, and where two logs part.
-#include "replica/log_tail.h"
+#include "replica/consensus/log_tail.h"
 
 #include <doctest/doctest.h>
 

@@ -1,5 +1,5 @@
 // Which slots a shard serves while changes of its holdings are not committed.
-#include "replica/moves.h"
+#include "replica/moves/moves.h"
 
 #include <doctest/doctest.h>
 

@@ -1,6 +1,6 @@
 // Links between nodes on a simulated network that cuts, resets, splits and delays; full queues; the
 // same over real sockets.
-#include "replica/peer_net.h"
+#include "replica/transport/peer_net.h"
 
 #include <doctest/doctest.h>
 

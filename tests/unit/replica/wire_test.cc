@@ -1,6 +1,6 @@
 // Frames and messages: pinned bytes of every type, round trips in any pieces, and that whatever is
 // damaged, cut, repeated or made up is refused.
-#include "replica/wire.h"
+#include "replica/transport/wire.h"
 
 #include <doctest/doctest.h>
 
@@ -10,7 +10,7 @@
 
 #include "base/codec.h"
 #include "base/random.h"
-#include "replica/snapshot_rows.h"
+#include "replica/snapshots/snapshot_rows.h"
 #include "tests/support/random_messages.h"
 
 namespace holdfast::wire_test {

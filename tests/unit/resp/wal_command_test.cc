@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "engine/disk/disk_engine.h"
-#include "replica/wal_device.h"
+#include "replica/devices/wal_device.h"
 #include "tests/support/command_fixture.h"
 #include "tests/support/sim/sim_disk.h"
 

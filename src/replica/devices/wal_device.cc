@@ -1,0 +1,190 @@
+// See wal_device.h.
+#include "replica/devices/wal_device.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "base/text/parse_number.h"
+#include "replica/devices/fences.h"
+#include "replica/devices/wal_marks.h"
+#include "replica/replica.h"
+
+namespace holdfast {
+namespace {
+
+constexpr uint64_t kNewestBytes = 64ULL << 20;
+
+ShardOptions device_options(ShardOptions options) {
+  options.is_device = true;
+  options.replica.memory_bytes = kNewestBytes;
+  // A member has all of an append, or nothing; a link takes no message that is much larger.
+  options.replica.prepare_bytes = 32 << 20;
+  return options;
+}
+
+}  // namespace
+
+// --- one ---
+
+WalDevice::WalDevice(Reactor& reactor, std::unique_ptr<Engine> engine, uint64_t bytes,
+                     ShardOptions options)
+    : Device(bytes),
+      engine_(std::move(engine)),
+      shard_(reactor, *engine_, keyspace_, device_options(std::move(options))) {}
+
+Status WalDevice::open(bool whole) {
+  const Result<RecoveryReport> recovered = open_and_recover(shard_, whole);
+  if (!recovered.ok()) return recovered.status();
+  newest_.emplace(shard_, LogPosition{.seq = INT64_MAX});
+  return trim_to(number(kFirst));
+}
+
+// The keyspace may be newer than what is known to be committed.
+Status WalDevice::trim_to(Seq first) {
+  return first == 0 || first > shard_.commit_seq() ? Status() : shard_.kept_log().trim(first - 1);
+}
+
+// Who follows trims what the primary has. A primary without any room for the entry that says so has
+// trimmed by itself before, and says it later.
+void WalDevice::turn_end() {
+  if (shard_.failed()) return;
+  const Seq told = number(kFirst);
+  if (const Status trimmed = trim_to(told); !trimmed.ok()) {
+    log_warning("a WAL device cannot be trimmed", {{"reason", trimmed.message()}});
+  }
+  if (shard_.serves()) {
+    if (shard_.in_group() && !std::exchange(counts_parts_, true)) begin_parts();
+    const Seq first = shard_.kept_log().trimmed_to() + 1;
+    if (first > std::max<Seq>(told, 1) && shard_.accepts_writes() && has_reserve()) {
+      set(kFirst, first, shard_.log_clock_ms());
+    }
+  } else {
+    parts_.clear();
+    parts_bytes_ = 0;
+    counts_parts_ = false;
+  }
+  submit();
+}
+
+// What this copy has when it begins to serve counts as its own log says, each entry alike.
+void WalDevice::begin_parts() {
+  const uint64_t bytes = used_bytes(), parts = bytes / kPartBytes + 1;
+  const Seq from = shard_.kept_log().trimmed_to(), entries = shard_.last_seq() - from;
+  for (uint64_t i = 1; i <= parts; ++i) {
+    parts_.push_back({from + entries * i / parts, bytes / parts});
+    parts_bytes_ += bytes / parts;
+  }
+}
+
+void WalDevice::submit() {
+  while (!parts_.empty() && parts_.front().last <= shard_.kept_log().trimmed_to()) {
+    parts_bytes_ -= parts_.front().bytes;
+    parts_.pop_front();
+  }
+  const uint64_t bytes = shard_.gathered_bytes();
+  if (shard_.in_group() && bytes > 0) add_part(bytes + bytes / 16 + kBlock);
+  shard_.submit();
+}
+
+void WalDevice::add_part(uint64_t bytes) {
+  if (parts_.empty() || parts_.back().bytes > kPartBytes) parts_.push_back({0, 0});
+  parts_.back().last = shard_.last_seq();
+  parts_.back().bytes += bytes;
+  parts_bytes_ += bytes;
+}
+
+void WalDevice::close() {
+  newest_.reset();
+  readers_.clear();
+  engine_->close();
+}
+
+uint64_t WalDevice::used_bytes() const {
+  std::map<std::string, uint64_t> facts;
+  for (const EngineFact& fact : engine_->describe(EnginePart::kLog)) {
+    if (const uint64_t* number = std::get_if<uint64_t>(&fact.value)) facts[fact.name] = *number;
+  }
+  const uint64_t blocks = facts["ring_blocks"];
+  const uint64_t ring = blocks == 0 ? 0 : facts["used_blocks"] * (facts["ring_bytes"] / blocks);
+  return std::max(ring, engine_->log_bytes());
+}
+
+// Large appends lie beside the ring, and count all the same.
+bool WalDevice::has_room(std::span<const std::string_view> records) const {
+  uint64_t bytes = shard_.gathered_bytes();
+  for (const std::string_view record : records) bytes += kEntryHeaderBytes + record.size();
+  return bytes <= engine_->log_room() && engine_->log_bytes() + bytes <= Device::bytes() &&
+         parts_bytes_ + bytes <= Device::bytes();
+}
+
+uint64_t WalDevice::number(std::string_view key) {
+  const Object* object = keyspace_.find(0, keyspace_.key(key));
+  IntScratch scratch;
+  uint64_t number = 0;
+  if (object != nullptr) (void)parse_number(object->string(scratch), &number);
+  return number;
+}
+
+Seq WalDevice::set(std::string_view key, uint64_t number, int64_t now_ms) {
+  shard_.begin_command(now_ms);
+  shard_.emit(Effect::put_string(0, keyspace_.key(key), std::to_string(number), 0));
+  return shard_.end_command();
+}
+
+Seq WalDevice::open_writer(int64_t now_ms) {
+  return set(kFence, next_fence(fence(), now_ms), now_ms);
+}
+
+// What is submitted together is there after a crash as a whole, or not at all.
+Seq WalDevice::append(std::span<const std::string_view> records, int64_t now_ms) {
+  size_t bytes = shard_.gathered_bytes();
+  for (const std::string_view record : records) bytes += kEntryHeaderBytes + record.size();
+  if (bytes > kMostGathered) submit();
+  Seq last = 0;
+  for (const std::string_view record : records) last = shard_.append(record, now_ms);
+  return last;
+}
+
+// An entry that waits for room would hold up the checkpoint that is to make it. The checkpoint says
+// what was trimmed as well as the entry does.
+Result<Seq> WalDevice::trim(Seq first, int64_t now_ms) {
+  WalMarks marks(shard_);
+  const Seq complete = std::max(marks.record_below(first) + 1, marks.complete_from(this->first()));
+  if (Status status = shard_.kept_log().trim(first - 1); !status.ok()) return status;
+  if (!has_reserve()) {
+    free_room();
+    return 0;
+  }
+  shard_.begin_command(now_ms);
+  shard_.emit(Effect::put_string(0, keyspace_.key(kFirst), std::to_string(first), 0));
+  marks.emit_complete(first, complete);
+  return shard_.end_command();
+}
+
+bool WalDevice::free_room() {
+  if (!shard_.kept_log().frees_room()) return false;
+  shard_.kept_log().free_room_now();
+  return true;
+}
+
+std::unique_ptr<LogReader> WalDevice::reader(Seq from) {
+  constexpr uint64_t kReadBytes = 1 << 20;
+  const auto kept = std::ranges::find_if(readers_, [from](const auto& reader) {
+    return reader->at().seq + 1 == from && reader->lost().ok();
+  });
+  if (kept == readers_.end()) {
+    return std::make_unique<LogReader>(shard_, LogPosition{.seq = from - 1}, kReadBytes);
+  }
+  std::unique_ptr<LogReader> reader = std::move(*kept);
+  readers_.erase(kept);
+  return reader;
+}
+
+void WalDevice::keep(std::unique_ptr<LogReader> reader) {
+  reader->read_ahead(shard_.commit_seq());
+  readers_.push_back(std::move(reader));
+  if (readers_.size() > kMostReaders) readers_.pop_front();
+}
+
+}  // namespace holdfast

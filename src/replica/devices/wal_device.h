@@ -1,0 +1,96 @@
+// WalDevice: a write-ahead log that an application keeps here (WAL): a shard without slots, whose
+// log is the device, in a store of its own (devices.h).
+//
+// A record is an entry, and its number (LSN) is the entry's. Some numbers are no record: they are
+// changes of what the shard's keyspace holds, which is who may write, and from where on records are
+// kept. So a writer is fenced, and records are trimmed, by entries that lie between the records.
+//
+// Threads: the reactor's.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string_view>
+
+#include "replica/devices/devices.h"
+#include "replica/log_reader.h"
+#include "replica/shard.h"
+
+namespace holdfast {
+
+class WalDevice final : public Device {
+ public:
+  static constexpr size_t kMostRecordBytes = 1'000'000;
+  static constexpr uint64_t kLeastBytes = 16ULL << 20, kMostBytes = 16ULL << 30;
+  // A quarter of the ring is the reserve of its engine (Engine::wants_pause).
+  static uint64_t ring_bytes(uint64_t bytes) { return bytes / 3 * 4; }
+
+  // The reactor outlives the device. `options`: which copy it is.
+  WalDevice(Reactor& reactor, std::unique_ptr<Engine> engine, uint64_t bytes, ShardOptions options);
+  Status open(bool whole) override;
+  void close() override;
+  void turn_end() override;
+
+  Shard& shard() override { return shard_; }
+  uint64_t used_bytes() const override;
+  // False: something has to be trimmed before these records can be appended.
+  bool has_room(std::span<const std::string_view> records) const;
+  // What was trimmed is needed now. False: nothing was.
+  bool free_room();
+  // That is under way.
+  bool frees_room() { return shard_.kept_log().frees_room_now(); }
+  // For new writers, and to say what was trimmed.
+  bool has_reserve() const { return engine_->log_room(8) > 0; }
+  bool busy() const override { return shard_.uncommitted_bytes() > Shard::kMaxUncommittedBytes; }
+  // The number of the newest writer; 0: nobody has opened it, and anybody may write.
+  uint64_t fence() { return number(kFence); }
+  // No record below that one is kept.
+  Seq first() { return std::max<Seq>({number(kFirst), shard_.kept_log().trimmed_to() + 1, 1}); }
+
+  // Each gives the number of an entry that is to be committed before it is so.
+  Seq open_writer(int64_t now_ms);  // no other may write any more
+  Seq append(std::span<const std::string_view> records, int64_t now_ms);
+  // Records below `first` go. REQUIRES: those are committed. Where there is no room for an entry it
+  // gives 0, and it is so when nothing of that frees_room() any more.
+  Result<Seq> trim(Seq first, int64_t now_ms);
+
+  // What begins with that record.
+  std::unique_ptr<LogReader> reader(Seq from);
+  // Somebody may go on where it is.
+  void keep(std::unique_ptr<LogReader> reader);
+
+ private:
+  static constexpr std::string_view kFence = "fence", kFirst = "first";
+  static constexpr size_t kMostReaders = 4;
+  static constexpr uint64_t kPartBytes = 1 << 20;
+
+  // Some of the records, and how much they may take of another copy's log, where each turn's begin
+  // a block of their own.
+  struct Part {
+    Seq last;
+    uint64_t bytes;
+  };
+
+  uint64_t number(std::string_view key);
+  Status trim_to(Seq first);
+  void submit();
+  void begin_parts();
+  void add_part(uint64_t bytes);
+  Seq set(std::string_view key, uint64_t number, int64_t now_ms);
+
+  std::unique_ptr<Engine> engine_;
+  Keyspace keyspace_{0};
+  Shard shard_;
+  std::optional<LogReader> newest_;  // are in memory
+  std::deque<std::unique_ptr<LogReader>> readers_;
+  std::deque<Part> parts_;  // that are kept, while this copy serves
+  uint64_t parts_bytes_ = 0;
+  bool counts_parts_ = false;
+};
+
+using WalDevices = DevicesOf<WalDevice>;
+
+}  // namespace holdfast

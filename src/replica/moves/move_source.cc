@@ -1,0 +1,394 @@
+// See move_source.h.
+#include "replica/moves/move_source.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/codec.h"
+#include "base/crc32c.h"
+#include "base/log.h"
+#include "base/mutant.h"
+#include "replica/replica.h"
+#include "store/collection_pieces.h"
+#include "store/types/list.h"
+
+namespace holdfast {
+namespace {
+
+// The length of an entry has 32 bits, and the target adds some effects of its own.
+constexpr uint64_t kMostEntryBytes = UINT32_MAX - (16 << 20);
+
+}  // namespace
+
+uint32_t count_by_slot(const Keyspace& keyspace, const SlotRange& slots) {
+  std::string counts;
+  for (uint32_t s = slots.first; s <= slots.last; ++s) {
+    put_varint(counts, keyspace.size_of_slot(keyspace.physical(0), static_cast<SlotId>(s)));
+  }
+  return crc32c(counts.data(), counts.size());
+}
+
+MoveSource::MoveSource(Reactor& reactor, Shard& shard, const Move& move, const Pull& pull,
+                       size_t chunk_bytes, PauseNs pause_ns, HasRoom has_room, SendChunk send)
+    : reactor_(reactor),
+      shard_(shard),
+      slots_(move.slots),
+      stream_(pull.stream),
+      move_(move.id),
+      wants_libraries_(pull.wants_libraries),
+      chunk_bytes_(chunk_bytes),
+      pause_ns_(std::move(pause_ns)),
+      has_room_(std::move(has_room)),
+      send_(std::move(send)),
+      share_(reactor.clock()),
+      next_(std::max<uint32_t>(pull.next, move.slots.first)) {
+  const ReplicaCore& core = shard_.replica()->core();
+  const Result<LogPosition> kept = core.tail().position(pull.at.seq);
+  begun_ = pull.at.seq != 0 && kept.ok() && kept.value() == pull.at;
+  log_.emplace(shard_, begun_ ? pull.at : core.committed());
+  log_->keep_behind(log_->at().seq);
+  if (!begun_) {
+    begin_anew();
+  } else if (next_ <= slots_.last) {  // what there is of that slot is of no use
+    add(Effect::empty(slots_image({static_cast<SlotId>(next_), slots_.last})));
+    images_next_ = next_;
+    close_images();
+  }
+}
+
+// With what belongs to no slot: what became of numbered writes, and, for who has none, libraries
+// and feeds.
+void MoveSource::begin_anew() {
+  next_ = images_next_ = slots_.first;
+  shows_ = shard_.last_seq();
+  add(Effect::empty(slots_image(slots_)));
+  const Keyspace& keyspace = shard_.keyspace();
+  keyspace.catalog().outcomes().visit([this](const Remembered& remembered) {
+    add(Effect::remember(remembered.encode()));
+    if (writer_.size() >= chunk_bytes_) close_images();
+  });
+  for (const auto& [name, code] : keyspace.catalog().libraries()) {
+    if (wants_libraries_) add(Effect::put_library(library_image(name, code)));
+  }
+  if (wants_libraries_ && !keyspace.catalog().feeds().empty()) {
+    add(Effect::set_feeds(encode_feeds(keyspace.catalog().feeds())));
+  }
+  close_images();
+}
+
+void MoveSource::add(const Effect& effect) {
+  if (!writer_.open()) writer_.begin({});
+  writer_.add(effect);
+}
+
+void MoveSource::close_images() {
+  if (!writer_.open()) return;
+  writer_.end();
+  images_.push_back(writer_.take());
+}
+
+void MoveSource::acknowledged(uint64_t chunks) {
+  for (; acknowledged_ < std::min(chunks, sent_); ++acknowledged_) {
+    log_->keep_behind(unacknowledged_.front().upto);
+    unacknowledged_bytes_ -= unacknowledged_.front().bytes;
+    unacknowledged_.pop_front();
+  }
+}
+
+void MoveSource::work() {
+  share_.begin();
+  while (!ended_ && !log_->waits() && fetching_ == 0 && sent_ - acknowledged_ < kWindow &&
+         unacknowledged_bytes_ < kMostBytes && has_room_()) {
+    if (rests() || !step()) return;
+    if (share_.over()) return reactor_.post([] {});  // goes on in the next turn
+  }
+}
+
+// Clients come first, unless they write faster than it is copied.
+bool MoveSource::rests() {
+  constexpr uint64_t kFarBehind = 4096;  // entries
+  if (copied() || shard_.last_seq() - log_->at().seq > kFarBehind) return false;
+  if (!shard_.replica()->core().tail().in_memory(log_->at().seq + 1)) return false;
+  const int64_t left_ns = sent_ns_ + pause_ns_() - reactor_.clock().mono_ns();
+  if (left_ns <= 0) return false;
+  if (!std::exchange(rests_, true)) {
+    reactor_.run_after(1 + left_ns / kNsPerMs, lifetime_.guard([this] {
+      rests_ = false;  // work() is called at the end of the turn
+    }));
+  }
+  return true;
+}
+
+// --- one chunk ---
+
+// True when there may be more to do at once.
+bool MoveSource::step() {
+  if (images_.empty() && next_ <= slots_.last) gather();
+  if (fetching_ > 0 || ended_) return false;
+  const Seq committed = shard_.commit_seq();
+  const Seq upto = images_.empty() ? committed : std::min(committed, shows_);
+  const bool read = read_log(upto);
+  if (ended_) return false;
+  if (writer_.open()) {
+    writer_.end();
+    send(writer_.take());
+    return true;
+  }
+  if (!read) return false;
+  if (!images_.empty()) {
+    if (log_->at().seq < shows_ && !mutant(Mutant::kStreamUncommitted)) return false;
+    const Bytes images = std::move(images_.front());
+    images_.pop_front();
+    if (images_.empty()) {
+      next_ = images_next_;
+      place_ = images_place_;
+      begun_ = true;
+    }
+    send(images);
+    return true;
+  }
+  const Keyspace& keyspace = shard_.keyspace();
+  const bool given = copied() && keyspace.catalog().holdings().part.role == MovePart::kGives &&
+                     log_->at().seq >= keyspace.catalog().shaped_at();
+  const int64_t now_ns = reactor_.clock().mono_ns();
+  if (given || now_ns - sent_ns_ >= kQuietNs) {  // the target hears that it goes on
+    writer_.begin({});
+    writer_.end();
+    ended_ = given;
+    send(writer_.take());
+  }
+  return false;
+}
+
+void MoveSource::send(Bytes effects) {
+  unacknowledged_.push_back({log_->at().seq, effects.size()});
+  unacknowledged_bytes_ += effects.size();
+  Pulled chunk{.move = move_,
+               .stream = stream_,
+               .number = sent_++,
+               .at = begun_ ? log_->at() : LogPosition{},
+               .next = next_,
+               .left = keys_left(),
+               .given = ended_,
+               .counts = ended_ ? count_by_slot(shard_.keyspace(), slots_) : 0,
+               .effects = std::move(effects)};
+  sent_ns_ = reactor_.clock().mono_ns();
+  send_(std::move(chunk));
+}
+
+uint64_t MoveSource::keys_left() const {
+  const Keyspace& keyspace = shard_.keyspace();
+  uint64_t keys = 0;
+  for (uint32_t s = next_; s <= slots_.last; ++s) {
+    keys += keyspace.size_of_slot(keyspace.physical(0), static_cast<SlotId>(s));
+  }
+  return keys;
+}
+
+// --- keys ---
+
+// As many as make a chunk, all as they are now.
+void MoveSource::gather() {
+  constexpr int64_t kAgainNs = 100'000'000;
+  const int64_t now_ns = reactor_.clock().mono_ns();
+  if (now_ns - unreadable_ns_ < kAgainNs) return;
+  shows_ = shard_.last_seq();
+  try {
+    while (!large_.empty() && images_.empty()) gather_piece();
+    if (images_.empty()) gather_keys();
+  } catch (const ValueUnreadable&) {  // the other members are asked for it
+    unreadable_ns_ = now_ns;
+    if (writer_.open()) writer_.end();
+    (void)writer_.take();
+  }
+}
+
+void MoveSource::gather_keys() {
+  if (place_ == kSlotRead) {
+    ++next_;
+    place_ = 0;
+  }
+  if (!fetch_values()) return;
+  const Keyspace& keyspace = shard_.keyspace();
+  images_next_ = next_;
+  images_place_ = place_;
+  uint32_t looked = 0;
+  std::deque<Large> large;  // not of use if a value cannot be read
+  while (images_next_ <= slots_.last && writer_.size() < chunk_bytes_ && looked < kSlotsPerTurn &&
+         large.empty()) {
+    images_place_ = keyspace.scan_slot(keyspace.physical(0), static_cast<SlotId>(images_next_),
+                                       images_place_, [&](const Object* object) {
+                                         if (is_large(*object)) {
+                                           large.push_back({std::string(object->key())});
+                                         } else {
+                                           add_image(*object);
+                                         }
+                                       });
+    if (images_place_ != 0) continue;
+    if (!large.empty()) {
+      images_place_ = kSlotRead;
+      break;
+    }
+    ++images_next_;
+    ++looked;
+  }
+  large_ = std::move(large);
+  close_images();
+  if (!images_.empty()) return;
+  next_ = images_next_;  // there was nothing
+  place_ = images_place_;
+}
+
+bool MoveSource::is_large(const Object& object) const {
+  constexpr size_t kChunks = 4;
+  return has_pieces(object) && object.memory() > kChunks * chunk_bytes_;
+}
+
+// What went to the device meanwhile is sent as a whole.
+void MoveSource::gather_piece() {
+  images_next_ = next_;
+  images_place_ = place_;
+  Keyspace& keyspace = shard_.keyspace();
+  Large& large = large_.front();
+  const KeyRef key = keyspace.key(large.key);
+  const Object* object = keyspace.find(keyspace.physical(0), key);
+  if (object != nullptr && has_pieces(*object)) {
+    large.place = read_piece(0, key, *object, large.place, chunk_bytes_,
+                             [this](const Effect& effect) { add(effect); });
+    if (large.place == 0) add(Effect::set_expiry(0, key, object->expire_at_ms()));
+  } else {
+    if (object != nullptr) add_image(*object);
+    large.place = 0;
+  }
+  if (large.place == 0) large_.pop_front();
+  close_images();
+}
+
+// Those of the next keys that are on the device only; false: they are waited for. Whose value has
+// gone there again by then is read on the spot.
+bool MoveSource::fetch_values() {
+  Keyspace& keyspace = shard_.keyspace();
+  if (!keyspace.cold().may_exist() || std::exchange(fetched_, false)) return true;
+  const DbId db = keyspace.physical(0);
+  uint32_t slot = next_, looked = 0;
+  uint64_t place = place_;
+  size_t bytes = 0;
+  std::vector<const Object*> cold;
+  while (slot <= slots_.last && bytes < chunk_bytes_ && looked < kSlotsPerTurn) {
+    place = keyspace.scan_slot(db, static_cast<SlotId>(slot), place, [&](const Object* object) {
+      bytes += object->cold() ? object->cold_size().bytes : object->memory();
+      if (object->cold()) cold.push_back(object);
+    });
+    if (place != 0) continue;
+    ++slot;
+    ++looked;
+  }
+  for (const Object* object : cold) {
+    ++fetching_;
+    shard_.cold_values().fetch(db, keyspace.key(object->key()), *object, lifetime_.guard([this] {
+      if (--fetching_ > 0) return;
+      fetched_ = true;
+    }));
+  }
+  return fetching_ == 0;
+}
+
+void MoveSource::add_image(const Object& object) {
+  const Keyspace& keyspace = shard_.keyspace();
+  const KeyRef key = keyspace.key(object.key());
+  const DbId db = keyspace.physical(0);
+  IntScratch scratch;
+  std::string value;
+  if (object.cold()) {
+    value = keyspace.cold().read(db, object);
+  } else if (object.type() == ObjectType::kList) {
+    value.reserve(object.memory());
+    encode_list_record(object.collection(), &value);  // encode() would take seconds to compress it
+  } else if (object.is_collection()) {
+    collection_type(object.type()).encode(object.collection(), &value);
+  }
+  if (writer_.size() + value.size() > kMostEntryBytes) {
+    log_error("slots cannot be moved while they have a value of 4 GiB: shorten or delete it",
+              {{"move", move_}, {"key", std::string(key.bytes.substr(0, 64))}});
+    ended_ = true;
+    return;
+  }
+  if (object.type() == ObjectType::kString) {
+    const std::string_view text = object.cold() ? value : object.string(scratch);
+    add(Effect::put_string(0, key, text, object.expire_at_ms()));
+  } else {
+    add(Effect::put_value(0, key, value, object.expire_at_ms()));
+  }
+}
+
+// --- the log ---
+
+// Takes what is in it for the target. False: there is more to be read, or the chunk is full.
+bool MoveSource::read_log(Seq upto) {
+  const bool all = log_->read(upto, [this](const EntryHeader&, std::string_view entry) {
+    (void)read_checked_effects(entry, shard_.keyspace(),
+                               [this](const Effect& effect) { take(effect); });
+    return writer_.size() < chunk_bytes_;
+  });
+  if (!log_->lost().ok()) {  // the target asks again, and is sent everything anew
+    log_warning("a copy of slots begins anew: the log does not reach back",
+                {{"move", move_}, {"reason", log_->lost().message()}});
+    ended_ = true;
+  }
+  return all;
+}
+
+bool MoveSource::was_read(const KeyRef& key) const {
+  if (!slots_.has(key.slot)) return false;
+  if (mutant(Mutant::kSkipSlotInMaking)) return key.slot < next_;
+  return key.slot < next_ || (key.slot == next_ && SlotTable::position_of(key.hash) < place_);
+}
+
+void MoveSource::take(const Effect& effect) {
+  const DbId db = shard_.keyspace().physical(0);
+  if (has_key(effect.type)) {
+    if (effect.db != db || !was_read(effect.key)) return;
+    Effect same = effect;
+    same.db = 0;
+    return add(same);
+  }
+  SlotRange emptied{0, kSlotCount - 1};
+  switch (effect.type) {
+    case EffectType::kRemember:
+      return add(effect);
+    case EffectType::kPutLibrary:
+    case EffectType::kEraseLibrary:
+    case EffectType::kFeeds:
+      if (wants_libraries_) add(effect);
+      return;
+    case EffectType::kFlushDb:
+      if (effect.db != db) return;
+      break;
+    case EffectType::kEmpty:
+      if (!parse_slots_image(effect.value, &emptied)) return;
+      break;
+    default:
+      return;
+  }
+  emptied.first = std::max(emptied.first, slots_.first);
+  emptied.last = std::min(emptied.last, slots_.last);
+  if (emptied.first <= emptied.last) add(Effect::empty(slots_image(emptied)));
+}
+
+// --- the end ---
+
+// What the target may lack grows with the time that it lacks that much: every move ends.
+bool MoveSource::may_give() {
+  constexpr int64_t kDoubledNs = 250'000'000;
+  constexpr uint64_t kEntries = 256, kChunks = 4;
+  if (!copied() || ended_) return false;
+  const int64_t now_ns = reactor_.clock().mono_ns();
+  if (copied_ns_ == 0) copied_ns_ = now_ns;
+  const int64_t doubled = std::min<int64_t>((now_ns - copied_ns_) / kDoubledNs, 40);
+  // A very large value may be all that a chunk has.
+  return shard_.last_seq() - log_->at().seq <= kEntries << doubled &&
+         sent_ - acknowledged_ <= std::min(kChunks << doubled, kWindow) &&
+         unacknowledged_bytes_ < kMostBytes;
+}
+
+}  // namespace holdfast

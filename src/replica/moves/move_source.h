@@ -1,0 +1,136 @@
+// MoveSource: the reading half of a move of slots (moves.h), at the primary that has them.
+//
+// What it sends is the shard's log: what is committed and nothing else, in order, of which the
+// effects on slots that were begun go along. Slots are begun one after the other. Their keys are
+// sent whole, as they were when they were read, behind the entry that was applied last at that
+// moment: so an image takes the place of whatever the target has of the key, and later effects go
+// on from it. An effect on a key that was not read yet stays behind: the image will have it.
+//
+// Large hashes, sets and sorted sets follow the other keys of their bucket in pieces
+// (collection_pieces.h), each as it is when it is read.
+//
+// The target's position (MovePart: at, next) is all that another process needs to go on.
+//
+// Bounds: a chunk has about `chunk_bytes` (more, if one object or entry has), kWindow of them are
+// on their way, or kMostBytes. Nothing is read or sent while the link has no room for it.
+//
+// Threads: the reactor's.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "base/lifetime.h"
+#include "base/reactor/reactor.h"
+#include "base/reactor/time_share.h"
+#include "replica/cluster_map.h"
+#include "replica/consensus/message.h"
+#include "replica/log_reader.h"
+#include "replica/shard.h"
+
+namespace holdfast {
+
+class MoveSource {
+ public:
+  static constexpr size_t kChunkBytes = 64 << 10;
+  using SendChunk = std::function<void(Pulled chunk)>;
+  // How long clients are to have to themselves between two chunks.
+  using PauseNs = std::function<int64_t()>;
+  using HasRoom = std::function<bool()>;  // for one more chunk, of any size
+
+  // The shard outlives it, and has the slots.
+  MoveSource(Reactor& reactor, Shard& shard, const Move& move, const Pull& pull, size_t chunk_bytes,
+             PauseNs pause_ns, HasRoom has_room, SendChunk send);
+  MoveSource(const MoveSource&) = delete;
+  MoveSource& operator=(const MoveSource&) = delete;
+
+  uint64_t stream() const { return stream_; }
+  void acknowledged(uint64_t chunks);
+  // Sends what may be sent now. At the end of each turn.
+  void work();
+  // The slots may be given: the target lacks so little that nobody waits for long.
+  bool may_give();
+
+ private:
+  static constexpr uint64_t kWindow = 32;
+  // On their way, too, but for one large value.
+  static constexpr uint64_t kMostBytes = 4 << 20;
+  static constexpr uint32_t kSlotsPerTurn = 256;  // looked at, empty ones too
+  static constexpr int64_t kQuietNs = 200'000'000;
+  static constexpr uint64_t kSlotRead = UINT64_MAX;
+
+  bool copied() const { return next_ > slots_.last && images_.empty(); }
+  bool rests();
+  bool step();
+  void begin_anew();
+  void gather();
+  void gather_keys();
+  void gather_piece();
+  bool fetch_values();
+  bool is_large(const Object& object) const;
+  void add_image(const Object& object);
+  bool read_log(Seq upto);
+  void take(const Effect& effect);
+  bool was_read(const KeyRef& key) const;
+  void add(const Effect& effect);
+  void close_images();
+  void send(Bytes effects);
+  uint64_t keys_left() const;
+
+  Reactor& reactor_;
+  Shard& shard_;
+  const SlotRange slots_;
+  const uint64_t stream_;
+  const MoveId move_;
+  const bool wants_libraries_;
+  const size_t chunk_bytes_;
+  const PauseNs pause_ns_;
+  const HasRoom has_room_;
+  const SendChunk send_;
+  TimeShare share_;
+
+  std::optional<LogReader> log_;
+  uint32_t next_;             // slots before it are copied, and of it the keys before:
+  uint64_t place_ = 0;        // (kSlotRead: all)
+  std::deque<Bytes> images_;  // that follow when the log was read up to:
+  Seq shows_ = 0;             //
+  uint32_t images_next_ = 0;  // what next_ and place_ are then
+  uint64_t images_place_ = 0;
+
+  struct Large {
+    std::string key;
+    uint64_t place = 0;  // of the next piece
+  };
+  std::deque<Large> large_;  // keys before `place_` that are still to be sent
+
+  std::string text_;
+  EntryWriter writer_{&text_};
+  size_t fetching_ = 0;  // values of the next keys
+  bool fetched_ = false;
+  int64_t unreadable_ns_ = 0;  // when one of them was found to be
+  // False until the target has what belongs to no slot: it has to begin anew till then.
+  bool begun_ = false;
+
+  uint64_t sent_ = 0, acknowledged_ = 0;
+  struct Sent {
+    Seq upto;
+    size_t bytes;
+  };
+  std::deque<Sent> unacknowledged_;  // chunks
+  uint64_t unacknowledged_bytes_ = 0;
+
+  int64_t sent_ns_ = 0;
+  bool rests_ = false;  // it is woken
+  int64_t copied_ns_ = 0;
+  bool ended_ = false;  // the last chunk was sent, or the stream cannot go on
+  Lifetime lifetime_;
+};
+
+// A checksum of how many keys each of these slots has.
+uint32_t count_by_slot(const Keyspace& keyspace, const SlotRange& slots);
+
+}  // namespace holdfast

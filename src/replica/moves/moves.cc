@@ -1,0 +1,294 @@
+// See moves.h.
+#include "replica/moves/moves.h"
+
+#include <utility>
+
+#include "base/log.h"
+#include "base/mutant.h"
+#include "replica/replica.h"
+#include "replica/transport/frame.h"
+
+namespace holdfast {
+
+Moves::Moves(Reactor& reactor, Shard& shard, Random& random, Hooks hooks)
+    : reactor_(reactor), shard_(shard), random_(random), hooks_(std::move(hooks)) {
+  reactor_.add_turn_end(lifetime_.guard([this] { look(); }));
+}
+
+void Moves::map_changed(const ClusterMap& map) {
+  elastic_ = map.elastic;
+  const ClusterShard* own = map.shard(shard_.id());
+  if (own != nullptr) first_slots_ = own->slots;
+  const Move* move = map.move_of(shard_.id());
+  if (move == nullptr || !move_ || move_->id != move->id) verdict_.reset();
+  move_ = move == nullptr ? std::nullopt : std::optional(*move);
+  const Member before = std::exchange(other_, {});
+  if (!move_) {
+    source_.reset();
+    target_.reset();
+    return;
+  }
+  const ClusterShard* other = map.shard(move_->from == shard_.id() ? move_->to : move_->from);
+  if (other != nullptr) other_ = other->primary();
+  if (other_ != before && target_ != nullptr) target_->source_changed();
+  tick_later();
+}
+
+void Moves::connected(NodeId node) {
+  if (node == other_.node && target_ != nullptr) target_->source_changed();
+}
+
+// Messages may be lost, and a stream be silent.
+void Moves::tick_later() {
+  constexpr int64_t kTickMs = 20;
+  if (ticking_ || !move_) return;
+  ticking_ = true;
+  reactor_.run_after(kTickMs, lifetime_.guard([this] {
+    ticking_ = false;
+    tick_later();  // look() is called at the end of the turn
+  }));
+}
+
+void Moves::send(MessageBody body) {
+  if (!other_.valid()) return;
+  const ReplicaCore& core = shard_.replica()->core();
+  const ShardId to = move_->from == shard_.id() ? move_->to : move_->from;
+  hooks_.links.send({to, core.epoch(), core.self(), other_, std::move(body)});
+}
+
+void Moves::look() {
+  const Seq shaped_at = shard_.keyspace().catalog().shaped_at();
+  if (shaped_at != told_at_ && shaped_at <= shard_.commit_seq()) {
+    told_at_ = shaped_at;
+    tell_slots();
+  }
+  if (!elastic_ || (!move_ && swept_ && shard_.serves())) return;
+  if (shard_.serves()) {
+    if (shard_.accepts_writes()) lead();
+    return;
+  }
+  source_.reset();
+  target_.reset();
+  swept_ = false;
+}
+
+// Who waited for that is answered in another turn: this one has ended.
+void Moves::tell_slots() {
+  hooks_.slots_changed();
+  reactor_.post([] {});
+}
+
+void Moves::lead() {
+  if (!shard_.keyspace().catalog().holdings().known) begin_holding();
+  if (!swept_) sweep();
+  if (!move_) return;
+  if (move_->from == shard_.id()) {
+    lead_source();
+  } else {
+    lead_target();
+  }
+}
+
+void Moves::write(const Holdings& holdings) {
+  shard_.begin_move(reactor_.clock().wall_ms());
+  shard_.emit(Effect::hold(holdings.encode()));
+  shard_.end_own_command("move");
+  shard_.submit();
+}
+
+// No slot moves before both shards have said what they have: it is what the map says.
+void Moves::begin_holding() {
+  Holdings holdings;
+  holdings.known = true;
+  for (const SlotRange& range : first_slots_) holdings.add({range, 0});
+  write(holdings);
+}
+
+// What is left of slots that went elsewhere. The process may have ended before they were emptied.
+void Moves::sweep() {
+  const Keyspace& keyspace = shard_.keyspace();
+  if (keyspace.catalog().holdings().part.role != MovePart::kNone) return;
+  swept_ = true;
+  std::vector<bool> held(kSlotCount);
+  for (const HeldSlots& each : keyspace.catalog().holdings().slots) {
+    std::fill(held.begin() + each.slots.first, held.begin() + each.slots.last + 1, true);
+  }
+  const auto stray = [&](uint32_t s) {
+    return s < kSlotCount && !held[s] &&
+           keyspace.size_of_slot(keyspace.physical(0), static_cast<SlotId>(s)) > 0;
+  };
+  for (uint32_t s = 0; s < kSlotCount; ++s) {
+    if (!stray(s)) continue;
+    const auto first = static_cast<SlotId>(s);
+    while (stray(s + 1)) ++s;
+    shard_.begin_move(reactor_.clock().wall_ms());
+    shard_.emit(Effect::empty(slots_image({first, static_cast<SlotId>(s)})));
+    shard_.end_own_command("move");
+  }
+  shard_.submit();
+}
+
+// --- the source ---
+
+void Moves::lead_source() {
+  const Holdings& holdings = shard_.keyspace().catalog().holdings();
+  if (holdings.last_move >= move_->id) return source_.reset();
+  const bool told = verdict_ && verdict_->move == move_->id;
+  if (told || move_->state == Move::kTaken || move_->state == Move::kRefused) {
+    return end_source(told ? verdict_->taken : move_->state == Move::kTaken);
+  }
+  if (mutant(Mutant::kGiveUpByTimer) && holdings.part.role == MovePart::kGives &&
+      random_.one_in(50)) {
+    return end_source(false);
+  }
+  if (source_ == nullptr) return;
+  source_->work();
+  if (holdings.part.role != MovePart::kNone || move_->state != Move::kOpen) return;
+  if (!source_->may_give()) return;
+  if (!holdings.has_all(move_->slots)) {
+    log_error("slots cannot be given: the shard has not all of them", {{"move", move_->id}});
+    return source_.reset();
+  }
+  Holdings gives = holdings;
+  gives.part = {MovePart::kGives, move_->id, move_->to, move_->slots, {}, 0};
+  write(gives);
+  if (mutant(Mutant::kEmptyBeforeVerdict)) end_source(true);
+}
+
+// Who waits is sent on, or served again, before anything is emptied.
+void Moves::end_source(bool taken) {
+  source_.reset();
+  Holdings holdings = shard_.keyspace().catalog().holdings();
+  if (taken) holdings.remove(move_->slots);
+  holdings.end_part(move_->id, taken);
+  write(holdings);
+  tell_slots();
+  sweep();
+}
+
+// --- the target ---
+
+void Moves::lead_target() {
+  const Holdings& holdings = shard_.keyspace().catalog().holdings();
+  if (holdings.last_move >= move_->id) {
+    target_.reset();
+    if (holdings.last_move == move_->id) tell_verdict();
+    return;
+  }
+  if (move_->state == Move::kCancelled) return refuse();
+  if (move_->state != Move::kOpen) return;
+  if (move_->from == 0) {  // they were lost: there is nothing to pull
+    Holdings has = holdings;
+    has.add({move_->slots, move_->id});
+    has.end_part(move_->id, true);
+    return write(has);
+  }
+  if (holdings.part.role == MovePart::kNone) {
+    if (holdings.slots.empty() && !shard_.keyspace().catalog().feeds().empty()) {
+      shard_.begin_move(reactor_.clock().wall_ms());
+      shard_.emit(Effect::set_feeds({}));  // of the time when it had some; now the source's hold
+      shard_.end_own_command("move");
+    }
+    Holdings pulls = shard_.keyspace().catalog().holdings();
+    pulls.part = {MovePart::kPulls, move_->id, move_->from, move_->slots, {}, move_->slots.first};
+    write(pulls);
+  }
+  if (target_ == nullptr) {
+    target_ = std::make_unique<MoveTarget>(reactor_, shard_, random_, [this](Pull pull) {
+      pull.serves_clients = hooks_.serves_clients();
+      send(pull);
+    });
+  }
+  if (!target_->work(hooks_.links.is_delayed(other_))) refuse();
+}
+
+void Moves::refuse() {
+  target_.reset();
+  log_info("slots were refused", {{"shard", uint64_t{shard_.id()}}, {"move", move_->id}});
+  Holdings holdings = shard_.keyspace().catalog().holdings();
+  holdings.end_part(move_->id, false);
+  write(holdings);
+  sweep();
+}
+
+// Until the map says that it is known.
+void Moves::tell_verdict() {
+  const Holdings& holdings = shard_.keyspace().catalog().holdings();
+  const int64_t now_ns = reactor_.clock().mono_ns();
+  const bool committed = shard_.keyspace().catalog().shaped_at() <= shard_.commit_seq();
+  const bool told = verdict_told_ == holdings.last_move && now_ns - verdict_told_ns_ < kTellNs;
+  if (!committed || told) return;
+  verdict_told_ = holdings.last_move;
+  verdict_told_ns_ = now_ns;
+  send(Verdict{holdings.last_move, holdings.last_taken});
+}
+
+// --- both ---
+
+void Moves::receive(const Message& message) {
+  if (!move_ || !shard_.serves()) return;
+  const Holdings& holdings = shard_.keyspace().catalog().holdings();
+  if (const auto* chunk = std::get_if<Pulled>(&message.body)) {
+    if (target_ != nullptr && chunk->move == move_->id) target_->receive(*chunk);
+  } else if (const auto* verdict = std::get_if<Verdict>(&message.body)) {
+    if (verdict->move == move_->id && move_->from == shard_.id()) verdict_ = *verdict;
+  } else if (const auto* pull = std::get_if<Pull>(&message.body)) {
+    const bool open = pull->move == move_->id && move_->from == shard_.id() &&
+                      move_->state == Move::kOpen && holdings.known &&
+                      holdings.last_move < move_->id;
+    if (!open) return;
+    target_serves_ = pull->serves_clients;
+    if (source_ != nullptr && source_->stream() == pull->stream) {
+      return source_->acknowledged(pull->committed);
+    }
+    if (pull->committed != 0) return;  // of a stream that was this shard's last primary's
+    source_.reset();
+    source_ = std::make_unique<MoveSource>(
+        reactor_, shard_, *move_, *pull, hooks_.chunk_bytes,
+        [this] { return target_serves_ || hooks_.serves_clients() ? hooks_.pause_ns() : 0; },
+        [this, to = message.from] {
+          return hooks_.links.has_room(to, move_->to, FrameType::kPulled);
+        },
+        [this, to = message.from](Pulled next) {
+          const ReplicaCore& core = shard_.replica()->core();
+          hooks_.links.send({move_->to, core.epoch(), core.self(), to, std::move(next)});
+        });
+  }
+}
+
+std::optional<std::vector<HeldSlots>> Moves::held_slots() const {
+  const Keyspace& keyspace = shard_.keyspace();
+  const Holdings& holdings = keyspace.catalog().holdings();
+  if (!holdings.known || mutant(Mutant::kServeByMap)) return {};
+  std::vector<HeldSlots> held = holdings.slots;
+  // Slots that came are served when that is a fact. It is one before the next move can begin.
+  const bool next_began = holdings.part.role != MovePart::kNone;
+  if (!next_began && keyspace.catalog().shaped_at() > shard_.commit_seq()) {
+    std::erase_if(held, [&](const HeldSlots& each) {
+      return each.since != 0 && each.since == holdings.last_move;
+    });
+  }
+  return held;
+}
+
+ShardId Moves::gone_to(SlotId slot) const {
+  if (!move_ || move_->from != shard_.id() || !move_->slots.has(slot)) return 0;
+  const Holdings& holdings = shard_.keyspace().catalog().holdings();
+  return holdings.last_move == move_->id && holdings.last_taken ? move_->to : 0;
+}
+
+std::optional<ShardLoad> Moves::load() const {
+  const Keyspace& keyspace = shard_.keyspace();
+  if (!shard_.serves() || !keyspace.catalog().holdings().known) return {};
+  if (keyspace.catalog().shaped_at() > shard_.commit_seq()) return {};
+  ShardLoad load{shard_.id(), shard_.epoch(), keyspace.catalog().holdings(), 0, 0, 0};
+  const DbId db = keyspace.physical(0);
+  load.keys = keyspace.shown_size(db);
+  if (target_ != nullptr) {
+    load.keys_moved = keyspace.size(db) - load.keys;
+    load.keys_left = target_->keys_left();
+  }
+  return load;
+}
+
+}  // namespace holdfast

@@ -1,0 +1,279 @@
+// See snapshot_sender.h.
+#include "replica/snapshots/snapshot_sender.h"
+
+#include <numeric>
+#include <utility>
+
+#include "base/crc32c.h"
+#include "base/log.h"
+#include "base/mutant.h"
+#include "replica/transport/message_codec.h"
+#include "store/effects/effect.h"
+
+namespace holdfast {
+namespace {
+
+constexpr uint32_t kAllSlots = uint32_t{kDbCount} * kSlotCount;
+
+}  // namespace
+
+SnapshotSender::SnapshotSender(const SnapshotHost& host, CatchUps& catch_ups, const Member& to,
+                               std::function<void(bool)> ended)
+    : host_(host),
+      catch_ups_(catch_ups),
+      to_(to),
+      on_ended_(std::move(ended)),
+      id_(host.random.next() | 1),
+      base_(host.base().last.seq),
+      created_ns_(host.reactor.clock().mono_ns()) {
+  host_.reactor.post(later(&SnapshotSender::begin));
+  watch();
+}
+
+std::function<void()> SnapshotSender::later(void (SnapshotSender::*task)()) {
+  return lifetime_.guard([this, task] {
+    if (!ended_) (this->*task)();
+  });
+}
+
+// The link may still be full of an earlier snapshot. Then watch() tries again.
+void SnapshotSender::begin() {
+  if (begun_ || !has_room()) return;
+  begun_ = true;
+  const LogSummary base = host_.base();
+  base_ = base.last.seq;
+  checkpoints_ = host_.checkpoint.finished_count() - (host_.checkpoint.running() ? 1 : 0);
+  log_info("sending a snapshot", {{"node", uint64_t{to_.node}}, {"base", base_}});
+  catch_ups_.began(to_, base_);
+  host_.replica.send(SnapshotBegin{id_, base, host_.state(base)}, to_);
+  pump();
+}
+
+// Silence is counted in looks, not in time: one long turn of this thread is not the member's fault.
+void SnapshotSender::watch() {
+  host_.reactor.run_after(kLookMs, lifetime_.guard([this] {
+    if (ended_) return;
+    if (!has_room() || host_.links.is_delayed(to_)) {
+      silent_ = 0;
+      tell_progress();
+    }
+    if (++silent_ > kMostSilent) {
+      give_up("nothing was heard for too long");
+    } else if (stands_still()) {
+      host_.start_anew("its writes wait for a member that waits for a snapshot without them");
+    } else {
+      watch();
+      begin();
+      pump();
+    }
+  }));
+}
+
+// A member whose engine overwrites has no vote while it is sent a snapshot: who started anew then
+// could not lead again. The members' engines are taken to be alike.
+bool SnapshotSender::stands_still() {
+  const Seq before = std::exchange(committed_, host_.committed.last.seq);
+  const bool waits = host_.applied() > committed_ && committed_ == before;
+  still_ = waits && host_.engine.info().refs ? still_ + 1 : 0;
+  return still_ >= kMostStill;
+}
+
+bool SnapshotSender::has_room() const {
+  if (mutant(Mutant::kSendIntoFullQueue)) return true;
+  return host_.links.has_room(to_, host_.shard, FrameType::kSnapshotChunk);
+}
+
+void SnapshotSender::tell_progress() {
+  uint64_t keys = 0;
+  for (int db = 0; db < kDbCount; ++db) keys += host_.keyspace.size(static_cast<DbId>(db));
+  catch_ups_.advanced(to_, row_count_, gathered_ ? row_count_ : keys);
+}
+
+void SnapshotSender::acknowledged(const SnapshotOk& ok) {
+  if (ended_ || ok.id != id_) return;
+  silent_ = 0;
+  if (ok.chunks <= sent_ && sent_ - ok.chunks < unacknowledged_.size()) {
+    while (unacknowledged_.size() > sent_ - ok.chunks) unacknowledged_.pop_front();
+    tell_progress();
+  }
+  if (ok.installed && end_sent_) {
+    end(true);
+  } else {
+    pump();
+  }
+}
+
+void SnapshotSender::pump() {
+  if (ended_ || !begun_) return;
+  while (!chunks_.empty() && unacknowledged_.size() < kWindow &&
+         std::reduce(unacknowledged_.begin(), unacknowledged_.end()) < kWindowBytes && has_room()) {
+    unacknowledged_.push_back(chunks_.front().size());
+    host_.replica.send(SnapshotChunk{id_, sent_++, std::move(chunks_.front())}, to_);
+    chunks_.pop_front();
+  }
+  if (!chunks_.empty()) return;
+  if (!gathered_) {
+    if (reading_bytes_ == 0) gather_later();
+  } else if (!end_sent_ && host_.committed.last.seq >= shown_ && has_room()) {
+    send_end();
+  }
+}
+
+void SnapshotSender::gather_later() {
+  if (gathering_) return;
+  gathering_ = true;
+  host_.reactor.post(later(&SnapshotSender::gather));
+}
+
+void SnapshotSender::gather() {
+  gathering_ = false;
+  for (uint32_t step = 0; step < kBucketsPerTurn && next_slot_ < kAllSlots; ++step) {
+    if (!chunks_.empty() || put_off_.size() >= kMostPutOff) break;
+    gather_bucket(step == 0);
+  }
+  read_put_off();
+  if (next_slot_ == kAllSlots && put_off_.empty() && reading_bytes_ == 0) {
+    gathered_ = true;
+    close_chunk();
+    shown_ = host_.applied();  // the absence of a key may rest on the newest entry too
+  }
+  pump();
+}
+
+// `resumes`: commands have run since the last bucket. If the table has shrunk meanwhile, this
+// bucket also has keys that were visited before.
+void SnapshotSender::gather_bucket(bool resumes) {
+  const Keyspace& keyspace = host_.keyspace;
+  const auto db = static_cast<DbId>(next_slot_ / kSlotCount);
+  if (keyspace.size(db) == 0) {
+    next_slot_ = (uint32_t{db} + 1) * kSlotCount;
+    place_ = 0;
+    return;
+  }
+  const auto slot = static_cast<SlotId>(next_slot_ % kSlotCount);
+  place_ = keyspace.scan_slot(db, slot, place_, [&](const Object* object) {
+    if (resumes && SlotTable::position_of(keyspace.key(object->key()).hash) < place_) return;
+    if (object->cold() || !chunks_.empty()) {
+      put_off_.emplace_back(db, object->key());
+    } else {
+      add_row(db, *object);
+    }
+  });
+  if (place_ == 0) ++next_slot_;
+}
+
+// As they are now: what became of a key since it was visited is in the log too.
+void SnapshotSender::read_put_off() {
+  while (!put_off_.empty() && chunks_.empty() && reading_bytes_ < kReadBytes && !ended_) {
+    const auto [db, key] = std::move(put_off_.front());
+    put_off_.pop_front();
+    const Object* object = host_.keyspace.find(db, host_.keyspace.key(key));
+    if (object == nullptr) continue;
+    if (object->cold()) {
+      read(db, key, *object);
+    } else {
+      add_row(db, *object);
+    }
+  }
+}
+
+void SnapshotSender::read(DbId db, const std::string& key, const Object& object) {
+  const uint64_t size = object.string_size();
+  const RecordKey place{db, host_.keyspace.key(key).slot, key, object.ref(),
+                        size == 0 ? 0 : kRecordImageHead + size};
+  const size_t cost = object.cold_size().bytes + kReadLeast;
+  reading_bytes_ += cost;
+  host_.engine.fetch_record(
+      host_.shard, place,
+      lifetime_.guard([this, db, key, ref = object.ref(), cost](Result<std::string> image) {
+        if (ended_) return;
+        reading_bytes_ -= cost;
+        was_read(db, key, ref, std::move(image));
+      }));
+}
+
+// An object without this very ref has changed, or was moved: it is looked at again.
+void SnapshotSender::was_read(DbId db, const std::string& key, RecordRef ref,
+                              Result<std::string> image) {
+  const Object* object = host_.keyspace.find(db, host_.keyspace.key(key));
+  if (object != nullptr && (!object->cold() || object->ref() != ref)) {
+    put_off_.emplace_front(db, key);
+  } else if (object != nullptr && image.ok()) {
+    image_ = std::move(image.value());
+    if (!records_are_old()) set_record_seq(&image_, host_.committed.last.seq);
+    add_image(db, key);
+  } else if (object != nullptr) {
+    host_.damaged(db, *object);
+    return give_up(image.status().message());
+  }
+  gather_later();
+}
+
+// Whoever has a record has forgotten when it was changed. It was before the base, unless a
+// checkpoint wrote records since.
+bool SnapshotSender::records_are_old() const {
+  return !host_.checkpoint.running() && host_.checkpoint.finished_count() == checkpoints_;
+}
+
+void SnapshotSender::add_row(DbId db, const Object& object) {
+  image_.clear();
+  if (object.is_collection()) image_.reserve(object.memory());
+  encode_record(object, &image_);
+  // What is in a record is committed.
+  if (object.has_ref() && !records_are_old()) set_record_seq(&image_, host_.committed.last.seq);
+  add_image(db, object.key());
+}
+
+void SnapshotSender::add_image(DbId db, std::string_view key) {
+  ++row_count_;
+  if (image_.size() >= kChunkBytes) {
+    return add_chunk(SnapshotRows::one(db, key, std::exchange(image_, {})));
+  }
+  rows_.add(db, key, image_);
+  if (rows_.bytes() >= kChunkBytes) close_chunk();
+}
+
+void SnapshotSender::close_chunk() {
+  if (rows_.bytes() > 0) add_chunk(rows_.take());
+}
+
+void SnapshotSender::add_chunk(Bytes rows) {
+  if (rows.size() > kMaxBulkBytes) {
+    hopeless_ = true;
+    return give_up("a value is larger than 4 GiB, which cannot be copied: shorten or delete it");
+  }
+  for (size_t at = 0; at < rows.size(); at += rows.from(at).size()) {
+    digest_ = crc32c(rows.from(at).data(), rows.from(at).size(), digest_);
+  }
+  bytes_ += rows.size();
+  chunks_.push_back(std::move(rows));
+}
+
+void SnapshotSender::send_end() {
+  end_sent_ = true;
+  host_.replica.send(SnapshotEnd{id_, sent_, row_count_, digest_}, to_);
+}
+
+void SnapshotSender::give_up(std::string_view why) {
+  if (ended_) return;
+  log_warning("a snapshot was given up",
+              {{"node", uint64_t{to_.node}}, {"reason", std::string(why)}});
+  catch_ups_.failed(to_, why);
+  end(false);
+}
+
+void SnapshotSender::end(bool installed) {
+  ended_ = true;
+  chunks_.clear();
+  if (installed) {
+    catch_ups_.installed(to_);
+    const int64_t ns = host_.reactor.clock().mono_ns() - created_ns_;
+    log_info("a snapshot was sent", {{"node", uint64_t{to_.node}},
+                                     {"keys", row_count_},
+                                     {"bytes", bytes_},
+                                     {"ms", static_cast<uint64_t>(ns / 1'000'000)}});
+  }
+  on_ended_(installed);
+}
+
+}  // namespace holdfast

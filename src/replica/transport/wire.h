@@ -1,0 +1,157 @@
+// Wire: messages as frames of one connection, in both directions, once its handshake is done.
+//
+// What must hold:
+//  - frames arrive in the order in which Encoder::next() made them, each once, or the decoder says
+//    kBroken and stays so: the MAC counts frames;
+//  - who sent a message and to whom is the connection's: the handshake proved both members, so a
+//    frame does not repeat them. It only says when it is the coordinator on either node;
+//  - memory for a message grows with the bytes that have arrived, never with a length that was only
+//    announced (but for one frame, which is at most kMaxFramePayload).
+//
+// Pure: no I/O, no clock.
+#pragma once
+
+#include <sys/uio.h>
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/input_buffer.h"
+#include "base/sha.h"
+#include "base/status.h"
+#include "replica/consensus/message.h"
+#include "replica/transport/frame.h"
+#include "replica/transport/message_codec.h"
+
+namespace holdfast {
+
+// Features, offered and chosen in the handshake.
+inline constexpr uint32_t kFeatureLz4 = 1;        // the receiver takes compressed frames
+inline constexpr uint32_t kFeaturePublished = 2;  // the receiver knows Published
+inline constexpr uint32_t kFeatureBusy = 4;       // the receiver knows Busy
+inline constexpr uint32_t kFeatureMoves = 8;      // the receiver knows moves, and maps with them
+inline constexpr uint32_t kFeatureFeeds = 32;     // the receiver knows logs and states with feeds
+inline constexpr uint32_t kFeatureFigures = 16;   // the receiver knows Figures
+inline constexpr uint32_t kFeatureDevices = 64;   // the receiver knows maps with devices
+inline constexpr uint32_t kFeatureMoreFigures = 128;  // the receiver knows Figures::more
+inline constexpr uint32_t kFeatureIdentity = 256;     // the receiver knows MapIs::identity
+// The receiver knows TimeIs, and reports of unheard nodes and damaged copies.
+inline constexpr uint32_t kFeatureWatch = 512;
+
+// What a handshake has settled.
+struct LinkSession {
+  uint64_t cluster = 0;
+  Member self;
+  Member peer;
+  uint8_t version = kMaxWireVersion;
+  uint32_t features = 0;
+  // With a secret, each frame has a MAC under the key of its direction.
+  bool authenticated = false;
+  Sha256 send_key{};
+  Sha256 receive_key{};
+};
+
+// Bulk above this is sent in several frames, each with at most so much of it.
+inline constexpr size_t kFragmentBytes = 512 << 10;
+
+// A frame's bytes: head, then a part of shared bulk, then tail. Small bulk is in the head.
+struct Frame {
+  std::string head;
+  Bytes bulk = {};
+  std::string tail = {};
+
+  size_t size() const { return head.size() + bulk.size() + tail.size(); }
+  // What is left of it after its first `skip` bytes. REQUIRES: skip < size().
+  void append_to(std::vector<iovec>& parts, size_t skip) const;
+  std::string flat() const;
+};
+
+class Encoder {
+ public:
+  explicit Encoder(const LinkSession& session);
+
+  // The next frame of a message of whose bulk *sent bytes are framed already. The message is done
+  // when it returns with *sent == kAllSent; until then no other message with bulk may be begun,
+  // while urgent ones, pings and pongs may come between.
+  static constexpr size_t kAllSent = SIZE_MAX;
+  Frame next(const Payload& payload, size_t* sent);
+  Frame ping(FrameType type, uint64_t token);  // kPing or kPong
+
+  uint64_t raw_bytes() const { return raw_bytes_; }        // payloads given to be compressed
+  uint64_t packed_bytes() const { return packed_bytes_; }  // what they became
+
+ private:
+  bool compress(std::string_view bulk, std::string_view fields);
+  Frame seal(FrameHeader header, const Bytes& bulk, std::string_view fields);
+
+  const LinkSession session_;
+  std::optional<HmacSha256> key_;
+  uint64_t count_ = 0;
+  std::string unpacked_;     // scratch of compress()
+  std::string packed_;       // what it made
+  uint32_t skip_tries_ = 0;  // frames to send before compression is tried again
+  uint32_t fruitless_ = 0;   // tries in a row that did not pay
+  uint64_t raw_bytes_ = 0;
+  uint64_t packed_bytes_ = 0;
+};
+
+class Decoder {
+ public:
+  enum class Got : uint8_t {
+    kMore,     // the bytes are used up
+    kMessage,  // message()
+    kPing,     // token()
+    kPong,     // token()
+    kBroken,   // error(): the connection is of no more use
+  };
+
+  explicit Decoder(const LinkSession& session);
+
+  // REQUIRES: next() returned kMore, or was never called. The bytes stay in place until next()
+  // returns kMore again.
+  void feed(std::string_view bytes);
+  Got next();
+
+  Message& message() { return message_; }
+  uint64_t token() const { return token_; }
+  const Status& error() const { return error_; }
+  uint64_t frames() const { return count_; }
+  // Kept of frames and messages that are not complete.
+  size_t held_bytes() const { return body_.size() + partial_.size(); }
+  // Some fragments of a message of that type have arrived, and more are to come.
+  bool is_within(FrameType type) const { return partial_of_ && partial_of_->type == type; }
+
+ private:
+  Got broken(Status why);
+  Got read_frame();
+  Got take_frame(std::string_view body, const Bytes& owned);
+  Status check_header() const;
+  Got take_ping(std::string_view payload);
+  Got take_payload(std::string_view payload, const Bytes& owned);
+  Got take_message(std::string_view fields, const Bytes& bulk);
+  // Of the frame that is being read.
+  size_t body_bytes() const { return header_.length + (key_ ? kMacBytes : 0); }
+
+  const LinkSession session_;
+  std::optional<HmacSha256> key_;
+  uint64_t count_ = 0;
+
+  std::string_view in_;  // fed and not looked at
+  std::array<char, kFrameHeaderBytes> head_;
+  size_t head_bytes_ = 0;  // of it that have arrived; when all have, header_ is what they say
+  FrameHeader header_;
+  std::string body_;     // payload and MAC of a frame that comes in parts
+  InputBuffer partial_;  // of a message that comes in fragments, under this header:
+  std::optional<FrameHeader> partial_of_;
+
+  Message message_;
+  uint64_t token_ = 0;
+  Status error_;
+};
+
+}  // namespace holdfast
