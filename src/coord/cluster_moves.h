@@ -23,7 +23,7 @@
 
 #include "replica/cluster_map.h"
 #include "replica/consensus/message.h"
-#include "resp/shard_order.h"
+#include "server/shard_order.h"
 
 namespace holdfast {
 

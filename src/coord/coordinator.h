@@ -20,7 +20,7 @@
 #include "coord/cluster_core.h"
 #include "replica/shard.h"
 #include "replica/transport/peer_net.h"
-#include "resp/cluster_admin.h"
+#include "server/cluster_admin.h"
 
 namespace holdfast {
 

@@ -8,7 +8,7 @@
 
 #include "base/status.h"
 #include "replica/cluster_map.h"
-#include "resp/shard_order.h"
+#include "server/shard_order.h"
 
 namespace holdfast {
 

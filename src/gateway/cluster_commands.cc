@@ -1,7 +1,7 @@
 // CLUSTER, for clients that want to know who serves what: the nodes behind this gateway. A cluster
 // client that asks here goes on with the nodes themselves.
 #include "gateway/gateway.h"
-#include "resp/cluster_replies.h"
+#include "server/cluster_replies.h"
 #include "store/key.h"
 #include "store/object.h"
 

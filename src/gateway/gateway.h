@@ -32,8 +32,8 @@
 #include "gateway/session.h"
 #include "gateway/topology.h"
 #include "options/options.h"
-#include "resp/all_commands.h"
-#include "resp/metrics.h"
+#include "server/all_commands.h"
+#include "server/metrics/metrics.h"
 
 namespace holdfast {
 

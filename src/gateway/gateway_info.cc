@@ -8,8 +8,8 @@
 
 #include "gateway/gateway.h"
 #include "gateway/reply_framer.h"
-#include "resp/info_sections.h"
-#include "resp/server_metrics.h"
+#include "server/metrics/info_sections.h"
+#include "server/metrics/server_metrics.h"
 
 namespace holdfast {
 namespace {

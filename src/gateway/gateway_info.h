@@ -1,7 +1,7 @@
 // The figures of all kinds of processes, for `holdfast reference --metrics`.
 #pragma once
 
-#include "resp/metrics.h"
+#include "server/metrics/metrics.h"
 
 namespace holdfast {
 

@@ -9,7 +9,7 @@
 #include "gateway/merge.h"
 #include "gateway/session.h"
 #include "gateway/waits.h"
-#include "resp/commands/collection_scan.h"
+#include "server/commands/data/collection_scan.h"
 #include "store/key.h"
 #include "store/scan_cursor.h"
 

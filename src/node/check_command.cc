@@ -10,7 +10,7 @@
 #include "node/tool_output.h"
 #include "node/tools.h"
 #include "options/option_table.h"
-#include "resp/all_commands.h"
+#include "server/all_commands.h"
 
 namespace holdfast {
 namespace {

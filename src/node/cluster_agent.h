@@ -22,7 +22,7 @@
 #include "replica/moves/moves.h"
 #include "replica/shard.h"
 #include "replica/transport/peer_net.h"
-#include "resp/server.h"
+#include "server/server.h"
 
 namespace holdfast {
 

@@ -14,7 +14,7 @@
 #include "base/status.h"
 #include "node/figures_exchange.h"
 #include "node/resp_client.h"
-#include "resp/cluster_admin.h"
+#include "server/cluster_admin.h"
 
 namespace holdfast {
 

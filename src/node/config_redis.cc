@@ -27,7 +27,7 @@
 #include "options/option_kinds.h"
 #include "options/option_table.h"
 #include "options/redis_settings.h"
-#include "resp/all_commands.h"
+#include "server/all_commands.h"
 
 namespace holdfast {
 namespace {

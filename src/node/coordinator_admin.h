@@ -8,7 +8,7 @@
 #include "node/group.h"
 #include "replica/replica.h"
 #include "replica/shard.h"
-#include "resp/cluster_admin.h"
+#include "server/cluster_admin.h"
 
 namespace holdfast {
 

@@ -10,8 +10,8 @@
 #include "base/sha.h"
 #include "gateway/gateway.h"
 #include "node/known_status.h"
-#include "resp/server.h"
-#include "resp/server_figures.h"
+#include "server/metrics/server_figures.h"
+#include "server/server.h"
 
 namespace holdfast {
 namespace {

@@ -31,7 +31,7 @@
 #include "options/options.h"
 #include "replica/shard.h"
 #include "replica/transport/peer_net.h"
-#include "resp/server.h"
+#include "server/server.h"
 
 namespace holdfast {
 

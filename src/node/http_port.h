@@ -8,7 +8,7 @@
 #include "base/net/http.h"
 #include "node/node_system.h"
 #include "options/options.h"
-#include "resp/metrics.h"
+#include "server/metrics/metrics.h"
 
 namespace holdfast {
 

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "resp/metrics.h"
+#include "server/metrics/metrics.h"
 
 namespace holdfast {
 

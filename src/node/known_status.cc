@@ -6,9 +6,9 @@
 #include <optional>
 
 #include "replica/replica.h"
-#include "resp/copies.h"
-#include "resp/health.h"
-#include "resp/server.h"
+#include "server/copies.h"
+#include "server/metrics/health.h"
+#include "server/server.h"
 
 namespace holdfast {
 namespace {

@@ -13,7 +13,7 @@
 #include "node/machine_layout.h"
 #include "node/scratch_server.h"
 #include "node/tools.h"
-#include "resp/metrics.h"
+#include "server/metrics/metrics.h"
 
 namespace holdfast {
 namespace {

@@ -14,8 +14,8 @@
 #include "base/net/libevent_net.h"
 #include "gateway/gateway.h"
 #include "node/info_reply.h"
-#include "resp/info_text.h"
-#include "resp/server.h"
+#include "server/metrics/info_text.h"
+#include "server/server.h"
 
 namespace holdfast {
 namespace {

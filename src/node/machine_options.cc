@@ -11,7 +11,7 @@
 #include "front/acl.h"
 #include "front/command_table.h"
 #include "node/child_server.h"
-#include "resp/all_commands.h"
+#include "server/all_commands.h"
 
 namespace holdfast {
 namespace {

@@ -16,7 +16,7 @@
 #include "node/machine_node.h"
 #include "options/option_table.h"
 #include "replica/replica.h"
-#include "resp/server_metrics.h"
+#include "server/metrics/server_metrics.h"
 
 namespace holdfast {
 namespace {

@@ -32,8 +32,8 @@
 #include "node/timekeeper.h"
 #include "options/options.h"
 #include "replica/shards.h"
-#include "resp/health.h"
-#include "resp/server.h"
+#include "server/metrics/health.h"
+#include "server/server.h"
 
 namespace holdfast {
 

@@ -14,7 +14,7 @@
 #include "node/exit_codes.h"
 #include "replica/moves/move_source.h"
 #include "replica/transport/peer_net.h"
-#include "resp/server.h"
+#include "server/server.h"
 
 namespace holdfast {
 

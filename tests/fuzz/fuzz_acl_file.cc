@@ -7,7 +7,7 @@
 
 #include "front/acl.h"
 #include "front/command_table.h"
-#include "resp/all_commands.h"
+#include "server/all_commands.h"
 
 namespace {
 

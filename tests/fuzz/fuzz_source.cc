@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "base/log.h"
-#include "resp/source_conn.h"
+#include "server/sync/source_conn.h"
 #include "tests/support/bytes_conn.h"
 
 namespace {

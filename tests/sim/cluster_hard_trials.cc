@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "replica/replica.h"
-#include "resp/cluster_admin.h"
-#include "resp/health.h"
+#include "server/cluster_admin.h"
+#include "server/metrics/health.h"
 #include "tests/sim/cluster_world.h"
 
 namespace holdfast {

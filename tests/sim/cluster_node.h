@@ -20,7 +20,7 @@
 #include "replica/moves/move_source.h"
 #include "replica/shard.h"
 #include "replica/transport/peer_conn.h"
-#include "resp/server.h"
+#include "server/server.h"
 #include "tests/sim/campaign.h"
 #include "tests/support/sim/sim_disk.h"
 #include "tests/support/sim/sim_net.h"

@@ -5,7 +5,7 @@
 #include <map>
 #include <set>
 
-#include "resp/dataset_digest.h"
+#include "server/dataset_digest.h"
 #include "store/types/stream/stream.h"
 #include "tests/sim/violation.h"
 #include "tests/support/command_fixture.h"

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "resp/source_conn.h"
+#include "server/sync/source_conn.h"
 #include "tests/support/quiet_conn.h"
 
 namespace holdfast {

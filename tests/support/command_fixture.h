@@ -19,7 +19,7 @@
 #include "engine/mem_engine.h"
 #include "options/options.h"
 #include "replica/shard.h"
-#include "resp/server.h"
+#include "server/server.h"
 #include "tests/support/sim/sim_net.h"
 #include "tests/support/sim/sim_reactor.h"
 

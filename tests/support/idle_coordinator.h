@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "resp/cluster_admin.h"
+#include "server/cluster_admin.h"
 
 namespace holdfast {
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "front/acl.h"
-#include "resp/all_commands.h"
+#include "server/all_commands.h"
 
 namespace holdfast::acl_user_test {
 

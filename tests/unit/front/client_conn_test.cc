@@ -11,7 +11,7 @@
 
 #include "front/client_line.h"
 #include "front/command_table.h"
-#include "resp/all_commands.h"
+#include "server/all_commands.h"
 #include "tests/support/quiet_conn.h"
 #include "tests/support/worlds.h"
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "front/command_table.h"
-#include "resp/all_commands.h"
+#include "server/all_commands.h"
 
 namespace holdfast::syntax_test {
 

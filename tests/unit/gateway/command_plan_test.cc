@@ -1,6 +1,6 @@
 // Every command of the table has its way through a gateway.
 #include "gateway/command_plan.h"
-#include "resp/all_commands.h"
+#include "server/all_commands.h"
 
 #include <doctest/doctest.h>
 

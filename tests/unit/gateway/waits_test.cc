@@ -5,7 +5,7 @@
 
 #include "front/append_command.h"
 #include "gateway/backend.h"
-#include "resp/all_commands.h"
+#include "server/all_commands.h"
 
 namespace holdfast::waits_test {
 

@@ -1,0 +1,183 @@
+// See cluster_replies.h.
+#include "server/cluster_replies.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <vector>
+
+#include "base/net/net.h"
+#include "front/facts.h"
+#include "server/metrics/metrics.h"
+#include "store/key.h"
+
+namespace holdfast {
+namespace {
+
+Address client_address(const ClusterMap& map, NodeId node) {
+  const NodeRecord* known = map.node(node);
+  const Result<Address> address =
+      Address::parse(known == nullptr ? std::string_view() : known->resp_address);
+  return address.ok() ? address.value() : Address{};
+}
+
+bool is_down(const ClusterMap& map, NodeId node) {
+  const NodeRecord* known = map.node(node);
+  return known == nullptr || known->state == NodeState::kDown;
+}
+
+// The nodes of a shard as clients see them, its primary first.
+std::vector<Member> members_of(const ClusterMap& map, const ClusterShard& shard) {
+  std::vector<Member> members;
+  if (shard.primary().valid()) members.push_back(shard.primary());
+  for (const Member& member : shard.record.active.members) {
+    if (!leads_any_shard(map, member)) members.push_back(member);
+  }
+  return members;
+}
+
+void reply_shard_node(const ClusterMap& map, const ClusterShard& shard, const Member& member,
+                      uint64_t offset, ReplyWriter& reply) {
+  const Address address = client_address(map, member.node);
+  const Facts facts{reply};
+  reply.map(7);
+  facts.text("id", cluster_node_name(member));
+  facts.number("port", address.port);
+  facts.text("ip", address.host);
+  facts.text("endpoint", address.host);
+  facts.text("role", member == shard.primary() ? "master" : "replica");
+  facts.number("replication-offset", offset);
+  facts.text("health", is_down(map, member.node) ? "fail" : "online");
+}
+
+}  // namespace
+
+std::string cluster_node_name(const Member& member) {
+  return fmt::format("{:08x}{:016x}{:016x}", member.node, member.store, member.store ^ member.node);
+}
+
+std::string cluster_shard_name(ShardId shard) { return fmt::format("{:040x}", shard); }
+
+bool leads_any_shard(const ClusterMap& map, const Member& member) {
+  return std::ranges::any_of(map.shards,
+                             [&](const ClusterShard& shard) { return shard.primary() == member; });
+}
+
+void reply_cluster_slots(const ClusterMap& map, ReplyWriter& reply) {
+  const auto late = reply.late();
+  uint64_t count = 0;
+  for (const ClusterShard& shard : map.shards) {
+    if (!shard.primary().valid()) continue;
+    const std::vector<Member> members = members_of(map, shard);
+    for (const SlotRange& range : shard.slots) {
+      ++count;
+      reply.array(2 + members.size());
+      reply.integer(range.first);
+      reply.integer(range.last);
+      for (const Member& member : members) {
+        const Address address = client_address(map, member.node);
+        reply.array(4);
+        reply.bulk(address.host);
+        reply.integer(address.port);
+        reply.bulk(cluster_node_name(member));
+        reply.array(0);
+      }
+    }
+  }
+  reply.array_was(late, count);
+}
+
+void reply_cluster_shards(const ClusterMap& map,
+                          const std::function<uint64_t(const ClusterShard&, const Member&)>& offset,
+                          ReplyWriter& reply) {
+  reply.array(map.shards.size());
+  for (const ClusterShard& shard : map.shards) {
+    const std::vector<Member> members = members_of(map, shard);
+    reply.map(2);
+    reply.bulk("slots");
+    reply.array(2 * shard.slots.size());
+    for (const SlotRange& range : shard.slots) {
+      reply.integer(range.first);
+      reply.integer(range.last);
+    }
+    reply.bulk("nodes");
+    reply.array(members.size());
+    for (const Member& member : members) {
+      reply_shard_node(map, shard, member, offset(shard, member), reply);
+    }
+  }
+}
+
+// A node that leads nothing follows the primary of a shard that it has.
+std::string cluster_node_line(const ClusterMap& map, const NodeRecord& node, const Member& self) {
+  const Member member{node.id, node.store};
+  const Address address = client_address(map, node.id);
+  const bool master = leads_any_shard(map, member);
+  Member follows;
+  Epoch epoch = 0;
+  std::string owned;
+  for (const ClusterShard& shard : map.shards) {
+    const View& view = shard.record.active;
+    if (view.primary == member) {
+      epoch = std::max(epoch, view.epoch);
+      for (const SlotRange& range : shard.slots) {
+        owned += ' ' + std::to_string(range.first);
+        if (range.last != range.first) owned += '-' + std::to_string(range.last);
+      }
+    } else if (!master && !follows.valid() && view.has(member)) {
+      follows = view.primary;
+      epoch = view.epoch;
+    }
+  }
+  const Result<Address> link = Address::parse(node.address);
+  const bool down = node.state == NodeState::kDown;
+  return fmt::format("{} {}@{} {}{}{} {} 0 0 {} {}{}\n", cluster_node_name(member),
+                     address.to_redis(), link.ok() ? link.value().port : 0,
+                     member == self ? "myself," : "", follows.valid() ? "slave" : "master",
+                     down ? ",fail" : "", follows.valid() ? cluster_node_name(follows) : "-", epoch,
+                     down ? "disconnected" : "connected", owned);
+}
+
+std::string cluster_nodes_text(const ClusterMap& map, const Member& self) {
+  std::string text;
+  for (const NodeRecord& node : map.nodes) text += cluster_node_line(map, node, self);
+  return text;
+}
+
+void cluster_info_figures(const ClusterMap& map, MetricSheet& t) {
+  constexpr std::string_view kEpoch = "Highest epoch of any shard.";
+  uint64_t assigned = 0, ok = 0, masters = 0;
+  Epoch newest = 0;
+  for (const ClusterShard& shard : map.shards) {
+    uint64_t here = 0;
+    for (const SlotRange& range : shard.slots) here += uint64_t{range.last} - range.first + 1;
+    assigned += here;
+    if (shard.primary().valid()) ok += here;
+    newest = std::max(newest, shard.record.active.epoch);
+  }
+  for (const NodeRecord& node : map.nodes) {
+    if (leads_any_shard(map, {node.id, node.store})) ++masters;
+  }
+  t.gauge("cluster_state", "redis_cluster_state", MetricValue::word(ok == kSlotCount, "ok", "fail"),
+          "1 (ok) if all slots are served.");
+  t.gauge("cluster_slots_assigned", "redis_cluster_slots_assigned", assigned,
+          "Slots that belong to a shard.");
+  t.gauge("cluster_slots_ok", "redis_cluster_slots_ok", ok, "Slots whose shard has a primary.");
+  t.zero("cluster_slots_pfail", "redis_cluster_slots_pfail");
+  t.gauge("cluster_slots_fail", "redis_cluster_slots_fail", assigned - ok,
+          "Slots whose shard has no primary.");
+  t.gauge("cluster_known_nodes", "redis_cluster_known_nodes", map.nodes.size(), "Storage nodes.");
+  t.gauge("cluster_size", "redis_cluster_size", masters, "Storage nodes that lead a shard.");
+  t.gauge("cluster_current_epoch", "redis_cluster_current_epoch", newest, kEpoch);
+  t.gauge("cluster_my_epoch", "redis_cluster_my_epoch", newest, kEpoch);
+  t.gauge("cluster_map_revision", "holdfast_cluster_map_revision", map.revision,
+          "Revision of the cluster map that this node has.");
+}
+
+std::string cluster_info_text(const ClusterMap& map) {
+  MetricSheet sheet(MetricSheet::Form::kInfo);
+  cluster_info_figures(map, sheet);
+  return sheet.text();
+}
+
+}  // namespace holdfast

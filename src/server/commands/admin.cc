@@ -1,0 +1,188 @@
+// Administration: MONITOR, WAIT, SHUTDOWN, checkpoints under the names of Redis's saves, TIME.
+//
+// SAVE, BGSAVE and BGREWRITEAOF all mean a checkpoint: the log alone already makes every answered
+// write durable, a checkpoint makes the log shorter. LASTSAVE is when the last one ended.
+#include <algorithm>
+#include <string>
+
+#include "base/log.h"
+#include "front/help.h"
+#include "replica/shard.h"
+#include "server/commands/checkpoint_wait.h"
+#include "server/commands/copy_wait.h"
+#include "server/commands/families.h"
+#include "server/context.h"
+#include "server/script_run.h"
+#include "server/server.h"
+#include "server/session.h"
+
+namespace holdfast {
+namespace {
+
+void monitor(Call& c) {
+  if (c.client.in_multi) return c.fail("ERR MONITOR isn't allowed for DENY BLOCKING client");
+  c.client.front.set_monitor(c.client, true);
+  c.reply.ok();
+}
+
+// --- stopping ---
+
+// SHUTDOWN's words. What is saved does not depend on them: every answered write is in the log.
+struct ShutdownWords {
+  bool save = false, no_save = false, now = false, force = false, abort = false;
+};
+
+bool parse_shutdown(CommandContext& c, ShutdownWords* words) {
+  for (size_t i = 1; i < c.argc(); ++i) {
+    if (c.is(i, "SAVE")) {
+      words->save = true;
+    } else if (c.is(i, "NOSAVE")) {
+      words->no_save = true;
+    } else if (c.is(i, "NOW")) {
+      words->now = true;
+    } else if (c.is(i, "FORCE")) {
+      words->force = true;
+    } else if (c.is(i, "ABORT")) {
+      words->abort = true;
+    } else {
+      return false;
+    }
+  }
+  const bool others = words->save || words->no_save || words->now || words->force;
+  return !(words->save && words->no_save) && !(words->abort && others);
+}
+
+void shutdown(CommandContext& c) {
+  ShutdownWords words;
+  if (!parse_shutdown(c, &words)) return c.fail();
+  if (words.abort) return c.fail("ERR No shutdown in progress.");
+  const bool in_script = c.server.scripting().running != nullptr;
+  if (in_script && !words.no_save) return c.fail(c.server.scripting().running->busy_error());
+  // A script's turn never ends: what it wrote is in no entry yet and is gone, as after a crash.
+  // What is still being loaded has not changed.
+  if ((in_script || c.server.loading() != nullptr) && c.server.hooks().exit_now) {
+    c.server.hooks().exit_now();
+  }
+  if (!c.server.hooks().shutdown) return c.fail("ERR this server cannot be stopped by a client");
+  // No reply: the client sees the connection close when the server has ended.
+  session_of(c).block(BlockReason::kSave);
+  c.server.hooks().shutdown();
+}
+
+// --- checkpoints, of all shards that are here ---
+
+constexpr std::string_view kSaveRunning = "ERR Background save already in progress";
+
+// Who looks for a dump file then is told by CONFIG GET dbfilename, too.
+void start_checkpoints(CommandContext& c) {
+  log_info("a checkpoint was asked for; it makes no dump file, a backup is a snapshot of the data",
+           {{"command", c.command.full_name}, {"directory", c.options().data_dir}});
+  for (Shard* shard : c.server.shards().all()) shard->checkpoint().start();
+}
+
+void admin_save(CommandContext& c) {
+  if (c.server.shards().checkpoint_runs()) return c.fail(kSaveRunning);
+  wait_for_checkpoint(c);
+}
+
+void background_save(CommandContext& c) {
+  const bool schedule = c.argc() == 2 && c.is(1, "SCHEDULE");
+  if (c.argc() > 1 && !schedule) return c.fail();
+  if (c.server.shards().checkpoint_runs()) return c.fail(kSaveRunning);
+  start_checkpoints(c);
+  c.reply.simple("Background saving started");
+}
+
+void rewrite_log(CommandContext& c) {
+  if (c.server.shards().checkpoint_runs()) {
+    return c.fail("ERR Background append only file rewriting already in progress");
+  }
+  start_checkpoints(c);
+  c.reply.simple("Background append only file rewriting started");
+}
+
+void last_save(CommandContext& c) {
+  int64_t finished = 0;  // of the shard that was longest ago
+  for (Shard* shard : c.server.shards().all()) {
+    const int64_t at = shard->checkpoint().finished_wall_ms();
+    finished = finished == 0 ? at : std::min(finished, at);
+  }
+  c.reply.integer((finished != 0 ? finished : c.server.start_wall_ms()) / 1000);
+}
+
+void time_of_day(Call& c) {
+  const int64_t now_us = c.client.clients().clock().wall_us();
+  c.reply.array(2);
+  c.reply.bulk_integer(now_us / 1'000'000);
+  c.reply.bulk_integer(now_us % 1'000'000);
+}
+
+// --- modules: there are none ---
+
+void module_list(CommandContext& c) { c.reply.array(0); }
+
+void module_load(CommandContext& c) {
+  c.fail("ERR MODULE command not allowed: this server has nothing to load modules into");
+}
+
+void module_help(Call& c) {
+  reply_help(c, {"LIST", "    Return a list of loaded modules: there are none."});
+}
+
+constexpr uint32_t kModules = kAdmin | kNoScript;
+
+constexpr CommandSpec kModuleSubcommands[] = {
+    kServerRows.row("list", 2, kModules, {}, module_list, "4.0.0",
+                    "O(N) where N is the number of loaded modules.", "Returns all loaded modules."),
+    kServerRows.row("load", -3, kModules | kNoAsyncLoading, {}, module_load, "4.0.0", "O(1)",
+                    "Loads a module.", "path [arg [arg ...]]"),
+    kServerRows.row("loadex", -3, kModules | kNoAsyncLoading, {}, module_load, "7.0.0", "O(1)",
+                    "Loads a module using extended parameters.",
+                    "path [CONFIG name value [CONFIG name value ...]] [ARGS args [args ...]]"),
+    kServerRows.row("unload", 3, kModules | kNoAsyncLoading, {}, module_load, "4.0.0", "O(1)",
+                    "Unloads a module.", "name"),
+    kServerRows.help(module_help, "5.0.0"),
+};
+
+constexpr uint32_t kSaving = kAdmin | kNoScript | kNoAsyncLoading;
+
+constexpr CommandSpec kAdminCommands[] = {
+    kServerRows.row("monitor", 1, kAdmin | kNoScript | kLoading | kStale, {}, monitor, "1.0.0", {},
+                    "Listens for all requests received by the server in real-time."),
+    kGenericRows.in(kCatConnection)
+        .row("wait", 3, kBlocking, {}, wait_for_replicas, "3.0.0", "O(1)",
+             "Blocks until the asynchronous replication of all preceding write commands sent "
+             "by the connection is completed.",
+             "numreplicas timeout"),
+    kGenericRows.in(kCatConnection)
+        .row("waitaof", 4, kBlocking, {}, wait_for_files, "7.2.0", "O(1)",
+             "Blocks until all of the preceding write commands sent by the connection are "
+             "written to the append-only file of the master and/or replicas.",
+             "numlocal numreplicas timeout"),
+    kServerRows.row("shutdown", -1, kAdmin | kNoScript | kLoading | kStale | kNoMulti | kAllowBusy,
+                    {}, shutdown, "1.0.0",
+                    "O(N) when saving, where N is the total number of keys in all databases when "
+                    "saving data, otherwise O(1)",
+                    "Synchronously saves the database(s) to disk and shuts down the Redis server.",
+                    "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]"),
+    kServerRows.row("save", 1, kSaving | kNoMulti, {}, admin_save, "1.0.0",
+                    "O(N) where N is the total number of keys in all databases",
+                    "Synchronously saves the database(s) to disk."),
+    kServerRows.row("bgsave", -1, kSaving, {}, background_save, "1.0.0", "O(1)",
+                    "Asynchronously saves the database(s) to disk.", "[SCHEDULE]"),
+    kServerRows.row("bgrewriteaof", 1, kSaving, {}, rewrite_log, "1.0.0", "O(1)",
+                    "Asynchronously rewrites the append-only file to disk."),
+    kServerRows.in(kCatAdmin | kCatDangerous)
+        .row("lastsave", 1, kLoading | kStale | kFast, {}, last_save, "1.0.0", "O(1)",
+             "Returns the Unix timestamp of the last successful save to disk."),
+    kServerRows.container("module", kModuleSubcommands, "4.0.0",
+                          "A container for module commands."),
+    kServerRows.row("time", 1, kLoading | kStale | kFast, {}, time_of_day, "2.6.0", "O(1)",
+                    "Returns the server time."),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> admin_commands() { return kAdminCommands; }
+
+}  // namespace holdfast

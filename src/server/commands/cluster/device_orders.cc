@@ -1,0 +1,149 @@
+// See device_orders.h.
+#include "server/commands/cluster/device_orders.h"
+
+#include <algorithm>
+
+#include "front/errors.h"
+#include "server/commands/cluster/known_map.h"
+#include "server/server.h"
+#include "server/session.h"
+
+namespace holdfast {
+namespace {
+
+Devices* kept_here(CommandContext& c, DeviceRecord::Kind kind) {
+  const ServerHooks& hooks = c.server.hooks();
+  if (kind == DeviceRecord::kWal) return hooks.wal;
+  return hooks.volumes;
+}
+
+// Of a single server; null, and the error is replied: they are made elsewhere, or not at all.
+Devices* own_devices(CommandContext& c, DeviceRecord::Kind kind) {
+  if (c.server.shards().in_cluster()) {
+    c.fail(errors::ask_coordinator(c.options()));
+    return nullptr;
+  }
+  Devices* devices = kept_here(c, kind);
+  if (devices != nullptr && c.options().replication == Replication::kNone) return devices;
+  c.fail("ERR " + std::string(device_kind_name(kind)) +
+         "s are kept by single servers and by clusters with coordinators, with stores on a device");
+  return nullptr;
+}
+
+void reply(CommandContext& c, const Status& done) {
+  if (!done.ok()) return c.fail("ERR " + done.message());
+  c.reply.ok();
+}
+
+// Who is asked next, whichever node it is, knows the device and who serves it.
+class Known {
+ public:
+  Known(const ClusterAdmin& admin, DeviceRecord device)
+      : admin_(admin), device_(std::move(device)) {}
+
+  bool everywhere() {
+    const ClusterMap& map = admin_.map();
+    const ClusterShard* device = map.device(device_.name);
+    if (device == nullptr) return since_ != 0;  // it was dropped since, or is not decided on yet
+    const bool decided = since_ != 0 || device->device.bytes == device_.bytes;
+    if (!decided || device->record.active.epoch == 0) return false;
+    if (since_ == 0) since_ = map.revision;
+    return std::ranges::all_of(map.nodes, [this](const NodeRecord& node) {
+      constexpr int64_t kAwayMs = 1000;
+      const NodeReport* report = admin_.report(node.id);
+      return report == nullptr || report->revision >= since_ || admin_.silent_ms(node.id) > kAwayMs;
+    });
+  }
+
+ private:
+  const ClusterAdmin& admin_;
+  const DeviceRecord device_;
+  uint64_t since_ = 0;  // the map that says how large it is, and who serves it
+};
+
+void reply_when_known(CommandContext& c, const ClusterAdmin& admin, const DeviceRecord& device) {
+  constexpr int64_t kMostMs = 10'000;
+  const auto look = [&admin, known = Known(admin, device)](ReplyWriter& reply) mutable {
+    if (!admin.leads()) {
+      reply.error("CLUSTERDOWN This coordinator does not lead any more");
+      return true;
+    }
+    if (!known.everywhere()) return false;
+    reply.ok();
+    return true;
+  };
+  session_of(c).wait_until(BlockReason::kMap, look, kMostMs, [](ReplyWriter& reply) {
+    reply.error("TRYAGAIN it is decided, but not done yet: VIEW LIST tells of it");
+  });
+}
+
+}  // namespace
+
+Device* named_device(CommandContext& c, DeviceRecord::Kind kind) {
+  const Devices* devices = kept_here(c, kind);
+  Device* device = devices == nullptr ? nullptr : devices->find_any(c.args[2]);
+  if (device != nullptr && !device->shard().failed()) return device;
+  const std::string name(device_kind_name(kind));
+  if (device != nullptr) {
+    c.fail("ERR the " + name + " has failed");
+  } else if (c.server.shards().in_cluster() || own_devices(c, kind) != nullptr) {
+    c.fail("ERR no such " + name);
+  }
+  return nullptr;
+}
+
+void make_device(CommandContext& c, const DeviceRecord& device) {
+  if (c.server.hooks().admin == nullptr) {
+    Devices* own = own_devices(c, device.kind);
+    if (own != nullptr) reply(c, own->create(device.name, device.bytes));
+    return;
+  }
+  ClusterAdmin* admin = leading_admin(c);
+  if (admin == nullptr) return;
+  const Status made = admin->carry_out(MakeDevice{device}).status();
+  if (!made.ok()) return reply(c, made);
+  reply_when_known(c, *admin, device);
+}
+
+void drop_device(CommandContext& c, const DeviceRecord& device) {
+  if (c.server.hooks().admin != nullptr) {
+    ClusterAdmin* admin = leading_admin(c);
+    if (admin != nullptr) reply_decided(c, admin->carry_out(DropDevice{device}).status());
+  } else if (Devices* own = own_devices(c, device.kind); own != nullptr) {
+    if (named_device(c, device.kind) != nullptr) reply(c, own->drop(device.name));
+  }
+}
+
+// A primary that misses a smaller size would not erase what it cuts off.
+void resize_device(CommandContext& c, const DeviceRecord& device) {
+  if (c.server.hooks().admin == nullptr) {
+    Devices* own = own_devices(c, device.kind);
+    if (own == nullptr || named_device(c, device.kind) == nullptr) return;
+    return reply(c, own->resize(device.name, device.bytes));
+  }
+  ClusterAdmin* admin = leading_admin(c);
+  if (admin == nullptr) return;
+  const Status resized = admin->carry_out(ResizeDevice{device}).status();
+  if (!resized.ok()) return reply(c, resized);
+  reply_when_known(c, *admin, device);
+}
+
+bool list_devices(CommandContext& c, DeviceRecord::Kind kind, std::vector<DeviceRecord>* all) {
+  if (c.server.hooks().admin != nullptr || c.server.shards().in_cluster()) {
+    const ClusterMap* map = known_map(c);
+    if (map == nullptr) return false;
+    for (const ClusterShard& shard : map->shards) {
+      if (shard.device.kind == kind) all->push_back(shard.device);
+    }
+    std::ranges::sort(*all, {}, &DeviceRecord::name);
+    return true;
+  }
+  const Devices* own = own_devices(c, kind);
+  if (own == nullptr) return false;
+  own->visit_any([&](const std::string& name, const Device& device) {
+    all->push_back({kind, name, device.bytes()});
+  });
+  return true;
+}
+
+}  // namespace holdfast

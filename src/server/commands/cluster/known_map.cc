@@ -1,0 +1,59 @@
+// See known_map.h.
+#include "server/commands/cluster/known_map.h"
+
+#include <string>
+
+#include "front/errors.h"
+#include "server/commands/arguments.h"
+#include "server/server.h"
+
+namespace holdfast {
+namespace {
+
+bool leads(CommandContext& c, const ClusterAdmin& admin) {
+  if (admin.leads()) return true;
+  const std::string leader = admin.leader_address();
+  return refuse(
+      c, leader.empty() ? "CLUSTERDOWN The coordinators have no leader" : errors::moved(0, leader));
+}
+
+}  // namespace
+
+const ClusterMap* known_map(CommandContext& c) {
+  const ServerHooks& hooks = c.server.hooks();
+  if (hooks.admin != nullptr) return leads(c, *hooks.admin) ? &hooks.admin->map() : nullptr;
+  const ClusterMap* map = hooks.cluster_map ? hooks.cluster_map() : nullptr;
+  if (map == nullptr)
+    c.fail("ERR this server is not part of a cluster with coordinators; see mode");
+  return map;
+}
+
+ClusterAdmin* leading_admin(CommandContext& c) {
+  ClusterAdmin* admin = c.server.hooks().admin;
+  if (admin == nullptr) {
+    c.fail("ERR only coordinators do this; see cluster.coordinators");
+    return nullptr;
+  }
+  return leads(c, *admin) ? admin : nullptr;
+}
+
+bool id_argument(CommandContext& c, size_t i, uint32_t* id) {
+  int64_t number = 0;
+  if (!c.integer_between(i, 1, UINT32_MAX, &number)) return false;
+  *id = static_cast<uint32_t>(number);
+  return true;
+}
+
+bool off_argument(CommandContext& c, size_t i, bool* off) {
+  *off = c.argc() == i + 1 && c.is(i, "off");
+  if (*off || c.argc() == i) return true;
+  return refuse(c);
+}
+
+void reply_decided(CommandContext& c, const Status& done) {
+  if (!done.ok()) return c.fail((done.code() == Code::kStale ? "STALE " : "ERR ") + done.message());
+  c.observe(c.shard().last_seq());
+  c.reply.ok();
+}
+
+}  // namespace holdfast

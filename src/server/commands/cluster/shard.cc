@@ -1,0 +1,273 @@
+// SHARD: a command of our own: the group of replicas that this server is a member of, and what an
+// operator may ask of it. Every member answers SHARD INFO; the rest is the primary's.
+#include <algorithm>
+#include <charconv>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/text/quoted.h"
+#include "front/errors.h"
+#include "front/facts.h"
+#include "replica/replica.h"
+#include "server/commands/cluster/known_map.h"
+#include "server/commands/cluster/operator_rows.h"
+#include "server/commands/cluster/shard_moves.h"
+#include "server/commands/cluster/which_shard.h"
+#include "server/commands/families.h"
+#include "server/context.h"
+#include "server/server.h"
+
+namespace holdfast {
+namespace {
+
+bool parse_store(std::string_view text, StoreId* store) {
+  const char* end = text.data() + text.size();
+  const auto [at, error] = std::from_chars(text.data(), end, *store, 16);
+  return error == std::errc() && at == end;
+}
+
+// Null, and the error is replied, when this server hosts no shard.
+const ReplicaCore* group_core(CommandContext& c) {
+  if (c.has_shard()) return &c.shard().replica()->core();
+  c.fail("ERR this server has no shard yet");
+  return nullptr;
+}
+
+// Null, and the error is replied, unless this server is the primary, where changes are made.
+const ReplicaCore* leading_core(CommandContext& c) {
+  const ReplicaCore* core = group_core(c);
+  if (core == nullptr || core->serving()) return core;
+  const auto& address = c.server.hooks().client_address;
+  const bool known = core->leader().valid() && core->leader() != core->self() && address;
+  const std::string where = known ? address(core->leader().node) : std::string();
+  c.fail(where.empty() ? std::string(errors::kNotServed) : errors::moved(0, where));
+  return nullptr;
+}
+
+std::vector<Member> members_of_node(const std::vector<Member>& members, NodeId node) {
+  std::vector<Member> found;
+  std::copy_if(members.begin(), members.end(), std::back_inserter(found),
+               [node](const Member& member) { return member.node == node; });
+  return found;
+}
+
+// --- SHARD INFO ---
+
+void reply_member(CommandContext& c, const ReplicaCore& core, const Member& member, bool votes) {
+  const std::vector<PeerStatus> peers = core.peer_status();
+  const auto peer = std::find_if(peers.begin(), peers.end(), [&member](const PeerStatus& status) {
+    return status.member == member;
+  });
+  const bool self = member == core.self();
+  const ServerHooks& hooks = c.server.hooks();
+  GroupPeer link;
+  if (hooks.group_peer && !self) link = hooks.group_peer(member.node);
+  const bool connected = link.up && link.member == member;
+  const int64_t now_ns = c.server.clock().boot_ns();
+  const bool heard = peer != peers.end() && peer->heard_ns > 0;
+  const Facts facts{c.reply};
+  c.reply.map(13);
+  facts.number("node", member.node);
+  facts.text("store", hex16(member.store));
+  facts.text("address", hooks.client_address ? hooks.client_address(member.node) : "");
+  facts.text("kind", votes ? "voter" : "learner");
+  facts.text("state", self ? "self" : peer != peers.end() ? peer->state : "unknown");
+  facts.number("next", self ? core.last().seq + 1 : peer != peers.end() ? peer->next : 0);
+  facts.number("durable", self ? core.durable() : peer != peers.end() ? peer->durable : 0);
+  c.reply.bulk("heard_ms");
+  c.reply.integer(self ? 0 : heard ? (now_ns - peer->heard_ns) / 1'000'000 : -1);
+  facts.number("connected", self || connected ? 1 : 0);
+  facts.number("bytes_in", link.bytes_in);
+  facts.number("bytes_out", link.bytes_out);
+  facts.number("messages_out", link.messages_out);
+  facts.number("rtt_usec", static_cast<uint64_t>(link.rtt_us));
+}
+
+// SHARD INFO [id]
+void shard_info(CommandContext& c) {
+  if (c.argc() > 3) return c.fail();
+  if (!bind_shard(c, c.argc() == 3 ? 2 : 0)) return;
+  const ReplicaCore* core = group_core(c);
+  if (core == nullptr) return;
+  Membership members = core->membership();
+  if (members.voters.empty()) members.voters = core->members();  // as the coordinator's view says
+  const Facts facts{c.reply};
+  c.reply.map(15);
+  facts.number("node", core->self().node);
+  facts.text("store", hex16(core->self().store));
+  facts.text("role", role_name(core->role()));
+  facts.number("epoch", core->epoch());
+  facts.number("leader", core->leader().node);
+  facts.number("first", core->tail().base().seq + 1);
+  facts.number("last", core->last().seq);
+  facts.number("durable", core->durable());
+  facts.number("commit", core->committed().seq);
+  facts.number("lease", c.shard().replica()->lease_valid() ? 1 : 0);
+  facts.number("trusted", core->trusted() ? 1 : 0);
+  facts.number("whole", core->whole() ? 1 : 0);
+  facts.number("accepting", c.shard().accepts_writes() ? 1 : 0);
+  facts.number("write_quorum", core->write_quorum());
+  c.reply.bulk("members");
+  c.reply.array(members.voters.size() + members.learners.size());
+  for (const Member& member : members.voters) reply_member(c, *core, member, true);
+  for (const Member& member : members.learners) reply_member(c, *core, member, false);
+}
+
+// --- what changes the group ---
+
+// SHARD HANDOVER|FAILOVER shard [node], of a coordinator.
+void ask_coordinator(CommandContext& c, Status (ClusterAdmin::*what)(ShardId, NodeId)) {
+  ClusterAdmin* admin = leading_admin(c);
+  if (admin == nullptr) return;
+  ShardId shard = 0;
+  NodeId node = 0;
+  if (c.argc() > 4) return c.fail();
+  if (!id_argument(c, 2, &shard) || (c.argc() == 4 && !id_argument(c, 3, &node))) return;
+  reply_decided(c, (admin->*what)(shard, node));
+}
+
+void shard_failover(CommandContext& c) { ask_coordinator(c, &ClusterAdmin::fail_over); }
+
+// SHARD HANDOVER node, of a group that elects its primary.
+void handover(CommandContext& c) {
+  if (c.server.hooks().admin != nullptr) return ask_coordinator(c, &ClusterAdmin::hand_over);
+  if (c.argc() != 3) return c.fail();
+  const ReplicaCore* core = leading_core(c);
+  NodeId node = 0;
+  if (core == nullptr || !id_argument(c, 2, &node)) return;
+  if (node == core->self().node) return c.fail("ERR this node is the primary already");
+  const std::string name = "ERR node " + std::to_string(node);
+  const std::vector<Member> voters = members_of_node(core->membership().voters, node);
+  if (voters.empty()) return c.fail(name + " has no vote in this group");
+  GroupPeer link;
+  if (c.server.hooks().group_peer) link = c.server.hooks().group_peer(node);
+  const auto connected = std::find(voters.begin(), voters.end(), link.member);
+  if (!link.up || connected == voters.end()) return c.fail(name + " is not connected");
+  c.shard().replica()->step(HandOver{*connected});
+  c.reply.ok();
+}
+
+void shard_change(CommandContext& c, const ReplicaCore& core, const Membership& to) {
+  const Status may = core.may_change(to);
+  if (!may.ok()) return c.fail("ERR " + may.message());
+  c.shard().replica()->step(ChangeMembers{to});
+  c.reply.ok();
+}
+
+// SHARD ADDMEMBER node
+void add_member(CommandContext& c) {
+  const ReplicaCore* core = leading_core(c);
+  NodeId node = 0;
+  if (core == nullptr || !id_argument(c, 2, &node)) return;
+  const std::string name = "ERR node " + std::to_string(node);
+  const Options& options = c.options();
+  const bool coordinator = options.mode == Mode::kCoordinator;
+  const auto& known = coordinator ? options.cluster_coordinators : options.cluster_members;
+  if (std::none_of(known.begin(), known.end(), [node](auto& one) { return one.node == node; })) {
+    return c.fail(name + " is not among " +
+                  (coordinator ? "cluster.coordinators" : "cluster.members"));
+  }
+  GroupPeer link;
+  if (c.server.hooks().group_peer) link = c.server.hooks().group_peer(node);
+  Membership to = core->membership();
+  for (const std::vector<Member>* members : {&to.voters, &to.learners}) {
+    for (const Member& member : members_of_node(*members, node)) {
+      const bool there = node == core->self().node || (link.up && link.member == member);
+      if (there) return c.fail(name + " is a member already");
+    }
+  }
+  if (!link.up) return c.fail(name + " is not connected");
+  to.learners.push_back(link.member);
+  shard_change(c, *core, to);
+}
+
+// SHARD REMOVEMEMBER node [store]
+void remove_member(CommandContext& c) {
+  if (c.argc() > 4) return c.fail();
+  const ReplicaCore* core = leading_core(c);
+  NodeId node = 0;
+  if (core == nullptr || !id_argument(c, 2, &node)) return;
+  const std::string name = "ERR node " + std::to_string(node);
+  Membership to = core->membership();
+  std::vector<Member> found = members_of_node(to.voters, node);
+  for (const Member& member : members_of_node(to.learners, node)) found.push_back(member);
+  if (c.argc() == 4) {
+    StoreId store = 0;
+    if (!parse_store(c.args[3], &store)) {
+      return c.fail("ERR a store is named by hexadecimal digits, as SHARD INFO shows them");
+    }
+    std::erase_if(found, [store](const Member& member) { return member.store != store; });
+  }
+  if (found.empty()) return c.fail(name + " is no member of this group with that store");
+  if (found.size() > 1) return c.fail(name + " has several stores in this group; name one of them");
+  std::erase(to.voters, found.front());
+  std::erase(to.learners, found.front());
+  shard_change(c, *core, to);
+}
+
+constexpr CommandSpec kShardRows[] = {
+    operator_row("info", -2, kOperatorLook, shard_info,
+                 "Returns the role and the log of this replica, and the members of its group.",
+                 "[id]"),
+    operator_row("handover", -3, kOperatorChange, handover,
+                 "Lets another member become the primary, without losing a write. A group takes "
+                 "the node alone; a coordinator takes the shard, and the node if it matters.",
+                 "[shard] node"),
+    operator_row(
+        "failover", -3, kOperatorChange, shard_failover,
+        "Makes a new view of a shard, without asking its primary. Only a coordinator does this.",
+        "shard [node]"),
+    operator_row("addmember", 3, kOperatorChange, add_member,
+                 "Makes the store of a connected node a member of the group: it gets the data, and "
+                 "a vote when it has nearly all of it.",
+                 "node"),
+    operator_row(
+        "removemember", -3, kOperatorChange, remove_member,
+        "Makes a store a member of the group no more. The store must be named if the node has two.",
+        "node [store]"),
+    operator_row("join", -2, kOperatorChange, shard_join,
+                 "Makes a shard without slots, on these nodes or on those with the fewest copies, "
+                 "and returns its number.",
+                 "[node [node ...]]"),
+    operator_row("leave", -3, kOperatorChange, shard_leave,
+                 "Gives a shard's slots to the others, and ends it; with OFF it stays. LOST ends a "
+                 "shard whose copies on these nodes will never run again: its other copies are set "
+                 "aside, and the reply is how many slots begin empty.",
+                 "shard [OFF | LOST node [node ...]]"),
+    operator_row("rescue", -5, kOperatorChange, shard_rescue,
+                 "Lets a shard that has lost most of its copies go on from the rest. Writes that "
+                 "only these nodes had are lost.",
+                 "shard LOST node [node ...]"),
+    operator_row("move", -4, kOperatorChange, shard_move,
+                 "Moves slots, given as 100, 0-99 or 0..99, to a shard, and returns the number of "
+                 "that goal.",
+                 "shard slots [slots ...]"),
+    operator_row(
+        "split", 3, kOperatorChange, shard_split,
+        "Moves half of a shard's slots to a new one on the same nodes, and returns its number.",
+        "shard"),
+    operator_row("merge", 4, kOperatorChange, shard_merge,
+                 "Moves all slots of a shard to another one, and ends it.", "shard into"),
+    operator_row("moves", 2, kOperatorLook, shard_moves,
+                 "Returns goals and moves: which slots, how far, and what they wait for."),
+    operator_row("cancel", 3, kOperatorChange, shard_cancel,
+                 "Gives a goal up. What has moved stays where it is.", "goal"),
+    operator_row(
+        "balance", -2, kOperatorChange, shard_balance,
+        "Spreads slots, copies and primaries evenly. PLAN returns which slots would move now.",
+        "[ON | OFF | PLAN]"),
+    operator_row("copies", -3, kOperatorChange, shard_copies,
+                 "Sets how many copies a shard has, or each.", "copies [shard]"),
+    operator_help(),
+};
+
+constexpr CommandSpec kShardCommands[] = {
+    operator_container("shard", "A container for commands about a group of replicas.", kShardRows),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> shard_commands() { return kShardCommands; }
+
+}  // namespace holdfast

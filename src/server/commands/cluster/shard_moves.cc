@@ -1,0 +1,174 @@
+// See shard_moves.h.
+#include "server/commands/cluster/shard_moves.h"
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <type_traits>
+
+#include "base/text/quoted.h"
+#include "front/facts.h"
+#include "server/commands/cluster/known_map.h"
+#include "server/server.h"
+
+namespace holdfast {
+namespace {
+
+// Replies OK, or with `numbered` what was made.
+void carry_out(CommandContext& c, ClusterAdmin& admin, const ShardOrder& order, bool numbered) {
+  const Result<uint64_t> answer = admin.carry_out(order);
+  if (!answer.ok() || !numbered) return reply_decided(c, answer.status());
+  c.observe(c.shard().last_seq());
+  c.reply.integer(static_cast<int64_t>(answer.value()));
+}
+
+}  // namespace
+
+// SHARD JOIN [node ...]
+void shard_join(CommandContext& c) {
+  ClusterAdmin* admin = leading_admin(c);
+  if (admin == nullptr) return;
+  JoinShard join;
+  for (size_t i = 2; i < c.argc(); ++i) {
+    if (!id_argument(c, i, &join.nodes.emplace_back())) return;
+  }
+  carry_out(c, *admin, join, true);
+}
+
+// SHARD LEAVE shard [OFF | LOST node ...]
+void shard_leave(CommandContext& c) {
+  ClusterAdmin* admin = leading_admin(c);
+  LeaveShard leave;
+  if (admin == nullptr || !id_argument(c, 2, &leave.shard)) return;
+  if (c.argc() > 3 && c.is(3, "lost")) {
+    LoseShard lose{leave.shard, {}};
+    for (size_t i = 4; i < c.argc(); ++i) {
+      if (!id_argument(c, i, &lose.nodes.emplace_back())) return;
+    }
+    return carry_out(c, *admin, lose, true);
+  }
+  if (!off_argument(c, 3, &leave.off)) return;
+  carry_out(c, *admin, leave, false);
+}
+
+// SHARD RESCUE shard LOST node ...
+void shard_rescue(CommandContext& c) {
+  ClusterAdmin* admin = leading_admin(c);
+  RescueShard rescue;
+  if (admin == nullptr || !id_argument(c, 2, &rescue.shard)) return;
+  if (!c.is(3, "lost")) return c.fail();
+  for (size_t i = 4; i < c.argc(); ++i) {
+    if (!id_argument(c, i, &rescue.nodes.emplace_back())) return;
+  }
+  const Result<uint64_t> left = admin->carry_out(rescue);
+  if (!left.ok()) return reply_decided(c, left.status());
+  c.observe(c.shard().last_seq());
+  c.reply.bulk("Shard " + std::to_string(rescue.shard) + " goes on from " +
+               (left.value() == 1 ? "its last copy" : "the newest of its remaining copies") +
+               ". Writes that had reached only the lost nodes are lost, even if they were "
+               "acknowledged.");
+}
+
+// SHARD MOVE to slots [slots ...]
+void shard_move(CommandContext& c) {
+  ClusterAdmin* admin = leading_admin(c);
+  MoveSlots move;
+  if (admin == nullptr || !id_argument(c, 2, &move.to)) return;
+  for (size_t i = 3; i < c.argc(); ++i) {
+    const std::optional<SlotRange> slots = parse_slots(c.args[i]);
+    if (!slots) {
+      return c.fail("ERR " + quoted(c.args[i], 32) +
+                    " names no slots; they are 0 to 16383, as in 100, 0-99 or 0..99");
+    }
+    move.slots.push_back(*slots);
+  }
+  carry_out(c, *admin, move, true);
+}
+
+// SHARD SPLIT shard
+void shard_split(CommandContext& c) {
+  ClusterAdmin* admin = leading_admin(c);
+  SplitShard split;
+  if (admin == nullptr || !id_argument(c, 2, &split.shard)) return;
+  carry_out(c, *admin, split, true);
+}
+
+// SHARD MERGE shard into
+void shard_merge(CommandContext& c) {
+  ClusterAdmin* admin = leading_admin(c);
+  MergeShard merge;
+  if (admin == nullptr || !id_argument(c, 2, &merge.shard) || !id_argument(c, 3, &merge.into)) {
+    return;
+  }
+  carry_out(c, *admin, merge, true);
+}
+
+// SHARD CANCEL goal
+void shard_cancel(CommandContext& c) {
+  ClusterAdmin* admin = leading_admin(c);
+  CancelGoal cancel;
+  if (admin == nullptr || !c.number_from(2, 1, errors::kNotPositive, &cancel.goal)) return;
+  carry_out(c, *admin, cancel, false);
+}
+
+void shard_moves(CommandContext& c) {
+  const ClusterAdmin* admin = leading_admin(c);
+  if (admin == nullptr) return;
+  const std::vector<SlotWork> all = admin->slot_work();
+  c.reply.array(all.size());
+  for (const SlotWork& work : all) {
+    CountedFacts facts(c.reply);
+    work.tell([&facts](std::string_view name, const auto& value) {
+      if constexpr (std::is_arithmetic_v<std::remove_cvref_t<decltype(value)>>) {
+        facts.number(name, value);
+      } else {
+        facts.text(name, value);
+      }
+    });
+    facts.end();
+  }
+}
+
+// SHARD BALANCE [ON|OFF|PLAN]
+void shard_balance(CommandContext& c) {
+  ClusterAdmin* admin = leading_admin(c);
+  if (admin == nullptr) return;
+  if (c.argc() == 2) return c.reply.bulk(admin->map().balances ? "on" : "off");
+  if (c.argc() > 3) return c.fail();
+  if (c.is(2, "on") || c.is(2, "off")) {
+    return carry_out(c, *admin, BalanceSlots{c.is(2, "on")}, false);
+  }
+  if (!c.is(2, "plan")) return c.fail("ERR it is ON, OFF or PLAN");
+  const std::vector<Move> moves = admin->balance_plan();
+  const Facts facts{c.reply};
+  c.reply.array(moves.size());
+  for (const Move& move : moves) {
+    c.reply.map(3);
+    facts.number("from", move.from);
+    facts.number("to", move.to);
+    facts.text("slots", slots_text({move.slots}));
+  }
+}
+
+// SHARD COPIES copies [shard]
+void shard_copies(CommandContext& c) {
+  ClusterAdmin* admin = leading_admin(c);
+  int64_t copies = 0;
+  SetCopies order;
+  if (admin == nullptr || !c.integer_between(2, 1, SetCopies::kMost, &copies)) return;
+  if (c.argc() > 4) return c.fail();
+  if (c.argc() == 4 && !id_argument(c, 3, &order.shard)) return;
+  order.copies = static_cast<uint32_t>(copies);
+  carry_out(c, *admin, order, false);
+}
+
+// NODE LEAVE node [OFF]
+void node_leave(CommandContext& c) {
+  ClusterAdmin* admin = leading_admin(c);
+  LeaveNode leave;
+  if (admin == nullptr || !id_argument(c, 2, &leave.node)) return;
+  if (!off_argument(c, 3, &leave.off)) return;
+  carry_out(c, *admin, leave, false);
+}
+
+}  // namespace holdfast

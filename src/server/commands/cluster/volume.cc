@@ -1,0 +1,171 @@
+// VOLUME: block devices for who speaks NBD (replica/devices/volume.h).
+#include <string>
+#include <vector>
+
+#include "front/facts.h"
+#include "options/option_kinds.h"
+#include "replica/devices/volume.h"
+#include "replica/devices/volume_size.h"
+#include "server/commands/arguments.h"
+#include "server/commands/cluster/device_orders.h"
+#include "server/commands/cluster/device_rows.h"
+#include "server/commands/families.h"
+#include "server/context.h"
+#include "server/server.h"
+
+namespace holdfast {
+namespace {
+
+Volume* named_volume(CommandContext& c) {
+  return static_cast<Volume*>(named_device(c, DeviceRecord::kVolume));
+}
+
+// False: there is an error.
+bool size_argument(CommandContext& c, size_t i, uint64_t* bytes) {
+  const Result<uint64_t> size = parse_bytes(c.args[i]);
+  if (size.ok() && size.value() > 0 && size.value() <= Volume::kMostBytes &&
+      size.value() % Volume::kUnit == 0) {
+    *bytes = size.value();
+    return true;
+  }
+  return refuse(c, "ERR a volume's size is a multiple of 4096 bytes, and at most 1024gb");
+}
+
+void volume_create(CommandContext& c) {
+  DeviceRecord volume{DeviceRecord::kVolume, std::string(c.args[2])};
+  if (size_argument(c, 3, &volume.bytes)) make_device(c, volume);
+}
+
+void resize(CommandContext& c) {
+  DeviceRecord volume{DeviceRecord::kVolume, std::string(c.args[2])};
+  if (!size_argument(c, 3, &volume.bytes)) return;
+  Volumes* own = c.server.shards().in_cluster() ? nullptr : c.server.hooks().volumes;
+  Volume* here = own == nullptr ? nullptr : own->find(volume.name);
+  if (here != nullptr && volume.bytes > here->bytes()) erase_behind_end(*here, c.now_ms);
+  resize_device(c, volume);
+}
+
+void volume_drop(CommandContext& c) {
+  drop_device(c, {DeviceRecord::kVolume, std::string(c.args[2])});
+}
+
+void volume_list(CommandContext& c) {
+  std::vector<DeviceRecord> all;
+  if (!list_devices(c, DeviceRecord::kVolume, &all)) return;
+  c.reply.array(all.size());
+  for (const DeviceRecord& each : all) {
+    CountedFacts facts(c.reply);
+    facts.text("name", each.name);
+    facts.number("size", each.bytes);
+    // In a cluster the primary knows, which may be elsewhere.
+    const bool own = !c.server.shards().in_cluster() && c.server.hooks().admin == nullptr;
+    if (own) facts.number("used", c.server.hooks().volumes->find(each.name)->used_bytes());
+    facts.end();
+  }
+}
+
+// --- what is in one ---
+
+// VOLUME OPEN name opener [AGAIN]
+void volume_open(CommandContext& c) {
+  Volume* volume = named_volume(c);
+  if (volume == nullptr) return;
+  const bool again = c.argc() == 5 && c.is(4, "AGAIN");
+  if (c.argc() > 4 && !again) return c.fail();
+  if (again && volume->opener() != c.args[3]) {
+    return c.fail("FENCED another client has opened the volume since");
+  }
+  c.observe(volume->open_for(c.args[3], c.now_ms));
+  c.reply.integer(static_cast<int64_t>(volume->fence()));
+}
+
+// Where the arguments lead in the volume. False: there is an error.
+bool range_of(CommandContext& c, const Volume& volume, bool is_size, uint64_t most,
+              uint64_t* offset, uint64_t* size) {
+  if (!c.number_from(3, 0, errors::kNotPositive, offset)) return false;
+  *size = c.args[4].size();
+  if (is_size && !c.number_from(4, 0, errors::kNotPositive, size)) return false;
+  const bool fits = *offset <= volume.bytes() && *size <= volume.bytes() - *offset;
+  if (fits && *size <= most) return true;
+  return refuse(c,
+                fits ? "ERR a command takes at most " + std::to_string(most) + " bytes of a volume"
+                     : "ERR the volume has " + std::to_string(volume.bytes()) + " bytes");
+}
+
+// "FENCE number" at the end. False: there is an error.
+bool may_use(CommandContext& c, Volume& volume) {
+  uint64_t fence = 0;
+  if (!c.is(5, "FENCE")) return refuse(c);
+  if (!c.number_from(6, 0, "ERR a fence is a number that VOLUME OPEN gave", &fence)) return false;
+  if (fence == volume.fence()) return true;
+  return refuse(
+      c, "FENCED the volume was opened since: the number is " + std::to_string(volume.fence()));
+}
+
+// VOLUME READ name offset size [FENCE number]
+void volume_read(CommandContext& c) {
+  Volume* volume = named_volume(c);
+  uint64_t offset = 0, size = 0;
+  if (volume == nullptr || !range_of(c, *volume, true, Volume::kMostAtOnce, &offset, &size)) {
+    return;
+  }
+  if (c.argc() != 5 && c.argc() != 7) return c.fail();
+  if (c.argc() == 7 && !may_use(c, *volume)) return;
+  std::string bytes;
+  volume->read(offset, size, &bytes);
+  c.observe(volume->changed_at(offset, size));
+  c.reply.bulk(bytes);
+}
+
+// VOLUME WRITE name offset bytes FENCE number, VOLUME ZERO name offset size FENCE number
+void volume_change(CommandContext& c, bool zeroes) {
+  Volume* volume = named_volume(c);
+  uint64_t offset = 0, size = 0;
+  const uint64_t most = zeroes ? UINT32_MAX : Volume::kMostAtOnce;
+  if (volume == nullptr || !range_of(c, *volume, zeroes, most, &offset, &size)) return;
+  if (!may_use(c, *volume)) return;
+  c.observe(zeroes ? volume->zero(offset, size, c.now_ms)
+                   : volume->write(offset, c.args[4], c.now_ms));
+  c.reply.ok();
+}
+
+void write(CommandContext& c) { volume_change(c, false); }
+void zero(CommandContext& c) { volume_change(c, true); }
+
+constexpr uint32_t kVolumeReads = kReadonly | kAdmin | kNoScript | kNoMulti | kOnVolume;
+constexpr uint32_t kVolumeChanges = kWrite | kAdmin | kNoScript | kNoMulti | kOnVolume;
+
+constexpr CommandSpec kVolume[] = {
+    device_row("create", 4, kManagesDevices, volume_create, "O(1)",
+               "Makes a volume, which reads as zeros.", "name bytes"),
+    device_row("drop", 3, kManagesDevices, volume_drop, "O(1)",
+               "Removes a volume and all that it holds.", "name"),
+    device_row("list", 2, kManagesDevices, volume_list, "O(N) where N is the number of volumes",
+               "Returns all volumes."),
+    device_row("open", -4, kVolumeChanges, volume_open, "O(1)",
+               "Fences all who write to a volume, and returns the number that this opener has to "
+               "name. With AGAIN it fails if another one has opened the volume since.",
+               "name opener [AGAIN]"),
+    device_row("read", -5, kVolumeReads, volume_read, "O(N) where N is the number of bytes",
+               "Returns bytes of a volume.", "name offset size [FENCE number]"),
+    device_row("resize", 4, kManagesDevices, resize, "O(1)",
+               "Changes the size of a volume. Clients see that when they connect anew.",
+               "name bytes"),
+    device_row("write", 7, kVolumeChanges, write, "O(N) where N is the number of bytes",
+               "Changes bytes of a volume, and returns when they are on stable media.",
+               "name offset bytes FENCE number"),
+    device_row("zero", 7, kVolumeChanges, zero, "O(N) where N is the number of bytes",
+               "Makes bytes of a volume zero, and returns when that is on stable media.",
+               "name offset size FENCE number"),
+    device_help(),
+};
+
+constexpr CommandSpec kVolumeCommands[] = {
+    device_container("volume", kOnVolume, "A container for commands on block devices.", kVolume),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> volume_commands() { return kVolumeCommands; }
+
+}  // namespace holdfast

@@ -1,0 +1,422 @@
+// WAL: write-ahead logs for applications (replica/devices/wal_device.h).
+//
+// A writer opens the device, which gives him a number that fences all writers before him, and names
+// that with each change. Its answer comes when the records are on stable media; what is read is.
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "front/facts.h"
+#include "front/help.h"
+#include "options/option_kinds.h"
+#include "replica/devices/wal_device.h"
+#include "replica/devices/wal_marks.h"
+#include "server/commands/cluster/device_orders.h"
+#include "server/commands/cluster/device_rows.h"
+#include "server/commands/families.h"
+#include "server/context.h"
+#include "server/server.h"
+#include "server/session.h"
+
+namespace holdfast {
+namespace {
+
+WalDevice* named_device(CommandContext& c) {
+  return static_cast<WalDevice*>(named_device(c, DeviceRecord::kWal));
+}
+
+// "FENCE number"; nothing: 0. False: there is an error.
+bool fence_option(CommandContext& c, size_t* i, uint64_t* fence) {
+  *fence = 0;
+  if (*i >= c.argc() || !c.is(*i, "FENCE")) return true;
+  if (*i + 1 >= c.argc()) {
+    c.fail();
+    return false;
+  }
+  if (!c.number_from(*i + 1, 1, "ERR a fence is a number that WAL OPEN gave", fence)) return false;
+  *i += 2;
+  return true;
+}
+
+// Why that writer may change nothing; empty: it may.
+std::string fenced(WalDevice& device, uint64_t fence) {
+  const uint64_t newest = device.fence();
+  if (fence == newest) return {};
+  if (fence == 0) {
+    return "FENCED the device was opened: name the number that WAL OPEN gave, with FENCE";
+  }
+  if (newest == 0) return "FENCED the device is a new one: WAL OPEN gives a number";
+  return "FENCED another writer has opened the device since: its number is " +
+         std::to_string(newest);
+}
+
+// The answer waits until the entry is on stable media.
+void reply_when_durable(CommandContext& c, WalDevice& device, Seq seq, Seq number) {
+  c.reply.integer(static_cast<int64_t>(number));
+  c.observe(device.shard(), seq);
+}
+
+void wal_create(CommandContext& c) {
+  if (!c.is(3, "SIZE")) return c.fail();
+  const Result<uint64_t> bytes = parse_bytes(c.args[4]);
+  if (!bytes.ok() || bytes.value() < WalDevice::kLeastBytes ||
+      bytes.value() > WalDevice::kMostBytes) {
+    return c.fail("ERR SIZE is from 16mb to 16gb");
+  }
+  make_device(c, {DeviceRecord::kWal, std::string(c.args[2]), bytes.value()});
+}
+
+void wal_drop(CommandContext& c) { drop_device(c, {DeviceRecord::kWal, std::string(c.args[2])}); }
+
+void wal_open(CommandContext& c) {
+  WalDevice* device = named_device(c);
+  if (device == nullptr) return;
+  if (!device->has_reserve()) return c.fail("WALFULL there is no room: WAL TRIM makes some");
+  const Seq seq = device->open_writer(c.now_ms);
+  reply_when_durable(c, *device, seq, device->fence());
+}
+
+// --- writing ---
+
+// WAL APPEND name [FENCE number] [AFTER lsn] [NOSYNC] RECORDS count record [record ...]
+struct Append {
+  uint64_t fence = 0;
+  std::optional<uint64_t> after;  // the record that is to be the last one before
+  bool waits = true;              // for stable media
+  std::span<const std::string_view> records;
+
+  // False: there is an error.
+  bool parse(CommandContext& c) {
+    size_t i = 3;
+    uint64_t count = 0;
+    if (!fence_option(c, &i, &fence)) return false;
+    if (i + 1 < c.argc() && c.is(i, "AFTER")) {
+      if (!c.number_from(i + 1, 0, errors::kNotPositive, &after.emplace())) return false;
+      i += 2;
+    }
+    waits = i >= c.argc() || !c.is(i, "NOSYNC");
+    if (!waits) ++i;
+    if (i + 2 >= c.argc() || !c.is(i, "RECORDS")) {
+      c.fail();
+      return false;
+    }
+    if (!c.number_from(i + 1, 1, "ERR RECORDS is how many follow", &count)) return false;
+    records = c.args.subspan(i + 2);
+    const bool fits = std::ranges::all_of(records, [](std::string_view record) {
+      return record.size() <= WalDevice::kMostRecordBytes;
+    });
+    if (count == records.size() && fits) return true;
+    c.fail(fits ? "ERR RECORDS is how many follow" : "ERR a record has at most 1000000 bytes");
+    return false;
+  }
+
+  // Empty: they may be appended. `comes`: not now; there will be room.
+  std::string refusal(WalDevice& device, int64_t now_ms, bool* comes) const {
+    WalMarks marks(device.shard());
+    *comes = false;
+    if (std::string text = fenced(device, fence); !text.empty()) return text;
+    uint64_t bytes = 0;
+    for (const std::string_view record : records) bytes += record.size();
+    if (bytes > device.bytes()) return "WALFULL the device is smaller than these records";
+    if (bytes > Device::kMostGathered && device.shard().engine().out_of_space()) {
+      return "WALFULL the disk is full: only small appends have room";
+    }
+    const bool full = marks.full(device.fence(), device.first());
+    if (full || !device.has_room(records)) {
+      *comes = !full && device.free_room();
+      if (*comes) return {};
+      if (!full && device.has_reserve()) marks.set_full(fence, device.first(), now_ms);
+      return "WALFULL the device is full: WAL TRIM makes room, from " +
+             std::to_string(device.first()) + " on";
+    }
+    if (!after) return {};
+    if (device.shard().gathered_bytes() > 0) device.turn_end();  // it may be the last record
+    const Seq last = marks.record_below(device.shard().last_seq() + 1);
+    const bool follows = last != 0 ? *after == last : *after < device.first();
+    return follows ? std::string()
+                   : "NOTLAST record " + std::to_string(*after) + " is not the last one: that is " +
+                         std::to_string(last);
+  }
+};
+
+constexpr std::string_view kNoRoomYet = "UNBLOCKED client unblocked before there was room";
+
+// Until what was trimmed is room. The records are kept here meanwhile, and answered when they are
+// on stable media.
+void append_later(CommandContext& c, WalDevice* device, const Append& append, int pipeline) {
+  struct Waiting {
+    Append append;
+    std::vector<std::string> records;
+    std::vector<std::string_view> views;
+    Seq last = 0;  // 0: they were not appended
+  };
+  auto waiting = std::make_shared<Waiting>(
+      Waiting{append, {append.records.begin(), append.records.end()}, {}});
+  waiting->views.assign(waiting->records.begin(), waiting->records.end());
+  waiting->append.records = waiting->views;
+  Session& session = session_of(c);
+  session.refuse_when_unblocked(pipeline);
+  const auto look = [&server = c.server, &session, device, name = std::string(c.args[2]),
+                     waiting](ReplyWriter& reply) {
+    const auto answer = [&reply](std::string_view error) {
+      reply.error(error);
+      return true;
+    };
+    if (server.hooks().wal->find(name) != device) return answer("ERR the WAL device was dropped");
+    Shard& shard = device->shard();
+    if (!shard.accepts_writes()) return answer(errors::kDemoted);
+    if (waiting->last == 0) {
+      if (device->frees_room()) return false;
+      bool comes = false;
+      const int64_t now_ms = server.clock().wall_ms();
+      const std::string refusal = waiting->append.refusal(*device, now_ms, &comes);
+      if (!refusal.empty()) return answer(refusal);
+      if (comes) return false;
+      waiting->last = device->append(waiting->views, now_ms);
+      device->turn_end();
+    }
+    if (shard.commit_seq() < waiting->last) return false;
+    session.refuse_when_unblocked(std::nullopt);
+    reply.integer(static_cast<int64_t>(waiting->last - waiting->records.size() + 1));
+    return true;
+  };
+  session.wait_until(BlockReason::kDevice, look, 0, [waiting](ReplyWriter& reply) {
+    reply.error(waiting->last == 0 ? kNoRoomYet
+                                   : "UNBLOCKED client unblocked: the records may be kept");
+  });
+}
+
+// What came together with a refused append, and behind it, is refused as well: the log is to have
+// no gap where that one would be.
+void append(CommandContext& c) {
+  WalDevice* device = named_device(c);
+  if (device == nullptr) return;
+  const int pipeline = kSlotCount + slot_of(c.args[2]);  // no key's slot
+  Append append;
+  if (!append.parse(c)) return session_of(c).slot_refused(pipeline);
+  bool comes = false;
+  std::string refusal = append.refusal(*device, c.now_ms, &comes);
+  if (refusal.empty() && session_of(c).refuses_slot(pipeline)) {
+    refusal = "ERR an append before this one was refused";
+  }
+  if (!refusal.empty()) {
+    session_of(c).slot_refused(pipeline);
+    return c.fail(refusal);
+  }
+  if (comes) return append_later(c, device, append, pipeline);
+  const Seq last = device->append(append.records, c.now_ms);
+  const Seq first = last - append.records.size() + 1;
+  // What a lost primary had answered too early would be gone, and nobody would hear of it.
+  if (!append.waits && !device->shard().in_group()) {
+    return c.reply.integer(static_cast<int64_t>(first));
+  }
+  reply_when_durable(c, *device, last, first);
+}
+
+// WAL SYNC name [lsn]
+void wal_sync(CommandContext& c) {
+  WalDevice* device = named_device(c);
+  if (device == nullptr) return;
+  uint64_t upto = device->shard().last_seq();
+  if (c.argc() > 4) return c.fail();
+  if (c.argc() == 4 && !c.number_from(3, 0, errors::kNotPositive, &upto)) return;
+  upto = std::min(upto, device->shard().last_seq());
+  reply_when_durable(c, *device, upto, upto);
+}
+
+// WAL TRIM name lsn [FENCE number]
+void trim(CommandContext& c) {
+  WalDevice* device = named_device(c);
+  if (device == nullptr) return;
+  uint64_t first = 0, fence = 0;
+  if (!c.number_from(3, 1, "ERR an LSN is a number from 1 on", &first)) return;
+  size_t i = 4;
+  if (!fence_option(c, &i, &fence)) return;
+  if (i < c.argc()) return c.fail();
+  if (const std::string refusal = fenced(*device, fence); !refusal.empty()) return c.fail(refusal);
+  if (first > device->shard().commit_seq() + 1) {
+    return c.fail("ERR records up to there are not on stable media: the last one is " +
+                  std::to_string(device->shard().commit_seq()));
+  }
+  if (first > device->first()) {
+    const Result<Seq> trimmed = device->trim(first, c.now_ms);
+    if (!trimmed.ok()) return c.fail("ERR " + trimmed.status().message());
+    if (trimmed.value() != 0) c.observe(device->shard(), trimmed.value());
+  }
+  if (!device->frees_room()) return c.reply.ok();
+  // Who goes on behind the answer finds the room.
+  const auto look = [devices = c.server.hooks().wal, device,
+                     name = std::string(c.args[2])](ReplyWriter& reply) {
+    const bool there = devices->find(name) == device && !device->shard().failed();
+    if (there && device->frees_room()) return false;
+    reply.ok();
+    return true;
+  };
+  session_of(c).wait_until(BlockReason::kDevice, look, 0,
+                           [](ReplyWriter& reply) { reply.error(kNoRoomYet); });
+}
+
+// --- reading ---
+
+// Records from one on, as they are to be answered.
+class WalRead {
+ public:
+  static constexpr uint64_t kMostBytes = 4 << 20;
+
+  WalRead(WalDevice& device, Seq from, uint64_t most, bool waits)
+      : device_(device), log_(device.reader(from)), most_(most), waits_(waits) {}
+
+  // Takes what is there. True: that is the answer; false: there is more, or nothing yet.
+  bool take() {
+    const bool all = log_->read(
+        device_.shard().commit_seq(), [this](const EntryHeader& header, std::string_view entry) {
+          if (header.kind != EntryKind::kCommand) return true;
+          const auto at = static_cast<size_t>(entry.data() - log_->visited()->data());
+          records_.emplace_back(header.seq, log_->visited().cut(at + kEntryHeaderBytes,
+                                                                entry.size() - kEntryHeaderBytes));
+          bytes_ += entry.size();
+          return !enough();
+        });
+    if (enough()) device_.keep(std::move(log_));
+    if (log_ == nullptr || !log_->lost().ok()) return true;
+    return all && (!waits_ || !records_.empty());
+  }
+  void reply(ReplyWriter& reply) const {
+    if (records_.empty() && !log_->lost().ok()) {
+      return reply.error("ERR the record cannot be read: " + log_->lost().message());
+    }
+    if (records_.empty() && waits_) return reply.null_array();
+    reply.array(records_.size());
+    for (const auto& [seq, record] : records_) {
+      reply.array(2);
+      reply.integer(static_cast<int64_t>(seq));
+      reply.bulk(record);
+    }
+  }
+
+ private:
+  bool enough() const { return records_.size() >= most_ || bytes_ >= kMostBytes; }
+
+  WalDevice& device_;
+  std::unique_ptr<LogReader> log_;  // null: there is enough
+  const uint64_t most_;
+  const bool waits_;  // if there is nothing
+  std::vector<std::pair<Seq, Bytes>> records_;
+  uint64_t bytes_ = 0;
+};
+
+// WAL READ name lsn [COUNT count] [BLOCK milliseconds]
+void wal_read(CommandContext& c) {
+  WalDevice* device = named_device(c);
+  if (device == nullptr) return;
+  uint64_t from = 0, count = 1000;
+  int64_t timeout_ms = -1;  // it does not wait
+  if (!c.number_from(3, 0, errors::kNotPositive, &from)) return;
+  for (size_t i = 4; i < c.argc(); i += 2) {
+    if (i + 1 == c.argc()) return c.fail();
+    if (c.is(i, "COUNT")) {
+      if (!c.number_from(i + 1, 1, errors::kNotPositive, &count)) return;
+    } else if (!c.is(i, "BLOCK")) {
+      return c.fail();
+    } else if (!timeout_argument(c, i + 1, &timeout_ms)) {
+      return;
+    }
+  }
+  if (from == 0) from = device->first();
+  if (from < WalMarks(device->shard()).complete_from(device->first())) {
+    return c.fail("TRIMMED the first record that is kept is " + std::to_string(device->first()));
+  }
+  from = std::max(from, device->first());
+  // A copy that follows may have less than its reader has seen elsewhere.
+  const Seq last = device->shard().last_seq();
+  if (from > last + 1 && device->shard().serves()) {
+    return c.fail("ERR the log ends before that record, at " + std::to_string(last));
+  }
+  const bool waits = timeout_ms >= 0;
+  auto work = std::make_shared<WalRead>(*device, from, count, waits);
+  if (work->take()) return work->reply(c.reply);
+  const auto look = [devices = c.server.hooks().wal, device, name = std::string(c.args[2]), work,
+                     served = device->shard().serves()](ReplyWriter& reply) {
+    const bool there = devices->find(name) == device;
+    const bool serves = there && device->shard().serves() == served;
+    if (serves && !work->take()) return false;
+    if (serves) {
+      work->reply(reply);
+    } else if (there) {  // what comes is another node's to tell
+      reply.error(errors::kDemoted);
+    } else {
+      reply.error("ERR the WAL device was dropped");
+    }
+    return true;
+  };
+  session_of(c).wait_until(BlockReason::kDevice, look, timeout_ms,
+                           [work](ReplyWriter& reply) { work->reply(reply); });
+}
+
+// --- what there is ---
+
+void wal_info(CommandContext& c) {
+  WalDevice* device = named_device(c);
+  if (device == nullptr) return;
+  const Shard& shard = device->shard();
+  const Facts facts{c.reply};
+  c.reply.map(6);
+  facts.number("size", device->bytes());
+  facts.number("used", device->used_bytes());
+  facts.number("first_lsn", device->first());
+  facts.number("last_lsn", shard.last_seq());
+  facts.number("durable_lsn", shard.commit_seq());
+  facts.number("fence", device->fence());
+}
+
+void wal_list(CommandContext& c) {
+  std::vector<DeviceRecord> all;
+  if (!list_devices(c, DeviceRecord::kWal, &all)) return;
+  c.reply.array(all.size());
+  for (const DeviceRecord& device : all) c.reply.bulk(device.name);
+}
+
+constexpr uint32_t kWalChanges = kWrite | kNoScript | kNoMulti | kOnWal;
+constexpr uint32_t kWalReads = kReadonly | kNoScript | kNoMulti | kOnWal;
+
+constexpr CommandSpec kWal[] = {
+    device_row(
+        "append", -6, kWalChanges, append, "O(N) where N is the number of bytes",
+        "Appends all of the records or none, and returns the LSN of the first when they are on "
+        "stable media. With AFTER, only if that record is the last one.",
+        "name [FENCE number] [AFTER lsn] [NOSYNC] RECORDS count record [record ...]"),
+    device_row("create", 5, kManagesDevices, wal_create, "O(1)", "Makes a WAL device.",
+               "name SIZE bytes"),
+    device_row("drop", 3, kManagesDevices, wal_drop, "O(1)",
+               "Removes a WAL device and all that it holds.", "name"),
+    device_row("info", 3, kWalReads, wal_info, "O(1)",
+               "Returns what a WAL device holds, and who may write to it.", "name"),
+    device_row("list", 2, kNoScript | kNoMulti, wal_list, "O(N) where N is the number of devices",
+               "Returns the names of all WAL devices."),
+    device_row("open", 3, kWalChanges, wal_open, "O(1)",
+               "Fences all earlier writers, and returns the number that the new one has to name.",
+               "name"),
+    device_row("read", -4, kWalReads | kBlocking, wal_read, "O(N) where N is the number of bytes",
+               "Returns records from an LSN on (0: from the first), or waits for them.",
+               "name lsn [COUNT count] [BLOCK milliseconds]"),
+    device_row("sync", -3, kWalReads, wal_sync, "O(1)",
+               "Returns when records of a WAL device are on stable media.", "name [lsn]"),
+    device_row("trim", -4, kWalChanges | kBlocking, trim, "O(1)",
+               "Drops the records before an LSN.", "name lsn [FENCE number]"),
+    device_help(),
+};
+
+constexpr CommandSpec kWalCommands[] = {
+    device_container("wal", kOnWal, "A container for commands on write-ahead logs of applications.",
+                     kWal),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> wal_commands() { return kWalCommands; }
+
+}  // namespace holdfast

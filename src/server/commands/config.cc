@@ -1,0 +1,270 @@
+// CONFIG: the option table (options/options.h) under our names and Redis's.
+//
+// SET is all or nothing: every pair is tried on a copy of the options, which then takes their
+// place.
+#include <algorithm>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/log.h"
+#include "front/command_table.h"
+#include "front/help.h"
+#include "options/option_table.h"
+#include "options/redis_settings.h"
+#include "server/commands/families.h"
+#include "server/context.h"
+#include "server/server.h"
+#include "store/glob.h"
+
+namespace holdfast {
+namespace {
+
+// As Redis does: sorted, each under its name, or as it was asked for if that is no pattern.
+void config_get(Call& c) {
+  const Options& options = c.client.clients().options();
+  std::map<std::string, std::string, std::less<>> found;
+  const auto offer = [&](std::string_view name, const auto& get) {
+    for (const std::string_view asked : c.args.subspan(2)) {
+      if (name.empty() || !glob_match(asked, name, GlobCase::kIgnore)) continue;
+      const bool is_pattern = asked.find_first_of("*?[") != std::string_view::npos;
+      found.emplace(is_pattern ? name : asked, get());
+    }
+  };
+  for (const OptionSpec& option : option_table()) {
+    offer(option.name, [&] { return option.get(options); });
+    const auto get = [&] { return redis_text(option, options); };
+    offer(option.redis_name, get);
+    offer(option.redis_old_name, get);
+  }
+  for (const RedisSetting& setting : redis_settings()) {
+    const auto get = [&] { return redis_setting_text(setting, options); };
+    offer(setting.name, get);
+    offer(setting.old_name, get);
+  }
+  c.reply.map(found.size());
+  for (const auto& [name, value] : found) {
+    c.reply.bulk(name);
+    c.reply.bulk(value);
+  }
+}
+
+void refuse(CommandContext& c, std::string_view name, std::string_view reason) {
+  c.fail("ERR CONFIG SET failed (possibly related to argument '" + std::string(name) + "') - " +
+         std::string(reason));
+}
+
+// One pair of CONFIG SET, by what it names; both are null for what needs no change.
+struct ConfigChange {
+  const OptionSpec* option = nullptr;
+  const RedisSetting* setting = nullptr;
+  std::string_view name;
+  std::string_view value;
+};
+
+// What holds already may be set to itself, also where it cannot be changed.
+bool holds_already(const OptionSpec& option, const Options& options, std::string_view value) {
+  return value == option.get(options) ||
+         (!option.redis_name.empty() && value == redis_text(option, options)) ||
+         does_as_much(option, options, value);
+}
+
+// Where clients reach this server.
+bool is_address(const OptionSpec& option) {
+  return option.name == "resp.bind" || option.name == "resp.port" || option.name == "tls.port";
+}
+
+// What a server is a member of, and how it shows that.
+bool is_membership(const OptionSpec& option) {
+  return option.name.starts_with("cluster.") && option.name != "cluster.move_rate";
+}
+
+bool is_secured(const OptionSpec& option) { return option.name.starts_with("tls."); }
+
+// Of nodes the others have been told where clients reach them.
+bool may_change_config(const OptionSpec& option, const Options& options) {
+  const bool is_node =
+      options.mode != Mode::kStandalone || options.replication != Replication::kNone;
+  return option.runtime && !(is_address(option) && is_node);
+}
+
+// False when an error was replied.
+bool find_change(CommandContext& c, size_t i, ConfigChange* found) {
+  *found = {find_option(c.args[i]), find_redis_setting(c.args[i]), c.args[i], c.args[i + 1]};
+  if (found->option == nullptr && found->setting == nullptr) {
+    c.fail("ERR Unknown option or number of arguments for CONFIG SET - '" + std::string(c.args[i]) +
+           "'");
+    return false;
+  }
+  std::string_view reason = redis_change_refusal(found->name);
+  if (reason.empty() && found->option != nullptr) {
+    const bool may = may_change_config(*found->option, c.options());
+    const bool kept_as_it_is = !may || is_address(*found->option) || is_membership(*found->option);
+    if (kept_as_it_is && holds_already(*found->option, c.options(), found->value)) {
+      found->option = nullptr;
+    } else if (!may) {
+      reason = "can't set immutable config";
+    }
+  }
+  if (!reason.empty()) refuse(c, found->name, reason);
+  return reason.empty();
+}
+
+void tell_without_effect(const RedisSetting& setting) {
+  if (setting.why.empty()) return;
+  log_info("CONFIG SET: taken, but it has no effect here",
+           {{"setting", setting.name}, {"reason", setting.why}});
+}
+
+using Changes = std::vector<ConfigChange>;
+
+// The first change of an option of that kind; null: there is none.
+const ConfigChange* find_of(const Changes& changes, bool (*is_one)(const OptionSpec&)) {
+  const auto found = std::ranges::find_if(changes, [is_one](const ConfigChange& change) {
+    return change.option != nullptr && is_one(*change.option);
+  });
+  return found == changes.end() ? nullptr : &*found;
+}
+
+// What is left of a group may be cleared. More than that a server without one has no use for.
+const ConfigChange* useless_alone(const Changes& changes, const Options& changed) {
+  const Options cleared;
+  for (const ConfigChange& change : changes) {
+    if (change.option == nullptr || !is_membership(*change.option)) continue;
+    if (change.option->get(changed) != change.option->get(cleared)) return &change;
+  }
+  return nullptr;
+}
+
+// False when an error was replied.
+bool change_group(CommandContext& c, const Changes& changes, const Options& changed) {
+  const ConfigChange* regroups = find_of(changes, is_membership);
+  if (regroups == nullptr) return true;
+  std::string reason;
+  const auto& change = c.server.hooks().change_group;
+  const bool was_alone = c.options().replication == Replication::kNone;
+  if (!change) {
+    reason = "can't set immutable config";
+  } else if (c.server.loading() != nullptr) {
+    reason = "the store is still being loaded";
+  } else if (find_of(changes, is_address) != nullptr || find_of(changes, is_secured) != nullptr) {
+    reason = "change the group in a command of its own";
+  } else if (!was_alone || changed.replication != Replication::kNone) {
+    reason = change(changed).message();
+  } else if (const ConfigChange* useless = useless_alone(changes, changed)) {
+    regroups = useless;
+    reason =
+        "this server is in no group; to found one, set cluster.replication to raft, cluster.node "
+        "and cluster.members in one command";
+  }
+  if (!reason.empty()) refuse(c, regroups->name, reason);
+  return reason.empty();
+}
+
+// All of them are named rightly before the first is tried, as in Redis.
+void config_set(CommandContext& c) {
+  if (c.argc() % 2 != 0) return c.fail();
+  Changes changes;
+  for (size_t i = 2; i < c.argc(); i += 2) {
+    ConfigChange change;
+    if (!find_change(c, i, &change)) return;
+    if (change.option == nullptr && change.setting == nullptr) continue;
+    const auto same = [&change](const ConfigChange& other) {
+      return other.option == change.option && other.setting == change.setting;
+    };
+    if (std::ranges::any_of(changes, same)) return refuse(c, change.name, "duplicate parameter");
+    changes.push_back(change);
+  }
+  Options changed = c.options();
+  for (const auto& [option, setting, name, value] : changes) {
+    if (option != nullptr && !option->set(changed, value).ok()) {
+      return refuse(c, name, redis_refusal(*option, value));
+    }
+    if (setting == nullptr) continue;
+    const Status kept = keep_redis_setting(*setting, changed, value);
+    if (!kept.ok()) return refuse(c, name, kept.message());
+  }
+  if (!change_group(c, changes, changed)) return;
+  const ConfigChange* secures = find_of(changes, is_secured);
+  const auto& change_tls = c.server.hooks().change_tls;
+  if (secures != nullptr) {
+    if (!change_tls) return refuse(c, secures->name, "can't set immutable config");
+    const Status done = change_tls(changed.tls);
+    if (!done.ok()) return refuse(c, secures->name, done.message());
+  }
+  std::swap(c.server.options(), changed);
+  if (const ConfigChange* moves = find_of(changes, is_address)) {
+    const Status listens = c.server.front().clients().listen_again();
+    if (!listens.ok()) {
+      std::swap(c.server.options(), changed);
+      if (change_tls) (void)change_tls(c.options().tls);
+      (void)c.server.front().clients().listen_again();
+      return refuse(c, moves->name, "Unable to listen there: " + listens.message());
+    }
+  }
+  for (const auto& [option, setting, name, value] : changes) {
+    if (option != nullptr) c.server.apply_setting(*option);
+    if (setting != nullptr && !changed.redis_settings.contains(setting->name)) {
+      tell_without_effect(*setting);
+    }
+  }
+  c.reply.ok();
+}
+
+void rewrite_command(CommandContext& c) {
+  if (!c.server.hooks().rewrite || c.options().config_file.empty()) {
+    c.fail("ERR The server is running without a config file");
+    return;
+  }
+  Options options = c.options();
+  options.users = c.server.front().access().configured_users();
+  const Status status = c.server.hooks().rewrite(options);
+  if (status.ok()) {
+    c.reply.ok();
+  } else {
+    c.fail("ERR Rewriting config file: " + status.message());
+  }
+}
+
+void resetstat_command(Call& c) {
+  c.client.front.reset_stats();
+  c.reply.ok();
+}
+
+void help_command(Call& c) {
+  reply_help(c, {"GET <pattern>",
+                 "    Return parameters matching the glob-like <pattern> and their values.",
+                 "SET <directive> <value>", "    Set the configuration <directive> to <value>.",
+                 "RESETSTAT", "    Reset statistics reported by the INFO command.", "REWRITE",
+                 "    Rewrite the configuration file."});
+}
+
+constexpr uint32_t kConfigFlags = kAdmin | kNoScript | kLoading | kStale;
+
+constexpr CommandSpec kConfigSubcommands[] = {
+    kServerRows.row("get", -3, kConfigFlags, {}, config_get, "2.0.0",
+                    "O(N) when N is the number of configuration parameters provided",
+                    "Returns the effective values of configuration parameters.",
+                    "parameter [parameter ...]"),
+    kServerRows.row("set", -4, kConfigFlags, {}, config_set, "2.0.0",
+                    "O(N) when N is the number of configuration parameters provided",
+                    "Sets configuration parameters in-flight.",
+                    "parameter value [parameter value ...]"),
+    kServerRows.row("rewrite", 2, kConfigFlags, {}, rewrite_command, "2.8.0", "O(1)",
+                    "Persists the effective configuration to file."),
+    kServerRows.row("resetstat", 2, kConfigFlags, {}, resetstat_command, "2.0.0", "O(1)",
+                    "Resets the server's statistics."),
+    kServerRows.help(help_command, "5.0.0"),
+};
+
+constexpr CommandSpec kConfigCommands[] = {
+    kServerRows.container("config", kConfigSubcommands, "2.0.0",
+                          "A container for server configuration commands."),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> config_commands() { return kConfigCommands; }
+
+}  // namespace holdfast

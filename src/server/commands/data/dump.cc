@@ -1,0 +1,135 @@
+// DUMP and RESTORE: one value in Redis's serialized form, to carry it between servers.
+//
+// What must hold: any payload is safe. Its checksum is verified before it is decoded, and a payload
+// that decodes to nothing changes nothing.
+#include <algorithm>
+#include <string>
+
+#include "server/commands/data/values.h"
+#include "server/commands/families.h"
+#include "store/rdb/rdb_value.h"
+
+namespace holdfast {
+namespace {
+
+constexpr int64_t kNotGiven = -1;
+constexpr int64_t kMaxFrequency = 255;
+
+struct RestoreOptions {
+  bool replace = false;
+  bool absolute = false;
+  int64_t idle_s = kNotGiven;
+  int64_t frequency = kNotGiven;
+};
+
+void dump_command(CommandContext& c) {
+  const Object* object = c.find_read(c.key(1));
+  if (object == nullptr) return c.reply.null();
+  c.reply.bulk(dump_value(*object));
+}
+
+bool parse_restore_options(CommandContext& c, RestoreOptions* options) {
+  for (size_t i = 4; i < c.argc(); ++i) {
+    const bool has_value = i + 1 < c.argc();
+    if (c.is(i, "replace")) {
+      options->replace = true;
+    } else if (c.is(i, "absttl")) {
+      options->absolute = true;
+    } else if (c.is(i, "idletime") && has_value && options->frequency == kNotGiven) {
+      if (!integer_within(c, ++i, 0, INT64_MAX, "ERR Invalid IDLETIME value, must be >= 0",
+                          &options->idle_s)) {
+        return false;
+      }
+    } else if (c.is(i, "freq") && has_value && options->idle_s == kNotGiven) {
+      if (!integer_within(c, ++i, 0, kMaxFrequency,
+                          "ERR Invalid FREQ value, must be >= 0 and <= 255", &options->frequency)) {
+        return false;
+      }
+    } else {
+      return refuse(c);
+    }
+  }
+  return true;
+}
+
+// Reads the value; replies why it cannot be read.
+bool decode(CommandContext& c, std::string_view payload, RestoredValue* value) {
+  if (!dump_is_intact(payload)) return refuse(c, "ERR DUMP payload version or checksum are wrong");
+  std::string rewritten;
+  if (!dump_is_known(payload)) {
+    constexpr uint16_t kRedis72 = 11;
+    const uint16_t version = dump_version(payload);
+    if (version <= kRedis72) return refuse(c, "ERR Bad data format");
+    rewritten = as_known_dump(payload);
+    if (rewritten.empty()) {
+      return refuse(c, "ERR Bad data format: a value of this type, of RDB version " +
+                           std::to_string(version) + ", cannot be read here");
+    }
+    payload = rewritten;
+  }
+  if (!restore_value(payload, c.options().resp_max_bulk_bytes, c.keyspace().limits(), value)) {
+    return refuse(c, "ERR Bad data format");
+  }
+  return true;
+}
+
+void restore_command(CommandContext& c) {
+  RestoreOptions options;
+  if (!parse_restore_options(c, &options)) return;
+  const KeyRef key = c.key(1);
+  const Object* old = c.find_write(key);
+  if (old != nullptr && !options.replace) return c.fail("BUSYKEY Target key name already exists.");
+  int64_t ttl_ms;
+  if (!integer_within(c, 2, 0, INT64_MAX, "ERR Invalid TTL value, must be >= 0", &ttl_ms)) return;
+  RestoredValue value;
+  if (!decode(c, c.args[3], &value)) return;
+
+  int64_t expire_at_ms = ttl_ms;
+  // Redis lets the sum wrap, which makes it lie in the past.
+  if (ttl_ms != 0 && !options.absolute) __builtin_add_overflow(ttl_ms, c.now_ms, &expire_at_ms);
+  if (expire_at_ms != 0 && c.has_passed(expire_at_ms)) {
+    if (old != nullptr) delete_key(c, key);
+    c.reply.ok();
+    return;
+  }
+  c.put_value(c.db(), key, value.type, value.bytes, expire_at_ms);
+  if (old != nullptr) c.notify(NotifyClass::kNew, "new", key);
+  c.notify_generic("restore", key);
+  const UseClock& clock = c.keyspace().use_clock();
+  const bool counts = counts_uses(c.options().memory_policy);
+  if (counts && options.frequency != kNotGiven) {
+    c.find_write(key)->set_access(clock.with_frequency(static_cast<uint8_t>(options.frequency)));
+  } else if (!counts && options.idle_s > 0) {
+    const auto idle_s = static_cast<uint32_t>(std::min<int64_t>(options.idle_s, UINT32_MAX));
+    c.find_write(key)->set_access(clock.idle_for(idle_s));
+  }
+  c.reply.ok();
+}
+
+constexpr CommandSpec kDumpCommands[] = {
+    kGenericRows.row(
+        "dump", 2, kReadonly, {kReadsKey}, dump_command, "2.6.0",
+        "O(1) to access the key and additional O(N*M) to serialize it, where N is the number of "
+        "Redis objects composing the value and M their average size. For small string values the "
+        "time complexity is thus O(1)+O(1*M) where M is small, so simply O(1).",
+        "Return a serialized version of the value stored at the specified key.", "key"),
+    kGenericRows.in(kCatKeyspace | kCatDangerous)
+        .row("restore", -4, kWrite | kDenyOom, {kOverwritesKey}, restore_command, "2.6.0",
+             "O(1) to create the new key and additional O(N*M) to reconstruct the serialized "
+             "value, where N is the number of Redis objects composing the value and M their "
+             "average size. For small string values the time complexity is thus O(1)+O(1*M) where "
+             "M is small, so simply O(1). However for sorted set values the complexity is "
+             "O(N*M*log(N)) because inserting values into sorted sets is O(log(N)).",
+             "Create a key using the provided serialized value, previously obtained using DUMP.",
+             "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]"),
+    kServerRows.in(kCatKeyspace | kCatDangerous)
+        .row("restore-asking", -4, kWrite | kDenyOom | kAsking, {kOverwritesKey}, restore_command,
+             "3.0.0", "As of RESTORE.", "An internal command for migrating keys in a cluster.",
+             "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]"),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> dump_commands() { return kDumpCommands; }
+
+}  // namespace holdfast

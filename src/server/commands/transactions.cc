@@ -1,0 +1,123 @@
+// Transactions: MULTI, EXEC, DISCARD, WATCH, UNWATCH, ATOMIC.
+//
+// EXEC runs its queue as one command, so that all effects are one entry of the log: after a crash
+// all of them are there or none. A command of the queue that fails undoes nothing, as in Redis,
+// unless rollback was asked for (server/rollback.h).
+#include <string>
+#include <utility>
+
+#include "server/commands/families.h"
+#include "server/server.h"
+#include "server/session.h"
+#include "server/transaction.h"
+
+namespace holdfast {
+namespace {
+
+void multi(Call& c) {
+  if (std::exchange(c.client.in_multi, true)) return c.fail("ERR MULTI calls can not be nested");
+  c.reply.ok();
+}
+
+void discard(Call& c) {
+  if (!c.client.in_multi) return c.fail("ERR DISCARD without MULTI");
+  c.client.discard_transaction();
+  c.reply.ok();
+}
+
+void watch(CommandContext& c) {
+  if (c.client.in_multi) return c.fail(errors::kWatchInMulti);
+  // Once one of them has changed it makes no difference what else is watched.
+  const bool spoiled = session_of(c).transaction().spoiled();
+  for (size_t i = 1; i < c.argc() && !spoiled; ++i) {
+    c.server.watched_keys().watch(session_of(c).transaction(), c.client.settings.db, c.key(i),
+                                  c.now_ms);
+  }
+  c.reply.ok();
+}
+
+void unwatch(CommandContext& c) {
+  if (session_of(c).has_transaction()) {
+    c.server.watched_keys().unwatch_all(session_of(c).transaction());
+    session_of(c).transaction().clear_spoiled();
+  }
+  c.reply.ok();
+}
+
+// ATOMIC works through its flag, which EXEC sees before it runs the queue.
+void atomic(CommandContext& c) {
+  if (c.outer() == nullptr) return c.fail("ERR ATOMIC without MULTI");
+  c.reply.ok();
+}
+
+// What the user may do can have changed since the command was queued.
+void run_queued(CommandContext& c, const Command& command, std::span<const std::string_view> args) {
+  const AclDecision access = c.server.front().access().check(c.client, command, args);
+  if (access.allowed()) return c.executor.run_nested(c, c.reply, command, args, false);
+  c.server.front().access().record_denial(c.client, access, AclContext::kMulti, command, args);
+  c.fail(
+      "NOPERM ACLs rules changed between the moment the transaction was accumulated and the "
+      "EXEC call. This command is no longer allowed for the following reason: " +
+      std::string(acl_exec_denial_text(access.reason)));
+}
+
+void exec_command(CommandContext& c) {
+  if (!c.client.in_multi) return c.fail(errors::kExecWithoutMulti);
+  Transaction& transaction = session_of(c).transaction();
+  if (c.client.multi_refused) {
+    c.client.discard_transaction();
+    return c.fail(errors::kExecAbort);
+  }
+  // The refusal tells of a change, so it waits for it like a read.
+  if (transaction.spoiled()) c.observe(transaction.spoiled_by());
+  if (transaction.spoiled() || c.server.watched_keys().any_expired(transaction, c.now_ms)) {
+    c.client.discard_transaction();
+    return c.reply.null_array();
+  }
+  c.server.watched_keys().unwatch_all(transaction);
+  const uint64_t start = c.reply.output().position();
+  c.reply.array(transaction.commands().size());
+  size_t number = 0;
+  for (const Transaction::Queued& queued : transaction.commands()) {
+    ++number;
+    const ReplyWriter::Mark mark = c.reply.mark();
+    run_queued(c, *queued.command, transaction.args(queued));
+    if (!c.executor.rollback().active()) continue;
+    if (const std::optional<std::string> error = c.reply.error_at(mark)) {
+      c.reply.output().rewind(start);
+      c.fail(std::string(errors::kUndone) + " because of command " + std::to_string(number) + " (" +
+             queued.command->full_name + "): " + *error);
+      break;
+    }
+  }
+  c.client.discard_transaction();
+}
+
+constexpr uint32_t kTransactionAnyTime = kNoScript | kLoading | kStale;
+constexpr uint32_t kAtOnce = kTransactionAnyTime | kNotQueued;
+
+constexpr CommandSpec kTransactionCommands[] = {
+    kTransactionRows.row("multi", 1, kAtOnce | kFast | kAllowBusy, {}, multi, "1.2.0", "O(1)",
+                         "Starts a transaction."),
+    kTransactionRows.row("exec", 1, kAtOnce | kSkipSlowlog | kRunsQueue, {}, exec_command, "1.2.0",
+                         "Depends on commands in the transaction",
+                         "Executes all commands in a transaction."),
+    kTransactionRows.row("atomic", 1, kTransactionAnyTime | kFast | kRollsBack, {}, atomic, "0.1.0",
+                         "O(1)",
+                         "Makes the transaction undo its writes if one of its commands fails."),
+    kTransactionRows.row("discard", 1, kAtOnce | kFast | kAllowBusy, {}, discard, "2.0.0",
+                         "O(N), when N is the number of queued commands",
+                         "Discards a transaction."),
+    kTransactionRows.row("watch", -2, kAtOnce | kFast | kAllowBusy, {KeySpec::range(kKeyRO, 1, -1)},
+                         watch, "2.2.0", "O(1) for every key.",
+                         "Monitors changes to keys to determine the execution of a transaction.",
+                         "key [key ...]"),
+    kTransactionRows.row("unwatch", 1, kTransactionAnyTime | kFast | kAllowBusy, {}, unwatch,
+                         "2.2.0", "O(1)", "Forgets about watched keys of a transaction."),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> transaction_commands() { return kTransactionCommands; }
+
+}  // namespace holdfast

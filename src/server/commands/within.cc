@@ -1,0 +1,36 @@
+// See within.h.
+#include "server/commands/within.h"
+
+#include <algorithm>
+
+#include "server/server.h"
+
+namespace holdfast {
+
+std::optional<Within> begin_within(CommandContext& c) {
+  const Shards& shards = c.server.shards();
+  if (c.within == nullptr) return Within{{}, shards.served()};
+  Within here;
+  std::vector<SlotRange> elsewhere;
+  for (const SlotRange& range : *c.within) {
+    for (uint32_t s = range.first; s <= range.last; ++s) {
+      const auto slot = static_cast<SlotId>(s);
+      Shard* shard = shards.serving(slot);
+      if (shard == nullptr) {
+        add_slot(&elsewhere, slot);
+        continue;
+      }
+      here.slots.push_back(slot);
+      if (std::ranges::find(here.shards, shard) == here.shards.end()) here.shards.push_back(shard);
+    }
+  }
+  if (here.slots.empty()) {
+    c.fail(errors::kNotServed);
+    return {};
+  }
+  c.reply.array(2);
+  c.reply.bulk(slots_text(elsewhere));
+  return here;
+}
+
+}  // namespace holdfast

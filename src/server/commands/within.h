@@ -1,0 +1,22 @@
+// The part of a command on all shards that concerns this node. A gateway names the slots that it
+// expects here (WITHIN), is told which of them are not, and asks for those where they are now. So
+// a failover or a move in the middle of such a command leaves nothing out.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "server/context.h"
+
+namespace holdfast {
+
+struct Within {
+  std::vector<SlotId> slots;   // named and served here; empty without WITHIN
+  std::vector<Shard*> shards;  // that have those slots; without WITHIN, all that serve here
+};
+
+// With WITHIN, begins the reply with the slots that are not served here. The handler's own reply
+// follows. Nothing: none is served here, and the error has been replied.
+std::optional<Within> begin_within(CommandContext& c);
+
+}  // namespace holdfast

@@ -1,0 +1,148 @@
+// See context.h.
+#include "server/context.h"
+
+#include "base/mutant.h"
+#include "replica/expire_due.h"
+#include "replica/shard.h"
+#include "server/executor.h"
+#include "store/types/hash.h"
+
+namespace holdfast {
+
+CommandContext::CommandContext(const Call& call, CallOrigin& from, Server& on, Executor& by,
+                               const Route& route)
+    : Call(call),
+      server(on),
+      origin(from),
+      executor(by),
+      options_(by.options()),
+      shard_(route.shard != nullptr ? route.shard : by.shards().first()),
+      keyspace_(shard_ == nullptr ? nullptr : &shard_->keyspace()),
+      slot_(route.slot),
+      db_(shard_ == nullptr ? DbId{0} : keyspace_->physical(client.settings.db)),
+      observed_(shard_) {}
+
+CommandContext::CommandContext(CommandContext& outer, ReplyWriter& reply_to, const Command& called,
+                               std::span<const std::string_view> arguments, bool in_script)
+    : Call(outer.client, called, arguments, reply_to, outer.now_ms),
+      server(outer.server),
+      origin(outer.origin),
+      executor(outer.executor),
+      options_(outer.options()),
+      outer_(&outer),
+      in_script_(in_script),
+      shard_(outer.shard_),
+      keyspace_(outer.keyspace_),
+      slot_(outer.slot_),
+      db_(shard_ == nullptr ? DbId{0} : keyspace_->physical(client.settings.db)),
+      observed_(shard_) {}
+
+void CommandContext::bind_all(Shard& shard) {
+  shard_ = &shard;
+  keyspace_ = &shard.keyspace();
+  db_ = keyspace_->physical(client.settings.db);
+}
+
+KeyRef CommandContext::key(size_t i) const {
+  return i == first_key_index_ && i != 0 ? first_key_ : keyspace_->key(args[i]);
+}
+
+Object* CommandContext::find(DbId db, const KeyRef& key, bool with_value) {
+  Object* object = keyspace_->find(db, key);
+  if (object == nullptr) {
+    observe(keyspace_->erased_at(db, key));
+    return nullptr;
+  }
+  if (with_value && object->cold() && !(command.reads_length && object->cold_size().length > 0)) {
+    object = keyspace_->find_value(db, key);
+  }
+  const int64_t expire_at_ms = object->expire_at_ms();
+  const bool erases = executor.erases_expired() && !from_source();
+  if (expire_at_ms != 0 && has_passed(expire_at_ms)) {
+    // "Gone because expired" is a fact only once the erase is committed, so it is logged first.
+    if (!shard_->failed() && shard_->serves() && erases) {
+      client.front.key_event(NotifyClass::kExpired, "expired", keyspace_->logical(db), key.bytes);
+      shard_->emit(Effect::erase(db, key));
+      ++client.front.stats().expired_keys;
+    }
+    return nullptr;
+  }
+  if (object->type() == ObjectType::kHash && !object->cold() && !shard_->failed() && erases &&
+      hash_next_expiry_ms(object->collection()) <= now_ms) {
+    if (!shard_->serves()) throw AskPrimary{};  // its fields are deleted there first
+    const bool emptied = expire_fields(*shard_, db, key, *object, now_ms);
+    client.front.fields_expired(keyspace_->logical(db), key.bytes, emptied);
+    return find(db, key, with_value);
+  }
+  if (!mutant(Mutant::kReadUncommitted)) observe(object->mod_seq());
+  observe(keyspace_->replaced_at(db));  // SWAPDB shows objects that are older than itself
+  return object;
+}
+
+Object* CommandContext::find_read(DbId db, const KeyRef& key) {
+  Object* object = find_write(db, key);
+  if (object == nullptr) {
+    ++client.front.stats().keyspace_misses;
+    notify(NotifyClass::kKeyMiss, "keymiss", db, key);
+    return nullptr;
+  }
+  ++client.front.stats().keyspace_hits;
+  if (ignores_reads(options_.memory_policy)) return object;
+  object->set_used();
+  if (!client.settings.no_touch) keyspace_->note_use(*object);
+  return object;
+}
+
+bool CommandContext::expect_type(const Object* object, ObjectType type) {
+  if (object == nullptr || object->type() == type) return true;
+  reply.error(errors::kWrongType);
+  return false;
+}
+
+void CommandContext::observe_database(DbId db) {
+  for (Shard* of : executor.shards().served()) observe_database(*of, db);
+}
+
+void CommandContext::block_on(std::span<const std::string_view> keys, int64_t timeout_ms,
+                              const AwaitedKeys& awaited,
+                              std::span<const std::string_view> args_then) {
+  HF_ASSERT(may_block());
+  if (!shard_->serves()) throw AskPrimary{};  // nobody is told here what comes
+  waits_ = true;
+  if (KeyWait* wait = origin.key_wait()) {
+    wait->found_nothing = true;  // its time runs on
+  } else {
+    auto fresh = std::make_unique<KeyWait>(command, *shard_, slot_, awaited);
+    fresh->keep(args_then.empty() ? args : args_then);
+    origin.wait_for_keys(std::move(fresh), keys, timeout_ms);
+  }
+}
+
+void CommandContext::publish_event(std::string_view event, DbId db, const KeyRef& key) {
+  client.front.pubsub().publish_event(options_.notify_events, keyspace_->logical(db), event,
+                                      key.bytes);
+}
+
+std::string& CommandContext::operands() { return executor.operands(); }
+
+void CommandContext::show_to_monitors() {
+  client.front.show_to_monitors(*this, client.settings.db, in_script_);
+}
+
+Random& CommandContext::random() const { return executor.random(); }
+
+void CommandContext::emit(const Effect& effect) {
+  if (!shard_->serves()) throw AskPrimary{};
+  if (!has_key(effect.type)) {
+    shard_->emit(effect);
+    return;
+  }
+  if (client.front.tracking().watches()) client.front.tracking().next_change_is_by(client);
+  const bool may_be_new = notifies(NotifyClass::kNew) && !keyspace_->find(effect.db, effect.key);
+  shard_->emit(effect);
+  if (may_be_new && keyspace_->find(effect.db, effect.key) != nullptr) {
+    notify(NotifyClass::kNew, "new", effect.db, effect.key);
+  }
+}
+
+}  // namespace holdfast

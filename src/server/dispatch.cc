@@ -1,0 +1,275 @@
+// Session: the way of one command, from its name to its reply.
+//
+// The Front makes the checks that servers and gateways share. Then come those of the data, in
+// Redis's order, and then the Executor or the queue of MULTI. A refused command counts as rejected
+// and changes nothing.
+#include <string>
+
+#include "replica/replica.h"
+#include "server/commands/scripting.h"
+#include "server/copies.h"
+#include "server/script_run.h"
+#include "server/server.h"
+#include "server/sync/redis_source.h"
+
+namespace holdfast {
+namespace {
+
+// A numbered write that is remembered: it needs no room to be answered again.
+bool done_before(const Route& route, const WriteTag& tag) {
+  return tag.given() && route.shard != nullptr &&
+         route.shard->keyspace().catalog().outcomes().find(tag).found != Outcomes::Found::kNothing;
+}
+
+// What another server has carried out is applied here as it was there, whatever the setting says.
+bool rolls_back(const Session& session, const Command& command, const Options& options) {
+  if (!command.has(kRunsQueue) && !command.has(kNoMandatoryKeys)) return false;
+  return (options.transaction_rollback && session.source == nullptr) ||
+         (session.effective_flags(command) & kRollsBack) != 0;
+}
+
+}  // namespace
+
+FrontClient::Greeting Session::greeting() const {
+  return {server_.shards().in_cluster() ? "cluster" : "standalone",
+          master_of(server_) ? "replica" : "master"};
+}
+
+// REQUIRES: Front::paused().
+bool Session::is_paused(const Command& command, std::span<const std::string_view> args) {
+  const bool writes = (effective_flags(command) & (kWrite | kMayReplicate)) != 0 &&
+                      command.arity_ok(args.size()) && !declares_no_writes(server_, command, args);
+  return front.pauses(*this, command, args, writes);
+}
+
+// Why the command has to go elsewhere, or come again later; empty if it may run here. A request
+// must not overtake one for its slot that was refused. In a group, all keys count as one slot.
+std::string Session::not_served(const Command& command, std::span<const std::string_view> args,
+                                const Route& route, const WriteTag& number) {
+  const Router& router = server_.router();
+  uint32_t flags = effective_flags(command);
+  // The subscribers of gateways listen at a group's primary, so messages go where writes go.
+  const bool publishes = command.has(kPubSub) && command.has(kMayReplicate);
+  if (publishes && of_gateway() && route.shard != nullptr) flags |= kWrite;
+  std::string reason;
+  if (of_gateway()) reason = router.refusal_if_stranded(flags, command, route);
+  if (reason.empty()) reason = router.not_served(reads_backups(), route, flags, command, args);
+  const bool serves = route.shard != nullptr && route.shard->serves();
+  const bool one_slot = !route.crosses_slots &&
+                        (route.slot != Route::kNoSlot || (of_gateway() && route.shard != nullptr));
+  if (!one_slot) return reason;
+  if (reason.empty()) {
+    if (!serves || !needs_data(flags, command)) return reason;
+    const bool overtakes =
+        refuses_slot(route.slot) ||
+        (of_gateway() && refused_writes_->overtakes(number, route.slot, received_ns_));
+    if (!overtakes) return reason;
+    reason = errors::kServedSince;
+  } else if (!serves || reason == errors::kMoving) {
+    slot_refused(route.slot);
+  }
+  if (of_gateway()) refused_writes_->note(number, route.slot, received_ns_);
+  return reason;
+}
+
+// Empty if the command may run, or be queued. A write that was carried out before under this
+// `number` needs no room: it is only answered again.
+std::string Session::refusal(const Command& command, std::span<const std::string_view> args,
+                             const Route& route, const WriteTag& number) {
+  std::string reason = front.refusal(*this, command, args);
+  if (!reason.empty()) return reason;
+  if (server_.loading() != nullptr && !command.has(kLoading)) return std::string(errors::kLoading);
+  const uint32_t flags = effective_flags(command);
+  if (server_.follows()) reason = server_.source().refusal(source.get(), command, flags);
+  if (!reason.empty()) return reason;
+  if (route.shard == nullptr || !route.shard->replica()->core().alone() || route.crosses_slots ||
+      refuses_slot(route.slot)) {
+    reason = not_served(command, args, route, number);
+    if (!reason.empty()) return reason;
+  }
+  // Whatever is queued takes memory.
+  const bool needs_memory = (flags & kDenyOom) != 0 || queues(command);
+  Shard* shard = route.shard != nullptr ? route.shard : server_.shards().first();
+  std::string_view no_room;
+  if (needs_memory && source == nullptr && server_.memory().out_of_memory()) {
+    no_room = errors::kOutOfMemory;
+  } else if ((flags & kDenyOom) != 0 && shard != nullptr && shard->engine().out_of_space()) {
+    no_room = errors::kDeviceFull;
+  }
+  if (!no_room.empty() && !done_before(route, number)) return std::string(no_room);
+  if ((flags & kWrite) != 0) {
+    const bool failed = route.shard != nullptr
+                            ? route.shard->failed()
+                            : server_.shards().any([](const Shard& one) { return one.failed(); });
+    if (failed) return std::string(errors::kLogFailed);
+    if (shard != nullptr && shard->engine().removed()) return std::string(errors::kStoreRemoved);
+  }
+  const ScriptRun* script = server_.scripting().running;
+  if (script != nullptr && !command.has(kAllowBusy)) reason = script->busy_error();
+  return reason;
+}
+
+void Session::refuse(const Command* command, std::string_view reason) {
+  RedisSource& followed = server_.source();
+  // BUSY, NOREPLICAS and their like pass: then the same command can be carried out.
+  if (followed.is_stream(source.get()) && !reason.starts_with("ERR ")) return followed.go_back();
+  const uint64_t start = output.position();
+  reply.error(front.note_refusal(*this, command, reason));
+  front.stats().calls.count_error(reply.last_error_code());
+  followed.failed(source.get(), command, reason, {});
+  if (!wants_reply()) output.rewind(start);
+  finish_reply(command, start, {});
+}
+
+void Session::execute(const ParsedRequest& request, std::span<const std::string_view> args,
+                      const Route& route, int64_t now_ms, int64_t* clock_ns) {
+  uint64_t& run = server_.batch().run;
+  // All commands of a followed server that came together share entries.
+  if (source != nullptr ? std::exchange(source->first_command, false) : !request.same_command)
+    ++run;
+  const Command* called = Front::called(*this, request.command, args);
+  if (called == nullptr) return;
+  if (source != nullptr && source->no_such_db) {
+    source->no_such_db = called->full_name != "select";
+    if (source->no_such_db) return refuse(called, errors::kDbIndex);
+  }
+  const WriteTag number = std::exchange(tag, {});
+  const auto slots = std::exchange(within, nullptr);
+  std::string reason = refusal(*called, args, route, number);
+  if (request.traced && reason.empty()) reason = trace_refusal(*called, route);
+  if (!reason.empty()) return refuse(called, reason);
+  const uint64_t start = output.position();
+  if (queues(*called)) {
+    tag = number;  // it is EXEC's
+    transaction().queue(*called, args, route.slot, multi_refused);
+    reply.simple("QUEUED");
+    return finish_reply(nullptr, start, {});
+  }
+  Executor& executor = server_.executor();
+  CommandContext context({*this, *called, args, reply, now_ms}, *this, server_, executor, route);
+  context.set_first_key(request.key, request.key_index);
+  context.within = slots.get();
+  last_command = called;
+  if (server_.scripting().running !=
+      nullptr) {  // its entry is open, and this command writes nothing
+    executor.run(context, clock_ns);
+    return finish_reply(called, start, context.observed());
+  }
+  if (number.given() && answer_again(context, route, number)) return;
+  if (number.given() && called->has(kBlocking) && !take_over_wait(number)) return;
+  const bool undoable = rolls_back(*this, *called, server_.options());
+  const bool alone = number.given() || request.traced || called != request.command || undoable;
+  executor.begin(context, route, alone ? 0 : run);
+  CallTimes times{received_ns_, *clock_ns};
+  if (undoable) {
+    executor.run_undoable(context, route, clock_ns);
+  } else {
+    executor.run(context, clock_ns);
+  }
+  times.applied_ns = *clock_ns;
+  if (number.given()) remember_outcome(context, route, number, start);
+  if (source != nullptr && !in_multi && server_.source().is_stream(source.get())) {
+    server_.source().carried_out(*route.shard, settings.db);
+  }
+  const CommitPoint wrote = executor.end(context, route, times);
+  depends_on.add(context.observed());
+  if (request.traced) {
+    trace_reply(context, wrote, times, start);
+    end_command(called);
+  } else {
+    finish_reply(called, start, context.observed());
+  }
+  settle_pushes();
+  if (server_.after_command()) *clock_ns = server_.clock().mono_ns();
+}
+
+// The reply from `start` on waits until all that it shows is committed, or is dropped.
+void Session::finish_reply(const Command* ran, uint64_t start, const Dependency& rests_on) {
+  if (wants_reply(ran)) {
+    front.send_reply(*this, start, rests_on);
+  } else {
+    output.rewind(start);
+  }
+  end_command(ran);
+}
+
+// Sends what the command had to tell to others, and to its own client behind the reply.
+void Session::settle_pushes() {
+  front.deliveries().replied();
+  front.tracking().after_reply(*this);
+  if (front.deliveries().pending()) front.deliveries().settle(depends_on);
+  if (front.relay().pending()) front.relay().settle(depends_on);
+}
+
+void Session::run_again(int64_t now_ms) {
+  KeyWait& wait = *key_wait_;
+  const Command& command = wait.command;
+  // What is taken for a client that has left would be lost. MIGRATE has still to erase its keys.
+  if (command.has(kWrite) && wait.migration == nullptr && close_if_gone()) return;
+  const uint64_t start = output.position();
+  const Route route{.shard = &wait.shard, .slot = wait.slot};
+  Dependency rests_on;
+  wait.found_nothing = false;
+  const std::string reason = refusal(command, wait.args, route, {});
+  if (!reason.empty()) {
+    ++front.stats().calls.of(command).rejected;
+    reply.error(reason);
+    front.stats().calls.count_error(reply.last_error_code());
+  } else {
+    Executor& executor = server_.executor();
+    CommandContext context({*this, command, wait.args, reply, now_ms}, *this, server_, executor,
+                           route);
+    int64_t clock_ns = server_.clock().mono_ns();
+    CallTimes times{clock_ns, clock_ns};
+    executor.begin(context, route, 0);
+    executor.run(context, &clock_ns);
+    times.applied_ns = clock_ns;
+    if (wait.tag.given()) remember_outcome(context, route, wait.tag, start);
+    executor.end(context, route, times);
+    rests_on.add(context.observed());
+    depends_on.add(rests_on);
+  }
+  const bool goes_on = !wait.found_nothing;  // else it keeps its places
+  if (goes_on && !wants_late_reply_) {
+    output.rewind(start);
+  } else if (goes_on) {
+    front.send_reply(*this, start, rests_on);
+  }
+  settle_pushes();
+  if (goes_on && !closing()) unblock();
+}
+
+// Replies when a wait for keys ends without any: in time, or with an error.
+void Session::key_wait_ends(std::string_view error) {
+  const KeyWait& wait = *key_wait_;
+  CallStats::OfCommand& stats = front.stats().calls.of(wait.command);
+  ++stats.calls;
+  ++front.stats().commands_processed;
+  if (!error.empty()) {
+    ++stats.failed;
+    front.stats().calls.count_error("UNBLOCKED");
+  }
+  if (!wants_late_reply_) return;
+  const uint64_t start = output.position();
+  if (!error.empty()) {
+    reply.error(error);
+  } else {
+    wait.awaited.on_timeout(reply);
+    if (wait.tag.given()) remember_timeout(start);
+  }
+  // That there is nothing is as much of an answer as what there is.
+  Keyspace& keyspace = wait.shard.keyspace();
+  Dependency rests_on(&wait.shard);
+  if (wait.tag.given()) rests_on.add(&wait.shard, wait.shard.last_seq());
+  for (const auto& [entry, place] : wait.places) {
+    const DbId db = keyspace.physical(entry->first.db);
+    const KeyRef key = keyspace.key(entry->first.bytes);
+    const Object* object = keyspace.find(db, key);
+    rests_on.add(&wait.shard, keyspace.replaced_at(db));
+    rests_on.add(&wait.shard, object == nullptr ? keyspace.erased_at(db, key) : object->mod_seq());
+  }
+  depends_on.add(rests_on);
+  front.send_reply(*this, start, rests_on);
+}
+
+}  // namespace holdfast

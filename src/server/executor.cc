@@ -1,0 +1,199 @@
+// See executor.h.
+#include "server/executor.h"
+
+#include <algorithm>
+#include <new>
+#include <stdexcept>
+
+#include "server/sync/redis_source.h"
+
+namespace holdfast {
+
+// A command with keys has one shard; others may have any of them.
+void Executor::begin(const CommandContext& context, const Route& route, uint64_t run) {
+  front_.deliveries().begin(context.client);
+  if (!route.everywhere) return context.shard().begin_command(context.now_ms, run);
+  for (Shard* shard : shards_.all()) shard->begin_command(context.now_ms);
+}
+
+CommitPoint Executor::end(CommandContext& context, const Route& route, const CallTimes& times) {
+  CommitPoint wrote;
+  const auto end_on = [&](Shard& shard) {
+    const Seq seq = shard.end_command();
+    if (seq == 0) return;
+    context.observe(shard, seq);
+    shard.traces().wrote({seq, context.client.id(), context.command.full_name, times.received_ns,
+                          times.started_ns, times.applied_ns});
+    wrote = {&shard, seq};
+  };
+  if (!route.everywhere) {
+    end_on(context.shard());
+  } else {
+    for (Shard* shard : shards_.all()) end_on(*shard);
+  }
+  return wrote;
+}
+
+// The processes of one server share their container. In a simulation, its size is not known.
+uint64_t Executor::usable_memory() const {
+  const uint64_t usable = hooks_.process.usable_memory_bytes;
+  return usable == 0 ? UINT64_MAX : usable / options_.machine_processes;
+}
+
+// The other half stays for the log, for other clients, and for what the allocator holds unused.
+uint64_t Executor::spare_memory() const {
+  const uint64_t usable = usable_memory();
+  return (usable - std::min(usable, hooks_.used_bytes())) / 2;
+}
+
+void Executor::run(CommandContext& context, int64_t* clock_ns) {
+  const Command& command = context.command;
+  const bool shown = !command.has(kSkipMonitor) && !command.has(kAdmin);
+  const uint64_t errors_before = context.reply.error_count();
+  const int64_t start_ns = *clock_ns;
+  // A command that waits for keys is shown when it comes and counted when it goes.
+  const bool runs_again = context.origin.key_wait() != nullptr;
+  Output& output = context.reply.output();
+  const uint64_t start = output.position();
+  const bool bounds = !output.bounded();  // the commands of EXEC share its reply and its bound
+  if (bounds) output.bound(hooks_.memory_for_one(), spare_);
+  try {
+    command.spec.handler.run(context);
+    if (bounds) output.unbound();
+  } catch (...) {
+    if (bounds) output.unbound();
+    answer_thrown(context, start);
+  }
+  FrontClient& client = context.client;
+  if (client.tracking != nullptr) front_.tracking().remember(client, command, context.args);
+  *clock_ns = clock_.mono_ns();
+  if (!context.waits()) {
+    const int64_t took_ns = *clock_ns - start_ns;
+    record_call(context, errors_before, took_ns);
+    if (!command.has(kSkipSlowlog)) log_call(context, took_ns / 1000, output.position() - start);
+  }
+  if (front_.monitored() && shown && !runs_again) context.show_to_monitors();
+}
+
+void Executor::run_undoable(CommandContext& context, const Route& route, int64_t* clock_ns) {
+  constexpr uint64_t kLeastUndoBytes = 16 << 20;
+  const uint64_t memory = options_.memory_limit > 0 ? options_.memory_limit : usable_memory();
+  const uint64_t most_bytes = std::clamp(memory / 4, kLeastUndoBytes, hooks_.memory_for_one());
+  Shard* const own = route.everywhere ? nullptr : &context.shard();
+  rollback_.begin(route.everywhere ? std::span(shards_.all()) : std::span(&own, 1), most_bytes);
+  const int db = context.client.settings.db;
+  const Counter expired_keys = stats_.expired_keys;
+  const ReplyWriter::Mark start = context.reply.mark();
+  run(context, clock_ns);
+  const std::optional<std::string> error = context.reply.error_at(start);
+  if (!error) return rollback_.keep();
+
+  const std::vector<Rollback::Key> keys = rollback_.undo(*error);
+  context.client.settings.db = db;
+  stats_.expired_keys = expired_keys;
+  if (keys.empty()) return;
+  ++(context.command.has(kRunsQueue) ? stats_.undone_transactions : stats_.undone_scripts);
+  // The error may tell that a key has expired. That must stay true on a node with a slower clock.
+  for (const Rollback::Key& key : keys) {
+    context.bind_all(*key.shard);
+    context.expire(key.db, shards_.key(key.bytes));
+  }
+}
+
+// What was written before the end stays, as after any other error within a command. What changes
+// data does not throw half way (Shard::emit).
+void Executor::answer_thrown(CommandContext& context, uint64_t start) {
+  std::string error;
+  try {
+    throw;
+  } catch (const ValueUnreadable&) {
+    error = errors::kUnreadable;
+  } catch (const AskPrimary&) {
+    const Route route{.shard = &context.shard(), .slot = context.slot()};
+    error = router_.moved(route, context.command, context.args);
+  } catch (const ReplyTooLong&) {
+    error = errors::kTooMuchMemory;
+  } catch (const std::bad_alloc&) {
+    error = errors::kTooMuchMemory;
+  } catch (const std::length_error&) {
+    error = errors::kTooMuchMemory;
+  }
+  context.reply.output().rewind(start);
+  context.reply.error(error);
+}
+
+void Executor::run_nested(CommandContext& outer, ReplyWriter& reply, const Command& command,
+                          std::span<const std::string_view> args, bool in_script) {
+  std::string reason;
+  if (command.has(kWrite) && outer.has_shard() && outer.shard().entry_is_full()) {
+    reason = errors::kEntryFull;
+  } else if (shards_.in_cluster() && router_.route_of_keys(command, args).slot == Route::kNoSlot &&
+             !router_.may_look_everywhere(command)) {
+    reason = errors::kNotServed;
+  } else if (source_.follows()) {
+    reason = source_.refusal(outer.origin.source.get(), command, command.spec.flags);
+  }
+  if (rollback_.active() && reason.empty()) reason = rollback_.refusal(command);
+  if (!reason.empty()) {
+    ++stats_.calls.of(command).rejected;
+    reply.error(reason);
+    return;
+  }
+  CommandContext context(outer, reply, command, args, in_script);
+  int64_t clock_ns = clock_.mono_ns();
+  const uint64_t errors_before = reply.error_count();
+  run(context, &clock_ns);
+  outer.take_from_nested(context, reply.error_count() - errors_before);
+}
+
+void Executor::record_call(CommandContext& context, uint64_t errors_before, int64_t took_ns) {
+  const Command& command = context.command;
+  // TAG and WITHIN belong to the command behind them.
+  const bool is_prefix = command.has(kSkipMonitor) && command.has(kSkipSlowlog);
+  if (!is_prefix) ++stats_.commands_processed;
+  stats_.calls.ran(command, static_cast<uint64_t>(took_ns));
+  // Errors of nested commands are theirs.
+  if (context.reply.error_count() - errors_before > context.nested_errors()) {
+    ++stats_.calls.of(command).failed;
+    source_.failed(context.origin.source.get(), &command, context.reply.last_error_code(),
+                   context.args);
+    // Empty: what a command of a script answered is counted already.
+    if (!context.reply.last_error_code().empty()) {
+      stats_.calls.count_error(context.reply.last_error_code());
+    }
+  }
+  if (options_.latency_threshold_ms > 0) {
+    latency_.record(command.has(kFast) ? "fast-command" : "command", context.now_ms / 1000,
+                    took_ns / 1'000'000, options_.latency_threshold_ms);
+  }
+}
+
+void Executor::log_call(const CommandContext& context, int64_t took_us, uint64_t reply_bytes) {
+  const auto log = [&context](CommandLog& to, int64_t amount, int64_t threshold, uint64_t max_len) {
+    if (threshold < 0 || amount < threshold) return;  // before the address is made
+    to.record(context.args, context.now_ms / 1000, amount, threshold, max_len,
+              context.client.conn().peer().to_string(), context.client.settings.name);
+  };
+  log(logs_.slow, took_us, options_.slowlog_slower_than_us, options_.slowlog_max_len);
+  log(logs_.large_requests, request_bytes(context.args, options_.commandlog_request_bytes),
+      options_.commandlog_request_bytes, options_.commandlog_max_requests);
+  log(logs_.large_replies, static_cast<int64_t>(reply_bytes), options_.commandlog_reply_bytes,
+      options_.commandlog_max_replies);
+}
+
+void Executor::trim_logs() {
+  logs_.slow.trim(options_.slowlog_max_len);
+  logs_.large_requests.trim(options_.commandlog_max_requests);
+  logs_.large_replies.trim(options_.commandlog_max_replies);
+}
+
+std::string& Executor::operands() {
+  constexpr size_t kKept = 1 << 20;
+  if (operands_.capacity() > kKept) std::string().swap(operands_);
+  operands_.clear();
+  return operands_;
+}
+
+bool Executor::erases_expired() const { return !imports && !source_.follows(); }
+
+}  // namespace holdfast

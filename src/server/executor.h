@@ -1,0 +1,103 @@
+// Executor: runs calls on the shards of this process. It begins and ends their entries, undoes them
+// if they fail and that was asked for, and counts and times them.
+//
+// The Executor knows no session and no socket. Its caller decides whether a call may run, and when
+// the reply may leave.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "base/clock.h"
+#include "front/command_log.h"
+#include "front/front.h"
+#include "front/latency.h"
+#include "options/options.h"
+#include "replica/shards.h"
+#include "server/context.h"
+#include "server/rollback.h"
+#include "server/router.h"
+#include "server/server_hooks.h"
+
+namespace holdfast {
+
+class RedisSource;
+
+// Of one command, by Clock::mono_ns().
+struct CallTimes {
+  int64_t received_ns = 0;
+  int64_t started_ns = 0;
+  int64_t applied_ns = 0;
+};
+
+class Executor {
+ public:
+  // All references outlive the executor.
+  Executor(Clock& clock, Random& random, const Options& options, Shards& shards, Router& router,
+           Front& front, const ServerHooks& hooks, RedisSource& source)
+      : clock_(clock),
+        random_(random),
+        options_(options),
+        shards_(shards),
+        router_(router),
+        front_(front),
+        hooks_(hooks),
+        source_(source) {}
+
+  // A call is begin(), then run() or run_undoable(), then end(). Calls with the same `run`, other
+  // than 0, may share an entry (Shard::begin_command).
+  void begin(const CommandContext& context, const Route& route, uint64_t run);
+  // `clock_ns`: monotonic time of the call's start, set to its end.
+  void run(CommandContext& context, int64_t* clock_ns);
+  // If the reply is an error, nothing has changed.
+  void run_undoable(CommandContext& context, const Route& route, int64_t* clock_ns);
+  // Notes what the call wrote, for its reply and for its trace, and gives it; of several shards the
+  // last.
+  CommitPoint end(CommandContext& context, const Route& route, const CallTimes& times);
+  // Runs a command of a transaction or a script, checked before: its reply goes to `reply`, its
+  // effects into the entry of `outer`. Counted, timed and shown to monitors like any other.
+  void run_nested(CommandContext& outer, ReplyWriter& reply, const Command& command,
+                  std::span<const std::string_view> args, bool in_script);
+
+  const Options& options() const { return options_; }
+  Random& random() const { return random_; }
+  Shards& shards() const { return shards_; }
+  const Rollback& rollback() const { return rollback_; }
+  // What one reply or script may take of the memory that the process has left.
+  uint64_t spare_memory() const;
+  CommandLogs& logs() { return logs_; }
+  void trim_logs();  // to the lengths in the options
+  LatencyMonitor& latency() { return latency_; }
+  std::string& operands();  // see CommandContext::operands()
+  // False while another server decides which keys there are. What has expired is then absent, and
+  // is erased when that server says so, or later.
+  bool erases_expired() const;
+  bool imports = false;  // a client does (CLIENT IMPORT-SOURCE), as of the last look
+
+ private:
+  uint64_t usable_memory() const;
+  void answer_thrown(CommandContext& context, uint64_t start);
+  void record_call(CommandContext& context, uint64_t errors_before, int64_t took_ns);
+  void log_call(const CommandContext& context, int64_t took_us, uint64_t reply_bytes);
+
+  Clock& clock_;
+  Random& random_;
+  const Options& options_;
+  Shards& shards_;
+  Router& router_;
+  Front& front_;
+  ServerStats& stats_ = front_.stats();
+  const ServerHooks& hooks_;
+  RedisSource& source_;
+  const Allowance::Spare spare_ = [this] { return spare_memory(); };
+  Rollback rollback_{front_.pubsub(), front_.relay()};
+  CommandLogs logs_;
+  LatencyMonitor latency_;
+  std::string operands_;
+};
+
+}  // namespace holdfast

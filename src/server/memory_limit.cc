@@ -1,0 +1,172 @@
+// See memory_limit.h.
+#include "server/memory_limit.h"
+
+#include <algorithm>
+
+#include "server/feed_trim.h"
+
+namespace holdfast {
+namespace {
+
+constexpr int64_t kWatchMs = 5;
+constexpr int64_t kCoolBudgetUs = 1000;
+constexpr int64_t kUrgentBudgetUs = 3000;  // when commands wait
+constexpr int64_t kEvictBudgetUs = 2000;
+constexpr uint64_t kCheckpointShare = 8;  // of the limit: as much log makes a checkpoint due
+constexpr int64_t kExhaustedMs = 100;     // after nothing was left that could be forgotten
+constexpr int64_t kWantedMs = 5000;       // so long a large value stays after it was wanted
+constexpr int64_t kFutileMs = 5000;       // between checkpoints that such a value makes futile
+
+// Values are forgotten from here on, so that commands seldom have to wait.
+uint64_t low_mark(uint64_t limit) { return limit - limit / 16; }
+// Keys are erased down to here.
+uint64_t evict_mark(uint64_t limit) { return limit - limit / 64; }
+// A value of this size is large. None below a megabyte is, as it is read back in no time.
+uint64_t large_mark(uint64_t limit) { return std::max<uint64_t>(limit / 4, 1 << 20); }
+
+}  // namespace
+
+void MemoryLimit::want(const Object& object) {
+  const uint64_t bytes = object.cold() ? object.cold_size().bytes : object.memory();
+  if (options_.memory_limit == 0 || bytes < large_mark(options_.memory_limit)) return;
+  wanted_ = {std::string(object.key()), bytes, reactor_.clock().mono_ns()};
+}
+
+void MemoryLimit::want_all(const Command& command, std::span<const std::string_view> args, int db) {
+  if (evicts() || !can_cool() || !command.reads_values || command.reads_length) return;
+  std::vector<FoundKey> keys;
+  if (!command.arity_ok(args.size()) || !find_keys(command.spec, args, &keys)) return;
+  for (const FoundKey& found : keys) {
+    const KeyRef key = shards_.key(args[found.index]);
+    Shard* shard = shards_.of_slot(key.slot);
+    const Object* object =
+        shard == nullptr ? nullptr : shard->keyspace().find(shards_.physical(db), key);
+    if (object != nullptr && !object->cold()) want(*object);
+  }
+}
+
+// While there is a limit: a server without one sleeps when it is idle.
+void MemoryLimit::watch() {
+  relieve();
+  if (options_.memory_limit == 0 || timer_ != 0) return;
+  timer_ = reactor_.run_after(kWatchMs, [this] {
+    timer_ = 0;
+    watch();
+  });
+}
+
+// Gives the bytes that were freed. Each shard gets its share of the work and of the time, whether
+// it is served here or a backup: a backup has as many values as its primary.
+uint64_t MemoryLimit::cool_values(uint64_t used) {
+  const int64_t now_ns = reactor_.clock().mono_ns();
+  if (exhausted_ && now_ns < cool_again_ns_) return 0;
+  const auto shards = hosted_.size();
+  const uint64_t wanted = used - low_mark(options_.memory_limit);
+  const int64_t budget_us = used > options_.memory_limit ? kUrgentBudgetUs : kCoolBudgetUs;
+  uint64_t freed = 0;
+  bool exhausted = true;
+  for (const auto& hosted : hosted_) {
+    if (hosted->shard.failed()) continue;
+    freed +=
+        cool_values(*hosted, wanted / shards, budget_us / static_cast<int64_t>(shards), &exhausted);
+  }
+  exhausted_ = exhausted;
+  cool_again_ns_ = now_ns + kExhaustedMs * 1'000'000;
+  return freed;
+}
+
+// False in *exhausted when there may be more.
+uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t bytes, int64_t budget_us,
+                                  bool* exhausted) {
+  Shard& shard = hosted.shard;
+  Keyspace& keyspace = shard.keyspace();
+  Checkpoint& checkpoint = shard.checkpoint();
+  const uint64_t freed = shard.cold_values().cool(bytes, budget_us, [this](const Object& object) {
+    return wanted_.bytes > 0 && object.key() == wanted_.key;
+  });
+  if (freed > 0) {
+    hosted.fruitful_round = keyspace.cold().rounds();
+    hosted.fruitful_checkpoint = checkpoint.finished_count();
+  }
+  const bool fruitless = keyspace.cold().rounds() >= hosted.fruitful_round + 2;
+  // What was changed since the last checkpoint can only be forgotten after the next one.
+  const bool changed = shard.changes_since_checkpoint() > 0;
+  const bool much =
+      shard.engine().log_bytes_of(shard.id()) > options_.memory_limit / kCheckpointShare;
+  // A checkpoint that began since would have found it. Others may change a backup without end.
+  const bool looked = checkpoint.finished_count() >= hosted.fruitful_checkpoint + 2;
+  const bool futile = looked && wanted_.bytes > 0 &&
+                      reactor_.clock().wall_ms() - checkpoint.finished_wall_ms() < kFutileMs;
+  if (!checkpoint.running() && changed && (fruitless || much) && !futile) checkpoint.start();
+  const bool may_find = !looked && (changed || checkpoint.running());
+  if (!fruitless || may_find || shard.cold_values().frees_soon()) *exhausted = false;
+  return freed;
+}
+
+uint64_t MemoryLimit::evict_keys(uint64_t used) {
+  const int64_t start_ns = reactor_.clock().mono_ns();
+  const auto served = shards_.served().size();
+  const uint64_t wanted = used - evict_mark(options_.memory_limit);
+  uint64_t freed = 0;
+  bool exhausted = true;
+  for (const auto& hosted : hosted_) {
+    Shard& shard = hosted->shard;
+    if (!shard.accepts_writes()) continue;  // evictions are entries, too
+    if (shard.wants_pause()) {
+      exhausted = false;
+      continue;
+    }
+    Eviction& eviction = hosted->eviction;
+    const uint64_t before = eviction.evicted();
+    freed += eviction.evict(
+        options_.memory_policy, wanted / served, reactor_.clock().wall_ms(),
+        kEvictBudgetUs / static_cast<int64_t>(served), [this](DbId db, const KeyRef& key) {
+          front_.key_event(NotifyClass::kEvicted, "evicted", shards_.logical(db), key.bytes);
+        });
+    stats_.evicted_keys += eviction.evicted() - before;
+    exhausted = exhausted && eviction.exhausted();
+    front_.settle_pushes_of(shard);
+  }
+  if (freed > 0) {
+    exhausted_ = false;
+  } else if (exhausted) {
+    exhausted_ = true;
+  }
+  latency_.record("eviction-cycle", reactor_.clock().wall_ms() / 1000,
+                  (reactor_.clock().mono_ns() - start_ns) / 1'000'000,
+                  options_.latency_threshold_ms);
+  return freed;
+}
+
+void MemoryLimit::relieve() {
+  const uint64_t limit = options_.memory_limit;
+  uint64_t used = limit > 0 ? host_.used(low_mark(limit)) : 0;
+  uint64_t freed = 0;
+  const int64_t now_ns = reactor_.clock().mono_ns();
+  if (holds_up_writes()) wanted_.at_ns = now_ns;  // a command that waits cannot ask again
+  if (now_ns - wanted_.at_ns > kWantedMs * kNsPerMs) wanted_ = {};
+  const uint64_t mark = evicts() ? limit : low_mark(limit);
+  const auto serves = [](Shard& shard) { return shard.serves() && !shard.failed(); };
+  for (const auto& hosted : hosted_) {
+    Shard& shard = hosted->shard;
+    if (limit == 0 || shard.keyspace().catalog().feeds().empty() || host_.follows()) continue;
+    if (!shard.accepts_writes() || shard.wants_pause()) continue;
+    // Each shard has a stream of each feed.
+    trim_feeds(shard, limit / hosted_.size(), reactor_.clock().wall_ms());
+    front_.settle_pushes_of(shard);
+  }
+  if (used <= mark || !(evicts() ? shards_.any(serves) : can_cool())) {
+    exhausted_ = false;
+    for (const auto& hosted : hosted_) {  // checkpoints before the need for one do not count
+      hosted->fruitful_checkpoint = hosted->shard.checkpoint().finished_count();
+    }
+  } else {
+    freed = evicts() ? evict_keys(used) : cool_values(used);
+    used -= std::min(used, freed);
+  }
+  over_ = limit > 0 && used > limit;
+  frees_ = freed > 0;
+  host_.looked();
+}
+
+}  // namespace holdfast

@@ -1,0 +1,101 @@
+// Server: how its clients meet memory.limit (memory_limit.h): they wait for room, and for values
+// that have to be read back from the device.
+#include <algorithm>
+
+#include "base/text/parse_number.h"
+#include "replica/devices/volume.h"
+#include "server/metrics/memory_report.h"
+#include "server/server.h"
+
+namespace holdfast {
+namespace {
+
+constexpr int64_t kVolumesBudgetUs = 1000;
+constexpr uint64_t kVolumesShare = 4;  // of the limit, and beside it: what volumes may remember
+
+// What a checkpoint has still to write, stays.
+void cool_volumes(const Volumes& volumes, uint64_t bytes) {
+  const auto count = volumes.count();
+  volumes.visit([bytes, count](const std::string&, Volume& volume) {
+    if (volume.shard().failed()) return;
+    volume.shard().cold_values().cool(bytes / count,
+                                      kVolumesBudgetUs / static_cast<int64_t>(count));
+  });
+}
+
+}  // namespace
+
+size_t Server::fetch_values(Session& session, const Command* command,
+                            std::span<const std::string_view> args, bool waits) {
+  if (command != nullptr) command = command->called(args);
+  if (command != nullptr && command->has(kOnVolume)) {
+    return fetch_blocks(session, *command, args, waits);
+  }
+  if (command == nullptr || !command->reads_values) return 0;
+  std::vector<FoundKey> keys;
+  if (!command->arity_ok(args.size()) || !find_keys(command->spec, args, &keys)) return 0;
+  const DbId db = shards_.physical(session.settings.db);
+  size_t wanted = 0;
+  for (const FoundKey& found : keys) {
+    const KeyRef key = shards_.key(args[found.index]);
+    Shard* shard = shards_.of_slot(key.slot);
+    if (shard == nullptr) continue;
+    if (!waits && shard->cold_values().fetching() >= ColdValues::kMaxAhead) continue;
+    const Object* object = shard->keyspace().find(db, key);
+    if (object == nullptr || !object->cold()) continue;
+    if (command->reads_length && object->cold_size().length > 0) continue;
+    if (waits) memory_.want(*object);
+    ++wanted;
+    if (memory_.makes_room()) continue;
+    shard->cold_values().fetch(db, key, *object,
+                               waits ? value_for(session) : std::function<void()>());
+  }
+  return wanted;
+}
+
+std::function<void()> Server::value_for(const Session& session) {
+  return lifetime_.guard([this, id = session.id()] {
+    if (Session* waiter = this->session(id)) waiter->value_arrived();
+  });
+}
+
+// fetch_values() for a volume. If the arguments are wrong, the command says so itself.
+size_t Server::fetch_blocks(const Session& session, const Command& command,
+                            std::span<const std::string_view> args, bool waits) {
+  if (!waits || !command.arity_ok(args.size()) || args.size() < 5) return 0;
+  Volume* volume = hooks_.volumes == nullptr ? nullptr : hooks_.volumes->find(args[2]);
+  if (volume == nullptr) return 0;
+  uint64_t offset = 0, size = args[4].size();
+  if (parse_number(args[3], &offset) != std::errc()) return 0;
+  if (command.spec.name != "write" && parse_number(args[4], &size) != std::errc()) return 0;
+  if (offset > volume->bytes() || size > volume->bytes() - offset) return 0;
+  if (size > (command.spec.name == "zero" ? UINT32_MAX : Volume::kMostAtOnce)) return 0;
+  return volume->prepare(offset, size, command.has(kWrite), value_for(session)) ? 0 : 1;
+}
+
+MemoryLimit::Host Server::memory_host() {
+  const auto used = [this](uint64_t exact_above) {
+    const uint64_t all = hooks_.used_bytes();
+    if (all <= exact_above) return all;
+    const WorkMemory work = work_memory(*this);
+    const uint64_t most = options_.memory_limit / kVolumesShare;
+    if (hooks_.volumes != nullptr && work.volumes > most) {
+      cool_volumes(*hooks_.volumes, work.volumes - most);
+    }
+    return all - std::min(all, work.work());
+  };
+  const auto looked = [this] {
+    std::erase_if(memory_waiters_, [this](uint64_t id) {
+      Session* waiter = session(id);
+      const BlockReason reason = waiter == nullptr ? BlockReason::kNone : waiter->block_reason();
+      if (reason != BlockReason::kMemory && reason != BlockReason::kRoom) return true;
+      const bool waits =
+          reason == BlockReason::kMemory ? memory_.holds_up_writes() : memory_.makes_room();
+      if (!waits) waiter->unblock();
+      return !waits;
+    });
+  };
+  return {used, [this] { return follows(); }, looked};
+}
+
+}  // namespace holdfast

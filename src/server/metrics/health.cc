@@ -1,0 +1,243 @@
+// See health.h.
+#include "server/metrics/health.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "base/net/net.h"
+#include "replica/replica.h"
+#include "replica/snapshots/snapshots.h"
+#include "server/cluster_admin.h"
+#include "server/copies.h"
+#include "server/metrics/memory_report.h"
+#include "server/server.h"
+#include "server/sync/redis_source.h"
+
+namespace holdfast {
+namespace {
+
+class Finder {
+ public:
+  explicit Finder(Server& server) : server_(server), now_ns_(server.clock().boot_ns()) {}
+
+  std::vector<Problem> find() {
+    const std::vector<Shard*>& shards = server_.shards().all();
+    if (!shards.empty()) found_ = shards[0]->engine().problems();  // they share it
+    for (const Shard* shard : server_.router().hosted_shards()) look_at(*shard);
+    of_.clear();
+    look_for_coordinators();
+    look_at_certificate();
+    look_at_process();
+    for (const Problem& problem : server_.source().problems()) add(problem.name, problem.text);
+    look_at_memory();
+    if (ClusterAdmin* admin = server_.hooks().admin; admin != nullptr && admin->leads()) {
+      for (Problem& problem : admin->problems()) found_.push_back(std::move(problem));
+      for (const ClusterShard& shard : admin->map().shards) look_at_copies(shard);
+    }
+    return std::move(found_);
+  }
+
+ private:
+  void look_at(const Shard& shard) {
+    const ReplicaCore& core = shard.replica()->core();
+    const bool one_of_several = server_.shards().in_cluster();
+    of_ = one_of_several ? "shard " + std::to_string(shard.id()) + ": " : "";
+    if (core.disk_stalled(now_ns_)) add("stalled", "the device does not complete what is written");
+    if (!core.trusted()) add("log", "the end of the log was lost: it comes from the other members");
+    if (!core.whole()) add("records", "records are damaged: they come from the other members");
+    look_at_snapshots(shard);
+    if (one_of_several || core.alone()) return;
+    const size_t voters = core.membership().voters.size();
+    if (voters == 0) {
+      add("no-primary",
+          "this node has no data. A new group begins when all its members have been started; in an "
+          "existing group, the primary sends a copy. If the other members have no primary, see "
+          "docs/GROUPS.md, \"A group that has lost its majority\"");
+    } else if (!core.hears_leader(now_ns_)) {
+      const std::string of_them =
+          std::to_string(majority(voters)) + " of the " + std::to_string(voters);
+      add("no-primary",
+          server_.options().mode == Mode::kCoordinator
+              ? "the coordinators have no leader, so nobody takes over if a node fails: it takes " +
+                    of_them + ". Start them; if their data is lost for good, see " +
+                    "docs/CLUSTER.md, \"Coordinators that are lost\""
+              : "there is no primary: it takes " + of_them + " members. If they are lost for " +
+                    "good, see docs/GROUPS.md, \"A group that has lost its majority\"");
+    } else if (core.serving() && !shard.accepts_writes() && !core.hands_over()) {
+      add("no-quorum", "writes are refused: most of the members do not answer");
+    }
+    for (const Member& member : core.membership().voters) look_at(member, core.self());
+    for (const PeerStatus& peer : core.peer_status()) look_at(peer, *shard.replica());
+  }
+
+  // Only the primary knows how far a member is. A member that it does not reach is told already.
+  void look_at(const PeerStatus& peer, const Replica& replica) {
+    if (link_to(server_, peer.member.node).member != peer.member) return;
+    const bool lags = peer.durable != 0 && peer.durable < replica.committed_earlier();
+    if (!lags && peer.state != "snapshot") return;
+    const std::string node = "node " + std::to_string(peer.member.node);
+    add("behind " + node, node + " of this group is still catching up: stop no other member");
+  }
+
+  void look_at(const Member& member, const Member& self) {
+    if (member == self) return;
+    const std::string node = "node " + std::to_string(member.node);
+    const GroupPeer peer = link_to(server_, member.node);
+    if (!peer.up) {
+      const std::string address = client_address_of(server_, member.node);
+      add("member " + node,
+          node + " of this group is not reached" +
+              (address.empty() ? "" : ", at " + address + ": start it, or check the network"));
+    } else if (peer.member != member) {
+      add("member " + node, node + " of this group has another store: its copy is lost. The " +
+                                "primary sends it a new one if its data.dir was empty");
+    }
+  }
+
+  void look_at_copies(const ClusterShard& shard) {
+    const size_t there = shard.record.active.members.size();
+    const size_t wanted = shard.copies != 0 ? shard.copies : server_.options().cluster_replicas;
+    if (there == 0 || there >= wanted) return;  // without any it has no view, which is told
+    of_ = "shard " + std::to_string(shard.id) + ": ";
+    add("copies", std::to_string(there) + " of " + std::to_string(wanted) +
+                      " copies are there: the next one is made when a node can take it");
+  }
+
+  void look_for_coordinators() {
+    const std::vector<GroupMember>& configured = server_.options().cluster_coordinators;
+    if (server_.options().mode != Mode::kStorage || configured.empty()) return;
+    const auto reaches_some = [this](const std::vector<GroupMember>& all) {
+      return std::ranges::any_of(all,
+                                 [this](const auto& one) { return link_to(server_, one.node).up; });
+    };
+    if (!reaches_some(configured) && !reaches_some(server_.hooks().cluster_map()->coordinators))
+      add("coordinators", "no coordinator is reached: nobody takes over if a node fails");
+  }
+
+  void look_at_snapshots(const Shard& shard) {
+    if (shard.snapshots() == nullptr) return;
+    for (const CatchUps::Trouble& trouble : shard.snapshots()->catch_ups().troubles()) {
+      const std::string node = "node " + std::to_string(trouble.node);
+      add("snapshot " + node,
+          "the copy for " + node + " was given up " +
+              (trouble.failures == 1 ? "once" : std::to_string(trouble.failures) + " times") +
+              " (" + trouble.reason + "). " +
+              (trouble.slows_writers ? "Writes are slowed until the next one has arrived"
+                                     : "It is tried again"));
+    }
+  }
+
+  void look_at_memory() {
+    if (!server_.memory().out_of_memory()) return;
+    if (const uint64_t bytes = server_.memory().wanted_bytes(); bytes > 0) {
+      return add("memory",
+                 "memory.limit is reached: a single value of " + human_bytes(bytes) +
+                     " must stay in memory while it is used, so commands that add data are "
+                     "refused (OOM). Raise the limit, shorten the value, or spread it over "
+                     "several keys");
+    }
+    add("memory",
+        "memory.limit is reached and nothing can be freed: commands that add data are refused "
+        "(OOM). Raise it, delete keys, or let memory.policy evict some");
+  }
+
+  void look_at_process() {
+    if (!server_.hooks().problems) return;
+    for (const Problem& problem : server_.hooks().problems()) add(problem.name, problem.text);
+  }
+
+  void look_at_certificate() {
+    const CertificateLife life = server_.hooks().certificate_life();
+    const int64_t now_s = server_.clock().wall_ms() / 1000;
+    if (!life.nears_end(now_s)) return;
+    add("certificate", life.is_good(now_s) ? "the certificate of tls.cert_file ends in " +
+                                                 std::to_string(life.days_left(now_s)) + " days"
+                                           : "the certificate of tls.cert_file has expired");
+  }
+
+  void add(const std::string& name, const std::string& text) {
+    found_.push_back({of_ + name, of_ + text});
+  }
+
+  Server& server_;
+  const int64_t now_ns_;
+  std::string of_;  // which shard
+  std::vector<Problem> found_;
+};
+
+std::string_view why_not_ready(const Shard& shard, int64_t now_ns) {
+  const ReplicaCore& core = shard.replica()->core();
+  if (shard.failed()) return "the log failed";
+  if (shard.serves()) {
+    return shard.accepts_writes() ? "" : "the device or most other members do not answer";
+  }
+  if (!core.hears_leader(now_ns)) return "there is no primary";
+  return core.whole() && core.trusted() ? "" : "the copy is not whole yet";
+}
+
+}  // namespace
+
+std::string why_not_ready(Server& server) {
+  if (server.loading() != nullptr) return "the store is being loaded";
+  if (server.front().clients().stopping()) return "it stops";
+  const int64_t now_ns = server.clock().boot_ns();
+  if (!server.shards().in_cluster()) {
+    const Shard* only = server.shards().only();
+    if (only == nullptr) return "it starts";
+    const std::string_view why = why_not_ready(*only, now_ns);
+    // A rolling restart must not take the next member while this one cannot stand in for it.
+    const ReplicaCore& core = only->replica()->core();
+    const std::vector<Member>& voters = core.membership().voters;
+    const bool votes = std::ranges::find(voters, core.self()) != voters.end();
+    return std::string(why.empty() && !votes ? "this member has no vote yet" : why);
+  }
+  const ClusterMap* map = server.hooks().cluster_map ? server.hooks().cluster_map() : nullptr;
+  if (map == nullptr || map->revision == 0) return "no coordinator has told it yet what to serve";
+  const Member self = server.hooks().cluster_self();
+  for (const ClusterShard& shard : map->shards) {
+    const std::vector<Member>& members = shard.record.active.members;
+    const auto member = std::ranges::find(members, self.node, &Member::node);
+    if (member == members.end()) continue;
+    const Shard* here = server.router().find_hosted(shard.id);
+    const std::string_view why = *member != self   ? "its copy was on a disk that is gone"
+                                 : here == nullptr ? "not opened yet"
+                                                   : why_not_ready(*here, now_ns);
+    if (!why.empty()) return "shard " + std::to_string(shard.id) + ": " + std::string(why);
+  }
+  return {};
+}
+
+bool coordinator_votes(Server& server, NodeId coordinator) {
+  const ReplicaCore& core = server.shards().first()->replica()->core();
+  const std::vector<Member>& voters = core.membership().voters;
+  const auto voter = std::ranges::find(voters, coordinator, &Member::node);
+  if (voter == voters.end()) return false;
+  const GroupPeer peer = link_to(server, coordinator);
+  return !peer.up || peer.member == *voter;  // with another store it has lost its vote
+}
+
+std::string_view coordinator_state(Server& server, NodeId coordinator) {
+  const bool is_one = server.options().mode == Mode::kCoordinator;
+  const bool self = is_one && coordinator == server.options().cluster_node;
+  if (!self && !link_to(server, coordinator).up) return "down";
+  if (!is_one) return "up";
+  if (server.shards().first()->replica()->core().leader().node == coordinator) return "leads";
+  return coordinator_votes(server, coordinator) ? "follows" : "joins";
+}
+
+std::vector<Problem> find_problems(Server& server) { return Finder(server).find(); }
+
+void ProblemLog::look(const std::vector<Problem>& problems) {
+  std::map<std::string, std::string> now;
+  for (const Problem& problem : problems) now[problem.name] = problem.text;
+  for (const auto& [name, text] : now) {
+    if (!told_.contains(name)) log_warning("problem", {{"what", text}});
+  }
+  for (const auto& [name, text] : told_) {
+    if (!now.contains(name)) log_info("problem is over", {{"what", text}});
+  }
+  told_ = std::move(now);
+}
+
+}  // namespace holdfast

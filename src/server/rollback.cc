@@ -1,0 +1,78 @@
+// See rollback.h.
+#include "server/rollback.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/assert.h"
+
+namespace holdfast {
+namespace {
+
+// Commands on the server or the connection that leave nothing to undo.
+constexpr std::string_view kHarmless[] = {
+    "atomic",         "unwatch",       "wait",           "waitaof",       "role",
+    "config|get",     "client|id",     "client|getname", "client|info",   "client|list",
+    "client|caching", "acl|whoami",    "script|load",    "script|exists", "function|list",
+    "function|stats", "function|dump", "slowlog|get",    "slowlog|len",   "script|show",
+    "commandlog|get", "commandlog|len"};
+
+// Changes of single keys can be undone. Changes of whole databases, of functions, of the server
+// (a checkpoint too: U2) and of the connection cannot.
+bool can_be_undone(const Command& command) {
+  if (command.has(kReadonly)) return true;
+  if (command.spec.keys[0].has_keys() && !command.has(kAdmin)) return true;
+  if ((command.spec.flags & (kWrite | kAdmin | kNoScript)) == 0) return true;
+  return std::ranges::find(kHarmless, command.full_name) != std::end(kHarmless);
+}
+
+}  // namespace
+
+void Rollback::begin(std::span<Shard* const> shards, uint64_t most_bytes) {
+  HF_ASSERT(!active_);
+  active_ = true;
+  shards_ = shards;
+  most_bytes_ = most_bytes;
+  for (Shard* shard : shards_) shard->begin_undoable();
+  pubsub_.hold();
+}
+
+std::string Rollback::refusal(const Command& command) const {
+  if (!can_be_undone(command)) {
+    return "ERR '" + command.full_name +
+           "' cannot be undone: send it outside of the transaction or script";
+  }
+  if (!command.has(kWrite) && !command.has(kMayReplicate)) return {};
+  uint64_t bytes = pubsub_.held_bytes();
+  for (const Shard* shard : shards_) bytes += shard->undo().bytes();
+  if (bytes <= most_bytes_) return {};
+  return "ERR more than " + std::to_string(most_bytes_ >> 20) +
+         " MiB would have to be undone: split the transaction or script";
+}
+
+void Rollback::keep() {
+  active_ = false;
+  for (Shard* shard : shards_) shard->keep_effects();
+  pubsub_.release();
+}
+
+std::vector<Rollback::Key> Rollback::undo(std::string_view error) {
+  active_ = false;
+  std::vector<Key> keys;
+  for (Shard* shard : shards_) {
+    UndoneWrite trace{shard->last_seq(), shard->now_ms(),
+                      std::string(error.substr(0, UndoneWrite::kMostErrorBytes))};
+    shard->undo().visit([&](const Effect& effect) {
+      keys.push_back({shard, effect.db, std::string(effect.key.bytes)});
+      if (trace.keys.size() == UndoneWrite::kMostKeys) return;
+      trace.keys.emplace_back(effect.db, effect.key.hash);
+    });
+    shard->undo_effects();
+    if (!trace.keys.empty()) shard->traces().undid(std::move(trace));
+  }
+  pubsub_.drop_held();
+  relay_.drop_pending();
+  return keys;
+}
+
+}  // namespace holdfast

@@ -1,0 +1,164 @@
+// See script_run.h.
+#include "server/script_run.h"
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "server/server.h"
+#include "server/sync/redis_source.h"
+
+namespace holdfast {
+
+bool ScriptRun::admit(CommandContext& c, uint32_t flags, bool read_only_command) {
+  if ((flags & kScriptCompat) != 0) return true;
+  if ((flags & kScriptNoCluster) != 0 && c.server.shards().in_cluster()) {
+    c.fail("ERR Can not run script on cluster, 'no-cluster' flag is set.");
+    return false;
+  }
+  if ((flags & (kScriptAllowOom | kScriptNoWrites)) == 0 && c.server.memory().out_of_memory()) {
+    c.fail(
+        "OOM allow-oom flag is not set on the script, can not run it when used memory > "
+        "'maxmemory'");
+    return false;
+  }
+  if ((flags & kScriptNoWrites) != 0) return true;
+  if (c.server.follows() && !c.server.source().is_stream(c.origin.source.get())) {
+    c.fail("READONLY Can not run script with write flag on readonly replica.");
+    return false;
+  }
+  if (c.shard().failed()) {
+    c.fail(errors::kLogFailed);
+    return false;
+  }
+  if (read_only_command) {
+    c.fail("ERR Can not execute a script with write flag using *_ro command.");
+    return false;
+  }
+  return true;
+}
+
+ScriptRun::ScriptRun(CommandContext& c, uint32_t flags, bool read_only_command, bool of_eval,
+                     std::string_view its_name)
+    : context(c),
+      name(its_name),
+      eval(of_eval),
+      start_ns(c.server.clock().mono_ns()),
+      server_(c.server),
+      db_(c.client.settings.db),
+      read_only_(read_only_command || (flags & kScriptNoWrites) != 0),
+      allow_oom_((flags & kScriptAllowOom) != 0),
+      any_slot_((flags & kScriptAllowCrossSlotKeys) != 0),
+      out_of_memory_(c.server.memory().out_of_memory()) {
+  HF_ASSERT(server_.scripting().running == nullptr);
+  server_.scripting().running = this;
+}
+
+ScriptRun::~ScriptRun() {
+  context.client.settings.db = db_;
+  server_.scripting().running = nullptr;
+}
+
+std::string_view ScriptRun::busy_error() const {
+  return !eval ? "BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN "
+                 "NOSAVE."
+               : "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN "
+                 "NOSAVE.";
+}
+
+std::string_view ScriptRun::interrupt() {
+  if (!busy_) {
+    const int64_t took_ms = (server_.clock().mono_ns() - start_ns) / 1'000'000;
+    if (took_ms < server_.options().script_busy_ms) return {};
+    log_warning("a script runs for long; other clients get BUSY until it ends",
+                {{"script", name}, {"ms", took_ms}});
+    busy_ = true;
+  }
+  server_.serve_while_busy(session_of(context));
+  if (!killed) return {};
+  log_warning("script killed", {{"script", name}});
+  return eval ? "Error running script: Script killed by user with SCRIPT KILL..."
+              : "Error running function: Script killed by user with FUNCTION KILL";
+}
+
+const Command* ScriptRun::find_command(std::span<const std::string_view> args) const {
+  const Command* command = server_.commands().find(args[0]);
+  return command == nullptr ? nullptr : command->called(args);
+}
+
+std::optional<bool> ScriptRun::permits(std::span<const std::string_view> args) const {
+  const Command* command = find_command(args);
+  if (command == nullptr) return {};
+  return server_.front().access().check(context.client, *command, args).allowed();
+}
+
+std::string ScriptRun::refusal(const Command& command,
+                               std::span<const std::string_view> args) const {
+  if (!command.arity_ok(args.size()) || !command.spec.handler) {
+    return "Wrong number of args calling Redis command from script";
+  }
+  if (command.has(kNoScript)) return "This Redis command is not allowed from script";
+  const FrontClient& session = context.client;
+  if (const AclDecision access = server_.front().access().check(session, command, args);
+      !access.allowed()) {
+    server_.front().access().record_denial(session, access, AclContext::kLua, command, args);
+    return "ACL failure in script: " + acl_denial_text(access, *session.user, command, args, false);
+  }
+  if ((command.has(kWrite) || command.has(kMayReplicate)) && read_only_) {
+    return "Write commands are not allowed from read-only scripts.";
+  }
+  if (command.has(kWrite) && context.shard().failed()) return "-" + std::string(errors::kLogFailed);
+  if (command.has(kWrite) && context.shard().engine().removed())
+    return "-" + std::string(errors::kStoreRemoved);
+  // A script that has begun to write is not stopped half way.
+  if (command.has(kDenyOom) && !wrote && !allow_oom_) {
+    if (out_of_memory_) return "-OOM command not allowed when used memory > 'maxmemory'.";
+    if (context.shard().engine().out_of_space()) return "-" + std::string(errors::kDeviceFull);
+  }
+  return {};
+}
+
+std::string ScriptRun::refusal_of_keys(const Command& command,
+                                       std::span<const std::string_view> args) {
+  const Route route = server_.router().route_of_keys(command, args);
+  const bool on_all_keys = (command.spec.categories & kCatKeyspace) != 0 &&
+                           (command.has(kWrite) || command.has(kReadonly)) &&
+                           !command.spec.keys[0].has_keys();
+  if (on_all_keys && context.client.settings.name == kGatewayName) {
+    for (SlotId slot = 0; slot < kSlotCount; ++slot) {
+      if (server_.shards().serving(slot) != nullptr) continue;
+      return "'" + command.full_name +
+             "' is not possible inside a script through a gateway, because the keys are on several "
+             "nodes: send it as a command of its own";
+    }
+  }
+  if (route.slot == Route::kNoSlot) return {};
+  constexpr const char* kOtherSlot =
+      "Script attempted to access keys that do not hash to the same slot";
+  if (route.crosses_slots) return kOtherSlot;
+  if (route.shard == nullptr || !route.shard->serves()) {
+    return "Script attempted to access a non local key in a cluster node";
+  }
+  if (context.slot() == Route::kNoSlot) {
+    context.bind(static_cast<SlotId>(route.slot), *route.shard);
+  } else if (context.slot() != route.slot && !(any_slot_ && &context.shard() == route.shard)) {
+    return kOtherSlot;
+  }
+  return {};
+}
+
+std::string ScriptRun::call(std::span<const std::string_view> args, ReplyWriter& reply) {
+  const Command* command = find_command(args);
+  std::string reason =
+      command == nullptr ? "Unknown Redis command called from script" : refusal(*command, args);
+  if (reason.empty() && server_.shards().in_cluster()) reason = refusal_of_keys(*command, args);
+  if (reason.empty()) {
+    if (command->has(kWrite)) wrote = true;
+    context.executor.run_nested(context, reply, *command, args, true);
+  } else {
+    CallStats& calls = server_.stats().calls;
+    if (command != nullptr) ++calls.of(*command).rejected;
+    calls.count_error(reason.starts_with('-') ? reason.substr(1, reason.find(' ') - 1) : "ERR");
+  }
+  return reason;
+}
+
+}  // namespace holdfast

@@ -1,0 +1,57 @@
+// ScriptRun: the server's side of a script or function while it runs.
+//
+// A run is part of the command that started it (EVAL, FCALL): commands that the script calls are
+// nested commands, so all effects are one entry of the log and recovery runs no script.
+//
+// A script that runs longer than script.busy_ms serves other clients between its instructions: they
+// get BUSY for all but what may end it.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include "script/host.h"
+#include "server/context.h"
+
+namespace holdfast {
+
+class ScriptRun final : public ScriptHost {
+ public:
+  // Whether a script with these flags (ScriptFlag) may run now. If not, the reason was replied.
+  static bool admit(CommandContext& c, uint32_t flags, bool read_only_command);
+
+  ScriptRun(CommandContext& c, uint32_t flags, bool read_only_command, bool of_eval,
+            std::string_view its_name);
+  ~ScriptRun() override;
+  ScriptRun(const ScriptRun&) = delete;
+  ScriptRun& operator=(const ScriptRun&) = delete;
+
+  std::string call(std::span<const std::string_view> args, ReplyWriter& reply) override;
+  std::optional<bool> permits(std::span<const std::string_view> args) const override;
+  std::string_view interrupt() override;
+
+  // What other clients are answered meanwhile.
+  std::string_view busy_error() const;
+
+  CommandContext& context;
+  const std::string_view name;  // a script's SHA1, a function's name
+  const bool eval;              // SCRIPT KILL ends it, not FUNCTION KILL
+  const int64_t start_ns;
+  bool wrote = false;
+  bool killed = false;
+
+ private:
+  const Command* find_command(std::span<const std::string_view> args) const;
+  // Why the command may not run; empty if it may.
+  std::string refusal(const Command& command, std::span<const std::string_view> args) const;
+  // Why a node of a cluster refuses its keys. The first keys of a script decide on its shard.
+  std::string refusal_of_keys(const Command& command, std::span<const std::string_view> args);
+
+  Server& server_;
+  const int db_;  // of the caller: a SELECT holds until the script ends
+  const bool read_only_, allow_oom_;
+  const bool any_slot_;       // of its shard, in a cluster
+  const bool out_of_memory_;  // when it began
+  bool busy_ = false;         // over its time: others are served and refused
+};
+
+}  // namespace holdfast

@@ -1,0 +1,267 @@
+// See server.h.
+#include "server/server.h"
+
+#include <algorithm>
+#include <span>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "base/text/quoted.h"
+#include "options/notify_class.h"
+#include "replica/expire_due.h"
+#include "server/sync/failover.h"
+#include "server/sync/followers.h"
+#include "server/sync/migration.h"
+#include "server/sync/redis_source.h"
+
+namespace holdfast {
+namespace {
+
+constexpr int64_t kTickMs = 100;
+constexpr uint32_t kGarbagePerTurn = 512;  // objects of dropped databases freed in a turn
+
+}  // namespace
+
+Server::Server(Reactor& reactor, Net& net, Random& random, Options& options, Shards& shards,
+               ServerHooks hooks)
+    : reactor_(reactor),
+      random_(random),
+      options_(options),
+      shards_(shards),
+      hooks_(std::move(hooks)),
+      front_(reactor, net, options,
+             {.name = "server",
+              .commands = commands_,
+              .make =
+                  [this](uint64_t id, std::unique_ptr<Conn> conn) {
+                    return std::make_unique<Session>(*this, id, std::move(conn));
+                  },
+              .hash_seed = shards.hash_seed(),
+              .disk = hooks_.disk,
+              .publish = hooks_.publish}),
+      source_(make_source(net)),
+      start_wall_ms_(reactor.clock().wall_ms()) {
+  // 40 hexadecimal digits that tell one process from another, as Redis's run_id.
+  run_id_ = (hex16(random.next()) + hex16(random.next()) + hex16(random.next())).substr(0, 40);
+  prepare_for_followers();
+  migrations_ = std::make_unique<Migrations>(
+      MigrationHost{reactor_, net, watched_keys_, [this](uint64_t waiting) {
+                      const int64_t now_ms = clock().wall_ms();
+                      if (front_.paused(now_ms)) return false;
+                      session(waiting)->run_again(now_ms);
+                      serve_ready_keys();
+                      return true;
+                    }});
+  front_.tracking().on_use = [this](bool used) {
+    shards_.listen(ChangeListener::kClientCaches, used ? &front_.tracking() : nullptr);
+  };
+  for (Shard* shard : shards_.all()) host(*shard);
+  shards_.on_added([this](Shard& shard) { host(shard); });
+  shards_.on_slots([this] { slots_changed(); });
+  for (Devices* devices : hooks_.devices()) {
+    if (devices == nullptr) continue;
+    devices->on_opened([this](Shard& shard) { listen_to(shard); });
+  }
+  reactor_.add_turn_end(lifetime_.guard([this] { turn_end(); }));
+  reactor_.run_after(kTickMs, lifetime_.guard([this] { every_100ms(); }));
+  memory_.watch();
+}
+
+void Server::listen_to(Shard& shard) {
+  shard.events().on_commit = [this, &shard] {
+    source_->committed();
+    front_.committed(shard);
+  };
+  shard.events().on_failure = [this](const Status& status) { on_failure(status); };
+  shard.events().on_serving = [this, &shard](bool serves) { serving_changed(shard, serves); };
+}
+
+void Server::host(Shard& shard) {
+  hosted_.push_back({&shard});
+  memory_.add(shard);
+  configure(shard);
+  listen_to(shard);
+  source_->look();
+}
+
+Server::~Server() {
+  lifetime_.end();
+  shards_.on_added({});
+  shards_.on_slots({});
+  shards_.listen(ChangeListener::kClientCaches, nullptr);
+  for (Devices* devices : hooks_.devices()) {
+    if (devices != nullptr) devices->on_opened({});
+  }
+  for (Shard* shard : shards_.all()) {
+    shard->events().on_commit = {};
+    shard->events().on_failure = {};
+    shard->events().on_serving = {};
+  }
+  front_.clients().clear();
+}
+
+void Server::turn_end() {
+  for (Shard* shard : shards_.all()) shard->submit();
+  for (Devices* devices : hooks_.devices()) {
+    if (devices != nullptr) devices->submit();
+  }
+  front_.tracking().broadcast();
+  const Dependency entries = entries_of_turn();
+  if (front_.deliveries().pending()) front_.deliveries().settle(entries);
+  if (front_.relay().pending()) front_.relay().settle(entries);
+  front_.relay().send_committed();
+  std::erase_if(lookers_,
+                [this](uint64_t id) { return session(id) == nullptr || session(id)->look(); });
+  followers_->work();
+  migrations_->turn();
+  if (!to_confirm_.empty()) confirm_reads();
+  front_.flush();
+  front_.free_closed();
+  look_at_logs();
+  bool garbage = false;
+  for (Shard* shard : shards_.all()) {
+    Keyspace& keyspace = shard->keyspace();
+    if (keyspace.garbage().count() > 0 && keyspace.garbage().collect(kGarbagePerTurn))
+      garbage = true;
+  }
+  if (garbage) reactor_.post([] {});  // another turn soon, even if no client asks for one
+}
+
+Dependency Server::entries_of_turn() {
+  Dependency all;
+  for (Hosted& hosted : hosted_) {
+    const Seq last = hosted.shard->last_seq();
+    if (last != hosted.told) all.add(hosted.shard, last);
+    hosted.told = last;
+  }
+  return all;
+}
+
+void Server::serve_ready_keys() {
+  if (!blocked_keys_.any_ready()) return;
+  const int64_t now_ms = clock().wall_ms();
+  if (front_.paused(now_ms)) return;  // every_100ms() asks again
+  while (blocked_keys_.any_ready()) {
+    blocked_keys_.begin_serving();
+    while (Session* session = blocked_keys_.next_to_serve()) session->run_again(now_ms);
+  }
+}
+
+// What is going to be refused for want of room need not wait. What a script does is known only when
+// it has run.
+bool Server::waits_for_log(uint32_t flags, const Route& route) const {
+  if (behind_.empty() || !may_write(flags)) return false;
+  const auto holds_up = [&](Shard& shard) {
+    return std::ranges::find(behind_, &shard) != behind_.end() &&
+           ((flags & kDenyOom) == 0 || !shard.engine().out_of_space());
+  };
+  if (route.shard != nullptr) return holds_up(*route.shard);
+  return route.slot == Route::kNoSlot && shards_.any(holds_up);
+}
+
+// Of shards that are not served (any more) all that waits is refused, or sent elsewhere.
+void Server::look_at_logs() {
+  std::vector<Shard*> behind;
+  for (Shard* shard : shards_.all()) {
+    if (shard->serves() && shard->wants_pause()) behind.push_back(shard);
+  }
+  for (const Devices* devices : hooks_.devices()) {
+    if (devices != nullptr) devices->add_busy(&behind);
+  }
+  if (behind == behind_) return;
+  if (behind_.empty()) ++stats().writes_paused;
+  behind_ = std::move(behind);
+  for (Session& session : sessions()) {
+    if (session.block_reason() == BlockReason::kLog) session.unblock();  // it looks again
+  }
+}
+
+// What was not committed is unknown to everyone: a reply of either kind would be a guess, so the
+// connection is closed instead (clients take that as "outcome unknown").
+//
+// Shards that share an engine fail one after the other, for the same reason.
+void Server::on_failure(const Status& status) {
+  if (std::exchange(failure_told_, true)) return;
+  for (const auto& [id, client] : front_.clients().all()) {
+    if (client->output.held()) client->close_now("the log failed: the outcome is unknown");
+  }
+  if (on_log_failure_) on_log_failure_(status);
+}
+
+void Server::every_100ms() {
+  reactor_.run_after(kTickMs, lifetime_.guard([this] { every_100ms(); }));
+  const int64_t now_ms = clock().wall_ms();
+  front_.every_100ms(now_ms);
+  release_gateways();
+  serve_ready_keys();
+  executor_.imports =
+      std::ranges::any_of(sessions(), [](const Session& one) { return one.source != nullptr; });
+  stats().peak_memory = std::max(stats().peak_memory, hooks_.used_bytes());
+  shards_.set_access_clock(static_cast<uint32_t>(now_ms / 1000));
+  expire_slice();
+}
+
+void Server::expire_slice() {
+  if (!active_expire_ || expire_slice_pending_ || !executor_.erases_expired()) return;
+  if (front_.clients().stopping() || front_.paused(clock().wall_ms())) return;
+  const int64_t start_ns = clock().mono_ns();
+  bool more = false;
+  const std::vector<Shard*>& all = shards_.all();
+  for (size_t i = 0; i < all.size() && !more; ++i) {
+    const int64_t took_us = (clock().mono_ns() - start_ns) / 1000;
+    const int64_t left_us = options_.expire_budget_us - took_us;
+    more = i > 0 && left_us <= 0;
+    if (more) break;
+    Shard& shard = *all[expires_next_++ % all.size()];
+    stats().expired_keys += expire_due(shard, i == 0 ? options_.expire_budget_us : left_us, &more);
+  }
+  latency().record("expire-cycle", clock().wall_ms() / 1000,
+                   (clock().mono_ns() - start_ns) / 1'000'000, options_.latency_threshold_ms);
+  serve_ready_keys();
+  if (!more) return;
+  // Sockets get their turn between two slices; a quarter of the time is the most that is taken.
+  expire_slice_pending_ = true;
+  reactor_.run_after(std::max<int64_t>(1, options_.expire_budget_us * 3 / 1000),
+                     lifetime_.guard([this] {
+                       expire_slice_pending_ = false;
+                       expire_slice();
+                     }));
+}
+
+uint64_t Server::expire_due(Shard& shard, int64_t budget_us, bool* more) {
+  const auto expiring = [this](DbId db, const KeyRef& key) {
+    front_.key_event(NotifyClass::kExpired, "expired", shards_.logical(db), key.bytes);
+  };
+  const uint64_t erased =
+      expire_due_keys(shard, clock(), clock().wall_ms(), budget_us, expiring, more);
+  if (!*more) {
+    expire_due_fields(
+        shard, clock(), clock().wall_ms(), budget_us,
+        [this](DbId db, const KeyRef& key, bool emptied) {
+          front_.fields_expired(shards_.logical(db), key.bytes, emptied);
+        },
+        more);
+  }
+  front_.settle_pushes_of(shard);
+  return erased;
+}
+
+void Server::configure(Shard& shard) const {
+  shard.traces().keep_slow(options_.slowlog_slower_than_us, options_.slowlog_max_len);
+  Keyspace& keyspace = shard.keyspace();
+  keyspace.set_limits(options_.collections);
+  keyspace.use_clock().count({.on = counts_uses(options_.memory_policy),
+                              .log_factor = options_.lfu_log_factor,
+                              .decay_minutes = options_.lfu_decay_minutes});
+}
+
+void Server::apply_setting(const OptionSpec& option) {
+  if (option.name == "log.level") set_log_level(options_.log.level);
+  executor_.trim_logs();
+  if (option.name == "memory.limit") memory_limit_changed_ = true;  // see after_command()
+  for (Shard* shard : shards_.all()) configure(*shard);
+  front_.apply_setting(option.name);
+}
+
+}  // namespace holdfast

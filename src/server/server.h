@@ -1,0 +1,236 @@
+// Server: what a process that keeps data consists of, and the turn that ties it together. Front has
+// the clients, Router finds a command's shard, Executor runs it there, MemoryLimit frees memory,
+// and Scripting runs Lua. A Session takes each command through them.
+//
+// Each turn, sessions parse and run commands. At its end the shards' entries are submitted, then
+// replies that may leave are written, then closed sessions are freed. In this order, a commit that
+// completes at once frees its replies in the same turn.
+//
+// Bounds: maxclients; output, query buffer and pre-auth limits per session; commands that write
+// wait while a shard wants_pause(): too much is logged and not committed, or the log has no room.
+// Threads: the reactor's only.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/lifetime.h"
+#include "base/net/net.h"
+#include "base/random.h"
+#include "base/reactor/reactor.h"
+#include "front/front.h"
+#include "options/option_table.h"
+#include "options/options.h"
+#include "replica/shards.h"
+#include "script/scripting.h"
+#include "server/all_commands.h"
+#include "server/executor.h"
+#include "server/feed_writer.h"
+#include "server/memory_limit.h"
+#include "server/router.h"
+#include "server/server_hooks.h"
+#include "server/session.h"
+#include "server/watched_keys.h"
+
+namespace holdfast {
+
+// How far a store is loaded.
+struct Loading {
+  int64_t since_ms = 0;  // wall clock
+  uint64_t total_bytes = 0;
+  uint64_t loaded_bytes = 0;
+};
+
+class Failover;
+class Followers;
+struct Followed;
+class Migrations;
+class RedisSource;
+
+class Server {
+ public:
+  // All references outlive the server. `options` is changed by CONFIG SET.
+  Server(Reactor& reactor, Net& net, Random& random, Options& options, Shards& shards,
+         ServerHooks hooks);
+  ~Server();
+  Server(const Server&) = delete;
+  Server& operator=(const Server&) = delete;
+
+  // Opens the configured listeners; the first failure is returned with its address.
+  Status listen() { return front_.clients().listen(options_); }
+  // While the store is being loaded, and no shard is there, data are asked for in vain. Null: it is
+  // loaded.
+  void set_loading(const Loading* loading) { loading_ = loading; }
+  const Loading* loading() const { return loading_; }
+  // Where it listens, ports resolved.
+  std::vector<Address> addresses() const { return front_.clients().addresses(); }
+
+  // Called once, when the log failed: the node stops.
+  void on_log_failure(std::function<void(const Status&)> hook) {
+    on_log_failure_ = std::move(hook);
+  }
+
+  Reactor& reactor() { return reactor_; }
+  Clock& clock() { return reactor_.clock(); }
+  Random& random() { return random_; }
+  Options& options() { return options_; }
+  const Options& options() const { return options_; }
+  Front& front() { return front_; }
+  const Front& front() const { return front_; }
+  Router& router() { return router_; }
+  const Router& router() const { return router_; }
+  Executor& executor() { return executor_; }
+  MemoryLimit& memory() { return memory_; }
+  Shards& shards() { return shards_; }
+  const CommandTable& commands() const { return commands_; }
+  ServerStats& stats() { return front_.stats(); }
+  const ServerStats& stats() const { return front_.stats(); }
+  LatencyMonitor& latency() { return executor_.latency(); }
+  const ServerHooks& hooks() const { return hooks_; }
+  // A coordinator's, when it is there; it outlives the server's commands.
+  void set_admin(ClusterAdmin* admin) { hooks_.admin = admin; }
+  int64_t start_wall_ms() const { return start_wall_ms_; }
+  const std::string& run_id() const { return run_id_; }
+  Batch& batch() { return batch_; }
+
+  // In order of id.
+  auto sessions() const { return front_.clients().all_as<Session>(); }
+  Session* session(uint64_t id) const { return static_cast<Session*>(front_.clients().find(id)); }
+
+  // --- called by sessions ---
+  // Does what has to follow a whole command, transaction or script, and not the parts of one: its
+  // entry is complete and new ones may be begun. False: there was nothing to do.
+  bool after_command() {
+    const bool limit_changed = std::exchange(memory_limit_changed_, false);
+    if (limit_changed) memory_.watch();
+    if (!blocked_keys_.any_ready()) return limit_changed;
+    serve_ready_keys();
+    return true;
+  }
+  WatchedKeys& watched_keys() { return watched_keys_; }
+  BlockedKeys& blocked_keys() { return blocked_keys_; }
+  Migrations& migrations() { return *migrations_; }
+  // Calls Session::look() at the end of each turn, until that is true.
+  void look_each_turn(const Session& session) { lookers_.insert(session.id()); }
+  FeedWriter& feeds() { return feeds_; }
+
+  // --- following a Redis (in following.cc) ---
+  RedisSource& source() { return *source_; }
+  const RedisSource& source() const { return *source_; }
+  bool follows() const;
+  // Those that follow this one.
+  Followers& followers() { return *followers_; }
+  Failover& failover() { return *failover_; }
+
+  // --- values on the device, memory (in memory_pressure.cc) ---
+  // Asks for the values that the request needs and that are on the device only; gives how many.
+  // `waits`: the session is told of each (Session::value_arrived). While makes_room() they are only
+  // counted.
+  size_t fetch_values(Session& session, const Command* command,
+                      std::span<const std::string_view> args, bool waits);
+  // The session is blocked for memory, and is unblocked when there is some.
+  void wait_for_memory(const Session& session) { memory_waiters_.insert(session.id()); }
+  // True when the command writes, and the log has to come nearer first.
+  bool waits_for_log(uint32_t flags, const Route& route) const;
+
+  // --- in a group (serving.cc) ---
+  // True when the command has to wait: this primary cannot be sure that it still is one.
+  bool waits_for_lease(const Session& session, const Command& command, const Route& route,
+                       size_t request_end);
+
+  // --- scripts (serving beside a long one: busy.cc) ---
+  Scripting& scripting() { return scripting_; }
+  // Looks after all clients but the caller, from within its script.
+  void serve_while_busy(Session& caller);
+
+  // --- limits and settings ---
+  void apply_setting(const OptionSpec& option);  // after CONFIG SET
+  void set_active_expire(bool on) { active_expire_ = on; }
+
+ private:
+  struct Hosted {
+    Shard* shard;
+    Seq told = 0;  // the last entry of the turn before
+  };
+
+  void host(Shard& shard);
+  void configure(Shard& shard) const;  // by the options
+  void serving_changed(Shard& shard, bool serves);
+  void slots_changed();
+  void release_gateways();
+  void forget_tracked_keys();
+  // following.cc
+  std::unique_ptr<RedisSource> make_source(Net& net);
+  void prepare_for_followers();
+  void follow_next(Followed whom);
+
+  // All entries of this turn. Once a turn.
+  Dependency entries_of_turn();
+  void confirm_later(Shard& shard, const Session& session);
+  void confirm_reads();
+  void turn_end();
+  void listen_to(Shard& shard);
+  void on_failure(const Status& status);
+  void every_100ms();
+  void expire_slice();
+  uint64_t expire_due(Shard& shard, int64_t budget_us, bool* more);
+  MemoryLimit::Host memory_host();
+  std::function<void()> value_for(const Session& session);
+  size_t fetch_blocks(const Session& session, const Command& command,
+                      std::span<const std::string_view> args, bool waits);
+  void look_at_logs();
+  // Lets the sessions go on whose keys have been given what they wait for. Called when an entry is
+  // complete, never between two parts of one.
+  void serve_ready_keys();
+
+  Reactor& reactor_;
+  Random& random_;
+  Options& options_;
+  Shards& shards_;
+  std::vector<Hosted> hosted_;  // in the order of shards_.all()
+  ServerHooks hooks_;
+  Router router_{options_, shards_, hooks_};
+  std::function<void(const Status&)> on_log_failure_;
+  const CommandTable& commands_ = all_commands();
+  Front front_;
+  AclUser source_user_{"source", front_.access().acl().commands(), true};  // who may do everything
+  std::unique_ptr<RedisSource> source_;
+  Executor executor_{clock(), random_, options_, shards_, router_, front_, hooks_, *source_};
+  std::set<uint64_t> memory_waiters_;  // sessions
+  MemoryLimit memory_{reactor_, options_, shards_, front_, stats(), latency(), memory_host()};
+  Scripting scripting_{{reactor_.clock(), options_, hooks_.memory_for_one(),
+                        [this] { return executor_.spare_memory(); }}};
+  const int64_t start_wall_ms_;
+  std::string run_id_;
+  Batch batch_;
+  bool memory_limit_changed_ = false;
+
+  BlockedKeys blocked_keys_{shards_};  // outlives the sessions
+  FeedWriter feeds_{shards_};
+  std::set<uint64_t> lookers_;  // sessions
+  WatchedKeys watched_keys_{shards_};
+  std::unique_ptr<Followers> followers_;
+  std::unique_ptr<Failover> failover_;
+  std::unique_ptr<Migrations> migrations_;
+  int64_t served_while_busy_ns_ = 0;
+
+  const Loading* loading_ = nullptr;
+  bool failure_told_ = false;
+  struct Unconfirmed {
+    Shard* shard;                    // that has no lease
+    std::vector<uint64_t> sessions;  // that want to read it
+  };
+  std::vector<Unconfirmed> to_confirm_;  // of this turn
+  std::vector<Shard*> behind_;           // as of the last turn's end: what writes to them waits
+  size_t expires_next_ = 0;              // the shard, by its place, that goes first
+  bool active_expire_ = true;
+  bool expire_slice_pending_ = false;
+  Lifetime lifetime_;
+};
+
+}  // namespace holdfast

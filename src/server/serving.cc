@@ -1,0 +1,147 @@
+// Server: what happens to clients when a primary is unsure of its lease, stops serving, or loses
+// slots.
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "base/mutant.h"
+#include "front/errors.h"
+#include "replica/replica.h"
+#include "server/server.h"
+#include "server/sync/followers.h"
+#include "server/sync/redis_source.h"
+
+namespace holdfast {
+
+// --- leases ---
+
+// `request_end`: in the session's buffer.
+bool Server::waits_for_lease(const Session& session, const Command& command, const Route& route,
+                             size_t request_end) {
+  const auto in_doubt = [&session, request_end](const Shard& shard) {
+    return shard.serves() && !shard.lease_valid() && !session.is_confirmed(shard, request_end);
+  };
+  if (mutant(Mutant::kServeWithoutLease)) return false;
+  if (route.shard != nullptr) {
+    if (route.shard->replica()->core().alone() || !route.shard->serves()) return false;
+    if (!needs_data(session.effective_flags(command), command)) return false;
+    if (!in_doubt(*route.shard)) return false;
+    confirm_later(*route.shard, session);
+    return true;
+  }
+  if (route.slot != Route::kNoSlot) return false;  // it is not here
+  if (!needs_data(session.effective_flags(command), command)) return false;
+  bool waits = false;
+  for (Shard* shard : shards_.all()) {
+    if (!in_doubt(*shard)) continue;
+    confirm_later(*shard, session);
+    waits = true;
+  }
+  return waits;
+}
+
+void Server::confirm_later(Shard& shard, const Session& session) {
+  auto found = std::ranges::find(to_confirm_, &shard, &Unconfirmed::shard);
+  if (found == to_confirm_.end()) found = to_confirm_.insert(found, {&shard, {}});
+  found->sessions.push_back(session.id());
+}
+
+// All that came in this turn are confirmed by one round of the shard's members. They go on when it
+// is answered, or when others have to answer them.
+void Server::confirm_reads() {
+  for (const auto& [shard, waiting] : std::exchange(to_confirm_, {})) {
+    std::vector<std::pair<uint64_t, size_t>> asked;  // who, with how much
+    for (const uint64_t id : waiting) {
+      if (const Session* one = session(id)) asked.emplace_back(id, one->query_buffer_bytes());
+    }
+    shard->confirm_read(lifetime_.guard([this, shard = shard, asked = std::move(asked)](bool ok) {
+      for (const auto& [id, bytes] : asked) {
+        Session* waits = session(id);
+        if (waits == nullptr || waits->block_reason() != BlockReason::kLease) continue;
+        if (ok) waits->read_confirmed(*shard, bytes);
+        waits->unblock();
+      }
+    }));
+  }
+}
+
+// The clients of a gateway share its connection, so whatever waits there for a stranded shard holds
+// up their commands for all other shards. A request that waits is refused. A reply that waits can
+// only be given up with the connection. That costs the other clients a retry, so the majority is
+// first given as much time as a primary would get before a failover.
+void Server::release_gateways() {
+  const std::vector<Shard*>& stranded = router_.find_stranded();
+  if (stranded.empty()) return;
+  const int64_t earlier_ns = clock().boot_ns() - options_.cluster_failure_timeout_ms * 1'000'000;
+  for (Session& session : sessions()) {
+    if (!session.of_gateway() || session.closing()) continue;
+    const auto awaited = std::ranges::find_if(stranded, [&](const Shard* shard) {
+      const bool waits =
+          session.output.waits_for(*shard) || session.depends_on.of(shard) > shard->commit_seq();
+      return waits && !shard->replica()->core().accepting(earlier_ns);
+    });
+    const BlockReason reason = session.block_reason();
+    if (awaited != stranded.end()) {
+      log_warning("a gateway's connection is closed: a reply waits for a shard without a majority",
+                  {{"client", session.id()}, {"shard", uint64_t{(*awaited)->id()}}});
+      session.close_now("the outcome is not known: no majority");
+    } else if (reason == BlockReason::kLease || reason == BlockReason::kLog) {
+      session.unblock();  // it looks again
+    }
+  }
+}
+
+// --- changes ---
+
+void Server::serving_changed(Shard& shard, bool serves) {
+  source_->look();
+  followers_->serving_changed(shard, serves, shards_.in_cluster());
+  if (serves) return;
+  // What they asked for may still be committed, or not: no answer would be true.
+  front_.close_waiting_for(shard, "the outcome is not known: no longer primary");
+  for (Session& session : sessions()) {
+    if (!session.waits_by_command()) continue;
+    const bool reads_map = session.block_reason() == BlockReason::kMap;
+    if (reads_map && hooks_.admin == nullptr) continue;  // whoever leads, this node knows the map
+    const KeyWait* wait = session.key_wait();
+    const bool concerned = wait != nullptr
+                               ? &wait->shard == &shard
+                               : !shards_.in_cluster() || session.depends_on.of(&shard) != 0;
+    if (concerned) session.end_block(errors::kDemoted);
+  }
+  forget_tracked_keys();
+}
+
+// Changes are not told here from now on. Clients learn so behind the command that may be running.
+void Server::forget_tracked_keys() {
+  reactor_.post(lifetime_.guard([this] {
+    front_.tracking().flushed();
+    front_.deliveries().settle({});
+  }));
+}
+
+// Who waits for keys of a slot that another shard has now must ask again. Nobody is told here any
+// more of what changes there.
+void Server::slots_changed() {
+  std::erase_if(hosted_, [this](const auto& hosted) {
+    if (shards_.find(hosted.shard->id()) == hosted.shard) return false;
+    hosted.shard->events().on_commit = {};
+    hosted.shard->events().on_serving = {};
+    memory_.remove(*hosted.shard);
+    scripting_.forget(hosted.shard->keyspace());
+    return true;
+  });
+  if (front_.tracking().watches()) forget_tracked_keys();
+  for (Session& session : sessions()) {
+    if (session.block_reason() == BlockReason::kMove) session.unblock();  // it looks again
+    const KeyWait* wait = session.key_wait();
+    if (wait == nullptr || wait->slot == Route::kNoSlot) continue;
+    const auto slot = static_cast<SlotId>(wait->slot);
+    Shard* owner = shards_.of_slot(slot);
+    if (owner == &wait->shard) continue;
+    const Route route{.shard = owner, .slot = slot};
+    session.end_block(router_.moved(route, wait->command, wait->args));
+  }
+}
+
+}  // namespace holdfast

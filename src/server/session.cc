@@ -1,0 +1,447 @@
+// See session.h.
+#include "server/session.h"
+
+#include <algorithm>
+#include <array>
+#include <cstring>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "front/errors.h"
+#include "server/server.h"
+#include "server/sync/source_conn.h"
+#include "store/collection.h"
+
+namespace holdfast {
+namespace {
+
+constexpr size_t kBatch = 64;                 // commands parsed ahead, for the cache hints
+constexpr uint64_t kMostGuessedBytes = 4096;  // beside a longer argument, a cache miss is nothing
+// So much is sent within the turn: what many clients are told at its end had left the caches, and
+// took memory for all of them at once.
+constexpr uint64_t kSendAtOnceBytes = 64 * 1024;
+// A request for slots that are being handed over looks again after so long, a few times. The
+// clients of a gateway share a connection and wait with it, so a gateway waits once, and not at all
+// while it is retrying what was refused.
+constexpr int64_t kMoveMs = 20;
+constexpr int kMostLooks = 10;
+
+bool may_be_cold(const Shards& shards, const Route& route) {
+  if (route.shard != nullptr && !route.everywhere)
+    return route.shard->keyspace().cold().may_exist();
+  return shards.any([](Shard& shard) { return shard.keyspace().cold().may_exist(); });
+}
+
+}  // namespace
+
+Session::Session(Server& server, uint64_t id, std::unique_ptr<Conn> conn)
+    : FrontClient(server.front(), server.front().clients(), id, std::move(conn)), server_(server) {}
+
+Session::~Session() {
+  server_.reactor().cancel(block_timer_);
+  if (has_transaction()) server_.watched_keys().unwatch_all(*transaction_);
+  forget_key_wait();
+}
+
+uint32_t Session::effective_flags(const Command& command) const {
+  const bool runs_queue = command.has(kRunsQueue) && has_transaction();
+  return command.spec.flags | (runs_queue ? transaction_->flags() : 0);
+}
+
+void Session::discard_transaction() {
+  in_multi = multi_refused = false;
+  if (!has_transaction()) return;
+  server_.watched_keys().unwatch_all(*transaction_);
+  transaction_->end();
+  transaction_->clear_spoiled();
+}
+
+ClientFacts Session::facts() const {
+  ClientFacts facts = common_facts(blocked(), has_transaction() && transaction_->spoiled());
+  if (in_multi) facts.queued = has_transaction() ? std::ssize(transaction_->commands()) : 0;
+  if (has_transaction()) facts.queued_bytes = transaction_->argument_bytes();
+  facts.memory = memory();
+  return facts;
+}
+
+size_t Session::memory() const {
+  return sizeof(*this) + buffer_memory() + (has_transaction() ? transaction_->memory() : 0) +
+         (key_wait_ != nullptr ? key_wait_->memory() : 0) +
+         (subscribed() ? subscriptions->memory() : 0);
+}
+
+// What waits for room must not take more of it: the rest stays with the client.
+bool Session::has_room() const {
+  return block_reason_ != BlockReason::kMemory && block_reason_ != BlockReason::kRoom &&
+         block_reason_ != BlockReason::kLog;
+}
+
+inline std::span<const std::string_view> Session::args_of(const ParsedRequest& parsed) const {
+  return std::span<const std::string_view>(server_.batch().args)
+      .subspan(parsed.first_arg, parsed.argc);
+}
+
+// `before`: the request before it, or null. In a pipeline its command is often the same.
+void Session::resolve(ParsedRequest& parsed, const ParsedRequest* before) {
+  const auto& args = server_.batch().args;
+  const std::string_view name = args[parsed.first_arg];
+  parsed.key_index = 0;
+  const bool same = before != nullptr && same_text(args[before->first_arg], name);
+  parsed.command = same ? before->command : server_.commands().find(name);
+  parsed.same_command = same;
+  if (parsed.command == nullptr) return;
+  if (!same &&
+      parsed.command->traces_another(std::span(args).subspan(parsed.first_arg, parsed.argc))) {
+    ++parsed.first_arg;
+    --parsed.argc;
+    parsed.traced = true;
+    return resolve(parsed, nullptr);
+  }
+  const KeySpec& spec = parsed.command->spec.keys[0];
+  if (spec.find != KeySpec::kRange || !spec.has_keys() ||
+      static_cast<size_t>(spec.first) >= parsed.argc)
+    return;
+  parsed.key_index = static_cast<uint32_t>(spec.first);
+  const std::string_view key = args[parsed.first_arg + parsed.key_index];
+  parsed.same_key =
+      before != nullptr && before->key_index != 0 && same_text(before->key.bytes, key);
+  parsed.key = parsed.same_key ? before->key : server_.shards().key(key);
+}
+
+// False when parsing ended in a protocol error, which is answered after the batch ran.
+bool Session::parse_batch(std::string_view input, size_t* offset) {
+  auto& args = server_.batch().args;
+  auto& batch = server_.batch().requests;
+  args.clear();
+  batch.clear();
+  // Before AUTH each command may change the limits for the next.
+  const bool trusted = !front.access().needs_auth(*this);
+  const ParserLimits limits{server_.options().resp_max_bulk_bytes, trusted};
+  const size_t most = trusted ? kBatch : 1;
+  while (batch.size() < most) {
+    const size_t first = args.size();
+    switch (parser_.parse(input, offset, &args, limits)) {
+      case RequestParser::Outcome::kCommand:
+        batch.push_back({nullptr, first, args.size() - first, *offset, {}, 0, false});
+        break;
+      case RequestParser::Outcome::kIncomplete:
+        return true;
+      case RequestParser::Outcome::kError:
+        return false;
+    }
+  }
+  return true;
+}
+
+// Each pass asks for the line that the next pass needs, for all keys of the batch, so that the
+// fetches overlap instead of following one another.
+void Session::prefetch_batch() {
+  if (Shard* only = server_.shards().only()) {
+    prefetch_keys([&keyspace = only->keyspace()](SlotId) { return &keyspace; });
+  } else {
+    prefetch_keys([&shards = server_.shards()](SlotId slot) {
+      Shard* shard = shards.of_slot(slot);
+      return shard == nullptr ? nullptr : &shard->keyspace();
+    });
+  }
+}
+
+template <typename KeyspaceOf>
+void Session::prefetch_keys(const KeyspaceOf& keyspace_of) {
+  auto& batch = server_.batch().requests;
+  const DbId db = server_.shards().physical(settings.db);
+  const ParsedRequest* before = nullptr;
+  for (ParsedRequest& parsed : batch) {
+    resolve(parsed, std::exchange(before, &parsed));
+    if (parsed.key_index == 0 || parsed.same_key) continue;
+    if (auto* keyspace = keyspace_of(parsed.key.slot)) {
+      keyspace->prefetch_slot(db, parsed.key.slot);
+    }
+  }
+  if (batch.size() <= 1) return;
+  for (const ParsedRequest& parsed : batch) {
+    if (parsed.key_index == 0 || parsed.same_key) continue;
+    if (auto* keyspace = keyspace_of(parsed.key.slot)) keyspace->prefetch_bucket(db, parsed.key);
+  }
+  for (const ParsedRequest& parsed : batch) {
+    if (parsed.key_index == 0 || parsed.same_key) continue;
+    if (auto* keyspace = keyspace_of(parsed.key.slot)) keyspace->prefetch_object(db, parsed.key);
+  }
+  prefetch_members(keyspace_of);
+}
+
+// In a large hash or set, finding a member misses the cache as finding a key does. Nearly all of
+// their commands name one right behind the key.
+template <typename KeyspaceOf>
+void Session::prefetch_members(const KeyspaceOf& keyspace_of) {
+  const DbId db = server_.shards().physical(settings.db);
+  std::array<std::pair<const Object*, std::string_view>, kBatch> members;
+  size_t count = 0;
+  for (const ParsedRequest& parsed : server_.batch().requests) {
+    if (parsed.key_index == 0 || parsed.key_index + 1 == parsed.argc) continue;
+    if ((parsed.command->spec.categories & (kCatHash | kCatSet)) == 0) continue;
+    auto* keyspace = keyspace_of(parsed.key.slot);
+    const Object* object = keyspace == nullptr ? nullptr : keyspace->find(db, parsed.key);
+    if (object == nullptr || object->cold() || !object->is_collection()) continue;
+    members[count++] = {object, args_of(parsed)[parsed.key_index + 1]};
+  }
+  for (const bool entry : {false, true}) {
+    for (const auto& [object, member] : std::span(members).first(count)) {
+      prefetch_member(object->type(), object->collection(), member, entry);
+    }
+  }
+}
+
+// Takes the second word for the key: a wrong guess costs less than looking up the command.
+void Session::prefetch(int pass, std::string_view input) {
+  if (pass == 0) {
+    auto& args = server_.batch().args;
+    args.clear();
+    size_t used = 0;
+    const bool whole = RequestParser::parse_whole(input, &used, &args, {kMostGuessedBytes, true});
+    expected_key_ = whole && args.size() > 1 ? server_.shards().key(args[1]) : KeyRef();
+  }
+  Shard* const shard = server_.shards().of_slot(expected_key_.slot);
+  if (shard == nullptr) return;
+  const DbId db = server_.shards().physical(settings.db);
+  if (pass == 0) return shard->keyspace().prefetch_slot(db, expected_key_.slot);
+  if (pass == 1) return shard->keyspace().prefetch_bucket(db, expected_key_);
+  shard->keyspace().prefetch_object(db, expected_key_);
+}
+
+// Runs all complete requests of `input`; returns how many bytes they took.
+size_t Session::process(std::string_view input) {
+  const size_t used = run_requests(input);
+  confirmed_bytes_ -= std::min(confirmed_bytes_, used);
+  if (confirmed_bytes_ == 0) confirmed_.clear();
+  return used;
+}
+
+size_t Session::run_requests(std::string_view input) {
+  auto& batch = server_.batch().requests;
+  size_t used = 0;
+  int64_t clock_ns = server_.clock().mono_ns();
+  const int64_t now_ms = server_.clock().wall_ms();
+  server_.shards().set_access_clock(static_cast<uint32_t>(now_ms / 1000));
+  last_active_ms_ = now_ms;
+  if (source != nullptr) source->first_command = true;
+  const int64_t read_ns = clock_ns;
+  const auto all_ran = [this] {
+    refused_slots_.clear();
+    moves_awaited_ = 0;
+  };
+  received_ns_ = waits_since_ns_ != 0 ? waits_since_ns_ : read_ns;
+  while (may_run()) {
+    size_t parsed_to = used;
+    const bool well_formed = parse_batch(input, &parsed_to);
+    prefetch_batch();
+    const size_t count = batch.size();
+    for (size_t i = 0; i < count && may_run(); ++i) {
+      const ParsedRequest parsed = batch[i];
+      const auto request_args = args_of(parsed);
+      const Route route = server_.router().route(in_multi ? transaction_.get() : nullptr,
+                                                 parsed.command, request_args);
+      const BlockReason reason = reason_to_wait(i, route, now_ms);
+      if (reason != BlockReason::kNone) {  // the request stays in the buffer
+        waits_since_ns_ = received_ns_;
+        if (reason == BlockReason::kMove) {
+          block(reason, kMoveMs, [this](ReplyWriter&) { ++moves_awaited_; });
+        } else {
+          block(reason);
+        }
+        if (reason == BlockReason::kMemory || reason == BlockReason::kRoom) {
+          server_.wait_for_memory(*this);
+        }
+        break;
+      }
+      if (source != nullptr && source->state == SourceStream::State::kFollows) {
+        source->at.offset += parsed.end - used;
+        const Command* command = parsed.command;
+        const bool asks = command != nullptr &&
+                          (command->full_name == "replconf" || command->full_name == "ping");
+        if (!asks) source->changed_offset = source->at.offset;
+      }
+      used = parsed.end;
+      execute(parsed, request_args, route, now_ms, &clock_ns);
+      if (waits_since_ns_ != 0) {
+        received_ns_ = read_ns;
+        waits_since_ns_ = 0;
+      }
+      if (output.unsent_bytes() >= kSendAtOnceBytes && !output.held()) send_now();
+    }
+    parser_.forget_inline();
+    if (!may_run()) break;
+    if (!well_formed) {
+      protocol_error();
+      return input.size();
+    }
+    used = parsed_to;  // empty requests too
+    if (count == 0 || used == input.size()) {
+      all_ran();
+      return used;
+    }
+  }
+  if (used == input.size()) all_ran();
+  // Requests behind the one that stopped us are parsed again later.
+  parser_.reset();
+  return used;
+}
+
+// Waiting for values again for the same request could go on for ever where memory is very short:
+// what is not here then is read at once.
+BlockReason Session::reason_to_wait(size_t request, const Route& route, int64_t now_ms) {
+  const ParsedRequest& parsed = server_.batch().requests[request];
+  const Command* command = parsed.command;
+  if (command != nullptr && !command->subcommands.empty()) {
+    command = command->called(args_of(parsed));
+  }
+  if (command == nullptr) return BlockReason::kNone;
+  const uint32_t flags = effective_flags(*command);
+  if (front.paused(now_ms) && is_paused(*command, args_of(parsed))) return BlockReason::kPause;
+  // Older gateways do not name their connections.
+  if (!of_gateway() && (tag.given() || settings.name == kGatewayName)) {
+    refused_writes_ = std::make_unique<RefusedWrites>();
+  }
+  if (of_gateway() && !server_.router().refusal_if_stranded(flags, *command, route).empty()) {
+    return BlockReason::kNone;  // it is refused
+  }
+  if (server_.waits_for_lease(*this, *command, route, parsed.end)) return BlockReason::kLease;
+  // One that waited in vain does so for all that came with it.
+  const int most_looks = !of_gateway() ? kMostLooks : refused_writes_->lately(received_ns_) ? 0 : 1;
+  if (moves_awaited_ < most_looks) {
+    if (server_.router().waits_for_move(flags, *command, route) ||
+        server_.router().awaits_primary(reads_backups(), flags, *command, route)) {
+      return BlockReason::kMove;
+    }
+    moves_awaited_ = 0;
+  }
+  if (server_.waits_for_log(flags, route)) return BlockReason::kLog;
+  server_.memory().want(*command, args_of(parsed), settings.db);
+  if ((flags & kDenyOom) != 0 && server_.memory().holds_up_writes()) return BlockReason::kMemory;
+  if (!may_be_cold(server_.shards(), route) || std::exchange(values_arrived_, false)) {
+    return BlockReason::kNone;
+  }
+  values_awaited_ = fetch_values(request);
+  if (values_awaited_ == 0) return BlockReason::kNone;
+  return server_.memory().makes_room() ? BlockReason::kRoom : BlockReason::kValues;
+}
+
+// Has the values read that are on the device only: those of this request, whose number it gives,
+// and ahead of their turn those of the rest of the batch.
+size_t Session::fetch_values(size_t request) {
+  const auto& batch = server_.batch().requests;
+  const Command* command = batch[request].command;
+  size_t awaited = 0;
+  if (!in_multi) {
+    awaited = server_.fetch_values(*this, command, args_of(batch[request]), true);
+  } else if (command != nullptr && command->has(kRunsQueue) && has_transaction()) {
+    for (const Transaction::Queued& queued : transaction_->commands()) {
+      awaited += server_.fetch_values(*this, queued.command, transaction_->args(queued), true);
+    }
+  }
+  for (size_t i = request + 1; i < batch.size() && awaited > 0; ++i) {
+    server_.fetch_values(*this, batch[i].command, args_of(batch[i]), false);
+  }
+  return awaited;
+}
+
+// More may have come since it was asked, behind which the answer does not stand.
+void Session::read_confirmed(const Shard& shard, size_t bytes) {
+  confirmed_.push_back(&shard);
+  confirmed_bytes_ = confirmed_bytes_ == 0 ? bytes : std::min(confirmed_bytes_, bytes);
+}
+
+void Session::value_arrived() {
+  if (block_reason_ != BlockReason::kValues || --values_awaited_ > 0) return;
+  values_arrived_ = true;
+  unblock();
+}
+
+void Session::protocol_error() {
+  log_debug("protocol error", {{"client", id()}, {"error", parser_.error()}});
+  reply.error("ERR " + parser_.error());
+  close_after_reply();
+}
+
+void Session::block(BlockReason reason, int64_t timeout_ms, Answer on_timeout) {
+  block_reason_ = reason;
+  wants_late_reply_ = wants_reply();
+  answered_ = nullptr;
+  on_block_timeout_ = std::move(on_timeout);
+  update_reading();
+  if (timeout_ms <= 0) return;
+  block_timer_ = server_.reactor().run_after(timeout_ms, [this] {
+    block_timer_ = 0;
+    end_block({});
+  });
+}
+
+void Session::wait_until(BlockReason reason, Answered answered, int64_t timeout_ms,
+                         Answer on_timeout) {
+  block(reason, timeout_ms, std::move(on_timeout));
+  answered_ = std::move(answered);
+  server_.look_each_turn(*this);
+}
+
+bool Session::look() {
+  if (closing() || !blocked()) answered_ = nullptr;
+  if (!answered_) return true;
+  const uint64_t start = output.position();
+  if (!answered_(reply)) return false;
+  answered_ = nullptr;
+  if (!wants_late_reply_) output.rewind(start);
+  flush_soon();
+  check_output_limit(start);
+  unblock();
+  return true;
+}
+
+void Session::wait_for_keys(std::unique_ptr<KeyWait> wait, std::span<const std::string_view> keys,
+                            int64_t timeout_ms) {
+  HF_ASSERT(key_wait_ == nullptr);
+  key_wait_ = std::move(wait);
+  server_.blocked_keys().add(*this, *key_wait_, settings.db, keys);
+  block(BlockReason::kKeys, timeout_ms);
+}
+
+void Session::forget_key_wait() {
+  if (key_wait_ == nullptr) return;
+  server_.blocked_keys().remove(*key_wait_);
+  key_wait_.reset();
+}
+
+bool Session::end_block(std::string_view error) {
+  if (!blocked()) return false;
+  const uint64_t start = output.position();
+  if (key_wait_ != nullptr) {
+    key_wait_ends(error);
+  } else if (!error.empty()) {
+    reply.error(error);
+  } else if (on_block_timeout_) {
+    on_block_timeout_(reply);
+  }
+  if (!wants_late_reply_) output.rewind(start);
+  flush_soon();
+  unblock();
+  return true;
+}
+
+void Session::unblock() {
+  if (blocked_slot_ && query_buffer_bytes() > 0) slot_refused(*blocked_slot_);
+  blocked_slot_.reset();
+  server_.reactor().cancel(block_timer_);
+  block_timer_ = 0;
+  block_reason_ = BlockReason::kNone;
+  update_reading();
+  on_block_timeout_ = nullptr;
+  forget_key_wait();
+  resume_soon();
+}
+
+void Session::close_now(std::string_view reason) {
+  forget_key_wait();  // what comes is for those behind it
+  ClientConn::close_now(reason);
+}
+
+}  // namespace holdfast

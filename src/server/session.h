@@ -1,0 +1,252 @@
+// Session: one client of a server: when its requests run, and when their replies may leave.
+//
+// Requests are parsed in batches, the tables are asked to be fetched into the cache for all of a
+// batch's keys, then the commands run one by one.
+//
+// A session that must wait (WAIT, CLIENT PAUSE, a blocking command) is blocked: its further input
+// stays unparsed until it is unblocked.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/reactor/reactor.h"
+#include "front/command.h"
+#include "front/commit_point.h"
+#include "front/front_client.h"
+#include "server/executor.h"
+#include "server/refused_writes.h"
+#include "server/route.h"
+#include "server/transaction.h"
+#include "store/key.h"
+#include "store/outcomes.h"
+
+namespace holdfast {
+
+class Follower;
+class Server;
+
+// kSave: a checkpoint or the end of the server. kValues: values that are on the device only.
+// kLease: a primary that is not sure to be one.
+// kLog: the log, which is too far behind for more. kMemory: memory to be freed. kRoom: the same,
+// for values that are to be read. kKeys: keys that have what a command waits for. kMap: a newer map
+// of the cluster. kTrace: the commit of what is traced. kMove: whose the slot is from now on, or
+// who leads. kDevice: records of a WAL device.
+enum class BlockReason : uint8_t {
+  kNone,
+  kWait,
+  kPause,
+  kLease,
+  kSleep,
+  kSave,
+  kValues,
+  kLog,
+  kMemory,
+  kRoom,
+  kKeys,
+  kMap,
+  kTrace,
+  kMove,
+  kDevice
+};
+
+// One request of a batch, its arguments being in Batch::args.
+struct ParsedRequest {
+  const Command* command = nullptr;  // null: unknown
+  size_t first_arg = 0;
+  size_t argc = 0;
+  size_t end = 0;  // offset behind the request
+  KeyRef key;
+  uint32_t key_index = 0;     // 0: no key was hashed ahead
+  bool traced = false;        // TRACE was in front of it
+  bool same_command = false;  // as the request before it
+  bool same_key = false;      // likewise
+};
+
+// Requests parsed ahead. One for the whole server: a batch is parsed and run without a break.
+struct Batch {
+  std::vector<std::string_view> args;
+  std::vector<ParsedRequest> requests;
+  uint64_t run = 0;  // numbers like requests that follow one another; see Shard::begin_command
+};
+
+class Session final : public FrontClient, public CallOrigin {
+ public:
+  Session(Server& server, uint64_t id, std::unique_ptr<Conn> conn);
+  ~Session() override;
+
+  // Not null: it is of a server that follows this one, or wants to.
+  std::shared_ptr<Follower> follower;
+  // Of the next write (TAG).
+  WriteTag tag;
+  // Of the next command on all keys (WITHIN); null: it is about all slots that are served here.
+  std::unique_ptr<const std::vector<SlotRange>> within;
+  Dependency depends_on;  // the newest changes that any command of this session wrote or saw
+
+  ClientClass client_class() const override {
+    return follower != nullptr ? ClientClass::kReplica : FrontClient::client_class();
+  }
+  ClientFacts facts() const override;
+  void refuse(const Command* command, std::string_view reason) override;
+  bool log_in(Call& call, std::string_view name, std::string_view password) override {
+    return front.log_in(call, name, password);
+  }
+  void discard_transaction() override;
+  void reset() override { source = nullptr; }
+  void pause_ended() override {
+    if (block_reason_ == BlockReason::kPause) unblock();
+  }
+  Greeting greeting() const override;
+  // Rough bytes that this session costs.
+  size_t memory() const;
+
+  // MULTI and WATCH. Made when it is first asked for: most sessions have none.
+  bool has_transaction() const { return transaction_ != nullptr; }
+  Transaction& transaction() {
+    if (transaction_ == nullptr) transaction_ = std::make_unique<Transaction>();
+    return *transaction_;
+  }
+  // Flags of the command; of EXEC with those of all that it will run.
+  uint32_t effective_flags(const Command& command) const;
+  // The client is a gateway, and may carry the commands of many clients of its own.
+  bool of_gateway() const { return refused_writes_ != nullptr; }
+  // READONLY. Only a primary tells of changes, so a client that caches must ask there.
+  bool reads_backups() const { return settings.reads_backups && tracking == nullptr; }
+
+  // --- blocking ---
+  bool blocked() const { return block_reason_ != BlockReason::kNone; }
+  BlockReason block_reason() const { return block_reason_; }
+  bool has_block_timeout() const { return block_timer_ != 0; }
+  // As the client asked for: WAIT, BLPOP, ... It can be unblocked by another.
+  bool waits_by_command() const {
+    return block_reason_ == BlockReason::kWait || block_reason_ == BlockReason::kKeys ||
+           block_reason_ == BlockReason::kMap || block_reason_ == BlockReason::kDevice;
+  }
+  // As INFO counts it.
+  bool shown_as_blocked() const {
+    return waits_by_command() || block_reason_ == BlockReason::kPause;
+  }
+  // Stops parsing until unblock(). After `timeout_ms` (<= 0: never) `on_timeout` writes the reply,
+  // and the session is unblocked.
+  using Answer = std::function<void(ReplyWriter&)>;
+  void block(BlockReason reason, int64_t timeout_ms = 0, Answer on_timeout = {});
+  // Blocks likewise, and asks `answered` at the end of each turn until that has replied.
+  using Answered = std::function<bool(ReplyWriter&)>;
+  void wait_until(BlockReason reason, Answered answered, int64_t timeout_ms = 0,
+                  Answer on_timeout = {});
+  // Asks it now. False: the session still waits for it.
+  bool look();
+  // The input that arrived meanwhile is run later in this turn or in the next.
+  void unblock();
+  // Runs on_timeout now, or replies the error if there is one. False if it is not blocked.
+  bool end_block(std::string_view error);
+
+  void wait_for_keys(std::unique_ptr<KeyWait> wait, std::span<const std::string_view> keys,
+                     int64_t timeout_ms) override;
+  // Runs the command that waits for keys again, with an entry of its own.
+  void run_again(int64_t now_ms);
+
+  // Requests that came together keep their order: those behind one that was refused because its
+  // slot was not served are refused too, though the slot may be served by now.
+  void slot_refused(int slot) { refused_slots_.push_back(slot); }
+  // The blocked request counts as refused however its wait ends, unless this is set to none again.
+  void refuse_when_unblocked(std::optional<int> slot) { blocked_slot_ = slot; }
+  bool refuses_slot(int slot) const {
+    return !refused_slots_.empty() &&
+           std::ranges::find(refused_slots_, slot) != refused_slots_.end();
+  }
+
+  // What has come so far, `bytes` of it, may read that shard without a lease.
+  void read_confirmed(const Shard& shard, size_t bytes);
+  // So the requests before that place of the buffer may read it.
+  bool is_confirmed(const Shard& shard, size_t end) const {
+    return end <= confirmed_bytes_ && std::ranges::find(confirmed_, &shard) != confirmed_.end();
+  }
+  // One of the values that the next request waits for has been read.
+  void value_arrived();
+
+  void close_now(std::string_view reason) override;
+  void prefetch(int pass, std::string_view input) override;
+
+ private:
+  size_t process(std::string_view input) override;
+  bool may_run() const override { return !closing() && !blocked(); }
+  bool has_room() const override;
+  bool answered() const override { return !blocked() && !resume_pending(); }
+  bool waits_for_others() const override { return waits_by_command() || subscribed() || monitor; }
+  bool is_idle() const override {
+    return !blocked() && !monitor && !subscribed() && source == nullptr && follower == nullptr;
+  }
+  // session.cc
+  size_t run_requests(std::string_view input);
+  BlockReason reason_to_wait(size_t request, const Route& route, int64_t now_ms);
+  size_t fetch_values(size_t request);
+  std::span<const std::string_view> args_of(const ParsedRequest& parsed) const;
+  bool parse_batch(std::string_view input, size_t* offset);
+  void prefetch_batch();
+  template <typename KeyspaceOf>
+  void prefetch_keys(const KeyspaceOf& keyspace_of);
+  template <typename KeyspaceOf>
+  void prefetch_members(const KeyspaceOf& keyspace_of);
+  void resolve(ParsedRequest& parsed, const ParsedRequest* before);
+  void protocol_error();
+  void forget_key_wait();
+  // dispatch.cc
+  // `clock_ns`: monotonic time of the call's start, set to its end.
+  void execute(const ParsedRequest& request, std::span<const std::string_view> args,
+               const Route& route, int64_t now_ms, int64_t* clock_ns);
+  bool is_paused(const Command& command, std::span<const std::string_view> args);
+  std::string refusal(const Command& command, std::span<const std::string_view> args,
+                      const Route& route, const WriteTag& number);
+  std::string not_served(const Command& command, std::span<const std::string_view> args,
+                         const Route& route, const WriteTag& number);
+  void finish_reply(const Command* ran, uint64_t start, const Dependency& rests_on);
+  void settle_pushes();
+  void key_wait_ends(std::string_view error);
+  // traced_commands.cc
+  std::string trace_refusal(const Command& command, const Route& route);
+  void trace_reply(CommandContext& context, const CommitPoint& wrote, const CallTimes& times,
+                   uint64_t start);
+  // tagged_writes.cc
+  bool answer_again(CommandContext& context, const Route& route, const WriteTag& number);
+  bool take_over_wait(const WriteTag& number);
+  void remember_outcome(CommandContext& context, const Route& route, const WriteTag& number,
+                        uint64_t reply_start);
+  void remember_timeout(uint64_t reply_start);
+
+  Server& server_;
+  std::unique_ptr<Transaction> transaction_;
+  KeyRef expected_key_;  // of the next request, for prefetch(); its bytes may be gone
+
+  BlockReason block_reason_ = BlockReason::kNone;
+  TimerId block_timer_ = 0;
+  Answer on_block_timeout_;
+  Answered answered_;
+  bool wants_late_reply_ = true;  // CLIENT REPLY, as it was for the command that blocked
+
+  std::vector<int> refused_slots_;                 // of the input that is being run
+  std::optional<int> blocked_slot_;                // see refuse_when_unblocked()
+  std::unique_ptr<RefusedWrites> refused_writes_;  // null: it is no gateway
+
+  int64_t received_ns_ = 0;  // when the request that runs was read, though it may have waited since
+  int64_t waits_since_ns_ = 0;           // the first request of the buffer; 0: it does not wait
+  std::vector<const Shard*> confirmed_;  // see read_confirmed()
+  size_t confirmed_bytes_ = 0;           // of the buffer
+  size_t values_awaited_ = 0;
+  bool values_arrived_ = false;  // the next request runs in any case
+  int moves_awaited_ = 0;        // looks at who serves the next request, in vain
+};
+
+// For the few handlers that block their client, or keep something in its session.
+inline Session& session_of(const CommandContext& context) {
+  return static_cast<Session&>(context.client);
+}
+
+}  // namespace holdfast

@@ -1,0 +1,57 @@
+// See failover.h.
+#include "server/sync/failover.h"
+
+#include <utility>
+
+#include "base/log.h"
+
+namespace holdfast {
+
+void Failover::begin(Shard& shard, std::shared_ptr<Follower> to, Plan plan) {
+  shard_ = &shard;
+  to_ = std::move(to);
+  plan_ = std::move(plan);
+  begun_ns_ = host_.reactor.clock().mono_ns();
+  log_info("giving the lead to a server that follows this one",
+           {{"host", plan_.host}, {"port", uint64_t{plan_.port}}});
+  host_.pause_writes(true);
+  // Behind the command that may be running, and what is written with it.
+  host_.reactor.post(lifetime_.guard([this] { look(); }));
+}
+
+void Failover::abort(std::string_view why) {
+  log_warning("this server keeps the lead", {{"reason", why}});
+  to_ = nullptr;
+  host_.pause_writes(false);
+}
+
+void Failover::look() {
+  constexpr int64_t kAgainMs = 5;
+  if (!waits()) return;
+  const int64_t waited_ms = (host_.reactor.clock().mono_ns() - begun_ns_) / kNsPerMs;
+  const bool late = plan_.timeout_ms != 0 && waited_ms >= plan_.timeout_ms;
+  if (!shard_->accepts_writes()) return abort("it has none");
+  if (!host_.is_connected(*to_)) return abort("the other one has gone, or is copied anew");
+  if (late && !plan_.forced) return abort("the other did not have everything in time");
+  const bool same = to_->up_to_date() && shard_->commit_seq() == shard_->last_seq();
+  if (late || same) return give(same);
+  to_->ask();
+  host_.reactor.run_after(kAgainMs, lifetime_.guard([this] { look(); }));
+}
+
+// Who lacks something, or has something else, goes on nowhere: this server is copied anew from it.
+void Failover::give(bool same) {
+  constexpr uint64_t kNowhere = INT64_MAX - 1;
+  const std::shared_ptr<Follower> to = std::exchange(to_, nullptr);
+  to->freeze(true);
+  Followed whom;
+  whom.host = plan_.host;
+  whom.port = plan_.port;
+  whom.master_id = to->id();
+  whom.offset = same ? to->offset() : kNowhere;
+  whom.takes_over = true;
+  host_.follow(std::move(whom));
+  host_.pause_writes(false);
+}
+
+}  // namespace holdfast

@@ -1,0 +1,132 @@
+// See followers.h.
+#include "server/sync/followers.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "front/client_conn.h"
+
+namespace holdfast {
+
+Followers::Followers(Reactor& reactor, Clients& clients) : reactor_(reactor), clients_(clients) {
+  tick();
+}
+
+void Followers::add(std::shared_ptr<Follower> follower, uint64_t client) {
+  std::erase_if(known_, [&](const Known& one) { return one.follower == follower; });
+  known_.push_back({std::move(follower), client});
+}
+
+std::shared_ptr<Follower> Followers::find(std::string_view id) const {
+  const auto found =
+      std::ranges::find_if(known_, [id](const Known& one) { return one.follower->id() == id; });
+  return found == known_.end() ? nullptr : found->follower;
+}
+
+ClientConn* Followers::client_of(const Known& known) const {
+  ClientConn* client = clients_.find(known.client);
+  return client == nullptr || client->closing() ? nullptr : client;
+}
+
+bool Followers::is_connected(const Follower& follower) const {
+  return std::ranges::any_of(known_, [&](const Known& one) {
+    return one.follower.get() == &follower && client_of(one) != nullptr;
+  });
+}
+
+bool Followers::is_another(const Follower& follower, const ClientConn& asks, uint16_t port) const {
+  return std::ranges::any_of(known_, [&](const Known& one) {
+    const ClientConn* client = one.follower.get() == &follower ? client_of(one) : nullptr;
+    return client != nullptr &&
+           (client->conn().peer().host != asks.conn().peer().host || follower.terms.port != port);
+  });
+}
+
+void Followers::thaw() {
+  for (const Known& one : known_) one.follower->freeze(false);
+}
+
+void Followers::serving_changed(const Shard& shard, bool serves, bool in_cluster) {
+  for (const Known& one : known_) {
+    const bool has_it =
+        std::ranges::find(one.follower->shards(), &shard) != one.follower->shards().end();
+    const bool wants_all = in_cluster && !one.follower->terms.shard;
+    ClientConn* client = client_of(one);
+    if (client == nullptr || (serves ? has_it || !wants_all : !has_it)) continue;
+    client->close_now("another server leads, or this one leads more");
+  }
+}
+
+void Followers::work() {
+  if (known_.empty()) return;
+  const int64_t now_ms = reactor_.clock().wall_ms();
+  bool more = false;
+  for (Known& one : known_) {
+    ClientConn* client = client_of(one);
+    if (client == nullptr) continue;
+    more = work_for(one, *client, now_ms) || more;
+    one.sent_all = one.follower->sent_all();
+    const std::string& problem = one.follower->problem();
+    if (problem.empty()) continue;
+    log_warning("a server that follows this one has to begin anew",
+                {{"address", client->conn().peer().to_string()}, {"reason", problem}});
+    client->close_now("it has to be copied anew");
+  }
+  if (more) reactor_.post([] {});  // another turn soon
+}
+
+// Clients come first: whoever waits for the copy has more time than they.
+bool Followers::work_for(Known& one, ClientConn& client, int64_t now_ms) {
+  if (!one.follower->copies()) return one.follower->work(client, now_ms);
+  const int64_t begun_ns = reactor_.clock().mono_ns();
+  if (begun_ns < one.rests_until_ns) return false;
+  const bool more = one.follower->work(client, now_ms);
+  const uint64_t input = clients_.stats.input_bytes;
+  if (std::exchange(one.input_bytes, input) == input || !more) return more;
+  const double took_ns = static_cast<double>(reactor_.clock().mono_ns() - begun_ns);
+  const auto rest_ns = static_cast<int64_t>(took_ns * share_of_clients(*one.follower));
+  one.rests_until_ns = begun_ns + rest_ns;
+  if (rest_ns < kNsPerMs) return more;
+  reactor_.run_after(1 + rest_ns / kNsPerMs, [] {});  // the next turn
+  return false;
+}
+
+// Times what the copy takes. The log is kept for it meanwhile, and must not run full.
+double Followers::share_of_clients(const Follower& follower) const {
+  constexpr double kMost = 12;
+  const double room = static_cast<double>(clients_.options().engine_wal_bytes) / 4;
+  return kMost * std::max(0.0, 1 - static_cast<double>(follower.log_grown()) / room);
+}
+
+void Followers::tick() {
+  reactor_.run_after(kTickMs, lifetime_.guard([this] { tick(); }));
+  const bool asks = ++ticks_ % kAskedAgainS == 0;
+  for (Known& one : known_) {
+    one.gone_s = client_of(one) == nullptr ? one.gone_s + 1 : 0;
+    if (asks || one.follower->terms.notes) one.follower->ask();
+  }
+  std::erase_if(known_, [](const Known& one) {
+    const bool goes_on = one.follower->problem().empty() && !one.follower->copies();
+    return one.gone_s > (goes_on && !one.follower->terms.notes ? kWaitedForS : 0);
+  });
+}
+
+std::vector<Followers::Connected> Followers::connected() const {
+  std::vector<Connected> all;
+  const int64_t now_ns = reactor_.clock().mono_ns();
+  for (const Known& one : known_) {
+    const ClientConn* client = client_of(one);
+    if (client == nullptr || one.follower->terms.copy_only || one.follower->terms.notes) continue;
+    const int64_t heard_ns = one.follower->heard_ns();
+    all.push_back({*client, one.follower, heard_ns == 0 ? 0 : (now_ns - heard_ns) / kNsPerSecond,
+                   one.sent_all ? static_cast<int64_t>(one.follower->sent_offset()) : -1});
+  }
+  return all;
+}
+
+std::string Followers::Connected::host() const {
+  return follower->terms.host.empty() ? client.conn().peer().host : follower->terms.host;
+}
+
+}  // namespace holdfast

@@ -1,0 +1,79 @@
+// Followers: the servers that follow this one (follower.h), each with its connection. Who has lost
+// that is waited for.
+//
+// Threads: the reactor's.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string_view>
+#include <vector>
+
+#include "base/lifetime.h"
+#include "base/reactor/reactor.h"
+#include "front/clients.h"
+#include "server/sync/follower.h"
+
+namespace holdfast {
+
+class Followers {
+ public:
+  // Both outlive it.
+  Followers(Reactor& reactor, Clients& clients);
+
+  // It has begun, with the connection of that client.
+  void add(std::shared_ptr<Follower> follower, uint64_t client);
+  // The one with that stream; null: it is not known (any more).
+  std::shared_ptr<Follower> find(std::string_view id) const;
+  // There are none, neither connected nor waited for.
+  bool empty() const { return known_.empty(); }
+  bool is_connected(const Follower& follower) const;
+  // It has a connection, and that of this client is of somebody else: it follows one who follows.
+  bool is_another(const Follower& follower, const ClientConn& asks, uint16_t port) const;
+  // Those that were frozen go on.
+  void thaw();
+  // What a server that does not lead any more has would be taken for the newest; and whom a node of
+  // a cluster sends all that it has lacks a shard that came later.
+  void serving_changed(const Shard& shard, bool serves, bool in_cluster);
+  // Sends what may be sent. Once a turn.
+  void work();
+
+  struct Connected {
+    const ClientConn& client;
+    std::shared_ptr<Follower> follower;
+    std::string host() const;
+    int64_t silent_s = 0;
+    int64_t sent_offset = -1;  // in its stream; -1 while more waits to be sent
+  };
+  // But for tools that want a copy, or a backup.
+  std::vector<Connected> connected() const;
+
+ private:
+  static constexpr int64_t kTickMs = 1000;
+  static constexpr int64_t kAskedAgainS = 10;  // as often as a Redis sends PING
+  static constexpr int64_t kWaitedForS = 60;
+
+  struct Known {
+    std::shared_ptr<Follower> follower;
+    uint64_t client = 0;
+    int64_t gone_s = 0;  // its connection
+    // While it is copied: until when clients have the server to themselves, and what had come from
+    // them before.
+    int64_t rests_until_ns = 0;
+    uint64_t input_bytes = 0;
+    bool sent_all = false;  // when the last turn ended
+  };
+
+  ClientConn* client_of(const Known& known) const;
+  bool work_for(Known& one, ClientConn& client, int64_t now_ms);
+  double share_of_clients(const Follower& follower) const;
+  void tick();
+
+  Reactor& reactor_;
+  Clients& clients_;
+  std::vector<Known> known_;
+  int64_t ticks_ = 0;
+  Lifetime lifetime_;
+};
+
+}  // namespace holdfast

@@ -1,0 +1,54 @@
+// A server that follows a Redis (redis_source.h): how that, its own followers and FAILOVER
+// are tied together.
+#include <utility>
+
+#include "server/server.h"
+#include "server/sync/failover.h"
+#include "server/sync/followers.h"
+#include "server/sync/redis_source.h"
+
+namespace holdfast {
+
+std::unique_ptr<RedisSource> Server::make_source(Net& net) {
+  for (const char* rule : {"on", "allcommands", "allkeys", "allchannels"}) {
+    source_user_.apply(rule, true);
+  }
+  return std::make_unique<RedisSource>(RedisSourceHost{
+      reactor_, net, options_, hooks_, shards_, front_.clients(),
+      [this](std::unique_ptr<Conn> conn, std::shared_ptr<SourceStream> stream) -> ClientConn& {
+        auto& session = static_cast<Session&>(front_.clients().adopt(std::move(conn)));
+        session.user = &source_user_;
+        session.authenticated = true;
+        session.settings.db = stream->at.db;
+        session.settings.reply_mode = ReplyMode::kOff;
+        session.source = std::move(stream);
+        return session;
+      },
+      [this] { followers_->thaw(); }});
+}
+
+void Server::prepare_for_followers() {
+  followers_ = std::make_unique<Followers>(reactor_, front_.clients());
+  failover_ = std::make_unique<Failover>(
+      FailoverHost{reactor_, [this](const Follower& one) { return followers_->is_connected(one); },
+                   [this](bool pauses) {
+                     if (!pauses) return front_.end_pause();
+                     front_.pause() = {INT64_MAX, true};
+                   },
+                   [this](Followed whom) { follow_next(std::move(whom)); }});
+}
+
+// The one that takes over from this server, which decides it by itself.
+void Server::follow_next(Followed whom) {
+  Shard& shard = *shards_.only();
+  whom.decision = Followed::read(shard.keyspace().catalog().outcomes()).decision;
+  shard.begin_command(clock().wall_ms());
+  shard.emit(Effect::remember(whom.decide()));
+  shard.end_own_command("failover");
+  source_->look();
+  source_->ask_to_lead();
+}
+
+bool Server::follows() const { return source_->follows(); }
+
+}  // namespace holdfast

@@ -1,0 +1,444 @@
+// See redis_source.h.
+#include "server/sync/redis_source.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "base/text/parse_number.h"
+#include "base/text/quoted.h"
+#include "front/append_command.h"
+#include "front/client_conn.h"
+#include "front/errors.h"
+#include "options/option_lists.h"
+#include "options/redis_settings.h"
+
+namespace holdfast {
+
+namespace {
+
+using State = SourceStream::State;
+
+bool has_data(const Keyspace& keyspace) {
+  for (DbId db = 0; db < kDbCount; ++db) {
+    if (keyspace.size(db) > 0) return true;
+  }
+  return !keyspace.catalog().libraries().empty();
+}
+
+// Each word of INFO's field group_members is "HOST:PORT/STORE".
+bool share_a_store(std::string_view members, std::string_view others) {
+  return std::ranges::any_of(kinds::split_words(members), [others](std::string_view member) {
+    const size_t store = member.find('/');
+    return store != member.npos && others.find(member.substr(store)) != others.npos;
+  });
+}
+
+}  // namespace
+
+RedisSource::RedisSource(RedisSourceHost host)
+    : host_(std::move(host)),
+      incoming_(host_.options.engine_type == EngineType::kMem ? nullptr : host_.hooks.disk,
+                host_.options.data_dir) {
+  tick();
+}
+
+void RedisSource::look() {
+  Shard* shard = host_.shards.only();
+  Followed wanted;
+  if (shard != nullptr && shard->serves())
+    wanted = Followed::read(shard->keyspace().catalog().outcomes());
+  if (!wanted.any()) return stop();
+  if (follows() && stream_->at.decision == wanted.decision) return;
+  stop();
+  stream_ = std::make_shared<SourceStream>();
+  stream_->at = std::move(wanted);
+  stream_->changed_offset = stream_->at.offset;
+  // If this server ends before that is committed, it leads.
+  asks_behind_ = stream_->at.takes_over ? shard->last_seq() : 0;
+  if (shard->commit_seq() >= asks_behind_) {
+    asks_behind_ = 0;
+    connect();
+  }
+}
+
+void RedisSource::stop() {
+  if (ClientConn* old = client()) old->close_now("its server is followed no more");
+  client_ = 0;
+  stream_ = nullptr;
+  setting_aside_ = nullptr;
+  watch_.reset();
+  scout_.reset();
+  tells_ = tells_again_ = false;
+  asks_behind_ = 0;
+}
+
+ClientConn* RedisSource::client() const {
+  ClientConn* found = client_ == 0 ? nullptr : host_.clients.find(client_);
+  return found == nullptr || found->closing() ? nullptr : found;
+}
+
+bool RedisSource::connected() const {
+  return client() != nullptr && stream_->state == State::kFollows;
+}
+
+bool RedisSource::syncs() const {
+  return copies() || (client() != nullptr && stream_->state != State::kGreets && !connected());
+}
+
+void RedisSource::connect() {
+  const Followed& at = stream_->at;
+  stream_->state = State::kGreets;
+  silent_s_ = waited_s_ = 0;
+  std::unique_ptr<Conn> conn;  // A load that was interrupted needs none.
+  if (!at.partial() || !incoming_.whole()) {
+    Result<std::unique_ptr<Conn>> made = host_.net.connect(Address::tcp(at.host, at.port));
+    if (!made.ok()) {
+      stream_->problem = made.status().message();
+      return;  // tick() tries again
+    }
+    conn = std::move(made.value());
+  }
+  const Options& options = host_.options;
+  const std::vector<Address> own = host_.clients.addresses();
+  uint16_t port = 0;
+  (void)parse_number(redis_setting_text("replica-announce-port", options), &port);
+  if (port == 0 && !own.empty()) port = own.front().port;
+  SourceTerms terms{options.source_user,
+                    options.source_password,
+                    redis_setting_text("replica-announce-ip", options),
+                    port,
+                    options.resp_max_bulk_bytes,
+                    [&reactor = host_.reactor](Task task) { reactor.post(std::move(task)); }};
+  if (conn == nullptr || (!at.partial() && has_data(host_.shards.only()->keyspace()))) {
+    terms.incoming = &incoming_;
+    terms.on_received = [this] { set_old_data_aside(); };
+  } else {
+    incoming_.remove();  // An older copy must not be taken for the one that comes.
+  }
+  auto source = std::make_unique<SourceConn>(std::move(conn), std::move(terms), stream_);
+  client_ = host_.carry_out(std::move(source), stream_).id();
+  if (!watch_) watch();
+}
+
+// The source may have come back empty, so what its copy replaces may be the last of its kind.
+void RedisSource::set_old_data_aside() {
+  const auto load = [this](const Status& set_aside) {
+    ClientConn* source = client();
+    if (source == nullptr) return;
+    if (!set_aside.ok()) {
+      stream_->problem = "the old data cannot be set aside: " + set_aside.message();
+      log_warning("a copy of the followed server is not loaded", {{"reason", stream_->problem}});
+      return source->close_now("the old data cannot be set aside");
+    }
+    stream_->state = State::kCopies;
+    host_.reactor.post(lifetime_.guard([this] {
+      if (ClientConn* loader = client()) loader->on_readable();
+    }));
+  };
+  if (host_.hooks.set_aside == nullptr) return load({});
+  setting_aside_ = host_.hooks.set_aside->begin(*host_.shards.only(), "replaced", load);
+}
+
+// A whole copy stays for as long as the log may say that only a part of it is loaded.
+void RedisSource::remove_spent_copy() {
+  Shard* shard = host_.shards.only();
+  if (!incoming_.exists() || shard == nullptr || (client() != nullptr && syncs())) return;
+  if (incoming_.whole()) {
+    if (!shard->serves() && !shard->shows_committed()) return;
+    const Outcomes& outcomes = shard->keyspace().catalog().outcomes();
+    const Followed at = Followed::read(outcomes);
+    if (at.partial() || at.decided_at(outcomes) > shard->commit_seq()) return;
+  }
+  incoming_.remove();
+}
+
+void RedisSource::tick() {
+  host_.reactor.run_after(kTickMs, lifetime_.guard([this] { tick(); }));
+  remove_spent_copy();
+  if (!follows()) return look();
+  if (asks_behind_ != 0) return;
+  watch();
+  look_for_another_member();
+  ClientConn* source = client();
+  if (source == nullptr) {
+    setting_aside_ = nullptr;
+    if (++waited_s_ >= waits_s_) go_on();
+    return;
+  }
+  const bool is_read = source->reads() && !(syncs() && incoming_.whole());
+  silent_s_ = std::exchange(stream_->heard, false) || !is_read ? 0 : silent_s_ + 1;
+  if (silent_s_ > kSilenceS) {
+    stream_->problem = "it has sent nothing for " + std::to_string(kSilenceS) + " s";
+    log_warning("the followed server does not serve us", {{"reason", stream_->problem}});
+    source->close_now("its server is silent");
+  } else if (connected()) {
+    waits_s_ = 0;
+    tell_soon();
+  } else if (stream_->state != State::kGreets) {
+    send("\n");  // it is alive
+    stream_->looks_again = true;
+    source->on_readable();
+  }
+}
+
+// From what was taken over, which is in the log.
+void RedisSource::go_on() {
+  if (stream_->at.takes_over && (stream_->declined || !stream_->asked_to_lead)) {
+    return lead_again();
+  }
+  waits_s_ = std::clamp<int64_t>(2 * waits_s_, 1, kLongestWaitS);
+  const std::string problem = std::exchange(stream_->problem, {});
+  read_log();
+  connect();
+  if (stream_->problem.empty()) stream_->problem = problem;  // until it is known to be over
+}
+
+// Who was to take over has not.
+void RedisSource::lead_again() {
+  Shard& shard = *host_.shards.only();
+  if (!shard.accepts_writes()) return;
+  log_warning("this server leads again", {{"reason", stream_->problem}});
+  Followed nobody;
+  decide(std::move(nobody), "failover");
+  look();
+  host_.leads_again();
+}
+
+void RedisSource::decide(Followed whom, std::string_view what) {
+  Shard& shard = *host_.shards.only();
+  whom.decision = stream_->at.decision;
+  shard.begin_command(host_.reactor.clock().wall_ms());
+  shard.emit(Effect::remember(whom.decide()));
+  shard.end_own_command(what);
+}
+
+void RedisSource::read_log() {
+  stream_->at = Followed::read(host_.shards.only()->keyspace().catalog().outcomes());
+  stream_->changed_offset = stream_->at.offset;
+}
+
+void RedisSource::go_back() {
+  if (ClientConn* source = client()) source->close_now("a command has to come again");
+  read_log();
+}
+
+void RedisSource::send(std::string_view text) {
+  if (ClientConn* source = client()) {
+    source->output.append(text);
+    source->flush_soon();
+  }
+}
+
+// --- watching the source ---
+
+Target RedisSource::target_at(const std::string& host, uint16_t port) const {
+  return {host, port, host_.options.source_user, host_.options.source_password};
+}
+
+void RedisSource::watch() {
+  constexpr size_t kMostMembersBytes = Remembered::kMaxReplyBytes / 2;
+  Followed& at = stream_->at;
+  if (at.takes_over) return;
+  if (Target target = target_at(at.host, at.port); !watch_ || watch_->target() != target) {
+    watch_.emplace(host_.net, host_.reactor.clock(), std::move(target));
+    return;
+  }
+  watch_->tick(connected() ? std::optional(SourceWatch::Position{at.master_id, at.offset})
+                           : std::nullopt);
+  // The members go into the log, because the source may be gone after a restart. A member that
+  // has lost its link may have lost its group, too.
+  const std::optional<std::string>& members = watch_->members();
+  Shard& shard = *host_.shards.only();
+  if (!members || *members == at.members || members->size() > kMostMembersBytes) return;
+  if (watch_->cut_off_s() > 0 || shard.failed() || !shard.accepts_writes()) return;
+  Followed logged = Followed::read(shard.keyspace().catalog().outcomes());
+  logged.members = at.members = *members;
+  decide(std::move(logged), "replicaof");
+  ++at.decision;
+}
+
+// Neither the stream nor the watch has heard of the source for so long.
+bool RedisSource::is_silent(int64_t seconds) const {
+  return watch_ && watch_->silent_s() >= seconds &&
+         (client() == nullptr || silent_s_ >= seconds || stream_->state == State::kGreets);
+}
+
+// Tries the members in turn. One counts only if it still belongs to the same group, because its
+// copy will replace the data here.
+void RedisSource::look_for_another_member() {
+  constexpr int64_t kAnswerS = 2;
+  const std::vector<std::string_view> members = kinds::split_words(stream_->at.members);
+  const bool lost = watch_ && (is_silent(kLostS) || watch_->cut_off_s() >= kLostS);
+  if (!lost || members.empty() || incoming_.whole()) return scout_.reset();
+  if (scout_) {
+    scout_->tick({});
+    if (!scout_->has_answered() && scout_->silent_s() < kAnswerS) return;
+    Shard& shard = *host_.shards.only();
+    if (scout_->members() && share_a_store(stream_->at.members, *scout_->members()) &&
+        scout_->cut_off_s() == 0 && !shard.failed() && shard.accepts_writes()) {
+      Followed next = Followed::read(shard.keyspace().catalog().outcomes());
+      next.host = scout_->target().host;
+      next.port = scout_->target().port;
+      log_warning("the followed server is lost: following another member of its group",
+                  {{"host", next.host}, {"port", uint64_t{next.port}}});
+      decide(std::move(next), "replicaof");
+      return look();
+    }
+    scout_.reset();
+  }
+  const std::string_view member = members[scouted_++ % members.size()];
+  const Result<Address> at = Address::parse(member.substr(0, member.find('/')));
+  if (!at.ok()) return;
+  Target target = target_at(at.value().host, at.value().port);
+  if (target != watch_->target())
+    scout_.emplace(host_.net, host_.reactor.clock(), std::move(target));
+}
+
+// Why the source's changes do not arrive, or come late; empty if they do.
+std::string RedisSource::link_problem() const {
+  if (!connected()) return stream_->problem.empty() ? "it is not reached" : stream_->problem;
+  if (!watch_ || !watch_->has_answered()) return {};
+  if (is_silent(kGoneS)) return fmt::format("it has not answered for {} s", watch_->silent_s());
+  if (watch_->cut_off_s() >= kGoneS) return "it is a replica, and has lost its own primary";
+  return lag_s() > kMostLagS ? fmt::format("this server is {} s behind", lag_s()) : "";
+}
+
+std::vector<Problem> RedisSource::problems() const {
+  std::vector<Problem> found;
+  if (!follows()) return found;
+  const Followed& at = stream_->at;
+  const std::string whom = Address::tcp(at.host, at.port).to_string();
+  if (syncs()) {
+    const bool arrives = client() != nullptr && stream_->state != State::kGreets;
+    found.push_back({"source", "the copy of " + whom + " is not complete yet" +
+                                   (copies() ? "" : "; the old data is served until it is") +
+                                   (arrives ? "" : ": " + link_problem())});
+  } else if (const std::string why = link_problem(); !why.empty()) {
+    found.push_back(
+        {"source", "changes of " + whom + ", which this server follows, do not arrive: " + why});
+  }
+  if (at.left_out + at.failed > 0) {
+    found.push_back(
+        {"source-data", fmt::format("data of {} is missing here (keys left out of its copy: {}, "
+                                    "commands that failed: {}). The log names the first ones, and "
+                                    "`holdfast compare` finds the keys",
+                                    whom, at.left_out, at.failed)});
+  }
+  if (watch_ && watch_->has_part_of_cluster()) {
+    found.push_back({"source-cluster",
+                     whom + " is one node of a cluster, so the keys of its other nodes are missing "
+                            "here. Use `holdfast backup` for a Holdfast cluster, or `holdfast "
+                            "import` with each master's file for a Redis Cluster"});
+  }
+  return found;
+}
+
+// --- the stream ---
+
+// Whatever ends it before its end, all of it is copied anew.
+void RedisSource::copy_begins(Shard& shard) {
+  stream_->state = State::kCopies;
+  stream_->at.failed = 0;
+  if (!stream_->at.partial()) stream_->at.replaces_data = has_data(shard.keyspace());
+  stream_->at.master_id = Followed::kPartial;
+  shard.emit(Effect::remember(stream_->at.decide()));
+  log_info("copying a server that is followed", {{"host", stream_->at.host}});
+}
+
+void RedisSource::copy_ends(Shard& shard, std::string_view master_id, uint64_t offset) {
+  stream_->at.offset = stream_->changed_offset = offset;
+  stream_->at.db = 0;
+  stream_->at.replaces_data = false;
+  log_info("copied a server that is followed",
+           {{"keys", stream_->copied}, {"left_out", stream_->at.left_out}});
+  continues(shard, master_id);
+}
+
+void RedisSource::continues(Shard& shard, std::string_view master_id) {
+  stream_->state = State::kFollows;
+  stream_->problem.clear();
+  if (!master_id.empty() || stream_->at.takes_over) {
+    if (!master_id.empty()) stream_->at.master_id = master_id;
+    stream_->at.takes_over = false;
+    shard.emit(Effect::remember(stream_->at.decide()));
+  }
+  tell_soon();  // before that it sends nothing more
+}
+
+void RedisSource::carried_out(Shard& shard, int db) {
+  if (stream_->state != State::kFollows || stream_->at.offset == 0) return;
+  if (shard.failed() || !shard.accepts_writes()) return;
+  stream_->at.db = db;
+  shard.emit(Effect::remember(stream_->at.progress()));
+  if (std::exchange(tells_later_, true)) return;
+  host_.reactor.run_after(kTellMs, lifetime_.guard([this] {
+    tells_later_ = false;
+    tell_soon();
+  }));
+}
+
+// In a turn of its own: the entry of the command that runs has its number then.
+void RedisSource::tell_soon() {
+  host_.reactor.post(lifetime_.guard([this] {
+    if (!connected()) return;
+    if (tells_) {  // what it is told of is not committed yet
+      tells_again_ = true;
+      return;
+    }
+    tells_ = true;
+    told_offset_ = stream_->at.offset;
+    told_behind_ = host_.shards.only()->last_seq();
+    committed();
+  }));
+}
+
+void RedisSource::committed() {
+  if (asks_behind_ != 0 && host_.shards.only()->commit_seq() >= asks_behind_) {
+    asks_behind_ = 0;
+    connect();
+  }
+  if (!tells_ || host_.shards.only()->commit_seq() < told_behind_) return;
+  tells_ = false;
+  std::string text;
+  const std::string offset = std::to_string(told_offset_);
+  if (host_.options.durability == Durability::kAlways &&
+      host_.shards.only()->engine().info().durable) {
+    append_command(&text, {"REPLCONF", "ACK", offset, "FACK", offset});  // for WAITAOF there
+  } else {
+    append_command(&text, {"REPLCONF", "ACK", offset});
+  }
+  send(text);
+  if (std::exchange(tells_again_, false)) tell_soon();
+}
+
+std::string RedisSource::refusal(const SourceStream* from, const Command& command,
+                                 uint32_t flags) const {
+  if (is_stream(from)) return {};
+  // This is how an operator gives up a part of a copy whose rest will never come.
+  const bool stuck =
+      copies() && !incoming_.whole() && (client() == nullptr || stream_->state == State::kGreets);
+  if (stuck && command.full_name == "flushall") return {};
+  if ((flags & kWrite) != 0) return std::string(errors::kFollows);
+  if (copies() && !command.has(kLoading) && !command.has(kStale)) {
+    return std::string(errors::kLoading);
+  }
+  return {};
+}
+
+void RedisSource::failed(SourceStream* from, const Command* command, std::string_view error,
+                         std::span<const std::string_view> args) {
+  constexpr uint64_t kTold = 10;
+  if (from == nullptr) return;
+  if (command != nullptr && command->full_name == "select") from->no_such_db = true;
+  if (!is_stream(from)) return;
+  if (++from->at.failed > kTold) return;
+  log_error("a command of the followed server failed",
+            {{"command", command == nullptr ? "unknown" : command->full_name},
+             {"error", quoted(error, kQuotedBytes)},
+             {"key", quoted(args.size() > 1 ? args[1] : std::string_view(), kQuotedBytes)}});
+}
+
+}  // namespace holdfast

@@ -1,0 +1,135 @@
+// RedisSource: keeps a server a replica of the Redis that its log says it follows (REPLICAOF).
+//
+// The log decides, so it goes on after a restart, and at whichever member of a group is primary.
+// A session carries the stream out as it comes (SourceConn); other clients may read. What has
+// expired is absent to them, and erased when the source says so.
+//
+// A new copy replaces data only when it is whole (IncomingCopy), and when that data has been set
+// aside. If the source is a member of a group and is lost, another member is followed.
+//
+// Threads: the reactor's. Outlives the server's sessions.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/lifetime.h"
+#include "base/net/net.h"
+#include "base/problem.h"
+#include "base/reactor/reactor.h"
+#include "front/clients.h"
+#include "front/command.h"
+#include "options/options.h"
+#include "replica/set_aside.h"
+#include "replica/shards.h"
+#include "server/server_hooks.h"
+#include "server/sync/incoming_copy.h"
+#include "server/sync/source_conn.h"
+#include "server/sync/source_watch.h"
+
+namespace holdfast {
+
+// What a server lends to it. All of it outlives it.
+struct RedisSourceHost {
+  Reactor& reactor;
+  Net& net;
+  const Options& options;
+  const ServerHooks& hooks;
+  Shards& shards;
+  Clients& clients;
+  // A session that carries out what comes from there.
+  std::function<ClientConn&(std::unique_ptr<Conn> conn, std::shared_ptr<SourceStream> stream)>
+      carry_out;
+  std::function<void()> leads_again;  // who was to take over from it has not
+};
+
+class RedisSource {
+ public:
+  explicit RedisSource(RedisSourceHost host);
+
+  // Does what the log says now. To be called when it may say something new.
+  void look();
+  bool follows() const { return stream_ != nullptr; }
+  // What is here is a part of a copy.
+  bool copies() const { return follows() && stream_->at.partial(); }
+  // A copy is on its way, whether or not the old data is still here.
+  bool syncs() const;
+  // The whole of that copy is on this server's disk, and needs only to be loaded.
+  bool has_whole_copy() const { return incoming_.whole(); }
+  const SourceStream& stream() const { return *stream_; }  // REQUIRES: follows()
+  bool connected() const;
+  int64_t silent_s() const { return client() == nullptr ? -1 : silent_s_; }
+  int64_t lag_s() const { return watch_ ? watch_->lag_s() : -1; }  // -1: unknown
+  std::vector<Problem> problems() const;
+  // That session carries the stream out, and is no client that imports.
+  bool is_stream(const SourceStream* of) const { return follows() && of == stream_.get(); }
+  // To be called right after it was decided that the followed server takes over: nobody has asked
+  // it yet.
+  void ask_to_lead() { stream_->asked_to_lead = false; }
+  // Why a command may not run while this server follows; empty if it may. `from`: null for a
+  // client.
+  std::string refusal(const SourceStream* from, const Command& command, uint32_t flags) const;
+  // A command has failed. If the followed server has carried it out, the data now differ from its.
+  void failed(SourceStream* from, const Command* command, std::string_view error,
+              std::span<const std::string_view> args);
+  // A command cannot be carried out now: it comes again, with a new connection.
+  void go_back();
+
+  // What the stream says of itself (REPLCONF), and its newest command, whose entry this goes into.
+  void copy_begins(Shard& shard);
+  void copy_ends(Shard& shard, std::string_view master_id, uint64_t offset);
+  void continues(Shard& shard, std::string_view master_id);
+  void carried_out(Shard& shard, int db);
+  // The source wants to know how far this server is: told once that is committed.
+  void tell_soon();
+  void committed();
+
+ private:
+  static constexpr int64_t kTickMs = 1000;
+  static constexpr int64_t kTellMs = 20;  // it may wait for that, with all its writes
+  static constexpr int64_t kSilenceS = 60;
+  static constexpr int64_t kLongestWaitS = 60;
+  static constexpr int64_t kGoneS = 3;      // without an answer, before that is a problem
+  static constexpr int64_t kLostS = 5;      // before another member is looked for
+  static constexpr int64_t kMostLagS = 10;  // before that is a problem
+
+  void tick();
+  void go_on();
+  void lead_again();
+  void read_log();
+  void decide(Followed whom, std::string_view what);
+  void connect();
+  void set_old_data_aside();
+  void remove_spent_copy();
+  Target target_at(const std::string& host, uint16_t port) const;
+  void watch();
+  bool is_silent(int64_t seconds) const;
+  void look_for_another_member();
+  std::string link_problem() const;
+  void stop();
+  ClientConn* client() const;
+  void send(std::string_view text);
+
+  const RedisSourceHost host_;
+  std::shared_ptr<SourceStream> stream_;
+  IncomingCopy incoming_;
+  std::shared_ptr<SetAside::Job> setting_aside_;
+  std::optional<SourceWatch> watch_;  // of the source
+  std::optional<SourceWatch> scout_;  // of another member of its group, while it is lost
+  size_t scouted_ = 0;                // members that were tried
+  uint64_t client_ = 0;               // the session's id
+  // It is to take over, and is asked to when this entry, which says so, is committed; 0: it was.
+  Seq asks_behind_ = 0;
+  int64_t silent_s_ = 0;
+  int64_t waits_s_ = 0, waited_s_ = 0;  // before it is asked again: longer each time that it fails
+  bool tells_ = false, tells_again_ = false, tells_later_ = false;
+  uint64_t told_offset_ = 0;
+  Seq told_behind_ = 0;
+  Lifetime lifetime_;
+};
+
+}  // namespace holdfast

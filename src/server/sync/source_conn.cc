@@ -1,0 +1,406 @@
+// See source_conn.h.
+#include "server/sync/source_conn.h"
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+
+#include "base/log.h"
+#include "base/text/parse_number.h"
+#include "base/text/quoted.h"
+#include "base/types.h"
+#include "front/append_command.h"
+
+namespace holdfast {
+namespace {
+
+constexpr size_t kReadBytes = 64 << 10;
+// Valkey chooses its RDB format by the replica's version, and gives up if the data does not fit.
+constexpr std::string_view kValkeyVersion = "9.1.0";
+
+class ClosedConn final : public Conn {
+ public:
+  void set_handler(ConnHandler*) override {}
+  IoResult read(char*, size_t) override { return {IoResult::kClosed, 0}; }
+  IoResult writev(std::span<const iovec>) override { return {IoResult::kClosed, 0}; }
+  void want_read(bool) override {}
+  void want_write(bool) override {}
+  void set_keepalive(int) override {}
+  const Address& peer() const override { return nowhere_; }
+  const Address& local() const override { return nowhere_; }
+  int fd() const override { return -1; }
+
+ private:
+  const Address nowhere_;
+};
+
+}  // namespace
+
+SourceConn::SourceConn(std::unique_ptr<Conn> conn, SourceTerms terms,
+                       std::shared_ptr<SourceStream> stream)
+    : loads_(conn == nullptr),
+      conn_(loads_ ? std::make_unique<ClosedConn>() : std::move(conn)),
+      terms_(std::move(terms)),
+      stream_(std::move(stream)),
+      own_port_(std::to_string(terms_.own_port)),
+      next_offset_(std::to_string(stream_->at.offset + 1)) {
+  const std::string &user = terms_.user, &password = terms_.password;
+  questions_ = {{"PING"}};
+  if (!password.empty() && user.empty()) questions_.push_back({"AUTH", password});
+  if (!password.empty() && !user.empty()) questions_.push_back({"AUTH", user, password});
+  questions_.push_back({"REPLCONF", "listening-port", own_port_});
+  if (!terms_.own_host.empty()) {
+    questions_.back().insert(questions_.back().end(), {"ip-address", terms_.own_host});
+  }
+  questions_.push_back(
+      {"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "field-expiry", "capa", "whole"});
+  questions_.push_back({"REPLCONF", "version", kValkeyVersion});  // Redis refuses only this.
+  if (stream_->at.master_id.empty() || stream_->at.partial()) {
+    questions_.push_back({"PSYNC", "?", "-1"});
+  } else {
+    questions_.push_back({"PSYNC", stream_->at.master_id, next_offset_});
+    if (stream_->at.takes_over) questions_.back().emplace_back("FAILOVER");
+  }
+  conn_->set_handler(this);
+  if (!loads_) {
+    ask();
+    return;
+  }
+  asked_ = questions_.size() - 1;  // The copy begins with the answer to PSYNC.
+  call_soon();
+}
+
+// The question is whether it takes over.
+bool SourceConn::leads_next() const {
+  constexpr size_t kWords = 4;
+  return questions_[asked_].size() == kWords && questions_[asked_][0] == "PSYNC";
+}
+
+// --- sending ---
+
+void SourceConn::ask() {
+  if (leads_next()) asked_before_ = std::exchange(stream_->asked_to_lead, true);
+  append_command(&to_send_, questions_[asked_]);
+  on_writable();
+}
+
+void SourceConn::on_writable() {
+  while (!to_send_.empty()) {
+    const iovec part{to_send_.data(), to_send_.size()};
+    const IoResult sent = conn_->writev({&part, 1});
+    if (sent.kind != IoResult::kDone) break;
+    to_send_.erase(0, sent.bytes);
+  }
+  conn_->want_write(wants_write_ || !to_send_.empty());
+  if (to_send_.empty() && wants_write_) handler_->on_writable();
+}
+
+// A copy that has come whole is loaded even if its source has gone.
+IoResult SourceConn::writev(std::span<const iovec> parts) {
+  const IoResult sent = conn_->writev(parts);
+  if (sent.kind != IoResult::kClosed) return sent;
+  if (loads_) return {IoResult::kDone, parts[0].iov_len};
+  closed();
+  return sent;
+}
+
+void SourceConn::want_write(bool on) {
+  wants_write_ = on;
+  conn_->want_write(on || !to_send_.empty());
+}
+
+// --- reading ---
+
+// Who reads takes a short read for an empty socket, and may stop before that: it is called again as
+// long as there is more here.
+void SourceConn::call_soon() {
+  if (!terms_.post || std::exchange(called_, true)) return;
+  terms_.post(lifetime_.guard([this] {
+    called_ = false;
+    if (wants_read_) handler_->on_readable();
+  }));
+}
+
+void SourceConn::want_read(bool on) {
+  const bool again = !std::exchange(wants_read_, on) && on;
+  conn_->want_read(on && !loads_);
+  if (again && (loads_ || !made_.empty() || !raw_.empty())) call_soon();
+}
+
+IoResult SourceConn::give(char* out, size_t capacity) {
+  const size_t size = std::min(made_.size() - given_, capacity);
+  std::memcpy(out, made_.data() + given_, size);
+  given_ += size;
+  if (given_ == made_.size()) {
+    made_.clear();
+    given_ = 0;
+  }
+  if (loads_ || !made_.empty() || !raw_.empty()) call_soon();
+  return {IoResult::kDone, size};
+}
+
+IoResult SourceConn::read(char* out, size_t capacity) {
+  constexpr int kReadsAtOnce = 16;
+  for (int reads = 0; reads < kReadsAtOnce; ++reads) {
+    while (made_.size() - given_ < capacity && advance()) {
+    }
+    if (made_.size() > given_) return give(out, capacity);
+    if (phase_ == Phase::kRefused) return {IoResult::kClosed, 0};
+    if (waits_to_load()) return {IoResult::kWouldBlock, 0};
+    if (loads_) {
+      read_incoming();
+      continue;
+    }
+    IoResult result{IoResult::kDone, 0};
+    if (phase_ == Phase::kStreams) {
+      result = conn_->read(out, capacity);
+      stream_->heard = stream_->heard || result.kind == IoResult::kDone;
+      return result;
+    }
+    if (!read_raw(&result)) return result;
+  }
+  call_soon();  // others have their turn
+  return {IoResult::kWouldBlock, 0};
+}
+
+bool SourceConn::read_raw(IoResult* result) {
+  const size_t before = raw_.size();
+  raw_.resize(before + kReadBytes);
+  *result = conn_->read(raw_.data() + before, kReadBytes);
+  const bool got = result->kind == IoResult::kDone;
+  raw_.resize(before + (got ? result->bytes : 0));
+  stream_->heard = stream_->heard || got;
+  if (got) return true;
+  // The copy may be whole, with a large last key that was not looked at yet.
+  if (result->kind == IoResult::kClosed && std::exchange(look_from_, 0) != 0) return true;
+  if (result->kind == IoResult::kClosed) closed();
+  return false;
+}
+
+void SourceConn::read_incoming() {
+  const size_t before = raw_.size();
+  const Status read = terms_.incoming->read(loaded_, kReadBytes, &raw_);
+  if (!read.ok()) return refuse("its copy cannot be loaded: " + read.message());
+  loaded_ += raw_.size() - before;
+  if (raw_.size() == before && std::exchange(look_from_, 0) == 0) {
+    refuse("its copy cannot be loaded: the file ends too early");
+  }
+}
+
+// A source that was never reached, or whose stream broke, is simply asked again.
+void SourceConn::closed() {
+  if (asked_ == 0 || phase_ == Phase::kStreams || phase_ == Phase::kRefused) return;
+  refuse(std::string("it closed the connection before ") +
+         (phase_ == Phase::kGreets ? "it sent anything" : "its copy was whole") +
+         "; see its log for the reason");
+}
+
+// False: there is nothing to be made of what was read.
+bool SourceConn::advance() {
+  std::string reply;
+  switch (phase_) {
+    case Phase::kGreets:
+      if (!take_reply(&reply)) return false;
+      answered(reply);
+      return true;
+    case Phase::kWaitsForCopy:
+      if (!take_reply(&reply)) return false;
+      expect_copy(reply);
+      return true;
+    case Phase::kCopies:
+      if (raw_.size() < look_from_ && !std::exchange(stream_->looks_again, false)) return false;
+      return take_some();
+    case Phase::kCompletes:
+      return take_completion();
+    case Phase::kStreams:
+      made_.append(std::exchange(raw_, {}));
+      return false;
+    case Phase::kRefused:
+      break;
+  }
+  return false;
+}
+
+// One line. A master that is busy sends empty ones meanwhile.
+bool SourceConn::take_reply(std::string* reply) {
+  while (raw_.starts_with('\n')) raw_.erase(0, 1);
+  const size_t end = raw_.find("\r\n");
+  if (end == std::string::npos) return false;
+  *reply = raw_.substr(0, end);
+  raw_.erase(0, end + 2);
+  return true;
+}
+
+void SourceConn::refuse(std::string why) {
+  phase_ = Phase::kRefused;
+  log_warning("the followed server does not serve us", {{"reason", why}});
+  stream_->problem = std::move(why);
+  if (loads_) terms_.incoming->remove();  // It would fail again.
+}
+
+void SourceConn::answered(std::string_view reply) {
+  const std::string_view question = questions_[asked_][0];
+  if (question == "PSYNC") {
+    if (reply.starts_with("+FULLRESYNC ")) return begin_copy(reply);
+    if (reply.starts_with("+CONTINUE")) return go_on(reply);
+    if (!leads_next()) return refuse(std::string(reply));
+    // It has done so when it was asked before; the answer was lost.
+    if (reply.find("to a master") != std::string_view::npos) {
+      questions_.back().pop_back();
+      return ask();
+    }
+    // Else it may have taken over, and now something else is wrong.
+    stream_->declined = !asked_before_ || reply.starts_with("-ERR");
+    return refuse(std::string(reply));
+  }
+  // PING's answer tells of a password that is missing, which AUTH may bring yet.
+  if (question == "AUTH" && reply.starts_with('-')) return refuse(std::string(reply));
+  ++asked_;
+  ask();
+}
+
+// "+CONTINUE", or "+CONTINUE ID" from a master that took over from the one that we know.
+void SourceConn::go_on(std::string_view reply) {
+  const size_t space = reply.find(' ');
+  if (space == std::string_view::npos) {
+    append_command(&made_, {"REPLCONF", "CONTINUES"});
+  } else {
+    append_command(&made_, {"REPLCONF", "CONTINUES", reply.substr(space + 1)});
+  }
+  phase_ = Phase::kStreams;
+}
+
+// --- a copy of everything ---
+
+// "+FULLRESYNC ID OFFSET"
+void SourceConn::begin_copy(std::string_view reply) {
+  const std::string line = std::string(reply) + "\r\n";
+  reply.remove_prefix(reply.find(' ') + 1);
+  const size_t space = reply.find(' ');
+  if (space == std::string_view::npos ||
+      parse_number(reply.substr(space + 1), &offset_) != std::errc()) {
+    return refuse("not understood: " + std::string(reply));
+  }
+  master_id_ = reply.substr(0, space);
+  phase_ = Phase::kWaitsForCopy;
+  if (terms_.incoming != nullptr && !loads_) {
+    stream_->state = SourceStream::State::kReceives;
+    log_info("receiving a copy of a followed server; the old data stays until it is whole");
+    const Status begun = terms_.incoming->begin();
+    return begun.ok() ? keep(line) : refuse("its copy cannot be kept: " + begun.message());
+  }
+  // The counts start here, because take_key() may see keys before COPY-BEGINS has run.
+  stream_->copied = stream_->at.left_out = 0;
+  append_command(&made_, {"REPLCONF", "COPY-BEGINS"});
+  append_command(&made_, {"FLUSHALL"});
+  append_command(&made_, {"FUNCTION", "FLUSH"});
+}
+
+// "$EOF:" and a mark that comes again behind the file; or the file's length.
+void SourceConn::expect_copy(std::string_view length) {
+  if (!length.starts_with('$')) return refuse(std::string(length));
+  constexpr std::string_view kMarked = "$EOF:";
+  mark_ = length.starts_with(kMarked) ? length.substr(kMarked.size()) : "";
+  phase_ = Phase::kCopies;
+  keep(std::string(length) + "\r\n");
+}
+
+void SourceConn::keep(std::string_view bytes) {
+  if (!receives() || bytes.empty()) return;
+  const Status added = terms_.incoming->add(bytes);
+  if (!added.ok()) refuse("its copy cannot be kept: " + added.message());
+}
+
+void SourceConn::consume(size_t size) {
+  keep(std::string_view(raw_).substr(0, size));
+  raw_.erase(0, size);
+}
+
+bool SourceConn::take_some() {
+  std::string_view input = raw_;
+  size_t enough = made_.size() + kReadBytes;
+  while (phase_ == Phase::kCopies && made_.size() < enough) {
+    const Result<RdbFile::Found> found = file_.next(&input);
+    if (!found.ok()) {
+      refuse("its copy: " + found.status().message());
+      return false;
+    }
+    if (found.value() == RdbFile::Found::kNothing) {
+      enough = 0;
+    } else if (found.value() == RdbFile::Found::kEnd) {
+      phase_ = Phase::kCompletes;
+    } else if (receives()) {
+      continue;  // The copy is only checked now.
+    } else if (found.value() == RdbFile::Found::kKey) {
+      take_key();
+    } else {
+      append_command(&made_, {"FUNCTION", "LOAD", "REPLACE", file_.value().payload});
+    }
+  }
+  const bool took = input.size() < raw_.size();
+  consume(raw_.size() - input.size());
+  // A key is gone over from its start each time: of a large one when there is a quarter more.
+  constexpr size_t kLarge = 1 << 20;
+  look_from_ = took || raw_.size() < kLarge ? 0 : raw_.size() + raw_.size() / 4;
+  return took;
+}
+
+void SourceConn::take_key() {
+  constexpr uint64_t kNamed = 10;
+  const RdbFile::Key& key = file_.key();
+  std::string why = file_.value().foreign;
+  if (key.db >= uint64_t{kDbCount}) {
+    why = "it is in database " + std::to_string(key.db);
+  } else if (file_.value().payload.size() >= terms_.max_value_bytes) {
+    why = "it is larger than resp.max_bulk_bytes";
+  } else if (why.empty() && !key_.make(file_, true)) {
+    why = "it is damaged";
+  }
+  if (!why.empty()) {
+    if (++stream_->at.left_out > kNamed) return;
+    return log_warning("a key was left out of the copy",
+                       {{"key", quoted(key.name, kQuotedBytes)}, {"reason", why}});
+  }
+  if (key.db != db_) {
+    db_ = key.db;
+    append_command(&made_, {"SELECT", std::to_string(db_)});
+  }
+  ++stream_->copied;
+  append_command(&made_, key_.words);
+}
+
+// Between the file and the mark, Holdfast sends the commands that bring all keys to one moment
+// (FollowerTerms::wants_whole). Redis sends nothing there.
+bool SourceConn::take_completion() {
+  const size_t mark_at = raw_.find(mark_);
+  const bool ends = mark_at != std::string::npos;
+  const size_t size = ends ? mark_at : raw_.size() - std::min(raw_.size(), mark_.size() - 1);
+  if (!receives()) made_.append(raw_, 0, size);
+  consume(ends ? size + mark_.size() : size);
+  if (ends && phase_ != Phase::kRefused) end_copy();
+  return ends || size > 0;
+}
+
+void SourceConn::end_copy() {
+  key_ = {};  // they may have grown
+  file_ = {};
+  if (!receives()) {
+    append_command(&made_, {"REPLCONF", "COPY-ENDS", master_id_, std::to_string(offset_)});
+    phase_ = Phase::kStreams;
+    if (!std::exchange(loads_, false)) return;
+    raw_ = std::move(behind_);
+    conn_->want_read(wants_read_);
+    return;
+  }
+  const Status finished = terms_.incoming->finish();
+  if (!finished.ok()) return refuse("its copy cannot be kept: " + finished.message());
+  // The same bytes now come once more, from the file.
+  behind_ = std::exchange(raw_, {});
+  phase_ = Phase::kGreets;
+  loads_ = true;
+  conn_->want_read(false);
+  stream_->state = SourceStream::State::kReceived;
+  terms_.on_received();
+}
+
+}  // namespace holdfast

@@ -1,0 +1,92 @@
+// See source_watch.h.
+#include "server/sync/source_watch.h"
+
+#include "base/text/parse_number.h"
+#include "base/types.h"
+#include "front/append_command.h"
+
+namespace holdfast {
+
+SourceWatch::SourceWatch(Net& net, Clock& clock, Target target)
+    : net_(net), clock_(clock), target_(std::move(target)) {
+  ask();
+}
+
+void SourceWatch::tick(const std::optional<Position>& at) {
+  ++ticks_;
+  while (conn_ != nullptr && conn_->has_answers()) {
+    const std::optional<std::string> line = conn_->take_answer();
+    if (!line) break;
+    take_line(*line, at);
+  }
+  if (!at) samples_.clear();  // A new copy has other offsets.
+  for (; at && !samples_.empty() && samples_.front().second <= at->offset; samples_.pop_front()) {
+    current_at_ = samples_.front().first;
+  }
+  if (conn_ != nullptr && (conn_->closed() || ticks_ - asked_at_ > kPatienceS)) conn_ = nullptr;
+  if (conn_ == nullptr || (!waits_ && conn_->sent_all())) ask();
+}
+
+void SourceWatch::ask() {
+  std::string commands;
+  if (conn_ == nullptr) {
+    Result<std::unique_ptr<Conn>> conn = net_.connect(Address::tcp(target_.host, target_.port));
+    if (!conn.ok()) return;
+    conn_ = std::make_unique<TargetConn>(target_, std::move(conn.value()), clock_);
+    fields_.clear();
+    may_ask_ = true;
+    const std::string &user = target_.user, &password = target_.password;
+    if (!password.empty() && user.empty()) append_command(&commands, {"AUTH", password});
+    if (!password.empty() && !user.empty()) append_command(&commands, {"AUTH", user, password});
+  }
+  if (may_ask_) append_command(&commands, {"INFO"});
+  if (may_ask_ && in_cluster_) append_command(&commands, {"CLUSTER", "INFO"});
+  append_command(&commands, {"PING"});
+  conn_->send(std::move(commands));
+  asked_at_ = ticks_;
+  waits_ = true;
+}
+
+// The answer to PING, or any error, ends the fields before it.
+void SourceWatch::take_line(const std::string& line, const std::optional<Position>& at) {
+  answered_at_ = ticks_;
+  if (!line.starts_with('+') && !line.starts_with('-')) {
+    const size_t colon = line.find(':');
+    if (colon != line.npos && fields_.size() < kMostFields) {
+      fields_[line.substr(0, colon)] = line.substr(colon + 1);
+    }
+    return;
+  }
+  waits_ = false;
+  if (!fields_.empty()) return take_fields(at);
+  if (line.starts_with("-NOPERM") || line.starts_with("-ERR unknown command")) may_ask_ = false;
+}
+
+void SourceWatch::take_fields(const std::optional<Position>& at) {
+  auto fields = std::exchange(fields_, {});
+  const auto field = [&fields](const std::string& name) -> std::string_view {
+    return fields[name];
+  };
+  members_ = field("group_members");
+  const bool asked_of_cluster = std::exchange(in_cluster_, field("cluster_enabled") == "1");
+  const bool has_all_slots =
+      field("cluster_size") == "1" && field("cluster_slots_assigned") == std::to_string(kSlotCount);
+  part_of_cluster_ = in_cluster_ && asked_of_cluster && !has_all_slots;
+  if (field("master_link_status") != "down") {
+    cut_off_at_ = 0;
+  } else if (cut_off_at_ == 0) {
+    cut_off_at_ = ticks_;
+  }
+  if (!at) return;
+  // Holdfast has a stream for each follower, and tells no offset while it lags in sending.
+  const std::string_view told = field("holdfast_version").empty()
+                                    ? field("master_repl_offset")
+                                    : field("stream_offset_" + std::string(at->stream_id));
+  if (!told.empty() && current_at_ < 0) current_at_ = asked_at_;
+  uint64_t offset = 0;
+  if (parse_number(told, &offset) == std::errc() && samples_.size() < kMostSamples) {
+    samples_.emplace_back(asked_at_, offset);
+  }
+}
+
+}  // namespace holdfast

@@ -1,0 +1,59 @@
+// Session: commands that are traced (TRACE): what is answered is the command's reply and what
+// became of the command, step by step.
+//
+// TRACE is taken off where the request is parsed (Session::resolve): the command finds its way as
+// if it had come alone. Its reply is kept until what it wrote or saw is committed, and is then a
+// part of the trace.
+#include <memory>
+
+#include "server/commands/trace.h"
+#include "server/server.h"
+
+namespace holdfast {
+
+std::string Session::trace_refusal(const Command& command, const Route& route) {
+  const Command* trace = server_.commands().find("trace");
+  const std::string_view words[] = {"trace"};
+  if (std::string denied = front.denial(*this, *trace, words); !denied.empty()) return denied;
+  if (queues(command)) {
+    return std::string(errors::kTraceInMulti);
+  }
+  const uint32_t flags = effective_flags(command);
+  const bool works_on_data = (flags & (kWrite | kReadonly | kNoMandatoryKeys)) != 0;
+  const bool on_one_shard = !server_.shards().in_cluster() || route.shard != nullptr;
+  if (!works_on_data || command.has(kBlocking) || !on_one_shard) {
+    return "ERR TRACE takes commands on keys of one shard that do not block";
+  }
+  return {};
+}
+
+void Session::trace_reply(CommandContext& context, const CommitPoint& wrote, const CallTimes& times,
+                          uint64_t start) {
+  std::string said;
+  output.copy_from(start, &said);
+  output.rewind(start);
+  if (!wants_reply()) return;
+  TracedCall call{&context.shard(), context.slot(), wrote.seq, 0, times, std::move(said)};
+  call.saw = context.observed().of(call.shard);
+  const auto& undone = call.shard->traces().undone();
+  call.undone = !undone.empty() && undone.front().seq == wrote.seq;
+  if (context.observed().committed()) {
+    reply_trace(reply, call, server_.clock().mono_ns());
+    flush_soon();
+    check_output_limit(start);
+    return;
+  }
+  front.send_reply(*this, start,
+                   context.observed());  // nothing yet; whoever loses its commit is closed
+  if (closing()) return;
+  call.waited = true;
+  auto rests_on = std::make_shared<Dependency>();
+  rests_on->add(context.observed());
+  wait_until(BlockReason::kTrace, [this, rests_on, call = std::move(call)](ReplyWriter& to) {
+    if (!rests_on->committed()) return false;
+    reply_trace(to, call, server_.clock().mono_ns());
+    return true;
+  });
+}
+
+}  // namespace holdfast

@@ -1,0 +1,30 @@
+// RefusedWrites: which writes of a gateway's client would overtake one that was refused.
+#include "server/refused_writes.h"
+
+#include <doctest/doctest.h>
+
+namespace holdfast::refused_writes_test {
+
+TEST_CASE("refused writes: later ones wait until the first comes again, or is answered") {
+  constexpr uint64_t kClient = 7;
+  constexpr int kSlot = 5;
+  const auto tag = [](uint64_t number, uint64_t first) {
+    return WriteTag{1, kClient, number, first};
+  };
+  RefusedWrites refused;
+  CHECK_FALSE(refused.lately(0));
+  refused.note(tag(2, 1), kSlot, 0);
+  refused.note(tag(3, 1), kSlot, 0);
+  CHECK(refused.lately(1));
+  CHECK(refused.overtakes(tag(3, 2), kSlot, 1));
+  CHECK_FALSE(refused.overtakes(tag(4, 2), kSlot + 1, 1));
+  CHECK_FALSE(refused.overtakes({1, kClient + 1, 4, 1}, kSlot, 1));
+  SUBCASE("it comes again") {
+    CHECK_FALSE(refused.overtakes(tag(2, 2), kSlot, 1));
+    CHECK_FALSE(refused.overtakes(tag(3, 2), kSlot, 1));
+  }
+  SUBCASE("another node has answered it") { CHECK_FALSE(refused.overtakes(tag(3, 3), kSlot, 1)); }
+  SUBCASE("it is long ago") { CHECK_FALSE(refused.overtakes(tag(3, 2), kSlot, 2'000'000'000)); }
+}
+
+}  // namespace holdfast::refused_writes_test
