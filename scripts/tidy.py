@@ -32,7 +32,7 @@ BANNED = {
     r"(?<![\w>:])::(socket|bind|accept4?|connect|send|recv)\(": "Net",
 }
 # Programs' entry points and tools that run without a reactor.
-BANNED_EXEMPT = {"src/node/resp_client.cc": "a blocking client, not part of the server",
+BANNED_EXEMPT = {"src/resp/protocol/resp_client.cc": "a blocking client, not part of the server",
                  "src/node/health_command.cc": "a tool whose signal handler may only write()",
                  "src/node/shard_backup.h": "a tool: one thread for each shard",
                  "src/node/shard_finder.h": "asked by the threads of a tool",

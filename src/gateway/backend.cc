@@ -5,8 +5,8 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "front/append_command.h"
-#include "front/front_client.h"
+#include "resp/front_client.h"
+#include "resp/protocol/append_command.h"
 
 namespace holdfast {
 namespace {

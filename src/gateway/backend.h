@@ -22,9 +22,9 @@
 #include "base/net/net.h"
 #include "base/reactor/reactor.h"
 #include "gateway/node_call.h"
-#include "gateway/reply_framer.h"
 #include "gateway/wire_chunks.h"
 #include "options/options.h"
+#include "resp/protocol/reply_framer.h"
 
 namespace holdfast {
 

@@ -14,7 +14,7 @@
 #include <string_view>
 #include <vector>
 
-#include "front/command_table.h"
+#include "resp/command_table.h"
 
 namespace holdfast {
 

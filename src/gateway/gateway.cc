@@ -6,8 +6,8 @@
 
 #include "base/log.h"
 #include "base/text/quoted.h"
-#include "front/append_command.h"
 #include "gateway/merge.h"
+#include "resp/protocol/append_command.h"
 
 namespace holdfast {
 

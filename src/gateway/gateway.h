@@ -24,7 +24,6 @@
 #include "base/process.h"
 #include "base/random.h"
 #include "base/reactor/reactor.h"
-#include "front/front.h"
 #include "gateway/backend.h"
 #include "gateway/command_plan.h"
 #include "gateway/cut_nodes.h"
@@ -32,6 +31,7 @@
 #include "gateway/session.h"
 #include "gateway/topology.h"
 #include "options/options.h"
+#include "resp/front.h"
 #include "server/all_commands.h"
 #include "server/metrics/metrics.h"
 

@@ -7,7 +7,7 @@
 #include <map>
 
 #include "gateway/gateway.h"
-#include "gateway/reply_framer.h"
+#include "resp/protocol/reply_framer.h"
 #include "server/metrics/info_sections.h"
 #include "server/metrics/server_metrics.h"
 

@@ -9,7 +9,7 @@
 #include <set>
 #include <utility>
 
-#include "gateway/reply_framer.h"
+#include "resp/protocol/reply_framer.h"
 #include "store/scan_cursor.h"
 
 namespace holdfast {

@@ -13,10 +13,10 @@
 #include <vector>
 
 #include "base/types.h"
-#include "front/command.h"
 #include "gateway/command_plan.h"
 #include "gateway/refusal.h"
 #include "gateway/wire_chunks.h"
+#include "resp/command.h"
 
 namespace holdfast {
 

@@ -2,10 +2,10 @@
 #include <algorithm>
 
 #include "base/log.h"
-#include "front/errors.h"
 #include "gateway/gateway.h"
 #include "options/option_table.h"
 #include "options/redis_settings.h"
+#include "resp/protocol/errors.h"
 #include "store/object.h"
 
 namespace holdfast::here {

@@ -4,7 +4,7 @@
 #include <charconv>
 
 #include "base/net/net.h"
-#include "front/errors.h"
+#include "resp/protocol/errors.h"
 
 namespace holdfast {
 namespace {

@@ -7,10 +7,10 @@
 
 #include "base/log.h"
 #include "base/mutant.h"
-#include "front/call.h"
-#include "front/errors.h"
 #include "gateway/gateway.h"
 #include "gateway/merge.h"
+#include "resp/call.h"
+#include "resp/protocol/errors.h"
 
 namespace holdfast {
 

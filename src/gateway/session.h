@@ -27,11 +27,11 @@
 #include <string_view>
 #include <vector>
 
-#include "front/front_client.h"
 #include "gateway/backend.h"
 #include "gateway/command_plan.h"
 #include "gateway/subscriber.h"
 #include "gateway/topology.h"
+#include "resp/front_client.h"
 
 namespace holdfast {
 

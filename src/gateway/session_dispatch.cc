@@ -3,12 +3,12 @@
 #include <map>
 
 #include "base/mutant.h"
-#include "front/append_command.h"
-#include "front/errors.h"
 #include "gateway/gateway.h"
 #include "gateway/merge.h"
 #include "gateway/session.h"
 #include "gateway/waits.h"
+#include "resp/protocol/append_command.h"
+#include "resp/protocol/errors.h"
 #include "server/commands/data/collection_scan.h"
 #include "store/key.h"
 #include "store/scan_cursor.h"

@@ -4,10 +4,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "front/append_command.h"
-#include "front/call.h"
 #include "gateway/gateway.h"
 #include "gateway/session.h"
+#include "resp/call.h"
+#include "resp/protocol/append_command.h"
 
 namespace holdfast {
 

@@ -3,10 +3,10 @@
 
 #include <algorithm>
 
-#include "front/errors.h"
 #include "gateway/gateway.h"
 #include "gateway/session.h"
 #include "options/notify_class.h"
+#include "resp/protocol/errors.h"
 #include "store/key.h"
 
 namespace holdfast {

@@ -19,9 +19,9 @@
 #include <vector>
 
 #include "base/lifetime.h"
-#include "front/pubsub.h"
 #include "gateway/backend.h"
 #include "gateway/topology.h"
+#include "resp/pubsub/pubsub.h"
 
 namespace holdfast {
 

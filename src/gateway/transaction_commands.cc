@@ -3,8 +3,8 @@
 //
 // What is queued stays here until EXEC, which sends all of it at once: until then nothing has
 // happened anywhere, so that a node that is lost meanwhile costs nothing.
-#include "front/errors.h"
 #include "gateway/gateway.h"
+#include "resp/protocol/errors.h"
 
 namespace holdfast {
 namespace {

@@ -7,10 +7,10 @@
 #include <charconv>
 #include <vector>
 
-#include "front/append_command.h"
-#include "front/parser.h"
 #include "gateway/backend.h"
-#include "gateway/reply_framer.h"
+#include "resp/protocol/append_command.h"
+#include "resp/protocol/parser.h"
+#include "resp/protocol/reply_framer.h"
 
 namespace holdfast {
 namespace {

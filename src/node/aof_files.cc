@@ -7,7 +7,7 @@
 #include <iterator>
 
 #include "base/text/plain_text.h"
-#include "front/parser.h"
+#include "resp/protocol/parser.h"
 
 namespace holdfast {
 namespace {

@@ -27,7 +27,7 @@
 
 #include "base/io/disk.h"
 #include "base/status.h"
-#include "front/parser.h"
+#include "resp/protocol/parser.h"
 #include "store/log_position.h"
 
 namespace holdfast {

@@ -14,8 +14,8 @@
 
 #include "base/io/disk.h"
 #include "base/status.h"
-#include "node/resp_client.h"
 #include "node/shard_finder.h"
+#include "resp/protocol/resp_client.h"
 
 namespace holdfast {
 

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "base/net/net.h"
-#include "front/append_command.h"
 #include "node/shard_finder.h"
+#include "resp/protocol/append_command.h"
 #include "store/key.h"
 
 namespace holdfast {

@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "base/types.h"
-#include "node/resp_client.h"
+#include "resp/protocol/resp_client.h"
 
 namespace holdfast {
 

@@ -4,12 +4,12 @@
 
 #include "base/io/real_disk.h"
 #include "base/net/tls_context.h"
-#include "front/acl.h"
-#include "front/command_table.h"
 #include "node/machine_options.h"
 #include "node/tool_output.h"
 #include "node/tools.h"
 #include "options/option_table.h"
+#include "resp/acl/acl.h"
+#include "resp/command_table.h"
 #include "server/all_commands.h"
 
 namespace holdfast {

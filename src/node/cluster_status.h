@@ -13,7 +13,7 @@
 
 #include "base/status.h"
 #include "node/figures_exchange.h"
-#include "node/resp_client.h"
+#include "resp/protocol/resp_client.h"
 #include "server/cluster_admin.h"
 
 namespace holdfast {

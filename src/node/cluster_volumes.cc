@@ -13,9 +13,9 @@
 #include "base/log.h"
 #include "base/text/parse_number.h"
 #include "base/text/quoted.h"
-#include "front/append_command.h"
 #include "gateway/gateway.h"
 #include "node/nbd_disk.h"
+#include "resp/protocol/append_command.h"
 
 namespace holdfast {
 namespace {

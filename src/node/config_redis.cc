@@ -20,13 +20,13 @@
 
 #include "base/sha.h"
 #include "base/text/plain_text.h"
-#include "front/acl.h"
-#include "front/command_table.h"
-#include "front/parser.h"
 #include "node/config_draft.h"
 #include "options/option_kinds.h"
 #include "options/option_table.h"
 #include "options/redis_settings.h"
+#include "resp/acl/acl.h"
+#include "resp/command_table.h"
+#include "resp/protocol/parser.h"
 #include "server/all_commands.h"
 
 namespace holdfast {

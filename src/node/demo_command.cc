@@ -10,13 +10,13 @@
 #include <vector>
 
 #include "base/net/reserved_ports.h"
-#include "front/append_command.h"
 #include "node/child_server.h"
 #include "node/cluster_status.h"
 #include "node/demo_screen.h"
-#include "node/resp_client.h"
 #include "node/temporary_directory.h"
 #include "node/tool_output.h"
+#include "resp/protocol/append_command.h"
+#include "resp/protocol/resp_client.h"
 
 namespace holdfast {
 namespace {

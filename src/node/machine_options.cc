@@ -8,9 +8,9 @@
 
 #include "base/io/real_disk.h"
 #include "base/net/net.h"
-#include "front/acl.h"
-#include "front/command_table.h"
 #include "node/child_server.h"
+#include "resp/acl/acl.h"
+#include "resp/command_table.h"
 #include "server/all_commands.h"
 
 namespace holdfast {
@@ -22,7 +22,7 @@ Status not_with_processes(std::string_view option, std::string_view advice) {
   return Status::invalid(fmt::format("{}: with machine.processes above 1, {}", option, advice));
 }
 
-// Loads the users as each node will (front/access.cc).
+// Loads the users as each node will (resp/acl/access.cc).
 Status load_users_into(Acl& acl, const Options& options) {
   std::string text;
   if (!options.resp_acl_file.empty()) {

@@ -8,7 +8,7 @@
 
 #include "base/clock.h"
 #include "base/text/parse_number.h"
-#include "front/append_command.h"
+#include "resp/protocol/append_command.h"
 
 namespace holdfast {
 namespace {

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "base/status.h"
-#include "node/resp_client.h"
 #include "node/shard_finder.h"
+#include "resp/protocol/resp_client.h"
 
 namespace holdfast {
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "base/status.h"
-#include "node/resp_client.h"
+#include "resp/protocol/resp_client.h"
 
 namespace holdfast {
 

@@ -8,9 +8,9 @@
 
 #include "node/cluster_status.h"
 #include "node/remove_member.h"
-#include "node/resp_client.h"
 #include "node/tool_output.h"
 #include "node/tools.h"
+#include "resp/protocol/resp_client.h"
 
 namespace holdfast {
 namespace {

@@ -6,7 +6,6 @@
 #include "base/io/real_disk.h"
 #include "base/text/parse_number.h"
 #include "base/text/plain_text.h"
-#include "front/parser.h"
 #include "node/backup_files.h"
 #include "node/backup_origin.h"
 #include "node/moment.h"
@@ -14,6 +13,7 @@
 #include "node/shard_finder.h"
 #include "node/tool_output.h"
 #include "node/tools.h"
+#include "resp/protocol/parser.h"
 
 namespace holdfast {
 namespace {

@@ -9,8 +9,8 @@
 #include "base/status.h"
 #include "base/types.h"
 #include "node/child_server.h"
-#include "node/resp_client.h"
 #include "node/temporary_directory.h"
+#include "resp/protocol/resp_client.h"
 #include "store/rdb/rdb_value.h"
 
 namespace holdfast {

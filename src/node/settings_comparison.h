@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "base/status.h"
-#include "node/resp_client.h"
+#include "resp/protocol/resp_client.h"
 
 namespace holdfast {
 

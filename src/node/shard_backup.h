@@ -17,7 +17,7 @@
 #include "base/net/net.h"
 #include "node/backup_files.h"
 #include "node/one_moment.h"
-#include "node/resp_client.h"
+#include "resp/protocol/resp_client.h"
 
 namespace holdfast {
 

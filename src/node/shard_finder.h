@@ -11,7 +11,7 @@
 
 #include "base/net/net.h"
 #include "base/status.h"
-#include "node/resp_client.h"
+#include "resp/protocol/resp_client.h"
 #include "store/log_position.h"
 
 namespace holdfast {

@@ -13,7 +13,7 @@
 #include "node/cluster_status.h"
 #include "node/exit_codes.h"
 #include "node/info_reply.h"
-#include "node/resp_client.h"
+#include "resp/protocol/resp_client.h"
 
 namespace holdfast {
 namespace {

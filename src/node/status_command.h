@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "node/resp_client.h"
+#include "resp/protocol/resp_client.h"
 
 namespace holdfast {
 

@@ -10,7 +10,7 @@
 
 #include "node/config.h"
 #include "node/exit_codes.h"
-#include "node/resp_client.h"
+#include "resp/protocol/resp_client.h"
 
 namespace holdfast {
 

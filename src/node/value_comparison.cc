@@ -7,7 +7,7 @@
 
 #include "base/text/double_text.h"
 #include "base/text/parse_number.h"
-#include "front/append_command.h"
+#include "resp/protocol/append_command.h"
 #include "store/types/stream/stream_tag.h"
 
 namespace holdfast {

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "node/resp_client.h"
+#include "resp/protocol/resp_client.h"
 
 namespace holdfast {
 

@@ -5,7 +5,7 @@
 #include <cctype>
 
 #include "base/log.h"
-#include "front/command_table.h"
+#include "resp/command_table.h"
 #include "script/lua_reply.h"
 #include "script/lua_sandbox.h"
 #include "script/lua_stack.h"

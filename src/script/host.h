@@ -9,8 +9,8 @@
 
 #include "base/allowance.h"
 #include "base/clock.h"
-#include "front/reply_writer.h"
 #include "options/options.h"
+#include "resp/protocol/reply_writer.h"
 
 namespace holdfast {
 

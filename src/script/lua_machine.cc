@@ -8,7 +8,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/text/double_text.h"
-#include "front/front_client.h"
+#include "resp/front_client.h"
 #include "script/lua_reply.h"
 #include "script/lua_stack.h"
 #include "script/redis_library.h"

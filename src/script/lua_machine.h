@@ -10,8 +10,8 @@
 #include <string_view>
 #include <vector>
 
-#include "front/output.h"
-#include "front/reply_writer.h"
+#include "resp/protocol/output.h"
+#include "resp/protocol/reply_writer.h"
 #include "script/host.h"
 #include "script/lua_sandbox.h"
 

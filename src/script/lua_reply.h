@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "front/reply_writer.h"
+#include "resp/protocol/reply_writer.h"
 
 struct lua_State;
 

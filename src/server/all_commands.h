@@ -1,7 +1,7 @@
 // The table of all commands, which servers and gateways share.
 #pragma once
 
-#include "front/command_table.h"
+#include "resp/command_table.h"
 
 namespace holdfast {
 

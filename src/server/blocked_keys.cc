@@ -2,7 +2,7 @@
 #include "server/blocked_keys.h"
 
 #include "base/assert.h"
-#include "front/command.h"
+#include "resp/command.h"
 
 namespace holdfast {
 namespace {

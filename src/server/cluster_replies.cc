@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/net/net.h"
-#include "front/facts.h"
+#include "resp/facts.h"
 #include "server/metrics/metrics.h"
 #include "store/key.h"
 

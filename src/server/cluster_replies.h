@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "front/reply_writer.h"
 #include "replica/cluster_map.h"
+#include "resp/protocol/reply_writer.h"
 
 namespace holdfast {
 

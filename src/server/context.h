@@ -22,9 +22,9 @@
 #include <string_view>
 
 #include "base/random.h"
-#include "front/call.h"
-#include "front/commit_point.h"
 #include "options/options.h"
+#include "resp/call.h"
+#include "resp/commit_point.h"
 #include "server/blocked_keys.h"
 #include "server/route.h"
 #include "store/effects/effect.h"

@@ -13,7 +13,7 @@
 #include <string_view>
 #include <vector>
 
-#include "front/commit_point.h"
+#include "resp/commit_point.h"
 #include "server/server_hooks.h"
 
 namespace holdfast {

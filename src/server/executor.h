@@ -13,11 +13,11 @@
 #include <string_view>
 
 #include "base/clock.h"
-#include "front/command_log.h"
-#include "front/front.h"
-#include "front/latency.h"
 #include "options/options.h"
 #include "replica/shards.h"
+#include "resp/command_log.h"
+#include "resp/front.h"
+#include "resp/latency.h"
 #include "server/context.h"
 #include "server/rollback.h"
 #include "server/router.h"

@@ -18,10 +18,10 @@
 #include <vector>
 
 #include "base/reactor/reactor.h"
-#include "front/front.h"
-#include "front/latency.h"
 #include "replica/eviction.h"
 #include "replica/shards.h"
+#include "resp/front.h"
+#include "resp/latency.h"
 
 namespace holdfast {
 

@@ -13,10 +13,10 @@
 #include <string_view>
 #include <vector>
 
-#include "front/command.h"
-#include "front/pubsub.h"
-#include "front/relay.h"
 #include "replica/shard.h"
+#include "resp/command.h"
+#include "resp/pubsub/pubsub.h"
+#include "resp/pubsub/relay.h"
 
 namespace holdfast {
 

@@ -4,8 +4,8 @@
 #include <algorithm>
 
 #include "base/mutant.h"
-#include "front/errors.h"
 #include "replica/replica.h"
+#include "resp/protocol/errors.h"
 #include "store/key.h"
 
 namespace holdfast {

@@ -11,8 +11,8 @@
 #include <string_view>
 #include <vector>
 
-#include "front/command.h"
 #include "replica/shards.h"
+#include "resp/command.h"
 #include "server/route.h"
 #include "server/server_hooks.h"
 #include "server/transaction.h"

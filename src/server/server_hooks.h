@@ -11,11 +11,11 @@
 #include "base/io/disk.h"
 #include "base/problem.h"
 #include "base/process.h"
-#include "front/relay.h"
 #include "options/options.h"
 #include "replica/cluster_map.h"
 #include "replica/devices/volume.h"
 #include "replica/devices/wal_device.h"
+#include "resp/pubsub/relay.h"
 
 namespace holdfast {
 

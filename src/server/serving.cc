@@ -5,8 +5,8 @@
 
 #include "base/log.h"
 #include "base/mutant.h"
-#include "front/errors.h"
 #include "replica/replica.h"
+#include "resp/protocol/errors.h"
 #include "server/server.h"
 #include "server/sync/followers.h"
 #include "server/sync/redis_source.h"

@@ -8,7 +8,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "front/errors.h"
+#include "resp/protocol/errors.h"
 #include "server/server.h"
 #include "server/sync/source_conn.h"
 #include "store/collection.h"

@@ -18,9 +18,9 @@
 #include <vector>
 
 #include "base/reactor/reactor.h"
-#include "front/command.h"
-#include "front/commit_point.h"
-#include "front/front_client.h"
+#include "resp/command.h"
+#include "resp/commit_point.h"
+#include "resp/front_client.h"
 #include "server/executor.h"
 #include "server/refused_writes.h"
 #include "server/route.h"

@@ -3,7 +3,7 @@
 
 #include <cstring>
 
-#include "front/command.h"
+#include "resp/command.h"
 
 namespace holdfast {
 

@@ -12,7 +12,7 @@
 #include <string_view>
 #include <vector>
 
-#include "front/commit_point.h"
+#include "resp/commit_point.h"
 #include "server/route.h"
 #include "server/watched_keys.h"
 

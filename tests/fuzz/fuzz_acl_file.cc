@@ -5,8 +5,8 @@
 #include <string>
 #include <string_view>
 
-#include "front/acl.h"
-#include "front/command_table.h"
+#include "resp/acl/acl.h"
+#include "resp/command_table.h"
 #include "server/all_commands.h"
 
 namespace {

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "front/parser.h"
+#include "resp/protocol/parser.h"
 
 namespace {
 

@@ -6,9 +6,9 @@
 #include <string_view>
 
 #include "base/text/plain_text.h"
-#include "front/command_table.h"
 #include "node/config.h"
 #include "options/option_table.h"
+#include "resp/command_table.h"
 
 namespace {
 

@@ -8,7 +8,7 @@
 
 #include "gateway/merge.h"
 #include "gateway/refusal.h"
-#include "gateway/reply_framer.h"
+#include "resp/protocol/reply_framer.h"
 
 namespace {
 

@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "front/append_command.h"
-#include "front/parser.h"
 #include "gateway/backend.h"
+#include "resp/protocol/append_command.h"
+#include "resp/protocol/parser.h"
 #include "store/key.h"
 #include "tests/support/stream_ends.h"
 #include "tests/support/worlds.h"

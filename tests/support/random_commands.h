@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "base/random.h"
-#include "front/command_table.h"
-#include "front/syntax.h"
+#include "resp/command_table.h"
+#include "resp/syntax.h"
 
 namespace holdfast {
 

@@ -1,5 +1,5 @@
 // Published: what a client of a node published, for the clients of another: one of the messages
-// between nodes (message.h), and all that front/relay.h needs to know of them.
+// between nodes (message.h), and all that resp/pubsub/relay.h needs to know of them.
 #pragma once
 
 #include <cstdint>

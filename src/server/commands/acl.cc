@@ -1,13 +1,13 @@
 // ACL: users, their rules, what was denied, and the file that keeps them. What rules mean is in
-// front/acl_user.h; closing clients and the file's I/O are the server's (front/access.cc).
+// resp/acl/acl_user.h; closing clients and the file's I/O are the server's (resp/acl/access.cc).
 #include <algorithm>
 #include <string>
 #include <vector>
 
 #include "base/random.h"
 #include "base/sha.h"
-#include "front/client_line.h"
-#include "front/help.h"
+#include "resp/client_line.h"
+#include "resp/help.h"
 #include "server/commands/families.h"
 #include "server/context.h"
 #include "server/server.h"

@@ -6,8 +6,8 @@
 #include <string>
 
 #include "base/log.h"
-#include "front/help.h"
 #include "replica/shard.h"
+#include "resp/help.h"
 #include "server/commands/checkpoint_wait.h"
 #include "server/commands/copy_wait.h"
 #include "server/commands/families.h"

@@ -9,7 +9,7 @@
 #include <type_traits>
 #include <utility>
 
-#include "front/call.h"
+#include "resp/call.h"
 
 namespace holdfast {
 

@@ -2,8 +2,8 @@
 //
 // A session killed in this turn is gone for every command behind it, although it is freed at the
 // turn's end only.
-#include "front/client_choice.h"
-#include "front/help.h"
+#include "resp/client_choice.h"
+#include "resp/help.h"
 #include "server/commands/families.h"
 #include "server/commands/tracking.h"
 #include "server/context.h"

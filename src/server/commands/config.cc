@@ -9,10 +9,10 @@
 #include <vector>
 
 #include "base/log.h"
-#include "front/command_table.h"
-#include "front/help.h"
 #include "options/option_table.h"
 #include "options/redis_settings.h"
+#include "resp/command_table.h"
+#include "resp/help.h"
 #include "server/commands/families.h"
 #include "server/context.h"
 #include "server/server.h"

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "base/version.h"
-#include "front/front.h"
+#include "resp/front.h"
 #include "server/commands/families.h"
 #include "server/context.h"
 #include "server/server.h"

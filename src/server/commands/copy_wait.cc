@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "front/help.h"
 #include "replica/replica.h"
 #include "replica/shard.h"
+#include "resp/help.h"
 #include "server/context.h"
 #include "server/copies.h"
 #include "server/server.h"

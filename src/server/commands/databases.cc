@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "front/command_table.h"
+#include "resp/command_table.h"
 #include "server/commands/data/collection_scan.h"
 #include "server/commands/families.h"
 #include "server/commands/within.h"

@@ -4,10 +4,10 @@
 #include <cstdlib>
 
 #include "base/log.h"
-#include "front/command_table.h"
-#include "front/help.h"
 #include "options/option_kinds.h"
 #include "replica/shard.h"
+#include "resp/command_table.h"
+#include "resp/help.h"
 #include "server/commands/checkpoint_wait.h"
 #include "server/commands/families.h"
 #include "server/context.h"

@@ -4,9 +4,9 @@
 #include <utility>
 #include <vector>
 
-#include "front/facts.h"
 #include "replica/cluster_map.h"
 #include "replica/replica.h"
+#include "resp/facts.h"
 #include "server/commands/arguments.h"
 #include "server/commands/families.h"
 #include "server/commands/within.h"

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/assert.h"
-#include "front/help.h"
+#include "resp/help.h"
 #include "script/functions.h"
 #include "server/commands/families.h"
 #include "server/commands/scripting.h"

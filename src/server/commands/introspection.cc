@@ -4,9 +4,9 @@
 #include <string>
 #include <vector>
 
-#include "front/call.h"
-#include "front/command_table.h"
-#include "front/syntax.h"
+#include "resp/call.h"
+#include "resp/command_table.h"
+#include "resp/syntax.h"
 #include "server/commands/families.h"
 #include "store/glob.h"
 

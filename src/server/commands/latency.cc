@@ -3,8 +3,8 @@
 #include <string>
 #include <vector>
 
-#include "front/command_table.h"
-#include "front/help.h"
+#include "resp/command_table.h"
+#include "resp/help.h"
 #include "server/commands/families.h"
 #include "server/commands/trace.h"
 #include "server/context.h"

@@ -1,9 +1,9 @@
 // MEMORY: what keys and the server cost. The figures are those of server/metrics/memory_report.h.
 #include <string>
 
-#include "front/command_table.h"
-#include "front/facts.h"
-#include "front/help.h"
+#include "resp/command_table.h"
+#include "resp/facts.h"
+#include "resp/help.h"
 #include "server/commands/families.h"
 #include "server/context.h"
 #include "server/metrics/memory_report.h"

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "front/facts.h"
 #include "replica/log_reader.h"
+#include "resp/facts.h"
 #include "server/commands/arguments.h"
 #include "server/commands/cluster/operator_rows.h"
 #include "server/commands/cluster/which_shard.h"

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "front/help.h"
+#include "resp/help.h"
 #include "server/commands/families.h"
 #include "server/context.h"
 #include "server/server.h"

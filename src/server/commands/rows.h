@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
-#include "front/command.h"
-#include "front/help.h"
+#include "resp/command.h"
+#include "resp/help.h"
 
 namespace holdfast {
 

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "front/help.h"
+#include "resp/help.h"
 #include "script/scripts.h"
 #include "server/commands/families.h"
 #include "server/script_run.h"

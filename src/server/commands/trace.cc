@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <vector>
 
-#include "front/help.h"
 #include "replica/replica.h"
+#include "resp/help.h"
 #include "server/commands/cluster/operator_rows.h"
 #include "server/commands/families.h"
 #include "server/context.h"

@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
-#include "front/command.h"
-#include "front/facts.h"
+#include "resp/command.h"
+#include "resp/facts.h"
 #include "server/server.h"
 
 namespace holdfast {

@@ -5,7 +5,7 @@
 #include <numeric>
 #include <vector>
 
-#include "front/front.h"
+#include "resp/front.h"
 
 namespace holdfast {
 namespace {

@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "base/version.h"
-#include "front/client_conn.h"
+#include "resp/client_conn.h"
 #include "server/all_commands.h"
 
 namespace holdfast {

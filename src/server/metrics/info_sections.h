@@ -11,8 +11,8 @@
 #include "base/net/tls_options.h"
 #include "base/problem.h"
 #include "base/process.h"
-#include "front/clients.h"
-#include "front/server_stats.h"
+#include "resp/clients.h"
+#include "resp/server_stats.h"
 #include "server/metrics/metrics.h"
 
 namespace holdfast {

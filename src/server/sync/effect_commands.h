@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "base/codec.h"
-#include "front/append_command.h"
+#include "resp/protocol/append_command.h"
 #include "store/effects/effect.h"
 #include "store/rdb/rdb_value.h"
 #include "store/types/stream/stream_id.h"

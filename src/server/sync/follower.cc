@@ -6,9 +6,9 @@
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "front/append_command.h"
 #include "replica/consensus/log_tail.h"
 #include "replica/replica.h"
+#include "resp/protocol/append_command.h"
 #include "store/rdb/rdb_key_command.h"
 #include "store/rdb/rdb_value.h"
 

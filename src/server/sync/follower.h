@@ -18,9 +18,9 @@
 #include <vector>
 
 #include "base/bytes.h"
-#include "front/client_conn.h"
-#include "front/commit_point.h"
 #include "replica/shards.h"
+#include "resp/client_conn.h"
+#include "resp/commit_point.h"
 #include "server/sync/committed_commands.h"
 #include "server/sync/rdb_export.h"
 #include "store/rdb/rdb_file.h"

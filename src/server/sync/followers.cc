@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
-#include "front/client_conn.h"
+#include "resp/client_conn.h"
 
 namespace holdfast {
 

@@ -11,7 +11,7 @@
 
 #include "base/lifetime.h"
 #include "base/reactor/reactor.h"
-#include "front/clients.h"
+#include "resp/clients.h"
 #include "server/sync/follower.h"
 
 namespace holdfast {

@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <optional>
 
-#include "front/append_command.h"
-#include "front/errors.h"
+#include "resp/protocol/append_command.h"
+#include "resp/protocol/errors.h"
 #include "store/rdb/rdb_value.h"
 
 namespace holdfast {

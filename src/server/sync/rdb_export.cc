@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "front/append_command.h"
 #include "replica/shard.h"
+#include "resp/protocol/append_command.h"
 #include "server/sync/effect_commands.h"
 #include "store/rdb/rdb_codec.h"
 #include "store/rdb/rdb_file.h"

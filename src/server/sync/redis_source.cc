@@ -9,11 +9,11 @@
 #include "base/log.h"
 #include "base/text/parse_number.h"
 #include "base/text/quoted.h"
-#include "front/append_command.h"
-#include "front/client_conn.h"
-#include "front/errors.h"
 #include "options/option_lists.h"
 #include "options/redis_settings.h"
+#include "resp/client_conn.h"
+#include "resp/protocol/append_command.h"
+#include "resp/protocol/errors.h"
 
 namespace holdfast {
 

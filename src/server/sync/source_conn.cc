@@ -9,7 +9,7 @@
 #include "base/text/parse_number.h"
 #include "base/text/quoted.h"
 #include "base/types.h"
-#include "front/append_command.h"
+#include "resp/protocol/append_command.h"
 
 namespace holdfast {
 namespace {

@@ -3,7 +3,7 @@
 
 #include "base/text/parse_number.h"
 #include "base/types.h"
-#include "front/append_command.h"
+#include "resp/protocol/append_command.h"
 
 namespace holdfast {
 

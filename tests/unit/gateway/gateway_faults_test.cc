@@ -10,7 +10,7 @@
 
 #include "gateway/gateway.h"
 #include "gateway/map_poller.h"
-#include "gateway/reply_framer.h"
+#include "resp/protocol/reply_framer.h"
 #include "tests/support/fake_node.h"
 
 namespace holdfast::gateway_faults_test {

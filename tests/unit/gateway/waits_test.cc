@@ -3,8 +3,8 @@
 
 #include <doctest/doctest.h>
 
-#include "front/append_command.h"
 #include "gateway/backend.h"
+#include "resp/protocol/append_command.h"
 #include "server/all_commands.h"
 
 namespace holdfast::waits_test {

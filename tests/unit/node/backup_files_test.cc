@@ -8,8 +8,8 @@
 
 #include "base/codec.h"
 #include "base/random.h"
-#include "front/append_command.h"
 #include "node/moment.h"
+#include "resp/protocol/append_command.h"
 #include "store/effects/entry_text.h"
 #include "store/rdb/rdb_value.h"
 #include "tests/support/sim/sim_disk.h"

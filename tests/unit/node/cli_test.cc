@@ -12,8 +12,8 @@
 #include "node/cluster_status.h"
 #include "node/config.h"
 #include "node/exit_codes.h"
-#include "node/resp_client.h"
 #include "node/status_command.h"
+#include "resp/protocol/resp_client.h"
 
 namespace holdfast::cli_test {
 namespace {

@@ -1,11 +1,11 @@
 // ACL in a server: sessions and their users, refusals, the log, the file.
-#include "front/acl.h"
+#include "resp/acl/acl.h"
 
 #include <doctest/doctest.h>
 
 #include <string>
 
-#include "front/acl_log.h"
+#include "resp/acl/acl_log.h"
 #include "server/all_commands.h"
 #include "server/server.h"
 #include "tests/support/command_fixture.h"

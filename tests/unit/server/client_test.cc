@@ -4,7 +4,7 @@
 #include <regex>
 #include <string>
 
-#include "front/client_line.h"
+#include "resp/client_line.h"
 #include "server/server.h"
 #include "tests/support/command_fixture.h"
 

@@ -1,5 +1,5 @@
 // Latency spikes by event, and LATENCY.
-#include "front/latency.h"
+#include "resp/latency.h"
 
 #include <doctest/doctest.h>
 

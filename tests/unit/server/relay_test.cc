@@ -1,5 +1,5 @@
 // Messages between the nodes of a cluster: what leaves, when, and what comes.
-#include "front/relay.h"
+#include "resp/pubsub/relay.h"
 
 #include <doctest/doctest.h>
 

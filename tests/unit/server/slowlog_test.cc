@@ -1,5 +1,5 @@
 // The slow log itself, and SLOWLOG.
-#include "front/command_log.h"
+#include "resp/command_log.h"
 
 #include <doctest/doctest.h>
 

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "base/codec.h"
-#include "front/append_command.h"
+#include "resp/protocol/append_command.h"
 #include "store/rdb/rdb_value.h"
 #include "tests/support/bytes_conn.h"
 

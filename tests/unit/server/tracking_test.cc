@@ -1,6 +1,6 @@
 // Client-side caching: when clients are told, when that leaves, and the bounds of what is kept.
 // (tests/integration/pubsub_test.py compares whole conversations with redis-server.)
-#include "front/tracking.h"
+#include "resp/pubsub/tracking.h"
 
 #include <doctest/doctest.h>
 

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "front/facts.h"
-#include "front/help.h"
+#include "resp/facts.h"
+#include "resp/help.h"
 #include "server/cluster_replies.h"
 #include "server/commands/cluster/known_map.h"
 #include "server/commands/families.h"

@@ -4,9 +4,9 @@
 #include <string>
 
 #include "base/text/quoted.h"
-#include "front/facts.h"
-#include "front/help.h"
 #include "replica/replica.h"
+#include "resp/facts.h"
+#include "resp/help.h"
 #include "server/commands/cluster/known_map.h"
 #include "server/commands/cluster/operator_rows.h"
 #include "server/commands/cluster/shard_moves.h"

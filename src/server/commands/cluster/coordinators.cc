@@ -3,7 +3,7 @@
 
 #include "base/net/net.h"
 #include "base/text/quoted.h"
-#include "front/facts.h"
+#include "resp/facts.h"
 #include "server/commands/cluster/known_map.h"
 #include "server/commands/cluster/operator_rows.h"
 #include "server/commands/families.h"

@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "front/errors.h"
+#include "resp/protocol/errors.h"
 #include "server/commands/cluster/known_map.h"
 #include "server/server.h"
 #include "server/session.h"

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "front/errors.h"
+#include "resp/protocol/errors.h"
 #include "server/commands/arguments.h"
 #include "server/server.h"
 

@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "base/text/quoted.h"
-#include "front/errors.h"
-#include "front/facts.h"
 #include "replica/replica.h"
+#include "resp/facts.h"
+#include "resp/protocol/errors.h"
 #include "server/commands/cluster/known_map.h"
 #include "server/commands/cluster/operator_rows.h"
 #include "server/commands/cluster/shard_moves.h"

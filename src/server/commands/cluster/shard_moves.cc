@@ -7,7 +7,7 @@
 #include <type_traits>
 
 #include "base/text/quoted.h"
-#include "front/facts.h"
+#include "resp/facts.h"
 #include "server/commands/cluster/known_map.h"
 #include "server/server.h"
 

@@ -2,10 +2,10 @@
 #include <string>
 #include <vector>
 
-#include "front/facts.h"
 #include "options/option_kinds.h"
 #include "replica/devices/volume.h"
 #include "replica/devices/volume_size.h"
+#include "resp/facts.h"
 #include "server/commands/arguments.h"
 #include "server/commands/cluster/device_orders.h"
 #include "server/commands/cluster/device_rows.h"

@@ -10,11 +10,11 @@
 #include <utility>
 #include <vector>
 
-#include "front/facts.h"
-#include "front/help.h"
 #include "options/option_kinds.h"
 #include "replica/devices/wal_device.h"
 #include "replica/devices/wal_marks.h"
+#include "resp/facts.h"
+#include "resp/help.h"
 #include "server/commands/cluster/device_orders.h"
 #include "server/commands/cluster/device_rows.h"
 #include "server/commands/families.h"

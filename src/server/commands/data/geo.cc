@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "front/long_double.h"
+#include "resp/long_double.h"
 #include "server/commands/data/zsets.h"
 #include "server/commands/families.h"
 #include "store/types/geohash.h"

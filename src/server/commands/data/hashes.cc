@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <string>
 
-#include "front/long_double.h"
+#include "resp/long_double.h"
 #include "server/commands/data/collection_scan.h"
 #include "server/commands/data/random_members.h"
 #include "server/commands/families.h"

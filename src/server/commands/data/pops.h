@@ -5,7 +5,7 @@
 // of its keys may have come into being (server/blocked_keys.h).
 #pragma once
 
-#include "front/help.h"
+#include "resp/help.h"
 #include "server/commands/data/values.h"
 
 namespace holdfast {

@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "front/help.h"
+#include "resp/help.h"
 #include "server/commands/data/streams.h"
 #include "server/commands/rows.h"
 

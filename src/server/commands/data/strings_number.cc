@@ -7,7 +7,7 @@
 #include <limits>
 #include <string>
 
-#include "front/long_double.h"
+#include "resp/long_double.h"
 #include "server/commands/data/strings.h"
 #include "server/commands/rows.h"
 

@@ -5,7 +5,7 @@
 #include <limits>
 #include <string>
 
-#include "front/command_table.h"
+#include "resp/command_table.h"
 #include "server/commands/data/strings.h"
 #include "server/commands/rows.h"
 

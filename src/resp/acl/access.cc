@@ -1,0 +1,201 @@
+// See access.h.
+#include "resp/acl/access.h"
+
+#include <algorithm>
+
+#include "base/log.h"
+#include "base/sha.h"
+#include "base/text/plain_text.h"
+#include "resp/client_line.h"
+
+namespace holdfast {
+namespace {
+
+constexpr std::string_view kLeft = "its user was deleted or changed";
+constexpr std::string_view kLostChannels = "its user may not listen to a channel any more";
+
+Counter& counter_of(ServerStats& stats, AclReason reason) {
+  switch (reason) {
+    case AclReason::kKey:
+      return stats.acl_denied_key;
+    case AclReason::kChannel:
+      return stats.acl_denied_channel;
+    case AclReason::kAuth:
+      return stats.acl_denied_auth;
+    default:
+      return stats.acl_denied_command;
+  }
+}
+
+std::string client_text(const FrontClient& client, int64_t now_ms) {
+  std::string line = client_line(client.facts(), now_ms);
+  line.pop_back();  // the line's end
+  return line;
+}
+
+}  // namespace
+
+Access::Access(const Clients& clients, ServerStats& stats, Disk* disk)
+    : clients_(clients),
+      options_(clients.options()),
+      stats_(stats),
+      disk_(disk),
+      acl_(clients.commands()) {
+  acl_.set_all_channels_by_default(options_.resp_acl_all_channels);
+  acl_.set_default_password(options_.resp_password);
+}
+
+void Access::reset_user(FrontClient& client) const {
+  client.user = &acl_.default_user();
+  client.authenticated = acl_.default_is_open();
+}
+
+bool Access::authenticate(FrontClient& client, std::string_view user, std::string_view password,
+                          std::string_view command) {
+  AclUser* found = acl_.authenticate(user, password);
+  // resp.previous_password stands in for resp.password, so it works exactly as long as that does.
+  const std::string& previous = options_.resp_previous_password;
+  if (found == nullptr && user == "default" && !previous.empty() &&
+      equal_in_constant_time(password, previous)) {
+    found = acl_.authenticate(user, options_.resp_password);
+  }
+  if (found == nullptr) {
+    const int64_t now_ms = clients_.clock().wall_ms();
+    ++stats_.acl_denied_auth;
+    acl_log_.record({AclReason::kAuth, AclContext::kTopLevel, std::string(command),
+                     std::string(user), client_text(client, now_ms)},
+                    now_ms, options_.resp_acl_log_max_len);
+    return false;
+  }
+  client.user = found;
+  client.authenticated = true;
+  return true;
+}
+
+void Access::record_denial(const FrontClient& client, AclDecision denied, AclContext context,
+                           const Command& command, std::span<const std::string_view> args) {
+  const int64_t now_ms = clients_.clock().wall_ms();
+  ++counter_of(stats_, denied.reason);
+  const std::string object(denied.reason == AclReason::kCommand ? command.full_name
+                                                                : args[denied.argument]);
+  acl_log_.record(
+      {denied.reason, context, object, client.user->name(), client_text(client, now_ms)}, now_ms,
+      options_.resp_acl_log_max_len);
+}
+
+// A client outlives its user until the end of the turn: it is nobody meanwhile.
+void Access::close_clients_of(const AclUser& user, FrontClient* caller) {
+  for (FrontClient& client : clients_.all_as<FrontClient>()) {
+    if (client.user != &user) continue;
+    client.user = &acl_.default_user();
+    client.authenticated = false;
+    if (&client == caller) {
+      client.close_after_reply();
+    } else {
+      client.close_now(kLeft);
+    }
+  }
+}
+
+void Access::close_if_lost_channels(const AclUser& user, const AclUser& before,
+                                    FrontClient* caller) {
+  if (!user.lost_channels(before)) return;
+  const auto denied = [&user](const Subscriptions& subscriptions, SubscriptionKind kind) {
+    return std::ranges::any_of(subscriptions.of(kind), [&](const auto& entry) {
+      return !user.check_channel(entry.first, kind == SubscriptionKind::kPattern);
+    });
+  };
+  for (FrontClient& client : clients_.all_as<FrontClient>()) {
+    const Subscriptions* subscriptions = client.subscriptions.get();
+    if (subscriptions == nullptr || client.user != &user || client.closing()) continue;
+    if (!denied(*subscriptions, SubscriptionKind::kChannel) &&
+        !denied(*subscriptions, SubscriptionKind::kPattern) &&
+        !denied(*subscriptions, SubscriptionKind::kShard)) {
+      continue;
+    }
+    if (&client == caller) {
+      client.close_after_reply();
+    } else {
+      client.close_now(kLostChannels);
+    }
+  }
+}
+
+std::string Access::set_user(std::string_view name, std::span<const std::string_view> rules,
+                             FrontClient& caller) {
+  return acl_.set_user(name, rules, [&](const AclUser& user, const AclUser& before) {
+    close_if_lost_channels(user, before, &caller);
+  });
+}
+
+bool Access::delete_user(std::string_view name, FrontClient& caller) {
+  return acl_.remove(name, [&](AclUser& user) { close_clients_of(user, &caller); });
+}
+
+Status Access::load_users() {
+  const std::string& path = options_.resp_acl_file;
+  if (path.empty()) return load_configured_users();
+  if (disk_ == nullptr) return Status::invalid("resp.acl_file: there are no files here");
+  const Result<std::string> text = disk_->read_file(path);
+  if (!text.ok()) return {text.status().code(), "resp.acl_file: " + text.status().message()};
+  const std::string errors = acl_.load(text.value(), path, [](AclUser&) {});
+  if (!errors.empty()) return Status::invalid("resp.acl_file: " + errors);
+  if (!options_.resp_password.empty()) {
+    log_warning("resp.password has no effect: resp.acl_file decides about the user default");
+  }
+  log_info("users loaded", {{"file", path}, {"users", acl_.users().size()}});
+  return {};
+}
+
+// Those of a redis.conf. Who is not among them is as without them: "default" has resp.password.
+Status Access::load_configured_users() {
+  std::string text;
+  for (const std::string& user : options_.users) text += "user " + user + "\n";
+  if (text.empty()) return {};
+  const std::string errors = acl_.load(text, options_.config_file, [](AclUser&) {});
+  if (!errors.empty()) return Status::invalid(errors);
+  const bool has_default = std::ranges::any_of(
+      options_.users, [](const std::string& user) { return (user + " ").starts_with("default "); });
+  if (!has_default) acl_.set_default_password(options_.resp_password);
+  return {};
+}
+
+// A default user that resp.password alone describes is left out: that may be a secret from
+// elsewhere, and its hash here would outlive a change of it.
+std::vector<std::string> Access::configured_users() const {
+  Acl without(clients_.commands());
+  without.set_default_password(options_.resp_password);
+  const std::string text = acl_.file_text(), plain_default = without.file_text();
+  std::vector<std::string> users;
+  if (!options_.resp_acl_file.empty()) return users;
+  for (const std::string_view line : lines_of(text)) {
+    if (line != lines_of(plain_default)[0]) users.emplace_back(line.substr(5));
+  }
+  return users;
+}
+
+std::string Access::load_acl_file(FrontClient& caller) {
+  const std::string& path = options_.resp_acl_file;
+  const Result<std::string> text = disk_->read_file(path);
+  if (!text.ok()) {
+    const std::string message = text.status().message();  // "open PATH: reason"
+    const size_t colon = message.rfind(": ");
+    return "Error loading ACLs, opening file '" + path +
+           "': " + message.substr(colon == std::string::npos ? 0 : colon + 2);
+  }
+  return acl_.load(
+      text.value(), path, [&](AclUser& user) { close_clients_of(user, &caller); },
+      [&](const AclUser& user, const AclUser& before) {
+        close_if_lost_channels(user, before, &caller);
+      });
+}
+
+std::string Access::save_acl_file() {
+  const Status saved = disk_->replace_file(options_.resp_acl_file, acl_.file_text());
+  if (saved.ok()) return {};
+  log_error("ACL SAVE failed", {{"file", options_.resp_acl_file}, {"reason", saved.message()}});
+  return "There was an error trying to save the ACLs. Please check the server logs for more "
+         "information";
+}
+
+}  // namespace holdfast

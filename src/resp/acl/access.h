@@ -1,0 +1,71 @@
+// Access: who each client is, what it is denied, and the ACL file. The rules are in resp/acl/acl.h.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/io/disk.h"
+#include "resp/acl/acl.h"
+#include "resp/acl/acl_log.h"
+#include "resp/front_client.h"
+#include "resp/server_stats.h"
+
+namespace holdfast {
+
+class Access {
+ public:
+  // All outlive the object. `disk`: where the ACL file is; null: there can be none.
+  Access(const Clients& clients, ServerStats& stats, Disk* disk);
+
+  Acl& acl() { return acl_; }
+  AclLog& acl_log() { return acl_log_; }
+  // Reads the ACL file, if one is configured. Before listen().
+  Status load_users();
+  // For Options::users, to keep them in the configuration file; none if there are no others than
+  // without it, or an ACL file has them.
+  std::vector<std::string> configured_users() const;
+  // As a client that has just connected: the default user, who may have to authenticate.
+  void reset_user(FrontClient& client) const;
+  // The client may run nothing but what is allowed without authentication.
+  bool needs_auth(const FrontClient& client) const {
+    return !client.authenticated && !acl_.default_is_open();
+  }
+  // Makes it that user's client; false, logged as `command` asking for it, when the pair is wrong.
+  bool authenticate(FrontClient& client, std::string_view user, std::string_view password,
+                    std::string_view command);
+  // Whether the client's user may run the command. `args` begin with its name.
+  AclDecision check(const FrontClient& client, const Command& command,
+                    std::span<const std::string_view> args) const {
+    if (client.user->unrestricted()) return {};
+    return client.user->check(command, args);
+  }
+  // Counts and logs what check() denied.
+  void record_denial(const FrontClient& client, AclDecision denied, AclContext context,
+                     const Command& command, std::span<const std::string_view> args);
+  // The ACL commands. The text is the error's without "ERR "; empty: done. `caller` gets its reply
+  // even if it is to be closed.
+  std::string load_acl_file(FrontClient& caller);
+  std::string save_acl_file();
+  std::string set_user(std::string_view name, std::span<const std::string_view> rules,
+                       FrontClient& caller);
+  bool delete_user(std::string_view name, FrontClient& caller);
+
+ private:
+  void close_clients_of(const AclUser& user, FrontClient* caller);
+  Status load_configured_users();
+  // Closes the clients that listen to what their user, changed a moment ago, may not any more.
+  void close_if_lost_channels(const AclUser& user, const AclUser& before, FrontClient* caller);
+
+  const Clients& clients_;
+  const Options& options_;
+  ServerStats& stats_;
+  Disk* const disk_;
+  Acl acl_;
+  AclLog acl_log_;
+};
+
+}  // namespace holdfast

@@ -1,0 +1,55 @@
+// CallStats: how often each command was called, how long that took, and which errors were answered,
+// since the start or CONFIG RESETSTAT. Of a server, or of a gateway.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "base/metrics.h"
+#include "resp/command_table.h"
+
+namespace holdfast {
+
+class CallStats {
+ public:
+  struct OfCommand {
+    uint64_t calls = 0;
+    uint64_t nanoseconds = 0;
+    uint64_t rejected = 0;                  // refused before it ran
+    uint64_t failed = 0;                    // ran and answered an error
+    std::unique_ptr<Histogram> latency_ns;  // made at the first call
+  };
+
+  explicit CallStats(const CommandTable& table) : commands_(table.id_count()) {}
+
+  OfCommand& of(const Command& command) { return commands_[command.id]; }
+  const OfCommand& of(const Command& command) const { return commands_[command.id]; }
+  // It ran for so long.
+  void ran(const Command& command, uint64_t nanoseconds) {
+    OfCommand& stats = of(command);
+    ++stats.calls;
+    stats.nanoseconds += nanoseconds;
+    if (stats.latency_ns == nullptr) stats.latency_ns = std::make_unique<Histogram>();
+    stats.latency_ns->record(nanoseconds);
+  }
+
+  // An error reply whose first word that was.
+  void count_error(const std::string& code) {
+    ++error_replies_;
+    if (errors_.size() < kMostCodes || errors_.contains(code)) ++errors_[code];
+  }
+  uint64_t error_replies() const { return error_replies_; }
+  const std::map<std::string, uint64_t>& errors() const { return errors_; }
+
+ private:
+  static constexpr size_t kMostCodes = 128;
+
+  std::vector<OfCommand> commands_;  // by Command::id
+  uint64_t error_replies_ = 0;
+  std::map<std::string, uint64_t> errors_;
+};
+
+}  // namespace holdfast

@@ -1,0 +1,241 @@
+// See client_conn.h.
+#include "resp/client_conn.h"
+
+#include <cstring>
+#include <utility>
+
+#include "base/log.h"
+
+namespace holdfast {
+namespace {
+
+constexpr char kTlsHandshake = 0x16;  // no request begins so
+constexpr std::string_view kClosedByClient = "the client closed the connection";
+
+}  // namespace
+
+ClientConn::ClientConn(Clients& clients, uint64_t id, std::unique_ptr<Conn> conn)
+    : last_active_ms_(clients.clock().wall_ms()),
+      clients_(clients),
+      id_(id),
+      conn_(std::move(conn)),
+      created_ms_(last_active_ms_) {
+  conn_->set_handler(this);
+}
+
+size_t ClientConn::query_buffer_capacity() const {
+  return input_bytes_ > buffer_.size() ? Clients::kReadBufferBytes : buffer_.capacity();
+}
+
+size_t ClientConn::buffer_memory() const {
+  const Conn::Queued queued = conn_->queued();
+  return query_buffer_capacity() + output.allocated_bytes() + queued.input + queued.output;
+}
+
+// --- input ---
+
+// Reads behind what is kept of an unfinished request: in the shared buffer when it all fits there,
+// else (a large argument) in the client's own.
+IoResult ClientConn::read_more(std::string_view* input) {
+  constexpr size_t kBuffer = Clients::kReadBufferBytes;
+  const size_t had = buffer_.size();
+  const size_t wanted = parser_.bytes_wanted();
+  if (std::max(had, wanted) <= kBuffer / 2) {
+    char* shared = clients_.read_buffer.get();
+    if (had > 0) std::memcpy(shared, buffer_.data(), had);
+    const IoResult result = conn_->read(shared + had, kBuffer - had);
+    if (result.kind == IoResult::kDone) *input = {shared, had + result.bytes};
+    return result;
+  }
+  // As the argument arrives, not on the client's word alone.
+  const size_t most = std::clamp(had, kBuffer, size_t{1} << 20);
+  const size_t room = wanted > had ? std::min(wanted - had, most) : kBuffer;
+  const IoResult result =
+      conn_->read(buffer_.room(room, clients_.options().resp_query_buffer_bytes), room);
+  if (result.kind == IoResult::kDone) buffer_.added(result.bytes);
+  *input = buffer_.view();
+  return result;
+}
+
+void ClientConn::on_readable() {
+  size_t bytes = 0;
+  for (size_t reads = 0; reads < kReadsPerTurn && bytes < kReadPerTurn && may_read(); ++reads) {
+    std::string_view input;
+    const IoResult result = read_more(&input);
+    if (result.kind == IoResult::kWouldBlock) return;
+    if (result.kind == IoResult::kClosed) return end_input();
+    clients_.stats.input_bytes += result.bytes;
+    bytes += result.bytes;
+    if (input[0] == kTlsHandshake) return refuse_tls();
+    input_bytes_ = input.size();
+    const size_t used = may_run() ? process(input) : 0;
+    drop_input(input, closing() ? input.size() : used);
+    if (parser_.bytes_wanted() > 0) buffer_.sum(parser_.bulk_at(), parser_.bulk_bytes());
+    if (query_buffer_over_limit()) return;
+    // A short read means that the socket is empty: do not ask again.
+    if (result.bytes < Clients::kReadBufferBytes / 2 && parser_.bytes_wanted() == 0) break;
+  }
+  if (!closing_) update_reading();
+}
+
+void ClientConn::refuse_tls() {
+  const Address& from = conn_->peer();
+  if (clients_.refused_tls.may_say(from.host, clients_.clock().mono_ns())) {
+    log_warning("client closed: it speaks TLS, and there is no certificate; set tls.cert_file",
+                {{"client", id_}, {"address", from.to_string()}});
+  }
+  close_now("TLS");
+}
+
+void ClientConn::end_input() {
+  if ((answered() && sent_all()) || paused || waits_for_others()) return close_now(kClosedByClient);
+  input_ended_ = true;
+  update_reading();
+  flush_soon();
+}
+
+bool ClientConn::query_buffer_over_limit() {
+  const size_t bytes = buffer_.size() + parser_.partial_arguments() * sizeof(std::string_view);
+  if (bytes <= clients_.options().resp_query_buffer_bytes) return false;
+  ++clients_.stats.query_buffer_closed;
+  log_warning("client closed: its query buffer is over resp.query_buffer_bytes",
+              {{"client", id_}, {"address", conn_->peer().to_string()}});
+  close_now("query buffer limit");
+  return true;
+}
+
+// Keeps what is behind the first `used` bytes of `input` (the shared buffer or buffer_ itself).
+void ClientConn::drop_input(std::string_view input, size_t used) {
+  input_bytes_ = 0;
+  if (used == input.size()) {
+    buffer_.clear();  // an idle client costs no buffer
+  } else if (input.data() == buffer_.data()) {
+    buffer_.drop_front(used);
+  } else {
+    buffer_.assign(input.substr(used));
+  }
+}
+
+void ClientConn::resume_soon() {
+  if (std::exchange(resume_pending_, true)) return;
+  clients_.resume_later(*this);
+}
+
+void ClientConn::process_buffered() {
+  resume_pending_ = false;
+  if (!buffer_.empty() && may_run()) {
+    input_bytes_ = buffer_.size();
+    const size_t used = process(buffer_.view());
+    drop_input(buffer_.view(), closing() ? buffer_.size() : used);
+  }
+  if (input_ended_) {  // what has just run may have begun to wait for others
+    send_now();
+    end_input();
+  }
+  if (!closing_) update_reading();
+}
+
+// --- closing ---
+
+void ClientConn::close_after_reply() {
+  if (closing()) return;
+  close_after_reply_ = true;
+  flush_soon();
+}
+
+void ClientConn::close_now(std::string_view reason) {
+  if (closing_) return;
+  closing_ = true;
+  log_debug("client closed", {{"client", id_}, {"reason", reason}});
+  conn_->want_read(false);
+  conn_->want_write(false);
+  clients_.to_free.push_back(this);
+}
+
+bool ClientConn::close_if_gone() {
+  if (conn_->peer_closed()) close_now(kClosedByClient);
+  return closing_;
+}
+
+// --- output ---
+
+void ClientConn::flush_soon() {
+  if (std::exchange(flush_pending_, true)) return;
+  clients_.to_flush.push_back(this);
+}
+
+void ClientConn::flush() {
+  flush_pending_ = false;
+  if (closing_) return;
+  output.release([](const CommitPoint& what) { return what.committed(); });
+  iovec parts[kMaxWriteParts];
+  const Bytes* owners[kMaxWriteParts];
+  bool full = false;
+  for (uint64_t written = 0; !full;) {
+    const size_t count = output.gather(parts, kWriteBytes, owners);
+    if (count == 0) break;
+    const IoResult result = conn_->write_shared({parts, count}, {owners, count});
+    if (result.kind == IoResult::kClosed) return close_now(kClosedByClient);
+    full = result.kind == IoResult::kWouldBlock;
+    if (full) break;
+    last_active_ms_ = clients_.clock().wall_ms();
+    clients_.stats.output_bytes += result.bytes;
+    output.consume(result.bytes);
+    written += result.bytes;
+    full = written >= kWrittenPerTurn && !output.empty();  // the rest has its turn
+  }
+  const bool runs = input_bytes_ > 0;
+  const bool ends = close_after_reply_ || (input_ended_ && !runs && answered());
+  if (ends && sent_all()) return close_now("closed by the server");
+  if (ends && output.empty()) full = true;  // the connection has a rest of it
+  if (full != write_wanted_) {
+    write_wanted_ = full;
+    conn_->want_write(full);
+  }
+}
+
+void ClientConn::check_piled_up(uint64_t bytes) {
+  const OutputLimit& limit =
+      clients_.options().resp_output_limits[static_cast<size_t>(client_class())];
+  if (write_wanted_) bytes += conn_->queued().output;  // otherwise it is on its way out
+  if (closing_ || limit.hard_bytes == 0 || bytes <= limit.hard_bytes) return;
+  ++clients_.stats.output_buffer_closed;
+  log_warning("client closed: it does not read its replies",
+              {{"client", id_}, {"address", conn_->peer().to_string()}, {"unsent_bytes", bytes}});
+  output.clear();
+  close_now("output limit");
+}
+
+// The kernel keeps megabytes of a reply, so a slow reader can go for a long time without a write.
+void ClientConn::note_reading(int64_t now_ms) {
+  const uint64_t unsent = unsent_bytes();
+  if (unsent == 0) return;
+  const uint64_t delivered = output.position() - unsent - conn_->undelivered();
+  if (delivered != std::exchange(delivered_, delivered)) last_active_ms_ = now_ms;
+}
+
+// A client is not idle while it is the server that keeps it waiting.
+bool ClientConn::does_nothing() const {
+  return is_idle() && !output.held() && !resume_pending_ && (may_run() || closing());
+}
+
+void ClientConn::check_limits(int64_t now_ms) {
+  const Options& options = clients_.options();
+  const int64_t timeout_ms = options.resp_idle_timeout_s * 1000;
+  if (input_ended_ || timeout_ms > 0) note_reading(now_ms);
+  const int64_t silent_ms = now_ms - last_active_ms_;
+  if (input_ended_ && silent_ms > kLingerMs) return close_now(kClosedByClient);
+  if (timeout_ms > 0 && silent_ms > timeout_ms && does_nothing()) return close_now("idle timeout");
+  const OutputLimit& limit = options.resp_output_limits[static_cast<size_t>(client_class())];
+  if (limit.soft_bytes == 0 || unsent_bytes() <= limit.soft_bytes) {
+    soft_limit_since_ms_ = 0;
+  } else if (soft_limit_since_ms_ == 0) {
+    soft_limit_since_ms_ = now_ms;
+  } else if (now_ms - soft_limit_since_ms_ > limit.soft_seconds * 1000) {
+    ++clients_.stats.output_buffer_closed;
+    output.clear();
+    close_now("soft output limit");
+  }
+}
+
+}  // namespace holdfast

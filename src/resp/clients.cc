@@ -1,0 +1,131 @@
+// See clients.h.
+#include "resp/clients.h"
+
+#include <string>
+#include <utility>
+
+#include "resp/client_conn.h"
+
+namespace holdfast {
+
+void ClientStats::sample(int64_t now_ns, uint64_t commands) {
+  const double seconds = double(now_ns - sampled_ns_) / 1e9;
+  if (seconds < 1) return;
+  if (sampled_ns_ != 0) {
+    ops_per_second = double(commands - sampled_commands_) / seconds;
+    input_kbps = double(input_bytes - sampled_input_) / seconds / 1024;
+    output_kbps = double(output_bytes - sampled_output_) / seconds / 1024;
+  }
+  sampled_ns_ = now_ns;
+  sampled_commands_ = commands;
+  sampled_input_ = input_bytes;
+  sampled_output_ = output_bytes;
+}
+
+Clients::Clients(Reactor& reactor, Net& net, const Options& options, Owner owner)
+    : reactor_(reactor), net_(net), options_(options), owner_(std::move(owner)) {}
+
+Clients::~Clients() {
+  lifetime_.end();
+  clear();
+}
+
+void Clients::clear() {
+  listeners_.clear();
+  all_.clear();
+}
+
+Status Clients::listen(const Options& where) {
+  Result<Listeners> made = listen_for_clients(
+      net_, where, [this](std::unique_ptr<Conn> conn) { accept(std::move(conn)); });
+  if (!made.ok()) return made.status();
+  listeners_ = std::move(made.value());
+  return {};
+}
+
+// "Any port" stays the one that it was.
+Status Clients::listen_again() {
+  Options wanted = options_;
+  for (const auto& listener : listeners_) {
+    if (wanted.resp_port == 0 && !listener->address().is_unix()) {
+      wanted.resp_port = listener->address().port;
+    }
+  }
+  listeners_.clear();
+  return listen(wanted);
+}
+
+std::vector<Address> Clients::addresses() const {
+  std::vector<Address> all;
+  for (const auto& listener : listeners_) all.push_back(listener->address());
+  return all;
+}
+
+void Clients::accept_waiting() {
+  for (const auto& listener : listeners_) listener->accept_waiting();
+}
+
+void Clients::stop() {
+  stopping_ = true;
+  listeners_.clear();
+  for (const auto& [id, client] : all_) client->update_reading();
+}
+
+// Redis refuses these with one line before anything is read.
+void Clients::refuse(Conn& conn, std::string_view error) {
+  ++stats.connections_rejected;
+  std::string line = "-" + std::string(error) + "\r\n";
+  const iovec part{line.data(), line.size()};
+  (void)conn.writev(std::span(&part, 1));
+}
+
+void Clients::accept(std::unique_ptr<Conn> conn) {
+  ++stats.connections_received;
+  if (all_.size() >= options_.resp_max_clients) {
+    return refuse(*conn, "ERR max number of clients reached");
+  }
+  if (options_.resp_protected_mode && owner_.open_to_all() && !conn->peer().is_loopback()) {
+    return refuse(*conn, "DENIED This " + std::string(owner_.name) +
+                             " runs in protected mode: without a password only clients on the same "
+                             "host are accepted. Set resp.password (requirepass), or "
+                             "resp.protected_mode: no if only trusted clients can reach it.");
+  }
+  if (!conn->peer().is_unix()) conn->set_keepalive(options_.resp_keepalive_s);
+  adopt(std::move(conn));
+}
+
+ClientConn& Clients::adopt(std::unique_ptr<Conn> conn) {
+  const uint64_t id = next_id_++;
+  ClientConn& made = *all_.emplace(id, owner_.make(id, std::move(conn))).first->second;
+  made.update_reading();
+  return made;
+}
+
+ClientConn* Clients::find(uint64_t id) const {
+  const auto found = all_.find(id);
+  return found == all_.end() ? nullptr : found->second.get();
+}
+
+void Clients::resume_later(ClientConn& client) {
+  to_resume_.push_back(client.id());
+  if (to_resume_.size() > 1) return;
+  reactor_.post(lifetime_.guard([this] { resume_all(); }));
+}
+
+void Clients::resume_all() {
+  for (const uint64_t id : std::exchange(to_resume_, {})) {
+    if (ClientConn* client = find(id)) client->process_buffered();
+  }
+}
+
+void Clients::free_closed(const std::function<void(ClientConn&)>& before) {
+  // By index: who goes may close others.
+  for (size_t i = 0; i < to_free.size(); ++i) {
+    ClientConn& client = *to_free[i];
+    before(client);
+    all_.erase(client.id());
+  }
+  to_free.clear();
+}
+
+}  // namespace holdfast

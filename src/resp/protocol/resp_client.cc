@@ -1,0 +1,315 @@
+// See resp_client.h.
+#include "resp/protocol/resp_client.h"
+
+#include <fcntl.h>
+#include <openssl/err.h>
+#include <poll.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <csignal>
+#include <cstdlib>
+
+#include "base/io/real_disk.h"
+#include "base/net/net.h"
+#include "base/text/parse_number.h"
+#include "resp/protocol/append_command.h"
+
+namespace holdfast {
+namespace {
+
+constexpr size_t kChunkBytes = 64 << 10;
+constexpr int kMaxDepth = 8;
+
+// The same files have other names on the command line.
+Status as_flags(const Status& refusal, const std::string& prefix) {
+  std::string text = refusal.message();
+  const std::pair<std::string_view, std::string_view> names[] = {
+      {"tls.ca_file", "cacert"}, {"tls.cert_file", "cert"}, {"tls.key_file", "key"}};
+  for (const auto& [option, flag] : names) {
+    if (text.starts_with(option)) text.replace(0, option.size(), prefix + std::string(flag));
+  }
+  return {refusal.code(), text};
+}
+
+void limit_steps(int fd, int seconds) {
+  const timeval limit{seconds, 0};
+  ::setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
+  ::setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
+}
+
+Status no_resp() { return Status::unavailable("the reply is not in the Redis protocol"); }
+
+// The socket, which may be under way; -1: an error.
+int begin_to_connect(const SocketAddress& to) {
+  const int fd = ::socket(to.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  if (fd < 0 || ::connect(fd, to.raw(), to.size) == 0 || errno == EINPROGRESS) return fd;
+  const int error = errno;
+  ::close(fd);
+  errno = error;
+  return -1;
+}
+
+}  // namespace
+
+int connect_to_first(const std::vector<SocketAddress>& candidates, int seconds) {
+  constexpr int kNextAddressMs = 250;
+  std::vector<pollfd> tried;
+  int connected = -1, error = ECONNREFUSED;
+  for (size_t next = 0; connected < 0 && (next < candidates.size() || !tried.empty());) {
+    if (next < candidates.size()) {
+      const int fd = begin_to_connect(candidates[next++]);
+      if (fd < 0) {
+        error = errno;
+        continue;
+      }
+      tried.push_back({fd, POLLOUT, 0});
+    }
+    const bool last = next == candidates.size();
+    const int ready = ::poll(tried.data(), tried.size(), last ? seconds * 1000 : kNextAddressMs);
+    if (ready == 0 && last) {
+      error = ETIMEDOUT;
+      break;
+    }
+    if (ready <= 0) continue;  // the next one is tried beside them
+    std::erase_if(tried, [&connected, &error](const pollfd& each) {
+      if (each.revents == 0) return false;
+      int failure = 0;
+      socklen_t size = sizeof failure;
+      ::getsockopt(each.fd, SOL_SOCKET, SO_ERROR, &failure, &size);
+      if (failure == 0 && connected < 0) {
+        connected = each.fd;
+      } else {
+        if (failure != 0) error = failure;
+        ::close(each.fd);
+      }
+      return true;
+    });
+  }
+  for (const pollfd& each : tried) ::close(each.fd);
+  if (connected >= 0) ::fcntl(connected, F_SETFL, ::fcntl(connected, F_GETFL) & ~O_NONBLOCK);
+  errno = error;
+  return connected;
+}
+
+const RespValue& RespValue::field(std::string_view name) const {
+  static const RespValue none;
+  for (size_t i = 0; i + 1 < elements.size(); i += 2) {
+    if (elements[i].text == name) return elements[i + 1];
+  }
+  return none;
+}
+
+Result<Credentials> ServerChoice::credentials() const {
+  Credentials credentials;
+  credentials.user = user;
+  credentials.password = password;
+  const char* given = std::getenv(source ? "REDISCLI_AUTH" : "HOLDFAST_PASSWORD");
+  if (source) credentials.options = "--source-";
+  const std::string& prefix = credentials.options;
+  if (password.empty() && given != nullptr) credentials.password = given;
+  TlsOptions options;
+  options.ca_file = ca_file;
+  options.cert_file = cert_file;
+  options.key_file = key_file;
+  if (!tls && options == TlsOptions()) return credentials;
+  if (cert_file.empty() && !key_file.empty()) {
+    return Status::invalid(prefix + "key: needs " + prefix + "cert, too");
+  }
+  RealDisk disk;
+  Result<TlsFiles> files = TlsFiles::read(disk, options);
+  if (!files.ok()) return as_flags(files.status(), prefix);
+  auto context = TlsContext::make(options, std::move(files.value()));
+  if (!context.ok()) return as_flags(context.status(), prefix);
+  if (ca_file.empty()) SSL_CTX_set_default_verify_paths(context.value()->get());
+  credentials.tls = std::move(context.value());
+  return credentials;
+}
+
+RespClient::~RespClient() {
+  if (ssl_ != nullptr) SSL_shutdown(ssl_.get());
+  if (fd_ >= 0) ::close(fd_);
+}
+
+Status RespClient::connect(const std::string& name, uint16_t port) {
+  const std::string host(without_brackets(name));
+  const std::string where = Address::tcp(host, port).to_string();
+  const Result<std::vector<SocketAddress>> found = resolve(Address::tcp(host, port), false);
+  if (!found.ok()) return Status::unavailable(found.status().message());
+  fd_ = connect_to_first(found.value(), seconds_);
+  if (fd_ < 0) return Status::from_errno("connect to " + where, errno);
+  limit_steps(fd_, seconds_);
+  if (credentials_.tls != nullptr) {
+    const Status secured = begin_tls(host);
+    if (!secured.ok()) return {secured.code(), "TLS with " + where + ": " + secured.message()};
+  }
+  const std::string &user = credentials_.user, &password = credentials_.password;
+  if (user.empty() && password.empty()) return {};
+  const Result<RespValue> authenticated =
+      user.empty() ? ask({"AUTH", password}) : ask({"AUTH", user, password});
+  if (!authenticated.ok()) return authenticated.status();
+  return authenticated.value().error() ? Status::unavailable(authenticated.value().text) : Status();
+}
+
+Result<RespValue> RespClient::ask(const std::vector<std::string>& words) {
+  std::string request;
+  append_command(&request, std::vector<std::string_view>(words.begin(), words.end()));
+  if (const Status sent = send(request); !sent.ok()) return sent;
+  return receive_reply();
+}
+
+Result<RespValue> RespClient::ask_ok(const std::vector<std::string>& words) {
+  Result<RespValue> answer = ask(words);
+  if (answer.ok() && !answer.value().error()) return answer;
+  const std::string why = answer.ok() ? answer.value().text : answer.status().message();
+  return Status::unavailable(words[0] + ": " + why);
+}
+
+void RespClient::wait_up_to(int seconds) {
+  seconds_ = seconds;
+  limit_steps(fd_, seconds);
+}
+
+Result<RespValue> RespClient::receive_reply() {
+  RespValue value;
+  if (lost_.ok()) lost_ = read(&value, 0);
+  return lost_.ok() ? Result<RespValue>(std::move(value)) : lost_;
+}
+
+Result<std::string> RespClient::receive_some() {
+  while (buffer_.empty()) {
+    if (const Status status = receive(); !status.ok()) return status;
+  }
+  return std::exchange(buffer_, {});
+}
+
+Status RespClient::receive_copy(const std::function<Status(std::string_view part)>& write) {
+  constexpr std::string_view kHead = "$EOF:";
+  constexpr size_t kMarkBytes = 40;
+  const Result<std::string> head = line();
+  if (!head.ok()) return Status::unavailable(head.status().message());
+  if (!head.value().starts_with(kHead) || head.value().size() != kHead.size() + kMarkBytes) {
+    return Status::invalid("the server sends no copy: " + head.value());
+  }
+  const std::string mark = head.value().substr(kHead.size());
+  std::string kept;  // its end may be the beginning of the mark
+  while (true) {
+    const Result<std::string> part = receive_some();
+    if (!part.ok()) return Status::unavailable(part.status().message());
+    kept += part.value();
+    const bool ends = kept.ends_with(mark);
+    const size_t size = kept.size() - std::min(kept.size(), kMarkBytes);
+    const Status written = write(std::string_view(kept).substr(0, size));
+    if (!written.ok() || ends) return written;
+    kept.erase(0, size);
+  }
+}
+
+bool RespClient::has_more_within(int64_t ms) const {
+  if (!buffer_.empty() || (ssl_ != nullptr && SSL_has_pending(ssl_.get()) == 1)) return true;
+  pollfd waits{fd_, POLLIN, 0};
+  return ::poll(&waits, 1, static_cast<int>(ms)) != 0;
+}
+
+Status RespClient::begin_tls(const std::string& host) {
+  std::signal(SIGPIPE, SIG_IGN);  // which OpenSSL causes when the server has gone
+  ssl_.reset(SSL_new(credentials_.tls->get()));
+  SSL_set_verify(ssl_.get(), SSL_VERIFY_PEER, nullptr);
+  SSL_set_tlsext_host_name(ssl_.get(), host.c_str());
+  SSL_set_fd(ssl_.get(), fd_);
+  ERR_clear_error();
+  if (SSL_connect(ssl_.get()) == 1) return {};
+  const std::string why = tls_failure(ssl_.get());
+  ssl_.reset();
+  const bool unknown = credentials_.tls->files().ca.empty();
+  return Status::unavailable(
+      why +
+      (unknown ? "; " + credentials_.options + "cacert names the file of its authority" : ""));
+}
+
+Status RespClient::send(std::string_view bytes) {
+  if (ssl_ != nullptr) {
+    ERR_clear_error();
+    const int size = static_cast<int>(bytes.size());
+    if (SSL_write(ssl_.get(), bytes.data(), size) == size) return {};
+    return Status::unavailable("send: " + tls_failure(ssl_.get()));
+  }
+  while (!bytes.empty()) {
+    const ssize_t sent = ::send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+    if (sent < 0 && errno == EINTR) continue;
+    if (sent <= 0) return Status::from_errno("send", errno);
+    bytes.remove_prefix(static_cast<size_t>(sent));
+  }
+  return {};
+}
+
+Status RespClient::receive() {
+  std::array<char, kChunkBytes> chunk;
+  ssize_t got = 0;
+  if (ssl_ == nullptr) {
+    got = ::recv(fd_, chunk.data(), chunk.size(), 0);
+  } else {
+    ERR_clear_error();
+    got = SSL_read(ssl_.get(), chunk.data(), static_cast<int>(chunk.size()));
+    if (got <= 0 && ERR_peek_last_error() != 0) return Status::unavailable(tls_failure(ssl_.get()));
+  }
+  if (got < 0 && errno == EINTR) return {};
+  if (got < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) {
+    return Status::unavailable("no answer within " + std::to_string(seconds_) + " s");
+  }
+  if (got <= 0 && ssl_ == nullptr && !std::exchange(heard_, true)) {
+    return Status::unavailable(
+        "it ends the connection at once; if it wants TLS: " + credentials_.options + "tls");
+  }
+  if (got < 0) return Status::from_errno("receive", errno);
+  if (got == 0) return Status::unavailable("the server closed the connection");
+  heard_ = true;
+  buffer_.append(chunk.data(), static_cast<size_t>(got));
+  if (buffer_.size() > most_reply_bytes_ + kChunkBytes)
+    return Status::unavailable("the reply is too long");
+  return {};
+}
+
+Result<std::string> RespClient::line() {
+  size_t end = 0;
+  while ((end = buffer_.find("\r\n")) == std::string::npos) {
+    if (const Status status = receive(); !status.ok()) return status;
+  }
+  std::string text = buffer_.substr(0, end);
+  buffer_.erase(0, end + 2);
+  return text;
+}
+
+Status RespClient::read(RespValue* value, int depth) {
+  const Result<std::string> head = line();
+  if (!head.ok()) return head.status();
+  if (head.value().empty() || depth > kMaxDepth) return no_resp();
+  value->type = head.value()[0];
+  value->text = head.value().substr(1);
+  if (value->type == '+' || value->type == '-') return {};
+  const std::string digits = std::exchange(value->text, {});
+  if (parse_number(digits, &value->number) != std::errc()) return no_resp();
+  if (value->type == ':' || value->number < 0) return {};
+  if (value->number > static_cast<int64_t>(most_reply_bytes_)) return no_resp();
+  const auto size = static_cast<size_t>(value->number);
+  if (value->type == '$') {
+    while (buffer_.size() < size + 2) {
+      if (const Status status = receive(); !status.ok()) return status;
+    }
+    value->text = buffer_.substr(0, size);
+    buffer_.erase(0, size + 2);
+    return {};
+  }
+  if (value->type != '*') return no_resp();
+  for (size_t i = 0; i < size; ++i) {
+    value->elements.emplace_back();
+    if (const Status status = read(&value->elements.back(), depth + 1); !status.ok()) return status;
+  }
+  return {};
+}
+
+}  // namespace holdfast
