@@ -69,7 +69,7 @@ CXXFLAGS += -O1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recove
 LDFLAGS += -fsanitize=fuzzer,address,undefined
 endif
 
-MAIN_SRC := src/node/main.cc
+MAIN_SRC := src/cli/main.cc
 LIB_SRC := $(filter-out $(MAIN_SRC),$(shell find src -name '*.cc'))
 TEST_DIRS := tests/unit
 TEST_SRC := $(shell find $(TEST_DIRS) tests/support -name '*.cc')
@@ -133,9 +133,9 @@ $(B)/revision.cc: FORCE
 	  "$$(scripts/revision.sh)" >$@.new
 	@if cmp -s $@.new $@; then rm $@.new; else mv $@.new $@; fi
 # The page as a text of the program.
-$(B)/dashboard_page.cc: src/node/dashboard.html
+$(B)/dashboard_page.cc: src/node/dashboard/dashboard.html
 	@mkdir -p $(@D)
-	@{ printf '#include "node/dashboard.h"\nstd::string_view holdfast::dashboard_page() { return R"page('; \
+	@{ printf '#include "node/dashboard/dashboard.h"\nstd::string_view holdfast::dashboard_page() { return R"page('; \
 	  cat $<; printf ')page"; }\n'; } >$@
 $(B)/revision.o $(B)/dashboard_page.o: %.o: %.cc
 	@$(CXX) $(CXXFLAGS) -c -o $@ $<

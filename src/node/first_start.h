@@ -6,7 +6,7 @@
 #include <string>
 
 #include "base/net/net.h"
-#include "node/config.h"
+#include "node/config/config.h"
 
 namespace holdfast {
 

@@ -2,7 +2,7 @@
 #include "node/gateway_process.h"
 
 #include "base/log.h"
-#include "node/config.h"
+#include "node/config/config.h"
 
 namespace holdfast {
 namespace {

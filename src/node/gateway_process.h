@@ -10,10 +10,10 @@
 
 #include "base/status.h"
 #include "gateway/gateway.h"
-#include "node/cluster_agent.h"
-#include "node/dashboard.h"
-#include "node/http_port.h"
-#include "node/nbd_server.h"
+#include "node/cluster/cluster_agent.h"
+#include "node/dashboard/dashboard.h"
+#include "node/dashboard/http_port.h"
+#include "node/nbd/nbd_server.h"
 #include "node/node_system.h"
 #include "options/options.h"
 

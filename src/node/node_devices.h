@@ -15,7 +15,7 @@
 
 #include "base/status.h"
 #include "engine/engine.h"
-#include "node/cluster_agent.h"
+#include "node/cluster/cluster_agent.h"
 #include "node/node_system.h"
 #include "options/options.h"
 #include "replica/devices/volume.h"

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "node/backup_files.h"
+#include "cli/backup/backup_files.h"
 #include "tests/support/sim/sim_disk.h"
 
 namespace {

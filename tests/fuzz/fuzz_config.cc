@@ -7,8 +7,8 @@
 #include <string_view>
 
 #include "base/text/plain_text.h"
-#include "node/config.h"
-#include "node/config_draft.h"
+#include "node/config/config.h"
+#include "node/config/config_draft.h"
 #include "options/option_table.h"
 
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "node/kept_map.h"
+#include "node/cluster/kept_map.h"
 #include "replica/cluster_map.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {

@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "node/nbd_session.h"
+#include "node/nbd/nbd_session.h"
 
 namespace {
 

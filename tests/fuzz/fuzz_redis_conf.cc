@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "base/text/plain_text.h"
-#include "node/config.h"
+#include "node/config/config.h"
 #include "options/option_table.h"
 #include "resp/command_table.h"
 

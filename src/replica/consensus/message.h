@@ -259,7 +259,7 @@ struct Loads {
   std::vector<ShardLoad> shards;
 };
 
-// --- what people look at, and nothing is decided by (node/figures_exchange.h) ---
+// --- what people look at, and nothing is decided by (node/dashboard/figures_exchange.h) ---
 
 struct ShardFigures {
   ShardId shard = 0;

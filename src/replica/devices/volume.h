@@ -1,7 +1,7 @@
-// Volume: a block device for who speaks NBD (node/nbd_server.h): a shard without slots, in a store
-// of its own (devices.h). Its blocks are strings of kChunk bytes, by their number; one that is not
-// there is zeros. A write is an effect on those that it touches, so it costs the log its own bytes,
-// and a checkpoint takes the rest.
+// Volume: a block device for who speaks NBD (node/nbd/nbd_server.h): a shard without slots, in a
+// store of its own (devices.h). Its blocks are strings of kChunk bytes, by their number; one that
+// is not there is zeros. A write is an effect on those that it touches, so it costs the log its own
+// bytes, and a checkpoint takes the rest.
 //
 // Memory: about kMostMemory of strings are kept, and those that a checkpoint has still to write; it
 // begins when there may be kMostChanged. Others are on the device only.

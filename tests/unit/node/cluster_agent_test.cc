@@ -1,5 +1,5 @@
 // ClusterAgent, between coordinators that are played by the test.
-#include "node/cluster_agent.h"
+#include "node/cluster/cluster_agent.h"
 
 #include <doctest/doctest.h>
 

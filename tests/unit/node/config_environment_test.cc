@@ -9,7 +9,7 @@
 
 #include "base/io/real_disk.h"
 #include "base/process.h"
-#include "node/config.h"
+#include "node/config/config.h"
 #include "tests/support/scratch_directory.h"
 
 namespace holdfast::config_environment_test {

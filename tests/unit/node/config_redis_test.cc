@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "node/config.h"
-#include "node/config_draft.h"
+#include "node/config/config.h"
+#include "node/config/config_draft.h"
 #include "options/option_table.h"
 #include "options/redis_settings.h"
 #include "tests/support/scratch_directory.h"

@@ -1,6 +1,6 @@
 // Configuration files: what is read, what is refused in which words, what a rewrite leaves alone.
 // Runs in the root of the repository, for conf/.
-#include "node/config.h"
+#include "node/config/config.h"
 
 #include <doctest/doctest.h>
 
@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/io/real_disk.h"
-#include "node/yaml.h"
+#include "node/config/yaml.h"
 #include "options/option_table.h"
 
 namespace holdfast::config_test {

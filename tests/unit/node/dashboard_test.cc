@@ -1,5 +1,5 @@
 // The dashboard: where others find it, and what its JSON says.
-#include "node/dashboard.h"
+#include "node/dashboard/dashboard.h"
 
 #include <doctest/doctest.h>
 

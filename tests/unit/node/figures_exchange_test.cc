@@ -1,5 +1,5 @@
 // FiguresExchange: who is told what, and that nobody is told anything in vain.
-#include "node/figures_exchange.h"
+#include "node/dashboard/figures_exchange.h"
 
 #include <doctest/doctest.h>
 

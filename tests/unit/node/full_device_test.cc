@@ -1,5 +1,5 @@
 // Who leads while devices are full.
-#include "node/full_device.h"
+#include "node/cluster/full_device.h"
 
 #include <doctest/doctest.h>
 

@@ -1,5 +1,5 @@
 // The cluster map in a node's data.dir: the newest whole one counts.
-#include "node/kept_map.h"
+#include "node/cluster/kept_map.h"
 
 #include <doctest/doctest.h>
 

@@ -1,5 +1,5 @@
 // What a dashboard shows of a cluster, as a coordinator knows it, and of a single server.
-#include "node/known_status.h"
+#include "node/dashboard/known_status.h"
 
 #include <doctest/doctest.h>
 

@@ -1,5 +1,5 @@
 // Volumes over NBD: who may write, what is answered, and who gives way to new clients.
-#include "node/nbd_server.h"
+#include "node/nbd/nbd_server.h"
 
 #include <doctest/doctest.h>
 

@@ -4,7 +4,7 @@
 #include <initializer_list>
 #include <string>
 
-#include "node/config.h"
+#include "node/config/config.h"
 #include "tests/support/sim/sim_disk.h"
 
 namespace holdfast::redis_data_test {

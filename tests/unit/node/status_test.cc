@@ -1,7 +1,7 @@
 // `holdfast status --json`: figures are numbers, and nothing else is.
 #include <doctest/doctest.h>
 
-#include "node/status_command.h"
+#include "cli/status_command.h"
 
 namespace holdfast::status_test {
 

@@ -1,0 +1,82 @@
+// See aof_files.h.
+#include "cli/backup/aof_files.h"
+
+#include <deque>
+#include <filesystem>
+#include <fstream>
+#include <iterator>
+
+#include "base/text/plain_text.h"
+#include "resp/protocol/parser.h"
+
+namespace holdfast {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr std::string_view kManifest = ".manifest";
+
+Result<fs::path> find_manifest(const fs::path& directory) {
+  std::error_code error;
+  fs::path found;
+  for (const fs::path& within : {directory, directory / "appendonlydir"}) {
+    for (const auto& entry : fs::directory_iterator(within, error)) {
+      if (entry.path().extension() != kManifest) continue;
+      if (!found.empty()) {
+        return Status::invalid("it has several manifests: name the directory of one");
+      }
+      found = entry.path();
+    }
+  }
+  if (found.empty()) {
+    return Status::invalid(
+        "it is a directory without the manifest of an append-only log; of a "
+        "dump.rdb, name the file");
+  }
+  return found;
+}
+
+}  // namespace
+
+Result<std::vector<std::string>> read_manifest(std::string_view text) {
+  std::vector<std::string> base, increments;
+  for (std::string_view line : lines_of(text)) {
+    if (line.ends_with('\r')) line.remove_suffix(1);
+    if (line.empty() || line.starts_with('#')) continue;
+    std::vector<std::string_view> words;
+    std::deque<std::string> storage;
+    std::string_view file, type;
+    if (split_inline(line, &words, &storage)) {
+      for (size_t i = 0; i + 1 < words.size(); i += 2) {
+        if (words[i] == "file") file = words[i + 1];
+        if (words[i] == "type") type = words[i + 1];
+      }
+    }
+    if (file.empty() || file.find('/') != std::string_view::npos || type.size() != 1) {
+      return Status::corrupt("its manifest has a line that is not understood: " +
+                             std::string(line));
+    }
+    if (type == "b") base.emplace_back(file);
+    if (type == "i") increments.emplace_back(file);
+  }
+  base.insert(base.end(), increments.begin(), increments.end());
+  if (base.empty()) return Status::corrupt("its manifest names no file");
+  return base;
+}
+
+Result<std::vector<std::string>> files_of_redis(const std::string& path) {
+  std::error_code error;
+  if (path == "-" || !fs::is_directory(path, error)) return std::vector<std::string>{path};
+  const Result<fs::path> manifest = find_manifest(path);
+  if (!manifest.ok()) return manifest.status();
+  std::ifstream in(manifest.value(), std::ios::binary);
+  const std::string text{std::istreambuf_iterator<char>(in), {}};
+  Result<std::vector<std::string>> names = read_manifest(text);
+  if (!names.ok()) return names;
+  for (std::string& name : names.value()) {
+    name = (manifest.value().parent_path() / name).string();
+  }
+  return names;
+}
+
+}  // namespace holdfast

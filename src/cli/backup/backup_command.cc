@@ -1,0 +1,348 @@
+// `holdfast backup`: see tools.h.
+
+#include <poll.h>
+
+#include <algorithm>
+#include <csignal>
+#include <memory>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "base/clock.h"
+#include "base/io/real_disk.h"
+#include "cli/backup/backup_files.h"
+#include "cli/backup/backup_origin.h"
+#include "cli/backup/moment.h"
+#include "cli/backup/one_moment.h"
+#include "cli/backup/shard_backup.h"
+#include "cli/shard_finder.h"
+#include "cli/tool_output.h"
+#include "cli/tools.h"
+
+namespace holdfast {
+namespace {
+
+volatile std::sig_atomic_t interrupted = 0;
+
+constexpr int kServerAgainMs = 500;
+constexpr int64_t kLookForShardsNs = 5 * kNsPerSecond;
+
+class Backup {
+ public:
+  explicit Backup(const BackupCommand& command, Credentials credentials)
+      : command_(command),
+        credentials_(credentials),
+        finder_(command.server, std::move(credentials)) {}
+
+  Status run();
+
+ private:
+  // One shard: what is being written, and the copy that takes its place.
+  struct Pulled {
+    std::unique_ptr<ShardBackup> now, next;
+    int64_t begun_ms = 0;  // the newer one
+  };
+
+  Status begin();
+  Result<std::vector<ShardFinder::Found>> find();
+  Result<Address> primary(ShardId shard);
+  Status list_shards();
+  Status look_for_shards();
+  std::unique_ptr<ShardBackup> start(ShardId shard, std::optional<BackupPart> part);
+  Status look();
+  Status look_at(Pulled& shard);
+  Status end_at_one_moment();
+  bool done();
+  Status what_lacks(const ShardBackup& shard) const;
+  void tell_problems();
+  void tell_problem(const std::string& problem);
+  void tell_progress();
+  void prune();
+
+  const BackupCommand command_;
+  const Credentials credentials_;
+  ShardFinder finder_;
+  RealDisk disk_;
+  RealClock clock_;
+  std::unique_ptr<File> lock_;
+  std::vector<Pulled> shards_;
+  std::vector<BackupShards> listed_;
+  int64_t as_of_ms_ = 0;  // what there was when shards were looked for last
+  int64_t looked_ns_ = 0;
+  int64_t begun_ns_ = 0;
+  std::string problem_;  // that was told
+  uint64_t size_ = 0;    // of the copies, estimated; 0: not known
+  int64_t ends_ms_ = 0;  // all shards are whole: there is a backup of that moment
+  int64_t pruned_ns_ = 0;
+  ProgressLine progress_{.shown_ns = 0};
+};
+
+Status Backup::run() {
+  constexpr int kLookMs = 50;
+  if (const Status begun = begin(); !begun.ok()) return begun;
+  while (interrupted == 0) {
+    if (const Status looked = look(); !looked.ok()) return looked;
+    if (done()) break;
+    tell_problems();
+    tell_progress();
+    ::poll(nullptr, 0, kLookMs);
+  }
+  Status ended;
+  for (Pulled& shard : shards_) {
+    const Status lacks = what_lacks(*shard.now);
+    const Status written = shard.now->end();  // what it has
+    if (ended.ok()) ended = written.ok() ? lacks : written;
+  }
+  return ended;
+}
+
+// Of one that is ended by a signal, or has done all.
+Status Backup::what_lacks(const ShardBackup& shard) const {
+  constexpr int64_t kBehindS = 5;  // it hears each second that there is no more
+  if (!command_.follow && interrupted != 0) {
+    return Status::unavailable("ended before the copy was whole");
+  }
+  if (!shard.whole()) return Status::unavailable("ended before the first copy was whole");
+  const int64_t behind_s = shard.behind_s();
+  if (!command_.follow || behind_s < kBehindS) return {};
+  const std::string problem = shard.problem();
+  return Status::unavailable("ended " + std::to_string(behind_s) + " s behind the server" +
+                             (problem.empty() ? "" : ": " + problem));
+}
+
+Status Backup::begin() {
+  if (const Status made = disk_.make_directory(command_.directory); !made.ok()) return made;
+  auto lock = disk_.open(command_.directory + "/lock", {.create = true, .exclusive = true});
+  if (!lock.ok()) return lock.status();
+  lock_ = std::move(lock.value());
+  auto found = find();
+  for (; !found.ok() && command_.follow && interrupted == 0; found = find()) {
+    if (found.status().code() == Code::kInvalid) break;
+    tell_problem(found.status().message());
+    ::poll(nullptr, 0, kServerAgainMs);
+  }
+  if (!found.ok()) return found.status();
+  begun_ns_ = clock_.mono_ns();
+  size_ = finder_.data_bytes(found.value());
+  remove_unfinished(disk_, command_.directory);
+  const Result<FoundBackup> before = find_backup(disk_, command_.directory);
+  if (!before.ok() && before.status().code() == Code::kCorrupt) return before.status();
+  if (before.ok()) {
+    listed_ = before.value().shards;
+    as_of_ms_ = newest_moment(before.value());
+  }
+  for (const ShardFinder::Found& one : found.value()) {
+    std::optional<BackupPart> last;
+    for (const BackupPart& part : before.ok() ? before.value().parts : std::vector<BackupPart>()) {
+      if (command_.follow && part.shard == one.shard) last = part;
+    }
+    const int64_t begun_ms = last ? last->points.front().clock_ms : clock_.wall_ms();
+    shards_.push_back({start(one.shard, std::move(last)), nullptr, begun_ms});
+  }
+  return list_shards();
+}
+
+// The shards. kInvalid: the directory belongs to another server.
+Result<std::vector<ShardFinder::Found>> Backup::find() {
+  auto found = finder_.find();
+  if (!found.ok()) return found;
+  const Result<BackupOrigin> origin = ask_origin(found.value(), credentials_);
+  if (!origin.ok()) return Status::unavailable(origin.status().message());
+  const Status noted = note_origin(disk_, command_.directory, origin.value(), clock_.wall_ms());
+  return noted.ok() ? found : noted;
+}
+
+// Called by a shard's thread before each connection. Nothing is copied from stores that the
+// directory does not know: the thread waits until look_for_shards() accepts them or ends the
+// backup.
+Result<Address> Backup::primary(ShardId shard) {
+  Result<Address> address = finder_.primary(shard);
+  if (!address.ok() || !command_.follow) return address;
+  const Result<BackupOrigin> origin = ask_origin({{shard, address.value()}}, credentials_);
+  if (!origin.ok()) return origin.status();
+  const Status same = check_origin(disk_, command_.directory, origin.value());
+  return same.ok() ? address : same;
+}
+
+// Which shards there are belongs to each moment. What was read so far is of those before.
+Status Backup::list_shards() {
+  BackupShards now{.since_ms = listed_.empty() ? 0 : as_of_ms_ + 1, .shards = {}};
+  for (const Pulled& shard : shards_) now.shards.push_back(shard.now->shard());
+  std::ranges::sort(now.shards);
+  if (!listed_.empty() && listed_.back().shards == now.shards) return {};
+  listed_.push_back(std::move(now));
+  return save_shards(disk_, command_.directory, listed_);
+}
+
+// Shards come and go while a cluster grows and shrinks.
+Status Backup::look_for_shards() {
+  looked_ns_ = clock_.mono_ns();
+  const auto found = find();
+  if (!found.ok()) return found.status().code() == Code::kInvalid ? found.status() : Status();
+  std::set<ShardId> there;
+  for (const ShardFinder::Found& one : found.value()) there.insert(one.shard);
+  std::erase_if(shards_, [&](const Pulled& shard) { return !there.contains(shard.now->shard()); });
+  for (const Pulled& shard : shards_) there.erase(shard.now->shard());
+  for (const ShardId shard : there)
+    shards_.push_back({start(shard, {}), nullptr, clock_.wall_ms()});
+  const Status listed = list_shards();
+  as_of_ms_ = INT64_MAX;
+  for (const Pulled& shard : shards_) as_of_ms_ = std::min(as_of_ms_, shard.now->clock_ms());
+  return listed;
+}
+
+std::unique_ptr<ShardBackup> Backup::start(ShardId shard, std::optional<BackupPart> part) {
+  const std::string directory =
+      shard_directory(command_.directory, shard) + "/" + moment_as_name(clock_.wall_ms());
+  return std::make_unique<ShardBackup>(
+      disk_,
+      ShardBackup::Work{shard, [this, shard] { return primary(shard); }, credentials_,
+                        command_.bytes_per_second, command_.follow, directory, std::move(part)});
+}
+
+Status Backup::look() {
+  for (Pulled& shard : shards_) {
+    if (const Status looked = look_at(shard); !looked.ok()) return looked;
+  }
+  if (ends_ms_ == 0 &&
+      std::ranges::all_of(shards_, [](const Pulled& shard) { return shard.now->whole(); })) {
+    for (const Pulled& shard : shards_) ends_ms_ = std::max(ends_ms_, shard.now->clock_ms());
+    const Status exact = command_.follow || shards_.size() == 1 ? Status() : end_at_one_moment();
+    if (!exact.ok()) {
+      std::fprintf(stderr, "the shards may be a few milliseconds apart in this backup: %s\n",
+                   exact.message().c_str());
+    }
+  }
+  if (command_.follow && clock_.mono_ns() - looked_ns_ > kLookForShardsNs) {
+    if (const Status looked = look_for_shards(); !looked.ok()) return looked;
+  }
+  // Which reads the points of all parts.
+  const int64_t prune_each_s = std::max<int64_t>(60, command_.keep_s / 100);
+  if (command_.keep_s > 0 && clock_.mono_ns() - pruned_ns_ > prune_each_s * kNsPerSecond) prune();
+  return {};
+}
+
+Status Backup::look_at(Pulled& shard) {
+  if (shard.next != nullptr && shard.next->whole()) shard.now = std::move(shard.next);
+  if (shard.next != nullptr && shard.next->ended()) {
+    return Status::unavailable(shard.next->problem());
+  }
+  const bool old = clock_.wall_ms() - shard.begun_ms > command_.renew_s * 1000;
+  const bool ended = shard.now->ended();
+  if (ended && (!command_.follow || !shard.now->whole())) {
+    return Status::unavailable(shard.now->problem());
+  }
+  if (shard.next == nullptr && command_.follow && (old || ended)) {
+    std::fprintf(stderr, "a new copy of shard %u begins%s\n", shard.now->shard(),
+                 ended ? (": " + shard.now->problem()).c_str() : "");
+    shard.next = start(shard.now->shard(), {});
+    shard.begun_ms = clock_.wall_ms();
+  }
+  return {};
+}
+
+// Clocks cannot tell the order of writes that follow each other closely, but a pause can.
+Status Backup::end_at_one_moment() {
+  const auto found = finder_.find();
+  if (!found.ok()) return found.status();
+  std::vector<ShardBackup::Hold> held;
+  for (Pulled& shard : shards_) held.push_back(shard.now->hold());
+  const auto commits = commits_at_one_moment(found.value(), credentials_);
+  if (!commits.ok()) return commits.status();
+  const auto has_commit = [&](const Pulled& shard) {
+    return commits.value().contains(shard.now->shard());
+  };
+  if (commits.value().size() != shards_.size() || !std::ranges::all_of(shards_, has_commit)) {
+    return Status::unavailable("the cluster has other shards now");
+  }
+  ends_ms_ = std::max(ends_ms_, clock_.wall_ms()) + 1;
+  for (Pulled& shard : shards_) {
+    shard.now->end_at({commits.value().at(shard.now->shard()), ends_ms_});
+  }
+  return {};
+}
+
+bool Backup::done() {
+  if (command_.follow || ends_ms_ == 0) return false;
+  return std::ranges::all_of(
+      shards_, [this](const Pulled& shard) { return shard.now->clock_ms() >= ends_ms_; });
+}
+
+// Each once, as long as it lasts.
+void Backup::tell_problems() {
+  std::string problem;
+  for (const Pulled& shard : shards_) {
+    const ShardBackup& newest = shard.next != nullptr ? *shard.next : *shard.now;
+    if (problem.empty()) problem = newest.problem();
+  }
+  tell_problem(problem);
+}
+
+void Backup::tell_problem(const std::string& problem) {
+  if (problem == problem_) return;
+  problem_ = problem;
+  if (!problem.empty()) std::fprintf(stderr, "waiting: %s\n", problem.c_str());
+}
+
+void Backup::tell_progress() {
+  if (!progress_.due()) return;
+  constexpr double kMb = 1 << 20;
+  uint64_t bytes = 0;
+  int64_t as_of_ms = INT64_MAX;
+  for (const Pulled& shard : shards_) {
+    const ShardBackup& newest = shard.next != nullptr ? *shard.next : *shard.now;
+    bytes += newest.bytes();
+    as_of_ms = std::min(as_of_ms, shard.now->clock_ms());
+  }
+  const double seconds = static_cast<double>(clock_.mono_ns() - begun_ns_) / kNsPerSecond;
+  const double rate = static_cast<double>(bytes) / kMb / seconds;
+  std::string line = fmt::format("{:.0f} MB, {:.0f} MB/s", static_cast<double>(bytes) / kMb, rate);
+  if (ends_ms_ != 0) line += ", as of " + moment_text(as_of_ms);
+  if (ends_ms_ == 0 && size_ > 0 && rate > 0) {
+    const double left = static_cast<double>(size_ - std::min(size_, bytes)) / kMb;
+    line += fmt::format(", about {:.0f} s left", left / rate);
+  }
+  ProgressLine::show(line);
+}
+
+// A part may go when the next one of its shard reaches back far enough.
+void Backup::prune() {
+  pruned_ns_ = clock_.mono_ns();
+  const Result<FoundBackup> found = find_backup(disk_, command_.directory);
+  const int64_t oldest_ms = clock_.wall_ms() - command_.keep_s * 1000;
+  if (!found.ok()) return;
+  const std::vector<BackupPart>& parts = found.value().parts;
+  for (size_t i = 0; i + 1 < parts.size(); ++i) {
+    const BackupPart &part = parts[i], &next = parts[i + 1];
+    if (next.shard != part.shard || next.points.front().clock_ms > oldest_ms) continue;
+    remove_part(disk_, part);
+    say("removed {}", part.directory);
+  }
+}
+
+}  // namespace
+
+ExitCode run_backup(const BackupCommand& command) {
+  const Result<Credentials> credentials = command.server.credentials();
+  Status status = credentials.status();
+  if (status.ok()) {
+    for (const int signal : {SIGINT, SIGTERM}) std::signal(signal, [](int) { interrupted = 1; });
+    status = Backup(command, credentials.value()).run();
+  }
+  ProgressLine::clear();
+  RealDisk disk;
+  const Result<FoundBackup> found = find_backup(disk, command.directory);
+  if (found.ok() && status.code() != Code::kInvalid) {
+    for (const std::string& line : besides_at(disk, command.directory, INT64_MAX)) {
+      if (!line.starts_with("feed")) say("not in it: {}", line);
+    }
+    say("{}: can be restored as of {}", command.directory,
+        moment_text(newest_moment(found.value())));
+    std::fflush(stdout);  // what went wrong comes last
+  }
+  if (status.ok()) status = found.status();
+  return status.ok() ? ExitCode::kOk : fail(ExitCode::kUnavailable, status.message());
+}
+
+}  // namespace holdfast

@@ -1,0 +1,140 @@
+// See backup_origin.h.
+#include "cli/backup/backup_origin.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+#include <string_view>
+
+#include "base/text/parse_number.h"
+#include "base/text/plain_text.h"
+#include "base/text/quoted.h"
+#include "options/option_lists.h"
+
+namespace holdfast {
+namespace {
+
+constexpr std::string_view kServerFile = "/server", kBesidesFile = "/besides";
+
+Result<std::string> read_if_there(Disk& disk, const std::string& path) {
+  return disk.exists(path) ? disk.read_file(path) : std::string();
+}
+
+std::string in_quotes(const RespValue& name) { return quoted(name.text, SIZE_MAX); }
+
+bool is_forbidden(const RespValue& answer) { return answer.text.starts_with("NOPERM"); }
+
+// What one primary tells. An older version may know nothing of it.
+Status ask_besides(RespClient& client, std::set<std::string>* lines, bool* told) {
+  const Result<RespValue> feeds = client.ask({"FEED", "LIST"});
+  const Result<RespValue> logs = feeds.ok() ? client.ask({"WAL", "LIST"}) : feeds;
+  const Result<RespValue> volumes = logs.ok() ? client.ask({"VOLUME", "LIST"}) : logs;
+  if (!volumes.ok()) return volumes.status();
+  for (const auto& answer : {feeds, logs, volumes}) *told &= !is_forbidden(answer.value());
+  for (const RespValue& feed : feeds.value().elements) {
+    lines->insert(fmt::format("feed {} {} {} {} {}", feed.field("db").number,
+                              in_quotes(feed.field("name")), in_quotes(feed.field("match")),
+                              feed.field("maxlen").number, feed.field("values").number));
+  }
+  for (const RespValue& log : logs.value().elements) lines->insert("wal " + in_quotes(log));
+  for (const RespValue& volume : volumes.value().elements) {
+    lines->insert("volume " + in_quotes(volume.field("name")));
+  }
+  return {};
+}
+
+// The lines of the newest time that is not later; else those of the first.
+std::vector<std::string> newest_lines(std::string_view text, int64_t moment_ms) {
+  std::vector<std::string> found;
+  int64_t of_ms = -1;
+  for (const std::string_view line : lines_of(text)) {
+    const size_t end = std::min(line.find(' '), line.size());
+    int64_t since_ms = 0;
+    if (parse_number(line.substr(0, end), &since_ms) != std::errc()) continue;
+    if (since_ms != of_ms && of_ms >= 0 && since_ms > moment_ms) break;
+    if (std::exchange(of_ms, since_ms) != since_ms) found.clear();
+    if (end < line.size()) found.emplace_back(line.substr(end + 1));
+  }
+  return found;
+}
+
+Status note_server(Disk& disk, const std::string& directory, const BackupOrigin& origin) {
+  if (const Status same = check_origin(disk, directory, origin); !same.ok()) return same;
+  const std::string path = directory + std::string(kServerFile);
+  const Result<std::string> text = read_if_there(disk, path);
+  if (!text.ok()) return text.status();
+  const std::string line = fmt::format("{} {}\n", origin.address, fmt::join(origin.stores, " "));
+  return line == text.value() ? Status() : disk.replace_file(path, line);
+}
+
+Status note_besides(Disk& disk, const std::string& directory, const BackupOrigin& origin,
+                    int64_t now_ms) {
+  const std::string path = directory + std::string(kBesidesFile);
+  const Result<std::string> text = read_if_there(disk, path);
+  if (!text.ok()) return text.status();
+  const bool noted = !text.value().empty();
+  if (noted && newest_lines(text.value(), INT64_MAX) == origin.besides) return {};
+  std::string lines = text.value();
+  if (origin.besides.empty()) lines += std::to_string(now_ms) + "\n";
+  for (const std::string& each : origin.besides) lines += fmt::format("{} {}\n", now_ms, each);
+  return disk.replace_file(path, lines);
+}
+
+}  // namespace
+
+Result<BackupOrigin> ask_origin(const std::vector<ShardFinder::Found>& shards,
+                                const Credentials& credentials) {
+  BackupOrigin origin;
+  std::set<std::string> stores, besides;
+  for (const ShardFinder::Found& shard : shards) {
+    const std::string address = shard.primary.to_string();
+    if (origin.address.empty()) origin.address = address;
+    RespClient client(credentials);
+    if (const Status status = client.connect(shard.primary.host, shard.primary.port); !status.ok())
+      return status;
+    std::vector<std::string> words = {"SHARD", "INFO"};
+    if (shard.shard != 0) words.push_back(std::to_string(shard.shard));
+    const Result<RespValue> info = client.ask(words);
+    if (!info.ok()) return info.status();
+    origin.told &= !is_forbidden(info.value());
+    if (info.value().error() && origin.told) return Status::unavailable(info.value().text);
+    for (const RespValue& member : info.value().field("members").elements) {
+      const std::string& store = member.field("store").text;
+      stores.insert(store == hex16(0) ? address : store);
+    }
+    if (const Status asked = ask_besides(client, &besides, &origin.told); !asked.ok()) return asked;
+  }
+  origin.stores.assign(stores.begin(), stores.end());
+  origin.besides.assign(besides.begin(), besides.end());
+  return origin;
+}
+
+Status check_origin(Disk& disk, const std::string& directory, const BackupOrigin& origin) {
+  if (origin.stores.empty()) return {};
+  const std::string path = directory + std::string(kServerFile);
+  const Result<std::string> text = read_if_there(disk, path);
+  if (!text.ok()) return text.status();
+  const std::vector<std::string_view> words = kinds::split_words(text.value());
+  const bool known = words.empty() || std::ranges::any_of(origin.stores, [&](const auto& store) {
+                       return std::find(words.begin() + 1, words.end(), store) != words.end();
+                     });
+  if (known) return {};
+  return Status::invalid(
+      fmt::format("{} has the backup of {}, and {} is another server: name another directory. If "
+                  "it has taken the place of that one, remove {} first",
+                  directory, words[0], origin.address, path));
+}
+
+Status note_origin(Disk& disk, const std::string& directory, const BackupOrigin& origin,
+                   int64_t now_ms) {
+  const Status noted = origin.stores.empty() ? Status() : note_server(disk, directory, origin);
+  return noted.ok() && origin.told ? note_besides(disk, directory, origin, now_ms) : noted;
+}
+
+std::vector<std::string> besides_at(Disk& disk, const std::string& directory, int64_t moment_ms) {
+  const Result<std::string> text = read_if_there(disk, directory + std::string(kBesidesFile));
+  return text.ok() ? newest_lines(text.value(), moment_ms) : std::vector<std::string>();
+}
+
+}  // namespace holdfast

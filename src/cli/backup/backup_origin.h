@@ -1,0 +1,40 @@
+// What a backup's directory says of the server, group or cluster that it is of, besides its keys:
+//
+//   server    by which it is known again, in one line: HOST:PORT STORE STORE...
+//   besides   what it has that is no key, each time that this changed, one line each:
+//             MS                               nothing, since then
+//             MS feed DB NAME PATTERN MAXLEN VALUES
+//             MS wal NAME
+//             MS volume NAME                   those two are named, not copied
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "base/io/disk.h"
+#include "base/status.h"
+#include "cli/shard_finder.h"
+#include "resp/protocol/resp_client.h"
+
+namespace holdfast {
+
+struct BackupOrigin {
+  std::string address;
+  std::vector<std::string> stores;   // of its members; the address, if it has no store
+  std::vector<std::string> besides;  // lines without their times
+  bool told = true;                  // false: the user may not ask for all of that
+};
+
+// Asks the primaries of all shards.
+Result<BackupOrigin> ask_origin(const std::vector<ShardFinder::Found>& shards,
+                                const Credentials& credentials);
+// kInvalid: the directory belongs to another one. It only reads, so any thread may call it.
+Status check_origin(Disk& disk, const std::string& directory, const BackupOrigin& origin);
+// Writes down what was told, as of that time. kInvalid: the directory belongs to another one.
+Status note_origin(Disk& disk, const std::string& directory, const BackupOrigin& origin,
+                   int64_t now_ms);
+// What there was besides keys at that moment, one line each.
+std::vector<std::string> besides_at(Disk& disk, const std::string& directory, int64_t moment_ms);
+
+}  // namespace holdfast

@@ -1,0 +1,183 @@
+// See bulk_sender.h.
+#include "cli/backup/bulk_sender.h"
+
+#include <poll.h>
+
+#include <utility>
+
+#include "base/net/net.h"
+#include "cli/shard_finder.h"
+#include "resp/protocol/append_command.h"
+#include "store/key.h"
+
+namespace holdfast {
+namespace {
+
+constexpr size_t kBatchBytes = 256 << 10;
+constexpr size_t kBatchCommands = 4096;  // whose answers fit into any socket's buffers
+constexpr int kPatienceS = 60;           // a server may have to wait for its device
+constexpr int kPauseMs = 100;
+constexpr int kMostPauses = kPatienceS * 1000 / kPauseMs;
+
+// Of a cluster that changes, or of a server that starts.
+bool asks_for_patience(std::string_view error) {
+  return error.starts_with("TRYAGAIN") || error.starts_with("CLUSTERDOWN") ||
+         error.starts_with("LOADING");
+}
+
+}  // namespace
+
+Status BulkSender::connect() {
+  Result<Credentials> credentials = server_.credentials();
+  if (!credentials.ok()) return credentials.status();
+  credentials_ = std::move(credentials.value());
+  const ServerChoice server = at_primary(server_);
+  const Result<Node*> node = node_at(server.host, server.port);
+  if (!node.ok()) return node.status();
+  first_ = node.value();
+  return {};
+}
+
+Status BulkSender::keep_order(bool flush) {
+  keeps_order_ = true;
+  const Result<RespValue> keys = first_->client.ask({"INFO", "keyspace"});
+  if (!keys.ok()) return keys.status();
+  if (!flush && keys.value().text.find("\ndb") != std::string::npos) {
+    return Status::unavailable(
+        "the server has keys, which the commands of an append-only file "
+        "would change: FLUSHALL first");
+  }
+  const Result<RespValue> answer = first_->client.ask({"CLIENT", "IMPORT-SOURCE", "ON"});
+  if (!answer.ok()) return answer.status();
+  if (answer.value().error()) {
+    return Status::unavailable("an append-only file needs a single server: " + answer.value().text);
+  }
+  return flush ? first_->client.ask_ok({"FLUSHALL"}).status() : Status();
+}
+
+Result<BulkSender::Node*> BulkSender::node_at(const std::string& host, uint16_t port) {
+  auto& node = nodes_[host + ":" + std::to_string(port)];
+  if (node != nullptr) return node.get();
+  auto made = std::make_unique<Node>(credentials_);
+  if (const Status connected = made->client.connect(host, port); !connected.ok()) return connected;
+  made->client.wait_up_to(kPatienceS);
+  node = std::move(made);
+  return node.get();
+}
+
+void BulkSender::put(Batch& batch, std::string_view bytes, std::string_view key) {
+  batch.commands.push_back({batch.bytes.size(), std::string(key)});
+  batch.bytes.append(bytes);
+}
+
+// Behind all commands for the database before, those that had to be sent again too.
+Status BulkSender::select(Node& node, uint64_t db) {
+  if (const Status finished = finish_commands(); !finished.ok()) return finished;
+  const Result<RespValue> answer = node.client.ask({"SELECT", std::to_string(db)});
+  if (!answer.ok()) return answer.status();
+  if (answer.value().error()) {
+    return Status::unavailable("database " + std::to_string(db) + ": " + answer.value().text +
+                               "; --db takes one of them into database 0");
+  }
+  node.db = db;
+  return {};
+}
+
+Status BulkSender::add(uint64_t db, std::span<const std::string_view> words) {
+  const std::string_view key = words[1];
+  Node* owner = nodes_.size() == 1 ? first_ : owners_[slot_of(key)];
+  Node& node = owner == nullptr ? *first_ : *owner;
+  if (node.db != db) {
+    if (const Status selected = select(node, db); !selected.ok()) return selected;
+  }
+  put(node.made, {}, key);
+  append_command(&node.made.bytes, words);
+  return send_if_full(node);
+}
+
+Status BulkSender::add_as_it_is(std::string_view command, std::string_view key) {
+  put(first_->made, command, key);
+  return send_if_full(*first_);
+}
+
+Status BulkSender::send_if_full(Node& node) {
+  const Batch& batch = node.made;
+  const bool full = batch.bytes.size() >= kBatchBytes || batch.commands.size() >= kBatchCommands;
+  return full ? send(node) : Status();
+}
+
+// The server works on this batch while the answers to the one before are read.
+Status BulkSender::send(Node& node) {
+  if (std::exchange(wants_pause_, false)) {
+    ::poll(nullptr, 0, kPauseMs);
+    ++pauses_;
+  }
+  if (const Status sent = node.client.send(node.made.bytes); !sent.ok()) return sent;
+  const Batch before = std::exchange(node.sent, std::exchange(node.made, {}));
+  return take_answers(node, before);
+}
+
+Status BulkSender::take_answers(Node& node, const Batch& batch) {
+  for (size_t i = 0; i < batch.commands.size(); ++i) {
+    const Command& command = batch.commands[i];
+    const size_t end =
+        i + 1 < batch.commands.size() ? batch.commands[i + 1].begin : batch.bytes.size();
+    const std::string_view bytes(batch.bytes.data() + command.begin, end - command.begin);
+    if (const Status taken = take_answer(node, bytes, command.key); !taken.ok()) return taken;
+  }
+  return {};
+}
+
+Status BulkSender::take_answer(Node& node, std::string_view bytes, std::string_view key) {
+  const Result<RespValue> answer = node.client.receive_reply();
+  if (!answer.ok()) return answer.status();
+  if (answer.value().error() && !keeps_order_) {
+    const std::string_view error = answer.value().text;
+    if (error.starts_with("MOVED ")) return move(error, bytes, key);
+    if (asks_for_patience(error) && pauses_ < kMostPauses) {
+      wants_pause_ = true;
+      put(node.made, bytes, key);
+      return {};
+    }
+  }
+  pauses_ = 0;
+  return on_answer_(key, answer.value());
+}
+
+// "MOVED SLOT HOST:PORT"
+Status BulkSender::move(std::string_view to, std::string_view bytes, std::string_view key) {
+  const Result<Address> address = Address::parse(to.substr(to.rfind(' ') + 1));
+  if (!address.ok()) return address.status();
+  const Result<Node*> node = node_at(address.value().host, address.value().port);
+  if (!node.ok()) return node.status();
+  owners_[slot_of(key)] = node.value();
+  put(node.value()->made, bytes, key);
+  return {};
+}
+
+Status BulkSender::finish() {
+  if (const Status finished = finish_commands(); !finished.ok()) return finished;
+  for (const std::vector<std::string>& words : everywhere_) {
+    for (const auto& [address, node] : nodes_) {
+      const Result<RespValue> answer = node->client.ask(words);
+      if (!answer.ok()) return answer.status();
+      const Status taken = on_answer_(words[0], answer.value());
+      if (!taken.ok()) return taken;
+    }
+  }
+  return {};
+}
+
+Status BulkSender::finish_commands() {
+  for (bool some = true; some;) {
+    some = false;
+    for (const auto& [address, node] : nodes_) {
+      if (node->made.commands.empty() && node->sent.commands.empty()) continue;
+      some = true;
+      if (const Status sent = send(*node); !sent.ok()) return sent;
+    }
+  }
+  return {};
+}
+
+}  // namespace holdfast

@@ -1,0 +1,367 @@
+// `holdfast import`: see tools.h.
+
+#include <algorithm>
+#include <filesystem>
+#include <fstream>
+#include <iostream>
+#include <map>
+#include <set>
+#include <vector>
+
+#include "base/clock.h"
+#include "base/text/parse_number.h"
+#include "base/text/quoted.h"
+#include "cli/backup/aof_files.h"
+#include "cli/backup/bulk_sender.h"
+#include "cli/backup/moment.h"
+#include "cli/tool_output.h"
+#include "cli/tools.h"
+#include "resp/protocol/parser.h"
+#include "store/effects/entry_text.h"
+#include "store/rdb/rdb_file.h"
+#include "store/rdb/rdb_key_command.h"
+
+namespace holdfast {
+namespace {
+
+constexpr size_t kReadBytes = 1 << 20;
+constexpr size_t kMostCommandBytes = 512 << 20;  // what servers take by default
+
+class Import {
+ public:
+  explicit Import(const ImportCommand& command)
+      : command_(command),
+        sender_(command.server, [this](std::string_view key, const RespValue& answer) {
+          return answered(key, answer);
+        }) {}
+
+  Status run();
+  void print() const;
+  bool took_something() const { return keys_ + libraries_ + commands_ > 0; }
+  bool left_something_out() const { return !left_out_.empty(); }
+
+ private:
+  // Keys that stay behind for one reason.
+  struct LeftOut {
+    uint64_t count = 0;
+    std::vector<std::string> some;
+  };
+
+  Status open(const std::string& path, bool last);
+  bool read_more();
+  Status take_file(bool last);
+  Status take_keys(bool last);
+  Status keep_order();
+  Status take_commands(bool last);
+  bool is_later(std::string_view note) const;
+  Status take(RdbFile::Found found);
+  Status take_key();
+  Status put_key();
+  Status answered(std::string_view key, const RespValue& answer);
+  void leave_out(std::string_view why, std::string_view key);
+  void tell_progress();
+  double seconds() const {
+    return static_cast<double>(clock_.mono_ns() - begun_ns_) / kNsPerSecond;
+  }
+
+  const ImportCommand command_;
+  BulkSender sender_;
+  mutable RealClock clock_;
+  const int64_t begun_ns_ = clock_.mono_ns();
+  ProgressLine progress_;
+  std::ifstream opened_;
+  std::istream* in_ = &std::cin;
+  uint64_t size_ = 0;  // 0: not known
+  RdbFile file_;
+  std::string buffer_;
+  size_t taken_ = 0;  // of the buffer
+  uint64_t read_ = 0;
+  uint64_t left_ = UINT64_MAX;  // that may be read of this file
+  RdbKeyCommand key_;
+  bool in_order_ = false;
+  uint64_t keys_ = 0, libraries_ = 0, expired_ = 0, commands_ = 0;
+  std::set<std::string> libraries_there_;  // what the server says of those that it has
+  size_t cut_off_ = 0;                     // bytes at the end that are no whole command
+  std::map<std::string, LeftOut, std::less<>> left_out_;
+};
+
+Status Import::open(const std::string& path, bool last) {
+  buffer_.clear();
+  taken_ = 0;
+  if (path == "-") return {};
+  opened_ = std::ifstream(path, std::ios::binary);
+  if (!opened_) return Status::from_errno("open " + path, errno);
+  std::error_code error;
+  const auto size = std::filesystem::file_size(path, error);
+  size_ = error ? 0 : read_ + size;
+  in_ = &opened_;
+  left_ = last ? command_.log_bytes : UINT64_MAX;
+  return {};
+}
+
+// A value larger than the buffer makes it twice as large, so that no byte is looked at too often.
+bool Import::read_more() {
+  buffer_.erase(0, std::exchange(taken_, 0));
+  const size_t before = buffer_.size();
+  const size_t more = std::min<uint64_t>(left_, std::max(kReadBytes, before));
+  buffer_.resize(before + more);
+  in_->read(buffer_.data() + before, static_cast<std::streamsize>(more));
+  const auto got = static_cast<size_t>(in_->gcount());
+  buffer_.resize(before + got);
+  read_ += got;
+  left_ -= got;
+  return got > 0;
+}
+
+// What people take for a file of Redis.
+Status what_else(std::string_view begin) {
+  if (begin.empty()) return Status::invalid("it is empty");
+  if (begin.starts_with("\x1f\x8b") || begin.starts_with("\x28\xb5\x2f\xfd")) {
+    return Status::invalid("it is compressed: zcat or zstdcat it, and import -");
+  }
+  return Status::invalid("it is neither a dump nor an append-only file of Redis");
+}
+
+Status Import::run() {
+  const Result<std::vector<std::string>> files = files_of_redis(command_.path);
+  if (!files.ok()) return files.status();
+  if (!command_.check) {
+    if (const Status connected = sender_.connect(); !connected.ok()) return connected;
+  }
+  for (const std::string& file : files.value()) {
+    const bool last = &file == &files.value().back();
+    Status taken = open(file, last);
+    if (taken.ok()) taken = take_file(last);
+    if (!taken.ok())
+      return files.value().size() == 1 ? taken
+                                       : Status(taken.code(), file + ": " + taken.message());
+  }
+  return sender_.finish();
+}
+
+Status Import::take_file(bool last) {
+  file_ = {};
+  read_more();
+  if (RdbFile::begins(buffer_)) {
+    if (const Status taken = take_keys(last); !taken.ok()) return taken;
+    // Redis, too, looks at nothing behind the end of a dump: tools add line feeds.
+    if (!file_.is_base()) return {};
+    if (taken_ == buffer_.size()) read_more();
+    return taken_ == buffer_.size() ? Status() : take_commands(last);
+  }
+  // An increment may be empty.
+  if (buffer_.starts_with('*') || buffer_.starts_with('#') || (in_order_ && buffer_.empty())) {
+    return take_commands(last);
+  }
+  return what_else(buffer_);
+}
+
+Status Import::take_keys(bool last) {
+  while (true) {
+    std::string_view input = std::string_view(buffer_).substr(taken_);
+    const Result<RdbFile::Found> found = file_.next(&input);
+    taken_ = buffer_.size() - input.size();
+    if (!found.ok()) return found.status();
+    if (found.value() == RdbFile::Found::kEnd) return {};
+    if (found.value() == RdbFile::Found::kNothing) {
+      if (!read_more()) return Status::corrupt("it ends too early: a part is missing");
+      continue;
+    }
+    Status taken;
+    if (!last || file_.is_base()) taken = keep_order();
+    if (taken.ok()) taken = take(found.value());
+    if (!taken.ok()) return taken;
+  }
+}
+
+// Commands follow, or have come: they are about what the file says, and nothing else.
+Status Import::keep_order() {
+  if (std::exchange(in_order_, true) || command_.check) return {};
+  if (command_.db >= 0) return Status::invalid("--db: an append-only file is taken as a whole");
+  return sender_.keep_order(command_.flush);
+}
+
+Status Import::take_commands(bool last) {
+  if (const Status kept = keep_order(); !kept.ok()) return kept;
+  RequestParser parser;
+  std::vector<std::string_view> words;
+  while (true) {
+    const std::string_view input = std::string_view(buffer_).substr(taken_);
+    const size_t line_end = input.find('\n');
+    if (input.starts_with('#') && line_end != std::string_view::npos) {
+      if (is_later(input.substr(0, line_end))) return {};
+      taken_ += line_end + 1;
+      continue;
+    }
+    if (!input.empty() && !input.starts_with('*') && !input.starts_with('#')) {
+      return Status::corrupt("what stands behind its first " + std::to_string(commands_) +
+                             " commands is none");
+    }
+    size_t end = 0;
+    words.clear();
+    const auto outcome = parser.parse(input, &end, &words, {});
+    if (outcome == RequestParser::Outcome::kError) return Status::corrupt(parser.error());
+    if (outcome == RequestParser::Outcome::kIncomplete) {
+      parser.reset();
+      if (read_more()) continue;
+      cut_off_ = buffer_.size();
+      return last || cut_off_ == 0 ? Status() : Status::corrupt("it ends within a command");
+    }
+    taken_ += end;
+    if (++commands_ % 1024 == 0) tell_progress();
+    if (command_.check) continue;
+    const std::string_view key = words[words.size() > 1 ? 1 : 0];
+    if (const Status sent = sender_.add_as_it_is(input.substr(0, end), key); !sent.ok())
+      return sent;
+  }
+}
+
+// "#TS:SECONDS" of a Redis, "#AT:EPOCH:SEQ:CRC:MS" of a backup: what follows it is of that time.
+bool Import::is_later(std::string_view note) const {
+  if (note.ends_with('\r')) note.remove_suffix(1);
+  const std::string_view last = note.substr(note.rfind(':') + 1);
+  int64_t time = 0;
+  if (parse_number(last, &time) != std::errc()) return false;
+  if (note.starts_with("#TS:")) return time * 1000 > command_.to_ms;
+  LogPosition at;
+  constexpr size_t kName = 4;
+  if (!note.starts_with("#AT:") ||
+      !parse_position(note.substr(kName, note.size() - last.size() - 1 - kName), &at)) {
+    return false;
+  }
+  return time > command_.to_ms || at.seq > command_.to_entry;
+}
+
+Status Import::take(RdbFile::Found found) {
+  if (found == RdbFile::Found::kKey) return take_key();
+  ++libraries_;
+  if (command_.check) return {};
+  std::vector<std::string> words = {"FUNCTION", "LOAD"};
+  if (command_.replace || command_.replace_libraries || in_order_) words.emplace_back("REPLACE");
+  words.push_back(file_.value().payload);
+  sender_.add_everywhere(std::move(words));
+  return {};
+}
+
+Status Import::take_key() {
+  const RdbFile::Key& key = file_.key();
+  if (command_.db >= 0 && key.db != static_cast<uint64_t>(command_.db)) return {};
+  if (command_.passed_over.contains({key.db, key.name})) return {};
+  const std::string& payload = file_.value().payload;
+  if (payload.empty()) {
+    leave_out(file_.value().foreign, key.name);
+  } else if (!in_order_ && key.expire_at_ms != 0 && key.expire_at_ms <= clock_.wall_ms()) {
+    ++expired_;
+  } else if (payload.size() > kMostCommandBytes) {
+    leave_out("larger than a command may be", key.name);
+  } else {
+    if (++keys_ % 1024 == 0) tell_progress();
+    if (!command_.check) return put_key();
+  }
+  return {};
+}
+
+Status Import::put_key() {
+  if (!key_.make(file_, command_.replace)) {
+    return Status::corrupt("the value of " + quoted(file_.key().name, kQuotedBytes) +
+                           " is no string");
+  }
+  return sender_.add(command_.db >= 0 ? 0 : file_.key().db, key_.words);
+}
+
+// "ERR Library 'NAME' already exists"
+std::string_view library_of(std::string_view refusal) {
+  const size_t begin = refusal.find('\'') + 1;
+  return refusal.substr(begin, refusal.rfind('\'') - begin);
+}
+
+Status Import::answered(std::string_view key, const RespValue& answer) {
+  const std::string& text = answer.text;
+  if (in_order_) {
+    // Of what the server cannot do now, there will be more.
+    const bool final = text.starts_with("ERR ") || text.starts_with("WRONGTYPE");
+    for (const RespValue& part : answer.elements) {  // of EXEC
+      if (const Status taken = answered(key, part); !taken.ok()) return taken;
+    }
+    if (!answer.error()) return {};
+    if (!final)
+      return Status::unavailable("the server refused " + quoted(key, kQuotedBytes) + ": " + text);
+    leave_out("refused with " + text, key);
+    return {};
+  }
+  const bool not_set = answer.type == '$' && answer.number < 0;
+  if (text.starts_with("ERR Library ") && text.ends_with("already exists")) {
+    // Each node of a cluster says so.
+    if (libraries_there_.insert(text).second) {
+      --libraries_;
+      leave_out("there already (--replace takes the file's)", library_of(text));
+    }
+    return {};
+  }
+  if (not_set || text.starts_with("BUSYKEY")) {
+    leave_out("there already (--replace takes the file's)", key);
+  } else if (text.starts_with("ERR Bad data format")) {
+    leave_out(
+        "damaged, or in a form that this server does not read (for Valkey, see export "
+        "--for-valkey)",
+        key);
+  } else if (answer.error()) {
+    return Status::unavailable("the server refused " + quoted(key, kQuotedBytes) + ": " + text);
+  } else {
+    return {};
+  }
+  --keys_;
+  return {};
+}
+
+void Import::leave_out(std::string_view why, std::string_view key) {
+  constexpr size_t kSome = 10;
+  LeftOut& left_out = left_out_[std::string(why)];
+  ++left_out.count;
+  if (left_out.some.size() < kSome) left_out.some.push_back(quoted(key, kQuotedBytes));
+}
+
+void Import::tell_progress() {
+  if (!progress_.due()) return;
+  std::string line =
+      fmt::format("{} keys, {:.0f}/s", keys_, static_cast<double>(keys_) / seconds());
+  if (size_ != 0 && read_ != 0) {
+    const double part = static_cast<double>(read_) / static_cast<double>(size_);
+    line += fmt::format(", {:.0f} %, {:.0f} s left ", 100 * part, seconds() * (1 - part) / part);
+  }
+  ProgressLine::show(line);
+}
+
+void Import::print() const {
+  if (command_.check) say("{} keys can be imported", keys_);
+  if (!command_.check) say("imported {} keys in {:.1f} s", keys_, seconds());
+  if (libraries_ > 0) say("libraries of functions: {}", libraries_);
+  if (commands_ > 0) say("{} commands behind that", commands_);
+  if (cut_off_ > 0) say("left out {} bytes at the end: no whole command", cut_off_);
+  if (expired_ > 0) say("{} had expired", expired_);
+  for (const auto& [why, keys] : left_out_) {
+    say("{} left out, {}: {}{}", keys.count, why, fmt::join(keys.some, " "),
+        keys.count > keys.some.size() ? " ..." : "");
+  }
+}
+
+}  // namespace
+
+ExitCode run_import(const ImportCommand& given) {
+  ImportCommand command = given;
+  if (!command.moment.empty() && !parse_moment(command.moment, &command.to_ms)) {
+    return fail(ExitCode::kUsage,
+                "--to: not a time, as \"2026-12-20 07:30:00\" is: " + command.moment);
+  }
+  Import import(command);
+  const Status done = import.run();
+  ProgressLine::clear();
+  const bool has_result = done.ok() || import.took_something();
+  if ((has_result && !command.quiet) || import.left_something_out()) import.print();
+  if (done.ok()) return import.left_something_out() ? ExitCode::kUnhealthy : ExitCode::kOk;
+  const bool of_file = done.code() == Code::kCorrupt || done.code() == Code::kInvalid;
+  return fail(of_file ? ExitCode::kDataError : ExitCode::kUnavailable,
+              command.path + ": " + done.message());
+}
+
+}  // namespace holdfast

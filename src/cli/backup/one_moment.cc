@@ -1,0 +1,113 @@
+// See one_moment.h.
+#include "cli/backup/one_moment.h"
+
+#include <algorithm>
+#include <cmath>
+#include <memory>
+#include <string>
+
+#include "base/clock.h"
+#include "base/text/parse_number.h"
+#include "resp/protocol/append_command.h"
+
+namespace holdfast {
+namespace {
+
+using Primaries = std::vector<std::unique_ptr<RespClient>>;  // one connection for each shard
+
+// Sends every question before it waits for an answer, so that all take one round trip together.
+Result<std::vector<RespValue>> ask_all(const Primaries& primaries,
+                                       const std::vector<std::string>& questions) {
+  for (size_t i = 0; i < primaries.size(); ++i) {
+    if (const Status sent = primaries[i]->send(questions[i]); !sent.ok()) return sent;
+  }
+  std::vector<RespValue> answers;
+  for (const auto& primary : primaries) {
+    Result<RespValue> answer = primary->receive_reply();
+    if (!answer.ok()) return answer.status();
+    if (answer.value().error()) return Status::unavailable(answer.value().text);
+    answers.push_back(std::move(answer.value()));
+  }
+  return answers;
+}
+
+Result<std::map<ShardId, Seq>> read_commits(const Primaries& primaries,
+                                            const std::vector<ShardFinder::Found>& shards) {
+  std::vector<std::string> questions;
+  for (const ShardFinder::Found& found : shards) {
+    append_command(&questions.emplace_back(), {"SHARD", "INFO", std::to_string(found.shard)});
+  }
+  const Result<std::vector<RespValue>> answers = ask_all(primaries, questions);
+  if (!answers.ok()) return answers.status();
+  std::map<ShardId, Seq> commits;
+  for (size_t i = 0; i < shards.size(); ++i) {
+    const RespValue& info = answers.value()[i];
+    if (info.field("accepting").number == 0) {
+      return Status::unavailable("shard " + std::to_string(shards[i].shard) + " takes no writes");
+    }
+    commits[shards[i].shard] = static_cast<Seq>(info.field("commit").number);
+  }
+  return commits;
+}
+
+}  // namespace
+
+Status RemoteClock::measure(RespClient& server) {
+  constexpr int64_t kNsPerUsOfDrift = 10'000'000;  // two clocks may differ by 100 ppm
+  RealClock clock;
+  const int64_t asked_us = clock.wall_us(), asked_ns = clock.mono_ns();
+  const Result<RespValue> time = server.ask_ok({"TIME"});
+  if (!time.ok()) return time.status();
+  const int64_t now_ns = clock.mono_ns();
+  const std::vector<RespValue>& parts = time.value().elements;
+  uint32_t seconds = 0, micros = 0;
+  if (parts.size() != 2 || parse_number(std::string_view(parts[0].text), &seconds) != std::errc() ||
+      parse_number(std::string_view(parts[1].text), &micros) != std::errc()) {
+    return Status::invalid("the answer to TIME is not a time");
+  }
+  const int64_t error_us = (now_ns - asked_ns) / 2000;
+  const int64_t ahead_us = int64_t{seconds} * 1'000'000 + micros - (asked_us + error_us);
+  const int64_t old_error_us = error_us_ + (now_ns - measured_ns_) / kNsPerUsOfDrift;
+  const bool was_set = std::abs(ahead_us - ahead_us_) > error_us + old_error_us;
+  if (measured_ns_ != 0 && error_us > old_error_us && !was_set) return {};
+  ahead_us_ = ahead_us;
+  error_us_ = error_us;
+  measured_ns_ = now_ns;
+  return {};
+}
+
+int64_t RemoteClock::to_local_ms(int64_t remote_ms) const {
+  const int64_t ahead_ms = std::llround(static_cast<double>(ahead_us_) / 1000);
+  return std::min(remote_ms - ahead_ms, RealClock().wall_ms());
+}
+
+Result<std::map<ShardId, Seq>> commits_at_one_moment(const std::vector<ShardFinder::Found>& shards,
+                                                     const Credentials& credentials) {
+  constexpr int64_t kLeastPauseMs = 20, kMostPauseMs = 2000;
+  Primaries primaries;
+  for (const ShardFinder::Found& found : shards) {
+    primaries.push_back(std::make_unique<RespClient>(credentials));
+    const Status status = primaries.back()->connect(found.primary.host, found.primary.port);
+    if (!status.ok()) return status;
+  }
+  RealClock clock;
+  // The first reading pauses nothing. It shows that the questions are allowed, and how long they
+  // take.
+  int64_t begun_ns = clock.mono_ns();
+  Result<std::map<ShardId, Seq>> commits = read_commits(primaries, shards);
+  for (int64_t pause_ms = 0; commits.ok();) {
+    const int64_t took_ms = 1 + (clock.mono_ns() - begun_ns) / kNsPerMs;
+    if (took_ms < pause_ms) break;
+    pause_ms = kLeastPauseMs + 3 * took_ms;
+    if (pause_ms > kMostPauseMs) return Status::unavailable("the primaries answer too slowly");
+    std::string pause;
+    append_command(&pause, {"CLIENT", "PAUSE", std::to_string(pause_ms), "WRITE"});
+    begun_ns = clock.mono_ns();
+    const auto paused = ask_all(primaries, std::vector(shards.size(), pause));
+    if (!paused.ok()) return paused.status();
+    commits = read_commits(primaries, shards);
+  }
+  return commits;
+}
+
+}  // namespace holdfast

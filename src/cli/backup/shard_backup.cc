@@ -1,0 +1,210 @@
+// See shard_backup.h.
+#include "cli/backup/shard_backup.h"
+
+#include <poll.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <utility>
+
+#include "base/clock.h"
+#include "store/effects/entry_text.h"
+
+namespace holdfast {
+namespace {
+
+constexpr int kAgainMs = 500;
+constexpr int64_t kGivesUpNs = 60 * kNsPerSecond;
+constexpr int kMostCopies = 5;
+
+// Of one refused for now.
+bool is_for_now(std::string_view error) {
+  return error.starts_with("NOMASTERLINK") || error.starts_with("LOADING") ||
+         error.starts_with("MOVED") || error.starts_with("CLUSTERDOWN");
+}
+
+// Whatever happened to the connection, another one may do.
+Status later(const Status& of_connection) { return Status::unavailable(of_connection.message()); }
+
+}  // namespace
+
+ShardBackup::ShardBackup(Disk& disk, Work work)
+    : disk_(disk),
+      work_(std::move(work)),
+      heard_ns_(RealClock().mono_ns()),
+      caught_up_ns_(heard_ns_),
+      thread_([this] { run(); }) {}
+
+ShardBackup::~ShardBackup() { (void)end(); }
+
+std::string ShardBackup::problem() const {
+  const std::lock_guard lock(mutex_);
+  return problem_;
+}
+
+void ShardBackup::tell(const Status& status) {
+  const std::lock_guard lock(mutex_);
+  problem_ = status.message();
+}
+
+int64_t ShardBackup::behind_s() const {
+  return (RealClock().mono_ns() - caught_up_ns_) / kNsPerSecond;
+}
+
+// A shard that has gone for good, or is flushed again and again, would be waited for for ever.
+Status ShardBackup::give_up_if_due(const Status& status) const {
+  if (work_.patient || status.code() != Code::kUnavailable) return status;
+  const int64_t silent_ns = RealClock().mono_ns() - heard_ns_;
+  if (silent_ns < kGivesUpNs && copies_ < kMostCopies) return status;
+  return Status::not_found("given up: " + status.message());
+}
+
+void ShardBackup::run() {
+  while (!stops_ && !ended_) {
+    const Status status = give_up_if_due(follow());
+    if (stops_) break;
+    tell(status);
+    // What is there stays as it is: what follows belongs to another part, or nowhere.
+    ended_ = status.code() != Code::kUnavailable;
+    failed_ = status.code() == Code::kIo || status.code() == Code::kNoSpace;
+    if (!ended_) ::poll(nullptr, 0, kAgainMs);
+  }
+  if (!writer_ || failed_) return;
+  const Status finished = writer_->finish();
+  if (!finished.ok()) tell(finished);
+  failed_ = !finished.ok();
+}
+
+Status ShardBackup::end() {
+  stops_ = true;
+  if (thread_.joinable()) thread_.join();
+  return failed_ ? Status::unavailable(problem()) : Status();
+}
+
+Status ShardBackup::follow() {
+  const Result<Address> primary = work_.primary();
+  if (!primary.ok()) return later(primary.status());
+  RespClient client(work_.credentials);
+  Status status = client.connect(primary.value().host, primary.value().port);
+  if (!status.ok()) return later(status);
+  client.wait_up_to(kPatienceS);
+  begun_ns_ = RealClock().mono_ns();
+  bytes_ = 0;
+  time_client_.reset();  // the primary may be another one
+  measured_ns_ = 0;
+  status = greet(client);
+  return status.ok() ? take_log(client, primary.value()) : status;
+}
+
+// The shards of a cluster need one clock for all. Outside of a cluster, the server's clock counts.
+void ShardBackup::make_writer() {
+  std::function<int64_t(int64_t)> convert_ms;
+  if (work_.shard != 0) convert_ms = [this](int64_t ms) { return remote_clock_.to_local_ms(ms); };
+  writer_.emplace(disk_, std::move(convert_ms));
+}
+
+void ShardBackup::measure_clock(const Address& primary) {
+  constexpr int64_t kEveryNs = 2 * kNsPerSecond;
+  constexpr int kFirstReadings = 8;
+  const int64_t now_ns = RealClock().mono_ns();
+  if (work_.shard == 0 || now_ns - measured_ns_ < kEveryNs) return;
+  measured_ns_ = now_ns;
+  const int readings = time_client_ ? 1 : kFirstReadings;
+  Status status;
+  if (!time_client_) {
+    status = time_client_.emplace(work_.credentials).connect(primary.host, primary.port);
+  }
+  for (int i = 0; i < readings && status.ok(); ++i) status = remote_clock_.measure(*time_client_);
+  if (status.ok()) return;
+  time_client_.reset();
+  if (std::exchange(warned_of_clock_, true)) return;
+  std::fprintf(stderr, "the clock of shard %u cannot be read, so its times may be off: %s\n",
+               work_.shard, status.message().c_str());
+}
+
+// It goes on behind what there is, or copies everything.
+Status ShardBackup::greet(RespClient& client) {
+  if (!writer_ && work_.part) {
+    make_writer();
+    if (const Status opened = writer_->go_on(*work_.part); !opened.ok()) return opened;
+    clock_ms_ = writer_->clock_ms();
+    whole_ = true;
+  }
+  if (writer_) writer_->begin_anew();
+  const bool has_part = writer_ && writer_->whole();
+  std::vector<std::string> terms = {"REPLCONF",     "capa", "eof",  "capa",
+                                    "field-expiry", "capa", "notes"};
+  if (work_.shard != 0) terms.insert(terms.end(), {"shard", std::to_string(work_.shard)});
+  if (has_part) terms.insert(terms.end(), {"behind", position_text(writer_->at())});
+  for (const std::vector<std::string>& words : {terms, {"PSYNC", "?", "-1"}}) {
+    const Result<RespValue> answer = client.ask(words);
+    if (!answer.ok()) return later(answer.status());
+    const std::string& text = answer.value().text;
+    if (answer.value().error()) {
+      return is_for_now(text) ? Status::unavailable(text) : Status::invalid(text);
+    }
+    if (text.starts_with("CONTINUE")) return {};
+    if (text.starts_with("FULLRESYNC")) {
+      if (has_part) return Status::not_found("the server's log does not reach back to it any more");
+      return take_copy(client);
+    }
+  }
+  return Status::invalid("the server is none that can be followed");
+}
+
+Status ShardBackup::take_copy(RespClient& client) {
+  ++copies_;
+  make_writer();
+  if (const Status begun = writer_->begin(work_.directory); !begun.ok()) return begun;
+  tell({});
+  const Status copied = client.receive_copy([this](std::string_view part) {
+    pace(part.size());
+    return stops_ ? Status::unavailable("ended") : writer_->add_copy(part);
+  });
+  if (!copied.ok()) return copied;
+  return client.send("*3\r\n$8\r\nREPLCONF\r\n$3\r\nACK\r\n$1\r\n0\r\n");  // the rest may come
+}
+
+Status ShardBackup::add_log(std::string_view part) {
+  const std::lock_guard lock(adding_);
+  if (end_) writer_->end_at(*end_);
+  return writer_->add_log(part);
+}
+
+// What has come is on disk soon, be the server silent or not.
+Status ShardBackup::take_log(RespClient& client, const Address& primary) {
+  constexpr int64_t kSyncNs = kNsPerSecond / 5;
+  RealClock clock;
+  int64_t due_ns = 0;
+  while (!stops_) {
+    const int64_t left_ms = std::max<int64_t>(0, due_ns - clock.mono_ns()) / kNsPerMs;
+    if (!writer_->has_news() || client.has_more_within(left_ms)) {
+      const Result<std::string> part = client.receive_some();
+      if (!part.ok()) return later(part.status());
+      pace(part.value().size());
+      measure_clock(primary);
+      if (const Status added = add_log(part.value()); !added.ok()) return added;
+    }
+    const bool first = writer_->whole() && !whole_;
+    if (!first && clock.mono_ns() < due_ns) continue;
+    if (const Status synced = writer_->sync(); !synced.ok()) return synced;
+    const int64_t now_ns = clock.mono_ns();
+    due_ns = now_ns + kSyncNs;
+    if (writer_->caught_up()) caught_up_ns_ = now_ns;
+    clock_ms_ = writer_->clock_ms();
+    whole_ = writer_->whole();
+    tell({});
+  }
+  return {};
+}
+
+void ShardBackup::pace(uint64_t bytes) {
+  bytes_ += bytes;
+  heard_ns_ = RealClock().mono_ns();
+  if (work_.bytes_per_second == 0) return;
+  const double due_s = static_cast<double>(bytes_) / static_cast<double>(work_.bytes_per_second);
+  const double took_s = static_cast<double>(RealClock().mono_ns() - begun_ns_) / kNsPerSecond;
+  if (due_s > took_s) ::poll(nullptr, 0, static_cast<int>((due_s - took_s) * 1000));
+}
+
+}  // namespace holdfast

@@ -1,0 +1,96 @@
+// ShardBackup: one part of a backup in the making: a thread that follows a shard, as a Redis would,
+// and writes down what it is sent. Whatever breaks the connection, it goes on where it was, at
+// whoever is the shard's primary then.
+//
+// Threads: made, asked and ended by one; the rest is its own thread's.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <thread>
+
+#include "base/io/disk.h"
+#include "base/net/net.h"
+#include "cli/backup/backup_files.h"
+#include "cli/backup/one_moment.h"
+#include "resp/protocol/resp_client.h"
+
+namespace holdfast {
+
+class ShardBackup {
+ public:
+  struct Work {
+    ShardId shard = 0;
+    std::function<Result<Address>()> primary;  // looked up each time; called by any thread
+    Credentials credentials;
+    uint64_t bytes_per_second = 0;
+    bool patient = false;            // as long as it takes, until the shard is there again
+    std::string directory;           // of a new part
+    std::optional<BackupPart> part;  // to go on with, if that can be
+  };
+
+  ShardBackup(Disk& disk, Work work);
+  ~ShardBackup();
+  ShardBackup(const ShardBackup&) = delete;
+  ShardBackup& operator=(const ShardBackup&) = delete;
+
+  ShardId shard() const { return work_.shard; }
+  bool whole() const { return whole_; }
+  // What there was at that time is on disk.
+  int64_t clock_ms() const { return clock_ms_; }
+  uint64_t bytes() const { return bytes_; }
+  // So long ago all that the shard had was on disk.
+  int64_t behind_s() const;
+  // Why it does not go on, for now or for good; empty: it does.
+  std::string problem() const;
+  bool ended() const { return ended_; }  // for good
+  // Nothing is added to the part while the lock is held.
+  using Hold = std::unique_lock<std::mutex>;
+  Hold hold() { return Hold(adding_); }
+  // See BackupWriter::end_at(). REQUIRES: hold(), since before that entry was the newest.
+  void end_at(const BackupEnd& end) { end_ = end; }
+  // Ends it. What it wrote is on stable media, or why not.
+  Status end();
+
+ private:
+  static constexpr int kPatienceS = 20;  // the server notes each second how far it is
+
+  void run();
+  Status give_up_if_due(const Status& status) const;
+  Status follow();
+  Status greet(RespClient& client);
+  Status take_copy(RespClient& client);
+  Status take_log(RespClient& client, const Address& primary);
+  Status add_log(std::string_view part);
+  void make_writer();
+  void measure_clock(const Address& primary);
+  void pace(uint64_t bytes);
+  void tell(const Status& status);
+
+  Disk& disk_;
+  const Work work_;
+  std::optional<BackupWriter> writer_;
+  std::mutex adding_;
+  std::optional<BackupEnd> end_;  // guarded by adding_
+  RemoteClock remote_clock_;      // of the primary
+  std::optional<RespClient> time_client_;
+  int64_t measured_ns_ = 0;
+  bool warned_of_clock_ = false;
+  int64_t begun_ns_ = 0;
+  int64_t heard_ns_ = 0;  // anything of the shard's
+  int copies_ = 0;        // that were begun
+  std::atomic<bool> stops_ = false, whole_ = false, ended_ = false;
+  std::atomic<bool> failed_ = false;  // the disk has
+  std::atomic<int64_t> clock_ms_ = 0;
+  std::atomic<int64_t> caught_up_ns_ = 0;  // all that there was, was on disk
+  std::atomic<uint64_t> bytes_ = 0;
+  mutable std::mutex mutex_;
+  std::string problem_;  // guarded by mutex_
+  std::thread thread_;   // last: it uses all others
+};
+
+}  // namespace holdfast

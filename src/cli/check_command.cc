@@ -1,0 +1,84 @@
+// `holdfast check`: see tools.h.
+
+#include <map>
+
+#include "base/io/real_disk.h"
+#include "base/net/tls_context.h"
+#include "cli/tool_output.h"
+#include "cli/tools.h"
+#include "node/machine/machine_options.h"
+#include "options/option_table.h"
+#include "resp/acl/acl.h"
+#include "resp/command_table.h"
+#include "server/all_commands.h"
+
+namespace holdfast {
+namespace {
+
+// As the server finds it at its start.
+Status check_users(const Options& options) {
+  if (options.resp_acl_file.empty()) return {};
+  const Result<std::string> text = RealDisk().read_file(options.resp_acl_file);
+  if (!text.ok()) return text.status();
+  const std::string errors =
+      Acl(all_commands()).load(text.value(), options.resp_acl_file, [](AclUser&) {});
+  return errors.empty() ? Status() : Status::invalid(errors);
+}
+
+Status check_certificates(const TlsOptions& options) {
+  if (options.cert_file.empty()) return {};
+  RealDisk disk;
+  Result<TlsFiles> files = TlsFiles::read(disk, options);
+  if (!files.ok()) return files.status();
+  const auto context = TlsContext::make(options, std::move(files.value()));
+  if (!context.ok() || options.links == Demand::kNo) return context.status();
+  return check_for_links(*context.value(), options);
+}
+
+}  // namespace
+
+std::string format_config(const Config& config) {
+  constexpr size_t kColumn = 48;  // of who said it, where there is room
+  std::string out;
+  for (const OptionSpec& option : option_table()) {
+    const bool hidden = option.type == "secret" && !option.get(config.options).empty();
+    std::string line(option.name);
+    line.append(": ").append(hidden ? "!hidden" : yaml_value(option, config.options));
+    if (line.size() < kColumn) line.resize(kColumn, ' ');
+    const auto said = config.places.find(&option);
+    out += line + "  # " + (said == config.places.end() ? "default" : said->second) + '\n';
+  }
+  for (const std::string& warning : config.warnings) out += "\n# Warning: " + warning + '\n';
+  std::map<std::string_view, std::string> by_reason;
+  for (const auto& [name, why] : config.notes) {
+    std::string& names = by_reason[why];
+    names.append(names.empty() ? "" : ", ").append(name);
+  }
+  if (!by_reason.empty()) out += "\n# Without effect here:\n";
+  for (const auto& [why, names] : by_reason) {
+    out.append("#   ").append(names).append(": ").append(why).append("\n");
+  }
+  return out;
+}
+
+ExitCode run_check(const RunCommand& command) {
+  Result<Config> config =
+      load_config(command.config_path, command.overrides, nullptr, holdfast_variables());
+  if (!config.ok()) return fail(ExitCode::kConfig, config.status().message());
+  const Status users = check_users(config.value().options);
+  if (!users.ok()) return fail(ExitCode::kConfig, "resp.acl_file: " + users.message());
+  const Status certificates = check_certificates(config.value().options.tls);
+  if (!certificates.ok()) return fail(ExitCode::kConfig, certificates.message());
+  if (const Options& options = config.value().options; options.machine_processes > 1) {
+    ReservedPorts ports;
+    const Status planned = machine_options(options, {}, {}, ports).status();
+    if (!planned.ok()) return fail(ExitCode::kConfig, planned.message());
+  }
+  RealDisk disk;
+  const Status data = check_redis_data(disk, config.value());
+  if (!data.ok()) config.value().warnings.push_back(data.message());
+  std::fputs(format_config(config.value()).c_str(), stdout);
+  return ExitCode::kOk;
+}
+
+}  // namespace holdfast

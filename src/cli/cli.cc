@@ -1,0 +1,446 @@
+// See cli.h.
+#include "cli/cli.h"
+
+#include <fmt/format.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <cstdio>
+#include <cstring>
+#include <map>
+#include <sstream>
+
+#include "base/io/real_disk.h"
+#include "base/net/net.h"
+#include "base/version.h"
+#include "gateway/gateway_info.h"
+#include "node/config/config.h"
+#include "node/config/typed.h"
+#include "node/exit_codes.h"
+
+namespace holdfast {
+namespace {
+
+constexpr const char* kAbout =
+    "Holdfast, a durable key-value server that speaks the Redis protocol.\n";
+
+constexpr const char* kFooter =
+    "\nExamples:\n"
+    "  holdfast                                      serve on 127.0.0.1:6380, data in ./data\n"
+    "  holdfast --port 6381 --dir other              start a second server\n"
+    "  holdfast holdfast.yaml --set log.level=debug  use a file, and override one option\n"
+    "  holdfast check /etc/redis/redis.conf          show the settings that a file gives\n"
+    "  holdfast status --port 6381                   report on a running server\n"
+    "  holdfast reference                            describe every option\n"
+    "\nEnvironment: HOLDFAST_RESP_PORT sets the option resp.port, and so on for every option.\n"
+    "HOLDFAST_RESP_PASSWORD_FILE reads the value from a file. The environment overrides the\n"
+    "configuration file, and the command line overrides both.\n"
+    "\nSignals: SIGTERM and SIGINT stop the server cleanly. SIGHUP reopens the log file and\n"
+    "reloads changed certificates.\n"
+    "\nExit codes: 0 clean stop; 64 wrong command line; 65 damaged data; 69 address or directory\n"
+    "not usable; 71 too few file descriptors; 74 a write to disk failed; 78 wrong configuration.\n";
+
+std::string version_text() {
+  return "holdfast " + std::string(kHoldfastVersion) + " (commands of Redis " +
+         std::string(kRedisVersion) + "), revision " + std::string(revision()) + "\n";
+}
+
+RefuseCommand usage(const std::string& message) {
+  return {static_cast<int>(ExitCode::kUsage), message + "; 'holdfast --help' shows the usage"};
+}
+
+// What the parser fills.
+struct Parsed {
+  RunCommand run;
+  CheckCommand check;
+  HealthCommand health;
+  StatusCommand status;
+  InspectCommand inspect;
+  RescueCommand rescue;
+  ReshapeCommand reshape;
+  ImportCommand import;
+  CutOverCommand cut_over;
+  CompareCommand compare;
+  BackupCommand backup;
+  RestoreCommand restore;
+  DemoCommand demo;
+  bool man = false, metrics = false;
+};
+
+// Where no shell has replaced them: in a unit of systemd, in quotes, behind "=".
+const CLI::Validator& is_path() {
+  static const CLI::Validator path(
+      [](std::string& text) {
+        Result<std::string> typed = typed_path(text);
+        if (typed.ok()) text = std::move(typed.value());
+        return typed.status().message();
+      },
+      "");
+  return path;
+}
+
+// An empty argument usually comes from a shell variable that is not set.
+std::string is_given(const std::string& text) { return text.empty() ? "it is empty" : ""; }
+
+void add_path(CLI::App& app, const char* name, std::string& out, const char* about) {
+  app.add_option(name, out, about)->required()->transform(is_path())->check(is_given);
+}
+
+void add_configuration(CLI::App& app, RunCommand& out) {
+  app.add_option("CONFIG", out.config_path, "Configuration file: YAML or redis.conf")
+      ->transform(is_path())
+      ->check(is_given);
+  // Added first, so that the short forms below are appended to what it has filled in.
+  app.add_option("--set", out.overrides, "Set any option; KEY@=FILE reads the value from a file")
+      ->type_name("KEY=VALUE")
+      ->allow_extra_args(false);
+  const auto add_short_form = [&](const std::string& flag, const char* type, const char* about) {
+    const auto add = [&out, flag](const std::string& value) {
+      out.overrides.push_back(flag + "=" + value);
+    };
+    app.add_option_function<std::string>(flag, add, about)->type_name(type)->check(is_given);
+  };
+  add_short_form("--port", "PORT", "Port for clients (default: 6380)");
+  add_short_form("--dir", "DIR", "Data directory (default: ./data)");
+  add_short_form("--password", "TEXT", "Password that clients must give (default: none)");
+}
+
+// As people copy it from elsewhere: "redis://HOST", "HOST:PORT", "HOST/0".
+std::string host_mistake(const std::string& text) {
+  const Address address = Address::tcp(std::string(without_brackets(text)), 1);
+  const bool is_host = text.find('/') == text.npos && Address::parse(address.to_string()).ok();
+  return is_host ? "" : "\"" + text + "\" is not a host name or address; give the port with --port";
+}
+
+void add_access(CLI::App& app, ServerChoice& out) {
+  const std::string prefix = out.source ? "--source-" : "--";
+  const std::string there = out.source ? " to the other server" : "";
+  app.add_option(prefix + "user", out.user, "Log in" + there + " as this user");
+  app.add_flag(prefix + "tls", out.tls, "Connect" + there + " with TLS");
+  app.add_option(prefix + "cacert", out.ca_file, "Use TLS, and trust the authorities in this file")
+      ->transform(is_path());
+  app.add_option(prefix + "cert", out.cert_file, "Use TLS, and present this client certificate")
+      ->transform(is_path());
+  app.add_option(prefix + "key", out.key_file, "The certificate's key, if it is in a separate file")
+      ->transform(is_path());
+}
+
+void add_server(CLI::App& app, const std::string& about, ServerChoice& out) {
+  app.add_option("--host", out.host, about)->capture_default_str()->check(host_mistake);
+  app.add_option("--port", out.port, "The server's port")->capture_default_str();
+  add_access(app, out);
+}
+
+// The commands for a server that follows a Redis.
+void describe_following(CLI::App& app, Parsed& out) {
+  constexpr const char* kPassword = "The other server's password is read from REDISCLI_AUTH.\n";
+  CLI::App* cut_over =
+      app.add_subcommand("cut-over", "Make a server take over from the Redis that it replicates");
+  add_server(*cut_over, "Host of the server that takes over", out.cut_over.server);
+  add_access(*cut_over, out.cut_over.source);
+  cut_over->add_flag("--accept", out.cut_over.accept,
+                     "Proceed even if data, users or settings are missing, or Redis cannot be "
+                     "made to refuse writes");
+  cut_over->footer(std::string("Redis refuses writes from then on.\n") + kPassword);
+  CLI::App* compare = app.add_subcommand("compare", "Compare the data of two running servers");
+  const auto is_address = [](const std::string& text) {
+    return Address::parse(text).ok() ? "" : "\"" + text + "\" is not HOST:PORT";
+  };
+  compare
+      ->add_option("SOURCE", out.compare.other,
+                   "HOST:PORT of the other server (default: the one being replicated)")
+      ->check(is_address);
+  add_server(*compare, "The server's host", out.compare.server);
+  add_access(*compare, out.compare.source);
+  compare->footer(std::string("Exit code 1: the data differs; the first such keys are listed.\n") +
+                  kPassword);
+}
+
+void describe_backup(CLI::App& app, Parsed& out) {
+  // Not M, which may be months.
+  const std::map<std::string, int64_t> units = {
+      {"s", 1},      {"S", 1},      {"m", 60},         {"h", 3600},      {"H", 3600},
+      {"d", 86'400}, {"D", 86'400}, {"w", 7 * 86'400}, {"W", 7 * 86'400}};
+  const auto duration = CLI::AsNumberWithUnit(units, CLI::AsNumberWithUnit::CASE_SENSITIVE);
+  constexpr int64_t kLongest = 100 * 366 * int64_t{86'400};
+  const auto has_unit = [](const std::string& bytes) {
+    return bytes.size() < 4 && bytes != "0" ? "less than 1 kb per second; add a unit, as in 64mb"
+                                            : "";
+  };
+  CLI::App* backup = app.add_subcommand("backup", "Back up a running server, group or cluster");
+  add_path(*backup, "DIR", out.backup.directory, "The backup directory");
+  add_server(*backup, "Host of the server, or of any node", out.backup.server);
+  backup->add_flag("--follow", out.backup.follow, "Keep recording writes until stopped");
+  backup
+      ->add_option("--rate", out.backup.bytes_per_second,
+                   "Read at most this much per shard and second, such as 64mb")
+      ->transform(CLI::AsSizeValue(false))
+      ->check(has_unit);
+  backup
+      ->add_option("--renew", out.backup.renew_s, "With --follow: start a new full copy this often")
+      ->transform(duration)
+      ->check(CLI::Range(int64_t{1}, kLongest))
+      ->default_str("1d");
+  backup
+      ->add_option("--prune", out.backup.keep_s,
+                   "Delete what is needed only to restore moments older than this, such as 7d")
+      ->transform(duration)
+      ->check(CLI::Range(int64_t{0}, kLongest));
+  backup->footer(
+      "An interrupted backup resumes where it stopped. 'holdfast verify DIR' checks a backup.\n");
+  CLI::App* restore =
+      app.add_subcommand("restore", "Load a backup into a running server, group or cluster");
+  CLI::App* to_file = app.add_subcommand("export", "Convert a backup to an RDB file");
+  for (CLI::App* command : {restore, to_file}) {
+    add_path(*command, "DIR", out.restore.directory, "The backup directory");
+    command->add_option("--to", out.restore.moment,
+                        "Use the data as of this time, such as \"2026-12-20 07:30:00\"");
+    command->add_option("--entry", out.restore.entry,
+                        "Use the data up to and including this log entry (see OPLOG, WHY)");
+  }
+  add_server(*restore, "The server's host", out.restore.server);
+  restore->add_flag("--replace", out.restore.replace,
+                    "Replace existing keys instead of keeping them");
+  restore->add_flag("--exact", out.restore.exact,
+                    "Replace existing keys, and delete those that are not in the backup");
+  add_path(*to_file, "FILE", out.restore.export_path, "The file to write");
+  CLI::Option* no_expiry = to_file->add_flag(
+      "--no-field-expiry", out.restore.no_field_expiry,
+      "Omit the expiry times of hash fields, for Redis before 7.4 and Valkey before 9");
+  to_file
+      ->add_flag("--for-valkey", out.restore.for_valkey,
+                 "Write the format of Valkey 9, which Redis cannot read")
+      ->excludes(no_expiry);
+}
+
+void describe(CLI::App& app, Parsed& out) {
+  app.set_help_flag("-h,--help", "Print this help");
+  app.set_version_flag("-v,--version", version_text());
+  app.require_subcommand(0, 1);
+  add_configuration(app, out.run);
+  app.add_flag("--empty", out.run.empty,
+               "Start with no data, even if the directory has data saved by Redis");
+  CLI::App* check =
+      app.add_subcommand("check", "Print the settings of a configuration, or its mistakes");
+  add_configuration(*check, out.check.of);
+  check->footer("Nothing is started or written. Exit code 78: the configuration is wrong.\n");
+  CLI::App* health = app.add_subcommand("health", "Check that a server on this machine is ready");
+  add_configuration(*health, out.health.of);
+  health->footer(
+      "Give it the same file, options and environment as the server. It prints one line and takes\n"
+      "at most 3 seconds. Exit code 0: the server is ready; 1: it is not.\n");
+  CLI::App* status = app.add_subcommand("status", "Report on a running server, group or cluster");
+  add_server(*status, "The server's host", out.status.server);
+  status->add_flag("--json", out.status.json, "Print JSON");
+  status->footer(
+      "Any node or gateway reports on its whole cluster or group. Exit code 1: there is a "
+      "problem.\n"
+      "The password is read from HOLDFAST_PASSWORD.\n");
+  CLI::App* rebalance =
+      app.add_subcommand("rebalance", "Spread a cluster's data evenly over its nodes");
+  rebalance->add_flag("--plan", out.reshape.plan, "Only show what would move");
+  CLI::App* remove =
+      app.add_subcommand("remove", "Move a node's data to the others, so that it can be stopped");
+  remove->add_option("NODE", out.reshape.node, "The node's number")
+      ->required()
+      ->check(CLI::PositiveNumber);
+  remove->add_flag("--forget", out.reshape.forget,
+                   "Strike a node that has stopped for good from the cluster's list");
+  for (CLI::App* command : {rebalance, remove}) {
+    add_server(*command, "Host of any node of the cluster", out.reshape.server);
+    command->add_flag("--wait", out.reshape.wait,
+                      "Wait until the work is done or stops making progress");
+    command->footer("Exit code 1: the work is not finished; what remains is printed.\n");
+  }
+  CLI::App* import = app.add_subcommand(
+      "import", "Load data saved by Redis or Valkey into a running server or cluster");
+  add_path(*import, "FILE", out.import.path,
+           "A dump.rdb, appendonlydir or appendonly.aof, or - for standard input");
+  add_server(*import, "The server's host", out.import.server);
+  import->add_flag("--check", out.import.check, "Only read the file");
+  import->add_flag("--replace", out.import.replace,
+                   "Replace existing keys instead of keeping them");
+  import->add_option("--to", out.import.moment, "Load an append-only file up to this time");
+  import->add_option("--db", out.import.db, "Load only this database, into database 0")
+      ->check(CLI::NonNegativeNumber);
+  import->footer("Exit code 1: some keys were skipped; they are listed.\n");
+  describe_following(app, out);
+  describe_backup(app, out);
+  CLI::App* demo =
+      app.add_subcommand("demo", "Start a small cluster, kill its primary, and count lost writes");
+  demo->add_option("--seconds", out.demo.seconds, "How long the clients write")
+      ->capture_default_str()
+      ->check(CLI::Range(1, 120));
+  demo->footer("Uses a temporary directory. Exit code 1: an acknowledged write was lost.\n");
+  CLI::App* reference = app.add_subcommand("reference", "Describe every option, as YAML");
+  CLI::Option* man =
+      reference->add_flag("--man", out.man, "Print the manual page holdfast.yaml(5) instead");
+  reference->add_flag("--metrics", out.metrics, "Describe every field of INFO and /metrics instead")
+      ->excludes(man);
+  CLI::App* version = app.add_subcommand("version", "Print the version");
+  CLI::App* inspect = app.add_subcommand("inspect", "Describe a stopped server's data directory");
+  CLI::App* verify =
+      app.add_subcommand("verify", "Check every byte of a stopped server's data, or of a backup");
+  for (CLI::App* command : {inspect, verify}) {
+    add_path(*command, "DIR", out.inspect.directory, "The directory (engine.type disk only)");
+    command->footer("Nothing is written. Exit code 65: something is damaged.\n");
+  }
+  CLI::App* rescue = app.add_subcommand(
+      "rescue", "Convert a lost group's or shard's copy into a single server's data");
+  add_path(*rescue, "FROM", out.rescue.from,
+           "A stopped node's data.dir, or data that was set aside");
+  add_path(*rescue, "TO", out.rescue.to, "A new directory");
+  rescue->footer(
+      "Choose the copy with the longest log: writes acknowledged after its end are lost.\n"
+      "Each shard of a storage node goes to TO/shard-N.\n");
+  inspect->add_flag("--log", out.inspect.log, "Also list every record of the write-ahead log");
+  inspect->add_flag("--records", out.inspect.records, "Also list every live record");
+  // Set last, because a subcommand inherits the footer that its parent has when it is added.
+  for (CLI::App* command : {&app, reference, version}) {
+    command->footer(kFooter);
+  }
+}
+
+CliCommand decide(const CLI::App& app, Parsed& parsed) {
+  if (app.get_subcommands().empty()) return parsed.run;
+  const std::string& name = app.get_subcommands().front()->get_name();
+  if (!parsed.run.config_path.empty() || !parsed.run.overrides.empty() || parsed.run.empty) {
+    return usage("the command '" + name + "' must come first, before its arguments");
+  }
+  parsed.inspect.quiet = name == "verify";
+  if (name == "check") return parsed.check;
+  if (name == "health") return parsed.health;
+  if (name == "status") return parsed.status;
+  if (name == "inspect" || name == "verify") return parsed.inspect;
+  if (name == "rescue") return parsed.rescue;
+  if (name == "rebalance" || name == "remove") return parsed.reshape;
+  if (name == "import") return parsed.import;
+  if (name == "cut-over") return parsed.cut_over;
+  if (name == "compare") return parsed.compare;
+  if (name == "backup") return parsed.backup;
+  if (name == "restore" || name == "export") return parsed.restore;
+  if (name == "demo") return parsed.demo;
+  if (name == "version") return PrintCommand{version_text()};
+  if (parsed.metrics) return PrintCommand{metrics_reference().text()};
+  return PrintCommand{parsed.man ? reference_man() : reference_yaml()};
+}
+
+// A first word that is neither a command nor a file; empty: it is one, or meant as one.
+std::string unknown_command(const CLI::App& app, std::string_view word) {
+  const bool plain =
+      !word.empty() && word.front() != '-' &&
+      word.find_first_not_of("abcdefghijklmnopqrstuvwxyz-") == std::string_view::npos;
+  if (!plain || RealDisk().exists(std::string(word))) return {};
+  std::vector<std::string> names;
+  for (const CLI::App* command : app.get_subcommands(nullptr)) names.push_back(command->get_name());
+  if (std::ranges::find(names, word) != names.end()) return {};
+  const std::vector<std::string_view> views(names.begin(), names.end());
+  const std::string_view nearest = nearest_word(word, views);
+  const std::string error = "there is no command or file '" + std::string(word) + "'";
+  if (nearest.empty()) return usage(error).message;
+  return error + "; did you mean '" + std::string(nearest) + "'?";
+}
+
+// Names the first flag that the parser did not know, with a suggestion; empty: there is none.
+std::string unknown_flag(const CLI::App& app) {
+  const CLI::App& command = app.get_subcommands().empty() ? app : *app.get_subcommands().front();
+  std::vector<std::string> flags;
+  for (const CLI::Option* option : command.get_options()) {
+    flags.insert(flags.end(), option->get_lnames().begin(), option->get_lnames().end());
+  }
+  for (const std::string& argument : app.remaining(true)) {
+    const std::string flag = argument.substr(0, argument.find('='));
+    const size_t dashes = flag.find_first_not_of('-');
+    if (dashes == 0 || dashes == flag.npos) continue;
+    const std::string name = flag.substr(dashes);
+    const std::vector<std::string_view> views(flags.begin(), flags.end());
+    const std::string error = "there is no option '" + flag + "'";
+    if (name == "password" && command.get_option_no_throw("--user") != nullptr) {
+      return error + " for this command; put the password into HOLDFAST_PASSWORD";
+    }
+    std::string meant(nearest_word(name, views));
+    for (const std::string& each : flags) {
+      if (meant.empty() && each.starts_with(name)) meant = each;
+    }
+    // Redis takes each of its settings as a flag.
+    const OptionSpec* option = find_option(name);
+    if (option != nullptr && command.get_option_no_throw("--set") != nullptr) {
+      meant = "set " + std::string(option->name) + "=VALUE";
+    }
+    return meant.empty() ? usage(error).message
+                         : fmt::format("{}; did you mean '--{}'?", error, meant);
+  }
+  return {};
+}
+
+ExitCode run_tool(const CliCommand& command) {
+  if (const auto* check = std::get_if<CheckCommand>(&command)) return run_check(check->of);
+  if (const auto* health = std::get_if<HealthCommand>(&command)) return run_health(health->of);
+  unset_option_variables();  // some tools start servers of their own
+  if (const auto* inspect = std::get_if<InspectCommand>(&command)) {
+    const bool backup = inspect->quiet && is_backup(inspect->directory);
+    return backup ? verify_backup(inspect->directory) : run_inspect(*inspect);
+  }
+  if (const auto* rescue = std::get_if<RescueCommand>(&command)) return run_rescue(*rescue);
+  if (const auto* reshape = std::get_if<ReshapeCommand>(&command)) return run_reshape(*reshape);
+  if (const auto* import = std::get_if<ImportCommand>(&command)) return run_import(*import);
+  if (const auto* cut = std::get_if<CutOverCommand>(&command)) return run_cut_over(*cut);
+  if (const auto* compare = std::get_if<CompareCommand>(&command)) return run_compare(*compare);
+  if (const auto* backup = std::get_if<BackupCommand>(&command)) return run_backup(*backup);
+  if (const auto* restore = std::get_if<RestoreCommand>(&command)) return run_restore(*restore);
+  if (const auto* demo = std::get_if<DemoCommand>(&command)) return run_demo(*demo);
+  std::fputs(std::get<PrintCommand>(command).text.c_str(), stdout);
+  return ExitCode::kOk;
+}
+
+}  // namespace
+
+CliCommand parse_command_line(int argc, const char* const* argv) {
+  CLI::App app(kAbout, "holdfast");
+  Parsed parsed;
+  try {
+    describe(app, parsed);
+    const std::string unknown = argc > 1 ? unknown_command(app, argv[1]) : "";
+    if (!unknown.empty()) return RefuseCommand{static_cast<int>(ExitCode::kUsage), unknown};
+    app.parse(argc, argv);
+  } catch (const CLI::Success& wanted) {  // --help, --version
+    std::ostringstream out, error;
+    app.exit(wanted, out, error);
+    std::string text = out.str();
+    if (text.ends_with("\n\n")) text.pop_back();
+    return PrintCommand{text};
+  } catch (const CLI::Error& error) {
+    const std::string unknown = unknown_flag(app);
+    if (!unknown.empty()) return RefuseCommand{static_cast<int>(ExitCode::kUsage), unknown};
+    return usage(error.what());
+  }
+  return decide(app, parsed);
+}
+
+void hide_secrets(int argc, char** argv) {
+  for (int i = 1; i < argc; ++i) {
+    std::string_view value = argv[i];
+    if (std::string_view(argv[i - 1]) != "--password") {
+      if (value.starts_with("--set=")) value.remove_prefix(std::strlen("--set="));
+      const size_t equals = value.find('=');
+      if (equals == value.npos) continue;
+      const std::string_view key = value.substr(0, equals);
+      const OptionSpec* option = find_option(key);
+      if (key != "--password" && (option == nullptr || option->type != "secret")) continue;
+      value.remove_prefix(equals + 1);
+    }
+    std::fill_n(argv[i] + (value.data() - argv[i]), value.size(), '*');
+  }
+}
+
+int run_cli(int argc, const char* const* argv, const std::function<int(const RunCommand&)>& run) {
+  const CliCommand command = parse_command_line(argc, argv);
+  if (const auto* serve = std::get_if<RunCommand>(&command)) return run(*serve);
+  if (const auto* status = std::get_if<StatusCommand>(&command)) return run_status(*status);
+  const auto* refuse = std::get_if<RefuseCommand>(&command);
+  if (refuse == nullptr) return static_cast<int>(run_tool(command));
+  std::fprintf(stderr, "holdfast: %s\n", refuse->message.c_str());
+  return refuse->exit_code;
+}
+
+}  // namespace holdfast

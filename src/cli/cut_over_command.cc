@@ -1,0 +1,367 @@
+// `holdfast cut-over`: see tools.h.
+//
+// The Redis's writes are paused until the server has them all. Then the Redis is made to refuse
+// writes, which is tried out, and only then the server takes them: there are never two that do, and
+// nothing is lost.
+
+#include <poll.h>
+
+#include <csignal>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "base/clock.h"
+#include "base/text/parse_number.h"
+#include "cli/settings_comparison.h"
+#include "cli/shard_finder.h"
+#include "cli/tool_output.h"
+#include "cli/tools.h"
+#include "node/info_reply.h"
+
+namespace holdfast {
+namespace {
+
+constexpr int kWritesPauseMs = 10'000;  // then the Redis takes writes again by itself
+constexpr int kPollOffsetMs = 2;
+constexpr int64_t kMostNs = 5 * kNsPerSecond;  // until it is given up, well before that
+constexpr int kAnswersS = 1, kCommitS = 4;
+constexpr const char* kNoSuchKey = "holdfast:cut-over:no-such-key";
+
+Result<std::string> info(RespClient& server, const std::string& section) {
+  const Result<RespValue> answer = server.ask_ok({"INFO", section});
+  return answer.ok() ? Result<std::string>(answer.value().text) : answer.status();
+}
+
+// 0 without it.
+uint64_t number(std::string_view info, std::string_view name) {
+  uint64_t value = 0;
+  return parse_number(info_field(info, name), &value) == std::errc() ? value : 0;
+}
+
+Status done(const Result<RespValue>& answer, const std::string& what) {
+  if (!answer.ok()) return Status::unavailable(what + ": " + answer.status().message());
+  return answer.value().error() ? Status::unavailable(what + ": " + answer.value().text) : Status();
+}
+
+// A setting of the Redis, which can be put back.
+class Setting {
+ public:
+  Setting(RespClient& redis, std::string name) : redis_(redis), name_(std::move(name)) {
+    const Result<RespValue> found = redis.ask({"CONFIG", "GET", name_});
+    if (found.ok()) before_ = found.value().field(name_).text;
+  }
+
+  const std::string& before() const { return before_; }
+  Status set(const std::string& value) {
+    const Result<RespValue> answer = redis_.ask({"CONFIG", "SET", name_, value});
+    // Without an answer it may be so, or become so.
+    changed_ = changed_ || !answer.ok() || !answer.value().error();
+    return done(answer, "CONFIG SET " + name_);
+  }
+  void put_back() {
+    if (changed_) changed_ = !redis_.ask({"CONFIG", "SET", name_, back()}).ok();
+  }
+  // What a person types for that; empty: nothing was changed.
+  std::string undo() const { return changed_ ? "CONFIG SET " + name_ + " " + back() : ""; }
+
+ private:
+  std::string back() const { return before_.empty() ? "0" : before_; }
+
+  RespClient& redis_;
+  const std::string name_;
+  std::string before_;
+  bool changed_ = false;
+};
+
+// Has the Redis answer NOREPLICAS to whatever writes, and finds out whether it does.
+class WriteBarrier {
+ public:
+  // `prober`: another connection there, which may be left waiting.
+  WriteBarrier(RespClient& redis, RespClient& prober) : redis_(redis), prober_(prober) {}
+
+  Status raise() {
+    constexpr const char* kMoreThanItCanHave = "1000000";
+    constexpr const char* kDefaultLag = "10";
+    Status status = replicas_.set(kMoreThanItCanHave);
+    // With 0 no number of replicas is asked for.
+    if (status.ok() && lag_.before() == "0") status = lag_.set(kDefaultLag);
+    if (status.ok()) status = try_a_write();
+    if (!status.ok()) lower();
+    return status;
+  }
+  void lower() {
+    lag_.put_back();
+    replicas_.put_back();
+  }
+  std::string undo() const {
+    const std::string replicas = replicas_.undo(), lag = lag_.undo();
+    return replicas + (replicas.empty() || lag.empty() ? "" : ", ") + lag;
+  }
+  // Versions before 7 ask only for what is no script. REQUIRES: writes are not paused.
+  bool scripts_write() {
+    const Result<RespValue> answer =
+        prober_.ask({"EVAL", "return redis.call('DEL', KEYS[1])", "1", kNoSuchKey});
+    return answer.ok() && !answer.value().error();
+  }
+
+ private:
+  // What is not refused waits for the end of the pause.
+  Status try_a_write() {
+    const Result<RespValue> answer = prober_.ask({"DEL", kNoSuchKey});
+    if (answer.ok() && answer.value().text.starts_with("NOREPLICAS")) return {};
+    const std::string said = !answer.ok()             ? "it waits"
+                             : answer.value().error() ? answer.value().text
+                                                      : "it was taken";
+    return Status::unavailable("a write was tried, and not refused: " + said);
+  }
+
+  RespClient& redis_;
+  RespClient& prober_;
+  Setting replicas_{redis_, "min-replicas-to-write"};
+  Setting lag_{redis_, "min-replicas-max-lag"};
+};
+
+class CutOver {
+ public:
+  // `theirs` and `prober`: two connections to the Redis, whose HOST:PORT is `where`.
+  CutOver(RespClient& ours, RespClient& theirs, RespClient& prober, std::string where, bool accept)
+      : ours_(ours), theirs_(theirs), prober_(prober), where_(std::move(where)), accept_(accept) {}
+
+  Status run() {
+    for (RespClient* client : {&ours_, &theirs_, &prober_}) client->wait_up_to(kAnswersS);
+    Status status = check_whole();
+    if (status.ok()) status = check_kind();
+    if (status.ok()) status = check_settings();
+    // Behind a new copy the stream takes a moment to begin: nobody is to wait for that.
+    if (status.ok()) status = wait_for_all();
+    if (!status.ok()) return status;
+    // Whoever ends this now would leave a Redis that refuses writes, and no other server that takes
+    // them. All of it takes seconds, whatever happens.
+    for (const int signal : {SIGINT, SIGTERM, SIGHUP}) std::signal(signal, SIG_IGN);
+    const int64_t paused_ns = clock_.mono_ns();
+    status = pause_writes();
+    if (!status.ok()) return status;
+    status = hand_over();
+    const int64_t ms = (clock_.mono_ns() - paused_ns) / kNsPerMs;
+    // Who would write there now, and lose it, has a few seconds to be stopped.
+    const bool rests = gave_ && !refuses_.ok();
+    if (!rests) (void)theirs_.ask({"CLIENT", "UNPAUSE"});
+    if (!status.ok()) return gave_ ? status : with_what_stays(status);
+    const Status takes = done(ours_.ask({"COPY", kNoSuchKey, kNoSuchKey + std::string("2")}),
+                              "but it refuses writes");
+    say("this server has all{}; they had paused for {} ms", takes.ok() ? ", and takes writes" : "",
+        ms);
+    tell_of_source();
+    return takes;
+  }
+
+ private:
+  // The Redis was asked to take writes again, and may be out of reach.
+  Status with_what_stays(const Status& failure) const {
+    const std::string undo = barrier_.undo();
+    return Status::unavailable(failure.message() +
+                               (undo.empty() ? "; nothing has changed"
+                                             : "; " + where_ + " may refuse writes until " + undo));
+  }
+
+  Status check_whole() const {
+    const Result<std::string> copy = info(ours_, "replication"), stats = info(ours_, "stats");
+    if (!copy.ok() || !stats.ok()) return copy.ok() ? stats.status() : copy.status();
+    const uint64_t missing = number(copy.value(), "master_sync_left_out");
+    const uint64_t failed = number(stats.value(), "unexpected_error_replies");
+    if (missing + failed == 0 || accept_) return {};
+    return Status::unavailable(std::to_string(missing) + " keys could not be taken, " +
+                               std::to_string(failed) +
+                               " commands failed: its log names them; --accept goes on");
+  }
+
+  // What has other offsets, or only a part of the data.
+  Status check_kind() const {
+    const Result<std::string> server = info(theirs_, "server"), kind = info(theirs_, "cluster");
+    if (!server.ok() || !kind.ok()) return server.ok() ? kind.status() : server.status();
+    if (!info_field(server.value(), "holdfast_version").empty()) {
+      return Status::unavailable(where_ +
+                                 " is a Holdfast, which gives the lead itself: FAILOVER there");
+    }
+    if (info_field(kind.value(), "cluster_enabled") != "1") return {};
+    const Result<RespValue> cluster = theirs_.ask({"CLUSTER", "INFO"});
+    if (const Status status = done(cluster, "CLUSTER INFO"); !status.ok()) return status;
+    const std::string masters(info_field(cluster.value().text, "cluster_size"));
+    if (masters == "1") return {};
+    return Status::unavailable(where_ + " is one of " + masters +
+                               " masters of a Redis Cluster, and has a part of the data only: "
+                               "`holdfast import` takes the file of each");
+  }
+
+  // Lists what `server` lacks, under a heading. What cannot be compared is only mentioned.
+  std::string lacking_at(RespClient& server, const std::string& name) const {
+    std::string lines;
+    for (const auto& [what, find] :
+         {std::pair{"users", &missing_users}, std::pair{"settings", &missing_settings}}) {
+      const Result<std::vector<std::string>> commands = find(theirs_, server);
+      if (!commands.ok()) {
+        say("the {} of {} were not compared: {}", what, name, commands.status().message());
+        continue;
+      }
+      for (const std::string& command : commands.value()) lines += "\n  " + command;
+    }
+    return lines.empty() ? lines : "\n" + name + " needs:" + lines;
+  }
+
+  // Each member of a group has users and settings of its own, and any may become the primary.
+  Status check_settings() const {
+    const std::vector<std::string> members = members_of_group(ours_);
+    std::string lacking = members.empty() ? lacking_at(ours_, "this server") : "";
+    for (const std::string& member : members) {
+      const Result<Address> at = Address::parse(member);
+      RespClient client(ours_.credentials());
+      const Status status =
+          at.ok() ? client.connect(at.value().host, at.value().port) : at.status();
+      if (status.ok()) {
+        lacking += lacking_at(client, member);
+      } else {
+        say("{} was not compared: {}", member, status.message());
+      }
+    }
+    if (lacking.empty()) return {};
+    const std::string told =
+        where_ + " has users or settings that its clients would miss." + lacking;
+    if (accept_) say("{}", told);
+    return accept_ ? Status()
+                   : Status::unavailable(told +
+                                         "\nRun those commands, then CONFIG REWRITE (and ACL SAVE "
+                                         "if there is an ACL file); or go on with --accept");
+  }
+
+  Status pause_writes() {
+    return done(theirs_.ask({"CLIENT", "PAUSE", std::to_string(kWritesPauseMs), "WRITE"}),
+                "pausing the writes of " + where_);
+  }
+
+  // That was written there up to now. Who follows a replica is sent all, but what others write to
+  // its master comes later.
+  Status wait_for_all() {
+    const int64_t since_ns = clock_.mono_ns();
+    const Result<std::string> told = info(theirs_, "replication");
+    if (!told.ok()) return Status::unavailable(where_ + ": " + told.status().message());
+    const std::string& state = told.value();
+    if (info_field(state, "role") == "slave") {
+      const std::string host(info_field(state, "master_host")),
+          port(info_field(state, "master_port"));
+      return Status::unavailable(where_ + " is a replica itself, and " + host + ":" + port +
+                                 " takes the writes: REPLICAOF " + host + " " + port +
+                                 " at this server, then cut-over again");
+    }
+    uint64_t wanted = 0;
+    if (parse_number(info_field(state, "master_repl_offset"), &wanted) != std::errc()) {
+      return Status::unavailable(where_ + " does not tell how far it is (INFO replication)");
+    }
+    while (clock_.mono_ns() - since_ns < kMostNs) {
+      const Result<std::string> ours = info(ours_, "replication");
+      if (!ours.ok()) return ours.status();
+      if (number(ours.value(), "slave_repl_offset") >= wanted) return {};
+      ::poll(nullptr, 0, kPollOffsetMs);
+    }
+    return Status::unavailable("it is too far behind: try again later");
+  }
+
+  // The Redis refuses writes before this server takes any: whatever fails in between, there are
+  // never two that take them. REQUIRES: its writes are paused.
+  Status hand_over() {
+    Status status = wait_for_all();
+    if (status.ok()) status = check_whole();
+    if (!status.ok()) return status;
+    refuses_ = barrier_.raise();
+    if (!refuses_.ok() && !accept_) {
+      return Status::unavailable(where_ + " cannot be made to refuse writes (" +
+                                 refuses_.message() + "): stop its clients, then --accept");
+    }
+    if (!refuses_.ok()) status = pause_writes();  // for as long again
+    // A slow Redis may have taken writes again before it refused them.
+    if (status.ok()) status = wait_for_all();
+    if (!status.ok()) {
+      barrier_.lower();
+      return status;
+    }
+    ours_.wait_up_to(kCommitS);
+    const Result<RespValue> taken = ours_.ask({"REPLICAOF", "NO", "ONE"});
+    gave_ = !taken.ok() || !taken.value().error();
+    if (!gave_) {
+      barrier_.lower();
+      return Status::unavailable("REPLICAOF NO ONE: " + taken.value().text);
+    }
+    if (taken.ok()) return {};
+    return Status::unavailable(
+        "whether this server has taken over is not known (" + taken.status().message() +
+        "): ROLE tells" +
+        (refuses_.ok() ? ". " + where_ + " refuses writes until " + barrier_.undo() : ""));
+  }
+
+  void tell_of_source() {
+    if (!refuses_.ok()) {
+      say("{} takes writes again in {} s: stop it, or its clients ({})", where_,
+          kWritesPauseMs / 1000, refuses_.message());
+      return;
+    }
+    const std::string undo = barrier_.undo();
+    const Status kept = done(theirs_.ask({"CONFIG", "REWRITE"}), "CONFIG REWRITE");
+    if (kept.ok()) {
+      say("{} refuses writes, also when it is restarted ({}, CONFIG REWRITE take that back)",
+          where_, undo);
+    } else {
+      say("{} refuses writes until it is restarted, so keep it stopped then: {} ({} takes "
+          "that back)",
+          where_, kept.message(), undo);
+    }
+    if (barrier_.scripts_write()) say("but scripts can still write there: stop it");
+    const Result<std::string> state = info(theirs_, "replication");
+    if (state.ok() && number(state.value(), "connected_slaves") > 0) {
+      say("it has replicas, which take writes if a Sentinel or a person makes one master");
+    }
+  }
+
+  RespClient &ours_, &theirs_, &prober_;
+  const std::string where_;
+  const bool accept_;
+  WriteBarrier barrier_{theirs_, prober_};
+  Status refuses_;     // ok: the Redis refuses writes
+  bool gave_ = false;  // this server takes them, or may do so
+  RealClock clock_;
+};
+
+Status cut_over(const CutOverCommand& command) {
+  const auto ours = connect_to(at_primary(command.server));
+  if (!ours.ok()) return ours.status();
+  const Result<std::string> told = info(*ours.value(), "replication");
+  if (!told.ok()) return told.status();
+  const std::string& state = told.value();
+  if (info_field(state, "master_sync_left_out").empty()) {  // nor does a backup of a group
+    return Status::unavailable("this server follows nobody: REPLICAOF HOST PORT first");
+  }
+  ServerChoice source = command.source;
+  source.host = info_field(state, "master_host");
+  const std::string where = source.host + ":" + std::string(info_field(state, "master_port"));
+  if (info_field(state, "master_link_status") != "up") {
+    return Status::unavailable("it has no connection to " + where +
+                               ", which it follows, or its copy is not complete: INFO replication "
+                               "and its log tell more");
+  }
+  if (parse_number(info_field(state, "master_port"), &source.port) != std::errc()) {
+    return Status::unavailable("this server does not tell whom it follows");
+  }
+  const auto theirs = connect_to(source);
+  if (!theirs.ok()) return theirs.status();
+  const auto prober = connect_to(source);
+  if (!prober.ok()) return prober.status();
+  return CutOver(*ours.value(), *theirs.value(), *prober.value(), where, command.accept).run();
+}
+
+}  // namespace
+
+ExitCode run_cut_over(const CutOverCommand& command) {
+  const Status status = cut_over(command);
+  return status.ok() ? ExitCode::kOk : fail(ExitCode::kUnavailable, status.message());
+}
+
+}  // namespace holdfast

@@ -1,0 +1,36 @@
+// `holdfast inspect`: see tools.h.
+
+#include "base/io/real_disk.h"
+#include "base/reactor/libevent_reactor.h"
+#include "cli/tool_output.h"
+#include "cli/tools.h"
+#include "engine/disk/inspect.h"
+#include "store/effects/entry_text.h"
+
+namespace holdfast {
+
+ExitCode run_inspect(const InspectCommand& command) {
+  LibeventReactor reactor;
+  RealDisk disk;
+  const auto print = [&command](const std::string& line) {
+    const bool wanted = !command.quiet || line.starts_with("PROBLEM");
+    if (wanted) say("{}", line);
+  };
+  const Keyspace none(0);  // effects are only shown, so any hash of their keys will do
+  InspectOptions options{.log = command.log, .records = command.records};
+  options.entry_lines = [&none](std::string_view entry) { return entry_lines(entry, none); };
+  const Result<StoreReport> report =
+      inspect_store(reactor, disk, command.directory, options, print);
+  if (!report.ok()) {
+    const bool damaged = report.status().code() == Code::kCorrupt;
+    return fail(damaged ? ExitCode::kDataError : ExitCode::kUnavailable, report.status().message());
+  }
+  const StoreReport& found = report.value();
+  if (command.quiet) {
+    say("{}: {} records, {} log blocks, {} problems", command.directory, found.records,
+        found.log_blocks, found.problems.size());
+  }
+  return found.problems.empty() ? ExitCode::kOk : ExitCode::kDataError;
+}
+
+}  // namespace holdfast

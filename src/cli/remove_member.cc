@@ -1,0 +1,103 @@
+// See remove_member.h.
+#include "cli/remove_member.h"
+
+#include <poll.h>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/net/net.h"
+#include "node/dashboard/cluster_status.h"
+
+namespace holdfast {
+namespace {
+
+class MemberRemoval {
+ public:
+  MemberRemoval(Credentials credentials, Address server, int64_t node)
+      : credentials_(std::move(credentials)), server_(std::move(server)), node_(node) {}
+
+  // kUnavailable: not done yet, and why.
+  Status step() {
+    RespClient client(credentials_);
+    const Status connected = client.connect(server_.host, server_.port);
+    const Result<RespValue> answer = connected.ok() ? client.ask_ok({"SHARD", "INFO"}) : connected;
+    if (!answer.ok()) return Status::unavailable(answer.status().message());
+    const RespValue& info = answer.value();
+    if (info.field("role").text != "primary") return go_to_primary(info);
+    if (const RespValue* member = listed_member(info, node_)) return remove(client, info, *member);
+    if (!was_member_) return Status::invalid(name() + " is not a member of this group");
+    // The entry that removes the node is in this primary's log, at `last` or before.
+    const int64_t epoch = info.field("epoch").number;
+    if (std::exchange(epoch_, epoch) != epoch) entry_ = info.field("last").number;
+    if (info.field("commit").number >= entry_) return {};
+    return Status::unavailable("the removal is not committed yet");
+  }
+
+ private:
+  std::string name() const { return "node " + std::to_string(node_); }
+
+  Status go_to_primary(const RespValue& info) {
+    if (const RespValue* primary = listed_member(info, info.field("leader").number)) {
+      const Result<Address> address = Address::parse(primary->field("address").text);
+      if (address.ok()) server_ = address.value();
+    }
+    return Status::unavailable("the group has no primary");
+  }
+
+  Status remove(RespClient& primary, const RespValue& info, const RespValue& member) {
+    was_member_ = true;
+    size_t others = 0;
+    std::vector<int64_t> running;
+    for (const RespValue& other : info.field("members").elements) {
+      if (other.field("node").number == node_ || other.field("kind").text != "voter") continue;
+      ++others;
+      if (other.field("connected").number == 1) running.push_back(other.field("node").number);
+    }
+    if (running.size() <= others / 2) {
+      return Status::invalid("without " + name() +
+                             ", no majority of the members would be running; start them first");
+    }
+    const Result<RespValue> answer =
+        info.field("node").number == node_
+            ? primary.ask_ok({"SHARD", "HANDOVER", std::to_string(std::ranges::min(running))})
+            : primary.ask_ok(
+                  {"SHARD", "REMOVEMEMBER", std::to_string(node_), member.field("store").text});
+    return Status::unavailable(answer.ok() ? name() + " is still a member"
+                                           : answer.status().message());
+  }
+
+  const Credentials credentials_;
+  Address server_;  // the primary, once it is known
+  const int64_t node_;
+  bool was_member_ = false;
+  int64_t epoch_ = 0, entry_ = 0;
+};
+
+}  // namespace
+
+bool is_in_group(const ServerChoice& server) {
+  const Result<Credentials> credentials = server.credentials();
+  if (!credentials.ok()) return false;
+  RespClient client(credentials.value());
+  if (!client.connect(server.host, server.port).ok()) return false;
+  const Result<RespValue> setting = client.ask_ok({"CONFIG", "GET", "cluster.replication"});
+  return setting.ok() && setting.value().field("cluster.replication").text == "raft" &&
+         ask_cluster(client).status().code() == Code::kNotFound;
+}
+
+Status remove_member(const ServerChoice& server, int64_t node) {
+  constexpr int kStepMs = 100, kMostSteps = 300;
+  const Result<Credentials> credentials = server.credentials();
+  if (!credentials.ok()) return credentials.status();
+  MemberRemoval removal(credentials.value(), Address::tcp(server.host, server.port), node);
+  for (int steps = 1;; ++steps) {
+    Status status = removal.step();
+    if (status.code() != Code::kUnavailable || steps == kMostSteps) return status;
+    ::poll(nullptr, 0, kStepMs);
+  }
+}
+
+}  // namespace holdfast

@@ -1,0 +1,191 @@
+// `holdfast rebalance` and `holdfast remove`: see tools.h.
+
+#include <poll.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "cli/remove_member.h"
+#include "cli/tool_output.h"
+#include "cli/tools.h"
+#include "node/dashboard/cluster_status.h"
+#include "resp/protocol/resp_client.h"
+
+namespace holdfast {
+namespace {
+
+constexpr int kLookAgainMs = 200;
+constexpr int kStillLooks = 150;  // that find all as before: it does not go on
+
+std::string line_of(const RespValue& work) {
+  const auto shard = [&work](const char* field) {
+    const int64_t id = work.field(field).number;
+    return id == 0 ? std::string("others") : "shard " + std::to_string(id);
+  };
+  std::string line =
+      "slots " + work.field("slots").text + " from " + shard("from") + " to " + shard("to");
+  if (const RespValue& left = work.field("keys_left"); left.number > 0) {
+    line += ", " + std::to_string(left.number) + " keys left";
+    if (const int64_t seconds = work.field("seconds_left").number; seconds > 0) {
+      line += ", " + std::to_string(seconds) + " s";
+    }
+  }
+  if (const std::string& why = work.field("waits_for").text; !why.empty())
+    line += ", waits: " + why;
+  return line;
+}
+
+// What a node that takes its share has of it.
+struct Share {
+  int64_t node = 0;
+  int64_t copies = 0, leads = 0;
+};
+
+struct Shares {
+  std::vector<Share> nodes;
+  size_t shards = 0;
+  std::string changing;  // a shard whose primary or members change just now; or an error
+};
+
+Shares shares(RespClient& leader) {
+  Shares all;
+  const Result<RespValue> nodes = leader.ask({"NODE", "LIST"});
+  const Result<RespValue> views = leader.ask({"VIEW", "LIST"});
+  if (!nodes.ok() || !views.ok() || nodes.value().error() || views.value().error()) {
+    all.changing = "the coordinators do not say how the load lies";
+    return all;
+  }
+  for (const RespValue& node : nodes.value().elements) {
+    if (node.field("state").text != "up") continue;
+    all.nodes.push_back({node.field("node").number, node.field("copies").number});
+  }
+  for (const RespValue& view : views.value().field("views").elements) {
+    if (view.field("device").text.empty()) ++all.shards;
+    if (view.field("phase").text != "active") {
+      all.changing = "shard " + std::to_string(view.field("shard").number) + " changes its view";
+    }
+    for (Share& share : all.nodes) {
+      if (share.node == view.field("primary").number) ++share.leads;
+    }
+  }
+  return all;
+}
+
+// A node has its share if no other one has two more. Zones can make that impossible.
+void add_uneven(const Shares& shares, std::vector<std::string>* lines) {
+  if (!shares.changing.empty()) lines->push_back(shares.changing);
+  int64_t copies = 0, leads = 0;
+  for (const Share& share : shares.nodes) {
+    copies = std::max(copies, share.copies);
+    leads = std::max(leads, share.leads);
+  }
+  for (const Share& share : shares.nodes) {
+    if (share.copies + 2 > copies && share.leads + 2 > leads) continue;
+    lines->push_back(
+        fmt::format("node {} has {} copies and leads {} shards, others up to {} and {}", share.node,
+                    share.copies, share.leads, copies, leads));
+  }
+}
+
+// Again while another decision is on its way.
+Status order(RespClient& leader, const std::vector<std::string>& words) {
+  constexpr int kMostTries = 50;
+  for (int tries = 1;; ++tries) {
+    const Result<RespValue> answer = leader.ask(words);
+    if (!answer.ok()) return answer.status();
+    if (!answer.value().error()) return {};
+    const std::string& why = answer.value().text;
+    if (tries == kMostTries || why.find("another decision") == std::string::npos) {
+      return Status::invalid(why);
+    }
+    ::poll(nullptr, 0, kLookAgainMs);
+  }
+}
+
+// Only who leads a shard has slots of its own to serve: there are as many shards as nodes, at
+// least.
+Status spread(RespClient& leader) {
+  const Shares before = shares(leader);
+  Status status;
+  for (size_t i = before.shards; i < before.nodes.size() && status.ok(); ++i) {
+    status = order(leader, {"SHARD", "JOIN"});
+  }
+  return status.ok() ? order(leader, {"SHARD", "BALANCE", "ON"}) : status;
+}
+
+// What is still to be done; empty: nothing. An error is a line, too: it may be another's turn to
+// lead. `uneven`: it is only that nodes have more than others.
+std::vector<std::string> left(RespClient& leader, const ReshapeCommand& command, bool* uneven) {
+  std::vector<std::string> lines;
+  const auto add = [&](const std::vector<std::string>& question) {
+    const Result<RespValue> answer = leader.ask(question);
+    if (!answer.ok() || answer.value().error()) {
+      lines.push_back(answer.ok() ? answer.value().text : answer.status().message());
+      return;
+    }
+    for (const RespValue& work : answer.value().elements) lines.push_back(line_of(work));
+  };
+  if (!command.forget) add({"SHARD", "MOVES"});
+  if (command.node == 0) {
+    if (lines.empty()) add({"SHARD", "BALANCE", "PLAN"});
+    *uneven = lines.empty();
+    if (*uneven) {
+      const Shares now = shares(leader);
+      *uneven = now.changing.empty();
+      add_uneven(now, &lines);
+    }
+    return lines;
+  }
+  const Result<RespValue> nodes = leader.ask_ok({"NODE", "LIST"});
+  if (!nodes.ok()) return {nodes.status().message()};
+  for (const RespValue& node : nodes.value().elements) {
+    if (node.field("node").number != command.node) continue;
+    const int64_t copies = node.field("copies").number;
+    if (copies > 0) lines.push_back(fmt::format("node {} has {} copies", command.node, copies));
+    if (command.forget) lines.push_back(fmt::format("node {} is still listed", command.node));
+  }
+  return lines;
+}
+
+ExitCode not_ordered(const Status& why) {
+  const bool refused = why.code() == Code::kInvalid;
+  return fail(refused ? ExitCode::kUsage : ExitCode::kUnavailable, why.message());
+}
+
+}  // namespace
+
+ExitCode run_reshape(const ReshapeCommand& command) {
+  if (command.node != 0 && is_in_group(command.server)) {
+    const Status removed = remove_member(command.server, command.node);
+    if (!removed.ok()) return not_ordered(removed);
+    say("done");
+    return ExitCode::kOk;
+  }
+  const auto leader = connect_to_leader(command.server);
+  if (!leader.ok()) return fail(ExitCode::kUnavailable, leader.status().message());
+  RespClient& coordinator = *leader.value();
+  if (!command.plan) {
+    const std::string verb = command.forget ? "FORGET" : "LEAVE";
+    const Status ordered = command.node == 0
+                               ? spread(coordinator)
+                               : order(coordinator, {"NODE", verb, std::to_string(command.node)});
+    if (!ordered.ok()) return not_ordered(ordered);
+  }
+  bool uneven = false;
+  std::vector<std::string> lines = left(coordinator, command, &uneven), before;
+  int still = 0;
+  while (command.wait && !lines.empty() && still < kStillLooks) {
+    ::poll(nullptr, 0, kLookAgainMs);
+    before = std::exchange(lines, left(coordinator, command, &uneven));
+    still = lines == before ? still + 1 : 0;
+  }
+  for (const std::string& line : lines) say("{}", line);
+  const bool as_even_as_can_be = uneven && still == kStillLooks;
+  if (as_even_as_can_be) say("the coordinators have nothing more to move");
+  if (lines.empty()) say("done");
+  const bool done = lines.empty() || as_even_as_can_be;
+  return done ? ExitCode::kOk : ExitCode::kUnhealthy;
+}
+
+}  // namespace holdfast

@@ -1,0 +1,163 @@
+// See status_command.h.
+#include "cli/status_command.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdio>
+
+#include "base/net/net.h"
+#include "base/text/escape.h"
+#include "base/text/json_writer.h"
+#include "node/dashboard/cluster_status.h"
+#include "node/exit_codes.h"
+#include "node/info_reply.h"
+#include "resp/protocol/resp_client.h"
+
+namespace holdfast {
+namespace {
+
+// A number as JSON has it, of a field that never is anything else.
+bool is_figure(std::string_view name, std::string_view value) {
+  constexpr size_t kMostDigits = 20;
+  if (name == "redis_git_sha1" || name == "redis_build_id") return false;
+  if (value.starts_with('-')) value.remove_prefix(1);
+  const size_t point = std::min(value.find('.'), value.size());
+  const auto is_digits = [](std::string_view text) {
+    return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
+  };
+  return value.size() <= kMostDigits && is_digits(value.substr(0, point)) &&
+         (point == value.size() || is_digits(value.substr(point + 1))) &&
+         (point == 1 || value[0] != '0');
+}
+
+// A gateway of its own hears only the primary of a group, and the other members may know more.
+void ask_group_behind(std::string_view info, const Credentials& credentials,
+                      std::vector<std::string>* problems, std::vector<std::string>* notes) {
+  constexpr std::string_view kAddress = "address=";
+  const std::string_view row = info_field(info, "gateway_node0");
+  if (!row.starts_with(kAddress)) return;
+  const Result<Address> at = Address::parse(row.substr(0, row.find(',')).substr(kAddress.size()));
+  RespClient primary(credentials);
+  if (at.ok() && primary.connect(at.value().host, at.value().port).ok()) {
+    ask_group(primary, problems, notes);
+  }
+}
+
+}  // namespace
+
+std::string format_status(std::string_view info) {
+  std::string out;
+  // `shown`: fields of INFO, each with its label.
+  const auto topic = [&](std::string_view name,
+                         const std::vector<std::pair<const char*, const char*>>& shown) {
+    std::string line;
+    for (const auto& [field, label] : shown) {
+      const std::string_view value = info_field(info, field);
+      if (!value.empty()) line += fmt::format("{}{} {}", line.empty() ? "" : ", ", label, value);
+    }
+    if (!line.empty()) out += fmt::format("{:<9} {}\n", name, line);
+  };
+  topic("server", {{"holdfast_version", "version"},
+                   {"role", "role"},
+                   {"process_id", "pid"},
+                   {"uptime_in_seconds", "up seconds"}});
+  if (!info_field(info, "master_sync_left_out").empty()) {  // It follows another server.
+    topic("source", {{"master_host", "host"},
+                     {"master_port", "port"},
+                     {"master_link_status", "link"},
+                     {"master_lag_seconds", "seconds behind"}});
+  }
+  topic("clients", {{"connected_clients", "connected"},
+                    {"blocked_clients", "blocked"},
+                    {"maxclients", "at most"},
+                    {"rejected_connections", "refused"}});
+  topic("memory", {{"used_memory_human", "used"},
+                   {"used_memory_peak_human", "peak"},
+                   {"used_memory_rss_human", "of the process"},
+                   {"maxmemory_human", "limit"}});
+  topic("commands", {{"total_commands_processed", "done"},
+                     {"instantaneous_ops_per_sec", "a second"},
+                     {"total_error_replies", "errors"}});
+  topic("data", {{"engine", "engine"},
+                 {"durability", "durability"},
+                 {"loading", "loading"},
+                 {"expired_keys", "expired"}});
+  topic("reads", {{"keyspace_hits", "hits"}, {"keyspace_misses", "misses"}});
+  for (int db = 0; db < kDbCount; ++db) {
+    const std::string_view value = info_field(info, "db" + std::to_string(db));
+    if (!value.empty()) out += fmt::format("db{:<7} {}\n", db, value);
+  }
+  return out;
+}
+
+std::string info_json(std::string_view info, bool typed) {
+  std::string out = "{";
+  for (const auto& [name, value] : info_fields(info)) {
+    if (out.size() > 1) out += ',';
+    append_json_string(out, name);
+    out += ':';
+    if (typed && is_figure(name, value)) {
+      out += value;
+    } else {
+      append_json_string(out, value);
+    }
+  }
+  return out + "}";
+}
+
+int run_status(const StatusCommand& command) {
+  const Result<Credentials> credentials = command.server.credentials();
+  RespClient client(credentials.ok() ? credentials.value() : Credentials());
+  Status status = credentials.status();
+  if (status.ok()) status = client.connect(command.server.host, command.server.port);
+  Result<RespValue> info = status.ok() ? Status::unavailable("") : status;
+  if (status.ok()) info = client.ask({"INFO"});
+  if (info.ok() && info.value().error()) info = Status::unavailable(info.value().text);
+  if (!info.ok()) {
+    std::fprintf(stderr, "holdfast: status: %s\n", info.status().message().c_str());
+    return static_cast<int>(ExitCode::kUnavailable);
+  }
+  const Result<ClusterStatus> cluster = ask_cluster(client);
+  std::vector<std::string> problems =
+      cluster.ok() ? cluster.value().problems : info_problems(info.value().text);
+  const std::string& text = info.value().text;
+  std::vector<std::string> notes;
+  if (cluster.ok()) notes = cluster.value().notes;
+  if (cluster.status().code() == Code::kNotFound) {
+    ask_group(client, &problems, &notes);
+    if (problems.empty()) ask_group_behind(text, client.credentials(), &problems, &notes);
+  } else if (!cluster.ok()) {
+    problems.push_back("the cluster does not say how it is: " + cluster.status().message());
+  } else {
+    // The cluster does not ask a gateway, nor a node that it refuses or takes for down.
+    for (const std::string& own : info_problems(text)) {
+      const auto tells = [&own](const std::string& each) { return each.ends_with(own); };
+      if (std::ranges::none_of(problems, tells)) problems.push_back(own);
+    }
+  }
+  if (notes.empty()) notes = info_list(text, "note");
+  if (command.json) {
+    // "server" has had texts only since its first version: scripts compare them.
+    const auto list = [](const std::vector<std::string>& texts) {
+      JsonWriter listed;
+      listed.list(texts, [&listed](const std::string& each) { listed.value(each); });
+      return listed.take();
+    };
+    std::string out = "{\"server\":" + info_json(text, false) +
+                      ",\"info\":" + info_json(text, true) + ",\"problems\":" + list(problems);
+    if (!notes.empty()) out += ",\"notes\":" + list(notes);
+    if (cluster.ok()) out += ",\"cluster\":" + cluster_json(cluster.value());
+    std::printf("%s}\n", out.c_str());
+  } else {
+    const bool colours = ::isatty(STDOUT_FILENO) != 0;
+    if (cluster.ok()) std::fputs((format_cluster(cluster.value(), colours) + "\n").c_str(), stdout);
+    std::string out = format_status(text) + "\n";
+    for (const std::string& note : notes) out += note + "\n";
+    std::fputs((out + format_problems(problems, colours)).c_str(), stdout);
+  }
+  return static_cast<int>(problems.empty() ? ExitCode::kOk : ExitCode::kUnhealthy);
+}
+
+}  // namespace holdfast

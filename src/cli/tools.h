@@ -1,0 +1,140 @@
+// The subcommands other than `status`: what each is given on the command line, and the function
+// that does it. These print to standard output and error.
+#pragma once
+
+#include <cstdint>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "node/config/config.h"
+#include "node/exit_codes.h"
+#include "resp/protocol/resp_client.h"
+
+namespace holdfast {
+
+// `holdfast [CONFIG]` serves; main.cc does that.
+struct RunCommand {
+  std::string config_path;             // empty: there is no file
+  std::vector<std::string> overrides;  // as config.h describes them, in order
+  bool empty = false;                  // without the data that a Redis left in its directory
+};
+
+// `holdfast check`: what a configuration says, and everything that is wrong with it. Starts nothing
+// and makes nothing.
+struct CheckCommand {
+  RunCommand of;
+};
+// kConfig: a server would not start with it.
+ExitCode run_check(const RunCommand& command);
+// Every option with its value and who said it, as YAML that a server would take, but for secrets:
+// instead of one there is what no server takes, so that none is lost unseen.
+std::string format_config(const Config& config);
+
+// `holdfast health`: asks the server that a configuration describes whether it is ready.
+struct HealthCommand {
+  RunCommand of;
+};
+// Prints one line. kUnhealthy: it is not ready, or has not answered within three seconds.
+ExitCode run_health(const RunCommand& command);
+
+// `holdfast inspect` and `holdfast verify`: what is in a stopped server's data directory.
+struct InspectCommand {
+  std::string directory;
+  bool quiet = false;  // verify: problems and the summary only
+  bool log = false;
+  bool records = false;
+};
+// kDataError: damage; kUnavailable: it cannot be looked into (in use, not there).
+ExitCode run_inspect(const InspectCommand& command);
+
+// `holdfast rescue FROM TO`: goes on from one copy of a group whose majority is lost for good.
+struct RescueCommand {
+  std::string from;  // the copy's data directory, of a stopped node; it stays as it is
+  std::string to;    // a new one
+};
+ExitCode run_rescue(const RescueCommand& command);
+
+// `holdfast rebalance` and `holdfast remove NODE`: what SHARD BALANCE and NODE LEAVE do, from a
+// shell.
+struct ReshapeCommand {
+  ServerChoice server;  // any of the cluster
+  uint32_t node = 0;    // that is to go; 0: slots and copies are spread evenly
+  bool plan = false;    // only tell what would move
+  bool wait = false;
+  bool forget = false;  // the node has stopped for good: NODE FORGET
+};
+// kUnhealthy: not done yet; kUnavailable: no coordinator answers; kUsage: it is refused.
+ExitCode run_reshape(const ReshapeCommand& command);
+
+// `holdfast import`: puts what a Redis or Valkey has saved into a running server or cluster.
+struct ImportCommand {
+  ServerChoice server;
+  std::string path;                                        // "-": standard input
+  bool quiet = false;                                      // tells only what goes wrong
+  bool check = false;                                      // only read it
+  bool replace = false;                                    // what is there already
+  bool replace_libraries = false;                          // of functions only
+  bool flush = false;                                      // right before an append-only log
+  std::set<std::pair<uint64_t, std::string>> passed_over;  // keys, with their databases
+  // Of an append-only log only what there was at that time, by its notes; only up to that entry;
+  // and so much of its last file.
+  int64_t to_ms = INT64_MAX;
+  uint64_t to_entry = UINT64_MAX, log_bytes = UINT64_MAX;
+  std::string moment;  // of --to, as it was given
+  int64_t db = -1;     // only this one, into database 0; -1: all, each into its own
+};
+// kUnhealthy: something was left out.
+ExitCode run_import(const ImportCommand& command);
+
+// `holdfast cut-over`: lets a server that follows a Redis (REPLICAOF) take its place, with all that
+// was written there.
+struct CutOverCommand {
+  ServerChoice server;
+  ServerChoice source{.source = true};  // how to get in at the Redis; `server` knows where it is
+  // Although data, users or settings are missing, or the Redis goes on taking writes.
+  bool accept = false;
+};
+// kUnavailable: all stays as it was.
+ExitCode run_cut_over(const CutOverCommand& command);
+
+// `holdfast compare`: tells whether two running servers have the same data, say a Redis and the
+// Holdfast that follows it. Clients may write meanwhile.
+struct CompareCommand {
+  ServerChoice server;
+  std::string other;                    // "HOST:PORT"; empty: the one that `server` follows
+  ServerChoice source{.source = true};  // how to get in there
+};
+// kUnhealthy: they differ.
+ExitCode run_compare(const CompareCommand& command);
+
+// `holdfast backup`: copies what a running server, group or cluster has into a directory
+// (backup_files.h), and with --follow all that is written from then on.
+struct BackupCommand {
+  ServerChoice server;
+  std::string directory;
+  bool follow = false;
+  uint64_t bytes_per_second = 0;  // of each shard; 0: as fast as it goes
+  int64_t renew_s = 86'400;       // with `follow`: a new copy as often
+  int64_t keep_s = 0;             // older moments may go; 0: nothing is removed
+};
+ExitCode run_backup(const BackupCommand& command);
+
+// `holdfast restore`, `export` and `verify` of what `holdfast backup` has made (backup_files.h).
+struct RestoreCommand {
+  std::string directory;
+  std::string moment;  // as people write it; empty: the newest that there is
+  uint64_t entry = 0;  // of the one shard's log, in place of that; 0: not given
+  ServerChoice server;
+  bool replace = false;          // keys that the server has already
+  bool exact = false;            // and delete all that it has besides
+  std::string export_path;       // an RDB file, and no server; empty: a server
+  bool no_field_expiry = false;  // the file leaves out when hash fields expire
+  bool for_valkey = false;       // the file has the format of Valkey 9
+};
+ExitCode run_restore(const RestoreCommand& command);
+ExitCode verify_backup(const std::string& directory);
+bool is_backup(const std::string& directory);
+
+}  // namespace holdfast

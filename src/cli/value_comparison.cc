@@ -1,0 +1,332 @@
+// See value_comparison.h.
+#include "cli/value_comparison.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+
+#include "base/text/double_text.h"
+#include "base/text/parse_number.h"
+#include "resp/protocol/append_command.h"
+#include "store/types/stream/stream_tag.h"
+
+namespace holdfast {
+namespace {
+
+constexpr uint64_t kFirstPart = 256, kNextPart = 4096;  // elements
+constexpr uint64_t kBytesOfElement = 64;                // a string's part, in place of one element
+constexpr int64_t kTtlSlackMs = 5000;  // between two questions, and of keys that came by MIGRATE
+
+bool same(const RespValue& a, const RespValue& b) {
+  return a.type == b.type && a.text == b.text && a.number == b.number &&
+         std::ranges::equal(a.elements, b.elements, same);
+}
+
+// Of a value that has changed its type, or has gone, since it was looked at.
+bool has_changed(const RespValue& answer) {
+  return answer.text.starts_with("WRONGTYPE") || answer.text.starts_with("ERR no such key") ||
+         answer.text.starts_with("NOGROUP");
+}
+
+// What SSCAN or HSCAN gave, in an order, each once.
+using Members = std::vector<std::pair<std::string, std::string>>;
+Members members_of(const RespValue& scanned, bool pairs) {
+  Members members;
+  const std::vector<RespValue>& elements = scanned.elements.back().elements;
+  const size_t width = pairs ? 2 : 1;
+  for (size_t i = 0; i + width <= elements.size(); i += width) {
+    members.emplace_back(elements[i].text, pairs ? elements[i + 1].text : std::string());
+  }
+  std::ranges::sort(members);
+  const auto again = std::ranges::unique(members);
+  members.erase(again.begin(), again.end());
+  return members;
+}
+
+// Versions write the same number in several ways.
+void normalize_scores(RespValue& members) {
+  for (size_t i = 1; i < members.elements.size(); i += 2) {
+    double score = 0;
+    char text[kMaxDoubleText];
+    RespValue& said = members.elements[i];
+    if (parse_double(said.text, &score)) said.text = format_double(score, text);
+    said.number = 0;  // the length
+  }
+}
+
+// Behind "MS-SEQ".
+std::string next_id(const std::string& id) {
+  uint64_t seq = 0;
+  const size_t dash = id.find('-');
+  (void)parse_number(std::string_view(id).substr(dash + 1), &seq);
+  return id.substr(0, dash + 1) + std::to_string(seq + 1);
+}
+
+// The elements of that place, or the fields of those names, of each element, as text.
+std::vector<std::string> texts(const RespValue& list, std::initializer_list<const char*> fields) {
+  std::vector<std::string> all;
+  for (const RespValue& element : list.elements) {
+    for (const char* name : fields) {
+      const RespValue& value = element.field(name);
+      all.push_back(value.text + std::to_string(value.number));
+    }
+  }
+  return all;
+}
+
+}  // namespace
+
+// --- asking ---
+
+Result<ValueComparison::Answers> ValueComparison::ask(RespClient& server,
+                                                      const std::vector<Words>& questions) {
+  std::string request;
+  for (const Words& words : questions) {
+    append_command(&request, std::vector<std::string_view>(words.begin(), words.end()));
+  }
+  if (const Status sent = server.send(request); !sent.ok()) return sent;
+  Answers answers;
+  for (size_t i = 0; i < questions.size(); ++i) {
+    Result<RespValue> answer = server.receive_reply();
+    if (!answer.ok()) return answer.status();
+    if (answer.value().error() && !has_changed(answer.value())) {
+      const bool part = answer.value().text.starts_with("MOVED");
+      return Status::unavailable(questions[i].front() + ": " + answer.value().text +
+                                 (part ? "; of a cluster, name the port of a gateway" : ""));
+    }
+    answers.push_back(std::move(answer.value()));
+  }
+  return answers;
+}
+
+Status ValueComparison::ask_both(const std::vector<Words>& questions, Answers* a, Answers* b) {
+  for (const auto& [server, into] : {std::pair(&a_, a), std::pair(&b_, b)}) {
+    Result<Answers> answers = ask(*server, questions);
+    if (!answers.ok()) return answers.status();
+    *into = std::move(answers.value());
+  }
+  return {};
+}
+
+Result<bool> ValueComparison::knows(RespClient& server, const Words& question) {
+  const Result<RespValue> answer = server.ask(question);
+  if (!answer.ok()) return answer.status();
+  if (!answer.value().error()) return true;
+  if (answer.value().text.starts_with("ERR unknown command")) return false;
+  return Status::unavailable(question.front() + ": " + answer.value().text);
+}
+
+Status ValueComparison::begin() {
+  const Words field_time = {"HPEXPIRETIME", "no such key", "FIELDS", "1", "f"};
+  const Result<bool> a = knows(a_, field_time), b = knows(b_, field_time);
+  if (!a.ok() || !b.ok()) return a.ok() ? b.status() : a.status();
+  a_fields_ = a.value();
+  b_fields_ = b.value();
+  return {};
+}
+
+// --- comparing ---
+
+Result<std::vector<ValueComparison::Difference>> ValueComparison::find(
+    const std::vector<std::string>& keys, bool values) {
+  Result<std::vector<Reading>> readings = compare_types(keys);
+  if (!readings.ok()) return readings.status();
+  std::vector<Reading*> all, hashes;
+  for (Reading& one : readings.value()) {
+    if (values && !one.settled()) all.push_back(&one);
+  }
+  Status status = compare_parts(all, kFirstPart);
+  for (Reading* one : all) {
+    while (status.ok() && !one->settled()) {
+      const bool unordered = one->type == "set" || one->type == "hash";
+      status = unordered ? compare_members(*one) : compare_parts({one}, kNextPart);
+    }
+    if (one->differs.empty() && !one->fields.empty()) hashes.push_back(one);
+    if (status.ok() && one->differs.empty() && one->type == "stream") status = compare_groups(*one);
+  }
+  if (status.ok()) status = compare_field_times(hashes);
+  if (!status.ok()) return status;
+  std::vector<Difference> found;
+  for (const Reading& one : readings.value()) {
+    if (!one.differs.empty()) found.push_back({one.key, one.differs});
+  }
+  return found;
+}
+
+Result<std::vector<ValueComparison::Reading>> ValueComparison::compare_types(
+    const std::vector<std::string>& keys) {
+  std::vector<Words> questions;
+  for (const std::string& key : keys) {
+    questions.push_back({"TYPE", key});
+    questions.push_back({"PTTL", key});
+  }
+  Answers a, b;
+  if (const Status asked = ask_both(questions, &a, &b); !asked.ok()) return asked;
+  std::vector<Reading> readings;
+  for (size_t i = 0; i < keys.size(); ++i) {
+    const size_t type = 2 * i, time = type + 1;
+    Reading one{.key = keys[i], .type = a[type].text, .differs = {}, .fields = {}};
+    const int64_t left = a[time].number, other = b[time].number;
+    const std::string &there = a[type].text, &here = b[type].text;
+    if (there != here) {
+      one.differs = here == "none" ? "only there" : there == "none" ? "only here" : "type";
+    } else if ((left < 0) != (other < 0) || std::abs(left - other) > kTtlSlackMs) {
+      one.differs = "expiry";
+    }
+    one.whole = one.type == "none";
+    readings.push_back(std::move(one));
+  }
+  return readings;
+}
+
+// The next part of each. Of sets and hashes, which have no order, only one that is all.
+Status ValueComparison::compare_parts(const std::vector<Reading*>& readings, uint64_t size) {
+  const std::string count = std::to_string(size);
+  const uint64_t bytes = size * kBytesOfElement;
+  std::vector<Words> questions;
+  for (const Reading* one : readings) {
+    const std::string &key = one->key, &type = one->type, from = std::to_string(one->at);
+    const std::string last = std::to_string(one->at + (type == "string" ? bytes : size) - 1);
+    questions.push_back(type == "string"   ? Words{"GETRANGE", key, from, last}
+                        : type == "list"   ? Words{"LRANGE", key, from, last}
+                        : type == "zset"   ? Words{"ZRANGE", key, from, last, "WITHSCORES"}
+                        : type == "stream" ? Words{"XRANGE", key, one->id, "+", "COUNT", count}
+                        : type == "set"    ? Words{"SSCAN", key, "0", "COUNT", count}
+                        : type == "hash"   ? Words{"HSCAN", key, "0", "COUNT", count}
+                                           : Words{"DUMP", key});
+  }
+  Answers a, b;
+  if (const Status asked = ask_both(questions, &a, &b); !asked.ok()) return asked;
+  for (size_t i = 0; i < readings.size(); ++i) {
+    Reading& one = *readings[i];
+    bool equal = !a[i].error() && !b[i].error();
+    if (equal && (one.type == "set" || one.type == "hash")) {
+      if (a[i].elements[0].text != "0" || b[i].elements[0].text != "0") continue;
+      const Members members = members_of(a[i], one.type == "hash");
+      equal = members == members_of(b[i], one.type == "hash");
+      for (const auto& [field, value] : members) {
+        if (equal && one.type == "hash") one.fields.push_back(field);
+      }
+      one.whole = true;
+    } else if (equal) {
+      if (one.type == "zset") normalize_scores(a[i]), normalize_scores(b[i]);
+      equal = same(a[i], b[i]);
+      const uint64_t got =
+          one.type == "string" ? a[i].text.size() / kBytesOfElement : a[i].elements.size();
+      one.whole = got < (one.type == "zset" ? 2 * size : size);
+      one.at += one.type == "string" ? bytes : size;
+      if (one.type == "stream" && got > 0) one.id = next_id(a[i].elements.back().elements[0].text);
+    }
+    if (!equal) one.differs = "value";
+  }
+  return {};
+}
+
+// As many on both sides, and the one has all of the other.
+Status ValueComparison::compare_members(Reading& reading) {
+  const bool hash = reading.type == "hash";
+  const std::string& key = reading.key;
+  Answers a, b;
+  const Status asked = ask_both({{hash ? "HLEN" : "SCARD", key}}, &a, &b);
+  if (!asked.ok()) return asked;
+  bool equal = same(a[0], b[0]);
+  std::string cursor = "0";
+  do {
+    const Result<Answers> part =
+        ask(a_, {{hash ? "HSCAN" : "SSCAN", key, cursor, "COUNT", std::to_string(kFirstPart)}});
+    if (!part.ok()) return part.status();
+    if (part.value()[0].error()) break;
+    cursor = part.value()[0].elements[0].text;
+    const Members members = members_of(part.value()[0], hash);
+    std::vector<Words> questions;
+    reading.fields.clear();
+    for (const auto& [member, value] : members) {
+      questions.push_back({hash ? "HGET" : "SISMEMBER", key, member});
+      if (hash) reading.fields.push_back(member);
+    }
+    const Result<Answers> there = ask(b_, questions);
+    if (!there.ok()) return there.status();
+    for (size_t i = 0; i < members.size(); ++i) {
+      const RespValue& found = there.value()[i];
+      equal =
+          equal && (hash ? found.type == '$' && found.number >= 0 && found.text == members[i].second
+                         : found.number == 1);
+    }
+    if (equal && !reading.fields.empty()) {  // a part of a scan may have none
+      if (const Status timed = compare_field_times({&reading}); !timed.ok()) return timed;
+      equal = reading.differs.empty();
+    }
+  } while (equal && cursor != "0");
+  reading.fields.clear();
+  reading.whole = true;
+  if (!equal && reading.differs.empty()) reading.differs = "value";
+  return {};
+}
+
+Status ValueComparison::compare_field_times(const std::vector<Reading*>& hashes) {
+  if (!a_fields_ && !b_fields_) return {};
+  std::vector<Words> questions;
+  for (const Reading* one : hashes) {
+    questions.push_back({"HPEXPIRETIME", one->key, "FIELDS", std::to_string(one->fields.size())});
+    questions.back().insert(questions.back().end(), one->fields.begin(), one->fields.end());
+  }
+  const auto times = [&questions](RespClient& server, bool known) -> Result<Answers> {
+    return known ? ask(server, questions) : Answers(questions.size());
+  };
+  const Result<Answers> a = times(a_, a_fields_), b = times(b_, b_fields_);
+  if (!a.ok() || !b.ok()) return a.ok() ? b.status() : a.status();
+  const auto never = [](const RespValue& time) { return time.number < 0; };
+  for (size_t i = 0; i < hashes.size(); ++i) {
+    const std::vector<RespValue>&x = a.value()[i].elements, &y = b.value()[i].elements;
+    const bool equal = (std::ranges::all_of(x, never) && std::ranges::all_of(y, never)) ||
+                       std::ranges::equal(x, y, same);
+    if (!equal) hashes[i]->differs = "expiry of fields";
+  }
+  return {};
+}
+
+// How far groups have read a stream, and what they have not confirmed. Versions differ in which
+// consumers they keep that have nothing.
+Status ValueComparison::compare_groups(Reading& stream) {
+  Answers a, b;
+  const Status asked =
+      ask_both({{"XINFO", "STREAM", stream.key}, {"XINFO", "GROUPS", stream.key}}, &a, &b);
+  if (!asked.ok()) return asked;
+  const auto groups = [](const RespValue& list) {
+    return texts(list, {"name", "pending", "last-delivered-id"});
+  };
+  if (a[0].field("last-generated-id").text != b[0].field("last-generated-id").text) {
+    stream.differs = "last ID";
+  } else if (groups(a[1]) != groups(b[1])) {
+    stream.differs = "groups";
+  }
+  for (const RespValue& group : a[1].elements) {
+    if (!stream.differs.empty()) break;
+    const Status compared = compare_pending(stream, group.field("name").text);
+    if (!compared.ok()) return compared;
+  }
+  return {};
+}
+
+Status ValueComparison::compare_pending(Reading& stream, const std::string& group) {
+  size_t got = kFirstPart;
+  for (std::string id = "-"; got == kFirstPart && stream.differs.empty();) {
+    Answers a, b;
+    const Status asked =
+        ask_both({{"XPENDING", stream.key, group, id, "+", std::to_string(kFirstPart)}}, &a, &b);
+    if (!asked.ok()) return asked;
+    for (RespValue* list : {&a[0], &b[0]}) {
+      for (RespValue& entry : list->elements) {
+        RespValue& owner = entry.elements[1];  // After XNACK, Redis gives an empty name.
+        if (owner.text.empty() || owner.text == kStreamNobody) owner = {};
+        entry.elements[2] = {};  // how long it is idle
+      }
+    }
+    if (!same(a[0], b[0])) stream.differs = "pending entries";
+    got = a[0].elements.size();
+    if (got > 0) id = next_id(a[0].elements.back().elements[0].text);
+  }
+  return {};
+}
+
+}  // namespace holdfast

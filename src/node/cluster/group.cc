@@ -1,0 +1,370 @@
+// See group.h.
+#include "node/cluster/group.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "replica/replica.h"
+
+namespace holdfast {
+namespace {
+
+constexpr int64_t kFormMs = 100;
+constexpr int64_t kLookMs = 100;
+
+const GroupMember* find_member(const std::vector<GroupMember>& members, NodeId node) {
+  for (const GroupMember& member : members) {
+    if (member.node == node) return &member;
+  }
+  return nullptr;
+}
+
+bool has_node(const std::vector<Member>& members, NodeId node) {
+  return std::ranges::find(members, node, &Member::node) != members.end();
+}
+
+bool has_store(const std::vector<Member>& members, const Member& member) {
+  return std::ranges::find(members, member) != members.end();
+}
+
+// To coordinators, cluster.first_nodes is a number of storage nodes.
+bool grows(const Options& options) {
+  return options.mode != Mode::kCoordinator && options.cluster_first_nodes != 0;
+}
+
+}  // namespace
+
+Status check_durable(const Options& options) {
+  if (options.durability != Durability::kAlways) {
+    return Status::invalid(
+        "durability: a member of a group must have it on stable media before it says so; "
+        "allowed: always");
+  }
+  if (options.engine_type == EngineType::kMem) {
+    return Status::invalid(
+        "engine.type: a member of a group must find again what it has said; allowed: disk, rocks");
+  }
+  return {};
+}
+
+Group::Group(const NodeSystem& system, const Options& options,
+             const std::vector<GroupMember>& members)
+    : system_(system), reactor_(system.reactor), options_(options), members_(members) {}
+
+Status Group::check(const Options& options, const std::vector<GroupMember>& members,
+                    std::string_view key) {
+  if (find_member(members, options.cluster_node) == nullptr) {
+    return Status::invalid("cluster.node: " + std::to_string(options.cluster_node) +
+                           " is not among " + std::string(key) +
+                           "; allowed: the number of one of them");
+  }
+  return check_durable(options);
+}
+
+ReplicaOptions Group::replica_options() const {
+  ReplicaOptions replica;
+  replica.self.node = options_.cluster_node;
+  // Coordinators carry out nobody's commands but their own.
+  if (options_.mode != Mode::kCoordinator) {
+    replica.silent_ns = options_.cluster_failure_timeout_ms * ReplicaOptions::kMs;
+    replica.lease_reads = options_.cluster_lease_reads;
+  }
+  return replica;
+}
+
+ReplicaHooks Group::hooks() {
+  ReplicaHooks hooks;
+  hooks.send = lifetime_.guard([this](const Message& message) {
+    if (peers_ != nullptr) peers_->send(message);
+  });
+  hooks.link = [this, alive = lifetime_.alive()](NodeId node) {
+    return *alive && peers_ != nullptr ? peers_->link(node) : nullptr;
+  };
+  return hooks;
+}
+
+Status Group::start(Shard& shard) {
+  const GroupMember& own = *find_member(members_, options_.cluster_node);
+  const bool begins = peers_ == nullptr;
+  if (begins) {
+    const Status listening = listen(shard, own);
+    if (!listening.ok()) return listening;
+  }
+  for (const GroupMember& member : members_) look_for(member);
+  if (!begins) return {};
+  form();
+  look_later();
+  return {};
+}
+
+Status Group::listen(Shard& shard, const GroupMember& own) {
+  shard_ = &shard;
+  LinkIdentity identity;
+  identity.cluster = options_.cluster_id;
+  identity.self = shard.replica()->core().self();
+  identity.secret = options_.cluster_secret;
+  PeerHooks hooks;
+  hooks.on_message = [this](const Message& message) { on_message(message); };
+  hooks.on_link = [this](Member peer, bool up) {
+    log_info(up ? "member connected" : "member disconnected", {{"node", uint64_t{peer.node}}});
+    if (!up) {
+      shard_->disconnected(peer);
+      unformed_.erase(peer.node);  // what it says next may be that it has formed one
+    }
+    if (others_.on_link) others_.on_link(peer, up);
+  };
+  hooks.is_spare = [this](NodeId node) {
+    if (is_founder(node)) return false;
+    const Membership& members = shard_->replica()->core().membership();
+    return !has_node(members.voters, node) && !has_node(members.learners, node);
+  };
+  auto peers = std::make_unique<PeerNet>(reactor_, system_.net, system_.random, std::move(identity),
+                                         system_.peers, std::move(hooks), system_.nonce);
+  const Status listening = peers->listen(Address::tcp(own.host, own.port));
+  if (!listening.ok()) return listening;
+  peers_ = std::move(peers);
+  known_ = known_as(options_, own);
+  if (others_.on_message) peers_->accept_unknown();
+  reactor_.add_turn_end(lifetime_.guard([this] { peers_->flush(); }));
+  if (own.host != "127.0.0.1" && options_.cluster_secret.empty()) {
+    log_warning("members are believed without proof; set cluster.secret");
+  }
+  return {};
+}
+
+void Group::take_in_members() { takes_in_ = shard_->replica()->core().alone(); }
+
+Status Group::may_become(const Options& to, const Shard& shard) const {
+  const Member& self = shard.replica()->core().self();
+  if (to.cluster_node != self.node) {
+    return Status::invalid("cluster.node: this server runs as node " + std::to_string(self.node) +
+                           "; allowed while it runs: " + std::to_string(self.node));
+  }
+  if (peers_ == nullptr) return {};
+  if (known_as(to, *find_member(to.cluster_members, self.node)) == known_) return {};
+  return Status::invalid(
+      "a member's own address, cluster.id and cluster.secret cannot be changed while it runs; "
+      "change the configuration file and start it again");
+}
+
+void Group::leave() {
+  takes_in_ = false;
+  for (const NodeId node : peers_->nodes()) peers_->remove_peer(node);
+}
+
+void Group::on_message(const Message& message) {
+  if (std::holds_alternative<Unformed>(message.body)) {
+    unformed_[message.from.node] = {message.from.store, message.epoch == 0};
+  } else if (const auto* figures = std::get_if<Figures>(&message.body)) {
+    if (figures_) figures_(message.from.node, *figures);
+  } else if (const auto* time = std::get_if<TimeIs>(&message.body)) {
+    if (time_) time_(message.from.node, *time);
+  } else if (std::holds_alternative<Busy>(message.body)) {
+    shard_->replica()->step(MemberBusy{message.from});
+    if (others_.on_message) others_.on_message(message);
+  } else if (message.to == kCoordinatorMember) {
+    if (others_.on_message) others_.on_message(message);
+  } else {
+    shard_->replica()->receive(message);
+  }
+}
+
+bool Group::is_founder(NodeId node) const {
+  if (!grows(options_)) return true;
+  const auto lower = [node](const GroupMember& member) { return member.node < node; };
+  return std::cmp_less(std::ranges::count_if(members_, lower), options_.cluster_first_nodes);
+}
+
+void Group::form() {
+  const ReplicaCore& core = shard_->replica()->core();
+  if (core.last().seq != 0 || !core.membership().voters.empty() || !core.trusted()) return;
+  Membership members;
+  bool all = is_founder(core.self().node);
+  for (const GroupMember& member : members_) {
+    if (member.node == core.self().node) {
+      members.voters.push_back(core.self());
+      continue;
+    }
+    const PeerLink* link = peers_->link(member.node);
+    const bool founder = is_founder(member.node);
+    if (!link->up()) {
+      all = all && !founder;
+      continue;
+    }
+    const auto said = unformed_.find(member.node);
+    all = all && said != unformed_.end() && said->second.is_new &&
+          said->second.store == link->peer().store;
+    if (founder) members.voters.push_back(link->peer());
+    peers_->send({0, 0, core.self(), link->peer(), Unformed{}});
+  }
+  if (all) {
+    std::sort(members.voters.begin(), members.voters.end());
+    log_info("the group is formed", {{"members", members.voters.size()}});
+    shard_->replica()->step(Found{members});
+    return;
+  }
+  reactor_.run_after(kFormMs, lifetime_.guard([this] { form(); }));
+}
+
+void Group::look_later() {
+  reactor_.run_after(kLookMs, lifetime_.guard([this] {
+    if (others_.members) follow(others_.members());
+    const ReplicaCore& core = shard_->replica()->core();
+    const Membership members = core.membership();
+    // A voter is no longer new: if it is removed later, it must not be taken in again for that.
+    std::erase_if(unformed_, [&](const auto& said) {
+      return has_store(members.voters, {said.first, said.second.store});
+    });
+    if (core.serving()) {
+      take_in(members);
+      drop_lost_learners(members);
+      promote(members);
+      if (!decided_.empty()) let_go(members);
+    } else {
+      offer();
+    }
+    look_later();
+  }));
+}
+
+void Group::follow(std::vector<GroupMember> decided) {
+  if (decided == decided_) return;
+  decided_ = std::move(decided);
+  for (const GroupMember& member : members()) look_for(member);
+}
+
+// Where the cluster knows it to be, and where this node's configuration says: that is newer if all
+// were moved while they were stopped.
+void Group::look_for(const GroupMember& member) {
+  std::vector<Address> places{Address::tcp(member.host, member.port)};
+  const GroupMember* configured = find_member(members_, member.node);
+  if (configured != nullptr && (configured->host != member.host || configured->port != member.port))
+    places.push_back(Address::tcp(configured->host, configured->port));
+  peers_->set_peer(member.node, std::move(places));
+}
+
+// With an epoch, as this member has data: no new group may begin without them.
+void Group::offer() {
+  const ReplicaCore& core = shard_->replica()->core();
+  if (core.alone() || core.hears_leader(reactor_.clock().boot_ns())) return;
+  for (const Member& member : core.membership().voters) {
+    const PeerLink* link = peers_->link(member.node);
+    if (link == nullptr || !link->up() || link->peer() != member) continue;
+    peers_->send({0, std::max<Epoch>(core.epoch(), 1), core.self(), member, Unformed{}});
+  }
+}
+
+// Who was removed, one at a time. That may be this one: then another leads.
+void Group::let_go(const Membership& members) {
+  const auto stays = [this](const Member& member) {
+    return find_member(this->members(), member.node) != nullptr;
+  };
+  Membership to = members;
+  std::erase_if(to.learners, [&](const Member& learner) { return !stays(learner); });
+  const auto gone = std::ranges::find_if_not(to.voters, stays);
+  if (gone != to.voters.end()) to.voters.erase(gone);
+  if (to == members || !shard_->replica()->core().may_change(to).ok()) return;
+  log_info("members were removed", {{"left", to.voters.size()}});
+  shard_->replica()->step(ChangeMembers{to});
+}
+
+// Gives a vote to one learner that has nearly caught up. A lost store of the same node goes first:
+// with both as voters, a majority would need one more of the members that are left.
+void Group::promote(const Membership& members) {
+  const ReplicaCore& core = shard_->replica()->core();
+  for (const Member& learner : members.learners) {
+    Membership to = members;
+    std::erase(to.learners, learner);
+    to.voters.push_back(learner);
+    if (!core.may_change(to).ok()) continue;
+    const auto lost = std::ranges::find(members.voters, learner.node, &Member::node);
+    if (lost == members.voters.end()) {
+      log_info("a learner becomes a voter", {{"node", uint64_t{learner.node}}});
+    } else {
+      if (peer(learner.node).member != learner) continue;  // the old store may be back
+      log_info("a lost store is removed", {{"node", uint64_t{learner.node}}});
+      to = members;
+      std::erase(to.voters, *lost);
+    }
+    shard_->replica()->step(ChangeMembers{to});
+    return;
+  }
+}
+
+// Makes a learner of one store that belongs to no group, if its node is wanted.
+void Group::take_in(const Membership& members) {
+  if (members.voters.size() == members_.size()) takes_in_ = false;
+  for (const auto& [node, said] : unformed_) {
+    const Member store{node, said.store};
+    if (find_member(this->members(), node) == nullptr) continue;
+    if (has_store(members.learners, store)) continue;
+    const bool replaces = has_node(members.voters, node) || has_node(members.learners, node);
+    const bool joins = takes_in_ || !decided_.empty() || (said.is_new && grows(options_));
+    if (!replaces && !joins) continue;
+    Membership to = members;
+    std::erase_if(to.learners, [&](const Member& learner) { return learner.node == store.node; });
+    to.learners.push_back(store);
+    if (!shard_->replica()->core().may_change(to).ok()) return;
+    if (replaces) {
+      log_warning("a member has lost its data and gets a new copy", {{"node", uint64_t{node}}});
+    } else {
+      log_info("a new member is taken in", {{"node", uint64_t{node}}});
+    }
+    shard_->replica()->step(ChangeMembers{to});
+    return;
+  }
+}
+
+// A node that is back with its voting store, as after a wrong mount, needs no replacement.
+void Group::drop_lost_learners(const Membership& members) {
+  const ReplicaCore& core = shard_->replica()->core();
+  Membership to = members;
+  std::erase_if(to.learners, [&](const Member& learner) {
+    return learner.node == core.self().node || has_store(members.voters, peer(learner.node).member);
+  });
+  if (to != members && core.may_change(to).ok()) shard_->replica()->step(ChangeMembers{to});
+}
+
+ClusterMap Group::map() const {
+  ClusterMap map;
+  for (const GroupMember& member : members_) {
+    NodeRecord& node = map.nodes.emplace_back();
+    node.id = member.node;
+    node.resp_address = client_address(member.node);
+  }
+  std::ranges::sort(map.nodes, {}, &NodeRecord::id);
+  ClusterShard all;
+  all.slots = {{0, kSlotCount - 1}};
+  all.record.active.primary = shard_->replica()->core().leader();
+  map.shards.push_back(std::move(all));
+  return map;
+}
+
+GroupPeer Group::peer(NodeId node) const {
+  return peers_ == nullptr ? GroupPeer{} : group_peer(*peers_, node);
+}
+
+GroupPeer group_peer(const PeerNet& peers, NodeId node) {
+  GroupPeer peer;
+  const PeerLink* link = peers.link(node);
+  if (link == nullptr) return peer;
+  const PeerStats& stats = link->stats();
+  peer.up = link->up();
+  if (peer.up) peer.member = link->peer();
+  peer.knows_feeds = link->has(kFeatureFeeds);
+  peer.bytes_in = stats.bytes_in;
+  peer.bytes_out = stats.bytes_out;
+  peer.messages_in = stats.messages_in;
+  peer.messages_out = stats.messages_out;
+  peer.rtt_us = stats.rtt_us;
+  return peer;
+}
+
+std::string Group::client_address(NodeId node) const {
+  const GroupMember* member = find_member(members(), node);
+  if (member == nullptr) return {};
+  return member->host + ":" + std::to_string(member->resp_port);
+}
+
+}  // namespace holdfast

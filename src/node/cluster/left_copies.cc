@@ -1,0 +1,70 @@
+// See left_copies.h.
+#include "node/cluster/left_copies.h"
+
+#include <string>
+#include <utility>
+
+#include "base/log.h"
+#include "replica/replica.h"
+
+namespace holdfast {
+
+void LeftCopies::take(HostedShard copy, Epoch epoch, uint64_t revision, bool may_be_last) {
+  Shard& shard = *copy.shard;
+  left_.push_back(std::move(copy));
+  on_device_.insert(shard.id());
+  if (!may_be_last) return leave(shard, epoch, revision);
+  // LeftOut would drop the end of the log, so the copy is only fenced until it is set aside.
+  const Member self = shard.replica()->core().self();
+  shard.replica()->receive({shard.id(), 0, kCoordinatorMember, self, Stale{epoch}});
+  set_aside(shard, epoch, revision);
+}
+
+void LeftCopies::set_aside(Shard& shard, Epoch epoch, uint64_t revision) {
+  const auto again = [this, &shard, epoch, revision] { set_aside(shard, epoch, revision); };
+  if (!shard.replica()->core().log_idle()) {
+    reactor_.run_after(kPollMs, lifetime_.guard(again));
+    return;
+  }
+  const auto done = [this, &shard, epoch, revision, again](const Status& status) {
+    jobs_.erase(shard.id());
+    if (!status.ok()) return again();
+    leave(shard, epoch, revision);
+  };
+  jobs_[shard.id()] = set_aside_.begin(shard, "shard-" + std::to_string(shard.id()), done);
+}
+
+void LeftCopies::leave(Shard& shard, Epoch epoch, uint64_t revision) {
+  shard.replica()->step(LeftOut{epoch});
+  shard.checkpoint().stop(lifetime_.guard([this, &shard, revision] {
+    // Not within the engine's own call, in which a checkpoint ends.
+    reactor_.post(lifetime_.guard([this, &shard, revision] { free(shard, revision); }));
+  }));
+}
+
+void LeftCopies::free(Shard& shard, uint64_t revision) {
+  if (!shard.replica()->core().log_idle()) {
+    reactor_.run_after(kPollMs,
+                       lifetime_.guard([this, &shard, revision] { free(shard, revision); }));
+    return;
+  }
+  shard.end();
+  forget(shard, revision);
+}
+
+void LeftCopies::forget(Shard& shard, uint64_t revision) {
+  if (!hooks_.is_kept(revision)) {
+    reactor_.run_after(kPollMs,
+                       lifetime_.guard([this, &shard, revision] { forget(shard, revision); }));
+    return;
+  }
+  const auto forgotten = [this, id = shard.id()](const Status& status) {
+    if (!status.ok()) return;  // a store that fails ends the node
+    log_info("nothing is left of a copy", {{"shard", uint64_t{id}}});
+    on_device_.erase(id);
+    hooks_.forgotten();
+  };
+  shard.engine().forget(shard.id(), lifetime_.guard(forgotten));
+}
+
+}  // namespace holdfast

@@ -1,0 +1,125 @@
+// See config.h: options from environment variables.
+//
+// Not every HOLDFAST_ variable is an option. Tools and tests have variables of their own, and
+// Kubernetes adds several for each service whose name begins with "holdfast". So an unknown name
+// is never an error, and gets a warning only if it looks like an attempt at an option.
+#include <unistd.h>
+
+#include <algorithm>
+#include <cctype>
+#include <cstdlib>
+
+#include "node/config/config_draft.h"
+#include "node/config/typed.h"
+
+namespace holdfast {
+namespace {
+
+constexpr std::string_view kPrefix = "HOLDFAST_";
+constexpr std::string_view kFileSuffix = "_FILE";
+
+// Whether `name` sets `option`, directly or by naming a file.
+bool sets(std::string_view name, const OptionSpec& option) {
+  const std::string variable = variable_of(option.name);
+  return name == variable || name == variable + std::string(kFileSuffix);
+}
+
+// For a service named holdfast-gateway, Kubernetes sets HOLDFAST_GATEWAY_PORT=tcp://10.0.0.1:6380,
+// HOLDFAST_GATEWAY_PORT_6380_TCP_ADDR, HOLDFAST_GATEWAY_SERVICE_HOST and more.
+bool describes_a_service(std::string_view name, std::string_view value) {
+  const auto has = [name](std::string_view part) { return name.find(part) != name.npos; };
+  return has("_SERVICE_HOST") || has("_SERVICE_PORT") ||
+         (has("_PORT_") && !name.ends_with(kFileSuffix)) ||
+         (name.ends_with("_PORT") && value.find("://") != value.npos);
+}
+
+void warn_if_mistyped(const std::string& name, ConfigDraft* draft) {
+  const std::string warning = shown_key(name) + " is not an option and is ignored; ";
+  std::vector<std::string> variables;
+  bool in_section = false;
+  for (const OptionSpec& option : option_table()) {
+    variables.push_back(variable_of(option.name));
+    if (!option.redis_name.empty() && name == variable_of(option.redis_name)) {
+      return draft->warn(warning + "did you mean " + variables.back() + "?");
+    }
+    const size_t dot = option.name.find('.');
+    if (dot == std::string_view::npos) continue;
+    in_section = in_section || name.starts_with(variable_of(option.name.substr(0, dot + 1)));
+  }
+  if (!in_section) return;
+  // The prefix is left out: it would make any two names look alike.
+  std::vector<std::string_view> words;
+  words.reserve(variables.size());
+  for (const std::string_view variable : variables)
+    words.push_back(variable.substr(kPrefix.size()));
+  std::string_view typed = std::string_view(name).substr(kPrefix.size());
+  std::string nearest(nearest_word(typed, words));
+  if (typed.ends_with(kFileSuffix) && !nearest.ends_with(kFileSuffix)) {
+    typed.remove_suffix(kFileSuffix.size());
+    nearest = nearest_word(typed, words);
+    if (!nearest.empty()) nearest += kFileSuffix;
+  }
+  draft->warn(warning + (nearest.empty() ? "'holdfast reference' lists all options"
+                                         : "did you mean " + variable_of(nearest) + "?"));
+}
+
+}  // namespace
+
+std::string variable_of(std::string_view option_name) {
+  std::string name(kPrefix);
+  for (const char c : option_name) {
+    name += c == '.' || c == '-' ? '_' : static_cast<char>(std::toupper(c));
+  }
+  return name;
+}
+
+Environment holdfast_variables() {
+  Environment variables;
+  for (char** each = environ; *each != nullptr; ++each) {
+    const std::string_view text = *each;
+    const size_t equals = text.find('=');
+    if (!text.starts_with(kPrefix) || equals == text.npos) continue;
+    variables.emplace(text.substr(0, equals), text.substr(equals + 1));
+  }
+  return variables;
+}
+
+void unset_option_variables() {
+  for (const OptionSpec& option : option_table()) {
+    const std::string variable = variable_of(option.name);
+    ::unsetenv(variable.c_str());
+    ::unsetenv((variable + std::string(kFileSuffix)).c_str());
+  }
+}
+
+void read_environment(const Environment& environment, ConfigDraft* draft) {
+  std::map<const OptionSpec*, std::string> set_by;
+  for (const auto& [name, text] : environment) {
+    const std::string_view value = without_line_ends(text);
+    if (describes_a_service(name, value)) continue;
+    const auto table = option_table();
+    const auto found =
+        std::ranges::find_if(table, [&key = name](const OptionSpec& o) { return sets(key, o); });
+    if (found == table.end()) {
+      warn_if_mistyped(name, draft);
+      continue;
+    }
+    const OptionSpec& option = *found;
+    // Templates leave a variable empty when they have no value for it. That must not remove a
+    // password that the configuration file has set.
+    if (value.empty()) {
+      if (must_not_be_empty(option)) draft->warn(name + " is empty and is ignored");
+      continue;
+    }
+    if (const auto [first, is_new] = set_by.emplace(&option, name); !is_new) {
+      draft->error(name + ": " + first->second + " is set too; keep only one of them");
+      continue;
+    }
+    const Status status = name == variable_of(option.name)
+                              ? draft->set_external(option, value, name)
+                              : draft->set_from_file(option, value, name);
+    if (!status.ok()) draft->error(name + ": " + status.message());
+  }
+}
+
+}  // namespace holdfast

@@ -1,0 +1,297 @@
+// See cluster_status.h.
+#include "node/dashboard/cluster_status.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+
+#include "base/net/net.h"
+#include "node/info_reply.h"
+#include "options/option_table.h"
+#include "options/options.h"
+
+namespace holdfast {
+namespace {
+
+using NodeStatus = ClusterStatus::Node;
+using ShardStatus = ClusterStatus::Shard;
+
+NodeStatus node_of(const RespValue& told) {
+  const RespValue& silent = told.field("silent_ms");
+  return {.id = told.field("node").number,
+          .state = told.field("state").text,
+          .address = told.field("address").text,
+          .primaries = told.field("primaries").number,
+          .copies = told.field("copies").number,
+          .silent_ms = silent.type == ':' ? silent.number : -1};
+}
+
+ShardStatus shard_of(const RespValue& told) {
+  ShardStatus shard;
+  shard.id = told.field("shard").number;
+  shard.slots = told.field("slots").text;
+  shard.device = told.field("device").text;
+  shard.phase = told.field("phase").text;
+  shard.epoch = told.field("epoch").number;
+  shard.primary = told.field("primary").number;
+  shard.write_quorum = told.field("write_quorum").number;
+  for (const RespValue& member : told.field("members").elements) {
+    shard.copies.push_back({.node = member.field("node").number});
+  }
+  return shard;
+}
+
+// What the nodes reported of their copies to the coordinator that is asked. False: it is none.
+bool ask_copies(RespClient& server, ClusterStatus* cluster) {
+  std::map<std::pair<int64_t, int64_t>, RespValue> reports;  // of shard and node
+  for (const NodeStatus& node : cluster->nodes) {
+    const Result<RespValue> info = server.ask({"NODE", "INFO", std::to_string(node.id)});
+    if (!info.ok() || info.value().error()) return false;
+    for (const RespValue& replica : info.value().field("replicas").elements) {
+      reports[{replica.field("shard").number, node.id}] = replica;
+    }
+  }
+  for (ShardStatus& shard : cluster->shards) {
+    const auto primary = reports.find({shard.id, shard.primary});
+    for (ClusterStatus::Copy& copy : shard.copies) {
+      const auto found = reports.find({shard.id, copy.node});
+      if (found == reports.end()) continue;
+      copy.stalled = found->second.field("stalled").number != 0;
+      if (primary == reports.end()) continue;
+      const int64_t lacks =
+          primary->second.field("last").number - found->second.field("last").number;
+      copy.behind = std::max<int64_t>(0, lacks);
+    }
+  }
+  return true;
+}
+
+std::string_view moved_to(const RespValue& reply) {
+  const std::string_view text = reply.text;
+  return reply.error() && text.starts_with("MOVED 0 ") ? text.substr(8) : std::string_view();
+}
+
+std::string painted(const std::string& text, bool bad, bool colours) {
+  if (!colours) return text;
+  return (bad ? "\033[31m" : "\033[32m") + text + "\033[0m";
+}
+
+std::string or_dash(int64_t number) { return number < 0 ? "-" : std::to_string(number); }
+
+// Of "cluster.coordinators" or "cluster.members", as the server is configured.
+std::vector<GroupMember> members_in(RespClient& server, std::string_view setting) {
+  const Result<RespValue> told = server.ask({"CONFIG", "GET", std::string(setting)});
+  Options options;
+  if (!told.ok() || told.value().elements.size() != 2 ||
+      !find_option(setting)->set(options, told.value().elements[1].text).ok()) {
+    return {};
+  }
+  return setting == "cluster.members" ? options.cluster_members : options.cluster_coordinators;
+}
+
+// Those that the server knows, as their clients reach them. Versions that have no COORDINATOR have
+// those that are configured.
+std::vector<Address> coordinators_of(RespClient& server) {
+  std::vector<Address> addresses;
+  const Result<RespValue> list = server.ask({"COORDINATOR", "LIST"});
+  if (list.ok() && !list.value().error()) {
+    for (const RespValue& each : list.value().elements) {
+      const Result<Address> address = Address::parse(each.field("address").text);
+      if (address.ok()) addresses.push_back(address.value());
+    }
+    return addresses;
+  }
+  for (const GroupMember& member : members_in(server, "cluster.coordinators")) {
+    addresses.push_back(Address::tcp(member.host, member.resp_port));
+  }
+  return addresses;
+}
+
+// What the server knows, or the one that it names in its place.
+Result<ClusterStatus> ask_one(RespClient& server, bool* copies_known) {
+  Result<RespValue> views = server.ask({"VIEW", "LIST"});
+  if (!views.ok()) return views.status();
+  if (const std::string_view leader = moved_to(views.value()); !leader.empty()) {
+    const Result<Address> address = Address::parse(leader);
+    if (!address.ok()) return address.status();
+    RespClient other(server.credentials());
+    const Status connected = other.connect(address.value().host, address.value().port);
+    if (!connected.ok()) return connected;
+    return ask_one(other, copies_known);
+  }
+  if (views.value().error()) return Status::unavailable(views.value().text);
+  const Result<RespValue> nodes = server.ask({"NODE", "LIST"});
+  if (!nodes.ok()) return nodes.status();
+  ClusterStatus cluster;
+  for (const RespValue& problem : views.value().field("problems").elements) {
+    cluster.problems.push_back(problem.text);
+  }
+  cluster.revision = views.value().field("revision").number;
+  for (const RespValue& node : nodes.value().elements) cluster.nodes.push_back(node_of(node));
+  for (const RespValue& view : views.value().field("views").elements) {
+    cluster.shards.push_back(shard_of(view));
+  }
+  if (copies_known != nullptr) *copies_known = ask_copies(server, &cluster);
+  return cluster;
+}
+
+// Adds the problems and notes of the server at that address. A failure to report is a problem too.
+void ask_health(const std::string& who, const Result<Address>& at, const Credentials& credentials,
+                std::vector<std::string>* problems, std::vector<std::string>* notes) {
+  RespClient client(credentials);
+  Status status = at.status();
+  if (at.ok()) status = client.connect(at.value().host, at.value().port);
+  Result<RespValue> info = status.ok() ? client.ask({"INFO", "health"}) : status;
+  if (info.ok() && info.value().error()) info = Status::unavailable(info.value().text);
+  const auto known = [problems](const std::string& problem) {
+    return std::ranges::find(*problems, problem) != problems->end();
+  };
+  const auto add = [&](const std::string& problem) {
+    if (!known(problem)) problems->push_back(problem);
+  };
+  if (!info.ok()) return add(who + " does not say how it is: " + info.status().message());
+  for (const std::string& problem : info_problems(info.value().text)) {
+    if (!known(problem)) add(fmt::format("{}: {}", who, problem));  // several may see it
+  }
+  for (const std::string& note : info_list(info.value().text, "note")) {
+    notes->push_back(fmt::format("{}: {}", who, note));
+  }
+}
+
+// A gateway knows where the nodes are, and they know more.
+std::vector<Address> nodes_behind(RespClient& gateway) {
+  std::vector<Address> nodes;
+  const Result<RespValue> slots = gateway.ask({"CLUSTER", "SLOTS"});
+  if (!slots.ok()) return nodes;
+  for (const RespValue& range : slots.value().elements) {
+    for (size_t i = 2; i < range.elements.size(); ++i) {
+      const std::vector<RespValue>& node = range.elements[i].elements;
+      if (node.size() < 2) continue;
+      const Address at = Address::tcp(node[0].text, static_cast<uint16_t>(node[1].number));
+      const bool known =
+          std::ranges::find(nodes, at.to_string(), &Address::to_string) != nodes.end();
+      if (!known) nodes.push_back(at);
+    }
+  }
+  return nodes;
+}
+
+}  // namespace
+
+Result<ClusterStatus> ask_cluster(RespClient& server) {
+  const Result<RespValue> told = server.ask({"CONFIG", "GET", "mode"});
+  const bool known = told.ok() && told.value().elements.size() == 2;
+  const std::string mode = known ? told.value().elements[1].text : std::string();
+  if (mode == "standalone") return Status::not_found("a server of no cluster");
+  const std::vector<Address> coordinators = coordinators_of(server);
+  if (coordinators.empty()) return Status::not_found("a server of no cluster with coordinators");
+  bool copies_known = false;
+  Result<ClusterStatus> cluster = Status::unavailable("no coordinator answers");
+  const auto ask_each = [&](const std::vector<Address>& servers, bool* know_copies) {
+    for (const Address& each : servers) {
+      RespClient other(server.credentials());
+      if (cluster.ok() || !other.connect(each.host, each.port).ok()) continue;
+      cluster = ask_one(other, know_copies);
+    }
+  };
+  // Nodes know what was decided, and only the coordinator that leads how the copies are.
+  if (mode == "coordinator") {
+    cluster = ask_one(server, &copies_known);
+  } else {
+    ask_each(coordinators, &copies_known);
+    if (!cluster.ok()) cluster = ask_one(server, nullptr);
+  }
+  if (!cluster.ok()) ask_each(nodes_behind(server), nullptr);
+  if (!cluster.ok()) return cluster;
+  std::vector<std::string>& problems = cluster.value().problems;
+  std::vector<std::string>& notes = cluster.value().notes;
+  if (!copies_known) problems.emplace_back("no coordinator tells how the copies are");
+  for (const Address& each : coordinators) {
+    ask_health("coordinator " + each.to_string(), each, server.credentials(), &problems, &notes);
+  }
+  for (const NodeStatus& node : cluster.value().nodes) {
+    if (node.state == "down") continue;  // already among the problems
+    ask_health(fmt::format("node {}", node.id), Address::parse(node.address), server.credentials(),
+               &problems, &notes);
+  }
+  return cluster;
+}
+
+const RespValue* listed_member(const RespValue& shard_info, int64_t node) {
+  for (const RespValue& member : shard_info.field("members").elements) {
+    if (member.field("node").number == node) return &member;
+  }
+  return nullptr;
+}
+
+void ask_group(RespClient& server, std::vector<std::string>* problems,
+               std::vector<std::string>* notes) {
+  // With cluster.first_nodes, cluster.members may list nodes that have yet to be started.
+  const Result<RespValue> first = server.ask_ok({"CONFIG", "GET", "cluster.first_nodes"});
+  const Result<RespValue> shard = server.ask_ok({"SHARD", "INFO"});
+  const bool grows =
+      first.ok() && shard.ok() && first.value().field("cluster.first_nodes").text != "0";
+  for (const GroupMember& member : members_in(server, "cluster.members")) {
+    if (grows && listed_member(shard.value(), member.node) == nullptr) continue;
+    ask_health(fmt::format("node {}", member.node), Address::tcp(member.host, member.resp_port),
+               server.credentials(), problems, notes);
+  }
+}
+
+Result<std::unique_ptr<RespClient>> connect_to_leader(const ServerChoice& server) {
+  const Result<Credentials> credentials = server.credentials();
+  if (!credentials.ok()) return credentials.status();
+  std::vector<Address> to_ask = {Address::tcp(server.host, server.port)};
+  std::string why = "this server is of no cluster with coordinators";
+  for (size_t i = 0; i < to_ask.size(); ++i) {
+    auto client = std::make_unique<RespClient>(credentials.value());
+    if (Status status = client->connect(to_ask[i].host, to_ask[i].port); !status.ok()) {
+      if (i == 0) return status;
+      continue;
+    }
+    const Result<RespValue> answer = client->ask({"SHARD", "BALANCE"});
+    if (answer.ok() && !answer.value().error()) return client;
+    if (answer.ok()) why = answer.value().text;
+    if (i > 0) continue;
+    if (const std::string_view leader = answer.ok() ? moved_to(answer.value()) : "";
+        !leader.empty()) {
+      if (const Result<Address> at = Address::parse(leader); at.ok()) to_ask.push_back(at.value());
+    }
+    for (const Address& each : coordinators_of(*client)) to_ask.push_back(each);
+  }
+  return Status::unavailable(why);
+}
+
+std::string format_cluster(const ClusterStatus& cluster, bool colours) {
+  std::string out = fmt::format("cluster   revision {}\n", cluster.revision);
+  out += fmt::format("\n{:>5}  {:<9} {:<22} {:>9} {:>6} {:>10}\n", "node", "state", "address",
+                     "primaries", "copies", "silent ms");
+  for (const NodeStatus& node : cluster.nodes) {
+    out += fmt::format("{:>5}  {} {:<22} {:>9} {:>6} {:>10}\n", node.id,
+                       painted(fmt::format("{:<9}", node.state), node.state == "down", colours),
+                       node.address, node.primaries, node.copies, or_dash(node.silent_ms));
+  }
+  out += fmt::format("\n{:>5}  {:<9} {:>6} {:>8}  {:<24} {}\n", "shard", "view", "epoch", "primary",
+                     "copies (entries behind)", "slots");
+  for (const ShardStatus& shard : cluster.shards) {
+    std::string copies;
+    for (const ClusterStatus::Copy& copy : shard.copies) {
+      copies +=
+          fmt::format("{}{} ({})", copies.empty() ? "" : " ", copy.node, or_dash(copy.behind));
+    }
+    out += fmt::format("{:>5}  {} {:>6} {:>8}  {:<24} {}\n", shard.id,
+                       painted(fmt::format("{:<9}", shard.phase), shard.phase != "active", colours),
+                       shard.epoch, shard.primary, copies,
+                       shard.device.empty() ? shard.slots : shard.device);
+  }
+  return out;
+}
+
+std::string format_problems(const std::vector<std::string>& problems, bool colours) {
+  std::string out;
+  for (const std::string& problem : problems) out += painted(problem, true, colours) + "\n";
+  return problems.empty() ? painted("all is well", false, colours) + "\n" : out;
+}
+
+}  // namespace holdfast

@@ -1,0 +1,153 @@
+// See dashboard.h.
+#include "node/dashboard/dashboard.h"
+
+#include <algorithm>
+#include <array>
+#include <memory>
+#include <utility>
+
+#include "base/random.h"
+#include "base/sha.h"
+#include "gateway/gateway.h"
+#include "node/dashboard/known_status.h"
+#include "server/metrics/server_figures.h"
+#include "server/server.h"
+
+namespace holdfast {
+namespace {
+
+// The page runs no script but its own, which a fresh nonce marks, and cannot be framed. It may
+// connect anywhere, because it looks for other coordinators.
+HttpAnswer page() {
+  constexpr std::string_view kMark = "NONCE";
+  std::array<uint8_t, 16> bytes{};
+  secure_bytes(bytes.data(), bytes.size());
+  const std::string nonce = to_hex(bytes);
+  std::string body(dashboard_page());
+  for (size_t at = body.find(kMark); at != std::string::npos; at = body.find(kMark, at)) {
+    body.replace(at, kMark.size(), nonce);
+  }
+  return {.type = "text/html; charset=utf-8",
+          .body = std::move(body),
+          .headers = "Content-Security-Policy: default-src 'none'; script-src 'nonce-" + nonce +
+                     "'; style-src 'nonce-" + nonce +
+                     "'; img-src data:; connect-src 'self' http: https:; base-uri 'none'; "
+                     "form-action 'none'; frame-ancestors 'none'\r\n"
+                     "Referrer-Policy: no-referrer\r\n"};
+}
+
+Dashboard::Hooks hooks_of(Server& server, Gateway* gateway, std::function<PeerNet*()> net) {
+  Dashboard::Hooks hooks;
+  hooks.own = [of_server = std::make_shared<ServerFigures>(server), gateway] {
+    Figures figures = of_server->take();
+    if (gateway != nullptr) add_gateway(*gateway, &figures);
+    return figures;
+  };
+  hooks.net = std::move(net);
+  hooks.address = [&server] { return own_address(server); };
+  const auto map = [&server]() -> const ClusterMap* {
+    const ServerHooks& known = server.hooks();
+    if (known.admin != nullptr) return &known.admin->map();
+    return known.cluster_map ? known.cluster_map() : nullptr;
+  };
+  const Mode mode = server.options().mode;
+  hooks.serves_data = [mode, map](NodeId node) {
+    if (mode == Mode::kStandalone) return true;
+    return map() != nullptr && map()->node(node) != nullptr;
+  };
+  if (mode == Mode::kStorage) {
+    hooks.is_coordinator = [&server, map](NodeId node) {
+      const auto has = [node](const std::vector<GroupMember>& all) {
+        return std::ranges::find(all, node, &GroupMember::node) != all.end();
+      };
+      return has(server.options().cluster_coordinators) ||
+             (map() != nullptr && has(map()->coordinators));
+    };
+  }
+  hooks.status = [&server](const FiguresExchange& figures) {
+    return known_status(server, figures);
+  };
+  return hooks;
+}
+
+}  // namespace
+
+void add_gateway(Gateway& gateway, Figures* figures) {
+  figures->clients += gateway.clients().all().size();
+  if (!figures->more) figures->more = MoreFigures{};
+  auto& links = figures->more->links;
+  for (const Backend* link : gateway.context().backends) {
+    if (link->connected() && links.size() < MoreFigures::kMaxLinks) ++links[link->address()];
+  }
+}
+
+std::string dashboard_url(const Address& http, const std::string& address) {
+  const Result<Address> own = Address::parse(address);
+  if (!own.ok()) return {};
+  const bool near = own.value().is_loopback() || own.value().host == "localhost";
+  if (http.is_loopback() && !near) return {};
+  const std::string& host = listens_everywhere(http.host) ? own.value().host : http.host;
+  return "http://" + Address::tcp(host, http.port).to_string();
+}
+
+Dashboard::Dashboard(Reactor& reactor, NodeId self, Hooks hooks)
+    : hooks_(std::move(hooks)),
+      exchange_(reactor, self, {[this] { return own(); }, hooks_.net, hooks_.serves_data}) {}
+
+Dashboard::Dashboard(Server& server, Gateway* gateway, std::function<PeerNet*()> net)
+    : Dashboard(server.reactor(), server.options().cluster_node,
+                hooks_of(server, gateway, std::move(net))) {}
+
+Figures Dashboard::own() const {
+  Figures figures = hooks_.own();
+  for (const Address& http : http_) {
+    if (figures.url.empty()) figures.url = dashboard_url(http, hooks_.address());
+  }
+  return figures;
+}
+
+void Dashboard::open(HttpServer& http) {
+  http_ = http.addresses();
+  for (const std::string path : {"/", "/api/cluster"}) {
+    http.on(path, [this, path](const HttpRequest&) { return answer(path); });
+  }
+  if (hooks_.status && !hooks_.is_coordinator) exchange_.show();
+}
+
+// A storage node shows what it knows itself only while it reaches no coordinator.
+HttpAnswer Dashboard::answer(std::string_view path) {
+  if (!hooks_.status || reaches_coordinator()) {
+    if (const std::string url = elsewhere(); !url.empty()) {
+      return {.status = 302,
+              .body = "The coordinators show the cluster: " + url + std::string(path) + "\n",
+              .headers = "Location: " + url + std::string(path) + "\r\n"};
+    }
+    return {.status = 503,
+            .body =
+                "The coordinators show the cluster, and none tells where: set http.port there. "
+                "holdfast status shows the same.\n"};
+  }
+  if (hooks_.is_coordinator) exchange_.show();
+  if (path == "/") return page();
+  return {.type = "application/json", .body = cluster_json(hooks_.status(exchange_))};
+}
+
+bool Dashboard::reaches_coordinator() const {
+  const PeerNet* net = hooks_.is_coordinator ? hooks_.net() : nullptr;
+  if (net == nullptr) return false;
+  return std::ranges::any_of(net->nodes(), [&](NodeId node) {
+    return hooks_.is_coordinator(node) && net->link(node)->up();
+  });
+}
+
+// Returns the URL of a coordinator that shows the cluster, or "" if none is known.
+std::string Dashboard::elsewhere() const {
+  for (const NodeId node : exchange_.nodes()) {
+    const std::string& url = exchange_.of(node)->url;
+    if (url.empty() || hooks_.net()->link(node) == nullptr) continue;
+    if (!hooks_.is_coordinator || hooks_.is_coordinator(node)) return url;
+  }
+  return {};
+}
+
+}  // namespace holdfast

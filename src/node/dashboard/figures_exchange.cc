@@ -1,0 +1,74 @@
+// See figures_exchange.h.
+#include "node/dashboard/figures_exchange.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace holdfast {
+
+constexpr int64_t kFreshNs = 3'500'000'000;  // some messages may be late or lost
+
+void FiguresExchange::show() {
+  shows_ = true;
+  start();
+}
+
+void FiguresExchange::receive(NodeId from, const Figures& figures) {
+  told_[from] = {figures, now_ns()};
+  start();
+}
+
+void FiguresExchange::start() {
+  if (std::exchange(runs_, true)) return;
+  (void)hooks_.own();  // it counts from now on
+  reactor_.run_after(kEachMs, lifetime_.guard([this] { each_second(); }));
+}
+
+void FiguresExchange::each_second() {
+  told_.erase(self_);
+  std::erase_if(told_,
+                [this](const auto& each) { return now_ns() - each.second.at_ns > kFreshNs; });
+  runs_ = shows_ || !told_.empty();
+  if (!runs_) return;
+  PeerNet* net = hooks_.net();
+  const std::vector<NodeId> asks = nodes();
+  told_[self_] = {hooks_.own(), now_ns()};
+  if (net != nullptr) {
+    for (const NodeId node : shows_ ? net->nodes() : asks) tell(*net, node);
+  }
+  if (shows_) add_point();
+  reactor_.run_after(kEachMs, lifetime_.guard([this] { each_second(); }));
+}
+
+void FiguresExchange::tell(PeerNet& net, NodeId node) const {
+  const PeerLink* link = net.link(node);
+  if (link == nullptr || !link->has(kFeatureFigures)) return;
+  Figures figures = told_.at(self_).figures;
+  if (!link->has(kFeatureMoreFigures)) figures.more.reset();
+  net.send({0, 0, net.self(), {node, 0}, std::move(figures)});
+}
+
+void FiguresExchange::add_point() {
+  LoadPoint point;
+  for (const auto& [node, told] : told_) {
+    if (!hooks_.serves_data(node)) continue;
+    point.commands += told.figures.commands;
+    point.commit_median_us = std::max(point.commit_median_us, told.figures.commit_median_us);
+    point.commit_p99_us = std::max(point.commit_p99_us, told.figures.commit_p99_us);
+  }
+  load_.push_back(point);
+  if (load_.size() > kPoints) load_.pop_front();
+}
+
+const Figures* FiguresExchange::of(NodeId node) const {
+  const auto found = told_.find(node);
+  return found == told_.end() ? nullptr : &found->second.figures;
+}
+
+std::vector<NodeId> FiguresExchange::nodes() const {
+  std::vector<NodeId> all;
+  for (const auto& [node, told] : told_) all.push_back(node);
+  return all;
+}
+
+}  // namespace holdfast

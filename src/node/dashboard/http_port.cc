@@ -1,0 +1,45 @@
+// See http_port.h.
+#include "node/dashboard/http_port.h"
+
+#include <utility>
+
+#include "base/log.h"
+#include "node/bind_each.h"
+#include "node/first_start.h"
+#include "node/machine/machine_node.h"
+
+namespace holdfast {
+Result<std::unique_ptr<HttpServer>> open_http(const NodeSystem& system, const Options& options,
+                                              HttpPages pages) {
+  if (options.http_port == 0) return std::unique_ptr<HttpServer>();
+  auto server = std::make_unique<HttpServer>(system.reactor, system.net,
+                                             [&options] { return options.dashboard_password(); });
+  const auto live = [](const HttpRequest&) { return HttpAnswer{.body = "alive\n"}; };
+  const auto ready = [why_not = pages.why_not_ready, machine = system.machine](const HttpRequest&) {
+    std::string why = why_not();
+    if (why.empty() && machine != nullptr) why = machine->figures->why_not_ready();
+    return why.empty() ? HttpAnswer{.body = "ready\n"}
+                       : HttpAnswer{.status = 503, .body = "not ready: " + why + "\n"};
+  };
+  server->on("/live", live, HttpAccess::kOpen);
+  server->on("/ready", ready, HttpAccess::kOpen);
+  server->on("/metrics", [add_metrics = std::move(pages.add_metrics)](const HttpRequest&) {
+    MetricSheet sheet(MetricSheet::Form::kPrometheus);
+    add_metrics(sheet);
+    return HttpAnswer{.type = MetricSheet::kHttpType, .body = sheet.text()};
+  });
+  const Status bound =
+      bind_each(options.http_bind, options.http_port, "http.port",
+                [&server](const Address& address) { return server->listen({address}); });
+  if (!bound.ok()) return bound;
+  if (server->addresses().empty()) {
+    return Status::unavailable("http.bind: this machine has none of these addresses");
+  }
+  for (const Address& address : server->addresses()) {
+    const std::string local = local_address_of({address.host}, address.port).to_string();
+    log_info("listening", {{"http", address.to_string()}, {"dashboard", "http://" + local + "/"}});
+  }
+  return server;
+}
+
+}  // namespace holdfast

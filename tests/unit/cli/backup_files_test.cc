@@ -1,0 +1,264 @@
+// The files of a backup: whatever ends the one who writes them, what is named there is there, and
+// it goes on behind that.
+#include "cli/backup/backup_files.h"
+
+#include <doctest/doctest.h>
+
+#include <algorithm>
+
+#include "base/codec.h"
+#include "base/random.h"
+#include "cli/backup/moment.h"
+#include "resp/protocol/append_command.h"
+#include "store/effects/entry_text.h"
+#include "store/rdb/rdb_value.h"
+#include "tests/support/sim/sim_disk.h"
+
+namespace holdfast::backup_files_test {
+namespace {
+
+constexpr std::string_view kPart = "backup/shard-0/1";
+
+std::string copy_of_nothing() {
+  std::string copy = "REDIS0010\xff";
+  put_fixed(copy, crc64(copy));
+  return copy;
+}
+
+LogPosition position(Seq seq) { return {1, seq, static_cast<uint32_t>(seq * 7919)}; }
+int64_t clock_ms(Seq seq) { return 1'700'000'000'000 + static_cast<int64_t>(seq) * 10; }
+
+// What a server sends for an entry. Values look like notes, too.
+std::string entry(Seq seq) {
+  std::string text =
+      "#AT:" + position_text(position(seq)) + ":" + std::to_string(clock_ms(seq)) + "\r\n";
+  const std::string value = "\r\n#AT:1:1:00000000:1\r\n" + std::string(seq % 300, 'v');
+  append_command(&text, {"SET", "k" + std::to_string(seq), value});
+  return text;
+}
+
+std::string note(Seq seq) {
+  return "#UPTO:" + position_text(position(seq)) + ":" + std::to_string(clock_ms(seq) + 5) + "\r\n";
+}
+
+void write_new(SimDisk& disk, std::optional<BackupWriter>& writer) {
+  writer.emplace(disk);
+  REQUIRE(writer->begin(std::string(kPart)).ok());
+  REQUIRE(writer->add_copy(copy_of_nothing()).ok());
+}
+
+// A whole backup.
+void write_one_entry(SimDisk& disk, std::optional<BackupWriter>& writer) {
+  REQUIRE(disk.make_directory("backup").ok());
+  REQUIRE(save_shards(disk, "backup", {{0, {0}}}).ok());
+  write_new(disk, writer);
+  REQUIRE(writer->add_log("#WHOLE\r\n" + entry(1) + note(1)).ok());
+  REQUIRE(writer->sync().ok());
+}
+
+FoundBackup found(SimDisk& disk) {
+  const Result<FoundBackup> backup = find_backup(disk, "backup");
+  return backup.ok() ? backup.value() : FoundBackup();
+}
+
+}  // namespace
+
+TEST_CASE("backup files: times are converted, and a part ends at the entry that it is told") {
+  const int64_t end_ms = clock_ms(2) - 1000;  // The server's clock says that entry 3 came later.
+  for (const std::string& rest : {entry(4) + note(4), note(3) + entry(4) + note(4)}) {
+    SimDisk disk(1);
+    BackupWriter writer(disk, [](int64_t ms) { return ms - 1000; });
+    REQUIRE(writer.begin(std::string(kPart)).ok());
+    REQUIRE(writer.add_log("#WHOLE\r\n" + entry(1) + note(1)).ok());
+    CHECK(writer.clock_ms() == clock_ms(1) + 5 - 1000);
+    writer.end_at({3, end_ms});
+    for (const char byte : entry(2) + entry(3) + rest) REQUIRE(writer.add_log({&byte, 1}).ok());
+    CHECK((writer.at() == position(3) && writer.clock_ms() == end_ms));
+    const std::string log = disk.read_file(BackupPart{0, std::string(kPart)}.log()).value();
+    CHECK(log.find(position_text(position(3)) + ":" + std::to_string(end_ms - 1)) != log.npos);
+    CHECK(log.find("k4") == log.npos);
+  }
+}
+
+TEST_CASE("backup files: through power cuts, what is named is there, and it goes on behind it") {
+  int went_on = 0;
+  for (uint64_t seed = 1; seed <= 200; ++seed) {
+    CAPTURE(seed);
+    SeededRandom random(seed);
+    SimDisk disk(seed);
+    REQUIRE(disk.make_directory("backup").ok());
+    REQUIRE(save_shards(disk, "backup", {{0, {0}}}).ok());
+    std::optional<BackupWriter> writer;
+    write_new(disk, writer);
+    std::string stream = "#WHOLE\r\n";
+    Seq sent = 0;
+    for (int step = 0; step < 60; ++step) {
+      stream += entry(++sent);
+      if (random.one_in(5)) stream += note(sent);
+      const size_t size = random.below(stream.size() + 1);
+      REQUIRE(writer->add_log(std::string_view(stream).substr(0, size)).ok());
+      stream.erase(0, size);
+      if (random.one_in(3)) REQUIRE(writer->sync().ok());
+      if (!random.one_in(12)) continue;
+      writer.reset();
+      disk.crash();
+      const std::vector<BackupPart> parts = found(disk).parts;
+      if (parts.empty()) {
+        write_new(disk, writer);
+        stream = "#WHOLE\r\n";
+        sent = 0;
+        continue;
+      }
+      REQUIRE(parts.size() == 1);
+      REQUIRE(verify_part(disk, parts[0]).ok());
+      writer.emplace(disk);
+      REQUIRE(writer->go_on(parts[0]).ok());
+      REQUIRE(writer->at() == position(writer->at().seq));
+      sent = writer->at().seq;  // the server sends what follows
+      stream.clear();
+      ++went_on;
+    }
+    ++sent;
+    REQUIRE(writer->add_log(stream + entry(sent) + note(sent)).ok());
+    REQUIRE(writer->sync().ok());
+    const std::vector<BackupPart> parts = found(disk).parts;
+    REQUIRE(parts.size() == 1);
+    CHECK(verify_part(disk, parts[0]).ok());
+    CHECK(parts[0].points.back().at == position(sent));
+    CHECK(parts[0].points.back().clock_ms == clock_ms(sent) + 5);
+    const std::string log = disk.read_file(parts[0].log()).value();
+    size_t at = 0;
+    for (Seq seq = 1; seq <= sent; ++seq) {
+      const size_t next = log.find(entry(seq), at);
+      REQUIRE(next != std::string::npos);
+      at = next + entry(seq).size();
+    }
+  }
+  CHECK(went_on > 100);
+}
+
+TEST_CASE("backup files: the part that has a moment, and what is damaged") {
+  SimDisk disk(1);
+  std::optional<BackupWriter> writer;
+  write_one_entry(disk, writer);
+  REQUIRE(writer->add_log(entry(2) + note(2)).ok());
+  REQUIRE(writer->sync().ok());
+  const std::vector<BackupPart> parts = found(disk).parts;
+  REQUIRE(parts.size() == 1);
+  CHECK(newest_moment(found(disk)) == clock_ms(2) + 5);
+  CHECK(parts_at(found(disk), clock_ms(2)).ok());
+  CHECK(parts_at(found(disk), clock_ms(0)).status().code() == Code::kNotFound);
+  CHECK(parts_at(found(disk), clock_ms(3)).status().code() == Code::kNotFound);
+
+  writer.reset();
+  const uint64_t first = parts[0].points[0].bytes;
+  REQUIRE(disk.sync_directory("backup").ok());
+  disk.rot(parts[0].log(), first + 3, 10);
+  const Status damaged = verify_part(disk, parts[0]);
+  CHECK(damaged.code() == Code::kCorrupt);
+  CHECK(damaged.message().find(moment_text(clock_ms(1) + 5)) != std::string::npos);
+}
+
+TEST_CASE("backup files: a damaged manifest is found before a restore goes by it") {
+  SimDisk disk(1);
+  std::optional<BackupWriter> writer;
+  write_one_entry(disk, writer);
+  const BackupPart part = found(disk).parts.at(0);
+  const std::string manifest = disk.read_file(part.manifest()).value();
+  CHECK(verify_part(disk, part).ok());
+  const std::string first_line = manifest.substr(0, manifest.find('\n') + 1);
+  for (const std::string& damaged : {std::string(), first_line, "file x" + manifest.substr(6)}) {
+    REQUIRE(disk.replace_file(part.manifest(), damaged).ok());
+    CHECK(verify_part(disk, part).code() == Code::kCorrupt);
+  }
+}
+
+TEST_CASE("backup files: a large value holds up nothing that follows it") {
+  SimDisk disk(1);
+  REQUIRE(disk.make_directory("backup").ok());
+  std::optional<BackupWriter> writer;
+  write_new(disk, writer);
+  std::string stream = "#WHOLE\r\n" + entry(1) + note(1);
+  stream += "#AT:" + position_text(position(2)) + ":" + std::to_string(clock_ms(2)) + "\r\n";
+  append_command(&stream, {"SET", "large", std::string(3 << 20, 'v')});
+  stream += entry(3) + note(3);
+  constexpr size_t kPart = 65536;  // of a socket
+  for (size_t at = 0; at < stream.size(); at += kPart) {
+    REQUIRE(writer->add_log(std::string_view(stream).substr(at, kPart)).ok());
+  }
+  CHECK(writer->at() == position(3));
+  CHECK(writer->caught_up());
+  REQUIRE(writer->add_log(entry(4)).ok());
+  CHECK(writer->at() == position(3));  // more may follow
+  REQUIRE(writer->add_log(entry(5)).ok());
+  CHECK(writer->at() == position(4));
+  CHECK_FALSE(writer->caught_up());
+}
+
+TEST_CASE("backup files: of a directory that was copied meanwhile, all that the log reaches") {
+  SimDisk disk(1);
+  std::optional<BackupWriter> writer;
+  write_one_entry(disk, writer);
+  BackupPart part = found(disk).parts.at(0);
+  const std::string older = disk.read_file(part.log()).value();
+  for (Seq seq = 2; seq < 5; ++seq) {
+    REQUIRE(writer->add_log(entry(seq) + note(seq)).ok());
+    REQUIRE(writer->sync().ok());
+  }
+  writer.reset();
+  // The log was read first, and within an entry.
+  const std::string newest = disk.read_file(part.log()).value();
+  const size_t second = older.size() + (entry(2) + note(2)).size();
+  REQUIRE(disk.replace_file(part.log(), std::string_view(newest).substr(0, second + 30)).ok());
+  part = found(disk).parts.at(0);
+  CHECK(part.points.back().at == position(2));
+  CHECK(verify_part(disk, part).ok());
+  // A backup goes on behind that, and leaves no gap.
+  writer.emplace(disk);
+  REQUIRE(writer->go_on(part).ok());
+  REQUIRE(writer->add_log(entry(3) + note(3)).ok());
+  REQUIRE(writer->sync().ok());
+  part = found(disk).parts.at(0);
+  CHECK(part.points.back().at == position(3));
+  CHECK(verify_part(disk, part).ok());
+  // Parts that were removed while they were copied are none.
+  REQUIRE(disk.remove(part.copy()).ok());
+  CHECK(find_backup(disk, "backup").status().code() == Code::kInvalid);
+}
+
+TEST_CASE("backup files: an entry that broke off comes again, and is there once") {
+  const std::string again = entry(2) + note(2);
+  for (size_t size = 0; size < entry(2).size(); ++size) {
+    SimDisk disk(1);
+    REQUIRE(disk.make_directory("backup").ok());
+    std::optional<BackupWriter> writer;
+    write_new(disk, writer);
+    REQUIRE(writer->add_log("#WHOLE\r\n" + entry(1) + note(1) + again.substr(0, size)).ok());
+    writer->begin_anew();
+    REQUIRE(writer->add_log(again).ok());
+    REQUIRE(writer->sync().ok());
+    const std::string log =
+        disk.read_file(std::string(kPart) + "/appendonly.aof.1.incr.aof").value();
+    CHECK(log == "#WHOLE\r\n" + entry(1) + note(1) + again);
+  }
+}
+
+TEST_CASE("backup files: a moment needs all shards that there were then") {
+  SimDisk disk(1);
+  REQUIRE(disk.make_directory("backup").ok());
+  REQUIRE(save_shards(disk, "backup", {{0, {0}}}).ok());
+  std::optional<BackupWriter> writer;
+  write_new(disk, writer);
+  for (const std::string& part : {"#WHOLE\r\n" + entry(1) + note(1), entry(2) + note(9)}) {
+    REQUIRE(writer->add_log(part).ok());
+    REQUIRE(writer->sync().ok());
+  }
+  CHECK(newest_moment(found(disk)) == clock_ms(9) + 5);
+  REQUIRE(save_shards(disk, "backup", {{0, {0}}, {clock_ms(5), {0, 1}}}).ok());
+  CHECK(parts_at(found(disk), clock_ms(4)).ok());
+  CHECK(parts_at(found(disk), clock_ms(6)).status().code() == Code::kNotFound);
+  REQUIRE(save_shards(disk, "backup", {{0, {0, 1}}}).ok());
+  CHECK_FALSE(find_backup(disk, "backup").ok());
+}
+
+}  // namespace holdfast::backup_files_test

@@ -1,0 +1,47 @@
+// What a backup's directory says of whose it is, and of what is no key.
+#include "cli/backup/backup_origin.h"
+
+#include <doctest/doctest.h>
+
+#include "tests/support/sim/sim_disk.h"
+
+namespace holdfast::backup_origin_test {
+
+TEST_CASE("backup origin: a directory is of one server, whose members may change") {
+  SimDisk disk(1);
+  REQUIRE(disk.make_directory("backup").ok());
+  const auto noted = [&disk](std::string address, std::vector<std::string> stores) {
+    return note_origin(disk, "backup", {std::move(address), std::move(stores), {}, true}, 1);
+  };
+  REQUIRE(noted("h:1", {"a", "b"}).ok());
+  CHECK(noted("h:2", {"b", "c"}).ok());
+  CHECK(noted("h:3", {"c"}).ok());
+  const Status other = noted("h:4", {"a"});
+  CHECK(other.code() == Code::kInvalid);
+  CHECK(other.message().find("backup has the backup of h:3, and h:4 is another") == 0);
+  REQUIRE(disk.remove("backup/server").ok());
+  CHECK(noted("h:4", {"a"}).ok());
+}
+
+TEST_CASE("backup origin: what there was besides keys at each moment") {
+  SimDisk disk(1);
+  REQUIRE(disk.make_directory("backup").ok());
+  using Lines = std::vector<std::string>;
+  const Lines one = {"wal \"a b\""}, two = {"feed 0 \"f\" \"*\" 5 6", "wal \"a b\""};
+  CHECK(besides_at(disk, "backup", 5).empty());
+  int64_t now_ms = 10;
+  for (const Lines& lines : {Lines(), one, one, two, Lines()}) {
+    REQUIRE(note_origin(disk, "backup", {"h:1", {"a"}, lines, true}, now_ms).ok());
+    now_ms += 10;
+  }
+  CHECK(besides_at(disk, "backup", 19).empty());
+  CHECK(besides_at(disk, "backup", 20) == one);
+  CHECK(besides_at(disk, "backup", 39) == one);
+  CHECK(besides_at(disk, "backup", 40) == two);
+  CHECK(besides_at(disk, "backup", 50).empty());
+  // Who may not ask knows nothing, and says nothing.
+  REQUIRE(note_origin(disk, "backup", {"h:2", {}, one, false}, now_ms).ok());
+  CHECK(besides_at(disk, "backup", INT64_MAX).empty());
+}
+
+}  // namespace holdfast::backup_origin_test
