@@ -24,12 +24,11 @@ int64_t now_ns() {
   return now.tv_sec * 1'000'000'000 + now.tv_nsec;
 }
 
-LinkSession session(bool secret, bool lz4) {
+LinkSession session(bool secret) {
   LinkSession made;
   made.cluster = 0x1122334455667788;
   made.self = {1, 1};
   made.peer = {2, 2};
-  made.features = lz4 ? kFeatureLz4 : 0;
   made.authenticated = secret;
   return made;
 }
@@ -75,11 +74,11 @@ size_t receive(Decoder& decoder, std::string_view bytes) {
   return messages;
 }
 
-void row(const char* name, size_t sets, bool secret, bool lz4, int64_t run_ns) {
+void row(const char* name, size_t sets, bool secret, int64_t run_ns) {
   const Message message =
       sets > 0 ? prepare(sets) : Message{5, 3, {1, 1}, {2, 2}, HeartbeatOk{4000, 1000, 1000}};
-  Encoder encoder(session(secret, lz4));
-  Decoder decoder(session(secret, lz4));
+  Encoder encoder(session(secret));
+  Decoder decoder(session(secret));
   uint64_t bytes = 0, rounds = 0;
   int64_t sending_ns = 0, receiving_ns = 0;
   while (sending_ns + receiving_ns < run_ns) {
@@ -114,9 +113,8 @@ int main(int argc, char** argv) {
   const int64_t run_ns = (argc > 1 ? std::atoll(argv[1]) : 300) * 1'000'000;
   for (const size_t sets : {0, 1, 10, 100, 1000, 10'000}) {
     const std::string what = sets == 0 ? "HeartbeatOk" : std::to_string(sets) + " SETs";
-    row((what + ", CRC").c_str(), sets, false, false, run_ns);
-    row((what + ", CRC and MAC").c_str(), sets, true, false, run_ns);
-    if (sets > 1) row((what + ", CRC, lz4").c_str(), sets, false, true, run_ns);
+    row((what + ", CRC").c_str(), sets, false, run_ns);
+    row((what + ", CRC and MAC").c_str(), sets, true, run_ns);
   }
   memory_purge();  // also links the allocator's settings of the server
   return 0;

@@ -32,7 +32,6 @@ LinkSession session() {
   made.cluster = kCluster;
   made.self = {2, 0x52};
   made.peer = {1, 0x51};
-  made.features = kFeatureLz4;
   return made;
 }
 

@@ -30,7 +30,6 @@ ClusterNode::Knobs ClusterWorld::draw_knobs() {
   options.engine_wal_bytes = (512ULL << 10) << random_.below(5);
   if (random_.one_in(4)) options.memory_limit = 64ULL << 20;
   knobs.grow_bytes = (16ULL << 10) << random_.below(5);
-  knobs.lz4 = random_.one_in(2);
   knobs.network_threads = story_.threads;
   if (!random_.one_in(3)) options.gateway_port = kGatewayPort;
   if (story_.small_queues) {

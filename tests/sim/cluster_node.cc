@@ -42,7 +42,6 @@ struct ClusterNode::Process {
   Status start(ClusterNode& node) {
     scope.emplace(reactor);
     NodeSystem system{*scope, sockets(), *node.disk_, random, node.hooks_.ended};
-    system.peers.lz4 = node.knobs_.lz4;
     system.peers.max_queue_bytes = node.knobs_.link_queue_bytes;
     system.peers.watch = node.hooks_.sends;
     system.nonce = [this] {

@@ -33,7 +33,6 @@ class ClusterNode {
   struct Knobs {
     Options options;          // of the process
     uint64_t grow_bytes = 0;  // of the data file
-    bool lz4 = false;
     bool network_threads = false;
     size_t move_chunk_bytes = MoveSource::kChunkBytes;
     size_t link_queue_bytes = PeerOptions().max_queue_bytes;

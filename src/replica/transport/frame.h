@@ -76,7 +76,7 @@ enum class FrameType : uint8_t {
   kTimeIs = 50,
 };
 
-inline constexpr uint8_t kFlagLz4 = 1;   // the payload is compressed
+// Flag 1 is reserved.
 inline constexpr uint8_t kFlagMore = 2;  // the message goes on in the next frame of its type
 // Of messages: the coordinator on the sender's node sent it, or that on the receiver's gets it,
 // instead of the member there. Never both.

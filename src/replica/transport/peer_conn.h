@@ -41,7 +41,6 @@ struct PeerOptions {
   // Each shard may queue this much of its log even when the queue is full. It exceeds
   // ReplicaOptions::window_bytes, so only entries that are sent a second time can be refused.
   size_t log_share_bytes = 16 << 20;
-  bool lz4 = false;  // offered; used when both sides offer it
   // Sees what is sent, before it is; null: nobody looks.
   std::function<void(const Message&)> watch = {};
 };

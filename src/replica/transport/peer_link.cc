@@ -135,8 +135,7 @@ void PeerLink::adopt(Greeter& greeter) {
   log_info("peer up", {{"node", session.peer.node},
                        {"store", session.peer.store},
                        {"address", greeter.address().to_string()},
-                       {"authenticated", session.authenticated},
-                       {"lz4", (session.features & kFeatureLz4) != 0}});
+                       {"authenticated", session.authenticated}});
   const auto conn = conn_;
   context_.hooks.on_link(session.peer, true);
   if (conn == conn_) conn->start(greeter.early());

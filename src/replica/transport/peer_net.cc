@@ -38,7 +38,6 @@ PeerNet::PeerNet(Reactor& reactor, Net& net, Random& random, LinkIdentity identi
   context_.identity.features |= kFeaturePublished | kFeatureBusy | kFeatureMoves | kFeatureFigures |
                                 kFeatureFeeds | kFeatureDevices | kFeatureMoreFigures;
   context_.identity.features |= kFeatureIdentity | kFeatureWatch;
-  if (options.lz4) context_.identity.features |= kFeatureLz4;
 }
 
 PeerNet::~PeerNet() {

@@ -1,8 +1,6 @@
 // See wire.h.
 #include "replica/transport/wire.h"
 
-#include <lz4.h>
-
 #include <algorithm>
 #include <cstring>
 #include <utility>
@@ -12,14 +10,8 @@
 namespace holdfast {
 namespace {
 
-// Below this a frame's cost is not its bytes.
-constexpr size_t kLeastToCompress = 512;
 // Bulk up to this is copied into the head: cheaper than one more part for the kernel.
 constexpr size_t kInlineBulk = 1024;
-// After tries in vain, compression is tried again after 1, 2, 4 .. frames, at most so many.
-constexpr uint32_t kMaxSkippedTries = 64;
-// The size of what was compressed, before the LZ4 block.
-constexpr size_t kRawSizeBytes = sizeof(uint32_t);
 // Longer messages have to be moved while they come.
 constexpr size_t kLargest = 1 << 30;
 constexpr uint8_t kCoordinatorFlags = kFlagFromCoordinator | kFlagToCoordinator;
@@ -84,13 +76,7 @@ Frame Encoder::ping(FrameType type, uint64_t token) {
 }
 
 Frame Encoder::seal(FrameHeader header, const Bytes& bytes, std::string_view fields) {
-  std::string_view bulk = bytes ? *bytes : std::string_view();
-  const bool packed = compress(bulk, fields);
-  if (packed) {
-    header.flags |= kFlagLz4;
-    bulk = {};
-    fields = packed_;
-  }
+  const std::string_view bulk = bytes ? *bytes : std::string_view();
   header.version = session_.version;
   header.cluster = session_.cluster;
   header.length = static_cast<uint32_t>(bulk.size() + fields.size());
@@ -114,33 +100,6 @@ Frame Encoder::seal(FrameHeader header, const Bytes& bytes, std::string_view fie
   }
   ++count_;
   return frame;
-}
-
-// True when packed_ is to be sent instead: it is smaller by an eighth at least.
-bool Encoder::compress(std::string_view bulk, std::string_view fields) {
-  if ((session_.features & kFeatureLz4) == 0 || bulk.size() < kLeastToCompress) return false;
-  if (skip_tries_ > 0) {
-    --skip_tries_;
-    return false;
-  }
-  unpacked_.assign(bulk).append(fields);
-  packed_.clear();
-  put_fixed(packed_, static_cast<uint32_t>(unpacked_.size()));
-  const size_t limit = unpacked_.size() - unpacked_.size() / 8 - kRawSizeBytes;
-  packed_.resize(kRawSizeBytes + limit);
-  const int size =
-      LZ4_compress_default(unpacked_.data(), packed_.data() + kRawSizeBytes,
-                           static_cast<int>(unpacked_.size()), static_cast<int>(limit));
-  if (size <= 0) {
-    fruitless_ = std::min(fruitless_ + 1, 16u);
-    skip_tries_ = std::min((1u << fruitless_) - 1, kMaxSkippedTries);
-    return false;
-  }
-  fruitless_ = 0;
-  packed_.resize(kRawSizeBytes + static_cast<size_t>(size));
-  raw_bytes_ += unpacked_.size();
-  packed_bytes_ += packed_.size();
-  return true;
 }
 
 // --- Decoder ---
@@ -217,20 +176,7 @@ Decoder::Got Decoder::take_frame(std::string_view body, const Bytes& owned) {
   Status status = check_header();
   if (!status.ok()) return broken(std::move(status));
   if (!is_message(header_.type)) return take_ping(payload);
-  if ((header_.flags & kFlagLz4) == 0) return take_payload(payload, owned);
-
-  if (payload.size() <= kRawSizeBytes) return broken(Status::corrupt("nothing is compressed"));
-  const auto raw_bytes = load_fixed<uint32_t>(payload.data());
-  if (raw_bytes > kMaxFramePayload) return broken(Status::corrupt("too much is compressed"));
-  std::string raw(raw_bytes, '\0');
-  const int size = LZ4_decompress_safe(payload.data() + kRawSizeBytes, raw.data(),
-                                       static_cast<int>(payload.size() - kRawSizeBytes),
-                                       static_cast<int>(raw_bytes));
-  if (size < 0 || static_cast<uint32_t>(size) != raw_bytes) {
-    return broken(Status::corrupt("a compressed frame is malformed"));
-  }
-  const Bytes payload_is = std::make_shared<const std::string>(std::move(raw));
-  return take_payload(*payload_is, payload_is);
+  return take_payload(payload, owned);
 }
 
 Status Decoder::check_header() const {
@@ -242,9 +188,8 @@ Status Decoder::check_header() const {
     if (ping && plain) return {};
     return Status::corrupt("unexpected " + std::string(frame_type_name(header_.type)));
   }
-  const bool lz4 = (session_.features & kFeatureLz4) != 0;
   uint8_t known = kCoordinatorFlags;
-  if (has_bulk(header_.type)) known |= lz4 ? kFlagMore | kFlagLz4 : kFlagMore;
+  if (has_bulk(header_.type)) known |= kFlagMore;
   if ((header_.flags & ~known) != 0) return Status::corrupt("a frame with unknown flags");
   if ((header_.flags & kCoordinatorFlags) == kCoordinatorFlags) {
     return Status::corrupt("a message between coordinators");

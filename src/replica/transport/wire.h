@@ -30,8 +30,7 @@
 
 namespace holdfast {
 
-// Features, offered and chosen in the handshake.
-inline constexpr uint32_t kFeatureLz4 = 1;        // the receiver takes compressed frames
+// Features, offered and chosen in the handshake. Bit 1 is reserved.
 inline constexpr uint32_t kFeaturePublished = 2;  // the receiver knows Published
 inline constexpr uint32_t kFeatureBusy = 4;       // the receiver knows Busy
 inline constexpr uint32_t kFeatureMoves = 8;      // the receiver knows moves, and maps with them
@@ -82,22 +81,12 @@ class Encoder {
   Frame next(const Payload& payload, size_t* sent);
   Frame ping(FrameType type, uint64_t token);  // kPing or kPong
 
-  uint64_t raw_bytes() const { return raw_bytes_; }        // payloads given to be compressed
-  uint64_t packed_bytes() const { return packed_bytes_; }  // what they became
-
  private:
-  bool compress(std::string_view bulk, std::string_view fields);
   Frame seal(FrameHeader header, const Bytes& bulk, std::string_view fields);
 
   const LinkSession session_;
   std::optional<HmacSha256> key_;
   uint64_t count_ = 0;
-  std::string unpacked_;     // scratch of compress()
-  std::string packed_;       // what it made
-  uint32_t skip_tries_ = 0;  // frames to send before compression is tried again
-  uint32_t fruitless_ = 0;   // tries in a row that did not pay
-  uint64_t raw_bytes_ = 0;
-  uint64_t packed_bytes_ = 0;
 };
 
 class Decoder {

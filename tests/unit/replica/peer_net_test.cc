@@ -20,7 +20,7 @@ using namespace peer_nodes;
 
 TEST_CASE("peer net: messages both ways, each under its member's name") {
   for (uint64_t seed = 1; seed <= 10; ++seed) {
-    TwoNodes two(seed, {.lz4 = seed % 2 == 0});
+    TwoNodes two(seed);
     REQUIRE(two.meet());
     SeededRandom random(seed);
     RandomMessages messages(random);

@@ -18,19 +18,18 @@ namespace {
 
 constexpr Member kSender{1, 0x51}, kReceiver{2, 0x52};
 
-LinkSession sender(bool secret = false, uint32_t features = 0) {
+LinkSession sender(bool secret = false) {
   LinkSession session;
   session.cluster = 0x1122334455667788;
   session.self = kSender;
   session.peer = kReceiver;
-  session.features = features;
   session.authenticated = secret;
   session.send_key.fill(7);
   session.receive_key.fill(8);
   return session;
 }
-LinkSession receiver(bool secret = false, uint32_t features = 0) {
-  LinkSession session = sender(secret, features);
+LinkSession receiver(bool secret = false) {
+  LinkSession session = sender(secret);
   std::swap(session.self, session.peer);
   std::swap(session.send_key, session.receive_key);
   return session;
@@ -216,21 +215,18 @@ TEST_CASE("wire: random messages come back as they were, in any pieces") {
   SeededRandom random(1);
   RandomMessages messages(random);
   for (const bool secret : {false, true}) {
-    for (const uint32_t features : {0u, kFeatureLz4}) {
-      Encoder encoder(sender(secret, features));
-      std::vector<std::string> expected;
-      std::string stream;
-      for (int i = 0; i < 600; ++i) {
-        const Message message = messages.message(kSender, kReceiver);
-        expected.push_back(MessageText::of(message));
-        stream += bytes_of(encoder, message);
-      }
-      CHECK((encoder.packed_bytes() > 0) == (features != 0));
-      for (const size_t step : {size_t{1}, size_t{33}, size_t{1000}, stream.size()}) {
-        Decoder decoder(receiver(secret, features));
-        CHECK((decode_all(decoder, stream, step) == expected));
-        CHECK(decoder.held_bytes() == 0);
-      }
+    Encoder encoder(sender(secret));
+    std::vector<std::string> expected;
+    std::string stream;
+    for (int i = 0; i < 600; ++i) {
+      const Message message = messages.message(kSender, kReceiver);
+      expected.push_back(MessageText::of(message));
+      stream += bytes_of(encoder, message);
+    }
+    for (const size_t step : {size_t{1}, size_t{33}, size_t{1000}, stream.size()}) {
+      Decoder decoder(receiver(secret));
+      CHECK((decode_all(decoder, stream, step) == expected));
+      CHECK(decoder.held_bytes() == 0);
     }
   }
 }
@@ -275,8 +271,8 @@ std::string sealed(FrameHeader header, std::string_view payload) {
   return std::string(head.data(), head.size()) + std::string(payload);
 }
 
-std::vector<std::string> decode_once(const std::string& bytes, uint32_t features = 0) {
-  Decoder decoder(receiver(false, features));
+std::vector<std::string> decode_once(const std::string& bytes) {
+  Decoder decoder(receiver());
   return decode_all(decoder, bytes, bytes.size());
 }
 
@@ -350,9 +346,9 @@ TEST_CASE("wire: headers that do not belong here") {
   CHECK(!refused({.type = FrameType::kFence}));
   CHECK(refused({.version = 2, .type = FrameType::kFence}));
   CHECK(refused({.type = FrameType::kFence, .cluster = 1}));
-  CHECK(refused({.type = FrameType::kFence, .flags = kFlagLz4}));
+  CHECK(refused({.type = FrameType::kFence, .flags = 1}));
   CHECK(refused({.type = FrameType::kFence, .flags = kFlagMore}));
-  CHECK(refused({.type = FrameType::kPrepare, .flags = kFlagLz4}, "\0\0\0\0"));  // not agreed
+  CHECK(refused({.type = FrameType::kPrepare, .flags = 1}, "\0\0\0\0"));  // reserved
   CHECK(refused({.type = FrameType::kPrepare, .flags = 16}));
   CHECK(refused({.type = FrameType::kFence, .flags = 12}));           // between coordinators
   CHECK(refused({.type = FrameType::kPrepare, .flags = kFlagMore}));  // empty
@@ -418,29 +414,27 @@ TEST_CASE(
 TEST_CASE("wire: a long message goes in fragments, and urgent ones between them") {
   SeededRandom random(3);
   for (const bool secret : {false, true}) {
-    for (const uint32_t features : {0u, kFeatureLz4}) {
-      for (const size_t size : {kFragmentBytes, kFragmentBytes + 1, 3 * kFragmentBytes + 77}) {
-        std::string entries(size, '\0');
-        for (char& c : entries) c = static_cast<char>('a' + random.below(3));
-        const Message prepare = message_of(Prepare{{2, 300, 1}, shared(entries), 299});
-        const Message heartbeat = message_of(Heartbeat{9, 300});
-        Encoder encoder(sender(secret, features));
-        const Payload payload = encode_message(prepare);
-        std::string stream;
-        std::vector<std::string> expected;
-        for (size_t sent = 0; sent != Encoder::kAllSent;) {
-          const Frame frame = encoder.next(payload, &sent);
-          CHECK(frame.size() <= kMaxFramePayload + kFrameHeaderBytes + kMacBytes);
-          stream += frame.flat();
-          if (sent == Encoder::kAllSent) break;
-          stream += bytes_of(encoder, heartbeat);
-          expected.push_back(MessageText::of(heartbeat));
-        }
-        CHECK(expected.size() == (size - 1) / kFragmentBytes);
-        expected.push_back(MessageText::of(prepare));
-        Decoder decoder(receiver(secret, features));
-        CHECK((decode_all(decoder, stream, 65536) == expected));
+    for (const size_t size : {kFragmentBytes, kFragmentBytes + 1, 3 * kFragmentBytes + 77}) {
+      std::string entries(size, '\0');
+      for (char& c : entries) c = static_cast<char>('a' + random.below(3));
+      const Message prepare = message_of(Prepare{{2, 300, 1}, shared(entries), 299});
+      const Message heartbeat = message_of(Heartbeat{9, 300});
+      Encoder encoder(sender(secret));
+      const Payload payload = encode_message(prepare);
+      std::string stream;
+      std::vector<std::string> expected;
+      for (size_t sent = 0; sent != Encoder::kAllSent;) {
+        const Frame frame = encoder.next(payload, &sent);
+        CHECK(frame.size() <= kMaxFramePayload + kFrameHeaderBytes + kMacBytes);
+        stream += frame.flat();
+        if (sent == Encoder::kAllSent) break;
+        stream += bytes_of(encoder, heartbeat);
+        expected.push_back(MessageText::of(heartbeat));
       }
+      CHECK(expected.size() == (size - 1) / kFragmentBytes);
+      expected.push_back(MessageText::of(prepare));
+      Decoder decoder(receiver(secret));
+      CHECK((decode_all(decoder, stream, 65536) == expected));
     }
   }
 }
@@ -465,40 +459,6 @@ TEST_CASE("wire: a length alone makes nothing grow") {
   const auto head = seal_header(header, {});
   CHECK((decode_once({head.data(), head.size()}) == kBroken));
   CHECK(!parse_header({head.data(), head.size()}, kMaxHandshakePayload).ok());
-}
-
-TEST_CASE("wire: compression") {
-  const Message dull = message_of(Prepare{{}, shared(std::string(100'000, 'x')), 1});
-  Encoder encoder(sender(false, kFeatureLz4));
-  const std::string bytes = bytes_of(encoder, dull);
-  CHECK(bytes.size() < 1000);
-  CHECK((decode_once(bytes, kFeatureLz4) == std::vector<std::string>{MessageText::of(dull)}));
-  CHECK((decode_once(bytes, 0) == kBroken));
-
-  SUBCASE("lies about what is in it") {
-    const FrameHeader header{
-        .type = FrameType::kPrepare, .flags = kFlagLz4, .epoch = 3, .shard = 5};
-    const std::string packed = bytes.substr(kFrameHeaderBytes);
-    CHECK((decode_once(sealed(header, packed), kFeatureLz4) != kBroken));
-    for (const uint32_t claimed : {0u, 1u, 99'999u, 1u << 20, (1u << 20) + 1, 0xffffffffu}) {
-      std::string lie = packed;
-      store_fixed(lie.data(), claimed);
-      CHECK((decode_once(sealed(header, lie), kFeatureLz4) == kBroken));
-    }
-    CHECK((decode_once(sealed(header, packed.substr(0, 4)), kFeatureLz4) == kBroken));
-    CHECK((decode_once(sealed(header, ""), kFeatureLz4) == kBroken));
-  }
-  SUBCASE("is left alone where it does not pay, and tried again") {
-    SeededRandom random(4);
-    std::string noise(10'000, '\0');
-    for (char& c : noise) c = static_cast<char>(random.next());
-    const Message loud = message_of(Prepare{{}, shared(noise), 1});
-    for (int i = 0; i < 100; ++i) CHECK(bytes_of(encoder, loud).size() > noise.size());
-    size_t packed = 0;
-    for (int i = 0; i < 100; ++i) packed += bytes_of(encoder, dull).size() < 1000 ? 1 : 0;
-    CHECK(packed > 30);
-    CHECK(packed < 100);
-  }
 }
 
 TEST_CASE("wire: rows of a snapshot") {
