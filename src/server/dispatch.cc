@@ -124,15 +124,10 @@ void Session::refuse(const Command* command, std::string_view reason) {
 void Session::execute(const ParsedRequest& request, std::span<const std::string_view> args,
                       const Route& route, int64_t now_ms, int64_t* clock_ns) {
   uint64_t& run = server_.batch().run;
-  // All commands of a followed server that came together share entries.
-  if (source != nullptr ? std::exchange(source->first_command, false) : !request.same_command)
-    ++run;
+  if (!request.same_command) ++run;
   const Command* called = Front::called(*this, request.command, args);
   if (called == nullptr) return;
-  if (source != nullptr && source->no_such_db) {
-    source->no_such_db = called->full_name != "select";
-    if (source->no_such_db) return refuse(called, errors::kDbIndex);
-  }
+  if (source != nullptr && source->no_such_db) return refuse(called, errors::kDbIndex);
   const WriteTag number = std::exchange(tag, {});
   const auto slots = std::exchange(within, nullptr);
   std::string reason = refusal(*called, args, route, number);

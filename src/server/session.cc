@@ -225,7 +225,6 @@ size_t Session::run_requests(std::string_view input) {
   const int64_t now_ms = server_.clock().wall_ms();
   server_.shards().set_access_clock(static_cast<uint32_t>(now_ms / 1000));
   last_active_ms_ = now_ms;
-  if (source != nullptr) source->first_command = true;
   const int64_t read_ns = clock_ns;
   const auto all_ran = [this] {
     refused_slots_.clear();
@@ -238,7 +237,7 @@ size_t Session::run_requests(std::string_view input) {
     prefetch_batch();
     const size_t count = batch.size();
     for (size_t i = 0; i < count && may_run(); ++i) {
-      const ParsedRequest parsed = batch[i];
+      ParsedRequest parsed = batch[i];
       const auto request_args = args_of(parsed);
       const Route route = server_.router().route(in_multi ? transaction_.get() : nullptr,
                                                  parsed.command, request_args);
@@ -255,12 +254,9 @@ size_t Session::run_requests(std::string_view input) {
         }
         break;
       }
-      if (source != nullptr && source->state == SourceStream::State::kFollows) {
-        source->at.offset += parsed.end - used;
-        const Command* command = parsed.command;
-        const bool asks = command != nullptr &&
-                          (command->full_name == "replconf" || command->full_name == "ping");
-        if (!asks) source->changed_offset = source->at.offset;
+      if (source != nullptr) {
+        source->note_request(parsed.command, parsed.end - used);
+        parsed.same_command = used > 0;  // Commands that came together share entries.
       }
       used = parsed.end;
       execute(parsed, request_args, route, now_ms, &clock_ns);

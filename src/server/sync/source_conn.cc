@@ -36,6 +36,16 @@ class ClosedConn final : public Conn {
 
 }  // namespace
 
+void SourceStream::note_request(const Command* command, uint64_t bytes) {
+  const auto is = [command](std::string_view name) {
+    return command != nullptr && command->full_name == name;
+  };
+  if (is("select")) no_such_db = false;
+  if (state != State::kFollows) return;
+  at.offset += bytes;
+  if (!is("replconf") && !is("ping")) changed_offset = at.offset;
+}
+
 SourceConn::SourceConn(std::unique_ptr<Conn> conn, SourceTerms terms,
                        std::shared_ptr<SourceStream> stream)
     : loads_(conn == nullptr),

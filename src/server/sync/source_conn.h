@@ -24,6 +24,7 @@
 #include "base/lifetime.h"
 #include "base/net/net.h"
 #include "base/reactor/reactor.h"
+#include "resp/command.h"
 #include "server/sync/followed.h"
 #include "server/sync/incoming_copy.h"
 #include "store/rdb/rdb_file.h"
@@ -41,10 +42,12 @@ struct SourceStream {
     kFollows,
   };
 
+  // The session calls this before it runs a request of `bytes`. `command` is null if it is unknown.
+  void note_request(const Command* command, uint64_t bytes);
+
   State state = State::kGreets;
   Followed at;                  // behind the newest command
   uint64_t changed_offset = 0;  // behind the newest command that was no question
-  bool first_command = false;   // of what was read last
   bool no_such_db = false;      // the newest SELECT failed: what follows is for nowhere
   bool heard = false;           // something came since somebody last looked
   bool looks_again = false;     // at a large key that may be whole by now
