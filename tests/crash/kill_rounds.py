@@ -20,7 +20,7 @@ import threading
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "integration"))
-from harness import Client, Failed, Server, check, main  # noqa: E402
+from harness import Client, Failed, Server, check  # noqa: E402
 from typed_writer import TypedWriter  # noqa: E402
 
 KEYS = 200
@@ -150,14 +150,10 @@ def run_from_command_line():
     parser.add_argument("--set", action="append", default=[], dest="sets")
     args = parser.parse_args()
     print(f"seed {args.seed}")
-    sys.argv = sys.argv[:1]
     # A small log makes checkpoints run during the load.
     sets = ["checkpoint.log_bytes=1mb"] + args.sets
-
-    def test_kill_rounds():
-        rounds(args.rounds, args.clients, args.seed, sets)
-
-    main({"test_kill_rounds": test_kill_rounds})
+    rounds(args.rounds, args.clients, args.seed, sets)
+    print("nothing that was acknowledged is lost")
 
 
 if __name__ == "__main__":

@@ -10,7 +10,8 @@ import subprocess
 import tempfile
 import time
 
-from harness import (Client, Failed, ReplyError, Server, check, check_equal, info, free_ports, main)
+from harness import (Client, Failed, ReplyError, Server, check, check_equal, info, free_ports, main,
+                     promise)
 
 SECRET = "2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b"  # of "secret"
 
@@ -411,6 +412,7 @@ def converse(pair, text):
         pair.say(name, *[w if w != '""' else "" for w in command])
 
 
+@promise
 def test_same_conversations():
     hold_conversations(2)
 
@@ -566,6 +568,7 @@ def test_same_files():
             check_equal(*[in_words_of_7_2("", c("ACL", "LIST")) for c in (ours, theirs)], "users")
 
 
+@promise
 def test_users_survive_a_restart():
     with tempfile.TemporaryDirectory(prefix="holdfast-acl-") as directory:
         path = pathlib.Path(directory) / "users.acl"

@@ -7,7 +7,7 @@ import subprocess
 import tempfile
 import time
 
-from cluster import Cluster, free_ports
+from cluster import STEADY, Cluster, free_ports
 from follow_test import Writer, same_data
 from harness import BINARY, Client, Server, check, check_equal, main, run, wait_for
 from reference import Redis, redis_since
@@ -101,7 +101,8 @@ def test_to_any_moment_through_kills():
 
 
 def test_a_cluster_into_other_shapes():
-    with Cluster(shards=2, storage=3) as cluster, tempfile.TemporaryDirectory() as directory:
+    with Cluster(STEADY, shards=2, storage=3) as cluster, \
+            tempfile.TemporaryDirectory() as directory:
         port = cluster.ports["s1"]
         wait_for("the cluster", lambda: "cluster_state:ok" in
                  run("redis-cli", "-p", port, "cluster", "info"))
@@ -120,7 +121,7 @@ def test_a_cluster_into_other_shapes():
             check_equal(c("DBSIZE"), len(keys))
             check_equal(c.pipeline([("GET", k) for k in keys]),
                         [v.encode() for v in keys.values()])
-        with Cluster(shards=5, storage=3) as other:
+        with Cluster(STEADY, shards=5, storage=3) as other:
             port = other.ports["s1"]
             wait_for("the cluster", lambda: "cluster_state:ok" in
                      run("redis-cli", "-p", port, "cluster", "info"))

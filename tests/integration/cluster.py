@@ -14,6 +14,8 @@ from harness import Client, Failed, ReplyError, Server, check_equal, free_ports,
 HERE = pathlib.Path(__file__).resolve().parent
 # For tests that run beside others, so that a slow disk causes no failover.
 PATIENT = "cluster.failure_timeout_ms=2500"
+# For tests in which no failover may happen, however busy the machine is.
+STEADY = "cluster.failure_timeout_ms=5000"
 
 
 class Relay:

@@ -13,7 +13,7 @@ import time
 import harness
 import load
 from cluster import Cluster
-from harness import ReplyError, check, check_equal, info, wait_for
+from harness import ReplyError, check, check_equal, info, promise, wait_for
 from node_packages import node_at
 
 FAILOVERS = int(os.environ.get("HOLDFAST_FAILOVERS", "3"))
@@ -149,6 +149,7 @@ def publish_everywhere(cluster):
     check("cluster_stats_messages_publish_sent:" in told, told)
 
 
+@promise
 def test_no_acknowledged_write_is_lost_when_primaries_are_killed():
     with Cluster() as cluster:
         cluster.whole()
@@ -159,6 +160,7 @@ def test_no_acknowledged_write_is_lost_when_primaries_are_killed():
               f"{statistics.median(times):.2f} s (median), {max(times):.2f} s at most")
 
 
+@promise
 def test_a_paused_primary_answers_nothing_when_it_wakes():
     with Cluster() as cluster:
         cluster.whole()

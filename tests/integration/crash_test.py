@@ -2,9 +2,10 @@
 import subprocess
 import sys
 
-from harness import ROOT, check, main
+from harness import ROOT, check, main, promise
 
 
+@promise
 def test_kill_rounds():
     done = subprocess.run([sys.executable, str(ROOT / "tests/crash/kill_rounds.py"),
                            "--rounds", "20"], capture_output=True, text=True, timeout=300)

@@ -8,7 +8,7 @@ import subprocess
 import tempfile
 
 from children import children_of, is_running
-from harness import BINARY, Client, check, check_equal, main, wait_for
+from harness import BINARY, Client, check, check_equal, main, promise, wait_for
 
 
 @contextlib.contextmanager
@@ -30,6 +30,7 @@ def figure(output, label):
     return int(re.search(label + r" +([\d,]+)", output)[1].replace(",", ""))
 
 
+@promise
 def test_nothing_is_lost():
     with demo(1) as (process, _, temporary):
         output = process.stdout.read()

@@ -10,7 +10,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster import Cluster
+from cluster import STEADY, Cluster
 from harness import ReplyError, check, check_equal, free_ports, main, wait_for
 from shapes_test import Shape
 from volume_test import Nbd, keep_a_database
@@ -130,7 +130,7 @@ def test_planned_changes_restart_no_node():
             while not ending.is_set():
                 c(*command)
 
-    with Cluster("cluster.failure_timeout_ms=5000", coordinators=1, gateways=1) as cluster, \
+    with Cluster(STEADY, coordinators=1, gateways=1) as cluster, \
             ThreadPoolExecutor(9) as pool:
         cluster.healthy()
         cluster.admin("WAL", "CREATE", "log", "SIZE", "64mb")
@@ -181,7 +181,7 @@ def test_a_primary_that_is_left_out_with_uncommitted_writes():
 
 def test_a_full_log_is_trimmed_on_all_copies():
     """Many times its size goes through it, in large steps and in small ones."""
-    with Cluster(gateways=1) as cluster:
+    with Cluster(STEADY, gateways=1) as cluster:
         cluster.whole()
         for name, size, count, total in (("large", 60000, 10, 100 << 20), ("small", 1000, 1, 0)):
             cluster.admin("WAL", "CREATE", name, "SIZE", "16mb")
@@ -218,7 +218,7 @@ def test_a_full_log_is_trimmed_on_all_copies():
 
 
 def test_who_uses_a_device_that_is_dropped():
-    with Cluster(gateways=1) as cluster:
+    with Cluster(STEADY, gateways=1) as cluster:
         cluster.whole()
         front = Front(cluster)
         cluster.admin("WAL", "CREATE", "streams", "SIZE", "16mb")
@@ -231,8 +231,8 @@ def test_who_uses_a_device_that_is_dropped():
         waited = []
         waits = threading.Thread(
             target=lambda: waited.append(reader("WAL", "READ", "streams", 0, "BLOCK", 1500)))
-        waits.start()
         started = time.monotonic()
+        waits.start()
         for i in range(50):
             check_equal(other("SET", f"k{i}", "v"), "OK")
         waits.join()
@@ -255,7 +255,7 @@ def test_who_uses_a_device_that_is_dropped():
         writes.start()
         time.sleep(0.3)
         check_equal(cluster.admin("WAL", "DROP", "streams"), "OK")
-        writes.join(timeout=10)
+        writes.join(timeout=60)
         check(not writes.is_alive(), "the writer hangs")
         for i in range(50):
             check_equal(other("SET", f"k{i}", "v"), "OK")

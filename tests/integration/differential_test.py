@@ -7,7 +7,7 @@ HOLDFAST_DIFFERENTIAL_COMMANDS sets how many requests are compared (default 100,
 import os
 import random
 
-from harness import Client, Server, check, main
+from harness import Client, Server, check, main, promise
 from reference import Redis, raw_reply, redis_since
 
 COMMANDS = int(os.environ.get("HOLDFAST_DIFFERENTIAL_COMMANDS", "100000"))
@@ -197,6 +197,7 @@ def same(seed, protocol, config="conf/memory.yaml", between=lambda start, ours: 
     check(not different, "\n".join(different.values()))
 
 
+@promise
 def test_same_replies_resp2():
     same(1, 2)
 
@@ -216,6 +217,7 @@ def test_same_replies_of_values_on_the_device():
     check(sum(freed) > 100000, f"hardly anything was forgotten: {freed}")
 
 
+@promise
 def test_same_dumps_restore():
     with Redis() as redis, Server(config="conf/memory.yaml") as server:
         with Client(redis.port) as theirs, server.client() as ours:

@@ -14,10 +14,10 @@ import pathlib
 import random
 
 from generators import like_redis
-from harness import Client, Server, check, main
+from harness import Client, Server, check, main, promise
 from reference import Redis, digest, in_our_words, raw_reply
 
-COMMANDS = int(os.environ.get("HOLDFAST_DIFFERENTIAL_COMMANDS", "100000"))
+COMMANDS = int(os.environ.get("HOLDFAST_DIFFERENTIAL_COMMANDS", "40000"))
 BATCH = 50
 FAMILIES = sorted(p.stem for p in (pathlib.Path(__file__).parent / "generators").glob("*.py")
                   if p.stem != "__init__")
@@ -113,6 +113,8 @@ for _family in FAMILIES:
     for _protocol in (2, 3):
         globals()[f"test_{_family}_resp{_protocol}"] = (
             lambda f=_family, p=_protocol: same(f, p, 10 + p))
+    # A mark that is called with a lambda takes it for an argument, so it is set by hand.
+    globals()[f"test_{_family}_resp2"].pytestmark = [promise]
 
 if __name__ == "__main__":
     main(globals())

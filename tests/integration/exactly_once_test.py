@@ -10,7 +10,7 @@ import threading
 import traceback
 
 from doors import ClusterDoors, GroupDoors, connect, doors_of
-from harness import check, check_equal, main, wait_for
+from harness import check, check_equal, main, promise, wait_for
 
 HANDOVERS = int(os.environ.get("HOLDFAST_HANDOVERS", "9"))
 KILLS = int(os.environ.get("HOLDFAST_KILLS", "2"))
@@ -127,11 +127,13 @@ def everything_happens_once(doors):
               f"{sum(len(popper.taken) for popper in poppers)} jobs")
 
 
+@promise
 def test_the_gateways_of_a_group():
     with doors_of(GroupDoors) as doors:
         everything_happens_once(doors)
 
 
+@promise
 def test_the_gateways_of_a_cluster():
     with doors_of(ClusterDoors) as doors:
         everything_happens_once(doors)

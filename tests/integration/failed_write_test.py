@@ -9,7 +9,7 @@ import tempfile
 import threading
 import time
 
-from harness import BINARY, ROOT, ReplyError, Server, check, check_equal, main, run
+from harness import BINARY, ROOT, ReplyError, Server, check, check_equal, main, promise, run
 
 CLIENTS = 4
 PIPELINE = 8
@@ -104,6 +104,7 @@ def fail_under_load(file, nth):
         check_whole(server, acked, CLIENTS * PIPELINE)
 
 
+@promise
 def test_failed_write_of_the_log():
     for nth in (1, 2, 7):
         fail_under_load("wal", nth)

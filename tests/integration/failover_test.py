@@ -17,7 +17,7 @@ import time
 import harness
 import load
 from cluster import Cluster
-from harness import Client, ReplyError, check, wait_for
+from harness import Client, ReplyError, check, promise, wait_for
 from stalled_threads import StalledThreads
 
 ROUNDS = int(os.environ.get("HOLDFAST_ROUNDS", "1"))
@@ -218,6 +218,7 @@ def one_round(cluster, kind, number, direct, through, table):
     harm.undo()
 
 
+@promise
 def test_failovers_of_every_kind():
     table = Table()
     kinds = KINDS or list(HARMS)

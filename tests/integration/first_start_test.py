@@ -14,7 +14,7 @@ import urllib.parse
 import urllib.request
 
 from certificates import Authority
-from harness import BINARY, Client, Server, check, check_equal, free_ports, main, run
+from harness import BINARY, Client, Server, check, check_equal, free_ports, main, promise, run
 
 SMALL = {"HOLDFAST_ENGINE_WAL_BYTES": "4mb"}
 
@@ -57,6 +57,7 @@ def as_flags(sets):
     return [word for each in sets for word in ("--set", each)]
 
 
+@promise
 def test_without_a_file():
     port, = free_ports(1)
     with scratch() as directory, socket.socket() as other:

@@ -12,8 +12,8 @@ import threading
 import time
 
 from generators import like_redis
-from harness import (BINARY, Client, ReplyError, Server, check, check_equal, free_ports, info,
-                     main, run, wait_for)
+from harness import (BINARY, Client, ReplyError, Server, check, check_equal, free_ports, info, main,
+                     promise, run, wait_for)
 from reference import Redis
 from replication_test import Group
 
@@ -93,6 +93,7 @@ class Writer(threading.Thread):
         self.join(timeout=60)
 
 
+@promise
 def test_it_follows_through_kills_until_clients_move_over():
     with redis() as old, Client(old.port, timeout=60) as theirs, Server() as server:
         theirs.pipeline([("SET", f"k{i}", i) for i in range(20000)])
@@ -120,6 +121,7 @@ def test_it_follows_through_kills_until_clients_move_over():
             check_equal(ours("SET", "k1", "mine"), "OK")
 
 
+@promise
 def test_its_place_is_taken_under_load():
     """Every counter's answers are 1, 2, 3, ... whichever server gave them."""
     with redis() as old, Server() as server:

@@ -11,7 +11,7 @@ import threading
 import time
 
 from follow_test import Writer, caught_up, follow, redis, replication, same_data
-from harness import Client, ReplyError, Server, check, check_equal, main, run, wait_for
+from harness import Client, ReplyError, Server, check, check_equal, main, promise, run, wait_for
 from reference import Redis
 from replication_test import Group
 
@@ -160,6 +160,7 @@ def leads(client):
     return state["role"] == "master" and state["master_failover_state"] == "no-failover"
 
 
+@promise
 def test_the_lead_goes_there_and_back():
     with redis() as other, Server() as server, server.client(timeout=60) as ours, \
             Client(other.port, timeout=60) as theirs:

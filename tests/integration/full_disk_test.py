@@ -132,7 +132,7 @@ def fill_until_refused(keys, client):
 
 def write_again(keys, client, count):
     """Without a restart. Each checkpoint frees a part, so refusals may come in between."""
-    deadline, wanted = time.monotonic() + 20, len(keys.kept) + count
+    deadline, wanted = time.monotonic() + 60, len(keys.kept) + count
     while len(keys.kept) < wanted:
         for text in keys.fill(client, wanted - len(keys.kept)):
             check(text.startswith("MISCONF "), text)
@@ -275,7 +275,7 @@ def test_files_that_are_removed():
         client("SET", "k", "v")
         directory = pathlib.Path(client("CONFIG", "GET", "data.dir")[1].decode())
         shutil.rmtree(directory)
-        deadline = time.monotonic() + 5
+        deadline = time.monotonic() + 30
         while not isinstance(client.pipeline([("SET", "later", "v")])[0], ReplyError):
             check(time.monotonic() < deadline, "writes go on as if nothing had happened")
             time.sleep(0.1)

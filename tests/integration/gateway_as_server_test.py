@@ -8,16 +8,19 @@ import random
 
 import differential_test
 import differential_types_test as types
-from cluster import Cluster
+from cluster import STEADY, Cluster
 from harness import Client, Server, check, check_equal, free_ports, info, main, wait_for
 from reference import Redis, raw_reply
 from replication_test import Group
 
 GATEWAY = "conf/cluster/gateway.yaml"
 COMMANDS = int(os.environ.get("HOLDFAST_DIFFERENTIAL_COMMANDS", "150"))  # of each family
-STEADY = "cluster.failure_timeout_ms=5000"  # a busy machine is no reason for a failover here
 KEYS = ["a", "b", "c"]  # one in each third of the slots
 running = contextlib.ExitStack()
+
+
+def teardown_module():
+    running.close()
 
 
 @functools.cache
@@ -241,5 +244,4 @@ def test_a_cluster_answers_as_a_server_where_slots_allow():
 
 
 if __name__ == "__main__":
-    with contextlib.closing(running):
-        main(globals())
+    main(globals())

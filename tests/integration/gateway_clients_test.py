@@ -13,15 +13,18 @@ import tempfile
 import urllib.parse
 import urllib.request
 
-from cluster import Cluster
+from cluster import STEADY, Cluster
 from harness import ROOT, Client, Skipped, check, check_equal, free_ports, main, run, wait_for
 from node_packages import NODE_DIRECTORY, install, node_at
 from replication_test import Group
 
-STEADY = "cluster.failure_timeout_ms=5000"  # a busy machine is no reason for a failover here
 USER = ("ACL", "SETUSER", "app", "on", ">secret", "~app:*", "&app:*", "+@all", "-@admin")
 COMMANDER = NODE_DIRECTORY / "commander"
 running = contextlib.ExitStack()
+
+
+def teardown_module():
+    running.close()
 
 
 @functools.cache
@@ -127,5 +130,4 @@ def test_redis_commander_shows_the_keys_of_a_group():
 
 
 if __name__ == "__main__":
-    with contextlib.closing(running):
-        main(globals())
+    main(globals())

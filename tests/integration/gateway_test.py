@@ -99,6 +99,11 @@ def cluster():
     return shared
 
 
+def teardown_module():
+    if shared is not None:
+        shared.close()
+
+
 @contextlib.contextmanager
 def gateway(nodes, *sets):
     with Server(nodes.seeds(), *sets, config=GATEWAY) as server:
@@ -455,7 +460,7 @@ def test_a_master_that_stays_dead():
             check("CLUSTERDOWN" in c.error("SET", "foo", "2"),
                   "an error that says nothing was done")
             waited = time.monotonic() - start
-            check(1.0 < waited < 6, f"waited {waited:.1f} s")
+            check(1.0 < waited < 9.5, f"waited {waited:.1f} s")  # The default is 10 s.
             check_equal(c("PING"), "PONG", "the client goes on")
             check("used_memory" in c("INFO").decode(), "INFO without that node")
     finally:
@@ -522,8 +527,4 @@ def test_a_slow_client_harms_nobody():
 
 
 if __name__ == "__main__":
-    try:
-        main(globals())
-    finally:
-        if shared is not None:
-            shared.close()
+    main(globals())

@@ -1,7 +1,7 @@
 """Starts real holdfast processes on free ports for the integration tests, and talks RESP to them.
 
-A test file defines functions test_*; run.sh calls main(globals()), which runs each, prints one line
-a test and the closing "N passed, N failed".
+A test file defines functions test_*, which pytest runs. Programs that are no tests import this
+file too, so it also works without pytest.
 """
 import contextlib
 import itertools
@@ -15,19 +15,27 @@ import subprocess
 import sys
 import tempfile
 import time
-import traceback
+import unittest
+
+try:
+    import pytest
+except ImportError:
+    pytest = None
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 BINARY = str(pathlib.Path(os.environ.get("HOLDFAST", ROOT / "build/holdfast")).resolve())
 START_SECONDS = 30
+DEBIAN_PYTHON = "/usr/bin/python3"
+# A test with this mark runs in `make test`; setup.cfg says what it may need.
+promise = pytest.mark.promise if pytest else lambda test: test
 
 
 class Failed(Exception):
     pass
 
 
-class Skipped(Exception):
-    """What a test needs is not there; the text says what."""
+class Skipped(unittest.SkipTest):
+    """What a test needs is not there; the text says what. pytest takes it as pytest.skip()."""
 
 
 def check(condition, what):
@@ -264,21 +272,25 @@ def info(client):
 
 
 def main(names):
-    """Runs the tests whose names contain the argument, or with "-WORD" those that lack it."""
-    passed = failed = 0
+    """Has pytest run those tests of a file whose names contain the argument, or with "-WORD" those
+    that lack it. It is a failure if none of them runs."""
+    if pytest is None:
+        if sys.executable == DEBIAN_PYTHON:
+            sys.exit("pytest is missing: scripts/deps.sh python3-pytest")
+        os.execv(DEBIAN_PYTHON, [DEBIAN_PYTHON, *sys.argv])  # Another Python is first on PATH.
     word = sys.argv[1] if len(sys.argv) > 1 else ""
-    for name, test in list(names.items()):
-        if not name.startswith("test_") or (word.lstrip("-") in name) == word.startswith("-"):
-            continue
-        start = time.monotonic()
-        try:
-            test()
-            passed += 1
-            print(f"ok      {name} ({time.monotonic() - start:.1f} s)", flush=True)
-        except Skipped as reason:
-            print(f"skipped {name}: {reason}", flush=True)
-        except Exception:  # a test may fail in any way
-            failed += 1
-            print(f"FAILED  {name}\n{traceback.format_exc()}", flush=True)
-    print(f"{passed} passed, {failed} failed")
-    sys.exit(1 if failed else 0)
+    tests = [f"{names['__file__']}::{name}" for name in names
+             if name.startswith("test_") and (word.lstrip("-") in name) != word.startswith("-")]
+    if not tests:
+        sys.exit(f"no test matches '{word}'")
+    passed = []
+
+    class Counter:
+        @staticmethod
+        def pytest_runtest_logreport(report):
+            if report.when == "call" and report.passed:
+                passed.append(report.nodeid)
+
+    os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"
+    code = pytest.main(["-v", "-rfEs", *tests], plugins=[Counter])
+    sys.exit(code or (0 if passed else "no test ran: all were skipped"))

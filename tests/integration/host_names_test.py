@@ -1,6 +1,7 @@
 """Servers whose addresses are host names. Each test runs in network and mount namespaces of its
 own, with its own /etc/hosts and name server, and without /etc/host.conf, as in a container."""
 import contextlib
+import functools
 import os
 import socket
 import subprocess
@@ -11,13 +12,24 @@ import time
 
 from harness import Server, Skipped, check, check_equal, main, run, wait_for
 
-INSIDE = "--inside"
+UNSHARE = ["unshare", "--map-root-user", "--net", "--mount"]
+
+
+def in_namespaces(test):
+    """The test runs in a process of its own, which has the namespaces."""
+    @functools.wraps(test)
+    def outside():
+        if subprocess.run([*UNSHARE, "true"], capture_output=True).returncode != 0:
+            raise Skipped("namespaces cannot be made here")
+        program = f"import host_names_test; host_names_test.{test.__name__}.__wrapped__()"
+        run(*UNSHARE, "sh", "-c", 'ip link set lo up && exec "$0" -c "$1"', sys.executable, program,
+            cwd=os.path.dirname(__file__), timeout=300)
+    return outside
 
 
 @contextlib.contextmanager
 def names(hosts):
-    if INSIDE not in sys.argv:
-        raise Skipped("namespaces cannot be made here")
+    """Only a test that runs in_namespaces may call this."""
     files = {"/etc/hosts": hosts, "/etc/host.conf": "", "/etc/nsswitch.conf": "hosts: files dns\n",
              "/etc/resolv.conf": "nameserver 127.0.0.1\n"}
     with contextlib.ExitStack() as stack:
@@ -37,6 +49,7 @@ def ping(host, port):
         return connection.recv(100)
 
 
+@in_namespaces
 def test_a_name_is_listened_on_at_every_address():
     # The first address is not one of this machine's.
     with names("192.0.2.1 both\n::1 both\n127.0.0.1 both\n127.0.0.2 both\n"):
@@ -71,6 +84,7 @@ def name_server():
             thread.join()
 
 
+@in_namespaces
 def test_a_member_that_has_not_joined_is_looked_up_seldom_and_quietly():
     def member(node):
         return Server("cluster.replication=raft", f"cluster.node={node}", "cluster.first_nodes=1",
@@ -92,9 +106,4 @@ def test_a_member_that_has_not_joined_is_looked_up_seldom_and_quietly():
 
 
 if __name__ == "__main__":
-    UNSHARE = ["unshare", "--map-root-user", "--net", "--mount"]
-    if INSIDE in sys.argv:
-        run("ip", "link", "set", "lo", "up")
-    elif subprocess.run([*UNSHARE, "true"], capture_output=True).returncode == 0:
-        os.execvp("unshare", [*UNSHARE, sys.executable, __file__, "".join(sys.argv[1:2]), INSIDE])
     main(globals())

@@ -5,7 +5,7 @@ import random
 import subprocess
 
 from cluster import PATIENT, Cluster
-from harness import Client, Server, check, check_equal, main, run, wait_for
+from harness import Client, Server, check, check_equal, main, promise, run, wait_for
 
 LIMIT_MB = 48
 VALUE = 1000
@@ -164,6 +164,7 @@ def test_the_length_of_a_collection_on_the_device_is_known():
         check_equal(info(c, "cold_values_fetched"), 1, "reads")
 
 
+@promise
 def test_a_damaged_value_is_an_error_and_nothing_else():
     with Server() as server:
         with server.client() as c:

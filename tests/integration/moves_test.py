@@ -13,7 +13,7 @@ import threading
 import time
 
 import load
-from cluster import Cluster
+from cluster import STEADY, Cluster
 from growing_test import Nodes, attempt
 from harness import (Client, Failed, ReplyError, Server, check, check_equal, free_ports, main,
                      wait_for)
@@ -94,7 +94,7 @@ def test_slots_move_under_load():
 
 def test_a_very_large_value_moves():
     """Larger than what a link to another node takes beside other messages."""
-    with Cluster(HURRY, "engine.wal_bytes=1gb", gateways=1, shards=2) as cluster:
+    with Cluster(HURRY, STEADY, "engine.wal_bytes=1gb", gateways=1, shards=2) as cluster:
         cluster.whole()
         with cluster.client("g1", timeout=60) as c:
             c("XGROUP", "CREATE", "{foo}stream", "g", "$", "MKSTREAM")
@@ -116,11 +116,12 @@ class Prober(threading.Thread):
         self.port = next(iter(ports.values()))
         self.gaps = []  # seconds between the last answer of a node and the first of the next one
         self.errors = []
+        self.answered_by = None  # the port of the last answer
         self.ending = threading.Event()
 
     def run(self):
         clients = {port: Client(port, timeout=10) for port in self.ports.values()}
-        last, by = time.monotonic(), None
+        last = time.monotonic()
         while not self.ending.is_set():
             try:
                 clients[self.port]("SET", self.key, "v")
@@ -131,9 +132,9 @@ class Prober(threading.Thread):
                     self.errors.append(str(e))
                 continue
             now = time.monotonic()
-            if by not in (None, self.port):
+            if self.answered_by not in (None, self.port):
                 self.gaps.append(now - last)
-            last, by = now, self.port
+            last, self.answered_by = now, self.port
         for client in clients.values():
             client.close()
 
@@ -145,14 +146,21 @@ class Prober(threading.Thread):
 def test_how_long_a_slot_stands_still():
     """HOLDFAST_MOVE_ROUNDS: of how many moves (20)."""
     rounds = int(os.environ.get("HOLDFAST_MOVE_ROUNDS", "20"))
-    with Cluster(shards=2) as cluster:
+    with Cluster(STEADY, shards=2) as cluster:
         cluster.whole()
         wait_for("primaries on two nodes", lambda: cluster.primary(1) != cluster.primary(2))
         prober = Prober({n: cluster.ports[n] for n in cluster.storage()}, "{foo}probe")
+
+        def write_reaches(shard):  # On a busy machine the slot could be back before the next write.
+            wait_for(f"a write at shard {shard}",
+                     lambda: prober.answered_by == cluster.ports[cluster.primary(shard)])
+
         with load.running([prober]):
+            write_reaches(2)
             for i in range(rounds):
                 ordered(cluster, "MOVE", 1 + i % 2, 12182)  # the slot of foo, which is shard 2's
                 ended(cluster)
+                write_reaches(1 + i % 2)
         check(not prober.errors, str(prober.errors[:3]))
         check(len(prober.gaps) >= rounds - 1, f"{len(prober.gaps)} handovers seen")
         gaps = sorted(1000 * gap for gap in prober.gaps)
@@ -165,7 +173,8 @@ def test_what_clients_of_other_slots_notice():
     from and to their shards. HOLDFAST_MOVE_ROUNDS: of 80 MB, also at a rate that spares them."""
     thorough = "HOLDFAST_MOVE_ROUNDS" in os.environ
     keys = 20_000 if thorough else 5000
-    with Cluster("engine.wal_bytes=512mb", shards=2, gateways=1) as cluster:
+    with Cluster(STEADY, f"engine.wal_bytes={512 if thorough else 128}mb", shards=2,
+                 gateways=1) as cluster:
         cluster.whole()
         with cluster.client("g1", timeout=60) as c:
             for first in range(0, keys, 500):

@@ -1,4 +1,5 @@
 """The Node.js packages of tests/integration/node, in the versions of its package-lock.json."""
+import fcntl
 import functools
 import re
 import shutil
@@ -14,6 +15,12 @@ NETWORK = {"ENOTFOUND", "EAI_AGAIN", "ECONNREFUSED", "ECONNRESET", "ETIMEDOUT", 
 @functools.cache
 def install(directory=NODE_DIRECTORY):
     """Installs them unless these very versions are there. Gives what keeps npm from it, or None."""
+    with open(directory / "package.json", "rb") as manifest:
+        fcntl.flock(manifest, fcntl.LOCK_EX)  # Two test files may run at once.
+        return install_alone(directory)
+
+
+def install_alone(directory):
     lock = (directory / "package-lock.json").read_bytes()
     installed = directory / "node_modules/installed-lock.json"
     if installed.exists() and installed.read_bytes() == lock:

@@ -15,7 +15,7 @@ import sys
 import textwrap
 
 import harness
-from cluster import Cluster
+from cluster import STEADY, Cluster
 from harness import ReplyError, check
 
 RECORD = pathlib.Path(__file__).with_name("offered.txt")
@@ -96,7 +96,7 @@ def nodes_of(cluster, role):
 
 def record():
     roles = collections.defaultdict(dict)
-    with Cluster(gateways=1, shards=2) as cluster:
+    with Cluster(STEADY, gateways=1, shards=2) as cluster:
         cluster.whole()
         cluster.healthy()
         for role in ROLES:
@@ -447,7 +447,7 @@ def differences(cluster):
 
 
 def test_a_gateway_answers_as_a_node_does():
-    with Cluster(gateways=1, shards=2, gateway_ports=True) as cluster:
+    with Cluster(STEADY, gateways=1, shards=2, gateway_ports=True) as cluster:
         found = cluster.undisturbed(lambda: differences(cluster))
     listed = {line.strip() for questions in KNOWN.values()
               for line in questions.split("\n")} - {""}
@@ -468,7 +468,7 @@ def test_what_every_number_of_info_means():
     out = subprocess.run([harness.BINARY, "reference", "--metrics"], capture_output=True,
                          text=True, check=True).stdout
     told = {line.split(":")[0] for line in out.splitlines()}
-    with Cluster(gateways=1, shards=2) as cluster:
+    with Cluster(STEADY, gateways=1, shards=2) as cluster:
         for door in [*nodes_of(cluster, "n"), *nodes_of(cluster, "g"), *nodes_of(cluster, "c")]:
             unknown = {*figures(cluster, door)} - told
             check(not unknown, f"{door} has figures that nothing explains: {sorted(unknown)}")
@@ -484,7 +484,7 @@ def look_for_all(cluster):
 
 
 def test_nothing_that_was_released_is_missing():
-    with Cluster(gateways=1, shards=2, gateway_ports=True) as cluster:
+    with Cluster(STEADY, gateways=1, shards=2, gateway_ports=True) as cluster:
         cluster.undisturbed(lambda: look_for_all(cluster))
 
 

@@ -10,7 +10,7 @@ import re
 import shlex
 
 from differential_test import Chooser
-from harness import Client, Server, check, main
+from harness import Client, Server, check, main, promise
 from reference import Redis, redis_since
 
 EVENTS = int(os.environ.get("HOLDFAST_DIFFERENTIAL_COMMANDS", "100000")) // 4
@@ -594,6 +594,7 @@ EVENT_ORDER = {
 }
 
 
+@promise
 def test_subscriptions():
     compare(SUBSCRIPTIONS)
 
@@ -602,6 +603,7 @@ def test_tracking():
     compare(TRACKING)
 
 
+@promise
 def test_events():
     compare(EVENT_ORDER)
 

@@ -10,7 +10,7 @@ import re
 import threading
 import time
 
-from harness import BINARY, ReplyError, check, check_equal, info, main, run
+from harness import BINARY, ReplyError, check, check_equal, info, main, promise, run
 from replication_test import Group, check_same_data, hand_over, replace_disk, wait_for, writers
 
 KEYS = int(os.environ.get("HOLDFAST_REPAIR_KEYS", "2000"))
@@ -156,6 +156,7 @@ def backup_of(group):
     return next(n for n in group.ports if n != primary)
 
 
+@promise
 def test_damaged_records_of_a_member_that_starts():
     with Group() as group:
         fill(group)
@@ -256,6 +257,7 @@ def durable_log_place(group, node):
         group.start(node)  # a checkpoint is all that it needs: once more
 
 
+@promise
 def test_a_damaged_log():
     with Group() as group:
         fill(group)

@@ -15,7 +15,7 @@ import time
 import harness
 import load
 from harness import (BINARY, Client, Failed, ReplyError, Server, check, check_equal, free_ports,
-                     info, wait_for)
+                     info, promise, wait_for)
 
 FAILOVERS = int(os.environ.get("HOLDFAST_FAILOVERS", "5"))
 
@@ -174,6 +174,7 @@ def test_a_group_forms_and_serves():
         check_same_data(group)
 
 
+@promise
 def test_no_acknowledged_write_is_lost_when_primaries_are_killed():
     with Group() as group:
         pauses = []
@@ -305,6 +306,7 @@ def test_a_wiped_backup_gets_a_snapshot_rocks():
     wiped_backup("rocks")
 
 
+@promise
 def test_a_paused_primary_acknowledges_nothing_afterwards():
     paused_primary()
 

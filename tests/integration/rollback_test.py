@@ -15,10 +15,10 @@ import threading
 
 import redis
 
-from cluster import Cluster
+from cluster import STEADY, Cluster
 from follow_test import FAMILIES
-from harness import (BINARY, ROOT, ReplyError, Server, Skipped, check, check_equal, info, main, run,
-                     wait_for)
+from harness import (BINARY, ROOT, ReplyError, Server, Skipped, check, check_equal, info, main,
+                     promise, run, wait_for)
 from node_packages import NODE_DIRECTORY, install
 
 KILLS = int(os.environ.get("HOLDFAST_ROLLBACK_KILLS", "2"))
@@ -48,6 +48,7 @@ def program(language):
     return re.search(f"```{language}\n(.*?)```", page, re.DOTALL)[1]
 
 
+@promise
 def test_commands_of_all_families():
     rng = random.Random(1)
     families = [importlib.import_module(f"generators.{f}").commands for f in FAMILIES]
@@ -134,7 +135,7 @@ def test_a_stale_version_undoes_the_upsert_before_it():
 
 def test_scripts_that_name_no_keys_in_a_cluster():
     """Such a script finds its shard while it runs; those of one transaction may find several."""
-    with Cluster(ROLLBACK, coordinators=1, storage=1, shards=2, replicas=1) as cluster:
+    with Cluster(STEADY, ROLLBACK, coordinators=1, storage=1, shards=2, replicas=1) as cluster:
         cluster.primary(1), cluster.primary(2)
         with cluster.client("s1", 30) as c:
             for key in "ab":
@@ -145,7 +146,7 @@ def test_scripts_that_name_no_keys_in_a_cluster():
 
 
 def test_other_nodes_get_no_undone_messages():
-    with Cluster(ROLLBACK, coordinators=1) as cluster:
+    with Cluster(STEADY, ROLLBACK, coordinators=1) as cluster:
         primary = cluster.primary()
         other = next(name for name in cluster.storage() if name != primary)
         cluster.healthy()
@@ -157,7 +158,7 @@ def test_other_nodes_get_no_undone_messages():
 
 
 def test_a_gateway_tells_the_setting_of_the_primaries():
-    with Cluster(coordinators=1, storage=2, gateways=1, shards=2, replicas=1) as cluster:
+    with Cluster(STEADY, coordinators=1, storage=2, gateways=1, shards=2, replicas=1) as cluster:
         cluster.whole()
         for node, told in (("s1", b"no"), ("s2", b"yes")):
             cluster.ask(node, "CONFIG", "SET", "transaction-rollback", "yes")
@@ -222,7 +223,7 @@ def test_transfers_through_a_gateway():
             if r.exists(accounts[0]):
                 audit(r)
 
-    with Cluster(coordinators=1, gateways=1) as cluster, cluster.client("g1", 60) as c:
+    with Cluster(STEADY, coordinators=1, gateways=1) as cluster, cluster.client("g1", 60) as c:
         c("MSET", *[word for account in accounts for word in (account, 100)])
         through_failovers(cluster, *[transfer] * 6, audit, audit_a_copy)
         check(len(kept) > 20 and len(undone) > 20, f"{len(kept)} kept, {len(undone)} undone")
@@ -241,7 +242,7 @@ def test_the_lock_of_the_manual():
         written.append(lock["write"](r, "count", token, int(r.get("count") or 0) + 1))
         lock["release"](r, "count", token)
 
-    with Cluster(coordinators=1, gateways=1) as cluster:
+    with Cluster(STEADY, coordinators=1, gateways=1) as cluster:
         check_equal(run(sys.executable, "-c", program("python"), cluster.ports["g1"]).split(),
                     ["True", "False"])
         through_failovers(cluster, count, count, count)
@@ -262,7 +263,7 @@ def test_the_queue_of_the_manual():
         for job in r.xpending_range(jobs, "workers", "-", "+", 10):
             stolen.extend(r.xclaim(jobs, "workers", "dead", 0, [job["message_id"]], idle=5000))
 
-    with Cluster(coordinators=1, gateways=1) as cluster, cluster.client("g1", 60) as c, \
+    with Cluster(STEADY, coordinators=1, gateways=1) as cluster, cluster.client("g1", 60) as c, \
             contextlib.ExitStack() as stack:
         command = ["node", "--input-type=module", "-e", program("js"), "worker.mjs",
                    str(cluster.ports["g1"])]

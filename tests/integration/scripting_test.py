@@ -2,7 +2,7 @@
 import re
 import time
 
-from harness import Client, Failed, Server, check, check_equal, main
+from harness import Client, Failed, Server, check, check_equal, main, promise
 from reference import Redis, check_same, in_our_words, redis_since
 
 A, B = 0, 1
@@ -301,6 +301,7 @@ def cases():
     return all_cases
 
 
+@promise
 def test_same_as_redis():
     check_same(cases(), same=known)
 
@@ -423,6 +424,7 @@ for name in ("FCALL", "FCALL_RO"):
     FUNCTIONS["info of " + name] = [(A, "COMMAND", "INFO", name)]
 
 
+@promise
 def test_same_functions_as_redis():
     check_same(FUNCTIONS, same=known)
 

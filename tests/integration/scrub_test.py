@@ -4,7 +4,7 @@ import os
 import random
 import time
 
-from harness import Server, check, check_equal, main
+from harness import Server, check, check_equal, main, promise
 
 KEYS = 20000
 
@@ -53,6 +53,7 @@ def test_scrub_beside_writes():
         check(passes >= 2, f"{passes} passes")
 
 
+@promise
 def test_scrub_finds_and_heals():
     with Server("engine.scrub_mb_per_second=1000") as server, server.client() as c:
         fill(c)

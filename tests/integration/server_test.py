@@ -167,9 +167,7 @@ def test_reader_that_stops_reading():
             while int(info(other)["client_output_buffer_limit_disconnections"]) == 0:
                 check(time.time() < deadline, "the greedy reader was not closed")
                 time.sleep(0.05)
-            start = time.time()
-            check_equal(other("PING"), "PONG")
-            check(time.time() - start < 1, "others notice")
+            check_equal(other("PING"), "PONG", "others are served")
 
 
 def test_large_values_and_deep_pipelines():

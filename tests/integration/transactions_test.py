@@ -1,6 +1,6 @@
 """Transactions: the same steps on redis-server and on Holdfast, over several connections, give the
 same bytes; effects of one EXEC survive a kill together."""
-from harness import Server, check_equal, main
+from harness import Server, check_equal, main, promise
 from reference import check_same, redis_since
 
 A, B = 0, 1  # two clients
@@ -109,6 +109,7 @@ CASES = {
 }
 
 
+@promise
 def test_same_as_redis():
     check_same(CASES, redis_options=("--enable-debug-command", "yes"))
 
@@ -130,6 +131,7 @@ def test_refused_for_memory():
     check_same({"out of memory": steps}, same=known)
 
 
+@promise
 def test_one_exec_survives_as_a_whole():
     with Server() as server:
         with server.client() as client:

@@ -167,8 +167,10 @@ def test_what_was_answered_stays():
 def keep_a_database(uri, fill, disturb=lambda: None):
     """ext4 on a loop device over nbdfuse, and SQLite on it. fill(insert) returns how many rows it
     wrote; a copy of the volume, made after disturb(), has them all."""
-    if os.geteuid() != 0 or not shutil.which("nbdfuse") or not os.path.exists("/dev/fuse"):
-        raise Skipped("needs root, nbdfuse and /dev/fuse")
+    if os.geteuid() != 0 or not os.path.exists("/dev/fuse"):
+        raise Skipped("needs root and /dev/fuse")
+    if not shutil.which("nbdfuse"):
+        raise Skipped("libnbd-bin is missing: run scripts/deps.sh")
     with tempfile.TemporaryDirectory() as directory:
         for name in ("nbd", "fs"):
             pathlib.Path(f"{directory}/{name}").mkdir()

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks the Helm chart without a Kubernetes cluster: lints it, checks what it renders against the
 # API's types, and runs its pods in network namespaces. Needs root, helm, npm, redis-cli,
-# iproute2 and python3-yaml; one test also needs conda-forge's kubernetes-server and etcd.
+# iproute2, python3-pytest and python3-yaml; one test also needs conda-forge's kubernetes-server and etcd.
 # Usage: tests/packaging/chart.sh [PART OF A TEST'S NAME]
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
@@ -10,7 +10,8 @@ missing() { echo "chart.sh: $*" >&2; exit 2; }
 command -v helm >/dev/null || missing "helm is not on PATH; see https://helm.sh/docs/intro/install," \
   "or install conda-forge's package kubernetes-helm"
 command -v ip >/dev/null || missing "ip is missing: apt-get install iproute2"
-/usr/bin/python3 -c 'import yaml' 2>/dev/null || missing "apt-get install python3-yaml"
+/usr/bin/python3 -c 'import pytest, yaml' 2>/dev/null ||
+  missing "apt-get install python3-pytest python3-yaml"
 [ "$(id -u)" = 0 ] || missing "namespaces need root: sudo env PATH=\"\$PATH\" $0"
 
 export PYTHONPATH=$here/../integration

@@ -358,6 +358,9 @@ def test_pauses_of_the_tests_above():
     check(not TOO_LONG, f"pauses above {LONGEST_PAUSE} s: {TOO_LONG}")
 
 
-if __name__ == "__main__":
+def setup_module():
     make_network()
+
+
+if __name__ == "__main__":
     main(globals())

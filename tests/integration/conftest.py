@@ -1,0 +1,41 @@
+"""Adds two rules to pytest: a test has a time limit, and a skip may have to be on a list."""
+import faulthandler
+import os
+import signal
+import sys
+
+import pytest
+
+import skips
+
+LIMIT_SECONDS = float(os.environ.get("HOLDFAST_TEST_TIMEOUT", "0"))  # With 0 there is no limit.
+CLEANUP_SECONDS = 60
+
+
+@pytest.fixture(autouse=True)
+def time_limit():
+    def expire(*_):
+        faulthandler.dump_traceback(sys.__stderr__)
+        pytest.fail(f"no end within {LIMIT_SECONDS:g} s (HOLDFAST_TEST_TIMEOUT)")
+
+    signal.signal(signal.SIGALRM, expire)
+    # The timer repeats, because the cleanup of a test that hangs may hang too.
+    signal.setitimer(signal.ITIMER_REAL, LIMIT_SECONDS, CLEANUP_SECONDS)
+    yield
+    signal.setitimer(signal.ITIMER_REAL, 0)
+
+
+def pytest_unconfigure():
+    """A thread that a failed test left behind must not keep the process from ending."""
+    signal.signal(signal.SIGALRM, signal.SIG_DFL)
+    signal.alarm(CLEANUP_SECONDS)
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport(item):
+    report = (yield).get_result()
+    if report.skipped and skips.are_strict():
+        reason = report.longrepr[2].removeprefix("Skipped: ")
+        if not skips.allow(f"{item.path.name}::{item.name}", reason):
+            report.outcome = "failed"
+            report.longrepr = f"tests/skips.txt does not allow this skip: {reason}"
