@@ -40,33 +40,51 @@ LDFLAGS := $(STATIC_LDFLAGS)
 LIBS += $(STATIC_LIBS)
 endif
 
+# Clang compiles without optimisation in half of gcc's time. Warnings are left to gcc, and the other
+# options let it use Debian's fmt.
+CLANG := clang++-22 -w -fclang-abi-compat=15 -DFMT_CONSTEVAL= -fpch-instantiate-templates
+SANITIZE := -fsanitize=address,undefined -fno-sanitize-recover=all
+
 ifeq ($(FLAVOR),release)
 CXXFLAGS += -O2 $(if $(filter amd64,$(ARCH)),-march=x86-64-v2) -DHF_JEMALLOC
 LIBS += -ljemalloc
-# A third of the time to compile a test went into making it fast; what it tests is fast all the same.
-$(B)/tests/unit/%.o: CXXFLAGS += -Og
+# What a test calls is optimised, so the test itself need not be.
+$(B)/tests/unit/%.o: CXXFLAGS += -O0
+$(B)/tests/support/%.o $(B)/tests/sim/%.o $(B)/tests/crash/%.o: CXXFLAGS += -Og
 else ifeq ($(FLAVOR),quick)
 # The least processor time for a build: no optimisation, and the standard headers are read once.
 CXXFLAGS += -O0 -g0
 PRECOMPILED := $(B)/standard.h
 else ifeq ($(FLAVOR),asan)
 # gcc sees uninitialised values in std::regex and std::function that are not there, but only here.
-CXXFLAGS += -O1 -fsanitize=address,undefined -fno-sanitize-recover=all -Wno-maybe-uninitialized
-LDFLAGS += -fsanitize=address,undefined
+CXXFLAGS += -O1 $(SANITIZE) -Wno-maybe-uninitialized
+LDFLAGS += $(SANITIZE)
+else ifeq ($(FLAVOR),quick-asan)
+CXX := $(CLANG)
+CXXFLAGS += -O0 $(SANITIZE)
+LDFLAGS += $(SANITIZE)
+PRECOMPILED := $(B)/standard.h
 else ifeq ($(FLAVOR),tsan)
 CXXFLAGS += -O1 -fsanitize=thread -Wno-maybe-uninitialized
 LDFLAGS += -fsanitize=thread
 else ifeq ($(FLAVOR),quick-tsan)
+CXX := $(CLANG)
 CXXFLAGS += -O0 -fsanitize=thread
 LDFLAGS += -fsanitize=thread
 PRECOMPILED := $(B)/standard.h
 else ifeq ($(FLAVOR),mutant)
 CXXFLAGS += -O2 -DHOLDFAST_MUTANTS
 else ifeq ($(FLAVOR),fuzz)
-CXX := clang++-22
-# What is a warning is gcc's to say.
-CXXFLAGS += -O1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -Wno-error
-LDFLAGS += -fsanitize=fuzzer,address,undefined
+CXX := $(CLANG)
+CXXFLAGS += -O1 $(SANITIZE) -fsanitize=fuzzer-no-link
+LDFLAGS += $(SANITIZE)
+else ifeq ($(FLAVOR),coverage)
+CXX := $(CLANG)
+CXXFLAGS += -O0 -g0 -fprofile-instr-generate -fcoverage-mapping -mllvm -runtime-counter-relocation
+LDFLAGS += -fprofile-instr-generate
+PRECOMPILED := $(B)/standard.h
+else
+$(error FLAVOR is release, quick, asan, quick-asan, tsan, quick-tsan, mutant, fuzz or coverage, not "$(FLAVOR)")
 endif
 
 MAIN_SRC := src/cli/main.cc
@@ -78,7 +96,7 @@ SIM_SRC := $(filter-out tests/sim/protocol_%.cc tests/sim/sim_replica.cc,$(wildc
 # A layer with all its folders is compiled as one unit, and so is each folder of tests: headers and
 # templates are then compiled once, which saves two thirds of the time. The commands are a unit of
 # their own, so that no unit keeps the others waiting. SPLIT=1 compiles each file by itself.
-COMMANDS := src/resp/commands
+COMMANDS := src/server/commands
 ALONE := $(if $(SPLIT),%,tests/support/command_fixture.cc)
 layer_of = src/$(word 2,$(subst /, ,$1))
 unit_of = $(if $(filter $(COMMANDS)/%,$1),$(COMMANDS),$(if $(filter src/%,$1),$(call layer_of,$1),$(patsubst %/,%,$(dir $1))))
@@ -89,9 +107,10 @@ MAIN_OBJ := $(B)/$(MAIN_SRC:.cc=.o)
 LIB_OBJ := $(call objects,$(LIB_SRC)) $(B)/dashboard_page.o
 TEST_OBJ := $(call objects,$(TEST_SRC))
 
-.PHONY: all build help deps run test unit integration clients crash failover moves upgrade mutants sim sim-protocol museum fuzz bench wal-bench lint tidy format \
-	asan tsan tsan-network tsan-network-build clean cluster install deb docs-check demo static static-program toolchain packages apt-repository image \
-	packages-test chart-test arm64-tools arm64-build arm64-test
+.PHONY: all build build-all help deps run demo cluster test test-all check unit integration clients crash failover moves upgrade \
+	mutants sim sim-protocol museum fuzz fuzz-corpus coverage compile-commands bench wal-bench lint tidy format reference \
+	dashboard-picture asan asan-unit tsan tsan-network tsan-network-build arm64-tools arm64-build arm64-test docs-check clean \
+	install static static-program toolchain deb packages apt-repository image packages-test chart-test
 
 all: build
 ifeq ($(B),build/release)
@@ -102,15 +121,13 @@ else
 build: $(B)/holdfast
 endif
 
-# Looked at before the first build: the file that needs what is missing may be minutes away. The
-# program that is tried has a main() of its own, and libFuzzer would bring another one.
+# The packages are checked first, because the file that needs a missing one may be minutes away.
 $(B)/packages:
 	@mkdir -p $(@D)
-	@scripts/deps.sh --check $(CXX) $(CXXFLAGS) -x c++ - -x none $(subst =fuzzer,=fuzzer-no-link,$(LDFLAGS)) $(LIBS)
+	@scripts/deps.sh --check $(CXX) $(CXXFLAGS) -x c++ - -x none $(LDFLAGS) $(LIBS)
 	@touch $@
 PREPARED := $(if $(CROSS),$(SYSROOT)/complete,$(B)/packages)
-SIM_OBJ := $(call objects,$(SIM_SRC))
-$(LIB_OBJ) $(TEST_OBJ) $(SIM_OBJ) $(MAIN_OBJ) $(B)/revision.o $(B)/packaging/static.o: | $(PREPARED) $(PRECOMPILED)
+$(B)/revision.o $(B)/dashboard_page.o: | $(PREPARED)
 
 $(B)/standard.h: | $(PREPARED)
 	@mkdir -p $(@D)
@@ -121,10 +138,6 @@ $(SYSROOT)/complete: scripts/sysroot.sh
 	@echo "fetch $(@D)"
 	@scripts/sysroot.sh $(ARCH) $(TRIPLET) $(@D)
 	@touch $@
-
-$(B)/libholdfast.a: $(LIB_OBJ)
-	@rm -f $@
-	@ar rcsT $@ $^
 
 # Written anew only when it changes, so that a commit costs no more than one link.
 $(B)/revision.cc: FORCE
@@ -141,11 +154,16 @@ $(B)/revision.o $(B)/dashboard_page.o: %.o: %.cc
 	@$(CXX) $(CXXFLAGS) -c -o $@ $<
 FORCE:
 
-$(B)/holdfast: $(MAIN_OBJ) $(B)/revision.o $(B)/libholdfast.a
-	@echo "link $@"
-	@$(CXX) $(LDFLAGS) -o $@ $^ $(LIBS)
+# The linker keeps the first copy of an inline function, so the optimised LIB_OBJ always comes first.
+define link
+@echo "link $@"
+@$(CXX) $(LDFLAGS) -o $@ $^ $(LIBS)
+endef
 
-STATIC_INPUT := $(MAIN_OBJ) $(B)/revision.o $(B)/packaging/static.o $(B)/libholdfast.a
+$(B)/holdfast: $(LIB_OBJ) $(MAIN_OBJ) $(B)/revision.o
+	$(link)
+
+STATIC_INPUT := $(LIB_OBJ) $(MAIN_OBJ) $(B)/revision.o $(B)/packaging/static.o
 $(B)/holdfast-static: $(STATIC_INPUT) $(SYSROOT)/complete
 	@echo "link $@"
 	@$(CXX) $(STATIC_LDFLAGS) -o $@ $(STATIC_INPUT) $(LIBS) $(STATIC_LIBS)
@@ -154,17 +172,43 @@ $(B)/holdfast-static: $(STATIC_INPUT) $(SYSROOT)/complete
 $(B)/holdfast-static.o: $(STATIC_INPUT) $(SYSROOT)/complete
 	@$(CXX) -r -Wl,-S -L$(SYSROOT)/usr/lib/$(TRIPLET) -static -o $@ $(STATIC_INPUT) $(LIBS) $(STATIC_LIBS)
 
-$(B)/unit_tests: $(TEST_OBJ) $(B)/libholdfast.a
-	@echo "link $@"
-	@$(CXX) $(LDFLAGS) -o $@ $^ $(LIBS)
+$(B)/unit_tests: $(LIB_OBJ) $(TEST_OBJ)
+	$(link)
 
-$(B)/%.o: %.cc
+SIMULATED := $(call objects,$(wildcard tests/support/sim/*.cc))
+$(B)/sim: $(LIB_OBJ) $(SIMULATED) $(call objects,$(SIM_SRC) tests/support/command_fixture.cc $(wildcard tests/support/history/*.cc))
+	$(link)
+
+$(B)/sim_protocol: $(LIB_OBJ) $(patsubst %,$(B)/tests/sim/%.o,protocol_main protocol_world protocol_faults sim_replica campaign)
+	$(link)
+
+$(B)/power_cut: $(LIB_OBJ) $(SIMULATED) $(B)/tests/crash/power_cut.o
+	$(link)
+
+$(B)/fuzz_%: $(LIB_OBJ) $(SIMULATED) $(B)/tests/fuzz/fuzz_%.o
+	$(link) -fsanitize=fuzzer
+
+# These programs measure one part alone: a table, the protocol between nodes, or the log.
+$(B)/%_bench: $(LIB_OBJ) $(B)/tests/bench/%_bench.o
+	$(link)
+build/wal_bench: $(B)/wal_bench
+	@ln -sf $(FLAVOR)/wal_bench $@
+
+# Each file in tests/programs is a client that is linked with hiredis.
+build/tests/%: tests/programs/%.cc
+	@mkdir -p $(@D)
+	@$(CXX) -std=c++20 -I. -O1 -g $(WARN) -Wno-conversion -o $@ $< -lhiredis -levent -lssl -lcrypto
+
+# Make would delete the objects that only a pattern names.
+.PRECIOUS: $(B)/%.o
+
+$(B)/%.o: %.cc | $(PREPARED) $(PRECOMPILED)
 	@mkdir -p $(@D)
 	@echo "c++ $<"
 	@$(CXX) $(CXXFLAGS) $(PRECOMPILED:%=-include %) -c -o $@ $<
 
 .SECONDEXPANSION:
-$(B)/%/all.o: $$(call files_in,$$*)
+$(B)/%/all.o: $$(call files_in,$$*) | $(PREPARED) $(PRECOMPILED)
 	@mkdir -p $(@D)
 	@echo "c++ $*"
 	@printf '#include "%s"\n' $(call files_in,$*) | $(CXX) $(CXXFLAGS) $(PRECOMPILED:%=-include %) -c -o $@ -x c++ -
@@ -174,7 +218,7 @@ $(B)/%/all.o: $$(call files_in,$$*)
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## */\t/' | expand -t 19
 
-deps: ## install the Debian packages that are missing
+deps: ## install the missing Debian packages, for the build and for all tests
 	@scripts/deps.sh
 
 build-all:
@@ -187,8 +231,16 @@ run: build-all ## build and start a durable server on 127.0.0.1:6380, with its d
 demo: build-all ## a small cluster loses its primary under load, and no acknowledged write
 	@exec build/holdfast demo
 
-test: deps ## everything a change must pass: lint of layers, unit, integration and client tests
+test: ## unit tests, simulators, power cuts, and the promises of the README; needs no root
+	@scripts/deps.sh --test
 	@scripts/test.sh
+
+test-all: test ## all that a change must pass: also lint, clients, the manual, upgrades, sanitizers, ARM64
+	@scripts/test.sh --rest
+
+check: tidy ## while you work: the layers, and the unit tests that are quick without optimisation
+	@scripts/deps.sh --build doctest-dev
+	@$(MAKE) --no-print-directory FLAVOR=quick unit TEST_ARGS="-tse=slow $(TEST_ARGS)"
 
 unit: ## unit tests of this flavor
 	@$(MAKE) --no-print-directory -j$(JOBS) $(B)/unit_tests
@@ -213,7 +265,7 @@ moves: build ## slots move, ROUNDS times, and a process is killed within KILLS m
 	@HOLDFAST_MOVE_ROUNDS=$(or $(ROUNDS),200) HOLDFAST_MOVE_KILLS=$(or $(KILLS),200) /usr/bin/python3 tests/integration/moves_test.py
 
 upgrade: build ## a cluster goes from each released version (built from git), or HOLDFAST_OLD, to this one and back, under load
-	@for commit in $(if $(HOLDFAST_OLD),given,a931763 0b24581 5bc569a); do \
+	@for commit in $(if $(HOLDFAST_OLD),given,$$(scripts/released_version.sh --list)); do \
 	  old=$${HOLDFAST_OLD:-$$(scripts/released_version.sh $$commit)} && \
 	  HOLDFAST_OLD=$$old /usr/bin/python3 tests/integration/upgrade_test.py || exit; done
 
@@ -233,6 +285,17 @@ museum: ## historical mistakes of replication, each made alone: the simulator mu
 
 fuzz: ## libFuzzer targets, FUZZ_SECONDS each
 	@scripts/fuzz.sh $(or $(FUZZ_SECONDS),60)
+
+fuzz-corpus: ## each libFuzzer target briefly, on its corpus
+	@scripts/fuzz.sh --corpus
+
+coverage: ## the lines that the tests reach, by folder; ONLY selects integration tests
+	@scripts/deps.sh clang-22 libclang-rt-22-dev llvm-22
+	@$(MAKE) --no-print-directory -j$(JOBS) FLAVOR=coverage $(addprefix build/coverage/,holdfast unit_tests sim sim_protocol power_cut)
+	@scripts/coverage.py $(ONLY)
+
+compile-commands: ## compile_commands.json, for clangd and other editors' tools
+	@scripts/compile_commands.py $(CXX) $(filter-out -MMD -MP -Werror,$(CXXFLAGS))
 
 bench: build build/tests/load ## side by side with Redis and Valkey of Debian 13, as ratios; BENCH_ARGS="--section NAME": one part
 	@scripts/bench.py $(BENCH_ARGS)
@@ -265,11 +328,16 @@ asan: ## all unit and integration tests under AddressSanitizer and UBSan
 	@build/asan/unit_tests
 	@HOLDFAST=build/asan/holdfast tests/integration/run.sh
 
-tsan: ## unit tests and a short load under ThreadSanitizer
+asan-unit: ## the unit tests of `make check` under AddressSanitizer and UBSan
+	@scripts/deps.sh --build clang-22 libclang-rt-22-dev doctest-dev
+	@$(MAKE) --no-print-directory FLAVOR=quick-asan unit TEST_ARGS="-tse=slow $(TEST_ARGS)"
+
+tsan: ## all unit tests under ThreadSanitizer
 	@$(MAKE) --no-print-directory FLAVOR=tsan -j$(JOBS) build build/tsan/unit_tests
 	@TSAN_OPTIONS=suppressions=tests/support/tsan.supp build/tsan/unit_tests
 
 tsan-network-build:
+	@scripts/deps.sh clang-22 libclang-rt-22-dev
 	@$(MAKE) --no-print-directory FLAVOR=quick-tsan -j$(JOBS) build build/quick-tsan/unit_tests \
 	  TEST_DIRS="$(patsubst %,tests/unit/base/%_test.cc,reactor net tls_net threaded_net)"
 
@@ -282,7 +350,7 @@ cluster: build-all ## start a local cluster (3 coordinators, 3 storage nodes, a 
 lint: tidy ## the house lint; format, lint and types of all files, or of those changed since BASE
 	@scripts/lint.sh $(BASE)
 
-tidy:
+tidy: ## the house lint alone: layers, seams, folders, paths in the manual
 	@python3 scripts/tidy.py
 
 format: ## rewrite sources with clang-format
@@ -347,43 +415,5 @@ docs-check: build ## run the commands of the README and the manual as they are w
 
 clean: ## remove what was built
 	@rm -rf build
-
-# A test program per file in tests/programs, linked with hiredis.
-build/tests/%: tests/programs/%.cc
-	@mkdir -p $(@D)
-	@$(CXX) -std=c++20 -I. -O1 -g $(WARN) -Wno-conversion -o $@ $< -lhiredis -levent -lssl -lcrypto
-
-# The protocol alone: so little that each mutant of the museum is a matter of seconds.
-PROTOCOL := base/assert base/bytes base/random base/crc32c base/status store/effects/entry replica/consensus/log_tail replica/consensus/replica_core \
-	replica/consensus/replica_leader replica/consensus/replica_follower replica/consensus/coordinated_core replica/consensus/elected_core coord/view_change
-$(B)/sim_protocol: $(patsubst %,$(B)/tests/sim/%.o,protocol_main protocol_world protocol_faults sim_replica campaign) $(PROTOCOL:%=$(B)/src/%.o)
-	@echo "link $@"
-	@$(CXX) $(LDFLAGS) -o $@ $^ $(LIBS)
-
-$(B)/sim: $(call objects,$(SIM_SRC) tests/support/command_fixture.cc $(wildcard tests/support/*/*.cc)) $(B)/libholdfast.a
-	@echo "link $@"
-	@$(CXX) $(LDFLAGS) -o $@ $^ $(LIBS)
-
-$(B)/power_cut: $(B)/tests/crash/power_cut.o $(B)/libholdfast.a
-	@echo "link $@"
-	@$(CXX) $(LDFLAGS) -o $@ $^ $(LIBS)
-
-$(B)/fuzz_%: $(B)/tests/fuzz/fuzz_%.o $(B)/libholdfast.a
-	@echo "link $@"
-	@$(CXX) $(LDFLAGS) -o $@ $^ $(LIBS)
-
-# One operation of a table, alone, at many keys: see docs/BENCHMARKS.md.
-$(B)/table_bench: $(B)/tests/bench/table_bench.o $(B)/libholdfast.a
-	@$(CXX) $(LDFLAGS) -o $@ $^ $(LIBS)
-
-# The protocol between nodes alone: see docs/PROTOCOL.md.
-$(B)/wire_bench: $(B)/tests/bench/wire_bench.o $(B)/libholdfast.a
-	@$(CXX) $(LDFLAGS) -o $@ $^ $(LIBS)
-
-# The log alone, as a device.
-$(B)/wal_bench: $(B)/tests/bench/wal_bench.o $(B)/libholdfast.a
-	@$(CXX) $(LDFLAGS) -o $@ $^ $(LIBS)
-build/wal_bench: $(B)/wal_bench
-	@ln -sf $(FLAVOR)/wal_bench $@
 
 -include $(shell find $(B) -name '*.d' 2>/dev/null)

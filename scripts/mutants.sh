@@ -7,7 +7,7 @@ jobs=$(nproc)
 make --no-print-directory -s -j"$jobs" build/release/power_cut build/release/unit_tests || exit 1
 rm -rf build/mutant && cp -r build/release build/mutant
 for source in $(grep -l base/mutant.h -r src --include='*.cc'); do
-  rm -f "build/mutant/${source%.cc}.o" "build/mutant/${source%/*}/all.o"
+  rm -f "build/mutant/$(cut -d/ -f1,2 <<<"$source")/all.o"
 done
 make --no-print-directory -s -j"$jobs" FLAVOR=mutant build/mutant/power_cut \
   build/mutant/unit_tests >/dev/null || exit 1

@@ -1,5 +1,5 @@
-// Clock: the only way to the time. RealClock asks the kernel at each call; SimClock (base/sim) is
-// moved by the simulator.
+// Clock: the only way to the time. RealClock asks the kernel at each call; SimClock
+// (tests/support/sim) is moved by the simulator.
 //
 // Never cached per turn: a lease check against a stale "now" would be wrong after a pause, so each
 // call is a fresh reading. Code that wants one instant for a whole command reads once and passes

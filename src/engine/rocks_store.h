@@ -16,14 +16,14 @@
 
 namespace holdfast {
 
-using StoreUuid = std::array<unsigned char, 16>;
+using RocksUuid = std::array<unsigned char, 16>;
 
 struct RocksStore {
   std::unique_ptr<rocksdb::DB> db;
   rocksdb::ColumnFamilyHandle* state = nullptr;
   rocksdb::ColumnFamilyHandle* log = nullptr;
   rocksdb::ColumnFamilyHandle* records = nullptr;
-  StoreUuid uuid{};  // drawn when the store was made
+  RocksUuid uuid{};  // drawn when the store was made
 
   RocksStore() = default;
   RocksStore(const RocksStore&) = delete;

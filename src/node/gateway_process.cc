@@ -10,9 +10,9 @@ namespace {
 // Connects to every primary as soon as the map tells of it, and again when a connection broke: a
 // balancer that looks at /ready sends the first client only then.
 void stay_connected(Gateway& gateway) {
-  constexpr int64_t kLookMs = 100;
+  constexpr int64_t kPollMs = 100;
   (void)gateway.why_not_ready();  // which connects to one more
-  gateway.run_after(kLookMs, [&gateway] { stay_connected(gateway); });
+  gateway.run_after(kPollMs, [&gateway] { stay_connected(gateway); });
 }
 
 }  // namespace

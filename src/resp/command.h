@@ -1,7 +1,7 @@
 // Commands as data: what each command is called, takes, touches and does. One table of these rows
 // drives dispatch, COMMAND, error texts, ACL and the gateway's routing.
 //
-// A family of commands is one file in resp/commands/ that ends with its rows. Adding a command is
+// A family of commands is one file in server/commands/ that ends with its rows. Adding a command is
 // adding a handler and a row there.
 #pragma once
 

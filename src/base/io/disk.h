@@ -1,6 +1,6 @@
-// Disk: the only way to files and devices. Real: RealDisk. Simulated: SimDisk (base/sim), which
-// keeps what was written apart from what was flushed, and at a crash loses, tears and reorders the
-// rest under one seed; it can also rot bits, fail reads and flushes, and fill up.
+// Disk: the only way to files and devices. Real: RealDisk. Simulated: SimDisk (tests/support/sim),
+// which keeps what was written apart from what was flushed, and at a crash loses, tears and
+// reorders the rest under one seed; it can also rot bits, fail reads and flushes, and fill up.
 //
 // Errors: a short read is an error (kCorrupt when the file ends early); every error names the file
 // and offset. A failed write or sync means that nothing about unflushed data may be assumed: the

@@ -1,8 +1,8 @@
 // Net: the only way to sockets. Stream connections and listeners in readiness style: the owner is
 // told that it can read or write and then moves bytes itself, so nothing is copied on the way.
 //
-// Real: LibeventNet (TCP and unix sockets). Simulated: SimNet (base/sim), which delays, splits,
-// clogs and cuts streams under one seed.
+// Real: LibeventNet (TCP and unix sockets). Simulated: SimNet (tests/support/sim), which delays,
+// splits, clogs and cuts streams under one seed.
 //
 // Threads: the reactor's only, but see Conn::move_to(). Ownership: destroying a Conn or Listener
 // closes it; neither calls its handler afterwards. A handler may destroy its own Conn inside a

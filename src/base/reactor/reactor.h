@@ -6,7 +6,7 @@
 // are written: once a turn, not once a command.
 //
 // Threads: everything but post() and busy_ns() is called on the reactor's thread only.
-// The real one is LibeventReactor; the simulated one (base/sim) runs on virtual time.
+// The real one is LibeventReactor; the simulated one (tests/support/sim) runs on virtual time.
 #pragma once
 
 #include <cstdint>

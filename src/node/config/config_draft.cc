@@ -7,6 +7,7 @@
 #include "base/text/plain_text.h"
 #include "node/config/typed.h"
 #include "options/option_kinds.h"
+#include "options/option_lists.h"
 
 namespace holdfast {
 namespace {

@@ -1,4 +1,4 @@
-// SimInode: the content of one file of SimDisk. Internal to base/sim.
+// SimInode: the content of one file of SimDisk. Internal to this folder.
 //
 // Invariant: `seen` is `durable` with every unflushed change applied in order (but for a
 // misdirected write, which both tell in the same wrong way, and rot, which turns the bit in both).

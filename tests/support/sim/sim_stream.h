@@ -1,5 +1,5 @@
 // SimStream: one connection inside SimNet, with its two ends; SimFabric: what all streams of one
-// network share. Internal to base/sim.
+// network share. Internal to this folder.
 //
 // Side 0 connected, side 1 accepted. Pipe i carries what side i writes.
 // Invariants:

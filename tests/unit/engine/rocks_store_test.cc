@@ -67,12 +67,12 @@ class LockHolder {
 
 TEST_CASE("rocks store: made once; its uuid stays and differs from another's") {
   ScratchDirectory scratch;
-  StoreUuid uuid;
+  RocksUuid uuid;
   {
     RocksStore store;
     REQUIRE(open_rocks_store(scratch.file("a"), &store).ok());
     uuid = store.uuid;
-    CHECK(uuid != StoreUuid{});
+    CHECK(uuid != RocksUuid{});
   }
   RocksStore again, other;
   REQUIRE(open_rocks_store(scratch.file("a"), &again).ok());
