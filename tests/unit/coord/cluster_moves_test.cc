@@ -243,8 +243,8 @@ TEST_CASE("cluster moves: a shard that is lost while slots go to it, come from i
   CHECK(cluster.refusal(order).find("is connected: it is not lost") != std::string::npos);
   for (const NodeId node : order.nodes) cluster.world.nodes[node].up = false;
   cluster.world.run(1500);
-  CHECK(cluster.refusal(LoseShard{2, {order.nodes[0]}}).find("name all nodes with a copy") == 0);
-  CHECK(cluster.refusal(LoseShard{1, {}}).find("name all nodes with a copy") == 0);
+  CHECK(cluster.refusal(LoseShard{2, {order.nodes[0]}}).starts_with("it can still get a majority"));
+  CHECK(cluster.refusal(LoseShard{1, {}}).starts_with("it can still get a majority"));
   CHECK(cluster.ask(order) == 8192);
   cluster.copies = true;
   cluster.run(3000);
