@@ -4,7 +4,37 @@
 
 #include "base/log.h"
 
+namespace {
+
+bool nothing_ran = false;
+
+// Ends the output with the counts, as all runners of this project do. Tests that a filter leaves
+// out are not counted, and a filter that leaves out every test is a mistake.
+class CountingReporter : public doctest::ConsoleReporter {
+ public:
+  using ConsoleReporter::ConsoleReporter;
+
+  // The test before may have switched the log on.
+  void test_case_start(const doctest::TestCaseData& test) override {
+    holdfast::set_log_level(holdfast::LogLevel::kOff);
+    ConsoleReporter::test_case_start(test);
+  }
+
+  void test_run_end(const doctest::TestRunStats& stats) override {
+    const unsigned ran = stats.numTestCasesPassingFilters, failed = stats.numTestCasesFailed;
+    nothing_ran = ran == 0;
+    if (nothing_ran) s << "no test has such a name; --list-test-cases lists them\n";
+    s << ran - failed << " passed, " << failed << " failed, 0 skipped\n";
+  }
+};
+REGISTER_REPORTER("counting", 0, CountingReporter);
+
+}  // namespace
+
 int main(int argc, char** argv) {
-  holdfast::set_log_level(holdfast::LogLevel::kOff);
-  return doctest::Context(argc, argv).run();
+  doctest::Context context;
+  context.setOption("reporters", "counting");
+  context.applyCommandLine(argc, argv);
+  const int status = context.run();
+  return nothing_ran ? 1 : status;
 }

@@ -9,7 +9,6 @@
 #include <string>
 #include <vector>
 
-#include "base/log.h"
 #include "replica/transport/peer_net.h"
 #include "tests/support/worlds.h"
 
@@ -78,13 +77,8 @@ inline Prepare prepare(Seq seq, size_t bytes = 10) {
   return {{1, seq, 0}, std::make_shared<const std::string>(bytes, 'e'), 0};
 }
 
-struct Quiet {
-  Quiet() { set_log_level(LogLevel::kOff); }
-  ~Quiet() { set_log_level(LogLevel::kInfo); }
-};
-
 // Nodes 1 and 2, each knows the other.
-struct TwoNodes : Quiet {
+struct TwoNodes {
   explicit TwoNodes(uint64_t seed = 1, const PeerOptions& options = {}, SimNetOptions net = {})
       : world(seed, net), a(world, identity(1), options), b(world, identity(2), options) {
     a.peers->set_peer(2, address(2));

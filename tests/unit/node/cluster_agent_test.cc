@@ -37,7 +37,7 @@ ClusterMap map_of(uint64_t revision, const Member& member) {
 }
 
 // A storage node's agent, and coordinators 1 and 2.
-struct Agent : peer_nodes::Quiet {
+struct Agent {
   Agent()
       : world(1),
         net(world.net.at(host(kSelf))),

@@ -32,7 +32,7 @@ struct Machine : peer_nodes::Node {
   std::optional<Timekeeper> keeper;
 };
 
-struct Machines : peer_nodes::Quiet {
+struct Machines {
   // `wrong`: by how much each clock is at the start.
   explicit Machines(const Seconds& wrong) {
     for (NodeId id = 1; id <= wrong.size(); ++id) {

@@ -295,7 +295,6 @@ TEST_CASE("peer net: one message larger than the queue passes; heartbeats are no
 }
 
 TEST_CASE("peer net: over real sockets, a heartbeat overtakes a large message") {
-  Quiet quiet;
   RealWorld world;
   SeededRandom random(1);
   std::vector<Message> heard[2];
@@ -368,7 +367,6 @@ TEST_CASE("peer net: what it says of being busy waits for what is half written")
 }
 
 TEST_CASE("peer net: over real sockets, a busy node's word comes from another thread") {
-  Quiet quiet;
   RealWorld world;
   SeededRandom random(1);
   size_t busy = 0, beats = 0;
@@ -403,7 +401,6 @@ TEST_CASE("peer net: over real sockets, a busy node's word comes from another th
 }
 
 TEST_CASE("peer net: nodes that are not known may connect where that is said, and are known then") {
-  const Quiet quiet;
   SimWorld world(1);
   Node a(world, identity(1)), b(world, identity(2)), stranger(world, identity(3, "a guess"));
   b.peers->set_peer(1, address(1), 0, Dial::kWe);  // although its id is higher
@@ -425,7 +422,6 @@ TEST_CASE("peer net: nodes that are not known may connect where that is said, an
 
 TEST_CASE(
     "peer net: who was silent for long is dialled at once when somebody says that it is there") {
-  const Quiet quiet;
   SimWorld world(1);
   Node a(world, identity(1));
   a.peers->set_peer(2, address(2));
@@ -454,7 +450,6 @@ TEST_CASE("peer net: the same seed gives the same run") {
 }
 
 TEST_CASE("peer net: a node is looked for at all addresses that it may have") {
-  const Quiet quiet;
   SimWorld world(1);
   Node a(world, identity(1)), b(world, identity(2));
   a.peers->set_peer(2, {address(8), address(9), address(2)});

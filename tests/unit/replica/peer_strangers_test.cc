@@ -18,7 +18,7 @@ using namespace peer_nodes;
 namespace {
 
 // One who knows the protocol and does what it wants behind the handshake.
-struct Stranger : Quiet {
+struct Stranger {
   explicit Stranger(SimWorld& world, const LinkIdentity& self, Member wanted)
       : net(world.net.at("10.0.9.9")),
         handshake(Handshake::dial(self, wanted, Handshake::Nonce{})) {
@@ -42,7 +42,6 @@ struct Stranger : Quiet {
 
 TEST_CASE("peer strangers: who is refused hears why and gets no link") {
   SimWorld world;
-  Quiet quiet;
   Node node(world, identity(2));
   node.peers->set_peer(1, address(1), 0x51);
   const auto refusal = [&](const LinkIdentity& self, Member wanted = {2, 0}) {
@@ -71,7 +70,6 @@ TEST_CASE("peer strangers: who is refused hears why and gets no link") {
 
 TEST_CASE("peer strangers: a second node with the same number is told who has it") {
   SimWorld world;
-  Quiet quiet;
   Node node(world, identity(2));
   node.peers->set_peer(1, address(1));
   auto first = std::make_unique<Node>(world, identity(1));
@@ -93,7 +91,6 @@ TEST_CASE("peer strangers: a second node with the same number is told who has it
 
 TEST_CASE("peer strangers: garbage, half a handshake, and silence are closed in time") {
   SimWorld world;
-  Quiet quiet;
   Node node(world, identity(2));
   node.peers->set_peer(1, address(1));
   const auto net = world.net.at("10.0.9.9");
@@ -114,7 +111,6 @@ TEST_CASE("peer strangers: garbage, half a handshake, and silence are closed in 
 
 TEST_CASE("peer strangers: many who only connect do not keep a node out") {
   SimWorld world;
-  Quiet quiet;
   Node node(world, identity(2));
   node.peers->set_peer(1, address(1));
   const auto net = world.net.at("10.0.9.9");
@@ -130,7 +126,6 @@ TEST_CASE(
     "peer strangers: behind the handshake, a broken or incomplete frame ends the connection") {
   for (const bool garbage : {false, true}) {
     SimWorld world;
-    Quiet quiet;
     Node node(world, identity(2));
     node.peers->set_peer(1, address(1));
     Stranger stranger(world, identity(1), {2, 0});
@@ -155,7 +150,6 @@ TEST_CASE(
 TEST_CASE(
     "peer strangers: a peer that does not read is given up, and costs no more than the queue") {
   SimWorld world;
-  Quiet quiet;
   Node node(world, identity(2), {.max_queue_bytes = 1 << 20, .log_share_bytes = 0});
   node.peers->set_peer(1, address(1));
   Stranger stranger(world, identity(1), {2, 0});
