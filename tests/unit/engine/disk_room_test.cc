@@ -23,15 +23,16 @@ void use_log(SimStore& store, uint64_t bytes) {
   store.turn();
 }
 
-std::vector<std::string_view> problems(const SimStore& store) {
-  std::vector<std::string_view> names;
+std::vector<std::string> problems(const SimStore& store) {
+  std::vector<std::string> names;
   for (const Problem& one : store.engine.problems()) names.push_back(one.name);
   return names;
 }
 
 }  // namespace
 
-TEST_CASE("disk room: the log of a lone store grows while it is used") {
+TEST_CASE("disk room: the log of a lone store grows while it is used" *
+          doctest::test_suite("slow")) {
   SimDisk disk(1);
   Model expected;
   {
@@ -52,7 +53,8 @@ TEST_CASE("disk room: the log of a lone store grows while it is used") {
   CHECK(contents(others.replica.keyspace) == contents(store.replica.keyspace));
 }
 
-TEST_CASE("disk room: where a full device lets the log not grow, the ring ends there") {
+TEST_CASE("disk room: where a full device lets the log not grow, the ring ends there" *
+          doctest::test_suite("slow")) {
   SimDisk disk(1);
   Model expected;
   {
@@ -86,7 +88,8 @@ TEST_CASE("disk room: a device that is too small for a new store is left as it w
   CHECK(disk.list("store").value().empty());
 }
 
-TEST_CASE("disk room: what deleted keys took goes back to the file system") {
+TEST_CASE("disk room: what deleted keys took goes back to the file system" *
+          doctest::test_suite("slow")) {
   SimDisk disk(1);
   constexpr int kKeys = 6000;
   const auto name = [](int i) { return "key:" + std::to_string(i); };
@@ -118,7 +121,7 @@ TEST_CASE("disk room: files that are removed under a running store are missed") 
   REQUIRE(disk.rename("store/data", "elsewhere").ok());
   alone.reactor.run_for(2000);
   CHECK(alone.engine.removed());
-  CHECK(problems(alone) == std::vector<std::string_view>{"store-removed"});
+  CHECK(problems(alone) == std::vector<std::string>{"store-removed"});
   REQUIRE(disk.rename("elsewhere", "store/data").ok());
   alone.reactor.run_for(2000);
   CHECK(!alone.engine.removed());
