@@ -61,7 +61,8 @@ TEST_CASE("beacon: a task is believed to go on for so long, and the next one aga
   CHECK(thread.after_50_ms(100));
 }
 
-TEST_CASE("beacon: it speaks while the reactor's thread computes, not while that sleeps") {
+TEST_CASE("beacon: it speaks while the reactor's thread computes, not while that sleeps" *
+          doctest::test_suite("slow")) {
   using std::chrono::steady_clock;
   LibeventReactor reactor;
   std::atomic<int> said{0};

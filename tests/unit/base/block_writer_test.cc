@@ -70,8 +70,9 @@ std::unique_ptr<BlockWriter> open_new(F& f, uint64_t blocks) {
 
 }  // namespace
 
-TEST_CASE_TEMPLATE("block writer: many writes at once all arrive, completions in later turns", F,
-                   UringFixture, ThreadFixture, SimFixture) {
+TEST_CASE_TEMPLATE("block writer: many writes at once all arrive, completions in later turns" *
+                       doctest::test_suite("slow"),
+                   F, UringFixture, ThreadFixture, SimFixture) {
   F f;
   constexpr size_t kWrites = 200;  // more than any queue is deep
   auto writer = open_new(f, kWrites * 2);
@@ -95,8 +96,9 @@ TEST_CASE_TEMPLATE("block writer: many writes at once all arrive, completions in
   }
 }
 
-TEST_CASE_TEMPLATE("block writer: drain runs every completion, the end runs none", F, UringFixture,
-                   ThreadFixture, SimFixture) {
+TEST_CASE_TEMPLATE("block writer: drain runs every completion, the end runs none" *
+                       doctest::test_suite("slow"),
+                   F, UringFixture, ThreadFixture, SimFixture) {
   F f;
   auto writer = open_new(f, 100);
   int done = 0;
@@ -166,7 +168,8 @@ TEST_CASE("sim writer: the n-th completion fails, and with it all that follow") 
 }
 
 // Writes in io_uring go on when the process was killed and its other descriptors are closed.
-TEST_CASE("disk: a file is locked as long as something can write to it") {
+TEST_CASE("disk: a file is locked as long as something can write to it" *
+          doctest::test_suite("slow")) {
   UringFixture f;
   const auto lock = [&f] { return f.disk.open(f.path, {.direct = true, .exclusive = true}); };
   CHECK(f.disk.open(f.path, {.create = true}).ok());

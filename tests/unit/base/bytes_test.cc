@@ -86,7 +86,8 @@ TEST_CASE("large block: who is shown bytes of one keeps them, and what was kept 
   CHECK(LargeBlock::used_by_all() == before);
 }
 
-TEST_CASE("input buffer: takes bytes of any size, and gives them away whole") {
+TEST_CASE("input buffer: takes bytes of any size, and gives them away whole" *
+          doctest::test_suite("slow")) {
   SeededRandom random(3);
   for (const size_t size : {1, 5000, 300'000, 5'000'000, 20'000'000}) {
     InputBuffer input;

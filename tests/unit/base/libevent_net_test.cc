@@ -103,7 +103,8 @@ TEST_CASE("libevent net: every address of a name is tried until one accepts") {
   CHECK(option_of(*client.conn, IPPROTO_TCP, TCP_KEEPIDLE) == 30);  // asked of the first socket
 }
 
-TEST_CASE("libevent net: an address that is silent holds up the next one for a moment only") {
+TEST_CASE("libevent net: an address that is silent holds up the next one for a moment only" *
+          doctest::test_suite("slow")) {
   RealWorld world;
   const SilentPort silent;
   Server<Echo> server(world.net, Address::tcp("127.0.0.1", 0));
@@ -187,7 +188,8 @@ TEST_CASE("libevent net: a stale unix socket is replaced, another file is not") 
   CHECK(world.net.listen(endless, {}, [](auto) {}).status().code() == Code::kInvalid);
 }
 
-TEST_CASE("libevent net: out of descriptors, clients wait and are served later") {
+TEST_CASE("libevent net: out of descriptors, clients wait and are served later" *
+          doctest::test_suite("slow")) {
   const ScratchDirectory directory;
   REQUIRE(configure_log({.file = directory.file("log")}).ok());
   RealWorld world;

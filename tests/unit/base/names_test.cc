@@ -61,7 +61,8 @@ TEST_CASE("names: a silent name server holds up nobody, and the last address goe
   REQUIRE(world.run_until([&] { return server->asked == 2; }));
 }
 
-TEST_CASE("names: a caller that is still connecting hears of a new address") {
+TEST_CASE("names: a caller that is still connecting hears of a new address" *
+          doctest::test_suite("slow")) {
   RealWorld world;
   const auto server = std::make_shared<NameServer>();
   Names names(world.reactor, [server](const Address&) { return server->look_up(); });

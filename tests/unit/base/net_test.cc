@@ -121,8 +121,9 @@ TEST_CASE_TEMPLATE("net: what was written before a close arrives before the end"
   CHECK(server.ends[0]->received == bytes);
 }
 
-TEST_CASE_TEMPLATE("net: a reader that stops blocks the writer, and nothing is lost", World,
-                   RealWorld, SimWorld) {
+TEST_CASE_TEMPLATE("net: a reader that stops blocks the writer, and nothing is lost" *
+                       doctest::test_suite("slow"),
+                   World, RealWorld, SimWorld) {
   World world;
   Server<Peer> server(world.net, kAnyPort);
   auto client = connect_to(world.net, server.address());

@@ -81,7 +81,8 @@ using Sim = Threaded<SimWorld>;
 
 }  // namespace
 
-TEST_CASE("threads: bytes stay in order while connections move, in many orders of events") {
+TEST_CASE("threads: bytes stay in order while connections move, in many orders of events" *
+          doctest::test_suite("slow")) {
   for (uint64_t seed = 1; seed <= 40; ++seed) {
     CAPTURE(seed);
     Sim world(seed, {.buffer_bytes = size_t{4096} << seed % 8});
@@ -89,7 +90,8 @@ TEST_CASE("threads: bytes stay in order while connections move, in many orders o
   }
 }
 
-TEST_CASE_TEMPLATE("threads: connections move with and without TLS", World, Real, Sim) {
+TEST_CASE_TEMPLATE("threads: connections move with and without TLS" * doctest::test_suite("slow"),
+                   World, Real, Sim) {
   World world;
   SeededRandom chance(7);
   world.echo_while_moving(world.net, 3'000'000, chance);
@@ -105,7 +107,8 @@ TEST_CASE_TEMPLATE("threads: connections move with and without TLS", World, Real
   world.echo_while_moving(dialer, 3'000'000, chance);
 }
 
-TEST_CASE_TEMPLATE("threads: only a window of input is read ahead", World, Real, Sim) {
+TEST_CASE_TEMPLATE("threads: only a window of input is read ahead" * doctest::test_suite("slow"),
+                   World, Real, Sim) {
   World world;
   Server<Peer> server(world.threaded, kAnyPort, kClients);
   auto client = world.greeted(server);
@@ -127,7 +130,9 @@ TEST_CASE_TEMPLATE("threads: only a window of input is read ahead", World, Real,
   CHECK(end.conn->queued().input == 0);
 }
 
-TEST_CASE_TEMPLATE("threads: a client that does not read stops the writer", World, Real, Sim) {
+TEST_CASE_TEMPLATE("threads: a client that does not read stops the writer" *
+                       doctest::test_suite("slow"),
+                   World, Real, Sim) {
   World world;
   Server<Peer> server(world.threaded, kAnyPort, kClients);
   auto client = world.greeted(server);
@@ -251,7 +256,7 @@ TEST_CASE("threads: auto adds one while those in use are busy, and gives them up
   CHECK(after(20, 0, 0) == 0);
 }
 
-TEST_CASE("threads: auto follows the load of real reactors") {
+TEST_CASE("threads: auto follows the load of real reactors" * doctest::test_suite("slow")) {
   RealWorld world;
   const std::optional<int> automatic;
   const double processors = 3;

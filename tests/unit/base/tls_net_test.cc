@@ -98,8 +98,9 @@ TEST_CASE_TEMPLATE("tls: nodes speak it, and the owner of a connection sees none
   REQUIRE(world.run_until([&] { return node->closed; }));
 }
 
-TEST_CASE_TEMPLATE("tls: many records both ways, through readers that stop", World, RealTls,
-                   SimTls) {
+TEST_CASE_TEMPLATE("tls: many records both ways, through readers that stop" *
+                       doctest::test_suite("slow"),
+                   World, RealTls, SimTls) {
   World world;
   world.configure(world.here, linked(world.files.options()));
   world.configure(world.there, linked(world.files.options()));
@@ -176,7 +177,8 @@ TEST_CASE_TEMPLATE("tls: where only TLS is taken, who speaks plain text is told"
   CHECK(plain->received == "-TLS\r\n");
 }
 
-TEST_CASE_TEMPLATE("tls: certificates of clients", World, RealTls, SimTls) {
+TEST_CASE_TEMPLATE("tls: certificates of clients" * doctest::test_suite("slow"), World, RealTls,
+                   SimTls) {
   const Authority stranger("another authority");
   for (const Demand demand : {Demand::kNo, Demand::kOptional, Demand::kYes}) {
     World world;
@@ -304,7 +306,8 @@ TEST_CASE("tls: a handshake that does not go on is given up") {
   CHECK(server.ends[0]->closed != server.ends[1]->closed);
 }
 
-TEST_CASE("tls: bytes arrive whole and in order, however they are cut") {
+TEST_CASE("tls: bytes arrive whole and in order, however they are cut" *
+          doctest::test_suite("slow")) {
   for (uint64_t seed = 1; seed <= 25; ++seed) {
     CAPTURE(seed);
     SimTls world(seed, SimNetOptions{.buffer_bytes = 5000, .short_io_one_in = 2});

@@ -235,7 +235,8 @@ TEST_CASE("cluster copies: in as many zones as there can be, from the start and 
   CHECK(all_zones());
 }
 
-TEST_CASE("cluster copies: nodes and coordinators fail, and who leaves is rid of its copies") {
+TEST_CASE("cluster copies: nodes and coordinators fail, and who leaves is rid of its copies" *
+          doctest::test_suite("slow")) {
   for (uint64_t seed = 0; seed < 10; ++seed) {
     CAPTURE(seed);
     SeededRandom random(seed);

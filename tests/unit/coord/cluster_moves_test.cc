@@ -358,7 +358,8 @@ TEST_CASE("cluster moves: coordinators that have lost the newest maps learn from
   cluster.check_at_rest();
 }
 
-TEST_CASE("cluster moves: primaries and coordinators fail, and every goal is reached") {
+TEST_CASE("cluster moves: primaries and coordinators fail, and every goal is reached" *
+          doctest::test_suite("slow")) {
   for (uint64_t seed = 0; seed < 10; ++seed) {
     CAPTURE(seed);
     SeededRandom random(seed);
@@ -407,7 +408,8 @@ TEST_CASE("cluster moves: primaries and coordinators fail, and every goal is rea
   }
 }
 
-TEST_CASE("cluster moves: a large cluster comes to rest, and costs its coordinator little") {
+TEST_CASE("cluster moves: a large cluster comes to rest, and costs its coordinator little" *
+          doctest::test_suite("slow")) {
   Cluster cluster(1000, 100);
   World& world = cluster.world;
   cluster.run(1000);

@@ -111,7 +111,8 @@ Cluster random_cluster(Random& random, bool zones) {
 
 }  // namespace
 
-TEST_CASE("copies planner: whatever is wanted ends, with all copies where they are to be") {
+TEST_CASE("copies planner: whatever is wanted ends, with all copies where they are to be" *
+          doctest::test_suite("slow")) {
   SeededRandom random(1);
   for (int round = 0; round < 3000; ++round) {
     CAPTURE(round);

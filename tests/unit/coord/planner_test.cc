@@ -130,7 +130,7 @@ Cluster random_cluster(Random& random) {
 
 }  // namespace
 
-TEST_CASE("planner: whatever there is to do ends, and is done") {
+TEST_CASE("planner: whatever there is to do ends, and is done" * doctest::test_suite("slow")) {
   SeededRandom random(1);
   for (int round = 0; round < 10'000; ++round) {
     CAPTURE(round);

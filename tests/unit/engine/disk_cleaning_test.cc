@@ -16,7 +16,8 @@ std::string name(int number) { return "key:" + std::to_string(number); }
 
 }  // namespace
 
-TEST_CASE("disk cleaning: sparse segments are written anew and their room is used again") {
+TEST_CASE("disk cleaning: sparse segments are written anew and their room is used again" *
+          doctest::test_suite("slow")) {
   constexpr int kKeys = 20'000;
   SimDisk disk(1);
   Model expected;

@@ -289,7 +289,8 @@ TEST_CASE("disk format: a record") {
   CHECK(record.image == std::string(10'000, 'z'));
 }
 
-TEST_CASE("disk format: a record of more than 4 GiB has its whole size in its header") {
+TEST_CASE("disk format: a record of more than 4 GiB has its whole size in its header" *
+          doctest::test_suite("slow")) {
   // Zeros that are one page of the kernel's, but for the header.
   constexpr size_t kSize = (4ULL << 30) + (64 << 20);
   void* mapped = mmap(nullptr, kSize, PROT_READ | PROT_WRITE,

@@ -8,8 +8,9 @@
 
 namespace holdfast::engine_agreement_test {
 
-TEST_CASE_TEMPLATE("engine: random operations agree with the engine in memory", F, RocksFixture,
-                   DiskFixture) {
+TEST_CASE_TEMPLATE("engine: random operations agree with the engine in memory" *
+                       doctest::test_suite("slow"),
+                   F, RocksFixture, DiskFixture) {
   for (uint64_t seed = 1; seed <= 8; ++seed) {
     CAPTURE(seed);
     SeededRandom random(seed);

@@ -137,7 +137,9 @@ TEST_CASE_TEMPLATE("engine: entries may be empty, large, and of any bytes", F, E
   CHECK(entries.at(3) == make_entry(large));
 }
 
-TEST_CASE_TEMPLATE("engine: truncate_suffix keeps what is asked, wherever groups end", F, ENGINES) {
+TEST_CASE_TEMPLATE("engine: truncate_suffix keeps what is asked, wherever groups end" *
+                       doctest::test_suite("slow"),
+                   F, ENGINES) {
   for (const Seq kept : {12, 11, 10, 7, 5, 1, 0}) {
     CAPTURE(kept);
     F f;
@@ -259,7 +261,9 @@ TEST_CASE_TEMPLATE("engine: write_records copies its bytes before it returns", F
   CHECK(f.records(0) == Records{{"0/1/key", "image"}});
 }
 
-TEST_CASE_TEMPLATE("engine: a large image in parts, which replaces another", F, ENGINES) {
+TEST_CASE_TEMPLATE("engine: a large image in parts, which replaces another" *
+                       doctest::test_suite("slow"),
+                   F, ENGINES) {
   F f;
   SeededRandom random(3);
   RecordRef ref = 0;
@@ -392,8 +396,9 @@ TEST_CASE_TEMPLATE("engine: a shard's records are replaced by its own checkpoint
   }
 }
 
-TEST_CASE_TEMPLATE("engine: a checkpoint beyond the log's end, whose log goes on behind it", F,
-                   ENGINES) {
+TEST_CASE_TEMPLATE("engine: a checkpoint beyond the log's end, whose log goes on behind it" *
+                       doctest::test_suite("slow"),
+                   F, ENGINES) {
   for (const auto& [released, held] : std::vector<std::pair<bool, bool>>{
            {true, false}, {false, false}, {true, true}, {false, true}}) {
     CAPTURE(released);
@@ -461,8 +466,9 @@ TEST_CASE_TEMPLATE("engine: a store is emptied, and its log begins anew at its f
   }
 }
 
-TEST_CASE_TEMPLATE("engine: of a shard that is forgotten nothing is left, and it may come anew", F,
-                   ENGINES) {
+TEST_CASE_TEMPLATE("engine: of a shard that is forgotten nothing is left, and it may come anew" *
+                       doctest::test_suite("slow"),
+                   F, ENGINES) {
   F f;
   constexpr ShardId kOther = 7;
   const auto forget = [&f](ShardId shard) {

@@ -56,7 +56,8 @@ TEST_CASE("rocks engine: what was completed is in a copy of the live directory")
   }
 }
 
-TEST_CASE("rocks engine: a torn last write takes whole groups with it (E2)") {
+TEST_CASE("rocks engine: a torn last write takes whole groups with it (E2)" *
+          doctest::test_suite("slow")) {
   RocksFixture f;
   for (Seq last = 4; last <= 40; last += 4) REQUIRE(f.append(make_group(last - 3, last)).ok());
   const std::string wal = std::filesystem::path(newest_wal(f.directory())).filename();
@@ -80,7 +81,8 @@ TEST_CASE("rocks engine: a torn last write takes whole groups with it (E2)") {
 }
 
 TEST_CASE(
-    "rocks engine: a write-ahead file that was cut, emptied, zeroed or removed is found (E6)") {
+    "rocks engine: a write-ahead file that was cut, emptied, zeroed or removed is found (E6)" *
+    doctest::test_suite("slow")) {
   RocksFixture f;
   Seq seq = 0;
   const auto append = [&] {
@@ -139,7 +141,7 @@ TEST_CASE("rocks engine: damage in the middle of RocksDB's own log stops the sta
   CHECK(found.status().code() == Code::kCorrupt);
 }
 
-TEST_CASE("rocks engine: a changed bit in any value is found (E6)") {
+TEST_CASE("rocks engine: a changed bit in any value is found (E6)" * doctest::test_suite("slow")) {
   RocksFixture f;
   REQUIRE(f.append(make_group(1, 5)).ok());
   REQUIRE(f.append(make_group(6, 9)).ok());
@@ -185,7 +187,8 @@ TEST_CASE("rocks engine: a changed bit in any value is found (E6)") {
   CHECK(engine.visit_records(kShard + 1, any).ok());
 }
 
-TEST_CASE("rocks engine: a missing group above the checkpoint is never a shorter log") {
+TEST_CASE("rocks engine: a missing group above the checkpoint is never a shorter log" *
+          doctest::test_suite("slow")) {
   RocksFixture f;
   for (Seq last = 5; last <= 30; last += 5) REQUIRE(f.append(make_group(last - 4, last)).ok());
   REQUIRE(f.finish({12, ""}).ok());
@@ -250,7 +253,8 @@ TEST_CASE("rocks engine: groups that wait are joined in one flush") {
   CHECK(stats.flush_ns_last > 0);
 }
 
-TEST_CASE("rocks engine: batches are bounded, and large groups pass") {
+TEST_CASE("rocks engine: batches are bounded, and large groups pass" *
+          doctest::test_suite("slow")) {
   RocksFixture f(Durability::kNone);
   std::vector<Seq> order;
   for (Seq seq = 1; seq <= 12; ++seq) {
@@ -266,7 +270,8 @@ TEST_CASE("rocks engine: batches are bounded, and large groups pass") {
   CHECK(f.recovered(kShard).last_seq == 12);
 }
 
-TEST_CASE("rocks engine: interval flushes within about a second, none never, hard state at once") {
+TEST_CASE("rocks engine: interval flushes within about a second, none never, hard state at once" *
+          doctest::test_suite("slow")) {
   RocksFixture interval(Durability::kInterval);
   CHECK(!interval.engine().info().durable);
   REQUIRE(interval.append(make_group(1, 1)).ok());
@@ -354,7 +359,7 @@ TEST_CASE("rocks engine: a group that cannot be cut fails the truncation, and th
   CHECK(f.engine().read_log(kShard, 1, 3, [](auto...) { return true; }).code() == Code::kCorrupt);
 }
 
-TEST_CASE("rocks engine: a released log gives its files back") {
+TEST_CASE("rocks engine: a released log gives its files back" * doctest::test_suite("slow")) {
   RocksFixture f(Durability::kNone);
   constexpr Seq kLast = 90;
   for (Seq seq = 1; seq <= kLast; ++seq) {

@@ -65,7 +65,8 @@ class LockHolder {
 
 }  // namespace
 
-TEST_CASE("rocks store: made once; its uuid stays and differs from another's") {
+TEST_CASE("rocks store: made once; its uuid stays and differs from another's" *
+          doctest::test_suite("slow")) {
   ScratchDirectory scratch;
   RocksUuid uuid;
   {
@@ -141,7 +142,8 @@ TEST_CASE("rocks store: RocksDB databases of something else are refused, nothing
   }
 }
 
-TEST_CASE("rocks store: a making that a crash cut short is made to the end") {
+TEST_CASE("rocks store: a making that a crash cut short is made to the end" *
+          doctest::test_suite("slow")) {
   for (const int stage : {0, 1, 2}) {
     CAPTURE(stage);
     ScratchDirectory scratch;
@@ -168,7 +170,8 @@ TEST_CASE("rocks store: a making that a crash cut short is made to the end") {
   }
 }
 
-TEST_CASE("rocks store: another format version, or a damaged one, is refused") {
+TEST_CASE("rocks store: another format version, or a damaged one, is refused" *
+          doctest::test_suite("slow")) {
   RocksFixture f;
   f.close();
   const std::string key(kFormatKey);
@@ -196,7 +199,8 @@ TEST_CASE("rocks store: another format version, or a damaged one, is refused") {
   raw.put(raw.state(), key, good);
 }
 
-TEST_CASE("rocks store: a store that lost a part is damaged, never a new one") {
+TEST_CASE("rocks store: a store that lost a part is damaged, never a new one" *
+          doctest::test_suite("slow")) {
   RocksFixture f;
   REQUIRE(f.append(make_group(1, 3)).ok());
   f.close();

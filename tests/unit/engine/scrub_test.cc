@@ -66,7 +66,8 @@ void expect_healed(SimDisk& disk, Store& store, int checkpoints = 1) {
 
 }  // namespace
 
-TEST_CASE("scrub: of a whole store finds every record, small and large, and no damage") {
+TEST_CASE("scrub: of a whole store finds every record, small and large, and no damage" *
+          doctest::test_suite("slow")) {
   SimDisk disk(1);
   Store store(disk);
   fill(store, 6000);
@@ -87,7 +88,8 @@ TEST_CASE("scrub: of a whole store finds every record, small and large, and no d
   CHECK(store.number("last_full_pass_time") > 0);
 }
 
-TEST_CASE("scrub: a turned bit is told with place and key, and the next checkpoint heals it") {
+TEST_CASE("scrub: a turned bit is told with place and key, and the next checkpoint heals it" *
+          doctest::test_suite("slow")) {
   for (const std::string key : {"key:4711", "large", "huge"}) {
     CAPTURE(key);
     SimDisk disk(2);
@@ -138,7 +140,8 @@ TEST_CASE("scrub: a record whose key cannot be read is told and left; nothing el
   expect_healed(disk, store);
 }
 
-TEST_CASE("scrub: damaged pages, roots and superblocks are found and written anew") {
+TEST_CASE("scrub: damaged pages, roots and superblocks are found and written anew" *
+          doctest::test_suite("slow")) {
   SimDisk disk(5);
   Store store(disk);
   fill(store, 6000);
@@ -179,7 +182,8 @@ TEST_CASE("scrub: a segment that cannot be read counts all its records") {
   CHECK(store.number("damaged_records") == 0);
 }
 
-TEST_CASE("scrub: what changes, moves and vanishes meanwhile is no damage") {
+TEST_CASE("scrub: what changes, moves and vanishes meanwhile is no damage" *
+          doctest::test_suite("slow")) {
   for (uint64_t seed = 1; seed <= 10; ++seed) {
     CAPTURE(seed);
     SimDisk disk(seed);
@@ -221,7 +225,8 @@ TEST_CASE("scrub: what a checkpoint writes anew while it is read is no damage (X
   CHECK(store.number("full_passes") > 0);
 }
 
-TEST_CASE("scrub: a place that became another segment's while it was read is no damage") {
+TEST_CASE("scrub: a place that became another segment's while it was read is no damage" *
+          doctest::test_suite("slow")) {
   for (uint64_t seed = 1; seed <= 8; ++seed) {
     CAPTURE(seed);
     SimDisk disk(seed);

@@ -205,8 +205,8 @@ class Client {
 
 }  // namespace
 
-TEST_CASE(
-    "gateway: under random faults each client's commands happen as it was told (G1, G2, G3)") {
+TEST_CASE("gateway: under random faults each client's commands happen as it was told (G1, G2, G3)" *
+          doctest::test_suite("slow")) {
   int acknowledged = 0, refused = 0, closed = 0;
   const char* more = std::getenv("HOLDFAST_GATEWAY_SEEDS");
   const uint64_t seeds = more == nullptr ? 60 : std::strtoull(more, nullptr, 10);

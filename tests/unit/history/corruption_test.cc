@@ -8,7 +8,7 @@
 namespace holdfast::corruption_test {
 using namespace holdfast::history;
 
-TEST_CASE("history: corrupted histories are rejected") {
+TEST_CASE("history: corrupted histories are rejected" * doctest::test_suite("slow")) {
   constexpr int kWanted = 40;  // of each corruption and each kind of history
   SeededRandom random(1990);
   uint64_t rejected = 0;

@@ -46,7 +46,8 @@ void alter_one_reply(History& history, Random& random) {
 
 }  // namespace
 
-TEST_CASE("history: the search and brute force agree on tiny histories") {
+TEST_CASE("history: the search and brute force agree on tiny histories" *
+          doctest::test_suite("slow")) {
   SeededRandom random(20261121);
   uint64_t correct = 0;
   uint64_t wrong = 0;
@@ -71,7 +72,7 @@ TEST_CASE("history: the search and brute force agree on tiny histories") {
   CHECK(wrong > 10'000);
 }
 
-TEST_CASE("history: what a correct store does is accepted") {
+TEST_CASE("history: what a correct store does is accepted" * doctest::test_suite("slow")) {
   SeededRandom random(7);
   uint64_t steps = 0;
   uint64_t unknown = 0;

@@ -22,7 +22,8 @@ double ms_of(const std::function<void()>& work) {
 
 }  // namespace
 
-TEST_CASE("history: 2,000 operations of 8 clients on 20 keys are cheap to check") {
+TEST_CASE("history: 2,000 operations of 8 clients on 20 keys are cheap to check" *
+          doctest::test_suite("slow")) {
   SeededRandom random(3);
   for (const Profile& base : profiles()) {
     Profile profile = base;

@@ -41,7 +41,8 @@ void alter_one_read(TransactionHistory& history, Random& random) {
 
 }  // namespace
 
-TEST_CASE("transactions: the cycles and brute force agree on tiny histories") {
+TEST_CASE("transactions: the cycles and brute force agree on tiny histories" *
+          doctest::test_suite("slow")) {
   SeededRandom random(20201121);
   uint64_t correct = 0;
   uint64_t wrong = 0;
@@ -67,7 +68,7 @@ TEST_CASE("transactions: the cycles and brute force agree on tiny histories") {
   CHECK(wrong > 5'000);
 }
 
-TEST_CASE("transactions: what a correct store does is accepted") {
+TEST_CASE("transactions: what a correct store does is accepted" * doctest::test_suite("slow")) {
   SeededRandom random(8);
   for (int round = 0; round < 1'000; ++round) {
     const TransactionProfile profile{.transactions = 20 + random.below(200),

@@ -460,7 +460,7 @@ TEST_CASE("config rewrite: refused rather than wrong") {
   }
 }
 
-TEST_CASE("config rewrite: every option survives it") {
+TEST_CASE("config rewrite: every option survives it" * doctest::test_suite("slow")) {
   for (const OptionSpec& each : option_table()) {
     Options changed;
     for (const char* value : {"5000000", "error", "mem", "json", "interval", "no", "640",

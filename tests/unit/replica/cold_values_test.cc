@@ -144,7 +144,8 @@ TEST_CASE("cold values: a store is loaded with its values on the device, and the
   CHECK(w.find("expires")->expire_at_ms() == 7000);
 }
 
-TEST_CASE("cold values: random commands give the same state with and without") {
+TEST_CASE("cold values: random commands give the same state with and without" *
+          doctest::test_suite("slow")) {
   for (uint64_t seed = 1; seed <= 10; ++seed) {
     CAPTURE(seed);
     SimDisk disk(seed), plain_disk(seed);

@@ -64,7 +64,8 @@ const std::vector<std::pair<const char*, std::function<void(LargeStore&)>>> kCha
 
 }  // namespace
 
-TEST_CASE("large collections: changed at every moment of the checkpoint that writes them") {
+TEST_CASE("large collections: changed at every moment of the checkpoint that writes them" *
+          doctest::test_suite("slow")) {
   for (const auto& [what, change] : kChanges) {
     CAPTURE(what);
     for (int moment = 0; moment < 40; ++moment) {

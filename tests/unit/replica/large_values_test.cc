@@ -58,7 +58,8 @@ TEST_CASE("large values: every member writes one once, to the record that a chec
   CHECK(group.value(group.primary(), "b").size() == kSize);
 }
 
-TEST_CASE("large values: backups know like the primary what an entry leaves of a key") {
+TEST_CASE("large values: backups know like the primary what an entry leaves of a key" *
+          doctest::test_suite("slow")) {
   DiskGroup group(3);
   SeededRandom random(4);
   DiskGroup::Node& primary = group.primary();

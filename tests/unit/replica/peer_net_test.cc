@@ -100,7 +100,8 @@ TEST_CASE("peer net: a message for a member that is gone, or for nobody") {
   CHECK(two.a.stats(2).dropped_down == 1);
 }
 
-TEST_CASE("peer net: Prepares keep their order, whatever the network does") {
+TEST_CASE("peer net: Prepares keep their order, whatever the network does" *
+          doctest::test_suite("slow")) {
   for (uint64_t seed = 1; seed <= 30; ++seed) {
     TwoNodes two(seed, {.ping_ms = 20, .silence_ms = 100, .handshake_ms = 100});
     SeededRandom random(seed * 7);
@@ -323,7 +324,8 @@ TEST_CASE("peer net: over real sockets, a heartbeat overtakes a large message") 
   CHECK(std::get<Prepare>(heard[1][1].body).entries->size() == 40 << 20);
 }
 
-TEST_CASE("peer net: a node that computes says so, and is not given up meanwhile") {
+TEST_CASE("peer net: a node that computes says so, and is not given up meanwhile" *
+          doctest::test_suite("slow")) {
   for (uint64_t seed = 1; seed <= 20; ++seed) {
     TwoNodes two(seed, {.ping_ms = 100, .silence_ms = 300});
     REQUIRE(two.meet());
@@ -366,7 +368,8 @@ TEST_CASE("peer net: what it says of being busy waits for what is half written")
   CHECK(two.b.changes == "u");
 }
 
-TEST_CASE("peer net: over real sockets, a busy node's word comes from another thread") {
+TEST_CASE("peer net: over real sockets, a busy node's word comes from another thread" *
+          doctest::test_suite("slow")) {
   RealWorld world;
   SeededRandom random(1);
   size_t busy = 0, beats = 0;

@@ -115,7 +115,8 @@ TEST_CASE("repair: a record that a scrub finds damaged is repaired, its value be
   w.check_same();
 }
 
-TEST_CASE("repair: what is not what is expected there is refused (I28)") {
+TEST_CASE("repair: what is not what is expected there is refused (I28)" *
+          doctest::test_suite("slow")) {
   const auto refused = [](const std::function<void(RecordIs&)>& forge) {
     World w(5);
     fill_cold(w);
@@ -224,7 +225,8 @@ TEST_CASE("repair: a record whose key is damaged too: everything comes anew") {
   w.check_same();
 }
 
-TEST_CASE("repair: damage anywhere in records, under load, on one member at a time") {
+TEST_CASE("repair: damage anywhere in records, under load, on one member at a time" *
+          doctest::test_suite("slow")) {
   uint64_t repaired = 0, emptied = 0;
   for (uint64_t seed = 1; seed <= 12; ++seed) {
     CAPTURE(seed);
@@ -319,7 +321,8 @@ TEST_CASE("repair: a log that is damaged in its middle ends there, and is truste
   w.check_same();
 }
 
-TEST_CASE("repair: damage anywhere in the log, under load, restarts between") {
+TEST_CASE("repair: damage anywhere in the log, under load, restarts between" *
+          doctest::test_suite("slow")) {
   int distrusted = 0;
   for (uint64_t seed = 1; seed <= 20; ++seed) {
     CAPTURE(seed);
@@ -396,7 +399,8 @@ TEST_CASE("repair: one of several copies is not taken for the only one") {
   engine.close();
 }
 
-TEST_CASE("rescue: one copy of a group becomes a single server's store, whole and of its own") {
+TEST_CASE("rescue: one copy of a group becomes a single server's store, whole and of its own" *
+          doctest::test_suite("slow")) {
   World w(12);
   for (int i = 0; i < 20; ++i) w.push("list:" + std::to_string(i % 3), kValue);
   w.step(200);

@@ -96,7 +96,8 @@ TEST_CASE("shard: recovery gives the same keyspace, from the log alone") {
   CHECK(again.keyspace.catalog().db_map() == r.keyspace.catalog().db_map());
 }
 
-TEST_CASE("shard: recovery over checkpoints taken while writes go on (crash at any moment)") {
+TEST_CASE("shard: recovery over checkpoints taken while writes go on (crash at any moment)" *
+          doctest::test_suite("slow")) {
   for (uint64_t seed = 1; seed <= 12; ++seed) {
     CAPTURE(seed);
     SimReactor reactor;

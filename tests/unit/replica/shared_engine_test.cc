@@ -152,7 +152,8 @@ TEST_CASE("shared engine: each shard's checkpoints follow from what it has logge
   CHECK(store.replicas[1].shard.checkpoint().finished_count() <= 1);
 }
 
-TEST_CASE("shared engine: random commands and checkpoints of three shards survive a power cut") {
+TEST_CASE("shared engine: random commands and checkpoints of three shards survive a power cut" *
+          doctest::test_suite("slow")) {
   for (uint64_t seed = 1; seed <= 20; ++seed) {
     CAPTURE(seed);
     SimDisk disk(seed);

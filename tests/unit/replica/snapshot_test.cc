@@ -353,8 +353,9 @@ TEST_CASE("snapshot: another shard of the node serves meanwhile, and notices not
   CHECK(world.b().starts == 1);
 }
 
-TEST_CASE_TEMPLATE("snapshot: one that was not finished is followed by another, in place", M,
-                   MEDIA) {
+TEST_CASE_TEMPLATE("snapshot: one that was not finished is followed by another, in place" *
+                       doctest::test_suite("slow"),
+                   M, MEDIA) {
   World<M> world(21);
   world.fill();
   world.lose_end = true;
@@ -441,7 +442,9 @@ TEST_CASE("snapshot: none for who is behind a log that is kept, and nobody waits
   CHECK(world.chunks == 0);
 }
 
-TEST_CASE_TEMPLATE("snapshot: what checkpoints write meanwhile is not applied twice", M, MEDIA) {
+TEST_CASE_TEMPLATE("snapshot: what checkpoints write meanwhile is not applied twice" *
+                       doctest::test_suite("slow"),
+                   M, MEDIA) {
   for (uint64_t seed = 1; seed <= 6; ++seed) {
     CAPTURE(seed);
     World<M> world(seed);
@@ -466,7 +469,8 @@ TEST_CASE_TEMPLATE("snapshot: what checkpoints write meanwhile is not applied tw
   }
 }
 
-TEST_CASE("snapshot: of values that are on the device only, nobody waits for a read") {
+TEST_CASE("snapshot: of values that are on the device only, nobody waits for a read" *
+          doctest::test_suite("slow")) {
   for (uint64_t seed = 1; seed <= 6; ++seed) {
     CAPTURE(seed);
     World<DiskMedia> world(seed);
@@ -484,7 +488,8 @@ TEST_CASE("snapshot: of values that are on the device only, nobody waits for a r
   }
 }
 
-TEST_CASE("snapshot: of values that change, move and vanish while they are read") {
+TEST_CASE("snapshot: of values that change, move and vanish while they are read" *
+          doctest::test_suite("slow")) {
   for (uint64_t seed = 1; seed <= 10; ++seed) {
     CAPTURE(seed);
     World<DiskMedia> world(seed);
@@ -529,7 +534,8 @@ TEST_CASE("snapshot: a large slot is read in parts, each key once, while its tab
 
 // The member takes 12 s for its snapshot. Even the slowed writer fills the log several times
 // meanwhile, so the member needs checkpoints before its log has reached the newest objects.
-TEST_CASE("snapshot: one that writes outrun is followed by one that ends, as writers are slowed") {
+TEST_CASE("snapshot: one that writes outrun is followed by one that ends, as writers are slowed" *
+          doctest::test_suite("slow")) {
   World<DiskMedia> world(25);
   world.checkpoint_log_bytes = 32 << 20;  // and so the memory for the log that is held
   world.restart(world.a());
@@ -571,7 +577,8 @@ TEST_CASE("snapshot: one that writes outrun is followed by one that ends, as wri
   CHECK(world.a().core().tail().memory() < 1 << 20);
 }
 
-TEST_CASE("snapshot: writers are not slowed for long by a member that makes no progress") {
+TEST_CASE("snapshot: writers are not slowed for long by a member that makes no progress" *
+          doctest::test_suite("slow")) {
   World<DiskMedia> world(26);
   world.fill();
   world.load = false;
@@ -592,7 +599,9 @@ TEST_CASE("snapshot: writers are not slowed for long by a member that makes no p
   CHECK(world.a().core().tail().memory() < 1 << 20);
 }
 
-TEST_CASE_TEMPLATE("snapshot: interrupted at any moment, it begins anew", M, MEDIA) {
+TEST_CASE_TEMPLATE("snapshot: interrupted at any moment, it begins anew" *
+                       doctest::test_suite("slow"),
+                   M, MEDIA) {
   int untrusted = 0;
   constexpr bool kInMemory = std::is_same_v<M, MemMedia>;
   // Which seed hits an install depends on the order in which the compiler evaluates arguments.

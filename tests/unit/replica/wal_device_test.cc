@@ -61,7 +61,8 @@ struct Process {
 
 }  // namespace
 
-TEST_CASE("wal device: what was committed outlives cuts of power, and what was trimmed does not") {
+TEST_CASE("wal device: what was committed outlives cuts of power, and what was trimmed does not" *
+          doctest::test_suite("slow")) {
   for (uint64_t seed = 1; seed <= 12; ++seed) {
     CAPTURE(seed);
     SimDisk disk(seed);
@@ -119,7 +120,8 @@ TEST_CASE("wal device: what was committed outlives cuts of power, and what was t
   }
 }
 
-TEST_CASE("wal device: of what is appended together, all is there after a cut of power, or none") {
+TEST_CASE("wal device: of what is appended together, all is there after a cut of power, or none" *
+          doctest::test_suite("slow")) {
   size_t whole = 0, none = 0;
   for (uint64_t seed = 1; seed <= 40; ++seed) {
     CAPTURE(seed);

@@ -165,7 +165,8 @@ TEST_CASE("cluster server: a committed reply is sent although its shard serves n
   CHECK(client->received() == "+OK\r\n+OK\r\n");
 }
 
-TEST_CASE("cluster server: a shard whose log is far behind holds up its own writers only") {
+TEST_CASE("cluster server: a shard whose log is far behind holds up its own writers only" *
+          doctest::test_suite("slow")) {
   ClusterFixture f(2);
   f.engine(0).hold();
   const auto writer = f.connect(), second = f.connect(), flush = f.connect();
@@ -188,7 +189,8 @@ TEST_CASE("cluster server: a shard whose log is far behind holds up its own writ
   CHECK(flush->received() == "+OK\r\n");
 }
 
-TEST_CASE("cluster server: a slot that is served at last does not change the order of requests") {
+TEST_CASE("cluster server: a slot that is served at last does not change the order of requests" *
+          doctest::test_suite("slow")) {
   ClusterFixture f(2);
   f.engine(0).hold();
   const auto writer = f.connect(), client = f.connect();

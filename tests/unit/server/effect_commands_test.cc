@@ -8,7 +8,8 @@
 
 namespace holdfast::effect_commands_test {
 
-TEST_CASE("effect commands: random effects of every type give the same digest elsewhere") {
+TEST_CASE("effect commands: random effects of every type give the same digest elsewhere" *
+          doctest::test_suite("slow")) {
   for (uint64_t seed = 1; seed <= 12; ++seed) {
     CAPTURE(seed);
     SeededRandom random(seed);

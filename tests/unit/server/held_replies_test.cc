@@ -55,7 +55,8 @@ TEST_CASE("held replies: a read of an uncommitted key waits, of another key it d
   CHECK(writer.received() == "+OK\r\n");
 }
 
-TEST_CASE("held replies: a log that is too far behind holds up who writes, and nobody else") {
+TEST_CASE("held replies: a log that is too far behind holds up who writes, and nobody else" *
+          doctest::test_suite("slow")) {
   HeldFixture h;
   REQUIRE(h.f.run({"SET", "other", "o"}) == "+OK\r\n");
   h.engine->hold();

@@ -62,7 +62,8 @@ TEST_CASE("memory left: the commands of a transaction share one bound") {
   CHECK(reply.find("-OOM ") != std::string::npos);
 }
 
-TEST_CASE("memory left: a reply that shares a large value needs none, but a script does") {
+TEST_CASE("memory left: a reply that shares a large value needs none, but a script does" *
+          doctest::test_suite("slow")) {
   InContainer server;
   constexpr size_t kLarge = 20 << 20;
   server.f.run({"SET", "large", std::string(kLarge, 'v')});

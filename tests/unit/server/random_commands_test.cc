@@ -126,7 +126,8 @@ bool has_any_keys(const Command& command) {
 
 }  // namespace
 
-TEST_CASE("random commands: only keys that find_keys() names are touched") {
+TEST_CASE("random commands: only keys that find_keys() names are touched" *
+          doctest::test_suite("slow")) {
   Server server(2);
   SeededRandom random(2);
   RandomCommands calls(random, kKeys);
@@ -160,7 +161,7 @@ TEST_CASE("random commands: only keys that find_keys() names are touched") {
   }
 }
 
-TEST_CASE("random commands: none ends the server") {
+TEST_CASE("random commands: none ends the server" * doctest::test_suite("slow")) {
   Server server(1);
   SeededRandom random(1);
   RandomCommands calls(random, kKeys);

@@ -90,7 +90,7 @@ TEST_CASE("relay: a message of a write that is lost never leaves") {
   CHECK(r.f.server().front().relay().dropped() == 1);
 }
 
-TEST_CASE("relay: what waits is bounded") {
+TEST_CASE("relay: what waits is bounded" * doctest::test_suite("slow")) {
   RelayFixture r;
   TestClient& writer = r.f.connect();
   r.engine->hold();
@@ -112,7 +112,8 @@ TEST_CASE("relay: what waits is bounded") {
   CHECK(r.sent.size() == Relay::kMaxWaiting + 3);
 }
 
-TEST_CASE("relay: however many there are, what waits for nothing is not dropped") {
+TEST_CASE("relay: however many there are, what waits for nothing is not dropped" *
+          doctest::test_suite("slow")) {
   RelayFixture r;
   const std::string script = "for i = 1, 20000 do redis.call('PUBLISH', 'c', i) end";
   CHECK(r.f.run({"EVAL", script, "0"}) == "$-1\r\n");

@@ -88,7 +88,7 @@ TEST_CASE("rollback: what cannot be undone is refused, and SELECT is undone") {
   CHECK(f.exec({{"CONFIG", "GET", "transaction-rollback"}}).ends_with("yes\r\n"));
 }
 
-TEST_CASE("rollback: no command leaves a trace") {
+TEST_CASE("rollback: no command leaves a trace" * doctest::test_suite("slow")) {
   Fixture f;
   f.options().resp_max_bulk_bytes = 1 << 20;
   f.run({"FEED", "CREATE", "changes", "MATCH", "*", "MAXLEN", "1"});
@@ -179,7 +179,8 @@ TEST_CASE("rollback: a producer's message that was undone can be sent again") {
   CHECK(f.run({"XLEN", "s"}) == ":2\r\n");
 }
 
-TEST_CASE("rollback: what it takes to undo follows the change, and is bounded") {
+TEST_CASE("rollback: what it takes to undo follows the change, and is bounded" *
+          doctest::test_suite("slow")) {
   Fixture f;
   f.options().memory_limit = 1 << 20;
   f.eval("for i = 1, 20 do redis.call('rpush', 'l', string.rep('x', 2 ^ 20)) end");

@@ -179,7 +179,8 @@ TEST_CASE("eval: no script ends the server") {
   CHECK(has(eval(f, "return cjson.decode(string.rep('[', 100000))"), "nested"));
 }
 
-TEST_CASE("eval: no function of a library ends the server, whatever it is given") {
+TEST_CASE("eval: no function of a library ends the server, whatever it is given" *
+          doctest::test_suite("slow")) {
   CommandFixture f;
   f.run({"ACL", "SETUSER", "default", "resetchannels", "resetkeys", "~a"});
   const std::string script = R"(
@@ -214,7 +215,7 @@ TEST_CASE("eval: no function of a library ends the server, whatever it is given"
   }
 }
 
-TEST_CASE("eval: what a script may take is bounded") {
+TEST_CASE("eval: what a script may take is bounded" * doctest::test_suite("slow")) {
   CommandFixture f([](Options& o) { o.resp_max_bulk_bytes = 1 << 20; });
   const std::string doubling = "local t = {1, 1} for i = 1, 40 do t = {t, t} end ";
   CHECK(has(eval(f, doubling + "return #cjson.encode(t)"), "too long"));

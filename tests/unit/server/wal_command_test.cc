@@ -86,7 +86,8 @@ bool begins(const std::string& reply, const std::string& with) { return reply.st
 
 }  // namespace
 
-TEST_CASE("wal: the number of a writer to a dropped device is never valid again") {
+TEST_CASE("wal: the number of a writer to a dropped device is never valid again" *
+          doctest::test_suite("slow")) {
   SimDisk disk(1);
   std::string old;
   for (int life = 0; life < 3; ++life) {
@@ -106,7 +107,8 @@ TEST_CASE("wal: the number of a writer to a dropped device is never valid again"
   }
 }
 
-TEST_CASE("wal: a pipeline of appends leaves no gap where one is refused") {
+TEST_CASE("wal: a pipeline of appends leaves no gap where one is refused" *
+          doctest::test_suite("slow")) {
   SimDisk disk(1);
   World world(disk);
   REQUIRE(world.run({"WAL", "CREATE", "z", "SIZE", "16mb"}) == "+OK\r\n");
@@ -135,7 +137,7 @@ TEST_CASE("wal: a pipeline of appends leaves no gap where one is refused") {
   CHECK(begins(world.append("z", {}, {"sent when that was known"}), ":"));
 }
 
-TEST_CASE("wal: an append waits for room that is being made") {
+TEST_CASE("wal: an append waits for room that is being made" * doctest::test_suite("slow")) {
   SimDisk disk(1);
   World world(disk);
   REQUIRE(world.run({"WAL", "CREATE", "z", "SIZE", "16mb"}) == "+OK\r\n");
@@ -152,7 +154,8 @@ TEST_CASE("wal: an append waits for room that is being made") {
   }
 }
 
-TEST_CASE("wal: appends behind one that waits for room share its fate") {
+TEST_CASE("wal: appends behind one that waits for room share its fate" *
+          doctest::test_suite("slow")) {
   for (const std::string end : {"TIMEOUT", "ERROR", "room"}) {
     for (const bool alone : {false, true}) {
       CAPTURE(end);

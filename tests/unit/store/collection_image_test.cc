@@ -56,7 +56,8 @@ std::string pair(std::string_view first, std::string_view second) {
 
 }  // namespace
 
-TEST_CASE("collection image: random effects of every type between its steps") {
+TEST_CASE("collection image: random effects of every type between its steps" *
+          doctest::test_suite("slow")) {
   SeededRandom random(11);
   int whole = 0, lost = 0, in_one_go = 0;
   for (int round = 0; round < 4000; ++round) {
@@ -94,7 +95,8 @@ TEST_CASE("collection image: random effects of every type between its steps") {
   CHECK(in_one_go > 0);
 }
 
-TEST_CASE("collection image: tables that grow and shrink manifold meanwhile") {
+TEST_CASE("collection image: tables that grow and shrink manifold meanwhile" *
+          doctest::test_suite("slow")) {
   SeededRandom random(12);
   const auto name = [](uint64_t i) { return "name" + std::to_string(i); };
   for (const ObjectType type : {ObjectType::kHash, ObjectType::kSet, ObjectType::kZset}) {

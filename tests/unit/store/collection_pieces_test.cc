@@ -48,7 +48,8 @@ struct OneKey {
 
 }  // namespace
 
-TEST_CASE("collection pieces: random changes of every kind between them") {
+TEST_CASE("collection pieces: random changes of every kind between them" *
+          doctest::test_suite("slow")) {
   SeededRandom random(13);
   int many = 0, replaced = 0;
   for (int round = 0; round < 4000; ++round) {

@@ -451,7 +451,8 @@ TEST_CASE("entry: right checksums over nonsense are safe") {
   CHECK(refuses(entry.size() - 1, 14));  // a map that names a database twice
 }
 
-TEST_CASE("record: what was written is loaded, clean and with its own number") {
+TEST_CASE("record: what was written is loaded, clean and with its own number" *
+          doctest::test_suite("slow")) {
   SeededRandom random(3);
   for (int i = 0; i < 300; ++i) {
     Keyspace from(kSeed);
@@ -513,7 +514,8 @@ TEST_CASE("record: damaged ones are refused or at least safe") {
   CHECK(to.size(0) == 0);
 }
 
-TEST_CASE("entry: a follower that applies entries gets the same keyspace") {
+TEST_CASE("entry: a follower that applies entries gets the same keyspace" *
+          doctest::test_suite("slow")) {
   for (uint64_t seed = 1; seed <= 5; ++seed) {
     SeededRandom random(seed);
     Keyspace leader(kSeed);
@@ -622,7 +624,8 @@ class Primary {
 
 }  // namespace
 
-TEST_CASE("replay: over records newer than the log, at any moment, the state is the same") {
+TEST_CASE("replay: over records newer than the log, at any moment, the state is the same" *
+          doctest::test_suite("slow")) {
   for (uint64_t seed = 1; seed <= 8; ++seed) {
     Primary primary(seed);
     SeededRandom random(seed + 1000);

@@ -227,7 +227,7 @@ void put(Keyspace& keyspace, const std::string& key, Seq seq, int64_t at = 0) {
 
 }  // namespace
 
-TEST_CASE("keyspace: random effects agree with a model") {
+TEST_CASE("keyspace: random effects agree with a model" * doctest::test_suite("slow")) {
   for (uint64_t seed = 1; seed <= 4; ++seed) {
     Pair pair(seed);
     for (int round = 0; round < 8; ++round) {
@@ -338,7 +338,8 @@ TEST_CASE("keyspace: any cursor is safe") {
   keyspace.scan(0, UINT64_MAX, [](Object*) {});
 }
 
-TEST_CASE("keyspace: random keys are spread evenly over slots and within them") {
+TEST_CASE("keyspace: random keys are spread evenly over slots and within them" *
+          doctest::test_suite("slow")) {
   SeededRandom random(79);
   Keyspace keyspace(kSeed);
   CHECK(keyspace.random_object(0, random) == nullptr);
@@ -354,7 +355,7 @@ TEST_CASE("keyspace: random keys are spread evenly over slots and within them") 
   }
 }
 
-TEST_CASE("keyspace: 300,000 keys that expire in one slot") {
+TEST_CASE("keyspace: 300,000 keys that expire in one slot" * doctest::test_suite("slow")) {
   Keyspace keyspace(kSeed);
   constexpr int64_t kKeys = 300'000;
   for (int64_t i = 0; i < kKeys; ++i) {

@@ -78,7 +78,7 @@ class Model {
 
 }  // namespace
 
-TEST_CASE("rank tree: random changes agree with a sorted vector") {
+TEST_CASE("rank tree: random changes agree with a sorted vector" * doctest::test_suite("slow")) {
   for (const uint64_t scores : {uint64_t{1}, uint64_t{5}, uint64_t{1000000}}) {
     CAPTURE(scores);
     SeededRandom random(scores);
@@ -116,7 +116,8 @@ TEST_CASE("rank tree: random changes agree with a sorted vector") {
   }
 }
 
-TEST_CASE("rank tree: members that come in order fill the leaves, erasing gives nodes back") {
+TEST_CASE("rank tree: members that come in order fill the leaves, erasing gives nodes back" *
+          doctest::test_suite("slow")) {
   constexpr int kMany = 50000;
   for (const int direction : {1, -1}) {
     Model model;

@@ -93,7 +93,7 @@ TEST_CASE("slot table: an empty one") {
   table.prefetch_entry(key.hash);
 }
 
-TEST_CASE("slot table: random operations agree with unordered_map") {
+TEST_CASE("slot table: random operations agree with unordered_map" * doctest::test_suite("slow")) {
   for (const uint64_t seed : {1, 2, 3}) {
     SeededRandom random(seed);
     Table t;
@@ -143,7 +143,8 @@ TEST_CASE("slot table: memory follows the number of keys down as well") {
   }
 }
 
-TEST_CASE("slot table T2: a scan returns all that stays while the rest comes and goes") {
+TEST_CASE("slot table T2: a scan returns all that stays while the rest comes and goes" *
+          doctest::test_suite("slow")) {
   // Growing, shrinking, swinging, and churning at the same size.
   enum Change { kGrow, kShrink, kSwing, kChurn };
   for (const Change change : {kGrow, kShrink, kSwing, kChurn}) {
@@ -211,7 +212,8 @@ TEST_CASE("slot table: any position can be scanned from and the scan ends") {
   }
 }
 
-TEST_CASE("slot table: 300,000 keys in one slot, and no operation touches much") {
+TEST_CASE("slot table: 300,000 keys in one slot, and no operation touches much" *
+          doctest::test_suite("slow")) {
   Table t;
   constexpr uint64_t kKeys = 300'000;
   // Two chains at most are walked by an operation, and it allocates a bucket, a segment, or at a

@@ -130,7 +130,7 @@ TEST_CASE("stream id: text in all forms") {
   CHECK_FALSE(id.step_back());
 }
 
-TEST_CASE("id tree: random changes against a map") {
+TEST_CASE("id tree: random changes against a map" * doctest::test_suite("slow")) {
   SeededRandom random(7);
   for (const uint64_t span : {40U, 3000U, 200000U}) {
     IdTree<uint64_t> tree;
@@ -361,7 +361,7 @@ TEST_CASE("stream: groups against a model") {
   while (!stream.destroy_some(&budget)) budget = 3;
 }
 
-TEST_CASE("stream: any bytes are safe to decode") {
+TEST_CASE("stream: any bytes are safe to decode" * doctest::test_suite("slow")) {
   SeededRandom random(5);
   CollectionLimits limits;
   limits.stream_node_max_entries = 4;

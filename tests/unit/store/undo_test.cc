@@ -83,7 +83,7 @@ struct World {
 
 }  // namespace
 
-TEST_CASE("undo: every effect on a key is taken back") {
+TEST_CASE("undo: every effect on a key is taken back" * doctest::test_suite("slow")) {
   World w;
   SeededRandom random(1);
   std::set<EffectType> undone;
