@@ -109,7 +109,7 @@ TEST_OBJ := $(call objects,$(TEST_SRC))
 
 .PHONY: all build build-all help deps run demo cluster test test-all check unit integration clients crash failover moves upgrade \
 	mutants sim sim-protocol museum fuzz fuzz-corpus coverage compile-commands bench wal-bench lint tidy format reference \
-	dashboard-picture asan asan-unit tsan tsan-network tsan-network-build arm64-tools arm64-build arm64-test docs-check clean \
+	dashboard-picture asan asan-unit asan-unit-build tsan tsan-network tsan-network-build arm64-tools arm64-build arm64-test docs-check clean \
 	install static static-program toolchain deb packages apt-repository image packages-test chart-test
 
 all: build
@@ -328,9 +328,12 @@ asan: ## all unit and integration tests under AddressSanitizer and UBSan
 	@build/asan/unit_tests
 	@HOLDFAST=build/asan/holdfast tests/integration/run.sh
 
-asan-unit: ## the unit tests of `make check` under AddressSanitizer and UBSan
+asan-unit-build:
 	@scripts/deps.sh --build clang-22 libclang-rt-22-dev doctest-dev
-	@$(MAKE) --no-print-directory FLAVOR=quick-asan unit TEST_ARGS="-tse=slow $(TEST_ARGS)"
+	@$(MAKE) --no-print-directory FLAVOR=quick-asan -j$(JOBS) build/quick-asan/unit_tests
+
+asan-unit: asan-unit-build ## the unit tests of `make check` under AddressSanitizer and UBSan
+	@build/quick-asan/unit_tests -tse=slow $(TEST_ARGS)
 
 tsan: ## all unit tests under ThreadSanitizer
 	@$(MAKE) --no-print-directory FLAVOR=tsan -j$(JOBS) build build/tsan/unit_tests

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Installs the packages of Debian 12 or 13 that building and testing Holdfast needs, if any is missing.
-# Usage: scripts/deps.sh [--list | [--build] PACKAGE...]
-#   --build: only what it takes to make the program
-#   PACKAGE: more of them, for one task: fuzzing, lint
+# Usage: scripts/deps.sh [--list | [--build | --test] PACKAGE...]
+#   no argument: all that `make test-all` needs; --list only names them
+#   --build:     only what it takes to make the program, and the packages that are named
+#   --test:      what `make test` needs too; this is also meant when only packages are named
 # Or: scripts/deps.sh --check COMPILER OPTION...: says at once if a header or library is missing. The
 # options have it compile and link standard input.
 set -euo pipefail
@@ -25,21 +26,21 @@ fi
 
 mapfile -t packages < <(sed -nE 's/^ ([a-z0-9.-]+-dev),?$/\1/p' "$(dirname "$0")/../debian/control")
 packages+=(g++ make)
-# Applications that tests run: without one its test is skipped.
-applications=(python3-rq python3-celery ruby-sidekiq libnbd-bin qemu-utils sqlite3 sudo)
-if [ "${1:-}" = --build ]; then
-  applications=()
-  shift
-else
-  packages+=(
-    doctest-dev libhiredis-dev                                 # tests
-    e2fsprogs iproute2 mount openssl                           # their disks, networks and keys
-    redis-server redis-tools python3 python3-redis nodejs npm  # clients and the rival
-  )
-fi
-
-if [ "${1:-}" = --list ]; then printf '%s\n' "${packages[@]}" "${applications[@]}"; exit 0; fi
-packages+=("$@")
+for_tests=(doctest-dev python3 python3-pytest python3-redis redis-server redis-tools)
+for_all_tests=(
+  git clang-format-22 clang-tidy-22 flake8 mypy shellcheck  # lint
+  clang-22 libclang-rt-22-dev                               # sanitizers and fuzzing
+  btrfs-progs e2fsprogs xfsprogs iproute2 mount openssl     # disks, networks and keys
+  libhiredis-dev nodejs npm chromium prometheus             # clients
+  python3-rq python3-celery ruby-sidekiq libnbd-bin qemu-utils sqlite3 sudo  # applications
+)
+case ${1:-} in
+  --list) printf '%s\n' "${packages[@]}" "${for_tests[@]}" "${for_all_tests[@]}"; exit 0 ;;
+  '') packages+=("${for_tests[@]}" "${for_all_tests[@]}") ;;
+  --build) packages+=("${@:2}") ;;
+  --test) packages+=("${for_tests[@]}" "${@:2}") ;;
+  *) packages+=("${for_tests[@]}" "$@") ;;
+esac
 
 absent() {  # absent PACKAGE...: those that are not installed
   for package in "$@"; do
@@ -54,10 +55,9 @@ absent() {  # absent PACKAGE...: those that are not installed
 }
 
 mapfile -t missing < <(absent "${packages[@]}")
-mapfile -t wanted < <(absent "${applications[@]}")
-[ ${#missing[@]} -eq 0 ] && [ ${#wanted[@]} -eq 0 ] && exit 0
+[ ${#missing[@]} -gt 0 ] || exit 0
 
-echo "installing: ${missing[*]} ${wanted[*]}"
+echo "installing: ${missing[*]}"
 as_root=()
 if [ "$(id -u)" -ne 0 ]; then
   command -v sudo >/dev/null || { echo "deps: not root and no sudo: install the packages above" >&2; exit 1; }
@@ -73,11 +73,5 @@ if [ ! -e $policy ]; then
 fi
 trap '[ -z "$made_policy" ] || "${as_root[@]}" rm -f $policy' EXIT
 "${as_root[@]}" apt-get update -qq
-install() {
-  DEBIAN_FRONTEND=noninteractive "${as_root[@]}" apt-get install -y -qq --no-install-recommends \
-    "$@" >/dev/null
-}
-[ ${#missing[@]} -eq 0 ] || install "${missing[@]}"
-for package in "${wanted[@]}"; do
-  install "$package" || echo "deps: $package is not to be had; its test is skipped" >&2
-done
+"${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
+  "${missing[@]}" >/dev/null

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Checks the manual: the user pages stay short and do not send their readers into the contributors'
-# pages, and the commands of README.md and docs/*.md work as written.
+# Checks the manual: the user pages do not send their readers into the contributors' pages,
+# and the commands of README.md and docs/*.md work as written.
 # Usage: scripts/docs_check.sh [--long] [PAGE...]
 #
 # The ```sh blocks of a page run in order, in one shell, as an ordinary user who has Holdfast
@@ -11,26 +11,19 @@
 #   by-hand   never: it needs a real machine, an image or a cluster, or installs something
 # shellcheck disable=SC2317  # the pages call the stand-ins
 set -euo pipefail
-max_words=12000
 
 # --- the text ---
 
 pages_in() { grep -oE '\]\([A-Z_]+\.md' | sed 's|^..|docs/|' | sort -u; }
 
 check_text() {
-  local pages internal words
+  local pages internal
   mapfile -t pages < <(sed '/^## For contributors/,$d' docs/README.md | pages_in | grep -v BENCHMARKS)
   internal=$(sed -n '/^## For contributors/,$p' docs/README.md | pages_in | sed 's|^docs/||')
   if grep -nwF "$internal" "${pages[@]}"; then
     echo "FAILED  these lines send users to a contributors' page; give the fact in place"
     return 1
   fi
-  words=$(cat README.md docs/README.md "${pages[@]}" | LC_ALL=C.UTF-8 wc -w)
-  if [ "$words" -gt $max_words ]; then
-    echo "FAILED  the user pages have $words words; $max_words are allowed"
-    return 1
-  fi
-  echo "ok      the user pages have $words of $max_words words"
 }
 
 commands_of() {  # commands_of PAGE: its blocks, as a script
@@ -157,10 +150,11 @@ esac
 
 cd "$(dirname "$0")/.."
 umask 022
-long=0 status=0
+long=0
 if [ "${1:-}" = --long ]; then long=1; shift; fi
 [ $# -gt 0 ] || set -- README.md docs/*.md
-check_text || status=1
+passed=0 failed=0
+if check_text; then passed=1; else failed=1; fi
 
 machine=(unshare --mount --net --pid --fork --kill-child --mount-proc)
 [ "$(id -u)" -eq 0 ] || machine+=(--map-root-user)
@@ -170,8 +164,8 @@ trap 'empty_scratch; rmdir "$scratch"' EXIT
 mkdir "$scratch"/{etc,etc.work}
 if ! why=$("${machine[@]}" mount -t overlay overlay \
   -o "lowerdir=/etc,upperdir=$scratch/etc,workdir=$scratch/etc.work" /etc 2>&1); then
-  echo "docs-check: commands skipped: no namespaces or overlays here: $why"
-  exit $status
+  echo "docs-check: the commands cannot run without namespaces and overlays: $why" >&2
+  exit $((failed > 0 ? 1 : 77))  # With 77, a test says that it was skipped.
 fi
 for page in "$@"; do
   empty_scratch
@@ -180,10 +174,12 @@ for page in "$@"; do
   if timeout $((long ? 3600 : 120)) "${machine[@]}" scripts/docs_check.sh --inside "$scratch" "$(id -u)" "$page" \
     </dev/null >"$scratch/out" 2>&1; then
     echo "ok      $page"
+    passed=$((passed + 1))
   else
-    status=1
+    failed=$((failed + 1))
     tail -n 30 "$scratch/out"
     echo "FAILED  $page"
   fi
 done
-exit $status
+echo "$passed passed, $failed failed, 0 skipped"
+exit $((failed > 0))

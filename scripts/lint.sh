@@ -1,11 +1,10 @@
 #!/usr/bin/env bash
 # Format, lint and types of all C++, Python and shell files, or only of those changed since BASE.
-# Usage: scripts/lint.sh [BASE | --tools]   (--tools only installs what it needs)
+# Usage: scripts/lint.sh [BASE]
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 # Versions of clang-format disagree. Debian 12 and 13 both have version 22.
-scripts/deps.sh git clang-format-22 clang-tidy-22 flake8 mypy shellcheck || exit
-[ "${1:-}" != --tools ] || exit 0
+scripts/deps.sh --build git clang-format-22 clang-tidy-22 flake8 mypy shellcheck || exit
 base=${1:-$(git hash-object -t tree /dev/null)}  # all files have changed since there was none
 git rev-parse -q --verify "$base^{tree}" >/dev/null || { echo "lint: no commit $1" >&2; exit 2; }
 status=0

@@ -1,72 +1,127 @@
 #!/usr/bin/env bash
-# Everything a change must pass, in the order that fails fastest: house lint, build, unit tests,
-# simulation, integration tests with real processes and clients, then ARM64 and ThreadSanitizer.
-# Ends with "N passed, N failed".
+# Runs the tests. Usage: scripts/test.sh [--rest]
+#
+# Without an option, it runs those of `make test`, which need neither root nor a network. With
+# --rest, it installs more tools and runs what `make test-all` adds.
+# The last line counts tests: "N passed, N failed, N skipped". Logs stay in build/test.
+# shellcheck disable=SC2317,SC2329  # Steps call the functions by name.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
-mkdir -p build
+logs=build/test
+mkdir -p $logs
+make=(make --no-print-directory -s)
 jobs=$(nproc)
-passed=0 failed=0
+passed=0 failed=0 skipped=0
+broken=() report=()
+
+# --- steps ---
+
+# Runners end with the line that this script ends with. A step without such a line is one test.
+# A step that ends with 77 was skipped, which tests/skips.txt must allow.
+record() {  # record NAME STATUS SECONDS
+  local counts
+  read -ra counts < <(awk '/^[0-9]+ passed, [0-9]+ failed, [0-9]+ skipped$/ {
+    passed += $1; failed += $3; skipped += $5 } END { print passed + 0, failed + 0, skipped + 0 }' \
+    "$logs/$1.log")
+  if [ "$2" -eq 77 ] && grep "^$1: " tests/skips.txt; then
+    counts[2]=1
+  elif [ "$2" -ne 0 ] || [ "${counts[1]}" -gt 0 ]; then
+    broken+=("$1")
+    [ "${counts[1]}" -gt 0 ] || counts[1]=1
+  elif [ "${counts[*]}" = "0 0 0" ] && [[ $1 != build* && $1 != tools ]]; then
+    counts[0]=1
+  fi
+  passed=$((passed + counts[0])) failed=$((failed + counts[1])) skipped=$((skipped + counts[2]))
+  report+=("$(printf '%-14s %6d %6d %7d %7d' "$1" "${counts[@]}" "$3")")
+  return "$2"
+}
 
 step() {  # step NAME COMMAND...
-  local name=$1 start=$SECONDS
-  shift
-  echo "== $name"
-  if "$@"; then
-    passed=$((passed + 1))
-    echo "== $name: ok ($((SECONDS - start)) s)"
-  else
-    failed=$((failed + 1))
-    echo "== $name: FAILED ($((SECONDS - start)) s)"
-  fi
+  local start=$SECONDS
+  echo "== $1"
+  "${@:2}" 2>&1 | tee "$logs/$1.log"
+  record "$1" "${PIPESTATUS[0]}" $((SECONDS - start))
 }
 
 declare -A started
-start() {  # start NAME COMMAND...: runs it in the background, for `step NAME finish NAME`
-  "${@:2}" >"build/$1.log" 2>&1 &
+start() {  # start NAME COMMAND...: runs a step in the background, until `finish NAME`
+  "${@:2}" >"$logs/$1.log" 2>&1 &
   started[$1]=$!
 }
 finish() {  # finish NAME
-  local status=0
-  wait "${started[$1]}" || status=1
-  cat "build/$1.log"
-  return "$status"
+  local start=$SECONDS status=0
+  echo "== $1"
+  wait "${started[$1]}" || status=$?
+  cat "$logs/$1.log"
+  record "$1" $status $((SECONDS - start))
 }
 
-make=(make --no-print-directory -s)
+# A failure is repeated at the end, because that is all that some viewers of logs show.
+summarize() {
+  wait
+  for name in "${broken[@]}"; do
+    echo "== FAILED: $name; from $logs/$name.log:"
+    { grep -m 10 -E 'ERROR|error:|^FAILED' "$logs/$name.log"; tail -n 15 "$logs/$name.log"; } | cut -c1-240
+  done
+  printf '%s\n' '' 'step           passed failed skipped seconds' "${report[@]}"
+  echo "$passed passed, $failed failed, $skipped skipped"
+  exit $((failed > 0))
+}
+
+# --- make test ---
+
+for_everybody() {
+  step tidy python3 scripts/tidy.py
+  step build "${make[@]}" -j"$jobs" build build/release/{unit_tests,sim,sim_protocol,power_cut} ||
+    return
+  start unit build/release/unit_tests
+  step sim build/release/sim --seeds 40
+  step sim-protocol build/release/sim_protocol --seeds 300
+  step power-cuts build/release/power_cut --states 3000
+  finish unit
+  step promises tests/integration/run.sh --tier promise
+}
+
+# --- what make test-all adds ---
+
 # Unoptimised code is slow under qemu, so only short tests of sums, numbers and formats run there.
-arm64_tests=(base/{crc32c,sha,double_text,geohash}_test.cc engine/disk_format_test.cc
-  store/{key,bits,zset,rdb_file}_test.cc)
+arm64_tests=(base/{crc32c,sha,double_text}_test.cc engine/disk_format_test.cc
+  store/{key,bits,geohash,zset,rdb_file}_test.cc)
 arm64=("${make[@]}" FLAVOR=quick "ONLY=${arm64_tests[*]}" "TEST_ARGS=-tce='*4 GiB*'")
-[ "$(uname -m)" = x86_64 ] || arm64=()  # on ARM64, the ordinary steps cover it
-# Takes only the processor time that the other steps leave unused.
-idle=(chrt --idle 0)
+emulates() { [ "$(uname -m)" = x86_64 ]; }  # On ARM64, the other steps cover it.
 
-# While the build runs, and one after the other: apt allows one at a time.
-install_tools() {
-  scripts/lint.sh --tools && { [ ${#arm64[@]} -eq 0 ] || "${make[@]}" arm64-tools; }
+install_tools() { scripts/deps.sh && if emulates; then "${make[@]}" arm64-tools; fi; }
+
+the_rest() {
+  # These steps take only the processor time that the others leave unused.
+  local idle=(chrt --idle 0)
+  export HOLDFAST_STRICT_SKIPS=1 HOLDFAST_TEST_TIMEOUT=600
+  start tools install_tools
+  step sim-300 build/release/sim --seeds 300 --once
+  step build-benches "${make[@]}" -j"$jobs" build/release/{wal,wire,table}_bench
+  finish tools || return
+  start build-asan "${idle[@]}" "${make[@]}" JOBS=1 asan-unit-build
+  start lint "${idle[@]}" scripts/lint.sh
+  start build-tsan "${idle[@]}" "${make[@]}" JOBS=1 tsan-network-build
+  start build-old "${idle[@]}" scripts/released_version.sh --quick
+  if emulates; then start build-arm64 "${idle[@]}" "${arm64[@]}" JOBS=1 arm64-build; fi
+  step docs scripts/docs_check.sh
+  step integration tests/integration/run.sh --tier rest
+  finish build-tsan && step tsan scripts/tsan_network.sh build/quick-tsan
+  finish build-old && step upgrade env HOLDFAST_OLD="$(tail -n 1 $logs/build-old.log)" \
+    tests/integration/run.sh upgrade
+  if finish build-asan; then
+    start asan "${make[@]}" asan-unit
+    if emulates; then finish build-arm64 && step arm64 "${arm64[@]}" arm64-test; fi
+    step fuzz-corpus "${make[@]}" fuzz-corpus
+    finish asan
+  fi
+  finish lint
 }
 
-step tidy python3 scripts/tidy.py
-start tools install_tools
-step build "${make[@]}" -j"$jobs" build build/release/unit_tests build/release/sim \
-  build/release/sim_protocol build/release/power_cut build/release/{wal,wire,table}_bench
-step tools finish tools
-start lint "${idle[@]}" scripts/lint.sh
-[ ${#arm64[@]} -eq 0 ] || start arm64 "${idle[@]}" "${arm64[@]}" JOBS=1 arm64-build
-start tsan "${idle[@]}" "${make[@]}" JOBS=1 tsan-network-build
-step unit build/release/unit_tests
-step sim build/release/sim --seeds 300
-step sim_protocol build/release/sim_protocol --seeds 300
-step power_cut build/release/power_cut --states 3000
-step docs scripts/docs_check.sh
-step integration tests/integration/run.sh
-step tsan-build finish tsan
-step tsan scripts/tsan_network.sh build/quick-tsan
-if [ ${#arm64[@]} -gt 0 ]; then
-  step arm64-build finish arm64
-  step arm64 "${arm64[@]}" arm64-test
-fi
-step lint finish lint
-echo "$passed passed, $failed failed"
-[ "$failed" -eq 0 ]
+case ${1:-} in
+  '') for_everybody ;;
+  --rest) the_rest ;;
+  *) echo "usage: scripts/test.sh [--rest]" >&2; exit 2 ;;
+esac
+summarize

@@ -3,6 +3,7 @@
 A test file defines functions test_*, which pytest runs. Programs that are no tests import this
 file too, so it also works without pytest.
 """
+import collections
 import contextlib
 import itertools
 import os
@@ -283,14 +284,15 @@ def main(names):
              if name.startswith("test_") and (word.lstrip("-") in name) != word.startswith("-")]
     if not tests:
         sys.exit(f"no test matches '{word}'")
-    passed = []
+    counts = collections.Counter()
 
     class Counter:
         @staticmethod
         def pytest_runtest_logreport(report):
-            if report.when == "call" and report.passed:
-                passed.append(report.nodeid)
+            if report.when == "call" or not report.passed:
+                counts[report.outcome] += 1
 
     os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"
     code = pytest.main(["-v", "-rfEs", *tests], plugins=[Counter])
-    sys.exit(code or (0 if passed else "no test ran: all were skipped"))
+    print(f"{counts['passed']} passed, {counts['failed']} failed, {counts['skipped']} skipped")
+    sys.exit(code or (0 if counts["passed"] else "no test ran: all were skipped"))

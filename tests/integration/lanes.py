@@ -152,6 +152,8 @@ def main():
         parser.error("pytest is missing: scripts/deps.sh python3-pytest")
     names = sorted(path.name.removesuffix("_test.py") for path in HERE.glob("*_test.py"))
     selected = [name for name in names if args.name in name]
+    if args.tier:  # scripts/test.sh runs this file by itself, once it has built the old release.
+        selected = [name for name in selected if name != "upgrade"]
     if not selected:
         parser.error(f"no test file has '{args.name}' in its name")
     results = stale_skips(names) if skips.are_strict() else []

@@ -23,5 +23,6 @@ def allow(test, reason):
 
 
 def stale(tests):
-    """Gives the patterns that match none of these tests."""
-    return [pattern for pattern, _ in entries() if not fnmatch.filter(tests, pattern)]
+    """Gives the patterns that match none of these tests. The entries for steps are not meant."""
+    return [pattern for pattern, _ in entries()
+            if "::" in pattern and not fnmatch.filter(tests, pattern)]
