@@ -1,5 +1,6 @@
-// Errors as values. No exception crosses a layer: a call that can fail returns Status, or
-// Result<T> when it also has something to give.
+// Errors as values: a call that can fail returns Status, or Result<T> when it also has something to
+// give. Two exceptions of ours cross layers, ValueUnreadable and ReplyTooLong. Each ends a command
+// or a similar piece of work from deep inside, and whoever began that work catches it.
 //
 // A message says what failed and on what ("open /data/x: Permission denied"), without a trailing
 // period, and can be shown to an operator as it is.

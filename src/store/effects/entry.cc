@@ -42,7 +42,7 @@ Result<EntryHeader> read_entry_header(std::string_view bytes) {
   const bool known = version >= kEntryVersion && version <= kEntryVersionFeeds;
   if (!known || flags || header.kind > EntryKind::kCommand) {
     return Status::corrupt("entry: version " + std::to_string(version) +
-                           (version < kEntryVersion ? " was written by a holdfast before 0.3"
+                           (version < kEntryVersion ? " is older than any release"
                                                     : " was written by a newer holdfast"));
   }
   return header;
