@@ -508,7 +508,7 @@ def test_a_shard_that_is_lost_for_good_is_given_up():
                 nodes(cluster)[name]["silent_ms"] > 1100 for name in gone))
             with cluster.client(cluster.deciding()) as coordinator:
                 answer = coordinator.error("SHARD", "LEAVE", shard, "LOST", ids[0])
-                check("name all nodes with a copy" in answer, answer)
+                check("it can still get a majority" in answer, answer)
             check_equal(ordered(cluster, "LEAVE", shard, "LOST", *ids), 8000)
             wait_for("one shard", lambda: slots_of(cluster) == {1: 16384})
             for name in gone:  # the operator was wrong
