@@ -156,8 +156,7 @@ class ClusterCore {
     std::vector<Member> next;       // members after it; empty: the same as before
     Member learner;                 // that is watched, and what there was when that began:
     Seq learner_needs = 0;
-    int64_t member_missing_ns = 0;  // 0: none is
-    Member wished;                  // by an operator, to lead, until then:
+    Member wished;  // by an operator, to lead, until then:
     int64_t wished_until_ns = 0;
   };
 
