@@ -286,7 +286,7 @@ museum: ## historical mistakes of replication, each made alone: the simulator mu
 fuzz: ## libFuzzer targets, FUZZ_SECONDS each
 	@scripts/fuzz.sh $(or $(FUZZ_SECONDS),60)
 
-fuzz-corpus: ## each libFuzzer target briefly, on its corpus
+fuzz-corpus: ## the corpus of each libFuzzer target, under AddressSanitizer and UBSan
 	@scripts/fuzz.sh --corpus
 
 coverage: ## the lines that the tests reach, by folder; ONLY selects integration tests

@@ -100,7 +100,7 @@ the_rest() {
   step sim-300 build/release/sim --seeds 300 --once
   step build-benches "${make[@]}" -j"$jobs" build/release/{wal,wire,table}_bench
   finish tools || return
-  start build-asan "${idle[@]}" "${make[@]}" JOBS=1 asan-unit-build
+  start build-asan "${idle[@]}" "${make[@]}" asan-unit-build
   start lint "${idle[@]}" scripts/lint.sh
   start build-tsan "${idle[@]}" "${make[@]}" JOBS=1 tsan-network-build
   start build-old "${idle[@]}" scripts/released_version.sh --quick
