@@ -244,7 +244,7 @@ def xsetid(rng):
         return rng.choice([["XADD", "set", new_id(rng), "f", "v"], ["XINFO", "STREAM", "set"],
                            ["XREADGROUP", "GROUP", "g0", "a", "COUNT", "1", "STREAMS", "set", ">"],
                            ["XINFO", "GROUPS", "set"],
-                           ["XGROUP", "CREATE", "set", "g0", "0", "ENTRIESREAD", "2"],
+                           ["XGROUP", "CREATE", "set", "g0", "0", "ENTRIESREAD", str(FEW)],
                            ["DEL", "set"], ["XSETID", "set", "1-0", "MAXDELETEDID", "2-0"],
                            ["XREAD", "STREAMS", "set", "40"]])
     out = ["XSETID", "set", an_id(rng)]
