@@ -246,7 +246,7 @@ unit: ## unit tests of this flavor
 	@$(MAKE) --no-print-directory -j$(JOBS) $(B)/unit_tests
 	@$(B)/unit_tests $(TEST_ARGS)
 
-integration: build ## real processes, redis-cli, hiredis, kill -9
+integration: build ## real processes, redis-cli, hiredis, kill -9; ONLY selects files by a part of their names
 	@tests/integration/run.sh $(ONLY)
 
 clients: build ## client libraries: python3-redis, ioredis, node-redis

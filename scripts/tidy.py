@@ -110,8 +110,8 @@ def check_test(path: str, text: str, say: Say) -> None:
 
 def check_document(root: pathlib.Path, path: str, text: str, say: Say) -> None:
     for number, line in enumerate(text.splitlines(), 1):
-        for named in re.findall(r"`((?:src|docs|conf|scripts|tests)/[\w./-]+\w)`", line):
-            if not (root / named).exists():
+        for named in re.findall(r"`((?:src|docs|conf|scripts|tests)/[\w./*-]+[\w*])`", line):
+            if not any(root.glob(named)):
                 say(path, number, f"names {named}, which does not exist")
 
 

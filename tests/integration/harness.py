@@ -279,6 +279,8 @@ def main(names):
         if sys.executable == DEBIAN_PYTHON:
             sys.exit("pytest is missing: scripts/deps.sh python3-pytest")
         os.execv(DEBIAN_PYTHON, [DEBIAN_PYTHON, *sys.argv])  # Another Python is first on PATH.
+    if len(sys.argv) > 2:
+        sys.exit("give one word of a test's name; pytest -k takes several")
     word = sys.argv[1] if len(sys.argv) > 1 else ""
     tests = [f"{names['__file__']}::{name}" for name in names
              if name.startswith("test_") and (word.lstrip("-") in name) != word.startswith("-")]
