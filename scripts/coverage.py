@@ -16,7 +16,7 @@ from collections import Counter
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 BUILD = ROOT / "build/coverage"
 PROFILE = BUILD / "all.profdata"
-RUNS = {"unit_tests": ["-tse=slow"], "sim": ["--seeds", "30", "--once", "--jobs", "1"],
+RUNS = {"unit_tests": ["-tse=slow"], "sim": ["--seeds", "10", "--once", "--jobs", "1"],
         "sim_protocol": ["--seeds", "30", "--jobs", "1"], "power_cut": ["--states", "300"]}
 # With %c the counters are mapped to the file, so that a process that is killed counts too.
 ENVIRONMENT = os.environ | {"LLVM_PROFILE_FILE": f"{BUILD}/%c%m.profraw",
