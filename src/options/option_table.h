@@ -1,6 +1,6 @@
 // The one table that names, types, bounds and explains each option.
 //
-// It drives the YAML loader (node/config/config), CONFIG GET/SET/REWRITE (resp) and the generated
+// The table drives the YAML loader (node/config), CONFIG GET/SET/REWRITE and the generated
 // conf/reference.yaml; a test fails when the file and the table differ. An option has one name of
 // ours ("resp.port") and, where the meaning is the same, Redis's names as aliases ("port").
 #pragma once

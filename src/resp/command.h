@@ -60,8 +60,8 @@ enum CommandFlag : uint32_t {
   kRunsQueue = 1 << 19,  // EXEC; COMMAND does not tell of this one and the next
   kTraces = 1 << 20,     // TRACE
   kAsking = 1 << 21,     // as behind ASKING, which has no meaning here
-  // It works on the device (replica/devices/devices.h) that its second argument names: a
-  // write-ahead log or a volume. COMMAND does not tell of it.
+  // The command works on the device (replica/devices/devices.h) that its second argument names: a
+  // write-ahead log or a volume. COMMAND does not show these two flags.
   kOnWal = 1 << 22,
   kOnVolume = 1 << 23,
   // Each shard that serves does its part, whatever slot the key has. COMMAND does not tell of it.
