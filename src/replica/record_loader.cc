@@ -9,6 +9,10 @@ namespace {
 
 constexpr uint64_t kProgressEvery = 5'000'000;
 
+Status two_records(std::string_view key) {
+  return Status::corrupt("two live records of key '" + std::string(key.substr(0, 64)) + "'");
+}
+
 }  // namespace
 
 Status RecordLoader::add(const RecordKey& record, std::string_view image) {
@@ -45,7 +49,73 @@ Status RecordLoader::load_batch() {
   return {};
 }
 
+Status RecordLoader::finish() {
+  if (Status status = load_batch(); !status.ok()) return status;
+  return doubles_.empty() ? Status() : two_records(doubles_.begin()->first.second);
+}
+
+// The older records go with the next root, whichever shard writes it. So no root has one of them
+// without the newest, which would bring back a key that is deleted later.
+Status RecordLoader::finish(Engine& engine, ShardId shard) {
+  if (Status status = load_batch(); !status.ok() || doubles_.empty()) return status;
+  std::erase_if(newer_, [this](const Newer& one) {
+    const auto found = doubles_.find({one.db, one.key});
+    if (found != doubles_.end()) found->second.push_back(one.ref);
+    return found != doubles_.end();
+  });
+  std::vector<RecordWrite> older;
+  for (auto& [name, refs] : doubles_) {
+    if (Status status = load_newest(engine, shard, name, &refs); !status.ok()) return status;
+    const auto& [db, key] = name;
+    for (const RecordRef ref : refs) older.push_back({{db, slot_of(key), key, ref}, true, {}});
+  }
+  log_warning("some keys have several records; the newest of each is kept",
+              {{"shard", uint64_t{shard}}, {"keys", uint64_t{doubles_.size()}}});
+  // An engine that fails refuses all that follows, too.
+  engine.write_records(shard, older, [](const Status&, const std::vector<RecordRef>&) {});
+  doubles_.clear();
+  return {};
+}
+
+// Leaves the records that are not the newest in `refs`. All are read again, because an object that
+// has a ref has forgotten its seq.
+Status RecordLoader::load_newest(Engine& engine, ShardId shard, const Name& name,
+                                 std::vector<RecordRef>* refs) {
+  const DbId db = name.first;
+  const KeyRef key = keyspace_.key(name.second);
+  if (const RecordRef loaded = keyspace_.find(db, key)->ref(); loaded != 0) refs->push_back(loaded);
+  RecordRef newest = 0;
+  Seq newest_seq = 0;
+  std::string newest_image;
+  bool ambiguous = false;
+  for (const RecordRef ref : *refs) {
+    Result<std::string> image = engine.read_record(shard, {db, key.slot, key.bytes, ref});
+    if (!image.ok()) return image.status();
+    const Result<RecordImage> decoded = decode_record(key.bytes, image.value());
+    if (!decoded.ok()) return decoded.status();
+    const Seq seq = decoded.value().mod_seq;
+    if (newest == 0 || seq > newest_seq) {
+      newest = ref;
+      newest_seq = seq;
+      newest_image = std::move(image.value());
+      ambiguous = false;
+    } else if (seq == newest_seq && image.value() != newest_image) {
+      ambiguous = true;
+    }
+  }
+  if (ambiguous) return two_records(key.bytes);
+  std::erase(*refs, newest);
+  keyspace_.erase(db, key, 0);
+  --count_;
+  count_bytes(newest_image.size());
+  return load_one({db, newest, {}, 0, 0, 0}, key, newest_image);
+}
+
 Status RecordLoader::load_one(const Record& record, const KeyRef& key, std::string_view image) {
+  if (record.ref != 0 && keyspace_.find(record.db, key) != nullptr) {
+    doubles_[{record.db, std::string(key.bytes)}].push_back(record.ref);
+    return {};
+  }
   const Result<Object*> object = load(record, key, image);
   if (!object.ok()) return object.status();
   object.value()->clear_used();  // nobody has asked for it
@@ -87,10 +157,6 @@ Result<Object*> RecordLoader::load(const Record& record, const KeyRef& key,
   const RecordImage& from = decoded.value();
   if (from.mod_seq > covered_ || from.value.size() < ColdObjects::kMinBytes) {
     return load_record(record.db, key, image, keyspace_);
-  }
-  if (keyspace_.find(record.db, key) != nullptr) {
-    return Status::corrupt("two live records of key '" + std::string(key.bytes.substr(0, 64)) +
-                           "'");
   }
   return keyspace_.cold().put(record.db, key, from.type, from.value.size(), from.expire_at_ms);
 }

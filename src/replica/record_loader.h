@@ -8,11 +8,14 @@
 // Once memory is short, values stay on the device, and what was loaded with its value makes room
 // for the keys that follow.
 //
+// A store that an earlier version wrote may have several records of a key. The newest one counts.
+//
 // Threads: the reactor's.
 #pragma once
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -33,8 +36,12 @@ class RecordLoader {
 
   // The image need not outlive the call.
   Status add(const RecordKey& record, std::string_view image);
-  // Loads what is left. Nothing else may be called afterwards but the following.
-  Status finish() { return load_batch(); }
+  // Loads what is left. Nothing else may be called afterwards but the following. kCorrupt if a key
+  // came twice.
+  Status finish();
+  // The same for the records of a store: of a key that came twice the newest record is loaded, and
+  // the others are given back to the engine. kCorrupt if none is the newest.
+  Status finish(Engine& engine, ShardId shard);
   uint64_t count() const { return count_; }
   // Gives the records that are newer than the checkpoint back to it: their seq is needed until the
   // log is replayed, so they wait here. So many at a time; true while there are more, and until
@@ -56,8 +63,10 @@ class RecordLoader {
     std::string key;
     RecordRef ref;
   };
+  using Name = std::pair<DbId, std::string>;
 
   Status load_batch();
+  Status load_newest(Engine& engine, ShardId shard, const Name& name, std::vector<RecordRef>* refs);
   Status load_one(const Record& record, const KeyRef& key, std::string_view image);
   void count_bytes(uint64_t bytes);
   void make_room();
@@ -72,6 +81,7 @@ class RecordLoader {
   bool values_stay_ = false;
   bool none_left_ = false;  // a round found no value to forget, and none has come since
   std::vector<Newer> newer_;
+  std::map<Name, std::vector<RecordRef>> doubles_;  // records of keys that were loaded already
   uint64_t count_ = 0;
 };
 

@@ -144,7 +144,7 @@ Status Shard::load_records(const RecoveredShard& recovered) {
                   missing_.push_back({record.db, std::string(record.key), record.ref});
                 });
   if (status.ok()) status = visited;
-  if (status.ok()) status = loader.finish();
+  if (status.ok()) status = loader.finish(engine_, options_.id);
   if (!status.ok()) return status;
   recovery_.records = loader.count();
   checkpoint_.begin_tracking(recovered.checkpoint.seq);

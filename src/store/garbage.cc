@@ -25,7 +25,14 @@ bool Garbage::free_emptied(uint32_t limit) {
     SlotTable& table = emptied_.front().slot.table;
     const uint32_t freed = table.drain(limit, [this, db](Object* object) {
       const bool has_record = !object->dirty() && !mutant(Mutant::kKeepEmptied);
-      if (has_record) keyspace_.note_dirty(db, object->key(), object->take_ref());
+      // The key may have been made anew and listed since its slot was emptied. Its old record must
+      // go before a checkpoint writes the new one, or a root could name both.
+      DirtyKeys* dirty = keyspace_.dirty_keys();
+      if (has_record && object->has_ref() && dirty != nullptr) {
+        dirty->add_overtaken(db, object->key(), object->take_ref());
+      } else if (has_record) {
+        keyspace_.note_dirty(db, object->key(), 0);
+      }
       keyspace_.discard(object);
     });
     count_ -= freed;

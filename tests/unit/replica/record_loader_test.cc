@@ -94,4 +94,11 @@ TEST_CASE("record loader: what is newer than the checkpoint keeps its value and 
   CHECK(loading.find(1)->mod_seq() == kCovered + 1);
 }
 
+TEST_CASE("record loader: a key that comes twice is refused where there is no store to ask") {
+  Loading loading({});
+  loading.add(1, 2, 10);
+  loading.add(1, 1, 10);
+  CHECK(loading.loader.finish().code() == Code::kCorrupt);
+}
+
 }  // namespace holdfast::record_loader_test
