@@ -212,12 +212,15 @@ def test_a_cache_evicts_what_was_not_used():
         with Server(f"memory.limit={LIMIT_MB}mb", "memory.policy=allkeys-lru",
                     config=config) as server:
             with server.client(timeout=60) as c:
+                # When memory first runs out, all keys count as just used, and any of them can go.
+                check_equal(fill(c, KEYS // 4, "early"), 0, "refused")
+                check(info(c, "evicted_keys") > 0, "nothing was evicted")
                 c("SET", "hot", "x" * VALUE)
                 check_equal(fill(c, KEYS // 2, "k"), 0, "refused")
                 check(info(c, "evicted_keys") > KEYS // 8, "hardly any key was evicted")
                 check(used_mb(c) < LIMIT_MB * 1.1, f"{used_mb(c)} MB in use")
                 check_equal(c("EXISTS", "hot"), 1, "a key that is read all the time")
-                check(c("EXISTS", "k0") == 0, "the oldest key is still there")
+                check(c("EXISTS", "early0") == 0, "the oldest key is still there")
                 last = f"k{KEYS // 2 // STEP * STEP - 1}"
                 check_equal(c("EXISTS", last), 1, "the newest key")
                 keys = c("DBSIZE")
