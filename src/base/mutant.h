@@ -102,6 +102,9 @@ enum class Mutant {
   kWaitBehindStuckShard,  // C19
   kSendIntoFullQueue,     // C4
   kCountCutReplica,       // C20
+  kLoseScript,            // C21
+  kStaleUser,             // C22
+  kMoveForgetsDatabase,   // C1
 };
 
 #ifdef HOLDFAST_MUTANTS

@@ -1,5 +1,6 @@
 // holdfast: parse the command line, read the configuration, run the node, tell how it ended.
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include <csignal>
 #include <cstdio>
@@ -115,13 +116,17 @@ int serve(Options& options, const OnReady& on_ready, const MachineNode* machine)
       const auto suspect = [&node](ShardId, NodeId primary) {
         if (node) node->suspect(primary);
       };
-      gateway = std::make_unique<Gateway>(reactor, net, random, options,
-                                          GatewayHooks{.on_suspect = suspect,
-                                                       .change_tls = {},  // the server's
-                                                       .certificate = facts.certificate,
-                                                       .memory_used = facts.memory_used,
-                                                       .process_usage = facts.process_usage,
-                                                       .process = facts.process});
+      GatewayHooks hooks{.on_suspect = suspect,
+                         .change_tls = {},  // the server's
+                         .certificate = facts.certificate,
+                         .memory_used = facts.memory_used,
+                         .process_usage = facts.process_usage,
+                         .process = facts.process};
+      if (machine != nullptr) {
+        hooks.whole_server = &machine->common;
+        hooks.shutdown = [parent = ::getppid()] { ::kill(parent, SIGTERM); };
+      }
+      gateway = std::make_unique<Gateway>(reactor, net, random, options, std::move(hooks));
     }
   }
   bool stopping = false;  // asked for, be it while a node was about to start anew

@@ -36,7 +36,7 @@ Backend::~Backend() {
   context_.backends.erase(self_);
   if (flush_pending_) std::erase(context_.unflushed, this);
   while (NodeCall* call = pop()) {
-    if (call->sink != nullptr) {
+    if (call->sink != nullptr && call->sink != this) {
       call->backend = nullptr;  // its owner goes too, and frees it
     } else {
       context_.calls.give_back(call);
@@ -60,15 +60,93 @@ void Backend::connect() {
   conn_->set_keepalive(kKeepaliveS);
 }
 
-bool Backend::may_try_previous_password() const {
+// The users and passwords to try, in order. The key stands in only for the password of a shared
+// user, which the gateway has checked itself. A node that was cut off may not have the key yet.
+std::vector<std::pair<std::string_view, std::string_view>> Backend::logins() const {
+  using Login = BackendOptions::Login;
   const Options& own = context_.options;
+  if (options_.login == Login::kNone) return {{}};
+  const bool of_client = options_.login == Login::kClient;
+  const std::string_view user = of_client ? options_.user : own.gateway_user;
+  const std::string_view name = user.empty() ? "default" : user;
+  std::vector<std::pair<std::string_view, std::string_view>> all;
+  if (const SharedState* shared = context_.shared; shared != nullptr && !shared->key.empty()) {
+    if (options_.login == Login::kItself) {
+      all.emplace_back(kGatewayName, shared->key);
+    } else if (shared->users.contains(name)) {
+      all.emplace_back(name, shared->key);
+    }
+  }
+  all.emplace_back(user, of_client ? options_.password : password_at_nodes(own));
+  if (!of_client && name == "default" && !own.resp_previous_password.empty()) {
+    all.emplace_back(user, own.resp_previous_password);
+  }
+  return all;
+}
+
+bool Backend::may_try_other_login() const {
   return state_ == State::kGreeting && refusal_.starts_with("-WRONGPASS") &&
-         options_.login == BackendOptions::Login::kGateway && !tries_previous_ &&
-         !own.resp_previous_password.empty() &&
-         (own.gateway_user.empty() || own.gateway_user == "default");
+         login_ + 1 < logins().size();
+}
+
+void Backend::ask(std::string_view bytes, Done done) {
+  NodeCall& call = *context_.calls.take();
+  call.sink = this;
+  call.started_ns = context_.reactor.clock().mono_ns();
+  asked_.push_back(std::move(done));
+  send(call, bytes, false);
+  --context_.stats.forwarded;
+}
+
+void Backend::on_reply(NodeCall& call, std::string_view piece, bool done) {
+  call.reply.append(piece);
+  if (!done) return;
+  const std::string reply = std::move(call.reply);
+  context_.calls.give_back(&call);
+  const Done asked = std::move(asked_.front());
+  asked_.pop_front();
+  if (asked) asked(reply);
+}
+
+void Backend::on_lost(NodeCall& call) {
+  call.reply.clear();
+  on_reply(call, {}, true);
+}
+
+void Backend::mute() {
+  options_.on_push = [](std::string_view) {};
+  options_.on_ready = options_.on_break = nullptr;
+  std::ranges::fill(asked_, nullptr);
+}
+
+void Backend::change_protocol(int protocol) {
+  options_.protocol = protocol;
+  if (!closed()) ask(encode_command({"HELLO", std::to_string(protocol)}), {});
+}
+
+std::string_view Backend::client_id() const {
+  constexpr std::string_view kField = "$2\r\nid\r\n:";
+  const size_t at = greeted_with_.find(kField);
+  if (!connected() || at == std::string::npos) return {};
+  const std::string_view rest = std::string_view(greeted_with_).substr(at + kField.size());
+  return rest.substr(0, rest.find('\r'));
+}
+
+// A node that was too busy for a script gets it again with the next command that names it.
+void Backend::load_scripts(const NodeCall& call) {
+  constexpr size_t kMaxRemembered = 10'000;
+  if (scripts_.size() > kMaxRemembered) scripts_.clear();
+  for (const auto& script : call.scripts) {
+    if (!scripts_.insert(script->serial).second) continue;
+    ask(encode_command({"SCRIPT", "LOAD", script->text}),
+        [this, serial = script->serial](std::string_view reply) {
+          if (!reply.starts_with('$') && !reply.starts_with("-NOPERM")) scripts_.erase(serial);
+        });
+  }
 }
 
 void Backend::send(NodeCall& call, std::string_view bytes, bool asking, std::string_view head) {
+  if (!call.scripts.empty()) load_scripts(call);
   if (state_ == State::kClosed) connect();
   if (first_ == nullptr) {
     answered_ = queue_.appended();
@@ -155,12 +233,9 @@ void Backend::write_greeting() {
     append_command(&greeting_, words);
     ++greetings_left_;
   };
-  std::string_view user = options_.user, password = options_.password;
-  if (options_.login == BackendOptions::Login::kGateway) {
-    const Options& own = context_.options;
-    user = own.gateway_user;
-    password = tries_previous_ ? own.resp_previous_password : password_at_nodes(own);
-  }
+  greeted_with_.clear();
+  const auto all = logins();
+  const auto [user, password] = all[std::min(login_, all.size() - 1)];
   const bool logs_in = options_.login == BackendOptions::Login::kClient || !password.empty();
   // HELLO names the connection because, unlike CLIENT SETNAME, it is allowed to every user. Its
   // answer also shows that a node is there, and not just a proxy that took the connection.
@@ -196,7 +271,7 @@ void Backend::send_greeting() {
 
 void Backend::greeted() {
   state_ = State::kReady;
-  tries_previous_ = false;
+  login_ = 0;
   since_ns_ = context_.reactor.clock().mono_ns();
   not_before_ns_ = 0;
   suspected_ = false;
@@ -207,6 +282,7 @@ void Backend::greeted() {
 
 bool Backend::take_greeting(std::string_view piece, bool done) {
   if (framer_.kind() == '-' && greetings_left_ != optional_at_) return take_refusal(piece, done);
+  if (options_.may_be_silent) greeted_with_.append(piece);
   if (done && --greetings_left_ == 0) greeted();
   return true;
 }
@@ -215,7 +291,7 @@ bool Backend::take_refusal(std::string_view piece, bool done) {
   kept_.append(piece);
   if (!done) return true;
   refusal_ = kept_.substr(0, kept_.find('\r'));
-  if (may_try_previous_password()) {
+  if (may_try_other_login()) {
     return false;  // close() connects again
   }
   if (!options_.answers_refusal) {
@@ -344,7 +420,8 @@ void Backend::take_piece(NodeCall& call, std::string_view piece, bool done, int6
   pop();
   if (call.selects >= 0 && !call.failed) options_.database = call.selects;
   call.answered_ns = now_ns;
-  context_.stats.answer_us.record(static_cast<uint64_t>((now_ns - call.started_ns) / 1000));
+  if (call.sink != this)
+    context_.stats.answer_us.record(static_cast<uint64_t>((now_ns - call.started_ns) / 1000));
   if (call.sink == nullptr) {
     context_.calls.give_back(&call);
   } else {
@@ -355,8 +432,8 @@ void Backend::take_piece(NodeCall& call, std::string_view piece, bool done, int6
 
 void Backend::close(std::string_view reason) {
   if (state_ == State::kClosed) return;
-  tries_previous_ = may_try_previous_password();
-  if (tries_previous_) {  // no command was sent yet, so all of them can wait for the second try
+  login_ = may_try_other_login() ? login_ + 1 : 0;
+  if (login_ > 0) {  // no command was sent yet, so all of them can wait for the next try
     conn_.reset();
     framer_ = {};
     kept_.clear();
@@ -373,6 +450,7 @@ void Backend::close(std::string_view reason) {
                                            {"unanswered", unanswered_}});
   }
   ++context_.stats.backend_breaks;
+  scripts_.clear();
   state_ = State::kClosed;
   conn_.reset();
   framer_ = {};

@@ -11,11 +11,13 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <list>
 #include <memory>
 #include <span>
 #include <string>
+#include <unordered_set>
 #include <vector>
 
 #include "base/metrics.h"
@@ -25,6 +27,7 @@
 #include "gateway/wire_chunks.h"
 #include "options/options.h"
 #include "resp/protocol/reply_framer.h"
+#include "resp/shared_state.h"
 
 namespace holdfast {
 
@@ -60,7 +63,8 @@ struct BackendContext {
 
   Reactor& reactor;
   Net& net;
-  const Options& options;  // read at each login, because passwords change at run time
+  const Options& options;               // read at each login, because passwords change at run time
+  const SharedState* shared = nullptr;  // likewise; null: there is none
   NodeCallPool calls;
   GatewayStats stats;
   std::unique_ptr<char[]> read_buffer = std::make_unique<char[]>(kReadBufferBytes);
@@ -76,7 +80,8 @@ struct BackendContext {
 
 struct BackendOptions {
   int protocol = 2;
-  enum class Login : uint8_t { kGateway, kClient, kNone };
+  // kGateway is for the clients of the user "default", and kItself for the gateway's own business.
+  enum class Login : uint8_t { kGateway, kItself, kClient, kNone };
   Login login = Login::kGateway;
   std::string user, password;  // of kClient
   int database = 0;
@@ -93,7 +98,7 @@ struct BackendOptions {
   std::function<void()> on_break;
 };
 
-class Backend final : public ConnHandler {
+class Backend final : public ConnHandler, private ReplySink {
  public:
   Backend(BackendContext& context, std::string address, BackendOptions options);
   ~Backend() override;
@@ -108,6 +113,16 @@ class Backend final : public ConnHandler {
   // Sends `bytes`, which may be those of call.bytes. `asking`: behind an ASKING. `head`: what goes
   // before and has no answer.
   void send(NodeCall& call, std::string_view bytes, bool asking, std::string_view head = {});
+  // Sends a command that belongs to no client, once. `done` gets the whole reply, which is empty if
+  // the command was refused or lost; it may be null.
+  using Done = std::function<void(std::string_view reply)>;
+  void ask(std::string_view bytes, Done done);
+  // For the commands from now on.
+  void change_protocol(int protocol);
+  // The node's id of this connection; empty if it is not known.
+  std::string_view client_id() const;
+  // It calls nobody back from now on.
+  void mute();
   // Connects, unless it has or has just failed to.
   void open(int64_t now_ns) {
     if (state_ == State::kClosed && may_send(now_ns)) connect();
@@ -156,7 +171,12 @@ class Backend final : public ConnHandler {
   static constexpr size_t kReadsPerTurn = 4;
 
   void connect();
-  bool may_try_previous_password() const;
+  std::vector<std::pair<std::string_view, std::string_view>> logins() const;
+  bool may_try_other_login() const;
+  void load_scripts(const NodeCall& call);
+  void on_reply(NodeCall& call, std::string_view piece, bool done) override;
+  void on_refused(NodeCall& call, const NodeRefusal&, std::string_view) override { on_lost(call); }
+  void on_lost(NodeCall& call) override;
   void write_greeting();
   void send_greeting();
   void greeted();
@@ -181,9 +201,12 @@ class Backend final : public ConnHandler {
   int64_t not_before_ns_ = 0;
   std::string greeting_;
   size_t greeting_sent_ = 0;
-  uint32_t greetings_left_ = 0;  // answers to the greeting that are still to come
-  uint32_t optional_at_ = 0;     // when so many are left, the next one may be an error
-  bool tries_previous_ = false;  // this connection logs in with resp.previous_password
+  uint32_t greetings_left_ = 0;           // answers to the greeting that are still to come
+  uint32_t optional_at_ = 0;              // when so many are left, the next one may be an error
+  size_t login_ = 0;                      // which of logins() this connection tries
+  std::string greeted_with_;              // the node's answers to the greeting
+  std::unordered_set<uint64_t> scripts_;  // the serials of those that were loaded over it
+  std::deque<Done> asked_;                // see ask()
   std::string refusal_;  // the line with which the node refused this connection; empty: it did not
 
   SendQueue queue_;

@@ -38,7 +38,9 @@ void cluster_nodes(GatewaySession& session, CommandArgs) {
 }
 
 void cluster_keyslot(GatewaySession& session, CommandArgs args) {
-  session.answer([&](ReplyWriter& reply) { reply.integer(slot_of(args[2])); });
+  session.answer([&](ReplyWriter& reply) {
+    reply.integer(owning_slot(session.settings.db, slot_of(args[2])));
+  });
 }
 
 void cluster_myid(GatewaySession& session, CommandArgs) {

@@ -43,6 +43,10 @@ constexpr CommandPlan flushes() {
   return plan;
 }
 constexpr CommandPlan kAnyNode{.route = CommandRoute::kAny, .writes = false};
+constexpr CommandPlan kOperates = own(here::operate, true);
+constexpr CommandPlan kShares = own(here::share, true);
+// It is about the one node that has all data, if there is such a node.
+constexpr CommandPlan kOfPrimary{.route = CommandRoute::kAny, .alone = true, .waits = true};
 constexpr CommandPlan kScans{
     .route = CommandRoute::kScan, .merge = Merge::kScan, .writes = false, .in_multi = false};
 // A busy node would not read it behind what makes it busy, so it has a connection of its own.
@@ -79,10 +83,11 @@ constexpr Row kRows[] = {
     {"info", own(here::info)},
     {"script|kill", kKills},
     {"function|kill", kKills},
-    {"script|load", all(Merge::kFirst, false)},
-    {"script|exists", all(Merge::kAllTrue, false)},
-    {"script|show", all(Merge::kAnyOk, false)},
-    {"script|flush", all(Merge::kOk, false)},
+    {"script|load", own(here::script_load, true)},
+    {"script|exists", own(here::script_exists, true)},
+    {"script|show", own(here::script_show, true)},
+    {"script|flush", own(here::script_flush, true)},
+    {"script|debug", kAnyNode},
     {"function|load", every_slot(Merge::kFirst, true)},
     {"function|delete", every_slot(Merge::kOk, true)},
     {"function|flush", flushes()},
@@ -99,15 +104,15 @@ constexpr Row kRows[] = {
     {"pubsub|shardchannels", all(Merge::kUnion, false)},
     {"pubsub|numsub", all(Merge::kSums, false)},
     {"pubsub|shardnumsub", all(Merge::kSums, false)},
-    {"pubsub|numpat", all(Merge::kSum, false)},
+    {"pubsub|numpat", all(Merge::kMost, false)},  // a gateway subscribes to a pattern everywhere
 
     {"wal|list", kAnyNode},
-    {"wal|create", own(here::ask_coordinator)},
-    {"wal|drop", own(here::ask_coordinator)},
+    {"wal|create", kOperates},
+    {"wal|drop", kOperates},
     {"volume|list", kAnyNode},
-    {"volume|create", own(here::ask_coordinator)},
-    {"volume|resize", own(here::ask_coordinator)},
-    {"volume|drop", own(here::ask_coordinator)},
+    {"volume|create", kOperates},
+    {"volume|resize", kOperates},
+    {"volume|drop", kOperates},
 
     {"pfselftest", kAnyNode},
     {"lolwut", kAnyNode},
@@ -118,7 +123,19 @@ constexpr Row kRows[] = {
     {"acl|dryrun", kAnyNode},
     {"acl|users", all(Merge::kUnion, false)},
     {"acl|list", all(Merge::kUnion, false)},
-    {"acl|log", all(Merge::kConcat, false)},
+    {"acl|log", own(here::acl_log, true)},
+    {"acl|setuser", kShares},
+    {"acl|deluser", kShares},
+    {"acl|load", kShares},
+    {"acl|save", own(here::save_shared, true)},
+    {"share|acl", kShares},
+    {"share|config", kShares},
+    {"share|drop", kShares},
+    {"share|list", kAnyNode},
+    {"module|load", kAnyNode},
+    {"module|loadex", kAnyNode},
+    {"module|unload", kAnyNode},
+    {"shutdown", own(here::shutdown, true)},
     {"memory|stats", all(Merge::kFigures, false)},
     {"memory|doctor", all(Merge::kTexts, false)},
     {"memory|malloc-stats", all(Merge::kTexts, false)},
@@ -143,9 +160,14 @@ constexpr Row kRows[] = {
     {"hello", own(here::hello, true)},
     {"readonly", own(here::nothing)},
     {"readwrite", own(here::nothing)},
-    {"role", own_or_queued(here::role)},
+    {"role", own(here::role)},
     {"client|tracking", own(here::client_tracking, true)},
-    {"config|set", own(here::config_set)},
+    {"client|list", own(here::client_list, true)},
+    {"client|kill", own(here::client_kill, true)},
+    {"client|unblock", own(here::client_unblock, true)},
+    {"config|get", own(here::config_get)},
+    {"config|set", own(here::config_set, true)},
+    {"config|rewrite", own(here::save_shared, true)},
     {"config|resetstat", own(here::config_resetstat)},
     {"client|pause", own(here::pause, true)},
     {"client|unpause", own(here::unpause, true)},
@@ -158,7 +180,7 @@ constexpr Row kRows[] = {
     {"cluster|myid", own(here::cluster_myid)},
     {"cluster|countkeysinslot", own(here::cluster_of_slot)},
     {"cluster|getkeysinslot", own(here::cluster_of_slot)},
-    {"exec", own(here::exec)},
+    {"exec", {.route = CommandRoute::kExec}},
     {"discard", own(nullptr, true)},
     {"watch", own(here::watch, true)},
     {"unwatch", own_or_queued(here::unwatch, true)},
@@ -168,9 +190,16 @@ constexpr Row kRows[] = {
     {"unsubscribe", own(here::unsubscribe, true)},
     {"punsubscribe", own(here::unsubscribe, true)},
     {"sunsubscribe", own(here::unsubscribe, true)},
-    {"wait", own(here::wait, true)},
-    {"waitaof", own(here::wait, true)},
+    {"wait", own_or_queued(here::wait, true)},
+    {"waitaof", own_or_queued(here::wait, true)},
 };
+
+// A subcommand goes by the name of its container.
+bool is_one_of(const Command& command, std::initializer_list<std::string_view> names) {
+  const std::string_view name(command.full_name);
+  return command.subcommands.empty() &&
+         std::ranges::find(names, name.substr(0, name.find('|'))) != names.end();
+}
 
 CommandPlan plan_by_row(const Command& command) {
   CommandPlan plan;
@@ -180,6 +209,14 @@ CommandPlan plan_by_row(const Command& command) {
     plan.writes = false;
     // What is queued a node answers, which knows nothing of the connection to the gateway.
     plan.in_multi = !command.full_name.starts_with("client|") && spec.name != "whoami";
+    return plan;
+  }
+  if (is_one_of(command, {"shard", "node", "view", "coordinator"})) return kOperates;
+  if (is_one_of(command, {"await"})) return plan;
+  if (is_one_of(command, {"engine"})) {
+    plan = kSaves;
+    plan.merge = Merge::kByNode;
+    plan.in_multi = false;
     return plan;
   }
   if (command.on_device() && command.subcommands.empty()) {
@@ -203,19 +240,27 @@ CommandPlan plan_by_row(const Command& command) {
   return plan;
 }
 
-// Where one server has all keys, nothing is split or merged: the command goes there as it came.
+// Nothing is split or merged: the command goes to the node of its database as it came.
+CommandPlan unmerged(const CommandPlan& plan) {
+  return {.route = CommandRoute::kKeys, .alone = plan.alone, .writes = plan.writes};
+}
+
+CommandPlan for_one_database(const Command& command, const CommandPlan& plan) {
+  return plan.route == CommandRoute::kSplit || command.on_database() ? unmerged(plan) : plan;
+}
+
 CommandPlan for_one_server(const Command& command, CommandPlan plan) {
-  const std::string& name = command.full_name;
   if (command.spec.handler.on_client != nullptr) return plan;
-  if (name.starts_with("cluster|") || name == "asking") return own_or_queued(here::no_cluster);
-  if (plan.here == here::info || plan.here == here::wait)
-    return own_or_queued(plan.here, plan.alone);
+  if (is_one_of(command, {"cluster", "asking"})) return own_or_queued(here::no_cluster);
+  if (is_one_of(command,
+                {"engine", "oplog", "epoch", "debug", "replicaof", "slaveof", "failover"})) {
+    return kOfPrimary;
+  }
   if (plan.urgent) plan.in_multi = true;
   const bool merged = plan.merge != Merge::kNone && !plan.waits;
-  if (merged || plan.here == here::ask_coordinator) {
-    return {.route = CommandRoute::kKeys, .alone = plan.alone, .writes = plan.writes};
-  }
-  return plan;
+  return merged || (plan.here == here::operate && is_one_of(command, {"wal", "volume"}))
+             ? unmerged(plan)
+             : plan;
 }
 
 }  // namespace
@@ -230,11 +275,12 @@ CommandPlans::CommandPlans(const CommandTable& commands) : plans_(commands.id_co
 void CommandPlans::plan(const Command& command) {
   const auto* row = std::find_if(std::begin(kRows), std::end(kRows),
                                  [&](const Row& r) { return r.name == command.full_name; });
-  CommandPlan& plan = plans_[command.id][0];
+  CommandPlan& plan = plans_[command.id][kSpread];
   plan = row != std::end(kRows) ? row->plan : plan_by_row(command);
   if (!command.subcommands.empty() && plan.route == CommandRoute::kRefused)
     plan.route = CommandRoute::kContainer;
-  plans_[command.id][1] = for_one_server(command, plan);
+  plans_[command.id][kOneDatabase] = for_one_database(command, plan);
+  plans_[command.id][kOneServer] = for_one_server(command, plan);
 }
 
 }  // namespace holdfast

@@ -31,6 +31,7 @@ enum class CommandRoute : uint8_t {
   kChannel,   // to the node of the shard channel that it names
   kDevice,    // to the node of the device that it names
   kScan,      // from one node to the next
+  kExec,      // where the queued commands go
   kHere,      // answered by the gateway
   kContainer  // by its subcommand
 };
@@ -41,6 +42,7 @@ enum class Merge : uint8_t {
   kAllTrue,   // arrays of 0 and 1, element by element
   kSums,      // arrays of name and integer: the integers are added
   kLeast,     // integers, or arrays of them: the least of each place
+  kMost,      // of integers
   kOk,        // OK if all are, else the first error
   kAnyOk,     // the first answer that is no error, else the first error
   kFirst,     // the first answer, if there is no error
@@ -53,6 +55,7 @@ enum class Merge : uint8_t {
   kInfo,      // the gateway's own text with totals
   kFigures,   // maps of numbers, name by name
   kTexts,     // each node's text under its address
+  kByNode,    // a map from each node's address to its answer, or the status that all have answered
 };
 
 struct CommandPlan {
@@ -64,24 +67,29 @@ struct CommandPlan {
   bool waits = false;       // it may wait for others (BLPOP): on a connection of its own
   bool urgent = false;      // a node that is busy or paused has to get it
   bool writes = true;       // sending it twice may do it twice
-  bool in_multi = true;     // it may be queued
+  bool in_multi = true;     // a node can run it in a transaction; otherwise see mixed_exec.h
   bool every_slot = false;  // kAll: each slot is to be asked for once, wherever it is then
   bool repeatable = false;  // kAll: all primaries may be asked again if they change meanwhile
   // kHere; null: the command's own handler needs neither data nor a node.
   void (*here)(GatewaySession&, CommandArgs) = nullptr;
+
+  bool goes_by_keys() const {
+    return route == CommandRoute::kOneKey || route == CommandRoute::kKeys;
+  }
 };
 
 class CommandPlans {
  public:
   explicit CommandPlans(const CommandTable& commands);
-  // `unsharded`: one server has all keys (Topology::unsharded).
-  const CommandPlan& of(const Command& command, bool unsharded = false) const {
-    return plans_[command.id][unsharded ? 1 : 0];
+  // For a client in database `db`. `unsharded`: one server has all keys (Topology::unsharded).
+  const CommandPlan& of(const Command& command, bool unsharded = false, int db = 0) const {
+    return plans_[command.id][unsharded ? kOneServer : db != 0 ? kOneDatabase : kSpread];
   }
 
  private:
+  enum Scope : uint8_t { kSpread, kOneDatabase, kOneServer, kScopes };
   void plan(const Command& command);
-  std::vector<std::array<CommandPlan, 2>> plans_;  // by Command::id
+  std::vector<std::array<CommandPlan, kScopes>> plans_;  // by Command::id
 };
 
 // Handlers of what is answered here (own_commands.cc, cluster_commands.cc, ...).
@@ -104,14 +112,25 @@ void cluster_nodes(GatewaySession& session, CommandArgs args);
 void cluster_keyslot(GatewaySession& session, CommandArgs args);
 void cluster_myid(GatewaySession& session, CommandArgs args);
 void cluster_of_slot(GatewaySession& session, CommandArgs args);
-void exec(GatewaySession& session, CommandArgs args);
 void watch(GatewaySession& session, CommandArgs args);
 void unwatch(GatewaySession& session, CommandArgs args);
 void subscribe(GatewaySession& session, CommandArgs args);
 void unsubscribe(GatewaySession& session, CommandArgs args);
 void wait(GatewaySession& session, CommandArgs args);
 void info(GatewaySession& session, CommandArgs args);
-void ask_coordinator(GatewaySession& session, CommandArgs args);
+void operate(GatewaySession& session, CommandArgs args);
+void shutdown(GatewaySession& session, CommandArgs args);
+void share(GatewaySession& session, CommandArgs args);
+void save_shared(GatewaySession& session, CommandArgs args);
+void config_get(GatewaySession& session, CommandArgs args);
+void acl_log(GatewaySession& session, CommandArgs args);
+void client_list(GatewaySession& session, CommandArgs args);
+void client_kill(GatewaySession& session, CommandArgs args);
+void client_unblock(GatewaySession& session, CommandArgs args);
+void script_load(GatewaySession& session, CommandArgs args);
+void script_exists(GatewaySession& session, CommandArgs args);
+void script_show(GatewaySession& session, CommandArgs args);
+void script_flush(GatewaySession& session, CommandArgs args);
 }  // namespace here
 
 }  // namespace holdfast

@@ -35,6 +35,7 @@ Gateway::Gateway(Reactor& reactor, Net& net, Random& random, Options& options, G
   tag_head_[1] = '5';  // the rest is each write's own
   tag_scratch_ = tag_head_;
   topology_.unsharded = options_.mode != Mode::kGateway && options_.cluster_coordinators.empty();
+  topology_.coordinators = options_.cluster_coordinators;
   context_.queue_limit = options_.gateway_queue_bytes;
   context_.silence_ns = std::max<int64_t>(1000, options_.cluster_failure_timeout_ms) * 1'000'000;
   context_.on_trouble = [this](const std::string& address) { trouble(address); };
@@ -44,6 +45,26 @@ Gateway::Gateway(Reactor& reactor, Net& net, Random& random, Options& options, G
       std::make_unique<MapPoller>(context_, options_.gateway_seeds,
                                   [this](MapPoller::Learned map) { learned(std::move(map)); });
   cut_nodes_ = std::make_unique<CutNodes>(context_);
+  if (hooks_.whole_server != nullptr) whole_server_ = *hooks_.whole_server;
+  context_.shared = &front_.access().shared();
+  // A gateway that asks seeds has no number of its own, and draws one that no node is likely to
+  // have.
+  constexpr uint64_t kHalf = uint64_t{1} << (kGatewayBits - 1);
+  const bool has_number = options_.mode != Mode::kGateway || !options_.cluster_coordinators.empty();
+  const uint64_t node = options_.cluster_node;
+  const uint64_t own = has_number && node > 0 && node < kHalf ? node : kHalf | number % kHalf;
+  clients().number_from(2 * kHalf + own, 2 * kHalf);
+  others_ = std::make_unique<OtherGateways>(
+      context_, own,
+      OtherGateways::Hooks{
+          .on_question = [this](CommandArgs words,
+                                const auto& reply) { answer_question(words, reply); },
+          .on_shared = [this](const SharedState& state,
+                              bool first) { adopt(state, first && !map_is_told_); },
+          .on_settled =
+              [this] {
+                for (GatewaySession& session : sessions()) session.hub_changed();
+              }});
   ticked_ns_ = clock().mono_ns();
   run_after(kTickMs, [this] { every_100ms(); });
 }
@@ -53,6 +74,7 @@ Gateway::~Gateway() {
   clients().clear();
   poller_.reset();
   cut_nodes_.reset();
+  others_.reset();
 }
 
 void Gateway::post(std::function<void()> task) {
@@ -90,7 +112,40 @@ std::string Gateway::why_not_ready() {
   return {};
 }
 
+// The same revision comes a second time if only that has the key.
+void Gateway::adopt(const SharedState& state, bool catching_up) {
+  const SharedState& known = front_.access().shared();
+  const bool adds_key = known.key.empty() && !state.key.empty();
+  if (state.revision < known.revision + (adds_key ? 0 : 1)) return;
+  if (whole_server_) apply_settings(known.settings, state.settings, *whole_server_);
+  // The options of a gateway inside a node are that node's to change.
+  Options ignored = options_;
+  const LogLevel level = options_.log.level;
+  const auto changed = apply_settings(known.settings, state.settings,
+                                      options_.mode == Mode::kGateway ? options_ : ignored);
+  for (const OptionSpec* option : changed) front_.apply_setting(option->name);
+  if (options_.log.level != level) set_log_level(options_.log.level);
+  front_.access().adopt(state, catching_up);
+  for (GatewaySession& session : sessions()) session.users_changed();
+}
+
+void Gateway::look_for_others() {
+  const GatewayNode* hub = nodes_are_holdfast() ? topology_.hub() : nullptr;
+  others_->look(hub == nullptr ? std::string() : hub->address);
+}
+
 // --- clients ---
+
+void Gateway::trim_scripts() {
+  const std::set<uint64_t> gone = scripts_.trim();
+  if (gone.empty()) return;
+  log_warning("too many scripts were loaded: the oldest are forgotten, and their clients closed",
+              {{"scripts", gone.size()}});
+  for (GatewaySession& session : sessions()) {
+    const auto is_gone = [&gone](uint64_t serial) { return gone.contains(serial); };
+    if (std::ranges::any_of(session.named_scripts_, is_gone)) session.close_when_answered();
+  }
+}
 
 void Gateway::throttle(GatewaySession& session, Backend& backend) {
   ++context_.stats.throttled;
@@ -113,6 +168,7 @@ void Gateway::turn_end() {
     password_ = options_.resp_password;
     front_.apply_setting("resp.password");
   }
+  trim_scripts();
   front_.flush();
   for (const uint64_t id : std::exchange(to_clean_, {})) {
     if (GatewaySession* found = session(id)) found->old_links_.clear();
@@ -133,6 +189,7 @@ void Gateway::every_100ms() {
     backend->check(now_ns);
   }
   retire_nodes(now_ns);
+  look_for_others();
   // Coordinators tell of nodes that compute; else nobody knows a cut from a long command.
   if (map_is_told_ && !topology_.unsharded) cut_nodes_->look(now_ns);
 }
@@ -151,7 +208,17 @@ Backend& Gateway::shared(GatewayNode& node, int protocol, int database, uint64_t
       backends.push_back(std::make_unique<Backend>(context_, node.address, options));
     }
   }
-  return backends.size() == 1 ? *backends[0] : *backends[session % backends.size()];
+  return backends.size() == 1 ? *backends[0]
+                              : *backends[(session >> kGatewayBits) % backends.size()];
+}
+
+Backend& Gateway::own_link(GatewayNode& node) {
+  if (node.own == nullptr) {
+    BackendOptions options;
+    options.login = BackendOptions::Login::kItself;
+    node.own = std::make_unique<Backend>(context_, node.address, std::move(options));
+  }
+  return *node.own;
 }
 
 SlotId Gateway::any_slot() const {
@@ -173,7 +240,7 @@ std::vector<SlotId> Gateway::slots_of_all() const {
 // A node that serves nothing any more answers what it has; what it never answers is given up.
 void Gateway::retire_nodes(int64_t now_ns) {
   for (const auto& [address, node] : topology_.nodes()) {
-    if (node->primary || node->leads) continue;
+    if (node->primary || node->leads || node->coordinates) continue;
     if (node->retired_ns == 0) node->retired_ns = now_ns;
     if (now_ns - node->retired_ns < retired_ns()) continue;
     const std::vector<Backend*> backends(context_.backends.begin(), context_.backends.end());
@@ -239,6 +306,7 @@ void Gateway::map_changed(uint64_t generation_before) {
   log_info("slots are served by others now",
            {{"nodes", topology_.primaries().size()}, {"all_slots", topology_.complete()}});
   for (GatewaySession& session : sessions()) session.topology_changed();
+  post([this] { look_for_others(); });
   if (!retrying_.empty()) retry_soon();
 }
 
@@ -298,8 +366,23 @@ void Gateway::retry_all() {
 
 std::string Gateway::merge(const GatewaySession& session, Merge how, const NodeCall& whole,
                            std::span<const std::string_view> answers) {
-  if (how == Merge::kInfo)
-    return text_reply(info_text(whole.fanout->words, answers), session.protocol());
+  if (how == Merge::kInfo) {
+    const Fanout& fanout = *whole.fanout;
+    return text_reply(info_text(fanout.words, answers, fanout.of_gateways), session.protocol());
+  }
+  const auto is_status = [](std::string_view answer) {
+    return answer[0] == '+' || answer[0] == '-';
+  };
+  if (how == Merge::kByNode && !std::ranges::all_of(answers, is_status)) {
+    std::string map = session.protocol() == 3 ? "%" + std::to_string(answers.size())
+                                              : "*" + std::to_string(2 * answers.size());
+    map += "\r\n";
+    for (size_t i = 0; i < answers.size(); ++i) {
+      const GatewayNode* node = topology_.owner(whole.fanout->parts[i]->slot);
+      map.append(text_reply(node == nullptr ? "" : node->address, 2)).append(answers[i]);
+    }
+    return map;
+  }
   if (how == Merge::kTexts) {
     std::string text;
     for (size_t i = 0; i < answers.size(); ++i) {

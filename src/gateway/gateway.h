@@ -16,6 +16,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -27,7 +28,9 @@
 #include "gateway/backend.h"
 #include "gateway/command_plan.h"
 #include "gateway/cut_nodes.h"
+#include "gateway/known_scripts.h"
 #include "gateway/map_poller.h"
+#include "gateway/other_gateways.h"
 #include "gateway/session.h"
 #include "gateway/topology.h"
 #include "options/options.h"
@@ -45,7 +48,13 @@ struct GatewayHooks {
   std::function<uint64_t()> memory_used;
   std::function<ProcessUsage()> process_usage;
   ProcessFacts process;
+  // For a gateway of a server of several processes: that server's options, and how to stop it.
+  const Options* whole_server = nullptr;
+  std::function<void()> shutdown = {};
 };
+
+// A client's id has the number of its gateway in these low bits, so no other gateway gives it out.
+inline constexpr int kGatewayBits = 20;
 
 class Gateway {
  public:
@@ -74,6 +83,8 @@ class Gateway {
   // A map of the coordinator's; the newest revision holds. The seeds are not asked any more.
   // `unsharded`: see Topology.
   void set_map(ClusterMap map, bool unsharded = false);
+  // Takes over users and settings, unless it has newer ones; see SharedKeeper::Hooks.
+  void adopt(const SharedState& state, bool catching_up);
   // The node at that address computes: it is not silent for being gone.
   void is_busy(const std::string& address);
   const Topology& topology() const { return topology_; }
@@ -85,6 +96,9 @@ class Gateway {
   CallStats& calls() { return front_.stats().calls; }
   Clock& clock() { return context_.reactor.clock(); }
   Options& options() { return options_; }
+  const Options& shown_options() const { return whole_server_ ? *whole_server_ : options_; }
+  OtherGateways& others() { return *others_; }
+  KnownScripts& scripts() { return scripts_; }
   const GatewayHooks& hooks() const { return hooks_; }
   Random& random() { return random_; }
   const CommandTable& commands() const { return commands_; }
@@ -104,13 +118,18 @@ class Gateway {
     return map_is_told_ || learned_revision_ > 0 ||
            (options_.gateway_seeds.empty() && !topology_.unsharded);
   }
-  int highest_database = 0;  // that a node has let the gateway's own user select
+  // Without coordinators or a node around it, a gateway gets the shared users from its hub.
+  bool knows_users() const { return map_is_told_ || !seeds_are_holdfast_ || others_->settled(); }
+  bool has_own_settings = false;  // that CONFIG SET has changed
+  int highest_database = 0;       // that a node has let the gateway's own user select
   // How every TAG of this gateway begins; its scratch buffer begins with it too.
   const std::string& tag_head() const { return tag_head_; }
   std::string& tag_scratch() { return tag_scratch_; }
 
   // The connection for the session's commands to that node.
   Backend& shared(GatewayNode& node, int protocol, int database, uint64_t session);
+  // The connection for what the gateway asks of that node by itself.
+  Backend& own_link(GatewayNode& node);
   // A slot of Topology::hub().
   SlotId any_slot() const;
   // One slot of each node that has some; never empty.
@@ -129,9 +148,10 @@ class Gateway {
     return static_cast<GatewaySession*>(front_.clients().find(id));
   }
 
-  // The text of INFO; `answers`: those of the nodes to INFO, if they were asked.
+  // The text of INFO, with what the nodes and the other gateways have answered.
   std::string info_text(const std::vector<std::string>& sections,
-                        std::span<const std::string_view> answers);
+                        std::span<const std::string_view> answers,
+                        std::span<const std::string> of_gateways);
   std::function<void(std::string* info)> edit_info;  // has the last word on that text; may be empty
   double ops_per_second() const { return front_.clients().stats.ops_per_second; }
 
@@ -143,6 +163,10 @@ class Gateway {
   static constexpr int64_t kRetiredToldNs = 100'000'000;
 
   void add_sections(MetricSheet& t, std::span<const std::string_view> answers);
+  void answer_question(CommandArgs words, const OtherGateways::Reply& reply);
+  std::string own_info(std::vector<std::string_view> sections);
+  void look_for_others();
+  void trim_scripts();
   void turn_end();
   void every_100ms();
   void retry_all();
@@ -186,6 +210,9 @@ class Gateway {
 
   int64_t ticked_ns_ = 0;
   std::unique_ptr<CutNodes> cut_nodes_;
+  std::unique_ptr<OtherGateways> others_;
+  std::optional<Options> whole_server_;
+  KnownScripts scripts_;
 };
 
 }  // namespace holdfast

@@ -9,6 +9,7 @@
 #include "gateway/gateway.h"
 #include "resp/protocol/reply_framer.h"
 #include "server/metrics/info_sections.h"
+#include "server/metrics/memory_report.h"
 #include "server/metrics/server_metrics.h"
 
 namespace holdfast {
@@ -17,8 +18,8 @@ namespace {
 // What the nodes say, added up.
 struct Totals {
   size_t nodes = 0;
-  uint64_t memory = 0, max_memory = 0;
-  std::string policy = "noeviction";                        // unless any node evicts
+  // The fields of some sections, in the order of the first node that has them.
+  std::vector<std::pair<std::string, std::string>> memory, persistence;
   std::map<std::string, std::array<uint64_t, 3>> keyspace;  // keys, expires, avg_ttl weighted
   std::vector<Problem> problems;
 };
@@ -43,16 +44,95 @@ void add_keyspace(std::string_view db, std::string_view value, Totals* totals) {
   sum[2] += figures[2] * figures[1];
 }
 
+bool is_count(std::string_view value) {
+  return !value.empty() && value.find_first_not_of("0123456789") == std::string_view::npos;
+}
+
+// The fields of one section of a node's INFO.
+auto section_of(std::string_view info, std::string_view title) {
+  const size_t at = info.find("# " + std::string(title) + "\r\n");
+  const std::string_view rest = at == std::string_view::npos ? "" : info.substr(at);
+  return info_fields(rest.substr(0, rest.find("\r\n#")));
+}
+
+// Amounts are added up. Of times and flags the largest holds, and of words any that tells of
+// eviction or of an error.
+void add_field(std::string_view name, std::string_view value, bool is_amount,
+               std::vector<std::pair<std::string, std::string>>* fields) {
+  const auto known = std::ranges::find(
+      *fields, name, [](const auto& each) { return std::string_view(each.first); });
+  if (known == fields->end()) {
+    fields->emplace_back(name, value);
+  } else if (is_count(value) && is_count(known->second)) {
+    const uint64_t one = number(known->second), other = number(value);
+    known->second = std::to_string(is_amount ? one + other : std::max(one, other));
+  } else if (known->second == "noeviction" || value == "err") {
+    known->second = value;
+  }
+}
+
 void add_node(const std::string& node, std::string_view text, Totals* totals) {
   ++totals->nodes;
+  for (const auto& [name, value] : section_of(text, "Memory")) {
+    const bool is_same = name == "total_system_memory" || name.starts_with("number_of_");
+    add_field(name, value, !is_same, &totals->memory);
+  }
+  for (const auto& [name, value] : section_of(text, "Persistence")) {
+    const bool of_redis =
+        name.starts_with("rdb_") || name.starts_with("aof_") || name.ends_with("loading");
+    if (!of_redis && name != "engine" && name != "durability") continue;
+    add_field(name, value, name.ends_with("_size") || name.find("_keys_") != name.npos,
+              &totals->persistence);
+  }
   for (const auto& [name, value] : info_fields(text)) {
-    if (name == "used_memory") totals->memory += number(value);
-    if (name == "maxmemory") totals->max_memory += number(value);
-    if (name == "maxmemory_policy" && value != "noeviction") totals->policy = value;
     if (name.starts_with("db")) add_keyspace(name.substr(2), value, totals);
     if (name.starts_with("problem") && name != "problems") {
       totals->problems.push_back({"", node + ": " + std::string(value)});
     }
+  }
+}
+
+void memory_section(Totals& totals, MetricSheet& t) {
+  for (const char* name : {"used_memory", "maxmemory"}) add_field(name, "0", true, &totals.memory);
+  add_field("maxmemory_policy", "noeviction", false, &totals.memory);
+  for (const auto& [name, value] : totals.memory) {
+    const auto amount = std::ranges::find_if(
+        totals.memory, [&name = name](const auto& each) { return name == each.first + "_human"; });
+    t.line(name, amount == totals.memory.end() ? value : human_bytes(number(amount->second)));
+  }
+}
+
+// These figures of the gateway's own INFO are increased by those of the nodes,
+constexpr std::string_view kOfNodes[] = {"expired_keys",
+                                         "evicted_keys",
+                                         "keyspace_hits",
+                                         "keyspace_misses",
+                                         "migrate_cached_sockets",
+                                         "tracking_total_keys",
+                                         "tracking_total_items",
+                                         "acl_access_denied_auth",
+                                         "acl_access_denied_cmd",
+                                         "acl_access_denied_key",
+                                         "acl_access_denied_channel"};
+// and these by those of the other gateways.
+constexpr std::string_view kOfGateways[] = {
+    "connected_clients",          "blocked_clients",
+    "tracking_clients",           "pubsub_clients",
+    "total_connections_received", "total_commands_processed",
+    "instantaneous_ops_per_sec",  "total_net_input_bytes",
+    "total_net_output_bytes",     "rejected_connections",
+    "total_error_replies",        "acl_access_denied_auth",
+    "acl_access_denied_cmd",      "acl_access_denied_key",
+    "acl_access_denied_channel"};
+
+void add_figures(std::string_view other, std::span<const std::string_view> names,
+                 std::string* info) {
+  for (const auto& [name, value] : info_fields(other)) {
+    if (std::ranges::find(names, name) == names.end()) continue;
+    const size_t line = info->find("\n" + std::string(name) + ":");
+    if (line == std::string::npos) continue;
+    const size_t at = line + name.size() + 2, size = info->find('\r', at) - at;
+    info->replace(at, size, std::to_string(number(info->substr(at, size)) + number(value)));
   }
 }
 
@@ -197,7 +277,7 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
     InfoClients counts{.limit = options_.resp_max_clients};
     for (const GatewaySession& session : sessions()) {
       counts.add(session);
-      counts.blocked += session.wants_idle_ && !session.idle() ? 1 : 0;
+      counts.blocked += session.is_blocked() ? 1 : 0;
       counts.listening += session.subscribed() ? 1 : 0;
       counts.tracking += session.tracking != nullptr ? 1 : 0;
     }
@@ -205,16 +285,15 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
   }
   if (!poses) used_memory_figure(own_memory, t);
   if (poses && t.section("Memory")) {
-    used_memory_figure(totals.memory, t);
-    t.line("maxmemory", totals.max_memory);
-    t.line("maxmemory_policy", totals.policy);
+    memory_section(totals, t);
     own_memory_figure(own_memory, t);
   }
   if (poses && t.section("Persistence")) {
-    t.line("loading", 0);
-    t.line("rdb_changes_since_last_save", 0);
-    t.line("rdb_bgsave_in_progress", 0);
-    t.line("aof_rewrite_in_progress", 0);
+    for (const char* name : {"loading", "rdb_changes_since_last_save", "rdb_bgsave_in_progress",
+                             "aof_rewrite_in_progress"}) {
+      add_field(name, "0", false, &totals.persistence);
+    }
+    for (const auto& [name, value] : totals.persistence) t.line(name, value);
   }
   if (t.section("Stats")) {
     stats_section(front_.stats(), {.clients = clients().stats, .errors = calls().error_replies()},
@@ -234,12 +313,21 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
 }
 
 std::string Gateway::info_text(const std::vector<std::string>& sections,
-                               std::span<const std::string_view> answers) {
+                               std::span<const std::string_view> answers,
+                               std::span<const std::string> of_gateways) {
   MetricSheet sheet(MetricSheet::Form::kInfo, {sections.begin(), sections.end()});
   add_sections(sheet, answers);
   std::string text = sheet.text();
+  for (const std::string_view answer : answers) add_figures(answer, kOfNodes, &text);
+  for (const std::string& other : of_gateways) add_figures(other, kOfGateways, &text);
   if (edit_info) edit_info(&text);
   return text;
+}
+
+std::string Gateway::own_info(std::vector<std::string_view> sections) {
+  MetricSheet sheet(MetricSheet::Form::kInfo, std::move(sections));
+  add_sections(sheet, {});
+  return sheet.text();
 }
 
 void Gateway::add_metrics(MetricSheet& t) {
@@ -256,14 +344,24 @@ namespace here {
 void info(GatewaySession& session, CommandArgs args) {
   const std::vector<std::string> sections(args.begin() + 1, args.end());
   const MetricSheet asked(MetricSheet::Form::kInfo, {args.begin() + 1, args.end()});
-  if (!asked.wants("Health") && !asked.wants("Memory") && !asked.wants("Keyspace") &&
-      !asked.wants("Gateway")) {
-    const std::string text = session.gateway().info_text(sections, {});
+  const auto wants = [&asked](std::initializer_list<std::string_view> titles) {
+    return std::ranges::any_of(titles, [&](std::string_view title) { return asked.wants(title); });
+  };
+  OtherGateways::Answers of_gateways;
+  if (wants({"Clients", "Stats"})) {
+    const OtherGateways::Answers* told = session.ask_gateways({"info"});
+    if (told == nullptr) return;
+    of_gateways = *told;
+  }
+  if (!wants({"Health", "Memory", "Persistence", "Stats", "Keyspace", "Gateway"})) {
+    const std::string text = session.gateway().info_text(sections, {}, of_gateways);
     return session.answer([&](ReplyWriter& reply) { reply.verbatim("txt", text); });
   }
   static constexpr CommandPlan kPlan{
       .route = CommandRoute::kAll, .merge = Merge::kInfo, .writes = false};
-  session.forward_to_all("*1\r\n$4\r\nINFO\r\n", kPlan, true).words = sections;
+  Fanout& fanout = session.forward_to_all("*1\r\n$4\r\nINFO\r\n", kPlan, true);
+  fanout.words = sections;
+  fanout.of_gateways = std::move(of_gateways);
 }
 
 }  // namespace here

@@ -197,6 +197,9 @@ std::string merge_answers(Merge merge, std::span<const std::string_view> parts,
       return element_by_element(parts, kBoth);
     case Merge::kSums:
       return element_by_element(parts, kAdd);
+    case Merge::kMost:
+      return std::string(
+          std::ranges::max(parts, {}, [](auto part) { return number_of(part.substr(1)); }));
     case Merge::kShortest:
       return std::string(std::ranges::min(parts, {}, &std::string_view::size));
     case Merge::kLeast:

@@ -14,6 +14,7 @@
 
 #include "base/types.h"
 #include "gateway/command_plan.h"
+#include "gateway/known_scripts.h"
 #include "gateway/refusal.h"
 #include "gateway/wire_chunks.h"
 #include "resp/command.h"
@@ -44,8 +45,9 @@ struct Fanout {
   uint8_t merge = 0;  // Merge
   size_t left = 0;    // parts without an answer
   std::vector<NodeCall*> parts;
-  std::vector<std::string> words;  // Merge::kInfo: the sections that are asked for
-  std::vector<uint32_t> order;     // Merge::kGather: the part of each key, in the order of the keys
+  std::vector<std::string> words;        // Merge::kInfo: the sections that are asked for
+  std::vector<std::string> of_gateways;  // Merge::kInfo: the figures of the other gateways
+  std::vector<uint32_t> order;  // Merge::kGather: the part of each key, in the order of the keys
   // The rest is for a request that every primary gets, and that may need further parts.
   std::string request;
   CommandPlan plan;
@@ -60,6 +62,7 @@ enum class LinkUse : uint8_t {
   kLogin,   // tries a password, so it logs in as nobody
   kUrgent,  // see CommandPlan::urgent; a busy node would refuse a SELECT in its greeting
   kMonitor,
+  kItself,  // the gateway acts for itself, after it has checked the client's rights
 };
 
 // What CLIENT CACHING has said about the next command.
@@ -103,6 +106,7 @@ struct NodeCallState {
   bool failed = false;      // the answer is an error
   bool fails_fast = false;  // it is not worth waiting for
   bool runs_scripts = false;
+  bool to_coordinator = false;
   bool prefix_unknown = false;  // its node does not know the TAG or WITHIN in front of it
   bool asks_outcome = false;    // see GatewaySession::ask_outcome
 };
@@ -112,6 +116,7 @@ struct NodeCall : NodeCallState {
   std::string reply;               // kept until its turn comes; of a call that waits: why
   std::string hint;                // where MOVED or ASK said that it should go
   std::unique_ptr<Fanout> fanout;  // null: it has no parts
+  std::vector<std::shared_ptr<KnownScript>> scripts;  // that its node must have
   // Preludes that were answered with an error, by their distance from the answer that counts.
   std::vector<std::pair<uint32_t, std::string>> prelude_errors;
 
@@ -136,6 +141,7 @@ inline void NodeCall::recycle() {
   if (!hint.empty()) hint.clear();
   if (prelude_errors.capacity() > 0) prelude_errors = decltype(prelude_errors)();
   if (fanout != nullptr) fanout.reset();
+  scripts.clear();
   if (reply.capacity() > kKeep) {
     std::string().swap(reply);
   } else {

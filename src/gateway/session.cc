@@ -17,7 +17,10 @@ namespace holdfast {
 GatewaySession::GatewaySession(Gateway& gateway, uint64_t id, std::unique_ptr<Conn> conn)
     : FrontClient(gateway.front(), gateway.clients(), id, std::move(conn)), gateway_(gateway) {}
 
-GatewaySession::~GatewaySession() { free_calls(); }
+GatewaySession::~GatewaySession() {
+  long_command_.reset();
+  free_calls();
+}
 
 void GatewaySession::free_calls() {
   const auto free_one = [this](NodeCall* call) {
@@ -37,9 +40,9 @@ void GatewaySession::free_calls() {
 }
 
 ClientFacts GatewaySession::facts() const {
-  ClientFacts facts = common_facts(waits_for_others() && !subscribed() && !monitor, false);
+  ClientFacts facts = common_facts(is_blocked(), false);
   if (has_own_user()) facts.user = user_;
-  if (in_multi) facts.queued = transaction_.count;
+  if (in_multi) facts.queued = transaction_.count + std::ssize(transaction_.own);
   facts.queued_bytes = transaction_.bytes.size();
   facts.memory = sizeof *this + buffer_memory();
   return facts;
@@ -52,6 +55,11 @@ void GatewaySession::answer_error(std::string_view text) {
 
 void GatewaySession::answer_ok() {
   answer([](ReplyWriter& to) { to.ok(); });
+}
+
+void GatewaySession::answer_as_told(std::string_view told) {
+  if (told.starts_with('-')) return answer_error(error_in(told));
+  answer([told](ReplyWriter& to) { to.output().append(told); });
 }
 
 void GatewaySession::run_here(CommandArgs args) {
@@ -81,8 +89,12 @@ bool GatewaySession::apply_here(CommandArgs args) {
 
 // --- input ---
 
+bool GatewaySession::is_blocked() const {
+  return long_command_ != nullptr ? long_command_->waits_for_others() : blocks_ && !idle();
+}
+
 bool GatewaySession::waits_for_others() const {
-  return (blocks_ && !idle()) || subscribed() || subscribing_ || monitor;
+  return is_blocked() || subscribed() || subscribing_ || monitor;
 }
 
 size_t GatewaySession::process(std::string_view input) {
@@ -116,13 +128,16 @@ size_t GatewaySession::run_requests(std::string_view input) {
       case RequestParser::Outcome::kCommand:
         break;
     }
-    const bool ran = execute(args, input.substr(used, at - used), at == input.size());
+    const bool ran = long_command_ != nullptr
+                         ? go_on()
+                         : execute(args, input.substr(used, at - used), at == input.size());
     if (input[used] != '*') parser_.forget_inline();
     if (!ran) {
       parser_.reset();
       return used;
     }
-    if (!verdicts_.empty()) verdicts_.clear();
+    if (has_begun()) forget_answers();
+    if (ends_) close_when_answered();
     end_command(last_command);
     used = at;
     if (in_flight_ >= kMaxInFlight) wants_idle_ = true;
@@ -150,6 +165,7 @@ NodeCall& GatewaySession::take_call() {
     call->caching = tracking->opt_in ? Caching::kYes : Caching::kNo;
   }
   call->next_number = next_number_;
+  if (!needed_scripts_.empty()) call->scripts = needed_scripts_;
   return *call;
 }
 
@@ -250,7 +266,7 @@ void GatewaySession::advance() {
     first_->reply.clear();
     first_->streamed = true;
   }
-  if (!pushes_.empty() && (first_ == nullptr || !first_->streamed)) {
+  if (!pushes_.empty() && !holds_pushes() && (first_ == nullptr || !first_->streamed)) {
     output.append(pushes_);
     pushes_.clear();
   }
@@ -301,7 +317,10 @@ void GatewaySession::free_parts(Fanout& fanout) {
 
 void GatewaySession::complete(NodeCall& whole, std::string text) {
   record(whole);
-  if (!whole.silent) {
+  if (&whole == question_) {
+    *verdict_ = std::move(text);
+    question_ = nullptr;
+  } else if (!whole.silent) {
     kept_bytes_ += text.size();
     whole.reply = std::move(text);
   }
@@ -311,7 +330,7 @@ void GatewaySession::complete(NodeCall& whole, std::string text) {
 
 void GatewaySession::push(std::string_view frame) {
   if (closing()) return;
-  if (first_ != nullptr && first_->streamed) {
+  if (holds_pushes() || (first_ != nullptr && first_->streamed)) {
     pushes_.append(frame);
   } else {
     output.append(frame);
@@ -326,6 +345,7 @@ void GatewaySession::wake() {
     gateway_.retry_later(*this);
     return;
   }
+  if (ends_ && long_command_ == nullptr && !has_begun()) return close_after_reply();
   if (!wants_idle_) return;
   wants_idle_ = false;
   if (!old_links_.empty()) gateway_.clean_later(*this);
@@ -364,6 +384,22 @@ void GatewaySession::close_unknown(std::string_view reason) {
             {"command", last_command == nullptr ? "" : last_command->full_name},
             {"reason", reason}});
   close_after_reply();
+}
+
+// No command is left without its answer, or with an unknown outcome.
+void GatewaySession::close_when_answered() {
+  ends_ = true;
+  if (long_command_ != nullptr || has_begun()) return;
+  wants_idle_ = true;
+  wake();
+}
+
+// The command at hand may be the ACL DELUSER itself, which gets its reply.
+void GatewaySession::lose_user() {
+  const bool administers = long_command_ == nullptr && has_begun() && last_command != nullptr &&
+                           last_command->has(kAdmin);
+  if (!administers) return FrontClient::lose_user();
+  close_when_answered();
 }
 
 void GatewaySession::check_answers(uint64_t of_this) {

@@ -23,15 +23,17 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "gateway/backend.h"
 #include "gateway/command_plan.h"
+#include "gateway/other_gateways.h"
 #include "gateway/subscriber.h"
 #include "gateway/topology.h"
-#include "resp/front_client.h"
+#include "resp/front.h"
 
 namespace holdfast {
 
@@ -51,6 +53,31 @@ struct GatewayTransaction {
   uint32_t unanswered = 0;
   bool scripts = false;
   std::string bytes;
+  std::vector<std::shared_ptr<KnownScript>> named_scripts;
+  int selected = -1;  // the database of the last SELECT; -1: there was none
+
+  // A command that the gateway runs itself (mixed_exec.h), `behind` so many of the node's.
+  struct Own {
+    uint32_t behind;
+    int database;
+    std::vector<std::string> words;
+  };
+  std::vector<Own> own;
+  size_t own_bytes = 0;
+  bool reads_all_slots = false, writes_all_slots = false;  // one of those does
+};
+
+// A command that takes several steps. Its request stays in the client's buffer meanwhile.
+class LongCommand {
+ public:
+  virtual ~LongCommand() = default;
+  // True when the command is answered. Otherwise the session calls it again when it may go on.
+  virtual bool step() = 0;
+  virtual bool waits_for_others() const { return false; }
+  // CLIENT UNBLOCK. False if it was not waiting.
+  virtual bool unblock(bool /*with_error*/) { return false; }
+  // Its answer has begun, so no message may come in between.
+  virtual bool holds_pushes() const { return false; }
 };
 
 class GatewaySession final : public FrontClient, public ReplySink {
@@ -65,6 +92,8 @@ class GatewaySession final : public FrontClient, public ReplySink {
   void reset() override;
   void pause_ended() override { end_throttle(); }
   Greeting greeting() const override { return {}; }
+  void lose_user() override;
+  bool can_redirect_to(uint64_t other) const override;
 
   // --- for the handlers of what is answered here ---
   Gateway& gateway() { return gateway_; }
@@ -74,6 +103,7 @@ class GatewaySession final : public FrontClient, public ReplySink {
   void answer(Write&& write, const Command* ran = nullptr);
   void answer_error(std::string_view text);
   void answer_ok();
+  void answer_as_told(std::string_view reply);  // a whole reply, as a node would send it
   // Runs the handler that servers have for the current command, which needs no data.
   void run_here(CommandArgs args);
   // Runs it for its effect alone. False: it has failed, and its error is the answer.
@@ -86,16 +116,56 @@ class GatewaySession final : public FrontClient, public ReplySink {
   // One part to each of the slots, with the same bytes.
   Fanout& forward_to_all(std::string_view bytes, const CommandPlan& plan, bool fails_fast);
   std::string_view raw() const { return raw_; }  // of the command that is being run
-  const CommandPlan& plan() const { return *plan_; }
 
-  // A node's answer to a question that the current command depends on. Null: the node is being
-  // asked, the handler must return without an effect, and the command runs again when the answer
-  // is there. `how` says which connection the question takes, and `slot` which node, if that
-  // matters.
-  const std::string* consult(const std::string& question, const NodeCallState& how,
+  // --- questions that the current command depends on (session_questions.cc) ---
+  // Each returns null while the answer is on its way. The handler must then return without an
+  // effect, and the command runs again when the answer is there.
+  struct Question {
+    bool of_gateway = false;  // it goes over a shared connection, whoever the client's user is
+    bool own_link = true;     // otherwise: over one of the session's own
+    LinkUse use = LinkUse::kCommands;
+    int selects = -1;  // see NodeCall, as for the rest
+    bool writes = false;
+    bool fails_fast = false;
+    uint32_t preludes = 0;
+  };
+  // A node's reply. `slot` says which node, if that matters.
+  const std::string* consult(const std::string& question, const Question& how,
                              std::optional<SlotId> slot = {});
-  // True if the nodes let this client run the command. Otherwise it is refused, or will run again.
+  // The merged replies of all primaries.
+  const std::string* consult_all(std::string_view question, const CommandPlan& plan);
+  const OtherGateways::Answers* ask_gateways(CommandArgs question);
+  const OtherGateways::Answers* ask_gateways(std::initializer_list<std::string_view> question) {
+    return ask_gateways(CommandArgs(question.begin(), question.size()));
+  }
+  // Any other answers, which `ask` hands to its argument in a later turn.
+  using TakeAnswers = std::function<void(OtherGateways::Answers)>;
+  const OtherGateways::Answers* await_answers(const std::string& question,
+                                              const std::function<void(TakeAnswers)>& ask);
+  void forget_answers();
+  // Why the nodes do not let this client run the command; empty if they do.
+  const std::string* denial(const Command& command, CommandArgs args, bool fails_fast);
+  // True if they do. Otherwise the command is refused, or will run again.
   bool permitted(const Command& command, CommandArgs args);
+  // Nothing runs from suspend() until run_again().
+  void suspend() { suspended_ = true; }
+  void run_again();
+  void run_alone() { wants_idle_ = !idle(); }  // nothing runs until all is answered
+
+  // Has the script sent along with the current command. False: the command runs again.
+  bool need_script(std::string_view sha, SlotId slot);
+  void use_script(std::shared_ptr<KnownScript> script);
+  // One of a transaction's commands; see MixedExec. False: it is to be run again.
+  bool run_queued(const std::vector<std::string>& words);
+  // The client is in that database from now on. The nodes have said that it may be.
+  void enter_database(int database);
+  Backend* own_link(GatewayNode& node, LinkUse use = LinkUse::kCommands);
+  void protocol_changed();
+  // CLIENT UNBLOCK. `done` is told in a later turn whether the client was waiting.
+  void unblock(bool with_error, const std::function<void(bool)>& done);
+  // Sends an invalidation, given in RESP3, that another client has redirected to this one.
+  void tell_invalid(std::string_view frame);
+  bool hears_other_gateways = false;  // it may be sent such invalidations from there
   void select(int database);
   void change_tracking(CommandArgs args);
   // Answers OK when every primary has answered the greeting of the connection that carries its
@@ -103,10 +173,8 @@ class GatewaySession final : public FrontClient, public ReplySink {
   void confirm_when_listening();
   // For a connection of this client's own, as its user.
   BackendOptions link_options(int protocol) const;
-  void drop_own_links();
   void watch(CommandArgs keys);
   void drop_watch();
-  void exec();
   void wait_for_copies();
 
   Subscriber& subscriber();
@@ -115,9 +183,11 @@ class GatewaySession final : public FrontClient, public ReplySink {
   // Out of band, between two answers.
   void push(std::string_view frame);
 
+ private:
   // --- called by the gateway ---
   void check();
   bool waits_for_others() const override;
+  bool is_blocked() const;
   // Sends again what waits for that. True: some of it still waits.
   bool retry(int64_t now_ns);
   // The soonest that makes sense: at once, after a redirect; or at the next look.
@@ -126,13 +196,15 @@ class GatewaySession final : public FrontClient, public ReplySink {
   void end_throttle();
   // The map has changed: subscriptions move.
   void topology_changed();
+  void hub_changed();
+  void users_changed();
+  void close_when_answered();
   bool in_retry_list = false;
 
   void on_reply(NodeCall& call, std::string_view piece, bool done) override;
   void on_refused(NodeCall& call, const NodeRefusal& refusal, std::string_view line) override;
   void on_lost(NodeCall& call) override;
 
- private:
   static constexpr size_t kMaxInFlight = 20'000;       // commands of one client
   static constexpr size_t kMaxStalledBytes = 1 << 20;  // read ahead while nothing may run
   static constexpr int kMaxRedirects = 5;              // in a row, without a pause
@@ -152,14 +224,16 @@ class GatewaySession final : public FrontClient, public ReplySink {
   // session.cc
   size_t process(std::string_view input) override;
   bool may_run() const override {
-    return !closing() && !wants_idle_ && !throttled_ && !subscribing_ && waiting_.empty() &&
-           !resume_pending();
+    return !closing() && !wants_idle_ && !throttled_ && !subscribing_ && !suspended_ &&
+           waiting_.empty() && !resume_pending();
   }
   bool has_room() const override {
     return closing() || may_run() || query_buffer_bytes() < kMaxStalledBytes;
   }
   bool answered() const override { return first_ == nullptr && idle() && may_run(); }
-  bool is_idle() const override { return idle() && !subscribed() && !monitor; }
+  bool is_idle() const override {
+    return idle() && !subscribed() && !monitor && long_command_ == nullptr;
+  }
   size_t run_requests(std::string_view input);
   void protocol_error();
   // `of_this`: bytes of the answer in the making, which do not count: one large one is not a client
@@ -178,12 +252,16 @@ class GatewaySession final : public FrontClient, public ReplySink {
   void close_unknown(std::string_view reason);
   // session_dispatch.cc
   bool execute(CommandArgs args, std::string_view raw, bool last);
+  bool go_on();
+  bool has_begun() const { return !verdicts_.empty() || !answers_.empty(); }
+  bool runs_again() const { return question_ != nullptr || subscribing_ || suspended_; }
   bool refused(const Command* command, std::string_view reason);
   void refuse_as_told(const Command& command, std::string_view error);
   bool run_plan(const Command& command, const CommandPlan& plan, CommandArgs args);
   bool traceable(const Command& command, const CommandPlan& plan, CommandArgs args);
-  bool one_slot(const Command& command, CommandArgs args, int* slot);
-  bool queue(const Command& command, const CommandPlan& plan, CommandArgs args);
+  bool one_slot(int db, const Command& command, CommandArgs args, int* slot);
+  bool note_script(const Command& command, CommandArgs args, int slot);
+  void become_question(NodeCall& call, std::string* verdict);
   bool split(const CommandPlan& plan, CommandArgs args);
   bool scan(const CommandPlan& plan, CommandArgs args);
   bool has_room(GatewayNode* node);
@@ -209,12 +287,19 @@ class GatewaySession final : public FrontClient, public ReplySink {
   bool read_too_early(NodeCall& done);
   void note_overtaking(const NodeCall& done);
   // transaction_commands.cc
+  bool queue(const Command& command, const CommandPlan& plan, CommandArgs args);
+  bool queue_own(const Command& command, const CommandPlan& plan, CommandArgs args);
+  int database_of_queue() const {
+    return transaction_.selected < 0 ? settings.db : transaction_.selected;
+  }
+  void exec();
   void answer_queued();
   void end_watching();
   std::string begin_exec_answer(NodeCall& call, std::string_view piece);
   void ask_outcome(NodeCall& call);
   // session_links.cc
-  Backend* own_link(GatewayNode& node, LinkUse use = LinkUse::kCommands);
+  void drop_own_links();
+  void invalidate(std::string_view frame);
   void drop_links(const std::function<bool(const OwnLink&)>& which);
   std::string tracking_command() const;
   void listen_everywhere();
@@ -223,6 +308,9 @@ class GatewaySession final : public FrontClient, public ReplySink {
   void push_behind_answers(std::string_view frame);
   bool watching() const { return watched_slot_ >= 0; }
   bool has_own_user() const { return !user_.empty(); }
+  // Its user is not shared, so only the nodes know what it may do.
+  bool has_nodes_user() const { return user == &front.access().unrestricted_user(); }
+  bool holds_pushes() const { return long_command_ != nullptr && long_command_->holds_pushes(); }
   bool own_mode() const { return watching() || tracking != nullptr || has_own_user(); }
 
   Gateway& gateway_;
@@ -232,7 +320,6 @@ class GatewaySession final : public FrontClient, public ReplySink {
   std::string_view raw_;
   bool traced_ = false;  // it begins with TRACE
   bool blocks_ = false;  // it may wait for others
-  const CommandPlan* plan_ = nullptr;
 
   Output aside_;  // an answer that is not next
   ReplyWriter aside_writer_{&aside_};
@@ -252,6 +339,10 @@ class GatewaySession final : public FrontClient, public ReplySink {
   GatewayTransaction transaction_;
   // What nodes have answered to the questions of the current command; see consult().
   std::map<std::string, std::string> verdicts_;
+  std::map<std::string, OtherGateways::Answers> answers_;  // see await_answers()
+  std::unique_ptr<LongCommand> long_command_;
+  std::vector<std::shared_ptr<KnownScript>> needed_scripts_;  // by the current command
+  std::set<uint64_t> named_scripts_;  // the serials of all that it has named
   NodeCall* question_ = nullptr;
   std::string* verdict_ = nullptr;    // where the answer to question_ goes
   NodeCall* confirmation_ = nullptr;  // see confirm_when_listening()
@@ -267,6 +358,9 @@ class GatewaySession final : public FrontClient, public ReplySink {
   bool wants_idle_ = false;  // the next command waits until nothing is on its way
   bool throttled_ = false;
   bool subscribing_ = false;
+  bool suspended_ = false;
+  bool awaits_hub_ = false;  // it is suspended until Gateway::knows_users()
+  bool ends_ = false;        // see close_when_answered()
 
   friend class Gateway;
 };

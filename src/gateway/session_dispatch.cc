@@ -6,6 +6,7 @@
 #include "gateway/gateway.h"
 #include "gateway/merge.h"
 #include "gateway/session.h"
+#include "gateway/spread_pop.h"
 #include "gateway/waits.h"
 #include "resp/protocol/append_command.h"
 #include "resp/protocol/errors.h"
@@ -18,10 +19,6 @@ namespace {
 
 constexpr std::string_view kNotTraceable =
     "ERR TRACE takes commands on keys of one shard that do not block, outside of transactions";
-
-bool goes_by_keys(const CommandPlan& plan) {
-  return plan.route == CommandRoute::kOneKey || plan.route == CommandRoute::kKeys;
-}
 
 // Subcommands of CLIENT do not use up a CLIENT CACHING.
 bool is_of_client(const Command* command) {
@@ -45,8 +42,9 @@ bool asks_for_rollback(const Command& command, CommandArgs args) {
 
 // What becomes of the command depends on whether one server or a cluster is behind the gateway.
 bool needs_shape(const Command& command, const CommandPlan& plan) {
-  return plan.route != CommandRoute::kHere || plan.here == here::select ||
-         plan.here == here::watch || command.full_name.starts_with("cluster|");
+  return (plan.route != CommandRoute::kHere && plan.route != CommandRoute::kExec) ||
+         plan.here == here::select || plan.here == here::operate || plan.here == here::watch ||
+         command.full_name.starts_with("cluster|");
 }
 
 }  // namespace
@@ -70,43 +68,10 @@ void GatewaySession::refuse_as_told(const Command& command, std::string_view err
   if (sets_state && classify_refusal(error).kind != RefusalKind::kNone) close_after_reply();
 }
 
-const std::string* GatewaySession::consult(const std::string& question, const NodeCallState& how,
-                                           std::optional<SlotId> slot) {
-  const auto [verdict, is_new] = verdicts_.try_emplace(question);
-  if (!is_new) return &verdict->second;
-  NodeCall& call = take_call();
-  call.command = nullptr;
-  call.caching = Caching::kUnsaid;
-  call.silent = true;
-  call.of_gateway = how.of_gateway;
-  call.own_link = !how.of_gateway;
-  call.use = how.use;
-  call.selects = how.selects;
-  question_ = &call;
-  verdict_ = &verdict->second;
-  wants_idle_ = true;
-  forward(call, slot.value_or(gateway_.any_slot()), question, {.writes = false});
-  return nullptr;
-}
-
-bool GatewaySession::permitted(const Command& command, CommandArgs args) {
-  const std::string& name = has_own_user() ? user_ : gateway_.options().gateway_user;
-  std::vector<std::string_view> words = {"ACL", "DRYRUN", name};
-  if (name.empty()) words.back() = "default";
-  words.insert(words.end(), args.begin(), args.end());
-  std::string question;
-  append_command(&question, words);
-  const std::string* verdict = consult(question, {.of_gateway = true});
-  if (verdict == nullptr) return false;
-  ReplyElement said;
-  if (ReplyCursor(*verdict).next(&said) && said.kind == '+') return true;
-  refuse_as_told(command, (said.is_error() ? "" : "NOPERM ") + std::string(said.text));
-  return false;
-}
-
 // False: not now; the request stays in the buffer. `last`: no more input is at hand.
 bool GatewaySession::execute(CommandArgs args, std::string_view raw, bool last) {
   const CommandArgs request = args;
+  if (!needed_scripts_.empty()) needed_scripts_.clear();
   const Command* command = gateway_.commands().find(args[0]);
   traced_ = command != nullptr && command->traces_another(args);
   if (traced_) {  // it goes the way of what is traced
@@ -115,8 +80,10 @@ bool GatewaySession::execute(CommandArgs args, std::string_view raw, bool last) 
   }
   command = Front::called(*this, command, args);
   if (command == nullptr) return true;
-  if (const std::string reason = front.refusal(*this, *command, args); !reason.empty()) {
-    return refused(command, reason);
+  // A command that has begun runs to its end, even if it has taken its own user's rights away.
+  if (!has_begun()) {
+    const std::string reason = front.refusal(*this, *command, args);
+    if (!reason.empty()) return refused(command, reason);
   }
   if (front.paused(last_active_ms_)) {
     const bool writes = command->has(kWrite) || command->has(kMayReplicate) ||
@@ -124,18 +91,23 @@ bool GatewaySession::execute(CommandArgs args, std::string_view raw, bool last) 
     throttled_ = front.pauses(*this, *command, args, writes);
     if (throttled_) return false;
   }
-  const CommandPlan& plan = asks_for_rollback(*command, args)
-                                ? kAskForRollback
-                                : gateway_.plans().of(*command, gateway_.topology().unsharded);
+  const bool queued = queues(*command);
+  const CommandPlan& plan =
+      asks_for_rollback(*command, args)
+          ? kAskForRollback
+          : gateway_.plans().of(*command, gateway_.topology().unsharded, database_of_queue());
   if (!gateway_.knows_shape() && needs_shape(*command, plan)) {
     // Like any command, the question waits for the first map until gateway.retry_ms is over.
     if (consult(encode_command({"PING"}), {.of_gateway = true}) == nullptr) return false;
     refuse_as_told(*command, errors::kNotServed);
     return true;
   }
-  if (traced_ && queues(*command)) return refused(command, errors::kTraceInMulti);
+  if (!gateway_.knows_users() && needs_shape(*command, plan)) {
+    awaits_hub_ = suspended_ = true;
+    return false;
+  }
+  if (traced_ && queued) return refused(command, errors::kTraceInMulti);
   if (traced_ && !traceable(*command, plan, args)) return refused(command, kNotTraceable);
-  const bool queued = queues(*command);
   const uint64_t generation = gateway_.topology().generation();
   if ((plan.alone && !queued) || generation_ != generation) {
     if (!idle()) {
@@ -146,9 +118,9 @@ bool GatewaySession::execute(CommandArgs args, std::string_view raw, bool last) 
     if (moved && watching()) drop_own_links();  // EXEC may go to another node than WATCH did
   }
   // A client that waits for each QUEUED is told of a missing right now, others together with EXEC.
-  if (has_own_user() && (queued ? last : needs_permission(*command, plan)) &&
+  if (has_own_user() && has_nodes_user() && (queued ? last : needs_permission(*command, plan)) &&
       !permitted(*command, args)) {
-    return question_ == nullptr;
+    return !runs_again();
   }
   const bool plain = raw[0] == '*' && raw.size() > 1 && raw[1] > '0' && raw[1] <= '9';
   if (!plain) {
@@ -166,17 +138,41 @@ bool GatewaySession::execute(CommandArgs args, std::string_view raw, bool last) 
   return true;
 }
 
+// The next step of a long command. False: it has not ended.
+bool GatewaySession::go_on() {
+  if (runs_again() || !long_command_->step()) return false;
+  long_command_.reset();
+  advance();  // sends the messages that were held
+  ++front.stats().commands_processed;
+  return true;
+}
+
+bool GatewaySession::run_queued(const std::vector<std::string>& words) {
+  const std::vector<std::string_view> args(words.begin(), words.end());
+  std::string raw;
+  append_command(&raw, args);
+  if (!execute(args, raw, true)) return false;
+  forget_answers();
+  return true;
+}
+
 bool GatewaySession::run_plan(const Command& command, const CommandPlan& plan, CommandArgs args) {
-  plan_ = &plan;
   switch (plan.route) {
     case CommandRoute::kOneKey:
-      return to_slot(gateway_.topology().slot_for(args[plan.key]), true, plan, args);
+      return to_slot(gateway_.topology().slot_for(settings.db, args[plan.key]), true, plan, args);
     case CommandRoute::kChannel:
     case CommandRoute::kDevice:
       return to_slot(slot_of(args[plan.key]), false, plan, args);
     case CommandRoute::kKeys: {
       int slot;
-      if (!one_slot(command, args, &slot)) return refused(&command, errors::kCrossSlot);
+      if (!one_slot(settings.db, command, args, &slot)) {
+        if (traced_ || !SpreadPop::takes(command)) return refused(&command, errors::kCrossSlot);
+        run_alone();
+        if (!idle()) return false;
+        long_command_ = std::make_unique<SpreadPop>(*this, command, args);
+        return go_on();
+      }
+      if (command.has(kNoMandatoryKeys) && !note_script(command, args, slot)) return false;
       if (slot < 0) return to_slot(gateway_.any_slot(), false, plan, args);
       return to_slot(static_cast<SlotId>(slot), true, plan, args);
     }
@@ -189,17 +185,17 @@ bool GatewaySession::run_plan(const Command& command, const CommandPlan& plan, C
       return true;
     case CommandRoute::kScan:
       return scan(plan, args);
+    case CommandRoute::kExec:
+      if (transaction_.slot >= 0 && !has_room(static_cast<SlotId>(transaction_.slot))) return false;
+      exec();
+      return long_command_ == nullptr || go_on();
     case CommandRoute::kHere:
-      if (plan.here == here::exec && transaction_.slot >= 0 &&
-          !has_room(static_cast<SlotId>(transaction_.slot))) {
-        return false;
-      }
       if (plan.here != nullptr) {
         plan.here(*this, args);
       } else {
         run_here(args);
       }
-      return question_ == nullptr && !subscribing_;
+      return !runs_again();
     default:
       return refused(&command, "ERR '" + command.full_name +
                                    "' is not possible through a gateway: ask a node");
@@ -209,17 +205,17 @@ bool GatewaySession::run_plan(const Command& command, const CommandPlan& plan, C
 bool GatewaySession::traceable(const Command& command, const CommandPlan& plan, CommandArgs args) {
   if (in_multi || plan.waits) return false;
   int slot;
-  return goes_by_keys(plan) ||
-         (plan.route == CommandRoute::kSplit && one_slot(command, args, &slot));
+  return plan.goes_by_keys() ||
+         (plan.route == CommandRoute::kSplit && one_slot(settings.db, command, args, &slot));
 }
 
 // *slot: -1 when it has no keys, or when a node has to say what is wrong with it. False: they have
 // different slots.
-bool GatewaySession::one_slot(const Command& command, CommandArgs args, int* slot) {
+bool GatewaySession::one_slot(int db, const Command& command, CommandArgs args, int* slot) {
   std::vector<FoundKey>& keys = gateway_.found_keys();
   keys.clear();
-  *slot = gateway_.topology().unsharded ? 0 : -1;
-  if (*slot == 0 || !find_keys(command.spec, args, &keys)) return true;
+  *slot = gateway_.topology().is_whole(db) ? gateway_.topology().slot_for(db, {}) : -1;
+  if (*slot >= 0 || !find_keys(command.spec, args, &keys)) return true;
   for (const FoundKey& key : keys) {
     const int of_key = slot_of(args[key.index]);
     if (*slot >= 0 && of_key != *slot) return false;
@@ -468,34 +464,6 @@ bool GatewaySession::scan(const CommandPlan& plan, CommandArgs args) {
   bytes.clear();
   append_command(&bytes, words);
   send(part, bytes);
-  return true;
-}
-
-// --- inside MULTI ---
-
-bool GatewaySession::queue(const Command& command, const CommandPlan& plan, CommandArgs args) {
-  if (!plan.in_multi) {
-    return refused(
-        &command,
-        "ERR '" + command.full_name +
-            "' is not possible inside a transaction through a gateway: send it before MULTI");
-  }
-  int slot = -1;
-  const bool keyed = goes_by_keys(plan) || plan.route == CommandRoute::kSplit;
-  if (plan.route == CommandRoute::kChannel) slot = gateway_.topology().slot_for(args[plan.key]);
-  if ((keyed && !one_slot(command, args, &slot)) ||
-      (slot >= 0 && transaction_.slot >= 0 && slot != transaction_.slot)) {
-    return refused(&command, kSeveralSlots);
-  }
-  if (transaction_.bytes.size() + raw_.size() > gateway_.options().resp_query_buffer_bytes) {
-    return refused(&command, "ERR this transaction is too large");
-  }
-  if (slot >= 0) transaction_.slot = slot;
-  transaction_.bytes.append(raw_);
-  transaction_.writes = transaction_.writes || plan.writes;
-  transaction_.scripts = transaction_.scripts || command.has(kNoMandatoryKeys);
-  ++transaction_.count;
-  ++transaction_.unanswered;
   return true;
 }
 

@@ -10,6 +10,12 @@
 #include "resp/protocol/append_command.h"
 
 namespace holdfast {
+namespace {
+
+constexpr std::string_view kInvalidate = ">2\r\n$10\r\ninvalidate\r\n";
+constexpr std::string_view kForgetAll = ">2\r\n$10\r\ninvalidate\r\n_\r\n";
+
+}  // namespace
 
 BackendOptions GatewaySession::link_options(int protocol) const {
   BackendOptions options;
@@ -20,7 +26,8 @@ BackendOptions GatewaySession::link_options(int protocol) const {
     options.login = BackendOptions::Login::kClient;
   }
   options.may_be_silent = true;
-  options.answers_refusal = true;
+  options.answers_refusal =
+      !has_own_user() || has_nodes_user();  // a node may not have a shared user yet
   return options;
 }
 
@@ -28,14 +35,19 @@ Backend* GatewaySession::own_link(GatewayNode& node, LinkUse use) {
   for (const OwnLink& link : own_links_) {
     if (link.node == &node && link.use == use) return link.backend.get();
   }
-  BackendOptions options = link_options(use == LinkUse::kCommands ? protocol() : 2);
+  BackendOptions options =
+      link_options(use == LinkUse::kCommands || use == LinkUse::kItself ? protocol() : 2);
   options.on_push = [this](std::string_view frame) {
-    if (frame.starts_with('+') ? monitor : tracking != nullptr) push_behind_answers(frame);
+    if (frame.starts_with('+') && monitor) push_behind_answers(frame);
+    if (frame.starts_with('>') && tracking != nullptr) invalidate(frame);
   };
   options.on_ready = options.on_break = [this] { link_settled(); };
   if (use == LinkUse::kLogin) {
     options.password.clear();
     options.login = BackendOptions::Login::kNone;
+  } else if (use == LinkUse::kItself) {
+    options.login = BackendOptions::Login::kItself;
+    options.answers_refusal = true;
   } else if (use == LinkUse::kMonitor) {
     options.setup = encode_command({"MONITOR"});
     options.setup_replies = 1;
@@ -73,13 +85,49 @@ void GatewaySession::drop_own_links() {
   drop_links([](const OwnLink&) { return true; });
 }
 
+// The connections stay, with what they watch and track.
+void GatewaySession::protocol_changed() {
+  for (const OwnLink& link : own_links_) {
+    const bool as_client = link.use == LinkUse::kCommands || link.use == LinkUse::kItself;
+    if (as_client) link.backend->change_protocol(protocol());
+  }
+}
+
+// A wait at a node is ended there, because the node may be answering it at this moment.
+void GatewaySession::unblock(bool with_error, const std::function<void(bool)>& done) {
+  const auto waits = std::ranges::find_if(own_links_, [](const OwnLink& link) {
+    return link.backend->unanswered() > 0 && !link.backend->client_id().empty();
+  });
+  if (long_command_ != nullptr || !is_blocked() || waits == own_links_.end()) {
+    const bool ended = long_command_ != nullptr && long_command_->unblock(with_error);
+    return gateway_.post([done, ended] { done(ended); });
+  }
+  gateway_.own_link(*waits->node)
+      .ask(encode_command({"CLIENT", "UNBLOCK", waits->backend->client_id(),
+                           with_error ? "ERROR" : "TIMEOUT"}),
+           [done](std::string_view answer) { done(answer.starts_with(":1")); });
+}
+
 // --- user and database ---
 
-// The user "default" is checked here, all others by a node.
+// Without the key, a client whose password no longer works could not follow a failover.
+void GatewaySession::users_changed() {
+  const SharedState& shared = front.access().shared();
+  if (!has_own_user() || !gateway_.options().resp_shared_users || !shared.users.contains(user_)) {
+    return;
+  }
+  AclUser* now = front.access().acl().find(user_);
+  if (now == nullptr || (shared.key.empty() && !(now->enabled() && now->accepts(password_)))) {
+    return lose_user();
+  }
+  if (authenticated) user = now;
+}
+
+// The user "default" and shared users are checked here, all others by a node.
 bool GatewaySession::log_in(Call& call, std::string_view name, std::string_view password) {
-  if (name == "default") {
+  if (front.access().acl().find(name) != nullptr) {
     if (!front.log_in(call, name, password)) return false;
-    name = password = {};
+    if (name == "default") name = password = {};
   } else {
     const std::string* verdict =
         consult(encode_command({"AUTH", name, password}), {.use = LinkUse::kLogin});
@@ -90,6 +138,7 @@ bool GatewaySession::log_in(Call& call, std::string_view name, std::string_view 
       return false;
     }
     authenticated = true;
+    user = &front.access().unrestricted_user();
   }
   if (name != user_ || password != password_) drop_own_links();
   user_ = name;
@@ -101,16 +150,24 @@ bool GatewaySession::log_in(Call& call, std::string_view name, std::string_view 
 // session's own connection, which keeps what it watches and tracks.
 void GatewaySession::select(int database) {
   if (database != settings.db && (own_mode() || database > gateway_.highest_database)) {
-    const std::string* verdict = consult(std::string(raw_), {.selects = database});
+    const std::string* verdict = consult(std::string(raw_), {.selects = database},
+                                         watching() ? static_cast<SlotId>(watched_slot_)
+                                                    : gateway_.topology().slot_for(database, {}));
     if (verdict == nullptr) return;
     if (verdict->starts_with('-')) return refuse_as_told(*last_command, error_in(*verdict));
     if (!own_mode()) gateway_.highest_database = database;
   }
+  enter_database(database);
+  answer_ok();
+}
+
+void GatewaySession::enter_database(int database) {
   settings.db = database;
+  const size_t links = own_links_.size();
   drop_links([database](const OwnLink& link) {
     return link.use == LinkUse::kCommands && link.backend->database() != database;
   });
-  answer_ok();
+  if (own_links_.size() != links) forget_caches();
 }
 
 void GatewaySession::reset() {
@@ -121,10 +178,30 @@ void GatewaySession::reset() {
 
 // --- what nodes tell without being asked ---
 
-// A node is asked first, because it knows whether the user may track keys.
+bool GatewaySession::can_redirect_to(uint64_t other) const {
+  const auto found = answers_.find("redirect " + std::to_string(other) + " ");
+  return gateway_.session(other) != nullptr ||
+         (found != answers_.end() && std::ranges::count(found->second, "1") > 0);
+}
+
+// A node is asked first, because it knows whether the user may track keys. It does not know the
+// client that invalidations are redirected to, and pushes them to the gateway instead.
 void GatewaySession::change_tracking(CommandArgs args) {
+  std::vector<std::string_view> words(args.begin(), args.begin() + 3);
+  for (size_t i = 3; i < args.size(); ++i) {
+    const bool has_value = i + 1 < args.size();
+    if (has_value && equals_ignoring_case(args[i], "redirect")) {
+      if (ask_gateways({"redirect", args[++i]}) == nullptr) return;
+      words.emplace_back("PUSH");
+      continue;
+    }
+    words.push_back(args[i]);
+    if (has_value && equals_ignoring_case(args[i], "prefix")) words.push_back(args[++i]);
+  }
   if (equals_ignoring_case(args[2], "on")) {
-    const std::string* verdict = consult(std::string(raw_), {});
+    std::string question;
+    append_command(&question, words);
+    const std::string* verdict = consult(question, {});
     if (verdict == nullptr) return;
     if (verdict->starts_with('-')) return answer_error(error_in(*verdict));
   }
@@ -144,6 +221,7 @@ std::string GatewaySession::tracking_command() const {
   if (tracking->opt_in) words.emplace_back("OPTIN");
   if (tracking->opt_out) words.emplace_back("OPTOUT");
   if (tracking->no_loop) words.emplace_back("NOLOOP");
+  if (tracking->redirect != 0) words.emplace_back("PUSH");
   for (const std::string& prefix : tracking->prefixes) {
     if (prefix.empty()) break;  // it comes first, and covers all keys
     words.insert(words.end(), {"PREFIX", prefix});
@@ -184,15 +262,51 @@ void GatewaySession::link_settled() {
 
 // Nobody has told the client what changed meanwhile.
 void GatewaySession::forget_caches() {
-  if (tracking != nullptr && protocol() == 3)
-    push_behind_answers(">2\r\n$10\r\ninvalidate\r\n_\r\n");
+  if (tracking != nullptr) invalidate(kForgetAll);
+}
+
+// Invalidations between gateways may have been lost.
+void GatewaySession::hub_changed() {
+  if (std::exchange(awaits_hub_, false)) run_again();
+  if (hears_other_gateways) tell_invalid(kForgetAll);
+  if (tracking != nullptr && tracking->redirect != 0 && !gateway_.session(tracking->redirect)) {
+    forget_caches();
+  }
+}
+
+void GatewaySession::invalidate(std::string_view frame) {
+  constexpr uint64_t kGatewayMask = (uint64_t{1} << kGatewayBits) - 1;
+  const uint64_t to = tracking->redirect;
+  GatewaySession* other = gateway_.session(to);
+  if (to == 0) {
+    if (protocol() == 3) push_behind_answers(frame);
+  } else if ((to & kGatewayMask) != (id() & kGatewayMask)) {
+    const std::string digits = std::to_string(to);
+    const std::string_view words[] = {"invalidate", digits, frame};
+    gateway_.others().tell(to & kGatewayMask, words);
+  } else if (other != nullptr) {
+    other->tell_invalid(frame);
+  } else {
+    tracking->redirect_broken = true;
+    if (protocol() != 3) return;
+    push_behind_answers(">2\r\n$21\r\ntracking-redir-broken\r\n:" + std::to_string(to) + "\r\n");
+  }
+}
+
+// RESP2 has no pushes, so there it is a message, for a client that listens to messages.
+void GatewaySession::tell_invalid(std::string_view frame) {
+  if (!frame.starts_with(kInvalidate)) return;
+  if (protocol() == 3) return push_behind_answers(frame);
+  if (!subscribed()) return;
+  const std::string_view keys = frame == kForgetAll ? "$-1\r\n" : frame.substr(kInvalidate.size());
+  push_behind_answers("*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n" + std::string(keys));
 }
 
 // An answer that is kept until its turn may hold the value that this says is old. A command that
 // waits is alone, and may wait for ever.
 void GatewaySession::push_behind_answers(std::string_view frame) {
   const bool waits = first_ != nullptr && first_ == last_ && first_->own_link;
-  if (first_ == nullptr || waits || closing()) return push(frame);
+  if (first_ == nullptr || waits || holds_pushes() || closing()) return push(frame);
   NodeCall& call = take_call();
   call.reply = frame;
   call.done = true;

@@ -67,7 +67,7 @@ std::string_view GatewaySession::tag_of(const NodeCall& call) {
   const uint64_t first = first_ == nullptr ? call.number : first_->next_number;
   std::string& tag = gateway_.tag_scratch();
   tag.resize(gateway_.tag_head().size());
-  for (const uint64_t word : {id(), call.number, std::min(first, call.number)}) {
+  for (const uint64_t word : {id() >> kGatewayBits, call.number, std::min(first, call.number)}) {
     char digits[24];
     char* const end = std::to_chars(digits, digits + sizeof digits, word).ptr;
     const auto size = static_cast<size_t>(end - digits);
@@ -81,7 +81,9 @@ std::string_view GatewaySession::tag_of(const NodeCall& call) {
 // False: it cannot go now, and *why says so. `bytes` may not be the call's own.
 bool GatewaySession::try_send(NodeCall& call, std::string_view bytes, std::string* why) {
   Topology& topology = gateway_.topology();
+  if (call.to_coordinator) call.hint = topology.coordinator();
   GatewayNode* node = call.hint.empty() ? topology.owner(call.slot) : &topology.node(call.hint);
+  if (call.to_coordinator) node->coordinates = true;
   last_sent_ = nullptr;
   if (node == nullptr) {
     *why = "CLUSTERDOWN Hash slot not served";
@@ -92,6 +94,7 @@ bool GatewaySession::try_send(NodeCall& call, std::string_view bytes, std::strin
                          ? *own_link(*node, call.use)
                          : gateway_.shared(*node, protocol(), settings.db, id());
   if (!backend.may_send(now_ns_)) {
+    if (call.to_coordinator) topology.try_coordinator({});
     *why = "CLUSTERDOWN node " + node->address + ": it cannot be reached";
     return false;
   }
@@ -131,7 +134,9 @@ void GatewaySession::on_refused(NodeCall& call, const NodeRefusal& refusal, std:
   BackendContext& context = gateway_.context();
   wait_for_retry(call, refusal.kind, line);
   call.hint = refusal.address;
-  if (refusal.kind == RefusalKind::kMoved) {
+  if (call.to_coordinator) {
+    gateway_.topology().try_coordinator(refusal.address);
+  } else if (refusal.kind == RefusalKind::kMoved) {
     ++context.stats.moved;
     if (watching()) watch_lost_ = true;  // EXEC may go to another node than WATCH does
     gateway_.moved(refusal.slot, refusal.address);

@@ -85,6 +85,14 @@ GatewayNode* Topology::leader(ShardId id) {
   return &node(primary->resp_address);
 }
 
+std::string Topology::coordinator() const {
+  const std::vector<GroupMember>& all =
+      map_.coordinators.empty() ? coordinators : map_.coordinators;
+  if (all.empty() || !leading_coordinator_.empty()) return leading_coordinator_;
+  const GroupMember& next = all[tried_coordinators_ % all.size()];
+  return Address::tcp(next.host, next.resp_port).to_string();
+}
+
 void Topology::find_primaries() {
   for (GatewayNode* node : primaries_) node->primary = false;
   primaries_.clear();

@@ -30,14 +30,16 @@ struct GatewayNode {
   explicit GatewayNode(std::string address_in) : address(std::move(address_in)) {}
 
   const std::string address;
-  uint16_t number = 0;     // among the topology's nodes, from 1
-  NodeId id = 0;           // in the map; 0: it is not in it
-  bool primary = false;    // it serves a slot
-  bool down = false;       // it does not report to the coordinators
-  bool leads = false;      // a shard, by the map, which may be a device
-  SlotId first_slot = 0;   // of those that it serves
-  int64_t retired_ns = 0;  // since when it serves none, with commands on its connections
+  uint16_t number = 0;       // among the topology's nodes, from 1
+  NodeId id = 0;             // in the map; 0: it is not in it
+  bool primary = false;      // it serves a slot
+  bool down = false;         // it does not report to the coordinators
+  bool leads = false;        // a shard, by the map, which may be a device
+  bool coordinates = false;  // it is no storage node, but is sent operators' commands
+  SlotId first_slot = 0;     // of those that it serves
+  int64_t retired_ns = 0;    // since when it serves none, with commands on its connections
   std::vector<std::array<std::vector<std::unique_ptr<Backend>>, 2>> shared;  // [database][RESP3]
+  std::unique_ptr<Backend> own;  // see Gateway::own_link
 };
 
 class Topology {
@@ -73,12 +75,24 @@ class Topology {
   // what any node can. Gateways with the same map choose the same one. Null: there is no primary.
   GatewayNode* hub() const { return hub_; }
   uint64_t generation() const { return generation_; }
+  // The address of the coordinator that is thought to lead; empty if none is known.
+  std::string coordinator() const;
+  // That one has refused, and named this leader. If it named none, the next one is tried.
+  void try_coordinator(std::string leader) {
+    leading_coordinator_ = std::move(leader);
+    ++tried_coordinators_;
+  }
+  std::vector<GroupMember> coordinators;  // as configured; those of the map win
   // All slots have a node.
   bool complete() const { return unowned_ == 0; }
   // One node has all slots and knows nothing of them: keys of different slots may go together.
   bool unsharded = false;
+  // One shard has all keys of that database.
+  bool is_whole(int db) const { return unsharded || db != 0; }
   // The slot by which a key is routed and its commands are kept in order.
-  SlotId slot_for(std::string_view key) const { return unsharded ? SlotId{0} : slot_of(key); }
+  SlotId slot_for(int db, std::string_view key) const {
+    return unsharded ? SlotId{0} : db != 0 ? database_slot(db) : slot_of(key);
+  }
 
  private:
   void find_primaries();
@@ -91,6 +105,8 @@ class Topology {
   std::vector<GatewayNode*> primaries_;
   GatewayNode* hub_ = nullptr;
   std::map<std::string, std::string, std::less<>> devices_;  // and who leads them
+  std::string leading_coordinator_;
+  size_t tried_coordinators_ = 0;
   uint64_t generation_ = 1;
   int unowned_ = kSlotCount;
 };

@@ -3,7 +3,11 @@
 //
 // What is queued stays here until EXEC, which sends all of it at once: until then nothing has
 // happened anywhere, so that a node that is lost meanwhile costs nothing.
+#include <algorithm>
+#include <iterator>
+
 #include "gateway/gateway.h"
+#include "gateway/mixed_exec.h"
 #include "resp/protocol/errors.h"
 
 namespace holdfast {
@@ -16,8 +20,6 @@ constexpr std::string_view kUnwatch = "*1\r\n$7\r\nUNWATCH\r\n";
 }  // namespace
 
 namespace here {
-
-void exec(GatewaySession& session, CommandArgs) { session.exec(); }
 
 void watch(GatewaySession& session, CommandArgs args) { session.watch(args.subspan(1)); }
 
@@ -33,9 +35,10 @@ void wait(GatewaySession& session, CommandArgs) { session.wait_for_copies(); }
 void GatewaySession::watch(CommandArgs keys) {
   if (in_multi) return answer_error(errors::kWatchInMulti);
   const Topology& topology = gateway_.topology();
-  const SlotId slot = watching() ? static_cast<SlotId>(watched_slot_) : topology.slot_for(keys[0]);
+  const SlotId slot =
+      watching() ? static_cast<SlotId>(watched_slot_) : topology.slot_for(settings.db, keys[0]);
   for (const std::string_view key : keys) {
-    if (topology.slot_for(key) != slot) return answer_error(kSeveralSlots);
+    if (topology.slot_for(settings.db, key) != slot) return answer_error(kSeveralSlots);
   }
   if (!watching()) watch_lost_ = false;
   watched_slot_ = slot;
@@ -68,6 +71,57 @@ void GatewaySession::drop_watch() {
   end_watching();
 }
 
+bool GatewaySession::queue(const Command& command, const CommandPlan& plan, CommandArgs args) {
+  GatewayTransaction& queued = transaction_;
+  if (plan.route == CommandRoute::kDevice) {
+    return refused(
+        &command,
+        "ERR '" + command.full_name +
+            "' is not possible inside a transaction through a gateway: send it before MULTI");
+  }
+  if (queued.bytes.size() + queued.own_bytes + raw_.size() >
+      gateway_.options().resp_query_buffer_bytes) {
+    return refused(&command, "ERR this transaction is too large");
+  }
+  if (plan.here == here::select) {
+    queued.selected = parse_database(args[1]).value_or(queued.selected);
+  } else if (!plan.in_multi) {
+    return queue_own(command, plan, args);
+  }
+  int slot = -1;
+  const bool keyed = plan.goes_by_keys() || plan.route == CommandRoute::kSplit;
+  if (plan.route == CommandRoute::kChannel) slot = gateway_.topology().slot_for(0, args[plan.key]);
+  // A command on all slots runs after the transaction, so none that it affects may follow it.
+  const bool out_of_order =
+      keyed && (queued.writes_all_slots || (queued.reads_all_slots && plan.writes));
+  if (out_of_order || (keyed && !one_slot(database_of_queue(), command, args, &slot)) ||
+      (slot >= 0 && queued.slot >= 0 && slot != queued.slot)) {
+    return refused(&command, kSeveralSlots);
+  }
+  if (command.has(kNoMandatoryKeys) && !note_script(command, args, slot)) return false;
+  std::ranges::move(needed_scripts_, std::back_inserter(queued.named_scripts));
+  needed_scripts_.clear();
+  if (slot >= 0) queued.slot = slot;
+  queued.bytes.append(raw_);
+  queued.writes = queued.writes || (plan.writes && plan.here != here::select);
+  queued.scripts = queued.scripts || command.has(kNoMandatoryKeys);
+  ++queued.count;
+  ++queued.unanswered;
+  return true;
+}
+
+bool GatewaySession::queue_own(const Command& command, const CommandPlan& plan, CommandArgs args) {
+  GatewayTransaction& queued = transaction_;
+  if (plan.every_slot || plan.route == CommandRoute::kScan) {
+    (plan.writes ? queued.writes_all_slots : queued.reads_all_slots) = true;
+  }
+  if (command.full_name == "script|load") gateway_.scripts().add(args[2]);  // EVALSHA may follow
+  queued.own.push_back({queued.count, database_of_queue(), {args.begin(), args.end()}});
+  queued.own_bytes += raw_.size();
+  ++queued.unanswered;
+  return true;
+}
+
 void GatewaySession::exec() {
   if (!in_multi) return answer_error(errors::kExecWithoutMulti);
   const bool elsewhere = watching() && transaction_.slot >= 0 && transaction_.slot != watched_slot_;
@@ -77,20 +131,27 @@ void GatewaySession::exec() {
     return answer_error(error);
   }
   in_multi = false;
-  const GatewayTransaction queued = std::exchange(transaction_, {});
+  GatewayTransaction queued = std::exchange(transaction_, {});
   transaction_.unanswered = queued.unanswered;  // they precede any answer that is given here
   if (watching() && watch_lost_) {              // as if a watched key had been changed
     end_watching();
     return answer([](ReplyWriter& to) { to.null_array(); });
   }
+  const bool mixed = !queued.own.empty() || queued.selected >= 0;
+  if (mixed) answer_queued();
   if (queued.count == 0 && !watching()) {
-    return answer([](ReplyWriter& to) { to.array(0); });
+    long_command_ = std::make_unique<MixedExec>(*this, std::move(queued), false);
+    return;
   }
   std::string unit;
   unit.reserve(queued.bytes.size() + kMulti.size() + kExec.size());
-  unit.append(kMulti).append(queued.bytes).append(kExec);
+  unit.append(kMulti).append(queued.bytes);
+  // Others may share the connection, so the transaction leaves it in the database that it was in.
+  if (queued.selected >= 0) unit += encode_command({"SELECT", std::to_string(settings.db)});
+  unit.append(kExec);
   NodeCall& call = take_call();
-  call.preludes = queued.count + 1;
+  call.scripts = std::move(queued.named_scripts);
+  call.preludes = queued.count + (queued.selected >= 0 ? 2 : 1);
   call.preludes_owed = std::exchange(transaction_.unanswered, 0);
   call.watched = watching();
   call.runs_scripts = queued.scripts;
@@ -101,6 +162,10 @@ void GatewaySession::exec() {
                                     : gateway_.any_slot();
   if (queued.slot >= 0) give_number(call, plan);
   if (watching()) wants_idle_ = true;
+  if (mixed) {
+    become_question(call, &verdicts_["EXEC"]);
+    long_command_ = std::make_unique<MixedExec>(*this, std::move(queued), true);
+  }
   forward(call, static_cast<SlotId>(slot), unit, plan);
   end_watching();
 }

@@ -5,9 +5,11 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cmath>
 #include <vector>
 
 #include "gateway/backend.h"
+#include "resp/long_double.h"
 #include "resp/protocol/append_command.h"
 #include "resp/protocol/parser.h"
 #include "resp/protocol/reply_framer.h"
@@ -49,6 +51,14 @@ bool may_wait(const Command& command, CommandArgs args) {
     if (equals_ignoring_case(args[i], "streams")) return false;
   }
   return false;
+}
+
+std::optional<int64_t> timeout_of(const Command& command, CommandArgs args) {
+  constexpr long double kMaxMs = 1e12;  // 30 years, which a timer can still count
+  const auto [argument, unit_ms] = time_place(command, args);
+  long double time = 0;
+  if (argument == 0 || !parse_long_double(args[argument], &time) || time < 0) return std::nullopt;
+  return static_cast<int64_t>(std::min(std::ceil(time * unit_ms), kMaxMs));
 }
 
 std::string with_time_left(const Command& command, std::string_view request, int64_t waited_ms) {

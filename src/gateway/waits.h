@@ -1,6 +1,7 @@
 // Commands that may wait for others (BLPOP, XREAD BLOCK, WAIT), as a gateway sees them.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -11,6 +12,9 @@ namespace holdfast {
 
 // Of a command whose plan says that it may: XREAD and XREADGROUP wait only if they are told to.
 bool may_wait(const Command& command, CommandArgs args);
+
+// How long it may wait; 0 is for ever. Nothing if it does not wait, or if its time is not valid.
+std::optional<int64_t> timeout_of(const Command& command, CommandArgs args);
 
 // The request with `waited_ms` taken off the time that it may wait: 1 ms is left at least, so that
 // its node says what the end of the time means. Empty: it goes as it is, as its time has no end, or

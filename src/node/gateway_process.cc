@@ -82,8 +82,21 @@ Status GatewayProcess::join() {
   ClusterAgent::Hooks hooks;
   hooks.map_changed = [this](const ClusterMap& map) { gateway_->set_map(map); };
   hooks.busy = [this](NodeId node) { gateway_->is_busy(agent_->client_address(node)); };
-  hooks.figures = [this](NodeId from, const Figures& told) { dashboard_.receive(from, told); };
   agent_ = std::make_unique<ClusterAgent>(system_, options_, std::move(hooks));
+  const auto adopt = [this](const SharedState& state, bool catching_up) {
+    gateway_->adopt(state, catching_up);
+  };
+  shared_ =
+      std::make_unique<SharedKeeper>(system_.reactor, system_.disk, "",
+                                     SharedKeeper::Hooks{[this] { return agent_->net(); }, adopt});
+  agent_->on_connected = [this](NodeId node) { shared_->connected(node); };
+  agent_->on_notice = [this](const Message& message) {
+    const auto* figures = std::get_if<Figures>(&message.body);
+    const auto* shared = std::get_if<SharedIs>(&message.body);
+    if (figures != nullptr) dashboard_.receive(message.from.node, *figures);
+    if (shared != nullptr) shared_->receive(message.from.node, *shared);
+    return figures != nullptr || shared != nullptr;
+  };
   return agent_->start(0, addresses().empty() ? std::string() : addresses()[0].to_string());
 }
 

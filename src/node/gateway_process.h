@@ -16,6 +16,7 @@
 #include "node/nbd/nbd_server.h"
 #include "node/node_system.h"
 #include "options/options.h"
+#include "server/gateways/shared_keeper.h"
 
 namespace holdfast {
 
@@ -47,6 +48,7 @@ class GatewayProcess {
   Options& options_;
   std::unique_ptr<ClusterAgent> agent_;  // null: seeds are asked
   std::unique_ptr<Gateway> gateway_;
+  std::unique_ptr<SharedKeeper> shared_;  // null: seeds are asked
   Dashboard dashboard_;
   std::unique_ptr<HttpServer> http_;  // null: none
   std::unique_ptr<NbdServer> nbd_;    // null: none

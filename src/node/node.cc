@@ -149,19 +149,42 @@ Status Node::start() {
 // What stands between this node and others. A single server has it too, for when it gets company.
 void Node::make_network() {
   const uint64_t seed = system_.random.next();
-  const auto figures = [this](NodeId from, const Figures& told) {
-    dashboard_->receive(from, told);
-  };
-  const auto time = [this](NodeId from, const TimeIs& told) { timekeeper_->receive(from, told); };
   shards_ = std::make_unique<Shards>(seed, options_.mode == Mode::kStorage);
-  if (options_.mode != Mode::kStorage) {
+  if (options_.mode == Mode::kStorage) {
+    make_agent();
+    peering_ = agent_.get();
+  } else {
     const bool coordinator = options_.mode == Mode::kCoordinator;
     group_ = std::make_unique<Group>(
         system_, options_, coordinator ? options_.cluster_coordinators : options_.cluster_members);
-    group_->on_figures(figures);
-    group_->on_time(time);
-    return;
+    peering_ = group_.get();
   }
+  peering_->on_notice = [this](const Message& message) { return take_notice(message); };
+  peering_->on_connected = [this](NodeId node) { shared_->connected(node); };
+  const auto adopt = [this](const SharedState& state, bool catching_up) {
+    server_->adopt(state, catching_up);
+    if (system_.gateway != nullptr) system_.gateway->adopt(state, catching_up);
+  };
+  shared_ = std::make_unique<SharedKeeper>(
+      reactor_, system_.disk, options_.engine_type == EngineType::kMem ? "" : options_.data_dir,
+      SharedKeeper::Hooks{[this] { return net(); }, adopt, system_.nonce});
+}
+
+bool Node::take_notice(const Message& message) {
+  const NodeId from = message.from.node;
+  if (const auto* figures = std::get_if<Figures>(&message.body)) {
+    dashboard_->receive(from, *figures);
+  } else if (const auto* time = std::get_if<TimeIs>(&message.body)) {
+    timekeeper_->receive(from, *time);
+  } else if (const auto* shared = std::get_if<SharedIs>(&message.body)) {
+    shared_->receive(from, *shared);
+  } else {
+    return false;
+  }
+  return true;
+}
+
+void Node::make_agent() {
   ClusterAgent::Hooks hooks;
   hooks.host = [this](const ClusterShard& shard) { host(shard); };
   hooks.let_go = [this](ShardId id, Epoch epoch, bool may_be_last) {
@@ -182,8 +205,6 @@ void Node::make_network() {
   hooks.published = [this](const Published& message) {
     server_->front().published_elsewhere(message);
   };
-  hooks.figures = figures;
-  hooks.time_is = time;
   hooks.write_failed = [this](const Status& failure) { log_failed(failure); };
   agent_ = std::make_unique<ClusterAgent>(system_, options_, std::move(hooks));
   left_copies_ = std::make_unique<LeftCopies>(
@@ -264,25 +285,24 @@ bool Node::begins_cluster(const HardState& promise) const {
   return promise.promised_epoch == 0 || promise.voted_for == engine_->identity();
 }
 
-// What a cluster can begin with. It has one database.
+// What a cluster can begin with. Its databases are never swapped, and its feeds are in database 0.
 Status Node::check_first_shard(Keyspace& keyspace) const {
   if (Coordinator::keeps(keyspace)) {
     return Status::invalid("this store is a coordinator's; start it with mode: coordinator");
   }
-  std::string others;
-  for (int db = 1; db < kDbCount; ++db) {
-    const uint64_t keys = keyspace.size(keyspace.physical(db));
-    if (keys == 0) continue;
-    others += (others.empty() ? "" : ", ") + std::to_string(keys) + " keys in database " +
-              std::to_string(db);
+  for (DbId db = 0; db < kDbCount; ++db) {
+    if (keyspace.logical(db) == db || (db != 0 && keyspace.size(db) == 0)) continue;
+    return Status::invalid("databases were swapped: as a single server, run SWAPDB " +
+                           std::to_string(db) + " " + std::to_string(keyspace.logical(db)) +
+                           " first");
   }
-  if (others.empty() && keyspace.physical(0) == 0) return {};
-  return Status::invalid(
-      others.empty()
-          ? "databases were swapped: SWAPDB 0 with the one that it was swapped with, as a "
-            "single server, first"
-          : "a cluster has database 0 only, and there are " + others +
-                ": move or delete them first, as a single server");
+  for (const Feed& feed : keyspace.catalog().feeds()) {
+    if (feed.db == 0) continue;
+    return Status::invalid(
+        "a cluster keeps feeds in database 0: as a single server, run FEED DROP " + feed.name +
+        " first");
+  }
+  return {};
 }
 
 Status Node::host(const RecoveredShard& found) {
@@ -310,8 +330,8 @@ Status Node::host(const RecoveredShard& found) {
   shard.single = is_single();
   shard.was_single = renamed && begins_cluster(found.hard_state);
   shard.shares_store = agent_ != nullptr;
-  shard.replica = agent_ != nullptr ? agent_->replica_options() : group_->replica_options();
-  shard.hooks = agent_ != nullptr ? agent_->replica_hooks() : group_->hooks();
+  shard.replica = peering_->replica_options();
+  shard.hooks = peering_->replica_hooks();
   if (const uint64_t limit = options_.memory_limit; limit > 0) {
     shard.replica.memory_bytes =
         std::clamp(limit / kLogShare, kLeastLogMemory, shard.replica.memory_bytes);
@@ -365,15 +385,12 @@ Status Node::make_server() {
     hooks.wal = &devices_->wal();
     hooks.volumes = &devices_->volumes();
   }
-  if (agent_ == nullptr) {
-    hooks.client_address = [this](NodeId node) { return group_->client_address(node); };
-    hooks.group_peer = [this](NodeId node) { return group_->peer(node); };
-    if (options_.mode == Mode::kStandalone) {
-      hooks.change_group = [this](const Options& to) { return change_group(to); };
-    }
-  } else {
-    hooks.client_address = [this](NodeId node) { return agent_->client_address(node); };
-    hooks.group_peer = [this](NodeId node) { return agent_->peer(node); };
+  hooks.shared = shared_.get();
+  hooks.client_address = [this](NodeId node) { return peering_->client_address(node); };
+  hooks.group_peer = [this](NodeId node) { return peering_->peer(node); };
+  if (options_.mode == Mode::kStandalone) {
+    hooks.change_group = [this](const Options& to) { return change_group(to); };
+  } else if (agent_ != nullptr) {
     hooks.moved_to = [this](SlotId slot) { return agent_->address_of(slot); };
     hooks.cluster_map = [this] { return &agent_->map(); };
     hooks.cluster_self = [this] { return agent_->self(); };
@@ -386,7 +403,9 @@ Status Node::make_server() {
   look_for_problems();
   hand_over_when_full(reactor_, [this] { return all_shards(); }, lifetime_.alive());
   const Status users = server_->front().access().load_users();
-  return users.ok() ? server_->listen() : users;
+  if (!users.ok()) return users;
+  shared_->load();
+  return server_->listen();
 }
 
 // It may be open since another node of this process.
@@ -427,6 +446,7 @@ void Node::tell_gateway() {
 // Those that the server cannot see for itself.
 std::vector<Problem> Node::own_problems() const {
   std::vector<Problem> found = timekeeper_->problems();
+  std::ranges::move(shared_->problems(), std::back_inserter(found));
   std::ranges::move(set_aside_.problems(), std::back_inserter(found));
   if (agent_ != nullptr) std::ranges::move(agent_->problems(), std::back_inserter(found));
   return found;
@@ -514,14 +534,6 @@ Status Node::change_group(const Options& to) {
     system_.joined();
   }
   return started;
-}
-
-void Node::say_busy() {
-  if (agent_ != nullptr) {
-    agent_->say_busy();
-  } else {
-    group_->say_busy();
-  }
 }
 
 void Node::stop() {

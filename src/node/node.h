@@ -32,6 +32,7 @@
 #include "node/timekeeper.h"
 #include "options/options.h"
 #include "replica/shards.h"
+#include "server/gateways/shared_keeper.h"
 #include "server/metrics/health.h"
 #include "server/server.h"
 
@@ -51,7 +52,7 @@ class Node {
   void stop();
   // Tells the other nodes that this one's thread is at a long task (beacon.h). Any thread.
   // REQUIRES: it is one of several nodes: NodeSystem::joined was called.
-  void say_busy();
+  void say_busy() { net()->say_busy(); }
   // Where clients are heard. REQUIRES: it has started, as for the next two.
   std::vector<Address> addresses() const { return server_->addresses(); }
   const Server& server() const { return *server_; }
@@ -82,7 +83,9 @@ class Node {
   void let_go(ShardId id, Epoch epoch, bool may_be_last);
   void cannot_open(const Status& why);
   void make_network();
-  PeerNet* net() { return agent_ != nullptr ? agent_->net() : group_->net(); }
+  void make_agent();
+  bool take_notice(const Message& message);
+  PeerNet* net() { return peering_->net(); }
   Status recover();
   Status check_kind(std::vector<RecoveredShard>* found);
   bool begins_cluster(const HardState& promise) const;
@@ -114,6 +117,8 @@ class Node {
   std::unique_ptr<Group> group_;             // null: a storage node
   std::unique_ptr<ClusterAgent> agent_;      // null: no storage node
   std::unique_ptr<LeftCopies> left_copies_;  // likewise
+  Peering* peering_ = nullptr;               // one of the two
+  std::unique_ptr<SharedKeeper> shared_;
   std::unique_ptr<Timekeeper> timekeeper_;
   std::map<ShardId, HostedShard> hosted_;
   std::unique_ptr<Shards> shards_;            // those

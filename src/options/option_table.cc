@@ -141,6 +141,9 @@ const OptionSpec kTable[] = {
      "File that lists the users and their permissions. It is read at startup and by ACL LOAD, and "
      "written by ACL SAVE. It also defines the default user, so resp.password is then ignored. "
      "Empty: no file; users created with ACL SETUSER are lost at the next start."},
+    {yes_no(&O::resp_shared_users), "resp.shared_users", "", "", kAtStart,
+     "Whether users that were changed through a gateway win over this process's own. Start one "
+     "gateway, or node with a gateway, with no to get back in after a mistake in the users."},
     {integer(&O::resp_acl_log_max_len, 0, 1000000), "resp.acl_log_max_len", "acllog-max-len",
      "entries", kRuntime, "How many denied requests ACL LOG keeps. The oldest are dropped first."},
     {choice(&O::resp_acl_all_channels, kChannelWords), "resp.acl_pubsub_default",

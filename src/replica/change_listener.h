@@ -19,7 +19,7 @@ class Shard;
 class ChangeListener {
  public:
   // The listener at kFeeds is told only while the keyspace has feeds.
-  enum Place : uint8_t { kFeeds, kWatchedKeys, kBlockedKeys, kClientCaches, kPlaces };
+  enum Place : uint8_t { kFeeds, kWatchedKeys, kBlockedKeys, kAwaiters, kClientCaches, kPlaces };
 
   virtual ~ChangeListener() = default;
   // Nothing has changed yet, so throwing refuses the effect. The effect may still be undone.

@@ -16,8 +16,9 @@ namespace holdfast {
 namespace {
 
 constexpr char kStateVersion = 4;
-constexpr char kStateWithHoldings = 5;     // of a shard whose log says which slots it has
-constexpr char kStateWithFeeds = 6;        // has holdings too, known or not
+constexpr char kStateWithHoldings = 5;  // of a shard whose log says which slots it has
+constexpr char kStateWithFeeds = 6;     // has holdings too, known or not
+constexpr char kStateWithShared = 7;  // has feeds too; also of a shard with other databases than 0
 constexpr char kStateWithoutOutcomes = 3;  // as versions before wrote it
 constexpr char kUnfinished = 0x55;         // in place of a version
 
@@ -53,8 +54,13 @@ Membership nobody() { return {{Member{1, 0}}, {}}; }
 std::string encode_checkpoint_state(const LogSummary& log, const Membership& members,
                                     const Keyspace& keyspace) {
   const bool holds = keyspace.catalog().holdings().known;
-  const bool feeds = !keyspace.catalog().feeds().empty();
-  std::string state(1, feeds ? kStateWithFeeds : holds ? kStateWithHoldings : kStateVersion);
+  const bool shares =
+      !keyspace.catalog().shared().empty() || (holds && has_other_databases(keyspace));
+  const bool feeds = shares || !keyspace.catalog().feeds().empty();
+  std::string state(1, shares  ? kStateWithShared
+                       : feeds ? kStateWithFeeds
+                       : holds ? kStateWithHoldings
+                               : kStateVersion);
   state.append(reinterpret_cast<const char*>(keyspace.catalog().db_map().data()),
                keyspace.catalog().db_map().size());
   put_varint(state, log.last.epoch);
@@ -73,6 +79,7 @@ std::string encode_checkpoint_state(const LogSummary& log, const Membership& mem
   if (holds || feeds)
     put_bytes(state, holds ? keyspace.catalog().holdings().encode() : std::string());
   if (feeds) put_bytes(state, encode_feeds(keyspace.catalog().feeds()));
+  if (shares) put_bytes(state, keyspace.catalog().shared());
   for (const auto& [name, code] : keyspace.catalog().libraries()) {
     put_bytes(state, library_image(name, code));
   }
@@ -98,7 +105,7 @@ Status load_checkpoint_state(std::string_view state, LogSummary* log, Membership
   Reader reader(state);
   const char version = reader.fixed<char>();
   DbMap map;
-  const bool known = version >= kStateWithoutOutcomes && version <= kStateWithFeeds;
+  const bool known = version >= kStateWithoutOutcomes && version <= kStateWithShared;
   if (!known || !parse_db_map(reader.bytes(map.size()), &map)) return corrupt;
   keyspace.map_databases(map, 0);
   if (!read_log_summary(reader, log)) return corrupt;
@@ -117,8 +124,10 @@ Status load_checkpoint_state(std::string_view state, LogSummary* log, Membership
   if (!held.empty() && !Holdings::decode(held, &holdings)) return corrupt;
   keyspace.hold(std::move(holdings), log->last.seq);  // by which others see that they changed
   Feeds feeds;
-  if (version == kStateWithFeeds && !decode_feeds(reader.sized_bytes(), &feeds)) return corrupt;
+  if (version >= kStateWithFeeds && !decode_feeds(reader.sized_bytes(), &feeds)) return corrupt;
   keyspace.catalog().set_feeds(std::move(feeds), 0);
+  keyspace.catalog().set_shared(version >= kStateWithShared ? reader.sized_bytes() : "", 0);
+  if (!reader.ok()) return corrupt;
   while (!reader.at_end()) {
     std::string_view name, code;
     const std::string_view image = reader.sized_bytes();

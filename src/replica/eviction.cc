@@ -44,7 +44,7 @@ void Eviction::step(EvictionPolicy policy) {
   const bool moving = keyspace.catalog().holdings().part.role != MovePart::kNone;
   do {
     cursor_ = keyspace.scan(db_, cursor_, [&](Object* object) {
-      if (moving && keyspace.hides(slot_of(object->key()))) return;
+      if (moving && keyspace.hides(db_, slot_of(object->key()))) return;
       if (volatile_only(policy) && object->expire_at_ms() == 0) return;
       if (!keyspace.catalog().feeds().empty() &&
           is_feed(keyspace.catalog().feeds(), db_, object->key()))

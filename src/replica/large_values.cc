@@ -5,16 +5,11 @@ namespace holdfast {
 
 // What an entry says of the key afterwards makes the value's image another one than the object's.
 void LargeValues::look_at(const Effect& effect, Seq seq, uint64_t at) {
-  SlotRange emptied;
-  const bool empties =
-      effect.type == EffectType::kEmpty && parse_slots_image(effect.value, &emptied);
   for (auto large = found_.rbegin(); large != found_.rend() && large->seq == seq; ++large) {
-    const bool same =
-        effect.type == EffectType::kFlushDb ||
-        (has_key(effect.type) && large->slot == effect.key.slot && large->key == effect.key.bytes);
-    if ((same && large->db == effect.db) || (empties && emptied.has(large->slot))) {
-      large->final = false;
-    }
+    const bool same = has_key(effect.type) && large->db == effect.db &&
+                      large->slot == effect.key.slot && large->key == effect.key.bytes;
+    const std::optional<SlotRange> emptied = emptied_slots(effect, large->db);
+    if (same || (emptied && emptied->has(large->slot))) large->final = false;
   }
   const uint64_t size = effect.value.size();
   if (effect.type != EffectType::kPutString || size < LogGroup::kLarge) return;

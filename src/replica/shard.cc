@@ -101,7 +101,8 @@ size_t Shard::first_listener() const {
 
 void Shard::emit(const Effect& effect) {
   HF_ASSERT(!failed() && serves_);  // S4: commands that write are refused before they run
-  HF_ASSERT(moves_slots_ || !has_key(effect.type) || !keyspace_.hides(effect.key.slot));  // M4
+  HF_ASSERT(moves_slots_ || !has_key(effect.type) ||
+            !keyspace_.hides(effect.db, effect.key.slot));  // M4
   if (effect.value.size() + effect.offset >= kProbed) probe_memory(effect);
   if (effect.type == EffectType::kWriteRange) probe_copy(keyspace_.find(effect.db, effect.key));
   // What the effect changes is read before the entry says that it did (K4).
@@ -113,6 +114,8 @@ void Shard::emit(const Effect& effect) {
     if (listeners_[i] != nullptr) listeners_[i]->prepare(*this, effect);
   }
   if (!writer_.open()) begin_entry(EntryKind::kEffects);
+  // An older version would leave the database behind when its slot moves.
+  if (effect.db != 0 && options_.shares_store) writer_.require(kEntryVersionShared);
   emitted_ = true;
   if (undoable_) {
     undo_.save(effect, last_.seq);

@@ -100,7 +100,9 @@ void Shards::slots_given() {
 // A cursor names a slot, and so a shard. A shard may hold keys of slots that it does not have (any
 // more, or not yet): they are not shown.
 uint64_t Shards::scan(DbId db, uint64_t cursor, const std::function<void(Object*)>& visit) const {
-  if (only_ != nullptr) return only_->keyspace().scan(db, cursor, visit);
+  if (Shard* whole = db == 0 ? only_ : of_slot(database_slot(db))) {
+    return whole->keyspace().scan(db, cursor, visit);
+  }
   const auto served = [this](int slot) { return serving(static_cast<SlotId>(slot)); };
   const uint64_t in_order = cursor & ScanCursor::kInOrder;
   int slot = ScanCursor::slot_of(cursor);

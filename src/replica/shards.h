@@ -35,8 +35,10 @@ class Shards {
   Shards(const Shards&) = delete;
   Shards& operator=(const Shards&) = delete;
 
-  // Keys that one command names have to be in one slot, and there is one database.
+  // Keys that one command names have to be in one slot, or in another database than 0.
   bool in_cluster() const { return in_cluster_; }
+  // The keys of that database are on several shards, or can come to be.
+  bool spreads(int db) const { return in_cluster_ && db == 0; }
   // The one that has everything; null in a cluster, and before it is loaded.
   Shard* only() const { return only_; }
   // Null: none that is here.
@@ -45,6 +47,7 @@ class Shards {
     const uint16_t place = by_slot_[slot];
     return place == 0 ? nullptr : all_[place - 1];
   }
+  Shard* of_key(int db, const KeyRef& key) const { return of_slot(owning_slot(db, key.slot)); }
   // Null: it is not served here, or not now, as it is being handed over.
   Shard* serving(SlotId slot) const;
   Shard* find(ShardId id) const;
@@ -84,7 +87,7 @@ class Shards {
 
   uint64_t hash_seed() const { return seed_; }
   KeyRef key(std::string_view bytes) const { return make_key(bytes, seed_); }
-  // The number that clients have for a database. In a cluster there is no other than 0.
+  // The number that clients have for a database. In a cluster, databases are never swapped.
   int logical(DbId db) const { return only_ != nullptr ? only_->keyspace().logical(db) : db; }
   DbId physical(int db) const {
     return only_ != nullptr ? only_->keyspace().physical(db) : static_cast<DbId>(db);

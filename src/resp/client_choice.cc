@@ -116,7 +116,7 @@ std::string ClientChoice::parse_value(std::string_view value, Filter* filter) co
   int64_t number = 0;
   const bool is_number = parse_int64(value, &number);
   if (const TextOf text_of = compared_text(name)) {
-    if (name == "user" && !me_.clients().is_user(value)) return "ERR No such user " + quoted(value);
+    if (name == "user" && !clients_.is_user(value)) return "ERR No such user " + quoted(value);
     // A client without a name does not have the empty one.
     filter->test = [=](const ClientFacts& c) { return !value.empty() && text_of(c) == value; };
   } else if (name == "type") {
@@ -154,7 +154,7 @@ std::string ClientChoice::parse_value(std::string_view value, Filter* filter) co
 }
 
 bool ClientChoice::has(const ClientConn& client, const ClientFacts& facts) const {
-  if (client.closing() || (skip_me_ && &client == &me_)) return false;
+  if (client.closing() || (skip_me_ && &client == me_)) return false;
   return std::ranges::all_of(tests_, [&facts](const auto& entry) {
     const auto& [kind, test] = entry;
     const bool negated = kind.second;
@@ -169,20 +169,20 @@ std::string ClientChoice::lines() const {
     if (has(client, facts)) text += client_line(facts, now_ms_);
   };
   if (ids_.empty()) {
-    for (const auto& [id, client] : me_.clients().all()) add(*client);
+    for (const auto& [id, client] : clients_.all()) add(*client);
   }
   for (const int64_t id : ids_) {
-    if (const ClientConn* client = me_.clients().find(static_cast<uint64_t>(id))) add(*client);
+    if (const ClientConn* client = clients_.find(static_cast<uint64_t>(id))) add(*client);
   }
   return text;
 }
 
 int64_t ClientChoice::close() const {
   int64_t closed = 0;
-  for (const auto& [id, client] : me_.clients().all()) {
+  for (const auto& [id, client] : clients_.all()) {
     if (!has(*client, client->facts())) continue;
     ++closed;
-    if (client.get() == &me_) {
+    if (client.get() == me_) {
       client->close_after_reply();
     } else {
       client->close_now("CLIENT KILL");

@@ -17,8 +17,9 @@ namespace holdfast {
 
 class ClientChoice {
  public:
-  // `me` has sent the command.
-  ClientChoice(const ClientConn& me, int64_t now_ms) : me_(me), now_ms_(now_ms) {}
+  // `me` has sent the command; null if a client of another gateway has.
+  ClientChoice(const Clients& clients, const ClientConn* me, int64_t now_ms)
+      : clients_(clients), me_(me), now_ms_(now_ms) {}
 
   // Each takes all arguments of its command, which must outlive the choice. Returns the error to be
   // answered if they are wrong, else an empty string.
@@ -43,7 +44,8 @@ class ClientChoice {
   std::string parse_value(std::string_view value, Filter* filter) const;
   bool has(const ClientConn& client, const ClientFacts& facts) const;
 
-  const ClientConn& me_;
+  const Clients& clients_;
+  const ClientConn* const me_;
   const int64_t now_ms_;
   bool kills_ = false;
   bool skip_me_ = false;

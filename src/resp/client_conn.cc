@@ -68,6 +68,7 @@ void ClientConn::on_readable() {
     bytes += result.bytes;
     if (input[0] == kTlsHandshake) return refuse_tls();
     input_bytes_ = input.size();
+    if (!may_run()) input_waits();
     const size_t used = may_run() ? process(input) : 0;
     drop_input(input, closing() ? input.size() : used);
     if (parser_.bytes_wanted() > 0) buffer_.sum(parser_.bulk_at(), parser_.bulk_bytes());

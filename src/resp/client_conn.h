@@ -116,6 +116,8 @@ class ClientConn : public ConnHandler {
   virtual size_t process(std::string_view input) = 0;
   // Its next request may run.
   virtual bool may_run() const = 0;
+  // Input has come while that is not so.
+  virtual void input_waits() {}
   // More may be kept of what it sends while that cannot run.
   virtual bool has_room() const = 0;
   // All that it sent and that can run has been run and answered.

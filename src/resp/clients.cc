@@ -95,7 +95,7 @@ void Clients::accept(std::unique_ptr<Conn> conn) {
 }
 
 ClientConn& Clients::adopt(std::unique_ptr<Conn> conn) {
-  const uint64_t id = next_id_++;
+  const uint64_t id = std::exchange(next_id_, next_id_ + id_step_);
   ClientConn& made = *all_.emplace(id, owner_.make(id, std::move(conn))).first->second;
   made.update_reading();
   return made;

@@ -67,6 +67,11 @@ class Clients {
   Status listen_again();
   // Where it listens, ports resolved.
   std::vector<Address> addresses() const;
+  // The ids of clients are `first`, `first + step` and so on. REQUIRES: there was none yet.
+  void number_from(uint64_t first, uint64_t step) {
+    next_id_ = first;
+    id_step_ = step;
+  }
   // Accepts who waits, now and not in the next turn.
   void accept_waiting();
   // One that did not come by itself.
@@ -117,7 +122,7 @@ class Clients {
   const Options& options_;
   const Owner owner_;
   Listeners listeners_;
-  uint64_t next_id_ = 1;
+  uint64_t next_id_ = 1, id_step_ = 1;
   std::map<uint64_t, std::unique_ptr<ClientConn>> all_;
   std::vector<uint64_t> to_resume_;
   bool stopping_ = false;

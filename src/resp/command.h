@@ -71,6 +71,7 @@ enum CommandFlag : uint32_t {
   // A subscribed RESP2 client may send it. Such a client could not tell other replies from
   // messages.
   kWhileSubscribed = 1 << 27,
+  kOnShared = 1 << 28,  // runs on the shard of kSharedSlot; COMMAND does not tell of it
 };
 
 // ACL categories that do not follow from the flags (those that do: read, write, admin, dangerous,
@@ -194,6 +195,15 @@ struct Command {
   }
   bool has(CommandFlag flag) const { return (spec.flags & flag) != 0; }
   bool on_device() const { return (spec.flags & (kOnWal | kOnVolume)) != 0; }
+  // It names no keys, and is about all that the caller's database has, or all databases.
+  bool on_all_keys() const {
+    return (spec.categories & kCatKeyspace) != 0 && (spec.flags & (kWrite | kReadonly)) != 0 &&
+           !spec.keys[0].has_keys();
+  }
+  // The same of the caller's database alone.
+  bool on_database() const {
+    return on_all_keys() && spec.name != "flushall" && spec.name != "swapdb";
+  }
   bool answers_with_pushes() const { return spec.name.ends_with("subscribe"); }
   // It is TRACE with a command behind it, and not with HELP.
   bool traces_another(std::span<const std::string_view> args) const;

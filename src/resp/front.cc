@@ -170,10 +170,19 @@ bool Front::log_in(Call& call, std::string_view name, std::string_view password)
 // What is going to be refused in any case need not wait, and CLIENT UNPAUSE must get through.
 bool Front::pauses(FrontClient& client, const Command& command,
                    std::span<const std::string_view> args, bool writes) const {
-  if (!command.arity_ok(args.size()) || command.full_name.starts_with("client|")) return false;
+  if (!command.arity_ok(args.size()) || command.full_name.starts_with("client|") ||
+      command.full_name.starts_with("gateway|"))
+    return false;
   if (access_.needs_auth(client) && !command.has(kNoAuth)) return false;
   client.paused = (writes || !pause_.writes_only) && access_.check(client, command, args).allowed();
   return client.paused;
+}
+
+// A pause on top of another only makes it longer or stricter, never the opposite.
+void Front::begin_pause(int64_t now_ms, int64_t for_ms, bool writes_only) {
+  const bool runs = paused(now_ms);
+  pause_.writes_only = writes_only && (!runs || pause_.writes_only);
+  pause_.until_ms = std::max(runs ? pause_.until_ms : 0, now_ms + for_ms);
 }
 
 void Front::end_pause() {

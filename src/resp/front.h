@@ -55,6 +55,7 @@ class Front {
   Clients& clients() { return clients_; }
   const Clients& clients() const { return clients_; }
   Access& access() { return access_; }
+  const Access& access() const { return access_; }
   ServerStats& stats() { return stats_; }
   const ServerStats& stats() const { return stats_; }
   void reset_stats();
@@ -85,7 +86,8 @@ class Front {
   bool log_in(Call& call, std::string_view name, std::string_view password);
 
   // --- CLIENT PAUSE ---
-  Pause& pause() { return pause_; }
+  const Pause& pause() const { return pause_; }
+  void begin_pause(int64_t now_ms, int64_t for_ms, bool writes_only);
   bool paused(int64_t now_ms) const { return pause_.until_ms != 0 && now_ms < pause_.until_ms; }
   // True when the command has to wait for the end of the pause; the client is then marked as
   // paused. REQUIRES: paused().

@@ -30,8 +30,9 @@ struct ClientTracking {
   bool opt_in = false;
   bool opt_out = false;
   bool no_loop = false;
-  bool caching = false;                         // CLIENT CACHING was given for the next command
-  bool redirect_broken = false;                 // the other client is gone
+  bool pushes = false;           // A gateway gets RESP3 pushes even in RESP2, and passes them on.
+  bool caching = false;          // CLIENT CACHING was given for the next command
+  bool redirect_broken = false;  // the other client is gone
   std::set<std::string, std::less<>> prefixes;  // of a broadcast
 };
 
@@ -82,6 +83,9 @@ class FrontClient : public ClientConn {
   // RESET: forgets what the Front does not know of.
   virtual void reset() = 0;
   virtual void pause_ended() = 0;
+  virtual void lose_user() { close_now("its user was deleted or changed"); }
+  // Whether invalidations can be redirected to the client with that id.
+  virtual bool can_redirect_to(uint64_t other) const { return clients().find(other) != nullptr; }
   struct Greeting {
     std::string_view mode = "standalone", role = "master";
   };

@@ -17,7 +17,7 @@ const CommandTable& all_commands() {
       engine_commands,        wal_commands,          feed_commands,        volume_commands,
       shard_commands,         cluster_view_commands, coordinator_commands, oplog_commands,
       trace_commands,         why_commands,          debug_commands,       acl_commands,
-      cluster_commands,       pubsub_commands,
+      cluster_commands,       pubsub_commands,       share_commands,       commands_for_gateways,
   };
   static const CommandTable table(kFamilies);
   return table;

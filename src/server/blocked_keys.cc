@@ -97,11 +97,12 @@ void BlockedKeys::after(Shard& shard, const Effect& effect, bool emptied) {
     case EffectType::kFlushDb:
       for (auto& entry : registry_) {
         const bool here = shard.keyspace().physical(entry.first.db) == effect.db &&
-                          shards_.of_slot(slot_of(entry.first.bytes)) == &shard;
+                          shards_.of_key(entry.first.db, shards_.key(entry.first.bytes)) == &shard;
         if (here && entry.second.or_gone > 0) mark_ready(entry);
       }
       return;
     case EffectType::kEmpty:
+    case EffectType::kEmptyDb:
     case EffectType::kMapDatabases:
       for (auto& entry : registry_) mark_ready(entry);
       return;
@@ -151,7 +152,7 @@ Session* BlockedKeys::next_to_serve() {
 bool BlockedKeys::may_go_on(const Waiter& waiter, const RegisteredKey& key) const {
   if (waiter.or_gone) return true;
   const KeyRef ref = shards_.key(key.bytes);
-  Shard* shard = shards_.of_slot(ref.slot);
+  Shard* shard = shards_.of_key(key.db, ref);
   if (shard == nullptr) return false;
   const Object* object = shard->keyspace().find(shard->keyspace().physical(key.db), ref);
   return object != nullptr && object->type() == waiter.type;

@@ -87,6 +87,9 @@ std::string Session::refusal(const Command& command, std::span<const std::string
     reason = not_served(command, args, route, number);
     if (!reason.empty()) return reason;
   }
+  if (settings.db != 0 && may_write(flags))
+    reason = server_.router().refusal_of_database(route, settings.db);
+  if (!reason.empty()) return reason;
   // Whatever is queued takes memory.
   const bool needs_memory = (flags & kDenyOom) != 0 || queues(command);
   Shard* shard = route.shard != nullptr ? route.shard : server_.shards().first();

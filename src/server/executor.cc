@@ -127,7 +127,9 @@ void Executor::run_nested(CommandContext& outer, ReplyWriter& reply, const Comma
   std::string reason;
   if (command.has(kWrite) && outer.has_shard() && outer.shard().entry_is_full()) {
     reason = errors::kEntryFull;
-  } else if (shards_.in_cluster() && router_.route_of_keys(command, args).slot == Route::kNoSlot &&
+  } else if (shards_.in_cluster() &&
+             router_.route_of_keys(outer.client.settings.db, command, args).slot ==
+                 Route::kNoSlot &&
              !router_.may_look_everywhere(command)) {
     reason = errors::kNotServed;
   } else if (source_.follows()) {

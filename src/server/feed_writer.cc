@@ -132,10 +132,7 @@ void FeedWriter::prepare(Shard& shard, const Effect& effect) {
   if (effect.type == EffectType::kHold) return before_hold(shard, effect);
   if (shard.moves_slots()) return;  // the keys were told of where they come from
   Keyspace& keyspace = shard.keyspace();
-  SlotRange range{0, kSlotCount - 1};
-  const bool empties =
-      effect.type == EffectType::kFlushDb ||
-      (effect.type == EffectType::kEmpty && parse_slots_image(effect.value, &range));
+  const std::optional<SlotRange> empties = emptied_slots(effect, effect.db);
   if (!empties &&
       (!has_key(effect.type) || is_feed(keyspace.catalog().feeds(), effect.db, effect.key.bytes))) {
     return;
@@ -145,7 +142,7 @@ void FeedWriter::prepare(Shard& shard, const Effect& effect) {
   }
   if (messages_.empty()) return;
   if (!describe(shard, effect)) return messages_.clear();
-  if (empties) keep_streams(shard, effect.db, slot_set({range}) & shards_.slots_of(shard));
+  if (empties) keep_streams(shard, effect.db, slot_set({*empties}) & shards_.slots_of(shard));
   constexpr size_t kProbed = 1 << 20;
   size_t all = messages_.size() * change_.commands.size();
   for (const Kept& kept : kept_) all += kept.value.size();

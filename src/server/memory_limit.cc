@@ -38,7 +38,7 @@ void MemoryLimit::want_all(const Command& command, std::span<const std::string_v
   if (!command.arity_ok(args.size()) || !find_keys(command.spec, args, &keys)) return;
   for (const FoundKey& found : keys) {
     const KeyRef key = shards_.key(args[found.index]);
-    Shard* shard = shards_.of_slot(key.slot);
+    Shard* shard = shards_.of_key(db, key);
     const Object* object =
         shard == nullptr ? nullptr : shard->keyspace().find(shards_.physical(db), key);
     if (object != nullptr && !object->cold()) want(*object);

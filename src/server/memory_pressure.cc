@@ -38,7 +38,7 @@ size_t Server::fetch_values(Session& session, const Command* command,
   size_t wanted = 0;
   for (const FoundKey& found : keys) {
     const KeyRef key = shards_.key(args[found.index]);
-    Shard* shard = shards_.of_slot(key.slot);
+    Shard* shard = shards_.of_key(session.settings.db, key);
     if (shard == nullptr) continue;
     if (!waits && shard->cold_values().fetching() >= ColdValues::kMaxAhead) continue;
     const Object* object = shard->keyspace().find(db, key);

@@ -6,6 +6,7 @@
 #include "base/mutant.h"
 #include "replica/replica.h"
 #include "resp/protocol/errors.h"
+#include "server/gateways/shared_keeper.h"
 #include "store/key.h"
 
 namespace holdfast {
@@ -56,11 +57,13 @@ bool may_write(uint32_t flags) {
 
 // --- where a command runs ---
 
-Route Router::route_in_cluster(const Transaction* transaction, const Command* command,
+Route Router::route_in_cluster(const Transaction* transaction, int db, const Command* command,
                                std::span<const std::string_view> args) {
   if (command != nullptr) command = command->called(args);
   Route route{.everywhere = true};
   if (command == nullptr || command->has(kOnAllShards)) return route;
+  if (command->has(kOnShared)) return {.shard = shards_.of_slot(kSharedSlot), .slot = kSharedSlot};
+  if (transaction != nullptr) db = transaction->database(db);
   if (transaction != nullptr && command->has(kRunsQueue)) {
     route.slot = transaction->slot();
     route.crosses_slots = transaction->crosses_slots();
@@ -68,7 +71,7 @@ Route Router::route_in_cluster(const Transaction* transaction, const Command* co
       route.shard = shards_.of_slot(static_cast<SlotId>(route.slot));
     return route;
   }
-  return route_of_keys(*command, args);
+  return route_of_keys(db, *command, args);
 }
 
 // A device's name has a slot, for clients that go by slots. Who is where that is tells them whom to
@@ -111,25 +114,27 @@ std::string Router::who_has_device(std::string_view name, int slot) const {
   return errors::ask(slot, primary->resp_address);
 }
 
-Route Router::route_of_keys(const Command& command, std::span<const std::string_view> args) {
+Route Router::route_of_keys(int db, const Command& command,
+                            std::span<const std::string_view> args) {
   Route route;
-  const auto add = [&route](std::string_view name) {
-    const int slot = slot_of(name);
+  const auto add = [&route](int slot) {
     route.crosses_slots =
         route.crosses_slots || (route.slot != Route::kNoSlot && route.slot != slot);
     route.slot = slot;
   };
   found_keys_.clear();
   if (command.arity_ok(args.size()) && find_keys(command.spec, args, &found_keys_)) {
-    for (const FoundKey& found : found_keys_) add(args[found.index]);
+    for (const FoundKey& found : found_keys_) add(owning_slot(db, slot_of(args[found.index])));
     for (const KeySpec& spec : command.spec.keys) {
       if (spec.find != KeySpec::kRange || spec.has_keys()) continue;  // channels of a shard
       const auto behind = static_cast<int>(args.size()) + (spec.last < 0 ? spec.last + 1 : 0);
       const int last = spec.last < 0 ? behind - 1 : spec.last;
-      for (int i = spec.first; i <= last; i += spec.step) add(args[static_cast<size_t>(i)]);
+      for (int i = spec.first; i <= last; i += spec.step)
+        add(slot_of(args[static_cast<size_t>(i)]));
     }
   }
   const bool script = command.has(kNoMandatoryKeys);
+  if (db != 0 && (script || command.on_database())) add(database_slot(db));
   route.everywhere = script || route.slot == Route::kNoSlot;
   if (route.slot != Route::kNoSlot) route.shard = shards_.of_slot(static_cast<SlotId>(route.slot));
   return route;
@@ -189,6 +194,21 @@ std::string Router::not_served(bool reads_backups, const Route& route, uint32_t 
                          return cannot_write(*shard);
                        });
   return stopped ? std::string(errors::kNoReplicas) : std::string();
+}
+
+// A single server may have swapped empty databases before it became a shard. Nothing in a cluster
+// follows such a map.
+std::string Router::refusal_of_database(const Route& route, int db) const {
+  if (route.slot == Route::kNoSlot || route.shard == nullptr) return {};
+  Keyspace& keyspace = route.shard->keyspace();
+  if (keyspace.size(static_cast<DbId>(db)) > 0) return {};
+  if (hooks_.shared != nullptr && hooks_.shared->older_peer() != 0) {
+    return "ERR node " + std::to_string(hooks_.shared->older_peer()) +
+           " has an older version: upgrade it before you use other databases than 0";
+  }
+  if (keyspace.physical(db) == db) return {};
+  return "ERR database " + std::to_string(db) +
+         " was swapped before this server joined a cluster: use another one";
 }
 
 // --- shards without a majority ---

@@ -32,19 +32,21 @@ class Router {
       : options_(options), shards_(shards), hooks_(hooks) {}
 
   // `command`: may be a container with its subcommand in `args`; null if it is unknown.
-  // `transaction`: what the caller has queued; may be null.
-  Route route(const Transaction* transaction, const Command* command,
+  // `transaction`: what the caller has queued; may be null. `db`: the caller's database.
+  Route route(const Transaction* transaction, int db, const Command* command,
               std::span<const std::string_view> args) {
     if (command != nullptr && command->on_device()) return route_to_device(*command, args);
     if (Shard* only = shards_.only()) return {.shard = only};
-    return route_in_cluster(transaction, command, args);
+    return route_in_cluster(transaction, db, command, args);
   }
   // In a cluster: the slot of the keys that a command names, and its shard.
-  Route route_of_keys(const Command& command, std::span<const std::string_view> args);
+  Route route_of_keys(int db, const Command& command, std::span<const std::string_view> args);
 
   // Why the command may not run here; empty if it may. `reads_backups`: a backup may answer reads.
   std::string not_served(bool reads_backups, const Route& route, uint32_t flags,
                          const Command& command, std::span<const std::string_view> args) const;
+  // Why the first key of that database may not be written yet; empty if it may.
+  std::string refusal_of_database(const Route& route, int db) const;
   // The error that says where to ask instead.
   std::string moved(const Route& route, const Command& command,
                     std::span<const std::string_view> args) const;
@@ -79,7 +81,7 @@ class Router {
   Shard* find_hosted(ShardId id) const;  // null: it is not here
 
  private:
-  Route route_in_cluster(const Transaction* transaction, const Command* command,
+  Route route_in_cluster(const Transaction* transaction, int db, const Command* command,
                          std::span<const std::string_view> args);
   Route route_to_device(const Command& container, std::span<const std::string_view> args);
   std::string who_has_device(std::string_view name, int slot) const;

@@ -10,7 +10,7 @@ namespace holdfast {
 
 bool ScriptRun::admit(CommandContext& c, uint32_t flags, bool read_only_command) {
   if ((flags & kScriptCompat) != 0) return true;
-  if ((flags & kScriptNoCluster) != 0 && c.server.shards().in_cluster()) {
+  if ((flags & kScriptNoCluster) != 0 && c.server.shards().spreads(c.client.settings.db)) {
     c.fail("ERR Can not run script on cluster, 'no-cluster' flag is set.");
     return false;
   }
@@ -118,11 +118,9 @@ std::string ScriptRun::refusal(const Command& command,
 
 std::string ScriptRun::refusal_of_keys(const Command& command,
                                        std::span<const std::string_view> args) {
-  const Route route = server_.router().route_of_keys(command, args);
-  const bool on_all_keys = (command.spec.categories & kCatKeyspace) != 0 &&
-                           (command.has(kWrite) || command.has(kReadonly)) &&
-                           !command.spec.keys[0].has_keys();
-  if (on_all_keys && context.client.settings.name == kGatewayName) {
+  const Route route = server_.router().route_of_keys(context.client.settings.db, command, args);
+  const bool on_all_shards = command.on_all_keys() && route.slot == Route::kNoSlot;
+  if (on_all_shards && context.client.settings.name == kGatewayName) {
     for (SlotId slot = 0; slot < kSlotCount; ++slot) {
       if (server_.shards().serving(slot) != nullptr) continue;
       return "'" + command.full_name +

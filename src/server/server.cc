@@ -10,6 +10,7 @@
 #include "base/text/quoted.h"
 #include "options/notify_class.h"
 #include "replica/expire_due.h"
+#include "server/gateways/shared_keeper.h"
 #include "server/sync/failover.h"
 #include "server/sync/followers.h"
 #include "server/sync/migration.h"
@@ -106,6 +107,8 @@ void Server::turn_end() {
   for (Devices* devices : hooks_.devices()) {
     if (devices != nullptr) devices->submit();
   }
+  offer_shared();
+  awaiters_.serve();
   front_.tracking().broadcast();
   const Dependency entries = entries_of_turn();
   if (front_.deliveries().pending()) front_.deliveries().settle(entries);
@@ -126,6 +129,29 @@ void Server::turn_end() {
       garbage = true;
   }
   if (garbage) reactor_.post([] {});  // another turn soon, even if no client asks for one
+}
+
+void Server::offer_shared() {
+  for (Hosted& hosted : hosted_) {
+    const Catalog& catalog = hosted.shard->keyspace().catalog();
+    if (catalog.shared_version() == hosted.shared_version) continue;
+    if (catalog.shared_at() > hosted.shard->commit_seq()) continue;
+    hosted.shared_version = catalog.shared_version();
+    if (hooks_.shared != nullptr) hooks_.shared->offer(catalog.shared());
+  }
+}
+
+void Server::adopt(const SharedState& state, bool catching_up) {
+  const bool keeps_data = options_.mode != Mode::kCoordinator;  // or it would evict its map
+  const auto changed =
+      apply_settings(front_.access().shared().settings,
+                     keeps_data ? state.settings : SharedState::Entries(), options_);
+  for (const OptionSpec* option : changed) apply_setting(*option);
+  if (std::exchange(memory_limit_changed_, false)) {
+    reactor_.post(lifetime_.guard([this] { memory_.watch(); }));
+  }
+  front_.access().adopt(state, catching_up);
+  hub_.shared_changed();
 }
 
 Dependency Server::entries_of_turn() {
@@ -194,6 +220,7 @@ void Server::every_100ms() {
   const int64_t now_ms = clock().wall_ms();
   front_.every_100ms(now_ms);
   release_gateways();
+  hub_.look();
   serve_ready_keys();
   executor_.imports =
       std::ranges::any_of(sessions(), [](const Session& one) { return one.source != nullptr; });

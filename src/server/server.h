@@ -31,6 +31,8 @@
 #include "server/all_commands.h"
 #include "server/executor.h"
 #include "server/feed_writer.h"
+#include "server/gateways/awaiters.h"
+#include "server/gateways/gateway_hub.h"
 #include "server/memory_limit.h"
 #include "server/router.h"
 #include "server/server_hooks.h"
@@ -114,6 +116,8 @@ class Server {
   }
   WatchedKeys& watched_keys() { return watched_keys_; }
   BlockedKeys& blocked_keys() { return blocked_keys_; }
+  Awaiters& awaiters() { return awaiters_; }
+  GatewayHub& hub() { return hub_; }
   Migrations& migrations() { return *migrations_; }
   // Calls Session::look() at the end of each turn, until that is true.
   void look_each_turn(const Session& session) { lookers_.insert(session.id()); }
@@ -149,13 +153,15 @@ class Server {
   void serve_while_busy(Session& caller);
 
   // --- limits and settings ---
-  void apply_setting(const OptionSpec& option);  // after CONFIG SET
+  void apply_setting(const OptionSpec& option);            // after CONFIG SET
+  void adopt(const SharedState& state, bool catching_up);  // see SharedKeeper::Hooks
   void set_active_expire(bool on) { active_expire_ = on; }
 
  private:
   struct Hosted {
     Shard* shard;
-    Seq told = 0;  // the last entry of the turn before
+    Seq told = 0;                 // the last entry of the turn before
+    uint64_t shared_version = 0;  // of its catalog, when that was last offered to the keeper
   };
 
   void host(Shard& shard);
@@ -163,6 +169,7 @@ class Server {
   void serving_changed(Shard& shard, bool serves);
   void slots_changed();
   void release_gateways();
+  void offer_shared();
   void forget_tracked_keys();
   // following.cc
   std::unique_ptr<RedisSource> make_source(Net& net);
@@ -211,6 +218,8 @@ class Server {
   bool memory_limit_changed_ = false;
 
   BlockedKeys blocked_keys_{shards_};  // outlives the sessions
+  Awaiters awaiters_{reactor_, shards_, [this](uint64_t id) { session(id)->end_block({}); }};
+  GatewayHub hub_{front_};
   FeedWriter feeds_{shards_};
   std::set<uint64_t> lookers_;  // sessions
   WatchedKeys watched_keys_{shards_};

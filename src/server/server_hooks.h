@@ -30,6 +30,7 @@ struct GroupPeer {
 
 class ClusterAdmin;
 class SetAside;
+class SharedKeeper;
 
 // All optional: without a hook the figure is 0, as in the simulation.
 struct ServerHooks {
@@ -57,13 +58,14 @@ struct ServerHooks {
   // A node of a cluster with coordinators: what it knows of it, and who it is; empty: none.
   std::function<const ClusterMap*()> cluster_map;
   std::function<Member()> cluster_self;
-  Relay::Send publish;            // to the other nodes
-  ClusterAdmin* admin = nullptr;  // of a coordinator; see Server::set_admin()
-  WalDevices* wal = nullptr;      // null: it keeps none, as below
-  Volumes* volumes = nullptr;     //
-  SetAside* set_aside = nullptr;  // null: nothing is kept on a disk
-  Disk* disk = nullptr;           // where the ACL file is; null: it can be neither read nor written
-  uint64_t startup_memory = 0;    // bytes allocated before any data was loaded
+  Relay::Send publish;             // to the other nodes
+  ClusterAdmin* admin = nullptr;   // of a coordinator; see Server::set_admin()
+  WalDevices* wal = nullptr;       // null: it keeps none, as below
+  Volumes* volumes = nullptr;      //
+  SharedKeeper* shared = nullptr;  // null: SHARE is refused
+  SetAside* set_aside = nullptr;   // null: nothing is kept on a disk
+  Disk* disk = nullptr;         // where the ACL file is; null: it can be neither read nor written
+  uint64_t startup_memory = 0;  // bytes allocated before any data was loaded
 
   uint64_t used_bytes() const { return memory_used ? memory_used() : 0; }
   // Bytes that a single command may take beside the data: its reply, or what its script keeps.

@@ -96,6 +96,7 @@ void Server::release_gateways() {
 void Server::serving_changed(Shard& shard, bool serves) {
   source_->look();
   followers_->serving_changed(shard, serves, shards_.in_cluster());
+  awaiters_.look_at_all();
   if (serves) return;
   // What they asked for may still be committed, or not: no answer would be true.
   front_.close_waiting_for(shard, "the outcome is not known: no longer primary");
@@ -132,6 +133,7 @@ void Server::slots_changed() {
     return true;
   });
   if (front_.tracking().watches()) forget_tracked_keys();
+  awaiters_.look_at_all();
   for (Session& session : sessions()) {
     if (session.block_reason() == BlockReason::kMove) session.unblock();  // it looks again
     const KeyWait* wait = session.key_wait();

@@ -71,6 +71,11 @@ size_t Session::memory() const {
          (subscribed() ? subscriptions->memory() : 0);
 }
 
+bool Session::is_idle() const {
+  return !blocked() && !monitor && !subscribed() && source == nullptr && follower == nullptr &&
+         server_.hub().number_of(*this) == 0;
+}
+
 // What waits for room must not take more of it: the rest stays with the client.
 bool Session::has_room() const {
   return block_reason_ != BlockReason::kMemory && block_reason_ != BlockReason::kRoom &&
@@ -140,8 +145,8 @@ void Session::prefetch_batch() {
   if (Shard* only = server_.shards().only()) {
     prefetch_keys([&keyspace = only->keyspace()](SlotId) { return &keyspace; });
   } else {
-    prefetch_keys([&shards = server_.shards()](SlotId slot) {
-      Shard* shard = shards.of_slot(slot);
+    prefetch_keys([&shards = server_.shards(), db = settings.db](SlotId slot) {
+      Shard* shard = shards.of_slot(owning_slot(db, slot));
       return shard == nullptr ? nullptr : &shard->keyspace();
     });
   }
@@ -202,7 +207,7 @@ void Session::prefetch(int pass, std::string_view input) {
     const bool whole = RequestParser::parse_whole(input, &used, &args, {kMostGuessedBytes, true});
     expected_key_ = whole && args.size() > 1 ? server_.shards().key(args[1]) : KeyRef();
   }
-  Shard* const shard = server_.shards().of_slot(expected_key_.slot);
+  Shard* const shard = server_.shards().of_key(settings.db, expected_key_);
   if (shard == nullptr) return;
   const DbId db = server_.shards().physical(settings.db);
   if (pass == 0) return shard->keyspace().prefetch_slot(db, expected_key_.slot);
@@ -213,6 +218,7 @@ void Session::prefetch(int pass, std::string_view input) {
 // Runs all complete requests of `input`; returns how many bytes they took.
 size_t Session::process(std::string_view input) {
   const size_t used = run_requests(input);
+  if (used < input.size()) input_waits();
   confirmed_bytes_ -= std::min(confirmed_bytes_, used);
   if (confirmed_bytes_ == 0) confirmed_.clear();
   return used;
@@ -240,7 +246,7 @@ size_t Session::run_requests(std::string_view input) {
       ParsedRequest parsed = batch[i];
       const auto request_args = args_of(parsed);
       const Route route = server_.router().route(in_multi ? transaction_.get() : nullptr,
-                                                 parsed.command, request_args);
+                                                 settings.db, parsed.command, request_args);
       const BlockReason reason = reason_to_wait(i, route, now_ms);
       if (reason != BlockReason::kNone) {  // the request stays in the buffer
         waits_since_ns_ = received_ns_;
@@ -402,6 +408,7 @@ void Session::wait_for_keys(std::unique_ptr<KeyWait> wait, std::span<const std::
 }
 
 void Session::forget_key_wait() {
+  server_.awaiters().remove(id());
   if (key_wait_ == nullptr) return;
   server_.blocked_keys().remove(*key_wait_);
   key_wait_.reset();

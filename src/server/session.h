@@ -38,7 +38,7 @@ class Server;
 // kLog: the log, which is too far behind for more. kMemory: memory to be freed. kRoom: the same,
 // for values that are to be read. kKeys: keys that have what a command waits for. kMap: a newer map
 // of the cluster. kTrace: the commit of what is traced. kMove: whose the slot is from now on, or
-// who leads. kDevice: records of a WAL device.
+// who leads. kDevice: records of a WAL device. kAwait: see awaiters.h.
 enum class BlockReason : uint8_t {
   kNone,
   kWait,
@@ -54,7 +54,8 @@ enum class BlockReason : uint8_t {
   kMap,
   kTrace,
   kMove,
-  kDevice
+  kDevice,
+  kAwait
 };
 
 // One request of a batch, its arguments being in Batch::args.
@@ -127,7 +128,8 @@ class Session final : public FrontClient, public CallOrigin {
   // As the client asked for: WAIT, BLPOP, ... It can be unblocked by another.
   bool waits_by_command() const {
     return block_reason_ == BlockReason::kWait || block_reason_ == BlockReason::kKeys ||
-           block_reason_ == BlockReason::kMap || block_reason_ == BlockReason::kDevice;
+           block_reason_ == BlockReason::kMap || block_reason_ == BlockReason::kDevice ||
+           block_reason_ == BlockReason::kAwait;
   }
   // As INFO counts it.
   bool shown_as_blocked() const {
@@ -181,9 +183,10 @@ class Session final : public FrontClient, public CallOrigin {
   bool has_room() const override;
   bool answered() const override { return !blocked() && !resume_pending(); }
   bool waits_for_others() const override { return waits_by_command() || subscribed() || monitor; }
-  bool is_idle() const override {
-    return !blocked() && !monitor && !subscribed() && source == nullptr && follower == nullptr;
+  void input_waits() override {
+    if (block_reason_ == BlockReason::kAwait) end_block({});
   }
+  bool is_idle() const override;
   // session.cc
   size_t run_requests(std::string_view input);
   BlockReason reason_to_wait(size_t request, const Route& route, int64_t now_ms);

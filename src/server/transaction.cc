@@ -21,6 +21,7 @@ void Transaction::queue(const Command& command, std::span<const std::string_view
     crosses_slots_ = crosses_slots_ || (slot_ != Route::kNoSlot && slot_ != slot);
     slot_ = slot;
   }
+  if (command.spec.name == "select") selected_ = parse_database(args[1]).value_or(selected_);
   if (refused || spoiled_) return;
   commands_.push_back({&command, args_.size(), args.size()});
   for (const std::string_view arg : args) {
@@ -36,6 +37,7 @@ size_t Transaction::memory() const {
 }
 
 void Transaction::end() {
+  selected_ = -1;
   crosses_slots_ = false;
   slot_ = Route::kNoSlot;
   flags_ = 0;

@@ -33,6 +33,8 @@ class Transaction {
   // key has changed, or a command was `refused`. `slot`: of its keys, in a cluster.
   void queue(const Command& command, std::span<const std::string_view> args, int slot,
              bool refused);
+  // The database in which the next queued command will run, if the first one runs in `first`.
+  int database(int first) const { return selected_ < 0 ? first : selected_; }
   // Of the keys of all commands that have any.
   int slot() const { return slot_; }
   bool crosses_slots() const { return crosses_slots_; }
@@ -65,6 +67,7 @@ class Transaction {
 
   bool spoiled_ = false;
   uint32_t flags_ = 0;
+  int selected_ = -1;  // by the last queued SELECT
   bool crosses_slots_ = false;
   int slot_ = Route::kNoSlot;
   CommitPoint spoiled_by_;

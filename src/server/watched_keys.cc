@@ -15,7 +15,7 @@ bool has_expired(const Object* object, int64_t now_ms) {
 }  // namespace
 
 const Object* WatchedKeys::find(int db, const KeyRef& key) const {
-  Shard* shard = shards_.of_slot(key.slot);
+  Shard* shard = shards_.of_key(db, key);
   if (shard == nullptr) return nullptr;
   return shard->keyspace().find(shard->keyspace().physical(db), key);
 }
@@ -51,14 +51,13 @@ bool WatchedKeys::any_expired(const Transaction& by, int64_t now_ms) const {
 void WatchedKeys::before(Shard& shard, const Effect& effect) {
   switch (effect.type) {
     case EffectType::kFlushDb:
-      keys_go(shard, [&](int db, SlotId) { return shard.keyspace().physical(db) == effect.db; });
+    case EffectType::kEmpty:
+    case EffectType::kEmptyDb:
+      keys_go(shard, [&](int db, SlotId slot) {
+        const std::optional<SlotRange> slots = emptied_slots(effect, shard.keyspace().physical(db));
+        return slots && slots->has(slot);
+      });
       break;
-    case EffectType::kEmpty: {
-      SlotRange slots;
-      if (!parse_slots_image(effect.value, &slots)) break;
-      keys_go(shard, [&slots](int, SlotId slot) { return slots.has(slot); });
-      break;
-    }
     case EffectType::kMapDatabases:
       databases_mapped(shard, effect);
       break;
@@ -100,7 +99,7 @@ void WatchedKeys::keys_go(Shard& shard, const std::function<bool(int db, SlotId 
   Keyspace& keyspace = shard.keyspace();
   for (auto& [key, watchers] : registry_) {
     const KeyRef ref = keyspace.key(key.bytes);
-    if (!goes(key.db, ref.slot) || shards_.of_slot(ref.slot) != &shard) continue;
+    if (!goes(key.db, ref.slot) || shards_.of_key(key.db, ref) != &shard) continue;
     replaced(watchers, keyspace.find(keyspace.physical(key.db), ref), nullptr, shard.now_ms());
   }
   spoil_marked(shard);

@@ -44,9 +44,15 @@ class Catalog {
   const Feeds& feeds() const { return feeds_; }
   Seq feeds_at() const { return feeds_at_; }
 
+  // The users and settings that all nodes share (resp/shared_state.h); empty if there are none.
+  const std::string& shared() const { return shared_; }
+  Seq shared_at() const { return shared_at_; }
+  uint64_t shared_version() const { return shared_version_; }  // counts its changes
+
   // The newest change of any part.
   Seq changed_at() const {
-    return std::max({mapped_at_, libraries_at_, outcomes_.newest(), held_at_, feeds_at_});
+    return std::max(
+        {mapped_at_, libraries_at_, outcomes_.newest(), held_at_, feeds_at_, shared_at_});
   }
 
   // --- changing: by apply(), and when a checkpoint is loaded ---
@@ -56,6 +62,11 @@ class Catalog {
   void set_feeds(Feeds feeds, Seq seq) {
     feeds_ = std::move(feeds);
     feeds_at_ = seq;
+  }
+  void set_shared(std::string_view state, Seq seq) {
+    shared_ = state;
+    shared_at_ = seq;
+    ++shared_version_;
   }
 
  private:
@@ -69,6 +80,9 @@ class Catalog {
   Outcomes outcomes_;
   Feeds feeds_;
   Seq feeds_at_ = 0;
+  std::string shared_;
+  Seq shared_at_ = 0;
+  uint64_t shared_version_ = 0;
   Holdings holdings_;
   Seq held_at_ = 0, shaped_at_ = 0;
 };

@@ -24,9 +24,10 @@ class DirtyKeys {
 
   // `ref`: of the record that the key had until now; a checkpoint gives it back to the engine.
   void add(DbId db, std::string_view key, RecordRef ref) { add_to(changed_, db, key, ref); }
-  // The record was made while the key changed, which is listed already, perhaps. It is taken before
-  // all that add() lists, so that the key's next record takes its place: there would be two of one
-  // key otherwise, for as long as a checkpoint comes from the one entry to the other.
+  // The record was made while the key changed, or is of a slot that was emptied, so the key may be
+  // listed already. It is taken before all that add() lists, so that the key's next record takes
+  // its place: there would be two of one key otherwise, for as long as a checkpoint comes from the
+  // one entry to the other.
   void add_overtaken(DbId db, std::string_view key, RecordRef ref) {
     add_to(overtaken_, db, key, ref);
   }

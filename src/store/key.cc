@@ -96,6 +96,13 @@ bool parse_slots(std::string_view text, std::vector<SlotRange>* slots) {
   return true;
 }
 
+std::optional<int> parse_database(std::string_view text) {
+  for (int db = 0; db < kDbCount; ++db) {
+    if (text == std::to_string(db)) return db;
+  }
+  return std::nullopt;
+}
+
 SlotId slot_of(std::string_view key) {
   const size_t open = key.find('{');
   if (open != std::string_view::npos) {

@@ -28,6 +28,8 @@ struct SlotRange {
   bool operator==(const SlotRange&) const = default;
 };
 
+inline constexpr SlotRange kAllSlots{0, kSlotCount - 1};
+
 // As in "0-99 200-200".
 std::string slots_text(const std::vector<SlotRange>& slots);
 // As people type them: 100, 0-99, 0..99.
@@ -39,6 +41,24 @@ void add_slot(std::vector<SlotRange>* slots, SlotId slot);
 
 uint16_t crc16(std::string_view bytes);
 SlotId slot_of(std::string_view key);
+
+// In a cluster, database 0 is spread over all slots, and every other database belongs whole to one.
+// The step is the golden section of the slots, so that neighbouring databases lie far apart.
+constexpr SlotId database_slot(int db) { return static_cast<SlotId>(db * 10125 % kSlotCount); }
+// The slot whose shard has a key of that database. `slot` is the one that the key hashes to.
+constexpr SlotId owning_slot(int db, SlotId slot) { return db == 0 ? slot : database_slot(db); }
+// The database that belongs to the slot, or 0 if none does.
+constexpr DbId database_at(uint32_t slot) {
+  for (DbId db = 1; db < kDbCount; ++db) {
+    if (database_slot(db) == slot) return db;
+  }
+  return 0;
+}
+// The number of a database, as SELECT takes it.
+std::optional<int> parse_database(std::string_view text);
+// The log of this slot's shard has the users and settings that all nodes share.
+inline constexpr SlotId kSharedSlot = 0;
+
 uint64_t hash_of(std::string_view key, uint64_t seed);
 
 inline KeyRef make_key(std::string_view key, uint64_t seed) {

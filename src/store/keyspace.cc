@@ -83,8 +83,16 @@ uint64_t Keyspace::size_of_slot(DbId db, SlotId slot) const {
   return database.slots == nullptr ? 0 : database.slots[slot].table.size();
 }
 
+bool has_other_databases(const Keyspace& keyspace) {
+  for (DbId db = 1; db < kDbCount; ++db) {
+    if (keyspace.size(db) > 0) return true;
+  }
+  return false;
+}
+
 uint64_t Keyspace::shown_size(DbId db) const {
   uint64_t shown = databases_[db].size;
+  if (db != 0) return hides(database_slot(db)) ? 0 : shown;
   for (uint32_t s = hidden_.first; s <= hidden_.last; ++s) {
     shown -= size_of_slot(db, static_cast<SlotId>(s));
   }
@@ -128,7 +136,7 @@ Object* Keyspace::random_object(DbId db, Random& random) const {
   if (shown == 0) return nullptr;
   uint64_t skip = random.below(shown);
   for (int s = 0; s < kSlotCount; ++s) {
-    if (hides(static_cast<SlotId>(s))) continue;
+    if (hides(db, static_cast<SlotId>(s))) continue;
     const SlotTable& table = database.slots[static_cast<size_t>(s)].table;
     if (skip < table.size()) {
       return table.random_entry([&random](uint64_t below) { return random.below(below); });
@@ -363,22 +371,20 @@ void Keyspace::clear() {
   catalog_.feeds_.clear();
 }
 
-void Keyspace::empty_slots(const SlotRange& slots, Seq seq) {
+void Keyspace::empty_slots(DbId db, const SlotRange& slots, Seq seq) {
   if (emptied_at_ == nullptr) emptied_at_ = std::make_unique<Seq[]>(kSlotCount);
   std::fill(&emptied_at_[slots.first], &emptied_at_[slots.last] + 1, seq);
-  for (size_t db = 0; db < databases_.size(); ++db) {
-    Database& database = databases_[db];
-    for (uint32_t s = slots.first; database.slots != nullptr && s <= slots.last; ++s) {
-      KeySlot& slot = database.slots[s];
-      if (slot.table.size() == 0) continue;
-      database.size -= slot.table.size();
-      database.last_change = std::max(database.last_change, seq);
-      if (slot.heap != nullptr) database.with_expiry -= slot.heap->size();
-      database.keys.set(static_cast<SlotId>(s), ExpiryHeap::kNever);
-      database.fields.set(static_cast<SlotId>(s), ExpiryHeap::kNever);
-      garbage_.count_ += slot.table.size();
-      garbage_.emptied_.push_back({static_cast<DbId>(db), std::exchange(slot, {})});
-    }
+  Database& database = databases_[db];
+  for (uint32_t s = slots.first; database.slots != nullptr && s <= slots.last; ++s) {
+    KeySlot& slot = database.slots[s];
+    if (slot.table.size() == 0) continue;
+    database.size -= slot.table.size();
+    database.last_change = std::max(database.last_change, seq);
+    if (slot.heap != nullptr) database.with_expiry -= slot.heap->size();
+    database.keys.set(static_cast<SlotId>(s), ExpiryHeap::kNever);
+    database.fields.set(static_cast<SlotId>(s), ExpiryHeap::kNever);
+    garbage_.count_ += slot.table.size();
+    garbage_.emptied_.push_back({db, std::exchange(slot, {})});
   }
 }
 
@@ -390,8 +396,10 @@ void Keyspace::hold(Holdings holdings, Seq seq) {
   const SlotRange before =
       std::exchange(hidden_, part.role == MovePart::kNone ? kNoSlots : part.slots);
   if (hidden_ == before) return;
-  for (Database& database : databases_) {
-    for (const SlotRange& slots : {before, hidden_}) {
+  for (DbId db = 0; db < kDbCount; ++db) {
+    Database& database = databases_[db];
+    for (SlotRange slots : {before, hidden_}) {
+      if (db != 0) slots = slots.has(database_slot(db)) ? kAllSlots : kNoSlots;
       for (uint32_t s = slots.first; database.slots != nullptr && s <= slots.last; ++s) {
         refresh_due(database, static_cast<SlotId>(s));
       }

@@ -54,6 +54,8 @@ class Keyspace {
   // The slot is on its way from or to another shard: only the move itself may change what is here
   // of it, and nobody is shown it.
   bool hides(SlotId slot) const { return hidden_.has(slot); }
+  // The same of keys of that database which hash to the slot.
+  bool hides(DbId db, SlotId slot) const { return hides(owning_slot(db, slot)); }
 
   Catalog& catalog() { return catalog_; }
   const Catalog& catalog() const { return catalog_; }
@@ -133,8 +135,8 @@ class Keyspace {
   void set_expiry(DbId db, const KeyRef& key, int64_t expire_at_ms, Seq seq);
   void erase(DbId db, const KeyRef& key, Seq seq);
   void flush(DbId db, Seq seq);
-  // Of all databases, in no time: what is in these slots is set aside.
-  void empty_slots(const SlotRange& slots, Seq seq);
+  // In no time: what is in these slots is set aside.
+  void empty_slots(DbId db, const SlotRange& slots, Seq seq);
   void hold(Holdings holdings, Seq seq);
   void map_databases(const DbMap& map, Seq seq);
 
@@ -229,5 +231,8 @@ class Keyspace {
   ColdObjects cold_{*this};
   Garbage garbage_{*this};
 };
+
+// Whether any database but 0 has keys.
+bool has_other_databases(const Keyspace& keyspace);
 
 }  // namespace holdfast

@@ -33,7 +33,8 @@ Object* Keyspace::next_due(DbId db, int64_t now_ms) {
 
 void Keyspace::refresh_due(Database& database, SlotId s) const {
   const KeySlot& slot = database.slots[s];
-  const bool hidden = hides(s) && !mutant(Mutant::kExpireWhilePulled);
+  const auto db = static_cast<DbId>(&database - databases_.data());
+  const bool hidden = hides(db, s) && !mutant(Mutant::kExpireWhilePulled);
   const auto first_ms = [hidden](const auto& heap) {
     return hidden || heap == nullptr ? ExpiryHeap::kNever : heap->first_ms();
   };

@@ -74,6 +74,7 @@ COUNTS = {"numkeys": "key", "numfields": "field", "numids": "id", "num-vertices"
 
 # Forms whose options or values depend on each other, and commands that document no arguments.
 MORE = f"""
+SHARE CONFIG SET maxmemory-samples 5
 ZRANGE {KEY}1 0 5 BYSCORE LIMIT 0 2 WITHSCORES
 ZRANGE {KEY}1 + - BYLEX REV LIMIT 0 2
 ZRANGESTORE {KEY}to {KEY}1 - + BYLEX LIMIT 0 2

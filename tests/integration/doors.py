@@ -10,6 +10,7 @@ from replication_test import Group
 
 # On a busy machine, neither a slow node nor a slow failover may look like a fault.
 PATIENT = ("cluster.failure_timeout_ms=1000", "gateway.retry_ms=60000", "engine.wal_bytes=16mb")
+SECRET = "cluster.secret=long-secret"
 
 
 def tag_in(view):
@@ -23,11 +24,11 @@ class GroupDoors:
     """Three members. The first seed of the lone gateway is not the primary."""
 
     def __init__(self, stack):
-        self.group = stack.enter_context(Group(*PATIENT, gateway_ports=True))
+        self.group = stack.enter_context(Group(*PATIENT, SECRET, gateway_ports=True))
         primary = self.group.primary()
         seeds = sorted(self.group.ports, key=lambda n: n == primary)
         self.lone = stack.enter_context(Server(
-            "mode=gateway", *PATIENT,
+            "mode=gateway", *PATIENT, SECRET,
             "gateway.seeds=" + " ".join(f"127.0.0.1:{self.group.ports[n]}" for n in seeds)))
         self.ports = {"lone": self.lone.port, "own": self.group.gateways[3]}
         self.tags = ["{0}"]

@@ -167,6 +167,7 @@ void ClusterAgent::send_to_coordinators(const Message& message) {
 
 void ClusterAgent::on_link(const Member& peer, bool up) {
   log_info(up ? "node connected" : "node disconnected", {{"node", uint64_t{peer.node}}});
+  if (up) on_connected(peer.node);
   for (const auto& [id, hosted] : shards_) {
     if (up && hosted.moves != nullptr) hosted.moves->connected(peer.node);
   }
@@ -178,20 +179,13 @@ void ClusterAgent::on_link(const Member& peer, bool up) {
 }
 
 void ClusterAgent::on_message(const Message& message) {
+  if (on_notice(message)) return;
   if (const auto* map = std::get_if<MapIs>(&message.body)) {
     if (message.from != kCoordinatorMember) return;
     return map->revision == 0 ? tell_map() : take_map(*map);
   }
   if (const auto* published = std::get_if<Published>(&message.body)) {
     if (hooks_.published) hooks_.published(*published);
-    return;
-  }
-  if (const auto* figures = std::get_if<Figures>(&message.body)) {
-    if (hooks_.figures) hooks_.figures(message.from.node, *figures);
-    return;
-  }
-  if (const auto* time = std::get_if<TimeIs>(&message.body)) {
-    if (hooks_.time_is) hooks_.time_is(message.from.node, *time);
     return;
   }
   if (const auto* busy = std::get_if<Busy>(&message.body)) {

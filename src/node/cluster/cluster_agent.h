@@ -16,6 +16,7 @@
 
 #include "base/lifetime.h"
 #include "node/cluster/kept_map.h"
+#include "node/cluster/peering.h"
 #include "node/node_system.h"
 #include "options/options.h"
 #include "replica/cluster_map.h"
@@ -26,7 +27,7 @@
 
 namespace holdfast {
 
-class ClusterAgent {
+class ClusterAgent final : public Peering {
  public:
   static constexpr int64_t kReportMs = 50;
 
@@ -38,8 +39,6 @@ class ClusterAgent {
     std::function<void(NodeId)> busy;                 // that node computes
     std::function<void()> slots_changed = {};         // of the shards here, by their own logs
     std::function<uint64_t()> commands = {};          // of clients, so far
-    std::function<void(NodeId, const Figures&)> figures = {};
-    std::function<void(NodeId, const TimeIs&)> time_is = {};
     // Some here may have ended. Not of a map that this node kept: versions that know of no devices
     // leave them out.
     std::function<void(const ClusterMap&)> look_at_devices = {};
@@ -54,9 +53,8 @@ class ClusterAgent {
 
   // What is wrong with the options, naming the key.
   static Status check(const Options& options);
-  // For the shards, before they recover.
-  ReplicaOptions replica_options() const;
-  ReplicaHooks replica_hooks();
+  ReplicaOptions replica_options() const override;
+  ReplicaHooks replica_hooks() override;
   // A shard that is hosted here, recovered; it outlives the agent.
   void add(ShardId id, Shard& shard);
   // One that has no slots. It is forgotten with drop().
@@ -82,17 +80,13 @@ class ClusterAgent {
   void suspect(NodeId node);
   // To all storage nodes that are reached now. False: one has no room for it.
   bool publish(const Published& message);
-  // Any thread: PeerNet::say_busy(). REQUIRES: start() succeeded.
-  void say_busy() { peers_->say_busy(); }
-  // "HOST:PORT" for clients; empty: unknown.
-  std::string client_address(NodeId node) const;
+  std::string client_address(NodeId node) const override;
   // Where a command for that slot belongs; empty: nobody serves it.
   std::string address_of(SlotId slot) const;
-  GroupPeer peer(NodeId node) const;
+  GroupPeer peer(NodeId node) const override;
   // The coordinators that it has found belong to another cluster.
   std::vector<Problem> problems() const;
-  // Null before start().
-  PeerNet* net() { return peers_.get(); }
+  PeerNet* net() override { return peers_.get(); }
 
  private:
   void on_message(const Message& message);

@@ -73,7 +73,7 @@ ReplicaOptions Group::replica_options() const {
   return replica;
 }
 
-ReplicaHooks Group::hooks() {
+ReplicaHooks Group::replica_hooks() {
   ReplicaHooks hooks;
   hooks.send = lifetime_.guard([this](const Message& message) {
     if (peers_ != nullptr) peers_->send(message);
@@ -112,6 +112,7 @@ Status Group::listen(Shard& shard, const GroupMember& own) {
       shard_->disconnected(peer);
       unformed_.erase(peer.node);  // what it says next may be that it has formed one
     }
+    if (up) on_connected(peer.node);
     if (others_.on_link) others_.on_link(peer, up);
   };
   hooks.is_spare = [this](NodeId node) {
@@ -154,12 +155,9 @@ void Group::leave() {
 }
 
 void Group::on_message(const Message& message) {
+  if (on_notice(message)) return;
   if (std::holds_alternative<Unformed>(message.body)) {
     unformed_[message.from.node] = {message.from.store, message.epoch == 0};
-  } else if (const auto* figures = std::get_if<Figures>(&message.body)) {
-    if (figures_) figures_(message.from.node, *figures);
-  } else if (const auto* time = std::get_if<TimeIs>(&message.body)) {
-    if (time_) time_(message.from.node, *time);
   } else if (std::holds_alternative<Busy>(message.body)) {
     shard_->replica()->step(MemberBusy{message.from});
     if (others_.on_message) others_.on_message(message);

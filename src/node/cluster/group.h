@@ -27,6 +27,7 @@
 #include <string>
 
 #include "base/lifetime.h"
+#include "node/cluster/peering.h"
 #include "node/node_system.h"
 #include "options/options.h"
 #include "replica/shard.h"
@@ -35,7 +36,7 @@
 
 namespace holdfast {
 
-class Group {
+class Group final : public Peering {
  public:
   // All outlive the group. `members`: of the options, the ones that this group is of.
   Group(const NodeSystem& system, const Options& options, const std::vector<GroupMember>& members);
@@ -43,9 +44,8 @@ class Group {
   // What is wrong with the options, naming the key. `key`: of the members.
   static Status check(const Options& options, const std::vector<GroupMember>& members,
                       std::string_view key);
-  // For the shard, before it recovers.
-  ReplicaOptions replica_options() const;
-  ReplicaHooks hooks();
+  ReplicaOptions replica_options() const override;
+  ReplicaHooks replica_hooks() override;
   // Others of the cluster may connect too; what they say is not for the group.
   struct Others {
     std::function<void(const Message&)> on_message;
@@ -54,8 +54,6 @@ class Group {
     std::function<std::vector<GroupMember>()> members;
   };
   void allow_others(Others others) { others_ = std::move(others); }
-  void on_figures(std::function<void(NodeId, const Figures&)> hook) { figures_ = std::move(hook); }
-  void on_time(std::function<void(NodeId, const TimeIs&)> hook) { time_ = std::move(hook); }
   // After it has recovered: listens for the others and looks for them. Called again when the
   // options name other members.
   Status start(Shard& shard);
@@ -67,16 +65,11 @@ class Group {
   // The others are of no interest any more.
   void leave();
 
-  // Any thread: PeerNet::say_busy(). REQUIRES: start() succeeded.
-  void say_busy() { peers_->say_busy(); }
-
-  // "HOST:PORT" of a member for clients; empty: unknown.
-  std::string client_address(NodeId node) const;
-  GroupPeer peer(NodeId node) const;
+  std::string client_address(NodeId node) const override;
+  GroupPeer peer(NodeId node) const override;
   // Who serves, as the map of a cluster with one shard, for a gateway. Without a revision.
   ClusterMap map() const;
-  // Null before start().
-  PeerNet* net() { return peers_.get(); }
+  PeerNet* net() override { return peers_.get(); }
 
  private:
   Status listen(Shard& shard, const GroupMember& own);
@@ -99,8 +92,6 @@ class Group {
   const std::vector<GroupMember>& members_;  // as configured
   std::vector<GroupMember> decided_;         // if there are any, they count
   Others others_;
-  std::function<void(NodeId, const Figures&)> figures_;
-  std::function<void(NodeId, const TimeIs&)> time_;
   Shard* shard_ = nullptr;
   std::unique_ptr<PeerNet> peers_;
   struct Unbound {

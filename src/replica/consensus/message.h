@@ -307,12 +307,19 @@ struct TimeIs {
   int64_t time_us = 0;   // since 1970; 0: this is the question
 };
 
+// --- users and settings (server/gateways/shared_keeper.h) ---
+
+struct SharedIs {
+  uint64_t revision = 0;  // that the sender has
+  Bytes state;            // empty if the receiver does not need it
+};
+
 using MessageBody =
     std::variant<Prepare, PrepareOk, PrepareReject, Heartbeat, HeartbeatOk, LogMatch, MatchPoint,
                  Stale, Fence, FenceOk, Form, Ready, Activate, HandedOver, VoteRequest, Vote,
                  TimeoutNow, SnapshotBegin, SnapshotChunk, SnapshotEnd, SnapshotOk, GetRecord,
                  RecordIs, Unformed, NodeReport, MapIs, HandOverTo, Published, Busy, Pull, Pulled,
-                 Verdict, Loads, Figures, TimeIs>;
+                 Verdict, Loads, Figures, TimeIs, SharedIs>;
 
 struct Message {
   ShardId shard = 0;

@@ -20,28 +20,34 @@ constexpr uint64_t kMostEntryBytes = UINT32_MAX - (16 << 20);
 
 }  // namespace
 
+uint64_t keys_of_slot(const Keyspace& keyspace, uint32_t slot) {
+  const DbId db = mutant(Mutant::kMoveForgetsDatabase) ? DbId{0} : database_at(slot);
+  return keyspace.size_of_slot(0, static_cast<SlotId>(slot)) + (db == 0 ? 0 : keyspace.size(db));
+}
+
 uint32_t count_by_slot(const Keyspace& keyspace, const SlotRange& slots) {
   std::string counts;
-  for (uint32_t s = slots.first; s <= slots.last; ++s) {
-    put_varint(counts, keyspace.size_of_slot(keyspace.physical(0), static_cast<SlotId>(s)));
-  }
+  for (uint32_t s = slots.first; s <= slots.last; ++s)
+    put_varint(counts, keys_of_slot(keyspace, s));
   return crc32c(counts.data(), counts.size());
 }
 
 MoveSource::MoveSource(Reactor& reactor, Shard& shard, const Move& move, const Pull& pull,
-                       size_t chunk_bytes, PauseNs pause_ns, HasRoom has_room, SendChunk send)
+                       bool knows_databases, size_t chunk_bytes, PauseNs pause_ns, HasRoom has_room,
+                       SendChunk send)
     : reactor_(reactor),
       shard_(shard),
       slots_(move.slots),
       stream_(pull.stream),
       move_(move.id),
       wants_libraries_(pull.wants_libraries),
+      knows_databases_(knows_databases),
       chunk_bytes_(chunk_bytes),
       pause_ns_(std::move(pause_ns)),
       has_room_(std::move(has_room)),
       send_(std::move(send)),
       share_(reactor.clock()),
-      next_(std::max<uint32_t>(pull.next, move.slots.first)) {
+      next_(start_of(std::max<uint32_t>(pull.next, move.slots.first))) {
   const ReplicaCore& core = shard_.replica()->core();
   const Result<LogPosition> kept = core.tail().position(pull.at.seq);
   begun_ = pull.at.seq != 0 && kept.ok() && kept.value() == pull.at;
@@ -49,20 +55,31 @@ MoveSource::MoveSource(Reactor& reactor, Shard& shard, const Move& move, const P
   log_->keep_behind(log_->at().seq);
   if (!begun_) {
     begin_anew();
-  } else if (next_ <= slots_.last) {  // what there is of that slot is of no use
-    add(Effect::empty(slots_image({static_cast<SlotId>(next_), slots_.last})));
-    images_next_ = next_;
+  } else if (next_.slot <= slots_.last) {
+    begin_at(next_.slot);
     close_images();
   }
 }
 
-// With what belongs to no slot: what became of numbered writes, and, for who has none, libraries
-// and feeds.
+// What the target has of this slot and of those behind it is of no use.
+void MoveSource::begin_at(uint32_t slot) {
+  next_ = images_next_ = start_of(slot);
+  const SlotRange rest{static_cast<SlotId>(slot), slots_.last};
+  add(Effect::empty(slots_image(rest)));
+  for (DbId db = 1; db < kDbCount && knows_databases_; ++db) {
+    if (rest.has(database_slot(db))) add(Effect::empty(db, slots_image(kAllSlots)));
+  }
+}
+
+// With what belongs to no key: what became of numbered writes, what all nodes share, and, for who
+// has none, libraries and feeds.
 void MoveSource::begin_anew() {
-  next_ = images_next_ = slots_.first;
   shows_ = shard_.last_seq();
-  add(Effect::empty(slots_image(slots_)));
+  begin_at(slots_.first);
   const Keyspace& keyspace = shard_.keyspace();
+  if (slots_.has(kSharedSlot) && !keyspace.catalog().shared().empty()) {
+    add(Effect::share(keyspace.catalog().shared()));
+  }
   keyspace.catalog().outcomes().visit([this](const Remembered& remembered) {
     add(Effect::remember(remembered.encode()));
     if (writer_.size() >= chunk_bytes_) close_images();
@@ -78,6 +95,7 @@ void MoveSource::begin_anew() {
 
 void MoveSource::add(const Effect& effect) {
   if (!writer_.open()) writer_.begin({});
+  if (effect.db != 0) writer_.require(kEntryVersionShared);  // an older target refuses the move
   writer_.add(effect);
 }
 
@@ -123,7 +141,7 @@ bool MoveSource::rests() {
 
 // True when there may be more to do at once.
 bool MoveSource::step() {
-  if (images_.empty() && next_ <= slots_.last) gather();
+  if (images_.empty() && next_.slot <= slots_.last) gather();
   if (fetching_ > 0 || ended_) return false;
   const Seq committed = shard_.commit_seq();
   const Seq upto = images_.empty() ? committed : std::min(committed, shows_);
@@ -141,7 +159,6 @@ bool MoveSource::step() {
     images_.pop_front();
     if (images_.empty()) {
       next_ = images_next_;
-      place_ = images_place_;
       begun_ = true;
     }
     send(images);
@@ -167,7 +184,7 @@ void MoveSource::send(Bytes effects) {
                .stream = stream_,
                .number = sent_++,
                .at = begun_ ? log_->at() : LogPosition{},
-               .next = next_,
+               .next = next_.slot,
                .left = keys_left(),
                .given = ended_,
                .counts = ended_ ? count_by_slot(shard_.keyspace(), slots_) : 0,
@@ -179,9 +196,7 @@ void MoveSource::send(Bytes effects) {
 uint64_t MoveSource::keys_left() const {
   const Keyspace& keyspace = shard_.keyspace();
   uint64_t keys = 0;
-  for (uint32_t s = next_; s <= slots_.last; ++s) {
-    keys += keyspace.size_of_slot(keyspace.physical(0), static_cast<SlotId>(s));
-  }
+  for (uint32_t s = next_.slot; s <= slots_.last; ++s) keys += keys_of_slot(keyspace, s);
   return keys;
 }
 
@@ -203,40 +218,43 @@ void MoveSource::gather() {
   }
 }
 
-void MoveSource::gather_keys() {
-  if (place_ == kSlotRead) {
-    ++next_;
-    place_ = 0;
+// The empty tables of a whole database are passed over, because it has 16,384 of them.
+MoveSource::Cursor MoveSource::next_table(const Cursor& at) const {
+  const DbId db = mutant(Mutant::kMoveForgetsDatabase) ? DbId{0} : database_at(at.slot);
+  for (uint32_t table = at.db == 0 ? 0 : at.table + 1; db != 0 && table < kSlotCount; ++table) {
+    const Cursor next{at.slot, db, static_cast<SlotId>(table), 0};
+    if (shard_.keyspace().size_of_slot(db, next.table) > 0) return next;
   }
-  if (!fetch_values()) return;
+  return start_of(at.slot + 1);
+}
+
+void MoveSource::gather_keys() {
+  const Cursor from = next_.place == kTableRead ? next_table(next_) : next_;
+  if (!fetch_values(from)) return;
   const Keyspace& keyspace = shard_.keyspace();
-  images_next_ = next_;
-  images_place_ = place_;
+  Cursor& at = images_next_ = from;
   uint32_t looked = 0;
   std::deque<Large> large;  // not of use if a value cannot be read
-  while (images_next_ <= slots_.last && writer_.size() < chunk_bytes_ && looked < kSlotsPerTurn &&
+  while (at.slot <= slots_.last && writer_.size() < chunk_bytes_ && looked < kSlotsPerTurn &&
          large.empty()) {
-    images_place_ = keyspace.scan_slot(keyspace.physical(0), static_cast<SlotId>(images_next_),
-                                       images_place_, [&](const Object* object) {
-                                         if (is_large(*object)) {
-                                           large.push_back({std::string(object->key())});
-                                         } else {
-                                           add_image(*object);
-                                         }
-                                       });
-    if (images_place_ != 0) continue;
+    at.place = keyspace.scan_slot(at.db, at.table, at.place, [&](const Object* object) {
+      if (is_large(*object)) {
+        large.push_back({std::string(object->key())});
+      } else {
+        add_image(at.db, *object);
+      }
+    });
+    if (at.place != 0) continue;
     if (!large.empty()) {
-      images_place_ = kSlotRead;
+      at.place = kTableRead;
       break;
     }
-    ++images_next_;
-    ++looked;
+    if (at.db == 0) ++looked;
+    at = next_table(at);
   }
   large_ = std::move(large);
   close_images();
-  if (!images_.empty()) return;
-  next_ = images_next_;  // there was nothing
-  place_ = images_place_;
+  if (images_.empty()) next_ = at;  // there was nothing
 }
 
 bool MoveSource::is_large(const Object& object) const {
@@ -247,17 +265,17 @@ bool MoveSource::is_large(const Object& object) const {
 // What went to the device meanwhile is sent as a whole.
 void MoveSource::gather_piece() {
   images_next_ = next_;
-  images_place_ = place_;
+  const DbId db = next_.db;
   Keyspace& keyspace = shard_.keyspace();
   Large& large = large_.front();
   const KeyRef key = keyspace.key(large.key);
-  const Object* object = keyspace.find(keyspace.physical(0), key);
+  const Object* object = keyspace.find(db, key);
   if (object != nullptr && has_pieces(*object)) {
-    large.place = read_piece(0, key, *object, large.place, chunk_bytes_,
+    large.place = read_piece(db, key, *object, large.place, chunk_bytes_,
                              [this](const Effect& effect) { add(effect); });
-    if (large.place == 0) add(Effect::set_expiry(0, key, object->expire_at_ms()));
+    if (large.place == 0) add(Effect::set_expiry(db, key, object->expire_at_ms()));
   } else {
-    if (object != nullptr) add_image(*object);
+    if (object != nullptr) add_image(db, *object);
     large.place = 0;
   }
   if (large.place == 0) large_.pop_front();
@@ -266,24 +284,22 @@ void MoveSource::gather_piece() {
 
 // Those of the next keys that are on the device only; false: they are waited for. Whose value has
 // gone there again by then is read on the spot.
-bool MoveSource::fetch_values() {
+bool MoveSource::fetch_values(Cursor at) {
   Keyspace& keyspace = shard_.keyspace();
   if (!keyspace.cold().may_exist() || std::exchange(fetched_, false)) return true;
-  const DbId db = keyspace.physical(0);
-  uint32_t slot = next_, looked = 0;
-  uint64_t place = place_;
+  uint32_t looked = 0;
   size_t bytes = 0;
-  std::vector<const Object*> cold;
-  while (slot <= slots_.last && bytes < chunk_bytes_ && looked < kSlotsPerTurn) {
-    place = keyspace.scan_slot(db, static_cast<SlotId>(slot), place, [&](const Object* object) {
+  std::vector<std::pair<DbId, const Object*>> cold;
+  while (at.slot <= slots_.last && bytes < chunk_bytes_ && looked < kSlotsPerTurn) {
+    at.place = keyspace.scan_slot(at.db, at.table, at.place, [&](const Object* object) {
       bytes += object->cold() ? object->cold_size().bytes : object->memory();
-      if (object->cold()) cold.push_back(object);
+      if (object->cold()) cold.emplace_back(at.db, object);
     });
-    if (place != 0) continue;
-    ++slot;
-    ++looked;
+    if (at.place != 0) continue;
+    if (at.db == 0) ++looked;
+    at = next_table(at);
   }
-  for (const Object* object : cold) {
+  for (const auto& [db, object] : cold) {
     ++fetching_;
     shard_.cold_values().fetch(db, keyspace.key(object->key()), *object, lifetime_.guard([this] {
       if (--fetching_ > 0) return;
@@ -293,10 +309,9 @@ bool MoveSource::fetch_values() {
   return fetching_ == 0;
 }
 
-void MoveSource::add_image(const Object& object) {
+void MoveSource::add_image(DbId db, const Object& object) {
   const Keyspace& keyspace = shard_.keyspace();
   const KeyRef key = keyspace.key(object.key());
-  const DbId db = keyspace.physical(0);
   IntScratch scratch;
   std::string value;
   if (object.cold()) {
@@ -315,9 +330,9 @@ void MoveSource::add_image(const Object& object) {
   }
   if (object.type() == ObjectType::kString) {
     const std::string_view text = object.cold() ? value : object.string(scratch);
-    add(Effect::put_string(0, key, text, object.expire_at_ms()));
+    add(Effect::put_string(db, key, text, object.expire_at_ms()));
   } else {
-    add(Effect::put_value(0, key, value, object.expire_at_ms()));
+    add(Effect::put_value(db, key, value, object.expire_at_ms()));
   }
 }
 
@@ -338,21 +353,18 @@ bool MoveSource::read_log(Seq upto) {
   return all;
 }
 
-bool MoveSource::was_read(const KeyRef& key) const {
-  if (!slots_.has(key.slot)) return false;
-  if (mutant(Mutant::kSkipSlotInMaking)) return key.slot < next_;
-  return key.slot < next_ || (key.slot == next_ && SlotTable::position_of(key.hash) < place_);
+bool MoveSource::was_read(DbId db, const KeyRef& key) const {
+  const Cursor at{owning_slot(db, key.slot), db, key.slot, SlotTable::position_of(key.hash)};
+  if (!slots_.has(static_cast<SlotId>(at.slot))) return false;
+  if (mutant(Mutant::kMoveForgetsDatabase) && db != 0) return false;
+  return mutant(Mutant::kSkipSlotInMaking) ? at.slot < next_.slot : at < next_;
 }
 
 void MoveSource::take(const Effect& effect) {
-  const DbId db = shard_.keyspace().physical(0);
   if (has_key(effect.type)) {
-    if (effect.db != db || !was_read(effect.key)) return;
-    Effect same = effect;
-    same.db = 0;
-    return add(same);
+    if (was_read(effect.db, effect.key)) add(effect);
+    return;
   }
-  SlotRange emptied{0, kSlotCount - 1};
   switch (effect.type) {
     case EffectType::kRemember:
       return add(effect);
@@ -361,18 +373,22 @@ void MoveSource::take(const Effect& effect) {
     case EffectType::kFeeds:
       if (wants_libraries_) add(effect);
       return;
-    case EffectType::kFlushDb:
-      if (effect.db != db) return;
-      break;
-    case EffectType::kEmpty:
-      if (!parse_slots_image(effect.value, &emptied)) return;
-      break;
-    default:
+    case EffectType::kShare:
+      if (slots_.has(kSharedSlot)) add(effect);
       return;
+    default:
+      break;
   }
-  emptied.first = std::max(emptied.first, slots_.first);
-  emptied.last = std::min(emptied.last, slots_.last);
-  if (emptied.first <= emptied.last) add(Effect::empty(slots_image(emptied)));
+  // In a cluster, kEmpty is emitted only where no other database than 0 has keys.
+  std::optional<SlotRange> emptied = emptied_slots(effect, effect.db);
+  if (!emptied) return;
+  if (effect.db != 0) {
+    if (slots_.has(database_slot(effect.db))) add(Effect::empty(effect.db, slots_image(*emptied)));
+    return;
+  }
+  emptied->first = std::max(emptied->first, slots_.first);
+  emptied->last = std::min(emptied->last, slots_.last);
+  if (emptied->first <= emptied->last) add(Effect::empty(slots_image(*emptied)));
 }
 
 // --- the end ---

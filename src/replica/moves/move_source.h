@@ -6,6 +6,8 @@
 // moment: so an image takes the place of whatever the target has of the key, and later effects go
 // on from it. An effect on a key that was not read yet stays behind: the image will have it.
 //
+// A database other than 0 counts as the rest of the slot that it belongs to (database_slot).
+//
 // Large hashes, sets and sorted sets follow the other keys of their bucket in pieces
 // (collection_pieces.h), each as it is when it is read.
 //
@@ -42,9 +44,10 @@ class MoveSource {
   using PauseNs = std::function<int64_t()>;
   using HasRoom = std::function<bool()>;  // for one more chunk, of any size
 
-  // The shard outlives it, and has the slots.
-  MoveSource(Reactor& reactor, Shard& shard, const Move& move, const Pull& pull, size_t chunk_bytes,
-             PauseNs pause_ns, HasRoom has_room, SendChunk send);
+  // The shard outlives it, and has the slots. `knows_databases`: the target's version does.
+  MoveSource(Reactor& reactor, Shard& shard, const Move& move, const Pull& pull,
+             bool knows_databases, size_t chunk_bytes, PauseNs pause_ns, HasRoom has_room,
+             SendChunk send);
   MoveSource(const MoveSource&) = delete;
   MoveSource& operator=(const MoveSource&) = delete;
 
@@ -61,21 +64,33 @@ class MoveSource {
   static constexpr uint64_t kMostBytes = 4 << 20;
   static constexpr uint32_t kSlotsPerTurn = 256;  // looked at, empty ones too
   static constexpr int64_t kQuietNs = 200'000'000;
-  static constexpr uint64_t kSlotRead = UINT64_MAX;
+  static constexpr uint64_t kTableRead = UINT64_MAX;
 
-  bool copied() const { return next_ > slots_.last && images_.empty(); }
+  // A place in the order in which keys are read.
+  struct Cursor {
+    uint32_t slot = 0;
+    DbId db = 0;
+    SlotId table = 0;    // of that database; in database 0 it is the slot's own
+    uint64_t place = 0;  // in the table; kTableRead: behind all its keys
+    auto operator<=>(const Cursor&) const = default;
+  };
+  static Cursor start_of(uint32_t slot) { return {slot, 0, static_cast<SlotId>(slot), 0}; }
+  Cursor next_table(const Cursor& at) const;
+
+  bool copied() const { return next_.slot > slots_.last && images_.empty(); }
   bool rests();
   bool step();
   void begin_anew();
+  void begin_at(uint32_t slot);
   void gather();
   void gather_keys();
   void gather_piece();
-  bool fetch_values();
+  bool fetch_values(Cursor at);
   bool is_large(const Object& object) const;
-  void add_image(const Object& object);
+  void add_image(DbId db, const Object& object);
   bool read_log(Seq upto);
   void take(const Effect& effect);
-  bool was_read(const KeyRef& key) const;
+  bool was_read(DbId db, const KeyRef& key) const;
   void add(const Effect& effect);
   void close_images();
   void send(Bytes effects);
@@ -87,6 +102,7 @@ class MoveSource {
   const uint64_t stream_;
   const MoveId move_;
   const bool wants_libraries_;
+  const bool knows_databases_;
   const size_t chunk_bytes_;
   const PauseNs pause_ns_;
   const HasRoom has_room_;
@@ -94,18 +110,16 @@ class MoveSource {
   TimeShare share_;
 
   std::optional<LogReader> log_;
-  uint32_t next_;             // slots before it are copied, and of it the keys before:
-  uint64_t place_ = 0;        // (kSlotRead: all)
-  std::deque<Bytes> images_;  // that follow when the log was read up to:
+  Cursor next_;               // The keys before it are copied.
+  std::deque<Bytes> images_;  // These follow when the log was read up to shows_,
   Seq shows_ = 0;             //
-  uint32_t images_next_ = 0;  // what next_ and place_ are then
-  uint64_t images_place_ = 0;
+  Cursor images_next_;        // and then next_ becomes this.
 
   struct Large {
     std::string key;
     uint64_t place = 0;  // of the next piece
   };
-  std::deque<Large> large_;  // keys before `place_` that are still to be sent
+  std::deque<Large> large_;  // keys of the table of `next_` that are still to be sent
 
   std::string text_;
   EntryWriter writer_{&text_};
@@ -130,6 +144,8 @@ class MoveSource {
   Lifetime lifetime_;
 };
 
+// The keys of a slot, with those of the database that belongs to it.
+uint64_t keys_of_slot(const Keyspace& keyspace, uint32_t slot);
 // A checksum of how many keys each of these slots has.
 uint32_t count_by_slot(const Keyspace& keyspace, const SlotRange& slots);
 

@@ -14,12 +14,16 @@ namespace {
 
 // A source sends nothing else; what is anything else must not touch what the shard holds.
 bool belongs(const Effect& effect, const SlotRange& slots) {
-  if (has_key(effect.type)) return slots.has(effect.key.slot);
+  if (has_key(effect.type)) return slots.has(owning_slot(effect.db, effect.key.slot));
   SlotRange emptied;
   switch (effect.type) {
     case EffectType::kEmpty:
       return parse_slots_image(effect.value, &emptied) && slots.has(emptied.first) &&
              slots.has(emptied.last);
+    case EffectType::kEmptyDb:
+      return effect.db != 0 && slots.has(database_slot(effect.db));
+    case EffectType::kShare:
+      return slots.has(kSharedSlot);
     case EffectType::kRemember:
     case EffectType::kPutLibrary:
     case EffectType::kEraseLibrary:
@@ -98,7 +102,6 @@ bool MoveTarget::apply(const Pulled& chunk) {
   const Status read = read_effects(*bytes, keyspace, [&](const Effect& effect) {
     belong = belong && belongs(effect, part.slots);
     effects.push_back(effect);
-    effects.back().db = keyspace.physical(0);
   });
   if (!read.ok() || !belong) {
     log_error("a copy of slots is refused: what came is none of them",
@@ -111,7 +114,10 @@ bool MoveTarget::apply(const Pulled& chunk) {
     shard_.begin_move(reactor_.clock().wall_ms());
     for (const Effect& effect : effects) {
       if (effect.type == EffectType::kRemember && mutant(Mutant::kForgetOutcomes)) continue;
-      shard_.emit(effect);
+      // A cluster that uses no other database writes nothing that older versions cannot read.
+      if (effect.type == EffectType::kEmptyDb && keyspace.size(effect.db) == 0) continue;
+      const bool of_spread = effect.type == EffectType::kEmpty;
+      shard_.emit(of_spread ? Effect::empty_spread(keyspace, effect.value) : effect);
     }
     if (mutant(Mutant::kProgressApart)) {
       shard_.end_own_command("move");

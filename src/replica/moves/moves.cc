@@ -7,6 +7,7 @@
 #include "base/mutant.h"
 #include "replica/replica.h"
 #include "replica/transport/frame.h"
+#include "replica/transport/peer_link.h"
 
 namespace holdfast {
 
@@ -114,16 +115,22 @@ void Moves::sweep() {
     std::fill(held.begin() + each.slots.first, held.begin() + each.slots.last + 1, true);
   }
   const auto stray = [&](uint32_t s) {
-    return s < kSlotCount && !held[s] &&
-           keyspace.size_of_slot(keyspace.physical(0), static_cast<SlotId>(s)) > 0;
+    return s < kSlotCount && !held[s] && keyspace.size_of_slot(0, static_cast<SlotId>(s)) > 0;
   };
+  const auto emit = [this](const Effect& effect) {
+    shard_.begin_move(reactor_.clock().wall_ms());
+    shard_.emit(effect);
+    shard_.end_own_command("move");
+  };
+  for (DbId db = 1; db < kDbCount; ++db) {
+    if (held[database_slot(db)] || keyspace.size(db) == 0) continue;
+    emit(Effect::empty(db, slots_image(kAllSlots)));
+  }
   for (uint32_t s = 0; s < kSlotCount; ++s) {
     if (!stray(s)) continue;
     const auto first = static_cast<SlotId>(s);
     while (stray(s + 1)) ++s;
-    shard_.begin_move(reactor_.clock().wall_ms());
-    shard_.emit(Effect::empty(slots_image({first, static_cast<SlotId>(s)})));
-    shard_.end_own_command("move");
+    emit(Effect::empty_spread(keyspace, slots_image({first, static_cast<SlotId>(s)})));
   }
   shard_.submit();
 }
@@ -243,8 +250,10 @@ void Moves::receive(const Message& message) {
     }
     if (pull->committed != 0) return;  // of a stream that was this shard's last primary's
     source_.reset();
+    const PeerLink* link = hooks_.links.link ? hooks_.links.link(message.from.node) : nullptr;
+    const bool knows_databases = link == nullptr || !link->up() || link->has(kFeatureShared);
     source_ = std::make_unique<MoveSource>(
-        reactor_, shard_, *move_, *pull, hooks_.chunk_bytes,
+        reactor_, shard_, *move_, *pull, knows_databases, hooks_.chunk_bytes,
         [this] { return target_serves_ || hooks_.serves_clients() ? hooks_.pause_ns() : 0; },
         [this, to = message.from] {
           return hooks_.links.has_room(to, move_->to, FrameType::kPulled);
@@ -282,12 +291,12 @@ std::optional<ShardLoad> Moves::load() const {
   if (!shard_.serves() || !keyspace.catalog().holdings().known) return {};
   if (keyspace.catalog().shaped_at() > shard_.commit_seq()) return {};
   ShardLoad load{shard_.id(), shard_.epoch(), keyspace.catalog().holdings(), 0, 0, 0};
-  const DbId db = keyspace.physical(0);
-  load.keys = keyspace.shown_size(db);
-  if (target_ != nullptr) {
-    load.keys_moved = keyspace.size(db) - load.keys;
-    load.keys_left = target_->keys_left();
+  for (DbId db = 0; db < kDbCount; ++db) {
+    const uint64_t shown = keyspace.shown_size(db);
+    load.keys += shown;
+    if (target_ != nullptr) load.keys_moved += keyspace.size(db) - shown;
   }
+  if (target_ != nullptr) load.keys_left = target_->keys_left();
   return load;
 }
 

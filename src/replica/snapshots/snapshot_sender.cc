@@ -13,7 +13,7 @@
 namespace holdfast {
 namespace {
 
-constexpr uint32_t kAllSlots = uint32_t{kDbCount} * kSlotCount;
+constexpr uint32_t kAllTables = uint32_t{kDbCount} * kSlotCount;
 
 }  // namespace
 
@@ -127,12 +127,12 @@ void SnapshotSender::gather_later() {
 
 void SnapshotSender::gather() {
   gathering_ = false;
-  for (uint32_t step = 0; step < kBucketsPerTurn && next_slot_ < kAllSlots; ++step) {
+  for (uint32_t step = 0; step < kBucketsPerTurn && next_slot_ < kAllTables; ++step) {
     if (!chunks_.empty() || put_off_.size() >= kMostPutOff) break;
     gather_bucket(step == 0);
   }
   read_put_off();
-  if (next_slot_ == kAllSlots && put_off_.empty() && reading_bytes_ == 0) {
+  if (next_slot_ == kAllTables && put_off_.empty() && reading_bytes_ == 0) {
     gathered_ = true;
     close_chunk();
     shown_ = host_.applied();  // the absence of a key may rest on the newest entry too

@@ -74,6 +74,7 @@ enum class FrameType : uint8_t {
   kLoads = 48,
   kFigures = 49,
   kTimeIs = 50,
+  kSharedIs = 51,
 };
 
 // Flag 1 is reserved.

@@ -19,7 +19,7 @@ constexpr std::string_view kNames[] = {
     "Activate",      "HandedOver",  "VoteRequest",   "Vote",      "TimeoutNow",  "SnapshotBegin",
     "SnapshotChunk", "SnapshotEnd", "SnapshotOk",    "GetRecord", "RecordIs",    "Unformed",
     "NodeReport",    "MapIs",       "HandOverTo",    "Published", "Busy",        "Pull",
-    "Pulled",        "Verdict",     "Loads",         "Figures",   "TimeIs"};
+    "Pulled",        "Verdict",     "Loads",         "Figures",   "TimeIs",      "SharedIs"};
 static_assert(std::size(kNames) == std::variant_size_v<MessageBody>);
 
 constexpr size_t kFirst = static_cast<size_t>(FrameType::kPrepare);
@@ -168,6 +168,11 @@ void fields(Fields& io, SnapshotChunk& m, Bytes& bulk) {
   bulk_is(io, bulk, m.records);
 }
 
+void fields(Fields& io, SharedIs& m, Bytes& bulk) {
+  io.number(m.revision);
+  bulk_is(io, bulk, m.state);
+}
+
 void fields(Fields& io, MapIs& m, Bytes& bulk) {
   io.number(m.revision);
   bulk_is(io, bulk, m.map);
@@ -302,7 +307,7 @@ constexpr auto kHasBulk = bulk_table(kAll);
 
 // The place of a message's type in MessageBody: types are numbered in its order.
 size_t index_of(FrameType type) { return static_cast<size_t>(type) - kFirst; }
-static_assert(kFirst + std::size(kNames) - 1 == static_cast<size_t>(FrameType::kTimeIs));
+static_assert(kFirst + std::size(kNames) - 1 == static_cast<size_t>(FrameType::kSharedIs));
 
 }  // namespace
 

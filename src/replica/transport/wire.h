@@ -41,6 +41,8 @@ inline constexpr uint32_t kFeatureMoreFigures = 128;  // the receiver knows Figu
 inline constexpr uint32_t kFeatureIdentity = 256;     // the receiver knows MapIs::identity
 // The receiver knows TimeIs, and reports of unheard nodes and damaged copies.
 inline constexpr uint32_t kFeatureWatch = 512;
+// The receiver knows SharedIs, logs and states with what is shared, and a cluster's databases.
+inline constexpr uint32_t kFeatureShared = 1024;
 
 // What a handshake has settled.
 struct LinkSession {

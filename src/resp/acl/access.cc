@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "base/assert.h"
 #include "base/log.h"
 #include "base/sha.h"
 #include "base/text/plain_text.h"
@@ -11,8 +12,10 @@
 namespace holdfast {
 namespace {
 
-constexpr std::string_view kLeft = "its user was deleted or changed";
 constexpr std::string_view kLostChannels = "its user may not listen to a channel any more";
+constexpr std::string_view kNoAclFile =
+    "This Redis instance is not configured to use an ACL file. To keep users, start it with "
+    "resp.acl_file.";
 
 Counter& counter_of(ServerStats& stats, AclReason reason) {
   switch (reason) {
@@ -43,6 +46,38 @@ Access::Access(const Clients& clients, ServerStats& stats, Disk* disk)
       acl_(clients.commands()) {
   acl_.set_all_channels_by_default(options_.resp_acl_all_channels);
   acl_.set_default_password(options_.resp_password);
+  for (const std::string_view rule : {"on", "~*", "&*", "+@all"}) {
+    HF_ASSERT(unrestricted_.apply(rule, true) == AclError::kNone);
+  }
+}
+
+// Only the users that have changed are touched, so what was set at this node alone stays.
+void Access::adopt(const SharedState& state, bool catching_up) {
+  const SharedState before = std::exchange(shared_, state);
+  if (shared_.key.empty()) shared_.key = before.key;  // a hub may leave it out
+  if (!options_.resp_shared_users) return;
+  const auto remove = [this](const std::string& name) {
+    if (name != "default")
+      acl_.remove(name, [this](AclUser& user) { close_clients_of(user, nullptr); });
+  };
+  for (const auto& [name, rules] : before.users) {
+    if (!state.users.contains(name)) remove(name);
+  }
+  for (const auto& [name, rules] : state.users) {
+    const auto old = before.users.find(name);
+    if (old != before.users.end() && old->second == rules) continue;
+    if (rules.empty()) {
+      remove(name);
+      continue;
+    }
+    acl_.put(name, rules, [&](const AclUser& user, const AclUser& was) {
+      const bool same_login = user.enabled() == was.enabled() &&
+                              user.no_password() == was.no_password() &&
+                              user.passwords() == was.passwords();
+      if (catching_up && !same_login) close_clients_of(user, nullptr);
+      close_if_lost_channels(user, was, nullptr);
+    });
+  }
 }
 
 void Access::reset_user(FrontClient& client) const {
@@ -53,6 +88,9 @@ void Access::reset_user(FrontClient& client) const {
 bool Access::authenticate(FrontClient& client, std::string_view user, std::string_view password,
                           std::string_view command) {
   AclUser* found = acl_.authenticate(user, password);
+  if (found == nullptr && !shared_.key.empty() && equal_in_constant_time(password, shared_.key)) {
+    found = user == kGatewayName ? &unrestricted_ : acl_.find(user);
+  }
   // resp.previous_password stands in for resp.password, so it works exactly as long as that does.
   const std::string& previous = options_.resp_previous_password;
   if (found == nullptr && user == "default" && !previous.empty() &&
@@ -92,7 +130,7 @@ void Access::close_clients_of(const AclUser& user, FrontClient* caller) {
     if (&client == caller) {
       client.close_after_reply();
     } else {
-      client.close_now(kLeft);
+      client.lose_user();
     }
   }
 }
@@ -169,28 +207,47 @@ std::vector<std::string> Access::configured_users() const {
   std::vector<std::string> users;
   if (!options_.resp_acl_file.empty()) return users;
   for (const std::string_view line : lines_of(text)) {
-    if (line != lines_of(plain_default)[0]) users.emplace_back(line.substr(5));
+    const std::string_view user = line.substr(5);
+    const bool is_shared = shared_.users.contains(user.substr(0, user.find(' ')));
+    if (line != lines_of(plain_default)[0] && !is_shared) users.emplace_back(user);
   }
   return users;
 }
 
-std::string Access::load_acl_file(FrontClient& caller) {
+std::string Access::read_file(std::string* text) {
   const std::string& path = options_.resp_acl_file;
-  const Result<std::string> text = disk_->read_file(path);
-  if (!text.ok()) {
-    const std::string message = text.status().message();  // "open PATH: reason"
-    const size_t colon = message.rfind(": ");
-    return "Error loading ACLs, opening file '" + path +
-           "': " + message.substr(colon == std::string::npos ? 0 : colon + 2);
+  if (path.empty() || disk_ == nullptr) return std::string(kNoAclFile);
+  Result<std::string> read = disk_->read_file(path);
+  if (read.ok()) {
+    *text = std::move(read.value());
+    return {};
   }
+  const std::string message = read.status().message();  // "open PATH: reason"
+  const size_t colon = message.rfind(": ");
+  return "Error loading ACLs, opening file '" + path +
+         "': " + message.substr(colon == std::string::npos ? 0 : colon + 2);
+}
+
+std::string Access::read_acl_file(Acl* into) {
+  std::string text;
+  if (std::string error = read_file(&text); !error.empty()) return error;
+  into->set_all_channels_by_default(options_.resp_acl_all_channels);
+  return into->load(text, options_.resp_acl_file, [](AclUser&) {});
+}
+
+std::string Access::load_acl_file(FrontClient& caller) {
+  std::string text;
+  if (std::string error = read_file(&text); !error.empty()) return error;
   return acl_.load(
-      text.value(), path, [&](AclUser& user) { close_clients_of(user, &caller); },
+      text, options_.resp_acl_file, [&](AclUser& user) { close_clients_of(user, &caller); },
       [&](const AclUser& user, const AclUser& before) {
         close_if_lost_channels(user, before, &caller);
-      });
+      },
+      options_.resp_shared_users ? shared_.users : SharedState::Entries());
 }
 
 std::string Access::save_acl_file() {
+  if (options_.resp_acl_file.empty() || disk_ == nullptr) return std::string(kNoAclFile);
   const Status saved = disk_->replace_file(options_.resp_acl_file, acl_.file_text());
   if (saved.ok()) return {};
   log_error("ACL SAVE failed", {{"file", options_.resp_acl_file}, {"reason", saved.message()}});

@@ -22,6 +22,14 @@ class Access {
   Access(const Clients& clients, ServerStats& stats, Disk* disk);
 
   Acl& acl() { return acl_; }
+  const Acl& acl() const { return acl_; }
+  // The user of a gateway that acts for itself, and of clients whose rights only the nodes know.
+  AclUser& unrestricted_user() { return unrestricted_; }
+  // What was adopted last. Its users are among those of acl(), unless resp.shared_users is off.
+  const SharedState& shared() const { return shared_; }
+  // `catching_up`: clients whose user has other passwords now are closed.
+  void adopt(const SharedState& state, bool catching_up);
+  bool is_in_files(std::string_view user) const { return acl_.was_loaded(user); }
   AclLog& acl_log() { return acl_log_; }
   // Reads the ACL file, if one is configured. Before listen().
   Status load_users();
@@ -49,6 +57,7 @@ class Access {
   // The ACL commands. The text is the error's without "ERR "; empty: done. `caller` gets its reply
   // even if it is to be closed.
   std::string load_acl_file(FrontClient& caller);
+  std::string read_acl_file(Acl* into);  // for another Acl than this server's
   std::string save_acl_file();
   std::string set_user(std::string_view name, std::span<const std::string_view> rules,
                        FrontClient& caller);
@@ -57,6 +66,7 @@ class Access {
  private:
   void close_clients_of(const AclUser& user, FrontClient* caller);
   Status load_configured_users();
+  std::string read_file(std::string* text);
   // Closes the clients that listen to what their user, changed a moment ago, may not any more.
   void close_if_lost_channels(const AclUser& user, const AclUser& before, FrontClient* caller);
 
@@ -65,6 +75,8 @@ class Access {
   ServerStats& stats_;
   Disk* const disk_;
   Acl acl_;
+  AclUser unrestricted_{std::string(kGatewayName), acl_.commands(), true};
+  SharedState shared_;
   AclLog acl_log_;
 };
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "base/log.h"
 #include "base/text/plain_text.h"
 
 namespace holdfast {
@@ -49,6 +50,21 @@ std::unique_ptr<AclUser> Acl::make_user(std::string_view name) const {
   return std::make_unique<AclUser>(std::string(name), commands_, all_channels_by_default_);
 }
 
+std::unique_ptr<AclUser> Acl::make_user(std::string_view name, std::string_view rules) const {
+  const auto blank = [&] { return std::make_unique<AclUser>(std::string(name), commands_, false); };
+  auto user = blank();
+  std::vector<std::string> merged;
+  std::string_view open;
+  const auto applies = [&user](const std::string& rule) {
+    return user->apply(rule, false) == AclError::kNone;
+  };
+  if (merge_selectors(words_of(rules), &merged, &open) && std::ranges::all_of(merged, applies)) {
+    return user;
+  }
+  log_warning("a shared user has rules that this version does not know", {{"user", name}});
+  return blank();
+}
+
 std::unique_ptr<AclUser> Acl::make_default() const {
   auto user = make_user(kDefault);
   for (const std::string_view rule : {"+@all", "~*", "&*", "on", "nopass"}) {
@@ -88,13 +104,22 @@ std::string Acl::set_user(std::string_view name, std::span<const std::string_vie
     if (error == AclError::kNone) continue;
     return "Error in ACL SETUSER modifier '" + rule + "': " + std::string(acl_error_text(error));
   }
-  if (user == nullptr) {
-    users_.emplace(name, std::move(changed));
-  } else {
+  install(std::move(changed), on_change);
+  return {};
+}
+
+void Acl::put(std::string_view name, std::string_view rules, const OnChange& on_change) {
+  install(make_user(name, rules), on_change);
+}
+
+void Acl::install(std::unique_ptr<AclUser> changed, const OnChange& on_change) {
+  const std::string name = changed->name();
+  if (AclUser* user = find(name)) {
     std::swap(*user, *changed);
     on_change(*user, *changed);
+  } else {
+    users_.emplace(name, std::move(changed));
   }
-  return {};
 }
 
 bool Acl::remove(std::string_view name, const OnLeave& on_leave) {
@@ -115,7 +140,7 @@ std::string Acl::file_text() const {
 }
 
 std::string Acl::load(std::string_view text, std::string_view file, const OnLeave& on_leave,
-                      const OnChange& on_change) {
+                      const OnChange& on_change, const SharedState::Entries& winners) {
   Users users;
   std::string errors;
   size_t number = 0;
@@ -132,6 +157,12 @@ std::string Acl::load(std::string_view text, std::string_view file, const OnLeav
     return errors +
            "WARNING: ACL errors detected, no change to the previously active ACL rules was "
            "performed";
+  }
+  loaded_.clear();
+  for (const auto& [name, user] : users) loaded_.insert(name);
+  for (const auto& [name, rules] : winners) {
+    users.erase(name);
+    if (!rules.empty()) users.emplace(name, make_user(name, rules));
   }
   if (!users.contains(kDefault)) users.emplace(kDefault, make_default());
   replace(std::move(users), on_leave, on_change);

@@ -9,11 +9,13 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
 
 #include "resp/acl/acl_user.h"
+#include "resp/shared_state.h"
 
 namespace holdfast {
 
@@ -46,6 +48,9 @@ class Acl {
   // told without "ERR "; empty: done.
   std::string set_user(std::string_view name, std::span<const std::string_view> rules,
                        const OnChange& on_change = no_one_minds);
+  // Gives the user exactly these rules, which AclUser::describe() has made. A rule that this
+  // version does not know leaves the user without rights.
+  void put(std::string_view name, std::string_view rules, const OnChange& on_change = no_one_minds);
   // False when there is none. REQUIRES: not "default".
   bool remove(std::string_view name, const OnLeave& on_leave);
 
@@ -53,13 +58,18 @@ class Acl {
   std::string file_text() const;
   // Makes `text` the users, or changes nothing and tells every mistake in it; empty: done. `file`
   // is its name for the errors. Users that are gone or changed leave (on_leave), except "default",
-  // which changes (on_change).
+  // which changes (on_change). `winners` take the place of users of their names in the text.
   std::string load(std::string_view text, std::string_view file, const OnLeave& on_leave,
-                   const OnChange& on_change = no_one_minds);
+                   const OnChange& on_change = no_one_minds,
+                   const SharedState::Entries& winners = {});
+  // Whether the text that was loaded last has that user.
+  bool was_loaded(std::string_view name) const { return loaded_.contains(name); }
 
  private:
   std::unique_ptr<AclUser> make_user(std::string_view name) const;
+  std::unique_ptr<AclUser> make_user(std::string_view name, std::string_view rules) const;
   std::unique_ptr<AclUser> make_default() const;
+  void install(std::unique_ptr<AclUser> changed, const OnChange& on_change);
   void parse_line(std::string_view line, const std::string& place, size_t number, Users* users,
                   std::string* errors) const;
   void replace(Users users, const OnLeave& on_leave, const OnChange& on_change);
@@ -67,6 +77,7 @@ class Acl {
   const AclCommands commands_;
   bool all_channels_by_default_ = false;
   Users users_;
+  std::set<std::string, std::less<>> loaded_;
   AclUser* default_;
 };
 

@@ -185,6 +185,11 @@ void Tracking::tell_caller(FrontClient& client) {
 }
 
 void Tracking::send(FrontClient& client, Push& message) {
+  if (client.tracking->pushes) {
+    Push as_resp3([&message](int) { return std::string(*message.bytes(3)); });
+    deliveries_.push(client, as_resp3);
+    return;
+  }
   FrontClient* to = &client;
   if (client.tracking->redirect != 0) {
     to = find(client.tracking->redirect);
@@ -208,7 +213,7 @@ void Tracking::send(FrontClient& client, Push& message) {
 
 // The null is that of the client's own protocol, also where it redirects to another, as in Redis.
 void Tracking::send_null(FrontClient& client) {
-  const bool resp3 = client.reply.resp3();
+  const bool resp3 = client.reply.resp3() || client.tracking->pushes;
   Push message(
       [resp3](int protocol) { return invalidation(protocol) + (resp3 ? "_\r\n" : "$-1\r\n"); });
   send(client, message);

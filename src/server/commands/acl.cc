@@ -8,6 +8,7 @@
 #include "base/sha.h"
 #include "resp/client_line.h"
 #include "resp/help.h"
+#include "server/commands/config.h"
 #include "server/commands/families.h"
 #include "server/context.h"
 #include "server/server.h"
@@ -18,9 +19,6 @@ namespace {
 
 constexpr int64_t kMaxPasswordBits = 4096;
 constexpr int64_t kShownDenials = 10;  // of ACL LOG without a count
-constexpr std::string_view kNoFile =
-    "ERR This Redis instance is not configured to use an ACL file. To keep users, start it with "
-    "resp.acl_file.";
 
 void fail_if(CommandContext& c, const std::string& error) {
   if (error.empty()) {
@@ -105,15 +103,9 @@ void dry_run(CommandContext& c) {
   c.reply.bulk(acl_denial_text(decision, *user, *command, call, true));
 }
 
-void acl_load(CommandContext& c) {
-  if (c.options().resp_acl_file.empty() || c.server.hooks().disk == nullptr) return c.fail(kNoFile);
-  fail_if(c, c.server.front().access().load_acl_file(c.client));
-}
+void acl_load(CommandContext& c) { fail_if(c, c.server.front().access().load_acl_file(c.client)); }
 
-void acl_save(CommandContext& c) {
-  if (c.options().resp_acl_file.empty() || c.server.hooks().disk == nullptr) return c.fail(kNoFile);
-  fail_if(c, c.server.front().access().save_acl_file());
-}
+void acl_save(CommandContext& c) { fail_if(c, c.server.front().access().save_acl_file()); }
 
 void categories(Call& c) {
   if (c.argc() > 3) return fail_subcommand(c);
@@ -146,23 +138,23 @@ void generate_password(Call& c) {
   c.reply.bulk(to_hex({bytes, (digits + 1) / 2}).substr(0, digits));
 }
 
-void reply_denial(CommandContext& c, const AclLog::Entry& entry) {
-  c.reply.map(10);
-  const auto text = [&c](std::string_view name, std::string_view value) {
-    c.reply.bulk(name);
-    c.reply.bulk(value);
+void reply_denial(const AclLog::Entry& entry, int64_t now_ms, ReplyWriter& reply) {
+  reply.map(10);
+  const auto text = [&reply](std::string_view name, std::string_view value) {
+    reply.bulk(name);
+    reply.bulk(value);
   };
-  const auto number = [&c](std::string_view name, int64_t value) {
-    c.reply.bulk(name);
-    c.reply.integer(value);
+  const auto number = [&reply](std::string_view name, int64_t value) {
+    reply.bulk(name);
+    reply.integer(value);
   };
   number("count", static_cast<int64_t>(entry.count));
   text("reason", acl_reason_name(entry.denial.reason));
   text("context", acl_context_name(entry.denial.context));
   text("object", entry.denial.object);
   text("username", entry.denial.user);
-  c.reply.bulk("age-seconds");
-  c.reply.real(double(c.now_ms - entry.last_ms) / 1000);
+  reply.bulk("age-seconds");
+  reply.real(double(now_ms - entry.last_ms) / 1000);
   text("client-info", entry.denial.client);
   number("entry-id", static_cast<int64_t>(entry.id));
   number("timestamp-created", entry.first_ms);
@@ -177,13 +169,7 @@ void acl_log(CommandContext& c) {
     return c.reply.ok();
   }
   if (c.argc() == 3 && !c.integer(2, &count)) return;
-  const auto& entries = c.server.front().access().acl_log().entries();
-  size_t left = std::min(static_cast<size_t>(std::max<int64_t>(count, 0)), entries.size());
-  c.reply.array(left);
-  for (const AclLog::Entry& entry : entries) {
-    if (left-- == 0) break;
-    reply_denial(c, entry);
-  }
+  reply_denials(c.server.front().access().acl_log(), count, c.now_ms, c.reply);
 }
 
 constexpr uint32_t kAclPlain = kNoScript | kLoading | kStale;
@@ -236,6 +222,24 @@ constexpr CommandSpec kAclCommands[] = {
 };
 
 }  // namespace
+
+void reply_denials(const AclLog& log, int64_t count, int64_t now_ms, ReplyWriter& reply) {
+  size_t left = std::min(static_cast<size_t>(std::max<int64_t>(count, 0)), log.entries().size());
+  reply.array(left);
+  for (const AclLog::Entry& entry : log.entries()) {
+    if (left-- == 0) break;
+    reply_denial(entry, now_ms, reply);
+  }
+}
+
+bool may_run(CommandContext& c, std::span<const std::string_view> args) {
+  const Command& command = *c.server.commands().find(args[0])->called(args);
+  const std::string reason = command.arity_ok(args.size())
+                                 ? c.server.front().denial(c.client, command, args)
+                                 : errors::wrong_arity(command.full_name);
+  if (!reason.empty()) c.fail(reason);
+  return reason.empty();
+}
 
 std::span<const CommandSpec> acl_commands() { return kAclCommands; }
 

@@ -17,7 +17,7 @@ namespace {
 // --- choosing clients ---
 
 void kill_clients(Call& c) {
-  ClientChoice choice(c.client, c.now_ms);
+  ClientChoice choice(c.client.clients(), &c.client, c.now_ms);
   const std::string error = choice.parse_kill(c.args);
   if (!error.empty()) return c.fail(error);
   const int64_t closed = choice.close();
@@ -27,7 +27,7 @@ void kill_clients(Call& c) {
 }
 
 void client_list(Call& c) {
-  ClientChoice choice(c.client, c.now_ms);
+  ClientChoice choice(c.client.clients(), &c.client, c.now_ms);
   const std::string error = choice.parse_list(c.args);
   if (!error.empty()) return c.fail(error);
   c.reply.verbatim("txt", choice.lines());
@@ -117,11 +117,7 @@ void pause(Call& c) {
   if (c.argc() > 4) return fail_subcommand(c);
   int64_t timeout_ms;
   if (!timeout_argument(c, 2, &timeout_ms)) return;
-  // A pause on top of another only makes it longer or stricter, never the opposite.
-  Pause& running = c.client.front.pause();
-  const bool paused = running.until_ms > c.now_ms;
-  running.writes_only = writes_only && (!paused || running.writes_only);
-  running.until_ms = std::max(paused ? running.until_ms : 0, c.now_ms + timeout_ms);
+  c.client.front.begin_pause(c.now_ms, timeout_ms, writes_only);
   c.reply.ok();
 }
 

@@ -2,6 +2,8 @@
 //
 // SET is all or nothing: every pair is tried on a copy of the options, which then takes their
 // place.
+#include "server/commands/config.h"
+
 #include <algorithm>
 #include <map>
 #include <string>
@@ -13,6 +15,7 @@
 #include "options/redis_settings.h"
 #include "resp/command_table.h"
 #include "resp/help.h"
+#include "server/commands/arguments.h"
 #include "server/commands/families.h"
 #include "server/context.h"
 #include "server/server.h"
@@ -21,28 +24,9 @@
 namespace holdfast {
 namespace {
 
-// As Redis does: sorted, each under its name, or as it was asked for if that is no pattern.
 void config_get(Call& c) {
-  const Options& options = c.client.clients().options();
-  std::map<std::string, std::string, std::less<>> found;
-  const auto offer = [&](std::string_view name, const auto& get) {
-    for (const std::string_view asked : c.args.subspan(2)) {
-      if (name.empty() || !glob_match(asked, name, GlobCase::kIgnore)) continue;
-      const bool is_pattern = asked.find_first_of("*?[") != std::string_view::npos;
-      found.emplace(is_pattern ? name : asked, get());
-    }
-  };
-  for (const OptionSpec& option : option_table()) {
-    offer(option.name, [&] { return option.get(options); });
-    const auto get = [&] { return redis_text(option, options); };
-    offer(option.redis_name, get);
-    offer(option.redis_old_name, get);
-  }
-  for (const RedisSetting& setting : redis_settings()) {
-    const auto get = [&] { return redis_setting_text(setting, options); };
-    offer(setting.name, get);
-    offer(setting.old_name, get);
-  }
+  const auto found = config_values(c.client.clients().options(), c.client.front.access().shared(),
+                                   c.args.subspan(2));
   c.reply.map(found.size());
   for (const auto& [name, value] : found) {
     c.reply.bulk(name);
@@ -50,7 +34,7 @@ void config_get(Call& c) {
   }
 }
 
-void refuse(CommandContext& c, std::string_view name, std::string_view reason) {
+void refuse_setting(CommandContext& c, std::string_view name, std::string_view reason) {
   c.fail("ERR CONFIG SET failed (possibly related to argument '" + std::string(name) + "') - " +
          std::string(reason));
 }
@@ -107,7 +91,7 @@ bool find_change(CommandContext& c, size_t i, ConfigChange* found) {
       reason = "can't set immutable config";
     }
   }
-  if (!reason.empty()) refuse(c, found->name, reason);
+  if (!reason.empty()) refuse_setting(c, found->name, reason);
   return reason.empty();
 }
 
@@ -158,40 +142,50 @@ bool change_group(CommandContext& c, const Changes& changes, const Options& chan
         "this server is in no group; to found one, set cluster.replication to raft, cluster.node "
         "and cluster.members in one command";
   }
-  if (!reason.empty()) refuse(c, regroups->name, reason);
+  if (!reason.empty()) refuse_setting(c, regroups->name, reason);
   return reason.empty();
 }
 
-// All of them are named rightly before the first is tried, as in Redis.
-void config_set(CommandContext& c) {
-  if (c.argc() % 2 != 0) return c.fail();
-  Changes changes;
+// Tries all changes on `changed`. They are named rightly before the first is tried, as in Redis.
+// False when an error was replied.
+bool try_changes(CommandContext& c, Changes* changes, Options* changed) {
+  const auto refused = [&c](std::string_view name, std::string_view reason) {
+    refuse_setting(c, name, reason);
+    return false;
+  };
+  if (c.argc() % 2 != 0) return refuse(c);
   for (size_t i = 2; i < c.argc(); i += 2) {
     ConfigChange change;
-    if (!find_change(c, i, &change)) return;
+    if (!find_change(c, i, &change)) return false;
     if (change.option == nullptr && change.setting == nullptr) continue;
     const auto same = [&change](const ConfigChange& other) {
       return other.option == change.option && other.setting == change.setting;
     };
-    if (std::ranges::any_of(changes, same)) return refuse(c, change.name, "duplicate parameter");
-    changes.push_back(change);
+    if (std::ranges::any_of(*changes, same)) return refused(change.name, "duplicate parameter");
+    changes->push_back(change);
   }
-  Options changed = c.options();
-  for (const auto& [option, setting, name, value] : changes) {
-    if (option != nullptr && !option->set(changed, value).ok()) {
-      return refuse(c, name, redis_refusal(*option, value));
+  for (const auto& [option, setting, name, value] : *changes) {
+    if (option != nullptr && !option->set(*changed, value).ok()) {
+      return refused(name, redis_refusal(*option, value));
     }
     if (setting == nullptr) continue;
-    const Status kept = keep_redis_setting(*setting, changed, value);
-    if (!kept.ok()) return refuse(c, name, kept.message());
+    const Status kept = keep_redis_setting(*setting, *changed, value);
+    if (!kept.ok()) return refused(name, kept.message());
   }
+  return true;
+}
+
+void config_set(CommandContext& c) {
+  Changes changes;
+  Options changed = c.options();
+  if (!try_changes(c, &changes, &changed)) return;
   if (!change_group(c, changes, changed)) return;
   const ConfigChange* secures = find_of(changes, is_secured);
   const auto& change_tls = c.server.hooks().change_tls;
   if (secures != nullptr) {
-    if (!change_tls) return refuse(c, secures->name, "can't set immutable config");
+    if (!change_tls) return refuse_setting(c, secures->name, "can't set immutable config");
     const Status done = change_tls(changed.tls);
-    if (!done.ok()) return refuse(c, secures->name, done.message());
+    if (!done.ok()) return refuse_setting(c, secures->name, done.message());
   }
   std::swap(c.server.options(), changed);
   if (const ConfigChange* moves = find_of(changes, is_address)) {
@@ -200,7 +194,7 @@ void config_set(CommandContext& c) {
       std::swap(c.server.options(), changed);
       if (change_tls) (void)change_tls(c.options().tls);
       (void)c.server.front().clients().listen_again();
-      return refuse(c, moves->name, "Unable to listen there: " + listens.message());
+      return refuse_setting(c, moves->name, "Unable to listen there: " + listens.message());
     }
   }
   for (const auto& [option, setting, name, value] : changes) {
@@ -264,6 +258,46 @@ constexpr CommandSpec kConfigCommands[] = {
 };
 
 }  // namespace
+
+// As Redis does: sorted, each under its name, or as it was asked for if that is no pattern.
+std::map<std::string, std::string, std::less<>> config_values(
+    const Options& options, const SharedState& shared, std::span<const std::string_view> patterns) {
+  std::map<std::string, std::string, std::less<>> found;
+  const auto offer = [&](std::string_view name, const auto& get) {
+    for (const std::string_view asked : patterns) {
+      if (name.empty() || !glob_match(asked, name, GlobCase::kIgnore)) continue;
+      const bool is_pattern = asked.find_first_of("*?[") != std::string_view::npos;
+      found.emplace(is_pattern ? name : asked, get());
+    }
+  };
+  for (const OptionSpec& option : option_table()) {
+    offer(option.name, [&] { return option.get(options); });
+    const auto get = [&] { return redis_text(option, options); };
+    offer(option.redis_name, get);
+    offer(option.redis_old_name, get);
+  }
+  for (const RedisSetting& setting : redis_settings()) {
+    const auto get = [&] { return redis_setting_text(setting, options); };
+    offer(setting.name, get);
+    offer(setting.old_name, get);
+  }
+  offer("shared-settings", [&shared] {
+    std::string names;
+    for (const auto& [name, value] : shared.settings) names += (names.empty() ? "" : " ") + name;
+    return names;
+  });
+  return found;
+}
+
+bool check_config_set(CommandContext& c, SharedState::Entries* settings) {
+  Changes changes;
+  Options changed = c.options();
+  if (!try_changes(c, &changes, &changed)) return false;
+  for (const auto& [option, setting, name, value] : changes) {
+    settings->emplace(option != nullptr ? option->name : setting->name, value);
+  }
+  return true;
+}
 
 std::span<const CommandSpec> config_commands() { return kConfigCommands; }
 

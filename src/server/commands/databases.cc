@@ -143,7 +143,7 @@ bool index_argument(CommandContext& c, size_t i, std::string_view error, int64_t
 bool is_database(int64_t index) { return index >= 0 && index < kDbCount; }
 
 void swapdb_command(CommandContext& c) {
-  if (c.server.shards().in_cluster()) return c.fail("ERR SWAPDB is not allowed in cluster mode");
+  if (!may_span_databases(c, "SWAPDB")) return;
   int64_t first;
   int64_t second;
   if (!index_argument(c, 1, "ERR invalid first DB index", &first)) return;
@@ -194,12 +194,13 @@ void database_flush(CommandContext& c, const Within& within, DbId db) {
   for (Shard* shard : within.shards) {
     const Keyspace& keyspace = shard->keyspace();
     if (keyspace.shown_size(db) == 0) continue;
-    if (keyspace.catalog().holdings().part.role == MovePart::kNone) {
+    if (db != 0 || keyspace.catalog().holdings().part.role == MovePart::kNone) {
       c.server.feeds().flush(*shard, Effect::flush_db(db), followed);
       continue;
     }
     for (const HeldSlots& held : std::vector(keyspace.catalog().holdings().slots)) {
-      c.server.feeds().flush(*shard, Effect::empty(slots_image(held.slots)), followed);
+      c.server.feeds().flush(*shard, Effect::empty_spread(keyspace, slots_image(held.slots)),
+                             followed);
     }
   }
 }

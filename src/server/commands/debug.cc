@@ -52,9 +52,9 @@ size_t serialized_length(const Object& object) { return dump_value(object).size(
 // Null: there is none, or it is not here. These commands' keys are not known to be keys.
 Object* find(CommandContext& c, size_t i) {
   const KeyRef key = c.server.shards().key(c.args[i]);
-  Shard* shard = c.server.shards().of_slot(key.slot);
+  Shard* shard = c.server.shards().of_key(c.client.settings.db, key);
   if (shard == nullptr) return nullptr;
-  if (shard != &c.shard()) c.bind(key.slot, *shard);
+  if (shard != &c.shard()) c.bind(owning_slot(c.client.settings.db, key.slot), *shard);
   return c.find_value(key);
 }
 
@@ -188,11 +188,11 @@ void populate(CommandContext& c) {
   for (uint64_t i = 0; i < count; ++i) {
     const std::string name = prefix + ":" + std::to_string(i);
     const KeyRef key = c.server.shards().key(name);
-    Shard* shard = c.server.shards().of_slot(key.slot);
+    Shard* shard = c.server.shards().of_key(c.client.settings.db, key);
     if (shard == nullptr || !shard->accepts_writes()) continue;
     if (c.server.memory().out_of_memory()) return c.fail(errors::kOutOfMemory);
     if (shard->entry_is_full()) return c.fail(errors::kEntryFull);
-    if (shard != &c.shard()) c.bind(key.slot, *shard);
+    if (shard != &c.shard()) c.bind(owning_slot(c.client.settings.db, key.slot), *shard);
     if (c.find_write(key) != nullptr) continue;
     std::string value = "value:" + std::to_string(i);
     if (size > 0) value.resize(size);

@@ -18,17 +18,19 @@ std::span<const CommandSpec> hash_commands();
 std::span<const CommandSpec> set_commands();
 std::span<const CommandSpec> list_commands();
 std::span<const CommandSpec> sort_commands();
-std::span<const CommandSpec> key_commands();            // DEL, RENAME, COPY, MOVE, OBJECT, ...
-std::span<const CommandSpec> dump_commands();           // DUMP, RESTORE
-std::span<const CommandSpec> migrate_commands();        // MIGRATE
-std::span<const CommandSpec> expiry_commands();         // EXPIRE and TTL families
-std::span<const CommandSpec> database_commands();       // DBSIZE, KEYS, SCAN, SWAPDB, FLUSHALL, ...
-std::span<const CommandSpec> connection_commands();     // PING, AUTH, HELLO, SELECT, ...
-std::span<const CommandSpec> transaction_commands();    // MULTI, EXEC, WATCH, ...
-std::span<const CommandSpec> scripting_commands();      // EVAL, SCRIPT
-std::span<const CommandSpec> function_commands();       // FCALL, FUNCTION
-std::span<const CommandSpec> client_commands();         // CLIENT and its subcommands
-std::span<const CommandSpec> config_commands();         // CONFIG
+std::span<const CommandSpec> key_commands();          // DEL, RENAME, COPY, MOVE, OBJECT, ...
+std::span<const CommandSpec> dump_commands();         // DUMP, RESTORE
+std::span<const CommandSpec> migrate_commands();      // MIGRATE
+std::span<const CommandSpec> expiry_commands();       // EXPIRE and TTL families
+std::span<const CommandSpec> database_commands();     // DBSIZE, KEYS, SCAN, SWAPDB, FLUSHALL, ...
+std::span<const CommandSpec> connection_commands();   // PING, AUTH, HELLO, SELECT, ...
+std::span<const CommandSpec> transaction_commands();  // MULTI, EXEC, WATCH, ...
+std::span<const CommandSpec> scripting_commands();    // EVAL, SCRIPT
+std::span<const CommandSpec> function_commands();     // FCALL, FUNCTION
+std::span<const CommandSpec> client_commands();       // CLIENT and its subcommands
+std::span<const CommandSpec> config_commands();
+std::span<const CommandSpec> share_commands();
+std::span<const CommandSpec> commands_for_gateways();   // CONFIG
 std::span<const CommandSpec> info_commands();           // INFO, LOLWUT
 std::span<const CommandSpec> memory_commands();         // MEMORY
 std::span<const CommandSpec> latency_commands();        // LATENCY, SLOWLOG

@@ -97,6 +97,9 @@ void feed_create(CommandContext& c) {
   if (c.server.shards().in_cluster() && feed.name.find('{') != std::string::npos) {
     return c.fail("ERR in a cluster the name of a feed has no '{': each shard adds its own tag");
   }
+  if (c.server.shards().spreads(0) && c.db() != 0) {
+    return c.fail("ERR in a cluster the streams of feeds are in database 0: SELECT 0 first");
+  }
   if (!may_change_feeds(c)) return;
   if (const std::string node = who_is_too_old(c); !node.empty()) {
     return c.fail("ERR node " + node + " has an older version, or cannot be reached: upgrade it");

@@ -21,7 +21,7 @@ bool parse_tracking_option(Call& c, size_t* i, ClientTracking* options) {
       return false;
     }
     if (!c.integer(*i, &id)) return false;
-    if (id <= 0 || c.client.clients().find(static_cast<uint64_t>(id)) == nullptr) {
+    if (id <= 0 || !c.client.can_redirect_to(static_cast<uint64_t>(id))) {
       c.fail("ERR The client ID you want redirect to does not exist");
       return false;
     }
@@ -34,6 +34,8 @@ bool parse_tracking_option(Call& c, size_t* i, ClientTracking* options) {
     options->opt_out = true;
   } else if (c.is(*i, "noloop")) {
     options->no_loop = true;
+  } else if (c.is(*i, "push") && c.client.settings.name == kGatewayName) {
+    options->pushes = true;
   } else if (c.is(*i, "prefix") && has_value) {
     ++*i;  // read by parse_prefixes(), when it is known that they make sense
   } else {

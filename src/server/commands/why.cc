@@ -28,10 +28,7 @@ struct WhyChange {
 
 bool concerns(const Effect& effect, DbId db, std::string_view key) {
   if (has_key(effect.type)) return effect.db == db && effect.key.bytes == key;
-  if (effect.type == EffectType::kFlushDb) return effect.db == db;
-  if (SlotRange slots; effect.type == EffectType::kEmpty) {
-    return parse_slots_image(effect.value, &slots) && slots.has(slot_of(key));
-  }
+  if (const auto slots = emptied_slots(effect, db)) return slots->has(slot_of(key));
   return effect.type == EffectType::kMapDatabases;
 }
 

@@ -33,4 +33,11 @@ std::optional<Within> begin_within(CommandContext& c) {
   return here;
 }
 
+bool may_span_databases(CommandContext& c, std::string_view what) {
+  if (!c.server.shards().in_cluster()) return true;
+  c.fail("ERR " + std::string(what) +
+         " is not allowed in cluster mode, because databases are on different shards");
+  return false;
+}
+
 }  // namespace holdfast

@@ -18,5 +18,8 @@ struct Within {
 // With WITHIN, begins the reply with the slots that are not served here. The handler's own reply
 // follows. Nothing: none is served here, and the error has been replied.
 std::optional<Within> begin_within(CommandContext& c);
+// For a command on several databases, which `what` names. False, and the error is replied, unless
+// one shard has all.
+bool may_span_databases(CommandContext& c, std::string_view what);
 
 }  // namespace holdfast

@@ -88,6 +88,8 @@ int CommittedCommands::put(const Effect& effect, Seq seq, int* db) {
     case EffectType::kRemember:
     case EffectType::kHold:
     case EffectType::kFeeds:
+    case EffectType::kShare:
+    case EffectType::kEmptyDb:
     case EffectType::kEmpty:  // slots that moved away, or a flush that no follower reads
       return 0;
     case EffectType::kMapDatabases:
@@ -117,7 +119,7 @@ bool CommittedCommands::warn_of_expiry(std::string* out) {
 // What is on its way from or to another shard is nobody's business, either.
 bool CommittedCommands::has(const Effect& effect, Seq seq) const {
   const SlotId slot = effect.type == EffectType::kFlushDb ? SlotId{0} : effect.key.slot;
-  if (effect.type != EffectType::kFlushDb && shard_.keyspace().hides(slot)) return true;
+  if (effect.type != EffectType::kFlushDb && shard_.keyspace().hides(effect.db, slot)) return true;
   return copy_ != nullptr && copy_->shows(shard_, effect.db, slot, seq);
 }
 

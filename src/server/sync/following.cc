@@ -33,7 +33,8 @@ void Server::prepare_for_followers() {
       FailoverHost{reactor_, [this](const Follower& one) { return followers_->is_connected(one); },
                    [this](bool pauses) {
                      if (!pauses) return front_.end_pause();
-                     front_.pause() = {INT64_MAX, true};
+                     const int64_t now_ms = clock().wall_ms();
+                     front_.begin_pause(now_ms, INT64_MAX - now_ms, true);
                    },
                    [this](Followed whom) { follow_next(std::move(whom)); }});
 }

@@ -69,7 +69,7 @@ bool RdbExport::shows(const Shard& shard, DbId db, SlotId slot, Seq seq) const {
 void RdbExport::put_slot(Shard& shard, int db, SlotId slot) {
   Keyspace& keyspace = shard.keyspace();
   const DbId physical = keyspace.physical(db);
-  if (keyspace.hides(slot)) return;  // it is on its way from or to another shard
+  if (keyspace.hides(physical, slot)) return;  // it is on its way from or to another shard
   std::vector<std::string> on_device;
   const auto put = [&](const Object& object) {
     if (std::exchange(named_db_, db) != db) {

@@ -44,7 +44,8 @@ Effect read_effect(Reader& reader, const Keyspace& keyspace) {
 // What the codec cannot rule out by itself.
 bool valid(const Effect& effect) {
   const bool known = (effect.type >= EffectType::kPutString && effect.type <= EffectType::kEmpty) ||
-                     effect.type == EffectType::kFeeds || edits_collection(effect.type);
+                     (effect.type >= EffectType::kFeeds && effect.type <= EffectType::kShare) ||
+                     edits_collection(effect.type);
   if (!known) return false;
   if (effect.db >= kDbCount) return false;
   switch (effect.type) {
@@ -64,7 +65,8 @@ bool valid(const Effect& effect) {
       Holdings holdings;
       return Holdings::decode(effect.value, &holdings);
     }
-    case EffectType::kEmpty: {
+    case EffectType::kEmpty:
+    case EffectType::kEmptyDb: {
       SlotRange slots;
       return parse_slots_image(effect.value, &slots);
     }
@@ -117,6 +119,15 @@ bool parse_slots_image(std::string_view image, SlotRange* slots) {
   slots->first = reader.fixed<SlotId>();
   slots->last = reader.fixed<SlotId>();
   return reader.ok() && reader.at_end() && slots->first <= slots->last && slots->last < kSlotCount;
+}
+
+std::optional<SlotRange> emptied_slots(const Effect& effect, DbId db) {
+  if (effect.type == EffectType::kFlushDb && effect.db == db) return kAllSlots;
+  SlotRange slots;
+  const bool empties =
+      effect.type == EffectType::kEmpty || (effect.type == EffectType::kEmptyDb && effect.db == db);
+  if (empties && parse_slots_image(effect.value, &slots)) return slots;
+  return std::nullopt;
 }
 
 bool apply(const Effect& effect, Seq seq, Keyspace& keyspace) {
@@ -173,12 +184,15 @@ bool apply(const Effect& effect, Seq seq, Keyspace& keyspace) {
       keyspace.hold(std::move(holdings), seq);
       return false;
     }
-    case EffectType::kEmpty: {
-      SlotRange slots;
-      HF_ASSERT(parse_slots_image(effect.value, &slots));
-      keyspace.empty_slots(slots, seq);
+    case EffectType::kEmpty:
+    case EffectType::kEmptyDb:
+      for (DbId db = 0; db < kDbCount; ++db) {
+        if (const auto slots = emptied_slots(effect, db)) keyspace.empty_slots(db, *slots, seq);
+      }
       return false;
-    }
+    case EffectType::kShare:
+      keyspace.catalog().set_shared(effect.value, seq);
+      return false;
     case EffectType::kFeeds: {
       Feeds feeds;
       HF_ASSERT(decode_feeds(effect.value, &feeds));
@@ -207,11 +221,13 @@ void EntryWriter::add(const Effect& effect) {
   HF_ASSERT(open_);
   ++header_.effects;
   if (effect.type == EffectType::kRemember) {
-    header_.version = std::max(header_.version, kEntryVersionRemembers);
+    require(kEntryVersionRemembers);
   } else if (effect.type == EffectType::kHold || effect.type == EffectType::kEmpty) {
-    header_.version = std::max(header_.version, kEntryVersionSlots);
+    require(kEntryVersionSlots);
   } else if (effect.type == EffectType::kFeeds) {
-    header_.version = kEntryVersionFeeds;
+    require(kEntryVersionFeeds);
+  } else if (effect.type == EffectType::kEmptyDb || effect.type == EffectType::kShare) {
+    require(kEntryVersionShared);
   }
   constexpr size_t kShort = 512;
   const std::string_view key = has_key(effect.type) ? effect.key.bytes : std::string_view();

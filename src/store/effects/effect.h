@@ -9,9 +9,11 @@
 // while writes go on). apply_entry skips an effect on an object whose record already contains it.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -30,7 +32,7 @@ inline bool has_key(EffectType type) {
   return type != EffectType::kFlushDb && type != EffectType::kMapDatabases &&
          type != EffectType::kPutLibrary && type != EffectType::kEraseLibrary &&
          type != EffectType::kRemember && type != EffectType::kHold && type != EffectType::kEmpty &&
-         type != EffectType::kFeeds;
+         type != EffectType::kFeeds && type != EffectType::kEmptyDb && type != EffectType::kShare;
 }
 
 struct Effect {
@@ -42,7 +44,8 @@ struct Effect {
   // kPutString, kWriteRange; kMapDatabases: 16 bytes; kPutValue: as CollectionType::encode gives
   // it; of an effect that edits a collection: its operands; kPutLibrary: a library_image;
   // kEraseLibrary: its name, or nothing for all; kRemember: Remembered::encode(); kHold:
-  // Holdings::encode(); kEmpty: slots_image(); kFeeds: encode_feeds().
+  // Holdings::encode(); kEmpty, kEmptyDb: slots_image(); kFeeds: encode_feeds(); kShare:
+  // SharedState::encode().
   std::string_view value;
 
   static Effect put_string(DbId db, const KeyRef& key, std::string_view value, int64_t expire) {
@@ -80,6 +83,14 @@ struct Effect {
     return {EffectType::kFeeds, 0, {}, 0, 0, feeds};
   }
   static Effect empty(std::string_view slots) { return {EffectType::kEmpty, 0, {}, 0, 0, slots}; }
+  static Effect empty(DbId db, std::string_view slots) {
+    return {EffectType::kEmptyDb, db, {}, 0, 0, slots};
+  }
+  // Empties slots of database 0, in a form that older versions read if that has the same result.
+  static Effect empty_spread(const Keyspace& keyspace, std::string_view slots) {
+    return has_other_databases(keyspace) ? empty(0, slots) : empty(slots);
+  }
+  static Effect share(std::string_view state) { return {EffectType::kShare, 0, {}, 0, 0, state}; }
   static Effect map_databases(std::string_view map) {
     return {EffectType::kMapDatabases, 0, {}, 0, 0, map};
   }
@@ -93,6 +104,8 @@ bool parse_library_image(std::string_view image, std::string_view* name, std::st
 // Slots as an effect has them.
 std::string slots_image(const SlotRange& slots);
 bool parse_slots_image(std::string_view image, SlotRange* slots);
+// The slots in which the effect removes all keys of that database, if there are any.
+std::optional<SlotRange> emptied_slots(const Effect& effect, DbId db);
 
 // Changes the keyspace. The only caller of Keyspace's changing half. True when the effect took the
 // last element out of a collection, which is gone now.
@@ -115,6 +128,8 @@ class EntryWriter {
   // `header`: but for its length, crc and effects.
   void begin(const EntryHeader& header);
   void add(const Effect& effect);
+  // Keeps versions of Holdfast that do not know `version` from reading the open entry.
+  void require(uint8_t version) { header_.version = std::max(header_.version, version); }
   // What an entry of another kind than kEffects holds.
   void add_bytes(std::string_view bytes);
   // Empties the open entry.

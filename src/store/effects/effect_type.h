@@ -22,6 +22,8 @@ enum class EffectType : uint8_t {
   kHold = 11,      // which slots the shard has, all of it: store/holdings.h
   kEmpty = 12,     // slots, of all databases
   kFeeds = 15,     // all feeds there are: store/feed.h
+  kEmptyDb = 16,   // slots, of one database
+  kShare = 17,     // all that nodes and gateways share: resp/shared_state.h
 
   // Changes of a part of a collection. Sixteen numbers for each type.
   kHashSet = 32,          // (field, value)...; creates the key; a field's expiry is removed

@@ -26,6 +26,8 @@ inline constexpr uint8_t kEntryVersionRemembers = 3;
 inline constexpr uint8_t kEntryVersionSlots = 4;
 // Likewise of type kFeeds.
 inline constexpr uint8_t kEntryVersionFeeds = 5;
+// Likewise of types kEmptyDb and kShare, and with effects on a cluster's other databases than 0.
+inline constexpr uint8_t kEntryVersionShared = 6;
 
 enum class EntryKind : uint8_t {
   kEffects,     // on the keyspace: store/effects/effect.h

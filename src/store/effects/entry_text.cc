@@ -32,6 +32,8 @@ constexpr EffectName kEffectNames[] = {
     {EffectType::kHold, "hold-slots"},
     {EffectType::kEmpty, "empty-slots"},
     {EffectType::kFeeds, "set-feeds"},
+    {EffectType::kEmptyDb, "empty-slots"},
+    {EffectType::kShare, "share"},
     {EffectType::kHashSet, "hash-set"},
     {EffectType::kHashDelete, "hash-delete"},
     {EffectType::kHashUpdate, "hash-update"},
@@ -107,7 +109,8 @@ std::string holdings_text(const Holdings& holdings) {
 std::string effect_text(const Effect& effect) {
   std::string text(effect_name(effect.type));
   if (has_key(effect.type)) text += ' ' + quoted(effect.key.bytes, kMostKey);
-  const bool of_database = has_key(effect.type) || effect.type == EffectType::kFlushDb;
+  const bool of_database = has_key(effect.type) || effect.type == EffectType::kFlushDb ||
+                           effect.type == EffectType::kEmptyDb;
   if (of_database) text += " in database " + std::to_string(effect.db);
   if (effect.type == EffectType::kWriteRange) text += " at " + std::to_string(effect.offset);
   if (effect.type == EffectType::kSetExpiry) return text + expiry_text(effect.expire_at_ms);
@@ -121,10 +124,8 @@ std::string effect_text(const Effect& effect) {
       effect.type == EffectType::kHold && Holdings::decode(effect.value, &holdings)) {
     return text + holdings_text(holdings);
   }
-  if (SlotRange slots;
-      effect.type == EffectType::kEmpty && parse_slots_image(effect.value, &slots)) {
-    return text + ' ' + slots_text({slots});
-  }
+  if (const auto slots = emptied_slots(effect, effect.db)) return text + ' ' + slots_text({*slots});
+  if (effect.type == EffectType::kShare) return text + " users and settings";  // it has secrets
   text += ": " + quoted(effect.value, kMostValue);
   return effect.expire_at_ms == 0 ? text : text + expiry_text(effect.expire_at_ms);
 }

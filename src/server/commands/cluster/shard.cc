@@ -240,8 +240,8 @@ constexpr CommandSpec kShardRows[] = {
                  "only these nodes had are lost.",
                  "shard LOST node [node ...]"),
     operator_row("move", -4, kOperatorChange, shard_move,
-                 "Moves slots, given as 100, 0-99 or 0..99, to a shard, and returns the number of "
-                 "that goal.",
+                 "Moves slots, given as 100, 0-99 or 0..99, or a database, given as db1, to a "
+                 "shard, and returns the number of that goal.",
                  "shard slots [slots ...]"),
     operator_row(
         "split", 3, kOperatorChange, shard_split,

@@ -75,10 +75,15 @@ void shard_move(CommandContext& c) {
   MoveSlots move;
   if (admin == nullptr || !id_argument(c, 2, &move.to)) return;
   for (size_t i = 3; i < c.argc(); ++i) {
-    const std::optional<SlotRange> slots = parse_slots(c.args[i]);
+    std::optional<SlotRange> slots = parse_slots(c.args[i]);
+    if (const std::string word = lower_case(c.args[i]); word.starts_with("db")) {
+      const int db = parse_database(word.substr(2)).value_or(0);
+      if (db != 0) slots = {database_slot(db), database_slot(db)};
+    }
     if (!slots) {
-      return c.fail("ERR " + quoted(c.args[i], 32) +
-                    " names no slots; they are 0 to 16383, as in 100, 0-99 or 0..99");
+      return c.fail(
+          "ERR " + quoted(c.args[i], 32) +
+          " names no slots; they are 0 to 16383, as in 100, 0-99 or 0..99, or db1 to db15");
     }
     move.slots.push_back(*slots);
   }

@@ -9,6 +9,7 @@
 
 #include "server/commands/data/values.h"
 #include "server/commands/families.h"
+#include "server/commands/within.h"
 #include "server/server.h"
 
 namespace holdfast {
@@ -134,9 +135,8 @@ void copy_command(CommandContext& c) {
       return c.fail();
     }
   }
-  if (target != 0 && c.server.shards().in_cluster()) {
-    return c.fail("ERR Copying to another database is not allowed in cluster mode");
-  }
+  if (target != c.client.settings.db && !may_span_databases(c, "Copying to another database"))
+    return;
   const KeyRef from = c.key(1);
   const KeyRef to = c.key(2);
   const DbId db = c.keyspace().physical(target);
@@ -152,7 +152,7 @@ void copy_command(CommandContext& c) {
 }
 
 void move_command(CommandContext& c) {
-  if (c.server.shards().in_cluster()) return c.fail("ERR MOVE is not allowed in cluster mode");
+  if (!may_span_databases(c, "MOVE")) return;
   int target;
   if (!database_argument(c, 2, &target)) return;
   const DbId db = c.keyspace().physical(target);

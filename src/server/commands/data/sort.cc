@@ -76,7 +76,7 @@ std::optional<std::string> lookup(CommandContext& c, std::string_view pattern,
 
 // Patterns lead to keys that the arguments do not name: they take the right to read every key.
 bool may_use_patterns(CommandContext& c, std::string_view option) {
-  if (c.server.shards().in_cluster()) {  // they are of other slots
+  if (c.server.shards().spreads(c.client.settings.db)) {  // they are of other slots
     c.fail("ERR " + std::string(option) + " option of SORT denied in cluster mode.");
     return false;
   }

@@ -1,0 +1,87 @@
+// OtherGateways: how a gateway asks the others of its group or cluster, so that a command such as
+// CLIENT KILL covers the clients of all. Each has a connection to the same node, Topology::hub(),
+// which passes their messages on (server/gateways/gateway_hub.h).
+//
+// A gateway that is silent for kPatienceMs is left out of the answers, and is not waited for again
+// until it is heard. Without a hub, or with one of an older version, there are no others.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/lifetime.h"
+#include "gateway/backend.h"
+#include "resp/shared_state.h"
+
+namespace holdfast {
+
+class OtherGateways {
+ public:
+  using Answers = std::vector<std::string>;
+  using Reply = std::function<void(std::string answer)>;
+  struct Hooks {
+    std::function<void(CommandArgs question, const Reply&)> on_question;
+    std::function<void(const SharedState&, bool first)> on_shared;
+    // It has joined a hub, or has failed to. Messages may have been lost until now.
+    std::function<void()> on_settled;
+  };
+
+  // `number` is this gateway's, and no other's.
+  OtherGateways(BackendContext& context, uint64_t number, Hooks hooks)
+      : context_(context), number_(number), hooks_(std::move(hooks)) {}
+
+  // Joins the hub at that address, if there is one. Called regularly, and when the hub changes.
+  void look(const std::string& hub);
+  // The first attempt to join is over.
+  bool settled() const { return settled_; }
+  // False if a question would certainly get no answers.
+  bool may_exist() const;
+  // `done` is called in a later turn.
+  void ask(CommandArgs question, std::function<void(Answers)> done);
+  // To one gateway, which does not answer.
+  void tell(uint64_t number, CommandArgs words);
+
+ private:
+  enum class State : uint8_t { kAlone, kJoining, kJoined };
+  static constexpr int64_t kPatienceMs = 1000;
+  // When the hub changes, the others need about this long to follow.
+  static constexpr int64_t kFollowMs = 150;
+
+  struct Question {
+    std::string message;
+    std::function<void(Answers)> done;
+    int64_t deadline_ns = 0;
+    std::set<uint64_t> asked = {};
+    std::map<uint64_t, std::string> answers = {};
+  };
+
+  int64_t now_ns() const { return context_.reactor.clock().mono_ns(); }
+  bool all_have_joined() const { return now_ns() - joined_ns_ >= kFollowMs * 1'000'000; }
+  void join();
+  void settle(State state);
+  void on_push(std::string_view frame);
+  void on_message(uint64_t from, std::string_view message);
+  void send(uint64_t to, std::string_view message);
+  void go_on();
+
+  BackendContext& context_;
+  const uint64_t number_;
+  const Hooks hooks_;
+  State state_ = State::kAlone;
+  bool settled_ = false;
+  bool heard_shared_ = false;
+  int64_t joined_ns_ = 0;
+  std::set<uint64_t> members_, silent_;
+  std::map<uint64_t, Question> questions_;
+  uint64_t last_question_ = 0;
+  std::unique_ptr<Backend> link_, old_link_;
+  Lifetime lifetime_;
+};
+
+}  // namespace holdfast

@@ -1,0 +1,32 @@
+// Peering: a process's place among other nodes, as a member of a group (group.h) or of a cluster
+// with coordinators (cluster_agent.h). A single server is a group that has no links yet.
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "replica/shard.h"
+#include "replica/transport/peer_net.h"
+#include "server/server_hooks.h"
+
+namespace holdfast {
+
+class Peering {
+ public:
+  virtual ~Peering() = default;
+
+  // For shards, before they recover.
+  virtual ReplicaOptions replica_options() const = 0;
+  virtual ReplicaHooks replica_hooks() = 0;
+  // Null until it has started to look for the others.
+  virtual PeerNet* net() = 0;
+  // "HOST:PORT" of a node for clients; empty if it is not known.
+  virtual std::string client_address(NodeId node) const = 0;
+  virtual GroupPeer peer(NodeId node) const = 0;
+
+  // Is offered each message first, and returns true for those that are about no shard and no map.
+  std::function<bool(const Message&)> on_notice = [](const Message&) { return false; };
+  std::function<void(NodeId)> on_connected = [](NodeId) {};
+};
+
+}  // namespace holdfast

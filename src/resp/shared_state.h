@@ -1,0 +1,43 @@
+// SharedState: the users and settings that were changed through a gateway. They hold for all nodes
+// and gateways of a group or cluster, and win over their files.
+//
+// It is one value, with a revision that grows with every change. The log of one shard decides on it
+// (kSharedSlot), and server/gateways/shared_keeper.h spreads it.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "options/option_table.h"
+
+namespace holdfast {
+
+struct SharedState {
+  static constexpr size_t kMaxBytes = 1 << 20;  // encoded
+  using Entries = std::map<std::string, std::string, std::less<>>;
+
+  uint64_t revision = 0;  // 0: nothing was ever shared
+  // A gateway that has checked a client's password logs in to nodes with this instead, because the
+  // password may change while the client is connected. Only those who know cluster.secret get it.
+  std::string key;
+  Entries users;     // The rules of each, as ACL LIST shows them. Empty: the user is deleted.
+  Entries settings;  // By Holdfast's name, or by Redis's where Holdfast has none.
+
+  std::string encode() const;
+  // Nothing if the bytes are not a whole state.
+  static std::optional<SharedState> decode(std::string_view bytes);
+  bool operator==(const SharedState&) const = default;
+};
+
+// Whether the option can be the same for all processes. Addresses, paths and secrets cannot.
+bool is_shareable(const OptionSpec& option);
+// Gives `options` those of `settings` that differ from `before`, and returns the options set.
+std::vector<const OptionSpec*> apply_settings(const SharedState::Entries& before,
+                                              const SharedState::Entries& settings,
+                                              Options& options);
+
+}  // namespace holdfast

@@ -1,0 +1,219 @@
+// SHARE: the users and settings that hold for all nodes and gateways (resp/shared_state.h). A
+// gateway sends ACL SETUSER, CONFIG SET and the like as SHARE ACL SETUSER and SHARE CONFIG SET.
+//
+// A change is an effect in the log of one shard. It takes effect, here too, when it is committed.
+#include <algorithm>
+#include <string>
+
+#include "server/commands/config.h"
+#include "server/commands/families.h"
+#include "server/gateways/shared_keeper.h"
+#include "server/server.h"
+
+namespace holdfast {
+namespace {
+
+// The state that the next change begins with. The log has the newer one unless its shard was lost.
+// Nothing, and the error is replied, if there can be no change.
+std::optional<SharedState> state_to_change(CommandContext& c) {
+  const SharedKeeper* keeper = c.server.hooks().shared;
+  if (keeper == nullptr) {
+    c.fail("ERR this server shares nothing");
+    return std::nullopt;
+  }
+  const Catalog& catalog = c.keyspace().catalog();
+  c.observe(catalog.shared_at());
+  SharedState state = SharedState::decode(catalog.shared()).value_or(SharedState());
+  if (keeper->state().revision > state.revision) state = keeper->state();
+  if (state.revision == 0 && keeper->older_peer() != 0) {
+    c.fail("ERR node " + std::to_string(keeper->older_peer()) +
+           " has an older version: upgrade it, or send this command to each node");
+    return std::nullopt;
+  }
+  return state;
+}
+
+// The clock keeps a revision from being given out again after a shard was lost with its log.
+bool log_change(CommandContext& c, const SharedState& before, SharedState state) {
+  if (state == before) return true;
+  state.revision = std::max(state.revision + 1, static_cast<uint64_t>(c.now_ms));
+  if (state.key.empty()) state.key = c.server.hooks().shared->new_key();
+  const std::string encoded = state.encode();
+  if (encoded.size() > SharedState::kMaxBytes) {
+    c.fail("ERR shared users and settings would take more than 1 MiB: delete some users");
+    return false;
+  }
+  c.emit(Effect::share(encoded));
+  return true;
+}
+
+// A user's rules as they will be when all changes are committed; empty if there is no such user.
+std::string rules_of(CommandContext& c, const SharedState& state, std::string_view name) {
+  if (const auto shared = state.users.find(name); shared != state.users.end())
+    return shared->second;
+  const Access& access = c.server.front().access();
+  const AclUser* own = access.shared().users.contains(name) ? nullptr : access.acl().find(name);
+  return own == nullptr ? std::string() : own->describe();
+}
+
+bool share_user(CommandContext& c, SharedState* state, std::string_view name,
+                std::span<const std::string_view> rules) {
+  Acl trial(c.server.commands());
+  trial.set_all_channels_by_default(c.options().resp_acl_all_channels);
+  if (const std::string before = rules_of(c, *state, name); !before.empty())
+    trial.put(name, before);
+  if (const std::string error = trial.set_user(name, rules); !error.empty()) {
+    c.fail("ERR " + error);
+    return false;
+  }
+  state->users[std::string(name)] = trial.find(name)->describe();
+  return true;
+}
+
+// An entry without rules stays behind if the user would otherwise return from a file.
+bool unshare_user(CommandContext& c, SharedState* state, const std::string& name) {
+  const bool existed = !rules_of(c, *state, name).empty();
+  if (c.server.front().access().is_in_files(name) || !state->users.contains(name)) {
+    if (existed) state->users[name].clear();
+  } else if (existed) {
+    state->users.erase(name);
+  }
+  return existed;
+}
+
+// ACL LOAD: the users of this node's file become those of all nodes.
+bool share_file(CommandContext& c, SharedState* state) {
+  Acl file(c.server.commands());
+  const std::string error = c.server.front().access().read_acl_file(&file);
+  if (!error.empty()) {
+    c.fail("ERR " + error);
+    return false;
+  }
+  std::vector<std::string> known;
+  for (const auto& [name, rules] : state->users) known.push_back(name);
+  for (const auto& [name, user] : c.server.front().access().acl().users()) known.push_back(name);
+  for (const std::string& name : known) unshare_user(c, state, name);
+  for (const auto& [name, user] : file.users()) state->users[name] = user->describe();
+  return true;
+}
+
+void share_acl(CommandContext& c) {
+  const bool deletes = c.is(2, "deluser");
+  if (!deletes && !c.is(2, "setuser") && !c.is(2, "load")) return c.fail();
+  if (!may_run(c, c.args.subspan(1))) return;
+  const std::optional<SharedState> before = state_to_change(c);
+  if (!before) return;
+  SharedState state = *before;
+  int64_t deleted = 0;
+  if (deletes) {
+    for (const std::string_view name : c.args.subspan(3)) {
+      if (name == "default") return c.fail("ERR The 'default' user cannot be removed");
+      deleted += unshare_user(c, &state, std::string(name)) ? 1 : 0;
+    }
+  } else if (c.is(2, "load") ? !share_file(c, &state)
+                             : !share_user(c, &state, c.args[3], c.args.subspan(4))) {
+    return;
+  }
+  if (!log_change(c, *before, std::move(state))) return;
+  if (deletes) return c.reply.integer(deleted);
+  c.reply.ok();
+}
+
+// The password is shared as that of the user "default", so only its hash is kept.
+void share_config(CommandContext& c) {
+  if (!c.is(2, "set")) return c.fail();
+  c.args = c.args.subspan(1);
+  SharedState::Entries settings;
+  if (!may_run(c, c.args) || !check_config_set(c, &settings)) return;
+  const std::optional<SharedState> before = state_to_change(c);
+  if (!before) return;
+  SharedState state = *before;
+  for (const auto& [name, value] : settings) {
+    const OptionSpec* option = find_option(name);
+    if (name == "resp.password") {
+      const std::string rule = value.empty() ? "nopass" : ">" + value;
+      const std::string_view rules[] = {"resetpass", rule};
+      if (!share_user(c, &state, "default", rules)) return;
+    } else if (option == nullptr || is_shareable(*option)) {
+      state.settings[name] = value;
+    } else {
+      return c.fail("ERR CONFIG SET failed (possibly related to argument '" + name +
+                    "') - each node has its own: send it to the node's resp.port");
+    }
+  }
+  if (log_change(c, *before, std::move(state))) c.reply.ok();
+}
+
+// SHARE DROP setting
+void share_drop(CommandContext& c) {
+  if (!may_run(c, {"CONFIG", "SET", c.args[2], ""})) return;
+  const std::optional<SharedState> before = state_to_change(c);
+  if (!before) return;
+  SharedState state = *before;
+  const OptionSpec* option = find_option(c.args[2]);
+  const size_t dropped =
+      state.settings.erase(option == nullptr ? lower_case(c.args[2]) : std::string(option->name));
+  if (log_change(c, *before, std::move(state))) c.reply.integer(static_cast<int64_t>(dropped));
+}
+
+void share_list(CommandContext& c) {
+  if (!may_run(c, {"ACL", "LIST"})) return;
+  const SharedState& state = c.server.front().access().shared();
+  c.reply.map(3);
+  c.reply.bulk("revision");
+  c.reply.integer(static_cast<int64_t>(state.revision));
+  for (const auto* entries : {&state.users, &state.settings}) {
+    c.reply.bulk(entries == &state.users ? "users" : "settings");
+    c.reply.map(entries->size());
+    for (const auto& [name, value] : *entries) {
+      c.reply.bulk(name);
+      c.reply.bulk(value);
+    }
+  }
+}
+
+// A peer that is connected and stays silent counts as cut off. INFO names it as a problem.
+void share_wait(CommandContext& c) {
+  constexpr int64_t kPatienceMs = 2000;
+  const SharedKeeper* keeper = c.server.hooks().shared;
+  const auto is_spread = [keeper](ReplyWriter& reply) {
+    const bool spread = keeper == nullptr || keeper->is_spread();
+    if (spread) reply.ok();
+    return spread;
+  };
+  session_of(c).wait_until(BlockReason::kSleep, is_spread, kPatienceMs,
+                           [](ReplyWriter& reply) { reply.ok(); });
+}
+
+constexpr uint32_t kShareLooks = kAdmin | kNoScript | kNoMulti | kStale;
+// The arguments may be passwords, so no log shows them.
+constexpr uint32_t kShareChanges = kShareLooks | kWrite | kOnShared | kSkipMonitor | kSkipSlowlog;
+constexpr std::string_view kPerEntry = "O(N) where N is the number of shared users and settings";
+
+constexpr CommandSpec kShareSubcommands[] = {
+    kServerRows.row("acl", -3, kShareChanges, {}, share_acl, "0.5.0", kPerEntry,
+                    "Changes users on all nodes, as ACL does when it is sent to a gateway.",
+                    "<SETUSER | DELUSER | LOAD> [arg [arg ...]]"),
+    kServerRows.row("config", -5, kShareChanges, {}, share_config, "0.5.0", kPerEntry,
+                    "Changes settings on all nodes, as CONFIG does when it is sent to a gateway.",
+                    "SET parameter value [parameter value ...]"),
+    kServerRows.row("drop", 3, kShareChanges, {}, share_drop, "0.5.0", kPerEntry,
+                    "Stops sharing a setting. Each node uses its own file from its next start.",
+                    "parameter"),
+    kServerRows.row("list", 2, kShareLooks | kLoading, {}, share_list, "0.5.0", kPerEntry,
+                    "Returns the shared users and settings, as this node has them."),
+    kServerRows.row("wait", 2, kShareLooks, {}, share_wait, "0.5.0", "O(1)",
+                    "Waits until all connected nodes have them, for at most two seconds."),
+    kServerRows.help("0.5.0"),
+};
+
+constexpr CommandSpec kShareCommands[] = {
+    kServerRows.container("share", kShareSubcommands, "0.5.0",
+                          "A container for commands on what all nodes and gateways share."),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> share_commands() { return kShareCommands; }
+
+}  // namespace holdfast

@@ -1,0 +1,73 @@
+// See gateway_hub.h.
+#include "server/gateways/gateway_hub.h"
+
+#include <string>
+#include <vector>
+
+#include "base/sha.h"
+
+namespace holdfast {
+
+std::string GatewayHub::proof_of(std::string_view secret, uint64_t number) {
+  return to_hex(HmacSha256(secret).of({"gateway ", std::to_string(number)}));
+}
+
+void GatewayHub::join(ClientConn& client, uint64_t number, std::string_view proof) {
+  const std::string& secret = front_.clients().options().cluster_secret;
+  trusted_.erase(number);
+  if (!secret.empty() && equal_in_constant_time(proof, proof_of(secret, number))) {
+    trusted_.insert(number);
+  }
+  ClientConn* before = front_.clients().find(std::exchange(clients_[number], client.id()));
+  if (before != nullptr && before != &client) before->close_now("its gateway has joined again");
+  tell_shared(number);
+  tell_members();
+}
+
+uint64_t GatewayHub::number_of(const ClientConn& client) const {
+  for (const auto& [number, id] : clients_) {
+    if (id == client.id()) return number;
+  }
+  return 0;
+}
+
+bool GatewayHub::send(const ClientConn& from, uint64_t to, std::string_view message) {
+  const uint64_t sender = number_of(from);
+  if (sender != 0 && clients_.contains(to)) {
+    push(to, std::vector<std::string>{"message", std::to_string(sender), std::string(message)});
+  }
+  return sender != 0;
+}
+
+void GatewayHub::shared_changed() {
+  for (const auto& [number, id] : clients_) tell_shared(number);
+}
+
+void GatewayHub::look() {
+  const auto is_gone = [this](const auto& each) { return !front_.clients().find(each.second); };
+  if (std::erase_if(clients_, is_gone) > 0) tell_members();
+}
+
+void GatewayHub::tell_shared(uint64_t number) {
+  SharedState state = front_.access().shared();
+  if (!trusted_.contains(number)) state.key.clear();
+  push(number, std::vector<std::string>{"shared", state.encode()});
+}
+
+void GatewayHub::tell_members() {
+  std::vector<std::string> words{"members"};
+  for (const auto& [number, id] : clients_) words.push_back(std::to_string(number));
+  for (const auto& [number, id] : clients_) push(number, words);
+}
+
+void GatewayHub::push(uint64_t number, std::span<const std::string> words) {
+  constexpr uint64_t kMaxUnsentBytes = 64 << 20;
+  ClientConn* client = front_.clients().find(clients_.at(number));
+  if (client == nullptr || client->closing()) return;
+  if (client->unsent_bytes() > kMaxUnsentBytes) return client->close_now("it does not read");
+  client->reply.push(words.size());
+  for (const std::string& word : words) client->reply.bulk(word);
+  client->flush_soon();
+}
+
+}  // namespace holdfast

@@ -1,0 +1,50 @@
+// GatewayHub: passes messages between the gateways that have joined this node (GATEWAY JOIN), which
+// is how they find each other. It does not read the messages; gateway/other_gateways.h does.
+//
+// A gateway is sent three kinds of RESP3 pushes:
+//
+//   shared STATE            the SharedState, at first and after each change
+//   members NUMBER...       all gateways that have joined, at first and after each change
+//   message NUMBER BYTES    from the gateway with that number
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+
+#include "resp/front.h"
+
+namespace holdfast {
+
+class GatewayHub {
+ public:
+  explicit GatewayHub(Front& front) : front_(front) {}
+
+  // What shows that a gateway knows cluster.secret, which is all that a node has to show. Only such
+  // a gateway is sent SharedState::key.
+  static std::string proof_of(std::string_view secret, uint64_t number);
+  // An earlier connection of the same gateway is closed.
+  void join(ClientConn& client, uint64_t number, std::string_view proof);
+  // False if the sender has not joined. A message to a gateway that has not is dropped.
+  bool send(const ClientConn& from, uint64_t to, std::string_view message);
+  void shared_changed();
+  // Forgets the gateways whose connections are gone.
+  void look();
+  // The gateway's number; 0 if the client has not joined.
+  uint64_t number_of(const ClientConn& client) const;
+
+ private:
+  void push(uint64_t number, std::span<const std::string> words);
+  void tell_shared(uint64_t number);
+  void tell_members();
+
+  Front& front_;
+  std::map<uint64_t, uint64_t> clients_;  // their ids, by the gateway's number
+  std::set<uint64_t> trusted_;            // the numbers of those that know the secret
+};
+
+}  // namespace holdfast

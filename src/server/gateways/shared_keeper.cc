@@ -1,0 +1,153 @@
+// See shared_keeper.h.
+#include "server/gateways/shared_keeper.h"
+
+#include "base/codec.h"
+#include "base/crc32c.h"
+#include "base/log.h"
+#include "base/mutant.h"
+#include "base/random.h"
+#include "base/sha.h"
+
+namespace holdfast {
+namespace {
+
+constexpr int64_t kKeeperTickMs = 1000;
+
+std::string shared_path(const std::string& directory) {
+  return directory + "/" + std::string(SharedKeeper::kFileName);
+}
+
+}  // namespace
+
+SharedKeeper::SharedKeeper(Reactor& reactor, Disk& disk, const std::string& directory, Hooks hooks)
+    : reactor_(reactor), disk_(disk), directory_(directory), hooks_(std::move(hooks)) {
+  reactor_.run_after(kKeeperTickMs, lifetime_.guard([this] { every_second(); }));
+}
+
+Result<SharedState> SharedKeeper::read(Disk& disk, const std::string& directory) {
+  const std::string path = shared_path(directory);
+  if (directory.empty() || !disk.exists(path)) return SharedState();
+  const Result<std::string> file = disk.read_file(path);
+  if (!file.ok()) return file.status();
+  Reader in(file.value());
+  const auto crc = in.fixed<uint32_t>();
+  const std::string_view bytes = in.bytes(in.left());
+  std::optional<SharedState> state = SharedState::decode(bytes);
+  if (state && crc == crc32c(bytes.data(), bytes.size())) return std::move(*state);
+  return Status::corrupt(path + " is damaged");
+}
+
+void SharedKeeper::load() {
+  Result<SharedState> found = read(disk_, directory_);
+  if (!found.ok()) {
+    log_warning("shared users and settings are taken from the log or from other nodes",
+                {{"reason", found.status().message()}});
+    return;
+  }
+  state_ = std::move(found.value());
+  if (state_.revision == 0) return;
+  encoded_ = std::make_shared<const std::string>(state_.encode());
+  hooks_.adopt(state_, true);
+}
+
+void SharedKeeper::save() {
+  if (directory_.empty()) return;
+  std::string file;
+  put_fixed(file, crc32c(encoded_->data(), encoded_.size()));
+  file += *encoded_;
+  saved_ = disk_.replace_file(shared_path(directory_), file);
+}
+
+std::string SharedKeeper::new_key() const {
+  Handshake::Nonce bytes = hooks_.nonce ? hooks_.nonce() : Handshake::Nonce();
+  if (!hooks_.nonce) secure_bytes(bytes.data(), bytes.size());
+  return to_hex({reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size()});
+}
+
+// False if it is no newer.
+bool SharedKeeper::take(std::string_view encoded, bool catching_up) {
+  std::optional<SharedState> state = SharedState::decode(encoded);
+  if (!state || state->revision <= state_.revision) return false;
+  state_ = std::move(*state);
+  encoded_ = std::make_shared<const std::string>(encoded);
+  changed_ns_ = reactor_.clock().mono_ns();
+  log_info("shared users and settings have changed", {{"revision", state_.revision}});
+  save();
+  hooks_.adopt(state_, catching_up);
+  if (PeerNet* net = hooks_.net()) {
+    for (const NodeId node : net->nodes()) tell(node, revisions_[node] < state_.revision);
+  }
+  return true;
+}
+
+void SharedKeeper::offer(std::string_view encoded) { take(encoded, false); }
+
+// The state goes along unasked, so that a new node has it before its first map.
+void SharedKeeper::connected(NodeId node) {
+  revisions_.erase(node);
+  const PeerLink* link = hooks_.net()->link(node);
+  if (link == nullptr || link->has(kFeatureShared)) {
+    older_.erase(node);
+  } else {
+    older_.insert(node);
+  }
+  tell(node, true);
+}
+
+void SharedKeeper::receive(NodeId from, const SharedIs& message) {
+  const bool catching_up = !std::exchange(heard_, true);
+  revisions_[from] = message.revision;
+  if (message.state.size() == 0) return;
+  if (mutant(Mutant::kStaleUser) && state_.revision != 0) return;
+  if (!take(*message.state.together(), catching_up)) tell(from, false);
+}
+
+void SharedKeeper::tell(NodeId node, bool with_state) {
+  PeerNet& net = *hooks_.net();
+  const PeerLink* link = net.link(node);
+  if (link == nullptr || !link->up() || !link->has(kFeatureShared)) return;
+  net.send(
+      {0, 0, net.self(), {node, 0}, SharedIs{state_.revision, with_state ? encoded_ : Bytes()}});
+}
+
+std::vector<NodeId> SharedKeeper::behind() const {
+  std::vector<NodeId> nodes;
+  PeerNet* net = hooks_.net();
+  if (net == nullptr || state_.revision == 0) return nodes;
+  for (const NodeId node : net->nodes()) {
+    const PeerLink& link = *net->link(node);
+    const auto known = revisions_.find(node);
+    const bool has_it = known != revisions_.end() && known->second >= state_.revision;
+    if (link.up() && link.has(kFeatureShared) && !has_it) nodes.push_back(node);
+  }
+  return nodes;
+}
+
+// A link drops messages while its queue is full, and a full disk may get room.
+void SharedKeeper::every_second() {
+  reactor_.run_after(kKeeperTickMs, lifetime_.guard([this] { every_second(); }));
+  for (const NodeId node : behind()) tell(node, true);
+  if (!saved_.ok()) save();
+  std::erase_if(older_, [this](NodeId node) { return hooks_.net()->link(node) == nullptr; });
+}
+
+std::vector<Problem> SharedKeeper::problems() const {
+  constexpr int64_t kPatienceNs = 3'000'000'000;
+  std::vector<Problem> found;
+  if (!saved_.ok()) {
+    found.push_back({"shared", "shared users and settings cannot be saved: " + saved_.message()});
+  }
+  if (state_.revision != 0 && older_peer() != 0) {
+    found.push_back({"shared", "node " + std::to_string(older_peer()) +
+                                   " ignores the shared users and settings: upgrade it"});
+  }
+  if (reactor_.clock().mono_ns() - changed_ns_ < kPatienceNs) return found;
+  for (const NodeId node : behind()) {
+    if (!revisions_.contains(node)) continue;  // it has only just connected
+    found.push_back({"shared", "node " + std::to_string(node) +
+                                   " has not confirmed the last change of users and settings"});
+  }
+  return found;
+}
+
+}  // namespace holdfast

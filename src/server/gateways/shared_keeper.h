@@ -1,0 +1,77 @@
+// SharedKeeper: a process's copy of the SharedState. It takes newer revisions from the logs of its
+// shards and from its peers, passes them on, and keeps the newest in a file. So a node has it
+// before it serves, even if it has no copy of the shard that decides on it.
+//
+// Only committed revisions get here, so the newest one always holds.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/io/disk.h"
+#include "base/lifetime.h"
+#include "base/problem.h"
+#include "base/reactor/reactor.h"
+#include "replica/transport/peer_net.h"
+#include "resp/shared_state.h"
+
+namespace holdfast {
+
+class SharedKeeper {
+ public:
+  static constexpr std::string_view kFileName = "shared.state";  // in data.dir
+
+  struct Hooks {
+    std::function<PeerNet*()> net;  // returns null while there are no other nodes
+    // `catching_up`: clients have logged in by rules that were out of date at that time.
+    std::function<void(const SharedState&, bool catching_up)> adopt;
+    std::function<Handshake::Nonce()> nonce = {};  // unpredictable bytes; empty: the kernel's
+  };
+
+  // The references outlive it. `directory` is empty for a process that keeps no files.
+  SharedKeeper(Reactor& reactor, Disk& disk, const std::string& directory, Hooks hooks);
+
+  // The state in a data directory; of revision 0 if there is none.
+  static Result<SharedState> read(Disk& disk, const std::string& directory);
+  // Adopts what the file has.
+  void load();
+  const SharedState& state() const { return state_; }
+  std::string new_key() const;
+  // A state that is committed in a log here.
+  void offer(std::string_view encoded);
+  void connected(NodeId node);
+  void receive(NodeId from, const SharedIs& message);
+
+  // All connected peers have this revision, except those that cannot know of it.
+  bool is_spread() const { return behind().empty(); }
+  // A peer whose version knows neither this state nor databases in a cluster; 0 if none was seen.
+  NodeId older_peer() const { return older_.empty() ? 0 : *older_.begin(); }
+  std::vector<Problem> problems() const;
+
+ private:
+  std::vector<NodeId> behind() const;
+  bool take(std::string_view encoded, bool catching_up);
+  void tell(NodeId node, bool with_state);
+  void save();
+  void every_second();
+
+  Reactor& reactor_;
+  Disk& disk_;
+  const std::string directory_;
+  const Hooks hooks_;
+  SharedState state_;
+  Bytes encoded_;
+  int64_t changed_ns_ = 0;
+  Status saved_;
+  bool heard_ = false;                    // from any peer, since the start
+  std::map<NodeId, uint64_t> revisions_;  // of peers, over their present connections
+  std::set<NodeId> older_;
+  Lifetime lifetime_;
+};
+
+}  // namespace holdfast
