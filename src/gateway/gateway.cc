@@ -57,8 +57,8 @@ Gateway::Gateway(Reactor& reactor, Net& net, Random& random, Options& options, G
   others_ = std::make_unique<OtherGateways>(
       context_, own,
       OtherGateways::Hooks{
-          .on_question = [this](CommandArgs words,
-                                const auto& reply) { answer_question(words, reply); },
+          .on_question = [this](CommandArgs question,
+                                const auto& reply) { answer_question(question, reply); },
           .on_shared = [this](const SharedState& state,
                               bool first) { adopt(state, first && !map_is_told_); },
           .on_settled =

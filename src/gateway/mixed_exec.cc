@@ -1,9 +1,17 @@
 // See mixed_exec.h.
 #include "gateway/mixed_exec.h"
 
-#include <vector>
+#include <algorithm>
 
 namespace holdfast {
+namespace {
+
+bool turns_replies_off(const GatewayTransaction::Own& command) {
+  return std::ranges::equal(command.words, std::array{"client", "reply", "off"},
+                            equals_ignoring_case);
+}
+
+}  // namespace
 
 bool MixedExec::step() {
   if (!begun_ && asks_node_) {
@@ -17,6 +25,10 @@ bool MixedExec::step() {
     }
   }
   if (!std::exchange(begun_, true)) {
+    // The array is one reply, so CLIENT REPLY OFF drops all of it.
+    if (std::ranges::any_of(queued_.own, turns_replies_off)) {
+      session_.settings.reply_mode = ReplyMode::kOff;
+    }
     session_.answer([this](ReplyWriter& to) { to.array(queued_.count + queued_.own.size()); });
   }
   for (;; ++next_own_) {

@@ -1,11 +1,14 @@
 // GatewaySession: the questions that a command depends on. The command stays in the client's buffer
 // and runs again from its beginning when an answer is there, so handlers need no state of their
 // own.
+#include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "gateway/gateway.h"
 #include "gateway/session.h"
 #include "resp/protocol/append_command.h"
+#include "resp/redact.h"
 
 namespace holdfast {
 
@@ -96,11 +99,8 @@ const std::string* GatewaySession::denial(const Command& command, CommandArgs ar
   const std::string& name = of_default ? options.gateway_user : user_;
   std::vector<std::string_view> words = {"ACL", "DRYRUN", name};
   if (name.empty()) words.back() = "default";
-  words.insert(words.end(), args.begin(), args.end());
-  // The arguments of these commands may be passwords, and do not decide on the right.
-  if (command.has(kAdmin) && !command.spec.keys[0].has_keys() && words.size() > 5) {
-    std::fill(words.begin() + 5, words.end(), "?");
-  }
+  // Passwords decide on no right, and the node's slow log would show them.
+  std::ranges::copy(redact(args), std::back_inserter(words));
   std::string question;
   append_command(&question, words);
   const bool as_itself = !of_default && !shared.key.empty();

@@ -31,17 +31,16 @@ SpreadPop::SpreadPop(GatewaySession& session, const Command& command, CommandArg
   for (size_t i = 1; of_streams_ && i + 1 < first && group_.empty(); ++i) {
     if (equals_ignoring_case(args[i], "group")) group_ = args[i + 1];
   }
-  const std::optional<int64_t> timeout_ms =
-      command.has(kBlocking) ? timeout_of(command, args) : std::nullopt;
-  blocks_ = timeout_ms.has_value();
+  const int64_t timeout_ms = command.has(kBlocking) ? timeout_of(command, args).value_or(-1) : -1;
+  blocks_ = timeout_ms >= 0;
   for (size_t i = first; i < end; ++i) {
     const bool tried = of_streams_ || !blocks_ || (counted && i == first);
     keys_.push_back(
         {std::string(args[i]), std::string(of_streams_ ? args[i + found.size()] : ""), tried});
   }
   phase_ = of_streams_ ? Phase::kFixIds : keys_[0].ready ? Phase::kPop : Phase::kLook;
-  if (timeout_ms.value_or(0) == 0) return;
-  timer_ = session_.gateway().context().reactor.run_after(*timeout_ms, [this] {
+  if (timeout_ms <= 0) return;
+  timer_ = session_.gateway().context().reactor.run_after(timeout_ms, [this] {
     timer_ = 0;
     is_over_ = true;
     if (phase_ == Phase::kWait) session_.run_again();

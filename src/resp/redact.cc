@@ -46,6 +46,8 @@ std::vector<std::string_view> redact(std::span<const std::string_view> args) {
     }
   } else if (is(0, "ACL") && (is(1, "SETUSER") || is(1, "DELUSER") || is(1, "GETUSER"))) {
     hide(2, shown.size());
+  } else if (is(0, "SHARE")) {
+    hide(3, shown.size());
   } else if (is(0, "CONFIG") && is(1, "SET")) {
     for (size_t i = 2; i + 1 < args.size(); i += 2) {
       if (is_secret(args[i])) hide(i + 1, i + 2);

@@ -50,7 +50,8 @@ VALUES = {name: shlex.split(values) for names, values in {
     "blpop timeout, brpop timeout, blmove timeout, brpoplpush timeout, blmpop timeout": "0.01",
     "sorted-set timeout": "0.01", "migrate timeout": "20000", "wait timeout, waitaof timeout": "0",
     "host, ip": "127.0.0.1", "port, cluster-bus-port": OTHER_PORT, "ip:port": "127.0.0.1:1",
-    "node=host:port/resp-port": "nobody", "node, gone-node, primary-node, node-id": "99",
+    "node=host:port/resp-port": "nobody",
+    "node, gone-node, primary-node, node-id, shard shard, shard into, shard copies": "99",
     "channel, shardchannel": "news sport", "pubsub pattern": "n* s*",
     "script": shlex.quote(SCRIPT), "sha1": hashlib.sha1(SCRIPT.encode()).hexdigest(),
     "function": "echo", "function-code": shlex.quote(LIBRARY),
@@ -131,6 +132,7 @@ BEFORE = {
 }
 AFTER = {
     "acl|setuser": "ACL DELUSER a b", "client|pause": "CLIENT UNPAUSE",
+    "shard|balance": "SHARD BALANCE OFF",
     "replicaof, slaveof": "REPLICAOF NO ONE", "feed": "FEED DROP changes",
     "wal|create, wal|drop": "WAL DROP spare", "volume|create, volume|drop": "VOLUME DROP spare",
 }
@@ -220,6 +222,8 @@ def cases_of(name, arity, docs):
     called, group = name.upper().split("|"), docs["group"].decode()
     before, after = commands_for(name, BEFORE), commands_for(name, AFTER)
     forms = [called + fill(form, name, group) for form in sequences(docs.get("arguments", []))]
+    if name == "view|watch":  # without a timeout, it waits for the next decision
+        forms = forms[-1:]
     if "subcommands" not in docs:
         forms += [words for words in MORE_FORMS if words[:len(called)] == called]
     keyed = any(word.startswith(KEY) for word in forms[0]) and not before and name != "watch"

@@ -73,8 +73,13 @@ class FakeNode {
       Peer::on_readable();
       std::vector<std::string_view> args;
       while (parser.parse(received, &parsed, &args, {}) == RequestParser::Outcome::kCommand) {
-        if (args[0] == "HELLO" && args.size() == 4 && args[1] == "2") {  // the greeting
+        if (args[0] == "HELLO" && args.size() == 4) {  // the greeting
           send("*0\r\n");
+          args.clear();
+          continue;
+        }
+        if (args[0] == "GATEWAY") {  // as an older version, so the gateway has no others
+          send("-ERR unknown command 'GATEWAY'\r\n");
           args.clear();
           continue;
         }

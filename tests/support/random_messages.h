@@ -128,6 +128,7 @@ class RandomMessages {
     for (NodeId& node : b.unheard) node = number32();
   }
   void fill(TimeIs& b) { b = {number32(), static_cast<int64_t>(number() / 8)}; }
+  void fill(SharedIs& b) { b = {number(), bytes()}; }
   void fill(MapIs& b) { b = {number(), bytes()}; }
   void fill(HandOverTo& b) { b = {member()}; }
   void fill(Busy& b) { b = {number32()}; }
@@ -238,6 +239,7 @@ class MessageText {
   void show(const TimeIs& b) {
     add(static_cast<uint64_t>(b.asked_us), static_cast<uint64_t>(b.time_us));
   }
+  void show(const SharedIs& b) { add(b.revision, b.state); }
   void show(const MapIs& b) { add(b.revision, b.map); }
   void show(const HandOverTo& b) { add(b.to); }
   void show(const Busy& b) { add(uint64_t{b.node}); }

@@ -12,9 +12,9 @@ TEST_CASE("command plans: every command of the table is routed, or refused on pu
   const CommandTable& commands = all_commands();
   const CommandPlans plans(commands);
   // Containers are decided by their subcommands.
-  const std::vector<std::string_view> refused = {"debug",    "asking",  "failover", "replicaof",
-                                                 "shutdown", "slaveof", "replconf", "sync",
-                                                 "psync",    "epoch",   "tag",      "within"};
+  const std::vector<std::string_view> refused = {"debug", "asking",  "failover", "replicaof",
+                                                 "await", "slaveof", "replconf", "sync",
+                                                 "psync", "epoch",   "tag",      "within"};
   for (const auto& command : commands.commands()) {
     if (!command->subcommands.empty()) continue;
     const bool expected =
@@ -41,7 +41,7 @@ TEST_CASE("command plans: every command of the table is routed, or refused on pu
   CHECK(route("debug") == CommandRoute::kRefused);
   CHECK(route("config|set") == CommandRoute::kHere);
   CHECK(route("client|id") == CommandRoute::kHere);
-  CHECK(route("config|rewrite") == CommandRoute::kRefused);
+  CHECK(route("gateway|join") == CommandRoute::kRefused);
   CHECK(plans.of(*commands.find("set")).writes);
   CHECK_FALSE(plans.of(*commands.find("get")).writes);
   CHECK_FALSE(plans.of(*commands.find("digest")).writes);

@@ -697,12 +697,12 @@ TEST_CASE("gateway: errors are Redis's, in the client's protocol") {
   World w;
   auto client = w.client();
   client->send("NOSUCH a b\r\n" + encoded({"GET"}) + encoded({"CLIENT", "NOSUCH"}) +
-               encoded({"SELECT", "1"}) + encoded({"DEBUG", "SLEEP", "1"}) + encoded({"EXEC"}));
+               encoded({"SELECT", "-1"}) + encoded({"DEBUG", "SLEEP", "1"}) + encoded({"EXEC"}));
   CHECK(w.gets(*client,
                "-ERR unknown command 'NOSUCH', with args beginning with: 'a' 'b' \r\n"
                "-ERR wrong number of arguments for 'get' command\r\n"
                "-ERR unknown subcommand 'NOSUCH'. Try CLIENT HELP.\r\n"
-               "-ERR SELECT is not allowed in cluster mode\r\n"
+               "-ERR DB index is out of range\r\n"
                "-ERR 'debug' is not possible through a gateway: ask a node\r\n"
                "-ERR EXEC without MULTI\r\n"));
 }

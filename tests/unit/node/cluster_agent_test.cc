@@ -71,8 +71,6 @@ struct Agent {
                             [] {},
                             {},
                             {},
-                            {},
-                            {},
                             [this](ShardId shard, Epoch, bool) { gone.push_back(shard); }});
     REQUIRE(agent->start(kStore, "10.0.0.11:6379").ok());
     REQUIRE(world.run_until([this] { return first.up(kSelf) && second.up(kSelf); }));
@@ -150,7 +148,7 @@ TEST_CASE("cluster agent: every coordinator hears reports, with what the node ca
 
 TEST_CASE("cluster agent: a node that computes says so to all, and hears it of others") {
   Agent a;
-  a.agent->say_busy();
+  a.agent->net()->say_busy();
   a.first.peers->send({0, 0, kCoordinatorMember, {kSelf, 0}, Busy{12}});
   a.world.run_for(10);
   for (const peer_nodes::Node* coordinator : {&a.first, &a.second}) {

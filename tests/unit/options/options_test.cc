@@ -90,6 +90,7 @@ TEST_CASE("options: a value other than the default round-trips") {
       {"resp.password", " a \"b\" \\ # c "},
       {"resp.previous_password", "old"},
       {"resp.acl_file", "/etc/holdfast/users acl"},
+      {"resp.shared_users", "no"},
       {"resp.acl_log_max_len", "0"},
       {"resp.acl_pubsub_default", "allchannels"},
       {"resp.max_bulk_bytes", "1048576"},

@@ -123,7 +123,8 @@ std::vector<MessageBody> examples() {
           Verdict{17, true},
           Loads{{{1, 4, holdings(), 900, 7, 8}}},
           Figures{"u", 5, 1, 80, 300, 9, 0, {{1, 301, 900}}, {"full"}, {{2, 3, "get k"}}},
-          TimeIs{9, 300}};
+          TimeIs{9, 300},
+          SharedIs{7, shared("state")}};
 }
 
 }  // namespace
@@ -201,6 +202,8 @@ TEST_CASE("wire: the bytes of every message") {
       "0175050150ac02090001ad0284070466756c6c020305676574206b0101010300",
       "480132000300000088776655443322110300000000000000050000006adce62f"
       "09ac02",
+      "4801330008000000887766554433221103000000000000000500000059ecb42a"
+      "7374617465070100",
   };
   const auto bodies = examples();
   REQUIRE(bodies.size() == RandomMessages::kTypes);

@@ -83,10 +83,14 @@ TEST_CASE("cluster server: keys of several slots, databases and slots of others 
   CHECK(f.run({"GET", homeless()}) == "-MOVED 16383 ::1:7000\r\n");
   CHECK(f.run({"SELECT", "0"}) == "+OK\r\n");
   CHECK(f.run({"SELECT", "1"}) == "-ERR SELECT is not allowed in cluster mode\r\n");
-  CHECK(f.run({"SWAPDB", "0", "1"}) == "-ERR SWAPDB is not allowed in cluster mode\r\n");
-  CHECK(f.run({"MOVE", f.key(0), "1"}) == "-ERR MOVE is not allowed in cluster mode\r\n");
+  CHECK(
+      f.run({"SWAPDB", "0", "1"}) ==
+      "-ERR SWAPDB is not allowed in cluster mode, because databases are on different shards\r\n");
+  CHECK(f.run({"MOVE", f.key(0), "1"}) ==
+        "-ERR MOVE is not allowed in cluster mode, because databases are on different shards\r\n");
   CHECK(f.run({"COPY", f.key(0, 0, "a"), f.key(0, 0, "b"), "DB", "1"}) ==
-        "-ERR Copying to another database is not allowed in cluster mode\r\n");
+        "-ERR Copying to another database is not allowed in cluster mode, because databases are on "
+        "different shards\r\n");
   CHECK(f.run({"SORT", f.key(0), "BY", "w_*"}) ==
         "-ERR BY option of SORT denied in cluster mode.\r\n");
   CHECK(f.run({"INFO", "cluster"}).find("cluster_enabled:1") != std::string::npos);
