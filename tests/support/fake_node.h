@@ -74,6 +74,7 @@ class FakeNode {
       std::vector<std::string_view> args;
       while (parser.parse(received, &parsed, &args, {}) == RequestParser::Outcome::kCommand) {
         if (args[0] == "HELLO" && args.size() == 4) {  // the greeting
+          answer();
           send("*0\r\n");
           args.clear();
           continue;

@@ -770,11 +770,11 @@ TEST_CASE("gateway: a transaction that watched is not run without its WATCH") {
                encoded({"GET", key}) + encoded({"EXEC"}));
   REQUIRE(w.gets(*client, "+OK\r\n+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n"));
   client->received.clear();
-  client->send(encoded({"WATCH", key}) + encoded({"HELLO", "3"}));
-  REQUIRE(w.sim.run_until([&] { return client->received.ends_with("*0\r\n"); }));
+  client->send(encoded({"WATCH", key}) + encoded({"AUTH", "bob", "pw"}));
+  REQUIRE(w.gets(*client, "+OK\r\n+OK\r\n"));  // another user has other connections
   client->received.clear();
   client->send(encoded({"MULTI"}) + encoded({"GET", key}) + encoded({"EXEC"}));
-  CHECK(w.gets(*client, "+OK\r\n+QUEUED\r\n_\r\n"));
+  CHECK(w.gets(*client, "+OK\r\n+QUEUED\r\n*-1\r\n"));
 }
 
 TEST_CASE("gateway: a client that tracks otherwise from now on forgets what it has cached") {
