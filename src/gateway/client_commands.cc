@@ -30,7 +30,7 @@ int64_t sum_of(const OtherGateways::Answers& answers) {
 const OtherGateways::Answers* ask_if_permitted(GatewaySession& session, CommandArgs args,
                                                CommandArgs question) {
   static const OtherGateways::Answers kNone;
-  const std::string* denial = session.denial(*session.last_command, args, true);
+  const std::string* denial = session.denial(args, true);
   if (denial == nullptr) return nullptr;
   return denial->empty() ? session.ask_gateways(question) : &kNone;
 }

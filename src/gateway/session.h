@@ -144,7 +144,7 @@ class GatewaySession final : public FrontClient, public ReplySink {
                                               const std::function<void(TakeAnswers)>& ask);
   void forget_answers();
   // Why the nodes do not let this client run the command; empty if they do.
-  const std::string* denial(const Command& command, CommandArgs args, bool fails_fast);
+  const std::string* denial(CommandArgs args, bool fails_fast);
   // True if they do. Otherwise the command is refused, or will run again.
   bool permitted(const Command& command, CommandArgs args);
   // Nothing runs from suspend() until run_again().

@@ -84,8 +84,7 @@ void GatewaySession::run_again() {
 
 // A client of the user "default" has only the rights that the gateway's own login has at the nodes.
 // So unless that user is shared, the question goes over a connection with that login.
-const std::string* GatewaySession::denial(const Command& command, CommandArgs args,
-                                          bool fails_fast) {
+const std::string* GatewaySession::denial(CommandArgs args, bool fails_fast) {
   static const std::string kNone;
   constexpr std::string_view kPermitted = "permitted";  // it stays so if the command changes users
   const Options& options = gateway_.options();
@@ -116,7 +115,7 @@ const std::string* GatewaySession::denial(const Command& command, CommandArgs ar
 }
 
 bool GatewaySession::permitted(const Command& command, CommandArgs args) {
-  const std::string* denied = denial(command, args, false);
+  const std::string* denied = denial(args, false);
   if (denied != nullptr && !denied->empty()) refuse_as_told(command, *denied);
   return denied != nullptr && denied->empty();
 }
