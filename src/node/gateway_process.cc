@@ -20,6 +20,7 @@ void stay_connected(Gateway& gateway) {
 GatewayProcess::GatewayProcess(NodeSystem system, Options& options)
     : system_(std::move(system)),
       options_(options),
+      agent_(system_, options_, agent_hooks()),
       dashboard_(system_.reactor, options_.cluster_node, dashboard_hooks()) {
   GatewayHooks hooks;
   hooks.change_tls = system_.facts.change_tls;
@@ -27,11 +28,16 @@ GatewayProcess::GatewayProcess(NodeSystem system, Options& options)
   hooks.memory_used = system_.facts.memory_used;
   hooks.process_usage = system_.facts.process_usage;
   hooks.process = system_.facts.process;
-  hooks.on_suspect = [this](ShardId, NodeId node) {
-    if (agent_ != nullptr) agent_->suspect(node);
-  };
+  hooks.on_suspect = [this](ShardId, NodeId node) { agent_.suspect(node); };
   gateway_ = std::make_unique<Gateway>(system_.reactor, system_.net, system_.random, options_,
                                        std::move(hooks));
+}
+
+ClusterAgent::Hooks GatewayProcess::agent_hooks() {
+  ClusterAgent::Hooks hooks;
+  hooks.map_changed = [this](const ClusterMap& map) { gateway_->set_map(map); };
+  hooks.busy = [this](NodeId node) { gateway_->is_busy(agent_.client_address(node)); };
+  return hooks;
 }
 
 Dashboard::Hooks GatewayProcess::dashboard_hooks() {
@@ -43,7 +49,7 @@ Dashboard::Hooks GatewayProcess::dashboard_hooks() {
     if (system_.facts.memory_used) figures.memory_bytes = system_.facts.memory_used();
     return figures;
   };
-  hooks.net = [this] { return agent_ == nullptr ? nullptr : agent_->net(); };
+  hooks.net = [this] { return agent_.net(); };
   hooks.address = [this] {
     return addresses().empty() ? std::string() : addresses()[0].to_string();
   };
@@ -79,25 +85,21 @@ Status GatewayProcess::open_nbd() {
 }
 
 Status GatewayProcess::join() {
-  ClusterAgent::Hooks hooks;
-  hooks.map_changed = [this](const ClusterMap& map) { gateway_->set_map(map); };
-  hooks.busy = [this](NodeId node) { gateway_->is_busy(agent_->client_address(node)); };
-  agent_ = std::make_unique<ClusterAgent>(system_, options_, std::move(hooks));
   const auto adopt = [this](const SharedState& state, bool catching_up) {
     gateway_->adopt(state, catching_up);
   };
   shared_ =
       std::make_unique<SharedKeeper>(system_.reactor, system_.disk, "",
-                                     SharedKeeper::Hooks{[this] { return agent_->net(); }, adopt});
-  agent_->on_connected = [this](NodeId node) { shared_->connected(node); };
-  agent_->on_notice = [this](const Message& message) {
+                                     SharedKeeper::Hooks{[this] { return agent_.net(); }, adopt});
+  agent_.on_connected = [this](NodeId node) { shared_->connected(node); };
+  agent_.on_notice = [this](const Message& message) {
     const auto* figures = std::get_if<Figures>(&message.body);
     const auto* shared = std::get_if<SharedIs>(&message.body);
     if (figures != nullptr) dashboard_.receive(message.from.node, *figures);
     if (shared != nullptr) shared_->receive(message.from.node, *shared);
     return figures != nullptr || shared != nullptr;
   };
-  return agent_->start(0, addresses().empty() ? std::string() : addresses()[0].to_string());
+  return agent_.start(0, addresses().empty() ? std::string() : addresses()[0].to_string());
 }
 
 void GatewayProcess::stop() {

@@ -32,12 +32,13 @@ class GatewayProcess {
   void stop();
   std::vector<Address> addresses() const { return gateway_->addresses(); }
   const Options& options() const { return options_; }
-  // Null: it asks seeds.
-  const ClusterMap* map() const { return agent_ == nullptr ? nullptr : &agent_->map(); }
+  // What the coordinators have told it, which is nothing if it asks seeds.
+  const ClusterMap* map() const { return &agent_.map(); }
 
  private:
   static constexpr int64_t kDrainMs = 5000;
 
+  ClusterAgent::Hooks agent_hooks();
   Dashboard::Hooks dashboard_hooks();
   Status join();
   Status open_http();
@@ -46,7 +47,7 @@ class GatewayProcess {
 
   const NodeSystem system_;
   Options& options_;
-  std::unique_ptr<ClusterAgent> agent_;  // null: seeds are asked
+  ClusterAgent agent_;  // is not started if seeds are asked
   std::unique_ptr<Gateway> gateway_;
   std::unique_ptr<SharedKeeper> shared_;  // null: seeds are asked
   Dashboard dashboard_;

@@ -71,18 +71,12 @@ Status NodeDevices::open(StoreId store) {
   for (Devices* of_kind : all()) {
     if (Status status = of_kind->open(); !status.ok()) return status;
   }
-  const bool single = agent_ == nullptr && options_.replication == Replication::kNone;
-  for (Shard* shard : shards()) {
-    if (shard->id() == 0 && !single) {
-      return Status::invalid(
-          "it has WAL devices or volumes of a single server, which only such a server keeps");
-    }
-    if (shard->id() != 0 && agent_ == nullptr) {
-      return Status::invalid("it has WAL devices or volumes of a cluster's node");
-    }
-    if (shard->id() != 0) agent_->add_device(*shard);
-  }
   return {};
+}
+
+Status NodeDevices::of_single_server() {
+  return Status::invalid(
+      "it has WAL devices or volumes of a single server, which only such a server keeps");
 }
 
 void NodeDevices::close() {

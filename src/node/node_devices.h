@@ -38,6 +38,8 @@ class NodeDevices {
 
   // Those that are there. `store`: who this node is, if it is one of several.
   Status open(StoreId store);
+  // The refusal of a device with shard 0 at any other kind of node.
+  static Status of_single_server();
   void close();
   // This node is to have a copy of that one. kNoSpace, kUnavailable: it cannot now.
   Status host(const ClusterShard& shard);

@@ -1,0 +1,212 @@
+// See storage_role.h.
+#include "node/cluster/storage_role.h"
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "base/log.h"
+#include "engine/renamed_engine.h"
+#include "gateway/gateway.h"
+
+namespace holdfast {
+namespace {
+
+// What a cluster can begin with. Its databases are never swapped, and its feeds are in database 0.
+Status check_first_shard(Keyspace& keyspace) {
+  if (Coordinator::keeps(keyspace)) {
+    return Status::invalid("this store is a coordinator's; start it with mode: coordinator");
+  }
+  for (DbId db = 0; db < kDbCount; ++db) {
+    if (keyspace.logical(db) == db || (db != 0 && keyspace.size(db) == 0)) continue;
+    return Status::invalid("databases were swapped: as a single server, run SWAPDB " +
+                           std::to_string(db) + " " + std::to_string(keyspace.logical(db)) +
+                           " first");
+  }
+  for (const Feed& feed : keyspace.catalog().feeds()) {
+    if (feed.db == 0) continue;
+    return Status::invalid(
+        "a cluster keeps feeds in database 0: as a single server, run FEED DROP " + feed.name +
+        " first");
+  }
+  return {};
+}
+
+}  // namespace
+
+StorageRole::StorageRole(const NodeSystem& system, Options& options, SetAside& set_aside,
+                         Hooks hooks)
+    : NodeRole(system, options, std::move(hooks)),
+      agent_(system, options, agent_hooks()),
+      left_copies_(system.reactor, set_aside, left_hooks()),
+      shards_(system.random.next(), true),
+      devices_(system, options, &agent_, hooks_.start_anew) {}
+
+ClusterAgent::Hooks StorageRole::agent_hooks() {
+  ClusterAgent::Hooks hooks;
+  hooks.host = [this](const ClusterShard& shard) { host(shard); };
+  hooks.let_go = [this](ShardId id, Epoch epoch, bool may_be_last) {
+    let_go(id, epoch, may_be_last);
+  };
+  hooks.look_at_devices = [this](const ClusterMap& map) { devices_.look_at(map); };
+  hooks.map_changed = [this](const ClusterMap& map) {
+    assign_slots(false);
+    if (system_.gateway != nullptr) system_.gateway->set_map(map);
+  };
+  hooks.slots_changed = [this] { assign_slots(true); };
+  hooks.commands = [this] { return server_->stats().commands_processed; };
+  hooks.busy = [this](NodeId node) {
+    if (system_.gateway != nullptr) system_.gateway->is_busy(agent_.client_address(node));
+  };
+  hooks.published = [this](const Published& message) {
+    server_->front().published_elsewhere(message);
+  };
+  hooks.write_failed = hooks_.write_failed;
+  return hooks;
+}
+
+LeftCopies::Hooks StorageRole::left_hooks() {
+  LeftCopies::Hooks hooks;
+  hooks.is_kept = [this](uint64_t revision) { return agent_.has_kept(revision); };
+  hooks.forgotten = [this] {
+    if (!hooks_.stopping()) agent_.host_missing();
+  };
+  return hooks;
+}
+
+void StorageRole::add_hooks(ServerHooks& hooks) {
+  hooks.moved_to = [this](SlotId slot) { return agent_.address_of(slot); };
+  hooks.cluster_map = [this] { return &agent_.map(); };
+  hooks.cluster_self = [this] { return agent_.self(); };
+  hooks.publish = [this](const Published& message) { return agent_.publish(message); };
+}
+
+std::vector<Shard*> StorageRole::hosted() const {
+  std::vector<Shard*> all;
+  all.reserve(hosted_.size());
+  for (const auto& [id, each] : hosted_) all.push_back(each.shard.get());
+  return all;
+}
+
+// --- the start ---
+
+// A cluster can begin with the store of a single server: its data are shard 1 from then on.
+Result<std::vector<RecoveredShard>> StorageRole::open(Engine& engine) {
+  engine_ = &engine;
+  Result<std::vector<RecoveredShard>> found = open_store(engine, 1, true);
+  if (!found.ok()) return found;
+  for (RecoveredShard& shard : found.value()) {
+    if (shard.shard != 0 || !is_used(shard)) continue;
+    if (!begins_cluster(shard.hard_state) && !has_kept_map()) {
+      return wrong_store(
+          "a coordinator's, or that of a group's member; start it with the mode that it was made "
+          "with. A cluster begins with a group's data if you make a single server of it first: "
+          "docs/GROUPS.md, \"From one server to three, and back\"");
+    }
+    was_made_single_ = true;
+    shard.shard = 1;
+  }
+  if (was_made_single_) {
+    std::erase_if(found.value(), [](const auto& each) { return each.shard == 0; });
+  }
+  return found;
+}
+
+// A single server's store has promised nobody anything, or only itself.
+bool StorageRole::begins_cluster(const HardState& promise) const {
+  return promise.promised_epoch == 0 || promise.voted_for == engine_->identity();
+}
+
+Status StorageRole::recover(const std::vector<RecoveredShard>& found) {
+  for (const RecoveredShard& shard : found) {
+    const bool forgotten =
+        shard.last_seq == 0 && shard.checkpoint.state.empty() && shard.hard_state == HardState();
+    if (forgotten) continue;
+    if (Status loaded = host(shard); !loaded.ok()) return loaded;
+  }
+  if (Status opened = devices_.open(engine_->identity()); !opened.ok()) return opened;
+  for (Shard* shard : devices_.shards()) {
+    if (shard->id() == 0) return NodeDevices::of_single_server();
+    agent_.add_device(*shard);
+  }
+  return {};
+}
+
+Status StorageRole::join(Server& server) {
+  server_ = &server;
+  const std::vector<Address> addresses = server.addresses();
+  std::string announced = options_.cluster_announce;
+  if (announced.empty() && !addresses.empty()) announced = addresses[0].to_string();
+  Status started = agent_.start(engine_->identity(), announced);
+  if (started.ok() && system_.joined) system_.joined();
+  return started;
+}
+
+// --- shards that come and go ---
+
+Status StorageRole::host(const RecoveredShard& found) {
+  HostedShard& copy = hosted_[found.shard];
+  const bool renamed = was_made_single_ && found.shard == 1;
+  if (renamed) copy.engine = std::make_unique<RenamedEngine>(*engine_, 0);
+  const bool joins = renamed && begins_cluster(found.hard_state);
+  ShardOptions shard;
+  shard.was_single = joins;
+  shard.shares_store = true;
+  Status status = hooks_.load(found, std::move(shard), copy);
+  if (status.ok() && joins) status = check_first_shard(*copy.keyspace);
+  if (!status.ok()) return status;
+  agent_.add(found.shard, *copy.shard);
+  shards_.add(*copy.shard);
+  return {};
+}
+
+void StorageRole::host(const ClusterShard& shard) {
+  if (left_copies_.on_device(shard.id)) return;  // then this is asked again
+  const Status hosted =
+      shard.is_device() ? devices_.host(shard) : host(recovered_shard({}, shard.id));
+  // There is no room, or the files of a copy that this node had before are still being removed.
+  const bool later = hosted.code() == Code::kNoSpace || hosted.code() == Code::kUnavailable;
+  if (shard.is_device() && later) {
+    log_warning("a copy cannot be made yet",
+                {{"of", device_text(shard.device)}, {"reason", hosted.message()}});
+    constexpr int64_t kAgainMs = 10'000;
+    if (std::exchange(awaits_room_, true)) return;
+    system_.reactor.run_after(kAgainMs, lifetime_.guard([this] {
+      awaits_room_ = false;
+      agent_.host_missing();
+    }));
+  } else if (!hosted.ok()) {
+    hooks_.cannot_open(hosted);
+  }
+}
+
+// Others serve its slots from now on. What is not committed here does not matter.
+void StorageRole::let_go(ShardId id, Epoch epoch, bool may_be_last) {
+  HostedShard copy = std::move(hosted_.extract(id).mapped());
+  Shard& shard = *copy.shard;
+  log_info("this node has no copy any more", {{"shard", uint64_t{id}}});
+  shard.events().on_outdated = {};
+  left_copies_.take(std::move(copy), epoch, agent_.map().revision, may_be_last);
+  agent_.drop(id);
+  shards_.remove(shard);
+  assign_slots(true);
+}
+
+// Of two shards here that have a slot, one does not know yet that it has gone: the newer move
+// counts.
+void StorageRole::assign_slots(bool always) {
+  std::vector<std::pair<MoveId, Shards::Assigned>> held;
+  for (const auto& [id, hosted] : hosted_) {
+    if (shards_.find(id) == nullptr) continue;  // it is being made
+    for (const HeldSlots& each : agent_.slots_of(id)) {
+      held.push_back({each.since, {hosted.shard.get(), each.slots}});
+    }
+  }
+  std::ranges::stable_sort(held, {}, [](const auto& each) { return each.first; });
+  std::vector<Shards::Assigned> all;
+  for (const auto& [since, each] : held) all.push_back(each);
+  shards_.assign(all, always);
+}
+
+}  // namespace holdfast
