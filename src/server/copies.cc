@@ -65,7 +65,7 @@ std::vector<Copy> connected_copies(Server& server) {
 }
 
 std::string group_members(Server& server) {
-  const Shard* shard = server.shards().in_cluster() ? nullptr : server.shards().only();
+  const Shard* shard = server.shards().only();
   if (shard == nullptr || shard->replica() == nullptr) return {};
   std::string members;
   for (const Member& member : shard->replica()->core().membership().voters) {

@@ -83,12 +83,12 @@ Route Router::route_to_device(const Command& container, std::span<const std::str
   const Devices* devices = command->has(kOnWal) ? static_cast<Devices*>(hooks_.wal)
                                                 : static_cast<Devices*>(hooks_.volumes);
   Device* here = devices == nullptr ? nullptr : devices->find_any(args[2]);
-  const ClusterShard* elsewhere = nullptr;
-  if (here == nullptr && shards_.in_cluster()) elsewhere = hooks_.cluster_map()->device(args[2]);
+  if (!shards_.in_cluster()) return here == nullptr ? route : Route{.shard = &here->shard()};
+  const int slot = slot_of(args[2]);
+  if (here != nullptr) return {.shard = &here->shard(), .slot = slot};
+  const ClusterShard* elsewhere = hooks_.cluster_map()->device(args[2]);
   const auto kind = command->has(kOnWal) ? DeviceRecord::kWal : DeviceRecord::kVolume;
-  if (here == nullptr && (elsewhere == nullptr || elsewhere->device.kind != kind)) return route;
-  return {.shard = here == nullptr ? nullptr : &here->shard(),
-          .slot = shards_.in_cluster() ? int{slot_of(args[2])} : Route::kNoSlot};
+  return elsewhere != nullptr && elsewhere->device.kind == kind ? Route{.slot = slot} : route;
 }
 
 std::vector<Shard*> Router::hosted_shards() const {
@@ -152,13 +152,12 @@ std::string Router::moved(const Route& route, const Command& command,
     if (elsewhere && hooks_.client_address) address = hooks_.client_address(leader.node);
   }
   int slot = route.slot;
-  if (shards_.in_cluster()) {
-    if (address.empty()) address = served_at(hooks_, static_cast<SlotId>(slot));
-  } else {
+  if (slot == Route::kNoSlot) {
     std::vector<FoundKey> keys;
     find_keys(command.spec, args, &keys);
     slot = keys.empty() ? 0 : slot_of(args[keys[0].index]);
   }
+  if (address.empty()) address = served_at(hooks_, static_cast<SlotId>(slot));
   if (address.empty()) return std::string(errors::kNotServed);
   return errors::moved(slot, address);
 }

@@ -20,8 +20,7 @@ std::string Session::trace_refusal(const Command& command, const Route& route) {
   }
   const uint32_t flags = effective_flags(command);
   const bool works_on_data = (flags & (kWrite | kReadonly | kNoMandatoryKeys)) != 0;
-  const bool on_one_shard = !server_.shards().in_cluster() || route.shard != nullptr;
-  if (!works_on_data || command.has(kBlocking) || !on_one_shard) {
+  if (!works_on_data || command.has(kBlocking) || route.shard == nullptr) {
     return "ERR TRACE takes commands on keys of one shard that do not block";
   }
   return {};

@@ -99,7 +99,7 @@ void no_touch(Call& c) { set_switch(c, &c.client.settings.no_touch); }
 void import_source(CommandContext& c) {
   if (!c.is(2, "ON") && !c.is(2, "OFF")) return c.fail();
   if (c.server.follows()) return c.fail(errors::kFollows);
-  if (c.server.shards().only() == nullptr || c.server.shards().in_cluster()) {
+  if (c.server.shards().only() == nullptr) {
     return c.fail("ERR a node of a cluster takes no commands of others");
   }
   c.origin.source = c.is(2, "ON") ? std::make_shared<SourceStream>() : nullptr;

@@ -94,11 +94,13 @@ void feed_create(CommandContext& c) {
     if (!c.number_from(i + 1, length ? 1 : 0, errors::kNotPositive, &value)) return;
   }
   if (feed.value_bytes > kMostValueBytes) return c.fail("ERR VALUES is up to 16 MB");
-  if (c.server.shards().in_cluster() && feed.name.find('{') != std::string::npos) {
-    return c.fail("ERR in a cluster the name of a feed has no '{': each shard adds its own tag");
-  }
-  if (c.server.shards().spreads(0) && c.db() != 0) {
-    return c.fail("ERR in a cluster the streams of feeds are in database 0: SELECT 0 first");
+  if (c.server.shards().in_cluster()) {
+    if (feed.name.find('{') != std::string::npos) {
+      return c.fail("ERR in a cluster the name of a feed has no '{': each shard adds its own tag");
+    }
+    if (c.db() != 0) {
+      return c.fail("ERR in a cluster the streams of feeds are in database 0: SELECT 0 first");
+    }
   }
   if (!may_change_feeds(c)) return;
   if (const std::string node = who_is_too_old(c); !node.empty()) {

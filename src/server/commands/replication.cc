@@ -81,7 +81,7 @@ void replica_of(CommandContext& c) {
     return c.fail("ERR Invalid master port");
   }
   const Shard* only = c.server.shards().only();
-  if (only == nullptr || c.server.shards().in_cluster()) {
+  if (only == nullptr) {
     return c.fail("ERR a cluster cannot follow another server: `holdfast import` takes its file");
   }
   if (!only->serves() || !only->accepts_writes()) {

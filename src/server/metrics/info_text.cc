@@ -520,8 +520,7 @@ void keyspace_section(const FigureSource& s, MetricSheet& t) {
   for (int number = 0; number < kDbCount; ++number) {
     uint64_t keys = 0, expires = 0;
     double ttl_ms = 0;
-    for (Shard* shard : s.shards.all()) {
-      if (s.shards.in_cluster() && !shard->serves()) continue;
+    for (Shard* shard : s.shards.served()) {
       const Keyspace& keyspace = shard->keyspace();
       const DbId db = keyspace.physical(number);
       const uint64_t expiring = keyspace.size_with_expiry(db);

@@ -36,11 +36,16 @@ void volume_create(CommandContext& c) {
   if (size_argument(c, 3, &volume.bytes)) make_device(c, volume);
 }
 
+// The volume of a single server, or null. A copy on a storage node is not that node's own.
+Volume* own_volume(CommandContext& c, std::string_view name) {
+  const Volumes* own = c.server.shards().in_cluster() ? nullptr : c.server.hooks().volumes;
+  return own == nullptr ? nullptr : own->find(name);
+}
+
 void resize(CommandContext& c) {
   DeviceRecord volume{DeviceRecord::kVolume, std::string(c.args[2])};
   if (!size_argument(c, 3, &volume.bytes)) return;
-  Volumes* own = c.server.shards().in_cluster() ? nullptr : c.server.hooks().volumes;
-  Volume* here = own == nullptr ? nullptr : own->find(volume.name);
+  Volume* here = own_volume(c, volume.name);
   if (here != nullptr && volume.bytes > here->bytes()) erase_behind_end(*here, c.now_ms);
   resize_device(c, volume);
 }
@@ -58,8 +63,7 @@ void volume_list(CommandContext& c) {
     facts.text("name", each.name);
     facts.number("size", each.bytes);
     // In a cluster the primary knows, which may be elsewhere.
-    const bool own = !c.server.shards().in_cluster() && c.server.hooks().admin == nullptr;
-    if (own) facts.number("used", c.server.hooks().volumes->find(each.name)->used_bytes());
+    if (Volume* own = own_volume(c, each.name)) facts.number("used", own->used_bytes());
     facts.end();
   }
 }
