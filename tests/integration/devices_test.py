@@ -225,8 +225,6 @@ def test_who_uses_a_device_that_is_dropped():
         cluster.admin("VOLUME", "CREATE", "disk", "1mb")
         writer, reader, other = (cluster.client("g1", timeout=20) for _ in range(3))
         check("no such volume" in other.error("VOLUME", "READ", "streams", 0, 10), "a log is none")
-        for command in (("WAL", "DROP", "streams"), ("VOLUME", "CREATE", "x", "1mb")):
-            check("redis-cli -c" in other.error(*command), "who does it is told")
         # A client that waits holds up nobody, and stays connected to a node that leads only this.
         waited = []
         waits = threading.Thread(
@@ -254,7 +252,7 @@ def test_who_uses_a_device_that_is_dropped():
         writes = threading.Thread(target=write)
         writes.start()
         time.sleep(0.3)
-        check_equal(cluster.admin("WAL", "DROP", "streams"), "OK")
+        check_equal(other("WAL", "DROP", "streams"), "OK")
         writes.join(timeout=60)
         check(not writes.is_alive(), "the writer hangs")
         for i in range(50):
