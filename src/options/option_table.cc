@@ -259,8 +259,9 @@ const OptionSpec kTable[] = {
 
     {integer(&O::machine_processes, 1, 64), "machine.processes", "", "processes", kAtStart,
      "Above 1, a single server spreads its keys over this many processes behind resp.port, and "
-     "they share memory.limit. Applications then see a cluster: only database 0, and "
-     "transactions and scripts within one slot."},
+     "they share memory.limit. In database 0, transactions and scripts must then stay within one "
+     "slot. If the option is not set, the server keeps the number that data.dir was last used "
+     "with."},
 
     {integer(&O::poll_us, 0, 1000), "reactor.poll_us", "", "us", kAtStart,
      "How long the server polls for the next request before it sleeps, provided that recent "

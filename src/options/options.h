@@ -72,6 +72,7 @@ struct Options {
   std::string resp_previous_password;  // empty: none
   std::string resp_acl_file;           // empty: none
   bool resp_shared_users = true;
+  bool shared_settings = true;  // false only while machine.processes changes (machine_data.h)
   // Users that a redis.conf names, each as a line of an ACL file without its first word.
   std::vector<std::string> users;
   uint64_t resp_acl_log_max_len = 128;

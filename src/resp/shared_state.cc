@@ -64,6 +64,7 @@ std::vector<const OptionSpec*> apply_settings(const SharedState::Entries& before
                                               const SharedState::Entries& settings,
                                               Options& options) {
   std::vector<const OptionSpec*> changed;
+  if (!options.shared_settings) return changed;
   for (const auto& [name, value] : settings) {
     const auto old = before.find(name);
     if (old != before.end() && old->second == value) continue;
