@@ -38,6 +38,7 @@
 namespace holdfast {
 
 class Gateway;
+class WholeCopy;
 
 inline constexpr std::string_view kSeveralSlots =
     "CROSSSLOT Keys in request don't hash to the same slot. A cluster runs a transaction on one "
@@ -176,6 +177,8 @@ class GatewaySession final : public FrontClient, public ReplySink {
   void watch(CommandArgs keys);
   void drop_watch();
   void wait_for_copies();
+
+  std::shared_ptr<WholeCopy> whole_copy;  // see whole_copy.h; null before REPLCONF or SYNC
 
   Subscriber& subscriber();
   // SUBSCRIBE waits for nodes and then runs again; nothing else runs meanwhile.

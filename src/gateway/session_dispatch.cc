@@ -8,6 +8,7 @@
 #include "gateway/session.h"
 #include "gateway/spread_pop.h"
 #include "gateway/waits.h"
+#include "gateway/whole_copy.h"
 #include "resp/protocol/append_command.h"
 #include "resp/protocol/errors.h"
 #include "server/commands/data/collection_scan.h"
@@ -197,6 +198,7 @@ bool GatewaySession::run_plan(const Command& command, const CommandPlan& plan, C
       }
       return !runs_again();
     default:
+      if (serve_whole_copy(*this, command, args)) return !runs_again();
       return refused(&command, "ERR '" + command.full_name +
                                    "' is not possible through a gateway: ask a node");
   }
