@@ -23,10 +23,13 @@ Result<std::unique_ptr<HttpServer>> open_http(const NodeSystem& system, const Op
   };
   server->on("/live", live, HttpAccess::kOpen);
   server->on("/ready", ready, HttpAccess::kOpen);
-  server->on("/metrics", [add_metrics = std::move(pages.add_metrics)](const HttpRequest&) {
+  const MachineNode* whole = options.mode == Mode::kCoordinator ? system.machine : nullptr;
+  server->on("/metrics", [add_metrics = std::move(pages.add_metrics), whole](const HttpRequest&) {
     MetricSheet sheet(MetricSheet::Form::kPrometheus);
     add_metrics(sheet);
-    return HttpAnswer{.type = MetricSheet::kHttpType, .body = sheet.text()};
+    std::string page = sheet.text();
+    if (whole != nullptr) page = whole->figures->whole_metrics(page, whole->common.resp_port);
+    return HttpAnswer{.type = MetricSheet::kHttpType, .body = std::move(page)};
   });
   const Status bound =
       bind_each(options.http_bind, options.http_port, "http.port",

@@ -14,7 +14,9 @@
 #include "base/net/libevent_net.h"
 #include "gateway/gateway.h"
 #include "node/info_reply.h"
+#include "node/machine/summed_metrics.h"
 #include "server/metrics/info_text.h"
+#include "server/metrics/server_metrics.h"
 #include "server/server.h"
 
 namespace holdfast {
@@ -22,27 +24,41 @@ namespace {
 
 struct SummedFigure {
   std::string_view name;
+  std::string_view metric = {};  // at /metrics, if the nodes' pages do not add up to it
   int decimals = 0;
 };
 constexpr auto kSummedFigures = std::to_array<SummedFigure>({
-    {"connected_clients"},
-    {"rejected_connections"},
-    {"total_connections_received"},
+    {"connected_clients", "redis_connected_clients"},
+    {"rejected_connections", "redis_rejected_connections_total"},
+    {"total_connections_received", "redis_connections_received_total"},
     {"blocked_clients"},
     {"total_commands_processed"},
     {"instantaneous_ops_per_sec"},
     {"total_net_input_bytes"},
     {"total_net_output_bytes"},
-    {"expired_keys"},
-    {"evicted_keys"},
-    {"keyspace_hits"},
-    {"keyspace_misses"},
-    {"used_cpu_sys", 6},
-    {"used_cpu_user", 6},
+    {"used_cpu_sys", {}, 6},
+    {"used_cpu_user", {}, 6},
 });
 
 double figure_in(std::string_view info, std::string_view name) {
   return std::strtod(std::string(info_field(info, name)).c_str(), nullptr);
+}
+
+// Changes a label of redis_instance_info, which one of the nodes has written.
+void relabel(std::string* page, const std::string& label, int value) {
+  const size_t at = page->find("," + label + "=\"", page->find("\nredis_instance_info{"));
+  if (at == std::string::npos) return;
+  const size_t begin = at + label.size() + 3;
+  page->replace(begin, page->find('"', begin) - begin, std::to_string(value));
+}
+
+// Runs `task` now and after each period, until `lifetime` ends.
+void repeat(Gateway& gateway, const Lifetime& lifetime, int64_t period_ms,
+            const std::function<void()>& task) {
+  task();
+  gateway.run_after(period_ms, lifetime.guard([&gateway, &lifetime, period_ms, task] {
+    repeat(gateway, lifetime, period_ms, task);
+  }));
 }
 
 void* map_shared(size_t bytes) {
@@ -58,11 +74,19 @@ struct MachineFigures::Row {
   static_assert(std::atomic<double>::is_always_lock_free);
   std::array<std::atomic<double>, kSummedFigures.size()> values;
   std::atomic<bool> ready;
+
+  // Readers take pages[published % 2], while the node writes the other one.
+  struct Page {
+    size_t size;
+    std::array<char, 1 << 20> bytes;  // only what is written takes memory
+  };
+  std::atomic<uint64_t> published;
+  std::array<Page, 2> pages;
 };
 
 MachineFigures::MachineFigures(size_t nodes)
     : nodes_(nodes), rows_(static_cast<Row*>(map_shared(nodes * sizeof(Row)))) {
-  std::uninitialized_value_construct_n(rows_, nodes_);
+  std::uninitialized_default_construct_n(rows_, nodes_);  // the mapping is full of zeros
 }
 
 MachineFigures::~MachineFigures() { ::munmap(rows_, nodes_ * sizeof(Row)); }
@@ -85,22 +109,61 @@ void MachineFigures::publish(size_t node, Server& server, Gateway& gateway) {
   }
 }
 
-std::string MachineFigures::with_sums(std::string_view info) const {
+double MachineFigures::sum_of(size_t figure) const {
+  double sum = 0;
+  for (size_t node = 0; node < nodes_; ++node) sum += rows_[node].values[figure];
+  return sum;
+}
+
+std::string MachineFigures::with_sums(std::string_view info, uint64_t memory_limit) const {
   std::string text(info);
   const auto replace = [&text](std::string_view name, const std::string& value) {
     const std::string_view own = info_field(text, name);
     if (!own.empty()) text.replace(own.data() - text.data(), own.size(), value);
   };
   for (size_t i = 0; i < kSummedFigures.size(); ++i) {
-    double sum = 0;
-    for (size_t node = 0; node < nodes_; ++node) sum += rows_[node].values[i];
-    replace(kSummedFigures[i].name, fmt::format("{:.{}f}", sum, kSummedFigures[i].decimals));
+    replace(kSummedFigures[i].name, fmt::format("{:.{}f}", sum_of(i), kSummedFigures[i].decimals));
   }
+  replace("maxmemory", std::to_string(memory_limit));  // the shares of the nodes are rounded
   replace("process_id", std::to_string(::getppid()));  // the one to send signals to
   if (const std::string why = why_not_ready(); !why.empty()) {
     replace("readiness", "not ready: " + why);
   }
   return text;
+}
+
+void MachineFigures::publish_metrics(size_t node, std::string_view page) {
+  Row& row = rows_[node];
+  Row::Page& next = row.pages[(row.published + 1) % 2];
+  if (page.size() > next.bytes.size())
+    page = page.substr(0, page.rfind("# HELP ", next.bytes.size()));
+  next.size = page.copy(next.bytes.data(), next.bytes.size());
+  ++row.published;
+}
+
+std::string MachineFigures::metrics_of(size_t node) const {
+  Row& row = rows_[node];
+  while (true) {
+    const uint64_t published = row.published;
+    const Row::Page& page = row.pages[published % 2];
+    std::string text(page.bytes.data(), page.size);
+    if (row.published.fetch_add(0) == published) return text;  // unlike a load, it follows the copy
+  }
+}
+
+// A node that is down counts with its last page, so that sums do not dip until it is back.
+std::string MachineFigures::whole_metrics(std::string_view own, uint16_t port) const {
+  std::vector<std::string> pages;
+  for (size_t node = 0; node < nodes_; ++node) pages.push_back(metrics_of(node));
+  std::map<std::string_view, double> given = {{"holdfast_ready", why_not_ready().empty() ? 1 : 0},
+                                              {"redis_process_id", ::getppid()}};
+  for (size_t i = 0; i < kSummedFigures.size(); ++i) {
+    if (!kSummedFigures[i].metric.empty()) given[kSummedFigures[i].metric] = sum_of(i);
+  }
+  std::string page = summed_metrics(pages, own, given);
+  relabel(&page, "tcp_port", port);
+  relabel(&page, "process_id", ::getppid());
+  return page;
 }
 
 void MachineFigures::set_ready(size_t node, bool ready) { rows_[node].ready = ready; }
@@ -119,14 +182,17 @@ void MachineNode::prepare(LibeventNet& net) const {
 }
 
 void MachineNode::share_figures(Server& server, Gateway& gateway, const Lifetime& lifetime) const {
-  constexpr int64_t kPublishMs = 250;
-  figures->publish(index, server, gateway);
   gateway.edit_info = lifetime.guard([&, this](std::string* info) {
     figures->publish(index, server, gateway);
-    *info = figures->with_sums(*info);
+    *info = figures->with_sums(*info, gateway.shown_options().memory_limit);
   });
-  gateway.run_after(kPublishMs,
-                    lifetime.guard([&, this] { share_figures(server, gateway, lifetime); }));
+  repeat(gateway, lifetime, 250, [&, this] { figures->publish(index, server, gateway); });
+  if (common.http_port == 0) return;
+  repeat(gateway, lifetime, 1000, [&, this] {
+    MetricSheet sheet(MetricSheet::Form::kPrometheus);
+    add_server_metrics(&server, sheet, [&] { gateway.add_own_section(sheet); });
+    figures->publish_metrics(index, sheet.text());
+  });
 }
 
 bool MachineNode::is_ready(Server& server, Gateway& gateway) {

@@ -17,8 +17,9 @@ class Gateway;
 class LibeventNet;
 class Server;
 
-// The INFO figures of all nodes, in memory that their processes share. Each node publishes its own,
-// and the INFO of any gateway shows the sums. The parent publishes which nodes are ready.
+// The figures of all nodes, in memory that their processes share. Each node publishes its own, and
+// the parent publishes which nodes are ready. Gateways add up INFO by themselves, but they miss the
+// processors' time, and the cluster clients at the nodes' own ports.
 class MachineFigures {
  public:
   explicit MachineFigures(size_t nodes);
@@ -29,7 +30,10 @@ class MachineFigures {
   // `node` counts from 0.
   void publish(size_t node, Server& server, Gateway& gateway);
   // Returns a gateway's INFO with the sums in place of its own figures.
-  std::string with_sums(std::string_view info) const;
+  std::string with_sums(std::string_view info, uint64_t memory_limit) const;
+  void publish_metrics(size_t node, std::string_view page);
+  // Returns /metrics of the whole server, given the coordinator's own page.
+  std::string whole_metrics(std::string_view own, uint16_t port) const;
 
   void set_ready(size_t node, bool ready);
   // Returns an empty string if all nodes are ready.
@@ -37,6 +41,9 @@ class MachineFigures {
 
  private:
   struct Row;
+
+  double sum_of(size_t figure) const;
+  std::string metrics_of(size_t node) const;
 
   const size_t nodes_;
   Row* const rows_;

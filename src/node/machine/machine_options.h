@@ -2,8 +2,9 @@
 //
 // Node N, from 1, listens for cluster clients on the Nth port after resp.port, and has its own
 // /metrics on the Nth port after http.port. Ports that the configuration uses are skipped. The
-// coordinator has http.port itself. Its port for operators and all links between the processes are
-// on 127.0.0.1, and links need a secret that is chosen at each start.
+// coordinator has http.port itself, and answers there for the whole server. Its port for operators
+// and all links between the processes are on 127.0.0.1, and links need a secret that is chosen at
+// each start.
 #pragma once
 
 #include <string>
