@@ -4,8 +4,12 @@
 
 #include "base/io/real_disk.h"
 #include "base/net/tls_context.h"
+#include "base/text/quoted.h"
+#include "cli/machine_data.h"
+#include "cli/shared_copy.h"
 #include "cli/tool_output.h"
 #include "cli/tools.h"
+#include "node/machine/machine_layout.h"
 #include "node/machine/machine_options.h"
 #include "options/option_table.h"
 #include "resp/acl/acl.h"
@@ -33,6 +37,35 @@ Status check_certificates(const TlsOptions& options) {
   const auto context = TlsContext::make(options, std::move(files.value()));
   if (!context.ok() || options.links == Demand::kNo) return context.status();
   return check_for_links(*context.value(), options);
+}
+
+// Puts the shared settings of data.dir into `config`, as the server would. Returns comments that
+// list all that is shared.
+std::string take_shared(Disk& disk, Config* config) {
+  Options& options = config->options;
+  if (options.mode == Mode::kGateway || options.mode == Mode::kCoordinator) return {};
+  if (options.engine_type == EngineType::kMem) return {};
+  const uint32_t processes = remembered_processes(disk, options.data_dir);
+  const auto shared = newest_shared(disk, store_directories(options.data_dir, processes));
+  if (!shared.ok()) {
+    config->warnings.push_back("shared settings are not shown: " + shared.status().message());
+    return {};
+  }
+  for (const OptionSpec* option : apply_settings({}, shared.value().settings, options)) {
+    std::string& place = config->places[option];
+    place = fmt::format("shared, wins over {}", place.empty() ? "the default" : place);
+  }
+  std::string lines;
+  for (const auto& [name, value] : shared.value().settings) {
+    lines += fmt::format("#   setting {} {}\n", name, quoted(value, kQuotedBytes));
+  }
+  for (const auto& [name, rules] : shared.value().users) {
+    if (!options.resp_shared_users) break;
+    lines += fmt::format("#   user {}{}\n", name, rules.empty() ? " is deleted" : "");
+  }
+  if (lines.empty()) return {};
+  return "\n# Set through a gateway and kept in data.dir. These win over files and options:\n" +
+         lines;
 }
 
 }  // namespace
@@ -65,6 +98,8 @@ ExitCode run_check(const RunCommand& command) {
   Result<Config> config =
       load_config(command.config_path, command.overrides, nullptr, holdfast_variables());
   if (!config.ok()) return fail(ExitCode::kConfig, config.status().message());
+  const Status fits = remember_processes(&config.value());
+  if (!fits.ok()) return fail(ExitCode::kConfig, fits.message());
   const Status users = check_users(config.value().options);
   if (!users.ok()) return fail(ExitCode::kConfig, "resp.acl_file: " + users.message());
   const Status certificates = check_certificates(config.value().options.tls);
@@ -77,7 +112,8 @@ ExitCode run_check(const RunCommand& command) {
   RealDisk disk;
   const Status data = check_redis_data(disk, config.value());
   if (!data.ok()) config.value().warnings.push_back(data.message());
-  std::fputs(format_config(config.value()).c_str(), stdout);
+  const std::string shared = take_shared(disk, &config.value());
+  std::fputs((format_config(config.value()) + shared).c_str(), stdout);
   return ExitCode::kOk;
 }
 

@@ -203,6 +203,8 @@ void describe_backup(CLI::App& app, Parsed& out) {
                     "Replace existing keys instead of keeping them");
   restore->add_flag("--exact", out.restore.exact,
                     "Replace existing keys, and delete those that are not in the backup");
+  restore->add_flag("--shared", out.restore.shared,
+                    "Also restore the users and settings that were set through a gateway");
   add_path(*to_file, "FILE", out.restore.export_path, "The file to write");
   CLI::Option* no_expiry = to_file->add_flag(
       "--no-field-expiry", out.restore.no_field_expiry,

@@ -5,11 +5,13 @@
 #include "cli/tool_output.h"
 #include "cli/tools.h"
 #include "engine/disk/inspect.h"
+#include "node/machine/machine_layout.h"
 #include "store/effects/entry_text.h"
 
 namespace holdfast {
+namespace {
 
-ExitCode run_inspect(const InspectCommand& command) {
+ExitCode inspect_one(const InspectCommand& command) {
   LibeventReactor reactor;
   RealDisk disk;
   const auto print = [&command](const std::string& line) {
@@ -31,6 +33,25 @@ ExitCode run_inspect(const InspectCommand& command) {
         found.log_blocks, found.problems.size());
   }
   return found.problems.empty() ? ExitCode::kOk : ExitCode::kDataError;
+}
+
+}  // namespace
+
+// Damage in one store counts for more than another store that cannot be opened.
+ExitCode run_inspect(const InspectCommand& command) {
+  RealDisk disk;
+  const Result<uint32_t> processes = processes_of_stores(disk, command.directory);
+  if (!processes.ok() || processes.value() <= 1) return inspect_one(command);
+  ExitCode worst = ExitCode::kOk;
+  InspectCommand one = command;
+  for (const std::string& store : store_directories(command.directory, processes.value())) {
+    one.directory = store;
+    if (!command.quiet) say("== {}", store);
+    const ExitCode code =
+        disk.exists(store) ? inspect_one(one) : fail(ExitCode::kDataError, store + " is missing");
+    if (code != ExitCode::kOk && worst != ExitCode::kDataError) worst = code;
+  }
+  return worst;
 }
 
 }  // namespace holdfast

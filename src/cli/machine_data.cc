@@ -10,10 +10,11 @@
 #include "base/io/real_disk.h"
 #include "cli/backup/backup_origin.h"
 #include "cli/backup/scratch_server.h"
+#include "cli/shared_copy.h"
 #include "cli/tools.h"
 #include "node/machine/machine.h"
 #include "node/machine/machine_layout.h"
-#include "server/metrics/metrics.h"
+#include "node/machine/machine_options.h"
 
 namespace holdfast {
 namespace {
@@ -25,6 +26,7 @@ class PrivateServer {
     Options options;
     options.machine_processes = processes;
     options.resp_port = 0;
+    options.resp_shared_users = options.shared_settings = false;
     options.resp_password = choice_.password = random_secret();
     options.resp_max_bulk_bytes =
         std::max(options.resp_max_bulk_bytes, configured.resp_max_bulk_bytes);
@@ -56,20 +58,10 @@ class PrivateServer {
   ServerChoice choice_;
 };
 
-// Refuses data that a copy of database 0 would leave behind.
+// Refuses data that a copy of the keys would leave behind.
 Status check_convertible(const ServerChoice& server,
                          const std::vector<ShardFinder::Found>& shards) {
-  const auto client = connect_to(server);
-  if (!client.ok()) return client.status();
-  const Result<RespValue> info = client.value()->ask_ok({"INFO", "keyspace"});
-  if (!info.ok()) return info.status();
-  for (const auto& [database, keys] : info_fields(info.value().text)) {
-    if (database == "db0") continue;
-    return Status::invalid(fmt::format(
-        "several processes have only database 0, and there are keys in {}; move or delete them",
-        database));
-  }
-  const Result<BackupOrigin> origin = ask_origin(shards, client.value()->credentials());
+  const Result<BackupOrigin> origin = ask_origin(shards, server.credentials().value());
   if (!origin.ok() || origin.value().besides.empty()) return origin.status();
   return Status::invalid(
       fmt::format("feeds, WAL devices and volumes are not copied; drop these: {}",
@@ -110,13 +102,17 @@ Status copy_and_verify(const Options& options, uint32_t before, const std::strin
   return status.ok() ? from.stop() : status;
 }
 
-Status convert(Disk& disk, const Options& options, uint32_t before) {
+Status convert(Disk& disk, Options options, uint32_t before) {
   if (options.mode != Mode::kStandalone) return Status::invalid("mode is not standalone");
   if (options.engine_type != EngineType::kDisk || disk.exists(options.data_dir + "/CURRENT")) {
     return Status::invalid("only engine.type disk is converted; use holdfast backup and restore");
   }
   log_info("machine.processes has changed: copying the data",
            {{"from", before}, {"to", options.machine_processes}});
+  // Limits that were changed at the common port count for the copy, too.
+  const std::vector<std::string> old_stores = store_directories(options.data_dir, before);
+  const Result<SharedState> shared = newest_shared(disk, old_stores);
+  if (shared.ok()) apply_settings({}, shared.value().settings, options);
   // A conversion may end at any point. The handler is for process 1, which has no default action.
   for (const int number : {SIGTERM, SIGINT}) std::signal(number, [](int) { ::_exit(0); });
   std::signal(SIGHUP, SIG_IGN);
@@ -129,20 +125,43 @@ Status convert(Disk& disk, const Options& options, uint32_t before) {
   std::fflush(stdout);
   ::dup2(output, STDOUT_FILENO);
   ::close(output);
-  return copied;
+  if (!copied.ok()) return copied;
+  return copy_shared(disk, old_stores,
+                     store_directories(new_dir.value(), options.machine_processes));
+}
+
+bool keeps_stores(const Options& options) {
+  return options.mode != Mode::kGateway && options.engine_type != EngineType::kMem;
 }
 
 }  // namespace
 
+Status remember_processes(Config* config) {
+  Options& options = config->options;
+  if (config->is_set("machine.processes") || !keeps_stores(options)) return {};
+  RealDisk disk;
+  const uint32_t processes = remembered_processes(disk, options.data_dir);
+  if (processes <= 1) return {};
+  const OptionSpec* option = find_option("machine.processes");
+  Status status = option->set(options, std::to_string(processes));
+  config->places[option] = "as data.dir was last used";
+  if (status.ok()) status = check_machine(options);
+  if (status.ok()) return {};
+  return Status::invalid(fmt::format(
+      "{}. The data in {} is for {} processes; to convert it, start once with machine.processes: 1",
+      status.message(), options.data_dir, processes));
+}
+
 Status MachineData::prepare(const Options& options) {
-  if (options.mode == Mode::kGateway || options.engine_type == EngineType::kMem) return {};
+  if (!keeps_stores(options)) return {};
   RealDisk disk;
   const std::string& dir = options.data_dir;
   const uint32_t wanted = options.machine_processes;
   if (wanted == 1 && !has_conversion(disk, dir)) {
     const Result<uint32_t> found = processes_of_stores(disk, dir);
     // The node reports a directory that it cannot read.
-    if (found.ok() ? found.value() <= 1 : found.status().code() != Code::kInvalid) return {};
+    if (found.ok() && found.value() <= 1) return guard_stores(disk, dir, 1);
+    if (!found.ok() && found.status().code() != Code::kInvalid) return {};
   }
   if (const Status made = disk.make_directory(dir); !made.ok()) {
     return {made.code(), "data.dir " + dir + ": " + made.message()};
@@ -153,7 +172,8 @@ Status MachineData::prepare(const Options& options) {
 
   if (const Status finished = finish_conversion(disk, dir); !finished.ok()) return finished;
   const Result<uint32_t> before = processes_of_stores(disk, dir);
-  if (!before.ok() || before.value() == wanted || before.value() == 0) return before.status();
+  if (!before.ok()) return before.status();
+  if (before.value() == wanted || before.value() == 0) return guard_stores(disk, dir, wanted);
   if (const Status copied = convert(disk, options, before.value()); !copied.ok()) {
     (void)finish_conversion(disk, dir);  // frees the space; the next start would, too
     return {copied.code(),
@@ -161,8 +181,11 @@ Status MachineData::prepare(const Options& options) {
                         "unchanged, and is served with machine.processes: {0}",
                         before.value(), wanted, copied.message())};
   }
-  const Status committed = commit_conversion(disk, dir);
-  return committed.ok() ? finish_conversion(disk, dir) : committed;
+  // The guard is there before the old store goes, and until the new one is in place.
+  Status status = guard_stores(disk, dir, std::max(before.value(), wanted));
+  if (status.ok()) status = commit_conversion(disk, dir);
+  if (status.ok()) status = finish_conversion(disk, dir);
+  return status.ok() ? guard_stores(disk, dir, wanted) : status;
 }
 
 }  // namespace holdfast

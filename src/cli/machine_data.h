@@ -2,16 +2,22 @@
 //
 // If the option has changed, the old and the new set of processes run side by side on private
 // ports. Every key is copied and compared, and only then do the new stores replace the old ones
-// (machine_layout.h). A failure or a crash before that leaves the old stores in use.
+// (machine_layout.h). A failure or a crash before that leaves the old stores in use. Shared users
+// and settings are copied too. Neither set applies them, so that none locks the copy out or evicts.
 #pragma once
 
 #include <memory>
 
 #include "base/io/disk.h"
 #include "base/status.h"
+#include "node/config/config.h"
 #include "options/options.h"
 
 namespace holdfast {
+
+// Sets machine.processes to the number that data.dir is for, unless the configuration names one.
+// kInvalid: other options do not work with that number.
+Status remember_processes(Config* config);
 
 class MachineData {
  public:

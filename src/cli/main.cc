@@ -190,6 +190,9 @@ int run(const RunCommand& command) {
   const Status logging = configure_log(log);
   if (!config.ok()) return fail(ExitCode::kConfig, config.status().message(), log);
   if (!logging.ok()) return fail(ExitCode::kUnavailable, logging.message(), {});
+  if (const Status fits = remember_processes(&config.value()); !fits.ok()) {
+    return fail(ExitCode::kConfig, fits.message(), log);
+  }
   if (command.config_path.empty()) adapt_defaults(&config.value(), room_for_clients());
   Options options = config.value().options;
   for (const std::string& warning : config.value().warnings) log_warning(warning);

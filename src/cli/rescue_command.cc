@@ -10,11 +10,13 @@
 #include "base/io/real_disk.h"
 #include "base/random.h"
 #include "base/reactor/libevent_reactor.h"
+#include "cli/shared_copy.h"
 #include "cli/tool_output.h"
 #include "cli/tools.h"
 #include "engine/disk/disk_engine.h"
 #include "engine/rocks_engine.h"
 #include "node/cluster/kept_map.h"
+#include "node/machine/machine_layout.h"
 #include "replica/rescue.h"
 
 namespace holdfast {
@@ -51,7 +53,10 @@ ExitCode run_rescue(const RescueCommand& command) {
   }
   const bool rocks = fs::exists(from / "CURRENT", ignored);
   if (!rocks && !fs::exists(from / "wal", ignored) && !fs::exists(from / "data", ignored)) {
-    return fail(ExitCode::kUnavailable, command.from + ": there is no store in this directory");
+    const bool several = fs::exists(from / kMachineLockFile, ignored);
+    return fail(ExitCode::kUnavailable,
+                command.from + ": there is no store in this directory" +
+                    (several ? "; each process has its own, in machine-N/node-K" : ""));
   }
   if (fs::exists(to, ignored) && !fs::is_empty(to, ignored)) {
     return fail(ExitCode::kUnavailable, command.to + ": not empty; name a new directory");
@@ -90,6 +95,9 @@ ExitCode run_rescue(const RescueCommand& command) {
     if (opened.ok()) target->close();
     if (rescued.ok()) {
       tell(directory, rescued.value());
+      // Only one shard's log has them, but each rescued server needs its passwords.
+      const Status shared = copy_shared(disk, {&command.from, 1}, {&directory, 1});
+      if (!shared.ok()) say("It may lack shared users and settings: {}", shared.message());
     } else {
       code = fail_with(rescued.status(), fmt::format("{}: {}; {} is of no use", command.from,
                                                      rescued.status().message(), directory));

@@ -82,7 +82,7 @@ Result<std::vector<ShardFinder::Found>> ShardFinder::ask(const Address& server) 
                ? Result<std::vector<Found>>(Status::unavailable("the cluster has no shards yet"))
                : found;
   }
-  // A cluster's gateway names the nodes, and any of them knows the shards.
+  // An older cluster's gateway names the nodes, and any of them knows the shards.
   if (map.value().text.find("through a gateway") != std::string::npos) {
     const Result<RespValue> slots = client.ask({"CLUSTER", "SLOTS"});
     if (!slots.ok()) return slots.status();

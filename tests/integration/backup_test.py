@@ -1,5 +1,6 @@
 """`holdfast backup`, `restore`, `export`, `verify`: of a running server, a group and a cluster,
 killed at any moment, to any moment, into any shape."""
+import datetime
 import os
 import pathlib
 import random
@@ -10,6 +11,7 @@ import time
 from cluster import STEADY, Cluster, free_ports
 from follow_test import Writer, same_data
 from harness import BINARY, Client, Server, check, check_equal, main, run, wait_for
+from machines import SMALL, contents, fill, machine
 from reference import Redis, redis_since
 
 
@@ -131,6 +133,75 @@ def test_a_cluster_into_other_shapes():
             got = run("sh", "-c", f"printf 'GET key%d\\n' $(seq 0 {len(keys) - 1}) | "
                                   f"redis-cli -c -p {port} | grep -v Redirected")
             check_equal(got.split(), list(keys.values()))
+
+
+def test_databases_users_and_settings_reach_a_new_cluster():
+    with machine(2) as source, source.client() as old, \
+            Cluster(STEADY, *SMALL, coordinators=1, shards=3, replicas=1, gateways=1) as cluster:
+        directory = source.directory / "backup"
+        fill(old)
+        old("ACL", "SETUSER", "app", "on", ">old", "~a,b:*", "+@all", "-@admin", "(~r:* +get)")
+        following = Following(directory, source.port)
+        wait_for("a whole copy", lambda: len(list(directory.glob("shard-*/*/*.manifest"))) == 2)
+        before = newest_ms(directory)
+        first_ms = wait_for("a later moment", lambda: newest_ms(directory) > before and
+                            newest_ms(directory))
+        old("ACL", "SETUSER", "app", "resetpass", ">new")
+        old("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+        old.pipeline([("SELECT", 15), ("SET", "key:2", "later"), ("SELECT", 0)])
+        wait_for("the changes", lambda: len(list(directory.glob("shared/*[0-9]"))) > 1)
+        end = now_ms(old)
+        wait_for("the rest", lambda: newest_ms(directory) > end)
+        following.end()
+
+        cluster.whole()
+        new, port = cluster.client("g1", timeout=60), cluster.ports["s2"]
+        check("not restored without --shared" in holdfast("restore", directory, "--port", port), "")
+        check_equal((contents(new), new("ACL", "USERS")), (contents(old), [b"default"]))
+        run(BINARY, "compare", f"127.0.0.1:{source.port}", "--port", new.port)
+        new.pipeline([("SELECT", 15), ("SET", "key:3", "other"), ("SELECT", 0)])
+        check("db15" in holdfast("compare", f"127.0.0.1:{source.port}", "--port", new.port,
+                                 status=1), "a difference")
+
+        then = datetime.datetime.fromtimestamp(first_ms / 1000).isoformat(" ", "milliseconds")
+        holdfast("restore", directory, "--port", new.port, "--exact", "--shared", "--to", then)
+        check_equal(cluster.ask("s1", "AUTH", "app", "old"), "OK")
+        check_equal(contents(new)[0][15][0][2:4], [b"15.key:2", b"15.key:3"])
+
+        old("CONFIG", "SET", "requirepass", "word")
+        run(BINARY, "backup", directory, "--port", source.port,
+            env=os.environ | {"HOLDFAST_PASSWORD": "word"})
+        holdfast("restore", directory, "--port", port, "--exact", "--shared")
+        for name in "s1", "s2", "s3", "g1":
+            with cluster.client(name, timeout=60) as client:
+                wait_for("the password", lambda: client("AUTH", "word"))
+                check_equal(client("CONFIG", "GET", "maxmemory-policy")[1], b"allkeys-lru")
+                check_equal(client("ACL", "GETUSER", "app"), old("ACL", "GETUSER", "app"))
+                if name == "g1":
+                    check_equal(contents(client), contents(old))
+                check(client.error("AUTH", "app", "old").startswith("WRONGPASS"), name)
+                client("AUTH", "app", "new")
+
+
+def test_a_backup_without_the_shared_state_says_so():
+    with Server() as server, server.client() as c:
+        directory = server.directory / "backup"
+        c("SET", "k", 1)
+        c("SHARE", "ACL", "SETUSER", "saver", "on", "nopass", "~*", "+@all", "-share")
+        said = holdfast("backup", directory, "--port", server.port, "--user", "saver")
+        check("users and settings are left out" in said, said)
+        c("SET", "k", 2)
+        restore = ["restore", directory, "--port", server.port, "--exact"]
+        check("no users and settings" in holdfast(*restore, "--shared", status=64), "--shared")
+        check_equal(c("GET", "k"), b"2")
+        holdfast(*restore)
+        check_equal(c("GET", "k"), b"1")
+
+        holdfast("backup", directory, "--port", server.port)
+        file, = directory.glob("shared/*")
+        file.write_bytes(file.read_bytes().replace(b"-share", b"+share"))
+        check("damaged" in holdfast("verify", directory, status=65), "verify")
+        holdfast(*restore, "--shared", status=65)
 
 
 def test_turned_bits_are_found():

@@ -47,6 +47,16 @@ def test_a_variable_is_not_expanded_in_silence():
         check_equal(server.client()("AUTH", "${PW}"), "OK")
 
 
+def test_shared_settings_are_shown_and_win():
+    with Server() as server, server.client() as client:
+        client("SHARE", "CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+        client("SHARE", "ACL", "SETUSER", "app", "on", ">word")
+        said = checked("memory.policy: noeviction\n", f"data.dir={server.directory}/data").stdout
+        line, = [each for each in said.splitlines() if each.startswith("memory.policy:")]
+        check("allkeys-lru" in line and "# shared, wins over /" in line, line)
+        check("#   user app\n" in said, said)
+
+
 def test_an_open_dashboard_is_named():
     for text, *sets in (["http: {port: 9000, bind: 0.0.0.0}\nresp.password: x\n"],
                         ["http: {port: 9000, bind: '-::*'}\n"], [None, "http.bind=*"],

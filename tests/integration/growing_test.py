@@ -6,7 +6,9 @@ import shutil
 import tempfile
 
 import load
-from harness import Client, Server, check, check_equal, free_ports, main, wait_for
+from cluster import STEADY, Cluster
+from harness import BINARY, Client, Server, check, check_equal, free_ports, main, run, wait_for
+from machines import contents, fill
 
 
 class Nodes:
@@ -136,6 +138,38 @@ def test_the_store_of_a_single_server_founds_a_group():
         primary = wait_for("another primary", lambda: next(
             (n for n in (2, 3) if nodes.ask(n, "SHARD", "INFO")["accepting"] == 1), 0))
         check_equal(nodes.ask(primary, "DBSIZE"), 100)
+
+
+def test_a_single_server_with_databases_becomes_a_cluster():
+    wanted = []
+
+    def single_server(directory):
+        with Server(directory=directory / "s1") as server, server.client() as client:
+            fill(client)
+            wanted.append(contents(client))
+            server.stop()
+
+    with Cluster(STEADY, coordinators=1, storage=2, replicas=1, gateways=1,
+                 prepare=single_server) as cluster:
+        cluster.whole()
+        client = cluster.client("g1", timeout=60)
+        check_equal(contents(client), wanted[0], "in the cluster")
+        joined = wait_for("a second shard", lambda: client("SHARD", "JOIN"))
+        wait_for("a move", lambda: client("SHARD", "MOVE", joined, "db1"))
+        wait_for("its end", lambda: cluster.view(joined)["slots"] and
+                 not cluster.admin("SHARD", "MOVES"), 60)
+        check_equal(contents(client), wanted[0], "after the move")
+
+        # The rescued shard has that database alone, and the users, which its log lacks.
+        client("ACL", "SETUSER", "app", "on", ">word", "~*", "+@all")
+        node = cluster.servers[cluster.primary(joined)]
+        node.stop()
+        rescued = cluster.directory / "rescued"
+        run(BINARY, "rescue", node.directory / "data", rescued)
+        with Server(f"data.dir={rescued}/shard-{joined}") as server, server.client() as client:
+            client("AUTH", "app", "word")
+            found = contents(client)[0]
+            check_equal((found[1], found[15][2]), (wanted[0][0][1], 0), "databases 1 and 15")
 
 
 if __name__ == "__main__":

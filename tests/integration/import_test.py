@@ -14,6 +14,7 @@ import harness
 from cluster import PATIENT, Cluster
 from generators import like_redis
 from harness import Client, Server, check, check_equal, main, wait_for
+from machines import machine
 from reference import Redis, digest
 
 KEYS = int(os.environ.get("HOLDFAST_IMPORT_KEYS", "20000"))
@@ -86,6 +87,20 @@ def test_into_a_cluster():
             with cluster.client("g1", timeout=60) as c:
                 check_equal(c("DBSIZE"), KEYS + 2)
                 check_equal(c("GET", "k77"), b"77")
+
+
+def test_databases_find_their_shards_and_functions_reach_all():
+    with Redis() as redis, Client(redis.port) as theirs, machine(4) as server:
+        for db in 1, 2:  # so few that some shards get no key
+            theirs.pipeline([("SELECT", db), ("MSET", "a", db, "b", db)])
+        theirs("FUNCTION", "LOAD",
+               "#!lua name=l\nredis.register_function('f', function() return 1 end)")
+        c = server.client()
+        code, said = imported(c("CLUSTER", "SLOTS")[0][2][1], saved(redis))
+        check_equal(code, 0, said)
+        check_equal({c("FCALL", "f", 1, f"key:{n}") for n in range(40)}, {1})
+        for db in b"1", b"2":
+            check_equal(c.pipeline([("SELECT", db), ("MGET", "a", "b")]), ["OK", [db, db]])
 
 
 def test_a_server_that_dies_meanwhile():

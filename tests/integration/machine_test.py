@@ -16,15 +16,10 @@ from certificates import Authority
 from children import children_of, is_running, status_of
 from harness import (BINARY, ROOT, Client, Failed, Server, check, check_equal, free_ports, info,
                      main, run, wait_for)
-from http_test import get
+from http_test import get, samples
+from machines import KEYS, SMALL, contents, fill, machine
 from node_packages import node_at
-
-SMALL = ["engine.wal_bytes=8mb", "checkpoint.log_bytes=2mb"]
-KEYS = [f"key:{i}" for i in range(40)]  # some in every shard
-
-
-def machine(processes, *sets, **options):
-    return Server(f"machine.processes={processes}", *SMALL, *sets, **options)
+from reference import Redis
 
 
 def refusal(directory, processes, *sets):
@@ -205,37 +200,115 @@ def test_damaged_data_stops_the_server():
         check(code == 65 and "node-1 is missing" in error, f"{code} {error}")
 
 
-def contents(client):
-    return (client("MGET", *KEYS), client("HGETALL", "hash"), client("XRANGE", "stream", "-", "+"),
-            client("PEXPIRETIME", "key:1"), client("DBSIZE"),
-            [client("FCALL", "echo", 1, key) for key in KEYS])
+def test_it_is_one_server_to_its_operator():
+    http = free_ports(1)[0]
+    with machine(3, f"http.port={http}", "resp.password=word", "http.password=",
+                 "memory.limit=400mb") as server, server.client() as client:
+        client("AUTH", "word")
+        fill(client)
+        client("SET", "large", os.urandom(3 << 20))
+
+        def saved():
+            path = server.directory / "dump.rdb"
+            run("redis-cli", "-p", server.port, "-a", "word", "--rdb", path)
+            with Redis("--dir", server.directory) as theirs, Client(theirs.port) as loaded:
+                wait_for("Redis to load it", lambda: loaded("DBSIZE"))
+                check(loaded("GET", "large") == client("GET", "large"), "the large value")
+                return contents(loaded)
+        check_equal(saved(), contents(client), "in the RDB file")
+        check("no replicas" in client.error("SYNC"), "SYNC as a replica sends it")
+
+        check_equal(client("CONFIG", "GET", "maxmemory")[1], b"%d" % (400 << 20))
+        client("CONFIG", "SET", "maxmemory", "300mb")
+        for _ in range(8):
+            with server.client() as other:
+                other("AUTH", "word")
+                check_equal(other("CONFIG", "GET", "maxmemory")[1], b"%d" % (300 << 20))
+                check_equal(info(other)["maxmemory"], str(300 << 20))
+        wanted = {'redis_db_keys{db="db0"}': "43", 'redis_db_keys{db="db15"}': "42",
+                  "redis_memory_max_bytes": str(300 << 20), "redis_connected_clients": "1",
+                  "redis_number_of_libraries": "1", "redis_up": "1", "holdfast_ready": "1",
+                  "redis_cluster_slots_ok": "16384", "holdfast_coordinator_leads": "1",
+                  "redis_process_id": str(server.process.pid)}
+        wait_for("the sums at /metrics", lambda: check_equal(
+            {name: value for name, value in samples(http).items() if name in wanted},
+            wanted) is None)
+        about, = [name for name in samples(http) if name.startswith("redis_instance_info")]
+        check(f'tcp_port="{server.port}"' in about, about)
+
+        client("ACL", "SETUSER", "app", "on", "nopass", "+@all", "-@admin")
+        with server.client() as app:
+            app("AUTH", "app", "")
+            for command in ["SHUTDOWN"], ["SYNC"], ["REPLCONF", "rdb-only", 1]:
+                check(app.error(*command).startswith("NOPERM"), command)
+        client("CONFIG", "SET", "requirepass", "other")
+        run("redis-cli", "-p", server.port, "-a", "other", "--rdb", server.directory / "again.rdb")
+        run("redis-check-rdb", server.directory / "again.rdb")
+
+        check_equal(client("ENGINE", "SCRUB", "START"), "OK")
+        check_equal(len(client("ENGINE", "SCRUB")), 2 * 3, "a report of each process")
+        client.send("SHUTDOWN")
+        check(client.at_end(), "SHUTDOWN has a reply")
+        check_equal(server.process.wait(timeout=60), 0, "exit code")
+
+        data = server.directory / "data"
+        check_equal(run(BINARY, "verify", data).count(" 0 problems"), 4, "stores")
+        check_equal(run(BINARY, "inspect", data).count("== "), 4, "stores")
+        with open(data / "machine-3/node-2/data", "r+b") as file:
+            file.write(b"x" * 8192)
+        run(BINARY, "verify", data, expect=65)
+
+
+def test_the_number_of_processes_is_remembered():
+    with machine(2) as server:
+        server.client()("MSET", *KEYS)
+        server.stop()
+        data = server.directory / "data"
+        check((data / "wal.new/README").exists(), "nothing stops a version without the option")
+        check("machine.processes: 2" in run(BINARY, "check", "--dir", data), "check")
+        with Server("durability=interval", directory=server.directory, wait=False) as other:
+            error = other.process.communicate(timeout=30)[1]
+            check(other.process.returncode == 78 and "is for 2 processes" in error, error)
+        with Server(*SMALL, directory=server.directory) as again:
+            check_equal(len(children_of(again.process.pid)), 3, "processes")
+            check_equal(again.client()("DBSIZE"), len(KEYS) // 2)
+        check(not list(data.glob("previous-*")), "the data was copied")
 
 
 def test_data_follows_the_number_of_processes():
     with machine(1, "resp.password=word") as first, first.client() as client:
-        client.pipeline([
-            ("AUTH", "word"), *[("SET", key, key) for key in KEYS], ("EXPIRE", "key:1", 1000),
-            ("HSET", "hash", "a", 1), ("XADD", "stream", "*", "a", 1),
-            ("FUNCTION", "LOAD", "#!lua name=lib\n"
-             "redis.register_function('echo', function(keys) return keys[1] end)")])
+        client("AUTH", "word")
+        fill(client)
         wanted = contents(client)
-        client.pipeline([("SELECT", 3), ("SET", "elsewhere", 1)])
+        client("SHARE", "CONFIG", "SET", "requirepass", "new", "maxmemory-policy", "allkeys-lru")
         first.stop()
-        code, error = refusal(first.directory, 3)
-        check(code == 78 and "keys in db3" in error, f"{code} {error}")
-        first.start()
-        first.client().pipeline([("AUTH", "word"), ("SELECT", 3), ("FLUSHDB",)])
-        first.stop()
+        users = []
         for processes in 3, 2, 1:
             with machine(processes, "resp.password=word", directory=first.directory) as server:
                 client = server.client()
                 check(client.error("DBSIZE").startswith("NOAUTH"), "before AUTH")
-                client("AUTH", "word")
+                check(client.error("AUTH", "word").startswith("WRONGPASS"), "the old password")
+                client("AUTH", "new")
                 check_equal(contents(client), wanted, f"with {processes} processes")
+                check_equal(client("CONFIG", "GET", "maxmemory-policy")[1], b"allkeys-lru")
+                users.append(b"of-%d" % processes)
+                client("SHARE", "ACL", "SETUSER", users[-1])
+                check_equal(set(client("ACL", "USERS")), {b"default", *users})
+        check(not (first.directory / "data/wal.new").exists(), "the guard is left")
         kept = sorted(str(path.relative_to(first.directory / "data"))
                       for path in first.directory.glob("data/previous-*/*"))
-        check_equal(kept, ["previous-1/data", "previous-1/wal", "previous-2/machine-3",
-                           "previous-3/machine-2"])
+        check_equal(kept, ["previous-1/data", "previous-1/shared.state", "previous-1/wal",
+                           "previous-2/machine-3", "previous-3/machine-2"])
+
+
+def test_a_shared_policy_evicts_nothing_from_the_copy():
+    """Each side of the copy has half of memory.limit, which this data exceeds."""
+    with machine(2) as first, first.client() as client:
+        client("SHARE", "CONFIG", "SET", "maxmemory-policy", "allkeys-random")
+        client.pipeline([("SETRANGE", f"key:{n}", 100_000, "x") for n in range(450)])
+        first.stop()
+        with machine(1, "memory.limit=80mb", directory=first.directory) as server:
+            check_equal(server.client()("DBSIZE"), 450)
 
 
 def test_an_interrupted_conversion_is_discarded_or_finished():

@@ -13,10 +13,12 @@
 #include "base/io/real_disk.h"
 #include "cli/backup/backup_files.h"
 #include "cli/backup/backup_origin.h"
+#include "cli/backup/backup_shared.h"
 #include "cli/backup/moment.h"
 #include "cli/backup/one_moment.h"
 #include "cli/backup/shard_backup.h"
 #include "cli/shard_finder.h"
+#include "cli/shared_copy.h"
 #include "cli/tool_output.h"
 #include "cli/tools.h"
 
@@ -46,6 +48,7 @@ class Backup {
 
   Status begin();
   Result<std::vector<ShardFinder::Found>> find();
+  Status save_shared(const Address& primary);
   Result<Address> primary(ShardId shard);
   Status list_shards();
   Status look_for_shards();
@@ -75,6 +78,7 @@ class Backup {
   uint64_t size_ = 0;    // of the copies, estimated; 0: not known
   int64_t ends_ms_ = 0;  // all shards are whole: there is a backup of that moment
   int64_t pruned_ns_ = 0;
+  bool warned_of_shared_ = false;
   ProgressLine progress_{.shown_ns = 0};
 };
 
@@ -149,8 +153,24 @@ Result<std::vector<ShardFinder::Found>> Backup::find() {
   if (!found.ok()) return found;
   const Result<BackupOrigin> origin = ask_origin(found.value(), credentials_);
   if (!origin.ok()) return Status::unavailable(origin.status().message());
-  const Status noted = note_origin(disk_, command_.directory, origin.value(), clock_.wall_ms());
+  Status noted = note_origin(disk_, command_.directory, origin.value(), clock_.wall_ms());
+  if (noted.ok()) noted = save_shared(found.value().front().primary);
   return noted.ok() ? found : noted;
+}
+
+// An older server shares nothing, so its backup lacks nothing.
+Status Backup::save_shared(const Address& primary) {
+  RespClient client(credentials_);
+  const Status connected = client.connect(primary.host, primary.port);
+  if (!connected.ok()) return Status::unavailable(connected.message());
+  const Result<SharedState> state = ask_shared(client);
+  if (state.ok()) return note_shared(disk_, command_.directory, state.value(), clock_.wall_ms());
+  if (state.status().code() == Code::kUnavailable) return state.status();
+  if (state.status().code() == Code::kInvalid && !std::exchange(warned_of_shared_, true)) {
+    std::fputs("shared users and settings are left out: the user needs +share|list +acl|list\n",
+               stderr);
+  }
+  return {};
 }
 
 // Called by a shard's thread before each connection. Nothing is copied from stores that the
@@ -312,6 +332,7 @@ void Backup::prune() {
   const Result<FoundBackup> found = find_backup(disk_, command_.directory);
   const int64_t oldest_ms = clock_.wall_ms() - command_.keep_s * 1000;
   if (!found.ok()) return;
+  prune_shared(disk_, command_.directory, oldest_ms);
   const std::vector<BackupPart>& parts = found.value().parts;
   for (size_t i = 0; i + 1 < parts.size(); ++i) {
     const BackupPart &part = parts[i], &next = parts[i + 1];

@@ -3,10 +3,13 @@
 
 #include <poll.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "base/net/net.h"
 #include "cli/shard_finder.h"
+#include "node/info_reply.h"
+#include "resp/front_client.h"
 #include "resp/protocol/append_command.h"
 #include "store/key.h"
 
@@ -61,6 +64,8 @@ Result<BulkSender::Node*> BulkSender::node_at(const std::string& host, uint16_t 
   auto made = std::make_unique<Node>(credentials_);
   if (const Status connected = made->client.connect(host, port); !connected.ok()) return connected;
   made->client.wait_up_to(kPatienceS);
+  if (const Status selected = db_ == 0 ? Status() : select_at(*made); !selected.ok())
+    return selected;
   node = std::move(made);
   return node.get();
 }
@@ -71,25 +76,38 @@ void BulkSender::put(Batch& batch, std::string_view bytes, std::string_view key)
 }
 
 // Behind all commands for the database before, those that had to be sent again too.
-Status BulkSender::select(Node& node, uint64_t db) {
-  if (const Status finished = finish_commands(); !finished.ok()) return finished;
-  const Result<RespValue> answer = node.client.ask({"SELECT", std::to_string(db)});
-  if (!answer.ok()) return answer.status();
-  if (answer.value().error()) {
-    return Status::unavailable("database " + std::to_string(db) + ": " + answer.value().text +
-                               "; --db takes one of them into database 0");
+Status BulkSender::select(uint64_t db) {
+  if (db == db_) return {};
+  Status status = finish_commands();
+  db_ = db;
+  for (const auto& [address, node] : nodes_) {
+    if (status.ok()) status = select_at(*node);
   }
-  node.db = db;
-  return {};
+  return status;
+}
+
+// A cluster's node allows SELECT only to gateways, because they know which slot a database has.
+Status BulkSender::select_at(Node& node) const {
+  const std::vector<std::string> words = {"SELECT", std::to_string(db_)};
+  Result<RespValue> answer = node.client.ask(words);
+  if (answer.ok() && answer.value().text.ends_with("in cluster mode")) {
+    answer = node.client.ask({"CLIENT", "SETNAME", std::string(kGatewayName)});
+    if (answer.ok() && !answer.value().error()) answer = node.client.ask(words);
+  }
+  if (!answer.ok() || !answer.value().error()) return answer.status();
+  return Status::unavailable("database " + words[1] + ": " + answer.value().text +
+                             "; import --db takes one of them into database 0");
+}
+
+BulkSender::Node*& BulkSender::owner_of(std::string_view key) {
+  return owners_[owning_slot(static_cast<int>(db_ % kDbCount), slot_of(key))];
 }
 
 Status BulkSender::add(uint64_t db, std::span<const std::string_view> words) {
+  if (const Status selected = select(db); !selected.ok()) return selected;
   const std::string_view key = words[1];
-  Node* owner = nodes_.size() == 1 ? first_ : owners_[slot_of(key)];
+  Node* owner = nodes_.size() == 1 ? first_ : owner_of(key);
   Node& node = owner == nullptr ? *first_ : *owner;
-  if (node.db != db) {
-    if (const Status selected = select(node, db); !selected.ok()) return selected;
-  }
   put(node.made, {}, key);
   append_command(&node.made.bytes, words);
   return send_if_full(node);
@@ -150,15 +168,38 @@ Status BulkSender::move(std::string_view to, std::string_view bytes, std::string
   if (!address.ok()) return address.status();
   const Result<Node*> node = node_at(address.value().host, address.value().port);
   if (!node.ok()) return node.status();
-  owners_[slot_of(key)] = node.value();
+  owner_of(key) = node.value();
   put(node.value()->made, bytes, key);
   return {};
 }
 
+// A gateway stands for all of them. If the shards cannot be found, it is the nodes that got keys.
+Result<std::vector<BulkSender::Node*>> BulkSender::all_primaries() {
+  const Result<RespValue> info = first_->client.ask({"INFO", "server"});
+  if (!info.ok()) return info.status();
+  const auto shards = info_field(info.value().text, "holdfast_role") == "storage"
+                          ? ShardFinder(server_, credentials_).find()
+                          : std::vector<ShardFinder::Found>();
+  std::vector<Node*> all;
+  if (!shards.ok() || shards.value().empty()) {
+    for (const auto& [address, node] : nodes_) all.push_back(node.get());
+    return all;
+  }
+  for (const ShardFinder::Found& shard : shards.value()) {
+    const Result<Node*> node = node_at(shard.primary.host, shard.primary.port);
+    if (!node.ok()) return node.status();
+    if (std::ranges::find(all, node.value()) == all.end()) all.push_back(node.value());
+  }
+  return all;
+}
+
 Status BulkSender::finish() {
-  if (const Status finished = finish_commands(); !finished.ok()) return finished;
+  const Status finished = finish_commands();
+  if (!finished.ok() || everywhere_.empty()) return finished;
+  const Result<std::vector<Node*>> primaries = all_primaries();
+  if (!primaries.ok()) return primaries.status();
   for (const std::vector<std::string>& words : everywhere_) {
-    for (const auto& [address, node] : nodes_) {
+    for (Node* node : primaries.value()) {
       const Result<RespValue> answer = node->client.ask(words);
       if (!answer.ok()) return answer.status();
       const Status taken = on_answer_(words[0], answer.value());

@@ -36,7 +36,7 @@ class BulkSender {
   Status add_as_it_is(std::string_view command, std::string_view key);
   // The command's second word is its key.
   Status add(uint64_t db, std::span<const std::string_view> words);
-  // The same at each node that has keys, once all else is answered.
+  // The same at the primary of each shard, once all else is answered.
   void add_everywhere(std::vector<std::string> words) { everywhere_.push_back(std::move(words)); }
   // Until all is answered.
   Status finish();
@@ -54,12 +54,14 @@ class BulkSender {
     explicit Node(const Credentials& credentials) : client(credentials) {}
 
     RespClient client;
-    uint64_t db = 0;  // that the next command finds
     Batch made, sent;
   };
 
   Result<Node*> node_at(const std::string& host, uint16_t port);
-  Status select(Node& node, uint64_t db);
+  Status select(uint64_t db);
+  Status select_at(Node& node) const;
+  Node*& owner_of(std::string_view key);
+  Result<std::vector<Node*>> all_primaries();
   Status finish_commands();
   Status send(Node& node);
   Status take_answers(Node& node, const Batch& batch);
@@ -74,6 +76,7 @@ class BulkSender {
   std::map<std::string, std::unique_ptr<Node>> nodes_;  // by address
   std::array<Node*, kSlotCount> owners_{};              // once a node has said that it has not all
   Node* first_ = nullptr;
+  uint64_t db_ = 0;  // that all nodes have selected
   std::vector<std::vector<std::string>> everywhere_;
   bool keeps_order_ = false;
   bool wants_pause_ = false;

@@ -8,9 +8,11 @@
 #include "base/text/plain_text.h"
 #include "cli/backup/backup_files.h"
 #include "cli/backup/backup_origin.h"
+#include "cli/backup/backup_shared.h"
 #include "cli/backup/moment.h"
 #include "cli/backup/scratch_server.h"
 #include "cli/shard_finder.h"
+#include "cli/shared_copy.h"
 #include "cli/tool_output.h"
 #include "cli/tools.h"
 #include "resp/protocol/parser.h"
@@ -40,6 +42,10 @@ class RestoreTarget {
   Status flush();
   // A line of besides_at(). kNotFound: it is none that can be made here.
   Status make(const std::string& line);
+  // Returns a line for each user or setting that was refused.
+  Result<std::vector<std::string>> share(const SharedState& state) {
+    return put_shared(state, primaries_);
+  }
 
  private:
   std::vector<std::unique_ptr<RespClient>> primaries_;
@@ -129,6 +135,10 @@ class Restore {
 
  private:
   Status choose();
+  Status choose_shared();
+  int64_t restored_ms() const {
+    return command_.entry != 0 ? parts_.front().points.back().clock_ms : moment_ms_;
+  }
   // Keys of the backup with others, streams of feeds included.
   bool merges() const { return command_.replace && !command_.exact; }
   ImportCommand import_of(const BackupPart& part, const ServerChoice& into) const;
@@ -141,6 +151,7 @@ class Restore {
   RealDisk disk_;
   std::vector<BackupPart> parts_;
   int64_t moment_ms_ = 0;
+  SharedState shared_;
   uint64_t keys_ = 0;  // that were put there one by one
 };
 
@@ -180,7 +191,18 @@ Status Restore::choose() {
     part.points.erase(enough + 1, part.points.end());
     if (const Status whole = verify_part(disk_, part); !whole.ok()) return whole;
   }
-  return {};
+  return choose_shared();
+}
+
+// Without --shared, the keys can be restored whatever has become of that file.
+Status Restore::choose_shared() {
+  const auto found = shared_at(disk_, command_.directory, restored_ms());
+  if (found.ok() && found.value()) shared_ = *found.value();
+  if (!command_.shared) return {};
+  if (!found.ok() || found.value()) return found.status();
+  return Status::invalid(
+      "--shared: this backup has no users and settings: it is of an older version, or its user "
+      "could not run SHARE LIST");
 }
 
 ImportCommand Restore::import_of(const BackupPart& part, const ServerChoice& into) const {
@@ -273,8 +295,7 @@ Result<ExitCode> Restore::restore_keys(const ServerChoice& into, RestoreTarget& 
 
 // What is no key.
 Result<ExitCode> Restore::finish(RestoreTarget& target, ExitCode worst) {
-  const int64_t moment_ms =
-      command_.entry != 0 ? parts_.front().points.back().clock_ms : moment_ms_;
+  const int64_t moment_ms = restored_ms();
   for (const auto& [db, stream] : target.streams()) {
     if (!merges()) say("a feed goes on in its stream: {}", stream);
   }
@@ -283,6 +304,16 @@ Result<ExitCode> Restore::finish(RestoreTarget& target, ExitCode worst) {
     if (made.ok()) continue;
     say("left out: {}: {}", line, made.message());
     worst = std::max(worst, ExitCode::kUnhealthy);
+  }
+  const size_t users = shared_.users.size(), settings = shared_.settings.size();
+  if (command_.shared) {
+    const Result<std::vector<std::string>> refused = target.share(shared_);
+    if (!refused.ok()) return refused.status();
+    say("shared users: {}, shared settings: {}", users, settings);
+    for (const std::string& line : refused.value()) say("left out: {}", line);
+    if (!refused.value().empty()) worst = std::max(worst, ExitCode::kUnhealthy);
+  } else if (users + settings > 0) {
+    say("not restored without --shared: users: {}, settings: {}", users, settings);
   }
   if (command_.entry == 0) say("restored as of {}", moment_text(moment_ms));
   return worst;
@@ -334,7 +365,7 @@ ExitCode verify_backup(const std::string& directory) {
   RealDisk disk;
   const Result<FoundBackup> found = find_backup(disk, directory);
   if (!found.ok()) return give_up(found.status());
-  Status worst;
+  Status worst = verify_shared(disk, directory);
   for (const BackupPart& part : found.value().parts) {
     const Status whole = verify_part(disk, part);
     say("{}: {} to {}{}", part.directory, moment_text(part.points.front().clock_ms),

@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "base/text/parse_number.h"
+#include "server/gateways/shared_keeper.h"
 
 namespace holdfast {
 namespace {
@@ -38,7 +39,7 @@ Status move_stores(Disk& disk, const std::filesystem::path& from, const std::fil
   if (!names.ok()) return names.status();
   Status status = disk.make_directory(to);
   for (const std::string& name : names.value()) {
-    if (status.ok() && processes_of_entry(name) != 0) {
+    if (status.ok() && (processes_of_entry(name) != 0 || name == SharedKeeper::kFileName)) {
       status = move_durably(disk, from / name, to / name);
     }
   }
@@ -72,6 +73,44 @@ Result<uint32_t> processes_of_stores(Disk& disk, const std::string& data_dir) {
       fmt::format("data.dir {} has stores for {} processes; move all but one set elsewhere (the "
                   "files wal and data are one, and each directory machine-N is one)",
                   data_dir, fmt::join(found, " and ")));
+}
+
+uint32_t remembered_processes(Disk& disk, const std::string& data_dir) {
+  const std::string work = conversion_in(data_dir);
+  for (const std::string& place : {work + "/verified", work + "/placing", data_dir}) {
+    const Result<uint32_t> found = processes_of_stores(disk, place);
+    if (found.ok() && found.value() != 0) return found.value();
+  }
+  return 0;
+}
+
+std::vector<std::string> store_directories(const std::string& data_dir, uint32_t processes) {
+  if (processes <= 1) return {data_dir};
+  const std::string stores = stores_in(data_dir, processes);
+  std::vector<std::string> all = {stores + "/coordinator"};
+  for (uint32_t node = 1; node <= processes; ++node) {
+    all.push_back(fmt::format("{}/node-{}", stores, node));
+  }
+  return all;
+}
+
+// Every version makes a new store as the file wal.new, and removes only an empty directory of that
+// name. A directory named wal would stop the versions that do know several processes, too.
+Status guard_stores(Disk& disk, const std::string& data_dir, uint32_t processes) {
+  constexpr std::string_view kText =
+      "The data here is for machine.processes above 1. This directory keeps versions of Holdfast\n"
+      "without that option from starting empty. Before a downgrade, start once with\n"
+      "machine.processes: 1.\n";
+  const std::string guard = data_dir + "/wal.new", readme = guard + "/README";
+  std::error_code error;
+  if (processes == 1) {
+    if (std::filesystem::is_directory(guard, error)) std::filesystem::remove_all(guard, error);
+    return {};  // the engine reports what is still in its way
+  }
+  if (disk.exists(readme)) return {};
+  (void)disk.remove(guard);  // a file that a crash has left
+  const Status made = disk.make_directory(guard);
+  return made.ok() ? disk.replace_file(readme, kText) : made;
 }
 
 // The coordinator creates its directory afterwards, so that one marks the set as complete.

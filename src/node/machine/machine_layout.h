@@ -2,8 +2,10 @@
 // value replace those for another.
 //
 //   machine.lock           held by the running server, once several processes were involved
-//   wal, data              the store of one process
+//   wal, data              the store of one process, with its shared.state
 //   machine-N/             the stores of N processes: coordinator/, node-1/ ... node-N/
+//   wal.new/README         beside machine-N. Versions that know only one process cannot make a
+//                          new store then, so they do not start empty
 //   converting/new/        the stores for a new value, laid out like data.dir; not verified yet
 //   converting/verified/   the same after verification. The old stores move to converting/old/
 //   converting/placing/    the same after the old stores have moved. These move up to data.dir
@@ -15,6 +17,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "base/io/disk.h"
 #include "base/status.h"
@@ -27,6 +30,12 @@ inline constexpr const char* kMachineLockFile = "machine.lock";
 std::string stores_in(const std::string& data_dir, uint32_t processes);
 // For how many processes the stores are. 0: there are none. kInvalid: there are several sets.
 Result<uint32_t> processes_of_stores(Disk& disk, const std::string& data_dir);
+// The same once an interrupted conversion is finished; 0 also if that cannot be told.
+uint32_t remembered_processes(Disk& disk, const std::string& data_dir);
+// The directory of each store for that many processes.
+std::vector<std::string> store_directories(const std::string& data_dir, uint32_t processes);
+// Creates wal.new/README for several processes, and removes it for one.
+Status guard_stores(Disk& disk, const std::string& data_dir, uint32_t processes);
 
 // Creates the directories of the nodes in machine-N. kCorrupt: one has gone missing.
 Status make_node_directories(Disk& disk, const std::string& stores, uint32_t processes);
