@@ -6,14 +6,17 @@
 namespace holdfast {
 namespace {
 
-bool turns_replies_off(const GatewayTransaction::Own& command) {
-  return std::ranges::equal(command.words, std::array{"client", "reply", "off"},
-                            equals_ignoring_case);
+bool sets_replies(const GatewayTransaction& queued, const char* mode) {
+  return std::ranges::any_of(queued.own, [mode](const GatewayTransaction::Own& command) {
+    return std::ranges::equal(command.words, std::array{"client", "reply", mode},
+                              equals_ignoring_case);
+  });
 }
 
 }  // namespace
 
 bool MixedExec::step() {
+  ReplyMode& mode = session_.settings.reply_mode;
   if (!begun_ && asks_node_) {
     of_node_ = *session_.consult("EXEC", {});
     session_.forget_answers();
@@ -25,10 +28,10 @@ bool MixedExec::step() {
     }
   }
   if (!std::exchange(begun_, true)) {
-    // The array is one reply, so CLIENT REPLY OFF drops all of it.
-    if (std::ranges::any_of(queued_.own, turns_replies_off)) {
-      session_.settings.reply_mode = ReplyMode::kOff;
-    }
+    // The array is one reply, so CLIENT REPLY OFF or SKIP drops all of it.
+    const bool off = mode == ReplyMode::kOff || sets_replies(queued_, "off");
+    skips_ = !off && sets_replies(queued_, "skip");
+    if (off || skips_) mode = ReplyMode::kOff;
     session_.answer([this](ReplyWriter& to) { to.array(queued_.count + queued_.own.size()); });
   }
   for (;; ++next_own_) {
@@ -41,6 +44,7 @@ bool MixedExec::step() {
     if (!enter(queued_.own[next_own_].database)) return false;
     if (!session_.run_queued(queued_.own[next_own_].words)) return false;
   }
+  if (skips_) mode = ReplyMode::kSkipNext;
   return enter(queued_.selected < 0 ? session_.settings.db : queued_.selected);
 }
 

@@ -30,6 +30,7 @@ class MixedExec final : public LongCommand {
   const GatewayTransaction queued_;
   const bool asks_node_;
   bool begun_ = false;  // the array is
+  bool skips_ = false;  // it holds CLIENT REPLY SKIP
   std::string of_node_;
   ReplyCursor replies_{{}};  // in of_node_
   uint32_t passed_ = 0;      // of the node's replies

@@ -192,7 +192,7 @@ constexpr std::array kSettings = {
     number("cluster-announce-client-tls-port", "0", 0, 65535, kCluster),
     number("cluster-blacklist-ttl", "60", 0, kMaxLong, kCluster),
     choice("cluster-config-save-behavior", "sync", "sync, best-effort", kCluster),
-    at_start(number("cluster-databases", "1", 1, kMaxInt, "a cluster has only database 0")),
+    at_start(number("cluster-databases", "1", 1, kMaxInt, "a cluster has all databases")),
     number("cluster-manual-failover-timeout", "5000", 1, kMaxInt, kCluster),
     bytes("cluster-slot-migration-handoff-max-lag-bytes", "1048576", 0, kCluster),
     number("cluster-slot-migration-write-pause-timeout", "10000", 0, kMaxLong, kCluster),

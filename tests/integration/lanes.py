@@ -60,7 +60,7 @@ def results_in(report, file):
         test = f"{file}::{case.get('name')}" if case.get("classname") else file
         faults = case.findall("failure") + case.findall("error")
         details = faults or case.findall("skipped")
-        reason = details[0].get("message", "").partition("\n")[0] if details else ""
+        reason = " ".join(details[0].get("message", "").split()) if details else ""
         yield Result("failed" if faults else "skipped" if details else "passed", test, reason[:300])
 
 

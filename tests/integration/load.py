@@ -148,7 +148,7 @@ class GatewayWriter(Writer):
         while not self.ending.is_set():
             try:
                 if client is None:
-                    client = Client(self.ports[self.node], timeout=self.timeout)
+                    client = self.connect()
                 self.turn(client)
                 self.exactly_once(client)
             except (ReplyError, OSError, ConnectionError) as e:
@@ -156,6 +156,9 @@ class GatewayWriter(Writer):
                 self.life, self.count = self.life + 1, 0
                 client = self.again(client)
         self.again(client, 0)
+
+    def connect(self):
+        return Client(self.ports[self.node], timeout=self.timeout)
 
     def failed(self, error):
         self.errors.append(f"{type(error).__name__} {error}")

@@ -360,6 +360,7 @@ MASKS = [
     ("CLUSTER SHARDS", r"(?<=replication-offset:\n) *:\d+", "the same in RESP3"),
     ("CLUSTER INFO", r"cluster_stats\w*:\d+\n?", "counters that nodes have"),
     ("CLUSTER INFO", r"cluster_enabled:1\n", "a gateway says it here, too"),
+    ("BGSAVE", ".*Background sav.*", "whether the last one has ended"),
     ("ACL GENPASS.*", "[0-9a-f]+", "random"),
     ("INFO .*", r"^(cmdstat|errorstat|latency_percentiles_usec)_.*\n?", "what others asked for"),
     ("INFO .*", r"^(gateway_\w+):.*\n?", "what only gateways have"),
@@ -371,35 +372,20 @@ MASKS = [
 
 # What a gateway answers otherwise, by the reason that its users are given (docs/GATEWAY.md).
 KNOWN = {
-    "Rules for users are each node's own": """
+    "Each node keeps its own log of refusals, and may have users of its own": """
         ACL LOG
         CLIENT KILL USER nobody""",
-    "It keeps no data: INFO has its own figures, and the keys of all nodes": """
-        INFO memory
+    "These are about one node": """
         INFO persistence
         INFO replication
         CLUSTER LINKS
         CLUSTER MYSHARDID
         REPLICAOF NO ONE
         DEBUG SLEEP 0""",
-    "It follows slots that move, so that its clients need not": """
-        ASKING""",
-    "A transaction goes to one node as a whole": """
-        CLIENT GETNAME
-        DBSIZE
-        SELECT 0
-        SUBSCRIBE a""",
-    "It splits them by slot": """
-        MGET a b""",
-    "Only nodes can end the waits of clients": """
-        CLIENT UNBLOCK 0""",
-    "Client-side caching through it needs RESP3, and has fewer options": """
-        CLIENT TRACKING ON OPTIN
-        CLIENT TRACKING ON
-        client info
-        client getredir""",
-    "It has settings of its own": """
-        CONFIG SET maxmemory-samples 5""",
+    "It finds the node for a key or a database, so that its clients need not": """
+        ASKING
+        MGET a b
+        SELECT 1""",
     "A node refuses it, too": """
         CLUSTER REPLICAS nobody
         CLUSTER COUNT-FAILURE-REPORTS nobody
@@ -447,7 +433,9 @@ def differences(cluster):
 
 
 def test_a_gateway_answers_as_a_node_does():
-    with Cluster(STEADY, gateways=1, shards=2, gateway_ports=True) as cluster:
+    # On a busy machine, any command can get into the slow log between two questions.
+    with Cluster(STEADY, "slowlog.slower_than_us=-1", gateways=1, shards=2,
+                 gateway_ports=True) as cluster:
         found = cluster.undisturbed(lambda: differences(cluster))
     listed = {line.strip() for questions in KNOWN.values()
               for line in questions.split("\n")} - {""}

@@ -92,10 +92,10 @@ def restart_each(cluster, threads, kinds="csg"):
     return pauses
 
 
-def clients_of(cluster):
+def clients_of(cluster, writer=RestartedWriter):
     ports = {name: cluster.port(name) for name in cluster.names("g")}
     told = load.Told()
-    return [RestartedWriter(ports, f"w{i}", told=told) for i in range(CLIENTS)]
+    return [writer(ports, f"w{i}", told=told) for i in range(CLIENTS)]
 
 
 def test_every_process_restarts_under_load():

@@ -6,12 +6,13 @@ HOLDFAST_OLD: the program of a released version. `make upgrade` builds each of t
 """
 import contextlib
 import os
+import tempfile
 import time
 
 import load
 from harness import (BINARY, Client, ReplyError, Server, Skipped, check, check_equal, info,
                      main, run, wait_for)
-from rolling_restart_test import LocalCluster, clients_of, restart_each
+from rolling_restart_test import LocalCluster, RestartedWriter, clients_of, restart_each
 from strangers_test import (KEYS, count, fill, hand_over_often, is_refused, small_cluster, status,
                             swap_disks)
 
@@ -68,6 +69,44 @@ def test_a_cluster_is_upgraded_and_taken_back():
                 check(thread.acknowledged, "nothing was written")
                 thread.check(c)
         print(f"        {sum(len(t.answered) for t in threads)} writes")
+
+
+# The gateways' user has no right to the commands that only this version's gateways send.
+USERS = """user default on nopass ~* &* +@all
+user gw on >inner ~* &* +@all -@admin +acl|dryrun
+user app on >pw ~w* ~{w* +@all -@admin
+"""
+
+
+class NamedWriter(RestartedWriter):
+    """One who logs in, and sees that the limits of its user hold."""
+
+    def connect(self):
+        client = super().connect()
+        client("AUTH", "app", "pw")
+        return client
+
+    def exactly_once(self, client):
+        super().exactly_once(client)
+        answer = client.pipeline([("GET", "forbidden")])[0]
+        if not str(answer).startswith("NOPERM"):
+            raise ReplyError(f"a key of others gave {answer!r}")
+
+
+def test_the_users_of_acl_files_work_throughout_an_upgrade():
+    with tempfile.NamedTemporaryFile("w") as users:
+        users.write(USERS)
+        users.flush()
+        words = ["--coordinators", 1, "--set", f"resp.acl_file={users.name}",
+                 "--set", "gateway.user=gw", "--set", "gateway.password=inner"]
+        with LocalCluster(old_binary(), words) as cluster:
+            threads = clients_of(cluster, NamedWriter)
+            cluster.binary = BINARY
+            with load.running(threads):
+                restart_each(cluster, threads, "gsc")
+            with Client(cluster.port("g1")) as c:
+                for thread in threads:
+                    thread.check(c)
 
 
 def common_identity(cluster):
