@@ -33,6 +33,7 @@ for_all_tests=(
   btrfs-progs e2fsprogs xfsprogs iproute2 mount openssl     # disks, networks and keys
   libhiredis-dev nodejs npm chromium prometheus             # clients
   python3-rq python3-celery ruby-sidekiq libnbd-bin qemu-utils sqlite3 sudo  # applications
+  python3-django-redis
 )
 case ${1:-} in
   --list) printf '%s\n' "${packages[@]}" "${for_tests[@]}" "${for_all_tests[@]}"; exit 0 ;;

@@ -2,21 +2,27 @@
 of web applications, locks, and what programs do with their client libraries.
 
 HOLDFAST_ROUNDS: how often each job queue also runs at a group's gateway.port while the primary is
-killed (0).
+killed, and how often the faults under all applications at once are repeated (0).
 """
 import collections
 import concurrent.futures
+import contextlib
 import importlib.util
 import os
 import shutil
+import signal
 
 import redis
 
-from harness import ROOT, Server, Skipped, check, check_equal, main, run, wait_for
+from apps import driver
+from children import children_of
+from doors import ClusterDoors, doors_of
+from harness import ROOT, ReplyError, Server, Skipped, check, check_equal, main, run, wait_for
 from node_packages import node
 from replication_test import Group
 
 APPLICATIONS = ROOT / "tests/integration/apps"
+ROUNDS = int(os.environ.get("HOLDFAST_ROUNDS", "0"))
 
 
 def need(there, package):
@@ -59,7 +65,7 @@ def through_a_failover(name, interpreter, jobs, kill_after):
 def job_queue(name, jobs, interpreter="/usr/bin/python3"):
     """`jobs`: how many additions the application has its workers do."""
     application(name, interpreter)
-    for turn in range(int(os.environ.get("HOLDFAST_ROUNDS", "0"))):
+    for turn in range(ROUNDS):
         through_a_failover(name, interpreter, jobs, kill_after=5 + 20 * (turn % 4))
 
 
@@ -104,6 +110,124 @@ def test_celery():
 def test_sidekiq():
     need(shutil.which("sidekiq"), "ruby-sidekiq")
     job_queue("sidekiq_app.rb", jobs=201, interpreter="ruby")
+
+
+# --- all applications at once, each in a database of its own ---
+
+@contextlib.contextmanager
+def at_work(ports, databases):
+    with contextlib.ExitStack() as stack:
+        everyone = [stack.enter_context(driver.Application(name, ports[db % len(ports)], db, 0.05))
+                    for db, name in zip(databases, driver.APPLICATIONS)]
+        driver.do_new_jobs(everyone, "the first jobs")
+        yield everyone
+        driver.do_new_jobs(everyone, "jobs after all faults")
+        driver.finish(everyone)
+        for each in everyone:
+            print(f"        {each.name}: {each.given} jobs, {len(each.lost())} lost, "
+                  f"{len(each.doubled())} doubled, {len(each.unheard)} results unheard, "
+                  f"{len(each.errors)} errors")
+        for each in everyone:
+            each.check_jobs()
+
+
+def meanwhile(everyone, fault, *arguments):
+    """Each application has unfinished jobs when the fault begins, gets more for as long as it
+    lasts, and must do new ones afterwards."""
+    what = f"{fault.__name__}{arguments[1:]}"
+    for each in everyone:
+        each.top_up()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        done = pool.submit(fault, *arguments)
+        driver.drive(everyone, what, lambda _: done.done(), seconds=180)
+        done.result()
+    driver.do_new_jobs(everyone, f"jobs after {what}")
+
+
+def hand_all_over(cluster, name):
+    for shard in 1, 2, 3:
+        with contextlib.suppress(ReplyError, OSError):  # hand_over() asks again if it must
+            cluster.ask("c1", "SHARD", "HANDOVER", shard, cluster.id(name))
+    for shard in 1, 2, 3:
+        cluster.hand_over(name, shard)
+
+
+def slot_of(db):
+    return db * 10125 % 16384  # as database_slot() in src/store/key.h
+
+
+def shard_of(cluster, db):
+    for shard in 1, 2, 3:
+        for span in cluster.view(shard)["slots"].split():
+            ends = [int(end) for end in span.split(b"-")]
+            if ends[0] <= slot_of(db) <= ends[-1]:
+                return shard
+
+
+def move_databases(cluster, databases):
+    goals = {db: shard_of(cluster, db) % 3 + 1 for db in databases}
+    for shard in set(goals.values()):
+        cluster.admin("SHARD", "MOVE", shard, *(f"db{db}" for db in goals if goals[db] == shard))
+    wait_for("the moves", lambda: not cluster.admin("SHARD", "MOVES"), 120)
+    check_equal({db: shard_of(cluster, db) for db in databases}, goals, "shards of the databases")
+
+
+def kill_node(doors, name):
+    doors.cluster.servers[name].kill()
+    doors.restart(name)
+
+
+def test_all_at_once_on_a_cluster():
+    """One node leads all shards, so that each fault hits every database. No gateway in use dies."""
+    driver.need_packages()
+    with doors_of(ClusterDoors) as doors, at_work([*doors.ports.values()], range(1, 9)) as everyone:
+        cluster = doors.cluster
+        # Socket.IO stores nothing, and subscribers may miss messages while a primary changes.
+        broadcasts = next(each for each in everyone if each.name == "socket.io")
+        broadcasts.put_at_risk()
+        for _ in range(1 + ROUNDS):
+            for name in "s3", "s1", "s2", "s3", "s2":  # The first only gathers the primaries.
+                meanwhile(everyone, hand_all_over, cluster, name)
+            meanwhile(everyone, move_databases, cluster, [each.db for each in everyone])
+            for name in "s1", "s2":
+                meanwhile(everyone, hand_all_over, cluster, name)
+                meanwhile(everyone, kill_node, doors, name)
+        broadcasts.at_risk = False
+    for each in everyone:
+        if each is not broadcasts:  # A PUBLISH whose outcome is unknown closes its connection.
+            check_equal(each.errors, [], f"errors of {each.name}")
+
+
+def kill_process(server, name):
+    pid = children_of(server.process.pid)[name]
+    os.kill(pid, signal.SIGKILL)
+    wait_for("a restart", lambda: children_of(server.process.pid).get(name, pid) != pid)
+
+    def is_served():
+        with server.client() as client:
+            return client("DBSIZE") >= 0  # It asks every process.
+    wait_for("all keys", is_served)
+
+
+def test_all_at_once_on_three_processes():
+    """Each process is a gateway too, so a kill may cost the few jobs that are under way."""
+    driver.need_packages()
+    # Process 2 is spared: bee-queue loads its scripts only once, and they are kept only in memory.
+    victims = ["holdfast-1", "holdfast-3"] * (1 + ROUNDS)
+    of_victims = [db for db in range(1, 16) if slot_of(db) * 3 // 16384 != 1]
+    sets = "machine.processes=3", "engine.wal_bytes=16mb", "gateway.retry_ms=60000"
+    with Server(*sets) as server, at_work([server.port], of_victims) as everyone:
+        for name in victims:
+            for each in everyone:
+                each.put_at_risk()
+            meanwhile(everyone, kill_process, server, name)
+            for each in everyone:
+                each.at_risk = False
+            driver.do_new_jobs(everyone, "jobs between kills")
+    for each in everyone:
+        harmed = each.lost() + each.doubled()
+        check(each.name == "socket.io" or len(harmed) <= 2 * driver.UNDER_WAY * len(victims),
+              f"{each.name} lost or doubled more jobs than the kills explain: {harmed}")
 
 
 if __name__ == "__main__":
