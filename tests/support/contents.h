@@ -191,7 +191,7 @@ inline std::string unsound(Keyspace& keyspace) {
       empty = empty || (object.type() != ObjectType::kStream &&
                         collection_type(object.type()).size(value) == 0);
       if (object.type() != ObjectType::kHash) return;
-      if (keyspace.hides(slot_of(object.key()))) return;  // nothing there is due
+      if (keyspace.hides(id, slot_of(object.key()))) return;  // nothing there is due
       first_field_ms = std::min(first_field_ms, hash_next_expiry_ms(value));
     });
     const std::string where = " in database " + std::to_string(db);
