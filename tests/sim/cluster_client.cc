@@ -31,6 +31,12 @@ void ClusterClient::start() {
   watch();
 }
 
+void ClusterClient::finish() {
+  const std::vector<Ask> last = workload_.final_reads(number_);
+  finishing_ = true;
+  last_ = {last.begin(), last.end()};
+}
+
 void ClusterClient::think() {
   const auto most = static_cast<uint64_t>(manner_.think_ms);
   const int64_t idle = refused_ ? kRefusedMs : 0;
@@ -51,6 +57,10 @@ void ClusterClient::ask() {
   Asked asked = again             ? again()
                 : manner_.watches ? workload_.next_read(number_)
                                   : workload_.next(number_);
+  send(std::move(asked), std::move(again));
+}
+
+void ClusterClient::send(Asked asked, Ask again) {
   for (const auto& request : asked.requests) out_ += request_bytes(request);
   waiting_.push_back({std::move(asked), {}, reactor_.clock().mono_ns(), std::move(again)});
   conn_->want_write(true);
@@ -74,6 +84,8 @@ void ClusterClient::connect() {
     return;
   }
   conn_->set_handler(this);
+  if (manner_.door == Door::kDirect) return;
+  if (std::optional<Asked> first = workload_.at_gateway(number_)) send(std::move(*first), {});
 }
 
 void ClusterClient::disconnect() {

@@ -34,12 +34,8 @@ class ClusterClient final : public ConnHandler {
                 Random& random, Workload& workload, const Manner& manner, ConnectTo connect);
 
   void start();
-  // Asks for nothing more but this, one after the other, each until it is answered.
-  using Ask = std::function<Asked()>;
-  void finish(const std::vector<Ask>& last) {
-    finishing_ = true;
-    last_ = {last.begin(), last.end()};
-  }
+  // Asks for nothing more but the final reads, one after the other, each until it is answered.
+  void finish();
   bool finished() const { return finishing_ && last_.empty() && waiting_.empty(); }
   // For a person.
   std::string state() const;
@@ -54,6 +50,7 @@ class ClusterClient final : public ConnHandler {
   void on_writable() override;
 
  private:
+  using Ask = std::function<Asked()>;
   struct Waiting {
     Asked asked;
     std::vector<Reply> replies;
@@ -63,6 +60,7 @@ class ClusterClient final : public ConnHandler {
 
   void think();
   void ask();
+  void send(Asked asked, Ask again);
   void connect();
   void connect_soon();
   void disconnect();

@@ -54,7 +54,7 @@ void ClusterWorld::try_large_values() {
   }
   if (story_.moves) {
     const ShardId before = shard_of(key);
-    move_away(key);
+    move_away(slot_of(key));
     settle("a move of large values");
     if (shard_of(key) == before) throw Violation("C4: a move of large values was given up");
     mark("trials: moves of large values");
@@ -185,7 +185,7 @@ void ClusterWorld::expect_all_is_well() {
   }
 }
 
-// C21: a new cluster is made at the same addresses, and gets further than the old one. Then the old
+// C23: a new cluster is made at the same addresses, and gets further than the old one. Then the old
 // storage nodes start beside its coordinators.
 void ClusterWorld::try_strangers() {
   const auto swap_disk = [this](ClusterNode& node, std::shared_ptr<SimDisk> disk) {
@@ -217,7 +217,7 @@ void ClusterWorld::try_strangers() {
   for (const Member& member : old_map.shard(shard)->record.active.members) {
     const Shard* copy = nodes_[member.node - 1]->shard(shard);
     if (copy != nullptr && copy->replica()->core().last().seq > 0) continue;
-    throw Violation("C21: node " + std::to_string(member.node) + " gives up its copy of shard " +
+    throw Violation("C23: node " + std::to_string(member.node) + " gives up its copy of shard " +
                     std::to_string(shard) + " when it meets another cluster");
   }
   note("the old coordinators return");
@@ -227,7 +227,7 @@ void ClusterWorld::try_strangers() {
   strangers_ = false;
   settle("the old coordinators returned");
   if (call(*probe(primary(shard)->host()), {"GET", key}).text != "old") {
-    throw Violation("C21: a key is lost after a meeting with another cluster");
+    throw Violation("C23: a key is lost after a meeting with another cluster");
   }
   mark("trials: strangers");
 }

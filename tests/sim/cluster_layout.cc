@@ -1,5 +1,7 @@
 // Who is there in a ClusterWorld: nodes, clients, the operator.
+#include <algorithm>
 #include <cstdlib>
+#include <iterator>
 
 #include "tests/sim/cluster_world.h"
 
@@ -141,9 +143,18 @@ ClusterWorld::Hosts ClusterWorld::doors(Door kind) const {
   return found;
 }
 
+ClusterWorld::Hosts ClusterWorld::gateways() const {
+  Hosts all = doors(Door::kLoneGateway);
+  std::ranges::move(doors(Door::kMembersGateway), std::back_inserter(all));
+  return all;
+}
+
 void ClusterWorld::make_clients() {
+  workloads_.emplace_back(random_, story_, 0);
+  const bool has_database = story_.database != 0 && !gateways().empty();
+  if (has_database) workloads_.emplace_back(random_, story_, story_.database);
   const Hosts servers = doors(Door::kDirect);
-  const size_t count = 2 + random_.below(7);
+  const size_t count = has_database ? 4 + random_.below(5) : 2 + random_.below(7);
   const int64_t think_ms = static_cast<int64_t>(count) * (6 + up_to(30));
   for (size_t i = 0; i < count; ++i) {
     // Slow ones ask a node that stands still long after another one was elected.
@@ -155,7 +166,11 @@ void ClusterWorld::make_clients() {
     if (i == 0) manner.patience_ms = 100 + up_to(200);  // it is the first at a new primary
     manner.door = static_cast<Door>(random_.below(3));
     if (doors(manner.door).empty()) manner.door = Door::kDirect;
-    make_client(manner, doors(manner.door));
+    const bool selects = has_database && i % 2 == 1;
+    if (selects && manner.door == Door::kDirect) {
+      manner.door = doors(Door::kLoneGateway).empty() ? Door::kMembersGateway : Door::kLoneGateway;
+    }
+    make_client(manner, workloads_[selects ? 1 : 0]);
   }
   if (servers.size() < 2) return;
   for (size_t i = random_.one_in(2) ? servers.size() : random_.below(2); i > 0; --i) {
@@ -164,15 +179,15 @@ void ClusterWorld::make_clients() {
     manner.think_ms = 20 + up_to(60);
     manner.pipeline = 100;
     manner.patience_ms = 2000 + up_to(6000);
-    make_client(manner, servers);
+    make_client(manner, workloads_[0]);
   }
 }
 
-void ClusterWorld::make_client(const ClusterClient::Manner& manner, const Hosts& servers) {
+void ClusterWorld::make_client(const ClusterClient::Manner& manner, Workload& workload) {
   const size_t number = clients_.size();
-  clients_.push_back(std::make_unique<ClusterClient>(static_cast<uint32_t>(number), servers,
-                                                     reactor_, random_, *workload_, manner,
-                                                     connects_from(client_host(number))));
+  clients_.push_back(std::make_unique<ClusterClient>(
+      static_cast<uint32_t>(number), doors(manner.door), reactor_, random_, workload, manner,
+      connects_from(client_host(number))));
 }
 
 void ClusterWorld::make_operator() {
@@ -191,17 +206,29 @@ void ClusterWorld::make_operator() {
         feed_reader_ = std::make_unique<FeedReader>(servers, reactor_, connects_from("subscriber"));
       }
     }
+    std::vector<SlotId> slots(story_.users ? 4 : 0, kSharedSlot);
+    for (const Workload& workload : workloads_) {
+      std::ranges::copy(workload.slots(), std::back_inserter(slots));
+    }
     for (uint64_t i = 1 + random_.below(3); i > 0; --i) {
       coordinator_clients_.push_back(std::make_unique<CoordinatorClient>(
           coordinators, nodes, reactor_, random_, marks_, map_told_,
           connects_from("operator" + std::to_string(i))));
-      if (story_.moves) coordinator_clients_.back()->move(workload_->slots());
+      if (story_.moves) coordinator_clients_.back()->move(slots);
     }
     return;
   }
   if (!nodes_.front()->grouped()) return;
   operator_ = std::make_unique<ClusterOperator>(keepers().size(), reactor_, random_, marks_,
                                                 connects_from("operator"));
+}
+
+void ClusterWorld::make_administrator() {
+  Hosts all = gateways();
+  if (!story_.users || all.empty()) return;
+  std::ranges::move(doors(Door::kDirect), std::back_inserter(all));
+  administrator_ = std::make_unique<Administrator>(gateways(), all, reactor_, random_, marks_,
+                                                   connects_from("administrator"));
 }
 
 ConnectTo ClusterWorld::connects_from(const std::string& host) {

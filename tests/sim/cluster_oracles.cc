@@ -1,6 +1,7 @@
 // What must hold in a ClusterWorld.
 #include <algorithm>
 #include <functional>
+#include <utility>
 
 #include "tests/sim/cluster_world.h"
 #include "tests/support/contents.h"
@@ -138,6 +139,13 @@ void ClusterWorld::look_at_map() {
     for (const ClusterShard& shard : node->coordinator()->core().map().shards) {
       check(shard.id, shard.record.active);
       if (shard.record.active.epoch > 1) mark("views");
+      const auto has_database = [this](const SlotRange& range) {
+        return range.has(database_slot(story_.database));
+      };
+      if (calm_ || workloads_.size() < 2 || std::ranges::none_of(shard.slots, has_database))
+        continue;
+      const ShardId before = std::exchange(database_at_, shard.id);
+      if (before != 0 && before != shard.id) mark("databases moved under faults");
     }
   }
   for (const auto& node : nodes_) {
@@ -229,7 +237,10 @@ bool ClusterWorld::slots_at_rest(const ClusterMap& map) {
                         std::to_string(owners.owner(slot)) + "'s in the map, and shard " +
                         std::to_string(shard.id) + (has ? " has it" : " has it not"));
       }
-      if (!has && keyspace.size_of_slot(0, slot) > 0) {
+      if (has) continue;
+      const bool of_database = story_.database != 0 && slot == database_slot(story_.database);
+      if (keyspace.size_of_slot(0, slot) > 0 ||
+          (of_database && keyspace.size(static_cast<DbId>(story_.database)) > 0)) {
         throw Violation("C10: shard " + std::to_string(shard.id) + " has keys of slot " +
                         std::to_string(s) + ", which it has not");
       }
@@ -309,9 +320,8 @@ void ClusterWorld::calm() {
   if (operator_ != nullptr) operator_->take_all_back();
   for (const auto& client : coordinator_clients_) client->change_nothing();
   if (log_writer_ != nullptr) log_writer_->finish();
-  for (size_t i = 0; i < clients_.size(); ++i) {
-    clients_[i]->finish(workload_->final_reads(static_cast<uint32_t>(i)));
-  }
+  if (administrator_ != nullptr) administrator_->change_nothing();
+  for (const auto& client : clients_) client->finish();
   const int64_t end_ms = now_ms() + kCalmMs;
   while (now_ms() < end_ms) {
     reactor_.run_for(kStepMs);
@@ -323,6 +333,20 @@ void ClusterWorld::calm() {
     if (finished && logged && converged()) return;
   }
   throw Violation("C4: no progress within 60 s after the faults ended");
+}
+
+// C22. A link that a fault has broken may take some seconds to return.
+void ClusterWorld::expect_same_users() {
+  constexpr int64_t kSpreadMs = 20'000, kAgainMs = 500;
+  Hosts coordinators;
+  for (const auto& node : nodes_) {
+    if (node->mode() == Mode::kCoordinator) coordinators.push_back(node->host());
+  }
+  for (const int64_t end_ms = now_ms() + kSpreadMs;; reactor_.run_for(kAgainMs)) {
+    const std::string complaint = administrator_->complaint(coordinators);
+    if (complaint.empty()) return;
+    if (now_ms() > end_ms) throw Violation("C22: " + complaint);
+  }
 }
 
 }  // namespace holdfast

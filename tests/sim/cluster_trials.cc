@@ -12,7 +12,8 @@ namespace holdfast {
 namespace {
 
 constexpr int64_t kSettleMs = 20'000;
-constexpr int64_t kPauseMs = 9'000;  // that one change may take: less than gateway.retry_ms
+constexpr int64_t kPauseMs = 9'000;     // that one change may take: less than gateway.retry_ms
+constexpr char kCounter[] = "counter";  // a user
 
 std::string text_of(const Reply& reply) { return reply.type + reply.text; }
 
@@ -26,7 +27,7 @@ void ClusterWorld::run_trials() {
   if (has_gateway) {
     call(*probe_gateway(), Workload::load_library());
     try_counting();
-    try_stream_reader();
+    try_blocked_clients();
     try_whole_database();
     try_messages();
     try_messages();
@@ -79,8 +80,8 @@ Reply ClusterWorld::call(Probe& probe, const Request& request) {
   return expect(probe, "C4: " + request[0] + " in a healthy system", kPauseMs);
 }
 
-ShardId ClusterWorld::shard_of(const std::string& key) {
-  return coordinated() ? SlotOwners(leading_coordinator()->map()).owner(slot_of(key)) : 0;
+ShardId ClusterWorld::shard_of(SlotId slot) {
+  return coordinated() ? SlotOwners(leading_coordinator()->map()).owner(slot) : 0;
 }
 
 // Returns a key of that shard, or nothing if the shard has few slots or none.
@@ -114,19 +115,21 @@ void ClusterWorld::make_primary(ShardId shard, NodeId node) {
   settle("a handover");
 }
 
-void ClusterWorld::move_away(const std::string& key) {
-  const ShardId to = shard_of(key) % nodes_.front()->options().cluster_shards + 1;
-  order({"SHARD", "MOVE", std::to_string(to), std::to_string(slot_of(key))});
+void ClusterWorld::move_away(SlotId slot) {
+  const ShardId to = shard_of(slot) % nodes_.front()->options().cluster_shards + 1;
+  const DbId db = database_at(slot);
+  order({"SHARD", "MOVE", std::to_string(to),
+         db == 0 ? std::to_string(slot) : "db" + std::to_string(db)});
 }
 
-// Begins one change after which another process serves `key`. The gateway of `spared` stays up.
-void ClusterWorld::change_primary(const std::string& key, const Probe& spared) {
-  const ShardId shard = shard_of(key);
+// Begins one change after which another process serves `slot`. The gateway of `spared` stays up.
+void ClusterWorld::change_primary(SlotId slot, const Probe& spared) {
+  const ShardId shard = shard_of(slot);
   ClusterNode& leads = *primary(shard);
   const std::vector<Member> members = members_of(shard);
   const bool may_end = !spared.door().starts_with(leads.host() + ":");
   const uint64_t how = random_.below(4);
-  if (how == 0 && story_.moves) return move_away(key);
+  if (how == 0 && story_.moves) return move_away(slot);
   if (how == 1 && may_end) return stop_in_order(leads);
   if ((how == 2 || members.size() < 2) && may_end) return kill(leads);
   for (const Member& member : members) {
@@ -137,12 +140,48 @@ void ClusterWorld::change_primary(const std::string& key, const Probe& spared) {
   }
 }
 
-// C17: pipelines of increments, made in every way, count 1, 2, 3 and so on.
+// Returns the database that the client is in afterwards: 0, or that of the story.
+int ClusterWorld::select_any(Probe& client) {
+  if (story_.database == 0 || random_.one_in(3)) return 0;
+  call(client, {"SELECT", std::to_string(story_.database)});
+  return story_.database;
+}
+
+// C22: in a healthy system, a change holds at every door as soon as it is acknowledged.
+void ClusterWorld::expect_password(const std::string& accepted, const std::string& refused) {
+  Hosts all = gateways();
+  for (const std::string& door : doors(ClusterClient::Door::kDirect)) all.push_back(door);
+  const auto client = probe(all[random_.below(all.size())]);
+  client->send({"AUTH", kCounter, refused});
+  const std::optional<Reply> reply = client->next(kPauseMs);
+  if (!reply || reply->code() != "WRONGPASS") {
+    throw Violation("C22: " + client->door() + " does not refuse an old password");
+  }
+  client->send({"AUTH", kCounter, accepted});
+  expect(*client, "C22: a new password", kPauseMs);
+}
+
+// C17: pipelines of increments, made in every way, count 1, 2, 3 and so on. The client keeps its
+// script (C21), and its login although the password changes, until its user is deleted (C22).
 void ClusterWorld::try_counting() {
   using Way = Workload::Way;
   const std::string key = "{count}";
   const auto client = probe_gateway();
   note("a trial counts at " + client->door());
+  if (story_.users) {
+    call(*probe_gateway(), Administrator::set_user(kCounter, "old"));
+    // A gateway with seeds needs cluster.secret to keep a client whose password has changed.
+    const bool stays = coordinated() || !nodes_.back()->options().cluster_secret.empty() ||
+                       client->door() != nodes_.back()->host();
+    if (stays) call(*client, {"AUTH", kCounter, "old"});
+    call(*probe_gateway(), Administrator::set_user(kCounter, "new"));
+    expect_password("new", "old");
+    if (!stays) call(*client, {"AUTH", kCounter, "new"});
+  }
+  const SlotId slot = owning_slot(select_any(*client), slot_of(key));
+  const std::string script(Workload::kRunsArguments);
+  call(*client, random_.one_in(2) ? Request{"SCRIPT", "LOAD", script}
+                                  : Request{"EVAL", script, "1", key, "GET", key});
   const int64_t change_at = 1 + up_to(3);
   int64_t count = 0, end_ms = INT64_MAX;
   for (int64_t round = 0; now_ms() < end_ms; ++round) {
@@ -153,7 +192,7 @@ void ClusterWorld::try_counting() {
     }
     if (round == change_at) {
       reactor_.run_for(up_to(3));
-      change_primary(key, *client);
+      change_primary(slot, *client);
       end_ms = now_ms() + 300;
     }
     for (const Way way : ways) {
@@ -168,10 +207,17 @@ void ClusterWorld::try_counting() {
   }
   mark("trials: exact counts");
   settle("a change of the primary");
+  if (!story_.users) return;
+  call(*probe_gateway(), {"ACL", "DELUSER", kCounter});
+  if (client->next(kPauseMs) || !client->closed()) {
+    throw Violation("C22: a connection to " + client->door() + " outlives its user");
+  }
+  mark("trials: users");
 }
 
-// C17: a reader that waits for new entries gets the first that is added after a change.
-void ClusterWorld::try_stream_reader() {
+// C17: a reader that waits for new entries gets the first that is added after a change. So does
+// a pop that waits for lists of several slots.
+void ClusterWorld::try_blocked_clients() {
   const std::string key = "{stream}";
   const auto reader = probe_gateway();
   const auto writer = probe(reader->door());
@@ -179,10 +225,12 @@ void ClusterWorld::try_stream_reader() {
   if (random_.one_in(2)) call(*writer, {"XADD", key, "1-1", "is", "old"});
   call(*reader, {"XLEN", key});
   reader->send({"XREAD", "BLOCK", "0", "STREAMS", key, "$"});
+  const auto popper = probe(reader->door());
+  popper->send({"BLPOP", "{other}list", key + "list", "0"});
   reactor_.run_for(100);
   const ShardId shard = shard_of(key);
   const ClusterNode* before = primary(shard);
-  change_primary(key, *reader);
+  change_primary(slot_of(key), *reader);
   // An entry that the old primary took would wake the reader before the change.
   reactor_.run_until([&] { return primary(shard) != before || !before->running(); }, 500);
   writer->send({"XADD", key, "2-1", "is", "new"});
@@ -191,6 +239,11 @@ void ClusterWorld::try_stream_reader() {
   const auto& entries = read.elements.at(0).elements.at(1).elements;
   if (entries.size() != 1 || entries[0].elements.at(0).text != "2-1") {
     throw Violation("C17: a blocked XREAD returns other entries than the new one");
+  }
+  call(*writer, {"RPUSH", key + "list", "new"});
+  const Reply popped = expect(*popper, "C17: a blocked BLPOP", kPauseMs);
+  if (popped.elements.size() != 2 || popped.elements[1].text != "new") {
+    throw Violation("C17: a blocked BLPOP does not return the new element");
   }
   mark("trials: stream readers");
   settle("a change of the primary");
@@ -206,16 +259,19 @@ void ClusterWorld::try_whole_database() {
     exist.push_back("all:" + std::to_string(i));
     write.insert(write.end(), {exist.back(), "x"});
   }
+  const int db = select_any(*client);
   call(*client, write);
   const int64_t size = call(*client, {"DBSIZE"}).number;
   const bool flushes = !random_.one_in(3);
-  change_primary(exist[1 + random_.below(kKeys)], *client);
+  change_primary(owning_slot(db, slot_of(exist[1 + random_.below(kKeys)])), *client);
   reactor_.run_for(up_to(random_.one_in(2) ? 5 : 100));
   if (flushes) {
     client->send({random_.one_in(2) ? "FLUSHALL" : "FLUSHDB"});
     const std::optional<Reply> flushed = client->next(2 * kPauseMs);
     settle("a change of the primary");
-    const int64_t left = call(*probe_gateway(), exist).number;
+    const auto other = probe_gateway();
+    call(*other, {"SELECT", std::to_string(db)});
+    const int64_t left = call(*other, exist).number;
     if (!flushed || flushed->error()) return;
     if (left > 0) throw Violation("C16: a flush says OK, and leaves " + std::to_string(left));
     return mark("trials: flushes");

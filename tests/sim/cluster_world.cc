@@ -12,11 +12,7 @@ constexpr int64_t kLookMs = 100;
 
 }  // namespace
 
-ClusterWorld::ClusterWorld(uint64_t seed)
-    : story_(seed),
-      random_(seed),
-      net_(reactor_, random_),
-      workload_(std::make_unique<Workload>(random_, story_.one_slot, story_.rollback)) {
+ClusterWorld::ClusterWorld(uint64_t seed) : story_(seed), random_(seed), net_(reactor_, random_) {
   note("the story: " + story_.words());
   if (story_.shape == Story::Shape::kCluster) {
     make_cluster();
@@ -27,6 +23,7 @@ ClusterWorld::ClusterWorld(uint64_t seed)
   }
   make_clients();
   make_operator();
+  make_administrator();
   chaos_ms_ = 4000 + up_to(random_.one_in(4) ? 16'000 : 6000);
   fault_every_ms_ = 40 + up_to(1200);
   rare_recovery_faults_ = random_.one_in(2);
@@ -280,6 +277,7 @@ void ClusterWorld::run() {
   if (operator_ != nullptr) operator_->start();
   for (const auto& client : coordinator_clients_) client->start();
   if (log_writer_ != nullptr) log_writer_->start();
+  if (administrator_ != nullptr) administrator_->start();
   schedule_fault();
   bool loses_coordinators = story_.loses_coordinators;
   bool mislays_disks = story_.mislays_disks && keepers().size() >= 3;
@@ -297,15 +295,12 @@ void ClusterWorld::run() {
   }
   calm();
   if (feed_reader_ != nullptr) FeedReader::check(served(), marks_);
-  const std::string wrong = workload_->judge();
-  if (!wrong.empty()) throw Violation("C1: " + wrong);
-  if (workload_->undecided()) mark("histories without a verdict");
-  marks_["acknowledged"] += workload_->acknowledged();
-  marks_["transactions and scripts undone"] += workload_->undone();
-  for (const auto& [name, count] : workload_->marks()) marks_[name] += count;
-  marks_["refused"] += workload_->refused();
-  marks_["refused: the device is full"] += workload_->refused_by_full_device();
-  marks_["unknown outcomes"] += workload_->unknown();
+  for (Workload& workload : workloads_) {
+    const std::string wrong = workload.judge();
+    if (!wrong.empty()) throw Violation("C1: " + wrong);
+    workload.count(marks_);
+  }
+  if (administrator_ != nullptr) expect_same_users();
   for (const auto& client : clients_) {
     marks_["clients sent elsewhere"] += client->moved();
     marks_["clients that waited in vain"] += client->timeouts();

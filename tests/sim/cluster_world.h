@@ -4,7 +4,7 @@
 //
 // The seed's Story (story.h) gives the shape: a single server, a group, a cluster whose slots stay
 // or move, or the processes of one machine. Clients reach it directly, through the gateways of its
-// nodes, or through lone gateways.
+// nodes, or through lone gateways. Some clients of gateways work in another database than 0.
 //
 // Most seeds begin with trials (cluster_trials.cc): one known change or fault at a time in a
 // healthy system, so that oracles can say what must still work. Random faults follow.
@@ -38,15 +38,16 @@
 //   C15 what an undone transaction wrote is in no keyspace, so in no feed, and in no log, which
 //       is what backups and followers are made from
 //   C9  what coordinators tell of the map is never older than what they told (coordinator_client.h)
+//   C21 a gateway's client never loses a script (workload.h)
+//   C22 users and settings that were changed at a gateway hold everywhere (administrator.h)
 // Of the trials:
 //   C16 commands on whole databases cover every shard, or fail
 //   C17 through a gateway, one change of the primary is only a pause: each write is done once and
-//   in
-//       order, and a blocked reader gets the next entry
+//       in order, and a blocked reader gets the next entry
 //   C18 published messages arrive, in order, whichever gateways publisher and subscriber use
 //   C19 a shard without a majority holds up no other, and its commands end
 //   C20 `status` and CAN-STOP agree with what the simulator knows
-//   C21 nodes that meet another cluster keep their data
+//   C23 nodes that meet another cluster keep their data
 // A broken oracle throws Violation.
 #pragma once
 
@@ -59,6 +60,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "tests/sim/administrator.h"
 #include "tests/sim/campaign.h"
 #include "tests/sim/cluster_client.h"
 #include "tests/sim/cluster_node.h"
@@ -103,8 +105,10 @@ class ClusterWorld {
   void make_node(const ClusterNode::Knobs& knobs);
   ClusterNode::Knobs draw_knobs();
   Hosts doors(ClusterClient::Door kind) const;
+  Hosts gateways() const;
   void make_clients();
-  void make_client(const ClusterClient::Manner& manner, const Hosts& servers);
+  void make_client(const ClusterClient::Manner& manner, Workload& workload);
+  void make_administrator();
   void make_operator();
   ConnectTo connects_from(const std::string& host);
   bool coordinated() const { return story_.coordinated(); }
@@ -173,15 +177,18 @@ class ClusterWorld {
   std::unique_ptr<Probe> probe_gateway();
   Reply expect(Probe& probe, const std::string& oracle, int64_t patience_ms);
   Reply call(Probe& probe, const Request& request);
-  ShardId shard_of(const std::string& key);
+  ShardId shard_of(SlotId slot);
+  ShardId shard_of(const std::string& key) { return shard_of(slot_of(key)); }
   std::string key_in(ShardId shard);
   std::vector<Member> members_of(ShardId shard);
   void order(const Request& request);
   void make_primary(ShardId shard, NodeId node);
-  void move_away(const std::string& key);
-  void change_primary(const std::string& key, const Probe& spared);
+  void move_away(SlotId slot);
+  void change_primary(SlotId slot, const Probe& spared);
+  int select_any(Probe& client);
+  void expect_password(const std::string& accepted, const std::string& refused);
   void try_counting();
-  void try_stream_reader();
+  void try_blocked_clients();
   void try_whole_database();
   void try_messages();
   void try_large_values();
@@ -206,6 +213,7 @@ class ClusterWorld {
   std::string state(const ClusterNode& node);
   void describe_map(const ClusterMap& map);
   void calm();
+  void expect_same_users();
 
   SimReactor reactor_;
   const Story story_;
@@ -214,15 +222,17 @@ class ClusterWorld {
   MarkCounts marks_;
   uint64_t faults_ = 0;
   std::deque<std::string> timeline_;
-  std::unique_ptr<Workload> workload_;
+  std::deque<Workload> workloads_;  // The first is that of database 0.
   std::vector<std::unique_ptr<ClusterNode>> nodes_;
   std::vector<std::unique_ptr<ClusterClient>> clients_;
   std::unique_ptr<ClusterOperator> operator_;  // null: no group that elects its primary
   CoordinatorClient::Told map_told_;           // C9
   std::vector<std::unique_ptr<CoordinatorClient>> coordinator_clients_;
-  std::unique_ptr<LogWriter> log_writer_;    // null: none
-  std::unique_ptr<FeedReader> feed_reader_;  // likewise
-  std::unique_ptr<Probe> orders_;            // carries the last order of a trial
+  std::unique_ptr<LogWriter> log_writer_;         // null: none
+  std::unique_ptr<FeedReader> feed_reader_;       // likewise
+  std::unique_ptr<Administrator> administrator_;  // likewise
+  ShardId database_at_ = 0;        // the shard that had the story's database at the last look
+  std::unique_ptr<Probe> orders_;  // carries the last order of a trial
   bool calm_ = false;
   bool strangers_ = false;     // Two clusters share the addresses, so `seen_` applies to neither.
   bool copy_missing_ = false;  // a disk was replaced, and it may not have everything again

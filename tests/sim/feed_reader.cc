@@ -40,18 +40,24 @@ Messages messages_of(const Stream& stream) {
 
 template <typename Visit>
 void visit_keys(Keyspace& keyspace, Visit visit) {
-  uint64_t cursor = 0;
-  do {
-    cursor = keyspace.scan(keyspace.physical(0), cursor, [&](const Object* object) {
-      const SlotId slot = slot_of(object->key());
-      const bool held =
-          !keyspace.catalog().holdings().known || keyspace.catalog().holdings().has(slot);
-      if (held) visit(*keyspace.find_value(keyspace.physical(0), keyspace.key(object->key())));
-    });
-  } while (cursor != 0);
+  const Holdings& holdings = keyspace.catalog().holdings();
+  for (DbId db = 0; db < kDbCount; ++db) {
+    const std::string prefix = db == 0 ? "" : std::to_string(db) + "/";
+    uint64_t cursor = 0;
+    do {
+      cursor = keyspace.scan(db, cursor, [&](const Object* object) {
+        if (holdings.known && !holdings.has(owning_slot(db, slot_of(object->key())))) return;
+        const std::string name = prefix + std::string(object->key());
+        visit(name, *keyspace.find_value(db, keyspace.key(object->key())));
+      });
+    } while (cursor != 0);
+  }
 }
 
 void carry_out(CommandFixture& server, const Fields& message) {
+  server.run({"SELECT", message.at("db")});
+  if (message.at("op") == "flushdb" && message.at("db") != "0") server.run({"FLUSHDB"});
+  if (!message.contains("cmd")) return;
   const std::string& commands = message.at("cmd");
   for (size_t at = 0; at < commands.size();) {
     Reply words;
@@ -76,7 +82,7 @@ void carry_out(CommandFixture& server, std::map<std::string, Messages>& streams,
         const std::string& op = message.at("op");
         if (op == "taken" && !moved.contains(message.at("move"))) break;
         if (op == "moved") moved.insert(message.at("move"));
-        if (message.contains("cmd")) carry_out(server, message);
+        carry_out(server, message);
         ++marks["messages of feeds"];
         more = true;
       }
@@ -111,8 +117,7 @@ void FeedReader::check(const std::vector<Shard*>& shards, MarkCounts& marks) {
   Digests there, told;
   std::map<std::string, Messages> streams;
   for (Shard* shard : shards) {
-    visit_keys(shard->keyspace(), [&](const Object& object) {
-      const std::string key(object.key());
+    visit_keys(shard->keyspace(), [&](const std::string& key, const Object& object) {
       if (key.starts_with(kStreams)) {
         streams[key] = messages_of(Stream::of(object));
       } else {
@@ -124,8 +129,8 @@ void FeedReader::check(const std::vector<Shard*>& shards, MarkCounts& marks) {
   constexpr int64_t kDayUs = 86'400'000'000;
   server.reactor().clock().step_wall(-kDayUs);  // nothing expires that was not told to
   carry_out(server, streams, marks);
-  visit_keys(server.keyspace(), [&told](const Object& object) {
-    told[std::string(object.key())] = value_digest(&object);
+  visit_keys(server.keyspace(), [&told](const std::string& key, const Object& object) {
+    told[key] = value_digest(&object);
   });
   if (there == told) return;
   std::string different;

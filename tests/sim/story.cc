@@ -2,6 +2,7 @@
 #include "tests/sim/story.h"
 
 #include "base/random.h"
+#include "store/key.h"
 
 namespace holdfast {
 
@@ -24,6 +25,9 @@ Story::Story(uint64_t seed) {
   // A feed must see the first write, and a group that begins alone is not whole at the start.
   trials = !feed && !begins_alone && !random.one_in(3);
   mislays_disks = shape == Shape::kGroup && random.one_in(4);
+  if (!random.one_in(moves ? 4 : 2)) database = 1 + static_cast<int>(random.below(kDbCount - 1));
+  flushes = database != 0 && random.one_in(2);
+  users = random.one_in(2);
 }
 
 std::string Story::words() const {
@@ -35,6 +39,8 @@ std::string Story::words() const {
   if (threads) text += " threads";
   if (small_queues) text += " small-queues";
   if (trials) text += " trials";
+  if (database != 0) text += " database";
+  if (users) text += " users";
   return text;
 }
 

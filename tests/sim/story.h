@@ -33,6 +33,9 @@ struct Story {
   bool mislays_disks = false;  // Most members of the group start with empty disks for a while.
   bool small_queues = false;   // Queues and chunks are so small that a value of some KB is large.
   bool trials = false;         // The trials of cluster_trials.cc come before the random faults.
+  int database = 0;            // If it is not 0, some clients of gateways work in it.
+  bool flushes = false;        // They flush it now and then.
+  bool users = false;          // Users and settings are changed at gateways.
 };
 
 }  // namespace holdfast

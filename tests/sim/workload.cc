@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "base/sha.h"
 #include "engine/engine.h"
 #include "store/key.h"
 #include "tests/sim/violation.h"
@@ -35,23 +36,35 @@ std::vector<Value> values_of(const Reply& reply) {
 }
 
 bool in_multi(Workload::Way way) { return way >= Workload::Way::kScriptInMulti; }
+bool by_hash(Workload::Way way) {
+  return way == Workload::Way::kHash || way == Workload::Way::kHashInMulti;
+}
+bool by_function(Workload::Way way) {
+  return way == Workload::Way::kFunction || way == Workload::Way::kFunctionInMulti;
+}
 
 [[noreturn]] void unexpected(const Reply& reply) {
+  if (reply.code() == "NOSCRIPT") throw Violation("C21: a connection has lost its script");
   throw Violation("an unexpected reply: " + std::string(1, reply.type) + reply.text);
 }
 
 }  // namespace
 
-Workload::Workload(Random& random, bool one_slot, bool rollback)
-    : random_(random), one_slot_(one_slot), rollback_(rollback) {
+// The checkers cannot follow a flush of groups, or of the lists of transactions.
+Workload::Workload(Random& random, const Story& story, int database)
+    : random_(random),
+      database_(database),
+      one_slot_(story.one_slot),
+      rollback_(story.rollback),
+      flushes_(story.flushes && database != 0) {
   const auto some = [&](uint64_t most) { return random_.below(most + 1); };
   add("register", ObjectKind::kRegister, 2 + some(4), 1);
-  add("group", ObjectKind::kRegister, some(2), 3);
+  add("group", ObjectKind::kRegister, flushes_ ? 0 : some(2), 3);
   add("counter", ObjectKind::kCounter, 1 + some(2), 1);
   add("set", ObjectKind::kSet, some(2), 1);
-  add("list", ObjectKind::kList, some(2), 1);
-  for (uint64_t i = some(4); i > 0; --i) {
-    const std::string name = "{log}" + std::to_string(i);
+  add("list", ObjectKind::kList, some(4), 1);
+  for (uint64_t i = flushes_ ? 0 : some(4); i > 0; --i) {
+    const std::string name = tag("log") + std::to_string(i);
     lists_.emplace_back(transactions_.add_key(name), name);
   }
   stir_percent_ = some(40);
@@ -61,6 +74,11 @@ Workload::Workload(Random& random, bool one_slot, bool rollback)
   hot_ = 1 + some(2);
   hot_percent_ = some(70);
   script_percent_ = random_.one_in(3) ? 0 : some(60);
+  list_percent_ = random_.one_in(2) ? 0 : some(15);
+}
+
+std::string Workload::tag(const std::string& name) const {
+  return database_ == 0 ? "{" + name + "}" : name;
 }
 
 void Workload::add(const std::string& name, ObjectKind kind, uint64_t count, uint32_t members) {
@@ -68,7 +86,7 @@ void Workload::add(const std::string& name, ObjectKind kind, uint64_t count, uin
     Object object{history_.add_object(name + std::to_string(i), kind, members), kind, {}};
     for (uint32_t member = 0; member < members; ++member) {
       const std::string numbered = name + std::to_string(i);
-      object.keys.push_back((one_slot_ ? "{log}" + numbered + ":" : "{" + numbered + "}") +
+      object.keys.push_back((one_slot_ ? tag("log") + numbered + ":" : tag(numbered)) +
                             std::to_string(member));
     }
     objects_.push_back(std::move(object));
@@ -76,6 +94,7 @@ void Workload::add(const std::string& name, ObjectKind kind, uint64_t count, uin
 }
 
 std::vector<SlotId> Workload::slots() const {
+  if (database_ != 0) return std::vector<SlotId>(objects_.size(), database_slot(database_));
   std::vector<SlotId> slots;
   for (const Object& object : objects_) slots.push_back(slot_of(object.keys.front()));
   if (!lists_.empty()) slots.push_back(slot_of(lists_.front().second));
@@ -88,11 +107,14 @@ std::vector<std::string> Workload::load_library() {
           "redis.register_function('run', function(_, args) return redis.call(unpack(args)) end)"};
 }
 
-std::vector<std::vector<std::string>> Workload::wrap(Way way,
-                                                     const std::vector<std::string>& words) {
+std::vector<std::vector<std::string>> Workload::wrap(Way way, const std::vector<std::string>& words,
+                                                     std::string_view script, bool declares_key) {
   if (way == Way::kPlain) return {words};
-  std::vector<std::string> call = {"EVAL", "return redis.call(unpack(ARGV))", "1", words[1]};
-  if (way == Way::kFunction || way == Way::kFunctionInMulti) call = {"FCALL", "run", "1", words[1]};
+  std::vector<std::string> call = {"EVAL", std::string(script)};
+  if (by_function(way)) call = {"FCALL", "run"};
+  if (by_hash(way)) call = {"EVALSHA", to_hex(sha1(script))};
+  call.emplace_back(declares_key ? "1" : "0");
+  if (declares_key) call.push_back(words[1]);
   call.insert(call.end(), words.begin(), words.end());
   if (!in_multi(way)) return {call};
   return {{"MULTI"}, call, {"EXEC"}};
@@ -104,9 +126,26 @@ Reply Workload::unwrap(Way way, const Reply& last) {
   return last.elements[0];
 }
 
+// Commands follow SELECT at once, so a gateway that refuses it must not run them.
+std::optional<Asked> Workload::at_gateway(uint32_t client) {
+  connections_[client] = {std::string(kRunsArguments) + " -- " + std::to_string(database_) + " " +
+                          std::to_string(++scripts_)};
+  if (database_ == 0) return std::nullopt;
+  return Asked{{{"SELECT", std::to_string(database_)}}, [](std::span<const Reply> got) {
+                 if (got[0].error() && !refused(got[0])) unexpected(got[0]);
+               }};
+}
+
 Asked Workload::next(uint32_t client) {
   if (script_percent_ > 0 && std::exchange(library_missing_, false)) {
     return {{load_library()}, [](std::span<const Reply>) {}};
+  }
+  if (const auto at = connections_.find(client); at != connections_.end()) {
+    if (!at->second.has_sent_it && random_.below(400) < script_percent_) {
+      return load_script(at->second);
+    }
+    if (flushes_ && random_.one_in(40)) return flush(client);
+    if (random_.below(100) < list_percent_) return use_lists(client);
   }
   const uint64_t draw = random_.below(100);
   if (draw < stir_percent_) return stir();
@@ -151,9 +190,41 @@ Asked Workload::ask(uint32_t client, const Object& object, OpKind kind, Value ar
                     const std::vector<std::string>& words) {
   const auto op = history_.invoke(client, object.id, kind, history_.next_moment(), argument);
   const bool scripted = object.keys.size() == 1 && random_.below(100) < script_percent_;
-  const Way way = scripted ? static_cast<Way>(1 + random_.below(kWays - 1)) : Way::kPlain;
-  return {wrap(way, words),
-          [this, op, way](std::span<const Reply> got) { take_wrapped(op, way, got.back()); }};
+  Way way = scripted ? static_cast<Way>(1 + random_.below(kWays - 1)) : Way::kPlain;
+  const auto at = connections_.find(client);
+  Connection* own = at == connections_.end() ? nullptr : &at->second;
+  if (by_hash(way) && (own == nullptr || !own->has_sent_it)) {
+    way = in_multi(way) ? Way::kScriptInMulti : Way::kScript;
+  }
+  const bool declares_key = database_ == 0 || random_.one_in(2);
+  return {wrap(way, words, own == nullptr ? kRunsArguments : own->script, declares_key),
+          [this, op, way, own](std::span<const Reply> got) {
+            take_wrapped(op, way, got.back());
+            const bool has_text = way == Way::kScript || way == Way::kScriptInMulti;
+            if (own != nullptr && has_text && !got.back().error()) own->has_sent_it = true;
+          }};
+}
+
+Asked Workload::load_script(Connection& connection) {
+  return {{{"SCRIPT", "LOAD", connection.script}}, [&connection](std::span<const Reply> got) {
+            if (refused(got[0])) return;
+            if (got[0].error()) unexpected(got[0]);
+            connection.has_sent_it = true;
+          }};
+}
+
+Asked Workload::flush(uint32_t client) {
+  std::vector<history::OpId> ops;
+  ops.reserve(objects_.size());
+  for (const Object& object : objects_) {
+    ops.push_back(history_.invoke(client, object.id, OpKind::kDel, history_.next_moment()));
+  }
+  return {{{"FLUSHDB"}}, [this, ops](std::span<const Reply> got) {
+            const bool done = !refused(got[0]);
+            if (done && got[0].error()) unexpected(got[0]);
+            if (done) ++marks_["databases flushed"];
+            for (const history::OpId op : ops) history_.resolve(op, done, history_.next_moment());
+          }};
 }
 
 Asked Workload::read(uint32_t client, const Object& object) {
@@ -240,6 +311,45 @@ Asked Workload::blocking_pop(uint32_t client, const Object& object) {
           }};
 }
 
+// Pushes to one list, or pops from whichever has an element.
+Asked Workload::use_lists(uint32_t client) {
+  std::vector<const Object*> lists;
+  for (const Object& object : objects_) {
+    if (object.kind == ObjectKind::kList) lists.push_back(&object);
+  }
+  if (lists.size() < 2) return stir();
+  std::swap(lists[0], lists[random_.below(lists.size())]);
+  if (random_.one_in(2)) return spread_pop(client, lists);
+  const Value value = next_value_++;
+  return ask(client, *lists[0], OpKind::kRpush, value,
+             {"RPUSH", lists[0]->keys[0], std::to_string(value)});
+}
+
+// The history has a pop of each list, and the reply tells which of them has happened. So an element
+// that is lost or given twice breaks C1.
+Asked Workload::spread_pop(uint32_t client, const std::vector<const Object*>& lists) {
+  std::vector<std::string> words = {"BLPOP"};
+  std::map<std::string, history::OpId> ops;
+  for (const Object* list : lists) {
+    words.push_back(list->keys[0]);
+    ops[words.back()] = history_.invoke(client, list->id, OpKind::kLpop, history_.next_moment());
+  }
+  words.emplace_back(random_.one_in(2) ? "0.02" : "0.2");
+  return {{std::move(words)}, [this, ops](std::span<const Reply> got) {
+            const Reply& reply = got[0];
+            const bool popped = reply.elements.size() == 2 && ops.contains(reply.elements[0].text);
+            if (!popped && !reply.nil && !refused(reply)) unexpected(reply);
+            if (popped && database_ == 0 && !one_slot_) ++marks_["pops over several slots"];
+            for (const auto& [key, op] : ops) {
+              if (popped && key == reply.elements[0].text) {
+                take(op, reply.elements[1]);
+              } else {
+                history_.fail(op);
+              }
+            }
+          }};
+}
+
 Asked Workload::ask_transaction(uint32_t client) {
   std::vector<Step> steps;
   for (uint64_t i = 1 + random_.below(4); i > 0; --i) {
@@ -282,7 +392,7 @@ Asked Workload::transaction(uint32_t client, const std::vector<Step>& steps) {
 
 // What is not judged by itself: effects of all types, for the replicas.
 Asked Workload::stir() {
-  const std::string key = "{stir" + std::to_string(random_.below(12)) + "}";
+  const std::string key = tag("stir" + std::to_string(random_.below(12)));
   const std::string number = std::to_string(random_.below(100));
   const std::string soon = std::to_string(1 + random_.below(3000));
   std::vector<std::string> words;
@@ -417,7 +527,7 @@ void Workload::take(history::OpId op, const Reply& reply) {
 
 // The history takes pipelined operations for concurrent, but a connection keeps its order.
 void Workload::expect_in_order(const history::Operation& operation) {
-  if (history_.kind(operation.object) != ObjectKind::kCounter) return;
+  if (history_.kind(operation.object) != ObjectKind::kCounter || flushes_) return;
   const Value count = operation.result == kNil ? 0 : operation.result;
   Value& last = last_counts_[{operation.client, operation.object}];
   if (count < last) {
@@ -435,7 +545,9 @@ void Workload::take_wrapped(history::OpId op, Way way, const Reply& last) {
     library_missing_ = true;
     return history_.fail(op);
   }
-  if (!reply.error()) {
+  if (!reply.error() && by_hash(way)) {
+    ++marks_[in_multi(way) ? "acknowledged by a hash in a transaction" : "acknowledged by a hash"];
+  } else if (!reply.error()) {
     ++marks_[in_multi(way)           ? "acknowledged in a script in a transaction"
              : way == Way::kFunction ? "acknowledged in a function"
                                      : "acknowledged in a script"];
@@ -472,6 +584,16 @@ uint64_t Workload::unknown() const {
     if (transactions_.transaction(id).outcome == history::Outcome::kOpen) ++open;
   }
   return open;
+}
+
+void Workload::count(MarkCounts& marks) const {
+  for (const auto& [name, count] : marks_) marks[name] += count;
+  if (undecided_) ++marks["histories without a verdict"];
+  marks[database_ == 0 ? "acknowledged" : "acknowledged in another database"] += acknowledged_;
+  marks["transactions and scripts undone"] += undone_;
+  marks["refused"] += refused_;
+  marks["refused: the device is full"] += device_full_;
+  marks["unknown outcomes"] += unknown();
 }
 
 std::string Workload::judge() {

@@ -6,7 +6,12 @@
 // replicas' contents are compared.
 //
 // An operation on one key is sent as a plain command, in a script or a function, or in one of these
-// inside a transaction. A pop may block.
+// inside a transaction. A pop may block, and at a gateway it may name lists of several shards.
+//
+// A workload has one database. In any other than 0, the keys of an MSET or a transaction have no
+// common tag, and half of the scripts do not declare theirs. A flush deletes every object.
+//
+//   C21 a connection to a gateway that has sent a script can call it by its hash from then on
 //
 // Outcomes: a reply is one; an error that says that nothing was done fails the operation; without
 // either it stays open.
@@ -14,6 +19,7 @@
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -22,6 +28,7 @@
 #include "base/types.h"
 #include "tests/sim/campaign.h"
 #include "tests/sim/reply.h"
+#include "tests/sim/story.h"
 #include "tests/support/history/history.h"
 #include "tests/support/history/transactions.h"
 
@@ -37,22 +44,33 @@ struct Asked {
 class Workload {
  public:
   // Draws how many objects there are and what is asked how often. `random` outlives it.
-  // `one_slot`: that all of them are in. `rollback`: the nodes have transaction.rollback on.
-  Workload(Random& random, bool one_slot, bool rollback);
+  Workload(Random& random, const Story& story, int database);
 
   // One in three transactions and scripts fails, after writing this.
   static constexpr std::string_view kUndone = "was undone";
-  uint64_t undone() const { return undone_; }
 
   // The ways to have one command on one key carried out.
-  enum class Way : uint8_t { kPlain, kScript, kFunction, kScriptInMulti, kFunctionInMulti };
-  static constexpr uint64_t kWays = 5;
+  enum class Way : uint8_t {
+    kPlain,
+    kScript,
+    kFunction,
+    kHash,
+    kScriptInMulti,
+    kFunctionInMulti,
+    kHashInMulti,
+  };
+  static constexpr uint64_t kWays = 7;
+  static constexpr std::string_view kRunsArguments = "return redis.call(unpack(ARGV))";
   // Returns the requests that carry out `words`, whose second is the key.
-  static std::vector<std::vector<std::string>> wrap(Way way, const std::vector<std::string>& words);
+  static std::vector<std::vector<std::string>> wrap(Way way, const std::vector<std::string>& words,
+                                                    std::string_view script = kRunsArguments,
+                                                    bool declares_key = true);
   // Returns the command's own reply, given the reply to the last of those requests.
   static Reply unwrap(Way way, const Reply& last);
   static std::vector<std::string> load_library();
 
+  // The client has a new connection to a gateway. Returns what it has to send first, if anything.
+  std::optional<Asked> at_gateway(uint32_t client);
   Asked next(uint32_t client);
   // Of an object that others write often.
   Asked next_read(uint32_t client);
@@ -64,12 +82,8 @@ class Workload {
 
   // Empty: the history is correct. Else an explanation.
   std::string judge();
-  bool undecided() const { return undecided_; }
-  uint64_t acknowledged() const { return acknowledged_; }
-  uint64_t refused() const { return refused_; }
-  uint64_t refused_by_full_device() const { return device_full_; }
-  uint64_t unknown() const;
-  const MarkCounts& marks() const { return marks_; }
+  // Adds what has happened. REQUIRES: judge() was called.
+  void count(MarkCounts& marks) const;
 
   // The reply says that nothing was done.
   static bool refused(const Reply& reply);
@@ -82,7 +96,14 @@ class Workload {
     history::ObjectKind kind;
     std::vector<std::string> keys;
   };
+  // Each connection to a gateway has a script of its own, so no other one loads it at a node.
+  struct Connection {
+    std::string script;
+    bool has_sent_it = false;
+  };
 
+  std::string tag(const std::string& name) const;
+  uint64_t unknown() const;
   void add(const std::string& name, history::ObjectKind kind, uint64_t count, uint32_t members);
   const Object& any_object();
   Asked ask(uint32_t client, const Object& object, history::OpKind kind, Value argument,
@@ -93,6 +114,10 @@ class Workload {
   Asked ask_set(uint32_t client, const Object& object);
   Asked ask_list(uint32_t client, const Object& object);
   Asked blocking_pop(uint32_t client, const Object& object);
+  Asked use_lists(uint32_t client);
+  Asked spread_pop(uint32_t client, const std::vector<const Object*>& lists);
+  Asked flush(uint32_t client);
+  Asked load_script(Connection& connection);
   Asked ask_transaction(uint32_t client);
   Asked transaction(uint32_t client, const std::vector<history::Step>& steps);
   Asked stir();
@@ -108,7 +133,8 @@ class Workload {
   void take_transaction(history::TransactionId id, std::span<const Reply> replies);
 
   Random& random_;
-  const bool one_slot_, rollback_;
+  const int database_;
+  const bool one_slot_, rollback_, flushes_;
   uint64_t may_fail_ = 0, undone_ = 0;
   history::History history_;
   history::TransactionHistory transactions_;
@@ -118,7 +144,9 @@ class Workload {
   std::vector<std::pair<history::KeyId, std::string>> lists_;
   Value next_value_ = 1;
   uint64_t stir_percent_ = 0, transaction_percent_ = 0, read_percent_ = 0, large_percent_ = 0;
-  uint64_t script_percent_ = 0;
+  uint64_t script_percent_ = 0, list_percent_ = 0;
+  std::map<uint32_t, Connection> connections_;  // by client
+  uint64_t scripts_ = 0;
   bool library_missing_ = true;  // on some shard, as far as clients know
   std::map<std::pair<uint32_t, history::ObjectId>, Value> last_counts_;  // by client and counter
   MarkCounts marks_;
