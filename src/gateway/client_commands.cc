@@ -97,6 +97,12 @@ void Gateway::answer_question(CommandArgs words, const OtherGateways::Reply& rep
     client(1)->tell_invalid(words[2]);
   }
   if (what == "script-load" && words.size() == 2) scripts_.add(words[1])->named = true;
+  if (what == "scripts-wanted" && words.size() == 2) {
+    for (const std::string_view text : scripts_.to_hand_on()) {
+      others_->tell(static_cast<uint64_t>(integer_in(words[1])),
+                    std::array<std::string_view, 2>{"script-load", text});
+    }
+  }
   if (what == "info") return reply(own_info({"clients", "stats"}));
   if (what == "script-flush") scripts_.clear();
   if (what == "script-show" && words.size() == 2) {

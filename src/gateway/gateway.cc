@@ -64,6 +64,11 @@ Gateway::Gateway(Reactor& reactor, Net& net, Random& random, Options& options, G
           .on_settled =
               [this] {
                 for (GatewaySession& session : sessions()) session.hub_changed();
+              },
+          .on_met =
+              [this](uint64_t other) {
+                const std::string asker = std::to_string(others_->number());
+                others_->tell(other, std::array<std::string_view, 2>{"scripts-wanted", asker});
               }});
   ticked_ns_ = clock().mono_ns();
   run_after(kTickMs, [this] { every_100ms(); });

@@ -24,6 +24,22 @@ std::shared_ptr<KnownScript> KnownScripts::find(std::string_view sha) const {
   return found == by_sha_.end() ? nullptr : found->second;
 }
 
+std::vector<std::string_view> KnownScripts::to_hand_on() const {
+  std::map<uint64_t, const KnownScript*, std::greater<>> named;
+  for (const auto& [sha, script] : by_sha_) {
+    if (script->named) named.emplace(script->serial, script.get());
+  }
+  std::vector<std::string_view> texts;
+  size_t room = max_bytes_ / 16;
+  for (const auto& [serial, script] : named) {
+    if (cost_of(*script) > room) continue;
+    room -= cost_of(*script);
+    texts.emplace_back(script->text);
+  }
+  std::ranges::reverse(texts);
+  return texts;
+}
+
 void KnownScripts::clear() {
   by_sha_.clear();
   bytes_ = 0;

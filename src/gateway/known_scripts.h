@@ -14,6 +14,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace holdfast {
 
@@ -32,6 +33,8 @@ class KnownScripts {
   std::shared_ptr<KnownScript> add(std::string_view text);
   // By its hash in either case; null if it is not known.
   std::shared_ptr<KnownScript> find(std::string_view sha) const;
+  // For a gateway that starts: the texts of the newest named scripts, up to a 16th of the bound.
+  std::vector<std::string_view> to_hand_on() const;
   void clear();
   // Forgets the oldest scripts if there are too many, and returns the serials of the named ones.
   std::set<uint64_t> trim();

@@ -129,7 +129,17 @@ void OtherGateways::ask(CommandArgs question, std::function<void(Answers)> done)
   go_on();
 }
 
+void OtherGateways::meet() {
+  if (state_ != State::kJoined) return;
+  if (!new_until_ns_) new_until_ns_ = now_ns() + kNewMs * 1'000'000;
+  if (now_ns() > *new_until_ns_) return;
+  for (const uint64_t member : members_) {
+    if (met_.insert(member).second) hooks_.on_met(member);
+  }
+}
+
 void OtherGateways::go_on() {
+  meet();
   for (auto at = questions_.begin(); at != questions_.end();) {
     Question& question = at->second;
     const bool late = now_ns() >= question.deadline_ns;

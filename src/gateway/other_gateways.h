@@ -11,6 +11,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -30,6 +31,8 @@ class OtherGateways {
     std::function<void(const SharedState&, bool first)> on_shared;
     // It has joined a hub, or has failed to. Messages may have been lost until now.
     std::function<void()> on_settled;
+    // This gateway has started lately, and meets that one for the first time.
+    std::function<void(uint64_t number)> on_met;
   };
 
   // `number` is this gateway's, and no other's.
@@ -42,6 +45,7 @@ class OtherGateways {
   bool settled() const { return settled_; }
   // False if a question would certainly get no answers.
   bool may_exist() const;
+  uint64_t number() const { return number_; }
   // `done` is called in a later turn.
   void ask(CommandArgs question, std::function<void(Answers)> done);
   // To one gateway, which does not answer.
@@ -52,6 +56,7 @@ class OtherGateways {
   static constexpr int64_t kPatienceMs = 1000;
   // When the hub changes, the others need about this long to follow.
   static constexpr int64_t kFollowMs = 150;
+  static constexpr int64_t kNewMs = 10'000;  // from its first join on, it "has started lately"
 
   struct Question {
     std::string message;
@@ -68,6 +73,7 @@ class OtherGateways {
   void on_push(std::string_view frame);
   void on_message(uint64_t from, std::string_view message);
   void send(uint64_t to, std::string_view message);
+  void meet();
   void go_on();
 
   BackendContext& context_;
@@ -77,7 +83,8 @@ class OtherGateways {
   bool settled_ = false;
   bool heard_shared_ = false;
   int64_t joined_ns_ = 0;
-  std::set<uint64_t> members_, silent_;
+  std::optional<int64_t> new_until_ns_;
+  std::set<uint64_t> members_, silent_, met_;
   std::map<uint64_t, Question> questions_;
   uint64_t last_question_ = 0;
   std::unique_ptr<Backend> link_, old_link_;

@@ -26,16 +26,18 @@ bool Subscriber::subscribed(Kind kind, std::string_view name) const {
   return session_.subscribed() && session_.subscriptions->of(kind).contains(name);
 }
 
-bool Subscriber::everywhere(Kind kind, std::string_view name) {
-  return kind == kPattern || (kind == kChannel && is_event_channel(name));
-}
-
 // Empty: nobody serves it now.
 std::vector<GatewayNode*> Subscriber::nodes_for(Kind kind, const std::string& name) const {
   const Topology& topology = gateway_.topology();
-  if (everywhere(kind, name)) return topology.primaries();
-  GatewayNode* owner = kind == kShard ? topology.owner(slot_of(name)) : topology.hub();
-  return owner == nullptr ? std::vector<GatewayNode*>() : std::vector<GatewayNode*>{owner};
+  if (kind == kChannel && is_event_channel(name)) return topology.primaries();
+  std::vector<GatewayNode*> nodes;
+  const auto add = [&nodes](GatewayNode* node) {
+    if (node != nullptr && std::ranges::count(nodes, node) == 0) nodes.push_back(node);
+  };
+  if (kind == kPattern) nodes = topology.primaries();
+  add(kind == kShard ? topology.owner(slot_of(name)) : topology.hub());
+  if (kind != kShard) add(old_hub_);
+  return nodes;
 }
 
 Subscriber::Link& Subscriber::link(GatewayNode& node) {
@@ -64,7 +66,40 @@ void Subscriber::place(Kind kind, const std::string& name) {
   }
 }
 
+// The members of a group do not pass messages on, so there is nothing to splice. If the hub changes
+// again, or there is none, the splice goes on from the same node.
+void Subscriber::follow_hub() {
+  if (gateway_.topology().hub() == hub_) return;
+  GatewayNode* const last = std::exchange(hub_, gateway_.topology().hub());
+  if (old_hub_ == nullptr) old_hub_ = last;
+  splice_ = {};
+  const uint64_t change = ++hub_changes_;
+  const auto old = old_hub_ == nullptr ? links_.end() : links_.find(old_hub_->address);
+  if (old == links_.end() || old->second->placed.empty() || old_hub_ == hub_ || old_hub_->down ||
+      gateway_.topology().unsharded) {
+    old_hub_ = nullptr;
+    return;
+  }
+  const auto after = [&](int64_t ms, auto step) {
+    gateway_.run_after(ms, lifetime_.guard([this, change, step] {
+      if (change == hub_changes_ && !session_.closing()) step();
+    }));
+  };
+  after(kSpliceMs / 2, [this] { splice_.mark_early(); });
+  after(kSpliceMs, [this] {
+    close_splice();
+    place_all();
+  });
+  after(kSpliceMs * 2, [this] { splice_ = {}; });
+}
+
+void Subscriber::close_splice() {
+  old_hub_ = nullptr;
+  for (const std::string& frame : splice_.close()) deliver(frame);
+}
+
 void Subscriber::place_all() {
+  follow_hub();
   for (const auto& [address, link] : links_) {
     auto* const at = link.get();
     std::erase_if(at->placed, [&](const auto& entry) {
@@ -121,6 +156,7 @@ bool Subscriber::pending_is_late() const {
 
 bool Subscriber::listens(Kind kind, CommandArgs names) {
   if (pending_.names.empty()) {
+    follow_hub();
     pending_ = {kind, {}, gateway_.clock().mono_ns()};
     for (const std::string_view name : names) place(kind, *pending_.names.emplace(name).first);
   }
@@ -142,23 +178,42 @@ void Subscriber::look_at_pending() {
   if (pending_is_ready() || pending_is_late()) session_.set_subscribing(false);
 }
 
+// A held message may have outlived its subscription.
 void Subscriber::deliver(std::string_view frame) {
+  ReplyCursor cursor(frame);
+  ReplyElement header, type, name;
+  if (!cursor.next(&header) || !cursor.next(&type) || !cursor.next(&name)) return;
+  const Kind kind = type.text == "message" ? kChannel : type.text == "pmessage" ? kPattern : kShard;
+  if (!subscribed(kind, name.text)) return;
   std::string bytes(frame);
   if (session_.protocol() == 2) bytes[0] = '*';
   session_.push(bytes);
 }
 
+// A message of PUBLISH, which every node sends.
+void Subscriber::on_message(const Link& link, std::string_view frame) {
+  if (link.node != hub_ && link.node != old_hub_) return;
+  if (link.node == old_hub_) {
+    splice_.came_from_old(frame);
+    deliver(frame);
+  } else if (old_hub_ != nullptr) {
+    splice_.hold(frame);
+  } else if (splice_.is_new(frame)) {
+    deliver(frame);
+  }
+}
+
 void Subscriber::on_push(Link& link, std::string_view frame) {
   ReplyCursor cursor(frame);
-  ReplyElement header, type, name, channel;
+  ReplyElement header, type, name;
   if (!cursor.next(&header) || !cursor.next(&type) || !cursor.next(&name)) return;
-  if (type.text == "message") {
-    if (subscribed(kChannel, name.text)) deliver(frame);
-  } else if (type.text == "smessage") {
-    if (subscribed(kShard, name.text)) deliver(frame);
-  } else if (type.text == "pmessage") {
-    if (!cursor.next(&channel) || !subscribed(kPattern, name.text)) return;
-    if (link.node == gateway_.topology().hub() || is_event_channel(channel.text)) deliver(frame);
+  if (type.text == "smessage") {
+    deliver(frame);
+  } else if (type.text.ends_with("message")) {
+    ReplyElement channel = name;
+    if (type.text == "pmessage" && !cursor.next(&channel)) return;
+    if (!is_event_channel(channel.text)) return on_message(link, frame);
+    if (std::ranges::count(gateway_.topology().primaries(), link.node) > 0) deliver(frame);
   } else if (type.text.ends_with("unsubscribe")) {
     // By itself only when its slot has moved.
     const bool asked = pending_.kind == kShard && pending_.names.contains(std::string(name.text));
@@ -175,6 +230,7 @@ void Subscriber::on_push(Link& link, std::string_view frame) {
 
 void Subscriber::link_broke(Link& link) {
   link.placed.clear();
+  if (link.node == old_hub_) close_splice();
   place_later();
 }
 

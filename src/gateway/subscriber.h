@@ -6,8 +6,9 @@
 // on, so their channels, and patterns, are listened to at every primary. A shard channel is
 // listened to at the node of its slot.
 //
-// When slots move or a connection breaks, subscriptions are made anew; what was published meanwhile
-// is missed, as with any broken connection. Threads: the reactor's.
+// When the hub of a cluster changes, both hubs are listened to for a while, so that no message is
+// missed (message_splice.h). When a connection breaks or the slot of a shard channel moves,
+// subscriptions are made anew, and what was published meanwhile is missed. Threads: the reactor's.
 #pragma once
 
 #include <map>
@@ -20,6 +21,7 @@
 
 #include "base/lifetime.h"
 #include "gateway/backend.h"
+#include "gateway/message_splice.h"
 #include "gateway/topology.h"
 #include "resp/pubsub/pubsub.h"
 
@@ -42,6 +44,7 @@ class Subscriber {
 
  private:
   static constexpr int64_t kAgainMs = 50;
+  static constexpr int64_t kSpliceMs = 500;  // both hubs are listened to
   using Name = std::pair<Kind, std::string>;
 
   struct Link {
@@ -55,13 +58,15 @@ class Subscriber {
     int64_t since_ns = 0;
   };
 
-  static bool everywhere(Kind kind, std::string_view name);
   std::vector<GatewayNode*> nodes_for(Kind kind, const std::string& name) const;
   Link& link(GatewayNode& node);
   void place(Kind kind, const std::string& name);
   bool ready(Kind kind, const std::string& name) const;
   void on_push(Link& link, std::string_view frame);
+  void on_message(const Link& link, std::string_view frame);
   void deliver(std::string_view frame);
+  void follow_hub();
+  void close_splice();
   void link_broke(Link& link);
   void place_later();
   void look_at_pending();
@@ -74,6 +79,10 @@ class Subscriber {
   GatewaySession& session_;
   std::map<std::string, std::unique_ptr<Link>> links_;  // by address
   std::vector<std::unique_ptr<Link>> old_links_;
+  GatewayNode* hub_ = nullptr;
+  GatewayNode* old_hub_ = nullptr;  // while the splice is open
+  MessageSplice splice_;
+  uint64_t hub_changes_ = 0;
   Pending pending_;
   bool place_posted_ = false;
   Lifetime lifetime_;

@@ -182,7 +182,7 @@ def test_all_at_once_on_a_cluster():
     driver.need_packages()
     with doors_of(ClusterDoors) as doors, at_work([*doors.ports.values()], range(1, 9)) as everyone:
         cluster = doors.cluster
-        # Socket.IO stores nothing, and subscribers may miss messages while a primary changes.
+        # Socket.IO stores nothing, and subscribers may miss messages when a node is killed.
         broadcasts = next(each for each in everyone if each.name == "socket.io")
         broadcasts.put_at_risk()
         for _ in range(1 + ROUNDS):
@@ -212,8 +212,7 @@ def kill_process(server, name):
 def test_all_at_once_on_three_processes():
     """Each process is a gateway too, so a kill may cost the few jobs that are under way."""
     driver.need_packages()
-    # Process 2 is spared: bee-queue loads its scripts only once, and they are kept only in memory.
-    victims = ["holdfast-1", "holdfast-3"] * (1 + ROUNDS)
+    victims = ["holdfast-1", "holdfast-3"] + ["holdfast-2", "holdfast-1", "holdfast-3"] * ROUNDS
     of_victims = [db for db in range(1, 16) if slot_of(db) * 3 // 16384 != 1]
     sets = "machine.processes=3", "engine.wal_bytes=16mb", "gateway.retry_ms=60000"
     with Server(*sets) as server, at_work([server.port], of_victims) as everyone:

@@ -377,5 +377,42 @@ def test_pops_and_stream_reads_over_several_shards():
         check_equal(taken, collections.Counter(range(300)), "each job once")
 
 
+def test_a_subscriber_misses_nothing_at_handovers():
+    with doors_of(ClusterDoors) as doors, two_clients(doors) as (publisher, subscriber):
+        subscriber("SUBSCRIBE", "news")
+        subscriber("PSUBSCRIBE", "n*")
+
+        def hand_over():
+            for name in "s3", "s1", "s2", "s1":
+                for shard in 1, 2, 3:
+                    doors.cluster.hand_over(name, shard)
+
+        sent = []
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            handovers = pool.submit(hand_over)
+            while not handovers.done():
+                sent.append(b"%d" % len(sent))
+                publisher("PUBLISH", "news", sent[-1])
+            handovers.result()
+        publisher("PUBLISH", "news", "end")
+        heard = {b"message": [], b"pmessage": []}
+        while not all(messages[-1:] == [b"end"] for messages in heard.values()):
+            kind, *_, message = subscriber.read()
+            heard[kind].append(message)
+        for kind, messages in heard.items():
+            check_equal(sorted(messages[:-1], key=int), sent, kind)
+
+
+def test_scripts_outlive_each_gateway_in_turn():
+    with doors_of(ClusterDoors) as doors:
+        cluster = doors.cluster
+        sha = cluster.ask("g1", "SCRIPT", "LOAD", "return 7")
+        for name in "s1", "s2", "s3", "g1":
+            cluster.servers[name].kill()
+            cluster.servers[name].start()
+            cluster.healthy()
+        check_equal(cluster.ask("g1", "EVALSHA", sha, 1, "k"), 7)
+
+
 if __name__ == "__main__":
     main(globals())

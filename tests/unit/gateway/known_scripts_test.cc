@@ -17,6 +17,12 @@ TEST_CASE("known scripts: a text is found by its hash in either case, until a fl
   CHECK(scripts.add("return 1")->serial != serial);  // so that each connection loads it again
 }
 
+TEST_CASE("known scripts: a gateway that starts gets the newest named ones") {
+  KnownScripts scripts(16 * 600);
+  for (const char* text : {"old", "a", "unnamed", "b"}) scripts.add(text)->named = *text != 'u';
+  CHECK(scripts.to_hand_on() == std::vector<std::string_view>{"a", "b"});
+}
+
 TEST_CASE("known scripts: texts that were never named go first") {
   KnownScripts scripts(10'000);
   const auto text = [](int number) { return std::string(1000, ' ') + std::to_string(number); };
