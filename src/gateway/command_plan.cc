@@ -43,6 +43,8 @@ constexpr CommandPlan flushes() {
   return plan;
 }
 constexpr CommandPlan kAnyNode{.route = CommandRoute::kAny, .writes = false};
+// Inside MULTI it keeps its order with the changes of users, which the gateway runs.
+constexpr CommandPlan kReadsShared{.route = CommandRoute::kAny, .writes = false, .in_multi = false};
 constexpr CommandPlan kOperates = own(here::operate, true);
 constexpr CommandPlan kShares = own(here::share, true);
 // It is about the one node that has all data, if there is such a node.
@@ -119,8 +121,8 @@ constexpr Row kRows[] = {
     {"atomic", kAnyNode},
     {"lastsave", kAnyNode},
     {"module|list", kAnyNode},
-    {"acl|getuser", kAnyNode},
-    {"acl|dryrun", kAnyNode},
+    {"acl|getuser", kReadsShared},
+    {"acl|dryrun", kReadsShared},
     {"acl|users", all(Merge::kUnion, false)},
     {"acl|list", all(Merge::kUnion, false)},
     {"acl|log", own(here::acl_log, true)},

@@ -259,6 +259,9 @@ void Gateway::retire_nodes(int64_t now_ns) {
 
 void Gateway::trouble(const std::string& address) {
   refresh_map();
+  if (topology_.hub() != nullptr && topology_.hub()->address == address) {
+    post([this] { others_->probe(); });
+  }
   if (!hooks_.on_suspect) return;
   int64_t& last = last_report_ns_[address];
   const int64_t now_ns = clock().mono_ns();
@@ -298,6 +301,7 @@ void Gateway::set_map(ClusterMap map, bool unsharded) {
 
 void Gateway::learned(MapPoller::Learned learned) {
   if (map_is_told_) return;
+  others_->probe();  // the hub is this gateway's only source of shared users
   const uint64_t before = topology_.generation();
   topology_.unsharded = learned.unsharded;
   seeds_are_holdfast_ = learned.holdfast;

@@ -50,14 +50,19 @@ void OtherGateways::look(const std::string& hub) {
     state_ = State::kJoining;
   }
   if (link_ != nullptr) link_->open(now_ns());
+  if (joins_again_ && link_ != nullptr && link_->connected()) join();
   go_on();
 }
 
+void OtherGateways::probe() { send(number_, {}); }
+
 void OtherGateways::join() {
+  joins_again_ = false;
   const std::string proof = GatewayHub::proof_of(context_.options.cluster_secret, number_);
   link_->ask(encode_command({"GATEWAY", "JOIN", std::to_string(number_), proof}),
              [this](std::string_view reply) {
                joined_ns_ = now_ns();
+               joins_again_ = reply.starts_with("-LOADING") || reply.starts_with("-MASTERDOWN");
                settle(reply.starts_with('+') ? State::kJoined : State::kAlone);
                context_.reactor.run_after(kFollowMs + 1, lifetime_.guard([this] { go_on(); }));
              });

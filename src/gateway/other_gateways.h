@@ -41,6 +41,8 @@ class OtherGateways {
 
   // Joins the hub at that address, if there is one. Called regularly, and when the hub changes.
   void look(const std::string& hub);
+  // The link is silent by nature, so only a message finds out that the hub has restarted unseen.
+  void probe();
   // The first attempt to join is over.
   bool settled() const { return settled_; }
   // False if a question would certainly get no answers.
@@ -82,6 +84,7 @@ class OtherGateways {
   State state_ = State::kAlone;
   bool settled_ = false;
   bool heard_shared_ = false;
+  bool joins_again_ = false;  // the hub has refused for a reason that passes, such as LOADING
   int64_t joined_ns_ = 0;
   std::optional<int64_t> new_until_ns_;
   std::set<uint64_t> members_, silent_, met_;

@@ -66,6 +66,7 @@ struct GatewayTransaction {
   std::vector<Own> own;
   size_t own_bytes = 0;
   bool reads_all_slots = false, writes_all_slots = false;  // one of those does
+  bool changes_tracking = false;
 };
 
 // A command that takes several steps. Its request stays in the client's buffer meanwhile.

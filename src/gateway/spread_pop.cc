@@ -10,6 +10,16 @@
 #include "resp/protocol/errors.h"
 
 namespace holdfast {
+namespace {
+
+// The client has sent no MULTI, so it gets the reason alone.
+std::string without_execabort(std::string_view error) {
+  constexpr std::string_view kAborted = "-EXECABORT Transaction discarded because of: ";
+  if (!error.starts_with(kAborted)) return std::string(error);
+  return "-" + std::string(error.substr(kAborted.size()));
+}
+
+}  // namespace
 
 bool SpreadPop::takes(const Command& command) {
   constexpr std::string_view kNames[] = {"blpop",  "brpop", "bzpopmin", "bzpopmax", "blmpop",
@@ -66,11 +76,14 @@ bool SpreadPop::step() {
   if (phase_ == Phase::kWait) {
     end_waits();
     if (is_over_) return finish();
+    has_waited_ = true;
     phase_ = Phase::kPop;
   }
   if (!error_.empty()) return finish();
   if (!pop()) return false;
   if (!found_.empty() || !error_.empty() || !blocks_ || (is_over_ && has_looked_)) return finish();
+  // A key of another type would end each wait at once, before the other nodes could answer.
+  if (std::exchange(met_other_type_, false)) has_looked_ = false;
   phase_ = has_looked_ ? Phase::kWait : Phase::kLook;
   // A key that seems ready and has nothing, as at a node in trouble, must not cause a busy loop.
   constexpr int kFreeRounds = 20;
@@ -79,7 +92,7 @@ bool SpreadPop::step() {
   } else {
     session_.suspend();
     session_.gateway().run_after(vain_rounds_ > 2 * kFreeRounds ? 100 : 5,
-                                 round_.guard([this] { await("WAIT"); }));
+                                 round_.guard([this] { await(has_looked_ ? "WAIT" : "LOOK"); }));
   }
   return false;
 }
@@ -182,8 +195,11 @@ bool SpreadPop::pop() {
     if (!reply->starts_with('-')) cursor.next(&element);  // the array of EXEC
     const std::string_view answer = cursor.rest();
     cursor.next(&element);
-    if (element.is_error()) {
-      if (found_.empty()) error_ = answer;  // what was taken from other streams must not be lost
+    if (has_waited_ && !of_streams_ && answer.starts_with("-WRONGTYPE")) {
+      met_other_type_ = true;  // as at a server, the wait goes on
+    } else if (element.is_error()) {
+      // What was taken from other streams must not be lost.
+      if (found_.empty()) error_ = without_execabort(answer);
     } else if (!element.null) {
       found_ += of_streams_ ? cursor.rest() : answer;
       ++streams_;

@@ -58,8 +58,9 @@ class SpreadPop final : public LongCommand {
   size_t next_key_ = 0;                 // in kPop
   std::vector<GatewayNode*> awaiting_;  // the nodes that have not answered AWAIT
   int vain_rounds_ = 0;                 // of pops in a row that found nothing
-  bool has_looked_ = false, is_over_ = false;
-  std::string found_;  // the reply; of streams, the parts so far
+  bool has_looked_ = false, has_waited_ = false, is_over_ = false;
+  bool met_other_type_ = false;  // in this round
+  std::string found_;            // the reply; of streams, the parts so far
   size_t streams_ = 0;
   std::string error_;
   TimerId timer_ = 0;

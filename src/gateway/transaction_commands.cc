@@ -98,6 +98,11 @@ bool GatewaySession::queue(const Command& command, const CommandPlan& plan, Comm
       (slot >= 0 && queued.slot >= 0 && slot != queued.slot)) {
     return refused(&command, kSeveralSlots);
   }
+  if (keyed && queued.changes_tracking) {
+    return refused(&command,
+                   "ERR through a gateway, CLIENT TRACKING and CLIENT CACHING do not hold for the "
+                   "rest of their transaction: send them before MULTI");
+  }
   if (command.has(kNoMandatoryKeys) && !note_script(command, args, slot)) return false;
   std::ranges::move(needed_scripts_, std::back_inserter(queued.named_scripts));
   needed_scripts_.clear();
@@ -114,6 +119,9 @@ bool GatewaySession::queue_own(const Command& command, const CommandPlan& plan, 
   GatewayTransaction& queued = transaction_;
   if (plan.every_slot || plan.route == CommandRoute::kScan) {
     (plan.writes ? queued.writes_all_slots : queued.reads_all_slots) = true;
+  }
+  if (command.full_name == "client|tracking" || command.full_name == "client|caching") {
+    queued.changes_tracking = true;
   }
   if (command.full_name == "script|load") gateway_.scripts().add(args[2]);  // EVALSHA may follow
   queued.own.push_back({queued.count, database_of_queue(), {args.begin(), args.end()}});

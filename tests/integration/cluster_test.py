@@ -240,9 +240,8 @@ def test_an_operator_moves_primaries_and_drains_nodes():
         other = next(n for n in cluster.storage() if n != primary)
         with writers(cluster) as threads:
             time.sleep(0.3)
-            check_equal(cluster.admin("SHARD", "HANDOVER", 1, cluster.id(other)), "OK")
             asked = time.monotonic()
-            wait_for("the handover", lambda: cluster.primary() == other)
+            cluster.hand_over(other)
             pause = max(thread.longest_pause(asked) for thread in threads)
             check_equal(cluster.admin("NODE", "DRAIN", cluster.id(other)), "OK")
             wait_for("the drain", lambda: cluster.primary() != other)

@@ -222,10 +222,13 @@ class ClusterConsumer(threading.Thread):
         return len(messages)
 
     def apply(self, fields):
+        self.target("SELECT", fields[b"db"])
         if fields[b"op"] == b"moved":
             self.moved.add(fields[b"move"])
         elif b"slots" not in fields:
             self.target.pipeline(commands_in(fields[b"cmd"]))
+        elif fields[b"op"] == b"flushdb" and fields[b"db"] != b"0":
+            self.target("FLUSHDB")
         elif fields[b"op"] == b"flushdb":
             ranges = [list(map(int, part.split(b"-"))) for part in fields[b"slots"].split()]
             for key in self.target("KEYS", "*"):
@@ -233,12 +236,15 @@ class ClusterConsumer(threading.Thread):
                     self.target("DEL", key)
 
 
-def in_cluster(cluster):
+def in_cluster(cluster, db):
     """What each key is."""
     digests = {}
     for name in cluster.storage():
         with cluster.client(name, timeout=60) as c:
-            digests |= key_digests(c)
+            c("CLIENT", "SETNAME", "holdfast-gateway")  # A node lets only gateways SELECT.
+            c("SELECT", db)
+            if not str(c.pipeline([("EXISTS", "k")])[0]).startswith("MOVED") or db == 0:
+                digests |= key_digests(c)
     return {key: value for key, value in digests.items() if not key.startswith(b"changes:{")}
 
 
@@ -272,9 +278,11 @@ def test_of_a_cluster():
         wait_for("all to be read", lambda: not consumer.is_alive(), 60)
         check(consumer.done, "the consumer has failed")
         check(len(consumer.moved) >= KILLS, consumer.moved)
-        ours = in_cluster(cluster)
-        check_equal(ours, key_digests(theirs))
-        check(len(ours) > 10, ours)
+        for db in range(3):
+            theirs("SELECT", db)
+            ours = in_cluster(cluster, db)
+            check_equal(ours, key_digests(theirs), f"database {db}")
+            check(ours, f"database {db} is empty")
 
 
 if __name__ == "__main__":

@@ -21,7 +21,8 @@ def check_like(partner, observe, gateway=True):
         wanted = list(observe(theirs.port))
     for at_gateway in {False, gateway}:
         ports = free_ports(2)
-        with Server(f"resp.port={ports[0]}", f"gateway.port={ports[1]}", config="conf/memory.yaml"):
+        gateway_port = [f"gateway.port={ports[1]}"] * at_gateway  # its link would be in the logs
+        with Server(f"resp.port={ports[0]}", *gateway_port, config="conf/memory.yaml"):
             got = list(observe(ports[at_gateway]))
         different = [f"{w} at {partner}, but {g}" for w, g in zip(wanted, got) if w != g]
         check(not different, "\n".join([f"at a gateway: {at_gateway}"] + different))

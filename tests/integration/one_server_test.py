@@ -4,7 +4,9 @@ import collections
 import concurrent.futures
 import contextlib
 import hashlib
+import pathlib
 import shutil
+import tempfile
 import threading
 import time
 
@@ -63,6 +65,8 @@ def a_transaction_takes_any_command(doors):
         c.pipeline([["WATCH", "k"], ["INCR", "k"]])
         check_equal(transaction(c, ["CLIENT", "SETNAME", "other"], ["INCR", "k"]), None)
         check_equal(c("CLIENT", "GETNAME"), b"me", "after a transaction that did not run")
+        check("before MULTI" in str(c.pipeline([["MULTI"], ["CLIENT", "TRACKING", "ON"],
+                                                ["GET", "k"], ["DISCARD"]])[2]), "a read untracked")
 
 
 def there_is_one_list_of_clients(doors):
@@ -263,6 +267,23 @@ def test_a_gateway_without_the_password_gains_nothing_by_what_is_shared():
         check_equal(c("ACL", "USERS"), [b"app", b"default"])
 
 
+def test_a_node_does_not_save_what_the_shared_state_would_undo():
+    with tempfile.TemporaryDirectory() as home:
+        users, config = pathlib.Path(home, "users.acl"), pathlib.Path(home, "holdfast.yaml")
+        users.write_text("")
+        config.write_text("log.format: text\n")
+        with Server(f"resp.acl_file={users}", config=config) as server, server.client() as c:
+            c("SHARE", "ACL", "SETUSER", "app", "on", ">pw", "~a*", "+@read")
+            c("SHARE", "CONFIG", "SET", "slowlog-max-len", 11)
+            check_equal([c("ACL", "SAVE"), c("CONFIG", "REWRITE")], ["OK", "OK"])
+            c("CONFIG", "SET", "slowlog-max-len", 33)
+            check("slowlog.max_len is shared" in c.error("CONFIG", "REWRITE"), "a setting")
+            c("ACL", "DELUSER", "app")
+            check("'app' is shared" in c.error("ACL", "SAVE"), "a user")
+            c("SHARE", "ACL", "DELUSER", "app")
+            check_equal(c("ACL", "SAVE"), "OK")
+
+
 # --- databases ---
 
 def contents(client):
@@ -337,7 +358,15 @@ def test_pops_and_stream_reads_over_several_shards():
         check(c.error("BZPOPMIN", a, z, 0).startswith("WRONGTYPE"), "a list")
         check("timeout is negative" in c.error("BLPOP", a, b, -1), "a wrong timeout")
         check("syntax" in c.error("BLMPOP", 0, 2, a, b, "UP"), "a wrong side")
+        check(c.error("BLMPOP", 0.01, 3, a, b, "LEFT").startswith("ERR "), "a wrong count")
         other("DEL", z)
+
+        c.send("BLPOP", a, b, 0)
+        wait_until_blocked(other)
+        time.sleep(0.2)  # for the first look at the keys, which would report the type
+        other("SET", a, "no list")
+        other("RPUSH", b, "job")
+        check_equal(c.read(), [b.encode(), b"job"], "a wait outlasts a key of another type")
 
         for protocol in 2, 3:
             c("HELLO", protocol)

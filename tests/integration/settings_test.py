@@ -4,6 +4,7 @@ of each kind of process, with good values and bad ones: each is answered, and th
 """
 import contextlib
 import pathlib
+import re
 import tempfile
 
 from harness import (BINARY, Client, Failed, ReplyError, Server, check, check_equal, free_ports,
@@ -59,7 +60,7 @@ def set_each(client, what):
     may be set."""
     def all_of_them():
         listed = client("CONFIG", "GET", "*")
-        return dict(zip(listed[::2], listed[1::2]))
+        return dict(zip(listed[::2], listed[1::2])) | {b"shared-settings": b""}
 
     before = all_of_them()
     may_be_set = {}
@@ -92,7 +93,9 @@ def test_no_setting_ends_a_process():
             client = stack.enter_context(process.client())
             if kind == "storage node":
                 wait_for("its shard", lambda c=client: c("SET", "k", "v") == "OK")
-            ours = [word for name, value in set_each(client, kind).items() if "." in name
+            # A gateway takes its own settings and the shared ones in separate commands.
+            own = r"gateway\.|log\.|resp\.(?!bind|port)" if kind == "gateway" else r".*\."
+            ours = [word for name, value in set_each(client, kind).items() if re.match(own, name)
                     for word in (name, value)]
             check(len(ours) > 20, f"{kind}: {ours}")
             check_equal(client("CONFIG", "SET", *ours), "OK", f"{kind}: several at once")

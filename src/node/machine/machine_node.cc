@@ -31,7 +31,6 @@ constexpr auto kSummedFigures = std::to_array<SummedFigure>({
     {"connected_clients", "redis_connected_clients"},
     {"rejected_connections", "redis_rejected_connections_total"},
     {"total_connections_received", "redis_connections_received_total"},
-    {"blocked_clients"},
     {"total_commands_processed"},
     {"instantaneous_ops_per_sec"},
     {"total_net_input_bytes"},

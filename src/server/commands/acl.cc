@@ -105,7 +105,9 @@ void dry_run(CommandContext& c) {
 
 void acl_load(CommandContext& c) { fail_if(c, c.server.front().access().load_acl_file(c.client)); }
 
-void acl_save(CommandContext& c) { fail_if(c, c.server.front().access().save_acl_file()); }
+void acl_save(CommandContext& c) {
+  if (keeps_shared_users(c)) fail_if(c, c.server.front().access().save_acl_file());
+}
 
 void categories(Call& c) {
   if (c.argc() > 3) return fail_subcommand(c);

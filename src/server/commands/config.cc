@@ -211,6 +211,7 @@ void rewrite_command(CommandContext& c) {
     c.fail("ERR The server is running without a config file");
     return;
   }
+  if (!keeps_shared_users(c) || !keeps_shared_settings(c)) return;
   Options options = c.options();
   options.users = c.server.front().access().configured_users();
   const Status status = c.server.hooks().rewrite(options);

@@ -19,6 +19,10 @@ std::map<std::string, std::string, std::less<>> config_values(
 // Checks the CONFIG SET in `c.args`, and gives what it sets by the names of SharedState::settings.
 // False, and the error is replied, if something is wrong.
 bool check_config_set(CommandContext& c, SharedState::Entries* settings);
+// A shared user or setting wins at the next start, so saving this node's own change of it would be
+// in vain. False, and the error is replied, if there is such a change.
+bool keeps_shared_users(CommandContext& c);
+bool keeps_shared_settings(CommandContext& c);
 
 // The reply to ACL LOG.
 void reply_denials(const AclLog& log, int64_t count, int64_t now_ms, ReplyWriter& reply);
