@@ -29,10 +29,10 @@ int64_t sum_of(const OtherGateways::Answers& answers) {
 // reaches only its own gateway.
 const OtherGateways::Answers* ask_if_permitted(GatewaySession& session, CommandArgs args,
                                                CommandArgs question) {
-  static const OtherGateways::Answers kNone;
+  static const OtherGateways::Answers none;
   const std::string* denial = session.denial(args, true);
   if (denial == nullptr) return nullptr;
-  return denial->empty() ? session.ask_gateways(question) : &kNone;
+  return denial->empty() ? session.ask_gateways(question) : &none;
 }
 
 const OtherGateways::Answers* ask_the_same(GatewaySession& session, CommandArgs args) {
@@ -149,7 +149,7 @@ void client_unblock(GatewaySession& session, CommandArgs args) {
   GatewaySession* own = session.gateway().session(static_cast<uint64_t>(id));
   const OtherGateways::Answers* unblocked =
       own == nullptr ? ask_the_same(session, args)
-                     : session.await_answers("unblock", [&](auto done) {
+                     : session.await_answers("unblock", [&](const auto& done) {
                          own->unblock(with_error, [done](bool did) { done({did ? "1" : "0"}); });
                        });
   if (unblocked == nullptr) return;

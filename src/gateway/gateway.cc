@@ -337,8 +337,8 @@ void Gateway::refresh_map() {
 }
 
 void Gateway::retry_later(GatewaySession& session) {
-  if (!session.in_retry_list) {
-    session.in_retry_list = true;
+  if (!session.in_retry_list_) {
+    session.in_retry_list_ = true;
     retrying_.push_back(session.id());
   }
   if (session.retry_at_once()) retry_soon();
@@ -363,10 +363,10 @@ void Gateway::retry_all() {
   for (const uint64_t id : std::exchange(retrying_, {})) {
     GatewaySession* found = session(id);
     if (found == nullptr) continue;
-    found->in_retry_list = false;
+    found->in_retry_list_ = false;
     // What still waits is looked at with the next tick.
     if (found->retry(now_ns) && found->waits_for_retry()) {
-      found->in_retry_list = true;
+      found->in_retry_list_ = true;
       retrying_.push_back(id);
     }
   }

@@ -203,7 +203,7 @@ class GatewaySession final : public FrontClient, public ReplySink {
   void hub_changed();
   void users_changed();
   void close_when_answered();
-  bool in_retry_list = false;
+  bool in_retry_list_ = false;
 
   void on_reply(NodeCall& call, std::string_view piece, bool done) override;
   void on_refused(NodeCall& call, const NodeRefusal& refusal, std::string_view line) override;

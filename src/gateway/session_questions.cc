@@ -85,16 +85,16 @@ void GatewaySession::run_again() {
 // A client of the user "default" has only the rights that the gateway's own login has at the nodes.
 // So unless that user is shared, the question goes over a connection with that login.
 const std::string* GatewaySession::denial(CommandArgs args, bool fails_fast) {
-  static const std::string kNone;
+  static const std::string none;
   constexpr std::string_view kPermitted = "permitted";  // it stays so if the command changes users
   const Options& options = gateway_.options();
-  if (verdicts_.contains(std::string(kPermitted))) return &kNone;
+  if (verdicts_.contains(std::string(kPermitted))) return &none;
   const SharedState& shared = front.access().shared();
   const bool of_default = !has_own_user();
   const bool checked_here = of_default
                                 ? options.gateway_user.empty() && shared.users.contains("default")
                                 : !has_nodes_user();
-  if (checked_here) return &kNone;
+  if (checked_here) return &none;
   const std::string& name = of_default ? options.gateway_user : user_;
   std::vector<std::string_view> words = {"ACL", "DRYRUN", name};
   if (name.empty()) words.back() = "default";

@@ -13,6 +13,14 @@
 namespace holdfast {
 namespace {
 
+// Nodes have a copy of the map, so `status` and `backup` need not wait for lost coordinators.
+bool node_answers_instead(const NodeCall& call, int64_t now_ns) {
+  constexpr int64_t kPatienceNs = 300'000'000;
+  constexpr std::string_view kOfMap[] = {"view|list", "view|get", "node|list", "coordinator|list"};
+  return now_ns - call.started_ns > kPatienceNs && call.command != nullptr &&
+         std::ranges::count(kOfMap, call.command->full_name) > 0;
+}
+
 // The keys of a call that has one command; empty when it has several, runs a script, or none is
 // found.
 std::vector<std::string_view> keys_of(const NodeCall& call) {
@@ -67,7 +75,7 @@ std::string_view GatewaySession::tag_of(const NodeCall& call) {
   const uint64_t first = first_ == nullptr ? call.number : first_->next_number;
   std::string& tag = gateway_.tag_scratch();
   tag.resize(gateway_.tag_head().size());
-  for (const uint64_t word : {id() >> kGatewayBits, call.number, std::min(first, call.number)}) {
+  for (const uint64_t word : {id(), call.number, std::min(first, call.number)}) {
     char digits[24];
     char* const end = std::to_chars(digits, digits + sizeof digits, word).ptr;
     const auto size = static_cast<size_t>(end - digits);
@@ -81,6 +89,10 @@ std::string_view GatewaySession::tag_of(const NodeCall& call) {
 // False: it cannot go now, and *why says so. `bytes` may not be the call's own.
 bool GatewaySession::try_send(NodeCall& call, std::string_view bytes, std::string* why) {
   Topology& topology = gateway_.topology();
+  if (call.to_coordinator && node_answers_instead(call, now_ns_)) {
+    call.to_coordinator = false;
+    call.hint.clear();
+  }
   if (call.to_coordinator) call.hint = topology.coordinator();
   GatewayNode* node = call.hint.empty() ? topology.owner(call.slot) : &topology.node(call.hint);
   if (call.to_coordinator) node->coordinates = true;

@@ -521,14 +521,14 @@ def test_a_shard_that_is_lost_for_good_is_given_up():
                 wait_for("it to send clients on", lambda: "MOVED" in stale.error("GET", "key1"))
 
 
-def test_a_cluster_has_one_database():
-    def two_databases(directory):
-        single_server(directory, ("SELECT", 3), ("SET", "a", 1))
+def test_a_cluster_does_not_begin_with_swapped_databases():
+    def swapped(directory):
+        single_server(directory, ("SWAPDB", 0, 3))
     try:
-        with Cluster(prepare=two_databases):
+        with Cluster(prepare=swapped):
             check(False, "it has started")
     except Failed as e:
-        check("1 keys in database 3" in str(e), str(e))
+        check("databases were swapped" in str(e), str(e))
 
 
 def test_a_cluster_does_not_begin_with_a_coordinators_store():
