@@ -7,7 +7,6 @@
 #include "base/log.h"
 #include "base/text/quoted.h"
 #include "gateway/merge.h"
-#include "resp/protocol/append_command.h"
 
 namespace holdfast {
 
@@ -29,11 +28,7 @@ Gateway::Gateway(Reactor& reactor, Net& net, Random& random, Options& options, G
       password_(options.resp_password) {
   const uint64_t number = random.next();  // as the log of a node shows it
   run_id_ = (hex16(number) + hex16(random.next()) + hex16(random.next())).substr(0, 40);
-  const std::string gateway = std::to_string(number);
-  const std::string_view words[] = {"TAG", gateway};
-  append_command(&tag_head_, words);
-  tag_head_[1] = '5';  // the rest is each write's own
-  tag_scratch_ = tag_head_;
+  tag_name_ = std::to_string(number);
   topology_.unsharded = options_.mode != Mode::kGateway && options_.cluster_coordinators.empty();
   topology_.coordinators = options_.cluster_coordinators;
   context_.queue_limit = options_.gateway_queue_bytes;

@@ -122,9 +122,8 @@ class Gateway {
   bool knows_users() const { return map_is_told_ || !seeds_are_holdfast_ || others_->settled(); }
   bool has_own_settings = false;  // that CONFIG SET has changed
   int highest_database = 0;       // that a node has let the gateway's own user select
-  // How every TAG of this gateway begins; its scratch buffer begins with it too.
-  const std::string& tag_head() const { return tag_head_; }
-  std::string& tag_scratch() { return tag_scratch_; }
+  // What this gateway is called in TAG.
+  const std::string& tag_name() const { return tag_name_; }
 
   // The connection for the session's commands to that node.
   Backend& shared(GatewayNode& node, int protocol, int database, uint64_t session);
@@ -196,7 +195,7 @@ class Gateway {
   std::vector<std::string_view> args_;
   std::vector<FoundKey> found_keys_;
   std::string scratch_;
-  std::string tag_head_, tag_scratch_;
+  std::string tag_name_;
 
   Front front_;
   std::string password_;  // of the user "default", as the front knows it

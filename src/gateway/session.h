@@ -363,8 +363,10 @@ class GatewaySession final : public FrontClient, public ReplySink {
   bool throttled_ = false;
   bool subscribing_ = false;
   bool suspended_ = false;
-  bool awaits_hub_ = false;  // it is suspended until Gateway::knows_users()
-  bool ends_ = false;        // see close_when_answered()
+  std::string tag_;             // of the last write; see tag_of()
+  uint8_t tag_head_bytes_ = 0;  // of its part that never changes
+  bool awaits_hub_ = false;     // it is suspended until Gateway::knows_users()
+  bool ends_ = false;           // see close_when_answered()
 
   friend class Gateway;
 };

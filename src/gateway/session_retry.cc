@@ -73,17 +73,21 @@ std::string_view GatewaySession::tag_of(const NodeCall& call) {
   // What the client has been answered, or will be before anything that is on its way, is not asked
   // for again.
   const uint64_t first = first_ == nullptr ? call.number : first_->next_number;
-  std::string& tag = gateway_.tag_scratch();
-  tag.resize(gateway_.tag_head().size());
-  for (const uint64_t word : {id(), call.number, std::min(first, call.number)}) {
+  if (tag_.empty()) {
+    tag_ = encode_command({"TAG", gateway_.tag_name(), std::to_string(id())});
+    tag_[1] = '5';  // the last two words are each write's own
+    tag_head_bytes_ = static_cast<uint8_t>(tag_.size());
+  }
+  tag_.resize(tag_head_bytes_);
+  for (const uint64_t word : {call.number, std::min(first, call.number)}) {
     char digits[24];
     char* const end = std::to_chars(digits, digits + sizeof digits, word).ptr;
     const auto size = static_cast<size_t>(end - digits);
-    tag.append(size < 10 ? "$" : "$1");
-    tag.push_back(static_cast<char>('0' + size % 10));
-    tag.append("\r\n").append(digits, size).append("\r\n");
+    tag_.append(size < 10 ? "$" : "$1");
+    tag_.push_back(static_cast<char>('0' + size % 10));
+    tag_.append("\r\n").append(digits, size).append("\r\n");
   }
-  return tag;
+  return tag_;
 }
 
 // False: it cannot go now, and *why says so. `bytes` may not be the call's own.
