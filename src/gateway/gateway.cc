@@ -196,18 +196,31 @@ void Gateway::every_100ms() {
 
 // --- nodes ---
 
-Backend& Gateway::shared(GatewayNode& node, int protocol, int database, uint64_t session) {
+namespace {
+
+// This is kept out of Gateway::shared(), which runs twice for each command.
+[[gnu::noinline]] void make_shared_backends(BackendContext& context, GatewayNode& node,
+                                            int protocol, int database) {
   const auto index = static_cast<size_t>(database);
   if (index >= node.shared.size()) node.shared.resize(index + 1);
-  auto& backends = node.shared[index][protocol == 3 ? 1 : 0];
-  if (backends.empty()) {
-    BackendOptions options;
-    options.protocol = protocol;
-    options.database = database;
-    for (int i = 0; i < options_.gateway_connections; ++i) {
-      backends.push_back(std::make_unique<Backend>(context_, node.address, options));
-    }
+  BackendOptions options;
+  options.protocol = protocol;
+  options.database = database;
+  for (int i = 0; i < context.options.gateway_connections; ++i) {
+    node.shared[index][protocol == 3 ? 1 : 0].push_back(
+        std::make_unique<Backend>(context, node.address, options));
   }
+}
+
+}  // namespace
+
+Backend& Gateway::shared(GatewayNode& node, int protocol, int database, uint64_t session) {
+  const auto index = static_cast<size_t>(database);
+  const size_t kind = protocol == 3 ? 1 : 0;
+  if (index >= node.shared.size() || node.shared[index][kind].empty()) {
+    make_shared_backends(context_, node, protocol, database);
+  }
+  const auto& backends = node.shared[index][kind];
   return backends.size() == 1 ? *backends[0]
                               : *backends[(session >> kGatewayBits) % backends.size()];
 }
