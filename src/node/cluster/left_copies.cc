@@ -59,7 +59,7 @@ void LeftCopies::forget(Shard& shard, uint64_t revision) {
     return;
   }
   const auto forgotten = [this, id = shard.id()](const Status& status) {
-    if (!status.ok()) return;  // a store that fails ends the node
+    if (!status.ok()) return hooks_.write_failed(status);
     log_info("nothing is left of a copy", {{"shard", uint64_t{id}}});
     on_device_.erase(id);
     hooks_.forgotten();

@@ -38,6 +38,8 @@ class LeftCopies {
   struct Hooks {
     std::function<bool(uint64_t revision)> is_kept;  // the map, or a newer one
     std::function<void()> forgotten;                 // one of them, by the device
+    // The node may have no other copy, through which it would learn of this.
+    std::function<void(const Status&)> write_failed;
   };
 
   // Both references outlive it.

@@ -72,6 +72,7 @@ LeftCopies::Hooks StorageRole::left_hooks() {
   hooks.forgotten = [this] {
     if (!hooks_.stopping()) agent_.host_missing();
   };
+  hooks.write_failed = hooks_.write_failed;
   return hooks;
 }
 
