@@ -21,8 +21,14 @@ namespace {
 constexpr std::string_view kNotTraceable =
     "ERR TRACE takes commands on keys of one shard that do not block, outside of transactions";
 
+// Null if the map does not say where that device is.
+GatewayNode* node_of_device(Topology& topology, std::string_view name) {
+  const std::string address(topology.address_of_device(name));
+  return address.empty() ? nullptr : &topology.node(address);
+}
+
 // Subcommands of CLIENT do not use up a CLIENT CACHING.
-bool is_of_client(const Command* command) {
+[[gnu::noinline]] bool is_of_client(const Command* command) {
   return command != nullptr && command->full_name.starts_with("client|");
 }
 
@@ -74,7 +80,7 @@ bool GatewaySession::execute(CommandArgs args, std::string_view raw, bool last) 
   const CommandArgs request = args;
   if (!needed_scripts_.empty()) needed_scripts_.clear();
   const Command* command = gateway_.commands().find(args[0]);
-  traced_ = command != nullptr && command->traces_another(args);
+  traced_ = command != nullptr && command->has(kTraces) && command->traces_another(args);
   if (traced_) {  // it goes the way of what is traced
     args = args.subspan(1);
     command = gateway_.commands().find(args[0]);
@@ -247,12 +253,11 @@ bool GatewaySession::to_slot(SlotId slot, bool keyed, const CommandPlan& plan, C
   }
   if (waits && !fix_ids(slot, args)) return question_ == nullptr;
   Topology& topology = gateway_.topology();
-  std::string device;  // where it is
-  if (plan.route == CommandRoute::kDevice) device = topology.address_of_device(args[plan.key]);
-  GatewayNode* node = device.empty() ? topology.owner(slot) : &topology.node(device);
-  if (!waits && !has_room(node)) return false;
+  GatewayNode* const of_device =
+      plan.route == CommandRoute::kDevice ? node_of_device(topology, args[plan.key]) : nullptr;
+  if (!waits && !has_room(of_device != nullptr ? of_device : topology.owner(slot))) return false;
   NodeCall& call = take_call();
-  call.hint = std::move(device);
+  if (of_device != nullptr) call.hint = of_device->address;
   call.own_link = waits;
   // What is remembered of a write is its own answer, not what a trace makes of it.
   if (keyed && !traced_) give_number(call, plan);
