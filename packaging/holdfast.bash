@@ -25,7 +25,7 @@ _holdfast() {
     cut-over) words="--accept $access $source --help" ;;
     compare) words="$access $source --help" ;;
     backup) words="--follow --prune --renew --rate $access --help" ;;
-    restore) words="--to --entry --replace --exact $access --help" ;;
+    restore) words="--to --entry --replace --exact --shared $access --help" ;;
     export) words='--to --entry --for-valkey --no-field-expiry --help' ;;
     inspect) words='--log --records --help' ;;
     reference) words='--man --metrics --help' ;;
