@@ -121,7 +121,7 @@ class Backend final : public ConnHandler, private ReplySink {
   void change_protocol(int protocol);
   // The node's id of this connection; empty if it is not known.
   std::string_view client_id() const;
-  // It calls nobody back from now on.
+  // The connection calls nobody back from now on.
   void mute();
   // Connects, unless it has or has just failed to.
   void open(int64_t now_ns) {

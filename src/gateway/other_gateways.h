@@ -29,7 +29,7 @@ class OtherGateways {
   struct Hooks {
     std::function<void(CommandArgs question, const Reply&)> on_question;
     std::function<void(const SharedState&, bool first)> on_shared;
-    // It has joined a hub, or has failed to. Messages may have been lost until now.
+    // This gateway has joined a hub, or has failed to. Messages may have been lost until now.
     std::function<void()> on_settled;
     // This gateway has started lately, and meets that one for the first time.
     std::function<void(uint64_t number)> on_met;

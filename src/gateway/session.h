@@ -78,7 +78,7 @@ class LongCommand {
   virtual bool waits_for_others() const { return false; }
   // CLIENT UNBLOCK. False if it was not waiting.
   virtual bool unblock(bool /*with_error*/) { return false; }
-  // Its answer has begun, so no message may come in between.
+  // The command's answer has begun, so no message may come in between.
   virtual bool holds_pushes() const { return false; }
 };
 
@@ -312,7 +312,7 @@ class GatewaySession final : public FrontClient, public ReplySink {
   void push_behind_answers(std::string_view frame);
   bool watching() const { return watched_slot_ >= 0; }
   bool has_own_user() const { return !user_.empty(); }
-  // Its user is not shared, so only the nodes know what it may do.
+  // The client's user is not shared, so only the nodes know what it may do.
   bool has_nodes_user() const { return user == &front.access().unrestricted_user(); }
   bool holds_pushes() const { return long_command_ != nullptr && long_command_->holds_pushes(); }
   bool own_mode() const { return watching() || tracking != nullptr || has_own_user(); }

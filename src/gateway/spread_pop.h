@@ -1,9 +1,9 @@
 // SpreadPop: a pop or a read of streams whose keys are in several slots, such as BLPOP a b 0.
 //
-// It needs no transaction. The gateway asks the nodes which keys have something (AWAIT, which takes
-// nothing), and then sends the command for one such key at a time, numbered and without waiting. So
-// an element is taken only for a client that gets it. One that arrives during the call may be
-// passed over for that of a later key.
+// Such a command needs no transaction across nodes. The gateway asks the nodes which keys have
+// something (AWAIT, which takes nothing), and then sends the command for one such key at a time,
+// numbered and without waiting. So an element is taken only for a client that gets it. One that
+// arrives during the call may be passed over for that of a later key.
 //
 // Threads: the reactor's only. Owned by its session, as long as the command runs.
 #pragma once

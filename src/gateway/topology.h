@@ -77,7 +77,7 @@ class Topology {
   uint64_t generation() const { return generation_; }
   // The address of the coordinator that is thought to lead; empty if none is known.
   std::string coordinator() const;
-  // That one has refused, and named this leader. If it named none, the next one is tried.
+  // A coordinator has refused, and named this leader. If it named none, the next one is tried.
   void try_coordinator(std::string leader) {
     leading_coordinator_ = std::move(leader);
     ++tried_coordinators_;

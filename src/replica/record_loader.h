@@ -39,7 +39,7 @@ class RecordLoader {
   // Loads what is left. Nothing else may be called afterwards but the following. kCorrupt if a key
   // came twice.
   Status finish();
-  // The same for the records of a store: of a key that came twice the newest record is loaded, and
+  // Ends the loading of a store. Of a key that came twice, the newest record is loaded, and
   // the others are given back to the engine. kCorrupt if none is the newest.
   Status finish(Engine& engine, ShardId shard);
   uint64_t count() const { return count_; }

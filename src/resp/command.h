@@ -195,7 +195,7 @@ struct Command {
   }
   bool has(CommandFlag flag) const { return (spec.flags & flag) != 0; }
   bool on_device() const { return (spec.flags & (kOnWal | kOnVolume)) != 0; }
-  // It names no keys, and is about all that the caller's database has, or all databases.
+  // The command names no keys, and is about the caller's whole database, or all databases.
   bool on_all_keys() const {
     return (spec.categories & kCatKeyspace) != 0 && (spec.flags & (kWrite | kReadonly)) != 0 &&
            !spec.keys[0].has_keys();

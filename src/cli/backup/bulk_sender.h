@@ -36,7 +36,7 @@ class BulkSender {
   Status add_as_it_is(std::string_view command, std::string_view key);
   // The command's second word is its key.
   Status add(uint64_t db, std::span<const std::string_view> words);
-  // The same at the primary of each shard, once all else is answered.
+  // The command is sent to the primary of each shard, once all others are answered.
   void add_everywhere(std::vector<std::string> words) { everywhere_.push_back(std::move(words)); }
   // Until all is answered.
   Status finish();

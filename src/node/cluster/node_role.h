@@ -44,7 +44,7 @@ class NodeRole {
   NodeRole(const NodeRole&) = delete;
   NodeRole& operator=(const NodeRole&) = delete;
 
-  // The node is meant to be the only one, for now.
+  // The node is a single server. CONFIG SET can make it a member of a group while it runs.
   bool is_single() const {
     return options_.mode == Mode::kStandalone && options_.replication == Replication::kNone;
   }

@@ -30,7 +30,7 @@ inline constexpr const char* kMachineLockFile = "machine.lock";
 std::string stores_in(const std::string& data_dir, uint32_t processes);
 // For how many processes the stores are. 0: there are none. kInvalid: there are several sets.
 Result<uint32_t> processes_of_stores(Disk& disk, const std::string& data_dir);
-// The same once an interrupted conversion is finished; 0 also if that cannot be told.
+// The number of processes once an interrupted conversion is finished; 0 if it cannot be told.
 uint32_t remembered_processes(Disk& disk, const std::string& data_dir);
 // The directory of each store for that many processes.
 std::vector<std::string> store_directories(const std::string& data_dir, uint32_t processes);
