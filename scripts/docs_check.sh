@@ -14,13 +14,8 @@ set -euo pipefail
 
 # --- the text ---
 
-pages_in() { grep -oE '\]\([A-Z_]+\.md' | sed 's|^..|docs/|' | sort -u; }
-
 check_text() {
-  local pages internal
-  mapfile -t pages < <(sed '/^## For contributors/,$d' docs/README.md | pages_in | grep -v BENCHMARKS)
-  internal=$(sed -n '/^## For contributors/,$p' docs/README.md | pages_in | sed 's|^docs/||')
-  if grep -nwF "$internal" "${pages[@]}"; then
+  if grep -n --exclude=README.md 'internals/' docs/*.md; then
     echo "FAILED  these lines send users to a contributors' page; give the fact in place"
     return 1
   fi
@@ -152,7 +147,7 @@ cd "$(dirname "$0")/.."
 umask 022
 long=0
 if [ "${1:-}" = --long ]; then long=1; shift; fi
-[ $# -gt 0 ] || set -- README.md docs/*.md
+[ $# -gt 0 ] || set -- README.md docs/*.md docs/internals/*.md
 passed=0 failed=0
 if check_text; then passed=1; else failed=1; fi
 

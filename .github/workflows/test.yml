@@ -1,4 +1,4 @@
-# The same verbs that a contributor runs: see docs/TESTING.md.
+# The same verbs that a contributor runs: see docs/internals/TESTING.md.
 name: test
 
 on:

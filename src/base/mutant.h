@@ -1,6 +1,6 @@
-// Mutants: mistakes that docs/ENGINE.md and docs/REPLICATION.md forbid. `make mutants` compiles
-// them in and makes them one at a time, by number, and expects a test to fail. In every other build
-// mutant() is false and the branch is gone.
+// Mutants: mistakes that docs/internals/ENGINE.md and docs/internals/REPLICATION.md forbid. `make
+// mutants` compiles them in and makes them one at a time, by number, and expects a test to fail. In
+// every other build mutant() is false and the branch is gone.
 #pragma once
 
 #ifdef HOLDFAST_MUTANTS

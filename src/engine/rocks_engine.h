@@ -1,8 +1,9 @@
 // RocksEngine: log, records and state in RocksDB (Debian's librocksdb). A known-good engine beside
 // one of our own.
 //
-// What is stored, key by key: docs/ONDISK_ROCKS.md. The parts: RocksStore opens the directory or
-// refuses it, RocksShardLog knows one shard's log, RocksWriter does all writing on its thread.
+// What is stored, key by key: docs/internals/ONDISK_ROCKS.md. The parts: RocksStore opens the
+// directory or refuses it, RocksShardLog knows one shard's log, RocksWriter does all writing on its
+// thread.
 //
 //   E1, E3  RocksWriter's.
 //   E2      a group is one value of one write batch.

@@ -1,5 +1,5 @@
-// Keys and values of a RocksEngine, as docs/ONDISK_ROCKS.md specifies them. Numbers in keys are big
-// endian, so that RocksDB's order is theirs; numbers in values are little endian.
+// Keys and values of a RocksEngine, as docs/internals/ONDISK_ROCKS.md specifies them. Numbers in
+// keys are big endian, so that RocksDB's order is theirs; numbers in values are little endian.
 //
 // Invariant (E6): every value begins with a CRC32C over its key and all that follows it, so that a
 // changed bit and a value that stands under another key are both seen.

@@ -1,6 +1,6 @@
 // RocksWitness: tells what the write-ahead files of a RocksDB must still hold, in a small file
-// beside them (docs/ONDISK_ROCKS.md). RocksDB 7.8 takes a write-ahead file that was cut, emptied or
-// zeroed for the end of its log, and its own option against that,
+// beside them (docs/internals/ONDISK_ROCKS.md). RocksDB 7.8 takes a write-ahead file that was cut,
+// emptied or zeroed for the end of its log, and its own option against that,
 // track_and_verify_wals_in_manifest, refuses sound stores (facebook/rocksdb#10892).
 //
 // Writes have sequence numbers without a gap. The file says up to which number they are on stable

@@ -1,4 +1,4 @@
-// See cluster_map.h. The format is pinned by docs/PROTOCOL.md and its test.
+// See cluster_map.h. The format is pinned by docs/internals/PROTOCOL.md and its test.
 #include "replica/cluster_map.h"
 
 #include <algorithm>

@@ -81,8 +81,9 @@ struct NodeRecord {
   bool operator==(const NodeRecord&) const = default;
 };
 
-// Slots on their way from one shard to another (docs/REPLICATION_MOVES.md). It is in the map until
-// both have said that it has ended. From none: their shard was lost, and they begin empty.
+// Slots on their way from one shard to another (docs/internals/REPLICATION_MOVES.md). It is in the
+// map until both have said that it has ended. From none: their shard was lost, and they begin
+// empty.
 struct Move {
   enum State : uint8_t {
     kOpen,
@@ -151,8 +152,8 @@ struct ClusterMap {
 // What a reader of maps knows, by its version of Holdfast.
 enum class MapReader : uint8_t { kKnowsNoMoves = 1, kKnowsNoDevices = 2, kKnowsAll = 3 };
 
-// Bytes with a version in front (docs/PROTOCOL.md). A decoder takes nothing that is not whole. What
-// `reader` does not know is left out.
+// Bytes with a version in front (docs/internals/PROTOCOL.md). A decoder takes nothing that is not
+// whole. What `reader` does not know is left out.
 std::string encode_cluster_map(const ClusterMap& map, MapReader reader = MapReader::kKnowsAll);
 Result<ClusterMap> decode_cluster_map(std::string_view bytes);
 

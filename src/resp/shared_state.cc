@@ -1,4 +1,4 @@
-// See shared_state.h. docs/ONDISK.md describes the bytes.
+// See shared_state.h. docs/internals/ONDISK.md describes the bytes.
 #include "resp/shared_state.h"
 
 #include <algorithm>

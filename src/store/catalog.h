@@ -36,7 +36,7 @@ class Catalog {
   // What became of the writes that gateways numbered.
   const Outcomes& outcomes() const { return outcomes_; }
 
-  // The slots that are the shard's (docs/REPLICATION_MOVES.md).
+  // The slots that are the shard's (docs/internals/REPLICATION_MOVES.md).
   const Holdings& holdings() const { return holdings_; }
   // The newest change of the holdings other than the progress of a copy.
   Seq shaped_at() const { return shaped_at_; }

@@ -49,7 +49,7 @@ struct CollectionType {
   bool (*decode)(uint8_t rdb_type, Reader& in, const CollectionLimits& limits, Collection* out);
   // Whether the effect makes the key when it is absent.
   bool (*creates)(EffectType type);
-  // Applies the effect. REQUIRES: operands as docs/ONDISK.md says; asserted.
+  // Applies the effect. REQUIRES: operands as docs/internals/ONDISK.md says; asserted.
   void (*apply)(EffectType type, Reader& operands, const CollectionLimits& limits,
                 Collection* value);
   // The values of RDB's type byte that decode() knows.

@@ -1,6 +1,6 @@
 // Holdings: which slots a shard has, and its part in a move of slots, as its own log says
-// (docs/REPLICATION_MOVES.md). A part of the keyspace that changes as a whole, by effects of type
-// kHold.
+// (docs/internals/REPLICATION_MOVES.md). A part of the keyspace that changes as a whole, by effects
+// of type kHold.
 //
 // Two shards hand slots over by an entry each: the source's says that it gives them, and then the
 // target's that it has them. Between the two nobody serves them.

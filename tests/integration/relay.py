@@ -11,8 +11,8 @@ Commands come on standard input, one a line, and each is answered with a line: O
     part A B      nothing goes between these two nodes any more; 0 stands for all clients
     join A B      undoes that
 
-Who opened a link is read from its first frame (docs/PROTOCOL.md, Hello): so a link is cut when one
-of its two ends is.
+Who opened a link is read from its first frame (docs/internals/PROTOCOL.md, Hello): so a link is
+cut when one of its two ends is.
 """
 import selectors
 import socket

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The life of a package on a machine of its own: installed, used, stopped by all that may happen,
 # upgraded, removed, purged. It ends the machine's holdfast with its data, so run it where there is none:
-# in a fresh Debian 12 with systemd, as root (docs/HACKING.md says how to get one).
+# in a fresh Debian 12 with systemd, as root (docs/internals/HACKING.md says how to get one).
 # Usage: tests/packaging/life.sh PACKAGE.deb
 set -euo pipefail
 package=$(realpath "$1")

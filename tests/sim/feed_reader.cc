@@ -70,7 +70,7 @@ void carry_out(CommandFixture& server, const Fields& message) {
   }
 }
 
-// In the order of docs/REPLICATION_MOVES.md, "Feeds".
+// In the order of docs/internals/REPLICATION_MOVES.md, "Feeds".
 void carry_out(CommandFixture& server, std::map<std::string, Messages>& streams,
                MarkCounts& marks) {
   std::set<std::string> moved;

@@ -9,7 +9,7 @@
 // handovers, changes of members, released logs. Half of the seeds mix all of these; the others are
 // made for leases, elections, disks or catching up.
 //
-// Oracles (numbers as in docs/REPLICATION.md):
+// Oracles (numbers as in docs/internals/REPLICATION.md):
 //   I1   who becomes primary has every entry that was ever committed; what is committed is durable
 //        on W members
 //   I2   who acknowledges an entry has it on stable media

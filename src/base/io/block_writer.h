@@ -6,7 +6,7 @@
 //
 // Rules: writes in flight complete in any order, and until one completes, any part of its sectors
 // may be on the medium. After the first failure nothing is known of the writes in flight; the
-// caller stops the node, and nothing is retried (docs/ONDISK.md).
+// caller stops the node, and nothing is retried (docs/internals/ONDISK.md).
 // Threads: the reactor's. No completion runs inside write().
 #pragma once
 

@@ -1,11 +1,11 @@
 // DiskEngine: Holdfast's own storage engine: a group-commit log (wal.h) and immutable records
-// (data_store.h) in two files, tied together by superblocks (layout.h). docs/ENGINE.md tells how
-// the parts work together, docs/ONDISK_DISK.md what the bytes mean.
+// (data_store.h) in two files, tied together by superblocks (layout.h). docs/internals/ENGINE.md
+// tells how the parts work together, docs/internals/ONDISK_DISK.md what the bytes mean.
 //
 // Recovery: newest superblock -> its checkpoint's root -> live records -> the log from the
 // checkpoint on. What cannot be proven whole is refused with what and where, never guessed.
 //
-// Invariants, with the rules of docs/ENGINE.md that they keep:
+// Invariants, with the rules of docs/internals/ENGINE.md that they keep:
 //   - the log before a checkpoint's predecessor, and before what its owner released, is the only
 //     log that is overwritten (D5);
 //   - a superblock is written when all that it names is on stable media, its second copy when the

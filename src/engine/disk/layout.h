@@ -1,5 +1,5 @@
 // What lies where in a DiskEngine's two files, and the blocks that find everything else: the
-// superblocks and the hard-state ring. Field by field in docs/ONDISK_DISK.md.
+// superblocks and the hard-state ring. Field by field in docs/internals/ONDISK_DISK.md.
 //
 //   DIR/wal    superblock A.1 | B.1 | hard-state ring | ... | at 1 MiB: the WAL ring
 //   DIR/data   superblock A.2 | B.2 | ...                   | at 1 MiB: the data blocks

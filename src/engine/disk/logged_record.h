@@ -1,6 +1,6 @@
 // Logged records: large values that the log does not hold itself. Each was written, before the log
 // record that names it, as a whole record in an extent of its own, so a checkpoint can take it for
-// the object's record as it is. Field by field in docs/ONDISK_DISK.md.
+// the object's record as it is. Field by field in docs/internals/ONDISK_DISK.md.
 //
 // The extent has two holders, the log and the checkpoints that took the record, and is free when
 // neither names it any more (DataStore::give_back).

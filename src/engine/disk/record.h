@@ -1,5 +1,5 @@
 // Records in the data file: one object's immutable image each, checked against its place. Field by
-// field in docs/ONDISK_DISK.md.
+// field in docs/internals/ONDISK_DISK.md.
 //
 // The hash is seeded with the store, the segment and the place, so a record that a write put
 // elsewhere, that an earlier segment left behind, or that belongs to another store is not taken

@@ -1,5 +1,5 @@
 // The bytes of the WAL: self-checking blocks, and records that run through them. Field by field in
-// docs/ONDISK_DISK.md.
+// docs/internals/ONDISK_DISK.md.
 //
 // A batch is what one flush makes durable: whole blocks, the first of which begins with a record.
 // A block is written once and never again before the ring comes round (D10). Its number, its

@@ -1,4 +1,4 @@
-// See kept_map.h. The bytes: docs/ONDISK.md, "The cluster map of a node".
+// See kept_map.h. The bytes: docs/internals/ONDISK.md, "The cluster map of a node".
 #include "node/cluster/kept_map.h"
 
 #include <algorithm>

@@ -7,7 +7,7 @@
 // what is the same as the leader's and on stable media (PrepareOk). An entry is committed when W
 // members have it so, and the epoch's first entry with it.
 //
-// Invariants, asserted (docs/REPLICATION.md gives the history behind each):
+// Invariants, asserted (docs/internals/REPLICATION.md gives the history behind each):
 //   R1  a promise is durable before any message that depends on it; it never decreases.
 //   R2  PrepareOk(s): the log is that of this epoch's leader up to s, and on stable media.
 //   R3  nothing is committed before the epoch's first entry is, nor before the epoch is active.

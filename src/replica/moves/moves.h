@@ -1,4 +1,4 @@
-// Moves: a shard's part in the moves of slots between shards (docs/REPLICATION_MOVES.md).
+// Moves: a shard's part in the moves of slots between shards (docs/internals/REPLICATION_MOVES.md).
 //
 // Who has a slot is said by the shards' own logs; the cluster's map follows. The source's entry
 // says that it gives the slots, then the target's that it has them. Between the two nobody serves

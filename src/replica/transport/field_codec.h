@@ -1,4 +1,4 @@
-// Fields: what messages and the cluster's map are made of (docs/PROTOCOL.md, "Messages").
+// Fields: what messages and the cluster's map are made of (docs/internals/PROTOCOL.md, "Messages").
 //
 // A function fields(io, value) names the fields of a type once, and serves for writing and reading.
 // Reading checks all that bytes from another node could get wrong. Writing changes no value.

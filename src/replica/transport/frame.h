@@ -1,5 +1,6 @@
 // Frame: the unit of bytes between two nodes. A header, a payload and, on connections with a
-// secret, a MAC. docs/PROTOCOL.md has the layout field by field; a change there is a change here.
+// secret, a MAC. docs/internals/PROTOCOL.md has the layout field by field; a change there is a
+// change here.
 //
 // What must hold:
 //  - a frame's length is checked before anything is kept or waited for because of it: at most

@@ -1,6 +1,6 @@
 // Handshake: how two nodes that have a connection find out who the other one is, and agree on how
-// to speak. Hello (who dials) -> Welcome (who was dialled) -> Proof. docs/PROTOCOL.md has the
-// bytes.
+// to speak. Hello (who dials) -> Welcome (who was dialled) -> Proof. docs/internals/PROTOCOL.md has
+// the bytes.
 //
 // What must hold when both sides are done:
 //  - same cluster, same role of the connection, a version both speak, features both have;

@@ -2,8 +2,8 @@
 // is an atomic set of them.
 //
 // A command's randomness, clocks and conditions are resolved before it emits effects, so applying
-// the same entries in the same order gives the same keyspace everywhere. Bytes: docs/ONDISK.md,
-// "Oplog entries"; pinned by tests/unit/store/effect_test.cc.
+// the same entries in the same order gives the same keyspace everywhere. Bytes:
+// docs/internals/ONDISK.md, "Oplog entries"; pinned by tests/unit/store/effect_test.cc.
 //
 // Replay: entries may be applied over records that are newer than they are (a checkpoint is taken
 // while writes go on). apply_entry skips an effect on an object whose record already contains it.

@@ -1,5 +1,5 @@
 // The numbers of effects. They are on disk and on the wire: never reused, never given another
-// meaning. Operands of each are specified in docs/ONDISK.md, "Oplog entries".
+// meaning. Operands of each are specified in docs/internals/ONDISK.md, "Oplog entries".
 #pragma once
 
 #include <cstdint>

@@ -4,7 +4,7 @@
 // Entries form a chain: each header names the checksum of the entry before, and its own checksum
 // covers that. So (epoch, seq, crc) of one entry stands for the whole log up to it.
 //
-// Bytes: docs/ONDISK.md, "Oplog entries"; pinned by tests/unit/store/effect_test.cc.
+// Bytes: docs/internals/ONDISK.md, "Oplog entries"; pinned by tests/unit/store/effect_test.cc.
 #pragma once
 
 #include <cstdint>

@@ -12,7 +12,7 @@ namespace holdfast {
 
 // "effects", "epoch-start", ...
 std::string_view entry_kind_name(EntryKind kind);
-// "put-string", "hash-set", ... as docs/ONDISK.md has them.
+// "put-string", "hash-set", ... as docs/internals/ONDISK.md has them.
 std::string_view effect_name(EffectType type);
 // One effect: `put-string "k" in database 0: "v"`. Of long keys and values only the beginning.
 std::string effect_text(const Effect& effect);

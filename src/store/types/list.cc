@@ -1,4 +1,4 @@
-// See list.h. The form in RDB: docs/ONDISK.md, "Collections".
+// See list.h. The form in RDB: docs/internals/ONDISK.md, "Collections".
 #include "store/types/list.h"
 
 #include <algorithm>

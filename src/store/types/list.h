@@ -2,8 +2,8 @@
 //
 // Effects name elements by their index: a list has no other names. They are applied to the very
 // contents that they were made for, because an entry is not replayed over an image that is newer.
-// Where it is replayed over less than there was (docs/ONDISK.md), an index that is not there is
-// left alone.
+// Where it is replayed over less than there was (docs/internals/ONDISK.md), an index that is not
+// there is left alone.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,6 @@
 // DiskEngine on the simulated disk: what it does when something fails or is not whole. The rules
-// (D3, D4, D8, D12...) are those of docs/ENGINE.md; power cuts are in tests/crash/power_cut.cc.
+// (D3, D4, D8, D12...) are those of docs/internals/ENGINE.md; power cuts are in
+// tests/crash/power_cut.cc.
 #include "engine/disk/disk_engine.h"
 
 #include <doctest/doctest.h>

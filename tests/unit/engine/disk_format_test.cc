@@ -1,4 +1,4 @@
-// The bytes of docs/ONDISK_DISK.md. A change here is a change of format.
+// The bytes of docs/internals/ONDISK_DISK.md. A change here is a change of format.
 #include <doctest/doctest.h>
 #include <sys/mman.h>
 

@@ -1,4 +1,4 @@
-// The examples of docs/ONDISK_ROCKS.md, byte for byte.
+// The examples of docs/internals/ONDISK_ROCKS.md, byte for byte.
 #include "engine/rocks_format.h"
 
 #include <doctest/doctest.h>

@@ -1,5 +1,5 @@
-// Effects and entries: the bytes (pinned; docs/ONDISK.md shows the same example), damage, and
-// replay over records that are newer than the log.
+// Effects and entries: the bytes (pinned; docs/internals/ONDISK.md shows the same example), damage,
+// and replay over records that are newer than the log.
 #include "store/effects/effect.h"
 #include "store/effects/entry_replay.h"
 

@@ -260,7 +260,7 @@ TEST_CASE("hash: any bytes are safe to decode") {
   }
 }
 
-TEST_CASE("hash: the bytes of its effects, as docs/ONDISK.md has them") {
+TEST_CASE("hash: the bytes of its effects, as docs/internals/ONDISK.md has them") {
   static_assert(static_cast<int>(EffectType::kHashSet) == 32);
   static_assert(static_cast<int>(EffectType::kHashDelete) == 33);
   static_assert(static_cast<int>(EffectType::kHashUpdate) == 34);

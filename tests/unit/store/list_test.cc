@@ -327,7 +327,7 @@ TEST_CASE("list: arbitrary bytes are refused or read, never more") {
   }
 }
 
-TEST_CASE("list: the operands of effects, as docs/ONDISK.md has them") {
+TEST_CASE("list: the operands of effects, as docs/internals/ONDISK.md has them") {
   std::string out;
   put_list_pop(out, ListSide::kBack, 300);
   CHECK(out == from_hex("01ac02"));

@@ -1,5 +1,5 @@
 // Outcomes: what is remembered of numbered writes, for how long, and the bytes of it (pinned;
-// docs/ONDISK.md shows the same example).
+// docs/internals/ONDISK.md shows the same example).
 #include "store/outcomes.h"
 
 #include <doctest/doctest.h>

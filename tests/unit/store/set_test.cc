@@ -201,7 +201,7 @@ TEST_CASE("intset: Redis's bytes, against std::set") {
   Intset::destroy(ints.block());
 }
 
-TEST_CASE("set: the bytes of its effects and forms, as docs/ONDISK.md has them") {
+TEST_CASE("set: the bytes of its effects and forms, as docs/internals/ONDISK.md has them") {
   static_assert(static_cast<int>(EffectType::kSetAdd) == 64);
   static_assert(static_cast<int>(EffectType::kSetRemove) == 65);
   Collection set = kSetType.create();

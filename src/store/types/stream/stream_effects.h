@@ -1,5 +1,5 @@
 // Operands of the effects that change a stream: written by commands, read when they are applied.
-// docs/ONDISK.md, "Collections", has them byte by byte.
+// docs/internals/ONDISK.md, "Collections", has them byte by byte.
 #pragma once
 
 #include <cstdint>
