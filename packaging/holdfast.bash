@@ -19,7 +19,7 @@ _holdfast() {
   local source='--source-user --source-tls --source-cacert --source-cert --source-key'
   case $command in
     status) words="$access --json --help" ;;
-    rebalance) words="--plan --wait $access --help" ;;
+    rebalance) words="--dry-run --plan --wait $access --help" ;;
     remove) words="--forget --wait $access --help" ;;
     import) words="--check --replace --db --to $access --help" ;;
     cut-over) words="--accept $access $source --help" ;;

@@ -240,7 +240,7 @@ void describe(CLI::App& app, Parsed& out) {
       "The password is read from HOLDFAST_PASSWORD.\n");
   CLI::App* rebalance =
       app.add_subcommand("rebalance", "Spread a cluster's data evenly over its nodes");
-  rebalance->add_flag("--plan", out.reshape.plan, "Only show what would move");
+  rebalance->add_flag("--dry-run,--plan", out.reshape.plan, "Only show what would move");
   CLI::App* remove =
       app.add_subcommand("remove", "Move a node's data to the others, so that it can be stopped");
   remove->add_option("NODE", out.reshape.node, "The node's number")

@@ -11,29 +11,43 @@
 #include "cli/tools.h"
 #include "node/dashboard/cluster_status.h"
 #include "resp/protocol/resp_client.h"
+#include "server/metrics/memory_report.h"
 
 namespace holdfast {
 namespace {
 
 constexpr int kLookAgainMs = 200;
 constexpr int kStillLooks = 150;  // that find all as before: it does not go on
+// The coordinators hear of a write within two reports of its node.
+constexpr int kReportsMs = 2500;
+constexpr std::string_view kWaits = "no plan yet: ";
 
+// Describes an entry of SHARD MOVES or SHARD BALANCE PLAN.
 std::string line_of(const RespValue& work) {
   const auto shard = [&work](const char* field) {
     const int64_t id = work.field(field).number;
     return id == 0 ? std::string("others") : "shard " + std::to_string(id);
   };
-  std::string line =
-      "slots " + work.field("slots").text + " from " + shard("from") + " to " + shard("to");
+  const std::string& action = work.field("action").text;
+  const std::string& waits_for = work.field("waits_for").text;
+  if (action == "wait") return std::string(kWaits) + waits_for;
+  std::string line = action == "split"   ? "add a shard to relieve " + shard("from")
+                     : action == "merge" ? "merge " + shard("from") + " into " + shard("to")
+                                         : "slots " + work.field("slots").text + " from " +
+                                               shard("from") + " to " + shard("to");
+  if (const int64_t bytes = work.field("bytes").number; bytes > 0) {
+    line += ", " + human_bytes(static_cast<uint64_t>(bytes));
+  }
+  if (const int64_t rate = work.field("commands_per_second").number; rate > 0) {
+    line += fmt::format(", {} commands a second", rate);
+  }
   if (const RespValue& left = work.field("keys_left"); left.number > 0) {
     line += ", " + std::to_string(left.number) + " keys left";
     if (const int64_t seconds = work.field("seconds_left").number; seconds > 0) {
       line += ", " + std::to_string(seconds) + " s";
     }
   }
-  if (const std::string& why = work.field("waits_for").text; !why.empty())
-    line += ", waits: " + why;
-  return line;
+  return waits_for.empty() ? line : line + ", waits: " + waits_for;
 }
 
 // What a node that takes its share has of it.
@@ -155,6 +169,14 @@ ExitCode not_ordered(const Status& why) {
 
 }  // namespace
 
+std::vector<std::string> balance_notes(RespClient& coordinator) {
+  std::vector<std::string> notes;
+  const Result<RespValue> status = coordinator.ask_ok({"SHARD", "BALANCE", "STATUS"});
+  if (!status.ok()) return notes;  // Released versions do not know the question.
+  for (const RespValue& note : status.value().field("notes").elements) notes.push_back(note.text);
+  return notes;
+}
+
 ExitCode run_reshape(const ReshapeCommand& command) {
   if (command.node != 0 && is_in_group(command.server)) {
     const Status removed = remove_member(command.server, command.node);
@@ -172,15 +194,27 @@ ExitCode run_reshape(const ReshapeCommand& command) {
                                : order(coordinator, {"NODE", verb, std::to_string(command.node)});
     if (!ordered.ok()) return not_ordered(ordered);
   }
+  if (command.node == 0) ::poll(nullptr, 0, kReportsMs);
+  if (const Shares now = command.plan ? shares(coordinator) : Shares();
+      now.shards < now.nodes.size()) {
+    say("add {} of {} shards, so that each node leads one; their slots are planned afterwards",
+        now.nodes.size() - now.shards, now.nodes.size());
+  }
   bool uneven = false;
   std::vector<std::string> lines = left(coordinator, command, &uneven), before;
   int still = 0;
-  while (command.wait && !lines.empty() && still < kStillLooks) {
+  const auto goes_on = [&] {
+    return !lines.empty() && (command.wait || (command.plan && lines[0].starts_with(kWaits)));
+  };
+  while (goes_on() && still < kStillLooks) {
     ::poll(nullptr, 0, kLookAgainMs);
     before = std::exchange(lines, left(coordinator, command, &uneven));
     still = lines == before ? still + 1 : 0;
   }
   for (const std::string& line : lines) say("{}", line);
+  if (command.node == 0 && !command.plan) {
+    for (const std::string& note : balance_notes(coordinator)) say("note: {}", note);
+  }
   const bool as_even_as_can_be = uneven && still == kStillLooks;
   if (as_even_as_can_be) say("the coordinators have nothing more to move");
   if (lines.empty()) say("done");

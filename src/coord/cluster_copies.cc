@@ -138,7 +138,7 @@ void ClusterCore::move_copies(Actions* actions) {
     wished_.shard(copy->shard)->learner = copy->on;
     return wish(of_node(copy->on.node) + " gets a copy of " + of_shard(copy->shard));
   }
-  if (const auto primary = copies_.next_primary(map_, able, resting)) {
+  if (const auto primary = copies_.next_primary(map_, able, resting, ranks_)) {
     ask_handover(*map_.shard(primary->shard), primary->on, {}, actions);
     copies_planned_ns_ += kCalmNs / 10;  // the next one when this has led to something
   }

@@ -2,10 +2,12 @@
 #include "coord/cluster_core.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "base/net/net.h"
+#include "coord/shard_orders.h"
 
 namespace holdfast {
 namespace {
@@ -31,7 +33,18 @@ std::string record_text(const ShardRecord& before, const ShardRecord& after) {
   return "epoch " + std::to_string(after.allocated) + " allocated";
 }
 
+template <typename Settings>
+const Settings& or_defaults(const Settings* given) {
+  static const Settings defaults;
+  return given != nullptr ? *given : defaults;
+}
+
 }  // namespace
+
+ClusterCore::ClusterCore(const Options& options)
+    : options_(options),
+      ranks_(or_defaults(options.ranks)),
+      balancer_(or_defaults(options.balance), options.shards) {}
 
 void ClusterCore::lead(ClusterMap map, int64_t now_ns, Actions* actions) {
   passed(now_ns);
@@ -45,6 +58,7 @@ void ClusterCore::lead(ClusterMap map, int64_t now_ns, Actions* actions) {
   wants_decision_.clear();
   shards_.clear();
   moves_.forget();
+  balancer_.drop_plan();
   copies_ = CopiesPlanner(map_);
   note_own_place();
   for (const ClusterShard& shard : map_.shards) start_over(shard);
@@ -115,6 +129,9 @@ void ClusterCore::link_lost(NodeId node, int64_t now_ns) {
 void ClusterCore::receive(const Message& message, int64_t now_ns, Actions* actions) {
   passed(now_ns);
   if (const auto* map = std::get_if<MapIs>(&message.body)) return learn(message.from.node, *map);
+  if (const auto* weights = std::get_if<Weights>(&message.body)) {
+    return balancer_.report(map_, message.from, *weights, now_);
+  }
   if (const auto* loads = std::get_if<Loads>(&message.body)) {
     moves_.report(map_, message.from, *loads);
     if (!leading_) return;
@@ -198,13 +215,24 @@ void ClusterCore::tick(int64_t now_ns, Actions* actions) {
 
 void ClusterCore::move_slots() {
   wish(moves_.follow(&wished_, now_));
-  wish(moves_.begin_moves(&wished_, now_));
+  if (const auto order = balancer_.look(wished_, now_)) reshape(*order);
+  wish(moves_.begin_moves(&wished_, balancer_.wish(), now_));
   end_shards();
   if (!moves_.waits_for().empty()) waits(moves_.waits_for());
   for (const NodeRecord& node : map_.nodes) {
     if (know_moves_.contains(node.id) || !alive(node.id, options_.suspect_ns)) continue;
     waits(of_node(node.id) + " is of a version that knows no moves: upgrade it");
   }
+}
+
+// A change that is refused, as when too few nodes are up, is tried again at the next look.
+void ClusterCore::reshape(const ShardOrder& order) {
+  ClusterMap next = wished_;
+  std::string why = "the balancer changes the number of shards";
+  const Places places{able_nodes(), options_.replicas, {}, {}, {}};
+  if (!holdfast::carry_out(order, places, &next, &why).ok()) return;
+  wished_ = std::move(next);
+  wish(why);
 }
 
 // Those that have left. Not while their view changes: that is decided with their record.
@@ -434,8 +462,9 @@ void ClusterCore::look_at(const ClusterShard& shard, Shard& state, Actions* acti
     }
     if (!gone(view.primary.node) && hasty(state)) return;
     state.changes.push_back(now_);
-    const Member preferred =
-        view.epoch == 0 ? view.members[0] : choose_preferred(shard, view.primary.node);
+    const auto rank = [this](const Member& member) { return ranks_.of(member.node); };
+    const Member preferred = view.epoch == 0 ? std::ranges::min(view.members, {}, rank)
+                                             : choose_preferred(shard, view.primary.node);
     begin(shard, state, next_members(shard), preferred, why, actions);
     return;
   }
@@ -457,7 +486,21 @@ void ClusterCore::look_at(const ClusterShard& shard, Shard& state, Actions* acti
   if (drains || other_wished) {
     const Member to = other_wished ? state.wished : choose_preferred(shard, view.primary.node);
     if (to.valid()) (void)hand_over(shard.id, to.node, now_, actions);
+  } else if (const Member to = ranks_before_primary(shard); state.better.passes(to, now_)) {
+    ask_handover(shard, to, {}, actions);
   }
+}
+
+// The best of the members that are fit to lead and rank before the primary; not valid(): none.
+Member ClusterCore::ranks_before_primary(const ClusterShard& shard) const {
+  ClusterShard fit;
+  fit.id = shard.id;
+  for (const Member& member : shard.record.active.members) {
+    if (ranks_.wants_lead(member.node, shard.primary().node) && fault_of(shard, member).empty()) {
+      fit.record.active.members.push_back(member);
+    }
+  }
+  return choose_preferred(fit, 0);
 }
 
 // A member whose node is gone for long, or came back with another store, is one no more.
@@ -499,24 +542,26 @@ Member ClusterCore::choose_replacement(const ClusterShard& shard, const Member& 
   return copies_.place(others, able_nodes());
 }
 
-// Of the members that can lead, the one whose node leads fewest shards; not valid(): nobody.
+// Of the members that can lead, the one with the best rank, and then the one whose node leads the
+// fewest shards; not valid(): nobody.
 Member ClusterCore::choose_preferred(const ClusterShard& shard, NodeId not_this) const {
   const auto state = shards_.find(shard.id);
   const Member last = state == shards_.end() ? Member{} : state->second.handover_to;
   Member best;
-  size_t fewest = SIZE_MAX;
+  std::tuple<bool, uint64_t, size_t> least;
   for (const Member& member : shard.record.active.members) {
     const NodeRecord* node = map_.node(member.node);
     const bool drains = node != nullptr && steps_back(node->state);
     if (member.node == not_this || drains || !fresh(member)) continue;
-    auto leads =
+    const auto leads =
         static_cast<size_t>(std::ranges::count_if(map_.shards, [&](const ClusterShard& each) {
           return each.record.active.primary == member;
         }));
-    if (member == last) leads += map_.shards.size();  // it was asked, and is not so far yet
-    if (leads >= fewest) continue;
+    // The member that was asked last was not ready then.
+    const std::tuple cost{member == last, ranks_.of(member.node), leads};
+    if (best.valid() && cost >= least) continue;
     best = member;
-    fewest = leads;
+    least = cost;
   }
   return best;
 }
@@ -526,6 +571,7 @@ void ClusterCore::begin(const ClusterShard& shard, Shard& state, std::vector<Mem
   if (wished_.shard(shard.id) == nullptr) return;  // it ends
   state.handover_asked_ns = 0;
   state.next.clear();
+  state.better = {};
   if (preferred != state.wished) state.wished_until_ns = 0;
   wish(of_shard(shard.id) + ": " + why);
   // A learner that has nothing yet may be receiving a snapshot, which ends with the view. If the

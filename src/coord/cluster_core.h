@@ -27,6 +27,7 @@
 #include <vector>
 
 #include "base/problem.h"
+#include "coord/balancer.h"
 #include "coord/cluster_moves.h"
 #include "coord/copies_planner.h"
 #include "coord/names.h"
@@ -57,6 +58,9 @@ class ClusterCore {
     std::vector<GroupMember> coordinators = {};  // as configured here
     NodeId self = 0;                             // the one that this is
     uint64_t new_identity = 0;  // random, for a cluster that has none; 0: it gets none
+    // Both outlive the core, and may change. Null: the defaults.
+    const Ranks* ranks = nullptr;
+    const BalanceOptions* balance = nullptr;
   };
   // Make this the group's map; then call decided(). `why`: for the history.
   struct Propose {
@@ -68,7 +72,7 @@ class ClusterCore {
   using Action = std::variant<Send, Propose, Publish>;
   using Actions = std::vector<Action>;
 
-  explicit ClusterCore(const Options& options) : options_(options) {}
+  explicit ClusterCore(const Options& options);
 
   // This coordinator leads from now on, with what is committed. Everything from before is
   // forgotten, but for what the nodes reported.
@@ -92,7 +96,7 @@ class ClusterCore {
   void know_moves(std::vector<NodeId> voters, std::set<NodeId> nodes);
   // The same nodes, as far as they know devices.
   void know_devices(std::set<NodeId> nodes) { know_devices_ = std::move(nodes); }
-  // FenceOk, Ready, HandedOver; MapIs and Loads of a node.
+  // FenceOk, Ready, HandedOver; MapIs, Loads and Weights of a node.
   void receive(const Message& message, int64_t now_ns, Actions* actions);
   void decided(int64_t now_ns, Actions* actions);
   void tick(int64_t now_ns, Actions* actions);
@@ -124,6 +128,7 @@ class ClusterCore {
 
   const ClusterMap& map() const { return map_; }
   const ClusterMoves& moves() const { return moves_; }
+  const Balancer& balancer() const { return balancer_; }
   // What does not go on, and why; empty: everything does. For operators.
   const std::string& waits_for() const { return waits_for_; }
   std::vector<Problem> problems(int64_t now_ns) const;
@@ -158,6 +163,7 @@ class ClusterCore {
     Seq learner_needs = 0;
     Member wished;  // by an operator, to lead, until then:
     int64_t wished_until_ns = 0;
+    Probation better;  // of a member that ranks before the primary
   };
 
   struct Doubt {
@@ -191,6 +197,7 @@ class ClusterCore {
   std::vector<Member> next_members(const ClusterShard& shard) const;
   Member choose_replacement(const ClusterShard& shard, const Member& missing) const;
   Member choose_preferred(const ClusterShard& shard, NodeId not_this) const;
+  Member ranks_before_primary(const ClusterShard& shard) const;
   void begin(const ClusterShard& shard, Shard& state, std::vector<Member> members, Member preferred,
              const std::string& why, Actions* actions);
   void run(ShardId shard, const ViewChange::Actions& done, Actions* actions);
@@ -202,6 +209,7 @@ class ClusterCore {
   void note_own_place();
   void bootstrap();
   void move_slots();
+  void reshape(const ShardOrder& order);
   void end_shards();
   Status all_know(const std::set<NodeId>& who, std::string_view what,
                   const std::vector<NodeId>& but) const;
@@ -246,6 +254,8 @@ class ClusterCore {
   }
 
   const Options options_;
+  const Ranks& ranks_;
+  Balancer balancer_;
   bool leading_ = false;
   int64_t now_ = 0;
   int64_t led_since_ns_ = 0;

@@ -5,7 +5,6 @@
 
 #include "base/mutant.h"
 #include "coord/names.h"
-#include "coord/planner.h"
 #include "store/slot_set.h"
 
 namespace holdfast {
@@ -201,14 +200,14 @@ std::set<ShardId> ClusterMoves::busy_shards(const ClusterMap& map) const {
   return all;
 }
 
-std::string ClusterMoves::begin_moves(ClusterMap* map, int64_t now_ns) {
+std::string ClusterMoves::begin_moves(ClusterMap* map, const Balancing& balancing, int64_t now_ns) {
   if (now_ns - planned_ns_ < kPlanNs) return {};
   planned_ns_ = now_ns;
   std::erase_if(rest_until_ns_, [now_ns](const auto& rest) { return rest.second <= now_ns; });
   const bool wanted = map->balances || !map->goals.empty() || lacks_slots(*map) ||
                       std::ranges::any_of(map->shards, &ClusterShard::leaves);
   std::vector<Move> moves;
-  if (wanted) moves = plan_moves(*map, loads_, busy_shards(*map));
+  if (wanted) moves = plan_moves(*map, loads_, busy_shards(*map), balancing);
   for (Move& move : moves) {
     move.id = ++map->last_number;
     say(of_move(move.id) + ": slots " + slots_text({move.slots}) +
@@ -218,12 +217,6 @@ std::string ClusterMoves::begin_moves(ClusterMap* map, int64_t now_ns) {
   }
   watch(*map, now_ns);
   return std::exchange(why_, {});
-}
-
-std::vector<Move> ClusterMoves::balance_plan(ClusterMap map) const {
-  map.balances = true;
-  map.goals.clear();
-  return plan_moves(map, loads_, {});
 }
 
 // --- what operators are told ---

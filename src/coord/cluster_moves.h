@@ -21,6 +21,7 @@
 #include <utility>
 #include <vector>
 
+#include "coord/planner.h"
 #include "replica/cluster_map.h"
 #include "replica/consensus/message.h"
 #include "server/shard_order.h"
@@ -38,7 +39,7 @@ class ClusterMoves {
   // unless what a shard has, or the map, has changed since; the second does something now and then
   // only, however often it is called.
   std::string follow(ClusterMap* map, int64_t now_ns);
-  std::string begin_moves(ClusterMap* map, int64_t now_ns);
+  std::string begin_moves(ClusterMap* map, const Balancing& balancing, int64_t now_ns);
   // Notes what goes on and how fast; now and then only, likewise. begin_moves() does it, too: this
   // is for who decides nothing.
   void watch(const ClusterMap& map, int64_t now_ns);
@@ -46,8 +47,6 @@ class ClusterMoves {
   // What has not gone on for a while, and why; empty: all does.
   const std::string& waits_for() const { return waits_for_; }
   std::vector<SlotWork> work(const ClusterMap& map) const;
-  // That would begin now if slots were balanced.
-  std::vector<Move> balance_plan(ClusterMap map) const;
 
  private:
   struct Seen {

@@ -205,6 +205,7 @@ Result<uint64_t> ClusterCore::carry_out(const ShardOrder& order, int64_t now_ns,
     }
   }
   wished_ = std::move(next);
+  balancer_.drop_plan();
   if (rescue != nullptr) start_over(*wished_.shard(rescue->shard));
   wish(why);
   propose(actions);

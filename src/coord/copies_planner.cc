@@ -134,7 +134,8 @@ std::optional<Placing> CopiesPlanner::next_copy(const ClusterMap& map,
 
 std::optional<Placing> CopiesPlanner::next_primary(const ClusterMap& map,
                                                    const std::vector<Member>& able,
-                                                   const std::set<ShardId>& busy) const {
+                                                   const std::set<ShardId>& busy,
+                                                   const Ranks& ranks) const {
   if (!balances_) return {};
   std::optional<Placing> best;
   size_t most = 1;  // more would only change places
@@ -142,6 +143,7 @@ std::optional<Placing> CopiesPlanner::next_primary(const ClusterMap& map,
     if (shard.leaves || busy.contains(shard.id)) continue;
     const size_t from = node(shard.primary()).leads;
     for (const Member& member : shard.record.active.members) {
+      if (ranks.of(member.node) > ranks.of(shard.primary().node)) continue;
       const size_t to = node(member).leads;
       if (from <= to + most || std::ranges::find(able, member) == able.end()) continue;
       best = {shard.id, member};

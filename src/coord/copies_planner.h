@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "replica/cluster_map.h"
+#include "replica/consensus/ranks.h"
 
 namespace holdfast {
 
@@ -46,7 +47,7 @@ class CopiesPlanner {
   std::optional<Placing> next_copy(const ClusterMap& map, const std::vector<Member>& able,
                                    const std::set<ShardId>& busy) const;
   std::optional<Placing> next_primary(const ClusterMap& map, const std::vector<Member>& able,
-                                      const std::set<ShardId>& busy) const;
+                                      const std::set<ShardId>& busy, const Ranks& ranks = {}) const;
 
  private:
   struct Node {

@@ -33,7 +33,7 @@ class Planner {
  public:
   Planner(const ClusterMap& map, const std::map<ShardId, ShardLoad>& loads,
           const std::set<ShardId>& busy);
-  std::vector<Move> plan();
+  std::vector<Move> plan(const Balancing& balancing);
 
  private:
   struct Shard {
@@ -89,13 +89,14 @@ Planner::Planner(const ClusterMap& map, const std::map<ShardId, ShardLoad>& load
   for (const Goal& goal : map.goals) no_goals_ &= ~slot_set(goal.slots);
 }
 
-std::vector<Move> Planner::plan() {
+std::vector<Move> Planner::plan(const Balancing& balancing) {
   if (lost_.any()) begin_empty(lost_);
   for (const Goal& goal : map_.goals) reach(goal);
   for (Shard& from : shards_) {
     if (from.shard.leaves && !from.busy) empty(from);
   }
-  if (map_.balances) balance();
+  for (const Goal& transfer : balancing.transfers) reach(transfer);
+  if (map_.balances && balancing.by_count) balance();
   return std::move(moves_);
 }
 
@@ -148,7 +149,8 @@ void Planner::reach(const Goal& goal) {
   const auto to = std::ranges::find_if(
       shards_, [&goal](const Shard& known) { return known.shard.id == goal.to; });
   if (to == shards_.end() || !can_take(*to)) return;
-  const SlotSet wanted = slot_set(goal.slots);
+  SlotSet wanted = slot_set(goal.slots);
+  if (goal.id == 0) wanted &= no_goals_;
   for (Shard& from : shards_) {
     if (&from != &*to && !from.busy && begin(from, *to, wanted, kMaxSlots, goal.id)) return;
   }
@@ -196,8 +198,14 @@ bool lacks_slots(const ClusterMap& map) {
 }
 
 std::vector<Move> plan_moves(const ClusterMap& map, const std::map<ShardId, ShardLoad>& loads,
-                             const std::set<ShardId>& busy) {
-  return Planner(map, loads, busy).plan();
+                             const std::set<ShardId>& busy, const Balancing& balancing) {
+  return Planner(map, loads, busy).plan(balancing);
+}
+
+std::vector<Move> plan_by_count(ClusterMap map) {
+  map.balances = true;
+  map.goals.clear();
+  return plan_moves(map, {}, {});
 }
 
 }  // namespace holdfast

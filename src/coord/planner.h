@@ -9,9 +9,8 @@
 //    planned;
 //  - a move is small: others get their turn, and what is lost with a failed one is little.
 //
-// A shard's share is the number of its slots: keys spread evenly over them but for hash tags, and a
-// key may be anything from a byte to a large collection. So nothing moves only because data comes
-// and goes.
+// Balance by size and load is the Balancer's matter. The planner itself evens out only the numbers
+// of slots.
 #pragma once
 
 #include <map>
@@ -26,9 +25,16 @@ namespace holdfast {
 // A shard was lost, and nobody has its slots yet.
 bool lacks_slots(const ClusterMap& map);
 
+struct Balancing {
+  bool by_count = true;              // Even out the numbers of slots.
+  std::vector<Goal> transfers = {};  // The Balancer's plan. Goals of operators come first.
+};
+
 // Without numbers. `loads`: what is known of the shards, for the size of moves. `busy`: take part
 // in none now, beside the shards that are in one.
 std::vector<Move> plan_moves(const ClusterMap& map, const std::map<ShardId, ShardLoad>& loads,
-                             const std::set<ShardId>& busy);
+                             const std::set<ShardId>& busy, const Balancing& balancing = {});
+// The moves that would begin now to even out the numbers of slots.
+std::vector<Move> plan_by_count(ClusterMap map);
 
 }  // namespace holdfast

@@ -37,6 +37,10 @@ constexpr CommandPlan every_slot(Merge merge, bool writes) {
   plan.every_slot = true;
   return plan;
 }
+constexpr CommandPlan once(CommandPlan plan) {
+  plan.repeatable = false;
+  return plan;
+}
 constexpr CommandPlan flushes() {
   CommandPlan plan = every_slot(Merge::kOk, true);
   plan.repeatable = true;
@@ -149,6 +153,11 @@ constexpr Row kRows[] = {
     {"commandlog|get", all(Merge::kConcat, false)},
     {"commandlog|len", all(Merge::kSum, false)},
     {"commandlog|reset", all(Merge::kOk, false)},
+    {"hotkeys|start", once(all(Merge::kOk, false))},
+    {"hotkeys|stop", all(Merge::kRandom, false)},
+    {"hotkeys|reset", all(Merge::kOk, false)},
+    {"hotkeys|get", all(Merge::kConcat, false)},
+    {"cluster|slot-stats", all(Merge::kConcat, false)},
     {"latency|latest", all(Merge::kConcat, false)},
     {"latency|history", all(Merge::kConcat, false)},
     {"latency|reset", all(Merge::kSum, false)},

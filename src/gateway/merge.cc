@@ -94,6 +94,14 @@ std::string concatenate(std::span<const std::string_view> parts, bool each_once)
   return out + elements;
 }
 
+// A node answers HOTKEYS GET with null if it has tracked nothing.
+std::string concatenate_present(std::span<const std::string_view> parts) {
+  std::vector<std::string_view> present(parts.begin(), parts.end());
+  std::erase_if(present,
+                [](std::string_view part) { return part == "$-1\r\n" || part == "_\r\n"; });
+  return present.empty() ? std::string(parts[0]) : concatenate(present, false);
+}
+
 using Join = int64_t (*)(int64_t, int64_t);
 constexpr Join kAdd = [](int64_t a, int64_t b) { return a + b; };
 constexpr Join kBoth = [](int64_t a, int64_t b) { return int64_t{a != 0 && b != 0}; };
@@ -208,7 +216,7 @@ std::string merge_answers(Merge merge, std::span<const std::string_view> parts,
       return gather(parts, order);
     case Merge::kConcat:
       if (parts[0].starts_with('+')) return std::string(parts[0]);  // ACL LOG RESET
-      return concatenate(parts, false);
+      return concatenate_present(parts);
     case Merge::kFigures:
       return figures(parts, false, 0);
     case Merge::kUnion:

@@ -142,6 +142,8 @@ bool Node::take_notice(const Message& message) {
     timekeeper_->receive(from, *time);
   } else if (const auto* shared = std::get_if<SharedIs>(&message.body)) {
     shared_->receive(from, *shared);
+  } else if (const auto* rank = std::get_if<RankIs>(&message.body)) {
+    role_->peering().ranks.set(from, *rank);
   } else {
     return false;
   }

@@ -93,6 +93,7 @@ constexpr size_t kMaxSocketPath = 107;  // sun_path
 using O = Options;
 using C = CollectionLimits;
 auto tls(auto field) { return within(&O::tls, field); }
+auto balance(auto field) { return within(&O::balance, field); }
 auto limit(auto field) { return within(&O::collections, field); }
 
 // Made before main(): nothing that is itself made then may ask for an option.
@@ -300,9 +301,15 @@ const OptionSpec kTable[] = {
      "is serving clients, which have priority. Without clients the limit does not apply. 0: no "
      "limit."},
     {any_text(&O::cluster_zone), "cluster.zone", "", "", kAtStart,
-     "A name shared by storage nodes that may fail together, such as a rack or a building. The "
-     "copies of a shard are spread over as many zones as possible. Empty: the node is a zone of "
+     "A name shared by nodes that may fail together, such as a rack or a building. A cluster "
+     "spreads the copies of a shard over as many zones as possible. Empty: the node is a zone of "
      "its own."},
+    {integer(&O::cluster_priority, 0, kMaxInt), "cluster.priority", "replica-priority", "",
+     kRuntime,
+     "In a group or cluster, the copy with the lowest number becomes the primary as soon as it "
+     "has caught up. 0: this node leads only while no other can. Redis Sentinel reads the same "
+     "setting.",
+     "slave-priority"},
     {integer(&O::cluster_shards, 1, 1024), "cluster.shards", "", "", kAtStart,
      "Into how many shards (parts, each with its own primary) the keys are divided. Only "
      "coordinators use this, when they create a cluster."},
@@ -333,6 +340,21 @@ const OptionSpec kTable[] = {
      "A secret that all nodes share, and with which they authenticate each other. Use at least 32 "
      "random bytes, written as text. Empty: anyone who can reach the port is accepted as a node. "
      "Make the configuration file readable only by its owner."},
+
+    {any_text(balance(&BalanceOptions::primary_zone)), "balance.primary_zone", "", "", kRuntime,
+     "The cluster.zone in which primaries should be. Set it on all storage nodes, or on all "
+     "members of a group. It counts before cluster.priority, unless that is 0. Empty: any zone."},
+    {byte_size(balance(&BalanceOptions::split_bytes), 0), "balance.split_bytes", "", "bytes",
+     kRuntime,
+     "While SHARD BALANCE is on, the coordinators add a shard when one holds more than this. 0: "
+     "never."},
+    {byte_size(balance(&BalanceOptions::merge_bytes), 0), "balance.merge_bytes", "", "bytes",
+     kRuntime,
+     "While SHARD BALANCE is on, the coordinators merge two shards that together hold less than "
+     "this. They keep at least cluster.shards, and one shard for each node. 0: never."},
+    {integer(balance(&BalanceOptions::window_s), 1, 3600), "balance.window_s", "", "s", kRuntime,
+     "Storage nodes average the load of each slot over this time. The coordinators move slots "
+     "for their load once it has been uneven for three times as long."},
 
     {any_text(&O::source_user), "source.user", "masteruser", "", kRuntime,
      "The user as which this server logs in to a Redis that it replicates (REPLICAOF). Empty: the "

@@ -55,6 +55,16 @@ struct OutputLimit {
 enum class ClientClass : uint8_t { kNormal, kReplica, kPubSub };
 inline constexpr int kClientClasses = 3;
 
+struct BalanceOptions {
+  uint64_t split_bytes = 16ULL << 30;  // 0: never
+  uint64_t merge_bytes = 0;
+  int64_t window_s = 10;
+  std::string primary_zone;
+  // A cluster with less is not balanced by that measure. Only tests change these two.
+  uint64_t least_bytes = 4 << 20;
+  uint64_t least_commands = 500;  // a second
+};
+
 struct Options {
   Mode mode = Mode::kStandalone;
 
@@ -125,6 +135,7 @@ struct Options {
   std::string cluster_announce;
   std::string cluster_announce_links;
   std::string cluster_zone;
+  uint32_t cluster_priority = 100;
   uint64_t cluster_move_rate = 1 << 20;  // bytes a second; 0: no limit
   uint32_t cluster_shards = 1;
   uint32_t cluster_replicas = 3;
@@ -133,6 +144,7 @@ struct Options {
   bool cluster_lease_reads = true;
   int64_t cluster_busy_timeout_ms = 15000;
   std::string cluster_secret;
+  BalanceOptions balance;
 
   uint64_t tracking_table_max_keys = 1000000;  // 0: no limit
 

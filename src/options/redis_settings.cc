@@ -146,7 +146,6 @@ constexpr std::array kSettings = {
     yes_no("replica-announced", true, kFollower),
     text("replica-announce-ip", "", kFollower, "slave-announce-ip"),
     number("replica-announce-port", "0", 0, 65535, kFollower, "slave-announce-port"),
-    number("replica-priority", "100", 0, kMaxInt, kFollower, "slave-priority"),
     yes_no("repl-diskless-sync", true, kReplication),
     number("repl-diskless-sync-delay", "5", 0, kMaxInt, kReplication),
     number("repl-diskless-sync-max-replicas", "0", 0, kMaxInt, kReplication),

@@ -2,6 +2,7 @@
 #include "replica/replica.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "base/assert.h"
@@ -146,16 +147,19 @@ bool Replica::hand_over() {
   if (core_ == nullptr || failed_ || !core_->serving()) return false;
   const std::vector<Member>& members = core_->members();
   Member to;
-  Seq most = 0;
-  uint64_t equal = 0;  // that have as much: any of them
+  // A member that lags far would not take over in time, whatever its rank.
+  std::tuple<bool, uint64_t, Seq> best;
+  uint64_t equal = 0;  // that are as good: any of them
   for (const PeerStatus& peer : core_->peer_status()) {
     const bool votes = std::find(members.begin(), members.end(), peer.member) != members.end();
     const bool heard = now_ns() - peer.heard_ns < silent_ns_;
-    if (!votes || !heard || peer.durable < most) continue;
-    equal = peer.durable == most ? equal + 1 : 1;
+    const uint64_t rank = hooks_.rank ? hooks_.rank(peer.member.node) : 0;
+    const std::tuple merit{core_->nearly_caught_up(peer.member), UINT64_MAX - rank, peer.durable};
+    if (!votes || !heard || merit < best) continue;
+    equal = merit == best ? equal + 1 : 1;
     if (!random_.one_in(equal)) continue;
     to = peer.member;
-    most = peer.durable;
+    best = merit;
   }
   if (to.valid()) step(HandOver{to});
   return to.valid();

@@ -23,6 +23,8 @@ struct ReplicaHooks {
   std::function<void(const Message&)> send;
   // The link to that node, or null. If this is not set, links have no limit and no delay.
   std::function<const PeerLink*(NodeId)> link = {};
+  // The rank of that node (ranks.h). If this is not set, all have the same.
+  std::function<uint64_t(NodeId)> rank = {};
 
   // False: send() would drop such a message, because the link's queue is full. A sender that cannot
   // afford the loss asks first, and asks again when its last message is acknowledged.

@@ -39,10 +39,7 @@ int64_t request_bytes(std::span<const std::string_view> args, int64_t threshold)
   size_t bytes = 0;
   for (const std::string_view arg : args) bytes += arg.size();
   if (threshold < 0 || std::cmp_less(bytes + (args.size() + 1) * kMostFraming, threshold)) return 0;
-  const auto count_line = [](size_t count) { return std::to_string(count).size() + 3; };
-  bytes += count_line(args.size());
-  for (const std::string_view arg : args) bytes += count_line(arg.size()) + 2;
-  return static_cast<int64_t>(bytes);
+  return static_cast<int64_t>(encoded_bytes(args));
 }
 
 }  // namespace holdfast

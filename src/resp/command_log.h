@@ -45,4 +45,16 @@ struct CommandLogs {
 // The bytes of these arguments as a request, if that may reach `threshold`; otherwise 0.
 int64_t request_bytes(std::span<const std::string_view> args, int64_t threshold);
 
+// The size of a request as a client library sends it.
+inline uint64_t encoded_bytes(std::span<const std::string_view> args) {
+  const auto count_line = [](size_t count) {
+    uint64_t bytes = 4;
+    for (; count >= 10; count /= 10) ++bytes;
+    return bytes;
+  };
+  uint64_t bytes = count_line(args.size());
+  for (const std::string_view arg : args) bytes += count_line(arg.size()) + arg.size() + 2;
+  return bytes;
+}
+
 }  // namespace holdfast

@@ -55,8 +55,9 @@ class ClusterAdmin {
   // Answers as ShardOrder says, or 0.
   virtual Result<uint64_t> carry_out(const ShardOrder& order) = 0;
   virtual std::vector<SlotWork> slot_work() const = 0;
-  // Moves that would begin now if slots were balanced.
-  virtual std::vector<Move> balance_plan() const = 0;
+  // What is still to do for balance, whether that is on or not.
+  virtual std::vector<BalanceStep> balance_plan() const = 0;
+  virtual BalanceStatus balance_status() const = 0;
 };
 
 }  // namespace holdfast

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <new>
 #include <stdexcept>
+#include <utility>
 
 #include "server/sync/redis_source.h"
 
@@ -71,6 +72,9 @@ void Executor::run(CommandContext& context, int64_t* clock_ns) {
     const int64_t took_ns = *clock_ns - start_ns;
     record_call(context, errors_before, took_ns);
     if (!command.has(kSkipSlowlog)) log_call(context, took_ns / 1000, output.position() - start);
+    if (context.slot() != Route::kNoSlot || hot_keys != nullptr) {
+      count_cost(context, took_ns, output.position() - start);
+    }
   }
   if (front_.monitored() && shown && !runs_again) context.show_to_monitors();
 }
@@ -168,6 +172,19 @@ void Executor::record_call(CommandContext& context, uint64_t errors_before, int6
     latency_.record(command.has(kFast) ? "fast-command" : "command", context.now_ms / 1000,
                     took_ns / 1'000'000, options_.latency_threshold_ms);
   }
+}
+
+void Executor::count_cost(const CommandContext& context, int64_t took_ns, uint64_t reply_bytes) {
+  const CallCost cost{static_cast<uint64_t>(took_ns), encoded_bytes(context.args), reply_bytes};
+  if (context.slot() != Route::kNoSlot) slot_stats_.count(context, cost);
+  if (tracks_hot_keys()) hot_keys->count(context, cost);
+}
+
+void Executor::every_100ms(int64_t now_ms) {
+  slot_stats_.tick(clock_.mono_ns() / 1'000'000, options_.balance.window_s * 1000);
+  if (!tracks_hot_keys() || hot_keys->seconds == 0) return;
+  if (std::cmp_less(now_ms - hot_keys->started_ms, hot_keys->seconds * 1000)) return;
+  hot_keys->stop(now_ms, hooks_.process_usage ? hooks_.process_usage() : ProcessUsage());
 }
 
 void Executor::log_call(const CommandContext& context, int64_t took_us, uint64_t reply_bytes) {

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -19,6 +20,8 @@
 #include "resp/front.h"
 #include "resp/latency.h"
 #include "server/context.h"
+#include "server/metrics/hot_keys.h"
+#include "server/metrics/slot_stats.h"
 #include "server/rollback.h"
 #include "server/router.h"
 #include "server/server_hooks.h"
@@ -76,12 +79,18 @@ class Executor {
   // False while another server decides which keys there are. What has expired is then absent, and
   // is erased when that server says so, or later.
   bool erases_expired() const;
-  bool imports = false;  // a client does (CLIENT IMPORT-SOURCE), as of the last look
+  SlotStats& slot_stats() { return slot_stats_; }
+  bool tracks_hot_keys() const { return hot_keys != nullptr && !hot_keys->ended_ms; }
+  void every_100ms(int64_t now_ms);
+
+  std::unique_ptr<HotKeys> hot_keys;  // the last session of HOTKEYS, if any
+  bool imports = false;               // a client does (CLIENT IMPORT-SOURCE), as of the last look
 
  private:
   uint64_t usable_memory() const;
   void answer_thrown(CommandContext& context, uint64_t start);
   void record_call(CommandContext& context, uint64_t errors_before, int64_t took_ns);
+  void count_cost(const CommandContext& context, int64_t took_ns, uint64_t reply_bytes);
   void log_call(const CommandContext& context, int64_t took_us, uint64_t reply_bytes);
 
   Clock& clock_;
@@ -97,6 +106,7 @@ class Executor {
   Rollback rollback_{front_.pubsub(), front_.relay()};
   CommandLogs logs_;
   LatencyMonitor latency_;
+  SlotStats slot_stats_{shards_};
   std::string operands_;
 };
 

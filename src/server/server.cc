@@ -219,6 +219,7 @@ void Server::every_100ms() {
   reactor_.run_after(kTickMs, lifetime_.guard([this] { every_100ms(); }));
   const int64_t now_ms = clock().wall_ms();
   front_.every_100ms(now_ms);
+  executor_.every_100ms(now_ms);
   release_gateways();
   hub_.look();
   serve_ready_keys();

@@ -92,6 +92,27 @@ using ShardOrder =
                  BalanceSlots, SetCopies, LeaveNode, AddCoordinator, RemoveCoordinator, MakeDevice,
                  DropDevice, ResizeDevice, RescueShard>;
 
+// One step of what the balancer would do.
+struct BalanceStep {
+  enum Kind : uint8_t { kMove, kSplit, kMerge, kWait };
+  Kind kind = kMove;
+  ShardId from = 0, to = 0;
+  std::vector<SlotRange> slots = {};
+  uint64_t bytes = 0, commands = 0;  // 0 if slots are balanced by their number
+  std::string waits_for = {};        // kWait: why no plan can be made yet
+  bool operator==(const BalanceStep&) const = default;
+};
+
+struct BalanceStatus {
+  struct OfShard {
+    ShardId shard = 0;
+    uint64_t keys = 0, bytes = 0;
+    uint64_t commands = 0;  // a second
+  };
+  std::vector<OfShard> shards;
+  std::vector<std::string> notes;  // what an operator should know, although it is no problem
+};
+
 // A goal, a move that is a step of one or of what nobody asked for, or a shard that leaves.
 struct SlotWork {
   uint64_t number = 0;  // 0: a shard that leaves

@@ -10,14 +10,17 @@ Commands come on standard input, one a line, and each is answered with a line: O
     heal NODE     all of it goes on, with what was sent meanwhile
     part A B      nothing goes between these two nodes any more; 0 stands for all clients
     join A B      undoes that
+    delay NODE MS what goes to or from that node takes so much longer
 
 Who opened a link is read from its first frame (docs/internals/PROTOCOL.md, Hello): so a link is
 cut when one of its two ends is.
 """
+import collections
 import selectors
 import socket
 import struct
 import sys
+import time
 
 HELLO_FROM = 32 + 8  # where a frame of a node that dials has the node's number
 BUFFER = 1 << 18
@@ -29,6 +32,7 @@ class Pipe:
     def __init__(self, source, sink):
         self.source, self.sink = source, sink
         self.waiting = b""
+        self.delayed = collections.deque()  # pairs of when it is due and what
         self.ended = False
 
 
@@ -95,9 +99,19 @@ class Connection:
                 return
             self.dialler = struct.unpack_from("<I", self.head, HELLO_FROM)[0]
             data, self.head = self.head, b""
+        delay = max(self.relay.delays.get(node, 0) for node in (self.node, self.dialler))
+        if delay:
+            return pipe.delayed.append((time.monotonic() + delay, data))
         pipe.waiting = data
         if not self.stuck():
             self.write(pipe)
+
+    def release(self):
+        """Lets the delayed data go that is due."""
+        for pipe in self.pipes.values():
+            while pipe.delayed and pipe.delayed[0][0] <= time.monotonic():
+                pipe.waiting += pipe.delayed.popleft()[1]
+        self.watch()
 
     @staticmethod
     def write(pipe):
@@ -117,6 +131,7 @@ class Relay:
         self.selector = selectors.DefaultSelector()
         self.cut, self.isolated = set(), set()
         self.parted = set()
+        self.delays = {}  # seconds, by node
         self.connections = set()
 
     def want(self, end, events, connection):
@@ -151,6 +166,8 @@ class Relay:
             self.parted.add(frozenset(map(int, words[1:])))
         elif words[0] == "join":
             self.parted.discard(frozenset(map(int, words[1:])))
+        elif words[0] == "delay":
+            self.delays[node] = int(words[2]) / 1000
         elif words[0] == "heal":
             self.cut.discard(node)
             self.isolated.discard(node)
@@ -163,7 +180,9 @@ class Relay:
     def run(self):
         self.selector.register(sys.stdin, selectors.EVENT_READ, None)
         while True:
-            for key, events in self.selector.select():
+            for connection in list(self.connections) if self.delays else ():
+                connection.release()
+            for key, events in self.selector.select(0.002 if self.delays else None):
                 if key.fileobj is sys.stdin:
                     line = sys.stdin.readline()
                     if not line:

@@ -45,6 +45,7 @@ void ClusterWorld::make_node(const ClusterNode::Knobs& common) {
   ClusterNode::Knobs knobs = common;
   const Mode mode = knobs.options.mode;
   if (mode == Mode::kGateway || mode == Mode::kCoordinator) knobs.options.gateway_port = 0;
+  if (story_.priorities) knobs.options.cluster_priority = static_cast<uint32_t>(random_.below(3));
   knobs.drift_ppm = up_to(998) - 499;
   if (std::abs(knobs.drift_ppm) > 400) mark("clocks that drift");
   knobs.boot_ns = up_to(1'000'000'000'000);
@@ -80,7 +81,9 @@ void ClusterWorld::make_group() {
 
 void ClusterWorld::make_cluster() {
   const uint32_t coordinators = random_.one_in(4) ? 1 : 3;
-  const auto keepers = static_cast<uint32_t>(3 + random_.below(3));
+  // try_balance() needs three shards with equal shares.
+  const bool tries_balance = story_.weighs && story_.trials;
+  const auto keepers = static_cast<uint32_t>(tries_balance ? 3 : 3 + random_.below(3));
   const auto gateways = static_cast<uint32_t>(random_.below(3));
   ClusterNode::Knobs knobs = draw_knobs();
   Options& options = knobs.options;
@@ -93,6 +96,8 @@ void ClusterWorld::make_cluster() {
     limits.set_max_listpack_entries = limits.zset_max_listpack_entries = 0;
   }
   options.cluster_shards = 1 + static_cast<uint32_t>(random_.below(2)) + (story_.moves ? 1 : 0);
+  if (story_.weighs) options.balance = {tries_balance ? 0U : 3000U, 500, 1, "", 1, 1};
+  if (tries_balance) options.cluster_shards = 3;
   // A node that leads several shards hands them to several others when it fails.
   if (!story_.moves && random_.one_in(2)) options.cluster_shards = keepers + 2;
   options.cluster_replicas = random_.one_in(4) ? 5 : 3;

@@ -330,7 +330,7 @@ void ClusterWorld::calm() {
     const bool finished =
         std::ranges::all_of(clients_, [](const auto& client) { return client->finished(); });
     const bool logged = log_writer_ == nullptr || log_writer_->finished();
-    if (finished && logged && converged()) return;
+    if (finished && logged && converged() && (!story_.priorities || primaries_at_rest())) return;
   }
   throw Violation("C4: no progress within 60 s after the faults ended");
 }

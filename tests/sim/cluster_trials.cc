@@ -37,6 +37,7 @@ void ClusterWorld::run_trials() {
   if (has_gateway && coordinated() && hard != 0) try_stuck_shard();
   if (has_gateway && story_.small_queues) try_large_values();
   try_cut_link();
+  if (has_gateway && story_.weighs) try_balance();
   orders_.reset();
   note("the trials end");
   calm_ = false;

@@ -40,6 +40,7 @@
 //   C9  what coordinators tell of the map is never older than what they told (coordinator_client.h)
 //   C21 a gateway's client never loses a script (workload.h)
 //   C22 users and settings that were changed at a gateway hold everywhere (administrator.h)
+//   C25 in the end no member has a better priority than its primary
 // Of the trials:
 //   C16 commands on whole databases cover every shard, or fail
 //   C17 through a gateway, one change of the primary is only a pause: each write is done once and
@@ -48,6 +49,7 @@
 //   C19 a shard without a majority holds up no other, and its commands end
 //   C20 `status` and CAN-STOP agree with what the simulator knows
 //   C23 nodes that meet another cluster keep their data
+//   C24 the balancer spreads large slots, unnoticed by clients, and then rests
 // A broken oracle throws Violation.
 #pragma once
 
@@ -170,7 +172,7 @@ class ClusterWorld {
   void stop_in_order(ClusterNode& node);
   void heal();
 
-  // --- trials: cluster_trials.cc, cluster_hard_trials.cc ---
+  // --- trials: cluster_trials.cc, cluster_hard_trials.cc, cluster_balance_trials.cc ---
   void run_trials();
   void settle(const std::string& what);
   std::unique_ptr<Probe> probe(const std::string& door);
@@ -198,6 +200,7 @@ class ClusterWorld {
   void expect_cut_is_told(ShardId shard, const ClusterNode& leads, const ClusterNode& replica);
   void expect_all_is_well();
   void try_strangers();
+  void try_balance();
 
   // --- oracles: cluster_oracles.cc ---
   void look();
@@ -209,6 +212,7 @@ class ClusterWorld {
   bool converged();
   bool converged(ShardId shard, const std::vector<Member>& members);
   bool slots_at_rest(const ClusterMap& map);
+  bool primaries_at_rest();
   bool copies_at_rest(const ClusterCore& core);
   std::string state(const ClusterNode& node);
   void describe_map(const ClusterMap& map);

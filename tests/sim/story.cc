@@ -28,6 +28,10 @@ Story::Story(uint64_t seed) {
   if (!random.one_in(moves ? 4 : 2)) database = 1 + static_cast<int>(random.below(kDbCount - 1));
   flushes = database != 0 && random.one_in(2);
   users = random.one_in(2);
+  weighs = moves && random.one_in(2);
+  // A trial chooses the primary itself.
+  priorities =
+      !trials && shape != Shape::kSingle && shape != Shape::kProcesses && !random.one_in(3);
 }
 
 std::string Story::words() const {
@@ -41,6 +45,8 @@ std::string Story::words() const {
   if (trials) text += " trials";
   if (database != 0) text += " database";
   if (users) text += " users";
+  if (weighs) text += " weighs";
+  if (priorities) text += " priorities";
   return text;
 }
 

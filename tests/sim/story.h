@@ -36,6 +36,8 @@ struct Story {
   int database = 0;            // If it is not 0, some clients of gateways work in it.
   bool flushes = false;        // They flush it now and then.
   bool users = false;          // Users and settings are changed at gateways.
+  bool weighs = false;         // The balancer goes by size and load, however small they are.
+  bool priorities = false;     // Nodes have different values of cluster.priority.
 };
 
 }  // namespace holdfast

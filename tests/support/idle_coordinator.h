@@ -27,7 +27,8 @@ struct IdleCoordinator : ClusterAdmin {
   Status compare_and_set(ShardId, Epoch, NodeId) override { return {}; }
   Result<uint64_t> carry_out(const ShardOrder&) override { return uint64_t{0}; }
   std::vector<SlotWork> slot_work() const override { return {}; }
-  std::vector<Move> balance_plan() const override { return {}; }
+  std::vector<BalanceStep> balance_plan() const override { return {}; }
+  BalanceStatus balance_status() const override { return {}; }
 
   ClusterMap known;
   std::string nothing;

@@ -129,6 +129,19 @@ class RandomMessages {
   }
   void fill(TimeIs& b) { b = {number32(), static_cast<int64_t>(number() / 8)}; }
   void fill(SharedIs& b) { b = {number(), bytes()}; }
+  void fill(RankIs& b) { b = {number(), coin()}; }
+  void fill(Weights& b) {
+    b.shards.resize(random_.below(5));
+    for (ShardWeights& shard : b.shards) {
+      shard = {number32(), number(), coin(), coin()};
+      shard.parts.resize(random_.below(20));
+      for (SlotWeight& part : shard.parts) {
+        const auto first = static_cast<SlotId>(random_.below(kSlotCount));
+        const auto last = static_cast<SlotId>(first + random_.below(kSlotCount - first));
+        part = {{first, last}, number(), number(), number(), text(20)};
+      }
+    }
+  }
   void fill(MapIs& b) { b = {number(), bytes()}; }
   void fill(HandOverTo& b) { b = {member()}; }
   void fill(Busy& b) { b = {number32()}; }
@@ -240,6 +253,15 @@ class MessageText {
     add(static_cast<uint64_t>(b.asked_us), static_cast<uint64_t>(b.time_us));
   }
   void show(const SharedIs& b) { add(b.revision, b.state); }
+  void show(const RankIs& b) { add(b.rank, b.full); }
+  void show(const Weights& b) {
+    for (const ShardWeights& shard : b.shards) {
+      add(uint64_t{shard.shard}, shard.epoch, shard.has_bytes, shard.has_load);
+      for (const SlotWeight& part : shard.parts) {
+        add(slots_text({part.slots}), part.keys, part.bytes, part.commands, part.hot_key);
+      }
+    }
+  }
   void show(const MapIs& b) { add(b.revision, b.map); }
   void show(const HandOverTo& b) { add(b.to); }
   void show(const Busy& b) { add(uint64_t{b.node}); }

@@ -95,6 +95,9 @@ ReplicaHooks ClusterAgent::replica_hooks() {
   hooks.link = [this, alive = lifetime_.alive()](NodeId node) {
     return *alive && peers_ != nullptr ? peers_->link(node) : nullptr;
   };
+  hooks.rank = [this, alive = lifetime_.alive()](NodeId node) {
+    return *alive ? ranks.of(node) : 0;
+  };
   return hooks;
 }
 
@@ -167,13 +170,14 @@ void ClusterAgent::send_to_coordinators(const Message& message) {
 
 void ClusterAgent::on_link(const Member& peer, bool up) {
   log_info(up ? "node connected" : "node disconnected", {{"node", uint64_t{peer.node}}});
-  if (up) on_connected(peer.node);
+  if (up) connected(peer.node);
   for (const auto& [id, hosted] : shards_) {
     if (up && hosted.moves != nullptr) hosted.moves->connected(peer.node);
   }
   if (!up) {
     for (const auto& [id, hosted] : shards_) hosted.shard->disconnected(peer);
   } else if (is_coordinator(peer.node)) {
+    report_weights();  // Without them, a new coordinator would balance by the number of slots.
     report();
   }
 }
@@ -439,6 +443,20 @@ void ClusterAgent::report() {
     return each.second.moves != nullptr && each.second.moves->active();
   });
   if (moving || now_ns - loads_told_ns_ >= kLoadsNs) report_loads();
+  if (now_ns - weights_told_ns_ >= kLoadsNs) report_weights();
+  announce_rank(options_, std::ranges::any_of(shards_, [](const auto& each) {
+                  return each.second.shard->engine().out_of_space();
+                }));
+}
+
+void ClusterAgent::report_weights() {
+  weights_told_ns_ = reactor_.clock().boot_ns();
+  if (!hooks_.weights) return;
+  const Message message{0, 0, self_, kCoordinatorMember, hooks_.weights()};
+  for (const GroupMember& coordinator : coordinators_) {
+    const PeerLink* link = peers_->link(coordinator.node);
+    if (link != nullptr && link->has(kFeatureBalance)) peers_->send_to(coordinator.node, message);
+  }
 }
 
 std::vector<NodeId> ClusterAgent::unheard() const {

@@ -46,6 +46,7 @@ class ClusterAgent final : public Peering {
     // `may_be_last`: the copy may have data that no other has.
     std::function<void(ShardId, Epoch, bool may_be_last)> let_go = {};
     std::function<void(const Status&)> write_failed = {};  // of the map: the node has to stop
+    std::function<Weights()> weights = {};
   };
 
   // Both outlive the agent.
@@ -104,6 +105,7 @@ class ClusterAgent final : public Peering {
   void report();
   std::vector<NodeId> unheard() const;
   void report_loads();
+  void report_weights();
   void report_later();
   int64_t pause_of_moves_ns() const;
 
@@ -127,7 +129,7 @@ class ClusterAgent final : public Peering {
   SlotOwners slots_;
   std::map<NodeId, int64_t> suspects_;  // until when they are told of
   uint64_t devices_seen_ = 0;           // revision of the map, once it was kept
-  int64_t loads_told_ns_ = 0;
+  int64_t loads_told_ns_ = 0, weights_told_ns_ = 0;
   uint64_t commands_ = 0;  // at the last report
   bool serves_clients_ = false;
   bool refuses_map_ = false;  // the newest one that was sent, as foreign

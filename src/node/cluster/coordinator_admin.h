@@ -56,9 +56,10 @@ class CoordinatorAdmin final : public ClusterAdmin {
     return coordinator_.run(&ClusterCore::carry_out, order);
   }
   std::vector<SlotWork> slot_work() const override { return core().moves().work(core().map()); }
-  std::vector<Move> balance_plan() const override {
-    return core().moves().balance_plan(core().map());
+  std::vector<BalanceStep> balance_plan() const override {
+    return core().balancer().plan(core().map(), clock_.boot_ns());
   }
+  BalanceStatus balance_status() const override { return core().balancer().status(core().map()); }
 
  private:
   const ClusterCore& core() const { return coordinator_.core(); }

@@ -81,6 +81,9 @@ ReplicaHooks Group::replica_hooks() {
   hooks.link = [this, alive = lifetime_.alive()](NodeId node) {
     return *alive && peers_ != nullptr ? peers_->link(node) : nullptr;
   };
+  hooks.rank = [this, alive = lifetime_.alive()](NodeId node) {
+    return *alive ? ranks.of(node) : 0;
+  };
   return hooks;
 }
 
@@ -93,6 +96,7 @@ Status Group::start(Shard& shard) {
   }
   for (const GroupMember& member : members_) look_for(member);
   if (!begins) return {};
+  follow_ranks();
   form();
   look_later();
   return {};
@@ -112,7 +116,7 @@ Status Group::listen(Shard& shard, const GroupMember& own) {
       shard_->disconnected(peer);
       unformed_.erase(peer.node);  // what it says next may be that it has formed one
     }
-    if (up) on_connected(peer.node);
+    if (up) connected(peer.node);
     if (others_.on_link) others_.on_link(peer, up);
   };
   hooks.is_spare = [this](NodeId node) {
@@ -222,8 +226,30 @@ void Group::look_later() {
     } else {
       offer();
     }
+    follow_ranks();
     look_later();
   }));
+}
+
+// A member of the last resort stands back in elections, unless all are like it. A primary hands
+// over to a voter that ranks before it.
+void Group::follow_ranks() {
+  announce_rank(options_, shard_->engine().out_of_space());
+  Replica& replica = *shard_->replica();
+  const ReplicaCore& core = replica.core();
+  const NodeId self = core.self().node;
+  const auto is_last_resort = [this](NodeId node) { return ranks.of(node) >= RankIs::kLastResort; };
+  const bool stands_back =
+      is_last_resort(self) && !std::ranges::all_of(members(), is_last_resort, &GroupMember::node);
+  if (stands_back != core.stands_back()) replica.step(StandsBack{stands_back});
+  Member best;
+  for (const Member& voter : core.membership().voters) {
+    const bool better = ranks.wants_lead(voter.node, best.valid() ? best.node : self);
+    if (better && core.serving() && core.nearly_caught_up(voter)) best = voter;
+  }
+  if (!better_.passes(best, reactor_.clock().boot_ns())) return;
+  log_info("a preferred member is to lead", {{"node", uint64_t{best.node}}});
+  replica.step(HandOver{best});
 }
 
 void Group::follow(std::vector<GroupMember> decided) {

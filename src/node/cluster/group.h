@@ -77,6 +77,7 @@ class Group final : public Peering {
   void form();
   void look_later();
   void offer();
+  void follow_ranks();
   void look_for(const GroupMember& member);
   void promote(const Membership& members);
   void take_in(const Membership& members);
@@ -111,6 +112,7 @@ class Group final : public Peering {
     return {options.cluster_id, options.cluster_secret, own.host, own.port};
   }
   Known known_;
+  Probation better_;  // of a voter that ranks before this primary
   Lifetime lifetime_;
 };
 

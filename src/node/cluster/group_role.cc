@@ -94,6 +94,8 @@ void GroupRole::make_coordinator(Server& server) {
   cluster.replicas = options_.cluster_replicas;
   cluster.first_nodes = options_.cluster_first_nodes;
   cluster.coordinators = options_.cluster_coordinators;
+  cluster.ranks = &group_.ranks;
+  cluster.balance = &options_.balance;
   cluster.self = options_.cluster_node;
   cluster.new_identity = system_.random.next() | 1;
   cluster.suspect_ns = options_.cluster_failure_timeout_ms * ClusterCore::Options::kMs;

@@ -5,6 +5,8 @@
 #include <functional>
 #include <string>
 
+#include "options/options.h"
+#include "replica/consensus/ranks.h"
 #include "replica/shard.h"
 #include "replica/transport/peer_net.h"
 #include "server/server_hooks.h"
@@ -27,6 +29,15 @@ class Peering {
   // Is offered each message first, and returns true for those that are about no shard and no map.
   std::function<bool(const Message&)> on_notice = [](const Message&) { return false; };
   std::function<void(NodeId)> on_connected = [](NodeId) {};
+  Ranks ranks;  // of this node and its peers
+
+ protected:
+  // Tells all peers if this node's rank has changed. REQUIRES: net().
+  void announce_rank(const Options& options, bool full);
+  void connected(NodeId node);
+
+ private:
+  void send_rank(NodeId to);
 };
 
 }  // namespace holdfast

@@ -56,6 +56,7 @@ ClusterAgent::Hooks StorageRole::agent_hooks() {
   };
   hooks.slots_changed = [this] { assign_slots(true); };
   hooks.commands = [this] { return server_->stats().commands_processed; };
+  hooks.weights = [this] { return server_->executor().slot_stats().weights(); };
   hooks.busy = [this](NodeId node) {
     if (system_.gateway != nullptr) system_.gateway->is_busy(agent_.client_address(node));
   };

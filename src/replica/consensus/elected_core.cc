@@ -11,7 +11,7 @@ namespace holdfast {
 namespace {
 
 constexpr uint64_t kMostMembers = 64;
-constexpr Seq kNearEntries = 4096;  // behind, of a learner that may become a voter
+constexpr int64_t kStandBackNs = 1'000'000'000;
 
 void put_members(std::string& out, const std::vector<Member>& members) {
   put_varint(out, members.size());
@@ -29,15 +29,6 @@ std::vector<Member> read_members(Reader& reader) {
     members.push_back({node, reader.fixed<StoreId>()});
   }
   return members;
-}
-
-// It is sent the log, and has nearly all of it durably.
-bool nearly_caught_up(const ReplicaCore& leader, const Member& member) {
-  const std::vector<PeerStatus> peers = leader.peer_status();
-  return std::any_of(peers.begin(), peers.end(), [&](const PeerStatus& peer) {
-    return peer.member == member && peer.state == "replicating" && peer.durable != 0 &&
-           peer.durable + kNearEntries > leader.last().seq;
-  });
 }
 
 // Members of `a` that are not in `b`.
@@ -160,7 +151,7 @@ Status ElectedCore::may_change(const Membership& to) const {
     return Status::invalid("a new voter must have been a learner");
   }
   // Each commit would wait for what it lacks, if it is needed for a majority.
-  if (!added.empty() && !nearly_caught_up(*this, added.front())) {
+  if (!added.empty() && !nearly_caught_up(added.front())) {
     return Status::unavailable("the learner lacks too much of the log yet");
   }
   if (without(to.learners, to.voters).size() != to.learners.size()) {
@@ -255,7 +246,9 @@ void ElectedCore::policy_tick() {
     pre_ = false;
     deadline_ns_ = std::max(deadline_ns_, leader_heard_ns() + options().silent_ns);
   }
-  if (now() < deadline_ns_ || !may_campaign() || !trusted()) return;
+  // A member that stands back gives the others time for two elections over a slow link.
+  const int64_t later_ns = stands_back() ? 3 * options().silent_ns + kStandBackNs : 0;
+  if (now() < deadline_ns_ + later_ns || !may_campaign() || !trusted()) return;
   // The lease that it granted binds its own vote too; nor could it vote with a disk that is stuck.
   if (lease_left_ns() > 0 || !promise_durable() || disk_stalled(now())) return;
   wait_for_leader();

@@ -17,6 +17,7 @@
 
 #include "base/types.h"
 #include "replica/consensus/published.h"
+#include "replica/consensus/ranks.h"
 #include "replica/consensus/view.h"
 #include "store/holdings.h"
 #include "store/log_position.h"
@@ -259,6 +260,30 @@ struct Loads {
   std::vector<ShardLoad> shards;
 };
 
+// --- how large and how busy slots are (coord/balancer.h) ---
+
+// A run of slots. A slot that weighs much is a run of its own.
+struct SlotWeight {
+  static constexpr uint64_t kBytesPerKey = 32;  // beside its name and value
+  static constexpr size_t kMaxKeyBytes = 128;
+
+  SlotRange slots;
+  uint64_t keys = 0, bytes = 0;
+  uint64_t commands = 0;     // a second
+  std::string hot_key = {};  // The start of a key that gets most of these commands, if one does.
+};
+struct ShardWeights {
+  ShardId shard = 0;
+  Epoch epoch = 0;
+  // Whether all slots have been measured since they came to this primary.
+  bool has_bytes = false, has_load = false;
+  std::vector<SlotWeight> parts = {};  // in order of their slots
+};
+// From a node to the coordinators, about the shards that it leads.
+struct Weights {
+  std::vector<ShardWeights> shards;
+};
+
 // --- what people look at, and nothing is decided by (node/dashboard/figures_exchange.h) ---
 
 struct ShardFigures {
@@ -319,7 +344,7 @@ using MessageBody =
                  Stale, Fence, FenceOk, Form, Ready, Activate, HandedOver, VoteRequest, Vote,
                  TimeoutNow, SnapshotBegin, SnapshotChunk, SnapshotEnd, SnapshotOk, GetRecord,
                  RecordIs, Unformed, NodeReport, MapIs, HandOverTo, Published, Busy, Pull, Pulled,
-                 Verdict, Loads, Figures, TimeIs, SharedIs>;
+                 Verdict, Loads, Figures, TimeIs, SharedIs, RankIs, Weights>;
 
 struct Message {
   ShardId shard = 0;

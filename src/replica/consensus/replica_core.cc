@@ -114,6 +114,7 @@ void ReplicaCore::step(const Event& event, int64_t now_ns, Actions* actions) {
     void operator()(const LeftOut& view) const { core.left_out(view.epoch); }
     void operator()(const LearnerIs& named) const { core.policy_learner(named.learner); }
     void operator()(const LogHeld& log) const { core.tail_.hold(log.behind); }
+    void operator()(const StandsBack& stands) const { core.stands_back_ = stands.on; }
     void operator()(const LogFollowed& log) const {
       core.tail_.keep(core.alone() && !log.followed ? 0 : core.options_.memory_bytes);
     }

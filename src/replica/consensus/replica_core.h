@@ -125,10 +125,14 @@ struct LogFollowed {
 struct LogHeld {
   Seq behind = LogTail::kNothingHeld;
 };
+// Whether this member should leave elections to others, as long as one of them can win.
+struct StandsBack {
+  bool on = false;
+};
 using Event =
     std::variant<Tick, Received, Proposed, Written, ReadAsked, HandOver, Found, ChangeMembers,
                  StoreFailed, Released, SnapshotInstalled, SnapshotSent, LogRead, MemberBusy,
-                 StateWhole, LeftOut, LearnerIs, LogFollowed, LogHeld>;
+                 StateWhole, LeftOut, LearnerIs, LogFollowed, LogHeld, StandsBack>;
 
 // --- actions, to be done in order ---
 
@@ -240,7 +244,10 @@ class ReplicaCore {
   // Why the leader cannot change the members so now; ok: ChangeMembers will do it.
   virtual Status may_change(const Membership& to) const;
   std::vector<PeerStatus> peer_status() const;
+  // Whether this leader hears that member, and the member has nearly all of the log durably.
+  bool nearly_caught_up(const Member& member) const;
   bool start_committed() const { return leading() && committed_.seq >= epoch_start_; }
+  bool stands_back() const { return stands_back_; }
   // Still as ReplicaState says.
   bool alone() const { return alone_; }
   // Other members may want its log, now or later.
@@ -439,6 +446,7 @@ class ReplicaCore {
   Seq durable_;
   bool trusted_;
   bool whole_;
+  bool stands_back_ = false;
   const Epoch started_epoch_;  // promised before the start
   uint64_t trust_asks_ = 0;    // names this start, if the end of the log could not be proven
   Seq trust_from_ = 0;  // with everything up to here from a leader, the end of the log is proven

@@ -322,6 +322,15 @@ bool ReplicaCore::heard_from(uint32_t members, int64_t since_ns) const {
   return heard >= members;
 }
 
+bool ReplicaCore::nearly_caught_up(const Member& member) const {
+  constexpr Seq kNearEntries = 4096;
+  const auto found = peers_.find(member);
+  if (found == peers_.end()) return false;
+  const Peer& peer = found->second;
+  return peer.state == Peer::kReplicating && peer.durable != 0 &&
+         peer.durable + kNearEntries > last().seq && now_ - peer.heard_ns < options_.silent_ns;
+}
+
 bool ReplicaCore::accepting(int64_t now_ns) const {
   if (!serving() || !start_committed() || handover_) return false;
   if (only_voter()) return true;

@@ -76,6 +76,8 @@ enum class FrameType : uint8_t {
   kFigures = 49,
   kTimeIs = 50,
   kSharedIs = 51,
+  kRankIs = 52,
+  kWeights = 53,
 };
 
 // Flag 1 is reserved.

@@ -19,7 +19,8 @@ constexpr std::string_view kNames[] = {
     "Activate",      "HandedOver",  "VoteRequest",   "Vote",      "TimeoutNow",  "SnapshotBegin",
     "SnapshotChunk", "SnapshotEnd", "SnapshotOk",    "GetRecord", "RecordIs",    "Unformed",
     "NodeReport",    "MapIs",       "HandOverTo",    "Published", "Busy",        "Pull",
-    "Pulled",        "Verdict",     "Loads",         "Figures",   "TimeIs",      "SharedIs"};
+    "Pulled",        "Verdict",     "Loads",         "Figures",   "TimeIs",      "SharedIs",
+    "RankIs",        "Weights"};
 static_assert(std::size(kNames) == std::variant_size_v<MessageBody>);
 
 constexpr size_t kFirst = static_cast<size_t>(FrameType::kPrepare);
@@ -94,6 +95,11 @@ void fields(Fields& io, NodeReport& m) {
 void fields(Fields& io, TimeIs& m) {
   io.number(m.asked_us, TimeIs::kMostUs);
   io.number(m.time_us, TimeIs::kMostUs);
+}
+
+void fields(Fields& io, RankIs& m) {
+  io.number(m.rank);
+  io.flags({&m.full});
 }
 
 void fields(Fields& io, VoteRequest& m) {
@@ -217,6 +223,24 @@ void fields(Fields& io, Loads& m, Bytes& bulk) {
   bulk_has(io, bulk, m, loads_bulk);
 }
 
+void weights_bulk(Fields& io, Weights& m) {
+  for (ShardWeights& shard : m.shards) {
+    io.numbers(shard.shard, shard.epoch);
+    io.flags({&shard.has_bytes, &shard.has_load});
+    for (SlotWeight& part : io.list(shard.parts, kSlotCount)) {
+      io.number(part.slots.last, kSlotCount - 1);
+      io.number(part.slots.first, part.slots.last);
+      io.numbers(part.keys, part.bytes, part.commands);
+      io.text(part.hot_key, SlotWeight::kMaxKeyBytes);
+    }
+  }
+}
+
+void fields(Fields& io, Weights& m, Bytes& bulk) {
+  io.count(m.shards, NodeReport::kMaxReplicas);
+  bulk_has(io, bulk, m, weights_bulk);
+}
+
 void figures_bulk(Fields& io, Figures& m) {
   io.text(m.url, Figures::kMaxText);
   io.numbers(m.commands, m.clients, m.commit_median_us, m.commit_p99_us, m.memory_bytes,
@@ -307,7 +331,7 @@ constexpr auto kHasBulk = bulk_table(kAll);
 
 // The place of a message's type in MessageBody: types are numbered in its order.
 size_t index_of(FrameType type) { return static_cast<size_t>(type) - kFirst; }
-static_assert(kFirst + std::size(kNames) - 1 == static_cast<size_t>(FrameType::kSharedIs));
+static_assert(kFirst + std::size(kNames) - 1 == static_cast<size_t>(FrameType::kWeights));
 
 }  // namespace
 

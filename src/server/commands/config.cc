@@ -61,7 +61,8 @@ bool is_address(const OptionSpec& option) {
 
 // What a server is a member of, and how it shows that.
 bool is_membership(const OptionSpec& option) {
-  return option.name.starts_with("cluster.") && option.name != "cluster.move_rate";
+  return option.name.starts_with("cluster.") && option.name != "cluster.move_rate" &&
+         option.name != "cluster.priority";
 }
 
 bool is_secured(const OptionSpec& option) { return option.name.starts_with("tls."); }

@@ -34,6 +34,7 @@ std::span<const CommandSpec> commands_for_gateways();   // CONFIG
 std::span<const CommandSpec> info_commands();           // INFO, LOLWUT
 std::span<const CommandSpec> memory_commands();         // MEMORY
 std::span<const CommandSpec> latency_commands();        // LATENCY, SLOWLOG
+std::span<const CommandSpec> hotkeys_commands();        // HOTKEYS
 std::span<const CommandSpec> introspection_commands();  // COMMAND
 std::span<const CommandSpec> replication_commands();    // REPLICAOF, ROLE
 std::span<const CommandSpec> follower_commands();       // PSYNC, REPLCONF, FAILOVER, ...

@@ -488,8 +488,8 @@ void master_figures(const FigureSource& s, const Master& master, const RedisSour
             source == nullptr ? -1 : source->lag_s(),
             "Seconds that this server is behind the one it follows (REPLICAOF); -1 if unknown.");
   }
-  t.gauge("slave_priority", "redis_slave_priority",
-          redis_setting_text("replica-priority", s.options), "The setting replica-priority.");
+  t.gauge("slave_priority", "redis_slave_priority", s.options.cluster_priority,
+          "The setting replica-priority.");
   t.gauge("slave_read_only", "", 1, kAlwaysOne);
   t.gauge("replica_announced", "", redis_setting_text("replica-announced", s.options) == "yes",
           "The setting replica-announced.");

@@ -286,7 +286,7 @@ TEST_CASE("cluster moves: balance fills a new shard, and then there is peace") {
   cluster.ask(JoinShard{});
   cluster.run(500);
   CHECK(cluster.slots(4) == 0);
-  CHECK(!cluster.world.core.moves().balance_plan(cluster.world.committed).empty());
+  CHECK(!cluster.world.core.balancer().plan(cluster.world.committed, cluster.world.now).empty());
   cluster.ask(BalanceSlots{true});
   cluster.run(4000);
   CHECK(cluster.slots(4) > 3600);

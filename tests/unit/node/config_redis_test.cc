@@ -116,21 +116,21 @@ TEST_CASE("redis.conf: what has no meaning is noted, and told by CONFIG GET") {
   };
   CHECK(told("hz") == "50");
   CHECK(told("save") == "900 1 300 10");
-  CHECK(told("replica-priority") == "5");
+  CHECK(config.options.cluster_priority == 5);
 }
 
 TEST_CASE("redis.conf: what a Sentinel is told is kept there, and YAML has no place for it") {
   const auto not_the_master = [](Options& options) {
-    const RedisSetting& priority = *find_redis_setting("replica-priority");
-    CHECK(keep_redis_setting(priority, options, "0").ok());
+    const RedisSetting& announced = *find_redis_setting("replica-announced");
+    CHECK(keep_redis_setting(announced, options, "no").ok());
   };
-  CHECK(rewritten("port 7\n", not_the_master).find("replica-priority 0") != std::string::npos);
+  CHECK(rewritten("port 7\n", not_the_master).find("replica-announced no") != std::string::npos);
   Options options;
   not_the_master(options);
   CHECK(rewritten_config("resp:\n  port: 7\n", options)
             .status()
             .message()
-            .ends_with("replica-priority: cannot be kept in YAML, only in a redis.conf"));
+            .ends_with("replica-announced: cannot be kept in YAML, only in a redis.conf"));
 }
 
 TEST_CASE("redis.conf: promises that nobody would keep are refused, with what to do instead") {

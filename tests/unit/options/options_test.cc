@@ -203,8 +203,7 @@ TEST_CASE("options: every row explains itself, and no name is given twice") {
     CHECK(names.insert(each.name).second);
     if (!each.old_name.empty()) CHECK(names.insert(each.old_name).second);
     CHECK(find_redis_setting(each.name) == &each);
-    const bool told_to_others =
-        each.name == "replica-priority" || each.name.starts_with("replica-announce");
+    const bool told_to_others = each.name.starts_with("replica-announce");
     CHECK(each.why.empty() == told_to_others);
     Options options;
     CHECK(keep_redis_setting(each, options, each.initial).ok());
@@ -221,7 +220,7 @@ TEST_CASE("options: found by either name in any case") {
   CHECK(find_option("resp") == nullptr);
   CHECK(find_option("save") == nullptr);
   CHECK(find_redis_setting("SAVE") != nullptr);
-  CHECK(find_redis_setting("slave-priority") == find_redis_setting("replica-priority"));
+  CHECK(find_redis_setting("slave-read-only") == find_redis_setting("replica-read-only"));
   CHECK(find_redis_setting("port") == nullptr);
   CHECK(find_redis_setting("") == nullptr);
 }

@@ -124,7 +124,9 @@ std::vector<MessageBody> examples() {
           Loads{{{1, 4, holdings(), 900, 7, 8}}},
           Figures{"u", 5, 1, 80, 300, 9, 0, {{1, 301, 900}}, {"full"}, {{2, 3, "get k"}}},
           TimeIs{9, 300},
-          SharedIs{7, shared("state")}};
+          SharedIs{7, shared("state")},
+          RankIs{100, true},
+          Weights{{{1, 4, true, false, {{{5, 6}, 900, 70, 8, "k"}}}}}};
 }
 
 }  // namespace

@@ -20,7 +20,9 @@ struct Coordinator final : IdleCoordinator {
   std::vector<SlotWork> slot_work() const override {
     return {{17, 7, "pulling", 1, 2, {{0, 9}, {20, 20}}, 30, 12}};
   }
-  std::vector<Move> balance_plan() const override { return {{0, 0, 3, 4, {5, 6}, Move::kOpen}}; }
+  std::vector<BalanceStep> balance_plan() const override {
+    return {{BalanceStep::kMove, 3, 4, {{5, 6}}, 70, 8}};
+  }
 
   template <typename Order>
   Order take() {
@@ -93,7 +95,7 @@ TEST_CASE("shard moves: each command asks for what it says") {
   CHECK(c.coordinator.take<LeaveNode>().off);
   CHECK(c.f.run({"NODE", "LEAVE", "11", "now"}).starts_with("-ERR"));
   CHECK(c.run({"BALANCE"}) == "$3\r\noff\r\n");
-  CHECK(c.run({"BALANCE", "now"}) == "-ERR it is ON, OFF or PLAN\r\n");
+  CHECK(c.run({"BALANCE", "now"}) == "-ERR SHARD BALANCE takes ON, OFF, PLAN or STATUS\r\n");
   CHECK(c.run({"LEAVE", "3", "now"}).starts_with("-ERR"));
   CHECK(c.run({"LEAVE", "0"}).starts_with("-ERR"));
   c.coordinator.refusal = "no shard 9";
@@ -107,7 +109,9 @@ TEST_CASE("shard moves: what moves, and what would") {
   CHECK(moves.find("$5\r\nslots\r\n$9\r\n0-9 20-20\r\n") != std::string::npos);
   CHECK(moves.find("$9\r\nkeys_left\r\n:12\r\n") != std::string::npos);
   CHECK(c.run({"BALANCE", "PLAN"}) ==
-        "*1\r\n*6\r\n$4\r\nfrom\r\n:3\r\n$2\r\nto\r\n:4\r\n$5\r\nslots\r\n$3\r\n5-6\r\n");
+        "*1\r\n*14\r\n$4\r\nfrom\r\n:3\r\n$2\r\nto\r\n:4\r\n$5\r\nslots\r\n$3\r\n5-6\r\n"
+        "$6\r\naction\r\n$4\r\nmove\r\n$5\r\nbytes\r\n:70\r\n$19\r\ncommands_per_second\r\n:8\r\n"
+        "$9\r\nwaits_for\r\n$0\r\n\r\n");
 }
 
 }  // namespace holdfast::shard_moves_test

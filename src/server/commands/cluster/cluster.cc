@@ -9,6 +9,7 @@
 #include "resp/help.h"
 #include "server/cluster_replies.h"
 #include "server/commands/cluster/known_map.h"
+#include "server/commands/cluster/slot_stats.h"
 #include "server/commands/families.h"
 #include "server/context.h"
 #include "server/server.h"
@@ -154,6 +155,10 @@ void get_keys_in_slot(CommandContext& c) {
   for (const std::string_view key : keys) c.reply.bulk(key);
 }
 
+void cluster_slot_stats(CommandContext& c) {
+  if (cluster(c) != nullptr) reply_slot_stats(c);
+}
+
 void links(CommandContext& c) {
   const ClusterMap* map = cluster(c);
   if (map == nullptr) return;
@@ -216,6 +221,8 @@ void cluster_help(Call& c) {
           "    Return <node-id> replicas.",
           "SHARDS",
           "    Return information about slot range mappings and the nodes associated with them.",
+          "SLOT-STATS SLOTSRANGE <start> <end> | ORDERBY <metric> [LIMIT <limit>] [ASC|DESC]",
+          "    Return the size and the load of this node's slots.",
           "SLOTS",
           "    Return information about slots range mappings. Each range is made of:",
           "    start, end, master and replicas IP addresses, ports and ids"});
@@ -307,6 +314,10 @@ constexpr CommandSpec kClusterSubcommands[] = {
                      "Returns the mapping of cluster slots to shards."),
     kClusterRows.row("slaves", 3, kAdmin | kStale, {}, replicas, "3.0.0", "O(1)",
                      "Lists the replica nodes of a master node.", "node-id"),
+    kClusterRows.row(
+        "slot-stats", -4, kLoading | kStale, {}, cluster_slot_stats, "8.2.0",
+        "O(N) where N is the number of slots", "Returns the size and the load of slots.",
+        "<SLOTSRANGE start-slot end-slot | ORDERBY metric [LIMIT limit] [ASC | DESC]>"),
     kClusterRows.row("slots", 2, kStale, {}, slots, "3.0.0",
                      "O(N) where N is the total number of Cluster nodes",
                      "Returns the mapping of cluster slots to nodes."),

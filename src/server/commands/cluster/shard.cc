@@ -255,8 +255,9 @@ constexpr CommandSpec kShardRows[] = {
                  "Gives a goal up. What has moved stays where it is.", "goal"),
     operator_row(
         "balance", -2, kOperatorChange, shard_balance,
-        "Spreads slots, copies and primaries evenly. PLAN returns which slots would move now.",
-        "[ON | OFF | PLAN]"),
+        "Keeps data, load, copies and primaries even. PLAN returns what would move, and STATUS "
+        "what each shard has.",
+        "[ON | OFF | PLAN | STATUS]"),
     operator_row("copies", -3, kOperatorChange, shard_copies,
                  "Sets how many copies a shard has, or each.", "copies [shard]"),
     operator_help(),

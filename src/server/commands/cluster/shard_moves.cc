@@ -22,6 +22,39 @@ void carry_out(CommandContext& c, ClusterAdmin& admin, const ShardOrder& order, 
   c.reply.integer(static_cast<int64_t>(answer.value()));
 }
 
+void reply_balance_plan(ReplyWriter& reply, const std::vector<BalanceStep>& steps) {
+  constexpr std::string_view kActions[] = {"move", "split", "merge", "wait"};
+  reply.array(steps.size());
+  for (const BalanceStep& step : steps) {
+    CountedFacts facts(reply);
+    facts.number("from", step.from);
+    facts.number("to", step.to);
+    facts.text("slots", slots_text(step.slots));
+    facts.text("action", kActions[step.kind]);
+    facts.number("bytes", step.bytes);
+    facts.number("commands_per_second", step.commands);
+    facts.text("waits_for", step.waits_for);
+    facts.end();
+  }
+}
+
+void reply_balance_status(ReplyWriter& reply, const BalanceStatus& status) {
+  reply.map(2);
+  reply.bulk("shards");
+  reply.array(status.shards.size());
+  for (const BalanceStatus::OfShard& shard : status.shards) {
+    CountedFacts facts(reply);
+    facts.number("shard", shard.shard);
+    facts.number("keys", shard.keys);
+    facts.number("bytes", shard.bytes);
+    facts.number("commands_per_second", shard.commands);
+    facts.end();
+  }
+  reply.bulk("notes");
+  reply.array(status.notes.size());
+  for (const std::string& note : status.notes) reply.bulk(note);
+}
+
 }  // namespace
 
 // SHARD JOIN [node ...]
@@ -134,7 +167,7 @@ void shard_moves(CommandContext& c) {
   }
 }
 
-// SHARD BALANCE [ON|OFF|PLAN]
+// SHARD BALANCE [ON|OFF|PLAN|STATUS]
 void shard_balance(CommandContext& c) {
   ClusterAdmin* admin = leading_admin(c);
   if (admin == nullptr) return;
@@ -143,16 +176,9 @@ void shard_balance(CommandContext& c) {
   if (c.is(2, "on") || c.is(2, "off")) {
     return carry_out(c, *admin, BalanceSlots{c.is(2, "on")}, false);
   }
-  if (!c.is(2, "plan")) return c.fail("ERR it is ON, OFF or PLAN");
-  const std::vector<Move> moves = admin->balance_plan();
-  const Facts facts{c.reply};
-  c.reply.array(moves.size());
-  for (const Move& move : moves) {
-    c.reply.map(3);
-    facts.number("from", move.from);
-    facts.number("to", move.to);
-    facts.text("slots", slots_text({move.slots}));
-  }
+  if (c.is(2, "plan")) return reply_balance_plan(c.reply, admin->balance_plan());
+  if (c.is(2, "status")) return reply_balance_status(c.reply, admin->balance_status());
+  c.fail("ERR SHARD BALANCE takes ON, OFF, PLAN or STATUS");
 }
 
 // SHARD COPIES copies [shard]
