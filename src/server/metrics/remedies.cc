@@ -1,0 +1,175 @@
+// See remedies.h.
+#include "server/metrics/remedies.h"
+
+#include <string>
+
+#include "store/glob.h"
+
+namespace holdfast {
+namespace {
+
+struct Remedy {
+  std::string_view name;   // a pattern for Problem::name, without digits and without its shard
+  std::string_view words;  // a part of Problem::text
+  std::string_view advice;
+};
+
+// The first row that fits counts, so a text that can quote another one stands before it.
+constexpr Remedy kRemedies[] = {
+    {"", "does not say how it is",
+     "Start that server, or check the network and the password. Its own problems are unknown until "
+     "it answers."},
+
+    {"store-failed", ". Start again to recover",
+     "Look for errors of the disk with dmesg, then restart the server, which recovers from its "
+     "log. If the write fails again, replace the disk."},
+    {"store-removed", "were removed or moved",
+     "Do not stop the server. Move the files back, or copy them out of the running process "
+     "(docs/RECOVERY.md, \"Files that were removed\")."},
+    {"set-aside *", "cannot be set aside",
+     "Free space on the disk of data.dir, and the node goes on by itself. CONFIG SET "
+     "data.set_aside_s 0 discards the data instead, with all that was set aside before."},
+    {"log-full", "has no room for writes",
+     "Writes resume after the next checkpoint. If none completes, free disk space, or bring back "
+     "the other copies of the shard that is named."},
+    {"device-full", "is full: commands that add data",
+     "Free space on that disk, or delete keys. Writes resume by themselves."},
+    {"damaged-records", "are damaged: ENGINE SCRUB",
+     "Do not stop a single server. ENGINE CHECKPOINT NOW rewrites the records from memory; then "
+     "scrub again (docs/RECOVERY.md, \"Damaged records\")."},
+    {"stalled", "the device does not complete",
+     "Check the disk with dmesg and iostat. Writes resume when it answers; if it does not, replace "
+     "it (docs/RECOVERY.md, \"A disk\")."},
+    {"log", "the end of the log was lost",
+     "Keep the other members running until this one has caught up. Check its disk, which has lost "
+     "or damaged a write."},
+    {"records", "records are damaged: they come",
+     "Keep the other members running until the repair is done. Check this node's disk with dmesg."},
+    {"", "a single value of",
+     "Raise memory.limit with CONFIG SET, or shorten or delete the large value, which "
+     "redis-cli --bigkeys finds."},
+    {"memory", "memory.limit is reached",
+     "Raise memory.limit with CONFIG SET, or delete keys. For a cache, set memory.policy to "
+     "allkeys-lru."},
+    {"certificate", "the certificate of tls.cert_file",
+     "Replace the files of tls.cert_file and tls.key_file. The server loads them within a minute."},
+    {"clock*", "the clock of this machine",
+     "Compare the machine's clock with the true time, set it right, and run NTP on every node."},
+    {"", "its store is being loaded", "Wait. INFO persistence shows the progress."},
+
+    {"", "this node has no data",
+     "Start all members of a new group. In an existing group, wait for the primary's copy; if "
+     "there is no primary, see docs/RECOVERY.md, \"A majority\"."},
+    {"", "the coordinators have no leader",
+     "Start the coordinators that are down, or check the network between them. Data is served "
+     "meanwhile, but stop no storage node."},
+    {"no-primary", "there is no primary",
+     "Start the members that are down, or check the network between them. If most have lost their "
+     "disks, see docs/RECOVERY.md, \"A majority\"."},
+    {"no-quorum", "most of the members do not answer",
+     "Start the members that are down, or check their disks and the network. Writes resume when a "
+     "majority answers."},
+    {"behind node ", "is still catching up",
+     "Wait before you stop another node. If the copy does not catch up, its disk or its network is "
+     "too slow for the rate of writes."},
+    {"member node ", "of this group is not reached",
+     "Start that node, or check the network and cluster.secret. If its disk is lost, start it with "
+     "an empty data.dir."},
+    {"", "has another store",
+     "The node has come back without its data. If its data.dir was empty, wait for the new copy; "
+     "otherwise restart it with the right data.dir, or with an empty one."},
+    {"snapshot node ", " was given up ",
+     "The primary tries again by itself. If it keeps failing, check the free disk space of both "
+     "nodes and the network between them."},
+
+    {"lost", " and cannot go on. Bring the others back",
+     "Start the nodes that are named. Give the command in the message only if their disks are gone "
+     "for good (docs/RECOVERY.md, \"A majority\")."},
+    {"", "storage nodes report",
+     "Start the remaining storage nodes. If they run, compare their cluster.coordinators and "
+     "cluster.secret with those of the coordinators."},
+    {"waits", "the cluster waits: ",
+     "The coordinators go on by themselves once the reason has gone. Start the nodes that are "
+     "down; SHARD MOVES and VIEW HISTORY tell more."},
+    {"no slots", "no slots are served yet",
+     "Start as many storage nodes as cluster.replicas and cluster.first_nodes ask for."},
+    {"node ", ") is down",
+     "Start that node, or check the network. If it is gone for good, wait until its copies are "
+     "replaced, then send NODE FORGET."},
+    {"coordinator *", ", or COORDINATOR REMOVE ",
+     "Start that coordinator with an empty data.dir and with itself in cluster.coordinators, or "
+     "take it out again with COORDINATOR REMOVE."},
+    {"coordinators", "no coordinator is reached",
+     "Start the coordinators, or check the network, cluster.coordinators and cluster.secret. Data "
+     "is served meanwhile, but stop no storage node."},
+    {"", "no coordinator tells how the copies are",
+     "Start a majority of the coordinators, and check that their operators' ports can be reached "
+     "with this password."},
+    {"shard ", "has no active view",
+     "A primary is being chosen, which takes about a second. If this lasts, start the shard's "
+     "nodes that are down; VIEW LIST names them."},
+    {"copies", "copies are there",
+     "Start or add a storage node that has no copy of this shard, or ask for fewer copies with "
+     "SHARD COPIES."},
+    {"", "cannot be written: its device",
+     "Free space on that node's disk, or replace the disk (docs/RECOVERY.md, \"A disk\")."},
+    {"", "is cut off from its primary",
+     "Check the network between the two nodes, in both directions. Stop no other node meanwhile."},
+    {"", ": the copy on node ",
+     "Stop no other node until this copy is in order. If that takes more than a minute, read that "
+     "node's messages and check its disk."},
+    {"", " does not hear node ",
+     "Check that each of the two nodes reaches the other's cluster.listen address. Stop no other "
+     "node meanwhile."},
+    {"", " gets no answer from node ",
+     "Check that the gateway's machine reaches that address, which is the node's resp.port or its "
+     "cluster.announce."},
+    {"stranger", "belongs to another cluster",
+     "Correct cluster.coordinators and restart the node. Empty its data.dir only if the data is "
+     "not needed."},
+    {"stranger node ", "copies that this cluster did not give it",
+     "Stop that node and check its data.dir and cluster.coordinators. Empty its data.dir only if "
+     "the data is not needed."},
+    {"", "commands of clients wait: ",
+     "Start the nodes that are down, or check that the gateway reaches them and has their "
+     "password."},
+    {"shared", "users and settings",
+     "Check that the node is up to date, connected and able to write to its data.dir. Until then, "
+     "it may go by older users and settings."},
+
+    {"", "is not complete yet",
+     "Wait for the copy before you move clients here. If the message gives a reason, check the "
+     "source's address and password."},
+    {"source", "which this server follows",
+     "Check the source and the network; the server reconnects by itself. If the source is gone for "
+     "good, REPLICAOF NO ONE makes this server take writes."},
+    {"source-data", "is missing here (keys left out",
+     "Find the keys with holdfast compare, and copy them by hand or do without them before you "
+     "move clients here."},
+    {"source-cluster", "is one node of a cluster",
+     "Do not move clients here. Copy a Holdfast cluster with holdfast backup, and a Redis Cluster "
+     "with holdfast import."},
+};
+
+std::string bare_problem_name(std::string_view name) {
+  constexpr std::string_view kShard = "shard : ";
+  std::string bare(name);
+  std::erase_if(bare, [](char c) { return c >= '0' && c <= '9'; });
+  return bare.starts_with(kShard) ? bare.substr(kShard.size()) : bare;
+}
+
+}  // namespace
+
+std::string_view remedy_for(std::string_view problem) {
+  for (const Remedy& remedy : kRemedies) {
+    if (problem.find(remedy.words) != std::string_view::npos) return remedy.advice;
+  }
+  const std::string bare = bare_problem_name(problem);
+  for (const Remedy& remedy : kRemedies) {
+    if (!remedy.name.empty() && glob_match(remedy.name, bare)) return remedy.advice;
+  }
+  return "Read the messages of the server that reports this, and look the text up in "
+         "docs/ERRORS.md.";
+}
+
+}  // namespace holdfast
