@@ -221,7 +221,7 @@ void ClusterCore::move_slots() {
   if (!moves_.waits_for().empty()) waits(moves_.waits_for());
   for (const NodeRecord& node : map_.nodes) {
     if (know_moves_.contains(node.id) || !alive(node.id, options_.suspect_ns)) continue;
-    waits(of_node(node.id) + " is of a version that knows no moves: upgrade it");
+    waits(of_node(node.id) + " runs a version that cannot move slots: upgrade it");
   }
 }
 
@@ -374,7 +374,7 @@ void ClusterCore::bootstrap() {
   if (keeps_data_already()) {
     return waits(
         "nodes have data of a cluster that these coordinators do not know: start the coordinators "
-        "with their data, or see docs/CLUSTER.md, \"Coordinators that are lost\"");
+        "with their data, or see docs/RECOVERY.md, \"A majority\"");
   }
   std::vector<Member> nodes;
   for (const NodeRecord& node : wished_.nodes) {
@@ -457,8 +457,8 @@ void ClusterCore::look_at(const ClusterShard& shard, Shard& state, Actions* acti
         std::ranges::count_if(view.members, [this](const Member& m) { return fresh(m); }));
     const uint32_t needed = std::max(view.fence_quorum(), view.write_quorum);
     if (answers < needed) {
-      return waits(of_shard(shard.id) + ": " + why + ", and " + std::to_string(answers) +
-                   " of its members do, of the " + std::to_string(needed) + " that it takes");
+      return waits(of_shard(shard.id) + ": " + why + "; a failover needs " +
+                   std::to_string(needed) + " running members, and has " + std::to_string(answers));
     }
     if (!gone(view.primary.node) && hasty(state)) return;
     state.changes.push_back(now_);

@@ -185,7 +185,7 @@ std::string ClusterMoves::busy(const ClusterMap& map, const ClusterShard& shard)
   }
   if (phase_name(shard.record) != "active") return name + " has no active view";
   const ShardLoad* says = told(map, shard.id);
-  if (says == nullptr) return name + " has not told its slots";
+  if (says == nullptr) return name + " has not reported its slots yet";
   if (const MovePart& part = says->holdings.part; part.role != MovePart::kNone) {
     return name + " is in " + of_move(part.move) + " still";
   }
@@ -228,7 +228,7 @@ SlotWork ClusterMoves::work(const ClusterMap& map, const Move& move) const {
   const ShardLoad* to = told(map, move.to);
   for (const auto& [shard, says] : {std::pair{move.from, from}, std::pair{move.to, to}}) {
     if (shard == 0 || says != nullptr) continue;
-    work.waits_for = of_shard(shard) + " has no primary that tells of it";
+    work.waits_for = of_shard(shard) + " has no primary that reports on this move";
   }
   if (to != nullptr && to->holdings.part.move == move.id) {
     work.keys_moved = to->keys_moved;

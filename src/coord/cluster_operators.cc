@@ -21,7 +21,7 @@ Result<Member> ClusterCore::successor(const ClusterShard& shard, NodeId to) cons
   for (const Member& each : view.members) {
     if (to != 0 && each.node == to) member = each;
   }
-  if (!member.valid()) return Status::invalid("no member that can lead it");
+  if (!member.valid()) return Status::invalid("the shard has no such copy to make its primary");
   if (!fresh(member)) return Status::unavailable("that node does not report");
   return member;
 }
@@ -129,7 +129,7 @@ Status ClusterCore::forget(NodeId node, int64_t now_ns, Actions* actions) {
   passed(now_ns);
   if (wished_.node(node) == nullptr) return Status::not_found("no such node");
   if (alive(node, options_.down_ns)) {
-    return Status::unavailable("it reports, or did a moment ago: stop it first");
+    return Status::unavailable("the node is running, or was a moment ago: stop it first");
   }
   if (Status status = may_propose(); !status.ok()) return status;
   for (const ClusterShard& shard : map_.shards) {
@@ -168,7 +168,7 @@ Status ClusterCore::all_know(const std::set<NodeId>& who, std::string_view what,
   for (const NodeRecord& node : map_.nodes) look(node.id, "node");
   if (missing.empty()) return {};
   return Status::unavailable(std::string(what) +
-                             " when all nodes are connected, of a version that knows that: start, "
+                             " only when all nodes are connected and up to date: start, "
                              "upgrade or forget " +
                              missing);
 }

@@ -49,11 +49,10 @@ void ClusterCore::ask_for_maps(Actions* actions) {
       nodes_, [newest](const auto& each) { return each.second.report.revision == newest; });
   waits(of_node(knows->first) + " knows revision " + std::to_string(newest) +
         " of the cluster's map, these coordinators only " + std::to_string(map_.revision) +
-        (map_.shards.empty()
-             ? ": they have lost their data. See docs/CLUSTER.md, "
-               "\"Coordinators that are lost\". If they are to begin a new cluster, stop that node"
-             : ": the node is of another cluster, and must be stopped; or the "
-               "coordinators were started with an old copy of their data"));
+        (map_.shards.empty() ? ": they have lost their data. See docs/RECOVERY.md, "
+                               "\"A majority\". If they are to begin a new cluster, stop that node"
+                             : ": the node is of another cluster, and must be stopped; or the "
+                               "coordinators were started with an old copy of their data"));
   if (told_.revision >= newest || now_ - asked_ns_ < kAskNs) return;
   asked_ns_ = now_;
   const MapIs question{0, std::make_shared<const std::string>()};
@@ -140,9 +139,8 @@ Result<ShardRecord> ClusterCore::recovered(const ClusterShard& shard) const {
     }
   }
   if (view.epoch != 0 && lost + lost_elsewhere >= quorum) {
-    return Status::unavailable(of_shard(shard.id) + ": of its copies " +
-                               std::to_string(lost + lost_elsewhere) +
-                               " may be lost, and with them what was acknowledged last");
+    return Status::unavailable(of_shard(shard.id) + ": " + std::to_string(lost + lost_elsewhere) +
+                               " of its copies may be lost, and with them acknowledged writes");
   }
   if (!is_last && view.epoch != 0) {
     for (const Member& copy : copies) {

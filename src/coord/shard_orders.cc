@@ -230,12 +230,14 @@ struct Orders {
     if (same != all.end() && *same == added) return uint64_t{0};
     if (same != all.end()) {
       return Status::invalid("coordinator " + same->text() +
-                             " is there: one at another place gets a number of its own");
+                             " exists already: give a coordinator at another address a new number");
     }
     if (map.node(added.node) != nullptr) {
       return Status::invalid("a storage node has the number " + std::to_string(added.node));
     }
-    if (all.size() == GroupMember::kMost) return Status::invalid("there are 9, which is the most");
+    if (all.size() == GroupMember::kMost) {
+      return Status::invalid("a cluster has at most 9 coordinators");
+    }
     all.push_back(added);
     std::ranges::sort(all, {}, &GroupMember::node);
     say("coordinator " + added.text() + " is added");
@@ -259,9 +261,10 @@ struct Orders {
       if (places.connected.contains(each.node)) ++there;
     }
     if (there < majority(voters)) {
-      return Status::unavailable("of the " + std::to_string(voters) +
-                                 " with a vote that would be left " + std::to_string(there) +
-                                 " are connected, which is no majority: start or add others first");
+      return Status::unavailable("only " + std::to_string(there) + " of the " +
+                                 std::to_string(voters) +
+                                 " remaining coordinators are connected, so there would be no "
+                                 "majority: start or add others first");
     }
     say("coordinator " + std::to_string(remove.node) + " is removed");
     return uint64_t{0};

@@ -15,8 +15,7 @@
 namespace holdfast {
 namespace {
 
-constexpr std::string_view kNotUnderstood =
-    "-ERR the answers of the nodes do not fit together; see the gateway's log\r\n";
+constexpr std::string_view kNotUnderstood = "-ERR the answers of the nodes do not fit together\r\n";
 
 int64_t number_of(std::string_view text) {
   int64_t value = 0;

@@ -297,7 +297,7 @@ def test_a_node_that_is_gone_for_good_is_forgotten():
 
         members = [n["node"] for n in cluster.view()["members"]]
         spare = next(n for n in cluster.storage() if cluster.id(n) not in members)
-        check("it reports" in forget(spare), "a node that lives")
+        check("is running" in forget(spare), "a node that lives")
         cluster.servers[spare].kill()
         wait_for("OK", lambda: forget(spare) == "OK")
         for name in cluster.storage():

@@ -85,7 +85,7 @@ def test_an_old_node_keeps_its_data_and_the_new_cluster_too():
             wait_for("the cluster to miss it", lambda: "is down" in status(cluster, "c1")[1])
             code, text = status(cluster, "s3")
             check(code == 1 and "belongs to another cluster" in text, text)
-            check("Coordinators that are lost" not in text, text)
+            check("A majority" not in text, text)
             check("have a cluster" in attempt(cluster, "VIEW", "RECOVER"), "VIEW RECOVER")
             check_equal((count(cluster, "new"), count(cluster, "old")), (KEYS, 0))
 

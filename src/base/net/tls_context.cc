@@ -129,7 +129,7 @@ Status TlsContext::take_key(const TlsOptions& options) {
   if (key == nullptr) {
     const bool locked = text.find("ENCRYPTED") != std::string::npos;
     return wrong("tls.key_file", file,
-                 locked ? "has a password, which nobody could type; 'openssl pkey' takes it away"
+                 locked ? "has a password, which is not supported; 'openssl pkey' removes it"
                         : "has no private key in PEM form (-----BEGIN PRIVATE KEY-----)");
   }
   if (SSL_CTX_use_PrivateKey(context_, key.get()) != 1) {
@@ -179,8 +179,8 @@ Status check_tls(const TlsOptions& options) {
   if (!options.ca_file.empty()) return {};
   if (has_links) {
     return Status::invalid(
-        "tls.ca_file: empty, and by it nodes know each other's certificates; allowed: the file of "
-        "the authority (CA) that signed them");
+        "tls.ca_file: empty, but nodes need it to check each other's certificates; allowed: the "
+        "file of the authority (CA) that signed them");
   }
   if (options.clients == Demand::kNo) return {};
   return Status::invalid(

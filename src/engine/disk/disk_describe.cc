@@ -134,7 +134,7 @@ std::vector<Problem> DiskEngine::problems() const {
         {"store-removed",
          "the files of " + directory_ +
              " were removed or moved: all data is lost when the server ends. Bring them "
-             "back, or save them (docs/OPERATING.md, \"Files that were removed\")"});
+             "back, or save them (docs/RECOVERY.md, \"Files that were removed\")"});
   }
   if (out_of_space()) {
     found.push_back({"device-full", "the device of " + directory_ +

@@ -136,7 +136,8 @@ Status read_superblocks(DiskStore& store) {
       }
       if (!found) continue;
       if (uuid.value_or(found->uuid) != found->uuid) {
-        return Status::corrupt(store.directory + ": its wal and data files are of two stores");
+        return Status::corrupt(store.directory +
+                               ": its wal and data files belong to different stores");
       }
       uuid = found->uuid;
       std::optional<Superblock>& best = slots[slot];
@@ -165,9 +166,7 @@ Status read_hard_states(DiskStore& store) {
   }
   const bool used = store.superblock.checkpoint.wal.generation > 0;
   if (used && store.hard_states.generation < store.superblock.checkpoint.wal.generation) {
-    return Status::corrupt(store.directory +
-                           ": the ring of hard states is damaged: what this store "
-                           "promised is not known");
+    return Status::corrupt(store.directory + ": the record of this store's votes is damaged");
   }
   return {};
 }

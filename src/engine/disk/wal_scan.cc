@@ -103,7 +103,7 @@ class Scanner {
         (scan_.ended_by == WalBlockState::kRot || scan_.ended_by == WalBlockState::kError);
     if (uncertain && !range_.accept_uncertain) {  // D2
       return Status::corrupt(what +
-                             " and nothing tells whether it was acknowledged. To start without "
+                             ", and may hold acknowledged writes. To start without "
                              "it and what follows, set engine.accept_uncertain_tail: true once");
     }
     return {};

@@ -38,12 +38,12 @@ bool grows(const Options& options) {
 Status check_durable(const Options& options) {
   if (options.durability != Durability::kAlways) {
     return Status::invalid(
-        "durability: a member of a group must have it on stable media before it says so; "
+        "durability: a member of a group must have each write on disk before it confirms it; "
         "allowed: always");
   }
   if (options.engine_type == EngineType::kMem) {
     return Status::invalid(
-        "engine.type: a member of a group must find again what it has said; allowed: disk, rocks");
+        "engine.type: a member of a group must keep its data on disk; allowed: disk, rocks");
   }
   return {};
 }

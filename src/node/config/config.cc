@@ -240,7 +240,7 @@ Status check_redis_data(Disk& disk, const Config& config) {
   const std::string found = redis_data_beside(disk, options);
   if (found.empty()) return {};
   return Status::invalid(
-      found + " is of a Redis, and this server has no store yet: it would start " +
+      found + " was written by Redis, and this server has no store yet: it would start " +
       "without that data. Start it once with --empty, and then run: " + "holdfast import " + found +
       " --port " + std::to_string(options.resp_port) + " (or REPLICAOF, if the Redis still runs)");
 }

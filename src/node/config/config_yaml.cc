@@ -42,7 +42,7 @@ std::string doubt(const OptionSpec& option, const std::string& value, std::strin
   const size_t sign = written.find_first_not_of(" \t", value.size());
   const bool commented = sign != std::string_view::npos && written[sign] == '#';
   if (!commented || begins_like_a_comment(written.substr(sign))) return {};
-  return "ends before \" #\": put it in quotes, or a blank behind the # of a comment";
+  return "ends before \" #\": put it in quotes, or put a space after the # of a comment";
 }
 
 std::string bracket_advice(const OptionSpec& option, const YamlEntry& entry) {

@@ -43,7 +43,7 @@ std::string missing_blank(std::string_view line) {
   const size_t colon = line.find(':');
   if (!value_of(line).empty() || colon >= line.size() - 1 || line[0] == '#') return {};
   const std::string name = invisible_character(line.substr(colon));
-  return "a blank is missing behind the colon" +
+  return "a space is missing after the colon" +
          (name.empty() ? "" : "; there is an invisible character, " + name);
 }
 
@@ -72,7 +72,7 @@ std::string mistake_in(std::span<const std::string_view> lines, size_t number) {
   };
   const bool tab = lines[number].substr(0, lines[number].find(line)).find('\t') != line.npos;
   if (tab || (some_begin_with(' ') && some_begin_with('\t'))) {
-    return "some lines begin with a tab and others with blanks";
+    return "some lines begin with a tab and others with spaces";
   }
   return {};
 }

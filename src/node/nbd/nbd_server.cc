@@ -213,8 +213,8 @@ Result<std::unique_ptr<NbdServer>> open_nbd(const NodeSystem& system, const Opti
   if (options.nbd_port == 0) return std::unique_ptr<NbdServer>();
   if (volumes == nullptr) {
     return Status::invalid(
-        "nbd.port: allowed: 0, but for single servers with a store on a device, and gateways "
-        "(mode: gateway)");
+        "nbd.port: only a single server that keeps its data on disk, or a gateway (mode: gateway), "
+        "serves volumes; allowed: 0");
   }
   auto server = std::make_unique<NbdServer>(system.reactor, system.net, std::move(volumes));
   const Status bound =

@@ -136,7 +136,9 @@ void ElectedCore::policy_snapshot(const SnapshotInstalled& snapshot) {
 Status ElectedCore::may_change(const Membership& to) const {
   if (!serving()) return Status::unavailable("this replica does not lead");
   if (!mutant(Mutant::kChangeMembersEarly)) {
-    if (!start_committed()) return Status::unavailable("the leader has committed nothing yet");
+    if (!start_committed()) {
+      return Status::unavailable("the primary has only just been elected: try again");
+    }
     if (configs_.back().seq > committed().seq) {
       return Status::unavailable("another change is under way");
     }

@@ -23,7 +23,8 @@ Status check_device_name(std::string_view name) {
                        return is_letter(c) || c == '_' || c == '-' || c == '.';
                      });
   if (right) return {};
-  return Status::invalid("a name has up to 64 letters, digits and any of _-. behind the first");
+  return Status::invalid(
+      "a name has up to 64 letters, digits, _, - and dots, and begins with a letter or digit");
 }
 
 std::string Devices::path(std::string_view name, ShardId shard) const {

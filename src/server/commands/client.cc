@@ -100,7 +100,7 @@ void import_source(CommandContext& c) {
   if (!c.is(2, "ON") && !c.is(2, "OFF")) return c.fail();
   if (c.server.follows()) return c.fail(errors::kFollows);
   if (c.server.shards().only() == nullptr) {
-    return c.fail("ERR a node of a cluster takes no commands of others");
+    return c.fail("ERR CLIENT IMPORT-SOURCE is not allowed in cluster mode");
   }
   c.origin.source = c.is(2, "ON") ? std::make_shared<SourceStream>() : nullptr;
   c.reply.ok();

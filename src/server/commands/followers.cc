@@ -50,7 +50,7 @@ bool may_be_followed(CommandContext& c) {
   if (!c.may_block()) {
     c.fail("ERR " + c.command.full_name + " is not allowed here");
   } else if (wanted_shards(c).empty() || c.server.source().copies()) {
-    c.fail("NOMASTERLINK no shard is served here now: its primary can be followed");
+    c.fail("NOMASTERLINK this server has no data to send now: replicate the primary");
   } else {
     return true;
   }

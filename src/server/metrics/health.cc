@@ -53,7 +53,7 @@ class Finder {
       add("no-primary",
           "this node has no data. A new group begins when all its members have been started; in an "
           "existing group, the primary sends a copy. If the other members have no primary, see "
-          "docs/GROUPS.md, \"A group that has lost its majority\"");
+          "docs/RECOVERY.md, \"A majority\"");
     } else if (!core.hears_leader(now_ns_)) {
       const std::string of_them =
           std::to_string(majority(voters)) + " of the " + std::to_string(voters);
@@ -61,9 +61,9 @@ class Finder {
           server_.options().mode == Mode::kCoordinator
               ? "the coordinators have no leader, so nobody takes over if a node fails: it takes " +
                     of_them + ". Start them; if their data is lost for good, see " +
-                    "docs/CLUSTER.md, \"Coordinators that are lost\""
+                    "docs/RECOVERY.md, \"A majority\""
               : "there is no primary: it takes " + of_them + " members. If they are lost for " +
-                    "good, see docs/GROUPS.md, \"A group that has lost its majority\"");
+                    "good, see docs/RECOVERY.md, \"A majority\"");
     } else if (core.serving() && !shard.accepts_writes() && !core.hands_over()) {
       add("no-quorum", "writes are refused: most of the members do not answer");
     }

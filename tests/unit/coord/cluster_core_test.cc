@@ -166,7 +166,7 @@ TEST_CASE("cluster core: it says what does not go on, and why") {
   CHECK(world.core.waits_for().empty());
   for (auto& [id, node] : world.nodes) node.up = id == world.nodes.rbegin()->first;
   world.run(1000);
-  CHECK(world.core.waits_for().find("1 of its members do, of the 2 that it takes") !=
+  CHECK(world.core.waits_for().find("a failover needs 2 running members, and has 1") !=
         std::string::npos);
 }
 
@@ -415,10 +415,10 @@ TEST_CASE("cluster core: a node that is gone for good is forgotten, unless it ha
   for (const NodeRecord& node : world.committed.nodes) {
     (world.record(1).active.has({node.id, node.store}) ? member : spare) = node.id;
   }
-  CHECK(forget(spare) == "it reports, or did a moment ago: stop it first");
+  CHECK(forget(spare) == "the node is running, or was a moment ago: stop it first");
   world.nodes[spare].up = false;
   world.run(900);
-  CHECK(forget(spare) == "it reports, or did a moment ago: stop it first");
+  CHECK(forget(spare) == "the node is running, or was a moment ago: stop it first");
   world.run(200);
   CHECK(forget(spare).empty());
   CHECK(!known(spare));

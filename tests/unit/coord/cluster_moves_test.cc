@@ -154,7 +154,7 @@ TEST_CASE("cluster moves: the first needs nodes that all know moves, and names t
   CHECK(cluster.world.committed.elastic);
   cluster.know_moves({12});  // it came back with an older version
   cluster.world.run(100);
-  CHECK(cluster.world.core.waits_for().find("node 12 is of a version") != std::string::npos);
+  CHECK(cluster.world.core.waits_for().find("node 12 runs a version") != std::string::npos);
 }
 
 TEST_CASE("cluster moves: slots go to where an operator wants them") {

@@ -54,7 +54,7 @@ TEST_CASE("coordinator orders: who never had a vote keeps nobody from being remo
 TEST_CASE("coordinator orders: a majority of those who vote stays connected") {
   World world({1, 2, 4});
   CHECK(world.ask(AddCoordinator{coordinator(4)}) == "");  // is there, and has no vote yet
-  CHECK(world.ask(RemoveCoordinator{1}).find("of the 2 with a vote that would be left 1") !=
+  CHECK(world.ask(RemoveCoordinator{1}).find("only 1 of the 2 remaining coordinators") !=
         std::string::npos);
   world.places.voters.push_back(4);
   CHECK(world.ask(RemoveCoordinator{1}).empty());

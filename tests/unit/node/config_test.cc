@@ -297,7 +297,7 @@ TEST_CASE("config: a value that YAML takes for something else is taken as meant,
     CHECK(message.find("Summer") == std::string::npos);  // it is a secret
   }
   CHECK(errors("resp:\n  port:5\n  bind: x\n") ==
-        "conf/x.yaml:2: not valid YAML: a blank is missing behind the colon");
+        "conf/x.yaml:2: not valid YAML: a space is missing after the colon");
   // The parser would take all the rest for the value.
   CHECK(errors("resp:\n  password: \"a\nlog.level: info\n") ==
         "conf/x.yaml:2: a quote is not closed");
@@ -321,9 +321,9 @@ TEST_CASE("config: as editors save it") {
   CHECK(same(wanted, good(utf16)));
   CHECK(same(wanted, good("\xff\xfe" + utf16)));
   CHECK(errors("resp:\n  port: 1\n  \tbind: x\n") ==
-        "conf/x.yaml:3: not valid YAML: some lines begin with a tab and others with blanks");
+        "conf/x.yaml:3: not valid YAML: some lines begin with a tab and others with spaces");
   CHECK(errors("resp:\n  bind: [h]\n\tport: 1\n") ==
-        "conf/x.yaml:3: not valid YAML: some lines begin with a tab and others with blanks");
+        "conf/x.yaml:3: not valid YAML: some lines begin with a tab and others with spaces");
   CHECK(
       errors("mode:\xc2\xa0 standalone\n\n# x\nresp:\n  port: 1\n").starts_with("conf/x.yaml:1: "));
   CHECK(errors("resp:\n  port:\xc2\xa0"

@@ -26,7 +26,7 @@ Devices* own_devices(CommandContext& c, DeviceRecord::Kind kind) {
   Devices* devices = kept_here(c, kind);
   if (devices != nullptr && c.options().replication == Replication::kNone) return devices;
   c.fail("ERR " + std::string(device_kind_name(kind)) +
-         "s are kept by single servers and by clusters with coordinators, with stores on a device");
+         "s need a single server or a cluster, and an engine other than mem");
   return nullptr;
 }
 
