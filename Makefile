@@ -414,6 +414,7 @@ chart-test: build ## the Helm chart: lint, API types, and its pods in network na
 	@tests/packaging/chart.sh
 
 docs-check: build ## run the commands of the README and the manual as they are written
+	@python3 scripts/error_pages.py
 	@scripts/docs_check.sh
 
 clean: ## remove what was built

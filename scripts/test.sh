@@ -72,6 +72,7 @@ summarize() {
 
 for_everybody() {
   step tidy python3 scripts/tidy.py
+  step error-pages python3 scripts/error_pages.py
   step build "${make[@]}" -j"$jobs" build build/release/{unit_tests,sim,sim_protocol,power_cut} ||
     return
   start unit build/release/unit_tests
