@@ -61,23 +61,37 @@ void reply_help_lines(Call& c, const auto& lines) {
   c.reply.simple("    Prints this help.");
 }
 
-}  // namespace
-
-void subcommand_help(Call& c) {
-  const CommandSpec& container = c.client.clients().commands().find(container_name(c))->spec;
-  std::vector<std::string> lines;
-  if (container.handler) {
-    lines.emplace_back("(no subcommand)");
-    add_summary(container.summary, &lines);
-  }
-  std::vector<CommandSpec> rows(container.subcommands.begin(), container.subcommands.end());
+void add_rows(std::vector<CommandSpec> rows, std::vector<std::string>* lines) {
   std::ranges::sort(rows, {}, &CommandSpec::name);
   for (const CommandSpec& row : rows) {
     if (row.name == "help") continue;
-    lines.push_back(in_capitals(row.name));
-    if (!row.syntax.empty()) lines.back() += " " + syntax_for_help(row.syntax);
-    add_summary(row.summary, &lines);
+    lines->push_back(in_capitals(row.name));
+    if (!row.syntax.empty()) lines->back() += " " + syntax_for_help(row.syntax);
+    add_summary(row.summary, lines);
   }
+}
+
+}  // namespace
+
+void subcommand_help(Call& c) { subcommand_help_without(c, nullptr); }
+
+void subcommand_help_without(Call& c, Handler refuses) {
+  const CommandSpec& container = c.client.clients().commands().find(container_name(c))->spec;
+  std::vector<std::string> lines;
+  if (container.handler) {
+    lines.push_back(container.syntax.empty() ? "(no subcommand)"
+                                             : syntax_for_help(container.syntax));
+    add_summary(container.summary, &lines);
+  }
+  std::vector<CommandSpec> rows(container.subcommands.begin(), container.subcommands.end());
+  std::erase_if(rows, [refuses](const CommandSpec& row) { return row.handler == refuses; });
+  add_rows(std::move(rows), &lines);
+  reply_help_lines(c, lines);
+}
+
+void reply_help_of(Call& c, std::span<const CommandSpec> rows) {
+  std::vector<std::string> lines;
+  add_rows({rows.begin(), rows.end()}, &lines);
   reply_help_lines(c, lines);
 }
 

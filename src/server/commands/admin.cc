@@ -125,9 +125,7 @@ void module_load(CommandContext& c) {
   c.fail("ERR MODULE command not allowed: this server has nothing to load modules into");
 }
 
-void module_help(Call& c) {
-  reply_help(c, {"LIST", "    Return a list of loaded modules: there are none."});
-}
+void module_help(Call& c) { subcommand_help_without(c, module_load); }
 
 constexpr uint32_t kModules = kAdmin | kNoScript;
 

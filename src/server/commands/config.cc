@@ -14,7 +14,6 @@
 #include "options/option_table.h"
 #include "options/redis_settings.h"
 #include "resp/command_table.h"
-#include "resp/help.h"
 #include "server/commands/arguments.h"
 #include "server/commands/families.h"
 #include "server/context.h"
@@ -228,14 +227,6 @@ void resetstat_command(Call& c) {
   c.reply.ok();
 }
 
-void help_command(Call& c) {
-  reply_help(c, {"GET <pattern>",
-                 "    Return parameters matching the glob-like <pattern> and their values.",
-                 "SET <directive> <value>", "    Set the configuration <directive> to <value>.",
-                 "RESETSTAT", "    Reset statistics reported by the INFO command.", "REWRITE",
-                 "    Rewrite the configuration file."});
-}
-
 constexpr uint32_t kConfigFlags = kAdmin | kNoScript | kLoading | kStale;
 
 constexpr CommandSpec kConfigSubcommands[] = {
@@ -251,7 +242,7 @@ constexpr CommandSpec kConfigSubcommands[] = {
                     "Persists the effective configuration to file."),
     kServerRows.row("resetstat", 2, kConfigFlags, {}, resetstat_command, "2.0.0", "O(1)",
                     "Resets the server's statistics."),
-    kServerRows.help(help_command, "5.0.0"),
+    kServerRows.help("5.0.0"),
 };
 
 constexpr CommandSpec kConfigCommands[] = {

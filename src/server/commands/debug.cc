@@ -59,6 +59,7 @@ Object* find(CommandContext& c, size_t i) {
 }
 
 void object(CommandContext& c) {
+  if (c.argc() > 4) return fail_subcommand(c);
   const Object* found = find(c, 2);
   if (found == nullptr) return c.fail(errors::kNoSuchKey);
   const uint32_t idle = c.keyspace().use_clock().idle_seconds(found->access());
@@ -180,6 +181,7 @@ void packed_threshold(CommandContext& c) {
 // count [prefix [size]]: strings "value:0" and so on, cut or filled with zeros to the size. What is
 // there already stays.
 void populate(CommandContext& c) {
+  if (c.argc() > 5) return fail_subcommand(c);
   uint64_t count, size = 0;
   if (!c.number_from(2, 0, errors::kNotPositive, &count)) return;
   if (c.argc() == 5 && !c.number_from(4, 0, errors::kNotPositive, &size)) return;
@@ -201,71 +203,47 @@ void populate(CommandContext& c) {
   c.reply.ok();
 }
 
-void debug_help(Call& c) {
-  reply_help(c, {
-                    "DIGEST",
-                    "    A hash of all data, equal to that of a Redis server with the same data.",
-                    "DIGEST-VALUE <key> [<key> ...]",
-                    "    A hash of each of the keys' values.",
-                    "COOL",
-                    "    Forgets all values that the device holds; the reply is the bytes freed.",
-                    "ERROR <string>",
-                    "    Replies the error <string>.",
-                    "LOG <message>",
-                    "    Writes <message> to the server's log.",
-                    "OBJECT <key>",
-                    "    How the value of <key> is stored.",
-                    "POPULATE <count> [<prefix>] [<size>]",
-                    "    Makes <count> strings with keys <prefix>:0, <prefix>:1, ...",
-                    "PROTOCOL <type>",
-                    "    A reply of the type: string, integer, double, bignum, null, array, set,",
-                    "    map, attrib, push, verbatim, true, false.",
-                    "QUICKLIST-PACKED-THRESHOLD <size>",
-                    "    Accepted and without effect.",
-                    "RELOAD",
-                    "    Waits for a checkpoint.",
-                    "SET-ACTIVE-EXPIRE <0|1>",
-                    "    Whether expired keys are erased without being asked for.",
-                    "SLEEP <seconds>",
-                    "    Makes this connection wait. Decimals allowed.",
-                    "STRINGMATCH-LEN <pattern> <string>",
-                    "    1 if the glob pattern matches the string, else 0.",
-                    "STRUCTSIZE",
-                    "    Sizes of some structures of the server.",
-                });
+void debug_help(Call& c) { reply_help_of(c, debug_subcommands()); }
+
+constexpr CommandSpec debug_row(std::string_view name, int arity, Handler handler,
+                                std::string_view summary, std::string_view syntax = {}) {
+  return kServerRows.row(name, arity, 0, {}, handler, {}, {}, summary, syntax);
 }
 
-struct Subcommand {
-  std::string_view name;
-  size_t least, most;  // arguments, all counted
-  Handler handler;
+// As in Redis, these rows are not in the command table: ACL rules and statistics know only DEBUG.
+constexpr CommandSpec kDebugSubcommands[] = {
+    debug_row("cool", 2, cool, "Drops from memory all values that can be read back from disk."),
+    debug_row("digest", 2, digest,
+              "Returns a hash of all data, equal to that of a Redis server with the same data."),
+    debug_row("digest-value", -2, digest_value, "Returns a hash of each key's value.",
+              "key [key ...]"),
+    debug_row("error", 3, error, "Replies with the given error.", "string"),
+    kServerRows.help(debug_help, {}),
+    debug_row("log", 3, debug_log, "Writes a message to the server's log.", "message"),
+    debug_row("object", -3, object, "Returns how a key's value is stored.", "key"),
+    debug_row("populate", -3, populate,
+              "Creates strings with the keys prefix:0, prefix:1 and so on.",
+              "count [prefix [size]]"),
+    debug_row("protocol", 3, protocol,
+              "Returns a reply of the type: string, integer, double, bignum, null, array, set, "
+              "map, attrib, push, verbatim, true or false.",
+              "type"),
+    debug_row("quicklist-packed-threshold", 3, packed_threshold, "Has no effect.", "size"),
+    debug_row("reload", -2, reload, "Waits for a checkpoint."),
+    debug_row("set-active-expire", 3, set_active_expire,
+              "Sets whether expired keys are erased in the background.", "<0 | 1>"),
+    debug_row("sleep", 3, sleep_caller, "Makes this connection wait. Decimals are allowed.",
+              "seconds"),
+    debug_row("stringmatch-len", 4, string_match,
+              "Returns 1 if the glob pattern matches the string, and otherwise 0.",
+              "pattern string"),
+    debug_row("structsize", 2, struct_size,
+              "Returns the sizes of some of the server's structures."),
 };
 
-constexpr size_t kAnyNumber = ~size_t{0};
-
-constexpr Subcommand kDebugSubcommands[] = {
-    {"cool", 2, 2, cool},
-    {"digest", 2, 2, digest},
-    {"digest-value", 2, kAnyNumber, digest_value},
-    {"error", 3, 3, error},
-    {"help", 2, 2, debug_help},
-    {"log", 3, 3, debug_log},
-    {"object", 3, 4, object},
-    {"populate", 3, 5, populate},
-    {"protocol", 3, 3, protocol},
-    {"quicklist-packed-threshold", 3, 3, packed_threshold},
-    {"reload", 2, kAnyNumber, reload},
-    {"set-active-expire", 3, 3, set_active_expire},
-    {"sleep", 3, 3, sleep_caller},
-    {"stringmatch-len", 4, 4, string_match},
-    {"structsize", 2, 2, struct_size},
-};
-
-// In Redis too these are no subcommands in the command table's sense.
 void debug_command(CommandContext& c) {
-  for (const Subcommand& sub : kDebugSubcommands) {
-    if (c.is(1, sub.name) && c.argc() >= sub.least && c.argc() <= sub.most)
-      return sub.handler.run(c);
+  for (const CommandSpec& row : kDebugSubcommands) {
+    if (c.is(1, row.name) && Command(row, nullptr).arity_ok(c.argc())) return row.handler.run(c);
   }
   fail_subcommand(c);
 }
@@ -278,5 +256,6 @@ constexpr CommandSpec kDebugCommands[] = {
 }  // namespace
 
 std::span<const CommandSpec> debug_commands() { return kDebugCommands; }
+std::span<const CommandSpec> debug_subcommands() { return kDebugSubcommands; }
 
 }  // namespace holdfast

@@ -54,4 +54,7 @@ std::span<const CommandSpec> acl_commands();            // ACL
 std::span<const CommandSpec> cluster_commands();        // CLUSTER
 std::span<const CommandSpec> pubsub_commands();         // SUBSCRIBE, PUBLISH, PUBSUB, ...
 
+// The subcommands of DEBUG, which are no part of the command table.
+std::span<const CommandSpec> debug_subcommands();
+
 }  // namespace holdfast

@@ -3,7 +3,6 @@
 
 #include "resp/command_table.h"
 #include "resp/facts.h"
-#include "resp/help.h"
 #include "server/commands/families.h"
 #include "server/context.h"
 #include "server/metrics/memory_report.h"
@@ -85,16 +84,6 @@ void memory_purge_command(CommandContext& c) {
   c.reply.ok();
 }
 
-void memory_help_command(Call& c) {
-  reply_help(c, {"DOCTOR", "    Return memory problems reports.", "MALLOC-STATS",
-                 "    Return internal statistics report from the memory allocator.", "PURGE",
-                 "    Attempt to purge dirty pages for reclamation by the allocator.", "STATS",
-                 "    Return information about the memory usage of the server.",
-                 "USAGE <key> [SAMPLES <count>]",
-                 "    Return memory in bytes used by <key> and its value. Nested values are",
-                 "    sampled up to <count> times (default: 5, 0 means sample all)."});
-}
-
 constexpr CommandSpec kMemory[] = {
     kServerRows.row("usage", -3, kReadonly, {KeySpec::range(kKeyRO, 2, 2)}, memory_usage_command,
                     "4.0.0", "O(N) where N is the number of samples.",
@@ -109,8 +98,7 @@ constexpr CommandSpec kMemory[] = {
     kServerRows.row("purge", 2, 0, {}, memory_purge_command, "4.0.0",
                     "Depends on how much memory is allocated, could be slow",
                     "Asks the allocator to release memory."),
-    kServerRows.row("help", 2, kLoading | kStale, {}, memory_help_command, "4.0.0", "O(1)",
-                    "Returns helpful text about the different subcommands."),
+    kServerRows.help("4.0.0"),
 };
 
 constexpr CommandSpec kMemoryCommands[] = {

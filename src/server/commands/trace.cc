@@ -44,13 +44,6 @@ std::vector<Step> steps_of(const WriteTrace* write, const GroupTrace* group, int
 
 }  // namespace
 
-void trace_command(Call& c) {
-  reply_help(c, {"<command> [<argument> ...]",
-                 "    Run the command and return its reply with what became of it: the shard and",
-                 "    the entry of its log, and when each step was done, in microseconds since the",
-                 "    command was received."});
-}
-
 void trace_facts(ReplyWriter& reply, CountedFacts& facts, const WriteTrace* write,
                  const GroupTrace* group, int64_t answered_ns) {
   if (group != nullptr) {
@@ -126,9 +119,11 @@ void slowlog_traces_command(CommandContext& c) {
 
 namespace {
 
+// The handler sees only TRACE HELP: before any other word, TRACE is taken off the request.
 constexpr CommandSpec kTraceCommands[] = {
-    operator_row("trace", -2, kNoScript | kStale | kTraces, trace_command,
-                 "Runs a command and returns what became of it, step by step.",
+    operator_row("trace", -2, kNoScript | kStale | kTraces, subcommand_help,
+                 "Runs a command, and returns its reply, its entry in the log, and the "
+                 "microseconds until each step.",
                  "command [arg [arg ...]]"),
 };
 

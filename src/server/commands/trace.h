@@ -14,9 +14,6 @@ namespace holdfast {
 
 class CommandContext;
 
-// The row's handler: TRACE HELP. With anything else behind it TRACE is taken off before.
-void trace_command(Call& c);
-
 struct TracedCall {
   Shard* shard = nullptr;
   int slot = -1;  // of its keys, in a cluster

@@ -137,7 +137,7 @@ TEST_CASE("memory doctor, malloc-stats, purge, help") {
   CHECK(f.run({"MEMORY", "MALLOC-STATS"}) == "$6\r\narenas\r\n");
   CHECK(f.run({"MEMORY", "PURGE"}) == "+OK\r\n");
   CHECK(purged == 1);
-  CHECK(f.run({"MEMORY", "HELP"}).starts_with("*14\r\n+MEMORY <subcommand> "));
+  CHECK(f.run({"MEMORY", "HELP"}).starts_with("*13\r\n+MEMORY <subcommand> "));
   CHECK(f.run({"MEMORY", "NO"}) == "-ERR unknown subcommand 'NO'. Try MEMORY HELP.\r\n");
 }
 

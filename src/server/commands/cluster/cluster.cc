@@ -196,37 +196,7 @@ void count_failure_reports(CommandContext& c) {
   c.reply.integer(node->state == NodeState::kDown ? 1 : 0);
 }
 
-void cluster_help(Call& c) {
-  reply_help(
-      c, {"COUNT-FAILURE-REPORTS <node-id>",
-          "    Return number of failure reports for <node-id>.",
-          "COUNTKEYSINSLOT <slot>",
-          "    Return the number of keys in <slot>.",
-          "GETKEYSINSLOT <slot> <count>",
-          "    Return key names stored by current node in a slot.",
-          "INFO",
-          "    Return information about the cluster.",
-          "KEYSLOT <key>",
-          "    Return the hash slot for <key>.",
-          "LINKS",
-          "    Return information about all network links between this node and its peers.",
-          "MYID",
-          "    Return the node id.",
-          "MYSHARDID",
-          "    Return the node's shard id.",
-          "NODES",
-          "    Return cluster configuration seen by node. Output format:",
-          "    <id> <ip:port@bus-port> <flags> <master> <pings> <pongs> <epoch> <link> <slot> ...",
-          "REPLICAS <node-id>",
-          "    Return <node-id> replicas.",
-          "SHARDS",
-          "    Return information about slot range mappings and the nodes associated with them.",
-          "SLOT-STATS SLOTSRANGE <start> <end> | ORDERBY <metric> [LIMIT <limit>] [ASC|DESC]",
-          "    Return the size and the load of this node's slots.",
-          "SLOTS",
-          "    Return information about slots range mappings. Each range is made of:",
-          "    start, end, master and replicas IP addresses, ports and ids"});
-}
+void cluster_help(Call& c) { subcommand_help_without(c, decided_elsewhere); }
 
 void asking(CommandContext& c) {
   if (cluster(c) != nullptr) c.reply.ok();
