@@ -63,7 +63,7 @@ VALUES = {name: shlex.split(values) for names, values in {
     "idle": "100000", "flags": "N", "capa": "r", "capability": "redirect",
     "parameter": "maxmemory-samples slowlog-max-len", "section": "cluster keyspace",
     "event": "command", "latency command": "nosuch", "command|list pattern": "x*",
-    "path": "/nonexistent", "slots": "0-16383", "off": "off", "on": "on", "plan": "plan",
+    "path": "/nonexistent", "slots": "0-16383", "on": "on", "plan": "plan",
     "stream": "changes", "wal name": "journal", "volume name": "disk", "number": ANSWER,
     "wal|create name, wal|drop name, volume|create name, volume|drop name": "spare",
     "wal bytes, volume|create bytes, volume|resize bytes": "16mb", "lsn": "0", "size": "512",

@@ -153,15 +153,14 @@ constexpr CommandSpec kConnectionCommands[] = {
                         "Authenticates the connection.", "[username] password"),
     kConnectionRows.row(
         "tag", 5, kConnectionAnyTime | kSkipMonitor | kSkipSlowlog, {}, tag, "0.4.0", "O(1)",
-        "Numbers the next write, which is then done once. For gateways: it has no answer.",
+        "Numbers the next write, so that it runs only once. For gateways. It has no reply.",
         "gateway session number first"),
-    kConnectionRows.row(
-        "within", 2, kConnectionAnyTime | kSkipMonitor | kSkipSlowlog, {}, within, "0.4.0",
-        "O(N) where N is the number of ranges",
-        "Says which slots the next command on all shards, such as DBSIZE, FLUSHALL, FUNCTION LOAD "
-        "or WAIT, is about. Its answer then begins with those that are not served here. For "
-        "gateways: it has no answer.",
-        "slots"),
+    kConnectionRows.row("within", 2, kConnectionAnyTime | kSkipMonitor | kSkipSlowlog, {}, within,
+                        "0.4.0", "O(N) where N is the number of ranges",
+                        "Names the slots for the next command on all shards, such as DBSIZE, "
+                        "FLUSHALL, FUNCTION LOAD or WAIT. Its reply then begins with those that "
+                        "are not served here. For gateways. It has no reply.",
+                        "slots"),
     kConnectionRows.row("hello", -1, kConnectionAnyTime, {}, hello, "6.0.0", "O(1)",
                         "Handshakes with the Redis server.",
                         "[protover [AUTH username password] [SETNAME clientname]]"),

@@ -115,8 +115,9 @@ constexpr uint32_t kEngineFlags = kAdmin | kNoScript | kLoading | kStale;
 constexpr std::string_view kEngineSince = "0.1.0";  // of Holdfast: Redis has none of this
 
 constexpr CommandSpec kEngine[] = {
-    kServerRows.row("info", 2, kEngineFlags, {}, engine_info, kEngineSince, "O(1)",
-                    "Returns what the storage engine is, has written and has room for."),
+    kServerRows.row(
+        "info", 2, kEngineFlags, {}, engine_info, kEngineSince, "O(1)",
+        "Returns the storage engine's name, how much it has written, and the sizes of its files."),
     kServerRows.row("superblock", 2, kEngineFlags, {}, superblock, kEngineSince, "O(1)",
                     "Returns the newest superblock and the one before it."),
     kServerRows.row("wal", 2, kEngineFlags, {}, wal, kEngineSince, "O(1)",
@@ -125,12 +126,12 @@ constexpr CommandSpec kEngine[] = {
                     "O(N) where N is the number of segments",
                     "Returns how many records the data file holds, and how many of them are live."),
     kServerRows.row("scrub", -2, kEngineFlags, {}, scrub, kEngineSince, "O(1)",
-                    "Returns how far the scrub is and what it found damaged. START begins to check "
-                    "everything on the device in the background; STOP ends that.",
+                    "Returns the progress of the scrub, and the damage that it found. START begins "
+                    "to check all stored data in the background, and STOP ends that.",
                     "[START | STOP]"),
     kServerRows.row("checkpoint", -2, kEngineFlags, {}, checkpoint, kEngineSince, "O(1)",
-                    "Returns the last checkpoint and how far a running one is. NOW starts one in "
-                    "the background, as BGSAVE does.",
+                    "Returns the last checkpoint, and the progress of a running one. NOW starts "
+                    "one in the background, as BGSAVE does.",
                     "[NOW]"),
     kServerRows.help(kEngineSince),
 };

@@ -185,8 +185,8 @@ constexpr CommandSpec kFeed[] = {
     kStreamRows.in(0).row("create", -5, kWrite | kDenyOom | kAdmin | kNoScript | kOnAllShards,
                           {KeySpec::range(kKeyRW | kKeyUpdate, 2, 2)}, feed_create, kFeedSince,
                           "O(1)",
-                          "Tells each change of the keys that match in the stream of that name; in "
-                          "a cluster, in one stream for each shard.",
+                          "Starts a feed, which adds a message to the stream whenever a matching "
+                          "key changes. In a cluster, each shard has a stream of its own.",
                           "stream MATCH pattern [MAXLEN count] [VALUES bytes]"),
     kStreamRows.in(0).row("drop", 3, kWrite | kAdmin | kNoScript | kOnAllShards,
                           {KeySpec::range(kKeyRW | kKeyUpdate, 2, 2)}, feed_drop, kFeedSince,

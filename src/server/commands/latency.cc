@@ -214,8 +214,8 @@ constexpr CommandSpec kSlowlog[] = {
                     "Clears all entries from the slow log."),
     kServerRows.row("traces", -2, kAdminFlags, {}, slowlog_traces_command, "0.1.0",
                     "O(N) where N is the number of writes returned",
-                    "Returns what became of writes that were slow to commit, step by step "
-                    "(default: the last 10; -1 means all).",
+                    "Returns the steps of writes that were slow to commit (default: the last 10; "
+                    "-1 means all).",
                     "[count]"),
     kServerRows.help("6.2.0"),
 };

@@ -202,8 +202,9 @@ constexpr CommandSpec kShareSubcommands[] = {
                     "parameter"),
     kServerRows.row("list", 2, kShareLooks | kLoading, {}, share_list, "0.5.0", kPerEntry,
                     "Returns the shared users and settings, as this node has them."),
-    kServerRows.row("wait", 2, kShareLooks, {}, share_wait, "0.5.0", "O(1)",
-                    "Waits until all connected nodes have them, for at most two seconds."),
+    kServerRows.row(
+        "wait", 2, kShareLooks, {}, share_wait, "0.5.0", "O(1)",
+        "Waits up to two seconds until all connected nodes have the shared users and settings."),
     kServerRows.help("0.5.0"),
 };
 

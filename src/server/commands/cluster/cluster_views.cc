@@ -270,7 +270,8 @@ constexpr CommandSpec kView[] = {
                  "Returns the views of all shards when they are newer than a revision.",
                  "[revision [timeout-ms]]"),
     operator_row("recover", -2, kOperatorChange, view_recover,
-                 "Lets coordinators that lost their data go on from what the nodes know.",
+                 "Rebuilds the map from what the storage nodes know, after the coordinators have "
+                 "lost their data.",
                  "[gone-node [gone-node ...]]"),
     operator_help(),
 };
@@ -281,10 +282,14 @@ constexpr CommandSpec kNode[] = {
     operator_row("can-stop", 3, kOperatorLook, node_can_stop,
                  "Returns whether every shard keeps enough copies without a node, or why not.",
                  "node"),
-    operator_row("drain", -3, kOperatorChange, node_drain,
-                 "Lets other nodes lead a node's shards, and gives it no new ones.", "node [off]"),
+    operator_row(
+        "drain", -3, kOperatorChange, node_drain,
+        "Moves a node's primaries to other nodes, and gives it no new ones. OFF ends that.",
+        "node [OFF]"),
     operator_row("leave", -3, kOperatorChange, node_leave,
-                 "Gives a node's copies to others, so that it can be stopped.", "node [off]"),
+                 "Moves a node's copies to other nodes, so that it can be stopped for good. With "
+                 "OFF it stays.",
+                 "node [OFF]"),
     operator_row("forget", 3, kOperatorChange, node_forget,
                  "Takes a node that is gone for good out of the map.", "node"),
     operator_help(),

@@ -53,11 +53,10 @@ void coordinator_list(CommandContext& c) {
 
 constexpr CommandSpec kCoordinator[] = {
     operator_row("add", 3, kOperatorChange, coordinator_add,
-                 "Lets another coordinator take part. It is started with an empty data.dir.",
+                 "Adds a coordinator. Start it with an empty data.dir.",
                  "node=host:port/resp-port"),
     operator_row("remove", 3, kOperatorChange, remove,
-                 "Lets the other coordinators decide without one, so that it can be stopped.",
-                 "node"),
+                 "Removes a coordinator, so that it can be stopped for good.", "node"),
     operator_row("list", 2, kOperatorLook, coordinator_list, "Returns all coordinators."),
     operator_help(),
 };

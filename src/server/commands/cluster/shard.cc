@@ -219,13 +219,12 @@ constexpr CommandSpec kShardRows[] = {
         "Makes a new view of a shard, without asking its primary. Only a coordinator does this.",
         "shard [node]"),
     operator_row("addmember", 3, kOperatorChange, add_member,
-                 "Makes the store of a connected node a member of the group: it gets the data, and "
-                 "a vote when it has nearly all of it.",
+                 "Adds a connected node to the group. It copies the data, and gets a vote when it "
+                 "has nearly all of it.",
                  "node"),
-    operator_row(
-        "removemember", -3, kOperatorChange, remove_member,
-        "Makes a store a member of the group no more. The store must be named if the node has two.",
-        "node [store]"),
+    operator_row("removemember", -3, kOperatorChange, remove_member,
+                 "Removes a member from the group. Name the store if the node has two.",
+                 "node [store]"),
     operator_row("join", -2, kOperatorChange, shard_join,
                  "Makes a shard without slots, on these nodes or on those with the fewest copies, "
                  "and returns its number.",

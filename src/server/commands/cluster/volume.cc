@@ -147,13 +147,13 @@ constexpr CommandSpec kVolume[] = {
     device_row("list", 2, kManagesDevices, volume_list, "O(N) where N is the number of volumes",
                "Returns all volumes."),
     device_row("open", -4, kVolumeChanges, volume_open, "O(1)",
-               "Fences all who write to a volume, and returns the number that this opener has to "
-               "name. With AGAIN it fails if another one has opened the volume since.",
+               "Locks out a volume's earlier writers, and returns the new fence number. With "
+               "AGAIN, it fails if another client has opened the volume since.",
                "name opener [AGAIN]"),
     device_row("read", -5, kVolumeReads, volume_read, "O(N) where N is the number of bytes",
                "Returns bytes of a volume.", "name offset size [FENCE number]"),
     device_row("resize", 4, kManagesDevices, resize, "O(1)",
-               "Changes the size of a volume. Clients see that when they connect anew.",
+               "Changes the size of a volume. NBD clients see the new size when they reconnect.",
                "name bytes"),
     device_row("write", 7, kVolumeChanges, write, "O(N) where N is the number of bytes",
                "Changes bytes of a volume, and returns when they are on stable media.",
