@@ -104,7 +104,7 @@ objects = $(sort $(foreach file,$1,$(B)/$(if $(filter $(ALONE),$(file)),$(file:.
 files_in = $(sort $(foreach file,$(filter-out $(ALONE),$(filter $1/%,$(LIB_SRC) $(TEST_SRC) $(SIM_SRC))),\
   $(if $(filter $1,$(call unit_of,$(file))),$(file))))
 MAIN_OBJ := $(B)/$(MAIN_SRC:.cc=.o)
-LIB_OBJ := $(call objects,$(LIB_SRC)) $(B)/dashboard_page.o
+LIB_OBJ := $(call objects,$(LIB_SRC)) $(B)/dashboard_page.o $(B)/command_texts.o
 TEST_OBJ := $(call objects,$(TEST_SRC))
 
 .PHONY: all build build-all help deps run demo cluster test test-all check unit integration clients crash failover moves upgrade \
@@ -127,7 +127,7 @@ $(B)/packages:
 	@scripts/deps.sh --check $(CXX) $(CXXFLAGS) -x c++ - -x none $(LDFLAGS) $(LIBS)
 	@touch $@
 PREPARED := $(if $(CROSS),$(SYSROOT)/complete,$(B)/packages)
-$(B)/revision.o $(B)/dashboard_page.o: | $(PREPARED)
+$(B)/revision.o $(B)/dashboard_page.o $(B)/command_texts.o: | $(PREPARED)
 
 $(B)/standard.h: | $(PREPARED)
 	@mkdir -p $(@D)
@@ -145,12 +145,16 @@ $(B)/revision.cc: FORCE
 	@printf '#include "base/version.h"\nstd::string_view holdfast::revision() { return "%s"; }\n' \
 	  "$$(scripts/revision.sh)" >$@.new
 	@if cmp -s $@.new $@; then rm $@.new; else mv $@.new $@; fi
-# The page as a text of the program.
+# $(call embed,HEADER,FUNCTION): the function returns the text of the first prerequisite.
+define embed
+@mkdir -p $(@D)
+@{ printf '#include "$1"\nstd::string_view holdfast::$2() { return R"page('; cat $<; printf ')page"; }\n'; } >$@
+endef
 $(B)/dashboard_page.cc: src/node/dashboard/dashboard.html
-	@mkdir -p $(@D)
-	@{ printf '#include "node/dashboard/dashboard.h"\nstd::string_view holdfast::dashboard_page() { return R"page('; \
-	  cat $<; printf ')page"; }\n'; } >$@
-$(B)/revision.o $(B)/dashboard_page.o: %.o: %.cc
+	$(call embed,node/dashboard/dashboard.h,dashboard_page)
+$(B)/command_texts.cc: $(COMMANDS)/reference.md
+	$(call embed,server/commands/reference.h,command_texts)
+$(B)/revision.o $(B)/dashboard_page.o $(B)/command_texts.o: %.o: %.cc
 	@$(CXX) $(CXXFLAGS) -c -o $@ $<
 FORCE:
 
