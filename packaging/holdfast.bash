@@ -28,7 +28,7 @@ _holdfast() {
     restore) words="--to --entry --replace --exact --shared $access --help" ;;
     export) words='--to --entry --for-valkey --no-field-expiry --help' ;;
     inspect) words='--log --records --help' ;;
-    reference) words='--man --metrics --help' ;;
+    reference) words='--man --metrics --commands --help' ;;
     check | health) words="$settings --help" ;;
     demo) words='--seconds --help' ;;
     verify | rescue | version) words=--help ;;

@@ -17,6 +17,7 @@
 #include "node/config/config.h"
 #include "node/config/typed.h"
 #include "node/exit_codes.h"
+#include "server/commands/reference.h"
 
 namespace holdfast {
 namespace {
@@ -64,7 +65,7 @@ struct Parsed {
   BackupCommand backup;
   RestoreCommand restore;
   DemoCommand demo;
-  bool man = false, metrics = false;
+  bool man = false, metrics = false, commands = false;
 };
 
 // Where no shell has replaced them: in a unit of systemd, in quotes, behind "=".
@@ -279,6 +280,9 @@ void describe(CLI::App& app, Parsed& out) {
       reference->add_flag("--man", out.man, "Print the manual page holdfast.yaml(5) instead");
   reference->add_flag("--metrics", out.metrics, "Describe every field of INFO and /metrics instead")
       ->excludes(man);
+  reference->add_flag("--commands", out.commands, "Describe Holdfast's own commands instead")
+      ->excludes(man)
+      ->excludes("--metrics");
   CLI::App* version = app.add_subcommand("version", "Print the version");
   CLI::App* inspect = app.add_subcommand("inspect", "Describe a stopped server's data directory");
   CLI::App* verify =
@@ -323,6 +327,7 @@ CliCommand decide(const CLI::App& app, Parsed& parsed) {
   if (name == "restore" || name == "export") return parsed.restore;
   if (name == "demo") return parsed.demo;
   if (name == "version") return PrintCommand{version_text()};
+  if (parsed.commands) return PrintCommand{command_reference()};
   if (parsed.metrics) return PrintCommand{metrics_reference().text()};
   return PrintCommand{parsed.man ? reference_man() : reference_yaml()};
 }
