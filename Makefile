@@ -368,8 +368,9 @@ dashboard-picture: build ## docs/dashboard.png, of a cluster that works
 	@scripts/deps.sh chromium
 	@/usr/bin/python3 tests/integration/dashboard_picture.py docs/dashboard.png
 
-reference: build ## write conf/reference.yaml from the option table
+reference: build ## write conf/reference.yaml from the option table, and docs/COMMANDS.md from the command table
 	@build/holdfast reference > conf/reference.yaml
+	@build/holdfast reference --commands > docs/COMMANDS.md
 
 PREFIX ?= /usr/local
 ETC ?= $(if $(filter /usr /usr/local,$(PREFIX)),/etc,$(PREFIX)/etc)
@@ -420,6 +421,7 @@ chart-test: build ## the Helm chart: lint, API types, and its pods in network na
 docs-check: build ## run the commands of the README and the manual as they are written
 	@python3 scripts/error_pages.py
 	@scripts/docs_check.sh
+	@tests/integration/run.sh command_reference
 
 clean: ## remove what was built
 	@rm -rf build
