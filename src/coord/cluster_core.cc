@@ -228,11 +228,11 @@ void ClusterCore::move_slots() {
 // A change that is refused, as when too few nodes are up, is tried again at the next look.
 void ClusterCore::reshape(const ShardOrder& order) {
   ClusterMap next = wished_;
-  std::string why = "the balancer changes the number of shards";
+  std::string why;
   const Places places{able_nodes(), options_.replicas, {}, {}, {}};
   if (!holdfast::carry_out(order, places, &next, &why).ok()) return;
   wished_ = std::move(next);
-  wish(why);
+  wish("for balance, " + why);
 }
 
 // Those that have left. Not while their view changes: that is decided with their record.
