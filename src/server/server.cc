@@ -142,10 +142,11 @@ void Server::offer_shared() {
 }
 
 void Server::adopt(const SharedState& state, bool catching_up) {
-  const bool keeps_data = options_.mode != Mode::kCoordinator;  // or it would evict its map
-  const auto changed =
-      apply_settings(front_.access().shared().settings,
-                     keeps_data ? state.settings : SharedState::Entries(), options_);
+  SharedState::Entries settings = state.settings;
+  if (options_.mode == Mode::kCoordinator) {  // With a limit on memory, it would evict its map.
+    std::erase_if(settings, [](const auto& each) { return !each.first.starts_with("balance."); });
+  }
+  const auto changed = apply_settings(front_.access().shared().settings, settings, options_);
   for (const OptionSpec* option : changed) apply_setting(*option);
   if (std::exchange(memory_limit_changed_, false)) {
     reactor_.post(lifetime_.guard([this] { memory_.watch(); }));
