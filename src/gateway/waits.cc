@@ -31,6 +31,8 @@ bool waits_with_block(const Command& command) {
 
 TimePlace time_place(const Command& command, CommandArgs args) {
   const std::string_view name = command.spec.name;
+  // Operators' commands have a link of their own too, and end in a node or a revision.
+  if (!command.has(kBlocking) || command.full_name == "view|watch") return {};
   if (name == "wait" || name == "waitaof") return {args.size() - 1, 1};
   if (name == "migrate") return {};  // its time is for each step
   if (command.full_name == "wal|trim") return {};

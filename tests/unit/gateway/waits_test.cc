@@ -55,6 +55,7 @@ TEST_CASE("waits: what has no end, or is no time, goes as it is") {
   CHECK(left({"XREAD", "BLOCK", "0", "STREAMS", "s", "$"}, 2500).empty());
   CHECK(left({"XREAD", "STREAMS", "s", "0"}, 2500).empty());
   CHECK(left({"WAIT", "1", "0"}, 2500).empty());
+  CHECK(left({"NODE", "CAN-STOP", "11"}, 1).empty());
 }
 
 TEST_CASE("waits: the IDs that mean the end of a stream") {
