@@ -1,8 +1,11 @@
 #!/usr/bin/env python3
 """Side-by-side benchmark: Holdfast, Redis and Valkey in one run, alternating, as ratios.
 
-The rivals are those of Debian 13, which scripts/rivals.sh unpacks into build/rivals. From four
-cores on they use I/O threads. All run on loopback. Sections, all of them by default, in this order:
+The rivals are Redis 8.8 and Valkey 9.1, which micromamba installs from conda-forge into
+build/partners. If that fails, they are Debian 13's, which scripts/rivals.sh unpacks into
+build/rivals. From four cores on they use I/O threads. All run on loopback.
+
+Sections, all of them by default, in this order:
 
 volatile  engine mem beside Redis and Valkey without persistence
 durable   engine disk beside both with appendfsync always, Redis without persistence, engine rocks
@@ -13,7 +16,7 @@ replicated  three copies beside etcd with three members and Redis with WAIT
 restart   from the start of the process to the first correct answer
 latency   what one client sees while others write, and while large collections are saved;
           plot: build/latency.svg
-memory    resident bytes of a key or element, beside Redis 8.8 and Valkey 9.1 from conda-forge
+memory    resident bytes of a key or element, beside Redis and Valkey
 large     how long others wait while one client moves a value of 400 MB
 scrape    what /metrics costs a server that is asked each second
 tls       engine mem beside Redis and Valkey without persistence, all with TLS
@@ -92,7 +95,7 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--rival", choices=rivals.NAMES,
                         help="only this one, in the sections that compare with both")
     parser.add_argument("--installed-rivals", action="store_true",
-                        help="the servers in PATH instead of Debian 13's")
+                        help="compare with the servers in PATH, and install none")
     parser.add_argument("--io-threads", type=int, default=default_io_threads(),
                         help="of the rivals, the main thread included (here: %(default)s)")
     parser.add_argument("--network-threads", type=int, nargs="+", metavar="N",

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Unpacks Debian 13's Redis and Valkey, with their libraries, into build/rivals for `make bench`.
+# Unpacks Debian 13's Redis and Valkey, with their libraries, into build/rivals.
+# `make bench` compares with them if it cannot install the current ones.
 # It needs no root and changes none of this machine's packages. To update them, remove that
 # directory. DEBIAN_MIRROR replaces http://deb.debian.org.
 set -euo pipefail

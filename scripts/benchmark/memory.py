@@ -1,13 +1,8 @@
-"""Section memory: resident bytes of many small keys, and of the elements of large ones.
-
-Redis and Valkey have become much leaner than Debian's versions, so this section compares with
-those that the integration tests use (tests/integration/partners.py).
-"""
+"""Section memory: resident bytes of many small keys, and of the elements of large ones."""
 import argparse
 import pathlib
 from collections.abc import Callable, Sequence
 
-from benchmark import rivals
 from benchmark.servers import Rival, encoded, filled, pipe_in, start_holdfast, start_redis
 
 FIELDS = 5  # elements of a small collection
@@ -55,13 +50,11 @@ def resident(server: Rival, load: Callable[[Rival], object]) -> int:
 
 
 def memory(options: argparse.Namespace, directory: pathlib.Path) -> None:
-    current = [] if options.installed_rivals else rivals.partners()
-    others = [p for p in current if options.rival in (None, p.name)] or options.rivals
     keys = options.memory_keys
     print(f"\nmemory: {keys:,} strings, and {keys // 10:,} keys or elements in the other cases. "
           f"Keys have 16 bytes, strings 32, and small collections {FIELDS} elements.\n"
           "The ratio is to the leanest rival.\n")
-    titles = ["Holdfast", *(program.title for program in others)]
+    titles = ["Holdfast", *(program.title for program in options.rivals)]
     print(f"{'resident bytes each':<20}{''.join(f'{title:>14}' for title in titles)}{'ratio':>8}")
     for name, command in CASES.items():
         count = keys if name == "strings" else keys // 10
@@ -71,6 +64,6 @@ def memory(options: argparse.Namespace, directory: pathlib.Path) -> None:
 
         ours = resident(start_holdfast(directory, False, options.holdfast_set), load)
         theirs = [resident(start_redis(directory, name=p.name, program=p.server), load)
-                  for p in others]
+                  for p in options.rivals]
         each = "".join(f"{taken / count:>14.1f}" for taken in [ours, *theirs])
         print(f"{name:<20}{each}{ours / max(1, min(theirs)):>8.2f}", flush=True)

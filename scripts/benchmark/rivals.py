@@ -1,5 +1,6 @@
 """The programs that Holdfast is compared with, and their versions."""
 import os
+import pathlib
 import re
 import shutil
 import subprocess
@@ -18,25 +19,35 @@ class Program(NamedTuple):
 
 
 def prefer_newest() -> None:
-    """Puts the servers that scripts/rivals.sh unpacks first in PATH."""
-    if subprocess.run([ROOT / "scripts/rivals.sh"]).returncode == 0:
-        os.environ["PATH"] = f"{ROOT / 'build/rivals/bin'}:{os.environ['PATH']}"
+    """Puts the current Redis and Valkey first in PATH, or else the newest that can be had."""
+    if servers := partners():
+        # Their own directories are not used: each has a redis-server, and other programs too.
+        directory = ROOT / "build/current-rivals"
+        shutil.rmtree(directory, ignore_errors=True)
+        directory.mkdir(parents=True)
+        for server in servers:
+            (directory / server.name).symlink_to(server)
     else:
-        print("bench: scripts/rivals.sh failed; comparing with the installed servers instead")
+        print("bench: the current Redis and Valkey are not available; comparing with those of "
+              "Debian 13 instead", flush=True)
+        if subprocess.run([ROOT / "scripts/rivals.sh"]).returncode != 0:
+            print("bench: scripts/rivals.sh failed; comparing with the installed servers instead")
+            return
+        directory = ROOT / "build/rivals/bin"
+    os.environ["PATH"] = f"{directory}:{os.environ['PATH']}"
 
 
-def described(name: str, server: str) -> Program:
-    said = subprocess.run([server, "--version"], capture_output=True, text=True).stdout
-    found = re.match(r"(\w+) server v=(\S+)", said)
-    return Program(name, f"{found[1]} {found[2]}" if found else name, server)
+def partners() -> list[pathlib.Path]:
+    """The current redis-server and valkey-server, as the tests install them; none if that fails."""
+    found = subprocess.run([sys.executable, ROOT / "tests/integration/partners.py"],
+                           stdout=subprocess.PIPE, text=True)
+    return [pathlib.Path(line) for line in found.stdout.splitlines()]
 
 
 def find(name: str) -> Program | None:
-    return described(name, f"{name}-server") if shutil.which(f"{name}-server") else None
-
-
-def partners() -> list[Program]:
-    """The current Redis and Valkey, which the integration tests install; none if that fails."""
-    servers = subprocess.run([sys.executable, ROOT / "tests/integration/partners.py"],
-                             stdout=subprocess.PIPE, text=True).stdout.splitlines()
-    return [described(name, server) for name, server in zip(NAMES, servers)]
+    server = f"{name}-server"
+    if not shutil.which(server):
+        return None
+    said = subprocess.run([server, "--version"], capture_output=True, text=True).stdout
+    found = re.match(r"(\w+) server v=(\S+)", said)
+    return Program(name, f"{found[1]} {found[2]}" if found else name, server)
