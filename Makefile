@@ -420,6 +420,7 @@ chart-test: build ## the Helm chart: lint, API types, and its pods in network na
 
 docs-check: build ## run the commands of the README and the manual as they are written
 	@python3 scripts/error_pages.py
+	@scripts/deps.sh curl prometheus
 	@scripts/docs_check.sh
 	@tests/integration/run.sh command_reference
 

@@ -31,7 +31,7 @@ for_all_tests=(
   git clang-format-22 clang-tidy-22 flake8 mypy shellcheck  # lint
   clang-22 libclang-rt-22-dev                               # sanitizers and fuzzing
   btrfs-progs e2fsprogs xfsprogs iproute2 mount openssl     # disks, networks and keys
-  libhiredis-dev nodejs npm chromium prometheus             # clients
+  libhiredis-dev nodejs npm chromium prometheus curl        # clients
   python3-rq python3-celery ruby-sidekiq libnbd-bin qemu-utils sqlite3 sudo  # applications
   python3-django-redis
 )

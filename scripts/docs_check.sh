@@ -1,14 +1,18 @@
 #!/usr/bin/env bash
 # Checks the manual: the user pages do not send their readers into the contributors' pages,
-# and the commands of README.md and docs/*.md work as written.
+# the charts show the figures of their tables, and the commands of README.md and docs/*.md work
+# as written.
 # Usage: scripts/docs_check.sh [--long] [PAGE...]
 #
 # The ```sh blocks of a page run in order, in one shell, as an ordinary user who has Holdfast
 # installed and may use sudo. Each page gets namespaces of its own, so its files, ports and processes
 # are gone when it ends. A word after ```sh changes how the block runs:
 #   long      only with --long
-#   machines  three times, for me=1, 2 and 3; the addresses 10.0.0.1 to 10.0.0.3 are local
+#   machines  three times, for me=1, 2 and 3; the addresses 10.0.0.1 to 10.0.0.4 are local
 #   by-hand   never: it needs a real machine, an image or a cluster, or installs something
+#   group     with the page's other such blocks, in a run of their own, on the group that
+#             "Three machines" in GROUPS.md sets up; `machines` may follow
+#   cluster   likewise, on the cluster of CLUSTER.md
 # shellcheck disable=SC2317  # the pages call the stand-ins
 set -euo pipefail
 
@@ -21,17 +25,33 @@ check_text() {
   fi
 }
 
-commands_of() {  # commands_of PAGE: its blocks, as a script
-  awk -v long="$long" '
+blocks_of() {  # blocks_of SHAPE <TEXT: its blocks for a server, group or cluster, as a script
+  awk -v long="$long" -v wanted="$1" '
     function run(text) { printf "block=%d\n%s", line, text }
-    /^```sh/ { in_block = 1; line = NR; kind = $2; text = ""; next }
+    /^```sh/ {
+      in_block = 1; line = NR; kind = $NF; text = ""
+      shape = $2 == "group" || $2 == "cluster" ? $2 : "server"
+      next
+    }
     /^```/ && in_block {
       in_block = 0
-      if (kind == "by-hand" || (kind == "long" && !long)) next
+      if (shape != wanted || kind == "by-hand" || (kind == "long" && !long)) next
       if (kind != "machines") { run(text); next }
       for (me = 1; me <= 3; ++me) { copy = text; sub(/me=1/, "me=" me, copy); run(copy) }
     }
-    in_block { text = text $0 "\n" }' "$1"
+    in_block { text = text $0 "\n" }'
+}
+
+commands_of() {  # commands_of PAGE SHAPE: those blocks after the ones that set the shape up
+  local blocks
+  local -A setup=([group]=docs/GROUPS.md [cluster]=docs/CLUSTER.md)
+  blocks=$(blocks_of "$2" <"$1")
+  [ -n "$blocks" ] || return 0
+  if [ "$2" != server ]; then
+    echo "page=${setup[$2]}"
+    sed '/^## Three machines/,/^## /!s/.*//' "${setup[$2]}" | blocks_of server
+  fi
+  printf 'page=%s\n%s\n' "$1" "$blocks"
 }
 
 # --- the reader's shell ---
@@ -81,7 +101,8 @@ define_commands() {
         rm "/run/$name.pid"
       fi
       if [ "$action" != stop ] && [ "$action" != disable ]; then
-        holdfast "/etc/holdfast/$name.yaml"
+        # A new node writes its whole log once, which takes seconds at the default size.
+        holdfast "/etc/holdfast/$name.yaml" --set engine.wal_bytes=16mb --set checkpoint.log_bytes=4mb
         echo $! >"/run/$name.pid"
       fi
     done
@@ -107,11 +128,12 @@ run_page() {  # run_page PAGE
 make_machine() {  # make_machine SCRATCH
   local me home=$1/tmp/reader
   ip link set lo up
-  for me in 1 2 3; do ip address add "10.0.0.$me/32" dev lo; done
+  for me in 1 2 3 4; do ip address add "10.0.0.$me/32" dev lo; done
   # Everything is copied before /tmp is covered, because the checkout may be there.
-  mkdir -p "$1"/{etc/holdfast,etc.work,run,lib/holdfast} "$home"/{bin,build}
+  mkdir -p "$1"/{etc/holdfast,etc.work,run,lib/holdfast,doc/holdfast} "$home"/{bin,build}
   chmod 1777 "$1/tmp"
   cp packaging/holdfast.yaml "$1/etc/holdfast/"
+  cp -r conf "$1/doc/holdfast/"
   cp -r "$0" Makefile conf "$1/commands" "$home/"
   cp scripts/cluster.sh "$home/bin/holdfast-cluster"
   cp -L build/holdfast "$home/bin/"
@@ -119,6 +141,7 @@ make_machine() {  # make_machine SCRATCH
   mount -t overlay overlay -o "lowerdir=/etc,upperdir=$1/etc,workdir=$1/etc.work" /etc
   mount --bind "$1/run" /run
   mount --bind "$1/lib" /var/lib
+  mount --bind "$1/doc" /usr/share/doc
   mount --rbind "$1/tmp" /tmp
   cd /tmp/reader
 }
@@ -149,7 +172,7 @@ long=0
 if [ "${1:-}" = --long ]; then long=1; shift; fi
 [ $# -gt 0 ] || set -- README.md docs/*.md docs/internals/*.md
 passed=0 failed=0
-if check_text; then passed=1; else failed=1; fi
+if check_text && scripts/charts.py --check; then passed=1; else failed=1; fi
 
 machine=(unshare --mount --net --pid --fork --kill-child --mount-proc)
 [ "$(id -u)" -eq 0 ] || machine+=(--map-root-user)
@@ -162,19 +185,24 @@ if ! why=$("${machine[@]}" mount -t overlay overlay \
   echo "docs-check: the commands cannot run without namespaces and overlays: $why" >&2
   exit $((failed > 0 ? 1 : 77))  # With 77, a test says that it was skipped.
 fi
-for page in "$@"; do
+check_page() {  # check_page PAGE SHAPE
+  local name=$1
+  [ "$2" = server ] || name+=" ($2)"
   empty_scratch
-  commands_of "$page" >"$scratch/commands"
-  [ -s "$scratch/commands" ] || continue
-  if timeout $((long ? 3600 : 120)) "${machine[@]}" scripts/docs_check.sh --inside "$scratch" "$(id -u)" "$page" \
+  commands_of "$1" "$2" >"$scratch/commands"
+  [ -s "$scratch/commands" ] || return 0
+  if timeout $((long ? 3600 : 120)) "${machine[@]}" scripts/docs_check.sh --inside "$scratch" "$(id -u)" "$1" \
     </dev/null >"$scratch/out" 2>&1; then
-    echo "ok      $page"
+    echo "ok      $name"
     passed=$((passed + 1))
   else
     failed=$((failed + 1))
     tail -n 30 "$scratch/out"
-    echo "FAILED  $page"
+    echo "FAILED  $name"
   fi
+}
+for page in "$@"; do
+  for shape in server group cluster; do check_page "$page" "$shape"; done
 done
 echo "$passed passed, $failed failed, 0 skipped"
 exit $((failed > 0))
