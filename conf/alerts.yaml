@@ -1,6 +1,7 @@
 # Rules for Prometheus, each with what to do. In prometheus.yml:
 #   rule_files: [/usr/share/doc/holdfast/conf/alerts.yaml]
 # Scrape http.port of every Holdfast process, in a job whose name contains "holdfast".
+# docs/MONITORING.md has a whole configuration, and says how to try an alert.
 groups:
   - name: holdfast
     rules:
@@ -63,7 +64,8 @@ groups:
           summary: "{{ $labels.instance }}: the store is damaged, or its files are gone"
           description: >-
             holdfast status says what is wrong. Look at the device (dmesg), and do not stop the
-            server before you have read "What to watch" in docs/OPERATING.md.
+            server before you have read "Damaged records" or "Files that were removed" in
+            docs/RECOVERY.md.
 
       - alert: HoldfastDeviceStalls
         expr: holdfast_problem{name=~"(shard .*)?stalled"} == 1
@@ -104,7 +106,7 @@ groups:
           summary: "A copy of the data is missing: {{ $labels.name }}, says {{ $labels.instance }}"
           description: >-
             Start the node again. If it is gone for good, start one with an empty data.dir in its
-            place ("Nodes" in docs/CLUSTER.md).
+            place ("A node" in docs/RECOVERY.md).
 
       - alert: HoldfastSlowCommits
         expr: >-

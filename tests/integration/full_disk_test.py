@@ -270,7 +270,7 @@ def test_another_member_leads():
 
 
 def test_files_that_are_removed():
-    """A lone server refuses writes; what it has can be saved as docs/OPERATING.md tells."""
+    """A lone server refuses writes; what it has can be saved as docs/RECOVERY.md tells."""
     with Server() as server, server.client() as client:
         client("SET", "k", "v")
         directory = pathlib.Path(client("CONFIG", "GET", "data.dir")[1].decode())
