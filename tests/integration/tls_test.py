@@ -137,7 +137,8 @@ def test_tools():
         status = [BINARY, "status", "--port", server.port]
         check("all is well" in run(*status, *ca.flags()), "status")
         said = answer(*status, "--tls")
-        check("unable to get local issuer certificate; --cacert names" in said, said)
+        check("unable to get local issuer certificate; name its certificate authority with "
+              "--cacert" in said, said)
         said = answer(*status, "--cacert", ca.file("ca"))
         check("certificate required" in said, said)
         check("--cacert: open" in answer(*status, "--cacert", "/nowhere"), "no such file")

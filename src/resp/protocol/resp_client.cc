@@ -23,7 +23,7 @@ namespace holdfast {
 namespace {
 
 constexpr size_t kChunkBytes = 64 << 10;
-constexpr int kMaxDepth = 8;
+constexpr int kMaxDepth = 128;
 
 // The same files have other names on the command line.
 Status as_flags(const Status& refusal, const std::string& prefix) {
@@ -135,16 +135,19 @@ RespClient::~RespClient() {
   if (fd_ >= 0) ::close(fd_);
 }
 
-Status RespClient::connect(const std::string& name, uint16_t port) {
-  const std::string host(without_brackets(name));
-  const std::string where = Address::tcp(host, port).to_string();
-  const Result<std::vector<SocketAddress>> found = resolve(Address::tcp(host, port), false);
+Status RespClient::connect(const std::string& host, uint16_t port) {
+  return connect(Address::tcp(std::string(without_brackets(host)), port));
+}
+
+Status RespClient::connect(const Address& address) {
+  const std::string where = address.is_unix() ? address.path : address.to_string();
+  const Result<std::vector<SocketAddress>> found = resolve(address, false);
   if (!found.ok()) return Status::unavailable(found.status().message());
   fd_ = connect_to_first(found.value(), seconds_);
   if (fd_ < 0) return Status::from_errno("connect to " + where, errno);
   limit_steps(fd_, seconds_);
   if (credentials_.tls != nullptr) {
-    const Status secured = begin_tls(host);
+    const Status secured = begin_tls(address.host);
     if (!secured.ok()) return {secured.code(), "TLS with " + where + ": " + secured.message()};
   }
   const std::string &user = credentials_.user, &password = credentials_.password;
@@ -228,7 +231,7 @@ Status RespClient::begin_tls(const std::string& host) {
   const bool unknown = credentials_.tls->files().ca.empty();
   return Status::unavailable(
       why +
-      (unknown ? "; " + credentials_.options + "cacert names the file of its authority" : ""));
+      (unknown ? "; name its certificate authority with " + credentials_.options + "cacert" : ""));
 }
 
 Status RespClient::send(std::string_view bytes) {
@@ -263,7 +266,8 @@ Status RespClient::receive() {
   }
   if (got <= 0 && ssl_ == nullptr && !std::exchange(heard_, true)) {
     return Status::unavailable(
-        "it ends the connection at once; if it wants TLS: " + credentials_.options + "tls");
+        "the server closed the connection at once; if it requires TLS, add " +
+        credentials_.options + "tls");
   }
   if (got < 0) return Status::from_errno("receive", errno);
   if (got == 0) return Status::unavailable("the server closed the connection");
@@ -287,16 +291,21 @@ Result<std::string> RespClient::line() {
 Status RespClient::read(RespValue* value, int depth) {
   const Result<std::string> head = line();
   if (!head.ok()) return head.status();
-  if (head.value().empty() || depth > kMaxDepth) return no_resp();
+  if (head.value().empty()) return no_resp();
+  if (depth > kMaxDepth) return Status::unavailable("the reply is nested too deeply");
   value->type = head.value()[0];
   value->text = head.value().substr(1);
-  if (value->type == '+' || value->type == '-') return {};
+  const auto is_one_of = [value](std::string_view types) {
+    return types.find(value->type) != types.npos;
+  };
+  if (value->type == '_') value->number = -1;
+  if (is_one_of("+-_,#(")) return {};
   const std::string digits = std::exchange(value->text, {});
   if (parse_number(digits, &value->number) != std::errc()) return no_resp();
   if (value->type == ':' || value->number < 0) return {};
   if (value->number > static_cast<int64_t>(most_reply_bytes_)) return no_resp();
   const auto size = static_cast<size_t>(value->number);
-  if (value->type == '$') {
+  if (is_one_of("$=")) {
     while (buffer_.size() < size + 2) {
       if (const Status status = receive(); !status.ok()) return status;
     }
@@ -304,8 +313,8 @@ Status RespClient::read(RespValue* value, int depth) {
     buffer_.erase(0, size + 2);
     return {};
   }
-  if (value->type != '*') return no_resp();
-  for (size_t i = 0; i < size; ++i) {
+  if (!is_one_of("*~>%")) return no_resp();
+  for (size_t i = 0; i < (value->type == '%' ? 2 * size : size); ++i) {
     value->elements.emplace_back();
     if (const Status status = read(&value->elements.back(), depth + 1); !status.ok()) return status;
   }

@@ -16,11 +16,11 @@
 
 namespace holdfast {
 
-// A reply of RESP2.
+// A reply of RESP2 or RESP3.
 struct RespValue {
-  char type = 0;  // + - : $ *
+  char type = 0;  // its first byte: + - : $ *, or one of RESP3's _ , # ( = % ~ >
   std::string text;
-  int64_t number = 0;
+  int64_t number = 0;  // an integer, or else a length; -1 for a null
   std::vector<RespValue> elements;
 
   bool error() const { return type == '-'; }
@@ -64,9 +64,11 @@ class RespClient {
 
   // Authenticates too, if there is a user or password. REQUIRES: not connected.
   Status connect(const std::string& host, uint16_t port);
+  Status connect(const Address& address);
   // For other servers of its cluster.
   const Credentials& credentials() const { return credentials_; }
-  // For how long each step may take from now on; 5 s at first. REQUIRES: connected.
+  // For how long each step may take from now on; 5 s at first, 0 for no limit.
+  // REQUIRES: connected.
   void wait_up_to(int seconds);
   // A reply has at most 16 MB, unless more is expected.
   void expect_replies_of(size_t bytes) { most_reply_bytes_ = bytes; }
