@@ -59,6 +59,7 @@ struct LogState {
   std::atomic<bool> json = false;
   std::atomic<LogHook> hook = nullptr;
   std::string process;  // empty: lines do not name it
+  std::function<bool(LogLevel, std::string_view)> is_detail;
   std::mutex mutex;
   std::atomic<bool> to_journal = stderr_is_journal();
   std::string file;                                          // under mutex
@@ -179,8 +180,13 @@ void set_log_hook(LogHook hook) { state().hook = hook; }
 
 void set_log_process(std::string_view name) { state().process = name; }
 
+void set_log_details(std::function<bool(LogLevel, std::string_view)> is_detail) {
+  state().is_detail = std::move(is_detail);
+}
+
 void log_line(LogLevel level, std::string_view message, std::initializer_list<LogField> fields) {
   if (const LogHook hook = state().hook) hook(level, message, fields);
+  if (state().is_detail && state().is_detail(level, message)) level = LogLevel::kDebug;
   if (level < log_level() || level >= LogLevel::kOff) return;
   std::string line =
       state().json ? json_line(level, message, fields) : text_line(level, message, fields);

@@ -216,7 +216,9 @@ void MapPoller::on_refused(NodeCall& call, const NodeRefusal& refusal, std::stri
 
 void MapPoller::on_lost(NodeCall& call) {
   const int64_t now_ns = context_.reactor.clock().mono_ns();
-  if (said_ns_ == 0 || now_ns - said_ns_ > kSayAgainNs) {
+  // The first failure may be that of a node which is still starting, and is not told.
+  if (said_ns_ == 0) said_ns_ = now_ns;
+  if (now_ns - said_ns_ > kSayAgainNs) {
     said_ns_ = now_ns;
     log_warning("a node cannot be asked who serves what", {{"node", backend_->address()}});
   }

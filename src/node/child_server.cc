@@ -18,6 +18,7 @@
 #include "base/random.h"
 #include "base/sha.h"
 #include "node/exit_codes.h"
+#include "node/machine/machine_node.h"
 #include "node/memory.h"
 
 namespace holdfast {
@@ -79,6 +80,9 @@ void ChildServer::run_child(pid_t parent, int output) {
   (void)configure_log({});  // closes the parent's log file while its descriptor is still valid
   close_inherited_files();
   if (options_.machine_processes > 1) set_log_process(name_);
+  if (machine != nullptr) {
+    set_log_details(std::bind_front(&MachineFigures::is_routine, machine->figures));
+  }
   if (const Status logging = configure_log(options_.log); !logging.ok()) {
     log_error("not started", {{"reason", logging.message()}});
     ::_exit(static_cast<int>(ExitCode::kUnavailable));

@@ -193,13 +193,14 @@ Status Node::load(const RecoveredShard& found, ShardOptions shard, HostedShard& 
   hosted.shard->events().on_outdated = [this](std::string_view why) { start_anew(why); };
   const Result<RecoveryReport> recovered = hosted.shard->recover(found);
   if (!recovered.ok()) return recovered.status();
-  log_info("recovered", {{"engine", engine_->info().name},
-                         {"durability", find_option("durability")->get(options_)},
-                         {"shard", uint64_t{found.shard}},
-                         {"records", recovered.value().records},
-                         {"entries", recovered.value().entries},
-                         {"ms", recovered.value().milliseconds},
-                         {"seq", hosted.shard->last_seq()}});
+  log_line(hosted.shard->last_seq() == 0 ? LogLevel::kDebug : LogLevel::kInfo, "recovered",
+           {{"engine", engine_->info().name},
+            {"durability", find_option("durability")->get(options_)},
+            {"shard", uint64_t{found.shard}},
+            {"records", recovered.value().records},
+            {"entries", recovered.value().entries},
+            {"ms", recovered.value().milliseconds},
+            {"seq", hosted.shard->last_seq()}});
   return {};
 }
 
@@ -266,9 +267,12 @@ std::vector<Problem> Node::own_problems() const {
 }
 
 void Node::look_for_problems() {
-  constexpr int64_t kLookMs = 1000;
+  constexpr int64_t kLookMs = 1000, kQuietLooks = 5;
   reactor_.run_after(kLookMs, lifetime_.guard([this] {
-    problems_.look(find_problems(*server_));
+    // A node that has just started still misses its peers and its primary, which is no news.
+    const bool alone =
+        options_.mode == Mode::kStandalone && options_.replication == Replication::kNone;
+    if (alone || ++looks_ > kQuietLooks) problems_.look(find_problems(*server_));
     look_for_problems();
   }));
 }

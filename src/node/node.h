@@ -103,6 +103,7 @@ class Node {
   std::optional<Loading> loading_;
   std::vector<const Shard*> led_;  // when it was told to stop
   ProblemLog problems_;
+  int64_t looks_ = 0;  // for problems
   bool stopping_ = false;
   bool in_order_ = false;  // ended so: the store is closed, not left as it is
   Lifetime lifetime_;

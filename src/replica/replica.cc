@@ -215,8 +215,10 @@ void Replica::perform(Action& action) {
   } else if (const auto* committed = std::get_if<Committed>(&action)) {
     owner_.on_committed(committed->upto);
   } else if (const auto* role = std::get_if<RoleChanged>(&action)) {
-    log_info(
-        "role",
+    // The steps of a shard's first election are routine, and only its outcome is news.
+    const bool settled = role->role == Role::kPrimary || role->role == Role::kBackup;
+    log_line(
+        settled || role->epoch > 1 ? LogLevel::kInfo : LogLevel::kDebug, "role",
         {{"shard", uint64_t{shard_}}, {"role", role_name(role->role)}, {"epoch", role->epoch}});
     owner_.on_role(role->role);
   } else if (const auto* ready = std::get_if<ReadReady>(&action)) {

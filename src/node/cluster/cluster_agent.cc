@@ -169,7 +169,7 @@ void ClusterAgent::send_to_coordinators(const Message& message) {
 }
 
 void ClusterAgent::on_link(const Member& peer, bool up) {
-  log_info(up ? "node connected" : "node disconnected", {{"node", uint64_t{peer.node}}});
+  log_debug(up ? "node connected" : "node disconnected", {{"node", uint64_t{peer.node}}});
   if (up) connected(peer.node);
   for (const auto& [id, hosted] : shards_) {
     if (up && hosted.moves != nullptr) hosted.moves->connected(peer.node);

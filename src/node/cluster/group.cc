@@ -111,7 +111,7 @@ Status Group::listen(Shard& shard, const GroupMember& own) {
   PeerHooks hooks;
   hooks.on_message = [this](const Message& message) { on_message(message); };
   hooks.on_link = [this](Member peer, bool up) {
-    log_info(up ? "member connected" : "member disconnected", {{"node", uint64_t{peer.node}}});
+    log_debug(up ? "member connected" : "member disconnected", {{"node", uint64_t{peer.node}}});
     if (!up) {
       shard_->disconnected(peer);
       unformed_.erase(peer.node);  // what it says next may be that it has formed one

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/io/real_disk.h"
 #include "base/net/libevent_net.h"
+#include "node/first_start.h"
 #include "node/machine/machine_layout.h"
 #include "node/machine/machine_options.h"
 #include "options/client_listeners.h"
@@ -72,9 +73,11 @@ Status Machine::plan_processes(const Options& options, const std::string& direct
   if (!address.ok()) return address.status();
   address_ = address.value();
   RealDisk disk;
+  const bool is_new = !disk.exists(directory);
   const Status made = make_node_directories(disk, directory, options.machine_processes);
   if (!made.ok()) return made;
   figures_.emplace(options.machine_processes);
+  if (is_new) figures_->set_phase(MachineFigures::Phase::kFirstStart);
   const auto add = [this](std::string name, const Options& own, const MachineNode& place) {
     Process& process = processes_.emplace_back(std::move(name), own);
     process.place = place;
@@ -105,6 +108,7 @@ std::optional<ExitCode> Machine::start() {
     ready_ = std::ranges::all_of(processes_, [](Process& each) { return each.server.is_ready(); });
     publish_readiness();
   }
+  if (figures_) figures_->set_phase(MachineFigures::Phase::kRunning);
   return std::nullopt;
 }
 
@@ -151,7 +155,8 @@ std::optional<ExitCode> Machine::supervise(Process& process) {
   process.start_ms = now_ms;
   const Status started = server.start();
   if (started.ok()) {
-    log_info("process started", {{"process", server.name()}, {"pid", server.pid()}});
+    log_line(ready_ ? LogLevel::kInfo : LogLevel::kDebug, "process started",
+             {{"process", server.name()}, {"pid", server.pid()}});
   } else if (ready_) {
     restart_later(started.message());
   } else {
@@ -188,6 +193,7 @@ ExitCode Machine::stop() {
       process.server.kill();
     }
   };
+  if (figures_) figures_->set_phase(MachineFigures::Phase::kStopping);
   stop_all(processes_ | std::views::drop(1));
   stop_all(processes_ | std::views::take(1));
   return end;
@@ -200,6 +206,12 @@ Result<ExitCode> run_machine(const Options& options, const OnReady& on_ready) {
   const std::string directory = stores_in(options.data_dir, options.machine_processes);
   if (const Status planned = machine.plan(options, directory); !planned.ok()) return planned;
   if (const std::optional<ExitCode> end = machine.start()) return *end;
+  log_info("listening",
+           {{"resp", machine.address().to_string()}, {"processes", options.machine_processes}});
+  if (options.http_port != 0) {
+    const Address http = local_address_of(options.http_bind, options.http_port);
+    log_info("listening", {{"dashboard", "http://" + http.to_string() + "/"}});
+  }
   on_ready({machine.address()});
   return machine.watch();
 }

@@ -73,6 +73,7 @@ struct MachineFigures::Row {
   static_assert(std::atomic<double>::is_always_lock_free);
   std::array<std::atomic<double>, kSummedFigures.size()> values;
   std::atomic<bool> ready;
+  std::atomic<Phase> phase;  // only in the first row
 
   // Readers take pages[published % 2], while the node writes the other one.
   struct Page {
@@ -89,6 +90,14 @@ MachineFigures::MachineFigures(size_t nodes)
 }
 
 MachineFigures::~MachineFigures() { ::munmap(rows_, nodes_ * sizeof(Row)); }
+
+void MachineFigures::set_phase(Phase phase) { rows_[0].phase = phase; }
+
+bool MachineFigures::is_routine(LogLevel level, std::string_view message) const {
+  const Phase phase = rows_[0].phase;
+  if (phase == Phase::kFirstStart) return level == LogLevel::kInfo;
+  return phase == Phase::kStopping && message == "peer down";
+}
 
 void MachineFigures::publish(size_t node, Server& server, Gateway& gateway) {
   const std::string of_node = info_text(server, {"clients", "stats", "cpu"});

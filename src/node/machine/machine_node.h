@@ -39,6 +39,11 @@ class MachineFigures {
   // Returns an empty string if all nodes are ready.
   std::string why_not_ready() const;
 
+  enum class Phase : uint8_t { kRunning, kFirstStart, kStopping };
+  void set_phase(Phase phase);
+  // Whether a line of the log only tells how the processes find or leave each other.
+  bool is_routine(LogLevel level, std::string_view message) const;
+
  private:
   struct Row;
 

@@ -88,7 +88,10 @@ void PeerLink::greeted(Greeter& greeter) {
 
 void PeerLink::retry(const std::string& why, bool refused) {
   const bool expected = !refused && context_.hooks.is_spare(wanted_.node);
-  if (!expected && why != std::exchange(places_[at_].failure, why)) {
+  // Nodes that start together do not begin to listen at the same moment.
+  constexpr int64_t kStartNs = 5 * kNsPerSecond;
+  const bool early = !refused && context_.reactor.clock().mono_ns() - made_ns_ < kStartNs;
+  if (!expected && !early && why != std::exchange(places_[at_].failure, why)) {
     log_warning(refused ? "peer refused" : "peer not reached",
                 {{"node", wanted_.node}, {"address", address().to_string()}, {"why", why}});
   }

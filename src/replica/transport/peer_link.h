@@ -149,6 +149,7 @@ class PeerLink final : public PeerConn::Owner, public std::enable_shared_from_th
   std::shared_ptr<PeerConn> conn_;
   TimerId retry_timer_ = 0;
   int64_t retry_ms_;
+  const int64_t made_ns_ = context_.reactor.clock().mono_ns();
   PeerStats stats_;
 };
 
