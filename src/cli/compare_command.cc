@@ -57,10 +57,10 @@ class Comparison {
     }
     if (different_.size() > kShown) say("...");
     if (changing_ > 0) {
-      say("{} keys change too often to be compared: stop who writes them", changing_);
+      say("{} keys change too often to be compared: stop the clients that write them", changing_);
     }
     if (full()) {
-      say("{} keys differ; the others were not looked at", different_.size());
+      say("{} keys differ; the remaining keys were not compared", different_.size());
     } else if (different_.empty()) {
       say("{} keys are equal", keys_ - changing_);
     } else {
@@ -169,7 +169,8 @@ Result<Address> address_of_other(const CompareCommand& command, RespClient& here
   uint16_t port = 0;
   if (host.empty() ||
       parse_number(info_field(info.value().text, "master_port"), &port) != std::errc()) {
-    return Status::invalid("this server follows nobody: say which one to compare it with");
+    return Status::invalid(
+        "this server is not a replica: give the HOST:PORT of the server to compare it with");
   }
   return Address::tcp(std::string(host), port);
 }

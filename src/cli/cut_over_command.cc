@@ -110,10 +110,10 @@ class WriteBarrier {
   Status try_a_write() {
     const Result<RespValue> answer = prober_.ask({"DEL", kNoSuchKey});
     if (answer.ok() && answer.value().text.starts_with("NOREPLICAS")) return {};
-    const std::string said = !answer.ok()             ? "it waits"
+    const std::string said = !answer.ok()             ? "it got no answer"
                              : answer.value().error() ? answer.value().text
-                                                      : "it was taken";
-    return Status::unavailable("a write was tried, and not refused: " + said);
+                                                      : "it was accepted";
+    return Status::unavailable("a trial write was not refused: " + said);
   }
 
   RespClient& redis_;
@@ -149,9 +149,9 @@ class CutOver {
     if (!rests) (void)theirs_.ask({"CLIENT", "UNPAUSE"});
     if (!status.ok()) return gave_ ? status : with_what_stays(status);
     const Status takes = done(ours_.ask({"COPY", kNoSuchKey, kNoSuchKey + std::string("2")}),
-                              "but it refuses writes");
-    say("this server has all{}; they had paused for {} ms", takes.ok() ? ", and takes writes" : "",
-        ms);
+                              "this server has taken over, but refuses writes");
+    say("this server has all the data{}; writes were paused for {} ms",
+        takes.ok() ? " and accepts writes" : "", ms);
     tell_of_source();
     return takes;
   }
@@ -160,9 +160,10 @@ class CutOver {
   // The Redis was asked to take writes again, and may be out of reach.
   Status with_what_stays(const Status& failure) const {
     const std::string undo = barrier_.undo();
-    return Status::unavailable(failure.message() +
-                               (undo.empty() ? "; nothing has changed"
-                                             : "; " + where_ + " may refuse writes until " + undo));
+    return Status::unavailable(
+        failure.message() +
+        (undo.empty() ? "; nothing has changed"
+                      : "; " + where_ + " may refuse writes until you run " + undo + " there"));
   }
 
   Status check_whole() const {
@@ -171,9 +172,9 @@ class CutOver {
     const uint64_t missing = number(copy.value(), "master_sync_left_out");
     const uint64_t failed = number(stats.value(), "unexpected_error_replies");
     if (missing + failed == 0 || accept_) return {};
-    return Status::unavailable(std::to_string(missing) + " keys could not be taken, " +
-                               std::to_string(failed) +
-                               " commands failed: its log names them; --accept goes on");
+    return Status::unavailable(
+        std::to_string(missing) + " keys could not be copied, and " + std::to_string(failed) +
+        " commands failed; this server's log names them. Use --accept to proceed without them");
   }
 
   // What has other offsets, or only a part of the data.
@@ -181,8 +182,7 @@ class CutOver {
     const Result<std::string> server = info(theirs_, "server"), kind = info(theirs_, "cluster");
     if (!server.ok() || !kind.ok()) return server.ok() ? kind.status() : server.status();
     if (!info_field(server.value(), "holdfast_version").empty()) {
-      return Status::unavailable(where_ +
-                                 " is a Holdfast, which gives the lead itself: FAILOVER there");
+      return Status::unavailable(where_ + " is a Holdfast: to hand over, run FAILOVER there");
     }
     if (info_field(kind.value(), "cluster_enabled") != "1") return {};
     const Result<RespValue> cluster = theirs_.ask({"CLUSTER", "INFO"});
@@ -190,8 +190,8 @@ class CutOver {
     const std::string masters(info_field(cluster.value().text, "cluster_size"));
     if (masters == "1") return {};
     return Status::unavailable(where_ + " is one of " + masters +
-                               " masters of a Redis Cluster, and has a part of the data only: "
-                               "`holdfast import` takes the file of each");
+                               " masters of a Redis Cluster, and has only a part of the data: "
+                               "use `holdfast import` with the RDB file of each master");
   }
 
   // Lists what `server` lacks, under a heading. What cannot be compared is only mentioned.
@@ -250,12 +250,12 @@ class CutOver {
       const std::string host(info_field(state, "master_host")),
           port(info_field(state, "master_port"));
       return Status::unavailable(where_ + " is a replica itself, and " + host + ":" + port +
-                                 " takes the writes: REPLICAOF " + host + " " + port +
-                                 " at this server, then cut-over again");
+                                 " takes the writes: run REPLICAOF " + host + " " + port +
+                                 " on this server, then repeat cut-over");
     }
     uint64_t wanted = 0;
     if (parse_number(info_field(state, "master_repl_offset"), &wanted) != std::errc()) {
-      return Status::unavailable(where_ + " does not tell how far it is (INFO replication)");
+      return Status::unavailable(where_ + " does not report its offset in INFO replication");
     }
     while (clock_.mono_ns() - since_ns < kMostNs) {
       const Result<std::string> ours = info(ours_, "replication");
@@ -263,7 +263,7 @@ class CutOver {
       if (number(ours.value(), "slave_repl_offset") >= wanted) return {};
       ::poll(nullptr, 0, kPollOffsetMs);
     }
-    return Status::unavailable("it is too far behind: try again later");
+    return Status::unavailable("this server is too far behind " + where_ + ": try again later");
   }
 
   // The Redis refuses writes before this server takes any: whatever fails in between, there are
@@ -275,7 +275,8 @@ class CutOver {
     refuses_ = barrier_.raise();
     if (!refuses_.ok() && !accept_) {
       return Status::unavailable(where_ + " cannot be made to refuse writes (" +
-                                 refuses_.message() + "): stop its clients, then --accept");
+                                 refuses_.message() +
+                                 "): stop its clients, then repeat with --accept");
     }
     if (!refuses_.ok()) status = pause_writes();  // for as long again
     // A slow Redis may have taken writes again before it refused them.
@@ -292,32 +293,34 @@ class CutOver {
       return Status::unavailable("REPLICAOF NO ONE: " + taken.value().text);
     }
     if (taken.ok()) return {};
-    return Status::unavailable(
-        "whether this server has taken over is not known (" + taken.status().message() +
-        "): ROLE tells" +
-        (refuses_.ok() ? ". " + where_ + " refuses writes until " + barrier_.undo() : ""));
+    return Status::unavailable("it is not known whether this server has taken over (" +
+                               taken.status().message() + "): check with ROLE" +
+                               (refuses_.ok() ? ". " + where_ + " refuses writes until you run " +
+                                                    barrier_.undo() + " there"
+                                              : ""));
   }
 
   void tell_of_source() {
     if (!refuses_.ok()) {
-      say("{} takes writes again in {} s: stop it, or its clients ({})", where_,
+      say("{} will accept writes again in {} s: stop it or its clients before then ({})", where_,
           kWritesPauseMs / 1000, refuses_.message());
       return;
     }
     const std::string undo = barrier_.undo();
     const Status kept = done(theirs_.ask({"CONFIG", "REWRITE"}), "CONFIG REWRITE");
     if (kept.ok()) {
-      say("{} refuses writes, also when it is restarted ({}, CONFIG REWRITE take that back)",
-          where_, undo);
+      say("{} refuses writes, even after a restart (to undo that: {}, CONFIG REWRITE)", where_,
+          undo);
     } else {
-      say("{} refuses writes until it is restarted, so keep it stopped then: {} ({} takes "
-          "that back)",
+      say("{} refuses writes only until it restarts, so do not restart it: {} (to undo the "
+          "refusal: {})",
           where_, kept.message(), undo);
     }
     if (barrier_.scripts_write()) say("but scripts can still write there: stop it");
     const Result<std::string> state = info(theirs_, "replication");
     if (state.ok() && number(state.value(), "connected_slaves") > 0) {
-      say("it has replicas, which take writes if a Sentinel or a person makes one master");
+      say("it has replicas, and one of them will accept writes if a Sentinel or a person promotes "
+          "it");
     }
   }
 
@@ -337,18 +340,17 @@ Status cut_over(const CutOverCommand& command) {
   if (!told.ok()) return told.status();
   const std::string& state = told.value();
   if (info_field(state, "master_sync_left_out").empty()) {  // nor does a backup of a group
-    return Status::unavailable("this server follows nobody: REPLICAOF HOST PORT first");
+    return Status::unavailable("this server is not a replica: run REPLICAOF HOST PORT first");
   }
   ServerChoice source = command.source;
   source.host = info_field(state, "master_host");
   const std::string where = source.host + ":" + std::string(info_field(state, "master_port"));
   if (info_field(state, "master_link_status") != "up") {
-    return Status::unavailable("it has no connection to " + where +
-                               ", which it follows, or its copy is not complete: INFO replication "
-                               "and its log tell more");
+    return Status::unavailable("this server is not connected to its source " + where +
+                               ", or its copy is not complete yet: see holdfast status");
   }
   if (parse_number(info_field(state, "master_port"), &source.port) != std::errc()) {
-    return Status::unavailable("this server does not tell whom it follows");
+    return Status::unavailable("this server does not report the port of its source");
   }
   const auto theirs = connect_to(source);
   if (!theirs.ok()) return theirs.status();

@@ -45,7 +45,7 @@ class PrivateServer {
             "the stores in " + data_dir + " cannot be opened"};
   }
   Status stop() {
-    return machine_.stop() == ExitCode::kOk ? Status() : Status::io("a flush failed");
+    return machine_.stop() == ExitCode::kOk ? Status() : Status::io("a write to disk failed");
   }
   const ServerChoice& choice() const { return choice_; }
 
@@ -79,7 +79,7 @@ Status copy_shard(const PrivateServer& from, const ShardFinder::Found& shard,
   import.quiet = import.replace_libraries = true;  // every shard has all libraries
   if (run_import(import) == ExitCode::kOk) return {};
   return Status::invalid(
-      "some keys could not be copied. The copy needs disk space for the data twice more, and all "
+      "some keys could not be copied. The copy needs free disk space of twice the data, and all "
       "keys (not values) must fit in half of memory.limit");
 }
 
@@ -97,7 +97,8 @@ Status copy_and_verify(const Options& options, uint32_t before, const std::strin
   log_info("comparing the copy with the original");
   const CompareCommand compare{to.choice(), fmt::format("127.0.0.1:{}", from.choice().port),
                                from.choice()};
-  if (run_compare(compare) != ExitCode::kOk) return Status::invalid("the copy was not verified");
+  if (run_compare(compare) != ExitCode::kOk)
+    return Status::invalid("the copy could not be confirmed to equal the original");
   status = to.stop();
   return status.ok() ? from.stop() : status;
 }

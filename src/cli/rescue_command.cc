@@ -27,11 +27,11 @@ namespace fs = std::filesystem;
 void tell(const std::string& directory, const Rescued& rescued) {
   std::string nodes;
   for (const Member& member : rescued.members.voters) nodes += " " + std::to_string(member.node);
-  say("{} is a single server's store now, with {} records and {} entries of the log.", directory,
+  say("{} now holds a single server's data: {} records and {} log entries.", directory,
       rescued.records, rescued.entries);
-  if (!nodes.empty()) say("It is made of one copy of the group of nodes{}.", nodes);
+  if (!nodes.empty()) say("It was made from one copy of the group of nodes{}.", nodes);
   const std::tm time = fmt::gmtime(static_cast<std::time_t>(rescued.last_ms / 1000));
-  say("It ends with entry {}{}, and has no write that came later.", rescued.last_seq,
+  say("It ends with entry {}{}, and lacks all later writes.", rescued.last_seq,
       rescued.last_ms == 0 ? "" : fmt::format(" of {:%Y-%m-%d %H:%M:%S} UTC", time));
   say("Start it with data.dir: {} and cluster.replication: none. If it replaces a group, keep\n"
       "clients away from the old members: they know nothing of what happens from now on.",
@@ -99,8 +99,9 @@ ExitCode run_rescue(const RescueCommand& command) {
       const Status shared = copy_shared(disk, {&command.from, 1}, {&directory, 1});
       if (!shared.ok()) say("It may lack shared users and settings: {}", shared.message());
     } else {
-      code = fail_with(rescued.status(), fmt::format("{}: {}; {} is of no use", command.from,
-                                                     rescued.status().message(), directory));
+      code = fail_with(rescued.status(),
+                       fmt::format("{}: {}; {} is incomplete, so delete it", command.from,
+                                   rescued.status().message(), directory));
     }
   }
   source->close();

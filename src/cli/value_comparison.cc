@@ -91,8 +91,9 @@ Result<ValueComparison::Answers> ValueComparison::ask(RespClient& server,
     if (!answer.ok()) return answer.status();
     if (answer.value().error() && !has_changed(answer.value())) {
       const bool part = answer.value().text.starts_with("MOVED");
-      return Status::unavailable(questions[i].front() + ": " + answer.value().text +
-                                 (part ? "; of a cluster, name the port of a gateway" : ""));
+      return Status::unavailable(
+          questions[i].front() + ": " + answer.value().text +
+          (part ? "; to compare a cluster, give the port of a gateway" : ""));
     }
     answers.push_back(std::move(answer.value()));
   }

@@ -116,7 +116,7 @@ def test_a_cluster_into_other_shapes():
             run("redis-cli", "-p", cluster.ports[coordinator], "volume", "create", "disk1", "20mb")
         wait_for("the volume", lambda: "disk1" in run("redis-cli", "-p", port, "volume", "list"))
         said = holdfast("backup", directory, "--port", port)
-        check("not in it: volume \"disk1\"" in said, said)
+        check("not included in the backup: volume \"disk1\"" in said, said)
         check_equal(len(list(pathlib.Path(directory).glob("shard-*"))), 2)
         with Server() as single, single.client() as c:
             holdfast("restore", directory, "--port", single.port, status=1)  # without the volume
@@ -320,7 +320,7 @@ def test_a_flush_around_a_large_feed_is_in_the_backup():
             if not attached:
                 following = Following(directory, server.port)
             wait_for("the rest", lambda: newest_ms(directory) > end)
-            check_equal("a new copy" in following.end(), not attached)
+            check_equal("a new full copy" in following.end(), not attached)
             holdfast("restore", directory, "--port", other.port)
             check_equal((theirs("KEYS", "*"), theirs("DEBUG", "DIGEST")), ([b"changes"], digest))
 
@@ -332,10 +332,10 @@ def test_just_what_there_was():
         c("WAL", "CREATE", "orders", "SIZE", "16mb")
         c("MSET", "o:1", 1, "b", 1)
         said = holdfast("backup", directory, "--port", server.port)
-        check("not in it: wal \"orders\"" in said, said)
+        check("not included in the backup: wal \"orders\"" in said, said)
         c("MSET", "b", 2, "c", 2)
         said = holdfast("restore", directory, "--port", server.port, status=69)
-        check("--exact deletes them" in said, said)
+        check("--exact to delete them" in said, said)
         said = holdfast("restore", directory, "--port", server.port, "--replace", status=1)
         check("still there: 1 (" in said and "left out: wal \"orders\"" in said, said)
         check_equal(c("MGET", "o:1", "b", "c"), [b"1", b"1", b"2"])

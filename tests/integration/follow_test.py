@@ -157,7 +157,7 @@ def test_its_place_is_taken_under_load():
             theirs("CONFIG", "SET", "min-replicas-max-lag", 0)
         before = sum(counts)
         said = run(BINARY, "cut-over", "--port", server.port)
-        check("takes writes; they had paused for" in said and "refuses writes" in said, said)
+        check("accepts writes; writes were paused for" in said and "refuses writes" in said, said)
         wait_for("counting goes on", lambda: sum(counts) > before + 1000)
         ending.set()
         for thread in threads:

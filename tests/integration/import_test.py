@@ -69,7 +69,7 @@ def test_all_that_redis_saves():
                 check_equal(ours("PEXPIRETIME", "k5000"), 4 * 10**12 + 5000)
                 ours("SET", "k1", "newer")
                 code, said = imported(server.port, path)
-                check(code == 1 and "left out, there already" in said, said)
+                check(code == 1 and "left out, already on the server" in said, said)
                 check_equal(ours("GET", "k1"), b"newer")
                 code, said = imported(server.port, path, "--replace")
                 check_equal(code, 0, said)
@@ -147,7 +147,7 @@ def test_append_only_files():
                 time.sleep(0.2)
                 directory = pathlib.Path(redis.directory.name) / "appendonlydir"
                 code, said = imported(server.port, redis.directory.name)
-                check(code == 0 and "commands behind that" in said, said)
+                check(code == 0 and "commands of the append-only log" in said, said)
                 with server.client(timeout=60) as ours:
                     check_equal(ours("GET", "kept"), b"6")
                     wait_for("the same data", lambda: digest(server.port) == digest(redis.port))
@@ -197,10 +197,10 @@ def test_what_it_says():
                 check(got == code and words in said, f"{got}: {said}")
 
             whole = path.read_bytes()
-            refused(whole[:-20], "it ends too early")
-            refused(b"", "it is empty")
-            refused(gzip.compress(whole), "it is compressed")
-            refused(b"a: yaml\n", "neither a dump nor an append-only file")
+            refused(whole[:-20], "the file ends too early")
+            refused(b"", "the file is empty")
+            refused(gzip.compress(whole), "the file is compressed")
+            refused(b"a: yaml\n", "neither an RDB file nor an append-only file")
             refused(whole[:5] + b"0099" + whole[9:], "version 99 is of a newer Redis")
             made.write_bytes(whole + b"\n")  # which Redis takes, too
             check_equal(imported(1, made, "--check"), (0, "1002 keys can be imported\n"))
@@ -214,7 +214,7 @@ def test_what_it_says():
         code, said = imported(server.port, directory)
         check(code == 69 and "No such file" in said, said)
         code, said = imported(server.port, path.parent)
-        check(code == 65 and "without the manifest" in said, said)
+        check(code == 65 and "has no manifest" in said, said)
         code, said = imported(1, path)
         check(code == 69 and "Connection refused" in said, said)
         check_equal(imported(1, path, "--check"), (0, "1002 keys can be imported\n"))
@@ -227,7 +227,7 @@ def test_what_it_says():
             theirs("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', "
                                        "function() return 1 end)")
             saved(redis)
-            for code, left in (0, ""), (1, "1 left out, there already"):
+            for code, left in (0, ""), (1, "1 left out, already on the server"):
                 got, said = imported(server.port, path)
                 check(got == code and "imported 0 keys" in said and left in said, said)
 

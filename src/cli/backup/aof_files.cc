@@ -23,15 +23,16 @@ Result<fs::path> find_manifest(const fs::path& directory) {
     for (const auto& entry : fs::directory_iterator(within, error)) {
       if (entry.path().extension() != kManifest) continue;
       if (!found.empty()) {
-        return Status::invalid("it has several manifests: name the directory of one");
+        return Status::invalid(
+            "the directory has several manifests; name a directory that has only one");
       }
       found = entry.path();
     }
   }
   if (found.empty()) {
     return Status::invalid(
-        "it is a directory without the manifest of an append-only log; of a "
-        "dump.rdb, name the file");
+        "the directory has no manifest of an append-only log; to import a dump.rdb, name the file "
+        "itself");
   }
   return found;
 }
@@ -53,14 +54,13 @@ Result<std::vector<std::string>> read_manifest(std::string_view text) {
       }
     }
     if (file.empty() || file.find('/') != std::string_view::npos || type.size() != 1) {
-      return Status::corrupt("its manifest has a line that is not understood: " +
-                             std::string(line));
+      return Status::corrupt("the manifest has a line that cannot be read: " + std::string(line));
     }
     if (type == "b") base.emplace_back(file);
     if (type == "i") increments.emplace_back(file);
   }
   base.insert(base.end(), increments.begin(), increments.end());
-  if (base.empty()) return Status::corrupt("its manifest names no file");
+  if (base.empty()) return Status::corrupt("the manifest names no file");
   return base;
 }
 

@@ -105,14 +105,14 @@ Status Backup::run() {
 Status Backup::what_lacks(const ShardBackup& shard) const {
   constexpr int64_t kBehindS = 5;  // it hears each second that there is no more
   if (!command_.follow && interrupted != 0) {
-    return Status::unavailable("ended before the copy was whole");
+    return Status::unavailable("stopped before the backup was complete; run it again to resume");
   }
-  if (!shard.whole()) return Status::unavailable("ended before the first copy was whole");
+  if (!shard.whole()) return Status::unavailable("stopped before the first full copy was complete");
   const int64_t behind_s = shard.behind_s();
   if (!command_.follow || behind_s < kBehindS) return {};
   const std::string problem = shard.problem();
-  return Status::unavailable("ended " + std::to_string(behind_s) + " s behind the server" +
-                             (problem.empty() ? "" : ": " + problem));
+  return Status::unavailable("stopped while the backup was " + std::to_string(behind_s) +
+                             " s behind the server" + (problem.empty() ? "" : ": " + problem));
 }
 
 Status Backup::begin() {
@@ -254,7 +254,7 @@ Status Backup::look_at(Pulled& shard) {
     return Status::unavailable(shard.now->problem());
   }
   if (shard.next == nullptr && command_.follow && (old || ended)) {
-    std::fprintf(stderr, "a new copy of shard %u begins%s\n", shard.now->shard(),
+    std::fprintf(stderr, "starting a new full copy of shard %u%s\n", shard.now->shard(),
                  ended ? (": " + shard.now->problem()).c_str() : "");
     shard.next = start(shard.now->shard(), {});
     shard.begun_ms = clock_.wall_ms();
@@ -274,7 +274,7 @@ Status Backup::end_at_one_moment() {
     return commits.value().contains(shard.now->shard());
   };
   if (commits.value().size() != shards_.size() || !std::ranges::all_of(shards_, has_commit)) {
-    return Status::unavailable("the cluster has other shards now");
+    return Status::unavailable("the cluster's shards have changed during the backup");
   }
   ends_ms_ = std::max(ends_ms_, clock_.wall_ms()) + 1;
   for (Pulled& shard : shards_) {
@@ -356,7 +356,7 @@ ExitCode run_backup(const BackupCommand& command) {
   const Result<FoundBackup> found = find_backup(disk, command.directory);
   if (found.ok() && status.code() != Code::kInvalid) {
     for (const std::string& line : besides_at(disk, command.directory, INT64_MAX)) {
-      if (!line.starts_with("feed")) say("not in it: {}", line);
+      if (!line.starts_with("feed")) say("not included in the backup: {}", line);
     }
     say("{}: can be restored as of {}", command.directory,
         moment_text(newest_moment(found.value())));

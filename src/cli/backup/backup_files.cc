@@ -173,7 +173,7 @@ Result<FoundBackup> find_backup(Disk& disk, const std::string& directory) {
     }
   }
   if (newest_moment(found) == 0)
-    return Status::invalid("no copy in " + directory + " is whole yet");
+    return Status::invalid("the backup in " + directory + " is not complete yet");
   return found;
 }
 
@@ -234,8 +234,9 @@ Result<std::vector<BackupPart>> parts_at(const FoundBackup& backup, int64_t mome
       if (has_it) chosen = &part;
     }
     if (chosen == nullptr) {
-      return Status::not_found("of shard " + std::to_string(shard) +
-                               " it does not have that moment");
+      return Status::not_found("the backup" +
+                               (shard == 0 ? "" : " of shard " + std::to_string(shard)) +
+                               " does not cover that time");
     }
     found.push_back(*chosen);
   }
@@ -260,7 +261,7 @@ Status verify_part(Disk& disk, const BackupPart& part) {
   if (wrong == nullptr) return read;
   const std::string lost = part.log() + " is damaged before byte " + std::to_string(wrong->bytes);
   if (wrong == part.points.data()) return Status::corrupt(lost);
-  return Status::corrupt(lost + ": restore takes what was there before, with --to \"" +
+  return Status::corrupt(lost + ": you can restore the data from before the damage with --to \"" +
                          moment_text((wrong - 1)->clock_ms) + "\"");
 }
 
@@ -345,7 +346,8 @@ Status BackupWriter::take_note(std::string_view line, size_t size) {
   Place noted{.at = {}, .clock_ms = 0, .whole = next_.whole, .newest = ends};
   if (!parse_position(line.substr(line.find(':') + 1, clock - line.find(':') - 1), &noted.at) ||
       parse_number(line.substr(clock + 1), &noted.clock_ms) != std::errc()) {
-    return Status::corrupt("a note is not understood: " + std::string(line));
+    return Status::corrupt("the backup's log has an annotation that cannot be read: " +
+                           std::string(line));
   }
   if (convert_ms_) noted.clock_ms = convert_ms_(noted.clock_ms);
   // The server's clock may have been set back.

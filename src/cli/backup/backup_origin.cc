@@ -122,7 +122,7 @@ Status check_origin(Disk& disk, const std::string& directory, const BackupOrigin
   if (known) return {};
   return Status::invalid(
       fmt::format("{} has the backup of {}, and {} is another server: name another directory. If "
-                  "it has taken the place of that one, remove {} first",
+                  "the new server has replaced the old one, remove {} first",
                   directory, words[0], origin.address, path));
 }
 

@@ -48,12 +48,13 @@ Status BulkSender::keep_order(bool flush) {
   if (!flush && keys.value().text.find("\ndb") != std::string::npos) {
     return Status::unavailable(
         "the server has keys, which the commands of an append-only file "
-        "would change: FLUSHALL first");
+        "would change: run FLUSHALL first");
   }
   const Result<RespValue> answer = first_->client.ask({"CLIENT", "IMPORT-SOURCE", "ON"});
   if (!answer.ok()) return answer.status();
   if (answer.value().error()) {
-    return Status::unavailable("an append-only file needs a single server: " + answer.value().text);
+    return Status::unavailable("an append-only file can be imported only into a single server: " +
+                               answer.value().text);
   }
   return flush ? first_->client.ask_ok({"FLUSHALL"}).status() : Status();
 }
@@ -96,7 +97,7 @@ Status BulkSender::select_at(Node& node) const {
   }
   if (!answer.ok() || !answer.value().error()) return answer.status();
   return Status::unavailable("database " + words[1] + ": " + answer.value().text +
-                             "; import --db takes one of them into database 0");
+                             "; import --db N loads one database into database 0");
 }
 
 BulkSender::Node*& BulkSender::owner_of(std::string_view key) {

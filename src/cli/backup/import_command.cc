@@ -115,11 +115,12 @@ bool Import::read_more() {
 
 // What people take for a file of Redis.
 Status what_else(std::string_view begin) {
-  if (begin.empty()) return Status::invalid("it is empty");
+  if (begin.empty()) return Status::invalid("the file is empty");
   if (begin.starts_with("\x1f\x8b") || begin.starts_with("\x28\xb5\x2f\xfd")) {
-    return Status::invalid("it is compressed: zcat or zstdcat it, and import -");
+    return Status::invalid(
+        "the file is compressed; pipe it through zcat or zstdcat into 'holdfast import -'");
   }
-  return Status::invalid("it is neither a dump nor an append-only file of Redis");
+  return Status::invalid("this is neither an RDB file nor an append-only file of Redis");
 }
 
 Status Import::run() {
@@ -164,7 +165,7 @@ Status Import::take_keys(bool last) {
     if (!found.ok()) return found.status();
     if (found.value() == RdbFile::Found::kEnd) return {};
     if (found.value() == RdbFile::Found::kNothing) {
-      if (!read_more()) return Status::corrupt("it ends too early: a part is missing");
+      if (!read_more()) return Status::corrupt("the file ends too early: a part of it is missing");
       continue;
     }
     Status taken;
@@ -177,7 +178,8 @@ Status Import::take_keys(bool last) {
 // Commands follow, or have come: they are about what the file says, and nothing else.
 Status Import::keep_order() {
   if (std::exchange(in_order_, true) || command_.check) return {};
-  if (command_.db >= 0) return Status::invalid("--db: an append-only file is taken as a whole");
+  if (command_.db >= 0)
+    return Status::invalid("--db works only with an RDB file, not with an append-only file");
   return sender_.keep_order(command_.flush);
 }
 
@@ -194,8 +196,8 @@ Status Import::take_commands(bool last) {
       continue;
     }
     if (!input.empty() && !input.starts_with('*') && !input.starts_with('#')) {
-      return Status::corrupt("what stands behind its first " + std::to_string(commands_) +
-                             " commands is none");
+      return Status::corrupt("after its first " + std::to_string(commands_) +
+                             " commands, the file has something that is not a command");
     }
     size_t end = 0;
     words.clear();
@@ -205,7 +207,8 @@ Status Import::take_commands(bool last) {
       parser.reset();
       if (read_more()) continue;
       cut_off_ = buffer_.size();
-      return last || cut_off_ == 0 ? Status() : Status::corrupt("it ends within a command");
+      return last || cut_off_ == 0 ? Status()
+                                   : Status::corrupt("the file ends in the middle of a command");
     }
     taken_ += end;
     if (++commands_ % 1024 == 0) tell_progress();
@@ -253,7 +256,7 @@ Status Import::take_key() {
   } else if (!in_order_ && key.expire_at_ms != 0 && key.expire_at_ms <= clock_.wall_ms()) {
     ++expired_;
   } else if (payload.size() > kMostCommandBytes) {
-    leave_out("larger than a command may be", key.name);
+    leave_out("too large to send in one command", key.name);
   } else {
     if (++keys_ % 1024 == 0) tell_progress();
     if (!command_.check) return put_key();
@@ -264,7 +267,7 @@ Status Import::take_key() {
 Status Import::put_key() {
   if (!key_.make(file_, command_.replace)) {
     return Status::corrupt("the value of " + quoted(file_.key().name, kQuotedBytes) +
-                           " is no string");
+                           " is not a valid string");
   }
   return sender_.add(command_.db >= 0 ? 0 : file_.key().db, key_.words);
 }
@@ -294,12 +297,12 @@ Status Import::answered(std::string_view key, const RespValue& answer) {
     // Each node of a cluster says so.
     if (libraries_there_.insert(text).second) {
       --libraries_;
-      leave_out("there already (--replace takes the file's)", library_of(text));
+      leave_out("already on the server (--replace overwrites)", library_of(text));
     }
     return {};
   }
   if (not_set || text.starts_with("BUSYKEY")) {
-    leave_out("there already (--replace takes the file's)", key);
+    leave_out("already on the server (--replace overwrites)", key);
   } else if (text.starts_with("ERR Bad data format")) {
     leave_out(
         "damaged, or in a form that this server does not read (for Valkey, see export "
@@ -335,10 +338,11 @@ void Import::tell_progress() {
 void Import::print() const {
   if (command_.check) say("{} keys can be imported", keys_);
   if (!command_.check) say("imported {} keys in {:.1f} s", keys_, seconds());
-  if (libraries_ > 0) say("libraries of functions: {}", libraries_);
-  if (commands_ > 0) say("{} commands behind that", commands_);
-  if (cut_off_ > 0) say("left out {} bytes at the end: no whole command", cut_off_);
-  if (expired_ > 0) say("{} had expired", expired_);
+  if (libraries_ > 0) say("function libraries: {}", libraries_);
+  if (commands_ > 0)
+    say("{} {} commands of the append-only log", command_.check ? "read" : "replayed", commands_);
+  if (cut_off_ > 0) say("left out {} bytes at the end: they are an incomplete command", cut_off_);
+  if (expired_ > 0) say("skipped {} keys that had expired", expired_);
   for (const auto& [why, keys] : left_out_) {
     say("{} left out, {}: {}{}", keys.count, why, fmt::join(keys.some, " "),
         keys.count > keys.some.size() ? " ..." : "");
@@ -350,8 +354,7 @@ void Import::print() const {
 ExitCode run_import(const ImportCommand& given) {
   ImportCommand command = given;
   if (!command.moment.empty() && !parse_moment(command.moment, &command.to_ms)) {
-    return fail(ExitCode::kUsage,
-                "--to: not a time, as \"2026-12-20 07:30:00\" is: " + command.moment);
+    return fail(ExitCode::kUsage, not_a_time(command.moment));
   }
   Import import(command);
   const Status done = import.run();

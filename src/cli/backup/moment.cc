@@ -80,6 +80,10 @@ bool parse_moment(std::string_view text, int64_t* ms) {
   return *ms > 0;
 }
 
+std::string not_a_time(std::string_view text) {
+  return fmt::format("--to: \"{}\" is not a time; write it as in \"2026-12-20 07:30:00\"", text);
+}
+
 std::string moment_text(int64_t ms) {
   const std::tm time = fmt::localtime(static_cast<std::time_t>(ms / kMsPerSecond));
   const int64_t east = time.tm_gmtoff / 60;

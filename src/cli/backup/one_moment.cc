@@ -43,7 +43,8 @@ Result<std::map<ShardId, Seq>> read_commits(const Primaries& primaries,
   for (size_t i = 0; i < shards.size(); ++i) {
     const RespValue& info = answers.value()[i];
     if (info.field("accepting").number == 0) {
-      return Status::unavailable("shard " + std::to_string(shards[i].shard) + " takes no writes");
+      return Status::unavailable("shard " + std::to_string(shards[i].shard) +
+                                 " is not accepting writes");
     }
     commits[shards[i].shard] = static_cast<Seq>(info.field("commit").number);
   }

@@ -110,7 +110,7 @@ Status RestoreTarget::make(const std::string& line) {
   std::vector<std::string_view> words;
   std::deque<std::string> storage;
   if (!split_inline(line, &words, &storage) || words.size() != kWords || words[0] != "feed") {
-    return Status::not_found("backups do not hold it");
+    return Status::not_found("backups do not include WAL devices or volumes");
   }
   const std::vector<std::string> given(words.begin(), words.end());
   for (const auto& primary : primaries_) {
@@ -161,7 +161,7 @@ Status Restore::choose() {
   if (!all.ok()) return all.status();
   moment_ms_ = newest_moment(all.value());
   if (!command_.moment.empty() && !parse_moment(command_.moment, &moment_ms_)) {
-    return Status::invalid("--to: not a time, as \"2026-12-20 07:30:00\" is: " + command_.moment);
+    return Status::invalid(not_a_time(command_.moment));
   }
   if (command_.entry != 0) {
     std::vector<BackupPart>& parts = all.value().parts;
@@ -169,16 +169,20 @@ Status Restore::choose() {
       return part.points.front().at.seq > command_.entry ||
              part.points.back().at.seq < command_.entry;
     });
-    if (parts.empty()) return Status::not_found("it does not have that entry");
+    if (parts.empty())
+      return Status::not_found(
+          fmt::format("--entry: the backup does not include entry {}", command_.entry));
     if (parts.front().shard != parts.back().shard) {
-      return Status::invalid("--entry: there are several shards, each with a log of its own: --to");
+      return Status::invalid(
+          "--entry: the backup has several shards, which number their entries separately; use "
+          "--to");
     }
     parts_ = {parts.back()};
   } else {
     Result<std::vector<BackupPart>> found = parts_at(all.value(), moment_ms_);
     if (!found.ok()) {
-      return Status::not_found(found.status().message() + ": " + moment_text(moment_ms_) +
-                               "; it begins at " +
+      return Status::not_found(found.status().message() + " (" + moment_text(moment_ms_) +
+                               "); it begins at " +
                                moment_text(all.value().parts.front().points.front().clock_ms) +
                                " and ends at " + moment_text(newest_moment(all.value())));
     }
@@ -201,8 +205,8 @@ Status Restore::choose_shared() {
   if (!command_.shared) return {};
   if (!found.ok() || found.value()) return found.status();
   return Status::invalid(
-      "--shared: this backup has no users and settings: it is of an older version, or its user "
-      "could not run SHARE LIST");
+      "--shared: this backup has no users and settings: an older version made it, or the user "
+      "who made it was not allowed to run SHARE LIST");
 }
 
 ImportCommand Restore::import_of(const BackupPart& part, const ServerChoice& into) const {
@@ -232,8 +236,8 @@ Result<ExitCode> Restore::restore(const ServerChoice& into) {
     if (!keys.ok()) return keys.status();
     if (keys.value() > target.streams().size()) {
       return Status::unavailable(
-          "the server has keys: --exact deletes them first, --replace keeps those that the backup "
-          "does not have");
+          "the server already has keys: use --exact to delete them first, or --replace to "
+          "overwrite only those that are in the backup");
     }
   }
   const Result<ExitCode> done = alone && !feeds
@@ -297,7 +301,7 @@ Result<ExitCode> Restore::restore_keys(const ServerChoice& into, RestoreTarget& 
 Result<ExitCode> Restore::finish(RestoreTarget& target, ExitCode worst) {
   const int64_t moment_ms = restored_ms();
   for (const auto& [db, stream] : target.streams()) {
-    if (!merges()) say("a feed goes on in its stream: {}", stream);
+    if (!merges()) say("not restored, because a feed writes to this stream: {}", stream);
   }
   for (const std::string& line : besides_at(disk_, command_.directory, moment_ms)) {
     const Status made = target.make(line);
@@ -313,7 +317,7 @@ Result<ExitCode> Restore::finish(RestoreTarget& target, ExitCode worst) {
     for (const std::string& line : refused.value()) say("left out: {}", line);
     if (!refused.value().empty()) worst = std::max(worst, ExitCode::kUnhealthy);
   } else if (users + settings > 0) {
-    say("not restored without --shared: users: {}, settings: {}", users, settings);
+    say("not restored without --shared: {} users and {} settings", users, settings);
   }
   if (command_.entry == 0) say("restored as of {}", moment_text(moment_ms));
   return worst;

@@ -56,7 +56,7 @@ Status ShardBackup::give_up_if_due(const Status& status) const {
   if (work_.patient || status.code() != Code::kUnavailable) return status;
   const int64_t silent_ns = RealClock().mono_ns() - heard_ns_;
   if (silent_ns < kGivesUpNs && copies_ < kMostCopies) return status;
-  return Status::not_found("given up: " + status.message());
+  return Status::not_found("gave up after repeated failures: " + status.message());
 }
 
 void ShardBackup::run() {
@@ -145,11 +145,14 @@ Status ShardBackup::greet(RespClient& client) {
     }
     if (text.starts_with("CONTINUE")) return {};
     if (text.starts_with("FULLRESYNC")) {
-      if (has_part) return Status::not_found("the server's log does not reach back to it any more");
+      if (has_part)
+        return Status::not_found(
+            "the server no longer has the writes that follow the end of the backup");
       return take_copy(client);
     }
   }
-  return Status::invalid("the server is none that can be followed");
+  return Status::invalid(
+      "this server cannot be backed up: it does not send a copy as Holdfast does");
 }
 
 Status ShardBackup::take_copy(RespClient& client) {

@@ -27,9 +27,9 @@ TEST_CASE("manifest: the base first, then the increments; what is history is lef
 }
 
 TEST_CASE("manifest: what is none is refused") {
-  CHECK(names("") == "its manifest names no file");
-  CHECK(names("file ../../x seq 1 type b\n").starts_with("its manifest has a line that is not"));
-  CHECK(names("port 6379\n").starts_with("its manifest has a line that is not understood: port"));
+  CHECK(names("") == "the manifest names no file");
+  CHECK(names("file ../../x seq 1 type b\n").starts_with("the manifest has a line that cannot"));
+  CHECK(names("port 6379\n").starts_with("the manifest has a line that cannot be read: port"));
 }
 
 }  // namespace holdfast::aof_files_test
