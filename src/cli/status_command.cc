@@ -6,14 +6,17 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <sstream>
 
 #include "base/net/net.h"
 #include "base/text/escape.h"
 #include "base/text/json_writer.h"
+#include "cli/group_status.h"
 #include "node/dashboard/cluster_status.h"
 #include "node/exit_codes.h"
 #include "node/info_reply.h"
 #include "resp/protocol/resp_client.h"
+#include "server/metrics/remedies.h"
 
 namespace holdfast {
 namespace {
@@ -32,17 +35,46 @@ bool is_figure(std::string_view name, std::string_view value) {
          (point == 1 || value[0] != '0');
 }
 
-// A gateway of its own hears only the primary of a group, and the other members may know more.
-void ask_group_behind(std::string_view info, const Credentials& credentials,
-                      std::vector<std::string>* problems, std::vector<std::string>* notes) {
+// Connects to the node to which a gateway forwards. False: `info` is not a gateway's.
+bool connect_behind_gateway(std::string_view info, RespClient& node) {
   constexpr std::string_view kAddress = "address=";
   const std::string_view row = info_field(info, "gateway_node0");
-  if (!row.starts_with(kAddress)) return;
+  if (!row.starts_with(kAddress)) return false;
   const Result<Address> at = Address::parse(row.substr(0, row.find(',')).substr(kAddress.size()));
-  RespClient primary(credentials);
-  if (at.ok() && primary.connect(at.value().host, at.value().port).ok()) {
-    ask_group(primary, problems, notes);
+  return at.ok() && node.connect(at.value()).ok();
+}
+
+// Empty unless the server replicates another one by REPLICAOF.
+std::string source_line(std::string_view info) {
+  if (info_field(info, "master_sync_left_out").empty()) return {};
+  const std::string_view lag = info_field(info, "master_lag_seconds");
+  const bool copies = info_field(info, "master_sync_in_progress") == "1";
+  return fmt::format(
+      "source    host {}, port {}, link {}, seconds behind {}{}\n", info_field(info, "master_host"),
+      info_field(info, "master_port"), info_field(info, "master_link_status"),
+      lag.empty() || lag == "-1" ? "unknown" : lag, copies ? ", a full copy is under way" : "");
+}
+
+// A server of several processes is a cluster inside, which its user need not know.
+bool has_several_processes(RespClient& server) {
+  const Result<RespValue> told = server.ask_ok({"CONFIG", "GET", "machine.processes"});
+  return told.ok() && told.value().elements.size() == 2 && told.value().elements[1].text != "1";
+}
+
+std::string with_remedies(const std::vector<std::string>& problems, bool colours) {
+  constexpr size_t kColumns = 100;
+  std::string out = problems.empty() ? format_problems({}, colours) : "";
+  for (const std::string& problem : problems) {
+    out += format_problems({problem}, colours);
+    std::string line = "  ->";
+    std::istringstream words{std::string(remedy_for(problem))};
+    for (std::string word; words >> word;) {
+      if (line.size() + word.size() >= kColumns) out += std::exchange(line, "    ") + "\n";
+      line.append(" ").append(word);
+    }
+    out += line + "\n";
   }
+  return out;
 }
 
 }  // namespace
@@ -63,12 +95,7 @@ std::string format_status(std::string_view info) {
                    {"role", "role"},
                    {"process_id", "pid"},
                    {"uptime_in_seconds", "up seconds"}});
-  if (!info_field(info, "master_sync_left_out").empty()) {  // It follows another server.
-    topic("source", {{"master_host", "host"},
-                     {"master_port", "port"},
-                     {"master_link_status", "link"},
-                     {"master_lag_seconds", "seconds behind"}});
-  }
+  out += source_line(info);
   topic("clients", {{"connected_clients", "connected"},
                     {"blocked_clients", "blocked"},
                     {"maxclients", "at most"},
@@ -125,9 +152,14 @@ int run_status(const StatusCommand& command) {
   const std::string& text = info.value().text;
   std::vector<std::string> notes;
   if (cluster.ok()) notes = cluster.value().notes;
+  std::optional<GroupStatus> group;
   if (cluster.status().code() == Code::kNotFound) {
     ask_group(client, &problems, &notes);
-    if (problems.empty()) ask_group_behind(text, client.credentials(), &problems, &notes);
+    // A gateway of its own hears only the primary of a group, and the other members may know more.
+    RespClient behind(client.credentials());
+    const bool is_gateway = connect_behind_gateway(text, behind);
+    if (is_gateway && problems.empty()) ask_group(behind, &problems, &notes);
+    group = ask_group_status(is_gateway ? behind : client);
   } else if (!cluster.ok()) {
     problems.push_back("the cluster does not say how it is: " + cluster.status().message());
   } else {
@@ -147,15 +179,25 @@ int run_status(const StatusCommand& command) {
     };
     std::string out = "{\"server\":" + info_json(text, false) +
                       ",\"info\":" + info_json(text, true) + ",\"problems\":" + list(problems);
+    std::vector<std::string> remedies;
+    for (const std::string& problem : problems) remedies.emplace_back(remedy_for(problem));
+    if (!remedies.empty()) out += ",\"remedies\":" + list(remedies);
+    if (group) out += ",\"group\":" + group_json(*group);
     if (!notes.empty()) out += ",\"notes\":" + list(notes);
     if (cluster.ok()) out += ",\"cluster\":" + cluster_json(cluster.value());
     std::printf("%s}\n", out.c_str());
   } else {
     const bool colours = ::isatty(STDOUT_FILENO) != 0;
-    if (cluster.ok()) std::fputs((format_cluster(cluster.value(), colours) + "\n").c_str(), stdout);
-    std::string out = format_status(text) + "\n";
+    std::string out = group ? format_group(*group) + "\n" : "";
+    if (cluster.ok() && !has_several_processes(client)) {
+      out += format_cluster(cluster.value(), colours) + "\n";
+    }
+    out += format_status(text);
+    // Of a standby group, only the primary is connected to the source.
+    if (group && source_line(text).empty()) out += source_line(group->primary_info);
+    out += "\n";
     for (const std::string& note : notes) out += note + "\n";
-    std::fputs((out + format_problems(problems, colours)).c_str(), stdout);
+    std::fputs((out + with_remedies(problems, colours)).c_str(), stdout);
   }
   return static_cast<int>(problems.empty() ? ExitCode::kOk : ExitCode::kUnhealthy);
 }

@@ -1,5 +1,5 @@
 // `holdfast status`: asks a running server for INFO and prints the lines a person wants first; of a
-// cluster, its nodes and shards too.
+// group its members too, and of a cluster its nodes and shards.
 #pragma once
 
 #include <string>

@@ -100,7 +100,7 @@ def stop_while_loading(server, name):
 
 def test_a_process_that_loads_is_not_ready_and_takes_no_clients():
     http = free_ports(1)[0]
-    with machine(2, f"http.port={http}") as server:
+    with machine(2, f"http.port={http}", "log.level=debug") as server:
         check_equal(get(http, "/ready"), (200, "ready\n"))
         nodes = redis.RedisCluster(host="127.0.0.1", port=server.port)
         first = next(line for line in server.log().splitlines()
@@ -146,7 +146,8 @@ def test_it_is_one_server():
         direct = redis.RedisCluster(host="127.0.0.1", port=server.port)
         check_equal(len(direct.get_primaries()), 4, "nodes")
         check_equal([direct.get(key).decode() for key in KEYS], KEYS)
-        run(BINARY, "status", "--port", server.port)
+        told = run(BINARY, "status", "--port", server.port)
+        check("all is well" in told and "shard" not in told and "epoch" not in told, told)
         run(BINARY, "backup", server.directory / "backup", "--port", server.port)
 
         code, error = refusal(None, 4, f"resp.port={server.port}")

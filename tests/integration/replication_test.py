@@ -4,8 +4,10 @@ an acknowledged write, catches up by the log and by a snapshot, and changes its 
 HOLDFAST_FAILOVERS: how often the primary is killed (5).
 """
 import contextlib
+import json
 import os
 import pathlib
+import re
 import shutil
 import signal
 import subprocess
@@ -383,6 +385,37 @@ def test_plain_clients_reach_the_primary_through_any_member():
             return done.returncode == 1 and "there is no primary" in done.stdout
 
         wait_for("status says so", told)
+
+
+def test_status_shows_the_members_and_what_to_do():
+    with Group("engine.wal_bytes=4mb", "checkpoint.log_bytes=1mb", gateway_ports=True) as group:
+        def status(port, *flags):
+            return harness.run(BINARY, "status", "--port", port, *flags, expect=None)
+
+        def shows(port, node, role, behind):
+            row = rf"^ +{node}  {role} +127.0.0.1:{group.ports[node]} +{behind} "
+            return re.search(row, status(port), re.M)
+
+        def shows_roles(port):
+            primary = group.find_primary()
+            return f"members 3, primary node {primary}\n" in status(port) and all(
+                shows(port, n, "primary" if n == primary else "replica", 0) for n in group.ports)
+        for port in *group.ports.values(), group.gateways[1]:
+            wait_for("the rows", lambda p=port: shows_roles(p))
+        primary = wait_for("a primary", group.find_primary)
+        stays, goes = (n for n in group.ports if n != primary)
+        before = group.shard(primary)["epoch"]
+        group.kill(goes)
+        wait_for("a write", lambda: group.ask(group.find_primary() or primary, "SET", "k", "v"))
+        # A primary that was elected since then does not know how far that member is.
+        wait_for("its lag", lambda: shows(
+            group.ports[stays], goes, "down",
+            "[1-9][0-9]*" if group.shard(stays)["epoch"] == before else "(-|[0-9]+)"))
+        told = status(group.ports[stays])
+        check(re.search(r"is not reached.*\n  -> Start that node, or", told), told)
+        told = json.loads(status(group.ports[stays], "--json"))
+        check_equal((len(told["group"]["members"]), len(told["remedies"])),
+                    (3, len(told["problems"])))
 
 
 if __name__ == "__main__":

@@ -1,0 +1,96 @@
+// See group_status.h.
+#include "cli/group_status.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "base/text/json_writer.h"
+#include "node/dashboard/cluster_status.h"
+
+namespace holdfast {
+namespace {
+
+GroupStatus group_of(const RespValue& shard_info) {
+  GroupStatus group;
+  const bool leads = shard_info.field("role").text == "primary";
+  for (const RespValue& member : shard_info.field("members").elements) {
+    GroupStatus::Row& row = group.members.emplace_back();
+    row.node = member.field("node").number;
+    row.address = member.field("address").text;
+    if (member.field("connected").number == 0) {
+      row.role = "down";
+    } else if (row.node == shard_info.field("leader").number) {
+      row.role = "primary";
+      group.primary = row.node;
+    } else {
+      row.role = member.field("kind").text == "voter" ? "replica" : "learner";
+    }
+    if (!leads) continue;
+    row.silent_ms = member.field("heard_ms").number;
+    const int64_t durable = member.field("durable").number;
+    if (durable > 0) row.behind = std::max<int64_t>(0, shard_info.field("commit").number - durable);
+  }
+  std::ranges::sort(group.members, {}, &GroupStatus::Row::node);
+  return group;
+}
+
+}  // namespace
+
+std::optional<GroupStatus> ask_group_status(RespClient& member) {
+  const Result<RespValue> mode = member.ask_ok({"CONFIG", "GET", "cluster.replication"});
+  if (!mode.ok() || mode.value().field("cluster.replication").text != "raft") return std::nullopt;
+  const Result<RespValue> own = member.ask_ok({"SHARD", "INFO"});
+  if (!own.ok() || own.value().field("members").elements.empty()) return std::nullopt;
+  const GroupStatus seen = group_of(own.value());
+  const RespValue* leader = listed_member(own.value(), seen.primary);
+  if (leader == nullptr) return seen;
+  const Result<Address> address = Address::parse(leader->field("address").text);
+  RespClient other(member.credentials());
+  const bool is_self = seen.primary == own.value().field("node").number;
+  if (!is_self && !(address.ok() && other.connect(address.value()).ok())) return seen;
+  RespClient& primary = is_self ? member : other;
+  const Result<RespValue> shard = primary.ask_ok({"SHARD", "INFO"});
+  const Result<RespValue> info = primary.ask_ok({"INFO", "replication"});
+  if (!shard.ok() || !info.ok()) return seen;
+  GroupStatus group = group_of(shard.value());
+  group.primary_info = info.value().text;
+  return group;
+}
+
+std::string format_group(const GroupStatus& group) {
+  constexpr std::string_view kRow = "{:>5}  {:<9} {:<22} {:>14} {:>10}\n";
+  const auto figure = [](int64_t number) { return number < 0 ? "-" : std::to_string(number); };
+  std::string out =
+      fmt::format("group     members {}, primary {}\n\n", group.members.size(),
+                  group.primary == 0 ? "none" : "node " + std::to_string(group.primary));
+  out += fmt::format(kRow, "node", "role", "address", "entries behind", "silent ms");
+  for (const GroupStatus::Row& row : group.members) {
+    out += fmt::format(kRow, row.node, row.role, row.address, figure(row.behind),
+                       figure(row.silent_ms));
+  }
+  return out;
+}
+
+std::string group_json(const GroupStatus& group) {
+  JsonWriter json;
+  const auto figure = [&json](std::string_view name, int64_t number) {
+    if (number < 0) return json.at(name).null();
+    json.field(name, number);
+  };
+  json.object([&] {
+    figure("primary", group.primary == 0 ? -1 : group.primary);
+    json.at("members").list(group.members, [&](const GroupStatus::Row& row) {
+      json.object([&] {
+        json.field("node", row.node);
+        json.field("role", row.role);
+        json.field("address", row.address);
+        figure("behind", row.behind);
+        figure("silent_ms", row.silent_ms);
+      });
+    });
+  });
+  return json.take();
+}
+
+}  // namespace holdfast
