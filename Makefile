@@ -22,10 +22,10 @@ LDFLAGS := -pthread $(shell command -v mold >/dev/null 2>&1 && echo -fuse-ld=mol
 # Lua as C++: its errors are exceptions, so destructors run. Its libraries are C and call it by name.
 # Some of cjson's calls go by src/script/lua_cjson.cc first.
 LUA := -Wl,--wrap=strbuf_resize,--wrap=lua_checkstack,--wrap=lua_createtable -l:liblua5.1-cjson.a -l:liblua5.1-bitop.a -l:liblua5.1-c++.a
-LIBS := $(LUA) -levent -levent_pthreads -lssl -lcrypto -lrocksdb -lyaml-cpp -lfmt -lisal -luring -llz4 -lxxhash
+LIBS := $(LUA) -levent -levent_pthreads -lssl -lcrypto -lrocksdb -lyaml-cpp -lfmt -lisal -luring -llz4 -lxxhash -ledit
 STATIC_LDFLAGS := -pthread -static-pie -Wl,--gc-sections --sysroot=$(SYSROOT) -B$(SYSROOT)/usr/lib/$(TRIPLET)
 # Archives do not name the libraries that they need.
-STATIC_LIBS := -lgflags -lsnappy -lbz2 -lz -lzstd
+STATIC_LIBS := -lgflags -lsnappy -lbz2 -lz -lzstd -ltinfo -lbsd
 
 # Results must not depend on the processor: char is signed, and a * b + c is rounded twice, as on x86-64.
 ifeq ($(ARCH),arm64)
@@ -352,7 +352,7 @@ tsan-network: tsan-network-build ## the tests of sockets, TLS and the server und
 	@scripts/tsan_network.sh build/quick-tsan
 
 cluster: build-all ## start a local cluster (3 coordinators, 3 storage nodes, a gateway), and say how to use it
-	@scripts/cluster.sh start
+	@build/holdfast cluster start
 
 lint: tidy ## the house lint; format, lint and types of all files, or of those changed since BASE
 	@scripts/lint.sh $(BASE)

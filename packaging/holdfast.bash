@@ -17,7 +17,13 @@ _holdfast() {
   local access='--host --port --user --tls --cacert --cert --key'
   local settings='--port --dir --password --set'
   local source='--source-user --source-tls --source-cacert --source-cert --source-key'
+  local commands='cli cluster demo check health status reference version help inspect verify rescue rebalance remove import cut-over compare backup restore export'
   case $command in
+    cli) words="$access --socket --pass --askpass --db --resp3 --stdin --fail --raw --no-raw --help" ;;
+    cluster)
+      words='--dir --base-port --coordinators --storage --gateways --shards --replicas --set --program --help'
+      [ "$COMP_CWORD" -gt 2 ] || words+=' start stop status kill restart grow logs' ;;
+    help) words="$commands --help" ;;
     status) words="$access --json --help" ;;
     rebalance) words="--dry-run --plan --wait $access --help" ;;
     remove) words="--forget --wait $access --help" ;;
@@ -34,7 +40,7 @@ _holdfast() {
     verify | rescue | version) words=--help ;;
     *) words="$settings --empty --help --version" ;;
   esac
-  [ "$COMP_CWORD" -gt 1 ] || words+=' demo check health status reference version inspect verify rescue rebalance remove import cut-over compare backup restore export'
+  [ "$COMP_CWORD" -gt 1 ] || words+=" $commands"
   compopt -o default
   mapfile -t COMPREPLY < <(compgen -W "$words" -- "$word")
 }

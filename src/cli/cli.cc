@@ -13,6 +13,7 @@
 #include "base/io/real_disk.h"
 #include "base/net/net.h"
 #include "base/version.h"
+#include "cli/cluster/local_layout.h"
 #include "gateway/gateway_info.h"
 #include "node/config/config.h"
 #include "node/config/typed.h"
@@ -26,13 +27,15 @@ constexpr const char* kAbout =
     "Holdfast, a durable key-value server that speaks the Redis protocol.\n";
 
 constexpr const char* kFooter =
-    "\nExamples:\n"
+    "Examples:\n"
     "  holdfast                                      serve on 127.0.0.1:6380, data in ./data\n"
+    "  holdfast cli set greeting hello               send it a command\n"
     "  holdfast --port 6381 --dir other              start a second server\n"
     "  holdfast holdfast.yaml --set log.level=debug  use a file, and override one option\n"
     "  holdfast check /etc/redis/redis.conf          show the settings that a file gives\n"
     "  holdfast status --port 6381                   report on a running server\n"
     "  holdfast reference                            describe every option\n"
+    "  holdfast help backup                          describe one command\n"
     "\nEnvironment: HOLDFAST_RESP_PORT sets the option resp.port, and so on for every option.\n"
     "HOLDFAST_RESP_PASSWORD_FILE reads the value from a file. The environment overrides the\n"
     "configuration file, and the command line overrides both.\n"
@@ -46,8 +49,13 @@ std::string version_text() {
          std::string(kRedisVersion) + "), revision " + std::string(revision()) + "\n";
 }
 
-RefuseCommand usage(const std::string& message) {
-  return {static_cast<int>(ExitCode::kUsage), message + "; 'holdfast --help' shows the usage"};
+// `app` has parsed the command line, perhaps only in part.
+RefuseCommand usage(const CLI::App& app, const std::string& message) {
+  const auto& given = app.get_subcommands();
+  const bool general = given.empty() || given.front()->get_name() == "help";
+  const std::string help = general ? "--help" : "help " + given.front()->get_name();
+  return {static_cast<int>(ExitCode::kUsage),
+          message + "; 'holdfast " + help + "' shows the usage"};
 }
 
 // What the parser fills.
@@ -65,7 +73,29 @@ struct Parsed {
   BackupCommand backup;
   RestoreCommand restore;
   DemoCommand demo;
+  ClientCommand client;
+  LocalClusterCommand cluster;
+  std::string topic;  // of `help`
   bool man = false, metrics = false, commands = false;
+};
+
+// Shows an option's value by its name alone, without the parser's types and checks.
+class PlainHelp : public CLI::Formatter {
+ public:
+  PlainHelp() {
+    label("Positionals", "Arguments");
+    label("SUBCOMMAND", "COMMAND");
+  }
+  std::string make_option_opts(const CLI::Option* option) const override {
+    if (option->get_positional() || option->get_items_expected_max() == 0) return {};
+    const std::string type = option->get_type_name();
+    return " " + type.substr(0, type.find(':'));
+  }
+  std::string make_option_desc(const CLI::Option* option) const override {
+    const std::string value = option->get_default_str();
+    const bool shown = !value.empty() && option->get_items_expected_max() > 0;
+    return option->get_description() + (shown ? " (default: " + value + ")" : "");
+  }
 };
 
 // Where no shell has replaced them: in a unit of systemd, in quotes, behind "=".
@@ -103,7 +133,7 @@ void add_configuration(CLI::App& app, RunCommand& out) {
   };
   add_short_form("--port", "PORT", "Port for clients (default: 6380)");
   add_short_form("--dir", "DIR", "Data directory (default: ./data)");
-  add_short_form("--password", "TEXT", "Password that clients must give (default: none)");
+  add_short_form("--password", "PASSWORD", "Password that clients must give (default: none)");
 }
 
 // As people copy it from elsewhere: "redis://HOST", "HOST:PORT", "HOST/0".
@@ -116,20 +146,114 @@ std::string host_mistake(const std::string& text) {
 void add_access(CLI::App& app, ServerChoice& out) {
   const std::string prefix = out.source ? "--source-" : "--";
   const std::string there = out.source ? " to the other server" : "";
-  app.add_option(prefix + "user", out.user, "Log in" + there + " as this user");
+  app.add_option(prefix + "user", out.user, "Log in" + there + " as this user")->type_name("NAME");
   app.add_flag(prefix + "tls", out.tls, "Connect" + there + " with TLS");
   app.add_option(prefix + "cacert", out.ca_file, "Use TLS, and trust the authorities in this file")
+      ->type_name("FILE")
       ->transform(is_path());
   app.add_option(prefix + "cert", out.cert_file, "Use TLS, and present this client certificate")
+      ->type_name("FILE")
       ->transform(is_path());
   app.add_option(prefix + "key", out.key_file, "The certificate's key, if it is in a separate file")
+      ->type_name("FILE")
       ->transform(is_path());
 }
 
 void add_server(CLI::App& app, const std::string& about, ServerChoice& out) {
-  app.add_option("--host", out.host, about)->capture_default_str()->check(host_mistake);
-  app.add_option("--port", out.port, "The server's port")->capture_default_str();
+  const bool has_letters = app.get_name() == "cli";  // elsewhere, -h asks for help
+  app.add_option(has_letters ? "-h,--host" : "--host", out.host, about)
+      ->type_name("HOST")
+      ->capture_default_str()
+      ->check(host_mistake);
+  app.add_option(has_letters ? "-p,--port" : "--port", out.port, "The server's port")
+      ->type_name("PORT")
+      ->capture_default_str();
   add_access(app, out);
+}
+
+void describe_client(CLI::App& app, ClientCommand& out) {
+  CLI::App* cli = app.add_subcommand("cli", "Send commands to a server, or open a prompt");
+  cli->set_help_flag("--help", "Print this help");
+  // This is only for the help. The words themselves bypass the parser: see own_arguments().
+  cli->add_option("WORDS", out.words, "A command and its arguments, after all options");
+  add_server(*cli, "The server's host", out.server);
+  cli->add_option("-s,--socket", out.socket, "Connect to this unix socket instead")
+      ->type_name("PATH")
+      ->transform(is_path());
+  cli->add_option("-a,--pass", out.server.password, "The password; HOLDFAST_PASSWORD is safer")
+      ->type_name("PASSWORD");
+  cli->add_flag("--askpass", out.ask_password, "Ask for the password");
+  cli->add_option("-n,--db", out.db, "Use this database")->type_name("N");
+  cli->add_flag("-3,--resp3", out.resp3, "Speak RESP3");
+  cli->add_flag("-x,--stdin", out.last_from_input, "Read the last argument from standard input");
+  cli->add_flag("-e,--fail", out.stop_at_error, "Stop at an error reply, with exit code 1");
+  CLI::Option* raw = cli->add_flag("--raw", out.raw, "Print bare replies, as in a pipe");
+  cli->add_flag("--no-raw", out.formatted, "Print types and quotes, as at a terminal")
+      ->excludes(raw);
+  cli->add_flag("-c,--no-auth-warning")->group("");  // redis-cli needs them to behave as this does
+  cli->footer(
+      "Without a command, it reads commands from standard input, one to a line. At a terminal\n"
+      "it shows a prompt, with history and completion. It follows a cluster's redirections.\n"
+      "Exit code 1: the connection failed, or with -e, a reply was an error.\n"
+      "\nExamples:\n"
+      "  holdfast cli set greeting \"hello world\"\n"
+      "  holdfast cli -p 7380 subscribe news\n"
+      "  holdfast cli -x set picture < picture.png\n");
+}
+
+void describe_cluster(CLI::App& app, LocalClusterCommand& out) {
+  CLI::App* cluster = app.add_subcommand("cluster", "Run a cluster on this machine, to try it out");
+  cluster->option_defaults()->take_last();
+  cluster->add_option("ACTION", out.verb, "One of the actions below")
+      ->required()
+      ->check([](const std::string& word) {
+        constexpr std::string_view kActions[] = {"start",   "stop", "status", "kill",
+                                                 "restart", "grow", "logs"};
+        return std::ranges::count(kActions, word) > 0 ? "" : "there is no action '" + word + "'";
+      });
+  cluster->add_option("NODE", out.argument, "A name such as s1, c1 or g1, or a number such as 11");
+  cluster->add_option("--dir", out.directory, "The cluster's directory")
+      ->type_name("DIR")
+      ->capture_default_str()
+      ->transform(is_path())
+      ->check(is_given);
+  const auto add_size = [&](const char* flag, const std::string& name, int usual,
+                            const char* about) {
+    const auto add = [&out, name](const std::string& value) {
+      out.layout.push_back(name + "=" + value);
+    };
+    cluster->add_option_function<std::string>(flag, add, about)
+        ->type_name("N")
+        ->default_str(std::to_string(usual));
+  };
+  const LocalLayout usual;
+  add_size("--base-port", "base", usual.base, "The first gateway's port; the others are above it");
+  add_size("--coordinators", "coordinators", usual.coordinators,
+           "How many; with 0, the storage nodes are a group");
+  add_size("--storage", "storage", usual.storage, "How many storage nodes");
+  add_size("--gateways", "gateways", usual.gateways, "How many gateways");
+  add_size("--shards", "shards", usual.shards, "How many shards divide the keys");
+  add_size("--replicas", "replicas", 3, "How many copies each shard has");
+  cluster->add_option("--set", out.settings, "Set an option on every node")
+      ->type_name("KEY=VALUE")
+      ->allow_extra_args(false)
+      ->take_all();
+  cluster
+      ->add_option("--program", out.program,
+                   "Start the nodes with this holdfast, such as an older one")
+      ->type_name("FILE")
+      ->transform(is_path());
+  cluster->add_option("--called", out.called)->group("");
+  cluster->footer(
+      "Actions:\n"
+      "  start             Start the nodes in the background, and wait until they serve\n"
+      "  stop              Stop all nodes; their data stays\n"
+      "  status            List the nodes and the shards\n"
+      "  kill NODE         Kill a node with SIGKILL\n"
+      "  restart NODE|all  Restart a node as soon as the others can do without it, or all in turn\n"
+      "  grow N            Add N storage nodes; 'holdfast rebalance' gives them data\n"
+      "  logs NODE         Print a node's log\n"
+      "\nA directory keeps the ports, nodes and settings with which its cluster was started.\n");
 }
 
 // The commands for a server that follows a Redis.
@@ -176,15 +300,18 @@ void describe_backup(CLI::App& app, Parsed& out) {
       ->add_option("--rate", out.backup.bytes_per_second,
                    "Read at most this much per shard and second, such as 64mb")
       ->transform(CLI::AsSizeValue(false))
+      ->type_name("SIZE")
       ->check(has_unit);
   backup
       ->add_option("--renew", out.backup.renew_s, "With --follow: start a new full copy this often")
+      ->type_name("DURATION")
       ->transform(duration)
       ->check(CLI::Range(int64_t{1}, kLongest))
       ->default_str("1d");
   backup
       ->add_option("--prune", out.backup.keep_s,
                    "Delete what is needed only to restore moments older than this, such as 7d")
+      ->type_name("DURATION")
       ->transform(duration)
       ->check(CLI::Range(int64_t{0}, kLongest));
   backup->footer(
@@ -194,10 +321,14 @@ void describe_backup(CLI::App& app, Parsed& out) {
   CLI::App* to_file = app.add_subcommand("export", "Convert a backup to an RDB file");
   for (CLI::App* command : {restore, to_file}) {
     add_path(*command, "DIR", out.restore.directory, "The backup directory");
-    command->add_option("--to", out.restore.moment,
-                        "Use the data as of this time, such as \"2026-12-20 07:30:00\"");
-    command->add_option("--entry", out.restore.entry,
-                        "Use the data up to and including this log entry (see OPLOG, WHY)");
+    command
+        ->add_option("--to", out.restore.moment,
+                     "Use the data as of this time, such as \"2026-12-20 07:30:00\"")
+        ->type_name("TIME");
+    command
+        ->add_option("--entry", out.restore.entry,
+                     "Use the data up to and including this log entry (see OPLOG, WHY)")
+        ->type_name("N");
   }
   add_server(*restore, "The server's host", out.restore.server);
   restore->add_flag("--replace", out.restore.replace,
@@ -217,12 +348,16 @@ void describe_backup(CLI::App& app, Parsed& out) {
 }
 
 void describe(CLI::App& app, Parsed& out) {
+  app.formatter(std::make_shared<PlainHelp>());
+  app.group("Commands");
   app.set_help_flag("-h,--help", "Print this help");
-  app.set_version_flag("-v,--version", version_text());
+  app.set_version_flag("-v,--version", version_text(), "Print the version");
   app.require_subcommand(0, 1);
   add_configuration(app, out.run);
   app.add_flag("--empty", out.run.empty,
                "Start with no data, even if the directory has data saved by Redis");
+  describe_client(app, out.client);
+  describe_cluster(app, out.cluster);
   CLI::App* check =
       app.add_subcommand("check", "Print the settings of a configuration, or its mistakes");
   add_configuration(*check, out.check.of);
@@ -248,7 +383,7 @@ void describe(CLI::App& app, Parsed& out) {
       ->required()
       ->check(CLI::PositiveNumber);
   remove->add_flag("--forget", out.reshape.forget,
-                   "Strike a node that has stopped for good from the cluster's list");
+                   "Take a node that has stopped for good off the cluster's list");
   for (CLI::App* command : {rebalance, remove}) {
     add_server(*command, "Host of any node of the cluster", out.reshape.server);
     command->add_flag("--wait", out.reshape.wait,
@@ -263,8 +398,10 @@ void describe(CLI::App& app, Parsed& out) {
   import->add_flag("--check", out.import.check, "Only read the file");
   import->add_flag("--replace", out.import.replace,
                    "Replace existing keys instead of keeping them");
-  import->add_option("--to", out.import.moment, "Load an append-only file up to this time");
+  import->add_option("--to", out.import.moment, "Load an append-only file up to this time")
+      ->type_name("TIME");
   import->add_option("--db", out.import.db, "Load only this database, into database 0")
+      ->type_name("N")
       ->check(CLI::NonNegativeNumber);
   import->footer("Exit code 1: some keys were skipped; they are listed.\n");
   describe_following(app, out);
@@ -272,6 +409,7 @@ void describe(CLI::App& app, Parsed& out) {
   CLI::App* demo =
       app.add_subcommand("demo", "Start a small cluster, kill its primary, and count lost writes");
   demo->add_option("--seconds", out.demo.seconds, "How long the clients write")
+      ->type_name("N")
       ->capture_default_str()
       ->check(CLI::Range(1, 120));
   demo->footer("Uses a temporary directory. Exit code 1: an acknowledged write was lost.\n");
@@ -283,7 +421,7 @@ void describe(CLI::App& app, Parsed& out) {
   reference->add_flag("--commands", out.commands, "Describe Holdfast's own commands instead")
       ->excludes(man)
       ->excludes("--metrics");
-  CLI::App* version = app.add_subcommand("version", "Print the version");
+  app.add_subcommand("version", "Print the version");
   CLI::App* inspect = app.add_subcommand("inspect", "Describe a stopped server's data directory");
   CLI::App* verify =
       app.add_subcommand("verify", "Check every byte of a stopped server's data, or of a backup");
@@ -301,19 +439,57 @@ void describe(CLI::App& app, Parsed& out) {
       "Each shard of a storage node goes to TO/shard-N.\n");
   inspect->add_flag("--log", out.inspect.log, "Also list every record of the write-ahead log");
   inspect->add_flag("--records", out.inspect.records, "Also list every live record");
+  app.add_subcommand("help", "Print this help, or that of a command")
+      ->add_option("COMMAND", out.topic, "The command to describe");
   // Set last, because a subcommand inherits the footer that its parent has when it is added.
-  for (CLI::App* command : {&app, reference, version}) {
-    command->footer(kFooter);
+  app.footer(kFooter);
+}
+
+// How many of the arguments are for the parser. The rest is a command for `holdfast cli` to send,
+// whose words may look like options or lists.
+int own_arguments(CLI::App& app, int argc, const char* const* argv) {
+  if (argc < 2 || std::string_view(argv[1]) != "cli") return argc;
+  int count = 2;
+  while (count < argc && argv[count][0] == '-') {
+    const CLI::Option* option = app.get_subcommand("cli")->get_option_no_throw(argv[count]);
+    count += option != nullptr && option->get_items_expected_max() > 0 ? 2 : 1;
   }
+  return std::min(count, argc);
+}
+
+// Refuses a word that is not a command, and suggests the nearest one; empty: it is a command.
+std::string not_a_command(const CLI::App& app, std::string_view word, const std::string& error) {
+  std::vector<std::string> names;
+  for (const CLI::App* command : app.get_subcommands(nullptr)) names.push_back(command->get_name());
+  if (std::ranges::find(names, word) != names.end()) return {};
+  const std::vector<std::string_view> views(names.begin(), names.end());
+  const std::string_view nearest = nearest_word(word, views);
+  if (nearest.empty()) return usage(app, error).message;
+  return error + "; did you mean '" + std::string(nearest) + "'?";
+}
+
+CliCommand help_about(const CLI::App& app, const std::string& topic) {
+  const std::string unknown =
+      topic.empty() ? "" : not_a_command(app, topic, "there is no command '" + topic + "'");
+  if (!unknown.empty()) return RefuseCommand{static_cast<int>(ExitCode::kUsage), unknown};
+  std::vector<const char*> words = {"holdfast", "--help"};
+  if (!topic.empty()) words.insert(words.begin() + 1, topic.c_str());
+  return parse_command_line(static_cast<int>(words.size()), words.data());
 }
 
 CliCommand decide(const CLI::App& app, Parsed& parsed) {
   if (app.get_subcommands().empty()) return parsed.run;
   const std::string& name = app.get_subcommands().front()->get_name();
   if (!parsed.run.config_path.empty() || !parsed.run.overrides.empty() || parsed.run.empty) {
-    return usage("the command '" + name + "' must come first, before its arguments");
+    return usage(app, "the command '" + name + "' must come first, before its arguments");
   }
   parsed.inspect.quiet = name == "verify";
+  if (name == "help") return help_about(app, parsed.topic);
+  if (name == "cli" && parsed.client.last_from_input && parsed.client.words.empty()) {
+    return usage(app, "-x needs a command, as in: holdfast cli -x set KEY");
+  }
+  if (name == "cli") return parsed.client;
+  if (name == "cluster") return parsed.cluster;
   if (name == "check") return parsed.check;
   if (name == "health") return parsed.health;
   if (name == "status") return parsed.status;
@@ -338,14 +514,7 @@ std::string unknown_command(const CLI::App& app, std::string_view word) {
       !word.empty() && word.front() != '-' &&
       word.find_first_not_of("abcdefghijklmnopqrstuvwxyz-") == std::string_view::npos;
   if (!plain || RealDisk().exists(std::string(word))) return {};
-  std::vector<std::string> names;
-  for (const CLI::App* command : app.get_subcommands(nullptr)) names.push_back(command->get_name());
-  if (std::ranges::find(names, word) != names.end()) return {};
-  const std::vector<std::string_view> views(names.begin(), names.end());
-  const std::string_view nearest = nearest_word(word, views);
-  const std::string error = "there is no command or file '" + std::string(word) + "'";
-  if (nearest.empty()) return usage(error).message;
-  return error + "; did you mean '" + std::string(nearest) + "'?";
+  return not_a_command(app, word, "there is no command or file '" + std::string(word) + "'");
 }
 
 // Names the first flag that the parser did not know, with a suggestion; empty: there is none.
@@ -374,7 +543,7 @@ std::string unknown_flag(const CLI::App& app) {
     if (option != nullptr && command.get_option_no_throw("--set") != nullptr) {
       meant = "set " + std::string(option->name) + "=VALUE";
     }
-    return meant.empty() ? usage(error).message
+    return meant.empty() ? usage(app, error).message
                          : fmt::format("{}; did you mean '--{}'?", error, meant);
   }
   return {};
@@ -383,6 +552,9 @@ std::string unknown_flag(const CLI::App& app) {
 ExitCode run_tool(const CliCommand& command) {
   if (const auto* check = std::get_if<CheckCommand>(&command)) return run_check(check->of);
   if (const auto* health = std::get_if<HealthCommand>(&command)) return run_health(health->of);
+  if (const auto* client = std::get_if<ClientCommand>(&command)) return run_client(*client);
+  if (const auto* local = std::get_if<LocalClusterCommand>(&command))
+    return run_local_cluster(*local);
   unset_option_variables();  // some tools start servers of their own
   if (const auto* inspect = std::get_if<InspectCommand>(&command)) {
     const bool backup = inspect->quiet && is_backup(inspect->directory);
@@ -409,31 +581,38 @@ CliCommand parse_command_line(int argc, const char* const* argv) {
     describe(app, parsed);
     const std::string unknown = argc > 1 ? unknown_command(app, argv[1]) : "";
     if (!unknown.empty()) return RefuseCommand{static_cast<int>(ExitCode::kUsage), unknown};
-    app.parse(argc, argv);
+    const int own = own_arguments(app, argc, argv);
+    app.parse(own, argv);
+    parsed.client.words.insert(parsed.client.words.end(), argv + own, argv + argc);
   } catch (const CLI::Success& wanted) {  // --help, --version
     std::ostringstream out, error;
     app.exit(wanted, out, error);
     std::string text = out.str();
     if (text.ends_with("\n\n")) text.pop_back();
+    if (const size_t gap = text.find("\n\n\n"); gap != text.npos)
+      text.erase(gap, 1);  // hidden options
     return PrintCommand{text};
   } catch (const CLI::Error& error) {
     const std::string unknown = unknown_flag(app);
     if (!unknown.empty()) return RefuseCommand{static_cast<int>(ExitCode::kUsage), unknown};
-    return usage(error.what());
+    return usage(app, error.what());
   }
   return decide(app, parsed);
 }
 
 void hide_secrets(int argc, char** argv) {
+  const auto takes_password = [](std::string_view flag) {
+    return flag == "--password" || flag == "--pass" || flag == "-a";
+  };
   for (int i = 1; i < argc; ++i) {
     std::string_view value = argv[i];
-    if (std::string_view(argv[i - 1]) != "--password") {
+    if (!takes_password(argv[i - 1])) {
       if (value.starts_with("--set=")) value.remove_prefix(std::strlen("--set="));
       const size_t equals = value.find('=');
       if (equals == value.npos) continue;
       const std::string_view key = value.substr(0, equals);
       const OptionSpec* option = find_option(key);
-      if (key != "--password" && (option == nullptr || option->type != "secret")) continue;
+      if (!takes_password(key) && (option == nullptr || option->type != "secret")) continue;
       value.remove_prefix(equals + 1);
     }
     std::fill_n(argv[i] + (value.data() - argv[i]), value.size(), '*');

@@ -23,7 +23,8 @@ struct RefuseCommand {
 using CliCommand =
     std::variant<RunCommand, CheckCommand, HealthCommand, StatusCommand, InspectCommand,
                  RescueCommand, ReshapeCommand, ImportCommand, CutOverCommand, CompareCommand,
-                 BackupCommand, RestoreCommand, DemoCommand, PrintCommand, RefuseCommand>;
+                 BackupCommand, RestoreCommand, DemoCommand, ClientCommand, LocalClusterCommand,
+                 PrintCommand, RefuseCommand>;
 
 CliCommand parse_command_line(int argc, const char* const* argv);
 

@@ -4,6 +4,7 @@
 #include <poll.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <csignal>
 #include <deque>
 #include <memory>
@@ -132,7 +133,7 @@ Status Demo::start_cluster() {
   }
   screen_.step(DemoScreen::kGood, "Started 3 storage nodes, a coordinator and a gateway.");
   screen_.detail("Dashboard", fmt::format("http://127.0.0.1:{}", dashboard));
-  screen_.detail("Connect", fmt::format("redis-cli -p {}", gateway_port_));
+  screen_.detail("Connect", fmt::format("{} cli -p {}", program_invocation_name, gateway_port_));
   screen_.detail("Data", directory_.path() + " (removed at the end)");
   return {};
 }

@@ -237,8 +237,9 @@ int main(int argc, char** argv) {
   // the first address that /etc/hosts has for a name.
   ::setenv("RESOLV_MULTI", "on", 0);
   holdfast::ChildServer::serve = holdfast::serve_in_child;
-  return holdfast::run_cli(argc, argv, [=](const holdfast::RunCommand& command) {
-    holdfast::hide_secrets(argc, argv);
-    return holdfast::run(command);
-  });
+  const std::vector<std::string> words(argv, argv + argc);
+  holdfast::hide_secrets(argc, argv);
+  std::vector<const char*> copies;
+  for (const std::string& word : words) copies.push_back(word.c_str());
+  return holdfast::run_cli(argc, copies.data(), holdfast::run);
 }

@@ -21,6 +21,35 @@ struct RunCommand {
   bool empty = false;                  // without the data that a Redis left in its directory
 };
 
+// `holdfast cli`: sends the command in `words`, the lines of standard input, or what a person types
+// at its prompt.
+struct ClientCommand {
+  ServerChoice server;
+  std::string socket;  // a unix socket, in place of the server's host and port
+  std::vector<std::string> words;
+  uint32_t db = 0;
+  bool resp3 = false;
+  bool ask_password = false;
+  bool last_from_input = false;         // standard input is one more word
+  bool raw = false, formatted = false;  // neither: formatted at a terminal
+  bool stop_at_error = false;
+};
+// kUnhealthy, as with redis-cli: there is no connection, or `stop_at_error` has met an error reply.
+ExitCode run_client(const ClientCommand& command);
+
+// `holdfast cluster`: a cluster of processes on this machine, which outlive the command.
+struct LocalClusterCommand {
+  std::string verb;
+  std::string argument;  // a node, or a number of nodes
+  std::string directory = "./data/cluster";
+  std::vector<std::string> layout;    // words such as "storage=3"
+  std::vector<std::string> settings;  // arguments of the nodes' --set
+  std::string program;                // that the nodes run; empty: this one
+  std::string called;                 // the name of the wrapper script, if that was used
+};
+// kUnhealthy: it has failed.
+ExitCode run_local_cluster(const LocalClusterCommand& command);
+
 // `holdfast check`: what a configuration says, and everything that is wrong with it. Starts nothing
 // and makes nothing.
 struct CheckCommand {

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <filesystem>
 
 #include "base/io/real_disk.h"
@@ -103,11 +104,13 @@ void adapt_defaults(Config* config, uint64_t most_clients) {
 std::string greeting(const Options& options, std::span<const Address> addresses) {
   if (addresses.empty()) return {};
   const Address& first = addresses.front();
-  std::string connect = "redis-cli -s " + first.path;
+  const std::string program = program_invocation_name;
+  std::string connect = program + " cli -s " + first.path;
   if (!first.is_unix()) {
     const std::string host = local_address_of({first.host}, first.port).host;
-    connect = fmt::format("redis-cli {}-p {}{}", host == "127.0.0.1" ? "" : "-h " + host + " ",
-                          first.port, options.resp_plain ? "" : " --tls");
+    connect =
+        fmt::format("{} cli {}-p {}{}", program, host == "127.0.0.1" ? "" : "-h " + host + " ",
+                    first.port, options.resp_plain ? "" : " --tls");
   }
   if (!options.resp_password.empty()) connect += " --askpass";
   std::string text = fmt::format("\nHoldfast is serving on {}.\n  Connect:    {}\n",
@@ -123,7 +126,7 @@ std::string greeting(const Options& options, std::span<const Address> addresses)
     const auto directory = std::filesystem::canonical(options.data_dir, error);
     text += "  Data:       " + (error ? options.data_dir : directory.string()) + "\n";
   }
-  return text + "Press Ctrl-C to stop. 'holdfast --help' lists the options.\n\n";
+  return text + "Press Ctrl-C to stop. '" + program + " help' lists the commands and options.\n\n";
 }
 
 std::string with_advice(const std::string& error, const Options& options) {

@@ -20,7 +20,7 @@ def demo(seconds):
         with subprocess.Popen([BINARY, "demo", "--seconds", str(seconds)], env=env, text=True,
                               stdout=subprocess.PIPE) as process:
             try:
-                line = next(line for line in process.stdout if "redis-cli -p" in line)
+                line = next(line for line in process.stdout if " cli -p" in line)
                 yield process, int(line.split()[-1]), pathlib.Path(temporary)
             finally:
                 process.kill()

@@ -15,6 +15,7 @@ import urllib.request
 
 from certificates import Authority
 from harness import BINARY, Client, Server, check, check_equal, free_ports, main, promise, run
+from machines import machine
 
 SMALL = {"HOLDFAST_ENGINE_WAL_BYTES": "4mb"}
 
@@ -67,7 +68,7 @@ def test_without_a_file():
         with started(directory, "--port", port, preexec_fn=lambda: resource.setrlimit(
                 resource.RLIMIT_NOFILE, (512, 512))) as server:
             check(server.greeting.startswith(f"ready: resp=127.0.0.1:{port}\n"), server.greeting)
-            check(f"redis-cli -p {port}\n" in server.greeting, server.greeting)
+            check(f"{BINARY} cli -p {port}\n" in server.greeting, server.greeting)
             check((directory / "data/wal").exists(), "no store in ./data")
             dashboard = re.search(r"http://\S+", server.greeting)[0]
             opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -84,6 +85,27 @@ def test_without_a_file():
         error = refusal(directory, "--port", port, "--dir", "data/wal/x")
         check(error.endswith("try --dir with a writable directory"), error)
         check("Connection refused" in health("--port", port, expect=1), "no reason")
+
+
+def test_a_first_start_of_several_processes_is_quiet():
+    with machine(3) as server:
+        lines = server.log().splitlines()
+        check(len(lines) <= 3 and any("listening" in line for line in lines), lines)
+        server.stop()
+        check(" warning " not in server.log(), server.log())
+    with machine(2, "log.level=debug") as server:
+        check("debug making a new store" in server.log(), server.log())
+
+
+def test_help_has_no_types_of_the_parser():
+    general = run(BINARY, "help")
+    commands = re.findall(r"^  ([a-z-]+)  ", general.split("Commands:")[1].split("\n\n")[0], re.M)
+    check("backup" in commands, general)
+    for command in commands:
+        text = run(BINARY, "help", command)
+        check_equal(text, run(BINARY, command, "--help"))
+        check(not re.search(r"TEXT|\bU?INT|FLOAT|REQUIRED|Excludes", text + general), text)
+    run(BINARY, "help", "stauts", expect=64)
 
 
 def test_password_is_hidden():

@@ -18,6 +18,8 @@ import load
 from harness import BINARY, ROOT, Client, check, check_equal, free_ports, run, wait_for
 
 CLIENTS = 4
+# The script needs this version's program, even while the nodes run an older one.
+PATH = f"{pathlib.Path(BINARY).parent}:{os.environ['PATH']}"
 
 
 class LocalCluster:
@@ -40,7 +42,7 @@ class LocalCluster:
 
     def script(self, *words):
         return run(ROOT / "scripts/cluster.sh", *words, "--dir", self.directory,
-                   env=os.environ | {"HOLDFAST": self.binary})
+                   env=os.environ | {"HOLDFAST": self.binary, "PATH": PATH})
 
     def port(self, name):
         return self.base + {"g": -1, "s": 10, "c": 20}[name[0]] + int(name[1:])

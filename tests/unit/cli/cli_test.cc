@@ -121,6 +121,20 @@ TEST_CASE("cli: status") {
   CHECK(parsed<RefuseCommand>({"status", "--port", "70000"}).exit_code == 64);
 }
 
+TEST_CASE("cli: the words of a command to send bypass the parser") {
+  const auto client =
+      parsed<ClientCommand>({"cli", "-h", "a", "-3", "--db=2", "set", "-p", "[1,2]"});
+  CHECK(client.server.host == "a");
+  CHECK(client.server.port == 6380);
+  CHECK(client.db == 2);
+  CHECK(client.words == std::vector<std::string>{"set", "-p", "[1,2]"});
+  CHECK(parsed<RefuseCommand>({"cli", "-x"}).exit_code == 64);
+  CHECK(parsed<RefuseCommand>({"cli", "-p"})
+            .message.ends_with("'holdfast help cli' shows the usage"));
+  CHECK(parsed<LocalClusterCommand>({"cluster", "status"}).verb == "status");
+  CHECK(parsed<RefuseCommand>({"cluster", "stauts"}).exit_code == 64);
+}
+
 TEST_CASE("cli: texts to print") {
   CHECK(parsed<PrintCommand>({"reference"}).text == reference_yaml());
   CHECK(parsed<PrintCommand>({"reference", "--man"}).text == reference_man());

@@ -1,0 +1,388 @@
+// `holdfast cluster`: see tools.h.
+//
+// Besides a directory for each node, DIR has the file "cluster" with the layout, and the file
+// "settings" with a line for each --set. Nodes may be of released versions, so they are asked only
+// what all of those know.
+
+#include <fmt/ranges.h>
+#include <poll.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <csignal>
+#include <filesystem>
+
+#include "base/text/parse_number.h"
+#include "base/text/plain_text.h"
+#include "cli/client/cli_connection.h"
+#include "cli/cluster/local_processes.h"
+#include "cli/tool_output.h"
+#include "cli/tools.h"
+#include "node/info_reply.h"
+#include "options/option_lists.h"
+
+namespace holdfast {
+namespace {
+
+std::string full_path(const std::string& path) {
+  std::error_code error;
+  const auto full =
+      std::filesystem::weakly_canonical(std::filesystem::absolute(path, error), error);
+  return path.empty() || error ? path : full.string();
+}
+
+class LocalCluster {
+ public:
+  explicit LocalCluster(const LocalClusterCommand& command)
+      : command_(command),
+        directory_(full_path(command.directory)),
+        processes_(directory_, full_path(command.program)) {}
+
+  Status run();
+
+ private:
+  using Nodes = std::vector<LocalNode>;
+
+  Status start();
+  Status status() const;
+  Status restart(LocalNode node);
+  Status grow();
+
+  Status load();
+  Status choose_layout();
+  Status save_layout() const { return write_text_file(layout_file(), layout_.text() + "\n"); }
+  std::string layout_file() const { return directory_ + "/cluster"; }
+  std::string settings_file() const { return directory_ + "/settings"; }
+  Status start_node(LocalNode node);
+  Result<LocalNode> named_node() const;
+  std::string node_names() const;
+  std::string own_name() const;
+  void tell_ready() const;
+
+  // Follows redirections. A failure becomes an error reply.
+  RespValue ask(LocalNode node, const std::vector<std::string>& words) const;
+  RespValue ask_coordinators(const std::vector<std::string>& words) const;
+  // Each of these checks says what is still missing.
+  Status answers(LocalNode node, const std::string& key = "ready") const;
+  Status knows_all_slots(LocalNode node) const;
+  Status is_working(LocalNode node) const;
+  Status can_stop(LocalNode node) const;
+  Status serves() const;
+  // Waits until `check` passes. kNotFound: one of `watched` has ended.
+  Status wait_for(const std::string& what, const Nodes& watched,
+                  const std::function<Status()>& check) const;
+
+  const LocalClusterCommand& command_;
+  const std::string directory_;
+  LocalProcesses processes_;
+  LocalLayout layout_;
+};
+
+RespValue LocalCluster::ask(LocalNode node, const std::vector<std::string>& words) const {
+  constexpr int kSeconds = 2;
+  Credentials login;
+  for (const char* variable : {"REDISCLI_AUTH", "HOLDFAST_PASSWORD"}) {
+    if (const char* password = std::getenv(variable)) login.password = password;
+  }
+  CliConnection connection({.address = Address::tcp("127.0.0.1", layout_.port(node)),
+                            .credentials = login,
+                            .reply_seconds = kSeconds});
+  Result<RespValue> reply = connection.ask(words);
+  return reply.ok() ? std::move(reply.value()) : RespValue{'-', reply.status().message(), 0, {}};
+}
+
+RespValue LocalCluster::ask_coordinators(const std::vector<std::string>& words) const {
+  RespValue reply;
+  for (const LocalNode node : layout_.nodes(LocalNode::kCoordinator)) {
+    reply = ask(node, words);
+    if (!reply.error()) break;
+  }
+  return reply;
+}
+
+Status LocalCluster::answers(LocalNode node, const std::string& key) const {
+  const RespValue reply = ask(node, {"EXISTS", key});
+  return reply.error() ? Status::unavailable(node.name() + ": " + reply.text) : Status();
+}
+
+Status LocalCluster::knows_all_slots(LocalNode node) const {
+  if (layout_.coordinators == 0) return {};
+  const RespValue info = ask(node, {"CLUSTER", "INFO"});
+  if (info_field(info.text, "cluster_state") == "ok") return {};
+  return Status::unavailable(node.name() + ": " +
+                             (info.error() ? info.text : "some slots have no primary"));
+}
+
+Status LocalCluster::is_working(LocalNode node) const {
+  if (node.kind == LocalNode::kGateway) return answers(node);
+  if (node.kind == LocalNode::kStorage) {
+    if (const Status slots = knows_all_slots(node); !slots.ok()) return slots;
+  }
+  const RespValue info = ask(node, {"INFO", "replication"});
+  if (info_field(info.text, "role") == "master") return {};
+  if (info_field(info.text, "master_link_status") == "up") return {};
+  return Status::unavailable(node.name() + ": " + (info.error() ? info.text : "it has no primary"));
+}
+
+Status LocalCluster::can_stop(LocalNode node) const {
+  if (node.kind == LocalNode::kGateway) return {};
+  if (node.kind == LocalNode::kStorage && layout_.coordinators > 0) {
+    const RespValue reply = ask_coordinators({"NODE", "CAN-STOP", std::to_string(node.number())});
+    if (reply.field("can_stop").text == "yes") return {};
+    return Status::unavailable(reply.error() ? reply.text : reply.field("reason").text);
+  }
+  for (const LocalNode other : layout_.nodes(node.kind)) {
+    if (other == node) continue;
+    if (const Status working = is_working(other); !working.ok()) return working;
+  }
+  return {};
+}
+
+Status LocalCluster::serves() const {
+  constexpr int kTrialKeys = 8;
+  Status status;
+  for (const LocalNode node : layout_.nodes()) {
+    if (status.ok() && node.kind == LocalNode::kStorage) status = knows_all_slots(node);
+    if (status.ok() && node.kind == LocalNode::kGateway) status = answers(node);
+  }
+  for (int i = 1; status.ok() && i <= kTrialKeys; ++i) {
+    status = answers({LocalNode::kStorage, 1}, fmt::format("ready{}", i));
+  }
+  return status;
+}
+
+Status LocalCluster::wait_for(const std::string& what, const Nodes& watched,
+                              const std::function<Status()>& check) const {
+  constexpr int kSeconds = 60, kLookMs = 50;
+  const int64_t deadline_ns = RealClock().mono_ns() + kSeconds * kNsPerSecond;
+  while (true) {
+    Status status;
+    for (const LocalNode node : watched) {
+      // Until its ready line, the node's port may be that of another cluster.
+      if (!processes_.is_ready(node)) status = Status::unavailable(node.name() + " is starting");
+      if (processes_.pid(node) != 0) continue;
+      const std::string log = processes_.log(node);
+      return Status::not_found(
+          fmt::format("node {} ended: {}", node.name(), log.empty() ? "" : lines_of(log).back()));
+    }
+    if (status.ok()) status = check();
+    if (status.ok()) return status;
+    if (RealClock().mono_ns() > deadline_ns) {
+      return Status::unavailable(fmt::format("waited {} s for {} ({}); see {}/*/log", kSeconds,
+                                             what, status.message(), directory_));
+    }
+    ::poll(nullptr, 0, kLookMs);
+  }
+}
+
+Status LocalCluster::load() {
+  const std::string text = text_of_file(layout_file());
+  if (text.empty())
+    return Status::invalid(command_.directory + " holds no cluster: start one first");
+  const Status read = layout_.apply(text.substr(0, text.find('\n')));
+  return read.ok() ? read : Status::invalid(layout_file() + " is damaged: " + read.message());
+}
+
+// A directory keeps its layout, because its stores know each other's numbers and ports.
+Status LocalCluster::choose_layout() {
+  const std::string given = fmt::format("{}", fmt::join(command_.layout, " "));
+  if (text_of_file(layout_file()).empty()) {
+    if (const Status valid = layout_.apply(given); !valid.ok()) return valid;
+    if (layout_.replicas > layout_.storage) {
+      return Status::invalid(
+          fmt::format("--replicas {}: allowed: 1 to {}, the number of storage nodes",
+                      layout_.replicas, layout_.storage));
+    }
+    std::error_code error;
+    std::filesystem::create_directories(directory_, error);
+    return error ? Status::from_errno("create " + directory_, error.value()) : save_layout();
+  }
+  Status status = load();
+  LocalLayout wanted = layout_;
+  if (status.ok()) status = wanted.apply(given);
+  const std::string has = layout_.text(), wants = wanted.text();
+  if (!status.ok() || has == wants) return status;
+  const auto old_words = kinds::split_words(has), new_words = kinds::split_words(wants);
+  const auto [kept, asked] = std::ranges::mismatch(old_words, new_words);
+  return Status::invalid(fmt::format(
+      "{} holds a cluster with {}, not {}: start it without that, or another one with --dir",
+      directory_, *kept, asked->substr(asked->find('=') + 1)));
+}
+
+Status LocalCluster::start_node(LocalNode node) {
+  const std::string kept = text_of_file(settings_file());
+  std::vector<std::string> settings;
+  for (const std::string_view line : lines_of(kept)) settings.emplace_back(line);
+  settings.insert(settings.end(), command_.settings.begin(), command_.settings.end());
+  return processes_.start(node, layout_, settings);
+}
+
+Status LocalCluster::start() {
+  Status status = choose_layout();
+  if (!status.ok()) return status;
+  Nodes started;
+  for (const LocalNode node : layout_.nodes()) {
+    if (!status.ok() || processes_.pid(node) != 0) continue;
+    status = start_node(node);
+    started.push_back(node);
+  }
+  // The settings are saved before the wait, which Ctrl-C may end while the nodes run on.
+  const std::string before = text_of_file(settings_file());
+  std::string settings = before;
+  for (const std::string& setting : command_.settings) settings += setting + "\n";
+  if (status.ok()) status = write_text_file(settings_file(), settings);
+  if (status.ok()) {
+    status = wait_for("the cluster to serve", layout_.nodes(), [this] { return serves(); });
+  }
+  if (status.ok()) tell_ready();
+  if (status.ok() || status.code() == Code::kUnavailable) return status;
+  processes_.end(started, SIGTERM);
+  (void)write_text_file(settings_file(), before);  // a new one may be the cause
+  return {status.code(),
+          status.message() + (started.size() > 1 ? "; the other nodes were stopped" : "")};
+}
+
+std::string LocalCluster::own_name() const {
+  return command_.called.empty() ? program_invocation_name + std::string(" cluster")
+                                 : command_.called;
+}
+
+std::string LocalCluster::node_names() const {
+  std::string names;
+  for (const LocalNode node : layout_.nodes()) names += (names.empty() ? "" : " ") + node.name();
+  return names;
+}
+
+void LocalCluster::tell_ready() const {
+  const LocalNode entry{layout_.gateways > 0 ? LocalNode::kGateway : LocalNode::kStorage, 1};
+  const std::string where =
+      command_.directory == LocalClusterCommand().directory ? "" : " --dir " + directory_;
+  say("ready: {}", node_names());
+  say("  Connect:    {} cli -p {}", program_invocation_name, layout_.port(entry));
+  say("  Dashboard:  http://127.0.0.1:{}",
+      layout_.port(layout_.nodes().front()) + LocalLayout::kHttpOffset);
+  say("  Nodes:      {} status{}", own_name(), where);
+  say("  Stop:       {} stop{}", own_name(), where);
+}
+
+Status LocalCluster::status() const {
+  for (const LocalNode node : layout_.nodes()) {
+    // Scripts that call holdfast-cluster count on its columns.
+    const std::string number =
+        command_.called.empty() ? fmt::format("node {:<2}  ", node.number()) : "";
+    std::string state = "down";
+    if (const pid_t pid = processes_.pid(node); pid != 0) {
+      state = fmt::format("pid {}  {}", pid,
+                          info_field(ask(node, {"INFO", "replication"}).text, "role"));
+    }
+    say("{}  {}127.0.0.1:{}  {}", node.name(), number, layout_.port(node), state);
+  }
+  const RespValue views = ask_coordinators({"VIEW", "LIST"});
+  if (views.error()) say("the coordinators have no leader");
+  for (const RespValue& view : views.field("views").elements) {
+    std::vector<int64_t> members;
+    for (const RespValue& member : view.field("members").elements) {
+      members.push_back(member.field("node").number);
+    }
+    say("shard {}  slots {}  epoch {}  {}  primary {}  members {}", view.field("shard").number,
+        view.field("slots").text, view.field("epoch").number, view.field("phase").text,
+        view.field("primary").number, fmt::join(members, " "));
+  }
+  return {};
+}
+
+Status LocalCluster::restart(LocalNode node) {
+  const std::string name = node.name();
+  Status status;
+  if (processes_.pid(node) != 0) {
+    status = wait_for("the others to do without " + name, {}, [&] { return can_stop(node); });
+    if (!status.ok()) return status;
+    processes_.end({node}, SIGTERM);
+  }
+  status = start_node(node);
+  return status.ok() ? wait_for(name + " to work", {node}, [&] { return is_working(node); })
+                     : status;
+}
+
+Status LocalCluster::grow() {
+  if (layout_.coordinators == 0) {
+    return Status::invalid("only a cluster with coordinators can grow; this is a group");
+  }
+  int more = 0;
+  if (parse_number(std::string_view(command_.argument), &more) != std::errc() || more < 1) {
+    return Status::invalid("say how many nodes to add, as in: " + own_name() + " grow 3");
+  }
+  if (more > LocalLayout::kMaxNodes - layout_.storage) {
+    return Status::invalid(
+        fmt::format("a local cluster has at most {} storage nodes, and this one has {}",
+                    LocalLayout::kMaxNodes, layout_.storage));
+  }
+  for (; more > 0; --more) {
+    const LocalNode node{LocalNode::kStorage, ++layout_.storage};
+    const auto is_listed = [&] {
+      const RespValue list = ask_coordinators({"NODE", "LIST"});
+      const auto is_it = [node](const RespValue& one) {
+        return one.field("node").number == node.number();
+      };
+      if (std::ranges::any_of(list.elements, is_it)) return Status();
+      return Status::unavailable(list.error() ? list.text : "NODE LIST lacks it");
+    };
+    Status status = save_layout();
+    if (status.ok()) status = start_node(node);
+    if (status.ok()) status = wait_for(node.name() + " to join", {node}, is_listed);
+    if (!status.ok()) return status;
+    say("{}  127.0.0.1:{}", node.name(), layout_.port(node));
+  }
+  say("  {} rebalance --port {} --wait   # gives them slots and copies", program_invocation_name,
+      layout_.port(layout_.nodes().front()));
+  return {};
+}
+
+// A single digit has always meant a storage node, so a coordinator goes only by its name.
+Result<LocalNode> LocalCluster::named_node() const {
+  const std::string& given = command_.argument;
+  const std::string name = given.size() == 1 ? "s" + given : given;
+  for (const LocalNode node : layout_.nodes()) {
+    if (name == node.name() || name == std::to_string(node.number())) return node;
+  }
+  return Status::invalid("name one of the nodes: " + node_names());
+}
+
+Status LocalCluster::run() {
+  const std::string& verb = command_.verb;
+  if (verb == "start") return start();
+  if (const Status loaded = load(); !loaded.ok()) return loaded;
+  if (verb == "status") return status();
+  if (verb == "grow") return grow();
+  if (verb == "stop") {
+    processes_.end(layout_.nodes(), SIGTERM);
+    return {};
+  }
+  if (verb == "restart" && command_.argument == "all") {
+    for (const LocalNode node : layout_.nodes()) {
+      say("{}", node.name());
+      std::fflush(stdout);
+      if (const Status restarted = restart(node); !restarted.ok()) return restarted;
+    }
+    return {};
+  }
+  const Result<LocalNode> node = named_node();
+  if (!node.ok()) return node.status();
+  if (verb == "restart") return restart(node.value());
+  if (verb == "logs") {
+    std::fputs(processes_.log(node.value()).c_str(), stdout);
+    return {};
+  }
+  if (processes_.pid(node.value()) == 0) return Status::invalid(node.value().name() + " is down");
+  processes_.end({node.value()}, SIGKILL);
+  return {};
+}
+
+}  // namespace
+
+ExitCode run_local_cluster(const LocalClusterCommand& command) {
+  const Status status = LocalCluster(command).run();
+  return status.ok() ? ExitCode::kOk : fail(ExitCode::kUnhealthy, status.message());
+}
+
+}  // namespace holdfast

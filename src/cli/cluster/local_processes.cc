@@ -1,0 +1,138 @@
+// See local_processes.h.
+#include "cli/cluster/local_processes.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <poll.h>
+#include <spawn.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <csignal>
+#include <filesystem>
+#include <fstream>
+#include <sstream>
+
+#include "base/process.h"
+#include "base/text/parse_number.h"
+#include "base/text/plain_text.h"
+#include "node/temporary_directory.h"
+
+namespace holdfast {
+namespace {
+
+// Starts a program in a session of its own, and appends all that it prints to a file.
+Result<pid_t> spawn_detached(std::vector<std::string> words, const std::string& output) {
+  std::vector<char*> argv;
+  for (std::string& word : words) argv.push_back(word.data());
+  argv.push_back(nullptr);
+  posix_spawn_file_actions_t files;
+  ::posix_spawn_file_actions_init(&files);
+  ::posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+  ::posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, output.c_str(),
+                                     O_WRONLY | O_CREAT | O_APPEND, 0666);
+  ::posix_spawn_file_actions_adddup2(&files, STDOUT_FILENO, STDERR_FILENO);
+  posix_spawnattr_t attributes;
+  ::posix_spawnattr_init(&attributes);
+  ::posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID);
+  pid_t pid = 0;
+  const int error = ::posix_spawn(&pid, argv[0], &files, &attributes, argv.data(), environ);
+  ::posix_spawnattr_destroy(&attributes);
+  ::posix_spawn_file_actions_destroy(&files);
+  if (error != 0) return Status::from_errno("start " + words[0], error);
+  return pid;
+}
+
+// A process that has ended stays in /proc until its parent asks for it. Its files are closed only
+// when its last thread has gone.
+bool has_ended(pid_t pid) {
+  const std::string status = text_of_file(fmt::format("/proc/{}/status", pid));
+  const auto says = [&status](const char* line) { return status.find(line) != status.npos; };
+  return status.empty() || (says("\nState:\tZ") && says("\nThreads:\t1\n"));
+}
+
+}  // namespace
+
+std::string text_of_file(const std::string& path) {
+  std::ostringstream text;
+  text << std::ifstream(path).rdbuf();
+  return text.str();
+}
+
+Status write_text_file(const std::string& path, const std::string& text) {
+  std::ofstream file(path);
+  return file << text << std::flush ? Status() : Status::from_errno("write " + path, errno);
+}
+
+std::string LocalProcesses::file(LocalNode node, const char* name) const {
+  return fmt::format("{}/{}/{}", directory_, node.name(), name);
+}
+
+// A rolling upgrade begins with a released program, which refuses options that it does not know.
+bool LocalProcesses::has_port(std::string_view section) {
+  if (program_.empty()) return true;
+  if (TemporaryDirectory scratch; reference_.empty() && scratch.create().ok()) {
+    const std::string path = scratch.path() + "/reference";
+    const Result<pid_t> pid = spawn_detached({program_, "reference"}, path);
+    if (pid.ok()) ::waitpid(pid.value(), nullptr, 0);
+    reference_ = text_of_file(path);
+  }
+  bool inside = false;
+  for (const std::string_view line : lines_of(reference_)) {
+    if (!line.empty() && line[0] >= 'a') inside = line == std::string(section) + ":";
+    if (inside && line.starts_with("  port:")) return true;
+  }
+  return false;
+}
+
+Status LocalProcesses::start(LocalNode node, const LocalLayout& layout,
+                             const std::vector<std::string>& settings) {
+  std::error_code ignored;  // writing the configuration reports it
+  std::filesystem::create_directories(file(node, ""), ignored);
+  const std::string yaml = layout.configuration(
+      node, file(node, "data"), [this](std::string_view section) { return has_port(section); });
+  const Status written = write_text_file(file(node, "node.yaml"), yaml);
+  if (!written.ok()) return written;
+  std::vector<std::string> words = {program_.empty() ? process_facts().executable : program_,
+                                    file(node, "node.yaml")};
+  for (const std::string& setting : settings) words.insert(words.end(), {"--set", setting});
+  const size_t log_bytes = log(node).size();
+  const Result<pid_t> child = spawn_detached(std::move(words), file(node, "log"));
+  if (!child.ok()) return child.status();
+  started_[node.name()] = {child.value(), log_bytes};
+  return write_text_file(file(node, "pid"), fmt::format("{}\n", child.value()));
+}
+
+pid_t LocalProcesses::pid(LocalNode node) const {
+  if (const auto own = started_.find(node.name()); own != started_.end()) {
+    return has_ended(own->second.pid) ? 0 : own->second.pid;
+  }
+  const std::string text = text_of_file(file(node, "pid"));
+  pid_t noted = 0;
+  if (parse_number(std::string_view(text).substr(0, text.find('\n')), &noted) != std::errc())
+    return 0;
+  // Another process may have got the number since.
+  const std::string arguments = text_of_file(fmt::format("/proc/{}/cmdline", noted));
+  return arguments.find("/" + node.name() + "/node.yaml") == arguments.npos ? 0 : noted;
+}
+
+bool LocalProcesses::is_ready(LocalNode node) const {
+  const auto own = started_.find(node.name());
+  return own == started_.end() ||
+         log(node).find("ready: resp=", own->second.log_bytes) != std::string::npos;
+}
+
+void LocalProcesses::end(const std::vector<LocalNode>& nodes, int signal) const {
+  constexpr int kLookMs = 20;
+  std::vector<pid_t> ending;
+  for (const LocalNode node : nodes) {
+    const pid_t found = pid(node);
+    if (found > 0 && ::kill(found, signal) == 0) ending.push_back(found);
+  }
+  for (const pid_t each : ending) {
+    while (!has_ended(each)) ::poll(nullptr, 0, kLookMs);
+  }
+}
+
+}  // namespace holdfast
