@@ -75,12 +75,17 @@ stop() {  # stop PID
 # Stand-ins for the commands that would block, race, or need a whole machine.
 define_commands() {
   holdfast() {
-    case ${1:-} in '' | --* | *.yaml | *.conf) serve holdfast "$@" ;; *) command holdfast "$@" ;; esac
+    case ${1:-} in
+      '' | --* | *.yaml | *.conf) serve holdfast "$@" ;;
+      cli) command holdfast cli -e "${@:2}" ;;  # an error reply fails the page
+      *) command holdfast "$@" ;;
+    esac
   }
   ./holdfast() { holdfast "$@"; }
+  build/holdfast() { holdfast "$@"; }
   make() {
     case $1 in
-      run) stop $!; serve make --old-file=build-all run ;;  # in place of the page's first server
+      run) serve make --old-file=build-all run ;;
       test) ;;  # this script is a part of it
       *) command make "$@" ;;
     esac
