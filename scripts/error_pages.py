@@ -23,7 +23,7 @@ REMEDIES = "src/server/metrics/remedies.cc"
 TOOLS = r"src/cli/(?!machine_data\.cc|main\.cc allow_files|status_command\.cc.* problems )"
 NOT_MESSAGES = re.compile("|".join([
     # What goes only to the log, or to VIEW HISTORY.
-    r" (log_(debug|info|warning|error)|warn\w*|note|advice_on_variables|assert_failed)\b",
+    r" (log_(debug|info|warning|error|line)|warn\w*|note|advice_on_variables|assert_failed)\b",
     r" (close|close_now|close_unknown|close_waiting_for|kClosedByClient|kLostChannels)\b",
     r" (start_anew_?|on_outdated|abort)\b",
     r"^src/coord/.* (say|wish|begin|change_view|record_text)\b",

@@ -169,14 +169,6 @@ ExitCode not_ordered(const Status& why) {
 
 }  // namespace
 
-std::vector<std::string> balance_notes(RespClient& coordinator) {
-  std::vector<std::string> notes;
-  const Result<RespValue> status = coordinator.ask_ok({"SHARD", "BALANCE", "STATUS"});
-  if (!status.ok()) return notes;  // Released versions do not know the question.
-  for (const RespValue& note : status.value().field("notes").elements) notes.push_back(note.text);
-  return notes;
-}
-
 ExitCode run_reshape(const ReshapeCommand& command) {
   if (command.node != 0 && is_in_group(command.server)) {
     const Status removed = remove_member(command.server, command.node);

@@ -96,8 +96,6 @@ struct ReshapeCommand {
 };
 // kUnhealthy: not done yet; kUnavailable: no coordinator answers; kUsage: it is refused.
 ExitCode run_reshape(const ReshapeCommand& command);
-// What the leading coordinator has to say about uneven shards and hot slots.
-std::vector<std::string> balance_notes(RespClient& coordinator);
 
 // `holdfast import`: puts what a Redis or Valkey has saved into a running server or cluster.
 struct ImportCommand {

@@ -132,7 +132,9 @@ Result<ClusterStatus> ask_one(RespClient& server, bool* copies_known) {
   for (const RespValue& view : views.value().field("views").elements) {
     cluster.shards.push_back(shard_of(view));
   }
-  if (copies_known != nullptr) *copies_known = ask_copies(server, &cluster);
+  if (copies_known == nullptr) return cluster;
+  *copies_known = ask_copies(server, &cluster);
+  cluster.notes = balance_notes(server);
   return cluster;
 }
 
@@ -178,6 +180,14 @@ std::vector<Address> nodes_behind(RespClient& gateway) {
 }
 
 }  // namespace
+
+std::vector<std::string> balance_notes(RespClient& coordinator) {
+  std::vector<std::string> notes;
+  const Result<RespValue> status = coordinator.ask_ok({"SHARD", "BALANCE", "STATUS"});
+  if (!status.ok()) return notes;  // Released versions do not know the question.
+  for (const RespValue& note : status.value().field("notes").elements) notes.push_back(note.text);
+  return notes;
+}
 
 Result<ClusterStatus> ask_cluster(RespClient& server) {
   const Result<RespValue> told = server.ask({"CONFIG", "GET", "mode"});

@@ -71,6 +71,8 @@ const RespValue* listed_member(const RespValue& shard_info, int64_t node);
 void ask_group(RespClient& server, std::vector<std::string>* problems,
                std::vector<std::string>* notes);
 
+// What the leading coordinator has to say about uneven shards and hot slots.
+std::vector<std::string> balance_notes(RespClient& coordinator);
 // To the coordinator that leads the cluster of that server.
 Result<std::unique_ptr<RespClient>> connect_to_leader(const ServerChoice& server);
 
