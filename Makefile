@@ -145,12 +145,15 @@ $(B)/revision.cc: FORCE
 	@printf '#include "base/version.h"\nstd::string_view holdfast::revision() { return "%s"; }\n' \
 	  "$$(scripts/revision.sh)" >$@.new
 	@if cmp -s $@.new $@; then rm $@.new; else mv $@.new $@; fi
-# $(call embed,HEADER,FUNCTION): the function returns the text of the first prerequisite.
+# $(call embed,HEADER,FUNCTION): the function returns the text of the first prerequisite, in which
+# a line "/* include FILE */" gives way to that file.
 define embed
 @mkdir -p $(@D)
-@{ printf '#include "$1"\nstd::string_view holdfast::$2() { return R"page('; cat $<; printf ')page"; }\n'; } >$@
+@{ printf '#include "$1"\nstd::string_view holdfast::$2() { return R"page('; \
+  awk '$$1 $$2 != "/*include" { print; next } { while ((getline line < ("$(<D)/" $$3)) > 0) print line }' $<; \
+  printf ')page"; }\n'; } >$@
 endef
-$(B)/dashboard_page.cc: src/node/dashboard/dashboard.html
+$(B)/dashboard_page.cc: src/node/dashboard/dashboard.html $(wildcard src/node/dashboard/page/*)
 	$(call embed,node/dashboard/dashboard.h,dashboard_page)
 $(B)/command_texts.cc: $(COMMANDS)/reference.md
 	$(call embed,server/commands/reference.h,command_texts)

@@ -96,7 +96,7 @@ int serve(Options& options, const OnReady& on_ready, const MachineNode* machine)
   LibeventReactor reactor;
   reactor.set_poll(options.poll_us);
   LibeventNet sockets(reactor);
-  if (machine != nullptr && options.mode == Mode::kStorage) machine->prepare(sockets);
+  if (machine != nullptr) machine->prepare(sockets);
   RealDisk disk;
   TlsNet tls(reactor, sockets, disk);
   if (const Status status = tls.configure(options.tls); !status.ok()) {

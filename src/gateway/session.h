@@ -97,6 +97,10 @@ class GatewaySession final : public FrontClient, public ReplySink {
   void lose_user() override;
   bool can_redirect_to(uint64_t other) const override;
 
+  // The user "default" has to pass the nodes' check too, and its commands go with its own password
+  // instead of the gateway's login.
+  bool default_is_named = false;
+
   // --- for the handlers of what is answered here ---
   Gateway& gateway() { return gateway_; }
   int protocol() const { return reply.protocol(); }

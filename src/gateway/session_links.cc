@@ -125,8 +125,9 @@ void GatewaySession::users_changed() {
 
 // The user "default" and shared users are checked here, all others by a node.
 bool GatewaySession::log_in(Call& call, std::string_view name, std::string_view password) {
-  if (front.access().acl().find(name) != nullptr) {
-    if (!front.log_in(call, name, password)) return false;
+  const bool known = front.access().acl().find(name) != nullptr;
+  if (known && !front.log_in(call, name, password)) return false;
+  if (known && !(default_is_named && name == "default")) {
     if (name == "default") name = password = {};
   } else {
     const std::string* verdict =

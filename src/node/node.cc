@@ -223,7 +223,7 @@ Status Node::make_server() {
   server_ = std::make_unique<Server>(reactor_, system_.net, system_.random, options_, shards(),
                                      std::move(hooks));
   server_->on_log_failure([this](const Status& failure) { log_failed(failure); });
-  dashboard_ = std::make_unique<Dashboard>(*server_, system_.gateway, [this] { return net(); });
+  dashboard_ = std::make_unique<Dashboard>(system_, *server_, [this] { return net(); });
   look_for_problems();
   hand_over_when_full(reactor_, [this] { return all_shards(); }, lifetime_.alive());
   const Status users = server_->front().access().load_users();

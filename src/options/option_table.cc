@@ -59,6 +59,10 @@ const WordSet<Demand> kDemandWords{"no, yes, optional",
                                     {"yes", Demand::kYes},
                                     {"optional", Demand::kOptional},
                                     {"required", Demand::kYes}}};
+const WordSet<ConsoleAccess> kConsoleWords{"no, local, remote",
+                                           {{"no", ConsoleAccess::kNo},
+                                            {"local", ConsoleAccess::kLocal},
+                                            {"remote", ConsoleAccess::kRemote}}};
 const WordSet<bool> kChannelWords{"allchannels, resetchannels",
                                   {{"resetchannels", false}, {"allchannels", true}}};
 const WordSet<bool> kLogFormatWords{"text, json", {{"text", false}, {"json", true}}};
@@ -493,6 +497,14 @@ const OptionSpec kTable[] = {
      "Password for http.port, valid with any user name. /live and /ready never ask for it. Empty: "
      "no password. If there is no configuration file and http.port is not set, the default is "
      "resp.password. Make the configuration file readable only by its owner."},
+    {choice(&O::http_console, kConsoleWords), "http.console", "", "", kRuntime,
+     "Who may log in to the dashboard's keys and console. local: browsers on this machine. remote: "
+     "also those elsewhere, as a user that has a password, and only where resp.bind, "
+     "resp.protected_mode and resp.plain would admit a client."},
+    {hosts(&O::http_hosts), "http.hosts", "", "", kRuntime,
+     "Host names under which browsers may use the dashboard's keys and console, with http.console: "
+     "remote. IP addresses and localhost need no entry. Other names are refused, because a foreign "
+     "site could point its own name at this server."},
 
     {choice(within(&O::log, &LogOptions::level), kLogLevelWords), "log.level", "loglevel", "",
      kRuntime,

@@ -26,6 +26,7 @@ enum class EngineType : uint8_t { kDisk, kMem, kRocks };
 enum class Durability : uint8_t { kAlways, kInterval, kNone };
 enum class Mode : uint8_t { kStandalone, kStorage, kCoordinator, kGateway };
 enum class Replication : uint8_t { kNone, kRaft };
+enum class ConsoleAccess : uint8_t { kNo, kLocal, kRemote };
 enum class EvictionPolicy : uint8_t {
   kNone,
   kAllKeysLru,
@@ -156,6 +157,8 @@ struct Options {
   std::vector<std::string> http_bind = {"127.0.0.1"};
   std::string http_password;          // empty: none is asked for, unless:
   bool http_shares_password = false;  // an empty http_password stands for resp_password
+  ConsoleAccess http_console = ConsoleAccess::kLocal;
+  std::vector<std::string> http_hosts;
 
   LogOptions log;
 

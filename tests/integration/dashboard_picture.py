@@ -35,7 +35,7 @@ def work(port: int, until: threading.Event) -> None:
 def main() -> None:
     target = pathlib.Path(sys.argv[1])
     done = threading.Event()
-    with Browser(1180, 980, dark="dark" in sys.argv) as browser, \
+    with Browser(1280, 1060, dark="dark" in sys.argv) as browser, \
             Cluster("cluster.move_rate=200kb", storage=4, gateways=1, shards=3,
                     http=True) as cluster:
         for name, server in cluster.servers.items():

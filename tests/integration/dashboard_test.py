@@ -7,6 +7,8 @@ import urllib.request
 from browser import Browser
 from cluster import Cluster
 from harness import Client, Server, check, check_equal, free_ports, main, wait_for
+from http_test import served
+from machines import machine
 
 HTML = "<img src=x onerror=\"document.title='taken'\">"
 PRIMARY = "document.querySelector('#shards .leads')?.firstChild.data"
@@ -45,11 +47,14 @@ def test_the_page_goes_on_when_nodes_are_killed():
         browser.wait("it is told what is wrong", "document.getElementById('problems').textContent"
                      f".includes('node {cluster.id(primary)} (127.0.0.1:')")
 
+        check(browser.value("document.querySelector('#problems b').nextSibling.length > 0"),
+              "it is told what to do")
+
         killed = time.monotonic()
         cluster.servers["c1"].kill()
-        served = [url(cluster, name) for name in cluster.coordinators()]
+        shown = [url(cluster, name) for name in cluster.coordinators()]
         browser.wait("another coordinator shows it",
-                     f"{json.dumps(served)}.includes(location.origin) && latest !== null")
+                     f"{json.dumps(shown)}.includes(location.origin) && latest !== null")
         print(f"        another coordinator shows it after {time.monotonic() - killed:.1f} s")
         cluster.servers[primary].start()
         browser.wait("what happens next is shown", "document.querySelector("
@@ -70,6 +75,73 @@ def test_what_users_write_stays_text():
                      ".includes('SET <img src=x onerror=')")
         check_equal(browser.value("document.querySelectorAll('img').length"), 0, "elements")
         check_equal(browser.value("document.title"), "All is well: Holdfast", "title")
+        quiet(browser)
+
+
+def text(of):
+    return f"document.querySelector({json.dumps(of)})?.textContent"
+
+
+def sees(browser, where, words):
+    browser.wait(f"{where} shows {words}", f"{text(where)}.includes({json.dumps(words)})")
+
+
+def submit(browser, form, **fields):
+    """Fills in a form, once it is shown, and sends it."""
+    browser.wait(f"{form} is shown", f"document.getElementById('{form}').checkVisibility()")
+    for name, value in fields.items():
+        browser.value(f"document.getElementById('{name}').value = {json.dumps(value)}")
+    click(browser, f"#{form} button")
+
+
+def click(browser, what):
+    browser.wait(f"{what} is there", f"document.querySelector({json.dumps(what)}).click() ?? true")
+
+
+def test_keys_and_console():
+    with Browser() as browser, served() as (server, port), server.client() as c:
+        c.pipeline([["MSET", *[word for i in range(3000) for word in (f"k{i}", i)]],
+                    ["SET", HTML, HTML, "EX", 7300], ["HSET", "hash", HTML, HTML],
+                    ["SET", b"\xff", b"\0\1"], ["RPUSH", "list", "x" * (2 << 20), *range(150)],
+                    ["SADD", "set", "one"], ["ZADD", "zset", 1.5, "two"],
+                    ["XADD", "stream", "7-1", "a", "b"], ["SET", "text", "a" + "é" * 9000],
+                    ["ACL", "SETUSER", "reader", "on", ">word", "~*", "+@read"]])
+        browser.open(f"http://127.0.0.1:{port}/#keys")
+        submit(browser, "login")
+        sees(browser, "#progress", "100 keys")
+        submit(browser, "search", query="<img")
+        sees(browser, "#found", HTML)
+        click(browser, "#found button")
+        sees(browser, "#value", HTML)
+        sees(browser, "#key", "Time to live2 h")
+        sees(browser, "#changes", "SET by 127.0.0.1:")
+        submit(browser, "search", match="pattern", query="k299?")
+        browser.wait("all are found", f"{text('#progress')} === '10 keys'")
+        for name, shown in [("hash", HTML + HTML), ("set", "one"), ("zset", "1.5two"),
+                            ("stream", "7-1a: b"), ('"\\xff"', "000000 00 01"),
+                            ("list", "x … (over 1 MiB)")]:
+            submit(browser, "search", match="exact", query=name)
+            sees(browser, "#value", shown)
+        click(browser, "#pages button")
+        sees(browser, "#value", "Element1021")
+        submit(browser, "search", query="text")
+        sees(browser, "#value", "aéé")
+        click(browser, "#pages button")
+        sees(browser, "#value", "é" * 808)
+        sees(browser, "#pages", "Bytes 16,386 to 18,001")
+
+        click(browser, "a[href='#console']")
+        submit(browser, "prompt", line="select 2")
+        submit(browser, "prompt", line=f"MULTI\nSET a {json.dumps(HTML)}\nGET a\nEXEC")
+        sees(browser, "#output", f"1) OK\n2) {json.dumps(HTML)}")
+        c("SELECT", 2)
+        check_equal(c("GET", "a"), HTML.encode())
+        check_equal(browser.value("document.querySelectorAll('img').length"), 0, "elements")
+        click(browser, "#logout")
+        check_equal(browser.value(text("#output")), "", "what the user before has seen")
+        submit(browser, "login", user="reader", password="word")
+        submit(browser, "prompt", line="DEL k1")
+        sees(browser, "#output", "NOPERM User reader has no permissions to run the 'del' command")
         quiet(browser)
 
 
@@ -124,12 +196,23 @@ def test_a_single_server_shows_itself():
                      ".includes('Keys100')")
         with Client(gateway) as one, Client(gateway), Client(gateway):
             one("GET", "k1")
-            browser.wait("clients and free room are shown", "/Clients3Memory.*Free[0-9]/.test("
-                         "document.getElementById('sums').textContent)")
+            browser.wait("clients and free room are shown",
+                         f"/Clients3Memory.*Free on disk[0-9]/.test({text('#sums')})")
         check_equal(browser.value("document.getElementById('health').textContent"), "All is well")
+        check_equal(browser.value("/shard|epoch/i.test(document.body.innerText)"), False)
         server.kill()
         browser.wait("it says that it is old",
                      "document.getElementById('stale').textContent.includes('old')")
+        quiet(browser)
+
+
+def test_several_processes_are_one_server():
+    port, = free_ports(1)
+    with Browser() as browser, machine(2, f"http.port={port}", "memory.limit=100mb"):
+        browser.open(f"http://127.0.0.1:{port}")
+        sees(browser, "#sums", "of 100 MiB")
+        sees(browser, "#nodes", "Processes")
+        check_equal(browser.value("/shard|epoch/i.test(document.body.innerText)"), False)
         quiet(browser)
 
 

@@ -158,6 +158,19 @@ class RandomMessages {
   }
   void fill(Figures& b) {
     if (random_.one_in(2)) b.more = MoreFigures{number(), number(), {{text(20), number()}}};
+    if (b.more && coin()) {
+      b.more->usage = {number(),
+                       number(),
+                       number(),
+                       number(),
+                       number(),
+                       number(),
+                       number(),
+                       number(),
+                       number(),
+                       {{text(20), number()}},
+                       {{number32(), number32()}}};
+    }
     b.url = text(40);
     for (uint64_t* one : {&b.commands, &b.clients, &b.commit_median_us, &b.commit_p99_us,
                           &b.memory_bytes, &b.disk_bytes}) {
@@ -279,7 +292,14 @@ class MessageText {
           load.keys_left);
     }
   }
+  void show(const UsageFigures& b) {
+    add(b.memory_limit, b.memory_counted, b.reads, b.writes, b.others, b.hits, b.misses, b.evicted,
+        b.expired);
+    for (const auto& [command, calls] : b.busiest) add(command, calls);
+    for (const auto& [shard, ms] : b.backups) add(uint64_t{shard}, static_cast<uint64_t>(ms));
+  }
   void show(const Figures& b) {
+    if (b.more && b.more->usage) show(*b.more->usage);
     if (b.more) {
       add(b.more->device_bytes, b.more->device_free_bytes);
       for (const auto& [address, count] : b.more->links) add(address, count);

@@ -8,6 +8,7 @@
 #include <array>
 #include <utility>
 
+#include "base/lifetime.h"
 #include "base/net/http_parser.h"
 
 namespace holdfast {
@@ -15,6 +16,7 @@ namespace {
 
 constexpr int64_t kLookMs = 1000;    // how exactly times are kept
 constexpr int64_t kLingerMs = 2000;  // for who was refused
+constexpr std::string_view kNeedsPassword = "http.password is asked for, with any user name";
 
 std::string_view reason_of(int status) {
   constexpr std::pair<int, std::string_view> kReasons[] = {
@@ -23,9 +25,12 @@ std::string_view reason_of(int status) {
       {307, "Temporary Redirect"},
       {400, "Bad Request"},
       {401, "Unauthorized"},
+      {403, "Forbidden"},
       {404, "Not Found"},
       {405, "Method Not Allowed"},
       {408, "Request Timeout"},
+      {409, "Conflict"},
+      {410, "Gone"},
       {413, "Content Too Large"},
       {414, "URI Too Long"},
       {431, "Request Header Fields Too Large"},
@@ -57,7 +62,8 @@ class HttpServer::Connection final : public ConnHandler {
     wait(kRequestMs);
   }
 
-  int64_t heard_ns() const { return heard_ns_; }
+  // A browser repeats a request whose connection is closed, so one that is being run is kept.
+  int64_t heard_ns() const { return acting_ ? INT64_MAX : heard_ns_; }
 
   // Each of these may destroy this connection, as the last thing that it does.
   void on_readable() override {
@@ -91,18 +97,35 @@ class HttpServer::Connection final : public ConnHandler {
   void end() { server_.forget(*this); }
 
   void answer_next() {
-    if (!output_.empty()) return;
+    if (acting_ || !output_.empty()) return;
     conn_->want_write(false);
-    const ParsedHttp parsed = parse_http(input_, kMostRequestBytes);
+    const ParsedHttp parsed = parse_http(input_, kMostRequestBytes, [this](std::string_view path) {
+      return server_.actions_.contains(path);
+    });
     if (parsed.status == ParsedHttp::kPartial) {
       if (input_ended_) end();
       return;
     }
     if (parsed.status != 200) return refuse(parsed.status, parsed.why);
+    if (parsed.request.post) return act(parsed);
     const HttpAnswer answer = server_.answer(parsed.request);
     write(answer, parsed.request.head, parsed.keep_alive);
     input_.erase(0, parsed.bytes);
     send();
+  }
+
+  // The reply is sent from on_writable(), because send() may destroy this connection.
+  void act(const ParsedHttp& parsed) {
+    acting_ = true;
+    conn_->want_read(false);
+    wait(kIdleMs);
+    const auto reply = [this, keep_alive = parsed.keep_alive](const HttpAnswer& answer) {
+      acting_ = false;
+      write(answer, false, keep_alive);
+      conn_->want_write(true);
+    };
+    server_.act(parsed.request, *conn_, lifetime_.guard(reply));
+    input_.erase(0, parsed.bytes);
   }
 
   // What follows cannot be understood any more.
@@ -152,10 +175,12 @@ class HttpServer::Connection final : public ConnHandler {
   std::string output_;  // not empty: an answer is on its way
   size_t sent_ = 0;     // of it
   bool input_ended_ = false;
+  bool acting_ = false;   // an action has not replied yet
   bool closes_ = false;   // behind this answer
   bool refused_ = false;  // all that still comes is dropped
   int64_t heard_ns_ = 0;
   int64_t deadline_ns_ = 0;
+  Lifetime lifetime_;
 };
 
 HttpServer::HttpServer(Reactor& reactor, Net& net, std::function<std::string()> password)
@@ -206,6 +231,16 @@ void HttpServer::look_at_times() {
   timer_ = connections_.empty() ? 0 : reactor_.run_after(kLookMs, [this] { look_at_times(); });
 }
 
+bool HttpServer::has_password(const HttpRequest& request) const {
+  const std::string password = password_();
+  return password.empty() || http_password_is(request.authorization, password);
+}
+
+void HttpServer::act(const HttpRequest& request, const Conn& conn, Reply reply) {
+  if (!has_password(request)) return reply(refusal(401, kNeedsPassword));
+  actions_.find(request.path)->second(request, conn, std::move(reply));
+}
+
 HttpAnswer HttpServer::answer(const HttpRequest& request) {
   const auto path = paths_.find(request.path);
   if (path == paths_.end()) {
@@ -214,10 +249,8 @@ HttpAnswer HttpServer::answer(const HttpRequest& request) {
     return refusal(404, text);
   }
   Path& found = path->second;
-  const std::string password = password_();
-  const bool open = password.empty() || found.access == HttpAccess::kOpen;
-  if (!open && !http_password_is(request.authorization, password)) {
-    return refusal(401, "http.password is asked for, with any user name");
+  if (found.access != HttpAccess::kOpen && !has_password(request)) {
+    return refusal(401, kNeedsPassword);
   }
   const int64_t now_ns = reactor_.clock().mono_ns();
   const bool fresh = found.last_ns != 0 && now_ns - found.last_ns < kKeptMs * kNsPerMs;

@@ -1,5 +1,6 @@
 // HttpServer: answers GET and HEAD for people, probes and scrapers: figures, health, a page. It
-// speaks HTTP/1.0 and 1.1, with connections that stay open, and reads no bodies.
+// speaks HTTP/1.0 and 1.1, with connections that stay open. Only the paths of on_post() take a
+// body, of at most kMaxBodyBytes.
 //
 // Bounds: kMostConnections, of which the one that was silent for longest makes room for a new one;
 // kMostRequestBytes for a request without its body, kRequestMs until it is whole, kIdleMs until the
@@ -23,12 +24,16 @@
 
 namespace holdfast {
 
-// Views into what was received: good until the answer is given.
+// Views into what was received: good until the handler returns.
 struct HttpRequest {
   std::string_view path;           // "/metrics"
   std::string_view query;          // behind the question mark, as it came
   std::string_view authorization;  // that header; HttpServer has checked it
   bool head = false;               // only the headers of the answer are sent
+  bool post = false;
+  bool forwarded = false;                   // a proxy says that it has passed the request on
+  std::string_view host = {}, origin = {};  // those headers
+  std::string_view body = {};
 };
 
 struct HttpAnswer {
@@ -43,9 +48,13 @@ enum class HttpAccess : uint8_t { kPassword, kOpen };
 class HttpServer {
  public:
   using Answer = std::function<HttpAnswer(const HttpRequest&)>;
+  // Is called once, at any time. If the client has left by then, nothing happens.
+  using Reply = std::function<void(const HttpAnswer&)>;
+  using Action = std::function<void(const HttpRequest&, const Conn&, Reply)>;
 
   static constexpr size_t kMostConnections = 64;
   static constexpr size_t kMostRequestBytes = 8192;
+  static constexpr size_t kMaxBodyBytes = 256 << 10;
   static constexpr int64_t kRequestMs = 10'000;
   static constexpr int64_t kKeptMs = 100;
   static constexpr int64_t kIdleMs = 75'000;  // a Prometheus that asks each minute stays connected
@@ -59,6 +68,8 @@ class HttpServer {
   // Who asks for a path that was not given is told all of them. Health is kOpen: probes of service
   // managers and balancers seldom have a password.
   void on(std::string path, Answer answer, HttpAccess access = HttpAccess::kPassword);
+  // The path takes only POST, and asks for the password. Its answers are never shared.
+  void on_post(std::string path, Action action) { actions_[std::move(path)] = std::move(action); }
   // On all of them, or the reason why not.
   Status listen(const std::vector<Address>& addresses);
   std::vector<Address> addresses() const;  // ports resolved
@@ -76,12 +87,15 @@ class HttpServer {
   void accept(std::unique_ptr<Conn> conn);
   void forget(const Connection& connection);
   void look_at_times();
+  bool has_password(const HttpRequest& request) const;
   HttpAnswer answer(const HttpRequest& request);
+  void act(const HttpRequest& request, const Conn& conn, Reply reply);
 
   Reactor& reactor_;
   Net& net_;
   const std::function<std::string()> password_;
   std::map<std::string, Path, std::less<>> paths_;
+  std::map<std::string, Action, std::less<>> actions_;
   std::vector<std::unique_ptr<Listener>> listeners_;
   std::vector<std::unique_ptr<Connection>> connections_;  // the newest last
   TimerId timer_ = 0;

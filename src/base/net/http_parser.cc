@@ -2,9 +2,12 @@
 #include "base/net/http_parser.h"
 
 #include <algorithm>
+#include <optional>
 #include <string>
+#include <utility>
 
 #include "base/sha.h"
+#include "base/text/parse_number.h"
 #include "base/text/plain_text.h"
 
 namespace holdfast {
@@ -48,7 +51,7 @@ bool parse_target(std::string_view target, HttpRequest* request) {
 }
 
 // Gives a refusal, or what is still partial.
-ParsedHttp parse_first_line(std::string_view line) {
+ParsedHttp parse_first_line(std::string_view line, const TakesPost& takes_post) {
   const size_t first = line.find(' '), second = line.find(' ', first + 1);
   if (second == std::string_view::npos) return refuse(400, kNoRequest);
   const std::string_view method = line.substr(0, first);
@@ -60,11 +63,14 @@ ParsedHttp parse_first_line(std::string_view line) {
   if (version != "HTTP/1.1" && version != "HTTP/1.0") {
     return refuse(505, "only HTTP/1.0 and HTTP/1.1 are spoken here");
   }
-  if (method != "GET" && method != "HEAD") return refuse(405, "only GET and HEAD are answered");
   ParsedHttp parsed{.keep_alive = version == "HTTP/1.1"};
   parsed.request.head = method == "HEAD";
-  if (!parse_target(target, &parsed.request)) return refuse(400, "a path begins with /");
-  return parsed;
+  const bool has_path = parse_target(target, &parsed.request);
+  parsed.request.post = method == "POST" && takes_post && takes_post(parsed.request.path);
+  if (method != "GET" && !parsed.request.head && !parsed.request.post) {
+    return refuse(405, "only GET and HEAD are answered");
+  }
+  return has_path ? parsed : refuse(400, "a path begins with /");
 }
 
 bool has_word(std::string_view list, std::string_view word) {
@@ -76,18 +82,42 @@ bool has_word(std::string_view list, std::string_view word) {
   return false;
 }
 
+struct SeenHeaders {
+  bool host = false, origin = false;
+  std::optional<size_t> length;
+};
+
+bool take_length(std::string_view value, SeenHeaders* seen, ParsedHttp* parsed) {
+  size_t length = 0;
+  if (seen->length || parse_number(value, &length) != std::errc()) return false;
+  seen->length = length;
+  if (length > HttpServer::kMaxBodyBytes) *parsed = refuse(413, "the body is over 256 KiB");
+  return true;
+}
+
 // False: the header says something that must not be passed over.
-bool take_header(std::string_view name, std::string_view value, int* hosts, ParsedHttp* parsed) {
-  if (equals_ignoring_case(name, "host")) return ++*hosts == 1;
-  if (equals_ignoring_case(name, "connection")) {
+bool take_header(std::string_view name, std::string_view value, SeenHeaders* seen,
+                 ParsedHttp* parsed) {
+  const auto is = [name](std::string_view known) { return equals_ignoring_case(name, known); };
+  if (is("host")) {
+    parsed->request.host = value;
+    return !std::exchange(seen->host, true);
+  }
+  if (is("origin")) {
+    parsed->request.origin = value;
+    return !std::exchange(seen->origin, true);
+  }
+  if (parsed->request.post && is("content-length")) return take_length(value, seen, parsed);
+  if (is("forwarded") || is("x-forwarded-for") || is("x-real-ip") || is("via")) {
+    parsed->request.forwarded = true;
+  } else if (is("connection")) {
     parsed->keep_alive =
         !has_word(value, "close") && (parsed->keep_alive || has_word(value, "keep-alive"));
-  } else if (equals_ignoring_case(name, "authorization")) {
+  } else if (is("authorization")) {
     if (!parsed->request.authorization.empty()) return false;
     parsed->request.authorization = value;
-  } else if (equals_ignoring_case(name, "transfer-encoding") ||
-             (equals_ignoring_case(name, "content-length") && value != "0")) {
-    *parsed = refuse(413, "a request has no body here");
+  } else if (is("transfer-encoding") || (is("content-length") && value != "0")) {
+    *parsed = refuse(413, "only a POST may have a body, and it needs a Content-Length");
   }
   return true;
 }
@@ -112,7 +142,7 @@ std::string from_base64(std::string_view text) {
 
 }  // namespace
 
-ParsedHttp parse_http(std::string_view input, size_t most_bytes) {
+ParsedHttp parse_http(std::string_view input, size_t most_bytes, const TakesPost& takes_post) {
   const std::string_view within = input.substr(0, most_bytes);
   const size_t start = std::min(within.find_first_not_of("\r\n"), within.size());
   std::string_view rest = within.substr(start), line;
@@ -121,21 +151,24 @@ ParsedHttp parse_http(std::string_view input, size_t most_bytes) {
     if (!rest.empty() && !is_token(rest.substr(0, 1))) return refuse(400, kNoRequest);
     return full ? refuse(414, "the first line is too long") : ParsedHttp();
   }
-  ParsedHttp parsed = parse_first_line(line);
+  ParsedHttp parsed = parse_first_line(line, takes_post);
   if (parsed.status != ParsedHttp::kPartial) return parsed;
   const bool needs_host = parsed.keep_alive;  // so far it says which version it is
-  for (int hosts = 0; take_line(&rest, &line);) {
+  for (SeenHeaders seen; take_line(&rest, &line);) {
     if (line.empty()) {
-      if (needs_host && hosts == 0) return refuse(400, "HTTP/1.1 wants a Host header");
+      if (needs_host && !seen.host) return refuse(400, "HTTP/1.1 wants a Host header");
+      const size_t head_bytes = within.size() - rest.size();
+      parsed.bytes = head_bytes + seen.length.value_or(0);
+      if (input.size() < parsed.bytes) return {};
       parsed.status = 200;
-      parsed.bytes = within.size() - rest.size();
+      parsed.request.body = input.substr(head_bytes, parsed.bytes - head_bytes);
       return parsed;
     }
     const size_t colon = std::min(line.find(':'), line.size());
     const std::string_view value = trimmed(line.substr(std::min(colon + 1, line.size())));
     const bool clean = value.find_first_of(std::string_view("\0\r", 2)) == std::string_view::npos;
     if (colon == line.size() || !is_token(line.substr(0, colon)) || !clean ||
-        !take_header(line.substr(0, colon), value, &hosts, &parsed)) {
+        !take_header(line.substr(0, colon), value, &seen, &parsed)) {
       return refuse(400, "a header is broken, or is there twice");
     }
     if (parsed.status != ParsedHttp::kPartial) return parsed;

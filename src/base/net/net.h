@@ -109,6 +109,8 @@ class Conn {
   // fd(). False if it cannot move now; once it has moved, that happens only while unsent().
   virtual bool move_to(Reactor&) { return false; }
 
+  // The connection has finished a TLS handshake. Those of network threads do not tell.
+  virtual bool encrypted() const { return false; }
   virtual const Address& peer() const = 0;
   virtual const Address& local() const = 0;
   virtual int fd() const = 0;  // for showing to people (CLIENT LIST); -1 when simulated

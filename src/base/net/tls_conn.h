@@ -67,6 +67,7 @@ class TlsConn final : public Conn, public ConnHandler {
   bool peer_closed() const override { return inner_->peer_closed(); }
   size_t undelivered() const override { return inner_->undelivered(); }
   bool move_to(Reactor& reactor) override;
+  bool encrypted() const override { return state_ == State::kOpen; }
   const Address& peer() const override { return inner_->peer(); }
   const Address& local() const override { return inner_->local(); }
   int fd() const override { return inner_->fd(); }

@@ -2,6 +2,7 @@
 #include "base/text/json_writer.h"
 #include "base/version.h"
 #include "node/dashboard/cluster_status.h"
+#include "server/metrics/remedies.h"
 
 namespace holdfast {
 namespace {
@@ -17,7 +18,11 @@ class ClusterWriter {
       json_.at("nodes").list(cluster.nodes, [this](const Node& each) { node(each, true); });
       json_.at("shards").list(cluster.shards, [this](const Shard& each) { shard(each); });
       json_.at("problems").list(cluster.problems, [this](const auto& each) { json_.value(each); });
-      if (cluster.more) more(*cluster.more);
+      if (!cluster.more) return;
+      json_.at("remedies").list(cluster.problems, [this](const auto& each) {
+        json_.value(remedy_for(each));
+      });
+      more(*cluster.more);
     });
     return json_.take();
   }
@@ -55,6 +60,13 @@ class ClusterWriter {
     if (told.more && told.more->device_bytes > 0) {
       json_.field("disk_free_bytes", told.more->device_free_bytes);
     }
+    if (!told.more || !told.more->usage) return;
+    const UsageFigures& usage = *told.more->usage;
+    json_.field("memory_counted_bytes", usage.memory_counted);
+    json_.field("memory_limit_bytes", usage.memory_limit);
+    json_.at("recent_calls").object([&] {
+      for (const auto& [command, calls] : usage.busiest) json_.field(command, calls);
+    });
   }
 
   void shard(const Shard& shard) {
@@ -85,6 +97,8 @@ class ClusterWriter {
     json_.field("version", kHoldfastVersion);
     json_.field("told_by", more.told_by);
     json_.field("time_ms", more.wall_ms);
+    if (more.backup_ms != 0) json_.field("last_backup_ms", more.backup_ms);
+    if (more.processes > 1) json_.field("processes", more.processes);
     json_.at("coordinators").list(more.coordinators, [this](const Node& each) { node(each); });
     json_.at("gateways").list(more.gateways, [this](const Node& each) { node(each); });
     json_.at("moves").list(more.moves, [this](const SlotWork& work) {

@@ -52,6 +52,8 @@ struct ClusterStatus {
     std::vector<Decision> decisions;                   // the newest first
     std::vector<std::pair<NodeId, SlowCommand>> slow;  // likewise, and where
     std::deque<LoadPoint> load;                        // a second each, the newest last
+    int64_t backup_ms = 0;   // when the last backup had all shards; 0: not known
+    uint64_t processes = 1;  // machine.processes
   };
 
   int64_t revision = 0;

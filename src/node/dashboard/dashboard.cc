@@ -8,7 +8,9 @@
 
 #include "base/random.h"
 #include "base/sha.h"
+#include "base/text/parse_number.h"
 #include "gateway/gateway.h"
+#include "node/dashboard/console.h"
 #include "node/dashboard/known_status.h"
 #include "server/metrics/server_figures.h"
 #include "server/server.h"
@@ -16,8 +18,8 @@
 namespace holdfast {
 namespace {
 
-// The page runs no script but its own, which a fresh nonce marks, and cannot be framed. It may
-// connect anywhere, because it looks for other coordinators.
+// The page runs no script but its own, which a fresh nonce marks, cannot turn a text into markup,
+// and cannot be framed. Of other hosts it may ask only /live, to find a coordinator that answers.
 HttpAnswer page() {
   constexpr std::string_view kMark = "NONCE";
   std::array<uint8_t, 16> bytes{};
@@ -31,8 +33,9 @@ HttpAnswer page() {
           .body = std::move(body),
           .headers = "Content-Security-Policy: default-src 'none'; script-src 'nonce-" + nonce +
                      "'; style-src 'nonce-" + nonce +
-                     "'; img-src data:; connect-src 'self' http: https:; base-uri 'none'; "
-                     "form-action 'none'; frame-ancestors 'none'\r\n"
+                     "'; img-src data:; connect-src 'self' http://*:*/live; base-uri 'none'; "
+                     "form-action 'none'; frame-ancestors 'none'; "
+                     "require-trusted-types-for 'script'; trusted-types 'none'\r\n"
                      "Referrer-Policy: no-referrer\r\n"};
 }
 
@@ -94,12 +97,19 @@ Dashboard::Dashboard(Reactor& reactor, NodeId self, Hooks hooks)
     : hooks_(std::move(hooks)),
       exchange_(reactor, self, {[this] { return own(); }, hooks_.net, hooks_.serves_data}) {}
 
-Dashboard::Dashboard(Server& server, Gateway* gateway, std::function<PeerNet*()> net)
+Dashboard::Dashboard(const NodeSystem& system, Server& server, std::function<PeerNet*()> net)
     : Dashboard(server.reactor(), server.options().cluster_node,
-                hooks_of(server, gateway, std::move(net))) {}
+                hooks_of(server, system.gateway, std::move(net))) {
+  console_ = std::make_unique<Console>(system, server);
+}
+
+Dashboard::~Dashboard() = default;
 
 Figures Dashboard::own() const {
   Figures figures = hooks_.own();
+  if (console_ != nullptr && console_->own_gateway() != nullptr) {
+    add_gateway(*console_->own_gateway(), &figures);
+  }
   for (const Address& http : http_) {
     if (figures.url.empty()) figures.url = dashboard_url(http, hooks_.address());
   }
@@ -108,19 +118,22 @@ Figures Dashboard::own() const {
 
 void Dashboard::open(HttpServer& http) {
   http_ = http.addresses();
-  for (const std::string path : {"/", "/api/cluster"}) {
-    http.on(path, [this, path](const HttpRequest&) { return answer(path); });
+  for (const char* path : {"/", "/api/cluster", "/api/history"}) {
+    http.on(path, [this](const HttpRequest& request) { return answer(request); });
   }
+  if (console_ != nullptr) console_->open(http);
   if (hooks_.status && !hooks_.is_coordinator) exchange_.show();
 }
 
 // A storage node shows what it knows itself only while it reaches no coordinator.
-HttpAnswer Dashboard::answer(std::string_view path) {
+HttpAnswer Dashboard::answer(const HttpRequest& request) {
   if (!hooks_.status || reaches_coordinator()) {
     if (const std::string url = elsewhere(); !url.empty()) {
+      const std::string there = url + std::string(request.path) +
+                                (request.query.empty() ? "" : "?") + std::string(request.query);
       return {.status = 302,
-              .body = "The coordinators show the cluster: " + url + std::string(path) + "\n",
-              .headers = "Location: " + url + std::string(path) + "\r\n"};
+              .body = "The coordinators show the cluster: " + there + "\n",
+              .headers = "Location: " + there + "\r\n"};
     }
     return {.status = 503,
             .body =
@@ -128,8 +141,20 @@ HttpAnswer Dashboard::answer(std::string_view path) {
                 "holdfast status shows the same.\n"};
   }
   if (hooks_.is_coordinator) exchange_.show();
-  if (path == "/") return page();
+  if (request.path == "/") return page();
+  if (request.path == "/api/history") return history(request.query);
   return {.type = "application/json", .body = cluster_json(hooks_.status(exchange_))};
+}
+
+HttpAnswer Dashboard::history(std::string_view query) const {
+  constexpr std::string_view kName = "range_s=";
+  int64_t range_s = 0;
+  if (query.starts_with(kName) &&
+      parse_number(query.substr(kName.size()), &range_s) == std::errc()) {
+    std::optional<std::string> json = exchange_.history().json(range_s, exchange_.now_s());
+    if (json) return {.type = "application/json", .body = std::move(*json)};
+  }
+  return {.status = 400, .body = "range_s must be 300, 3600 or 86400\n"};
 }
 
 bool Dashboard::reaches_coordinator() const {

@@ -1,11 +1,13 @@
 // Dashboard: a page that shows people a cluster, a group or a single server (`/`), and what it
-// shows as JSON (`/api/cluster`). Coordinators, members of a group and single servers answer that
-// themselves. Storage nodes and gateways know too little: they send the browser to a coordinator.
+// shows as JSON (`/api/cluster`, `/api/history`). Coordinators, members of a group and single
+// servers answer that themselves. Storage nodes and gateways know too little: they send the browser
+// to a coordinator.
 //
 // Threads: the reactor's.
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -15,8 +17,10 @@
 
 namespace holdfast {
 
+class Console;
 class Gateway;
 class Server;
+struct NodeSystem;
 
 class Dashboard {
  public:
@@ -33,8 +37,9 @@ class Dashboard {
 
   // The reactor outlives it. `self`: this node's number.
   Dashboard(Reactor& reactor, NodeId self, Hooks hooks);
-  // Of a server and the gateway in its process, if any; both outlive it. `net`: as in Hooks.
-  Dashboard(Server& server, Gateway* gateway, std::function<PeerNet*()> net);
+  // Of a server, with keys and console. Both references outlive it. `net`: as in Hooks.
+  Dashboard(const NodeSystem& system, Server& server, std::function<PeerNet*()> net);
+  ~Dashboard();
 
   // Answers there from now on. The server goes before the dashboard, and is not used by it later.
   void open(HttpServer& http);
@@ -43,20 +48,22 @@ class Dashboard {
 
  private:
   Figures own() const;
-  HttpAnswer answer(std::string_view path);
+  HttpAnswer answer(const HttpRequest& request);
+  HttpAnswer history(std::string_view query) const;
   bool reaches_coordinator() const;
   std::string elsewhere() const;
 
   const Hooks hooks_;
   std::vector<Address> http_;  // where it answers
   FiguresExchange exchange_;
+  std::unique_ptr<Console> console_;  // null in a gateway's process
 };
 
 // Adds the clients of a gateway, and its connections to nodes.
 void add_gateway(Gateway& gateway, Figures* figures);
 // Where others reach what listens at `http` on a node that they reach at `address`; empty: nowhere.
 std::string dashboard_url(const Address& http, const std::string& address);
-// src/node/dashboard/dashboard.html
+// src/node/dashboard/dashboard.html, with the files that it includes.
 std::string_view dashboard_page();
 
 }  // namespace holdfast

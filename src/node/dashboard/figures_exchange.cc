@@ -5,8 +5,31 @@
 #include <utility>
 
 namespace holdfast {
+namespace {
 
 constexpr int64_t kFreshNs = 3'500'000'000;  // some messages may be late or lost
+
+void add_load(const Figures& figures, LoadPoint* point) {
+  point->commands += figures.commands;
+  point->commit_median_us = std::max(point->commit_median_us, figures.commit_median_us);
+  point->commit_p99_us = std::max(point->commit_p99_us, figures.commit_p99_us);
+  if (!figures.more || !figures.more->usage) {  // an older version
+    point->others += figures.commands;
+    point->memory_bytes += figures.memory_bytes;
+    return;
+  }
+  const UsageFigures& usage = *figures.more->usage;
+  point->reads += usage.reads;
+  point->writes += usage.writes;
+  point->others += usage.others;
+  point->hits += usage.hits;
+  point->misses += usage.misses;
+  point->evicted += usage.evicted;
+  point->expired += usage.expired;
+  point->memory_bytes += usage.memory_counted;
+}
+
+}  // namespace
 
 void FiguresExchange::show() {
   shows_ = true;
@@ -45,17 +68,22 @@ void FiguresExchange::tell(PeerNet& net, NodeId node) const {
   if (link == nullptr || !link->has(kFeatureFigures)) return;
   Figures figures = told_.at(self_).figures;
   if (!link->has(kFeatureMoreFigures)) figures.more.reset();
+  if (figures.more && !link->has(kFeatureUsage)) figures.more->usage.reset();
   net.send({0, 0, net.self(), {node, 0}, std::move(figures)});
 }
 
 void FiguresExchange::add_point() {
   LoadPoint point;
+  uint64_t links = 0;  // of gateways, which nodes count as clients
   for (const auto& [node, told] : told_) {
-    if (!hooks_.serves_data(node)) continue;
-    point.commands += told.figures.commands;
-    point.commit_median_us = std::max(point.commit_median_us, told.figures.commit_median_us);
-    point.commit_p99_us = std::max(point.commit_p99_us, told.figures.commit_p99_us);
+    point.clients += told.figures.clients;
+    if (told.figures.more) {
+      for (const auto& [address, count] : told.figures.more->links) links += count;
+    }
+    if (hooks_.serves_data(node)) add_load(told.figures, &point);
   }
+  point.clients -= std::min(point.clients, links);
+  history_.add(point, now_s());
   load_.push_back(point);
   if (load_.size() > kPoints) load_.pop_front();
 }

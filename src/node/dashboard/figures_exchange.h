@@ -11,16 +11,11 @@
 
 #include "base/lifetime.h"
 #include "base/reactor/reactor.h"
+#include "node/dashboard/history.h"
 #include "replica/consensus/message.h"
 #include "replica/transport/peer_net.h"
 
 namespace holdfast {
-
-// Of all nodes that serve data, in one second. The latencies are those of the slowest node.
-struct LoadPoint {
-  uint64_t commands = 0;
-  uint64_t commit_median_us = 0, commit_p99_us = 0;
-};
 
 class FiguresExchange {
  public:
@@ -46,6 +41,8 @@ class FiguresExchange {
   // All of them, in order.
   std::vector<NodeId> nodes() const;
   const std::deque<LoadPoint>& load() const { return load_; }  // the newest last
+  const History& history() const { return history_; }
+  int64_t now_s() const { return now_ns() / kNsPerSecond; }  // as history() counts
 
  private:
   struct Told {
@@ -66,6 +63,7 @@ class FiguresExchange {
   bool runs_ = false;
   std::map<NodeId, Told> told_;  // with this node's own
   std::deque<LoadPoint> load_;
+  History history_;
   Lifetime lifetime_;
 };
 

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <map>
 #include <optional>
 
 #include "replica/replica.h"
@@ -35,6 +36,8 @@ class Teller {
     } else {
       tell_group();
     }
+    more_.backup_ms = backup_ms();
+    more_.processes = server_.options().machine_processes;
     std::ranges::stable_sort(more_.slow, std::greater(),
                              [](const auto& slow) { return slow.second.wall_ms; });
     if (more_.slow.size() > kSlow) more_.slow.resize(kSlow);
@@ -42,6 +45,23 @@ class Teller {
   }
 
  private:
+  // A backup is as old as its oldest shard, of which any node may have been the primary.
+  int64_t backup_ms() const {
+    std::map<int64_t, int64_t> newest;  // by shard
+    for (const ClusterStatus::Node& node : status_.nodes) {
+      if (!node.figures || !node.figures->more || !node.figures->more->usage) continue;
+      for (const auto& [shard, ms] : node.figures->more->usage->backups) {
+        newest[shard] = std::max(newest[shard], ms);
+      }
+    }
+    std::optional<int64_t> oldest;
+    for (const ClusterStatus::Shard& shard : status_.shards) {
+      if (!shard.device.empty() || shard.slots.empty()) continue;
+      oldest = std::min(oldest.value_or(INT64_MAX), newest[shard.id]);
+    }
+    return oldest.value_or(0);
+  }
+
   // A storage node has the map, and not what others report to the coordinators.
   void tell_cluster(const ClusterMap& map) {
     more_.kind = "cluster";

@@ -1,5 +1,5 @@
 // MachineNode: what a storage node needs to be one of the processes of a Machine (machine.h). The
-// parent fills it in, and the node uses it after the fork. The coordinator uses only `figures`.
+// parent fills it in, and the node uses it after the fork. The coordinator gets the first node's.
 #pragma once
 
 #include <cstddef>

@@ -296,12 +296,22 @@ struct SlowCommand {
   uint64_t took_us = 0;
   std::string text;  // its first words
 };
+// The part of MoreFigures that is sent only to nodes that offered kFeatureUsage.
+struct UsageFigures {
+  static constexpr size_t kMaxBusiest = 12;
+  uint64_t memory_limit = 0, memory_counted = 0;  // the bytes that count toward that limit
+  uint64_t reads = 0, writes = 0, others = 0;     // commands
+  uint64_t hits = 0, misses = 0, evicted = 0, expired = 0;     // keys
+  std::vector<std::pair<std::string, uint64_t>> busiest = {};  // calls in about the last minute
+  std::vector<std::pair<ShardId, int64_t>> backups = {};       // see Followers::backed_up_ms()
+};
 // The part of Figures that is sent only to nodes that offered kFeatureMoreFigures.
 struct MoreFigures {
   static constexpr size_t kMaxLinks = 1024;
   uint64_t device_bytes = 0, device_free_bytes = 0;  // of its file system; both 0: not known
   // The connections of its gateway, by the address of the node that counts them as clients.
   std::map<std::string, uint64_t> links;
+  std::optional<UsageFigures> usage = {};
 };
 // Of one node, in the last second.
 struct Figures {

@@ -241,6 +241,16 @@ void fields(Fields& io, Weights& m, Bytes& bulk) {
   bulk_has(io, bulk, m, weights_bulk);
 }
 
+void fields(Fields& io, UsageFigures& m) {
+  io.numbers(m.memory_limit, m.memory_counted, m.reads, m.writes, m.others, m.hits, m.misses,
+             m.evicted, m.expired);
+  for (auto& [command, calls] : io.list(m.busiest, UsageFigures::kMaxBusiest)) {
+    io.text(command, Figures::kMaxText);
+    io.number(calls);
+  }
+  for (auto& [shard, ms] : io.list(m.backups, NodeReport::kMaxReplicas)) io.numbers(shard, ms);
+}
+
 void figures_bulk(Fields& io, Figures& m) {
   io.text(m.url, Figures::kMaxText);
   io.numbers(m.commands, m.clients, m.commit_median_us, m.commit_p99_us, m.memory_bytes,
@@ -262,6 +272,8 @@ void figures_bulk(Fields& io, Figures& m) {
     io.require(more.links.empty() || more.links.rbegin()->first < address);
     more.links[address] = count;
   }
+  if (!io.goes_on(more.usage.has_value())) return;
+  fields(io, more.usage ? *more.usage : more.usage.emplace());
 }
 
 void fields(Fields& io, Figures& m, Bytes& bulk) {

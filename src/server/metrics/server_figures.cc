@@ -2,10 +2,15 @@
 #include "server/metrics/server_figures.h"
 
 #include <algorithm>
+#include <cmath>
+#include <functional>
+#include <utility>
 
 #include "base/text/escape.h"
 #include "server/metrics/health.h"
+#include "server/metrics/memory_report.h"
 #include "server/server.h"
+#include "server/sync/followers.h"
 
 namespace holdfast {
 namespace {
@@ -47,7 +52,57 @@ std::string text_of(const CommandTable& commands, const CommandLogEntry& entry) 
   return text;
 }
 
+// CONFIG RESETSTAT makes a counter begin again.
+uint64_t growth(uint64_t now, uint64_t* before) {
+  const uint64_t was = std::exchange(*before, now);
+  return now >= was ? now - was : now;
+}
+
 }  // namespace
+
+// This only reads counters that INFO has anyway, so it adds nothing to the cost of a command.
+UsageFigures ServerFigures::take_usage() {
+  constexpr double kRecentS = 60;
+  const int64_t now_ns = server_.clock().boot_ns();
+  const bool first = taken_ns_ == 0;
+  const double seconds =
+      std::max(1.0, static_cast<double>(now_ns - std::exchange(taken_ns_, now_ns)) / 1e9);
+  const auto rounded = [](double value) { return static_cast<uint64_t>(std::llround(value)); };
+  const auto rate = [&](uint64_t count) { return rounded(static_cast<double>(count) / seconds); };
+  const double fade = std::exp(-seconds / kRecentS);
+  const ServerStats& stats = server_.stats();
+  UsageFigures usage;
+  calls_.resize(server_.commands().id_count());
+  const auto count = [&](const Command& command) {
+    Calls& calls = calls_[command.id];
+    const uint64_t more = growth(stats.calls.of(command).calls, &calls.total);
+    calls.recent = first ? 0 : calls.recent * fade + static_cast<double>(more);
+    if (calls.recent >= 0.5) usage.busiest.emplace_back(command.full_name, rounded(calls.recent));
+    (command.has(kWrite)      ? usage.writes
+     : command.has(kReadonly) ? usage.reads
+                              : usage.others) += more;
+  };
+  for (const auto& command : server_.commands().commands()) {
+    // A gateway puts these two before its clients' commands, so they are nobody's own.
+    if (command->full_name != "tag" && command->full_name != "within") count(*command);
+    for (const auto& subcommand : command->subcommands) count(*subcommand);
+  }
+  for (uint64_t* kind : {&usage.reads, &usage.writes, &usage.others}) *kind = rate(*kind);
+  std::ranges::sort(usage.busiest, std::greater(), [](const auto& one) { return one.second; });
+  usage.busiest.resize(std::min(usage.busiest.size(), UsageFigures::kMaxBusiest));
+  usage.hits = rate(growth(stats.keyspace_hits, &hits_));
+  usage.misses = rate(growth(stats.keyspace_misses, &misses_));
+  usage.evicted = rate(growth(stats.evicted_keys, &evicted_));
+  usage.expired = rate(growth(stats.expired_keys, &expired_));
+  const uint64_t used = server_.hooks().used_bytes();
+  usage.memory_limit = server_.options().memory_limit;
+  usage.memory_counted = used - std::min(used, work_memory(server_).work());
+  for (const Shard* shard : server_.shards().all()) {
+    const int64_t ms = server_.followers().backed_up_ms(shard->id());
+    if (ms != 0) usage.backups.emplace_back(shard->id(), ms);
+  }
+  return usage;
+}
 
 Figures ServerFigures::take() {
   constexpr uint64_t kNsPerUs = 1000;
@@ -57,9 +112,12 @@ Figures ServerFigures::take() {
   figures.memory_bytes = server_.hooks().used_bytes();
   const std::vector<Shard*>& shards = server_.shards().all();
   if (!shards.empty()) figures.disk_bytes = room_taken(shards[0]->engine());  // they share it
+  MoreFigures& more = figures.more.emplace();
+  more.usage = take_usage();
   if (Disk* disk = server_.hooks().disk; disk != nullptr) {
     const DiskRoom room = disk->room(server_.options().data_dir);
-    figures.more = MoreFigures{room.bytes, room.free_bytes, {}};
+    more.device_bytes = room.bytes;
+    more.device_free_bytes = room.free_bytes;
   }
   Histogram commits;
   for (Shard* shard : server_.router().hosted_shards()) {

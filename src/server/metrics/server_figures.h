@@ -2,6 +2,7 @@
 #pragma once
 
 #include <map>
+#include <vector>
 
 #include "base/metrics.h"
 #include "base/types.h"
@@ -20,8 +21,18 @@ class ServerFigures {
   Figures take();
 
  private:
+  struct Calls {
+    uint64_t total = 0;  // up to the last call
+    double recent = 0;   // fades within about a minute
+  };
+
+  UsageFigures take_usage();
+
   Server& server_;
-  std::map<ShardId, Histogram> commits_;  // up to the last call
+  int64_t taken_ns_ = 0;
+  std::vector<Calls> calls_;                                    // by Command::id
+  uint64_t hits_ = 0, misses_ = 0, evicted_ = 0, expired_ = 0;  // up to the last call
+  std::map<ShardId, Histogram> commits_;                        // up to the last call
 };
 
 }  // namespace holdfast

@@ -67,6 +67,9 @@ void Followers::work() {
     if (client == nullptr) continue;
     more = work_for(one, *client, now_ms) || more;
     one.sent_all = one.follower->sent_all();
+    if (one.sent_all && one.follower->terms.notes) {
+      for (const Shard* shard : one.follower->shards()) backed_up_ms_[shard->id()] = now_ms;
+    }
     const std::string& problem = one.follower->problem();
     if (problem.empty()) continue;
     log_warning("a server that follows this one has to begin anew",
@@ -123,6 +126,11 @@ std::vector<Followers::Connected> Followers::connected() const {
                    one.sent_all ? static_cast<int64_t>(one.follower->sent_offset()) : -1});
   }
   return all;
+}
+
+int64_t Followers::backed_up_ms(ShardId shard) const {
+  const auto found = backed_up_ms_.find(shard);
+  return found == backed_up_ms_.end() ? 0 : found->second;
 }
 
 std::string Followers::Connected::host() const {

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string_view>
 #include <vector>
@@ -47,6 +48,8 @@ class Followers {
   };
   // But for tools that want a copy, or a backup.
   std::vector<Connected> connected() const;
+  // When `holdfast backup` was last sent all of that shard, by the wall clock; 0: not by this run.
+  int64_t backed_up_ms(ShardId shard) const;
 
  private:
   static constexpr int64_t kTickMs = 1000;
@@ -72,6 +75,7 @@ class Followers {
   Reactor& reactor_;
   Clients& clients_;
   std::vector<Known> known_;
+  std::map<ShardId, int64_t> backed_up_ms_;
   int64_t ticks_ = 0;
   Lifetime lifetime_;
 };

@@ -96,6 +96,20 @@ TEST_CASE("http parser: refusals name what is wrong") {
   CHECK(status("GET / HTTP/1.1\r\nA: " + std::string(100, 'a')) == ParsedHttp::kPartial);
 }
 
+TEST_CASE("http parser: the body of a POST") {
+  const auto post = [](const std::string& rest) {
+    return parse_http("POST /a HTTP/1.1\r\nHost: a\r\n" + rest, kMost, [](auto) { return true; })
+        .status;
+  };
+  CHECK(post("Content-Length: 3\r\n\r\nab") == ParsedHttp::kPartial);
+  CHECK(post("Content-Length: 3\r\n\r\nabc") == 200);
+  CHECK(post("Content-Length: 3\r\nContent-Length: 3\r\n\r\nabc") == 400);
+  CHECK(post("Content-Length: -1\r\n\r\n") == 400);
+  CHECK(post("Origin: a\r\nOrigin: b\r\n\r\n") == 400);
+  CHECK(post("Content-Length: 262145\r\n\r\n") == 413);
+  CHECK(post("Transfer-Encoding: chunked\r\n\r\n") == 413);
+}
+
 TEST_CASE("http parser: it does not matter how the bytes arrive") {
   SeededRandom random(1);
   constexpr std::string_view kParts[] = {
@@ -183,6 +197,25 @@ TEST_CASE("http: an answer is made once for all who ask at that time") {
   CHECK(body("GET /made?x HTTP/1.1" + std::string(kLast)) == "2");
   site.world.run_for(HttpServer::kKeptMs);
   CHECK(body("GET /made?x HTTP/1.1" + std::string(kLast)) == "3");
+}
+
+TEST_CASE("http: an action replies later, and the next request waits for that") {
+  Site site;
+  std::string body;
+  HttpServer::Reply reply;
+  site.server.on_post("/act", [&](const HttpRequest& request, const Conn&, HttpServer::Reply to) {
+    body = request.body;
+    reply = std::move(to);
+  });
+  auto peer = site.client();
+  peer->send("POST /act HTTP/1.1\r\nHost: a\r\nContent-Length: 3\r\n\r\nabcGET /live HTTP/1.0\n\n");
+  site.world.run_for(1000);
+  REQUIRE(body == "abc");
+  CHECK(peer->received.empty());
+  reply({.body = "done"});
+  REQUIRE(site.world.run_until([&] { return peer->closed; }));
+  CHECK(body_of(peer->received).starts_with("doneHTTP/1.1 200"));
+  reply({.body = "its connection is gone"});
 }
 
 TEST_CASE("http: a password is asked for, but not by health") {

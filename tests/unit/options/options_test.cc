@@ -175,6 +175,8 @@ TEST_CASE("options: a value other than the default round-trips") {
       {"nbd.bind", "127.0.0.1"},
       {"http.bind", "0.0.0.0 -::1"},
       {"http.password", "a b"},
+      {"http.console", "remote"},
+      {"http.hosts", "a.example b.example"},
       {"log.level", "off"},
       {"log.format", "json"},
       {"log.file", "log"},
