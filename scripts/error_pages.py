@@ -39,13 +39,14 @@ NOT_MESSAGES = re.compile("|".join([
     r"^src/options/redis_settings\.cc (?!kNot)k[A-Z]",
     # HTTP and NBD have status codes of their own.
     r"^src/base/net/http|^src/node/nbd/(?!nbd_server)",
-    r"^src/node/dashboard/(?!.* (problems emplace_back|add_problem|ask_health|unavailable)\b)",
+    r"^src/node/dashboard/(?!console)"
+    r"(?!.* (problems emplace_back|add_problem|ask_health|unavailable)\b)",
     # Texts that nobody reads, and results that the caller handles.
     r" (starts_with|find|fscanf|set_text|set|places|k\w+Label|about)$",
     r" (guard_stores kText|tell_invalid|static_assert|socket_method|ports_of)\b",
     r"^src/(engine|replica)/.* (clean|start_scrub|check_anchors|fetch|position) .*(not_found|done)",
 ]))
-NOT_PROSE = re.compile(r"O\(|Depends on |<\w|(no one|yes, no)$")  # complexities, syntax, values
+NOT_PROSE = re.compile(r"O\(|Depends on |<\w|(no one|yes, no|logged out)\s*$")  # complexities, syntax, values
 
 
 class Message(NamedTuple):

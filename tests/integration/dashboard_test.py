@@ -230,6 +230,7 @@ def test_a_group_shows_itself_and_goes_on():
             browser.wait("its primary is shown", f"Number({PRIMARY}) > 0")
             browser.wait("all is well",
                          "document.getElementById('health').textContent === 'All is well'")
+            browser.wait("it knows the other members' pages", "others().length === 2")
             nodes[0].kill()
             browser.wait("another member shows it",
                          f"location.port !== '{ports[6]}' && latest !== null && {PRIMARY} !== '1'")

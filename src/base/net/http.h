@@ -48,7 +48,7 @@ enum class HttpAccess : uint8_t { kPassword, kOpen };
 class HttpServer {
  public:
   using Answer = std::function<HttpAnswer(const HttpRequest&)>;
-  // Is called once, at any time. If the client has left by then, nothing happens.
+  // A reply is called once, at any time. If the client has left by then, nothing happens.
   using Reply = std::function<void(const HttpAnswer&)>;
   using Action = std::function<void(const HttpRequest&, const Conn&, Reply)>;
 
