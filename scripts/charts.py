@@ -2,7 +2,8 @@
 """Draws the charts of docs/BENCHMARKS.md from the tables of that page.
 
 A line `![TITLE](charts/NAME.svg)` stands for a chart of the next table. Each row becomes a group of
-bars, with one bar for each column whose heading begins with the name of a server.
+bars, with one bar for each column whose heading begins with the name of a server. If no
+heading does, every column gets one.
 
 Usage: scripts/charts.py [--check]    --check writes nothing, and fails if a chart is out of date
 """
@@ -13,9 +14,10 @@ from html import escape
 
 DOCS = pathlib.Path(__file__).resolve().parent.parent / "docs"
 CHART = re.compile(r"^!\[([^]]+)\]\((charts/[\w-]+\.svg)\)$.*?^((?:\|[^\n]*\n)+)", re.M | re.S)
-SERVERS = ("Holdfast", "Redis", "Valkey", "etcd")
+RIVALS = ("Redis", "Valkey")
+SERVERS = ("Holdfast", *RIVALS)
 WIDTH, MARGIN, LINE = 520, 14, 17
-BARS_LEFT, BARS_WIDTH = 150, 285
+BARS_LEFT, BARS_WIDTH = 100, 330
 # A chart has its own background, so it is legible even on a page that has the other scheme.
 STYLE = """
 text { font: 13px sans-serif; fill: #1f2328 } .title, .case { font-weight: bold }
@@ -41,8 +43,9 @@ def text(x: float, y: int, words: str, attributes: str = "") -> str:
 
 def draw(title: str, table: str) -> str:
     head, _, *rows = map(cells, table.splitlines())
-    groups = [(row[0], [(server, cell) for server, cell in zip(head, row)
-                        if server.startswith(SERVERS) and cell]) for row in rows]
+    columns = range(1, len(head))
+    drawn = [i for i in columns if head[i].startswith(SERVERS)] or columns
+    groups = [(row[0], [(head[i], row[i]) for i in drawn]) for row in rows]
     longest = max(number(cell) for _, bars in groups for _, cell in bars)
     y = MARGIN + LINE
     body = [text(MARGIN, y, title, ' class="title"')]
@@ -52,7 +55,7 @@ def draw(title: str, table: str) -> str:
         for server, cell in bars:
             y += LINE
             width = BARS_WIDTH * number(cell) / longest
-            kind = "ours" if server.startswith("Holdfast") else "theirs"
+            kind = "theirs" if server.startswith(RIVALS) else "ours"
             body += [text(MARGIN, y, server),
                      f'<rect class="{kind}" x="{BARS_LEFT}" y="{y - 11}" width="{width:.1f}" '
                      'height="13"/>',
