@@ -145,6 +145,11 @@ void ClusterWorld::replace_disk() {
   if (keepers().size() < 3 || story_.shape == Story::Shape::kProcesses || !all_is_well()) return;
   ClusterNode& node = any_keeper();
   if (node.mode() == Mode::kCoordinator && node.options().cluster_coordinators.size() < 3) return;
+  // A shard with two copies needs SHARD RESCUE after the loss of either.
+  const auto has_two = [](const ClusterShard& shard) {
+    return shard.record.active.members.size() < 3;
+  };
+  if (coordinated() && std::ranges::any_of(leading_coordinator()->map().shards, has_two)) return;
   note(node.host() + " gets an empty disk");
   mark("disks replaced");
   copy_missing_ = true;
