@@ -114,7 +114,7 @@ TEST_CASE("engine checkpoint: the last one, and one now") {
 
 TEST_CASE("engine: help, docs, unknown subcommands") {
   CommandFixture f;
-  CHECK(f.run({"ENGINE", "HELP"}).starts_with("*17\r\n+ENGINE <subcommand> "));
+  CHECK(f.run({"ENGINE", "HELP"}).starts_with("*18\r\n+ENGINE <subcommand> "));
   CHECK(f.run({"ENGINE"}) == "-ERR wrong number of arguments for 'engine' command\r\n");
   CHECK(f.run({"ENGINE", "NO"}) == "-ERR unknown subcommand 'NO'. Try ENGINE HELP.\r\n");
   CHECK(has(f.run3({"COMMAND", "DOCS", "engine"}), "$11\r\nsubcommands\r\n%7\r\n"));
