@@ -1,0 +1,412 @@
+// See grammar.h.
+#include "cli/grammar.h"
+
+#include <algorithm>
+#include <map>
+#include <memory>
+
+#include "base/net/net.h"
+#include "base/version.h"
+#include "cli/cluster/local_layout.h"
+#include "node/config/typed.h"
+
+namespace holdfast {
+namespace {
+
+constexpr const char* kAbout =
+    "Holdfast, a durable key-value server that speaks the Redis protocol.\n";
+
+constexpr const char* kFooter =
+    "Examples:\n"
+    "  holdfast                                      serve on 127.0.0.1:6380, data in ./data\n"
+    "  holdfast cli set greeting hello               send it a command\n"
+    "  holdfast --port 6381 --dir other              start a second server\n"
+    "  holdfast holdfast.yaml --set log.level=debug  use a file, and override one option\n"
+    "  holdfast check /etc/redis/redis.conf          show the settings that a file gives\n"
+    "  holdfast status --port 6381                   report on a running server\n"
+    "  holdfast reference                            describe every option\n"
+    "  holdfast help backup                          describe one command\n"
+    "\nEnvironment: HOLDFAST_RESP_PORT sets the option resp.port, and so on for every option.\n"
+    "HOLDFAST_RESP_PASSWORD_FILE reads the value from a file. The environment overrides the\n"
+    "configuration file, and the command line overrides both.\n"
+    "\nSignals: SIGTERM and SIGINT stop the server cleanly. SIGHUP reopens the log file and\n"
+    "reloads changed certificates.\n"
+    "\nExit codes: 0 clean stop; 64 wrong command line; 65 damaged data; 69 address or directory\n"
+    "not usable; 71 too few file descriptors; 74 a write to disk failed; 78 wrong configuration.\n";
+
+// Shows an option's value by its name alone, without the parser's types and checks.
+class PlainHelp : public CLI::Formatter {
+ public:
+  PlainHelp() {
+    label("Positionals", "Arguments");
+    label("SUBCOMMAND", "COMMAND");
+  }
+  std::string make_option_opts(const CLI::Option* option) const override {
+    if (option->get_positional() || option->get_items_expected_max() == 0) return {};
+    const std::string type = option->get_type_name();
+    return " " + type.substr(0, type.find(':'));
+  }
+  std::string make_option_desc(const CLI::Option* option) const override {
+    const std::string value = option->get_default_str();
+    const bool shown = !value.empty() && option->get_items_expected_max() > 0;
+    return option->get_description() + (shown ? " (default: " + value + ")" : "");
+  }
+};
+
+// Where no shell has replaced them: in a unit of systemd, in quotes, behind "=".
+const CLI::Validator& is_path() {
+  static const CLI::Validator path(
+      [](std::string& text) {
+        Result<std::string> typed = typed_path(text);
+        if (typed.ok()) text = std::move(typed.value());
+        return typed.status().message();
+      },
+      "");
+  return path;
+}
+
+// An empty argument usually comes from a shell variable that is not set.
+std::string is_given(const std::string& text) { return text.empty() ? "it is empty" : ""; }
+
+void add_path(CLI::App& app, const char* name, std::string& out, const char* about) {
+  app.add_option(name, out, about)->required()->transform(is_path())->check(is_given);
+}
+
+void add_configuration(CLI::App& app, RunCommand& out) {
+  app.add_option("CONFIG", out.config_path, "Configuration file: YAML or redis.conf")
+      ->transform(is_path())
+      ->check(is_given);
+  // Added first, so that the short forms below are appended to what it has filled in.
+  app.add_option("--set", out.overrides, "Set any option; KEY@=FILE reads the value from a file")
+      ->type_name("KEY=VALUE")
+      ->allow_extra_args(false);
+  const auto add_short_form = [&](const std::string& flag, const char* type, const char* about) {
+    const auto add = [&out, flag](const std::string& value) {
+      out.overrides.push_back(flag + "=" + value);
+    };
+    app.add_option_function<std::string>(flag, add, about)->type_name(type)->check(is_given);
+  };
+  add_short_form("--port", "PORT", "Port for clients (default: 6380)");
+  add_short_form("--dir", "DIR", "Data directory (default: ./data)");
+  add_short_form("--password", "PASSWORD", "Password that clients must give (default: none)");
+}
+
+// As people copy it from elsewhere: "redis://HOST", "HOST:PORT", "HOST/0".
+std::string host_mistake(const std::string& text) {
+  const Address address = Address::tcp(std::string(without_brackets(text)), 1);
+  const bool is_host = text.find('/') == text.npos && Address::parse(address.to_string()).ok();
+  return is_host ? "" : "\"" + text + "\" is not a host name or address; give the port with --port";
+}
+
+void add_access(CLI::App& app, ServerChoice& out) {
+  const std::string prefix = out.source ? "--source-" : "--";
+  const std::string there = out.source ? " to the other server" : "";
+  app.add_option(prefix + "user", out.user, "Log in" + there + " as this user")->type_name("NAME");
+  app.add_flag(prefix + "tls", out.tls, "Connect" + there + " with TLS");
+  app.add_option(prefix + "cacert", out.ca_file, "Use TLS, and trust the authorities in this file")
+      ->type_name("FILE")
+      ->transform(is_path());
+  app.add_option(prefix + "cert", out.cert_file, "Use TLS, and present this client certificate")
+      ->type_name("FILE")
+      ->transform(is_path());
+  app.add_option(prefix + "key", out.key_file, "The certificate's key, if it is in a separate file")
+      ->type_name("FILE")
+      ->transform(is_path());
+}
+
+void add_server(CLI::App& app, const std::string& about, ServerChoice& out) {
+  const bool has_letters = app.get_name() == "cli";  // elsewhere, -h asks for help
+  app.add_option(has_letters ? "-h,--host" : "--host", out.host, about)
+      ->type_name("HOST")
+      ->capture_default_str()
+      ->check(host_mistake);
+  app.add_option(has_letters ? "-p,--port" : "--port", out.port, "The server's port")
+      ->type_name("PORT")
+      ->capture_default_str();
+  add_access(app, out);
+}
+
+void describe_client(CLI::App& app, ClientCommand& out) {
+  CLI::App* cli = app.add_subcommand("cli", "Send commands to a server, or open a prompt");
+  cli->set_help_flag("--help", "Print this help");
+  // This is only for the help. The words themselves bypass the parser: see own_arguments().
+  cli->add_option("WORDS", out.words, "A command and its arguments, after all options");
+  add_server(*cli, "The server's host", out.server);
+  cli->add_option("-s,--socket", out.socket, "Connect to this unix socket instead")
+      ->type_name("PATH")
+      ->transform(is_path());
+  cli->add_option("-a,--pass", out.server.password, "The password; HOLDFAST_PASSWORD is safer")
+      ->type_name("PASSWORD");
+  cli->add_flag("--askpass", out.ask_password, "Ask for the password");
+  cli->add_option("-n,--db", out.db, "Use this database")->type_name("N");
+  cli->add_flag("-3,--resp3", out.resp3, "Speak RESP3");
+  cli->add_flag("-x,--stdin", out.last_from_input, "Read the last argument from standard input");
+  cli->add_flag("-e,--fail", out.stop_at_error, "Stop at an error reply, with exit code 1");
+  CLI::Option* raw = cli->add_flag("--raw", out.raw, "Print bare replies, as in a pipe");
+  cli->add_flag("--no-raw", out.formatted, "Print types and quotes, as at a terminal")
+      ->excludes(raw);
+  cli->add_flag("-c,--no-auth-warning")->group("");  // redis-cli needs them to behave as this does
+  cli->footer(
+      "Without a command, it reads commands from standard input, one to a line. At a terminal\n"
+      "it shows a prompt, with history and completion. It follows a cluster's redirections.\n"
+      "Exit code 1: the connection failed, or with -e, a reply was an error.\n"
+      "\nExamples:\n"
+      "  holdfast cli set greeting \"hello world\"\n"
+      "  holdfast cli -p 7380 subscribe news\n"
+      "  holdfast cli -x set picture < picture.png\n");
+}
+
+void describe_cluster(CLI::App& app, LocalClusterCommand& out) {
+  CLI::App* cluster = app.add_subcommand("cluster", "Run a cluster on this machine, to try it out");
+  cluster->option_defaults()->take_last();
+  cluster->add_option("ACTION", out.verb, "One of the actions below")
+      ->required()
+      ->check([](const std::string& word) {
+        constexpr std::string_view kActions[] = {"start",   "stop", "status", "kill",
+                                                 "restart", "grow", "logs"};
+        return std::ranges::count(kActions, word) > 0 ? "" : "there is no action '" + word + "'";
+      });
+  cluster->add_option("NODE", out.argument, "A name such as s1, c1 or g1, or a number such as 11");
+  cluster->add_option("--dir", out.directory, "The cluster's directory")
+      ->type_name("DIR")
+      ->capture_default_str()
+      ->transform(is_path())
+      ->check(is_given);
+  const auto add_size = [&](const char* flag, const std::string& name, int usual,
+                            const char* about) {
+    const auto add = [&out, name](const std::string& value) {
+      out.layout.push_back(name + "=" + value);
+    };
+    cluster->add_option_function<std::string>(flag, add, about)
+        ->type_name("N")
+        ->default_str(std::to_string(usual));
+  };
+  const LocalLayout usual;
+  add_size("--base-port", "base", usual.base, "The first gateway's port; the others are above it");
+  add_size("--coordinators", "coordinators", usual.coordinators,
+           "How many; with 0, the storage nodes are a group");
+  add_size("--storage", "storage", usual.storage, "How many storage nodes");
+  add_size("--gateways", "gateways", usual.gateways, "How many gateways");
+  add_size("--shards", "shards", usual.shards, "How many shards divide the keys");
+  add_size("--replicas", "replicas", 3, "How many copies each shard has");
+  cluster->add_option("--set", out.settings, "Set an option on every node")
+      ->type_name("KEY=VALUE")
+      ->allow_extra_args(false)
+      ->take_all();
+  cluster
+      ->add_option("--program", out.program,
+                   "Start the nodes with this holdfast, such as an older one")
+      ->type_name("FILE")
+      ->transform(is_path());
+  cluster->add_option("--called", out.called)->group("");
+  cluster->footer(
+      "Actions:\n"
+      "  start             Start the nodes in the background, and wait until they serve\n"
+      "  stop              Stop all nodes; their data stays\n"
+      "  status            List the nodes and the shards\n"
+      "  kill NODE         Kill a node with SIGKILL\n"
+      "  restart NODE|all  Restart a node as soon as the others can do without it, or all in turn\n"
+      "  grow N            Add N storage nodes; 'holdfast rebalance' gives them data\n"
+      "  logs NODE         Print a node's log\n"
+      "\nA directory keeps the ports, nodes and settings with which its cluster was started.\n");
+}
+
+// The commands for a server that follows a Redis.
+void describe_following(CLI::App& app, Parsed& out) {
+  constexpr const char* kPassword = "The other server's password is read from REDISCLI_AUTH.\n";
+  CLI::App* cut_over =
+      app.add_subcommand("cut-over", "Make a server take over from the Redis that it replicates");
+  add_server(*cut_over, "Host of the server that takes over", out.cut_over.server);
+  add_access(*cut_over, out.cut_over.source);
+  cut_over->add_flag("--accept", out.cut_over.accept,
+                     "Proceed even if data, users or settings are missing, or Redis cannot be "
+                     "made to refuse writes");
+  cut_over->footer(std::string("Redis refuses writes from then on.\n") + kPassword);
+  CLI::App* compare = app.add_subcommand("compare", "Compare the data of two running servers");
+  const auto is_address = [](const std::string& text) {
+    return Address::parse(text).ok() ? "" : "\"" + text + "\" is not HOST:PORT";
+  };
+  compare
+      ->add_option("SOURCE", out.compare.other,
+                   "HOST:PORT of the other server (default: the one being replicated)")
+      ->check(is_address);
+  add_server(*compare, "The server's host", out.compare.server);
+  add_access(*compare, out.compare.source);
+  compare->footer(std::string("Exit code 1: the data differs; the first such keys are listed.\n") +
+                  kPassword);
+}
+
+void describe_backup(CLI::App& app, Parsed& out) {
+  // Not M, which may be months.
+  const std::map<std::string, int64_t> units = {
+      {"s", 1},      {"S", 1},      {"m", 60},         {"h", 3600},      {"H", 3600},
+      {"d", 86'400}, {"D", 86'400}, {"w", 7 * 86'400}, {"W", 7 * 86'400}};
+  const auto duration = CLI::AsNumberWithUnit(units, CLI::AsNumberWithUnit::CASE_SENSITIVE);
+  constexpr int64_t kLongest = 100 * 366 * int64_t{86'400};
+  const auto has_unit = [](const std::string& bytes) {
+    return bytes.size() < 4 && bytes != "0" ? "less than 1 kb per second; add a unit, as in 64mb"
+                                            : "";
+  };
+  CLI::App* backup = app.add_subcommand("backup", "Back up a running server, group or cluster");
+  add_path(*backup, "DIR", out.backup.directory, "The backup directory");
+  add_server(*backup, "Host of the server, or of any node", out.backup.server);
+  backup->add_flag("--follow", out.backup.follow, "Keep recording writes until stopped");
+  backup
+      ->add_option("--rate", out.backup.bytes_per_second,
+                   "Read at most this much per shard and second, such as 64mb")
+      ->transform(CLI::AsSizeValue(false))
+      ->type_name("SIZE")
+      ->check(has_unit);
+  backup
+      ->add_option("--renew", out.backup.renew_s, "With --follow: start a new full copy this often")
+      ->type_name("DURATION")
+      ->transform(duration)
+      ->check(CLI::Range(int64_t{1}, kLongest))
+      ->default_str("1d");
+  backup
+      ->add_option("--prune", out.backup.keep_s,
+                   "Delete what is needed only to restore moments older than this, such as 7d")
+      ->type_name("DURATION")
+      ->transform(duration)
+      ->check(CLI::Range(int64_t{0}, kLongest));
+  backup->footer(
+      "An interrupted backup resumes where it stopped. 'holdfast verify DIR' checks a backup.\n");
+  CLI::App* restore =
+      app.add_subcommand("restore", "Load a backup into a running server, group or cluster");
+  CLI::App* to_file = app.add_subcommand("export", "Convert a backup to an RDB file");
+  for (CLI::App* command : {restore, to_file}) {
+    add_path(*command, "DIR", out.restore.directory, "The backup directory");
+    command
+        ->add_option("--to", out.restore.moment,
+                     "Use the data as of this time, such as \"2026-12-20 07:30:00\"")
+        ->type_name("TIME");
+    command
+        ->add_option("--entry", out.restore.entry,
+                     "Use the data up to and including this log entry (see OPLOG, WHY)")
+        ->type_name("N");
+  }
+  add_server(*restore, "The server's host", out.restore.server);
+  restore->add_flag("--replace", out.restore.replace,
+                    "Replace existing keys instead of keeping them");
+  restore->add_flag("--exact", out.restore.exact,
+                    "Replace existing keys, and delete those that are not in the backup");
+  restore->add_flag("--shared", out.restore.shared,
+                    "Also restore the users and settings that were set through a gateway");
+  add_path(*to_file, "FILE", out.restore.export_path, "The file to write");
+  CLI::Option* no_expiry = to_file->add_flag(
+      "--no-field-expiry", out.restore.no_field_expiry,
+      "Omit the expiry times of hash fields, for Redis before 7.4 and Valkey before 9");
+  to_file
+      ->add_flag("--for-valkey", out.restore.for_valkey,
+                 "Write the format of Valkey 9, which Redis cannot read")
+      ->excludes(no_expiry);
+}
+
+}  // namespace
+
+std::string version_text() {
+  return "holdfast " + std::string(kHoldfastVersion) + " (commands of Redis " +
+         std::string(kRedisVersion) + "), revision " + std::string(revision()) + "\n";
+}
+
+void describe_command_line(CLI::App& app, Parsed& out) {
+  app.name("holdfast");
+  app.description(kAbout);
+  app.formatter(std::make_shared<PlainHelp>());
+  app.group("Commands");
+  app.set_help_flag("-h,--help", "Print this help");
+  app.set_version_flag("-v,--version", version_text(), "Print the version");
+  app.require_subcommand(0, 1);
+  add_configuration(app, out.run);
+  app.add_flag("--empty", out.run.empty,
+               "Start with no data, even if the directory has data saved by Redis");
+  describe_client(app, out.client);
+  describe_cluster(app, out.cluster);
+  CLI::App* check =
+      app.add_subcommand("check", "Print the settings of a configuration, or its mistakes");
+  add_configuration(*check, out.check.of);
+  check->footer("Nothing is started or written. Exit code 78: the configuration is wrong.\n");
+  CLI::App* health = app.add_subcommand("health", "Check that a server on this machine is ready");
+  add_configuration(*health, out.health.of);
+  health->footer(
+      "Give it the same file, options and environment as the server. It prints one line and takes\n"
+      "at most 3 seconds. Exit code 0: the server is ready; 1: it is not.\n");
+  CLI::App* status = app.add_subcommand("status", "Report on a running server, group or cluster");
+  add_server(*status, "The server's host", out.status.server);
+  status->add_flag("--json", out.status.json, "Print JSON");
+  status->footer(
+      "Any node or gateway reports on its whole cluster or group. Exit code 1: there is a "
+      "problem.\n"
+      "The password is read from HOLDFAST_PASSWORD.\n");
+  CLI::App* rebalance =
+      app.add_subcommand("rebalance", "Spread a cluster's data evenly over its nodes");
+  rebalance->add_flag("--dry-run,--plan", out.reshape.plan, "Only show what would move");
+  CLI::App* remove =
+      app.add_subcommand("remove", "Move a node's data to the others, so that it can be stopped");
+  remove->add_option("NODE", out.reshape.node, "The node's number")
+      ->required()
+      ->check(CLI::PositiveNumber);
+  remove->add_flag("--forget", out.reshape.forget,
+                   "Take a node that has stopped for good off the cluster's list");
+  for (CLI::App* command : {rebalance, remove}) {
+    add_server(*command, "Host of any node of the cluster", out.reshape.server);
+    command->add_flag("--wait", out.reshape.wait,
+                      "Wait until the work is done or stops making progress");
+    command->footer("Exit code 1: the work is not finished; what remains is printed.\n");
+  }
+  CLI::App* import = app.add_subcommand(
+      "import", "Load data saved by Redis or Valkey into a running server or cluster");
+  add_path(*import, "FILE", out.import.path,
+           "A dump.rdb, appendonlydir or appendonly.aof, or - for standard input");
+  add_server(*import, "The server's host", out.import.server);
+  import->add_flag("--check", out.import.check, "Only read the file");
+  import->add_flag("--replace", out.import.replace,
+                   "Replace existing keys instead of keeping them");
+  import->add_option("--to", out.import.moment, "Load an append-only file up to this time")
+      ->type_name("TIME");
+  import->add_option("--db", out.import.db, "Load only this database, into database 0")
+      ->type_name("N")
+      ->check(CLI::NonNegativeNumber);
+  import->footer("Exit code 1: some keys were skipped; they are listed.\n");
+  describe_following(app, out);
+  describe_backup(app, out);
+  CLI::App* demo =
+      app.add_subcommand("demo", "Start a small cluster, kill its primary, and count lost writes");
+  demo->add_option("--seconds", out.demo.seconds, "How long the clients write")
+      ->type_name("N")
+      ->capture_default_str()
+      ->check(CLI::Range(1, 120));
+  demo->footer("Uses a temporary directory. Exit code 1: an acknowledged write was lost.\n");
+  CLI::App* reference = app.add_subcommand("reference", "Describe every option, as YAML");
+  CLI::Option* man =
+      reference->add_flag("--man", out.man, "Print the manual page holdfast.yaml(5) instead");
+  reference->add_flag("--metrics", out.metrics, "Describe every field of INFO and /metrics instead")
+      ->excludes(man);
+  reference->add_flag("--commands", out.commands, "Describe Holdfast's own commands instead")
+      ->excludes(man)
+      ->excludes("--metrics");
+  app.add_subcommand("version", "Print the version");
+  CLI::App* inspect = app.add_subcommand("inspect", "Describe a stopped server's data directory");
+  CLI::App* verify =
+      app.add_subcommand("verify", "Check every byte of a stopped server's data, or of a backup");
+  for (CLI::App* command : {inspect, verify}) {
+    add_path(*command, "DIR", out.inspect.directory, "The directory (engine.type disk only)");
+    command->footer("Nothing is written. Exit code 65: something is damaged.\n");
+  }
+  CLI::App* rescue = app.add_subcommand(
+      "rescue", "Convert a lost group's or shard's copy into a single server's data");
+  add_path(*rescue, "FROM", out.rescue.from,
+           "A stopped node's data.dir, or data that was set aside");
+  add_path(*rescue, "TO", out.rescue.to, "A new directory");
+  rescue->footer(
+      "Choose the copy with the longest log: writes acknowledged after its end are lost.\n"
+      "Each shard of a storage node goes to TO/shard-N.\n");
+  inspect->add_flag("--log", out.inspect.log, "Also list every record of the write-ahead log");
+  inspect->add_flag("--records", out.inspect.records, "Also list every live record");
+  app.add_subcommand("help", "Print this help, or that of a command")
+      ->add_option("COMMAND", out.topic, "The command to describe");
+  // Set last, because a subcommand inherits the footer that its parent has when it is added.
+  app.footer(kFooter);
+}
+
+}  // namespace holdfast

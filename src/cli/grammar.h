@@ -1,0 +1,36 @@
+// The commands and options of the command line, with their help texts. cli.h acts on them.
+#pragma once
+
+#include <CLI/CLI.hpp>
+#include <string>
+
+#include "cli/cli.h"
+
+namespace holdfast {
+
+// What the parser fills.
+struct Parsed {
+  RunCommand run;
+  CheckCommand check;
+  HealthCommand health;
+  StatusCommand status;
+  InspectCommand inspect;
+  RescueCommand rescue;
+  ReshapeCommand reshape;
+  ImportCommand import;
+  CutOverCommand cut_over;
+  CompareCommand compare;
+  BackupCommand backup;
+  RestoreCommand restore;
+  DemoCommand demo;
+  ClientCommand client;
+  LocalClusterCommand cluster;
+  std::string topic;  // of `help`
+  bool man = false, metrics = false, commands = false;
+};
+
+// Makes `app` parse into `out`, which outlives it.
+void describe_command_line(CLI::App& app, Parsed& out);
+std::string version_text();
+
+}  // namespace holdfast
