@@ -4,9 +4,8 @@
 #include <algorithm>
 #include <vector>
 
-#include "base/codec.h"
-#include "base/crc32c.h"
 #include "base/text/parse_number.h"
+#include "server/gateways/shared_keeper.h"
 
 namespace holdfast {
 namespace {
@@ -29,32 +28,19 @@ std::vector<int64_t> shared_times(Disk& disk, const std::string& directory) {
   return times;
 }
 
-Result<SharedState> read_shared_file(Disk& disk, const std::string& path) {
-  const Result<std::string> file = disk.read_file(path);
-  if (!file.ok()) return file.status();
-  Reader in(file.value());
-  const auto crc = in.fixed<uint32_t>();
-  const std::string_view bytes = in.bytes(in.left());
-  std::optional<SharedState> state = SharedState::decode(bytes);
-  if (state && crc == crc32c(bytes.data(), bytes.size())) return std::move(*state);
-  return Status::corrupt(path + " is damaged");
-}
-
 }  // namespace
 
 Status note_shared(Disk& disk, const std::string& directory, const SharedState& state,
                    int64_t now_ms) {
   if (const std::vector<int64_t> times = shared_times(disk, directory); !times.empty()) {
-    const Result<SharedState> last = read_shared_file(disk, shared_file(directory, times.back()));
+    const Result<SharedState> last =
+        SharedKeeper::read_file(disk, shared_file(directory, times.back()));
     if (last.ok() && last.value() == state) return {};
     now_ms = std::max(now_ms, times.back() + 1);  // the clock may have been set back
   }
-  const std::string bytes = state.encode();
-  std::string file;
-  put_fixed(file, crc32c(bytes.data(), bytes.size()));
-  file += bytes;
   const Status made = disk.make_directory(shared_directory(directory));
-  return made.ok() ? disk.replace_file(shared_file(directory, now_ms), file) : made;
+  if (!made.ok()) return made;
+  return SharedKeeper::write_file(disk, shared_file(directory, now_ms), state.encode());
 }
 
 Result<std::optional<SharedState>> shared_at(Disk& disk, const std::string& directory,
@@ -63,14 +49,15 @@ Result<std::optional<SharedState>> shared_at(Disk& disk, const std::string& dire
   if (times.empty()) return std::optional<SharedState>();
   const auto later = std::ranges::upper_bound(times, moment_ms);
   const int64_t since_ms = later == times.begin() ? times.front() : *(later - 1);
-  Result<SharedState> state = read_shared_file(disk, shared_file(directory, since_ms));
+  Result<SharedState> state = SharedKeeper::read_file(disk, shared_file(directory, since_ms));
   if (!state.ok()) return state.status();
   return std::optional(std::move(state.value()));
 }
 
 Status verify_shared(Disk& disk, const std::string& directory) {
   for (const int64_t since_ms : shared_times(disk, directory)) {
-    const Result<SharedState> state = read_shared_file(disk, shared_file(directory, since_ms));
+    const Result<SharedState> state =
+        SharedKeeper::read_file(disk, shared_file(directory, since_ms));
     if (!state.ok()) return state.status();
   }
   return {};

@@ -27,6 +27,10 @@ SharedKeeper::SharedKeeper(Reactor& reactor, Disk& disk, const std::string& dire
 Result<SharedState> SharedKeeper::read(Disk& disk, const std::string& directory) {
   const std::string path = shared_path(directory);
   if (directory.empty() || !disk.exists(path)) return SharedState();
+  return read_file(disk, path);
+}
+
+Result<SharedState> SharedKeeper::read_file(Disk& disk, const std::string& path) {
   const Result<std::string> file = disk.read_file(path);
   if (!file.ok()) return file.status();
   Reader in(file.value());
@@ -35,6 +39,13 @@ Result<SharedState> SharedKeeper::read(Disk& disk, const std::string& directory)
   std::optional<SharedState> state = SharedState::decode(bytes);
   if (state && crc == crc32c(bytes.data(), bytes.size())) return std::move(*state);
   return Status::corrupt(path + " is damaged");
+}
+
+Status SharedKeeper::write_file(Disk& disk, const std::string& path, std::string_view encoded) {
+  std::string file;
+  put_fixed(file, crc32c(encoded.data(), encoded.size()));
+  file += encoded;
+  return disk.replace_file(path, file);
 }
 
 void SharedKeeper::load() {
@@ -52,10 +63,7 @@ void SharedKeeper::load() {
 
 void SharedKeeper::save() {
   if (directory_.empty()) return;
-  std::string file;
-  put_fixed(file, crc32c(encoded_->data(), encoded_.size()));
-  file += *encoded_;
-  saved_ = disk_.replace_file(shared_path(directory_), file);
+  saved_ = write_file(disk_, shared_path(directory_), *encoded_);
 }
 
 std::string SharedKeeper::new_key() const {

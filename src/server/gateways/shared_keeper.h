@@ -38,6 +38,9 @@ class SharedKeeper {
 
   // The state in a data directory; of revision 0 if there is none.
   static Result<SharedState> read(Disk& disk, const std::string& directory);
+  // Backups keep the state in files of the same format.
+  static Result<SharedState> read_file(Disk& disk, const std::string& path);
+  static Status write_file(Disk& disk, const std::string& path, std::string_view encoded);
   // Adopts what the file has.
   void load();
   const SharedState& state() const { return state_; }
