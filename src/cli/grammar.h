@@ -4,7 +4,9 @@
 #include <CLI/CLI.hpp>
 #include <string>
 
-#include "cli/cli.h"
+#include "cli/demo_command.h"
+#include "cli/status_command.h"
+#include "cli/tools.h"
 
 namespace holdfast {
 

@@ -176,8 +176,11 @@ void Executor::record_call(CommandContext& context, uint64_t errors_before, int6
 
 void Executor::count_cost(const CommandContext& context, int64_t took_ns, uint64_t reply_bytes) {
   const CallCost cost{static_cast<uint64_t>(took_ns), encoded_bytes(context.args), reply_bytes};
-  if (context.slot() != Route::kNoSlot) slot_stats_.count(context, cost);
-  if (tracks_hot_keys()) hot_keys->count(context, cost);
+  const CountedCall call{context.command, context.args, context.slot(), context.outer() != nullptr,
+                         cost};
+  if (call.slot != Route::kNoSlot) slot_stats_.count(call);
+  // The keys of a transaction are counted command by command, and those of a script as a whole.
+  if (tracks_hot_keys() && !context.in_script()) hot_keys->count(call, random_);
 }
 
 void Executor::every_100ms(int64_t now_ms) {

@@ -3,20 +3,18 @@
 
 #include <vector>
 
-#include "server/context.h"
+#include "server/route.h"
 
 namespace holdfast {
 
-// The keys of a transaction are counted command by command, and those of a script as a whole.
-void HotKeys::count(const CommandContext& call, const CallCost& cost) {
-  if (call.in_script()) return;
-  const bool outermost = call.outer() == nullptr;
-  if (outermost) all.add(cost);
-  if (slots && (call.slot() == Route::kNoSlot || !slots->test(static_cast<size_t>(call.slot())))) {
+void HotKeys::count(const CountedCall& call, Random& random) {
+  const CallCost& cost = call.cost;
+  if (!call.nested) all.add(cost);
+  if (slots && (call.slot == Route::kNoSlot || !slots->test(static_cast<size_t>(call.slot)))) {
     return;
   }
-  if (outermost) selected.add(cost);
-  if (sample_ratio > 1 && !call.random().one_in(sample_ratio)) return;
+  if (!call.nested) selected.add(cost);
+  if (sample_ratio > 1 && !random.one_in(sample_ratio)) return;
   std::vector<FoundKey> keys;
   if (!find_keys(call.command.spec, call.args, &keys) || keys.empty()) return;
   sampled.add(cost);

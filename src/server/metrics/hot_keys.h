@@ -24,7 +24,7 @@ struct HotKeys {
   };
 
   // A call's cost is divided evenly among its keys.
-  void count(const CommandContext& call, const CallCost& cost);
+  void count(const CountedCall& call, Random& random);
   void stop(int64_t now_ms, const ProcessUsage& now) {
     ended_ms = now_ms;
     usage_at_end = now;

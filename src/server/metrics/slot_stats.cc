@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/codec.h"
-#include "server/context.h"
 
 namespace holdfast {
 namespace {
@@ -28,24 +27,24 @@ uint64_t weight_of(const Object& object) {
 SlotStats::SlotStats(const Shards& shards)
     : shards_(shards), uses_(shards.in_cluster() ? kSlotCount : 0), measured_(uses_.size()) {}
 
-void SlotStats::count(const CommandContext& call, const CallCost& cost) {
+void SlotStats::count(const CountedCall& call) {
   if (uses_.empty()) return;
-  Use& use = uses_[static_cast<size_t>(call.slot())];
+  Use& use = uses_[static_cast<size_t>(call.slot)];
   ++use.commands;
   if (--until_sample_ == 0) sample_key(call);
-  if (call.outer() != nullptr) return;  // Its cost is a part of the outer call's.
-  use.cost.took_ns += cost.took_ns;
-  use.cost.bytes_in += cost.bytes_in;
-  use.cost.bytes_out += cost.bytes_out;
+  if (call.nested) return;
+  use.cost.took_ns += call.cost.took_ns;
+  use.cost.bytes_in += call.cost.bytes_in;
+  use.cost.bytes_out += call.cost.bytes_out;
 }
 
 // The gaps are random, because a fixed one would miss keys of a workload that repeats itself.
-void SlotStats::sample_key(const CommandContext& call) {
+void SlotStats::sample_key(const CountedCall& call) {
   until_sample_ = 1 + random_.below(2 * kSampleRatio - 1);
   std::vector<FoundKey> keys;
   if (!find_keys(call.command.spec, call.args, &keys) || keys.empty()) return;
   std::string name;
-  put_fixed(name, static_cast<SlotId>(call.slot()));
+  put_fixed(name, static_cast<SlotId>(call.slot));
   sampled_.add(name.append(call.args[keys[0].index].substr(0, SlotWeight::kMaxKeyBytes)), 1);
 }
 

@@ -10,22 +10,32 @@
 
 #include <cstdint>
 #include <map>
+#include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/random.h"
 #include "replica/consensus/message.h"
 #include "replica/shards.h"
+#include "resp/command.h"
 #include "server/metrics/top_keys.h"
 
 namespace holdfast {
-
-class CommandContext;
 
 struct CallCost {
   uint64_t took_ns = 0;
   uint64_t bytes_in = 0;
   uint64_t bytes_out = 0;
+};
+
+// A command that has run.
+struct CountedCall {
+  const Command& command;
+  std::span<const std::string_view> args;
+  int slot;     // Route::slot
+  bool nested;  // Its cost is a part of that of a transaction or script.
+  CallCost cost;
 };
 
 class SlotStats {
@@ -40,7 +50,7 @@ class SlotStats {
   explicit SlotStats(const Shards& shards);
 
   // REQUIRES: the call has a slot.
-  void count(const CommandContext& call, const CallCost& cost);
+  void count(const CountedCall& call);
   // Call this every 100 ms. Load is averaged over `window_ms`.
   void tick(int64_t now_ms, int64_t window_ms);
 
@@ -73,7 +83,7 @@ class SlotStats {
     bool only_new = false;  // Slots that have just come are counted before all others.
   };
 
-  void sample_key(const CommandContext& call);
+  void sample_key(const CountedCall& call);
   void begin_second();
   void end_window(uint64_t length_ms);
   void take_census();
