@@ -13,6 +13,7 @@
 #include "cli/grammar.h"
 #include "gateway/gateway_info.h"
 #include "node/config/config.h"
+#include "node/config/typed.h"
 #include "node/exit_codes.h"
 #include "server/commands/reference.h"
 
@@ -100,6 +101,16 @@ std::string unknown_command(const CLI::App& app, std::string_view word) {
   return not_a_command(app, word, "there is no command or file '" + std::string(word) + "'");
 }
 
+// "-h HOST" is what redis-cli takes. To print the help and succeed would mislead a script.
+bool takes_h_for_host(const CLI::App& app, int argc, const char* const* argv) {
+  const auto& given = app.get_subcommands();
+  if (given.empty() || given.front()->get_option_no_throw("--host") == nullptr) return false;
+  for (int i = 2; i + 1 < argc; ++i) {
+    if (std::string_view(argv[i]) == "-h" && argv[i + 1][0] != '-') return true;
+  }
+  return false;
+}
+
 // Names the first flag that the parser did not know, with a suggestion; empty: there is none.
 std::string unknown_flag(const CLI::App& app) {
   const CLI::App& command = app.get_subcommands().empty() ? app : *app.get_subcommands().front();
@@ -168,6 +179,7 @@ CliCommand parse_command_line(int argc, const char* const* argv) {
     app.parse(own, argv);
     parsed.client.words.insert(parsed.client.words.end(), argv + own, argv + argc);
   } catch (const CLI::Success& wanted) {  // --help, --version
+    if (takes_h_for_host(app, argc, argv)) return usage(app, "-h asks for help; use --host");
     std::ostringstream out, error;
     app.exit(wanted, out, error);
     std::string text = out.str();

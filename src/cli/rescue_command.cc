@@ -33,8 +33,9 @@ void tell(const std::string& directory, const Rescued& rescued) {
   const std::tm time = fmt::gmtime(static_cast<std::time_t>(rescued.last_ms / 1000));
   say("It ends with entry {}{}, and lacks all later writes.", rescued.last_seq,
       rescued.last_ms == 0 ? "" : fmt::format(" of {:%Y-%m-%d %H:%M:%S} UTC", time));
-  say("Start it with data.dir: {} and cluster.replication: none. If it replaces a group, keep\n"
-      "clients away from the old members: they know nothing of what happens from now on.",
+  say("Start it with data.dir: {}: alone, with cluster.replication: none, or with its group's\n"
+      "settings and the other members empty. Keep clients away from the old members: they know\n"
+      "nothing of what happens from now on.",
       directory);
 }
 

@@ -59,6 +59,7 @@ struct Share {
 struct Shares {
   std::vector<Share> nodes;
   size_t shards = 0;
+  bool has_preferred_nodes = false;
   std::string changing;  // a shard whose primary or members change just now; or an error
 };
 
@@ -70,6 +71,8 @@ Shares shares(RespClient& leader) {
     all.changing = "the coordinators do not say how the load lies";
     return all;
   }
+  const Result<RespValue> balance = leader.ask_ok({"SHARD", "BALANCE", "STATUS"});
+  all.has_preferred_nodes = balance.ok() && balance.value().field("has_preferred_nodes").number > 0;
   for (const RespValue& node : nodes.value().elements) {
     if (node.field("state").text != "up") continue;
     all.nodes.push_back({node.field("node").number, node.field("copies").number});
@@ -95,7 +98,8 @@ void add_uneven(const Shares& shares, std::vector<std::string>* lines) {
     leads = std::max(leads, share.leads);
   }
   for (const Share& share : shares.nodes) {
-    if (share.copies + 2 > copies && share.leads + 2 > leads) continue;
+    const bool leads_enough = shares.has_preferred_nodes || share.leads + 2 > leads;
+    if (share.copies + 2 > copies && leads_enough) continue;
     lines->push_back(
         fmt::format("node {} has {} copies and leads {} shards, others up to {} and {}", share.node,
                     share.copies, share.leads, copies, leads));
@@ -148,6 +152,11 @@ std::vector<std::string> left(RespClient& leader, const ReshapeCommand& command,
       const Shares now = shares(leader);
       *uneven = now.changing.empty();
       add_uneven(now, &lines);
+      if (command.plan && now.shards < now.nodes.size()) {
+        lines.push_back(
+            fmt::format("add shards until there are {}, one for each node, and move slots to them",
+                        now.nodes.size()));
+      }
     }
     return lines;
   }
@@ -187,21 +196,19 @@ ExitCode run_reshape(const ReshapeCommand& command) {
     if (!ordered.ok()) return not_ordered(ordered);
   }
   if (command.node == 0) ::poll(nullptr, 0, kReportsMs);
-  if (const Shares now = command.plan ? shares(coordinator) : Shares();
-      now.shards < now.nodes.size()) {
-    say("add {} of {} shards, so that each node leads one; their slots are planned afterwards",
-        now.nodes.size() - now.shards, now.nodes.size());
-  }
   bool uneven = false;
   std::vector<std::string> lines = left(coordinator, command, &uneven), before;
   int still = 0;
   const auto goes_on = [&] {
     return !lines.empty() && (command.wait || (command.plan && lines[0].starts_with(kWaits)));
   };
-  while (goes_on() && still < kStillLooks) {
+  for (bool told = false; goes_on() && still < kStillLooks;) {
+    // Measuring always ends, but takes minutes for tens of millions of keys.
+    const bool measures = lines[0].ends_with("is being measured");
+    if (measures && !std::exchange(told, true)) say("measuring the shards...");
     ::poll(nullptr, 0, kLookAgainMs);
     before = std::exchange(lines, left(coordinator, command, &uneven));
-    still = lines == before ? still + 1 : 0;
+    still = lines == before && !measures ? still + 1 : 0;
   }
   for (const std::string& line : lines) say("{}", line);
   if (command.node == 0 && !command.plan) {

@@ -160,6 +160,12 @@ int run_status(const StatusCommand& command) {
     const bool is_gateway = connect_behind_gateway(text, behind);
     if (is_gateway && problems.empty()) ask_group(behind, &problems, &notes);
     group = ask_group_status(is_gateway ? behind : client);
+    // A learner that has all data is no problem to itself or its primary, but has no vote yet.
+    for (size_t i = 0; group && problems.empty() && i < group->members.size(); ++i) {
+      if (group->members[i].role != "learner") continue;
+      problems.push_back("node " + std::to_string(group->members[i].node) +
+                         " of this group is still catching up: stop no other member");
+    }
   } else if (!cluster.ok()) {
     problems.push_back("the cluster does not say how it is: " + cluster.status().message());
   } else {

@@ -15,8 +15,8 @@ namespace holdfast {
 namespace {
 
 constexpr int64_t kWeighNs = 1'000'000'000;
-// After a start, all primaries that report weights have done so within this time.
-constexpr int64_t kFirstReportsNs = 3'000'000'000;
+// A primary that reports weights at all does so within this time.
+constexpr int64_t kReportsNs = 3'000'000'000;
 constexpr int64_t kLastingWindows = 3;
 // A node can host 160 shards. The rest is left for the operator, and for copies that move.
 constexpr uint64_t kMaxCopiesOnNode = 128;
@@ -68,6 +68,7 @@ std::string name_of(const SlotWeight& part) {
 void Balancer::report(const ClusterMap& map, const Member& from, const Weights& weights,
                       int64_t now_ns) {
   if (!first_report_ns_) first_report_ns_ = now_ns;
+  last_report_ns_ = now_ns;
   std::erase_if(told_, [&map](const auto& each) { return map.shard(each.first) == nullptr; });
   for (const ShardWeights& told : weights.shards) {
     const ClusterShard* shard = map.shard(told.shard);
@@ -79,6 +80,7 @@ void Balancer::report(const ClusterMap& map, const Member& from, const Weights& 
     }
     Told& known = told_[told.shard];
     known.weights = told;
+    known.heard_ns = now_ns;
     known.least_bytes =
         told.has_bytes ? bytes : std::max(known.least_bytes, keys * SlotWeight::kBytesPerKey);
   }
@@ -101,15 +103,16 @@ Balancer::Survey Balancer::survey(const ClusterMap& map) const {
     total.shard = shard.id;
     if (shard.slots.empty()) continue;
     const auto told = told_.find(shard.id);
-    if (told == told_.end()) {
-      if (found.waits_for.empty()) found.waits_for = of_shard(shard.id) + " reports no sizes";
-      found.all_report = found.has_load = false;
-      continue;
+    const bool reports =
+        told != told_.end() && last_report_ns_ - told->second.heard_ns < kReportsNs;
+    total.measured =
+        reports && told->second.weights.has_bytes && covers(told->second.weights, shard);
+    if (found.waits_for.empty() && !total.measured) {
+      found.waits_for = of_shard(shard.id) + (reports ? " is being measured" : " reports no sizes");
     }
+    if (!reports) found.all_report = found.has_load = false;
+    if (told == told_.end()) continue;
     const ShardWeights& weights = told->second.weights;
-    if (found.waits_for.empty() && !(weights.has_bytes && covers(weights, shard))) {
-      found.waits_for = of_shard(shard.id) + " is being measured";
-    }
     found.has_load = found.has_load && weights.has_load;
     found.least_bytes += told->second.least_bytes;
     weighed.parts = weights.parts;
@@ -129,7 +132,7 @@ Balancer::Survey Balancer::survey(const ClusterMap& map) const {
 bool Balancer::counts_slots(const Survey& survey, int64_t now_ns) const {
   if (!first_report_ns_) return true;
   return survey.least_bytes < options_.least_bytes &&
-         (survey.waits_for.empty() || now_ns - *first_report_ns_ >= kFirstReportsNs);
+         (survey.waits_for.empty() || now_ns - *first_report_ns_ >= kReportsNs);
 }
 
 std::vector<BalanceStep> Balancer::steps_for(const ClusterMap& map, const Survey& survey,
@@ -259,6 +262,10 @@ BalanceStatus Balancer::status(const ClusterMap& map) const {
           "{} is too hot to divide: the slot gets {:.0f}% of the commands ({} a second)", hot,
           100 * of_load, part.commands));
     }
+  }
+  const std::string& zone = options_.primary_zone;
+  if (!zone.empty() && std::ranges::count(map.nodes, zone, &NodeRecord::zone) == 0) {
+    status.notes.push_back("no storage node is in balance.primary_zone, " + quoted(zone, 64));
   }
   if (!map.balances && now.waits_for.empty() && !even_out(now.shards, {sized, loaded}).empty()) {
     status.notes.emplace_back(

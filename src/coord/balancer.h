@@ -45,6 +45,7 @@ class Balancer {
  private:
   struct Told {
     ShardWeights weights;
+    int64_t heard_ns = 0;
     // A shard that is still being measured, as after a failover, must not be taken for empty.
     uint64_t least_bytes = 0;
   };
@@ -67,7 +68,7 @@ class Balancer {
   const uint32_t least_shards_;
   std::map<ShardId, Told> told_;
   std::optional<int64_t> first_report_ns_;
-  int64_t looked_ns_ = 0;
+  int64_t last_report_ns_ = 0, looked_ns_ = 0;
   std::optional<int64_t> uneven_since_ns_;  // in load alone
   std::vector<BalanceStep> plan_;
   bool by_count_ = false;  // as of the last look

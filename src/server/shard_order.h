@@ -108,9 +108,11 @@ struct BalanceStatus {
     ShardId shard = 0;
     uint64_t keys = 0, bytes = 0;
     uint64_t commands = 0;  // a second
+    bool measured = true;   // The bytes are current.
   };
   std::vector<OfShard> shards;
-  std::vector<std::string> notes;  // what an operator should know, although it is no problem
+  std::vector<std::string> notes;    // what an operator should know, although it is no problem
+  bool has_preferred_nodes = false;  // If so, nodes may lead different numbers of shards for good.
 };
 
 // A goal, a move that is a step of one or of what nobody asked for, or a shard that leaves.

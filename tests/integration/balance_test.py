@@ -106,6 +106,9 @@ def test_large_slots_are_spread():
             check_equal(sorted(cluster.ask(n, "DBSIZE") for n in cluster.storage()),
                         [50_002, 75_003, 75_003])
             check_rests(cluster)
+        cluster.grow()
+        wait_for("the new node", lambda: len(cluster.admin("NODE", "LIST")) == 4)
+        check("add shards until there are 4" in rebalance(cluster, "--dry-run", expect=1), "no plan")
 
 
 def test_busy_slots_are_spread():

@@ -241,5 +241,9 @@ def test_a_local_cluster_and_its_redirections():
             check(done.returncode == 1 and "address in use" in done.stderr, done)
 
 
+def test_h_with_a_host_is_not_taken_for_help():
+    check_equal(run(BINARY, "status", "-h", "127.0.0.1", expect=64), "")
+
+
 if __name__ == "__main__":
     main(globals())

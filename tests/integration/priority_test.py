@@ -7,7 +7,7 @@ import contextlib
 import os
 
 from cluster import Cluster, Relay
-from harness import check, check_equal, free_ports, main, wait_for
+from harness import BINARY, check, check_equal, free_ports, main, run, wait_for
 from replication_test import Group
 
 ELECTIONS = 20 if os.environ.get("HOLDFAST_THOROUGH") == "1" else 4
@@ -79,6 +79,8 @@ def test_primaries_return_to_the_preferred_zone():
         check_equal(cluster.ask("g1", "CONFIG", "SET", "balance.primary_zone", "home"), "OK")
         wait_for("all primaries in the zone", lambda: primaries() == {"s2"}, 60)
         cluster.healthy()
+        plan = run(BINARY, "rebalance", "--dry-run", "--port", str(cluster.ports["c1"]))
+        check(plan.endswith("done\n"), plan)
         home.kill()
         wait_for("other primaries", lambda: all(
             cluster.view(shard)["primary"] != cluster.id("s2") for shard in (1, 2, 3)))

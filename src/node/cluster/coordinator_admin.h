@@ -1,6 +1,7 @@
 // CoordinatorAdmin: what the RESP commands of a coordinator may ask of it.
 #pragma once
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -59,7 +60,13 @@ class CoordinatorAdmin final : public ClusterAdmin {
   std::vector<BalanceStep> balance_plan() const override {
     return core().balancer().plan(core().map(), clock_.boot_ns());
   }
-  BalanceStatus balance_status() const override { return core().balancer().status(core().map()); }
+  BalanceStatus balance_status() const override {
+    BalanceStatus status = core().balancer().status(map());
+    status.has_preferred_nodes = std::ranges::any_of(map().nodes, [this](const NodeRecord& node) {
+      return group_.ranks.of(node.id) != group_.ranks.of(map().nodes[0].id);
+    });
+    return status;
+  }
 
  private:
   const ClusterCore& core() const { return coordinator_.core(); }

@@ -253,7 +253,7 @@ Result<std::unique_ptr<RespClient>> connect_to_leader(const ServerChoice& server
   const Result<Credentials> credentials = server.credentials();
   if (!credentials.ok()) return credentials.status();
   std::vector<Address> to_ask = {Address::tcp(server.host, server.port)};
-  std::string why = "this server is of no cluster with coordinators";
+  std::string why = "this server is not part of a cluster";
   for (size_t i = 0; i < to_ask.size(); ++i) {
     auto client = std::make_unique<RespClient>(credentials.value());
     if (Status status = client->connect(to_ask[i].host, to_ask[i].port); !status.ok()) {
@@ -262,7 +262,9 @@ Result<std::unique_ptr<RespClient>> connect_to_leader(const ServerChoice& server
     }
     const Result<RespValue> answer = client->ask({"SHARD", "BALANCE"});
     if (answer.ok() && !answer.value().error()) return client;
-    if (answer.ok()) why = answer.value().text;
+    if (answer.ok() && !answer.value().text.starts_with("ERR only coordinators")) {
+      why = answer.value().text;
+    }
     if (i > 0) continue;
     if (const std::string_view leader = answer.ok() ? moved_to(answer.value()) : "";
         !leader.empty()) {

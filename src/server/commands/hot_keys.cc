@@ -116,9 +116,14 @@ void hotkeys_reset(CommandContext& c) {
   c.reply.ok();
 }
 
-void reply_selected_slots(ReplyWriter& reply, const HotKeys& session) {
-  const std::vector<SlotRange> ranges =
-      session.slots ? ranges_of(*session.slots) : std::vector{kAllSlots};
+// Only the slots that are served here count, so the answers of several nodes can be told apart.
+void reply_selected_slots(CommandContext& c, const HotKeys& session) {
+  std::vector<SlotRange> ranges;
+  for (SlotId slot = 0; slot < kSlotCount; ++slot) {
+    const bool here = !c.server.shards().in_cluster() || c.server.shards().serving(slot) != nullptr;
+    if (here && (!session.slots || session.slots->test(slot))) add_slot(&ranges, slot);
+  }
+  ReplyWriter& reply = c.reply;
   reply.array(ranges.size());
   for (const SlotRange& range : ranges) {
     reply.array(range.first == range.last ? 1 : 2);
@@ -143,7 +148,7 @@ void hotkeys_get(CommandContext& c) {
   facts.number("tracking-active", session.ended_ms ? 0 : 1);
   facts.number("sample-ratio", session.sample_ratio);
   facts.name("selected-slots");
-  reply_selected_slots(c.reply, session);
+  reply_selected_slots(c, session);
   if (samples_slots) {
     facts.number("sampled-commands-selected-slots-us", session.sampled.took_ns / 1000);
   }

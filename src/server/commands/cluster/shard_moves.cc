@@ -39,7 +39,7 @@ void reply_balance_plan(ReplyWriter& reply, const std::vector<BalanceStep>& step
 }
 
 void reply_balance_status(ReplyWriter& reply, const BalanceStatus& status) {
-  reply.map(2);
+  reply.map(3);
   reply.bulk("shards");
   reply.array(status.shards.size());
   for (const BalanceStatus::OfShard& shard : status.shards) {
@@ -48,11 +48,13 @@ void reply_balance_status(ReplyWriter& reply, const BalanceStatus& status) {
     facts.number("keys", shard.keys);
     facts.number("bytes", shard.bytes);
     facts.number("commands_per_second", shard.commands);
+    facts.number("measured", shard.measured ? 1 : 0);
     facts.end();
   }
   reply.bulk("notes");
   reply.array(status.notes.size());
   for (const std::string& note : status.notes) reply.bulk(note);
+  Facts{reply}.number("has_preferred_nodes", status.has_preferred_nodes ? 1 : 0);
 }
 
 }  // namespace
