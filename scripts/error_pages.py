@@ -46,7 +46,8 @@ NOT_MESSAGES = re.compile("|".join([
     r" (guard_stores kText|tell_invalid|static_assert|socket_method|ports_of)\b",
     r"^src/(engine|replica)/.* (clean|start_scrub|check_anchors|fetch|position) .*(not_found|done)",
 ]))
-NOT_PROSE = re.compile(r"O\(|Depends on |<\w|(no one|yes, no|logged out)\s*$")  # complexities, syntax, values
+# Complexities, syntax and values.
+NOT_PROSE = re.compile(r"O\(|Depends on |<\w|(no one|yes, no|logged out)\s*$")
 
 
 class Message(NamedTuple):

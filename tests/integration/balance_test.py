@@ -101,14 +101,16 @@ def test_large_slots_are_spread():
         check("uneven" in run(BINARY, "status", "--port", str(cluster.ports["c1"])), "no note")
         with reading(cluster, [f"{{{tag}}}7" for tag in tags]):
             check(rebalance(cluster, "--wait").endswith("done\n"), "not done")
-            print(f"        the fullest node has {peak_of(cluster, 'memory-bytes'):.3f} of the mean")
-            check(peak_of(cluster, "memory-bytes") <= 1.25, "bytes are uneven")
+            fullest = peak_of(cluster, "memory-bytes")
+            print(f"        the fullest node has {fullest:.3f} of the mean")
+            check(fullest <= 1.25, "bytes are uneven")
             check_equal(sorted(cluster.ask(n, "DBSIZE") for n in cluster.storage()),
                         [50_002, 75_003, 75_003])
             check_rests(cluster)
         cluster.grow()
         wait_for("the new node", lambda: len(cluster.admin("NODE", "LIST")) == 4)
-        check("add shards until there are 4" in rebalance(cluster, "--dry-run", expect=1), "no plan")
+        plan = rebalance(cluster, "--dry-run", expect=1)
+        check("add shards until there are 4" in plan, plan)
 
 
 def test_busy_slots_are_spread():
