@@ -196,13 +196,13 @@ std::optional<ShardOrder> Balancer::look(const ClusterMap& map, int64_t now_ns) 
     return {};
   }
   std::vector<BalanceStep> steps = steps_for(map, now, true);
-  const std::vector<BalanceStep> for_size = steps_for(map, now, false);
   if (steps.empty()) {
     uneven_since_ns_.reset();
     return {};
   }
   if (!uneven_since_ns_) uneven_since_ns_ = now_ns;
-  if (now_ns - *uneven_since_ns_ < kLastingWindows * options_.window_s * kWeighNs) steps = for_size;
+  const bool lasted = now_ns - *uneven_since_ns_ >= kLastingWindows * options_.window_s * kWeighNs;
+  if (!lasted) steps = steps_for(map, now, false);
   if (steps.empty()) return {};
   uneven_since_ns_.reset();
   const BalanceStep& first = steps.front();

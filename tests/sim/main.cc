@@ -41,6 +41,8 @@ const std::vector<std::string> kMarks = {
     "users deleted",
     "users shared",
     "pairs cut",
+    "primaries at rest",
+    "trials: balance",
     "trials: copies of large values",
     "trials: cut links",
     "trials: exact counts",

@@ -160,8 +160,9 @@ Weights SlotStats::weights() const {
 }
 
 void SlotStats::add_parts(const Shard& shard, ShardWeights* weights) const {
+  constexpr uint64_t kFewKeys = 100;
   std::vector<SlotId> slots;
-  uint64_t all_keys = 0, counted_keys = 0, all_bytes = 0, all_commands = 0;
+  uint64_t all_keys = 0, counted_keys = 0, unseen_keys = 0, all_bytes = 0, all_commands = 0;
   weights->has_bytes = weights->has_load = true;
   for (SlotId slot = 0; slot < kSlotCount; ++slot) {
     if (shards_.of_slot(slot) != &shard) continue;
@@ -171,12 +172,14 @@ void SlotStats::add_parts(const Shard& shard, ShardWeights* weights) const {
     weights->has_load = weights->has_load && measured.windows == 2;
     all_keys += keys(slot);
     counted_keys += measured.keys;
+    if (keys(slot) > 2 * uint64_t{measured.keys} + kFewKeys) unseen_keys += keys(slot);
     all_bytes += bytes(slot);
     all_commands += measured.rate;
   }
-  // After a bulk load, nothing is known of most keys until the census has come by again.
-  constexpr uint64_t kFewKeys = 100;
-  if (all_keys > counted_keys + counted_keys / 4 + kFewKeys) weights->has_bytes = false;
+  // After a bulk load, into many slots or into a few, the census has to come by again.
+  if (all_keys > counted_keys + counted_keys / 4 + kFewKeys || unseen_keys > all_keys / 32) {
+    weights->has_bytes = false;
+  }
 
   const auto fits = [&](uint64_t part_bytes, uint64_t part_commands) {
     return part_bytes <= all_bytes / kPartsOfShard && part_commands <= all_commands / kPartsOfShard;
