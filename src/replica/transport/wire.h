@@ -44,7 +44,7 @@ inline constexpr uint32_t kFeatureWatch = 512;
 // The receiver knows SharedIs, logs and states with what is shared, and a cluster's databases.
 inline constexpr uint32_t kFeatureShared = 1024;
 inline constexpr uint32_t kFeatureBalance = 2048;  // the receiver knows RankIs and Weights
-inline constexpr uint32_t kFeatureUsage = 4096;  // the receiver knows MoreFigures::usage
+inline constexpr uint32_t kFeatureUsage = 4096;    // the receiver knows MoreFigures::usage
 
 // What a handshake has settled.
 struct LinkSession {
