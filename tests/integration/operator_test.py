@@ -302,7 +302,7 @@ def test_what_a_cluster_waits_for_is_told():
             if name != primary:
                 cluster.servers[name].kill()
         cluster.servers[primary].kill()
-        wanted = re.compile(rb"shard 1: .* does not report, and 0 of its members do, of the 2")
+        wanted = re.compile(rb"shard 1: .* does not report; .* needs 2 running members, and has 0")
         wait_for("what is missing",
                  lambda: wanted.search(cluster.admin("VIEW", "LIST")["waits_for"]))
         wait_for("a line in the log", lambda: any(
