@@ -202,8 +202,8 @@ std::optional<ShardOrder> Balancer::look(const ClusterMap& map, int64_t now_ns) 
   }
   if (!uneven_since_ns_) uneven_since_ns_ = now_ns;
   const bool lasted = now_ns - *uneven_since_ns_ >= kLastingWindows * options_.window_s * kWeighNs;
-  if (!lasted) steps = steps_for(map, now, false);
-  if (steps.empty()) return {};
+  // A plan for size weighs the load too, or it could send a busy slot where it cannot stay.
+  if (!lasted && steps_for(map, now, false).empty()) return {};
   uneven_since_ns_.reset();
   const BalanceStep& first = steps.front();
   if (first.kind == BalanceStep::kSplit) return JoinShard{};

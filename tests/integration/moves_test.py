@@ -380,13 +380,22 @@ def test_one_server_grows_to_many_and_shrinks():
                             for i in range(first, min(first + 1000, keys))])
         with_data.stop()
 
+    def bytes_of_shards(cluster):
+        return {shard["shard"]: shard["bytes"]
+                for shard in cluster.admin("SHARD", "BALANCE", "STATUS")["shards"]}
+
+    def filled(cluster):
+        """A shard whose nodes have more copies than others gets a smaller share."""
+        sizes = bytes_of_shards(cluster).values()
+        return min(sizes) > 0.6 * sum(sizes) / len(sizes)
+
     def load_of_nodes(cluster):
-        """Slots of all copies that each node has."""
-        slots, load_of = slots_of(cluster), {}
+        """The bytes of all copies that each node has."""
+        sizes, load_of = bytes_of_shards(cluster), {}
         for view in cluster.admin("VIEW", "LIST")["views"]:
             for member in view["members"]:
                 name = cluster.name_of(member["node"])
-                load_of[name] = load_of.get(name, 0) + slots[view["shard"]]
+                load_of[name] = load_of.get(name, 0) + sizes.get(view["shard"], 0)
         return load_of
 
     def even(cluster):
@@ -426,8 +435,7 @@ def test_one_server_grows_to_many_and_shrinks():
             ordered(cluster, "BALANCE", "ON")
             wait_for("as many copies on each of six nodes", lambda: {2, 3} == {
                 node["copies"] for node in nodes(cluster).values()}, 900)
-            wait_for("as many slots for each shard",
-                     lambda: min(slots_of(cluster).values()) > 2900, 900)
+            wait_for("each shard to have its share", lambda: filled(cluster), 900)
             step("six nodes, five shards")
             asked(cluster, "NODE", "LEAVE", cluster.id("s1"))
             wait_for("the first node to be empty",
@@ -651,7 +659,7 @@ def test_what_cannot_be_is_refused():
                                (("SHARD", "LEAVE", 1), "no other shard"),
                                (("SHARD", "CANCEL", 5), "no such goal"),
                                (("COORDINATOR", "ADD", "10.0.0.4"), "names no coordinator"),
-                               (("COORDINATOR", "ADD", "1=h:1/2"), "a number of its own"),
+                               (("COORDINATOR", "ADD", "1=h:1/2"), "a new number"),
                                (("COORDINATOR", "ADD", "11=h:1/2"), "a storage node has"),
                                (("COORDINATOR", "REMOVE", 9), "no such coordinator")):
                 answer = c.error(*order)

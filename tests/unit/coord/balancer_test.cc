@@ -148,6 +148,19 @@ TEST_CASE("balancer: busy slots change places with idle ones, once their load ha
   CHECK(cluster.peak(&SlotWeight::bytes) == doctest::Approx(1));
 }
 
+TEST_CASE("balancer: a shard that has grown gives away idle slots, and keeps its busy one") {
+  Cluster cluster(2, 2);
+  cluster.usual = {1000, 0};
+  cluster.heavy[100] = {2 * kMb, 1000};
+  cluster.heavy[9000] = {2 * kMb, 1000};
+  CHECK(cluster.run(5) == 0);
+  cluster.heavy[100].bytes = 3 * kMb;
+  for (const int slot : {200, 300, 400}) cluster.heavy[static_cast<SlotId>(slot)] = {kMb, 0};
+  CHECK(cluster.run(5) > 0);
+  CHECK(cluster.peak(&SlotWeight::commands) == doctest::Approx(1));
+  CHECK(cluster.run(60) == 0);
+}
+
 TEST_CASE("balancer: nodes come out even although they have different numbers of shards") {
   Cluster cluster(3, 4);
   cluster.usual = {1000, 0};
