@@ -313,7 +313,6 @@ void describe_command_line(CLI::App& app, Parsed& out) {
   app.name("holdfast");
   app.description(kAbout);
   app.formatter(std::make_shared<PlainHelp>());
-  app.group("Commands");
   app.set_help_flag("-h,--help", "Print this help");
   app.set_version_flag("-v,--version", version_text(), "Print the version");
   app.require_subcommand(0, 1);
@@ -385,7 +384,7 @@ void describe_command_line(CLI::App& app, Parsed& out) {
   reference->add_flag("--commands", out.commands, "Describe Holdfast's own commands instead")
       ->excludes(man)
       ->excludes("--metrics");
-  app.add_subcommand("version", "Print the version");
+  CLI::App* version = app.add_subcommand("version", "Print the version");
   CLI::App* inspect = app.add_subcommand("inspect", "Describe a stopped server's data directory");
   CLI::App* verify =
       app.add_subcommand("verify", "Check every byte of a stopped server's data, or of a backup");
@@ -406,7 +405,7 @@ void describe_command_line(CLI::App& app, Parsed& out) {
   app.add_subcommand("help", "Print this help, or that of a command")
       ->add_option("COMMAND", out.topic, "The command to describe");
   // Set last, because a subcommand inherits the footer that its parent has when it is added.
-  app.footer(kFooter);
+  for (CLI::App* command : {&app, reference, version}) command->footer(kFooter);
 }
 
 }  // namespace holdfast

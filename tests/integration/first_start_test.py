@@ -99,7 +99,8 @@ def test_a_first_start_of_several_processes_is_quiet():
 
 def test_help_has_no_types_of_the_parser():
     general = run(BINARY, "help")
-    commands = re.findall(r"^  ([a-z-]+)  ", general.split("Commands:")[1].split("\n\n")[0], re.M)
+    listed = general.split("Subcommands:")[1].split("\n\n")[0]
+    commands = re.findall(r"^  ([a-z-]+)  ", listed, re.M)
     check("backup" in commands, general)
     for command in commands:
         text = run(BINARY, "help", command)

@@ -139,6 +139,8 @@ def test_nodes_that_are_down_start_without_waiting_for_the_others():
 
 def test_a_group_without_coordinators_has_gateways_too():
     with LocalCluster(words=["--coordinators", 0, "--storage", 1]) as cluster:
+        told = cluster.script("start")
+        check(f"redis-cli -p {cluster.port('g1')} set " in told, told)
         for name in ("g1", "g2"):
             with Client(cluster.port(name)) as c:
                 check_equal(c("SET", "k", name), "OK")

@@ -57,6 +57,7 @@ class LocalCluster {
   Result<LocalNode> named_node() const;
   std::string node_names() const;
   std::string own_name() const;
+  void tell_redis_cli() const;
   void tell_ready() const;
 
   // Follows redirections. A failure becomes an error reply.
@@ -253,12 +254,30 @@ std::string LocalCluster::node_names() const {
   return names;
 }
 
+// Scripts that call holdfast-cluster take the ports from these lines.
+void LocalCluster::tell_redis_cli() const {
+  if (layout_.gateways > 0) {
+    say("  redis-cli -p {} set greeting hello      # through the gateway",
+        layout_.port({LocalNode::kGateway, 1}));
+  }
+  say("  redis-cli -c -p {} set greeting hello   # a client that knows clusters",
+      layout_.port({LocalNode::kStorage, 1}));
+  if (layout_.coordinators > 0) {
+    say("  redis-cli -c -p {} view list            # who serves what",
+        layout_.port({LocalNode::kCoordinator, 1}));
+  }
+}
+
 void LocalCluster::tell_ready() const {
   const LocalNode entry{layout_.gateways > 0 ? LocalNode::kGateway : LocalNode::kStorage, 1};
   const std::string where =
       command_.directory == LocalClusterCommand().directory ? "" : " --dir " + directory_;
   say("ready: {}", node_names());
-  say("  Connect:    {} cli -p {}", program_invocation_name, layout_.port(entry));
+  if (command_.called.empty()) {
+    say("  Connect:    {} cli -p {}", program_invocation_name, layout_.port(entry));
+  } else {
+    tell_redis_cli();
+  }
   say("  Dashboard:  http://127.0.0.1:{}",
       layout_.port(layout_.nodes().front()) + LocalLayout::kHttpOffset);
   say("  Nodes:      {} status{}", own_name(), where);
