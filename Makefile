@@ -25,7 +25,7 @@ LUA := -Wl,--wrap=strbuf_resize,--wrap=lua_checkstack,--wrap=lua_createtable -l:
 LIBS := $(LUA) -levent -levent_pthreads -lssl -lcrypto -lrocksdb -lyaml-cpp -lfmt -lisal -luring -llz4 -lxxhash -ledit
 STATIC_LDFLAGS := -pthread -static-pie -Wl,--gc-sections --sysroot=$(SYSROOT) -B$(SYSROOT)/usr/lib/$(TRIPLET)
 # Archives do not name the libraries that they need.
-STATIC_LIBS := -lgflags -lsnappy -lbz2 -lz -lzstd -ltinfo -lbsd
+STATIC_LIBS := -lgflags -lsnappy -lbz2 -lz -lzstd -ltinfo -lbsd -lmd
 
 # Results must not depend on the processor: char is signed, and a * b + c is rounded twice, as on x86-64.
 ifeq ($(ARCH),arm64)

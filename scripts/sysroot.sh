@@ -12,7 +12,7 @@ mirror=${DEBIAN_MIRROR:-http://deb.debian.org}
 release=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
 
 mapfile -t linked < <(sed -nE 's/^ ([a-z0-9.-]+-dev),?$/\1/p' debian/control)
-linked+=(libc6-dev libbsd-dev libbz2-dev libgflags-dev libncurses-dev libsnappy-dev libzstd-dev zlib1g-dev)
+linked+=(libc6-dev libbsd-dev libbz2-dev libgflags-dev libmd-dev libncurses-dev libsnappy-dev libzstd-dev zlib1g-dev)
 
 apt_get() {
   apt-get -qq -o Dir::State="$work" -o Dir::State::Status="$work/status" -o Dir::Cache="$work" \
