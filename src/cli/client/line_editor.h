@@ -1,6 +1,6 @@
 // LineEditor: reads lines at a terminal, with editing, history and completion, by libedit.
 //
-// It needs no file: without a terminfo entry, libedit redraws with backspaces and blanks.
+// The editor needs no file: without a terminfo entry, libedit redraws with backspaces and blanks.
 #pragma once
 
 #include <cstdio>

@@ -19,7 +19,7 @@ struct LocalNode {
   int index;  // from 1
 
   std::string name() const { return static_cast<char>(kind) + std::to_string(index); }
-  // Its cluster.node.
+  // Returns the value of cluster.node.
   int number() const { return (kind == kStorage ? 10 : kind == kGateway ? 20 : 0) + index; }
   bool operator==(const LocalNode&) const = default;
 };
