@@ -154,8 +154,7 @@ TEST_CASE("balancer: a shard that has grown gives away idle slots, and keeps its
   cluster.heavy[100] = {2 * kMb, 1000};
   cluster.heavy[9000] = {2 * kMb, 1000};
   CHECK(cluster.run(5) == 0);
-  cluster.heavy[100].bytes = 3 * kMb;
-  for (const int slot : {200, 300, 400}) cluster.heavy[static_cast<SlotId>(slot)] = {kMb, 0};
+  for (SlotId slot = 200; slot <= 700; slot += 100) cluster.heavy[slot] = {kMb, 0};
   CHECK(cluster.run(5) > 0);
   CHECK(cluster.peak(&SlotWeight::commands) == doctest::Approx(1));
   CHECK(cluster.run(60) == 0);
