@@ -60,7 +60,7 @@ class ConsoleSession {
   int db_ = 0;                         // of that connection
   bool refused_ = false;
 
-  // These are about the request that runs.
+  // The members below describe the request that is running.
   HttpServer::Reply reply_;
   std::deque<Step> steps_;  // the first one is on its way
   std::string replies_;

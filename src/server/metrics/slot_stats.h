@@ -54,7 +54,7 @@ class SlotStats {
   // Call this every 100 ms. Load is averaged over `window_ms`.
   void tick(int64_t now_ms, int64_t window_ms);
 
-  // These require a cluster.
+  // The figures of slots exist only in a cluster.
   const Use& use(SlotId slot) const { return uses_[slot]; }
   uint64_t keys(SlotId slot) const;
   uint64_t bytes(SlotId slot) const;
