@@ -11,9 +11,9 @@ for source in $(grep -l base/mutant.h -r src --include='*.cc'); do
 done
 make --no-print-directory -s -j"$jobs" FLAVOR=mutant build/mutant/power_cut \
   build/mutant/unit_tests >/dev/null || exit 1
-unit() { HOLDFAST_MUTANT=$1 build/mutant/unit_tests -tc='disk engine*' >/dev/null 2>&1; }
+unit() { HOLDFAST_MUTANT=$1 build/mutant/unit_tests -tc='disk engine*,parts:*' >/dev/null 2>&1; }
 power_cut() { HOLDFAST_MUTANT=$1 build/mutant/power_cut --states 20000 >/dev/null 2>&1; }
-mapfile -t names < <(sed -nE 's/^  k([A-Z][A-Za-z]+),.*D[0-9]+$/\1/p' src/base/mutant.h)
+mapfile -t names < <(sed -nE 's/^  k([A-Z][A-Za-z]+),.*[DV][0-9]+$/\1/p' src/base/mutant.h)
 if ! unit 0 || ! power_cut 0; then
   echo "FAILED   without a mistake"
   exit 1

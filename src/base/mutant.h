@@ -27,6 +27,10 @@ enum class Mutant {
   kReuseGeneration,        // D14
   kSkipDamagedRecords,     // D15
   kLogBeforeData,          // D16
+  kReleaseNamedPart,       // V2
+  kSkipMissingPart,        // V3
+  kCoolUnwrittenPart,      // V4
+  kApplyWithoutPages,      // V5
   // Of the replication protocol: tests/sim/MUSEUM.md names the bug behind each.
   kMuseum = 100,           //
   kAckUnflushed,           // I2

@@ -126,6 +126,7 @@ struct EngineInfo {
   bool wants_checkpoints = false;  // false: records are never read back, don't write them
   bool inline_completion = false;  // completions may run inside the call
   bool refs = false;               // records are found by ref, so values can stay on the device
+  bool parts = false;              // large values may be kept in parts; known once it is open
 };
 
 struct EngineStats {
@@ -225,6 +226,9 @@ class Engine {
   // without holding up the thread. `done` gives one ref, or none.
   virtual void write_large_record(ShardId shard, const RecordKey& key,
                                   std::vector<std::string> image, RecordsDone done);
+  // Records of values in parts are about to be written. A version that would take them for damage
+  // refuses the store from the next checkpoint on. REQUIRES: info().parts.
+  virtual void use_parts() { HF_ASSERT(info().parts); }
   // The log holds a record of the key as the entry `seq` left it: a checkpoint can take that one as
   // soon as the entry is durable. True until the entry is released or truncated.
   virtual bool has_logged_record(ShardId, const RecordKey&, Seq) const { return false; }

@@ -23,6 +23,7 @@ class RenamedEngine final : public Engine {
     return engine_.salvage(there_, how);
   }
   Status cut_log(ShardId, Seq last_kept) override { return engine_.cut_log(there_, last_kept); }
+  void use_parts() override { engine_.use_parts(); }
   void close() override { engine_.close(); }
 
   void append(ShardId, LogGroup group, Done done) override {

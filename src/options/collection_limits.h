@@ -18,6 +18,11 @@ struct CollectionLimits {
   uint64_t stream_node_max_bytes = 4096;
   uint64_t stream_node_max_entries = 100;
 
+  // A value of `large_bytes` or more is kept in parts of about `part_bytes`. Only tests change
+  // them.
+  uint64_t large_bytes = 1 << 20;
+  uint64_t part_bytes = 56 << 10;  // a size of the allocator, of which 18 fill a segment
+
   // Of the hash tables of large collections: drawn when the server starts, no option.
   uint64_t hash_seed = 0;
 };

@@ -138,13 +138,16 @@ Status load_checkpoint_state(std::string_view state, LogSummary* log, Membership
 }
 
 Checkpoint::Checkpoint(Reactor& reactor, Engine& engine, Keyspace& keyspace, ShardId shard,
-                       size_t large_bytes, const LogSummary& committed)
+                       const LogSummary& committed)
     : reactor_(reactor),
       engine_(engine),
       keyspace_(keyspace),
       shard_(shard),
-      large_bytes_(large_bytes),
-      committed_(committed) {}
+      committed_(committed),
+      parts_(engine, keyspace, shard, [this](const Status& status) {
+        if (!status.ok()) return ended(status);
+        later(parts_.has_value() ? &Checkpoint::step_parts : &Checkpoint::next_slice);
+      }) {}
 
 void Checkpoint::later(void (Checkpoint::*step)()) {
   reactor_.post(lifetime_.guard([this, step] { (this->*step)(); }));
@@ -189,10 +192,11 @@ void Checkpoint::forget_slice() {
   give_back(large_image_);
   give_back(start_.state);
   value_.reset();
+  parts_.reset();
 }
 
 size_t Checkpoint::memory() const {
-  size_t total = bytes_.empty() ? 0 : bytes_.capacity();
+  size_t total = parts_.memory() + (bytes_.empty() ? 0 : bytes_.capacity());
   for (const std::string& part : large_image_) total += part.capacity();
   return total;
 }
@@ -236,7 +240,8 @@ bool Checkpoint::would_free_room() const {
   constexpr int64_t kPauseMs = 5000;
   uint64_t keys = 0;
   for (int db = 0; db < kDbCount; ++db) keys += keyspace_.size(static_cast<DbId>(db));
-  const bool most = tracked_.flushed().any() || tracked_.size() > keys;
+  const bool most = tracked_.flushed().any() || tracked_.size() > keys ||
+                    keyspace_.parts().dead_bytes() > std::max(kMuch, keyspace_.parts().bytes() / 8);
   return most && reactor_.clock().wall_ms() - finished_wall_ms_ > kPauseMs &&
          engine_.stats().record_bytes > kMuch;
 }
@@ -253,10 +258,12 @@ void Checkpoint::erase_flushed() {
   for (int db = 0; db < kDbCount; ++db) {
     if (!dropped_.test(static_cast<size_t>(db))) continue;
     engine_.erase_database(shard_, static_cast<DbId>(db), [](const Status&) {});
+    keyspace_.parts().forget(static_cast<DbId>(db));
   }
 }
 
 void Checkpoint::next_slice() {
+  if (halted_) return abandon();
   if (!begun_) {
     if (must_wait()) {
       if (stopped_) abandon();
@@ -266,12 +273,14 @@ void Checkpoint::next_slice() {
     erase_flushed();
   }
   if (writing_.empty() && !large_.empty()) {
+    if (prepare_large(large_.front())) return later(&Checkpoint::next_slice);
     const Large large = std::move(large_.front());
     large_.pop_front();
     next_large(large, Take::kLarge);
     return;
   }
   if (writing_.empty()) {
+    if (parts_.tidy()) return;
     if (cleans_) {
       clean_some();
     } else {
@@ -291,6 +300,12 @@ void Checkpoint::write_when_committed() {
   }
 }
 
+// The key stays in the list meanwhile, so nothing is lost if it is erased or made anew.
+bool Checkpoint::prepare_large(const Large& large) {
+  const Object* object = keyspace_.find(large.db, keyspace_.key(large.key));
+  return object != nullptr && object->dirty_in(writing_.odd()) && parts_.prepare(*object);
+}
+
 void Checkpoint::next_large(const Large& large, Take take) {
   slice_.clear();
   bytes_.clear();
@@ -303,11 +318,20 @@ void Checkpoint::next_large(const Large& large, Take take) {
   image.slot = key.slot;
   image.hash = key.hash;
   gather(image, in_work_.key, take);
+  if (parts_.has_value()) return step_parts();
   if (value_ == nullptr) return write_when_committed();
   later(&Checkpoint::step_large);
 }
 
+// Parts need not wait for commits: without their head they are nobody's (V3).
+void Checkpoint::step_parts() {
+  if (parts_.write_some(&bytes_)) return;
+  slice_.front().end = bytes_.size();
+  write_when_committed();
+}
+
 void Checkpoint::step_large() {
+  if (halted_) return abandon();
   if (value_->lost()) {
     value_.reset();
     large_image_.clear();
@@ -316,7 +340,8 @@ void Checkpoint::step_large() {
   }
   if (large_image_.back().size() >= kSliceBytes) large_image_.emplace_back();
   large_image_.back().reserve(kSliceBytes + kStepBytes);
-  if (value_->append_some(std::min(kStepBytes, large_bytes_), &large_image_.back())) {
+  if (value_->append_some(std::min<size_t>(kStepBytes, keyspace_.limits().large_bytes),
+                          &large_image_.back())) {
     later(&Checkpoint::step_large);
     return;
   }
@@ -353,16 +378,56 @@ void Checkpoint::look(std::span<const RecordKey> records, std::span<Wish> wishes
     const KeyRef key{records[i].key, images[i].hash, images[i].slot};
     Object* object = looked_at_[i] = keyspace_.find(records[i].db, key);
     const bool current = object != nullptr && object->ref() == records[i].ref;
-    wishes[i] = !current ? Wish::kNothing : object->cold() ? Wish::kVisit : Wish::kCopy;
+    const PartStore& parts = keyspace_.parts();
+    if (current) {  // a head is never read back, so its copy need not be on the device yet
+      const bool copied = !object->cold() || parts.head(records[i].ref) != nullptr;
+      wishes[i] = copied ? Wish::kCopy : Wish::kVisit;
+    } else {
+      wishes[i] = parts.find(records[i].ref) != nullptr ? Wish::kVisit : Wish::kNothing;
+    }
   }
+}
+
+void Checkpoint::copied(size_t n, RecordRef ref) {
+  PartStore& parts = keyspace_.parts();
+  if (const PartStore::StoredHead* head = parts.head(looked_at_[n]->ref())) {
+    parts.set_head(ref, head->hold, head->size);
+    parts.drop_head(looked_at_[n]->ref());
+  }
+  looked_at_[n]->set_ref(ref);
+}
+
+// A value that is in memory does without a damaged part of its log: it gets a new base.
+void Checkpoint::visit_part(Part& part, std::string_view image) {
+  if (parts_.move(part, image)) return;
+  const PartsHome& home = *part.owner->home();
+  const KeyRef key = keyspace_.key(home.key);
+  const Object* object = keyspace_.find(home.db, key);
+  if (auto* changes = object == nullptr ? nullptr : changes_of(*object)) {
+    changes->reset();
+    if (!object->has_ref()) return;  // it is listed already
+    return keyspace_.move_record(home.db, key, object->ref(), {}, committed_.last.seq, &writing_);
+  }
+  try {
+    part.owner->load(part);
+  } catch (const ValueUnreadable&) {
+    return;  // ColdValues has reported it
+  }
+  parts_.move(part, {});
 }
 
 // Written anew: from memory, where its value is not on the device only.
 void Checkpoint::visit(const RecordKey& record, std::string_view image) {
+  if (Part* part = keyspace_.parts().find(record.ref)) return visit_part(*part, image);
+  const KeyRef key = keyspace_.key(record.key);
+  try {
+    if (keyspace_.parts().head(record.ref) != nullptr) keyspace_.find_value(record.db, key);
+  } catch (const ValueUnreadable&) {
+    return;  // ColdValues has reported it
+  }
   const Result<RecordImage> decoded = decode_record(record.key, image);
   std::optional<std::string_view> value;  // none in a record that is damaged
   if (decoded.ok()) value = decoded.value().value;
-  const KeyRef key = keyspace_.key(record.key);
   keyspace_.move_record(record.db, key, record.ref, value, committed_.last.seq, &writing_);
   const Object* object = value || !damaged_ ? nullptr : keyspace_.find(record.db, key);
   const bool lost = object != nullptr && object->cold() && object->ref() == record.ref;
@@ -421,8 +486,9 @@ void Checkpoint::gather_batch() {
 }
 
 bool Checkpoint::is_large(const Object& object) const {
-  if (object.is_collection()) return object.memory() >= large_bytes_;
-  return object.encoding() == Encoding::kLarge;
+  if (!object.is_collection()) return object.encoding() == Encoding::kLarge;
+  return object.memory() >= keyspace_.limits().large_bytes ||
+         in_parts(object, keyspace_.parts(), keyspace_.limits());
 }
 
 void Checkpoint::gather(Image image, std::string_view bytes, Take take) {
@@ -465,7 +531,7 @@ void Checkpoint::gather(Image image, std::string_view bytes, Take take) {
     if (image.logged) {
       slice_logged_ = std::max(slice_logged_, image.mod_seq);
     } else if (large) {
-      begin_large(*object);
+      if (!parts_.begin(image.db, *object)) begin_large(*object);
     } else {
       encode_record(*object, &bytes_);
     }
@@ -526,7 +592,9 @@ void Checkpoint::keep_refs(const std::vector<RecordRef>& refs) {
       prefetch(std::span(slice_).subspan(i, std::min(kBatchKeys, refs.size() - i)));
     }
     const Image& image = slice_[i];
+    if (image.ref != 0) keyspace_.parts().drop_head(image.ref);  // V2
     if (image.erase) continue;
+    if (parts_.has_value()) parts_.end(refs[i]);
     const KeyRef key = key_of(image);
     Object* object = keyspace_.find(image.db, key);
     const bool same = object != nullptr && !object->dirty() && !object->has_ref() &&

@@ -6,9 +6,9 @@
 // it already contains.
 //
 // Bounds: a slice is at most kSliceKeys keys or kSliceBytes bytes, one slice in flight. A large
-// collection is a slice of its own, whose image is made in steps of at most kStepBytes
-// (CollectionImage). What that takes is given back as soon as it is written, the rest at the end.
-// Threads: the reactor's only.
+// value is a slice of its own: its head, behind the parts that have changed (PartsWriter), or its
+// whole image, made in steps of at most kStepBytes (CollectionImage). What that takes is given back
+// as soon as it is written, the rest at the end. Threads: the reactor's only.
 #pragma once
 
 #include <bitset>
@@ -25,6 +25,7 @@
 #include "base/reactor/reactor.h"
 #include "engine/engine.h"
 #include "replica/consensus/view.h"
+#include "replica/parts/parts_writer.h"
 #include "store/collection_image.h"
 #include "store/dirty_keys.h"
 #include "store/key.h"
@@ -40,7 +41,7 @@ class Checkpoint : private RecordOwner {
   // `committed`, the log as far as it is committed, is read when needed. All references outlive the
   // checkpoint.
   Checkpoint(Reactor& reactor, Engine& engine, Keyspace& keyspace, ShardId shard,
-             size_t large_bytes, const LogSummary& committed);
+             const LogSummary& committed);
 
   // Recovery is over, or a snapshot installed: the records hold `seq`, changed keys are listed from
   // now on. REQUIRES: none runs.
@@ -77,6 +78,8 @@ class Checkpoint : private RecordOwner {
   // when none runs; one that waits for commits is given up.
   void stop(const std::function<void()>& done);
   void go_on() { stopped_ = false; }
+  // The keyspace has half of an entry: no further image is taken, ever.
+  void halt() { stopped_ = halted_ = true; }
 
   // Called for a record that cannot be read, of an object whose value is nowhere else.
   using Damaged = std::function<void(DbId db, const KeyRef& key, RecordRef ref)>;
@@ -126,11 +129,14 @@ class Checkpoint : private RecordOwner {
   void begin();
   void next_slice();
   void next_large(const Large& large, Take take);
+  bool prepare_large(const Large& large);
   void step_large();
+  void step_parts();
   void clean_some();
   void look(std::span<const RecordKey> records, std::span<Wish> wishes) override;
-  void copied(size_t n, RecordRef ref) override { looked_at_[n]->set_ref(ref); }
+  void copied(size_t n, RecordRef ref) override;
   void visit(const RecordKey& record, std::string_view image) override;
+  void visit_part(Part& part, std::string_view image);
   bool must_wait();
   void abandon();
   void erase_flushed();
@@ -151,8 +157,6 @@ class Checkpoint : private RecordOwner {
   Engine& engine_;
   Keyspace& keyspace_;
   const ShardId shard_;
-  // The memory of a collection that is a slice of its own; for strings it is kLarge.
-  const size_t large_bytes_;
   const LogSummary& committed_;
 
   DirtyKeys tracked_;  // changed since the running (or last) checkpoint began
@@ -160,6 +164,7 @@ class Checkpoint : private RecordOwner {
 
   bool running_ = false;
   bool stopped_ = false;
+  bool halted_ = false;
   bool waits_for_commit_ = false;
   bool begun_ = false;  // the first slice is under way, all that the start saw being committed
   bool all_committed_ = false;
@@ -183,6 +188,8 @@ class Checkpoint : private RecordOwner {
   Large in_work_ = {};
   std::unique_ptr<CollectionImage> value_;  // of in_work_, not yet encoded to its end
   std::vector<std::string> large_image_;    // what was encoded of it
+
+  PartsWriter parts_;
 
   std::vector<Object*> looked_at_;  // by the last look()
 

@@ -1,6 +1,7 @@
 // See cold_values.h.
 #include "replica/cold_values.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/log.h"
@@ -14,9 +15,36 @@ ColdValues::ColdValues(Reactor& reactor, Engine& engine, Keyspace& keyspace, Sha
     ++stats_.waited;
     return read_now(db, key, object);
   });
+  keyspace_.parts().set_device({
+      .read =
+          [this](const RecordKey& part) {
+            ++stats_.waited;
+            return engine_.read_record(shard_, part);
+          },
+      .fetch =
+          [this](const RecordKey& part, const Engine::RecordRead& done) {
+            ++stats_.fetched;
+            engine_.fetch_record(shard_, part, done);
+          },
+      .on_device = [this](RecordRef ref) { return engine_.on_device(ref); },
+      .damaged =
+          [this](std::string_view key, const Status& status) {
+            report(key, status);
+            if (part_damaged_) part_damaged_();
+          },
+  });
 }
 
-ColdValues::~ColdValues() { keyspace_.cold().set_source({}); }
+ColdValues::~ColdValues() {
+  keyspace_.cold().set_source({});
+  keyspace_.parts().set_device({});
+}
+
+void ColdValues::report(std::string_view key, const Status& status) {
+  ++stats_.unreadable;
+  log_error("a value cannot be read back; the record is left as it is",
+            {{"key", std::string(key.substr(0, 64))}, {"reason", status.message()}});
+}
 
 RecordKey ColdValues::place_of(DbId db, const KeyRef& key, const Object& object) const {
   const uint64_t size = object.string_size();
@@ -31,9 +59,7 @@ Result<std::string> ColdValues::read_now(DbId db, const KeyRef& key, const Objec
     if (record.ok()) return std::string(record.value().value);
     status = record.status();
   }
-  ++stats_.unreadable;
-  log_error("a value cannot be read back; the record is left as it is",
-            {{"key", std::string(key.bytes.substr(0, 64))}, {"reason", status.message()}});
+  report(key.bytes, status);
   if (damaged_) damaged_(db, key.bytes, object.ref(), {});
   return status;
 }
@@ -43,10 +69,40 @@ void ColdValues::fetch(DbId db, const KeyRef& key, const Object& object, Done do
   const auto [at, fresh] = fetches_.try_emplace(ref);
   if (done) at->second.push_back(std::move(done));
   if (!fresh) return;
+  if (const PartStore::StoredHead* head = keyspace_.parts().head(ref)) {
+    loading_.try_emplace(ref, db, object, *head, keyspace_.limits(),
+                         [this, ref] { load_later(ref); });
+    return load_later(ref);
+  }
   engine_.fetch_record(
       shard_, place_of(db, key, object),
       lifetime_.guard([this, db, ref, name = std::string(key.bytes)](
                           const Result<std::string>& image) { fetched(db, name, ref, image); }));
+}
+
+void ColdValues::load_later(RecordRef ref) {
+  if (std::exchange(loading_.at(ref).posted, true)) return;
+  reactor_.post(lifetime_.guard([this, ref] { load_some(ref); }));
+}
+
+// One part a turn. What goes wrong is found again, and told, by Keyspace::find_value().
+void ColdValues::load_some(RecordRef ref) {
+  Loading& value = loading_.at(ref);
+  value.posted = false;
+  bool sound = !value.reader.hold().lost();
+  if (sound && !value.reader.at_end()) {
+    if (!value.reader.ready()) return;
+    try {
+      if (value.builder.add_changes(value.reader.take().bytes)) return load_later(ref);
+    } catch (const ValueUnreadable&) {
+      sound = false;
+    }
+  }
+  if (sound && value.reader.at_end()) {
+    keyspace_.cold().warm(value.db, keyspace_.key(value.key), value.reader.hold(), value.builder);
+  }
+  loading_.erase(ref);
+  arrived(ref);
 }
 
 // The object may be gone or changed meanwhile, its record even overwritten: then what was read does
@@ -81,7 +137,13 @@ uint64_t ColdValues::cool(uint64_t bytes, int64_t budget_us, const Stays& stays)
     return engine_.on_device(object.ref()) && !pinned_.contains(object.ref()) &&
            !(stays && stays(object));
   };
+  constexpr uint64_t kPagesPerLook = 1 << 20;  // bytes
   uint64_t freed = 0;
+  // Pages go first: the middle of a queue is not needed for long, and finding them costs nothing.
+  for (uint64_t some = 1; some > 0 && freed < bytes; freed += some) {
+    if (freed > 0 && reactor_.clock().mono_ns() >= deadline_ns) break;
+    some = keyspace_.parts().cool(std::min(bytes - freed, kPagesPerLook));
+  }
   // Two rounds and a bit: the first takes the marks of use away.
   while (freed < bytes && keyspace_.cold().rounds() < round + 3) {
     for (int i = 0; i < kStepsPerLook && freed < bytes; ++i) {

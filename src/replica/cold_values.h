@@ -2,7 +2,8 @@
 // those that were not used for long when memory is short.
 //
 // A value may be forgotten when a finished checkpoint holds it and nothing has changed it since, so
-// no crash and no write can make it lost. Keys, expiries and sizes stay in memory.
+// no crash and no write can make it lost. Keys, expiries and sizes stay in memory. A large list or
+// stream forgets page by page (part_store.h).
 //
 // Threads: the reactor's.
 #pragma once
@@ -19,6 +20,8 @@
 #include "base/reactor/reactor.h"
 #include "engine/engine.h"
 #include "store/keyspace.h"
+#include "store/parts/part_reader.h"
+#include "store/parts/value_builder.h"
 
 namespace holdfast {
 
@@ -46,6 +49,8 @@ class ColdValues {
   using Damaged =
       std::function<void(DbId db, std::string_view key, RecordRef ref, const Done& done)>;
   void on_damaged(Damaged hook) { damaged_ = std::move(hook); }
+  // Called for a part that cannot be read back, within the command or effect that needs it.
+  void on_part_damaged(std::function<void()> hook) { part_damaged_ = std::move(hook); }
 
   bool supported() const { return engine_.info().refs; }
   // Has the object's value read; `done` (may be empty) runs in a later turn, also when it could not
@@ -59,10 +64,29 @@ class ColdValues {
   using Stays = std::function<bool(const Object&)>;
   uint64_t cool(uint64_t bytes, int64_t budget_us, const Stays& stays = {});
   // Some memory is about to be free, or to be fit for cool(), without anybody's help.
-  bool frees_soon() const { return !pinned_.empty() || keyspace_.garbage().count() > 0; }
+  bool frees_soon() const { return !pinned_.empty() || !keyspace_.garbage().empty(); }
   const ColdStats& stats() const { return stats_; }
 
  private:
+  // A value in parts on its way into memory.
+  struct Loading {
+    Loading(DbId its_db, const Object& object, const PartStore::StoredHead& head,
+            const CollectionLimits& limits, Done step)
+        : db(its_db),
+          key(object.key()),
+          reader(head.hold, std::move(step)),
+          builder(object.type(), head.size, head.hold.parts(), limits, false) {}
+
+    DbId db;
+    std::string key;
+    PartReader reader;
+    ValueBuilder builder;
+    bool posted = false;  // its next step is
+  };
+
+  void load_later(RecordRef ref);
+  void load_some(RecordRef ref);
+  void report(std::string_view key, const Status& status);
   RecordKey place_of(DbId db, const KeyRef& key, const Object& object) const;
   Result<std::string> read_now(DbId db, const KeyRef& key, const Object& object);
   void fetched(DbId db, const std::string& key, RecordRef ref, const Result<std::string>& image);
@@ -74,6 +98,8 @@ class ColdValues {
   void arrived(RecordRef ref);
 
   Damaged damaged_;
+  std::function<void()> part_damaged_;
+  std::unordered_map<RecordRef, Loading> loading_;
   std::unordered_map<RecordRef, std::vector<Done>> fetches_;
   std::unordered_multiset<RecordRef> pinned_;
   ColdStats stats_;

@@ -1,8 +1,11 @@
 // See record_loader.h.
 #include "replica/record_loader.h"
 
+#include <set>
+
 #include "base/log.h"
 #include "store/effects/effect.h"
+#include "store/parts/in_parts.h"
 
 namespace holdfast {
 namespace {
@@ -15,8 +18,20 @@ Status two_records(std::string_view key) {
 
 }  // namespace
 
+RecordLoader::RecordLoader(Keyspace& keyspace, Seq covered, std::function<bool()> memory_is_short,
+                           bool at_start)
+    : keyspace_(keyspace),
+      covered_(covered),
+      parts_(keyspace, covered, at_start,
+             [this](DbId db, RecordRef ref, Object& object) { loaded(db, ref, object); }),
+      memory_is_short_(std::move(memory_is_short)) {}
+
 Status RecordLoader::add(const RecordKey& record, std::string_view image) {
   if (record.db >= kDbCount) return Status::corrupt("a record of a database that cannot be");
+  if (is_head(image) || is_part(image)) {
+    count_bytes(image.size());
+    return parts_.add(record, image);
+  }
   const KeyRef key = keyspace_.key(record.key);
   const Record place{record.db, record.ref, {{}, key.hash, key.slot}, 0, 0, 0};
   if (image.size() >= kAskBytes) {  // too large to be copied, or to be loaded along with others
@@ -51,13 +66,38 @@ Status RecordLoader::load_batch() {
 
 Status RecordLoader::finish() {
   if (Status status = load_batch(); !status.ok()) return status;
-  return doubles_.empty() ? Status() : two_records(doubles_.begin()->first.second);
+  return doubles_.empty() ? finish_parts(nullptr) : two_records(doubles_.begin()->first.second);
+}
+
+// A damaged record may be a part, which only its head can tell. One record of each key stays, so
+// that the next start misses the key too; a value that is whole had no need of any other.
+Status RecordLoader::finish_parts(std::vector<MissingRecord>* damaged) {
+  std::vector<MissingRecord> missing = parts_.finish();
+  if (damaged == nullptr) {
+    if (missing.empty()) return {};
+    return Status::corrupt("a part of key '" + missing.front().key.substr(0, 64) + "' is missing");
+  }
+  std::set<Name> names;
+  for (const MissingRecord& head : missing) names.emplace(head.db, head.key);
+  for (MissingRecord& record : *damaged) {
+    const Object* object = keyspace_.find(record.db, keyspace_.key(record.key));
+    const bool whole =
+        object != nullptr && in_parts(*object, keyspace_.parts(), keyspace_.limits());
+    if (!whole && names.emplace(record.db, record.key).second) {
+      missing.push_back(std::move(record));
+    } else {
+      keyspace_.parts().release(record.db, record.ref, 0);
+    }
+  }
+  *damaged = std::move(missing);
+  return {};
 }
 
 // The older records go with the next root, whichever shard writes it. So no root has one of them
 // without the newest, which would bring back a key that is deleted later.
-Status RecordLoader::finish(Engine& engine, ShardId shard) {
-  if (Status status = load_batch(); !status.ok() || doubles_.empty()) return status;
+Status RecordLoader::finish(Engine& engine, ShardId shard, std::vector<MissingRecord>* damaged) {
+  if (Status status = load_batch(); !status.ok()) return status;
+  if (Status status = finish_parts(damaged); !status.ok() || doubles_.empty()) return status;
   std::erase_if(newer_, [this](const Newer& one) {
     const auto found = doubles_.find({one.db, one.key});
     if (found != doubles_.end()) found->second.push_back(one.ref);
@@ -117,15 +157,18 @@ Status RecordLoader::load_one(const Record& record, const KeyRef& key, std::stri
     return {};
   }
   const Result<Object*> object = load(record, key, image);
-  if (!object.ok()) return object.status();
-  object.value()->clear_used();  // nobody has asked for it
-  if (record.ref != 0 && object.value()->mod_seq() <= covered_) {
-    object.value()->set_ref(record.ref);
-  } else if (record.ref != 0) {
-    newer_.push_back({record.db, std::string(key.bytes), record.ref});
+  if (object.ok()) loaded(record.db, record.ref, *object.value());
+  return object.status();
+}
+
+void RecordLoader::loaded(DbId db, RecordRef ref, Object& object) {
+  object.clear_used();  // nobody has asked for it
+  if (ref != 0 && object.mod_seq() <= covered_) {
+    object.set_ref(ref);
+  } else if (ref != 0) {
+    newer_.push_back({db, std::string(object.key()), ref});
   }
   if (++count_ % kProgressEvery == 0) log_info("loading records", {{"records", count_}});
-  return {};
 }
 
 void RecordLoader::count_bytes(uint64_t bytes) {
@@ -137,9 +180,10 @@ void RecordLoader::make_room() {
   const uint64_t wanted = std::exchange(bytes_since_asked_, 0);
   if (none_left_ || !memory_is_short_ || !memory_is_short_()) return;
   values_stay_ = true;
+  parts_.keep_no_bytes();
   // All that is loaded has a record on the device, and none of it was used.
   const uint64_t last_round = keyspace_.cold().rounds() + 2;
-  uint64_t freed = 0;
+  uint64_t freed = keyspace_.parts().cool(wanted, true);
   int steps = 0;
   while (freed < wanted && steps < kMostSteps && keyspace_.cold().rounds() < last_round) {
     freed += keyspace_.cold().cool_some([](const Object&) { return true; });

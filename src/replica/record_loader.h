@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "engine/engine.h"
+#include "replica/parts/parts_loader.h"
 #include "store/keyspace.h"
 
 namespace holdfast {
@@ -30,18 +31,20 @@ class RecordLoader {
   static constexpr uint64_t kAskBytes = 1 << 20;
 
   // `covered`: the checkpoint's seq. The keyspace outlives the loader. `memory_is_short` (may be
-  // empty) is asked after each kAskBytes of records.
-  RecordLoader(Keyspace& keyspace, Seq covered, std::function<bool()> memory_is_short)
-      : keyspace_(keyspace), covered_(covered), memory_is_short_(std::move(memory_is_short)) {}
+  // empty) is asked after each kAskBytes of records. `at_start`: nobody else needs the thread.
+  RecordLoader(Keyspace& keyspace, Seq covered, std::function<bool()> memory_is_short,
+               bool at_start = false);
 
   // The image need not outlive the call.
   Status add(const RecordKey& record, std::string_view image);
   // Loads what is left. Nothing else may be called afterwards but the following. kCorrupt if a key
-  // came twice.
+  // came twice, or a part is missing.
   Status finish();
   // Ends the loading of a store. Of a key that came twice, the newest record is loaded, and
-  // the others are given back to the engine. kCorrupt if none is the newest.
-  Status finish(Engine& engine, ShardId shard);
+  // the others are given back to the engine. kCorrupt if none is the newest. `damaged`: the records
+  // that could not be read, if others can be asked for them; what is left in it are the keys to ask
+  // for, each once.
+  Status finish(Engine& engine, ShardId shard, std::vector<MissingRecord>* damaged = nullptr);
   uint64_t count() const { return count_; }
   // Gives the records that are newer than the checkpoint back to it: their seq is needed until the
   // log is replayed, so they wait here. So many at a time; true while there are more, and until
@@ -68,12 +71,15 @@ class RecordLoader {
   Status load_batch();
   Status load_newest(Engine& engine, ShardId shard, const Name& name, std::vector<RecordRef>* refs);
   Status load_one(const Record& record, const KeyRef& key, std::string_view image);
+  void loaded(DbId db, RecordRef ref, Object& object);
+  Status finish_parts(std::vector<MissingRecord>* damaged);
   void count_bytes(uint64_t bytes);
   void make_room();
   Result<Object*> load(const Record& record, const KeyRef& key, std::string_view image);
 
   Keyspace& keyspace_;
   const Seq covered_;
+  PartsLoader parts_;
   std::vector<Record> batch_;
   std::string bytes_;
   std::function<bool()> memory_is_short_;

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "store/collection.h"
+#include "store/parts/in_parts.h"
 
 namespace holdfast {
 namespace {
@@ -156,17 +157,23 @@ void Repairs::answer(const Message& message, const GetRecord& get) {
   const bool able = host_.exact() && !holds_up() && at.seq >= get.from;
   const KeyRef key = host_.keyspace.key(get.key);
   const Object* object = able ? host_.keyspace.find(get.db, key) : nullptr;
-  if (object != nullptr && object->mod_seq() <= at.seq) {  // P4
-    if (object->cold()) {
+  if (object != nullptr && is_too_large(*object) &&
+      host_.links.share_parts(message.from, host_.engine.info().parts)) {
+    is.state = RecordIs::kInParts;
+  } else if (object != nullptr && object->mod_seq() <= at.seq) {  // P4
+    if (object->cold() && !in_parts(*object, host_.keyspace.parts(), host_.keyspace.limits())) {
       answer_from_device(message, get, *object);
       return;
     }
-    std::string image;
-    encode_record(*object, &image);
-    is.at = at;
-    is.state = RecordIs::kThere;
-    is.image = std::make_shared<const std::string>(std::move(image));
-    ++stats_.answered;
+    try {
+      std::string image;
+      encode_record(*host_.keyspace.find_value(get.db, key), &image);
+      is = {get.db, get.key, at, RecordIs::kThere,
+            std::make_shared<const std::string>(std::move(image))};
+      ++stats_.answered;
+    } catch (const ValueUnreadable&) {
+      is.state = RecordIs::kUnknown;
+    }
   } else if (able && object == nullptr && host_.serves() &&
              host_.keyspace.erased_at(get.db, key) <= at.seq &&
              host_.keyspace.replaced_at(get.db) <= at.seq) {
@@ -174,6 +181,14 @@ void Repairs::answer(const Message& message, const GetRecord& get) {
     is.state = RecordIs::kAbsent;
   }
   host_.replica.send(std::move(is), message.from);
+}
+
+bool Repairs::is_too_large(const Object& object) const {
+  constexpr uint64_t kMostLarge = 16;  // times the size from which values are in parts
+  const CollectionLimits& limits = host_.keyspace.limits();
+  return in_parts(object, host_.keyspace.parts(), limits) &&
+         (object.cold() ? object.cold_size().bytes : object.memory()) >
+             kMostLarge * limits.large_bytes;
 }
 
 // Nothing has changed the object since its record was written, so it is what it was at this
@@ -206,7 +221,8 @@ void Repairs::take(const Message& message, const RecordIs& is) {
   const auto at = wanted_.find({is.db, is.key});
   if (at == wanted_.end() || at->second.answer != nullptr) return;
   Wanted& wanted = at->second;
-  if (is.state == RecordIs::kUnknown) {
+  if (is.state == RecordIs::kInParts && !host_.serves()) return host_.give_up_copy();
+  if (is.state == RecordIs::kUnknown || is.state == RecordIs::kInParts) {
     if (!wanted.slow) wanted.ask_ns = host_.reactor.clock().mono_ns() + kTickMs * kMs;
     return;
   }

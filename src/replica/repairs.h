@@ -21,6 +21,9 @@
 //       newer than what it has applied (Host::exact). Only a serving primary says that a key is
 //       absent.
 //
+// A value of many parts does not fit into an answer. Who misses one gives up its whole copy, once
+// another member has said that it has the value.
+//
 // What is repaired is written anew, elsewhere, by a checkpoint that follows.
 //
 // Threads: the reactor's.
@@ -67,6 +70,9 @@ class Repairs {
     std::function<bool()> exact;  // P4: nothing in the keyspace is newer than that
     std::function<bool()> serves;
     std::function<void()> resume;  // what waited for a repair may go on
+    const ReplicaHooks& links;
+    std::function<void()>
+        give_up_copy;  // another member has the key, but only a snapshot can bring it
   };
 
   static constexpr int64_t kPatienceMs = 3000;
@@ -123,6 +129,7 @@ class Repairs {
   void look_at(Map::iterator at, int64_t now_ns, size_t* questions);
   void ask(const Name& name, Wanted& wanted);
   void answer(const Message& message, const GetRecord& get);
+  bool is_too_large(const Object& object) const;
   void answer_from_device(const Message& message, const GetRecord& get, const Object& object);
   void take(const Message& message, const RecordIs& is);
   void try_answer(Map::iterator at);

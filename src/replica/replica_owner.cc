@@ -15,4 +15,9 @@ bool ReplicaHooks::is_delayed(const Member& from) const {
   return found != nullptr && found->is_delayed();
 }
 
+bool ReplicaHooks::share_parts(const Member& with, bool here) const {
+  const PeerLink* found = link ? link(with.node) : nullptr;
+  return here && (!link || (found != nullptr && found->has(kFeatureParts)));
+}
+
 }  // namespace holdfast

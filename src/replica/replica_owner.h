@@ -31,6 +31,8 @@ struct ReplicaHooks {
   bool has_room(const Member& to, ShardId shard, FrameType type) const;
   // True: that member's silence means nothing now (PeerConn::is_delayed).
   bool is_delayed(const Member& from) const;
+  // Whether that member and this one keep values in parts. `here`: this one does.
+  bool share_parts(const Member& with, bool here) const;
 };
 
 // What the shard does with what the core decides. Called inside step().

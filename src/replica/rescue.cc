@@ -10,6 +10,7 @@
 #include "store/effects/effect.h"
 #include "store/effects/entry.h"
 #include "store/keyspace.h"
+#include "store/parts/part_records.h"
 
 namespace holdfast {
 namespace {
@@ -63,10 +64,11 @@ class Rescue {
     Status status;
     const Status visited =
         from_.visit_records(shard, [&](const RecordKey& key, std::string_view image) {
+          if (is_head(image) || is_part(image)) to_.use_parts();
           keys_.push_back({key.db, key.slot, std::string(key.key)});
           images_.emplace_back(image);
           bytes_ += key.key.size() + image.size();
-          ++rescued_.records;
+          if (!is_part(image)) ++rescued_.records;
           if (bytes_ >= kPieceBytes) status = write_records();
           return status.ok();
         });

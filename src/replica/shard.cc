@@ -49,8 +49,7 @@ Shard::Shard(Reactor& reactor, Engine& engine, Keyspace& keyspace, ShardOptions 
       engine_(engine),
       keyspace_(keyspace),
       options_(std::move(options)),
-      checkpoint_(reactor, engine, keyspace, options_.id, options_.large_collection_bytes,
-                  committed_),
+      checkpoint_(reactor, engine, keyspace, options_.id, committed_),
       cold_values_(reactor, engine, keyspace, options_.id) {
   checkpoint_.on_state([this] {
     const LogSummary log = durable_log();
@@ -109,6 +108,7 @@ void Shard::emit(const Effect& effect) {
   if (needs_value(effect.type) && keyspace_.cold().may_exist()) {
     keyspace_.find_value(effect.db, effect.key);
   }
+  if (keyspace_.parts().cold_count() > 0) load_pages(effect, keyspace_);
   const size_t first = first_listener();
   for (size_t i = first; i < listeners_end_; ++i) {
     if (listeners_[i] != nullptr) listeners_[i]->prepare(*this, effect);
@@ -211,6 +211,7 @@ void Shard::submit() {
   trace.logged_ns = reactor_.clock().mono_ns();
   traces_.logged(trace);
   uncommitted_bytes_ += bytes;
+  kept_log_.written_ += bytes;
   snapshots_->catch_ups().wrote(bytes);
   LogSlice slice{replica_->core().last(), group.bytes, last_};
   replica_->propose(std::move(group), std::move(slice));
@@ -413,7 +414,9 @@ void Shard::start_repairs() {
   repairs_ = std::make_unique<Repairs>(
       Repairs::Host{reactor_, engine_, keyspace_, checkpoint_, *replica_, options_.id, committed_,
                     [this] { return exact(); }, [this] { return serves_; },
-                    [this] { on_committed(replica_->core().committed()); }});
+                    [this] { on_committed(replica_->core().committed()); }, options_.hooks,
+                    [this] { give_up_copy(); }});
+  cold_values_.on_part_damaged([this] { on_part_damaged(); });
   cold_values_.on_damaged(
       [this](DbId db, std::string_view key, RecordRef ref, const Repairs::Done& done) {
         repairs_->want(db, key, ref, done);
@@ -423,6 +426,38 @@ void Shard::start_repairs() {
   });
   for (const MissingRecord& one : missing_) repairs_->want_missing(one.db, one.key, one.ref);
   missing_.clear();
+}
+
+// The next start misses the key, and gets it from the others (Repairs). A replica may have stopped
+// in the middle of an entry. A primary goes on answering with errors unless another copy has
+// everything.
+void Shard::on_part_damaged() {
+  if (failed() || deposed_ || !has_others() || !events_.on_outdated) return;
+  const auto has_all = [this](const PeerStatus& peer) {
+    return peer.state == "replicating" && peer.durable >= commit_seq();
+  };
+  if (!serves_) {
+    deposed_ = true;
+    checkpoint_.halt();
+  } else if (!accepts_writes() || std::ranges::none_of(replica_->core().peer_status(), has_all)) {
+    return;
+  }
+  reactor_.post(lifetime_.guard([this] { events_.on_outdated("a part of a value is damaged"); }));
+}
+
+// The store is marked as an unfinished snapshot leaves it, so the next start asks for a whole one.
+void Shard::give_up_copy() {
+  if (std::exchange(deposed_, true)) return;
+  log_error(
+      "a damaged value is too large to be repaired by itself: the group has to send everything",
+      {{"shard", uint64_t{options_.id}}});
+  checkpoint_.stop(lifetime_.guard([this] {
+    const CheckpointMeta meta{checkpoint_.finished_seq(), encode_unfinished_state(members_)};
+    engine_.finish_checkpoint(options_.id, meta, lifetime_.guard([this](const Status& status) {
+      if (!status.ok()) return fail(status);
+      if (events_.on_outdated) events_.on_outdated("a part of a value is damaged");
+    }));
+  }));
 }
 
 // Records may be newer than the checkpoint that they were found in: since the start the keyspace

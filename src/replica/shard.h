@@ -41,6 +41,7 @@
 #include "replica/cold_values.h"
 #include "replica/kept_log.h"
 #include "replica/large_values.h"
+#include "replica/parts/parts_loader.h"
 #include "replica/replica_owner.h"
 #include "replica/write_traces.h"
 #include "store/effects/effect.h"
@@ -57,8 +58,6 @@ class Snapshots;
 struct ShardOptions {
   ShardId id = 0;
   uint64_t checkpoint_log_bytes = 256ULL << 20;
-  // Collections of so much memory are written in steps, between commands that change them.
-  size_t large_collection_bytes = 1 << 20;
   // Asked while a store is loaded, or a snapshot, with what is still to come: when it says yes,
   // values stay on the device, or go there. May be empty.
   std::function<bool(uint64_t more)> memory_is_short = {};
@@ -214,9 +213,10 @@ class Shard final : private ReplicaOwner {
   // Bytes logged and not committed.
   uint64_t uncommitted_bytes() const { return uncommitted_bytes_; }
   // Nothing more should be written: too much is not committed, the log has no room, or a member
-  // has to catch up.
+  // or a copy has to catch up.
   bool wants_pause() const {
-    return slowed_ || uncommitted_bytes_ > kMaxUncommittedBytes || engine_.wants_pause();
+    return slowed_ || uncommitted_bytes_ > kMaxUncommittedBytes || engine_.wants_pause() ||
+           kept_log_.slows_writers();
   }
   // Of what this replica wrote as primary. Who ends a command adds its trace.
   WriteTraces& traces() { return traces_; }
@@ -234,12 +234,6 @@ class Shard final : private ReplicaOwner {
 
  private:
   static constexpr size_t kMostShared = 64 << 10;  // an entry takes no further command above this
-
-  struct MissingRecord {
-    DbId db;
-    std::string key;
-    RecordRef ref;
-  };
 
   Status load(const RecoveredShard& recovered);
   void loaded(uint64_t bytes);
@@ -287,6 +281,8 @@ class Shard final : private ReplicaOwner {
   void on_repair(const Message& message) override;
   void on_log_damaged(const Status& status) override;
   void start_repairs();
+  void on_part_damaged();
+  void give_up_copy();
   bool exact();
   void set_whole(bool whole);
   void fail(const Status& status);
@@ -334,7 +330,7 @@ class Shard final : private ReplicaOwner {
   bool emitted_ = false;
   bool undoable_ = false;
   bool moves_slots_ = false;  // the command is begin_move()'s
-  KeptLog kept_log_{*this, options_.is_device};
+  KeptLog kept_log_{*this, reactor_.clock(), options_.is_device, options_.checkpoint_log_bytes};
   Seq pending_first_ = 0;
   std::deque<std::pair<Seq, uint64_t>> submitted_;  // groups: last entry, bytes
   uint64_t uncommitted_bytes_ = 0;

@@ -82,6 +82,10 @@ void ShardCopy::copy_keys() {
   for (size_t bytes = 0; !listed_.empty() && bytes < kSliceBytes && reads_ <= kMostReads;) {
     Row& row = listed_.front();
     const Object& object = *keyspace.find(row.db, keyspace.key(row.key));
+    if (to_.info().parts && in_parts(object, keyspace.parts(), keyspace.limits())) {
+      if (!slice_.empty() || reads_ > 1) break;
+      return begin_parts(*freeze(object, keyspace.parts(), keyspace.limits()), object.has_ref());
+    }
     if (object.cold()) {
       bytes += object.string_size();
       read(row, object);
@@ -125,7 +129,7 @@ void ShardCopy::write_slice() {
   std::vector<RecordWrite> writes;
   for (const Row& row : slice_) writes.push_back({key_of(row), false, row.image});
   to_.write_records(0, writes, lifetime_.guard([this](const Status& status, const auto&) {
-    next(&ShardCopy::copy_keys, status);
+    next(records_ ? &ShardCopy::copy_parts : &ShardCopy::copy_keys, status);
   }));
   slice_.clear();
 }
@@ -144,6 +148,39 @@ void ShardCopy::copy_large() {
                            listed_.pop_front();
                            next(&ShardCopy::copy_keys, status);
                          }));
+}
+
+void ShardCopy::begin_parts(FrozenValue value, bool has_ref) {
+  if (has_ref) value.head.mod_seq = applied_;
+  to_.use_parts();
+  records_.emplace(value, &last_number_, [this] {
+    if (std::exchange(waits_, false)) next(&ShardCopy::copy_parts);
+  });
+  records_->take(&head_);
+  copy_parts();
+}
+
+// Without its head, what was written of a damaged value is nobody's.
+void ShardCopy::copy_parts() {
+  const Row& row = listed_.front();
+  try {
+    for (size_t bytes = 0; bytes < kSliceBytes && !records_->at_end() && records_->ready();) {
+      std::string image;
+      records_->take(&image);
+      bytes += image.size();
+      slice_.push_back({row.db, row.key, std::move(image)});
+    }
+  } catch (const ValueUnreadable& unreadable) {
+    log_error("a damaged record is not copied", {{"reason", unreadable.what()}});
+    head_.clear();
+  }
+  if (head_.empty() || records_->at_end()) {
+    if (!head_.empty()) slice_.push_back({row.db, row.key, std::exchange(head_, {})});
+    records_.reset();
+    listed_.pop_front();
+  }
+  waits_ = slice_.empty() && records_;
+  if (!waits_) write_slice();
 }
 
 void ShardCopy::copy_log() {

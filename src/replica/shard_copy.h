@@ -13,6 +13,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -21,6 +22,7 @@
 #include "engine/engine.h"
 #include "replica/shard.h"
 #include "store/collection_image.h"
+#include "store/parts/in_parts.h"
 
 namespace holdfast {
 
@@ -50,6 +52,8 @@ class ShardCopy {
   void read(const Row& row, const Object& object);
   void write_slice();
   void copy_large();
+  void begin_parts(FrozenValue value, bool has_ref);
+  void copy_parts();
   void copy_log();
   RecordKey key_of(const Row& row) const;
 
@@ -69,6 +73,10 @@ class ShardCopy {
   size_t reads_ = 0;
   std::unique_ptr<CollectionImage> large_;  // of the first listed key
   std::vector<std::string> large_parts_;
+  std::optional<ValueRecords> records_;  // of the first listed key, if it is in parts
+  std::string head_;                     // of those, which is written last
+  bool waits_ = false;                   // for the next of them
+  uint64_t last_number_ = 0;
   Lifetime lifetime_;
 };
 

@@ -127,7 +127,7 @@ Status Shard::load_records(const RecoveredShard& recovered) {
   const auto is_short = [this] {
     return options_.memory_is_short && options_.memory_is_short(engine_.log_bytes());
   };
-  RecordLoader loader(keyspace_, recovered.checkpoint.seq, is_short);
+  RecordLoader loader(keyspace_, recovered.checkpoint.seq, is_short, true);
   Status status;
   const Engine::RecordVisitor add = [&](const RecordKey& record, std::string_view image) {
     status = loader.add(record, image);
@@ -144,7 +144,9 @@ Status Shard::load_records(const RecoveredShard& recovered) {
                   missing_.push_back({record.db, std::string(record.key), record.ref});
                 });
   if (status.ok()) status = visited;
-  if (status.ok()) status = loader.finish(engine_, options_.id);
+  if (status.ok()) {
+    status = loader.finish(engine_, options_.id, others_have_it(members_) ? &missing_ : nullptr);
+  }
   if (!status.ok()) return status;
   recovery_.records = loader.count();
   checkpoint_.begin_tracking(recovered.checkpoint.seq);
@@ -168,7 +170,9 @@ Status Shard::join_emptied(RecoveredShard recovered) {
     engine_.erase_database(options_.id, static_cast<DbId>(db), failed);
   }
   if (recovered.last_seq != 0) engine_.truncate_suffix(options_.id, 0, failed);
-  engine_.finish_checkpoint(options_.id, {0, encode_unfinished_state(members_)}, failed);
+  if (!engine_.info().refs) {  // which has erased the records in place
+    engine_.finish_checkpoint(options_.id, {0, encode_unfinished_state(members_)}, failed);
+  }
   checkpoint_.begin_tracking(0);
   recovered.checkpoint.seq = recovered.first_seq = recovered.last_seq = 0;
   return join(recovered, false);
@@ -390,6 +394,7 @@ void Shard::start_snapshots(Random& random) {
   host.catch_up = {options_.checkpoint_log_bytes, [this](bool pause) { slowed_ = pause; }};
   host.base = [this] { return snapshot_base(); };
   host.state = [this](const LogSummary& base) { return checkpoint_state(base); };
+  host.brake = [this] { return kept_log_.brake(keyspace_.parts().bytes()); };
   host.applied = [this] { return last_.seq; };
   host.memory_is_short = [this] { return options_.memory_is_short && options_.memory_is_short(0); };
   host.forget_state = [this] { forget_state(); };

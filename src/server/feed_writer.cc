@@ -183,7 +183,11 @@ void FeedWriter::write_messages(Shard& shard) noexcept {
   kept_.clear();
   std::vector<std::string> ended;
   for (const Message& message : messages_) {
-    if (tell(shard, message)) continue;
+    try {
+      if (tell(shard, message)) continue;
+    } catch (const ValueUnreadable& unreadable) {
+      log_error("a page of a feed's stream cannot be read", {{"reason", unreadable.what()}});
+    }
     log_error("a feed has ended: its stream takes no more messages",
               {{"feed", quoted(message.feed->name, kMostName)}});
     ended.push_back(message.feed->name);

@@ -29,6 +29,8 @@ uint64_t large_mark(uint64_t limit) { return std::max<uint64_t>(limit / 4, 1 << 
 void MemoryLimit::want(const Object& object) {
   const uint64_t bytes = object.cold() ? object.cold_size().bytes : object.memory();
   if (options_.memory_limit == 0 || bytes < large_mark(options_.memory_limit)) return;
+  const bool has_parts = shards_.any([](Shard& shard) { return shard.engine().info().parts; });
+  if (has_parts && has_pages(object.type()) && !object.cold()) return;  // its middle can go
   wanted_ = {std::string(object.key()), bytes, reactor_.clock().mono_ns()};
 }
 
@@ -149,6 +151,7 @@ void MemoryLimit::relieve() {
   const auto serves = [](Shard& shard) { return shard.serves() && !shard.failed(); };
   for (const auto& hosted : hosted_) {
     Shard& shard = hosted->shard;
+    shard.keyspace().parts().set_memory(limit, limit / hosted_.size());
     if (limit == 0 || shard.keyspace().catalog().feeds().empty() || host_.follows()) continue;
     if (!shard.accepts_writes() || shard.wants_pause()) continue;
     // Each shard has a stream of each feed.

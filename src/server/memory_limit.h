@@ -67,8 +67,9 @@ class MemoryLimit {
   void want(const Command& command, std::span<const std::string_view> args, int db) {
     if (over_) want_all(command, args, db);
   }
-  // The size of the large value that stays; 0: there is none.
+  // The size of the large value that stays, and its key; 0: there is none.
   uint64_t wanted_bytes() const { return wanted_.bytes; }
+  const std::string& wanted_key() const { return wanted_.key; }
 
  private:
   struct Hosted {

@@ -125,8 +125,7 @@ void Server::turn_end() {
   bool garbage = false;
   for (Shard* shard : shards_.all()) {
     Keyspace& keyspace = shard->keyspace();
-    if (keyspace.garbage().count() > 0 && keyspace.garbage().collect(kGarbagePerTurn))
-      garbage = true;
+    if (!keyspace.garbage().empty() && keyspace.garbage().collect(kGarbagePerTurn)) garbage = true;
   }
   if (garbage) reactor_.post([] {});  // another turn soon, even if no client asks for one
 }

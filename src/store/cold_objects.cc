@@ -6,6 +6,8 @@
 
 #include "base/assert.h"
 #include "store/keyspace.h"
+#include "store/parts/in_parts.h"
+#include "store/parts/value_builder.h"
 #include "store/types/hash.h"
 
 namespace holdfast {
@@ -19,7 +21,28 @@ uint64_t value_size(const Object& object) {
 
 }  // namespace
 
+// Gives the value in an object that is in no table; null if the object is not in parts.
+Object* ColdObjects::read_parts(const Object& object) const {
+  const PartStore::StoredHead* head = keyspace_.parts().head(object.ref());
+  if (head == nullptr) return nullptr;
+  const Hold& hold = head->hold;
+  ValueBuilder builder(object.type(), head->size, hold.parts(), keyspace_.limits(), true);
+  bool sound = true;
+  for (const Part* part = hold.first(); part != nullptr && sound; part = hold.next(*part)) {
+    sound = builder.add_changes(part->data != nullptr ? part->bytes() : hold.parts().read(*part));
+  }
+  if (!sound || !builder.finish({})) throw ValueUnreadable("a collection cannot be decoded");
+  return builder.take(object.key(), object.expire_at_ms(), hold.current());
+}
+
 std::string ColdObjects::read(DbId db, const Object& object) const {
+  if (Object* whole = read_parts(object)) {
+    IntScratch scratch;
+    std::string value(whole->is_collection() ? "" : whole->string(scratch));
+    if (whole->is_collection()) collection_type(whole->type()).encode(whole->collection(), &value);
+    Object::destroy(whole);
+    return value;
+  }
   HF_ASSERT(source_);
   Result<std::string> value = source_(db, keyspace_.key(object.key()), object);
   if (!value.ok()) throw ValueUnreadable(value.status().message());
@@ -37,17 +60,22 @@ bool ColdObjects::take_value(DbId db, const KeyRef& key, Object** place, std::st
       destroy_collection(type, collection);
       return false;
     }
-    warm = Object::into_warm(*place, collection);
+    warm = Object::create_collection(key.bytes, type, collection, (*place)->expire_at_ms());
   } else {
-    warm = Object::into_warm(*place, value);
+    warm = Object::create_string(key.bytes, value, (*place)->expire_at_ms());
   }
-  keyspace_.replace(db, key, place, warm);
-  --count_;
-  warm->set_used();
+  take_object(db, key, place, warm);
   return true;
 }
 
+void ColdObjects::take_object(DbId db, const KeyRef& key, Object** place, Object* warm) {
+  keyspace_.replace(db, key, place, Object::into_warm(*place, warm));
+  --count_;
+  warm->set_used();
+}
+
 void ColdObjects::warm_now(DbId db, const KeyRef& key, Object** place) {
+  if (Object* warm = read_parts(**place)) return take_object(db, key, place, warm);
   if (!take_value(db, key, place, read(db, **place))) {
     throw ValueUnreadable("a collection cannot be decoded");
   }
@@ -58,6 +86,17 @@ void ColdObjects::warm(DbId db, const KeyRef& key, RecordRef ref, std::string_vi
   const Object* object = keyspace_.find(db, key);
   if (object == nullptr || !object->cold() || object->ref() != ref) return;
   take_value(db, key, keyspace_.slot(db, key.slot).table.find(key), value);
+}
+
+bool ColdObjects::warm(DbId db, const KeyRef& key, const Hold& hold, ValueBuilder& builder) {
+  if (!builder.finish({})) return false;
+  const Object* object = keyspace_.find(db, key);
+  const bool cold = object != nullptr && object->cold();
+  const PartStore::StoredHead* head = cold ? keyspace_.parts().head(object->ref()) : nullptr;
+  if (head == nullptr || head->hold != hold) return true;
+  take_object(db, key, keyspace_.slot(db, key.slot).table.find(key),
+              builder.take(key.bytes, object->expire_at_ms(), hold.current()));
+  return true;
 }
 
 Object* ColdObjects::put(DbId db, const KeyRef& key, ObjectType type, uint64_t size,
@@ -75,6 +114,8 @@ uint64_t ColdObjects::cool_some(const std::function<bool(const Object&)>& may_go
   const DbId db = hand_db_;
   hand_cursor_ = keyspace_.scan(db, hand_cursor_, [&](Object* object) {
     if (!object->has_ref() || object->cold() || value_size(*object) < kMinBytes) return;
+    // A list or stream in parts forgets its pages one by one (PartStore::cool).
+    if (has_pages(object->type()) && keyspace_.parts().head(object->ref()) != nullptr) return;
     // Who would know when its fields are due?
     if (Keyspace::may_track_fields(*object) &&
         hash_place_in_keyspace(object->collection()) != UINT32_MAX) {

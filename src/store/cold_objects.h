@@ -6,7 +6,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -18,11 +17,7 @@
 namespace holdfast {
 
 class Keyspace;
-
-// A value cannot be read from the device: thrown by what needs it, answered as an error.
-struct ValueUnreadable : std::runtime_error {
-  using std::runtime_error::runtime_error;
-};
+class ValueBuilder;
 
 class ColdObjects {
  public:
@@ -41,6 +36,8 @@ class ColdObjects {
   uint64_t count() const { return count_; }
   // The value has been read from `ref`: taken, if that is still where the object's value is.
   void warm(DbId db, const KeyRef& key, RecordRef ref, std::string_view value);
+  // The same of a value in parts, all of which the builder has. False: they are not a whole value.
+  bool warm(DbId db, const KeyRef& key, const Hold& hold, ValueBuilder& builder);
   // Puts the object of a record into the keyspace without its value.
   Object* put(DbId db, const KeyRef& key, ObjectType type, uint64_t size, int64_t expire_at_ms);
   // Looks at the next objects, some tens, and forgets the values of those that were not used since
@@ -54,6 +51,8 @@ class ColdObjects {
   friend class Keyspace;  // keeps the count, and warms what it is about to change (K4)
 
   bool take_value(DbId db, const KeyRef& key, Object** place, std::string_view value);
+  void take_object(DbId db, const KeyRef& key, Object** place, Object* warm);
+  Object* read_parts(const Object& object) const;
   void warm_now(DbId db, const KeyRef& key, Object** place);
 
   Keyspace& keyspace_;

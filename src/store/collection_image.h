@@ -1,8 +1,9 @@
 // CollectionImage: what CollectionType::encode gives of a large collection as it is now, made a
 // part at a time while commands go on changing it. So a checkpoint holds nobody up.
 //
-// Whoever changes the collection tells the image first (docs/internals/ENGINE.md, "A checkpoint"):
-// what was not encoded yet is encoded, or kept as it was; what comes later is left out.
+// This is for stores that keep values whole (docs/internals/ENGINE.md, "A checkpoint"). What is
+// about to change and was not encoded yet is encoded, or kept as it was; what comes later is left
+// out.
 //
 // Threads: the keyspace's.
 #pragma once

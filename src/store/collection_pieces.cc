@@ -5,7 +5,10 @@
 
 #include "base/codec.h"
 #include "store/types/hash.h"
+#include "store/types/list.h"
 #include "store/types/set.h"
+#include "store/types/stream/stream_block.h"
+#include "store/types/stream/stream_effects.h"
 #include "store/types/zset.h"
 
 namespace holdfast {
@@ -18,6 +21,27 @@ uint64_t read_table(const Table& table, uint64_t place, const std::string& opera
     place = table.scan(place, visit);
   } while (place != 0 && operands.size() < bytes);
   return place;
+}
+
+void read_block(const StreamBlock& block, const PieceVisitor& visit) {
+  std::string operands;
+  for (StreamBlock::Pos at = block.begin(); at != block.end();) {
+    const StreamBlock::Entry entry = block.entry(at);
+    at = block.next(entry);
+    if (entry.dead) continue;
+    operands.clear();
+    put_stream_id(operands, entry.id);
+    put_varint(operands, entry.pairs);
+    StreamBlock::Pairs pairs;
+    pairs.start(block, entry);
+    for (uint64_t i = 0; i < entry.pairs; ++i) {
+      std::string_view field, value;
+      pairs.next(&field, &value);
+      put_bytes(operands, field);
+      put_bytes(operands, value);
+    }
+    visit(EffectType::kStreamAdd, operands);
+  }
 }
 
 }  // namespace
@@ -36,8 +60,7 @@ bool has_pieces(const Object& object) {
   }
 }
 
-uint64_t read_piece(DbId db, const KeyRef& key, const Object& object, uint64_t place, size_t bytes,
-                    const std::function<void(const Effect&)>& visit) {
+uint64_t read_piece(const Object& object, uint64_t place, size_t bytes, const PieceVisitor& visit) {
   const Collection& value = object.collection();
   EffectType type = EffectType::kSetAdd;
   std::string operands, expiries;
@@ -66,9 +89,27 @@ uint64_t read_piece(DbId db, const KeyRef& key, const Object& object, uint64_t p
                            put_bytes(operands, entry->member());
                          });
   }
-  if (!operands.empty()) visit(Effect::edit(type, db, key, operands));
-  if (!expiries.empty()) visit(Effect::edit(EffectType::kHashExpire, db, key, expiries));
+  if (!operands.empty()) visit(type, operands);
+  if (!expiries.empty()) visit(EffectType::kHashExpire, expiries);
   return place;
+}
+
+void read_page(ObjectType type, const PartLabel& label, std::string_view bytes,
+               const PieceVisitor& visit) {
+  char* data = const_cast<char*>(bytes.data());  // which is only read
+  if (type == ObjectType::kStream) return read_block(StreamBlock(data, label.id), visit);
+  std::string operands;
+  put_fixed(operands, ListSide::kBack);
+  if (label.count == 0) {
+    put_bytes(operands, bytes);
+  } else {
+    const Listpack pack(data);
+    IntScratch scratch;
+    for (auto at = pack.first(); at != pack.end(); at = pack.next(at)) {
+      put_bytes(operands, pack.text(at, scratch));
+    }
+  }
+  visit(EffectType::kListPush, operands);
 }
 
 }  // namespace holdfast

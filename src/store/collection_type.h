@@ -60,6 +60,10 @@ struct CollectionType {
   // what it gives: encode() it. REQUIRES: no other image of the value is being made.
   std::unique_ptr<CollectionImage> (*begin_image)(const Collection& value) = nullptr;
 
+  // Brings the pages into memory that apply() will need for these operands (V5). Null: the type has
+  // no pages. Throws ValueUnreadable.
+  void (*load_pages)(EffectType type, Reader& operands, const Collection& value) = nullptr;
+
   // Frees the value at once, however large it is.
   void destroy(Collection value) const {
     uint64_t budget = UINT64_MAX;

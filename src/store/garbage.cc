@@ -43,7 +43,10 @@ bool Garbage::free_emptied(uint32_t limit) {
   return !emptied_.empty();
 }
 
+bool Garbage::empty() const { return count_ == 0 && !keyspace_.parts().has_garbage(); }
+
 bool Garbage::collect(uint32_t limit) {
+  const uint32_t parts = limit;
   uint64_t budget = limit;
   while (!values_.empty() && budget > 0) {
     Value& garbage = values_.front();
@@ -71,7 +74,7 @@ bool Garbage::collect(uint32_t limit) {
       next_slot_ = 0;
     }
   }
-  return !databases_.empty() || !values_.empty();
+  return keyspace_.parts().collect(parts) || !databases_.empty() || !values_.empty();
 }
 
 }  // namespace holdfast

@@ -42,7 +42,8 @@ class Garbage {
   bool free_emptied(uint32_t limit);
   // Frees up to `limit` objects or elements of any kind; true while there are more.
   bool collect(uint32_t limit);
-  uint64_t count() const { return count_; }
+  bool empty() const;
+  uint64_t count() const { return count_; }  // objects
   uint64_t freed() const { return freed_; }  // since start
 
  private:

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/prefetch.h"
+#include "store/parts/in_parts.h"
 #include "store/scan_cursor.h"
 
 namespace holdfast {
@@ -243,9 +244,7 @@ void Keyspace::discard(Object* object) {
   garbage_.add(object);
 }
 
-Object* Keyspace::put_collection(DbId db, const KeyRef& key, ObjectType type, Collection value,
-                                 int64_t expire_at_ms, Seq seq) {
-  Object* object = Object::create_collection(key.bytes, type, value, expire_at_ms);
+Object* Keyspace::put_object(DbId db, const KeyRef& key, Object* object, Seq seq) {
   Object** place = slot(db, key.slot).table.find(key);
   if (place == nullptr) {
     insert(db, key, object);
@@ -275,9 +274,7 @@ Object* Keyspace::edit(DbId db, const KeyRef& key, EffectType type, std::string_
     insert(db, key, object);
   }
   Collection value = object->collection();
-  Reader in(operands);
-  functions.apply(type, in, limits_, &value);
-  HF_ASSERT(in.ok() && in.at_end());
+  edit_collection(type, operands, limits_, &value);
   object->set_collection(value);
   if (object_type != ObjectType::kStream && functions.size(value) == 0) {
     erase(db, key, seq);
@@ -302,6 +299,7 @@ void Keyspace::write_range(DbId db, const KeyRef& key, uint64_t offset, std::str
     const uint64_t capacity = std::min<uint64_t>(offset + bytes.size(), LargeBlock::kLeast);
     replace(db, key, place, Object::into_raw(*place, capacity));
   }
+  if ((*place)->encoding() == Encoding::kLarge) log_range(*(*place)->large(), offset, bytes);
   (*place)->write_range(offset, bytes);
   note_use(**place);
   note_change(db, *place, seq);
@@ -364,6 +362,7 @@ void Keyspace::flush(DbId db, Seq seq) {
 void Keyspace::clear() {
   dirty_ = nullptr;
   for (int db = 0; db < kDbCount; ++db) flush(static_cast<DbId>(db), 0);
+  for (DbId db = 0; db < kDbCount; ++db) parts_.forget(db);
   erased_.reset();
   emptied_at_.reset();
   catalog_.erase_library("", 0);

@@ -36,6 +36,7 @@
 #include "store/garbage.h"
 #include "store/key.h"
 #include "store/object.h"
+#include "store/parts/part_store.h"
 #include "store/use_clock.h"
 
 namespace holdfast {
@@ -61,6 +62,8 @@ class Keyspace {
   const Catalog& catalog() const { return catalog_; }
   ColdObjects& cold() { return cold_; }
   const ColdObjects& cold() const { return cold_; }
+  PartStore& parts() { return parts_; }
+  const PartStore& parts() const { return parts_; }
   Garbage& garbage() { return garbage_; }
   const Garbage& garbage() const { return garbage_; }
 
@@ -125,9 +128,8 @@ class Keyspace {
   // --- changing: called by apply() in store/effects/effect.cc only ---
   Object* put_string(DbId db, const KeyRef& key, std::string_view value, int64_t expire_at_ms,
                      Seq seq);
-  // Takes over the collection.
-  Object* put_collection(DbId db, const KeyRef& key, ObjectType type, Collection value,
-                         int64_t expire_at_ms, Seq seq);
+  // Takes over an object of that key, which is in no table.
+  Object* put_object(DbId db, const KeyRef& key, Object* object, Seq seq);
   // Changes a part of a collection, which is made if it is absent and the effect may make it, and
   // erased when nothing is left in it (but a stream). Gives the object; null when there is none.
   Object* edit(DbId db, const KeyRef& key, EffectType type, std::string_view operands, Seq seq);
@@ -228,6 +230,7 @@ class Keyspace {
   std::unique_ptr<Seq[]> emptied_at_;  // by slot; null: none ever was
 
   CollectionLimits limits_;
+  PartStore parts_;
   ColdObjects cold_{*this};
   Garbage garbage_{*this};
 };

@@ -23,7 +23,7 @@ constexpr uint64_t kEmbstrLimit = 44;  // OBJECT ENCODING says embstr up to here
 constexpr uint64_t kMaxPreallocation = 1 << 20;  // growth doubles up to this much to spare
 
 // An empty view may have no address, which memcpy must not be given.
-void copy_bytes(char* to, std::string_view from) {
+void move_bytes(char* to, std::string_view from) {
   if (!from.empty()) std::memmove(to, from.data(), from.size());
 }
 
@@ -60,7 +60,7 @@ Object* Object::allocate(std::string_view key, size_t payload, int64_t expire_at
   object->key_size_ = long_key ? kLongKey : static_cast<uint16_t>(key.size());
   object->value_size_ = 0;
   if (long_key) store_fixed(object->body(), static_cast<uint32_t>(key.size()));
-  copy_bytes(object->body() + object->key_offset(), key);
+  move_bytes(object->body() + object->key_offset(), key);
   if (prefix) *object->prefix() = {expire_at_ms, 0, 0};
   return object;
 }
@@ -78,7 +78,7 @@ Object* Object::create_string(std::string_view key, std::string_view value, int6
     Object* object = allocate(key, value.size(), expire_at_ms, prefix);
     object->set_encoding(Encoding::kEmbedded);
     object->value_size_ = static_cast<uint16_t>(value.size());
-    copy_bytes(object->payload(), value);
+    move_bytes(object->payload(), value);
     return object;
   }
   Object* object = allocate(key, kPointerPayload, expire_at_ms, prefix);
@@ -90,7 +90,7 @@ Object* Object::create_string(std::string_view key, std::string_view value, int6
   object->set_encoding(Encoding::kRaw);
   RawString* raw = allocate_raw(value.size());
   raw->size = value.size();
-  copy_bytes(raw->data, value);
+  move_bytes(raw->data, value);
   store_fixed(object->payload(), raw);
   return object;
 }
@@ -115,6 +115,11 @@ Object* Object::create_cold(std::string_view key, ObjectType type, uint64_t size
   object->set_encoding(Encoding::kCold);
   store_fixed(object->payload(), size);
   return object;
+}
+
+uint64_t Object::counted_size(uint64_t memory, uint64_t length) {
+  return kCounted | (length <= INT32_MAX ? length << 32 : 0) |
+         std::min<uint64_t>(memory, UINT32_MAX);
 }
 
 void Object::destroy(Object* object) {
@@ -230,7 +235,7 @@ bool Object::assign_string(std::string_view value) {
         value.size() < old->capacity / 2) {
       return false;
     }
-    copy_bytes(old->data, value);
+    move_bytes(old->data, value);
     old->size = value.size();
     set_flag(kEdited, false);
     return true;
@@ -251,7 +256,7 @@ bool Object::assign_string(std::string_view value) {
   } else {
     set_encoding(Encoding::kEmbedded);
     value_size_ = static_cast<uint16_t>(value.size());
-    copy_bytes(payload(), value);
+    move_bytes(payload(), value);
   }
   set_flag(kEdited, false);
   return true;
@@ -274,7 +279,7 @@ void Object::write_large(uint64_t offset, std::string_view bytes) {
     string->block->added(end - size);  // of new memory, which is zero
     at = string->block->data();
   }
-  copy_bytes(at + offset, bytes);
+  move_bytes(at + offset, bytes);
   string->value = {at, end};
 }
 
@@ -302,7 +307,7 @@ void Object::write_range(uint64_t offset, std::string_view bytes) {
     store_fixed(payload(), string);
   }
   if (offset > string->size) std::memset(string->data + string->size, 0, offset - string->size);
-  copy_bytes(string->data + offset, bytes);
+  move_bytes(string->data + offset, bytes);
   string->size = std::max(string->size, end);
 }
 
@@ -339,7 +344,7 @@ Object* Object::into_raw(Object* old, uint64_t capacity) {
   object->value_size_ = 0;
   RawString* raw = allocate_raw(std::max<uint64_t>(capacity, value.size()));
   raw->size = value.size();
-  copy_bytes(raw->data, value);
+  move_bytes(raw->data, value);
   store_fixed(object->payload(), raw);
   destroy(old);
   return object;
@@ -372,33 +377,20 @@ Object* Object::into_shorter(Object* old, uint64_t size) {
 
 Object* Object::without_value(const Object& old) {
   HF_ASSERT(old.has_ref() && !old.cold());
-  uint64_t known;
-  if (old.is_collection()) {
-    const uint64_t length = collection_type(old.type()).size(old.collection());
-    known = kCounted | (length <= INT32_MAX ? length << 32 : 0) |
-            std::min<uint64_t>(old.memory(), UINT32_MAX);
-  } else {
-    known = old.string_size();
-  }
+  const uint64_t known =
+      old.is_collection()
+          ? counted_size(old.memory(), collection_type(old.type()).size(old.collection()))
+          : old.string_size();
   Object* object = create_cold(old.key(), old.type(), known, old.expire_at_ms());
   object->inherit_rest(old);
   return object;
 }
 
-Object* Object::into_warm(Object* old, std::string_view value) {
-  HF_ASSERT(old->cold() && !old->is_collection());
-  Object* object = create_string(old->key(), value, old->expire_at_ms());
-  object->inherit_rest(*old);
-  destroy(old);
-  return object;
-}
-
-Object* Object::into_warm(Object* old, Collection value) {
-  HF_ASSERT(old->cold() && old->is_collection());
-  Object* object = create_collection(old->key(), old->type(), value, old->expire_at_ms());
-  object->inherit_rest(*old);
-  destroy(old);
-  return object;
+Object* Object::into_warm(Object* cold, Object* warm) {
+  HF_ASSERT(cold->cold() && cold->type() == warm->type());
+  warm->inherit_rest(*cold);
+  destroy(cold);
+  return warm;
 }
 
 size_t Object::memory() const {

@@ -24,6 +24,7 @@
 #include "base/large_block.h"
 #include "base/types.h"
 #include "store/integer_text.h"
+#include "store/parts/change_log.h"
 #include "store/value_type.h"
 
 namespace holdfast {
@@ -40,6 +41,7 @@ struct RawString {
 struct LargeString {
   std::shared_ptr<LargeBlock> block;
   std::string_view value;
+  std::unique_ptr<ChangeLog> changes = {};  // null: the next checkpoint writes all of it
 };
 
 class Object {
@@ -54,6 +56,8 @@ class Object {
   // Without its value, `size` bytes long in the record that the caller sets; 0: not known.
   static Object* create_cold(std::string_view key, ObjectType type, uint64_t size,
                              int64_t expire_at_ms);
+  // The `size` of a cold collection that takes so much memory, and has so many elements.
+  static uint64_t counted_size(uint64_t memory, uint64_t length);
   static void destroy(Object* object);
   // An equal object that is in no heap. If `object` has a collection in memory, the copy takes over
   // `collection` in its place. REQUIRES: it is no large string.
@@ -120,6 +124,11 @@ class Object {
   // In Redis's words. A string that is cold is told by its size; REQUIRES: no other is.
   std::string_view encoding_name() const;
 
+  // REQUIRES: encoding() is kLarge.
+  LargeString* large() const { return load_fixed<LargeString*>(payload()); }
+  // A part of the string was changed since it was set.
+  bool edited() const { return has_flag(kEdited); }
+
   bool is_collection() const { return type() != ObjectType::kString; }
   // REQUIRES: is_collection(), !cold(). The object keeps it.
   Collection collection() const { return {encoding(), load_fixed<void*>(payload())}; }
@@ -139,9 +148,8 @@ class Object {
   // Without its value. Unlike the others, this leaves `object` to the caller, as a large one takes
   // long to free. REQUIRES: has_ref(), !cold().
   static Object* without_value(const Object& object);
-  // With its value again. REQUIRES: cold(), the type being the object's.
-  static Object* into_warm(Object* object, std::string_view value);
-  static Object* into_warm(Object* object, Collection value);
+  // Gives `warm`, which has the value of `cold` and its key and expiry, in place of that.
+  static Object* into_warm(Object* cold, Object* warm);
 
   // What log and checkpoints know an object by: its mod_seq or ref, and whether it is dirty. An
   // object takes it over from the one that it replaces.
@@ -193,7 +201,6 @@ class Object {
   char* payload() { return body() + key_offset() + key_size(); }
   const char* payload() const { return body() + key_offset() + key_size(); }
   RawString* raw() const { return load_fixed<RawString*>(payload()); }
-  LargeString* large() const { return load_fixed<LargeString*>(payload()); }
   void write_large(uint64_t offset, std::string_view bytes);
 
   // From the lowest bit: mod_seq, or with kRef the record (48), type (4), encoding (4), flags (8).

@@ -62,7 +62,6 @@ class DiskGroup {
     node.engine = std::make_unique<DiskEngine>(reactor, node.disk, random, "store", kEngine);
     ShardOptions options;
     options.checkpoint_log_bytes = 1 << 30;
-    options.large_collection_bytes = RandomReplica::kLargeCollection;
     options.replica.self.node = node.id;
     options.replica.memory_bytes = 64 << 10;
     options.random = &random;

@@ -28,6 +28,9 @@ inline CollectionLimits small_limits() {
   limits.set_max_listpack_entries = 6;
   limits.zset_max_listpack_entries = 6;
   limits.stream_node_max_entries = 4;
+  // So images are made in many steps, with commands between them, and values have many parts.
+  limits.large_bytes = 300;
+  limits.part_bytes = 128;
   return limits;
 }
 

@@ -14,17 +14,13 @@ namespace holdfast {
 
 // A shard on an engine, with a keyspace of its own.
 struct RandomReplica {
-  // So small that images are made in many steps, and commands come between them.
-  static constexpr size_t kLargeCollection = 300;
-
   // `cold`: values stay on the device whenever they may, and are larger, so that it pays.
   RandomReplica(Reactor& reactor, Engine& engine, uint64_t checkpoint_bytes = 1 << 30,
                 bool cold_values = false, ShardId id = 0)
       : cold(cold_values),
         keyspace(7),
         shard(reactor, engine, keyspace,
-              {id, checkpoint_bytes, kLargeCollection,
-               [cold_values](uint64_t) { return cold_values; }}) {
+              {id, checkpoint_bytes, [cold_values](uint64_t) { return cold_values; }}) {
     keyspace.set_limits(small_limits());
   }
 

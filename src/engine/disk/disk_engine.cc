@@ -342,6 +342,11 @@ void DiskEngine::write_large_record(ShardId shard, const RecordKey& key,
       });
 }
 
+void DiskEngine::use_parts() {
+  HF_ASSERT(allows_parts());
+  has_parts_ = true;
+}
+
 const LoggedRecord* DiskEngine::logged_record(ShardId shard, const RecordKey& key, Seq seq,
                                               bool on_device) const {
   const auto log = logs_.find(shard);
@@ -462,7 +467,8 @@ WalPosition DiskEngine::replay_from() const {
 void DiskEngine::write_superblock(const CheckpointPointer& pointer, Done done) {
   auto next = std::make_shared<Superblock>(store_.superblock);
   ++next->sequence;
-  next->format = kFormat;
+  next->format = std::max(next->format, has_parts_ ? kPartsFormat : kFormat);
+  next->allows_parts = allows_parts();
   next->wal_blocks = ring_blocks_;
   next->durable_block = wal_->durable_block();
   next->checkpoint = pointer;

@@ -55,6 +55,8 @@ struct DiskEngineOptions {
   uint64_t grow_bytes = 64ULL << 20;  // the data file grows by at least so much
   bool wait_for_media = true;         // false: completions do not wait (durability interval, none)
   bool accept_uncertain_tail = false;
+  // Whether large values may be kept in parts; not set: as the store says.
+  std::optional<bool> allows_parts = {};
 };
 
 class DiskEngine final : public Engine {
@@ -68,7 +70,9 @@ class DiskEngine final : public Engine {
   DiskEngine(const DiskEngine&) = delete;
   DiskEngine& operator=(const DiskEngine&) = delete;
 
-  EngineInfo info() const override { return {"disk", options_.wait_for_media, true, false, true}; }
+  EngineInfo info() const override {
+    return {"disk", options_.wait_for_media, true, false, true, allows_parts()};
+  }
   Result<std::vector<RecoveredShard>> open() override;
   Result<std::vector<RecoveredShard>> salvage(ShardId shard, Salvage how) override;
   Status cut_log(ShardId shard, Seq last_kept) override;
@@ -87,6 +91,7 @@ class DiskEngine final : public Engine {
                      RecordsDone done) override;
   void write_large_record(ShardId shard, const RecordKey& key, std::vector<std::string> image,
                           RecordsDone done) override;
+  void use_parts() override;
   bool has_logged_record(ShardId shard, const RecordKey& key, Seq seq) const override;
   void erase_database(ShardId shard, DbId db, Done done) override;
   void replace_records(ShardId shard) override { data_->replace_records(shard); }
@@ -138,6 +143,9 @@ class DiskEngine final : public Engine {
     LogRead done;
   };
 
+  bool allows_parts() const {
+    return options_.allows_parts.value_or(store_.superblock.allows_parts);
+  }
   Status load();
   Status load_log();
   bool finish_writes();
@@ -242,6 +250,7 @@ class DiskEngine final : public Engine {
   uint64_t kept_from_ = 0;        // the block at which the ring began at the last look_around()
   int full_looks_ = 0;            // in a row, at which writes waited and nothing had been freed
   bool removed_ = false;          // the files
+  bool has_parts_ = false;        // some were written since it was opened
   bool idle_ = false;             // little was appended in the last second
   uint64_t seen_bytes_ = 0;
   Status failure_;

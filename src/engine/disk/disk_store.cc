@@ -66,6 +66,7 @@ Status format(Disk& disk, const DiskStore& store, uint64_t wal_blocks, uint64_t 
   superblock.uuid = {random.next(), random.next()};
   superblock.sequence = 1;
   superblock.wal_blocks = wal_blocks;
+  superblock.allows_parts = true;  // no older version has used it
   superblock.checkpoint.wal.chain = superblock.uuid.low;
   const std::string new_wal = store.wal_path() + ".new", new_data = store.data_path() + ".new";
   const uint64_t size = kRegionOffset + wal_blocks * kBlock;

@@ -113,6 +113,7 @@ void encode_superblock(const Superblock& superblock, int copy, std::span<char> b
   put_fixed(out, superblock.wal_blocks);
   put_fixed(out, superblock.durable_block);
   put_pointer(out, superblock.checkpoint);
+  put_fixed(out, uint8_t{superblock.allows_parts});
   seal_block(out, block);
 }
 
@@ -122,10 +123,10 @@ Result<std::optional<Superblock>> decode_superblock(std::span<const char> block,
   if (!bytes.starts_with(kSuperblockMagic) || !sealed(block)) return std::optional<Superblock>();
   Reader in(bytes.substr(kSuperblockMagic.size()));
   const auto format = in.fixed<uint32_t>();
-  if (format < kOldestFormat || format > kFormat) {
+  if (format < kOldestFormat || format > kPartsFormat) {
     return Status::invalid("the store has format " + std::to_string(format) +
                            "; this version reads formats " + std::to_string(kOldestFormat) +
-                           " to " + std::to_string(kFormat));
+                           " to " + std::to_string(kPartsFormat));
   }
   const auto block_size = in.fixed<uint32_t>();
   const auto own_slot = in.fixed<uint32_t>();
@@ -138,6 +139,7 @@ Result<std::optional<Superblock>> decode_superblock(std::span<const char> block,
   superblock.wal_blocks = in.fixed<uint64_t>();
   superblock.durable_block = in.fixed<uint64_t>();
   superblock.checkpoint = take_pointer(in);
+  superblock.allows_parts = in.fixed<uint8_t>() != 0;
   const bool here = own_slot == static_cast<uint32_t>(slot) &&
                     own_copy == static_cast<uint32_t>(copy) && superblock.slot() == slot &&
                     block_size == kBlock && in.ok();

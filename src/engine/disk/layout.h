@@ -28,6 +28,7 @@
 namespace holdfast::disk {
 
 inline constexpr uint32_t kFormat = 2;
+inline constexpr uint32_t kPartsFormat = 3;         // once a value in parts was written
 inline constexpr uint32_t kOldestFormat = 1;        // that is read; without kLarge in the log
 inline constexpr uint64_t kRegionOffset = 1 << 20;  // of the WAL ring and of the data blocks
 inline constexpr uint64_t kHardStateOffset = 2 * kBlock;
@@ -98,6 +99,7 @@ struct Superblock {
   uint64_t wal_blocks = 0;       // size of the ring
   uint64_t durable_block = 0;    // WAL blocks below this were durable when it was written
   CheckpointPointer checkpoint;  // id 0: none yet
+  bool allows_parts = false;     // in a place that versions without parts ignore
 
   int slot() const { return sequence % 2 == 1 ? 0 : 1; }
 };

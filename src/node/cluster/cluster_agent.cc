@@ -101,13 +101,14 @@ ReplicaHooks ClusterAgent::replica_hooks() {
   return hooks;
 }
 
-Status ClusterAgent::start(StoreId store, const std::string& resp_address) {
+Status ClusterAgent::start(StoreId store, const std::string& resp_address, bool takes_parts) {
   self_.store = store;
   resp_address_ = resp_address;
   LinkIdentity identity;
   identity.cluster = options_.cluster_id;
   identity.self = self_;
   identity.secret = options_.cluster_secret;
+  if (takes_parts) identity.features = kFeatureParts;
   PeerHooks hooks;
   hooks.on_message = [this](const Message& message) { on_message(message); };
   hooks.on_link = [this](const Member& peer, bool up) { on_link(peer, up); };

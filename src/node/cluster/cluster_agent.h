@@ -72,7 +72,7 @@ class ClusterAgent final : public Peering {
   std::vector<HeldSlots> slots_of(ShardId id) const;
   // Listens, if other nodes are to reach this one, and looks for the coordinators. `store` 0: it
   // keeps no data. `resp_address`: where clients reach it.
-  Status start(StoreId store, const std::string& resp_address);
+  Status start(StoreId store, const std::string& resp_address, bool takes_parts = false);
 
   const ClusterMap& map() const { return map_; }
   const SlotOwners& slots() const { return slots_; }

@@ -108,6 +108,7 @@ Status Group::listen(Shard& shard, const GroupMember& own) {
   identity.cluster = options_.cluster_id;
   identity.self = shard.replica()->core().self();
   identity.secret = options_.cluster_secret;
+  if (shard.engine().info().parts) identity.features = kFeatureParts;
   PeerHooks hooks;
   hooks.on_message = [this](const Message& message) { on_message(message); };
   hooks.on_link = [this](Member peer, bool up) {

@@ -140,7 +140,7 @@ Status StorageRole::join(Server& server) {
   const std::vector<Address> addresses = server.addresses();
   std::string announced = options_.cluster_announce;
   if (announced.empty() && !addresses.empty()) announced = addresses[0].to_string();
-  Status started = agent_.start(engine_->identity(), announced);
+  Status started = agent_.start(engine_->identity(), announced, engine_->info().parts);
   if (started.ok() && system_.joined) system_.joined();
   return started;
 }

@@ -199,6 +199,7 @@ struct RecordIs {
     kUnknown,  // the sender cannot tell now; `at` says nothing
     kAbsent,   // there was no such key
     kThere,
+    kInParts,  // it is there, but too large for a message
   };
   DbId db = 0;
   std::string key;

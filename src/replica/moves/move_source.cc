@@ -10,7 +10,10 @@
 #include "base/mutant.h"
 #include "replica/replica.h"
 #include "store/collection_pieces.h"
+#include "store/parts/in_parts.h"
 #include "store/types/list.h"
+#include "store/types/stream/stream.h"
+#include "store/types/stream/stream_effects.h"
 
 namespace holdfast {
 namespace {
@@ -144,7 +147,7 @@ bool MoveSource::step() {
   if (images_.empty() && next_.slot <= slots_.last) gather();
   if (fetching_ > 0 || ended_) return false;
   const Seq committed = shard_.commit_seq();
-  const Seq upto = images_.empty() ? committed : std::min(committed, shows_);
+  const Seq upto = images_.empty() && !paging_ ? committed : std::min(committed, shows_);
   const bool read = read_log(upto);
   if (ended_) return false;
   if (writer_.open()) {
@@ -207,8 +210,9 @@ void MoveSource::gather() {
   constexpr int64_t kAgainNs = 100'000'000;
   const int64_t now_ns = reactor_.clock().mono_ns();
   if (now_ns - unreadable_ns_ < kAgainNs) return;
-  shows_ = shard_.last_seq();
+  if (!paging_) shows_ = shard_.last_seq();
   try {
+    if (paging_) return gather_pages();
     while (!large_.empty() && images_.empty()) gather_piece();
     if (images_.empty()) gather_keys();
   } catch (const ValueUnreadable&) {  // the other members are asked for it
@@ -259,7 +263,8 @@ void MoveSource::gather_keys() {
 
 bool MoveSource::is_large(const Object& object) const {
   constexpr size_t kChunks = 4;
-  return has_pieces(object) && object.memory() > kChunks * chunk_bytes_;
+  return pages_of(object, shard_.keyspace().limits()) != nullptr ||
+         (has_pieces(object) && object.memory() > kChunks * chunk_bytes_);
 }
 
 // What went to the device meanwhile is sent as a whole.
@@ -270,15 +275,60 @@ void MoveSource::gather_piece() {
   Large& large = large_.front();
   const KeyRef key = keyspace.key(large.key);
   const Object* object = keyspace.find(db, key);
+  if (Parts* pages = object == nullptr ? nullptr : pages_of(*object, keyspace.limits())) {
+    return begin_pages(db, key, *object, *pages);
+  }
   if (object != nullptr && has_pieces(*object)) {
-    large.place = read_piece(db, key, *object, large.place, chunk_bytes_,
-                             [this](const Effect& effect) { add(effect); });
+    large.place = read_piece(*object, large.place, chunk_bytes_,
+                             [&](EffectType type, std::string_view operands) {
+                               add(Effect::edit(type, db, key, operands));
+                             });
     if (large.place == 0) add(Effect::set_expiry(db, key, object->expire_at_ms()));
   } else {
     if (object != nullptr) add_image(db, *object);
     large.place = 0;
   }
   if (large.place == 0) large_.pop_front();
+  close_images();
+}
+
+// The first effect replaces what the target has made of the key from the log so far.
+void MoveSource::begin_pages(DbId db, const KeyRef& key, const Object& object, Parts& pages) {
+  paging_.emplace(object.type(), pages);
+  paging_->expire_at_ms = object.expire_at_ms();
+  paging_->brake = shard_.kept_log().brake(pages.bytes());
+  if (object.type() == ObjectType::kStream) {
+    const Stream& stream = Stream::of(object);
+    add(Effect::put_value(db, key, encode_groups(stream), 0));
+    put_stream_id(paging_->ids, stream.last_id());
+    put_varint(paging_->ids, stream.entries_added());
+    put_stream_id(paging_->ids, stream.max_deleted_id());
+  } else {
+    add(Effect::erase(db, key));
+  }
+  close_images();
+}
+
+// The rest of a value whose database was flushed is not needed: the log will say so.
+void MoveSource::gather_pages() {
+  images_next_ = next_;
+  const DbId db = next_.db;
+  const KeyRef key = shard_.keyspace().key(large_.front().key);
+  PartReader& reader = paging_->reader;
+  if (!reader.at_end() && !reader.hold().lost()) {
+    if (!reader.ready()) return;  // work() is called at the end of the turn that brings it
+    const PartReader::Taken page = reader.take();
+    read_page(paging_->type, page.label, page.bytes,
+              [&](EffectType type, std::string_view operands) {
+                add(Effect::edit(type, db, key, operands));
+              });
+    paging_->brake->advance(page.bytes.size());
+  } else {
+    if (!paging_->ids.empty()) add(Effect::edit(EffectType::kStreamSetIds, db, key, paging_->ids));
+    add(Effect::set_expiry(db, key, paging_->expire_at_ms));
+    paging_.reset();
+    large_.pop_front();
+  }
   close_images();
 }
 

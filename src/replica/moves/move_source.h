@@ -9,7 +9,8 @@
 // A database other than 0 counts as the rest of the slot that it belongs to (database_slot).
 //
 // Large hashes, sets and sorted sets follow the other keys of their bucket in pieces
-// (collection_pieces.h), each as it is when it is read.
+// (collection_pieces.h), each as it is when it is read. A large list or stream goes page by page as
+// it was at one moment; the log waits meanwhile, and writers are slowed so that it has room.
 //
 // The target's position (MovePart: at, next) is all that another process needs to go on.
 //
@@ -33,6 +34,7 @@
 #include "replica/consensus/message.h"
 #include "replica/log_reader.h"
 #include "replica/shard.h"
+#include "store/parts/part_reader.h"
 
 namespace holdfast {
 
@@ -85,6 +87,8 @@ class MoveSource {
   void gather();
   void gather_keys();
   void gather_piece();
+  void begin_pages(DbId db, const KeyRef& key, const Object& object, Parts& pages);
+  void gather_pages();
   bool fetch_values(Cursor at);
   bool is_large(const Object& object) const;
   void add_image(DbId db, const Object& object);
@@ -120,6 +124,16 @@ class MoveSource {
     uint64_t place = 0;  // of the next piece
   };
   std::deque<Large> large_;  // keys of the table of `next_` that are still to be sent
+  struct Paging {            // the first of them, as of shows_
+    Paging(ObjectType its_type, Parts& pages) : type(its_type), reader(Hold(pages), {}) {}
+
+    ObjectType type;
+    PartReader reader;
+    int64_t expire_at_ms = 0;
+    std::string ids;  // of a stream, as kStreamSetIds has them
+    std::shared_ptr<KeptLog::Brake> brake;
+  };
+  std::optional<Paging> paging_;
 
   std::string text_;
   EntryWriter writer_{&text_};

@@ -160,8 +160,11 @@ Status SnapshotReceiver::read_rows(const SnapshotChunk& chunk) {
   }
   rows_ = chunk.records.together();
   return visit_rows(*rows_, [&](DbId db, std::string_view key, std::string_view image) {
-    const Result<RecordImage> decoded = decode_record(key, image);
-    if (!decoded.ok()) return decoded.status();
+    if (host_.engine.info().parts && (is_head(image) || is_part(image))) {
+      host_.engine.use_parts();
+    } else if (const Result<RecordImage> decoded = decode_record(key, image); !decoded.ok()) {
+      return decoded.status();
+    }
     writes_.push_back({{db, slot_of(key), key}, false, image});
     return Status();
   });

@@ -45,6 +45,7 @@ void SnapshotSender::begin() {
   checkpoints_ = host_.checkpoint.finished_count() - (host_.checkpoint.running() ? 1 : 0);
   log_info("sending a snapshot", {{"node", uint64_t{to_.node}}, {"base", base_}});
   catch_ups_.began(to_, base_);
+  brake_ = host_.brake();
   host_.replica.send(SnapshotBegin{id_, base, host_.state(base)}, to_);
   pump();
 }
@@ -86,6 +87,7 @@ bool SnapshotSender::has_room() const {
 void SnapshotSender::tell_progress() {
   uint64_t keys = 0;
   for (int db = 0; db < kDbCount; ++db) keys += host_.keyspace.size(static_cast<DbId>(db));
+  keys += host_.keyspace.parts().count();
   catch_ups_.advanced(to_, row_count_, gathered_ ? row_count_ : keys);
 }
 
@@ -113,7 +115,7 @@ void SnapshotSender::pump() {
   }
   if (!chunks_.empty()) return;
   if (!gathered_) {
-    if (reading_bytes_ == 0) gather_later();
+    if (reading_bytes_ == 0 && !waits_) gather_later();
   } else if (!end_sent_ && host_.committed.last.seq >= shown_ && has_room()) {
     send_end();
   }
@@ -126,13 +128,18 @@ void SnapshotSender::gather_later() {
 }
 
 void SnapshotSender::gather() {
-  gathering_ = false;
+  gathering_ = waits_ = false;
   for (uint32_t step = 0; step < kBucketsPerTurn && next_slot_ < kAllTables; ++step) {
-    if (!chunks_.empty() || put_off_.size() >= kMostPutOff) break;
+    if (!chunks_.empty() || put_off_.size() >= kMostPutOff || records_) break;
     gather_bucket(step == 0);
   }
-  read_put_off();
-  if (next_slot_ == kAllTables && put_off_.empty() && reading_bytes_ == 0) {
+  try {
+    read_put_off();
+    add_parts();
+  } catch (const ValueUnreadable& unreadable) {
+    return give_up(unreadable.what());
+  }
+  if (next_slot_ == kAllTables && put_off_.empty() && reading_bytes_ == 0 && !records_) {
     gathered_ = true;
     close_chunk();
     shown_ = host_.applied();  // the absence of a key may rest on the newest entry too
@@ -153,7 +160,7 @@ void SnapshotSender::gather_bucket(bool resumes) {
   const auto slot = static_cast<SlotId>(next_slot_ % kSlotCount);
   place_ = keyspace.scan_slot(db, slot, place_, [&](const Object* object) {
     if (resumes && SlotTable::position_of(keyspace.key(object->key()).hash) < place_) return;
-    if (object->cold() || !chunks_.empty()) {
+    if (!chunks_.empty() || is_put_off(*object)) {
       put_off_.emplace_back(db, object->key());
     } else {
       add_row(db, *object);
@@ -162,18 +169,58 @@ void SnapshotSender::gather_bucket(bool resumes) {
   if (place_ == 0) ++next_slot_;
 }
 
+bool SnapshotSender::is_put_off(const Object& object) const {
+  const auto* changes = changes_of(object);
+  return object.cold() || (changes != nullptr && *changes != nullptr) ||
+         pages_of(object, host_.keyspace.limits()) != nullptr;
+}
+
 // As they are now: what became of a key since it was visited is in the log too.
 void SnapshotSender::read_put_off() {
-  while (!put_off_.empty() && chunks_.empty() && reading_bytes_ < kReadBytes && !ended_) {
+  Keyspace& keyspace = host_.keyspace;
+  while (!put_off_.empty() && chunks_.empty() && reading_bytes_ < kReadBytes && !ended_ &&
+         !records_ && !waits_) {
     const auto [db, key] = std::move(put_off_.front());
     put_off_.pop_front();
-    const Object* object = host_.keyspace.find(db, host_.keyspace.key(key));
-    if (object == nullptr) continue;
-    if (object->cold()) {
+    const Object* object = keyspace.find(db, keyspace.key(key));
+    if (object == nullptr || read_in_parts(db, *object)) continue;
+    if (object->cold() && !in_parts(*object, keyspace.parts(), keyspace.limits())) {
       read(db, key, *object);
     } else {
-      add_row(db, *object);
+      add_row(db, *keyspace.find_value(db, keyspace.key(key)));
     }
+  }
+}
+
+// False: the value has to go whole. A base that a checkpoint is making is worth waiting for.
+bool SnapshotSender::read_in_parts(DbId db, const Object& object) {
+  if (!host_.links.share_parts(to_, host_.engine.info().parts)) return false;
+  std::optional<FrozenValue> value =
+      freeze(object, host_.keyspace.parts(), host_.keyspace.limits());
+  if (!value) {
+    constexpr int64_t kAgainMs = 10;
+    const auto* changes = changes_of(object);
+    waits_ = changes != nullptr && *changes != nullptr && host_.checkpoint.running();
+    if (!waits_) return false;
+    put_off_.emplace_front(db, object.key());
+    host_.reactor.run_after(kAgainMs, later(&SnapshotSender::gather_later));
+    return true;
+  }
+  if (object.has_ref() && !records_are_old()) value->head.mod_seq = host_.committed.last.seq;
+  records_.emplace(*value, &last_number_, later(&SnapshotSender::gather_later));
+  records_of_ = {db, std::string(object.key())};
+  return true;
+}
+
+void SnapshotSender::add_parts() {
+  while (records_ && chunks_.empty() && !ended_) {
+    waits_ = !records_->ready();
+    if (waits_) return;
+    image_.clear();
+    records_->take(&image_);
+    brake_->advance(image_.size());
+    add_image(records_of_.first, records_of_.second);
+    if (records_ && records_->at_end()) records_.reset();
   }
 }
 
@@ -216,6 +263,14 @@ bool SnapshotSender::records_are_old() const {
 }
 
 void SnapshotSender::add_row(DbId db, const Object& object) {
+  const Parts* pages = pages_of(object, host_.keyspace.limits());
+  if (pages != nullptr && pages->home() != nullptr &&
+      !host_.keyspace.parts().has_room(pages->bytes())) {
+    hopeless_ = true;
+    return give_up(
+        "a value is larger than memory.limit, and the member keeps values whole: upgrade it, and "
+        "set engine.upgrade_format");
+  }
   image_.clear();
   if (object.is_collection()) image_.reserve(object.memory());
   encode_record(object, &image_);
@@ -265,6 +320,8 @@ void SnapshotSender::give_up(std::string_view why) {
 void SnapshotSender::end(bool installed) {
   ended_ = true;
   chunks_.clear();
+  records_.reset();
+  brake_.reset();
   if (installed) {
     catch_ups_.installed(to_);
     const int64_t ns = host_.reactor.clock().mono_ns() - created_ns_;

@@ -11,7 +11,8 @@
 //
 // Bounds: slots are walked by cursor, a chunk a turn, and no key is read twice. Values that are on
 // the device only are read kReadBytes at a time. A chunk has about kChunkBytes, or one larger
-// object. kWindow chunks are on their way, or kWindowBytes, and nothing is sent while the link has
+// record: a value in parts goes as its head and then part by part, if the member keeps it so too.
+// kWindow chunks are on their way, or kWindowBytes, and nothing is sent while the link has
 // no room for it. A member that says nothing for kMostSilent seconds is given up.
 //
 // Threads: the reactor's.
@@ -21,6 +22,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -28,6 +30,7 @@
 #include "base/lifetime.h"
 #include "replica/snapshots/snapshot_rows.h"
 #include "replica/snapshots/snapshots.h"
+#include "store/parts/in_parts.h"
 
 namespace holdfast {
 
@@ -72,7 +75,10 @@ class SnapshotSender {
   void gather_bucket(bool resumes);
   void add_row(DbId db, const Object& object);
   void add_image(DbId db, std::string_view key);
+  bool is_put_off(const Object& object) const;
   void read_put_off();
+  bool read_in_parts(DbId db, const Object& object);
+  void add_parts();
   void read(DbId db, const std::string& key, const Object& object);
   void was_read(DbId db, const std::string& key, RecordRef ref, Result<std::string> image);
   bool records_are_old() const;
@@ -101,6 +107,11 @@ class SnapshotSender {
   bool gathering_ = false;  // a turn of it is asked for
   std::deque<std::pair<DbId, std::string>> put_off_;  // keys that were visited, and not read
   size_t reading_bytes_ = 0;
+  std::optional<ValueRecords> records_;  // of a value in parts, which has this key:
+  std::pair<DbId, std::string> records_of_;
+  uint64_t last_number_ = 0;
+  bool waits_ = false;  // for the next of them, or for a base
+  std::shared_ptr<KeptLog::Brake> brake_;
   bool gathered_ = false;  // all of it
   Seq shown_ = 0;          // the newest entry that may be in it, once all is gathered
   SnapshotRows rows_;

@@ -289,7 +289,7 @@ void fields(Fields& io, RecordIs& m, Bytes& bulk) {
   io.fixed(m.db, DbId{kDbCount - 1});
   fields(io, m.at);
   io.number(key_bytes, bulk.size());
-  io.fixed(m.state, RecordIs::kThere);
+  io.fixed(m.state, RecordIs::kInParts);
   const bool there = m.state == RecordIs::kThere;
   if (io.reads()) {
     const size_t image_bytes = bulk.size() - key_bytes;

@@ -45,6 +45,8 @@ inline constexpr uint32_t kFeatureWatch = 512;
 inline constexpr uint32_t kFeatureShared = 1024;
 inline constexpr uint32_t kFeatureBalance = 2048;  // the receiver knows RankIs and Weights
 inline constexpr uint32_t kFeatureUsage = 4096;    // the receiver knows MoreFigures::usage
+// The receiver's store takes values in parts, and it knows RecordIs::kInParts.
+inline constexpr uint32_t kFeatureParts = 8192;
 
 // What a handshake has settled.
 struct LinkSession {

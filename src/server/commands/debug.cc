@@ -15,6 +15,7 @@
 #include "server/server.h"
 #include "server/session.h"
 #include "store/glob.h"
+#include "store/parts/in_parts.h"
 #include "store/rdb/rdb_value.h"
 
 namespace holdfast {
@@ -47,7 +48,12 @@ void cool(CommandContext& c) {
 }
 
 // The payload of DUMP without its type byte, version and checksum: what Redis calls the length.
-size_t serialized_length(const Object& object) { return dump_value(object).size() - 11; }
+// Pages that have records are not read for it.
+size_t serialized_length(const Object& object) {
+  const Parts* pages = pages_of(object, {});
+  return pages != nullptr && pages->home() != nullptr ? pages->bytes()
+                                                      : dump_value(object).size() - 11;
+}
 
 // Null: there is none, or it is not here. These commands' keys are not known to be keys.
 Object* find(CommandContext& c, size_t i) {

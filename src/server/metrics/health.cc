@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "base/net/net.h"
+#include "base/text/quoted.h"
 #include "replica/replica.h"
 #include "replica/snapshots/snapshots.h"
 #include "server/cluster_admin.h"
@@ -129,11 +130,13 @@ class Finder {
   }
 
   void look_at_memory() {
+    constexpr size_t kShownKeyBytes = 64;
     if (!server_.memory().out_of_memory()) return;
     if (const uint64_t bytes = server_.memory().wanted_bytes(); bytes > 0) {
       return add("memory",
-                 "memory.limit is reached: a single value of " + human_bytes(bytes) +
-                     " must stay in memory while it is used, so commands that add data are "
+                 "memory.limit is reached: a single value of " + human_bytes(bytes) + " (key " +
+                     quoted(server_.memory().wanted_key(), kShownKeyBytes) +
+                     ") must stay in memory while it is used, so commands that add data are "
                      "refused (OOM). Raise the limit, shorten the value, or spread it over "
                      "several keys");
     }

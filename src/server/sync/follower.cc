@@ -163,7 +163,7 @@ bool Follower::copy_some(ClientConn& client) {
     if (!shown.committed()) client.output.hold_from(start, shown);
   }
   client.flush_soon();
-  if (more) return true;
+  if (more) return !copy_->waits();
   if (terms.copy_only && !copy_->expiries().empty()) {
     log_warning(
         "a copy has fields of hashes without their expiries, as Redis 7.0 knows them; `holdfast "

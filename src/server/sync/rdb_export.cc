@@ -7,14 +7,38 @@
 #include "replica/shard.h"
 #include "resp/protocol/append_command.h"
 #include "server/sync/effect_commands.h"
+#include "store/parts/in_parts.h"
 #include "store/rdb/rdb_codec.h"
 #include "store/rdb/rdb_file.h"
+#include "store/types/list.h"
 #include "store/types/stream/stream.h"
 
 namespace holdfast {
 namespace {
 
 constexpr char kAbout = '\xfa', kExpiresMs = '\xfc', kDatabase = '\xfe', kEnd = '\xff';
+
+std::string producers_of(const Object& object) {
+  return object.type() == ObjectType::kStream ? dump_producers(Stream::of(object)) : "";
+}
+
+// Appends the key with its value, or with the beginning of that. In a file, unlike in a payload of
+// DUMP, nothing can follow the value, so a stream's producers come first.
+void put_named(const Object& object, std::string_view producers, std::string_view value,
+               std::string* out) {
+  if (!producers.empty()) {
+    out->push_back(kAbout);
+    put_rdb_string(kRdbProducersField, out);
+    put_rdb_string(producers, out);
+  }
+  if (object.expire_at_ms() != 0) {
+    out->push_back(kExpiresMs);
+    put_fixed(*out, object.expire_at_ms());
+  }
+  out->push_back(value[0]);
+  put_rdb_string(object.key(), out);
+  out->append(value.substr(1));
+}
 
 }  // namespace
 
@@ -23,32 +47,47 @@ RdbExport::RdbExport(std::vector<Shard*> shards, std::string_view sections, RdbD
   part_ = dialect == RdbDialect::kValkey9 ? "VALKEY0" + std::to_string(kRdbVersionOfValkey9)
                                           : "REDIS00" + std::to_string(kRdbVersionWritten);
   part_ += sections;
-  for (Shard* shard : shards_) mapped_at_.push_back(shard->keyspace().catalog().mapped_at());
+  for (Shard* shard : shards_) {
+    mapped_at_.push_back(shard->keyspace().catalog().mapped_at());
+    brakes_[shard] = shard->kept_log().brake(shard->keyspace().parts().bytes());
+  }
 }
 
 bool RdbExport::take(std::string* out) {
   look_for_changes();
-  while (db_ < kDbCount && part_.size() < kPartBytes) {
-    const bool empty = slot_ == 0 && std::ranges::all_of(shards_, [this](Shard* shard) {
-                         return shard->keyspace().size(shard->keyspace().physical(db_)) == 0;
-                       });
-    for (Shard* shard : shards_) {
-      const DbId physical = shard->keyspace().physical(db_);
-      read_[{shard, physical}].push_back(shard->last_seq());
-      if (!empty) put_slot(*shard, db_, static_cast<SlotId>(slot_));
-    }
-    if (empty || ++slot_ == kSlotCount) {
-      slot_ = 0;
-      ++db_;
+  waits_ = false;
+  while (part_.size() < kPartBytes && !waits_ && !spoilt_) {
+    if (!paged_.empty()) {
+      put_page();
+    } else if (db_ < kDbCount) {
+      next_slot();
+    } else {
+      break;
     }
   }
-  const bool ends = db_ == kDbCount;
+  const bool ends = db_ == kDbCount && paged_.empty();
+  if (ends) brakes_.clear();
   if (ends) part_.push_back(kEnd);
   crc_ = crc64(part_, crc_);
   if (ends) put_fixed(part_, crc_);
   out->append(part_);
   part_.clear();
   return !ends;
+}
+
+void RdbExport::next_slot() {
+  const bool empty = slot_ == 0 && std::ranges::all_of(shards_, [this](Shard* shard) {
+                       return shard->keyspace().size(shard->keyspace().physical(db_)) == 0;
+                     });
+  for (Shard* shard : shards_) {
+    const DbId physical = shard->keyspace().physical(db_);
+    read_[{shard, physical}].push_back(shard->last_seq());
+    if (!empty) put_slot(*shard, db_, static_cast<SlotId>(slot_));
+  }
+  if (empty || ++slot_ == kSlotCount) {
+    slot_ = 0;
+    ++db_;
+  }
 }
 
 void RdbExport::look_for_changes() {
@@ -76,7 +115,11 @@ void RdbExport::put_slot(Shard& shard, int db, SlotId slot) {
       part_.push_back(kDatabase);
       put_rdb_length(static_cast<uint64_t>(db), &part_);
     }
-    put_key(object);
+    if (Parts* pages = pages_of(object, keyspace.limits())) {
+      hold_pages(shard, object, *pages);
+    } else {
+      put_key(object);
+    }
   };
   keyspace.visit_slot(physical, slot, [&](const Object& object) {
     if (object.cold()) {
@@ -95,21 +138,35 @@ void RdbExport::put_key(const Object& object) {
   std::string value = dump_value(object);
   value.resize(value.size() - kDumpFooterBytes);
   if (is_expiring_hash(value)) value = expiring_hash(object.key(), std::move(value));
-  if (object.type() == ObjectType::kStream && Stream::of(object).producers() != nullptr) {
-    // In a file, unlike in a payload of DUMP, nothing can follow the value.
-    const std::string producers = dump_producers(Stream::of(object));
-    value.resize(value.size() - producers.size());
-    part_.push_back(kAbout);
-    put_rdb_string(kRdbProducersField, &part_);
-    put_rdb_string(producers, &part_);
+  const std::string producers = producers_of(object);
+  value.resize(value.size() - producers.size());
+  put_named(object, producers, value, &part_);
+}
+
+void RdbExport::hold_pages(Shard& shard, const Object& object, Parts& pages) {
+  Paged& paged = paged_.emplace_back(object.type(), pages);
+  const bool list = object.type() == ObjectType::kList;
+  put_named(object, producers_of(object),
+            list ? list_head(pages.count()) : stream_head(pages.count(), true), &paged.head);
+  if (!list) paged.tail = stream_state(Stream::of(object), true);
+  paged.brake = brakes_.at(&shard);
+}
+
+void RdbExport::put_page() {
+  Paged& paged = paged_.front();
+  part_ += std::exchange(paged.head, {});
+  spoilt_ = paged.reader.hold().lost();
+  if (spoilt_) return;
+  if (paged.reader.at_end()) {
+    part_ += paged.tail;
+    return paged_.pop_front();
   }
-  if (object.expire_at_ms() != 0) {
-    part_.push_back(kExpiresMs);
-    put_fixed(part_, object.expire_at_ms());
-  }
-  part_.push_back(value[0]);
-  put_rdb_string(object.key(), &part_);
-  part_.append(value, 1);
+  waits_ = !paged.reader.ready();
+  if (waits_) return;
+  const PartReader::Taken page = paged.reader.take();
+  (paged.type == ObjectType::kList ? dump_list_page : dump_stream_page)(page.label, page.bytes,
+                                                                        &part_);
+  paged.brake->advance(page.bytes.size());
 }
 
 // Gives the hash in the reader's dialect.

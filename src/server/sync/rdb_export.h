@@ -4,16 +4,21 @@
 // beginning, but not all at the same one. It is known which (shows()), so who then gets the log has
 // just what is here. Nothing may leave before all that was written up to then is committed.
 //
+// A large list or stream is held at that moment, and follows its slot page by page.
+//
 // Threads: the reactor's.
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "replica/shards.h"
+#include "store/parts/part_reader.h"
 #include "store/rdb/rdb_value.h"
 
 namespace holdfast {
@@ -25,6 +30,8 @@ class RdbExport {
 
   // Appends the next part, of about kPartBytes; false: that was the last. Throws ValueUnreadable.
   bool take(std::string* out);
+  // The device is being read for the next part, and the turn that brings it will call take() again.
+  bool waits() const { return waits_; }
   // A database was flushed or swapped when a part of it was read: the file is of no use.
   bool spoilt() const { return spoilt_; }
   // That entry's effect on the slot is in the file. REQUIRES: take() has come to its end.
@@ -37,8 +44,20 @@ class RdbExport {
   // The newest entry when each slot was read; of an empty database the first stands for all.
   using Read = std::vector<Seq>;
 
+  struct Paged {
+    Paged(ObjectType its_type, Parts& pages) : type(its_type), reader(Hold(pages), {}) {}
+
+    ObjectType type;
+    PartReader reader;
+    std::string head, tail;  // what comes before its pages, and behind them
+    std::shared_ptr<KeptLog::Brake> brake;
+  };
+
+  void next_slot();
   void put_slot(Shard& shard, int db, SlotId slot);
   void put_key(const Object& object);
+  void hold_pages(Shard& shard, const Object& object, Parts& pages);
+  void put_page();
   std::string expiring_hash(std::string_view key, std::string value);
   void look_for_changes();
 
@@ -46,6 +65,9 @@ class RdbExport {
   const RdbDialect dialect_;
   std::map<std::pair<const Shard*, DbId>, Read> read_;
   std::vector<Seq> mapped_at_;  // by shard
+  std::map<const Shard*, std::shared_ptr<KeptLog::Brake>> brakes_;
+  std::deque<Paged> paged_;  // of the slot that was read last
+  bool waits_ = false;
   bool spoilt_ = false;
   std::string part_, expiries_;
   uint64_t crc_ = 0;

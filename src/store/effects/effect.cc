@@ -8,6 +8,7 @@
 
 #include "base/codec.h"
 #include "base/large_block.h"
+#include "base/mutant.h"
 #include "store/types/list.h"
 
 namespace holdfast {
@@ -79,16 +80,11 @@ bool valid(const Effect& effect) {
   }
 }
 
-void encode_head(ObjectType type, Seq mod_seq, int64_t expire_at_ms, std::string* out) {
+void encode_record_head(ObjectType type, Seq mod_seq, int64_t expire_at_ms, std::string* out) {
   out->push_back(static_cast<char>(kRecordVersion));
   out->push_back(static_cast<char>(type));
   put_fixed<uint64_t>(*out, mod_seq);
   put_varint(*out, static_cast<uint64_t>(expire_at_ms));
-}
-
-Status undecodable(std::string_view key) {
-  return Status::corrupt("record of key '" + std::string(key.substr(0, 64)) +
-                         "' cannot be decoded");
 }
 
 }  // namespace
@@ -130,6 +126,15 @@ std::optional<SlotRange> emptied_slots(const Effect& effect, DbId db) {
   return std::nullopt;
 }
 
+void load_pages(const Effect& effect, Keyspace& keyspace) {
+  if (!edits_collection(effect.type) || mutant(Mutant::kApplyWithoutPages)) return;
+  const ObjectType type = edited_type(effect.type);
+  const Object* object = has_pages(type) ? keyspace.find(effect.db, effect.key) : nullptr;
+  if (object == nullptr || object->type() != type || object->cold()) return;
+  Reader operands(effect.value);
+  collection_type(type).load_pages(effect.type, operands, object->collection());
+}
+
 bool apply(const Effect& effect, Seq seq, Keyspace& keyspace) {
   if (edits_collection(effect.type)) {
     return keyspace.edit(effect.db, effect.key, effect.type, effect.value, seq) == nullptr;
@@ -142,7 +147,9 @@ bool apply(const Effect& effect, Seq seq, Keyspace& keyspace) {
       ObjectType type;
       Collection value;
       HF_ASSERT(decode_collection(effect.value, keyspace.limits(), &type, &value));
-      keyspace.put_collection(effect.db, effect.key, type, value, effect.expire_at_ms, seq);
+      keyspace.put_object(
+          effect.db, effect.key,
+          Object::create_collection(effect.key.bytes, type, value, effect.expire_at_ms), seq);
       return false;
     }
     case EffectType::kWriteRange:
@@ -348,13 +355,13 @@ Status read_checked_effects(std::string_view entry, const Keyspace& keyspace,
 
 std::string string_record_head(Seq mod_seq, int64_t expire_at_ms, uint64_t size) {
   std::string head;
-  encode_head(ObjectType::kString, mod_seq, expire_at_ms, &head);
+  encode_record_head(ObjectType::kString, mod_seq, expire_at_ms, &head);
   put_varint(head, size);
   return head;
 }
 
 void encode_record(const Object& object, std::string* out) {
-  encode_head(object.type(), object.mod_seq(), object.expire_at_ms(), out);
+  encode_record_head(object.type(), object.mod_seq(), object.expire_at_ms(), out);
   if (object.type() == ObjectType::kList) {
     encode_list_record(object.collection(), out);
     return;
@@ -392,18 +399,24 @@ std::unique_ptr<CollectionImage> begin_record(const Object& object, std::string*
   if (object.encoding() == Encoding::kLarge) {
     IntScratch scratch;
     const std::string_view value = object.string(scratch);
-    encode_head(object.type(), object.mod_seq(), object.expire_at_ms(), out);
+    encode_record_head(object.type(), object.mod_seq(), object.expire_at_ms(), out);
     put_varint(*out, value.size());
     return std::make_unique<LargeStringImage>(value);
   }
   const auto begin = collection_type(object.type()).begin_image;
   std::unique_ptr<CollectionImage> image = begin == nullptr ? nullptr : begin(object.collection());
-  if (image != nullptr) encode_head(object.type(), object.mod_seq(), object.expire_at_ms(), out);
+  if (image != nullptr)
+    encode_record_head(object.type(), object.mod_seq(), object.expire_at_ms(), out);
   return image;
 }
 
 void set_record_seq(std::string* image, Seq mod_seq) {
   store_fixed<uint64_t>(image->data() + 2, mod_seq);
+}
+
+Status undecodable(std::string_view key) {
+  return Status::corrupt("record of key '" + std::string(key.substr(0, 64)) +
+                         "' cannot be decoded");
 }
 
 Result<RecordImage> decode_record(std::string_view key, std::string_view image) {
@@ -442,7 +455,8 @@ Result<Object*> load_record(DbId db, const KeyRef& key, std::string_view image,
     destroy_collection(type, value);
     return undecodable(key.bytes);
   }
-  return keyspace.put_collection(db, key, type, value, from.expire_at_ms, from.mod_seq);
+  return keyspace.put_object(
+      db, key, Object::create_collection(key.bytes, type, value, from.expire_at_ms), from.mod_seq);
 }
 
 }  // namespace holdfast

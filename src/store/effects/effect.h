@@ -107,6 +107,8 @@ bool parse_slots_image(std::string_view image, SlotRange* slots);
 // The slots in which the effect removes all keys of that database, if there are any.
 std::optional<SlotRange> emptied_slots(const Effect& effect, DbId db);
 
+// Brings the pages into memory that apply() will need (V5). Throws ValueUnreadable.
+void load_pages(const Effect& effect, Keyspace& keyspace);
 // Changes the keyspace. The only caller of Keyspace's changing half. True when the effect took the
 // last element out of a collection, which is gone now.
 bool apply(const Effect& effect, Seq seq, Keyspace& keyspace);
@@ -176,6 +178,8 @@ struct RecordImage {
   int64_t expire_at_ms = 0;
   std::string_view value;  // of a collection: as CollectionType::encode gives it
 };
+// The error for a record of that key which is not what it should be.
+Status undecodable(std::string_view key);
 // kCorrupt when it is not an image. The views live as long as the bytes.
 Result<RecordImage> decode_record(std::string_view key, std::string_view image);
 // Puts the image's object into the keyspace, not dirty, with its own mod_seq, and gives it.

@@ -103,15 +103,20 @@ bool EntryReplay::contains_some(size_t first, size_t end, Seq seq) {
   return false;
 }
 
+void EntryReplay::apply_effect(const Effect& effect, Seq seq) {
+  if (keyspace_.parts().cold_count() > 0) load_pages(effect, keyspace_);
+  apply(effect, seq, keyspace_);
+}
+
 void EntryReplay::apply_entry(size_t first, size_t end, Seq seq) {
   if (end - first > 1 && keyspace_.cold().may_exist()) read_values(first, end);
   if (!contains_some(first, end, seq)) {
-    for (size_t e = first; e < end; ++e) apply(effects_[e], seq, keyspace_);
+    for (size_t e = first; e < end; ++e) apply_effect(effects_[e], seq);
     return;
   }
   Containment containment(seq);
   for (size_t e = first; e < end; ++e) {
-    if (!containment.contains(effects_[e], keyspace_)) apply(effects_[e], seq, keyspace_);
+    if (!containment.contains(effects_[e], keyspace_)) apply_effect(effects_[e], seq);
   }
 }
 

@@ -41,7 +41,8 @@ class EntryReplay {
   // more may be added.
   Status add(std::string_view entry);
   // Applies what was gathered. ValueUnreadable: up to the entry that it was for, which was not
-  // begun; the same entries may be added to another replay.
+  // begun; the same entries may be added to another replay. But which pages an effect needs depends
+  // on those before it, so after PartStore::Device::damaged the keyspace is of no use.
   Status flush();
 
   uint64_t count() const { return count_; }  // added
@@ -61,6 +62,7 @@ class EntryReplay {
   Status decode(std::string_view batch);
   void read_values(size_t first, size_t end);
   bool contains_some(size_t first, size_t end, Seq seq);
+  void apply_effect(const Effect& effect, Seq seq);
   void apply_entry(size_t first, size_t end, Seq seq);
   Status apply_batch(std::string_view batch);
 

@@ -7,6 +7,7 @@
 #include "base/codec.h"
 #include "base/wide_registers.h"
 #include "store/collection.h"
+#include "store/parts/in_parts.h"
 #include "store/rdb/rdb_codec.h"
 #include "store/rdb/rdb_saved_value.h"
 #include "store/types/hash.h"
@@ -37,6 +38,7 @@ void put_dump_footer(uint16_t version, std::string* payload) {
 std::string dump_value(const Object& object) {
   std::string out;
   if (object.is_collection()) {
+    expect_room_for(object);
     const CollectionType& functions = collection_type(object.type());
     (functions.dump != nullptr ? functions.dump : functions.encode)(object.collection(), &out);
   } else {

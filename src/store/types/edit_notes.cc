@@ -5,6 +5,7 @@
 #include <numeric>
 #include <vector>
 
+#include "store/parts/in_parts.h"
 #include "store/types/hash.h"
 #include "store/types/hash_forms.h"
 #include "store/types/intset.h"
@@ -23,8 +24,7 @@ struct Editor {
   std::string operands = {};  // of the next effect
 
   void apply(EffectType type) {
-    Reader in(operands);
-    collection_type(edited_type(type)).apply(type, in, limits, value);
+    edit_collection(type, operands, limits, value);
     operands.clear();
   }
 };
@@ -96,6 +96,12 @@ void put_elements(ListCursor& at, uint64_t count, std::string& out) {
   for (; count > 0; --count, at.step()) put_bytes(out, element_text(at.get(), scratch));
 }
 
+// The note, or the way back, takes a copy of so many elements.
+void expect_room(const Collection& list, uint64_t elements) {
+  const Quicklist& chain = *static_cast<const Quicklist*>(list.data);
+  chain.pages().expect_room(chain.pages().bytes() / chain.size() * elements);
+}
+
 // The operands of the push that restores the outermost `count` elements.
 void put_end(const Collection& list, ListSide side, uint64_t count, std::string& out) {
   ListCursor at = outwards(list, side, count);
@@ -107,7 +113,7 @@ void note_list(EffectType type, Reader& in, const Collection& list, std::string&
   if (type == EffectType::kListSet || type == EffectType::kListInsert) {
     const uint64_t index = in.varint();
     put_varint(note, index);
-    if (type == EffectType::kListInsert) return;
+    if (type == EffectType::kListInsert) return expect_room(list, index);
     ListCursor at(list, static_cast<int64_t>(index), true);
     return put_elements(at, 1, note);
   }
@@ -118,15 +124,19 @@ void note_list(EffectType type, Reader& in, const Collection& list, std::string&
     return put_list_pop(note, side, pushed);
   }
   uint64_t count = std::min(in.varint(), list_size(list));
-  if (type == EffectType::kListPop) return put_end(list, side, count, note);
+  if (type == EffectType::kListPop) {
+    expect_room(list, count);
+    return put_end(list, side, count, note);
+  }
   // kListRemove: the element, and before each of its places the number of others that stay.
   const std::string_view element = in.sized_bytes();
   const bool front = side == ListSide::kFront;
   put_fixed(note, side);
   put_bytes(note, element);
   ListCursor at(list, front ? 0 : static_cast<int64_t>(list_size(list)) - 1, front);
-  for (uint64_t gap = 0; at.valid() && count > 0; at.step()) {
+  for (uint64_t gap = 0, passed = 0; at.valid() && count > 0; at.step(), ++passed) {
     if (at.equals(element)) {
+      expect_room(list, passed);
       put_varint(note, std::exchange(gap, 0));
       --count;
     } else {

@@ -8,9 +8,8 @@
 #include <vector>
 
 #include "base/assert.h"
-#include "store/collection_image.h"
 #include "store/rdb/rdb_codec.h"
-#include "store/types/frozen_chunks.h"
+#include "store/types/pages_image.h"
 #include "store/types/ziplist.h"
 
 namespace holdfast {
@@ -47,7 +46,7 @@ void shrink(Collection* list, const ChunkLimit& limit, uint64_t share) {
   if (only == nullptr) return;
   const ChunkLimit small{limit.bytes / share, limit.count / share};
   if (!small.allows(only->bytes(), only->count)) return;
-  char* pack = chain.take_only_pack();
+  char* pack = Listpack::copy(only->page->bytes());
   delete &chain;
   *list = {Encoding::kListpack, pack};
 }
@@ -140,7 +139,8 @@ bool list_creates(EffectType type) { return type == EffectType::kListPush; }
 
 void list_apply(EffectType type, Reader& operands, const CollectionLimits& limits,
                 Collection* list) {
-  const ChunkLimit limit = ChunkLimit::of(limits);
+  const ChunkLimit limit =
+      ChunkLimit::of(limits, is_list_pack(*list) ? 0 : chain_of(*list).pages().bytes());
   switch (type) {
     case EffectType::kListPush:
       return push(operands, limit, list);
@@ -155,6 +155,29 @@ void list_apply(EffectType type, Reader& operands, const CollectionLimits& limit
     default:
       HF_ASSERT(false);
   }
+}
+
+void list_load_pages(EffectType type, Reader& in, const Collection& list) {
+  if (is_list_pack(list)) return;
+  const Quicklist& chain = chain_of(list);
+  if (type == EffectType::kListSet || type == EffectType::kListInsert) {
+    const uint64_t index = in.varint();
+    if (index < chain.size()) chain.pages().load(*chain.find(index).chunk->page);
+    return;
+  }
+  const bool front = in.fixed<ListSide>() == ListSide::kFront;
+  if (type == EffectType::kListPush) {
+    // Only so that a slow producer does not make a page of each element.
+    const Quicklist::Chunk& end = *(front ? chain.first() : chain.last());
+    if (!end.plain()) chain.pages().load(*end.page);
+    return;
+  }
+  const uint64_t count = in.varint();
+  if (type == EffectType::kListRemove) return chain.load_equal(front, count, in.sized_bytes());
+  if (count >= chain.size()) return;
+  const auto [chunk, offset] = chain.find(front ? count : chain.size() - count - 1);
+  if (offset != (front ? 0 : chunk->count - 1)) chain.pages().load(*chunk->page);
+  chain.pages().read_ahead(*chunk->page, front);
 }
 
 // --- what every type has ---
@@ -186,61 +209,27 @@ size_t list_memory(const Collection& list) {
 // of many seconds.
 constexpr size_t kMostPlain = size_t{3} << 30;
 
-using PutString = void (*)(std::string_view value, std::string* out);
-
-void encode_list_head(uint64_t nodes, std::string* out) {
-  out->push_back(static_cast<char>(kRdbQuicklist2));
-  put_rdb_length(nodes, out);
-}
-
-void encode_node(PutString put, bool plain, std::string_view bytes, std::string* out) {
-  put_rdb_length(plain ? kPlainNode : kPackedNode, out);
-  put(bytes, out);
-}
-
-void encode_with(PutString put, const Collection& list, std::string* out) {
+void encode_with(PutPage put, const Collection& list, std::string* out) {
   if (is_list_pack(list)) {
-    encode_list_head(1, out);
-    encode_node(put, false, pack_of(list).bytes(), out);
-    return;
+    out->append(list_head(1));
+    return put({.count = 1, .id = {}, .last = {}}, pack_of(list).bytes(), out);
   }
   const Quicklist& chain = chain_of(list);
-  encode_list_head(chain.chunks(), out);
+  out->append(list_head(chain.chunks()));
+  PageWalk walk;
   for (const Quicklist::Chunk* chunk = chain.first(); chunk != nullptr; chunk = chunk->next) {
-    const bool plain = chunk->plain();
-    encode_node(put, plain, plain ? chunk->plain_bytes() : chunk->pack().bytes(), out);
+    put(*chunk->page, {walk.enter(*chunk->page), chunk->bytes()}, out);
   }
 }
-
-class ListImage final : public CollectionImage {
- public:
-  ListImage(Quicklist& list, std::string head) : chunks_(list), head_(std::move(head)) {}
-
-  bool append_some(size_t bytes, std::string* out) override {
-    const size_t end = out->size() + bytes;
-    out->append(std::exchange(head_, {}));
-    while (!chunks_.at_end() && out->size() < end) {
-      const FrozenChunks::Part part = chunks_.next();
-      encode_node(put_rdb_string, part.plain, part.bytes, out);
-    }
-    return !chunks_.at_end();
-  }
-  bool lost() const override { return chunks_.lost(); }
-
- private:
-  FrozenChunks chunks_;
-  std::string head_;
-};
 
 std::unique_ptr<CollectionImage> begin_list_image(const Collection& list) {
   if (is_list_pack(list) || list_memory(list) > kMostPlain) return nullptr;
-  std::string head;
-  encode_list_head(chain_of(list).chunks(), &head);
-  return std::make_unique<ListImage>(chain_of(list), std::move(head));
+  const Quicklist& chain = chain_of(list);
+  return std::make_unique<PagesImage>(chain.pages(), list_head(chain.chunks()), put_list_page);
 }
 
 void list_encode(const Collection& list, std::string* out) {
-  encode_with(put_rdb_compressed, list, out);
+  encode_with(dump_list_page, list, out);
 }
 
 bool take_ziplist(Reader& in, const ChunkLimit& limit, Quicklist* chain) {
@@ -304,8 +293,24 @@ bool list_decode(uint8_t rdb_type, Reader& in, const CollectionLimits& limits, C
 
 }  // namespace
 
+std::string list_head(uint64_t pages) {
+  std::string head(1, static_cast<char>(kRdbQuicklist2));
+  put_rdb_length(pages, &head);
+  return head;
+}
+
+void put_list_page(const PartLabel& label, std::string_view bytes, std::string* out) {
+  put_rdb_length(label.count == 0 ? kPlainNode : kPackedNode, out);
+  put_rdb_string(bytes, out);
+}
+
+void dump_list_page(const PartLabel& label, std::string_view bytes, std::string* out) {
+  put_rdb_length(label.count == 0 ? kPlainNode : kPackedNode, out);
+  put_rdb_compressed(bytes, out);
+}
+
 void encode_list_record(const Collection& list, std::string* out) {
-  encode_with(list_memory(list) <= kMostPlain ? put_rdb_string : put_rdb_compressed, list, out);
+  encode_with(list_memory(list) <= kMostPlain ? put_list_page : dump_list_page, list, out);
 }
 
 uint64_t list_size(const Collection& list) {
@@ -323,6 +328,7 @@ const CollectionType kListType = {
     .apply = list_apply,
     .rdb_types = "\x01\x0a\x0e\x12",
     .begin_image = begin_list_image,
+    .load_pages = list_load_pages,
 };
 
 // --- ListCursor ---
@@ -337,10 +343,8 @@ ListCursor::ListCursor(const Collection& list, int64_t index, bool forward) : fo
     return;
   }
   const Quicklist::Place place = chain_of(list).find(static_cast<uint64_t>(index));
-  chunk_ = place.chunk;
-  data_ = chunk_->data;
-  plain_size_ = chunk_->plain_size;
-  if (plain_size_ == 0) at_ = chunk_->pack().seek(place.offset);
+  enter(place.chunk);
+  if (plain_size_ == 0) at_ = Listpack(data_).seek(place.offset);
 }
 
 void ListCursor::step() {
@@ -359,10 +363,10 @@ void ListCursor::step() {
 
 void ListCursor::enter(const Quicklist::Chunk* chunk) {
   chunk_ = chunk;
-  data_ = chunk == nullptr ? nullptr : chunk->data;
-  plain_size_ = chunk == nullptr ? 0 : chunk->plain_size;
+  data_ = chunk == nullptr ? nullptr : walk_.enter(*chunk->page);
+  plain_size_ = chunk != nullptr && chunk->plain() ? chunk->page->size : 0;
   if (chunk == nullptr || plain_size_ != 0) return;
-  at_ = forward_ ? chunk->pack().first() : chunk->pack().last();
+  at_ = forward_ ? Listpack(data_).first() : Listpack(data_).last();
 }
 
 }  // namespace holdfast

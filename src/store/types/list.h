@@ -23,16 +23,24 @@ uint64_t list_size(const Collection& list);
 // the record as a whole, faster, and they may be many.
 void encode_list_record(const Collection& list, std::string* out);
 
-// Goes through a list from one of its elements on, forwards or backwards.
+// A list of so many pages begins with this in RDB, and goes on with each page.
+std::string list_head(uint64_t pages);
+void put_list_page(const PartLabel& label, std::string_view bytes, std::string* out);
+void dump_list_page(const PartLabel& label, std::string_view bytes,
+                    std::string* out);  // compressed
+
+// Goes through a list from one of its elements on, forwards or backwards. Throws ValueUnreadable.
 //
 //   for (ListCursor at(list, 0, true); at.valid(); at.step()) use(at.get());
 class ListCursor {
  public:
   // An index that is not there: valid() is false.
   ListCursor(const Collection& list, int64_t index, bool forward);
+  ListCursor(const ListCursor&) = delete;
+  ListCursor& operator=(const ListCursor&) = delete;
 
   bool valid() const { return data_ != nullptr; }
-  // REQUIRES: valid(). Lives until the list changes.
+  // REQUIRES: valid(). Lives until the next step, or the next change of the list.
   Listpack::Element get() const {
     if (plain_size_ != 0) return {{data_, plain_size_}, 0, false};
     return Listpack(data_).get(at_);
@@ -51,6 +59,7 @@ class ListCursor {
   uint32_t plain_size_ = 0;
   Listpack::Pos at_ = 0;
   const bool forward_;
+  PageWalk walk_;
 };
 
 // The bytes of an element; an integer is printed into `scratch`.

@@ -12,6 +12,7 @@
 
 #include "store/key.h"
 #include "store/linear_table.h"
+#include "store/parts/change_log.h"
 #include "store/types/table_image.h"
 
 namespace holdfast {
@@ -57,6 +58,8 @@ class MemberTable {
     if (image_ != nullptr) std::exchange(image_, nullptr)->lose();
     return table_.drain(limit, [this](Entry* entry) { destroy(entry); });
   }
+
+  std::unique_ptr<ChangeLog> changes;  // null: the next checkpoint writes all entries
 
  protected:
   void insert(const MemberRef& key, Entry* entry) {

@@ -1,16 +1,11 @@
 // See quicklist.h.
 #include "store/types/quicklist.h"
 
-#include <malloc.h>
-
 #include <algorithm>
-#include <cstdlib>
 #include <cstring>
-#include <new>
 #include <utility>
 
 #include "base/assert.h"
-#include "store/types/frozen_chunks.h"
 
 namespace holdfast {
 namespace {
@@ -21,13 +16,16 @@ constexpr size_t kSafeBytes = 8192;
 constexpr size_t kQuicklistElementOverhead = 11;  // at most: head and length behind it
 
 bool has_room(const Quicklist::Chunk* chunk, size_t element, const ChunkLimit& limit) {
-  return chunk != nullptr && !chunk->plain() &&
-         limit.allows(chunk->pack().total() + element + kQuicklistElementOverhead,
-                      chunk->count + 1ULL);
+  return chunk != nullptr && !chunk->plain() && !chunk->cold() &&
+         limit.allows(chunk->bytes() + element + kQuicklistElementOverhead, chunk->count + 1ULL);
 }
 
-bool has(const Listpack& pack, std::string_view element) {
-  return pack.find(pack.first(), element) != pack.end();
+uint64_t count_equal(const Listpack& pack, std::string_view element) {
+  uint64_t equal = 0;
+  for (auto at = pack.find(pack.first(), element); at != pack.end(); ++equal) {
+    at = pack.find(pack.next(at), element);
+  }
+  return equal;
 }
 
 bool is_large(std::string_view element, const ChunkLimit& limit) {
@@ -44,29 +42,24 @@ void append_element(Listpack* pack, const Listpack::Element& element) {
 
 }  // namespace
 
-char* copy_bytes(std::string_view bytes) {
-  auto* data = static_cast<char*>(std::malloc(bytes.size()));
-  if (data == nullptr) throw std::bad_alloc();
-  std::memcpy(data, bytes.data(), bytes.size());
-  return data;
-}
-
-ChunkLimit ChunkLimit::of(const CollectionLimits& limits) {
+ChunkLimit ChunkLimit::of(const CollectionLimits& limits, uint64_t list_bytes) {
+  constexpr uint64_t kPageElements = 4096;  // as many as a search of a default chunk may pass
   const int64_t size = limits.list_max_listpack_size;
-  if (size >= 0) return {kSafeBytes, static_cast<uint64_t>(std::max<int64_t>(size, 1))};
-  const auto step = static_cast<size_t>(std::min<int64_t>(-(size + 1), 4));
-  return {kChunkBytes[step], UINT64_MAX};
+  const ChunkLimit limit =
+      size >= 0 ? ChunkLimit{kSafeBytes, static_cast<uint64_t>(std::max<int64_t>(size, 1))}
+                : ChunkLimit{kChunkBytes[std::min<int64_t>(-(size + 1), 4)], UINT64_MAX};
+  const bool paged = list_bytes >= limits.large_bytes && limits.part_bytes > limit.bytes;
+  return paged ? ChunkLimit{limits.part_bytes, kPageElements} : limit;
 }
 
-Quicklist::~Quicklist() { drop_chunks(UINT64_MAX); }
+Quicklist::~Quicklist() {
+  drop_chunks(UINT64_MAX);
+  Parts::let_go(std::move(pages_));
+}
 
 uint64_t Quicklist::drop_chunks(uint64_t limit) {
-  if (frozen_ != nullptr) std::exchange(frozen_, nullptr)->lose();
   uint64_t dropped = 0;
-  for (; dropped < limit && first_ != nullptr; ++dropped) {
-    size_ -= first_->count;
-    drop(first_);
-  }
+  for (; dropped < limit && first_ != nullptr; ++dropped) drop(first_);
   return dropped;
 }
 
@@ -84,70 +77,65 @@ Quicklist::Place Quicklist::find(uint64_t index) const {
 }
 
 size_t Quicklist::memory() const {
-  constexpr uint64_t kSample = 5;
-  size_t seen = 0;
-  uint64_t chunks = 0;
-  for (const Chunk* chunk = first_; chunk != nullptr && chunks < kSample; chunk = chunk->next) {
-    seen += malloc_usable_size(chunk->memory()) + sizeof(Chunk);
-    ++chunks;
-  }
-  return sizeof(*this) + (chunks == 0 ? 0 : seen * chunks_ / chunks);
+  return sizeof(*this) + sizeof(Parts) + pages_->bytes() + chunks_ * (sizeof(Chunk) + sizeof(Part));
 }
 
 // --- the chain ---
 
 // Before that chunk; null: behind all.
-void Quicklist::link(Chunk* chunk, Chunk* before) {
-  chunk->next = before;
-  chunk->prev = before == nullptr ? last_ : before->prev;
+Quicklist::Chunk* Quicklist::link(Part& page, Chunk* before) {
+  auto* chunk = new Chunk{before == nullptr ? last_ : before->prev, before, &page,
+                          std::max<uint32_t>(page.count, 1)};
   (chunk->prev == nullptr ? first_ : chunk->prev->next) = chunk;
   (before == nullptr ? last_ : before->prev) = chunk;
   ++chunks_;
+  size_ += chunk->count;
+  return chunk;
 }
 
-char* Quicklist::unlink(Chunk* chunk) {
-  (chunk->prev == nullptr ? first_ : chunk->prev->next) = chunk->next;
-  (chunk->next == nullptr ? last_ : chunk->next->prev) = chunk->prev;
-  --chunks_;
-  char* memory = chunk->memory();
-  delete chunk;
-  return memory;
+void Quicklist::append_page(Part& page) { link(page, nullptr); }
+
+// Takes over a listpack, or a plain element of that size.
+Quicklist::Chunk* Quicklist::add_chunk(Chunk* before, char* data, size_t plain_size) {
+  Part* page = pages_->insert(new Part(), before == nullptr ? nullptr : before->page);
+  if (plain_size != 0) {
+    pages_->edited(page, data, plain_size, 0);
+  } else {
+    pages_->edited(page, data, Listpack(data).total(), Listpack(data).count());
+  }
+  return link(*page, before);
 }
 
 void Quicklist::drop(Chunk* chunk) {
-  const bool taken = frozen_ != nullptr && frozen_->take(*chunk);
-  char* memory = unlink(chunk);
-  if (!taken) std::free(memory);
-}
-
-void Quicklist::before_change(Chunk* chunk) {
-  if (frozen_ != nullptr) frozen_->before_change(*chunk);
+  (chunk->prev == nullptr ? first_ : chunk->prev->next) = chunk->next;
+  (chunk->next == nullptr ? last_ : chunk->next->prev) = chunk->prev;
+  --chunks_;
+  size_ -= chunk->count;
+  pages_->drop(chunk->page);
+  delete chunk;
 }
 
 Listpack Quicklist::edit(Chunk* chunk) {
-  before_change(chunk);
-  if (chunk->room != 0) {
-    std::memmove(chunk->memory(), chunk->data, chunk->bytes());
-    chunk->data = chunk->memory();
-    chunk->room = 0;
+  Part* page = chunk->page = pages_->edit(chunk->page);
+  if (page->room != 0) {
+    std::memmove(page->memory(), page->data, page->size);
+    page->data = page->memory();
+    page->room = 0;
   }
   return chunk->pack();
 }
 
+void Quicklist::edited(Chunk* chunk, const Listpack& pack, uint64_t count) {
+  size_ += count - chunk->count;
+  chunk->count = static_cast<uint32_t>(count);
+  pages_->edited(chunk->page, pack.block(), pack.total(), count);
+}
+
 Quicklist::Chunk* Quicklist::new_chunk(Chunk* before, std::string_view element, bool plain) {
-  auto* chunk = new Chunk();
-  chunk->count = 1;
-  if (plain) {
-    chunk->data = copy_bytes(element);
-    chunk->plain_size = static_cast<uint32_t>(element.size());
-  } else {
-    Listpack pack(Listpack::create());
-    pack.append(element);
-    chunk->data = pack.block();
-  }
-  link(chunk, before);
-  ++size_;
-  return chunk;
+  if (plain) return add_chunk(before, copy_bytes(element), element.size());
+  Listpack pack(Listpack::create());
+  pack.append(element);
+  return add_chunk(before, pack.block());
 }
 
 void Quicklist::append_pack(char* data, const ChunkLimit& limit) {
@@ -164,19 +152,7 @@ void Quicklist::append_pack(char* data, const ChunkLimit& limit) {
     Listpack::destroy(data);
     return;
   }
-  auto* chunk = new Chunk();
-  chunk->data = data;
-  chunk->count = pack.count();
-  link(chunk, nullptr);
-  size_ += chunk->count;
-}
-
-char* Quicklist::take_only_pack() {
-  HF_ASSERT(only_pack() != nullptr);
-  if (frozen_ != nullptr) std::exchange(frozen_, nullptr)->lose();
-  size_ = 0;
-  edit(first_);
-  return unlink(first_);
+  add_chunk(nullptr, data);
 }
 
 // --- changes ---
@@ -184,9 +160,7 @@ char* Quicklist::take_only_pack() {
 void Quicklist::put(Chunk* chunk, Listpack::Pos at, std::string_view element) {
   Listpack pack = edit(chunk);
   pack.insert(at, element);
-  chunk->data = pack.block();
-  ++chunk->count;
-  ++size_;
+  edited(chunk, pack, chunk->count + 1);
 }
 
 // To a new chunk, all the memory that it may fill. One element alone may fill more.
@@ -194,28 +168,26 @@ void Quicklist::give_memory(Chunk* chunk, bool front, const ChunkLimit& limit) {
   Listpack pack = chunk->pack();
   if (pack.total() >= limit.bytes) return;
   pack.set_capacity(limit.bytes);
-  chunk->data = pack.block();
-  if (!front) return;
-  chunk->room = static_cast<uint32_t>(limit.bytes - pack.total());
-  chunk->data += chunk->room;
-  std::memmove(chunk->data, pack.block(), pack.total());
+  Part& page = *chunk->page;
+  page.room = front ? static_cast<uint32_t>(limit.bytes - page.size) : 0;
+  page.data = pack.block() + page.room;
+  if (front) std::memmove(page.data, pack.block(), page.size);
 }
 
-// Takes back what the chunk does not fill.
+// Takes back what the chunk does not fill, if that is worth moving it.
 void Quicklist::fit_memory(Chunk* chunk) {
-  if (chunk == nullptr || chunk->plain()) return;
+  if (chunk == nullptr || chunk->plain() || pages_->frozen(*chunk->page)) return;
+  if (chunk->page->room != 0 && chunk->page->room < chunk->bytes() / 16) return;
   Listpack pack = edit(chunk);
   pack.set_capacity(0);
-  chunk->data = pack.block();
+  edited(chunk, pack, chunk->count);
 }
 
 bool Quicklist::put_into_room(std::string_view element) {
-  before_change(first_);
+  first_->page = pages_->edit(first_->page);
   Listpack pack = first_->pack();
-  if (!pack.push_into_room(element, &first_->room)) return false;
-  first_->data = pack.block();
-  ++first_->count;
-  ++size_;
+  if (!pack.push_into_room(element, &first_->page->room)) return false;
+  edited(first_, pack, first_->count + 1);
   return true;
 }
 
@@ -226,17 +198,17 @@ void Quicklist::push(bool front, std::string_view element, const ChunkLimit& lim
     fit_memory(end);
     Chunk* chunk = new_chunk(front ? first_ : nullptr, element, large);
     if (is_long() && !large) give_memory(chunk, front, limit);
-  } else if (!front || end->room == 0 || !put_into_room(element)) {
+  } else if (!front || end->page->room == 0 || !put_into_room(element)) {
     put(end, front ? end->pack().first() : end->pack().end(), element);
   }
 }
 
 // REQUIRES: the first chunk has more elements.
 void Quicklist::pop_into_room(uint32_t count) {
-  before_change(first_);
+  first_->page = pages_->edit(first_->page);
   Listpack pack = first_->pack();
-  pack.pop_into_room(count, &first_->room);
-  first_->data = pack.block();
+  pack.pop_into_room(count, &first_->page->room);
+  edited(first_, pack, first_->count - count);
 }
 
 void Quicklist::pop(bool front, uint64_t count) {
@@ -245,7 +217,6 @@ void Quicklist::pop(bool front, uint64_t count) {
     Chunk* end = front ? first_ : last_;
     if (end->count <= count) {
       count -= end->count;
-      size_ -= end->count;
       drop(end);
       continue;
     }
@@ -255,23 +226,17 @@ void Quicklist::pop(bool front, uint64_t count) {
     } else {
       Listpack pack = edit(end);
       pack.erase(front ? pack.first() : pack.seek(-static_cast<int64_t>(few)), few);
-      end->data = pack.block();
+      edited(end, pack, end->count - few);
     }
-    end->count -= few;
-    size_ -= few;
     return;
   }
 }
 
 void Quicklist::erase_at(Chunk* chunk, uint32_t offset) {
-  --size_;
-  if (--chunk->count == 0) {
-    drop(chunk);
-    return;
-  }
+  if (chunk->count == 1) return drop(chunk);
   Listpack pack = edit(chunk);
   pack.erase(pack.seek(offset));
-  chunk->data = pack.block();
+  edited(chunk, pack, chunk->count - 1);
 }
 
 void Quicklist::set(uint64_t index, std::string_view element, const ChunkLimit& limit) {
@@ -282,8 +247,7 @@ void Quicklist::set(uint64_t index, std::string_view element, const ChunkLimit& 
     const size_t rest = pack.total() - (pack.next(at) - at);
     if (limit.allows(rest + element.size() + kQuicklistElementOverhead, chunk->count)) {
       pack.replace(at, element);
-      chunk->data = pack.block();
-      return;
+      return edited(chunk, pack, chunk->count);
     }
   }
   insert(index, element, limit);
@@ -324,14 +288,9 @@ Quicklist::Chunk* Quicklist::split(Chunk* chunk, uint32_t offset) {
   for (Listpack::Pos at = from; at != pack.end(); at = pack.next(at)) {
     append_element(&moved, pack.get(at));
   }
-  auto* right = new Chunk();
-  right->data = moved.block();
-  right->count = chunk->count - offset;
-  pack.erase(from, right->count);
-  chunk->data = pack.block();
-  chunk->count = offset;
-  link(right, chunk->next);
-  return right;
+  pack.erase(from, chunk->count - offset);
+  edited(chunk, pack, offset);
+  return add_chunk(chunk->next, moved.block());
 }
 
 // Joins the chunk with the next one if both are small, so that splits at the same places again and
@@ -339,7 +298,7 @@ Quicklist::Chunk* Quicklist::split(Chunk* chunk, uint32_t offset) {
 void Quicklist::merge_small(Chunk* chunk, const ChunkLimit& limit) {
   if (chunk == nullptr || chunk->next == nullptr) return;
   Chunk* next = chunk->next;
-  if (chunk->plain() || next->plain()) return;
+  if (chunk->plain() || next->plain() || chunk->cold() || next->cold()) return;
   const size_t total = chunk->bytes() + next->bytes();
   if (total > limit.bytes / 2 || uint64_t{chunk->count} + next->count > limit.count / 2) return;
   Listpack pack = edit(chunk);
@@ -347,8 +306,7 @@ void Quicklist::merge_small(Chunk* chunk, const ChunkLimit& limit) {
   for (Listpack::Pos at = more.first(); at != more.end(); at = more.next(at)) {
     append_element(&pack, more.get(at));
   }
-  chunk->data = pack.block();
-  chunk->count += next->count;
+  edited(chunk, pack, chunk->count + next->count);
   drop(next);
 }
 
@@ -378,23 +336,34 @@ uint64_t remove_from_pack(Listpack* pack, bool front, uint64_t count, std::strin
   return removed;
 }
 
+void Quicklist::load_equal(bool front, uint64_t count, std::string_view element) const {
+  PageWalk walk;
+  for (Chunk* chunk = front ? first_ : last_; chunk != nullptr && count > 0;
+       chunk = front ? chunk->next : chunk->prev) {
+    if (chunk->plain() && chunk->bytes() != element.size()) continue;
+    char* data = walk.enter(*chunk->page);
+    const uint64_t equal = chunk->plain() ? std::string_view(data, chunk->bytes()) == element
+                                          : count_equal(Listpack(data), element);
+    if (equal > 0) pages_->load(*chunk->page);
+    count -= std::min(count, equal);
+  }
+}
+
 void Quicklist::remove(bool front, uint64_t count, std::string_view element) {
   Chunk* next = nullptr;
   for (Chunk* chunk = front ? first_ : last_; chunk != nullptr && count > 0; chunk = next) {
     next = front ? chunk->next : chunk->prev;
+    if (chunk->cold()) continue;  // load_equal() found none there
     uint64_t removed = 0;
     if (chunk->plain()) {
-      removed = chunk->plain_bytes() == element ? 1 : 0;
-    } else {
-      if (frozen_ != nullptr && !has(chunk->pack(), element)) continue;  // no copy for nothing
+      removed = chunk->page->bytes() == element ? 1 : 0;
+    } else if (!pages_->frozen(*chunk->page) || count_equal(chunk->pack(), element) > 0) {
       Listpack pack = edit(chunk);
       removed = remove_from_pack(&pack, front, count, element);
-      chunk->data = pack.block();
+      edited(chunk, pack, chunk->count - removed);
     }
     count -= removed;
-    size_ -= removed;
-    chunk->count -= static_cast<uint32_t>(removed);
-    if (chunk->count == 0) drop(chunk);
+    if (chunk->count == 0 || (removed > 0 && chunk->plain())) drop(chunk);
   }
 }
 

@@ -11,13 +11,19 @@
 // middle leaves room), and one that came with a payload may be larger than the limit, but not than
 // kMaxForeignBytes.
 //
+// The bytes of a chunk are a page (parts.h), which may be on the device only. Who changes the list
+// has loaded the chunks in which the change begins or ends; all others are left as they are.
+//
 // Views into a chunk live until the next change.
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string_view>
+#include <utility>
 
 #include "options/collection_limits.h"
+#include "store/parts/parts.h"
 #include "store/types/listpack.h"
 
 namespace holdfast {
@@ -27,11 +33,10 @@ struct ChunkLimit {
   size_t bytes;
   uint64_t count;
 
-  static ChunkLimit of(const CollectionLimits& limits);
+  // In a list of so many bytes. The chunks of a large one are as large as parts.
+  static ChunkLimit of(const CollectionLimits& limits, uint64_t list_bytes = 0);
   bool allows(size_t total, uint64_t elements) const { return total <= bytes && elements <= count; }
 };
-
-class FrozenChunks;
 
 class Quicklist {
  public:
@@ -40,17 +45,13 @@ class Quicklist {
   struct Chunk {
     Chunk* prev = nullptr;
     Chunk* next = nullptr;
-    char* data = nullptr;     // a listpack, or the bytes of one plain element
-    uint32_t count = 0;       // elements
-    uint32_t plain_size = 0;  // 0: a listpack
-    uint32_t frozen_as = 0;   // a number of FrozenChunks
-    uint32_t room = 0;        // bytes of its memory in front of `data`
+    Part* page = nullptr;  // a listpack, or the bytes of one plain element
+    uint32_t count = 0;    // elements
 
-    bool plain() const { return plain_size != 0; }
-    Listpack pack() const { return Listpack(data); }
-    std::string_view plain_bytes() const { return {data, plain_size}; }
-    char* memory() const { return data - room; }  // from malloc()
-    size_t bytes() const { return plain() ? plain_size : pack().total(); }
+    bool cold() const { return page->data == nullptr; }
+    bool plain() const { return page->count == 0; }
+    Listpack pack() const { return Listpack(page->data); }
+    size_t bytes() const { return page->size; }
   };
 
   // An element's chunk, and how many elements of the chunk are before it.
@@ -59,21 +60,25 @@ class Quicklist {
     uint32_t offset;
   };
 
-  Quicklist() = default;
+  explicit Quicklist(std::shared_ptr<Parts> pages = std::make_shared<Parts>())
+      : pages_(std::move(pages)) {}
   ~Quicklist();
   Quicklist(const Quicklist&) = delete;
   Quicklist& operator=(const Quicklist&) = delete;
 
   uint64_t size() const { return size_; }
   uint64_t chunks() const { return chunks_; }
+  Parts& pages() const { return *pages_; }
   Chunk* first() const { return first_; }
   Chunk* last() const { return last_; }
   // REQUIRES: index < size().
   Place find(uint64_t index) const;
-  size_t memory() const;  // estimated from some chunks
+  size_t memory() const;  // as if all of it were in memory
 
   // Puts a listpack, which is taken over, behind all. An empty one is freed.
   void append_pack(char* pack, const ChunkLimit& limit);
+  // Puts the last of pages() behind all.
+  void append_page(Part& page);
 
   void push(bool front, std::string_view element, const ChunkLimit& limit);
   // REQUIRES: count <= size().
@@ -84,27 +89,26 @@ class Quicklist {
   void insert(uint64_t index, std::string_view element, const ChunkLimit& limit);
   // Removes up to `count` elements equal to this one, from the front or from the back.
   void remove(bool front, uint64_t count, std::string_view element);
+  // Loads the chunks that remove() will change. Throws ValueUnreadable.
+  void load_equal(bool front, uint64_t count, std::string_view element) const;
   // Frees up to `limit` chunks from the front; gives how many.
   uint64_t drop_chunks(uint64_t limit);
 
-  // If all elements are in one listpack: the only chunk, else null.
+  // If all elements are in one listpack in memory: the only chunk, else null.
   const Chunk* only_pack() const {
-    return first_ != nullptr && first_ == last_ && !first_->plain() ? first_ : nullptr;
+    return chunks_ == 1 && !first_->plain() && !first_->cold() ? first_ : nullptr;
   }
-  // Gives that listpack away; the list is empty then.
-  char* take_only_pack();
 
  private:
-  friend class FrozenChunks;
-
   static constexpr uint64_t kLongChunks = 16;
 
   Chunk* new_chunk(Chunk* before, std::string_view element, bool plain);
-  void link(Chunk* chunk, Chunk* before);
-  char* unlink(Chunk* chunk);  // gives its memory; the chunk is freed
+  Chunk* add_chunk(Chunk* before, char* data, size_t plain_size = 0);
+  Chunk* link(Part& page, Chunk* before);
   void drop(Chunk* chunk);
-  void before_change(Chunk* chunk);
   Listpack edit(Chunk* chunk);  // to change it anywhere
+  // The chunk is that listpack now, of so many elements.
+  void edited(Chunk* chunk, const Listpack& pack, uint64_t count);
   void put(Chunk* chunk, Listpack::Pos at, std::string_view element);
   bool is_long() const { return chunks_ >= kLongChunks; }
   void give_memory(Chunk* chunk, bool front, const ChunkLimit& limit);
@@ -119,11 +123,8 @@ class Quicklist {
   Chunk* last_ = nullptr;
   uint64_t size_ = 0;
   uint64_t chunks_ = 0;
-  FrozenChunks* frozen_ = nullptr;
+  std::shared_ptr<Parts> pages_;
 };
-
-// From malloc().
-char* copy_bytes(std::string_view bytes);
 
 // Removes up to `count` elements equal to this one from a listpack; gives how many.
 uint64_t remove_from_pack(Listpack* pack, bool front, uint64_t count, std::string_view element);

@@ -1,6 +1,12 @@
 // See zset_index.h.
 #include "store/types/zset_index.h"
 
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "base/prefetch.h"
+
 namespace holdfast {
 
 ZsetIndex::~ZsetIndex() {
@@ -14,21 +20,49 @@ bool ZsetIndex::set(std::string_view member, double score) {
   if (place != nullptr) {
     if ((*place)->score == score) return false;
     before_change(**place);
-    order_.move(*place, score);
+    if (ordered_) {
+      order_.move(*place, score);
+    } else {
+      (*place)->score = score;
+    }
     return false;
   }
   ScoredMember* entry = ScoredMember::create(member, score);
   insert(key, entry);
-  order_.insert(entry);
+  if (ordered_) order_.insert(entry);
   return true;
 }
 
 bool ZsetIndex::erase(std::string_view member) {
   ScoredMember* entry = take(member);
   if (entry == nullptr) return false;
-  order_.erase(entry);
+  if (ordered_) order_.erase(entry);
   destroy(entry);
   return true;
+}
+
+// Members that come in order find their place in what the processor's cache has already.
+void ZsetIndex::order_now() {
+  if (std::exchange(ordered_, true)) return;
+  struct Scored {
+    double score;
+    ScoredMember* entry;
+  };
+  std::vector<Scored> all;
+  all.reserve(size());
+  uint64_t place = 0;
+  do {
+    place = table_.scan(place, [&all](ScoredMember* entry) { all.push_back({0, entry}); });
+  } while (place != 0);
+  for (Scored& one : all) one.score = one.entry->score;
+  std::ranges::sort(all, [](const Scored& a, const Scored& b) {
+    return a.score != b.score ? a.score < b.score : a.entry->member() < b.entry->member();
+  });
+  constexpr size_t kAhead = 16;
+  for (size_t i = 0; i < all.size(); ++i) {
+    if (i + kAhead < all.size()) prefetch_line(all[i + kAhead].entry);
+    order_.insert(all[i].entry);
+  }
 }
 
 bool ZsetIndex::drain(uint32_t limit, uint32_t* freed) {

@@ -20,6 +20,10 @@ class ZsetIndex : public MemberTable<ScoredMember, &ScoredMember::member> {
   // True when the member is new. REQUIRES: the score is no NaN.
   bool set(std::string_view member, double score);
   bool erase(std::string_view member);
+  // Between these two only set() and erase() may be called, which are much faster then.
+  // REQUIRES: order_later() is called while the set is empty.
+  void order_later() { ordered_ = false; }
+  void order_now();
 
   // Frees up to `limit` members; true when none are left. REQUIRES: nothing but this and the
   // destructor is called from now on.
@@ -28,6 +32,7 @@ class ZsetIndex : public MemberTable<ScoredMember, &ScoredMember::member> {
 
  private:
   RankTree order_;
+  bool ordered_ = true;
 };
 
 }  // namespace holdfast

@@ -238,6 +238,7 @@ TEST_CASE("list: elements that just fit into a chunk, or just do not, at the end
 
 TEST_CASE("list: a place inside is inserted into without leaving crumbs") {
   TestList list(-2);
+  list.limits.large_bytes = UINT64_MAX;  // the chunks of a large list are larger
   SeededRandom random(5);
   list.push(ListSide::kBack, {"first"});
   for (uint64_t i = 1; i < 60000; ++i) {

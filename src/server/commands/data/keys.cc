@@ -11,6 +11,7 @@
 #include "server/commands/families.h"
 #include "server/commands/within.h"
 #include "server/server.h"
+#include "store/parts/in_parts.h"
 
 namespace holdfast {
 namespace {
@@ -58,6 +59,7 @@ void put_copy(CommandContext& c, const Object& source, DbId db, const KeyRef& ke
   IntScratch scratch;
   std::string encoded;
   if (source.is_collection()) {
+    expect_room_for(source);
     collection_type(source.type()).encode(source.collection(), &encoded);
   }
   c.put_value(db, key, source.type(), source.is_collection() ? encoded : source.string(scratch),

@@ -56,10 +56,11 @@ void rpush_command(CommandContext& c) { push(c, ListSide::kBack, false); }
 void lpushx_command(CommandContext& c) { push(c, ListSide::kFront, true); }
 void rpushx_command(CommandContext& c) { push(c, ListSide::kBack, true); }
 
-// The index of the first equal element; the size when there is none.
-uint64_t index_of(const Collection& list, std::string_view element) {
+// How many elements come before the first equal one from that side; the size when there is none.
+uint64_t index_of(const Collection& list, std::string_view element, bool forward = true) {
   uint64_t index = 0;
-  for (ListCursor at(list, 0, true); at.valid() && !at.equals(element); at.step()) ++index;
+  ListCursor at(list, forward ? 0 : -1, forward);
+  for (; at.valid() && !at.equals(element); at.step()) ++index;
   return index;
 }
 
@@ -143,7 +144,7 @@ void lrem_command(CommandContext& c) {
   if (list.answered) return;
   const uint64_t size = list.size();
   // An entry is written only if there is something to remove; how much shows afterwards.
-  if (index_of(list.collection(), c.args[3]) == size) return c.reply.integer(0);
+  if (index_of(list.collection(), c.args[3], wanted >= 0) == size) return c.reply.integer(0);
   const ListSide side = wanted < 0 ? ListSide::kBack : ListSide::kFront;
   const auto number = static_cast<uint64_t>(wanted);
   const uint64_t count = wanted == 0 ? size : wanted < 0 ? 0 - number : number;

@@ -16,6 +16,7 @@
 #include "server/context.h"
 #include "server/server.h"
 #include "server/session.h"
+#include "store/parts/in_parts.h"
 #include "store/types/hash.h"
 #include "store/types/list.h"
 #include "store/types/set.h"
@@ -126,6 +127,7 @@ bool parse(CommandContext& c, bool may_store, SortOptions* options) {
 std::vector<Item> elements(const Object* object) {
   std::vector<Item> items;
   if (object == nullptr) return items;
+  expect_room_for(*object);
   const Collection value = object->collection();
   items.reserve(collection_type(object->type()).size(value));
   if (object->type() == ObjectType::kList) {

@@ -5,12 +5,14 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "store/types/stream/stream_effects.h"
 
 namespace holdfast {
 
 Stream::~Stream() {
   uint64_t budget = UINT64_MAX;
   destroy_some(&budget);
+  Parts::let_go(std::move(pages_));
 }
 
 namespace {
@@ -33,9 +35,7 @@ bool clear_some(StreamGroup& group, uint64_t* budget) {
 }  // namespace
 
 bool Stream::destroy_some(uint64_t* budget) {
-  if (image_ != nullptr) std::exchange(image_, nullptr)->lose();
-  const auto free_block = [](char* data) { Listpack::destroy(data); };
-  if (!blocks_.clear_some(budget, free_block)) return false;
+  if (!blocks_.clear_some(budget, [this](Part* page) { pages_->drop(page); })) return false;
   if (producers_ != nullptr && !clear_some(*producers_, budget)) return false;
   producers_.reset();
   for (; !groups_.empty(); groups_.erase(groups_.begin())) {
@@ -46,24 +46,51 @@ bool Stream::destroy_some(uint64_t* budget) {
 
 bool Stream::contains(const StreamId& id) const {
   const auto at = blocks_.at_or_before(id);
-  if (!at) return false;
+  if (!at || id > at.value()->last) return false;
+  pages_->load(*at.value());
   StreamBlock::Entry entry;
-  return StreamBlock(at.value(), at.id()).find(id, &entry);
+  return StreamBlock(at.value()->data, at.id()).find(id, &entry);
 }
 
 StreamId Stream::top_id() const {
   const auto at = blocks_.last();
-  return at ? StreamBlock(at.value(), at.id()).last_live().id : StreamId();
+  return at ? at.value()->last : StreamId();
+}
+
+// The block behind one that loses all its entries may become the first, whose first id is kept.
+void Stream::load_pages(EffectType type, Reader& operands) const {
+  StreamIdReader ids(operands);
+  if (type == EffectType::kStreamAdd) {
+    // Only so that a slow producer does not make a page of each entry.
+    if (const auto tail = blocks_.last()) pages_->load(*tail.value());
+  } else if (type == EffectType::kStreamTrim) {
+    const StreamId up_to = ids.take();
+    auto at = blocks_.at_or_before(up_to);
+    if (at && at.value()->last <= up_to) at.next();
+    if (!at) return;
+    pages_->load(*at.value());
+    pages_->read_ahead(*at.value(), true);
+  } else if (type == EffectType::kStreamRemove) {
+    const size_t most = operands.left() / 2;  // an id takes two bytes at least
+    while (!operands.at_end() && operands.ok()) {
+      auto at = blocks_.at_or_before(ids.take());
+      if (!at) continue;
+      pages_->load(*at.value());
+      if (at.value()->count > most) continue;
+      at.next();
+      if (at) pages_->load(*at.value());
+    }
+  }
 }
 
 void Stream::add(const StreamId& id, const StreamPairs& pairs, const CollectionLimits& limits) {
   if (id <= last_id_) return;
   const auto tail = blocks_.last();
-  StreamBlock block;
   bool full = true;
-  if (tail) {
-    block = StreamBlock(tail.value(), tail.id());
-    const uint64_t most = limits.stream_node_max_bytes;
+  if (tail && tail.value()->data != nullptr) {
+    const StreamBlock block(tail.value()->data, tail.id());
+    uint64_t most = limits.stream_node_max_bytes;
+    if (bytes() >= limits.large_bytes) most = std::max(most, limits.part_bytes);
     full = (most != 0 && block.bytes() + pairs.text_bytes() >= most) || !block.fits(pairs);
     const uint64_t most_entries = limits.stream_node_max_entries;
     full = full || (most_entries != 0 && block.live() + block.dead() >= most_entries);
@@ -71,38 +98,54 @@ void Stream::add(const StreamId& id, const StreamPairs& pairs, const CollectionL
     full = full || (block.dead() > 0 && block.last().id >= id);
   }
   if (full) {
-    block = StreamBlock(StreamBlock::create(pairs), id);
+    StreamBlock block(StreamBlock::create(pairs), id);
     block.append(id, pairs);
-    blocks_.insert(id, block.data());
+    insert_block(id, block.data());
   } else {
-    begin_change(tail.id(), block);
+    StreamBlock block = edit(tail);
     block.append(id, pairs);
-    tail.value() = block.data();
+    Part& page = *tail.value();
+    pages_->edited(&page, block.data(), block.bytes(), page.count + 1);
+    page.last = id;
+    ++length_;
   }
-  bytes_ += block.bytes();
   ++entries_added_;
   last_id_ = id;
-  if (++length_ == 1) first_id_ = id;
+  if (length_ == 1) first_id_ = id;
 }
 
-void Stream::begin_change(const StreamId& id, const StreamBlock& block) {
-  bytes_ -= block.bytes();
-  if (image_ != nullptr) image_->before_change(id, block.data());
+void Stream::insert_block(const StreamId& id, char* data) {
+  const auto behind = blocks_.at_or_after(id);
+  Part* page = pages_->insert(new Part(), behind ? behind.value() : nullptr);
+  page->id = id;
+  blocks_.insert(id, page);
+  edited(*page, data);
 }
 
-void Stream::drop_block(const StreamId& id, const StreamBlock& block) {
-  length_ -= block.live();
-  bytes_ -= block.bytes();
-  if (image_ == nullptr || !image_->take(id, block.data())) Listpack::destroy(block.data());
-  const StreamId key = id;  // which may lie in the tree
-  blocks_.erase(key);
+StreamBlock Stream::edit(const Blocks::Cursor& at) {
+  at.value() = pages_->edit(at.value());
+  return {at.value()->data, at.id()};
+}
+
+void Stream::edited(Part& page, char* data) {
+  const StreamBlock block(data, page.id);
+  length_ += block.live() - page.count;
+  page.last = block.last_live().id;
+  pages_->edited(&page, data, block.bytes(), block.live());
+}
+
+void Stream::drop_block(Part& page) {
+  length_ -= page.count;
+  blocks_.erase(page.id);
+  pages_->drop(&page);
 }
 
 void Stream::find_first_id() {
   const auto at = blocks_.first();
   first_id_ = StreamId();
   if (!at) return;
-  const StreamBlock block(at.value(), at.id());
+  HF_ASSERT(at.value()->data != nullptr);  // V5
+  const StreamBlock block(at.value()->data, at.id());
   StreamBlock::Entry entry = block.entry(block.begin());
   while (entry.dead) entry = block.entry(block.next(entry));  // X1
   first_id_ = entry.id;
@@ -110,18 +153,16 @@ void Stream::find_first_id() {
 
 void Stream::remove(const StreamId& id) {
   const auto at = blocks_.at_or_before(id);
-  if (!at) return;
-  StreamBlock block(at.value(), at.id());
+  if (!at || id > at.value()->last) return;
+  HF_ASSERT(at.value()->data != nullptr);  // V5
   StreamBlock::Entry entry;
-  if (!block.find(id, &entry)) return;
-  if (block.live() == 1) {
-    drop_block(at.id(), block);
+  if (!StreamBlock(at.value()->data, at.id()).find(id, &entry)) return;
+  if (at.value()->count == 1) {
+    drop_block(*at.value());
   } else {
-    begin_change(at.id(), block);
+    StreamBlock block = edit(at);
     block.mark_dead(entry);
-    bytes_ += block.bytes();
-    at.value() = block.data();
-    --length_;
+    edited(*at.value(), block.data());
   }
   max_deleted_id_ = std::max(max_deleted_id_, id);
   if (length_ == 0 || id == first_id_) find_first_id();
@@ -129,16 +170,12 @@ void Stream::remove(const StreamId& id) {
 
 void Stream::trim(const StreamId& up_to) {
   if (length_ == 0 || first_id_ > up_to) return;
-  for (auto at = blocks_.first(); at; at = blocks_.first()) {
-    StreamBlock block(at.value(), at.id());
-    if (block.last_live().id > up_to) {
-      begin_change(at.id(), block);
-      length_ -= block.mark_dead_up_to(up_to);
-      bytes_ += block.bytes();
-      at.value() = block.data();
-      break;
-    }
-    drop_block(at.id(), block);
+  auto at = blocks_.first();
+  for (; at && at.value()->last <= up_to; at = blocks_.first()) drop_block(*at.value());
+  if (at && at.id() <= up_to) {
+    StreamBlock block = edit(at);
+    block.mark_dead_up_to(up_to);
+    edited(*at.value(), block.data());
   }
   find_first_id();
 }
@@ -149,16 +186,21 @@ bool Stream::trim_point(const StreamTrim& trim, StreamId* up_to, uint64_t* remov
   for (auto at = blocks_.first(); at; at.next()) {
     const uint64_t left = length_ - *removed;
     if (by_length && left <= trim.max_length) break;
-    const StreamBlock block(at.value(), at.id());
-    const uint64_t live = block.live();
-    if (trim.limit != 0 && *removed + live > trim.limit) break;
-    const bool whole = by_length ? left - live >= trim.max_length : block.last().id < trim.min_id;
+    Part& page = *at.value();
+    if (trim.limit != 0 && *removed + page.count > trim.limit) break;
+    // As in Redis, a dead entry at the end keeps a block; but no block is read to find one.
+    const bool whole = by_length ? left - page.count >= trim.max_length
+                       : page.data == nullptr
+                           ? page.last < trim.min_id
+                           : StreamBlock(page.data, page.id).last().id < trim.min_id;
     if (whole) {
-      *removed += live;
-      *up_to = block.last_live().id;
+      *removed += page.count;
+      *up_to = page.last;
       continue;
     }
     if (trim.whole_blocks) break;
+    pages_->load(page);
+    const StreamBlock block(page.data, page.id);
     uint64_t excess = left - trim.max_length;  // by_length
     for (StreamBlock::Pos pos = block.begin(); pos != block.end();) {
       const StreamBlock::Entry entry = block.entry(pos);
@@ -174,14 +216,13 @@ bool Stream::trim_point(const StreamTrim& trim, StreamId* up_to, uint64_t* remov
 }
 
 bool Stream::excess(uint64_t most_bytes, StreamId* up_to) const {
-  uint64_t left = bytes_;
+  uint64_t left = bytes();
   for (auto at = blocks_.first(); at && left > most_bytes; at.next()) {
-    const StreamBlock block(at.value(), at.id());
-    if (left == block.bytes()) break;  // the newest one stays
-    left -= block.bytes();
-    *up_to = block.last_live().id;
+    if (left == at.value()->size) break;  // the newest one stays
+    left -= at.value()->size;
+    *up_to = at.value()->last;
   }
-  return left < bytes_;
+  return left < bytes();
 }
 
 std::vector<StreamId> Stream::trim_around(const StreamTrim& trim,
@@ -189,8 +230,9 @@ std::vector<StreamId> Stream::trim_around(const StreamTrim& trim,
   const bool by_length = trim.strategy == StreamTrim::kMaxLength;
   std::vector<StreamId> gone;
   const auto enough = [&] { return by_length && length_ - gone.size() <= trim.max_length; };
+  PageWalk walk;
   for (auto at = blocks_.first(); at && !enough(); at.next()) {
-    const StreamBlock block(at.value(), at.id());
+    const StreamBlock block(walk.enter(*at.value()), at.id());
     const uint64_t live = block.live();
     if (trim.limit != 0 && gone.size() + live > trim.limit) break;
     const bool whole =
@@ -207,30 +249,26 @@ std::vector<StreamId> Stream::trim_around(const StreamTrim& trim,
 }
 
 bool Stream::append_block(const StreamId& id, char* data) {
-  const StreamBlock block(data, id);
-  const uint64_t live = block.live();
-  if (live == 0) {
+  if (StreamBlock(data, id).live() == 0) {
     Listpack::destroy(data);
     return true;
   }
-  const auto tail = blocks_.last();
-  if (tail && (id <= tail.id() || id <= top_id())) return false;
-  blocks_.insert(id, data);
-  length_ += live;
-  bytes_ += block.bytes();
-  if (length_ == live) find_first_id();
+  if (length_ > 0 && id <= top_id()) return false;
+  insert_block(id, data);
+  if (blocks_.size() == 1) find_first_id();
+  return true;
+}
+
+bool Stream::append_page(Part& page) {
+  if (page.count == 0 || page.last < page.id || (length_ > 0 && page.id <= top_id())) return false;
+  blocks_.insert(page.id, &page);
+  length_ += page.count;
   return true;
 }
 
 size_t Stream::memory() const {
-  constexpr uint64_t kSample = 8;
-  size_t total = sizeof(Stream) + blocks_.memory();
-  uint64_t looked_at = 0;
-  size_t sampled = 0;
-  for (auto at = blocks_.first(); at && looked_at < kSample; at.next(), ++looked_at) {
-    sampled += Listpack(at.value()).memory();
-  }
-  if (looked_at > 0) total += sampled * blocks_.size() / looked_at;
+  size_t total = sizeof(Stream) + sizeof(Parts) + blocks_.memory();
+  total += bytes() + blocks_.size() * sizeof(Part);
   // Of names and of what a map takes for an element.
   constexpr size_t kNode = 48;
   const auto add = [&total](const StreamGroup& group) {
@@ -256,13 +294,25 @@ StreamIterator::StreamIterator(const Stream& stream, const StreamId& low, const 
     : low_(low), high_(high), backward_(backward) {
   cursor_ = stream.blocks_.at_or_before(backward ? high : low);
   if (!cursor_ && !backward) cursor_ = stream.blocks_.first();
+  if (cursor_ && !backward && cursor_.value()->last < low) {
+    next_block();
+  } else {
+    enter_block();
+  }
+}
+
+// Who goes from one block into the next is probably a consumer.
+void StreamIterator::next_block() {
+  backward_ ? cursor_.prev() : cursor_.next();
+  if (cursor_ && (backward_ ? cursor_.value()->last < low_ : cursor_.id() > high_)) cursor_ = {};
   enter_block();
+  if (cursor_) cursor_.value()->owner->read_ahead(*cursor_.value(), !backward_);
 }
 
 void StreamIterator::enter_block() {
   on_entry_ = false;
   if (!cursor_) return;
-  block_ = StreamBlock(cursor_.value(), cursor_.id());
+  block_ = StreamBlock(walk_.enter(*cursor_.value()), cursor_.id());
   at_ = backward_ ? block_.end() : block_.begin();
 }
 
@@ -287,8 +337,7 @@ bool StreamIterator::step_forward() {
     at_ = all_read ? block_.next(reader_) : block_.next(entry_);
   }
   if (at_ == block_.end()) {
-    cursor_.next();
-    enter_block();
+    next_block();
     if (!cursor_) return false;
   }
   entry_ = block_.entry(at_);
@@ -300,8 +349,7 @@ bool StreamIterator::step_forward() {
 bool StreamIterator::step_backward() {
   if (!cursor_) return false;
   if (at_ == block_.begin()) {
-    cursor_.prev();
-    enter_block();
+    next_block();
     if (!cursor_) return false;
   }
   at_ = block_.prev(at_);

@@ -1,7 +1,8 @@
 // Stream: entries by ascending id, each a list of fields and values, and consumer groups that share
 // the entries out among their consumers.
 //
-// Entries lie in blocks (stream_block.h), found by the id of their first entry: adding at the end
+// Entries lie in blocks (stream_block.h), each a page (parts.h) that may be on the device only, and
+// are found by the id of their first entry: adding at the end
 // and trimming at the front cost nothing in proportion to the stream. A group remembers what it
 // handed to whom and has not been told to be done with, its pending entries, by id; each consumer
 // has the ids that are its own.
@@ -14,7 +15,7 @@
 //   no
 //       consumer has other ids.
 //
-// A stream without entries is a value like any other.
+// What reads entries throws ValueUnreadable. A stream without entries is a value like any other.
 // Threads: the keyspace's.
 #pragma once
 
@@ -24,19 +25,19 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "options/collection_limits.h"
 #include "store/collection_type.h"
 #include "store/object.h"
+#include "store/parts/parts.h"
 #include "store/types/stream/id_tree.h"
 #include "store/types/stream/stream_block.h"
 #include "store/types/stream/stream_id.h"
 #include "store/types/stream/stream_tag.h"
 
 namespace holdfast {
-
-class StreamImage;
 
 struct StreamConsumer {
   struct Nothing {};
@@ -98,7 +99,8 @@ struct StreamTrim {
 
 class Stream {
  public:
-  Stream() = default;
+  explicit Stream(std::shared_ptr<Parts> pages = std::make_shared<Parts>())
+      : pages_(std::move(pages)) {}
   ~Stream();
   Stream(const Stream&) = delete;
   Stream& operator=(const Stream&) = delete;
@@ -115,7 +117,8 @@ class Stream {
   const StreamId& max_deleted_id() const { return max_deleted_id_; }
   uint64_t entries_added() const { return entries_added_; }  // ever
   uint64_t blocks() const { return blocks_.size(); }
-  uint64_t bytes() const { return bytes_; }  // of the blocks
+  uint64_t bytes() const { return pages_->bytes(); }  // of the blocks
+  Parts& pages() const { return *pages_; }
   uint64_t nodes() const { return blocks_.nodes(); }
   const StreamGroups& groups() const { return groups_; }
   // Null when there is none.
@@ -141,9 +144,11 @@ class Stream {
   std::vector<StreamId> trim_around(const StreamTrim& trim,
                                     const std::function<bool(const StreamId&)>& stays) const;
 
-  size_t memory() const;  // estimated from a few blocks
+  size_t memory() const;  // as if all of it were in memory
 
   // --- changing: called by effects and the decoder only ---
+  // See CollectionType::load_pages.
+  void load_pages(EffectType type, Reader& operands) const;
   // Entries are only added above last_id(); else nothing happens.
   void add(const StreamId& id, const StreamPairs& pairs, const CollectionLimits& limits);
   void remove(const StreamId& id);
@@ -172,19 +177,24 @@ class Stream {
 
   // Takes over a block that is StreamBlock::valid(); false when it does not fit behind the others.
   bool append_block(const StreamId& id, char* data);
+  // Puts the last of pages() behind the others; false when it does not fit there.
+  bool append_page(Part& page);
   // Frees about so many entries and what belongs to them; true when the stream is empty of all.
   bool destroy_some(uint64_t* budget);
 
  private:
-  friend class StreamImage;
-  friend class StreamIterator;
-  friend void encode_stream(const Stream& stream, uint8_t rdb_type, bool compress,
-                            std::string* out);
-  friend void encode_stream_state(const Stream& stream, uint8_t rdb_type, std::string* out);
+  using Blocks = IdTree<Part*>;
 
-  // The block is about to change; its bytes are counted again behind that.
-  void begin_change(const StreamId& id, const StreamBlock& block);
-  void drop_block(const StreamId& id, const StreamBlock& block);
+  friend class StreamIterator;
+  friend void encode_stream(const Stream& stream, bool dumped, std::string* out);
+  friend bool take_stream_state(std::string_view state, Stream* stream);
+
+  // Takes over a block, wherever it belongs.
+  void insert_block(const StreamId& id, char* data);
+  // A change of a block begins with edit() and ends with edited().
+  StreamBlock edit(const Blocks::Cursor& at);
+  void edited(Part& page, char* data);
+  void drop_block(Part& page);
   void cut_newest();
   void find_first_id();
 
@@ -193,49 +203,10 @@ class Stream {
   StreamId max_deleted_id_;
   uint64_t entries_added_ = 0;
   uint64_t length_ = 0;
-  IdTree<char*> blocks_;
+  Blocks blocks_;
   StreamGroups groups_;
   std::unique_ptr<StreamGroup> producers_;
-  uint64_t bytes_ = 0;
-  StreamImage* image_ = nullptr;  // that is being made
-};
-
-// A stream as it was at one moment, encoded a part at a time while it changes. A block that is
-// about to change is copied, one that goes is taken over.
-class StreamImage final : public CollectionImage {
- public:
-  // `head` and `tail`: what comes before the blocks, and behind them. Takes time in proportion to
-  // the blocks, some milliseconds for 100,000. REQUIRES: the stream has no other image; it outlives
-  // this one, or says lose().
-  StreamImage(Stream& stream, std::string head, std::string tail);
-  ~StreamImage() override;
-
-  bool append_some(size_t bytes, std::string* out) override;
-  bool lost() const override { return stream_ == nullptr; }
-
-  // --- told by the stream ---
-
-  void before_change(const StreamId& id, const char* block);
-  // The block goes: true if it belongs to the image from now on.
-  bool take(const StreamId& id, const char* block);
-  // The stream goes.
-  void lose() { stream_ = nullptr; }
-
- private:
-  struct Block {
-    StreamId id;
-    char* data;
-    bool owned;
-
-    void release();
-  };
-  // Null: the block came later, or needs no care any more.
-  Block* find(const StreamId& id, const char* block);
-
-  Stream* stream_;  // null: lost
-  std::string head_, tail_;
-  std::vector<Block> blocks_;
-  size_t next_ = 0;
+  std::shared_ptr<Parts> pages_;
 };
 
 // Goes over the live entries of a range, from its low end or from its high one. Any change of the
@@ -245,6 +216,8 @@ class StreamIterator {
   // Both ends belong to the range.
   StreamIterator(const Stream& stream, const StreamId& low, const StreamId& high,
                  bool backward = false);
+  StreamIterator(const StreamIterator&) = delete;
+  StreamIterator& operator=(const StreamIterator&) = delete;
   // Goes to the next entry; false when there is none.
   bool next();
   const StreamId& id() const { return entry_.id; }
@@ -259,12 +232,14 @@ class StreamIterator {
  private:
   bool step_forward();
   bool step_backward();
+  void next_block();
   void enter_block();
 
   const StreamId low_;
   const StreamId high_;
   const bool backward_;
-  IdTree<char*>::Cursor cursor_;
+  Stream::Blocks::Cursor cursor_;
+  PageWalk walk_;
   StreamBlock block_;
   StreamBlock::Pos at_ = 0;  // forward: of the entry after entry_; backward: of entry_
   StreamBlock::Entry entry_;
@@ -273,8 +248,17 @@ class StreamIterator {
   uint64_t pairs_read_ = 0;
 };
 
-// As RDB has a block and its id.
-void put_stream_block(const StreamId& id, std::string_view block, bool compress, std::string* out);
+// In RDB, a stream of so many pages begins with stream_head(), goes on with each page, and ends
+// with stream_state(). `dumped`: in the form of DUMP, which every Redis reads.
+std::string stream_head(uint64_t pages, bool dumped = false);
+void put_stream_page(const PartLabel& label, std::string_view block, std::string* out);
+void dump_stream_page(const PartLabel& label, std::string_view block, std::string* out);
+std::string stream_state(const Stream& stream, bool dumped = false);
+// Completes a stream that has its pages; false if the bytes are not its stream_state().
+bool take_stream_state(std::string_view state, Stream* stream);
+// As encode() gives the stream, but with its groups only: entries can be added from the first id
+// on.
+std::string encode_groups(const Stream& stream);
 
 // What the stream knows of producers, in the form that ends its DUMP; empty if it knows nothing.
 std::string dump_producers(const Stream& stream);

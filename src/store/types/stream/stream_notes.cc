@@ -116,17 +116,22 @@ void Stream::note_edit(EffectType type, Reader& operands, std::string& note) con
   put_stream_id(note, last_id_);
   put_stream_id(note, max_deleted_id_);
   put_varint(note, entries_added_);
+  put_stream_id(note, first_id_);
   std::set<StreamId> noted;
-  const auto note_block = [&](const IdTree<char*>::Cursor& at) {
+  PageWalk walk;
+  const auto note_block = [&](const Blocks::Cursor& at) {
     if (!at || !noted.insert(at.id()).second) return;
     put_stream_id(note, at.id());
-    put_bytes(note, Listpack(at.value()).bytes());
+    put_bytes(note, {walk.enter(*at.value()), at.value()->size});
   };
   StreamIdReader ids(operands);
   if (type == EffectType::kStreamRemove) {
     while (!operands.at_end()) note_block(blocks_.at_or_before(ids.take()));
   } else if (type == EffectType::kStreamTrim) {
     const StreamId up_to = ids.take();
+    uint64_t bytes = 0;
+    for (auto at = blocks_.first(); at && at.id() <= up_to; at.next()) bytes += at.value()->size;
+    pages_->expect_room(bytes);
     for (auto at = blocks_.first(); at && at.id() <= up_to; at.next()) note_block(at);
   }
 }
@@ -136,27 +141,21 @@ void Stream::revert_edit(EffectType type, Reader& note) {
   const StreamId last = take_stream_id(note), max_deleted = take_stream_id(note);
   if (type == EffectType::kStreamAdd && last_id_ != last) cut_newest();
   set_ids(last, note.varint(), max_deleted);
+  first_id_ = take_stream_id(note);
   while (!note.at_end()) {
     const StreamId id = take_stream_id(note);
-    if (char** edited = blocks_.find(id)) drop_block(id, StreamBlock(*edited, id));
-    const StreamBlock block(Listpack::copy(note.sized_bytes()), id);
-    blocks_.insert(id, block.data());
-    length_ += block.live();
-    bytes_ += block.bytes();
+    if (Part** changed = blocks_.find(id)) drop_block(**changed);
+    insert_block(id, Listpack::copy(note.sized_bytes()));
   }
-  find_first_id();
 }
 
 // Unlike remove(), which only marks an entry, this leaves none of its bytes for DUMP to show.
 void Stream::cut_newest() {
   const auto tail = blocks_.last();
-  StreamBlock block(tail.value(), tail.id());
-  if (block.live() == 1) return drop_block(tail.id(), block);
-  begin_change(tail.id(), block);
+  if (tail.value()->count == 1) return drop_block(*tail.value());
+  StreamBlock block = edit(tail);
   block.cut_last();
-  bytes_ += block.bytes();
-  tail.value() = block.data();
-  --length_;
+  edited(*tail.value(), block.data());
 }
 
 }  // namespace holdfast

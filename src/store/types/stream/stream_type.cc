@@ -16,6 +16,7 @@
 
 #include "base/assert.h"
 #include "store/rdb/rdb_codec.h"
+#include "store/types/pages_image.h"
 #include "store/types/stream/stream.h"
 #include "store/types/stream/stream_effects.h"
 
@@ -66,44 +67,64 @@ void put_group(std::string_view name, const StreamGroup& group, uint8_t rdb_type
   for (const auto& consumer : group.consumers) put_consumer(consumer, rdb_type, out);
 }
 
-void put_head(uint64_t blocks, uint8_t rdb_type, std::string* out) {
-  out->push_back(static_cast<char>(rdb_type));
-  put_rdb_length(blocks, out);
+void put_groups(const Stream& stream, uint8_t rdb_type, std::string* out) {
+  const StreamGroup* producers = rdb_type >= kRdbWithActive ? stream.producers() : nullptr;
+  put_rdb_length(stream.groups().size() + (producers != nullptr ? 1 : 0), out);
+  for (const auto& [name, group] : stream.groups()) put_group(name, group, rdb_type, out);
+  if (producers != nullptr) put_group(kStreamProducers, *producers, rdb_type, out);
 }
+
+void put_block_id(const StreamId& id, std::string* out) {
+  put_rdb_length(kRawIdBytes, out);
+  put_raw_id(id, out);
+}
+
+uint8_t rdb_type_of(bool dumped) { return dumped ? kRdbWithAdded : kRdbWithActive; }
 
 }  // namespace
 
-void put_stream_block(const StreamId& id, std::string_view block, bool compress, std::string* out) {
-  put_rdb_length(kRawIdBytes, out);
-  put_raw_id(id, out);
-  if (compress) {
-    put_rdb_compressed(block, out);
-  } else {
-    put_rdb_string(block, out);
-  }
+std::string stream_head(uint64_t pages, bool dumped) {
+  std::string head(1, static_cast<char>(rdb_type_of(dumped)));
+  put_rdb_length(pages, &head);
+  return head;
 }
 
-void encode_stream(const Stream& stream, uint8_t rdb_type, bool compress, std::string* out) {
-  put_head(stream.blocks(), rdb_type, out);
+void put_stream_page(const PartLabel& label, std::string_view block, std::string* out) {
+  put_block_id(label.id, out);
+  put_rdb_string(block, out);
+}
+
+void dump_stream_page(const PartLabel& label, std::string_view block, std::string* out) {
+  put_block_id(label.id, out);
+  put_rdb_compressed(block, out);
+}
+
+std::string stream_state(const Stream& stream, bool dumped) {
+  std::string out;
+  put_rdb_length(stream.length(), &out);
+  for (const StreamId& id : {stream.last_id(), stream.first_id(), stream.max_deleted_id()}) {
+    put_length_id(id, &out);
+  }
+  put_rdb_length(stream.entries_added(), &out);
+  put_groups(stream, rdb_type_of(dumped), &out);
+  return out;
+}
+
+std::string encode_groups(const Stream& stream) {
+  std::string out = stream_head(0) + stream_state(Stream());
+  out.pop_back();  // which says that there are no groups
+  put_groups(stream, kRdbWithActive, &out);
+  return out;
+}
+
+void encode_stream(const Stream& stream, bool dumped, std::string* out) {
+  out->append(stream_head(stream.blocks(), dumped));
+  PageWalk walk;
   for (auto at = stream.blocks_.first(); at; at.next()) {
-    put_stream_block(at.id(), Listpack(at.value()).bytes(), compress, out);
+    Part& page = *at.value();
+    (dumped ? dump_stream_page : put_stream_page)(page, {walk.enter(page), page.size}, out);
   }
-  encode_stream_state(stream, rdb_type, out);
-}
-
-// All but the blocks.
-void encode_stream_state(const Stream& stream, uint8_t rdb_type, std::string* out) {
-  put_rdb_length(stream.length_, out);
-  put_length_id(stream.last_id_, out);
-  if (rdb_type >= kRdbWithAdded) {
-    put_length_id(stream.first_id_, out);
-    put_length_id(stream.max_deleted_id_, out);
-    put_rdb_length(stream.entries_added_, out);
-  }
-  const StreamGroup* producers = rdb_type >= kRdbWithActive ? stream.producers() : nullptr;
-  put_rdb_length(stream.groups_.size() + (producers != nullptr ? 1 : 0), out);
-  for (const auto& [name, group] : stream.groups_) put_group(name, group, rdb_type, out);
-  if (producers != nullptr) put_group(kStreamProducers, *producers, rdb_type, out);
+  out->append(stream_state(stream, dumped));
 }
 
 std::string dump_producers(const Stream& stream) {
@@ -117,19 +138,17 @@ std::string dump_producers(const Stream& stream) {
 namespace {
 
 void stream_encode(const Collection& value, std::string* out) {
-  encode_stream(stream_in(value), kRdbWithActive, false, out);
+  encode_stream(stream_in(value), false, out);
 }
 
 std::unique_ptr<CollectionImage> begin_stream_image(const Collection& value) {
-  auto& stream = *static_cast<Stream*>(value.data);
-  std::string head, tail;
-  put_head(stream.blocks(), kRdbWithActive, &head);
-  encode_stream_state(stream, kRdbWithActive, &tail);
-  return std::make_unique<StreamImage>(stream, std::move(head), std::move(tail));
+  const Stream& stream = stream_in(value);
+  return std::make_unique<PagesImage>(stream.pages(), stream_head(stream.blocks()), put_stream_page,
+                                      stream_state(stream));
 }
 
 void dump(const Collection& value, std::string* out) {
-  encode_stream(stream_in(value), kRdbWithAdded, true, out);
+  encode_stream(stream_in(value), true, out);
   out->append(dump_producers(stream_in(value)));
 }
 
@@ -219,18 +238,15 @@ bool producers_follow(Reader ahead) {
   return take_rdb_string(ahead, kStreamProducers.size(), &name) && name == kStreamProducers;
 }
 
-bool take_stream(Reader& in, uint8_t rdb_type, Stream* stream) {
+// All that follows the blocks. *first is what it says of the first id.
+bool take_state(Reader& in, uint8_t rdb_type, Stream* stream, StreamId* first) {
   uint64_t count = 0, length = 0;
-  if (!take_rdb_length(in, &count)) return false;
-  for (; count > 0; --count) {
-    if (!take_block(in, stream)) return false;
-  }
-  StreamId last, first, max_deleted;
+  StreamId last, max_deleted;
   if (!take_rdb_length(in, &length) || length != stream->length()) return false;
   if (!take_length_id(in, &last) || last < stream->top_id()) return false;
   uint64_t added = length;
   if (rdb_type >= kRdbWithAdded) {
-    if (!take_length_id(in, &first) || !take_length_id(in, &max_deleted)) return false;
+    if (!take_length_id(in, first) || !take_length_id(in, &max_deleted)) return false;
     if (!take_rdb_length(in, &added) || added > INT64_MAX) return false;
   }
   stream->set_ids(last, added, max_deleted);
@@ -245,7 +261,13 @@ bool take_stream(Reader& in, uint8_t rdb_type, Stream* stream) {
 bool stream_decode(uint8_t rdb_type, Reader& in, const CollectionLimits& /*limits*/,
                    Collection* out) {
   auto stream = std::make_unique<Stream>();
-  if (!take_stream(in, rdb_type, stream.get())) return false;
+  uint64_t blocks = 0;
+  if (!take_rdb_length(in, &blocks)) return false;
+  for (; blocks > 0; --blocks) {
+    if (!take_block(in, stream.get())) return false;
+  }
+  StreamId first;  // the blocks say it too
+  if (!take_state(in, rdb_type, stream.get(), &first)) return false;
   *out = {Encoding::kStream, stream.release()};
   return true;
 }
@@ -388,11 +410,22 @@ bool stream_creates(EffectType type) {
   return type == EffectType::kStreamAdd || type == EffectType::kStreamGroupCreate;
 }
 
+void stream_load_pages(EffectType type, Reader& operands, const Collection& value) {
+  stream_in(value).load_pages(type, operands);
+}
+
 }  // namespace
+
+bool take_stream_state(std::string_view state, Stream* stream) {
+  Reader in(state);
+  if (!take_state(in, kRdbWithActive, stream, &stream->first_id_) || !in.at_end()) return false;
+  const auto first = stream->blocks_.first();
+  return !first || (first.id() <= stream->first_id_ && stream->first_id_ <= first.value()->last);
+}
 
 const CollectionType kStreamType = {stream_create,  stream_destroy_some, stream_size,
                                     stream_memory,  stream_encode,       stream_decode,
                                     stream_creates, stream_apply,        "\x0f\x13\x15",
-                                    dump,           begin_stream_image};
+                                    dump,           begin_stream_image,  stream_load_pages};
 
 }  // namespace holdfast

@@ -1,0 +1,134 @@
+// See parts_writer.h.
+#include "replica/parts/parts_writer.h"
+
+#include <memory>
+#include <utility>
+
+#include "base/assert.h"
+
+namespace holdfast {
+
+// A string that was set whole has the record that the log made of it, which costs nothing.
+bool PartsWriter::prepare(const Object& object) {
+  std::unique_ptr<ChangeLog>* changes = changes_of(object);
+  if (changes == nullptr) return false;
+  const CollectionLimits& limits = keyspace_.limits();
+  const size_t memory = object.memory();
+  const bool large = object.is_collection() ? memory >= limits.large_bytes
+                                            : object.edited() || *changes != nullptr;
+  if (!large || !engine_.info().parts) {
+    changes->reset();
+    return false;
+  }
+  if (*changes != nullptr && (*changes)->whole() && !(*changes)->worn(memory)) return false;
+  if (*changes == nullptr || (*changes)->whole()) {
+    *changes = std::make_unique<ChangeLog>(limits.part_bytes);
+  }
+  const uint64_t before = (*changes)->parts().bytes();
+  extend_base(object);
+  base_bytes_ += (*changes)->parts().bytes() - before;
+  return !(*changes)->whole();
+}
+
+bool PartsWriter::begin(DbId db, const Object& object) {
+  if (!engine_.info().parts) return false;
+  std::optional<FrozenValue> value = freeze(object, keyspace_.parts(), keyspace_.limits());
+  if (!value) return false;
+  value_.emplace(std::move(*value));
+  if (auto* changes = changes_of(object)) (*changes)->written();
+  keyspace_.parts().adopt(value_->hold.parts(), db, object.type(), object.key());
+  engine_.use_parts();
+  next_ = value_->hold.first();
+  numbers_ = {};
+  return true;
+}
+
+bool PartsWriter::write_some(std::string* head) {
+  if (next_ == nullptr) {
+    encode_head(value_->head, numbers_, head);  // V2
+    return false;
+  }
+  for (size_t seen = 0; next_ != nullptr && seen < kSliceParts && bytes_.size() < kSliceBytes;
+       ++seen, next_ = value_->hold.next(*next_)) {
+    if (next_->ref == 0) {
+      next_->number = keyspace_.parts().new_number();
+      add(*next_);
+    }
+    numbers_.add(next_->number);
+  }
+  write_slice();
+  return true;
+}
+
+void PartsWriter::end(RecordRef ref) {
+  keyspace_.parts().set_head(ref, value_->hold, value_->head.size);
+  value_.reset();
+}
+
+void PartsWriter::add(Part& part) {
+  HF_ASSERT(part.data != nullptr);  // V4
+  encode_part(part.owner->home()->type, part, part.bytes(), &bytes_);
+  slice_.push_back(&part);
+  ends_.push_back(bytes_.size());
+}
+
+void PartsWriter::write_slice() {
+  if (slice_.empty()) return done_({});
+  std::vector<RecordWrite> writes;
+  for (size_t i = 0, at = 0; i < slice_.size(); at = ends_[i++]) {
+    const PartsHome& home = *slice_[i]->owner->home();
+    writes.push_back({{home.db, slot_of(home.key), home.key, slice_[i]->ref},
+                      false,
+                      std::string_view(bytes_).substr(at, ends_[i] - at)});
+  }
+  const auto written = [this](const Status& status, const std::vector<RecordRef>& refs) {
+    for (size_t i = 0; i < slice_.size() && status.ok(); ++i) {
+      keyspace_.parts().set_record(*slice_[i], refs[i]);
+    }
+    for (; moved_ > 0; --moved_) moving_.pop_front();
+    slice_.clear();
+    ends_.clear();
+    bytes_.clear();
+    done_(status);
+  };
+  engine_.write_records(shard_, writes, lifetime_.guard(written));
+}
+
+// A dead part is released soon, unless a reader holds it.
+bool PartsWriter::move(Part& part, std::string_view image) {
+  if (part.died != Part::kAlive || part.moving) return true;
+  if (!keyspace_.parts().warm(part, image)) return false;
+  keyspace_.parts().begin_move(part);
+  moving_.push_back({Hold(*part.owner), &part});
+  return true;
+}
+
+bool PartsWriter::tidy() {
+  if (!moving_.empty()) {
+    while (moved_ < moving_.size() && bytes_.size() < kSliceBytes) add(*moving_[moved_++].part);
+    write_slice();
+    return true;
+  }
+  const bool more = keyspace_.parts().collect(kSliceParts);
+  std::vector<RecordWrite> erases;
+  for (const PartStore::Released& one : keyspace_.parts().take_released(kSliceParts)) {
+    erases.push_back({{one.db, 0, {}, one.ref}, true, {}});
+  }
+  if (erases.empty() && !more) return false;
+  engine_.write_records(shard_, erases, lifetime_.guard([this](const Status& status, const auto&) {
+    done_(status);
+  }));
+  return true;
+}
+
+void PartsWriter::reset() {
+  lifetime_.renew();
+  base_bytes_ = moved_ = 0;
+  value_.reset();
+  moving_.clear();
+  slice_.clear();
+  ends_.clear();
+  std::string().swap(bytes_);
+}
+
+}  // namespace holdfast

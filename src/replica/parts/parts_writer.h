@@ -1,0 +1,83 @@
+// PartsWriter: what a checkpoint does for values in parts (store/parts/part_store.h). It makes the
+// bases of change logs, writes the parts that have no record yet, moves those that are in the way,
+// and gives back the records that nothing needs.
+//
+// Bounds: a step looks at kSliceParts parts or writes kSliceBytes, whichever comes first.
+// Threads: the reactor's only.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/lifetime.h"
+#include "engine/engine.h"
+#include "store/keyspace.h"
+#include "store/parts/in_parts.h"
+
+namespace holdfast {
+
+class PartsWriter {
+ public:
+  // `done` is called after each step, maybe within the call. All references outlive the writer.
+  PartsWriter(Engine& engine, Keyspace& keyspace, ShardId shard, Engine::Done done)
+      : engine_(engine), keyspace_(keyspace), shard_(shard), done_(std::move(done)) {}
+
+  // A step towards a change log that is worth writing. False: the object has one, or needs none.
+  bool prepare(const Object& object);
+
+  // Takes the value as it is now. False: it is to be written whole.
+  bool begin(DbId db, const Object& object);
+  bool has_value() const { return value_.has_value(); }
+  // A step of writing its parts. False: all are written, and its head was appended.
+  bool write_some(std::string* head);
+  // The record of that head.
+  void end(RecordRef ref);
+
+  // The part is to be written elsewhere. `image`: of its record; empty if that is damaged. False:
+  // its bytes are nowhere else.
+  bool move(Part& part, std::string_view image);
+  // A step of moving parts and releasing records. False: there was nothing to do.
+  bool tidy();
+
+  // Bytes of the bases that this checkpoint has made.
+  size_t memory() const { return base_bytes_; }
+  // The checkpoint has ended.
+  void reset();
+
+ private:
+  static constexpr size_t kSliceParts = 4096;
+  static constexpr size_t kSliceBytes = 1 << 20;
+
+  struct Moving {
+    Hold hold;  // keeps the part from being freed
+    Part* part;
+  };
+
+  void add(Part& part);
+  void write_slice();
+
+  Engine& engine_;
+  Keyspace& keyspace_;
+  const ShardId shard_;
+  const Engine::Done done_;
+  size_t base_bytes_ = 0;
+
+  std::optional<FrozenValue> value_;
+  Part* next_ = nullptr;
+  PartNumbers numbers_;  // of the parts before it
+
+  std::deque<Moving> moving_;
+  size_t moved_ = 0;  // so many of them are in the slice
+
+  std::vector<Part*> slice_;
+  std::vector<size_t> ends_;  // of their images in bytes_
+  std::string bytes_;
+  Lifetime lifetime_;
+};
+
+}  // namespace holdfast

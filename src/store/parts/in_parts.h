@@ -1,0 +1,66 @@
+// Which objects are in parts, and what their heads say.
+//
+// Threads: the keyspace's.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "options/collection_limits.h"
+#include "store/object.h"
+#include "store/parts/change_log.h"
+#include "store/parts/part_reader.h"
+#include "store/parts/part_records.h"
+#include "store/parts/part_store.h"
+
+namespace holdfast {
+
+// The pages of a list or stream, if it is large or some have records; else null.
+Parts* pages_of(const Object& object, const CollectionLimits& limits);
+// Throws std::length_error if the whole value cannot be in memory at once.
+void expect_room_for(const Object& object);
+
+// Where the value keeps its log, which may be null. Null if it is not of a kind that can have one.
+std::unique_ptr<ChangeLog>* changes_of(ObjectType type, const Collection& value);
+std::unique_ptr<ChangeLog>* changes_of(const Object& object);
+// Applies the effect as CollectionType::apply does, and adds it to the collection's log.
+void edit_collection(EffectType type, std::string_view operands, const CollectionLimits& limits,
+                     Collection* value);
+// Adds bytes that are about to be written at an offset to the string's log, if it has one.
+void log_range(LargeString& string, uint64_t offset, std::string_view bytes);
+// Appends the next piece of the value to its log. REQUIRES: it has one, which is not whole.
+void extend_base(const Object& object);
+
+// A value in parts as it was at one moment.
+struct FrozenValue {
+  Head head;
+  Hold hold;
+};
+// Nothing: the object is not in parts, or its base is still being made. Takes no time, but for the
+// groups of a stream.
+std::optional<FrozenValue> freeze(const Object& object, const PartStore& store,
+                                  const CollectionLimits& limits);
+// Whether freeze() would give something.
+bool in_parts(const Object& object, const PartStore& store, const CollectionLimits& limits);
+
+// The records of a frozen value for another store: first the head, then the parts.
+class ValueRecords {
+ public:
+  // The parts get the numbers behind *last_number, which is moved on. `arrived` is PartReader's.
+  ValueRecords(const FrozenValue& value, uint64_t* last_number, std::function<void()> arrived);
+
+  bool at_end() const { return head_.empty() && reader_.at_end(); }
+  bool ready() { return !head_.empty() || reader_.ready(); }
+  // Appends the next image. Throws ValueUnreadable. REQUIRES: !at_end().
+  void take(std::string* out);
+  const PartReader& reader() const { return reader_; }
+
+ private:
+  const ObjectType type_;
+  uint64_t number_;
+  std::string head_;  // until it is taken
+  PartReader reader_;
+};
+
+}  // namespace holdfast

@@ -1,0 +1,84 @@
+// Part: a piece of a large value, which has a record of its own on the device.
+//
+// The parts of a list or stream are its *pages*: one listpack each, or one large element. Those of
+// other types hold effects (change_log.h). docs/internals/PARTS.md shows how they work together.
+#pragma once
+
+#include <cstdint>
+#include <stdexcept>
+#include <string_view>
+
+#include "base/types.h"
+#include "store/types/stream/stream_id.h"
+#include "store/value_type.h"
+
+namespace holdfast {
+
+// A value cannot be read from the device: thrown by what needs it, answered as an error.
+struct ValueUnreadable : std::runtime_error {
+  using std::runtime_error::runtime_error;
+};
+
+inline bool has_pages(ObjectType type) {
+  return type == ObjectType::kList || type == ObjectType::kStream;
+}
+
+// What is known of a part while its bytes are on the device only.
+struct PartLabel {
+  uint64_t number = 0;  // by which a head names its record; unique in a shard's store
+  uint32_t size = 0;    // of its bytes
+  uint32_t count = 0;   // elements of a listpack; 0: its bytes are no listpack
+  StreamId id, last;    // of a stream's block, and of its last live entry
+
+  bool operator==(const PartLabel&) const = default;
+};
+
+// A place in a circular list, which the place can leave without knowing the list.
+struct PartLink {
+  PartLink* older = this;
+  PartLink* newer = this;
+
+  PartLink() = default;
+  ~PartLink() { leave(); }
+  PartLink(const PartLink&) = delete;
+  PartLink& operator=(const PartLink&) = delete;
+
+  bool alone() const { return newer == this; }
+  void leave() {
+    older->newer = newer;
+    newer->older = older;
+    older = newer = this;
+  }
+  void go_before(PartLink& place) {
+    leave();
+    older = place.older;
+    newer = &place;
+    older->newer = place.older = this;
+  }
+};
+
+class Parts;
+
+struct Part : PartLink, PartLabel {
+  static constexpr uint64_t kAlive = UINT64_MAX;
+
+  Part* prev = nullptr;  // in its value, where dead parts count too
+  Part* next = nullptr;
+  Parts* owner = nullptr;
+  uint64_t born = 0, died = kAlive;  // versions of the owner
+  RecordRef ref = 0;                 // 0: it has no record yet
+  char* data = nullptr;              // null: it is on the device only
+  uint32_t room = 0;                 // bytes of its memory in front of `data`
+  bool moving = false;               // its record is being written anew
+  bool fetching = false;
+  bool wanted = false;      // it was read, or is about to be
+  bool read_ahead = false;  // the parts that follow it were asked for
+
+  std::string_view bytes() const { return {data, size}; }
+  char* memory() const { return data - room; }  // from malloc()
+};
+
+// From malloc().
+char* copy_bytes(std::string_view bytes);
+
+}  // namespace holdfast

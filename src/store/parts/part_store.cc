@@ -1,0 +1,261 @@
+// See part_store.h.
+#include "store/parts/part_store.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/mutant.h"
+#include "store/key.h"
+#include "store/parts/part_records.h"
+
+namespace holdfast {
+namespace {
+
+const PartsHome& home_of(const Part& part) { return *part.owner->home(); }
+bool is_page(const Part& part) { return has_pages(home_of(part).type); }
+
+RecordKey record_of(const Part& part) {
+  const PartsHome& home = home_of(part);
+  return {home.db, slot_of(home.key), home.key, part.ref, kPartImageHead + part.size};
+}
+
+// Empty if the image is not that of such a part.
+std::string_view bytes_in(std::string_view image, ObjectType type, const PartLabel& label) {
+  ObjectType found_type;
+  PartLabel found;
+  std::string_view bytes;
+  const bool same = decode_part(image, &found_type, &found, &bytes) && found_type == type &&
+                    found == label && is_sound(type, label, bytes);
+  return same ? bytes : std::string_view();
+}
+
+Result<std::string> bytes_read(Result<std::string> image, ObjectType type, const PartLabel& label) {
+  if (!image.ok()) return image;
+  if (bytes_in(image.value(), type, label).empty()) return Status::corrupt("another part's record");
+  return std::move(image.value().erase(0, image.value().size() - label.size));
+}
+
+Part* oldest(const PartLink& list) {
+  return list.alone() ? nullptr : static_cast<Part*>(list.newer);
+}
+
+}  // namespace
+
+PartStore::~PartStore() {
+  for (DbId db = 0; db < kDbCount; ++db) forget(db);
+}
+
+void PartStore::set_memory(uint64_t limit, uint64_t share) {
+  limit_ = limit;
+  most_wanted_ = std::min(share / 8, 16 * kAheadBytes);
+}
+
+// --- records ---
+
+void PartStore::adopt(Parts& parts, DbId db, ObjectType type, std::string_view key) {
+  if (parts.home_ == nullptr) {
+    parts.home_ = std::make_unique<PartsHome>(PartsHome{this, db, type, std::string(key)});
+    adopted_.insert(&parts);
+  }
+  HF_ASSERT(parts.store() == this && parts.home_->db == db);
+}
+
+void PartStore::set_record(Part& part, RecordRef ref) {
+  if (by_ref_.erase(part.ref) == 0) bytes_ += part.size;
+  const bool fresh = by_ref_.emplace(ref, &part).second;
+  HF_ASSERT(fresh);
+  part.ref = ref;
+  part.moving = part.fetching = false;
+  unlist(part);
+  if (part.data != nullptr) {
+    part.go_before(is_page(part) && part.died == Part::kAlive ? written_ : spent_);
+  } else if (is_page(part)) {
+    ++cold_count_;
+  }
+}
+
+void PartStore::begin_move(Part& part) {
+  part.moving = true;
+  unlist(part);
+}
+
+Part* PartStore::find(RecordRef ref) const {
+  const auto found = by_ref_.find(ref);
+  return found == by_ref_.end() ? nullptr : found->second;
+}
+
+void PartStore::set_head(RecordRef ref, const Hold& hold, uint64_t size) {
+  const bool fresh = heads_.emplace(ref, StoredHead{hold, size}).second;
+  HF_ASSERT(fresh);
+}
+
+const PartStore::StoredHead* PartStore::head(RecordRef ref) const {
+  const auto found = heads_.find(ref);
+  return found == heads_.end() ? nullptr : &found->second;
+}
+
+void PartStore::forget(DbId db) {
+  const auto is_its = [db](const Parts& parts) { return parts.home_->db == db; };
+  std::erase_if(heads_, [&](const auto& head) { return is_its(head.second.hold.parts()); });
+  std::erase_if(adopted_, [&](Parts* parts) {
+    if (!is_its(*parts)) return false;
+    for (Part* part = parts->first_; part != nullptr; part = part->next) {
+      if (part->ref != 0) release(*part);
+    }
+    parts->home_->store = nullptr;
+    return true;
+  });
+  std::erase_if(released_, [db](const Released& one) { return one.db == db; });
+}
+
+void PartStore::release(DbId db, RecordRef ref, uint64_t bytes) {
+  released_.push_back({db, ref});
+  dead_bytes_ += bytes;
+}
+
+void PartStore::release(Part& part) {
+  by_ref_.erase(part.ref);
+  bytes_ -= part.size;
+  unlist(part);
+  if (part.data == nullptr && is_page(part)) --cold_count_;
+  release(home_of(part).db, part.ref, part.size);
+}
+
+std::vector<PartStore::Released> PartStore::take_released(size_t most) {
+  const auto end = released_.begin() + static_cast<ptrdiff_t>(std::min(most, released_.size()));
+  std::vector<Released> taken(released_.begin(), end);
+  released_.erase(released_.begin(), end);
+  dead_bytes_ = 0;
+  return taken;
+}
+
+// --- memory ---
+
+bool PartStore::readable(const Part& part) const {
+  if (mutant(Mutant::kCoolUnwrittenPart)) return part.ref != 0;
+  return part.ref != 0 && !part.moving && device_.on_device && device_.on_device(part.ref);
+}
+
+void PartStore::unlist(Part& part) {
+  if (std::exchange(part.wanted, false)) wanted_bytes_ -= part.size;
+  part.leave();
+}
+
+void PartStore::want(Part& part) {
+  unlist(part);
+  part.wanted = true;
+  wanted_bytes_ += part.size;
+  part.go_before(wanted_);
+}
+
+uint64_t PartStore::forget_bytes(Part& part) {
+  unlist(part);
+  std::free(part.memory());
+  part.data = nullptr;
+  part.room = 0;
+  part.read_ahead = false;
+  if (is_page(part)) ++cold_count_;
+  return part.size;
+}
+
+// What a consumer has taken from a queue leaves memory at once, not with the next checkpoint.
+void PartStore::died(Part& part) {
+  if (part.ref == 0) return;
+  dead_bytes_ += part.size;
+  if (part.data != nullptr && readable(part)) forget_bytes(part);
+}
+
+void PartStore::take_bytes(Part& part, std::string_view bytes) {
+  part.data = copy_bytes(bytes);
+  if (!is_page(part)) return part.go_before(spent_);
+  --cold_count_;
+  want(part);
+}
+
+bool PartStore::warm(Part& part, std::string_view image) {
+  if (part.data != nullptr) return true;
+  const std::string_view bytes = bytes_in(image, home_of(part).type, part);
+  if (!bytes.empty()) take_bytes(part, bytes);
+  return !bytes.empty();
+}
+
+void PartStore::load(Part& part) { take_bytes(part, read(part)); }
+
+std::string PartStore::read(const Part& part) const {
+  if (!device_.on_device(part.ref)) throw ValueUnreadable("a snapshot is being installed");  // V4
+  Result<std::string> bytes = bytes_read(device_.read(record_of(part)), home_of(part).type, part);
+  if (bytes.ok()) return std::move(bytes.value());
+  device_.damaged(home_of(part).key, bytes.status());
+  throw ValueUnreadable(bytes.status().message());
+}
+
+void PartStore::fetch(const Part& part, std::function<void(Result<std::string>)> done) const {
+  device_.fetch(record_of(part),
+                [type = home_of(part).type, label = static_cast<const PartLabel&>(part),
+                 done = std::move(done)](Result<std::string> image) {
+                  done(bytes_read(std::move(image), type, label));
+                });
+}
+
+// A page that is gone or moved by the time it is read is not found. An error is not believed before
+// load() has seen it.
+void PartStore::read_ahead(Part& from, bool forward) {
+  if (cold_count_ == 0) return;
+  from.read_ahead = true;
+  const uint64_t window = most_wanted_ == 0 ? kAheadBytes : most_wanted_ / 16;
+  uint64_t bytes = 0;
+  for (Part* part = &from; part != nullptr && bytes <= window + from.size;
+       part = forward ? part->next : part->prev) {
+    bytes += part->size;
+    if (part->died != Part::kAlive || part->fetching) continue;
+    if (part->data != nullptr) {
+      if (readable(*part)) want(*part);
+    } else if (fetches_ < kMostFetches) {
+      ++fetches_;
+      part->fetching = true;
+      device_.fetch(record_of(*part),
+                    lifetime_.guard([this, ref = part->ref](const Result<std::string>& image) {
+                      --fetches_;
+                      Part* page = find(ref);
+                      if (page == nullptr || !std::exchange(page->fetching, false)) return;
+                      if (image.ok() && page->died == Part::kAlive) warm(*page, image.value());
+                    }));
+    }
+  }
+}
+
+uint64_t PartStore::cool(uint64_t bytes, bool unread) {
+  uint64_t freed = 0;
+  for (Part* page; freed < bytes && (page = oldest(written_)) != nullptr;) {
+    if (!unread && !readable(*page)) break;  // nor are those behind it
+    freed += forget_bytes(*page);
+  }
+  while (freed < bytes && wanted_bytes_ > most_wanted_ && readable(*oldest(wanted_))) {
+    freed += forget_bytes(*oldest(wanted_));
+  }
+  return freed;
+}
+
+bool PartStore::has_garbage() const {
+  return !to_sweep_.empty() || (!spent_.alone() && readable(*oldest(spent_)));
+}
+
+bool PartStore::collect(uint64_t limit) {
+  for (; limit > 0 && !spent_.alone() && readable(*oldest(spent_)); --limit) {
+    forget_bytes(*oldest(spent_));
+  }
+  while (!to_sweep_.empty()) {
+    Parts& parts = *to_sweep_.front();
+    if (!parts.sweep(&limit)) return true;
+    for (; to_sweep_.front().use_count() == 1 && parts.first_ != nullptr; --limit) {
+      if (limit == 0) return true;
+      parts.discard(parts.first_);
+    }
+    to_sweep_.pop_front();
+  }
+  return has_garbage();
+}
+
+}  // namespace holdfast

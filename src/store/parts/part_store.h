@@ -1,0 +1,143 @@
+// PartStore: the parts of a keyspace that have records. It reads them back, forgets their bytes
+// when memory is short, and tells the checkpoint which records nothing needs any more.
+//
+// Invariants (docs/internals/PARTS.md):
+//   V1  a head and its parts show the value after exactly one entry, the head's mod_seq.
+//   V2  parts are written before their head, and released only after a head without them.
+//   V3  a start releases the parts that no head names. A part that is missing is damage.
+//   V4  the bytes of a part leave memory only when a finished checkpoint has its record.
+//   V5  every page that an effect needs is in memory before the effect begins.
+//
+// Threads: the keyspace's.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <string_view>
+
+#include "base/lifetime.h"
+#include "base/status.h"
+#include "engine/engine.h"
+#include "store/parts/parts.h"
+
+namespace holdfast {
+
+class PartStore {
+ public:
+  struct Device {
+    std::function<Result<std::string>(const RecordKey&)> read;
+    std::function<void(const RecordKey&, const Engine::RecordRead&)> fetch;
+    std::function<bool(RecordRef)> on_device;
+    std::function<void(std::string_view key, const Status&)> damaged;
+  };
+  // A head's record, with all that is needed to read its value.
+  struct StoredHead {
+    Hold hold;
+    uint64_t size;  // Head::size
+  };
+  struct Released {
+    DbId db;
+    RecordRef ref;
+  };
+
+  PartStore() = default;
+  ~PartStore();
+  PartStore(const PartStore&) = delete;
+  PartStore& operator=(const PartStore&) = delete;
+
+  // Without a device no part may leave memory.
+  void set_device(Device device) { device_ = std::move(device); }
+  // `limit` is memory.limit, and `share` the part of it that falls to this keyspace. 0: none.
+  void set_memory(uint64_t limit, uint64_t share);
+  bool has_room(uint64_t bytes) const { return limit_ == 0 || bytes <= limit_; }
+
+  // --- records ---
+  // The parts will have records from now on. Does nothing if they have some already.
+  void adopt(Parts& parts, DbId db, ObjectType type, std::string_view key);
+  uint64_t new_number() { return ++last_number_; }
+  void saw_number(uint64_t number) { last_number_ = std::max(last_number_, number); }
+  // The part has this record, in place of any that it had. REQUIRES: its owner was adopted.
+  void set_record(Part& part, RecordRef ref);
+  // The part is about to get another record, and keeps its bytes until then.
+  void begin_move(Part& part);
+  // Null: the record is not that of a part.
+  Part* find(RecordRef ref) const;
+  // The parts of the hold keep their records until the head's is dropped.
+  void set_head(RecordRef ref, const Hold& hold, uint64_t size);
+  // Null: the record is not that of a head.
+  const StoredHead* head(RecordRef ref) const;
+  void drop_head(RecordRef ref) { heads_.erase(ref); }
+  // The engine has dropped all records of the database.
+  void forget(DbId db);
+
+  // The record belongs to no part, and is to be given back.
+  void release(DbId db, RecordRef ref, uint64_t bytes);
+  // Up to `most` records that are to be given back.
+  std::vector<Released> take_released(size_t most);
+  // Roughly, the room on the device that parts have stopped using since the last take_released().
+  uint64_t dead_bytes() const { return dead_bytes_; }
+
+  // --- memory ---
+  uint64_t count() const { return by_ref_.size(); }
+  uint64_t bytes() const { return bytes_; }
+  uint64_t cold_count() const { return cold_count_; }  // of pages
+  // Gives the bytes to a part that is on the device only; false if the image is not its own.
+  bool warm(Part& part, std::string_view image);
+  // Calls `done` with the part's bytes, or with an error that Parts::read() has yet to confirm.
+  // REQUIRES: the part is on the device only.
+  void fetch(const Part& part, std::function<void(Result<std::string>)> done) const;
+  // Forgets pages until about `bytes` are freed, and gives what was freed. `unread`: nothing is
+  // read before the next checkpoint has finished, so V4 can wait.
+  uint64_t cool(uint64_t bytes, bool unread = false);
+  // Frees up to `limit` parts that nothing needs; true while there are more.
+  bool collect(uint64_t limit);
+  bool has_garbage() const;
+
+ private:
+  friend class Parts;
+
+  static constexpr uint64_t kAheadBytes = 2 << 20;
+  static constexpr size_t kMostFetches = 256;
+
+  void leave(Parts& parts) { adopted_.erase(&parts); }
+  void sweep_soon(std::shared_ptr<Parts> parts) { to_sweep_.push_back(std::move(parts)); }
+  void died(Part& part);
+  void release(Part& part);
+  void load(Part& part);
+  std::string read(const Part& part) const;
+  void read_ahead(Part& from, bool forward);
+  bool readable(const Part& part) const;
+  void take_bytes(Part& part, std::string_view bytes);
+  void want(Part& part);
+  void unlist(Part& part);
+  uint64_t forget_bytes(Part& part);
+
+  Device device_;
+  uint64_t limit_ = 0;
+  uint64_t most_wanted_ = 0;  // bytes of wanted pages that stay, however short memory is
+  uint64_t last_number_ = 0;
+  std::set<Parts*> adopted_;
+  std::map<RecordRef, Part*> by_ref_;
+  std::map<RecordRef, StoredHead> heads_;
+  std::deque<Released> released_;
+  uint64_t bytes_ = 0;  // of by_ref_
+  uint64_t dead_bytes_ = 0;
+  std::deque<std::shared_ptr<Parts>> to_sweep_;
+
+  // Parts that have both a record and their bytes are in one of these lists, the oldest first.
+  PartLink written_;  // pages, which are the first to go when memory is short
+  PartLink wanted_;   // pages that were read, or are about to be
+  PartLink spent_;    // other parts: their value is in memory in another form
+  uint64_t wanted_bytes_ = 0;
+  uint64_t cold_count_ = 0;
+  size_t fetches_ = 0;
+  Lifetime lifetime_;
+};
+
+}  // namespace holdfast

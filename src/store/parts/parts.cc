@@ -1,0 +1,154 @@
+// See parts.h.
+#include "store/parts/parts.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <cstring>
+#include <new>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/mutant.h"
+#include "store/parts/part_store.h"
+
+namespace holdfast {
+namespace {
+
+char* allocate_part(size_t bytes) {
+  auto* memory = static_cast<char*>(std::malloc(bytes));
+  if (memory == nullptr) throw std::bad_alloc();
+  return memory;
+}
+
+PartStore& store_with(PartStore* store) {
+  if (store == nullptr) throw ValueUnreadable("its database was flushed");
+  return *store;
+}
+
+}  // namespace
+
+char* copy_bytes(std::string_view bytes) {
+  return static_cast<char*>(std::memcpy(allocate_part(bytes.size()), bytes.data(), bytes.size()));
+}
+
+Parts::~Parts() {
+  while (first_ != nullptr) discard(first_);
+  if (store() != nullptr) store()->leave(*this);
+}
+
+Part* Parts::insert(Part* part, Part* before) {
+  part->owner = this;
+  part->born = changed_ = version_;
+  part->next = before;
+  part->prev = before == nullptr ? last_ : before->prev;
+  (part->prev == nullptr ? first_ : part->prev->next) = part;
+  (before == nullptr ? last_ : before->prev) = part;
+  ++count_;
+  bytes_ += part->size;
+  return part;
+}
+
+Part* Parts::replace(Part* part) {
+  HF_ASSERT(part->data != nullptr);  // V5
+  auto* copy = new Part();
+  static_cast<PartLabel&>(*copy) = *part;
+  copy->number = 0;
+  copy->room = part->room;
+  copy->data = allocate_part(size_t{part->room} + part->size) + part->room;
+  std::memcpy(copy->data, part->data, part->size);
+  insert(copy, part);
+  drop(part);
+  return copy;
+}
+
+bool Parts::seen(const Part& part) const {
+  if (mutant(Mutant::kReleaseNamedPart) && part.ref != 0) return false;
+  return std::ranges::any_of(held_, [&](uint64_t at) { return part.born <= at && at < part.died; });
+}
+
+void Parts::drop(Part* part) {
+  --count_;
+  bytes_ -= part->size;
+  part->died = changed_ = version_;
+  if (!seen(*part)) return discard(part);
+  dead_.push_back(part);
+  if (store() != nullptr) store()->died(*part);
+}
+
+void Parts::discard(Part* part) {
+  (part->prev == nullptr ? first_ : part->prev->next) = part->next;
+  (part->next == nullptr ? last_ : part->next->prev) = part->prev;
+  if (part->ref != 0 && store() != nullptr) store()->release(*part);
+  if (part->data != nullptr) std::free(part->memory());
+  delete part;
+}
+
+bool Parts::sweep(uint64_t* budget) {
+  for (; swept_ < dead_.size(); --*budget) {
+    if (*budget == 0) return false;
+    if (seen(*dead_[swept_])) {
+      ++swept_;
+      continue;
+    }
+    discard(std::exchange(dead_[swept_], dead_.back()));
+    dead_.pop_back();
+  }
+  return true;
+}
+
+void Parts::let_go(std::shared_ptr<Parts> parts) {
+  if (PartStore* store = parts->store()) return store->sweep_soon(std::move(parts));
+  uint64_t all = UINT64_MAX;
+  parts->sweep(&all);
+}
+
+void Parts::load_cold(Part& part) const { store_with(store()).load(part); }
+
+std::string Parts::read(const Part& part) const { return store_with(store()).read(part); }
+
+void Parts::read_ahead(Part& from, bool forward) const {
+  if (!from.read_ahead && store() != nullptr) store()->read_ahead(from, forward);
+}
+
+void Parts::expect_room(uint64_t bytes) const {
+  if (store() != nullptr && !store()->has_room(bytes)) throw std::length_error("memory.limit");
+}
+
+Hold::Hold(Parts& parts)
+    : parts_(parts.shared_from_this()),
+      version_(parts.version_++),
+      count_(parts.count_),
+      bytes_(parts.bytes_) {
+  parts.held_.push_back(version_);
+  parts.newest_held_ = version_;
+}
+
+Hold::Hold(const Hold& other)
+    : parts_(other.parts_), version_(other.version_), count_(other.count_), bytes_(other.bytes_) {
+  parts_->held_.push_back(version_);
+}
+
+Hold::~Hold() {
+  std::vector<uint64_t>& held = parts_->held_;
+  held.erase(std::ranges::find(held, version_));
+  parts_->newest_held_ = held.empty() ? 0 : std::ranges::max(held);
+  parts_->swept_ = 0;
+  Parts::let_go(std::move(parts_));
+}
+
+Part* Hold::visible(Part* from) const {
+  while (from != nullptr && (from->born > version_ || from->died <= version_)) from = from->next;
+  return from;
+}
+
+char* PageWalk::read(Part& page) {
+  constexpr int kMostLoaded = 4;
+  if (++loaded_ <= kMostLoaded) {
+    page.owner->load(page);
+    return page.data;
+  }
+  passing_ = page.owner->read(page);
+  return passing_.data();
+}
+
+}  // namespace holdfast

@@ -1,0 +1,118 @@
+// See value_builder.h.
+#include "store/parts/value_builder.h"
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+
+#include "store/collection.h"
+#include "store/parts/in_parts.h"
+#include "store/types/hash_table.h"
+#include "store/types/quicklist.h"
+#include "store/types/set_table.h"
+#include "store/types/stream/stream.h"
+#include "store/types/zset_index.h"
+
+namespace holdfast {
+namespace {
+
+// The members may come in an order that a growing table does not like.
+template <typename Table>
+Table* new_table(uint64_t size, uint64_t seed) {
+  auto* table = new Table(seed);
+  table->reserve(size);
+  return table;
+}
+
+}  // namespace
+
+ValueBuilder::ValueBuilder(ObjectType type, uint64_t size, Parts& parts,
+                           const CollectionLimits& limits, bool at_once)
+    : type_(type), size_(size), parts_(parts), limits_(limits) {
+  switch (type) {
+    case ObjectType::kString:
+      text_ = LargeBlock::copy_of("", size);
+      text_->added(size);  // of new memory, which is zero
+      break;
+    case ObjectType::kList:
+      value_ = {Encoding::kQuicklist, new Quicklist(parts.shared_from_this())};
+      break;
+    case ObjectType::kStream:
+      value_ = {Encoding::kStream, new Stream(parts.shared_from_this())};
+      break;
+    case ObjectType::kHash:
+      value_ = {Encoding::kHashtable, new_table<HashTable>(size, limits.hash_seed)};
+      break;
+    case ObjectType::kSet:
+      value_ = {Encoding::kHashtable, new_table<SetTable>(size, limits.hash_seed)};
+      break;
+    case ObjectType::kZset:
+      value_ = {Encoding::kSkiplist, new_table<ZsetIndex>(size, limits.hash_seed)};
+      if (at_once) static_cast<ZsetIndex*>(value_.data)->order_later();
+  }
+}
+
+ValueBuilder::~ValueBuilder() {
+  if (value_.data != nullptr) destroy_collection(type_, value_);
+}
+
+bool ValueBuilder::add_page(Part& page) {
+  if (type_ == ObjectType::kStream) return static_cast<Stream*>(value_.data)->append_page(page);
+  static_cast<Quicklist*>(value_.data)->append_page(page);
+  return true;
+}
+
+uint64_t ValueBuilder::size_now() const {
+  return text_ != nullptr ? text_size_ : collection_type(type_).size(value_);
+}
+
+bool ValueBuilder::apply(EffectType type, std::string_view operands) {
+  Reader in(operands);
+  if (text_ == nullptr) {
+    if (!edits_collection(type) || edited_type(type) != type_) return false;
+    collection_type(type_).apply(type, in, limits_, &value_);
+    return in.ok() && in.at_end();
+  }
+  const uint64_t offset = in.varint();
+  const std::string_view bytes = in.bytes(in.left());
+  if (type != EffectType::kWriteRange || !in.ok() || offset > size_ ||
+      bytes.size() > size_ - offset) {
+    return false;
+  }
+  if (!bytes.empty()) std::memcpy(text_->data() + offset, bytes.data(), bytes.size());
+  text_size_ = std::max(text_size_, offset + bytes.size());
+  return true;
+}
+
+bool ValueBuilder::add_changes(std::string_view bytes) {
+  for (Reader in(bytes); !in.at_end();) {
+    const auto type = in.fixed<EffectType>();
+    const std::string_view operands = in.sized_bytes();
+    const uint64_t before = size_now();
+    if (!in.ok() || !apply(type, operands)) return false;
+    if (size_now() <= before) stale_bytes_ += operands.size();
+  }
+  return true;
+}
+
+bool ValueBuilder::finish(std::string_view state) {
+  if (type_ == ObjectType::kStream) {
+    return take_stream_state(state, static_cast<Stream*>(value_.data)) && size_now() == size_;
+  }
+  if (type_ == ObjectType::kZset) static_cast<ZsetIndex*>(value_.data)->order_now();
+  return state.empty() && size_ > 0 && size_now() == size_;
+}
+
+Object* ValueBuilder::take(std::string_view key, int64_t expire_at_ms, bool goes_on) {
+  Object* object =
+      text_ != nullptr
+          ? Object::create_string(key, {text_->data(), size_}, expire_at_ms)
+          : Object::create_collection(key, type_, std::exchange(value_, {}), expire_at_ms);
+  std::unique_ptr<ChangeLog>* changes = changes_of(*object);
+  if (changes != nullptr && goes_on) {
+    *changes = std::make_unique<ChangeLog>(limits_.part_bytes, parts_, stale_bytes_);
+  }
+  return object;
+}
+
+}  // namespace holdfast

@@ -1,0 +1,52 @@
+// ValueBuilder: makes a value in memory from its parts, one at a time.
+//
+// Threads: the keyspace's.
+#pragma once
+
+#include <memory>
+#include <string_view>
+
+#include "base/large_block.h"
+#include "options/collection_limits.h"
+#include "store/object.h"
+#include "store/parts/parts.h"
+
+namespace holdfast {
+
+class ValueBuilder {
+ public:
+  // `size`: as the head has it. `parts`: those that will be added. `at_once`: nobody else needs the
+  // thread, so a sorted set is put in order at the end, which is several times faster.
+  ValueBuilder(ObjectType type, uint64_t size, Parts& parts, const CollectionLimits& limits,
+               bool at_once);
+  ~ValueBuilder();
+  ValueBuilder(const ValueBuilder&) = delete;
+  ValueBuilder& operator=(const ValueBuilder&) = delete;
+
+  // Each of these says false if what it is given cannot be a part of such a value.
+  // The next page of a list or stream, which need not be in memory.
+  bool add_page(Part& page);
+  // The next part of any other type.
+  bool add_changes(std::string_view bytes);
+  // `state`: as the head has it.
+  bool finish(std::string_view state);
+
+  // The value, in an object that is in no keyspace. `goes_on`: its changes are to be appended to
+  // the parts. REQUIRES: finish() said true.
+  Object* take(std::string_view key, int64_t expire_at_ms, bool goes_on);
+
+ private:
+  bool apply(EffectType type, std::string_view operands);
+  uint64_t size_now() const;
+
+  const ObjectType type_;
+  const uint64_t size_;
+  Parts& parts_;
+  const CollectionLimits limits_;
+  Collection value_;
+  std::shared_ptr<LargeBlock> text_;  // of a string
+  uint64_t text_size_ = 0;
+  uint64_t stale_bytes_ = 0;
+};
+
+}  // namespace holdfast

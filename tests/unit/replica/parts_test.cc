@@ -1,0 +1,381 @@
+// Values in parts on a disk engine: what a checkpoint writes, what stays in memory, what a start
+// finds, and how a group copies and repairs them.
+#include <doctest/doctest.h>
+
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "engine/disk/disk_store.h"
+#include "store/parts/in_parts.h"
+#include "store/types/list.h"
+#include "store/types/stream/stream_effects.h"
+#include "tests/support/disk_group.h"
+#include "tests/support/sim_store.h"
+
+namespace holdfast::parts_test {
+
+namespace {
+
+constexpr ObjectType kCollections[] = {ObjectType::kList, ObjectType::kStream, ObjectType::kHash,
+                                       ObjectType::kSet, ObjectType::kZset};
+
+// Adds element `n` to the key "large". Its text does not compress.
+void add(RandomReplica& replica, ObjectType type, uint64_t n) {
+  SeededRandom random(n);
+  std::string text, operands;
+  for (int i = 0; i < 12; ++i) put_fixed(text, random.next());
+  EffectType effect = EffectType::kSetAdd;
+  if (type == ObjectType::kList) {
+    effect = EffectType::kListPush;
+    put_fixed(operands, ListSide::kBack);
+  } else if (type == ObjectType::kStream) {
+    effect = EffectType::kStreamAdd;
+    put_stream_id(operands, {n + 1, 0});
+    put_varint(operands, 1);
+    put_bytes(operands, "job");
+  } else if (type == ObjectType::kHash) {
+    effect = EffectType::kHashSet;
+    put_bytes(operands, std::to_string(n));
+  } else if (type == ObjectType::kZset) {
+    effect = EffectType::kZsetAdd;
+    put_fixed(operands, static_cast<double>(n % 7));
+  }
+  put_bytes(operands, text);
+  replica.command(Effect::edit(effect, 0, replica.keyspace.key("large"), operands));
+}
+
+// Takes the oldest elements, up to element `n`, off a queue that had `n - count + 1` first.
+void take(RandomReplica& replica, ObjectType type, uint64_t n, uint64_t count = 1) {
+  std::string operands;
+  if (type == ObjectType::kList) {
+    put_list_pop(operands, ListSide::kFront, count);
+  } else {
+    put_stream_id(operands, {n + 1, 0});
+  }
+  replica.command(
+      Effect::edit(type == ObjectType::kList ? EffectType::kListPop : EffectType::kStreamTrim, 0,
+                   replica.keyspace.key("large"), operands));
+}
+
+struct Store : SimStore {
+  using SimStore::SimStore;
+
+  void fill(ObjectType type, uint64_t from, uint64_t to) {
+    for (uint64_t n = from; n < to; ++n) add(replica, type, n);
+    turn();
+  }
+  PartStore& parts() { return replica.keyspace.parts(); }
+  Object& large() { return *replica.keyspace.find(0, replica.keyspace.key("large")); }
+  void cool() { replica.shard.cold_values().cool(UINT64_MAX, 1'000'000); }
+  const ColdStats& reads() { return replica.shard.cold_values().stats(); }
+  // The images of all records, by their refs.
+  std::map<RecordRef, std::string> records() {
+    std::map<RecordRef, std::string> all;
+    const auto visit = [&all](const RecordKey& key, std::string_view image) {
+      return all.emplace(key.ref, image).second;
+    };
+    REQUIRE(engine.visit_records(0, visit).ok());
+    return all;
+  }
+  // Bytes of the records that a checkpoint makes.
+  size_t checkpoint_bytes() {
+    const auto before = records();
+    checkpoint();
+    size_t bytes = 0;
+    for (const auto& [ref, image] : records()) bytes += before.contains(ref) ? 0 : image.size();
+    return bytes;
+  }
+};
+
+Model found_at_start(SimDisk& disk) { return contents(Store(disk).replica.keyspace); }
+
+uint32_t format_of(SimDisk& disk) {
+  return disk::inspect_disk_store(disk, "store").value().superblock.format;
+}
+
+// Turns a bit in the middle of one record of the key "large" that `is_it` picks.
+void damage(DiskGroup::Node& node, bool (*is_it)(std::string_view image)) {
+  std::vector<std::pair<RecordRef, size_t>> found;
+  const auto visit = [&](const RecordKey& key, std::string_view image) {
+    if (key.key == "large" && is_it(image)) found.emplace_back(key.ref, image.size());
+    return true;
+  };
+  REQUIRE(node.engine->visit_records(0, visit).ok());
+  REQUIRE(!found.empty());
+  REQUIRE(node.disk.open("store/data", {}).value()->sync().ok());
+  node.disk.rot("store/data", disk::offset_of(found[found.size() / 2].first) + 45, 1);
+}
+
+}  // namespace
+
+TEST_CASE("parts: a checkpoint after one change writes little, and a start finds all") {
+  for (const ObjectType type : kCollections) {
+    CAPTURE(type);
+    SimDisk disk(1);
+    Model expected;
+    for (uint64_t life = 0; life < 2; ++life) {
+      Store store(disk);
+      CHECK(contents(store.replica.keyspace) == expected);
+      if (life == 0) {
+        store.fill(type, 0, 1000);
+        CHECK(store.checkpoint_bytes() > 96'000);
+      }
+      store.fill(type, 1000 + life, 1001 + life);
+      CHECK(store.checkpoint_bytes() < 1000);
+      expected = contents(store.replica.keyspace);
+      store.engine.close();
+    }
+    CHECK(found_at_start(disk) == expected);
+  }
+}
+
+TEST_CASE("parts: so does one of a large string, once a part of it was changed" *
+          doctest::test_suite("slow")) {
+  SimDisk disk(1);
+  Model expected;
+  {
+    Store store(disk, 32 << 20);
+    store.replica.keyspace.set_limits({});
+    const KeyRef key = store.replica.keyspace.key("large");
+    store.put("large", LargeBlock::kLeast);
+    store.replica.command(Effect::write_range(0, key, 17, "first"));
+    store.checkpoint();
+    store.cool();
+    REQUIRE(store.large().cold());
+    store.replica.command(Effect::write_range(0, key, LargeBlock::kLeast + 9, "behind its end"));
+    CHECK(store.checkpoint_bytes() < 1000);
+    expected = contents(store.replica.keyspace);
+    store.engine.close();
+  }
+  CHECK(found_at_start(disk) == expected);
+}
+
+TEST_CASE("parts: a log of changes does not grow without end") {
+  SimDisk disk(1);
+  Store store(disk);
+  store.fill(ObjectType::kHash, 0, 200);
+  store.checkpoint();
+  const uint64_t base = store.parts().bytes();
+  for (uint64_t round = 0; round < 40; ++round) {
+    store.fill(ObjectType::kHash, 0, round % 10 == 9 ? 200 : 30);
+    store.checkpoint();
+    CHECK(store.parts().bytes() < 2 * base);
+  }
+}
+
+TEST_CASE("parts: a queue leaves memory, is read ahead, and gives all its records back") {
+  for (const ObjectType type : {ObjectType::kList, ObjectType::kStream}) {
+    CAPTURE(type);
+    SimDisk disk(1);
+    Store store(disk);
+    store.fill(type, 0, 1000);
+    const Model whole = contents(store.replica.keyspace);
+    store.cool();
+    CHECK(store.parts().cold_count() == 0);  // no checkpoint has them
+    store.checkpoint();
+    store.cool();
+    CHECK(store.parts().cold_count() == store.parts().count());
+    CHECK(contents(store.replica.keyspace) == whole);
+    CHECK(store.parts().cold_count() > store.parts().count() - 10);
+
+    store.cool();
+    const uint64_t waited = store.reads().waited;
+    take(store.replica, type, 501, 502);
+    for (uint64_t n = 502; n < 1000; ++n) {
+      store.turn();
+      take(store.replica, type, n);
+    }
+    CHECK(store.reads().waited == waited + 1);
+    store.erase("large");
+    store.checkpoint();
+    CHECK(store.records().empty());
+  }
+}
+
+TEST_CASE("parts: a page stays in memory until its checkpoint has finished") {
+  for (int moment = 0; moment < 12; ++moment) {
+    SimDisk disk(1);
+    Store store(disk, 1 << 20);
+    store.fill(ObjectType::kList, 0, 100);
+    const Model whole = contents(store.replica.keyspace);
+    store.replica.shard.checkpoint().start();
+    int events = 0;
+    store.reactor.run_until([&] { return ++events > moment; }, 1000);
+    store.cool();
+    CHECK(contents(store.replica.keyspace) == whole);
+  }
+}
+
+TEST_CASE("parts: a hold shows the value as it was, and keeps its records") {
+  SimDisk disk(1);
+  Store store(disk);
+  store.fill(ObjectType::kList, 0, 100);
+  store.checkpoint();
+  std::string before, after;
+  encode_record(store.large(), &before);
+  auto image = begin_record(store.large(), &after);
+  take(store.replica, ObjectType::kList, 50, 51);
+  store.erase("large");
+  store.checkpoint();
+  store.checkpoint();
+  store.put("other", 3000);
+  store.checkpoint();
+  while (image->append_some(100, &after)) continue;
+  CHECK(after == before);
+  image.reset();
+  store.checkpoint();
+  CHECK(store.records().size() == 1);
+}
+
+TEST_CASE("parts: only its caller waits for a cold table") {
+  SimDisk disk(1);
+  Store store(disk);
+  store.fill(ObjectType::kZset, 0, 300);
+  const Model whole = contents(store.replica.keyspace);
+  store.checkpoint();
+  store.cool();
+  REQUIRE(store.large().cold());
+  CHECK(store.large().cold_size().length == 300);
+  bool done = false;
+  int turns = 0;
+  store.replica.shard.cold_values().fetch(0, store.replica.keyspace.key("large"), store.large(),
+                                          [&done] { done = true; });
+  REQUIRE(store.reactor.run_until([&] { return ++turns > 0 && done; }, 1000));
+  CHECK(turns > 100);
+  CHECK(store.reads().waited == 0);
+  CHECK(!store.large().cold());
+  CHECK(contents(store.replica.keyspace) == whole);
+  store.fill(ObjectType::kZset, 300, 301);
+  CHECK(store.checkpoint_bytes() < 1000);
+}
+
+TEST_CASE("parts: a start releases those without a head, and misses those that are gone") {
+  SimDisk disk(1);
+  const auto erase_one = [&disk](bool (*is_it)(std::string_view image)) {
+    Store store(disk);
+    store.fill(ObjectType::kList, 0, 100);
+    store.checkpoint();
+    for (const auto& [ref, image] : store.records()) {
+      if (!is_it(image)) continue;
+      store.engine.write_records(0, {{{0, 0, {}, ref}, true, {}}}, [](auto&&...) {});
+      break;
+    }
+    store.checkpoint();
+    store.engine.close();
+  };
+  erase_one(is_head);
+  {
+    Store store(disk);
+    CHECK(contents(store.replica.keyspace).empty());
+    store.checkpoint();
+    CHECK(store.records().empty());
+    store.engine.close();
+  }
+  erase_one(is_part);
+  SimReactor reactor;
+  SeededRandom random(1);
+  DiskEngine engine(reactor, disk, random, "store", {});
+  RandomReplica replica(reactor, engine);
+  CHECK(open_and_recover(replica.shard).status().message() == "a part of key 'large' is missing");
+}
+
+TEST_CASE("parts: the format changes with the first of them, and only where they are allowed") {
+  SimDisk disk(1);
+  const auto live = [&disk](std::optional<bool> allows_parts, uint64_t from, uint64_t to) {
+    Store store(disk, DiskEngineOptions{.wal_bytes = 1 << 20, .allows_parts = allows_parts});
+    store.fill(ObjectType::kList, from, to);
+    store.checkpoint();
+    store.engine.close();
+    return store.parts().count();
+  };
+  CHECK(live({}, 0, 1) == 0);
+  CHECK(format_of(disk) == 2);
+  CHECK(live(false, 1, 100) == 0);  // as an earlier release leaves it
+  CHECK(live({}, 100, 101) == 0);
+  CHECK(format_of(disk) == 2);
+  CHECK(live(true, 101, 102) > 0);
+  CHECK(format_of(disk) == 3);
+  CHECK(live({}, 102, 103) > 0);
+}
+
+TEST_CASE("parts: a new member gets a value part by part while it changes" *
+          doctest::test_suite("slow")) {
+  for (const ObjectType type : kCollections) {
+    CAPTURE(type);
+    DiskGroup group(3);
+    DiskGroup::Node& primary = group.primary();
+    DiskGroup::Node& late = group.backup();
+    group.stop(late);
+    uint64_t added = 0;
+    for (int round = 0; round < 3; ++round) {
+      while (added < 2000 * uint64_t(round + 1)) add(*primary.replica, type, added++);
+      group.step(11'000);
+      group.checkpoint_all();
+    }
+    group.cool(primary);
+    size_t largest = 0;
+    group.change = [&](Message* message) {
+      const auto* chunk = std::get_if<SnapshotChunk>(&message->body);
+      if (chunk != nullptr) largest = std::max(largest, chunk->records.size());
+      return true;
+    };
+    late.cold = true;
+    group.start(late);
+    for (uint64_t n = 0; n < 200; ++n) {
+      if (has_pages(type)) add(*primary.replica, type, added++);
+      if (has_pages(type)) take(*primary.replica, type, n);
+      group.step(5);
+    }
+    group.check_same();
+    CHECK(largest > 0);
+    CHECK(largest < 300'000);  // half of the value
+    CHECK(late.keyspace().parts().count() > 100);
+  }
+}
+
+TEST_CASE("parts: a damaged one comes from the others, with its value or with everything" *
+          doctest::test_suite("slow")) {
+  for (const uint64_t elements : {20, 500}) {
+    for (const auto is_it : {is_part, is_head}) {
+      CAPTURE(elements);
+      DiskGroup group(4);
+      DiskGroup::Node& node = group.backup();
+      group.put("other", "stays");
+      for (uint64_t n = 0; n < elements; ++n) add(*group.primary().replica, ObjectType::kList, n);
+      group.check_same();
+      group.checkpoint_all();
+      damage(node, is_it);
+      group.stop(node);
+      group.start(node);
+      group.check_same();
+      CHECK(node.starts == (elements == 20 ? 2 : 3));
+      group.checkpoint(node);
+      group.stop(node);
+      group.start(node);
+      CHECK(node.core().whole());
+      group.check_same();
+    }
+  }
+}
+
+TEST_CASE("parts: a replica that meets a damaged page starts anew, and then has the queue" *
+          doctest::test_suite("slow")) {
+  DiskGroup group(5);
+  DiskGroup::Node& node = group.backup();
+  for (uint64_t n = 0; n < 500; ++n) add(*group.primary().replica, ObjectType::kList, n);
+  group.check_same();
+  group.checkpoint_all();
+  group.cool(node);
+  damage(node, is_part);
+  for (uint64_t n = 0; n < 400; ++n) {
+    take(*group.primary().replica, ObjectType::kList, n);
+    group.step(5);
+  }
+  group.check_same();
+  CHECK(node.starts > 1);
+}
+
+}  // namespace holdfast::parts_test
