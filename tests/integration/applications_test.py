@@ -17,8 +17,8 @@ import redis
 from apps import driver
 from children import children_of
 from doors import ClusterDoors, doors_of
-from harness import ROOT, ReplyError, Server, Skipped, check, check_equal, main, run, wait_for
-from node_packages import node
+from harness import ROOT, ReplyError, Server, Skipped, check, check_equal, info, main, run, wait_for
+from node_packages import node, node_at
 from replication_test import Group
 
 APPLICATIONS = ROOT / "tests/integration/apps"
@@ -30,10 +30,14 @@ def need(there, package):
         raise Skipped(f"{package} is missing: run scripts/deps.sh")
 
 
+def application_at(port, name, *arguments, interpreter):
+    out = run(interpreter, name, port, *arguments, cwd=APPLICATIONS)
+    check_equal(out.strip().splitlines()[-1], f"{name}: ok")
+
+
 def application(name, interpreter="/usr/bin/python3"):
     with Server() as server:
-        out = run(interpreter, name, server.port, cwd=APPLICATIONS)
-        check_equal(out.strip().splitlines()[-1], f"{name}: ok")
+        application_at(server.port, name, interpreter=interpreter)
         for db in (0, 1):
             check_equal(redis.Redis(port=server.port, db=db).dbsize(), 0, f"keys left in {db}")
 
@@ -69,12 +73,26 @@ def job_queue(name, jobs, interpreter="/usr/bin/python3"):
         through_a_failover(name, interpreter, jobs, kill_after=5 + 20 * (turn % 4))
 
 
+def backlog(run_at, script, **how):
+    """The script adds jobs of four times the memory limit, and only then starts its worker."""
+    limit, job_bytes = 32 << 20, 16 << 10
+    size = 4 * limit // job_bytes, job_bytes
+    with Server(f"memory.limit={limit}") as server, server.client() as client:
+        run_at(server.port, script, "add", *size, **how)
+        wait_for("memory within the limit", lambda: int(info(client)["used_memory"]) <= limit)
+        run_at(server.port, script, "work", *size, **how)
+
+
 def test_bullmq_over_ioredis():
     node("bullmq.mjs", "ioredis")
 
 
 def test_bullmq_over_node_redis():
     node("bullmq.mjs", "redis")
+
+
+def test_bullmq_with_a_backlog_larger_than_memory():
+    backlog(node_at, "bullmq_backlog.mjs")
 
 
 def test_express_sessions():
@@ -110,6 +128,11 @@ def test_celery():
 def test_sidekiq():
     need(shutil.which("sidekiq"), "ruby-sidekiq")
     job_queue("sidekiq_app.rb", jobs=201, interpreter="ruby")
+
+
+def test_sidekiq_with_a_backlog_larger_than_memory():
+    need(shutil.which("sidekiq"), "ruby-sidekiq")
+    backlog(application_at, "sidekiq_backlog.rb", interpreter="ruby")
 
 
 # --- all applications at once, each in a database of its own ---

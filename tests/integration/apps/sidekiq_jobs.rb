@@ -1,5 +1,6 @@
-# Jobs for Sidekiq's workers (see sidekiq_app.rb), on the server at HOLDFAST_URL.
+# Jobs for Sidekiq's workers (see sidekiq_app.rb and sidekiq_backlog.rb), on the server at HOLDFAST_URL.
 require "sidekiq"
+require "zlib"
 
 Sidekiq.configure_server do |config|
   config.redis = { url: ENV["HOLDFAST_URL"] }
@@ -21,6 +22,14 @@ class Add
   def perform(a, b)
     note_run(jid)
     Sidekiq.redis { |redis| redis.hincrby("sums", a.to_s, a + b) }
+  end
+end
+
+class Check
+  include Sidekiq::Worker
+
+  def perform(number, text, crc)
+    Sidekiq.redis { |redis| redis.rpush("checked", "#{number} #{Zlib.crc32(text) == crc}") }
   end
 end
 
