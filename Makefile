@@ -304,7 +304,7 @@ coverage: ## the lines that the tests reach, by folder; ONLY selects integration
 compile-commands: ## compile_commands.json, for clangd and other editors' tools
 	@scripts/compile_commands.py $(CXX) $(filter-out -MMD -MP -Werror,$(CXXFLAGS))
 
-bench: build build/tests/load ## side by side with Redis 8.8 and Valkey 9.1, as ratios; BENCH_ARGS="--section NAME": one part
+bench: build build/tests/load build/tests/queue_load ## side by side with Redis 8.8 and Valkey 9.1, as ratios; BENCH_ARGS="--section NAME": one part
 	@scripts/bench.py $(BENCH_ARGS)
 
 wal-bench: ## the log alone, beside the device and fio

@@ -24,6 +24,8 @@ copies    a copy of all data from Redis, to Redis and from its file, beside a Re
           SETs beside a backup
 wal       logs for applications, beside fio and the log alone
 few       durable SETs of 1 to 16 clients, one at a time, beside Redis with appendfsync always
+queues    a queue that is larger than memory, and other large values, beside Redis and Kvrocks; not
+          by default, because it needs 30 GB of disk
 rollback  processor time of a transaction with transaction.rollback and without; not by default
 against   this build beside another one, --against PROGRAM: processor time a command, and memory;
           not by default
@@ -36,7 +38,7 @@ Usage: scripts/bench.py [--section NAME]... [--runs N] [--requests N] [--keys N]
        [--rival NAME] [--installed-rivals] [--io-threads N] [--network-threads N...]
        [--against PROGRAM] [--restart-keys N] [--restart-tail-mb N] [--restart-runs N]
        [--restart-cached] [--latency-seconds N] [--memory-keys N] [--skip-memory]
-       [--holdfast-set key=value]... [--redis-benchmark] [--dir DIR]
+       [--holdfast-set key=value]... [--redis-benchmark] [--dir DIR] [options of section queues]
 """
 import argparse
 import os
@@ -55,6 +57,7 @@ from benchmark.gateway import gateway
 from benchmark.large import large
 from benchmark.latency import latency
 from benchmark.memory import memory
+from benchmark.queues import add_queue_options, queues
 from benchmark.replicated import replicated
 from benchmark.restart import restart
 from benchmark.scrape import scrape
@@ -66,9 +69,9 @@ from benchmark.tls import tls
 from benchmark.wal import wal
 
 SECTIONS = {s.__name__: s for s in (volatile, durable, suite, threads, gateway, replicated, restart,
-                                    latency, memory, large, scrape, tls, copies, wal, few, rollback,
-                                    against)}
-RUNS = {"large": 3, "few": 9, "rollback": 11, "against": 11}  # of the others: 5
+                                    latency, memory, large, scrape, tls, copies, wal, few, queues,
+                                    rollback, against)}
+RUNS = {"large": 3, "few": 9, "queues": 1, "rollback": 11, "against": 11}  # of the others: 5
 
 
 def default_io_threads() -> int:
@@ -85,7 +88,7 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--against", metavar="PROGRAM", action="append",
                         help="another holdfast: section against; may be repeated")
     parser.add_argument("--runs", type=int,
-                        help="default: 5; large 3, few 9, rollback and against 11 pairs")
+                        help="default: 5; large 3, few 9, queues 1, rollback and against 11 pairs")
     parser.add_argument("--requests", type=int, default=2_000_000,
                         help="of a pipelined case; the others do a share of it")
     parser.add_argument("--keys", type=int, default=1_000_000)
@@ -114,11 +117,12 @@ def parse() -> argparse.Namespace:
                         help="redis-benchmark sends the load, in all sections but replicated")
     parser.add_argument("--dir", help="where the servers keep their data while this runs: on the "
                         "device to be measured (default: the directory of temporary files)")
+    add_queue_options(parser)
     options = parser.parse_args()
     if options.against and not options.section:
         options.section = ["against"]
     elif not options.section:
-        options.section = ["volatile", "durable", "suite"] if options.only else list(SECTIONS)[:-2]
+        options.section = ["volatile", "durable", "suite"] if options.only else list(SECTIONS)[:-3]
         if options.skip_memory and not options.only:
             options.section.remove("memory")
     return options

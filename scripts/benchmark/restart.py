@@ -70,6 +70,13 @@ def restarts(server: Rival, key: bytes, value: bytes, options: argparse.Namespac
     return statistics.median(times)
 
 
+def save(server: Rival) -> None:
+    while (answer := server.cli("SAVE").strip()) != "OK":
+        if "in progress" not in answer:  # a checkpoint that began by itself
+            fail(f"SAVE: {answer} {server.tail()}")
+        time.sleep(0.05)
+
+
 def finish(server: Rival) -> None:
     server.stop()
     shutil.rmtree(server.directory / f"{server.name}-data")
@@ -81,10 +88,7 @@ def of_keys(options: argparse.Namespace, directory: pathlib.Path) -> tuple[float
     key, value = filled(count - 1)
     holdfast = start_holdfast(directory, True, options.holdfast_set)
     fill(holdfast, count)
-    while (answer := holdfast.cli("SAVE").strip()) != "OK":
-        if "in progress" not in answer:  # a checkpoint that began by itself
-            fail(f"SAVE: {answer} {holdfast.tail()}")
-        time.sleep(0.05)
+    save(holdfast)
     ours = restarts(holdfast, key, value, options, kill=False)
     finish(holdfast)
     redis = start_redis(directory, "everysec", more=["--auto-aof-rewrite-percentage", "0"])

@@ -37,11 +37,15 @@ def prefer_newest() -> None:
     os.environ["PATH"] = f"{directory}:{os.environ['PATH']}"
 
 
-def partners() -> list[pathlib.Path]:
+def partners(*arguments: str) -> list[pathlib.Path]:
     """The current redis-server and valkey-server, as the tests install them; none if that fails."""
-    found = subprocess.run([sys.executable, ROOT / "tests/integration/partners.py"],
+    found = subprocess.run([sys.executable, ROOT / "tests/integration/partners.py", *arguments],
                            stdout=subprocess.PIPE, text=True)
     return [pathlib.Path(line) for line in found.stdout.splitlines()]
+
+
+def kvrocks() -> str | None:
+    return next(map(str, partners("kvrocks")), None)
 
 
 def find(name: str) -> Program | None:

@@ -6,7 +6,8 @@
 
 A partner is installed from conda-forge into build/partners when a test first needs it. If
 HOLDFAST_PARTNERS names a directory, it must hold redis-8.8/bin and valkey-9.1/bin already.
-Run as a program, this file prints the paths of their servers.
+Run as a program, this file prints the paths of their servers. With the argument `kvrocks` it prints
+that of Kvrocks instead, which only the benchmark needs.
 """
 import dataclasses
 import fcntl
@@ -23,6 +24,7 @@ from reference import Redis
 class Partner:
     name: str
     version: str
+    package: str  # The server's program has the same name.
 
     def __str__(self):
         return f"{self.name}-{self.version}"
@@ -53,17 +55,19 @@ class Partner:
             shutil.rmtree(prefix, ignore_errors=True)  # An earlier attempt may have broken off.
             run("micromamba", "create", "--yes", "--quiet", "--prefix", prefix,
                 "--override-channels", "--channel", "conda-forge",
-                f"{self.name}-server={self.version}", timeout=600)
+                f"{self.package}={self.version}", timeout=600)
             complete.touch()
         return prefix
 
 
-REDIS = Partner("redis", "8.8")
-VALKEY = Partner("valkey", "9.1")
+REDIS = Partner("redis", "8.8", "redis-server")
+VALKEY = Partner("valkey", "9.1", "valkey-server")
+KVROCKS = Partner("kvrocks", "2.14", "kvrocks")
 PARTNERS = (REDIS, VALKEY)
 
 if __name__ == "__main__":
+    wanted = [KVROCKS] if sys.argv[1:] == ["kvrocks"] else PARTNERS
     try:
-        print(*(partner.program(f"{partner.name}-server") for partner in PARTNERS), sep="\n")
+        print(*(partner.program(partner.package) for partner in wanted), sep="\n")
     except (Failed, Skipped) as reason:
         sys.exit(str(reason))
