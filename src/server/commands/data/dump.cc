@@ -3,10 +3,13 @@
 // What must hold: any payload is safe. Its checksum is verified before it is decoded, and a payload
 // that decodes to nothing changes nothing.
 #include <algorithm>
+#include <memory>
 #include <string>
 
+#include "server/commands/data/streams.h"
 #include "server/commands/data/values.h"
 #include "server/commands/families.h"
+#include "store/collection.h"
 #include "store/rdb/rdb_value.h"
 
 namespace holdfast {
@@ -18,6 +21,7 @@ constexpr int64_t kMaxFrequency = 255;
 struct RestoreOptions {
   bool replace = false;
   bool absolute = false;
+  bool adds_groups = false;
   int64_t idle_s = kNotGiven;
   int64_t frequency = kNotGiven;
 };
@@ -35,6 +39,8 @@ bool parse_restore_options(CommandContext& c, RestoreOptions* options) {
       options->replace = true;
     } else if (c.is(i, "absttl")) {
       options->absolute = true;
+    } else if (c.is(i, "addgroups") && c.argc() == 5 && c.args[2] == "0") {
+      options->adds_groups = true;
     } else if (c.is(i, "idletime") && has_value && options->frequency == kNotGiven) {
       if (!integer_within(c, ++i, 0, INT64_MAX, "ERR Invalid IDLETIME value, must be >= 0",
                           &options->idle_s)) {
@@ -73,9 +79,79 @@ bool decode(CommandContext& c, std::string_view payload, RestoredValue* value) {
   return true;
 }
 
+// --- RESTORE key 0 payload ADDGROUPS ---
+//
+// A large stream is restored in pieces (rdb_large_stream.h). XCLAIM cannot set the times of a
+// consumer, nor make a deleted entry pending, so the groups come as payloads without entries.
+
+void restore_consumer(CommandContext& c, const KeyRef& key, std::string_view group_name,
+                      const StreamGroup& group, const StreamConsumers::value_type& consumer) {
+  const StreamConsumer& state = consumer.second;
+  const bool active = state.active_ms != StreamConsumer::kNever;
+  const auto begin_effect = [&](int64_t seen_ms) -> std::string& {
+    std::string& operands = c.operands();
+    put_bytes(operands, group_name);
+    put_bytes(operands, consumer.first);
+    put_varint(operands, static_cast<uint64_t>(seen_ms));
+    return operands;
+  };
+  // A claim says when its consumer was seen, and whether it was active at that time.
+  const auto claim = [&](int64_t seen_ms, bool active_then, const StreamId* id) {
+    const StreamPending pending = id != nullptr ? *group.pending.find(*id) : StreamPending{};
+    std::string& operands = begin_effect(seen_ms);
+    put_fixed(operands, static_cast<uint8_t>(active_then));
+    put_varint(operands, static_cast<uint64_t>(pending.delivered_ms));
+    if (id != nullptr) {
+      StreamIdWriter(operands).put(*id);
+      put_varint(operands, pending.deliveries);
+    }
+    c.edit(EffectType::kStreamClaim, key, operands);
+  };
+  c.edit(EffectType::kStreamConsumerCreate, key, begin_effect(state.seen_ms));
+  for (auto at = state.pending.first(); at; at.next()) {
+    const StreamId id = at.id();
+    claim(active ? state.active_ms : state.seen_ms, active, &id);
+  }
+  // Followers take each claim of a producer for a message (EffectCommands).
+  if (!active || group_name == kStreamProducers) return;
+  if (state.pending.empty()) claim(state.active_ms, true, nullptr);
+  if (state.seen_ms != state.active_ms) claim(state.seen_ms, false, nullptr);
+}
+
+void restore_group(CommandContext& c, const KeyRef& key, std::string_view name,
+                   const StreamGroup& group) {
+  const Stream& stream = Stream::of(*c.find_write(key));
+  if ((name == kStreamProducers ? stream.producers() : stream.group(name)) == nullptr) {
+    set_group(c, EffectType::kStreamGroupCreate, key, name, group.last_id, group.entries_read);
+  }
+  for (const auto& consumer : group.consumers) restore_consumer(c, key, name, group, consumer);
+  set_group(c, EffectType::kStreamGroupSet, key, name, group.last_id, group.entries_read);
+}
+
+void restore_groups(CommandContext& c) {
+  RestoredValue value;
+  if (!decode(c, c.args[3], &value)) return;
+  Collection decoded;
+  if (value.type != ObjectType::kStream ||
+      !decode_collection(value.bytes, c.keyspace().limits(), &value.type, &decoded)) {
+    return c.fail("ERR Bad data format");
+  }
+  const std::unique_ptr<Stream> given(static_cast<Stream*>(decoded.data));
+  if (given->length() != 0) return c.fail("ERR Bad data format");
+  const Lookup found = find_to_change(c, 1, ObjectType::kStream, IfAbsent::kNoSuchKey);
+  if (found.answered) return;
+  for (const auto& [name, group] : given->groups()) restore_group(c, found.key, name, group);
+  if (const StreamGroup* producers = given->producers()) {
+    restore_group(c, found.key, kStreamProducers, *producers);
+  }
+  c.notify_generic("restore", found.key);
+  c.reply.ok();
+}
+
 void restore_command(CommandContext& c) {
   RestoreOptions options;
   if (!parse_restore_options(c, &options)) return;
+  if (options.adds_groups) return restore_groups(c);
   const KeyRef key = c.key(1);
   const Object* old = c.find_write(key);
   if (old != nullptr && !options.replace) return c.fail("BUSYKEY Target key name already exists.");
