@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <filesystem>
 
 #include "base/io/real_disk.h"
 #include "base/text/parse_number.h"
@@ -25,6 +26,12 @@ constexpr const char* kReplayed = "/restored.rdb";  // in the directory of a scr
 // Of what import returned: more than keys that it left out.
 bool has_failed(const Result<ExitCode>& done) {
   return !done.ok() || done.value() > ExitCode::kUnhealthy;
+}
+
+uint64_t bytes_of(const BackupPart& part) {
+  std::error_code error;
+  const uint64_t copy = std::filesystem::file_size(part.copy(), error);
+  return (error ? 0 : copy) + part.points.back().bytes;
 }
 
 // The running server, group or cluster that a backup is put into.
@@ -249,7 +256,7 @@ Result<ExitCode> Restore::restore(const ServerChoice& into) {
 
 // All that the part's shard had at that moment, as a file.
 Result<ExitCode> Restore::replay(const BackupPart& part, ScratchServer& scratch) const {
-  if (const Status started = scratch.start(); !started.ok()) return started;
+  if (const Status started = scratch.start(bytes_of(part)); !started.ok()) return started;
   ImportCommand import = import_of(part, scratch.choice());
   import.quiet = true;
   const ExitCode done = run_import(import);
@@ -327,7 +334,9 @@ Result<ExitCode> Restore::run() {
   if (const Status chosen = choose(); !chosen.ok()) return chosen;
   if (command_.export_path.empty()) return restore(command_.server);
   ScratchServer scratch;
-  if (const Status started = scratch.start(); !started.ok()) return started;
+  uint64_t bytes = 0;
+  for (const BackupPart& part : parts_) bytes += bytes_of(part);
+  if (const Status started = scratch.start(bytes); !started.ok()) return started;
   const Result<ExitCode> restored = restore(scratch.choice());
   if (has_failed(restored)) return restored;
   const Result<int64_t> expiring = scratch.count_expiring_hashes();

@@ -2,16 +2,25 @@
 #include "cli/backup/scratch_server.h"
 
 #include "base/io/real_disk.h"
+#include "base/process.h"
 #include "cli/shard_finder.h"
 
 namespace holdfast {
 
-Status ScratchServer::start() {
+Status ScratchServer::start(uint64_t file_bytes) {
   if (const Status created = directory_.create(); !created.ok()) return created;
   const Result<std::vector<uint16_t>> port = ports_.reserve(1);
   if (!port.ok()) return port.status();
   Options& options = server_.options();
-  options.engine_type = EngineType::kMem;
+  // Data takes more room in memory than in a file, and an export runs two such servers.
+  const uint64_t memory = process_facts().usable_memory_bytes;
+  if (file_bytes <= memory / 16) {
+    options.engine_type = EngineType::kMem;
+  } else {
+    options.data_dir = directory() + "/data";
+    options.engine_wal_bytes = 256 << 20;
+    options.memory_limit = memory / 3;
+  }
   options.durability = Durability::kNone;
   options.log.level = LogLevel::kError;
   options.resp_port = choice_.port = port.value()[0];

@@ -1,5 +1,5 @@
-// ScratchServer: a server of its own that a subcommand starts, fills, asks and ends: everything in
-// memory, and only for who knows its password.
+// ScratchServer: a server of its own that a subcommand starts, fills, asks and ends. It serves only
+// those who know its password, and keeps its data in memory unless there may be too much.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,8 @@ namespace holdfast {
 
 class ScratchServer {
  public:
-  Status start();
+  // `file_bytes`: the size of the files that will be imported.
+  Status start(uint64_t file_bytes);
   const ServerChoice& choice() const { return choice_; }
   const std::string& directory() const { return directory_.path(); }  // goes with it
   Status save(const std::string& path, RdbDialect dialect = RdbDialect::kRedis74) const;
