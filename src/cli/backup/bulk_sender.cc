@@ -4,6 +4,7 @@
 #include <poll.h>
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "base/net/net.h"
@@ -26,6 +27,32 @@ constexpr int kMostPauses = kPatienceS * 1000 / kPauseMs;
 bool asks_for_patience(std::string_view error) {
   return error.starts_with("TRYAGAIN") || error.starts_with("CLUSTERDOWN") ||
          error.starts_with("LOADING");
+}
+
+// What a server has said to one command, or to a transaction.
+struct RunOutcome {
+  RespValue answer;
+  bool refused = false;  // Nothing has run.
+};
+
+Result<RunOutcome> receive_outcome(RespClient& client, size_t commands) {
+  const bool transaction = commands > 1;
+  std::optional<RespValue> first_error;
+  RespValue last;
+  bool queues = false, all_errors = true;
+  for (size_t i = 0; i < (transaction ? commands + 2 : 1); ++i) {
+    Result<RespValue> answer = client.receive_reply();
+    if (!answer.ok()) return answer.status();
+    last = std::move(answer.value());
+    if (i == 0) queues = transaction && !last.error();
+    all_errors = all_errors && last.error();
+    if (last.error() && !first_error) first_error = last;
+  }
+  if (first_error) return RunOutcome{*first_error, queues ? last.error() : all_errors};
+  if (!transaction) return RunOutcome{last};
+  if (last.elements.size() != commands) return Status::unavailable("a transaction did not run");
+  const auto failed = std::ranges::find_if(last.elements, &RespValue::error);
+  return RunOutcome{failed != last.elements.end() ? *failed : last.elements.back()};
 }
 
 }  // namespace
@@ -104,11 +131,42 @@ BulkSender::Node*& BulkSender::owner_of(std::string_view key) {
   return owners_[owning_slot(static_cast<int>(db_ % kDbCount), slot_of(key))];
 }
 
+BulkSender::Node& BulkSender::node_of(std::string_view key) {
+  Node* owner = nodes_.size() == 1 ? first_ : owner_of(key);
+  return owner == nullptr ? *first_ : *owner;
+}
+
+Result<RespValue> BulkSender::run(uint64_t db, std::string_view key,
+                                  std::span<const std::vector<std::string>> commands) {
+  Status before = select(db);
+  if (before.ok()) before = finish_commands();
+  if (!before.ok()) return before;
+  std::string request;
+  if (commands.size() > 1) append_command(&request, {"MULTI"});
+  for (const std::vector<std::string>& words : commands) {
+    append_command(&request, std::vector<std::string_view>(words.begin(), words.end()));
+  }
+  if (commands.size() > 1) append_command(&request, {"EXEC"});
+  for (int tries = 0;; ++tries) {
+    RespClient& client = node_of(key).client;
+    if (const Status sent = client.send(request); !sent.ok()) return sent;
+    const Result<RunOutcome> outcome = receive_outcome(client, commands.size());
+    if (!outcome.ok()) return outcome.status();
+    const RespValue& answer = outcome.value().answer;
+    if (!outcome.value().refused || keeps_order_ || tries == kMostPauses) return answer;
+    if (answer.text.starts_with("MOVED ")) {
+      if (const Result<Node*> node = redirect(answer.text, key); !node.ok()) return node.status();
+    } else if (!asks_for_patience(answer.text) && !answer.text.starts_with("ASK ")) {
+      return answer;
+    }
+    if (tries > 0) ::poll(nullptr, 0, kPauseMs);
+  }
+}
+
 Status BulkSender::add(uint64_t db, std::span<const std::string_view> words) {
   if (const Status selected = select(db); !selected.ok()) return selected;
   const std::string_view key = words[1];
-  Node* owner = nodes_.size() == 1 ? first_ : owner_of(key);
-  Node& node = owner == nullptr ? *first_ : *owner;
+  Node& node = node_of(key);
   put(node.made, {}, key);
   append_command(&node.made.bytes, words);
   return send_if_full(node);
@@ -152,7 +210,11 @@ Status BulkSender::take_answer(Node& node, std::string_view bytes, std::string_v
   if (!answer.ok()) return answer.status();
   if (answer.value().error() && !keeps_order_) {
     const std::string_view error = answer.value().text;
-    if (error.starts_with("MOVED ")) return move(error, bytes, key);
+    if (error.starts_with("MOVED ")) {
+      const Result<Node*> owner = redirect(error, key);
+      if (owner.ok()) put(owner.value()->made, bytes, key);
+      return owner.status();
+    }
     if (asks_for_patience(error) && pauses_ < kMostPauses) {
       wants_pause_ = true;
       put(node.made, bytes, key);
@@ -164,14 +226,12 @@ Status BulkSender::take_answer(Node& node, std::string_view bytes, std::string_v
 }
 
 // "MOVED SLOT HOST:PORT"
-Status BulkSender::move(std::string_view to, std::string_view bytes, std::string_view key) {
-  const Result<Address> address = Address::parse(to.substr(to.rfind(' ') + 1));
+Result<BulkSender::Node*> BulkSender::redirect(std::string_view moved, std::string_view key) {
+  const Result<Address> address = Address::parse(moved.substr(moved.rfind(' ') + 1));
   if (!address.ok()) return address.status();
   const Result<Node*> node = node_at(address.value().host, address.value().port);
-  if (!node.ok()) return node.status();
-  owner_of(key) = node.value();
-  put(node.value()->made, bytes, key);
-  return {};
+  if (node.ok()) owner_of(key) = node.value();
+  return node;
 }
 
 // A gateway stands for all of them. If the shards cannot be found, it is the nodes that got keys.

@@ -36,6 +36,11 @@ class BulkSender {
   Status add_as_it_is(std::string_view command, std::string_view key);
   // The command's second word is its key.
   Status add(uint64_t db, std::span<const std::string_view> words);
+  // Runs commands on one key behind all others, as a transaction, and waits for them. So they can
+  // be sent again after a refusal, and still run once and in order. Returns the first error, or
+  // else the answer to the last one.
+  Result<RespValue> run(uint64_t db, std::string_view key,
+                        std::span<const std::vector<std::string>> commands);
   // The command is sent to the primary of each shard, once all others are answered.
   void add_everywhere(std::vector<std::string> words) { everywhere_.push_back(std::move(words)); }
   // Until all is answered.
@@ -61,12 +66,13 @@ class BulkSender {
   Status select(uint64_t db);
   Status select_at(Node& node) const;
   Node*& owner_of(std::string_view key);
+  Node& node_of(std::string_view key);
+  Result<Node*> redirect(std::string_view moved, std::string_view key);
   Result<std::vector<Node*>> all_primaries();
   Status finish_commands();
   Status send(Node& node);
   Status take_answers(Node& node, const Batch& batch);
   Status take_answer(Node& node, std::string_view bytes, std::string_view key);
-  Status move(std::string_view to, std::string_view bytes, std::string_view key);
   static void put(Batch& batch, std::string_view bytes, std::string_view key);
   Status send_if_full(Node& node);
 

@@ -5,10 +5,12 @@
 #include <fstream>
 #include <iostream>
 #include <map>
+#include <optional>
 #include <set>
 #include <vector>
 
 #include "base/clock.h"
+#include "base/last_words.h"
 #include "base/text/parse_number.h"
 #include "base/text/quoted.h"
 #include "cli/backup/aof_files.h"
@@ -26,6 +28,17 @@ namespace {
 
 constexpr size_t kReadBytes = 1 << 20;
 constexpr size_t kMostCommandBytes = 512 << 20;  // what servers take by default
+constexpr std::string_view kAlreadyThere = "already on the server (--replace overwrites)";
+
+Status refusal_of(std::string_view key, const RespValue& answer) {
+  return Status::unavailable("the server refused " + quoted(key, kQuotedBytes) + ": " +
+                             answer.text);
+}
+
+std::string incomplete_key(std::string_view key) {
+  return "the key " + quoted(key, kQuotedBytes) +
+         " is incomplete on the server: delete it, or run this command again with --replace";
+}
 
 class Import {
  public:
@@ -39,6 +52,8 @@ class Import {
   void print() const;
   bool took_something() const { return keys_ + libraries_ + commands_ > 0; }
   bool left_something_out() const { return !left_out_.empty(); }
+  // Says which key the server has only a part of; empty if there is none.
+  std::string incomplete() const;
 
  private:
   // Keys that stay behind for one reason.
@@ -55,8 +70,13 @@ class Import {
   Status take_commands(bool last);
   bool is_later(std::string_view note) const;
   Status take(RdbFile::Found found);
-  Status take_key();
+  Status take_key(bool large);
   Status put_key();
+  Status begin_large_key();
+  Status put_piece(bool last);
+  Status give_up_large_key(const std::string& why);
+  Result<RespValue> run_on_key(const std::vector<RdbPiece::Command>& commands);
+  uint64_t target_db() const { return command_.db >= 0 ? 0 : file_.key().db; }
   Status answered(std::string_view key, const RespValue& answer);
   void leave_out(std::string_view why, std::string_view key);
   void tell_progress();
@@ -78,6 +98,8 @@ class Import {
   uint64_t read_ = 0;
   uint64_t left_ = UINT64_MAX;  // that may be read of this file
   RdbKeyCommand key_;
+  std::optional<LastWords> in_pieces_;  // while the server has only a part of the current key
+  uint64_t inexact_ = 0;                // streams whose groups went by XCLAIM
   bool in_order_ = false;
   uint64_t keys_ = 0, libraries_ = 0, expired_ = 0, commands_ = 0;
   std::set<std::string> libraries_there_;  // what the server says of those that it has
@@ -236,7 +258,9 @@ bool Import::is_later(std::string_view note) const {
 }
 
 Status Import::take(RdbFile::Found found) {
-  if (found == RdbFile::Found::kKey) return take_key();
+  using Found = RdbFile::Found;
+  if (found == Found::kKey || found == Found::kLargeKey) return take_key(found == Found::kLargeKey);
+  if (found != Found::kFunctions) return put_piece(found == Found::kLastPiece);
   ++libraries_;
   if (command_.check) return {};
   std::vector<std::string> words = {"FUNCTION", "LOAD"};
@@ -246,17 +270,20 @@ Status Import::take(RdbFile::Found found) {
   return {};
 }
 
-Status Import::take_key() {
+Status Import::take_key(bool large) {
   const RdbFile::Key& key = file_.key();
+  file_.want(RdbPiece::Wanted::kNothing);
   if (command_.db >= 0 && key.db != static_cast<uint64_t>(command_.db)) return {};
   if (command_.passed_over.contains({key.db, key.name})) return {};
   const std::string& payload = file_.value().payload;
-  if (payload.empty()) {
+  if (payload.empty() && !large) {
     leave_out(file_.value().foreign, key.name);
   } else if (!in_order_ && key.expire_at_ms != 0 && key.expire_at_ms <= clock_.wall_ms()) {
     ++expired_;
   } else if (payload.size() > kMostCommandBytes) {
     leave_out("too large to send in one command", key.name);
+  } else if (large && !command_.check) {
+    return begin_large_key();
   } else {
     if (++keys_ % 1024 == 0) tell_progress();
     if (!command_.check) return put_key();
@@ -269,8 +296,73 @@ Status Import::put_key() {
     return Status::corrupt("the value of " + quoted(file_.key().name, kQuotedBytes) +
                            " is not a valid string");
   }
-  return sender_.add(command_.db >= 0 ? 0 : file_.key().db, key_.words);
+  return sender_.add(target_db(), key_.words);
 }
+
+// --- a large key, which goes in pieces ---
+
+// An answer that begins with ERR is about the commands. Any other error ends the import.
+Result<RespValue> Import::run_on_key(const std::vector<RdbPiece::Command>& commands) {
+  const std::string& key = file_.key().name;
+  Result<RespValue> answer = sender_.run(target_db(), key, commands);
+  if (!answer.ok() || !answer.value().error() || answer.value().text.starts_with("ERR ")) {
+    return answer;
+  }
+  return refusal_of(key, answer.value());
+}
+
+Status Import::begin_large_key() {
+  const std::string& key = file_.key().name;
+  // Only a server that knows the option gets as far as the payload.
+  const Result<RespValue> probe = run_on_key({{"RESTORE", key, "0", "", "ADDGROUPS"}});
+  if (!probe.ok()) return probe.status();
+  const Result<RespValue> there = run_on_key({{command_.replace ? "UNLINK" : "EXISTS", key}});
+  if (!there.ok()) return there.status();
+  if (there.value().error()) {
+    leave_out("refused with " + there.value().text, key);
+  } else if (there.value().number != 0 && !command_.replace) {
+    leave_out(kAlreadyThere, key);
+  } else {
+    const bool exact = probe.value().text.starts_with("ERR DUMP payload");
+    file_.want(exact ? RdbPiece::Wanted::kExact : RdbPiece::Wanted::kStandard);
+    in_pieces_.emplace("\n" + incomplete_key(key) + "\n");
+  }
+  return {};
+}
+
+Status Import::put_piece(bool last) {
+  const RdbPiece& piece = file_.piece();
+  if (!in_pieces_) return {};
+  if (piece.damaged) return give_up_large_key("damaged");
+  if (!piece.commands.empty()) {
+    const Result<RespValue> answer = run_on_key(piece.commands);
+    if (!answer.ok()) return answer.status();
+    if (answer.value().error()) return give_up_large_key("refused with " + answer.value().text);
+  }
+  tell_progress();
+  if (!last) return {};
+  in_pieces_.reset();
+  ++keys_;
+  if (piece.inexact) ++inexact_;
+  return {};
+}
+
+Status Import::give_up_large_key(const std::string& why) {
+  const std::string& key = file_.key().name;
+  const Result<RespValue> deleted = run_on_key({{"UNLINK", key}});
+  if (!deleted.ok()) return deleted.status();
+  if (deleted.value().error()) return refusal_of(key, deleted.value());
+  in_pieces_.reset();
+  file_.want(RdbPiece::Wanted::kNothing);
+  leave_out(why, key);
+  return {};
+}
+
+std::string Import::incomplete() const {
+  return in_pieces_ ? incomplete_key(file_.key().name) : std::string();
+}
+
+// --- answers and reports ---
 
 // "ERR Library 'NAME' already exists"
 std::string_view library_of(std::string_view refusal) {
@@ -287,8 +379,7 @@ Status Import::answered(std::string_view key, const RespValue& answer) {
       if (const Status taken = answered(key, part); !taken.ok()) return taken;
     }
     if (!answer.error()) return {};
-    if (!final)
-      return Status::unavailable("the server refused " + quoted(key, kQuotedBytes) + ": " + text);
+    if (!final) return refusal_of(key, answer);
     leave_out("refused with " + text, key);
     return {};
   }
@@ -297,19 +388,19 @@ Status Import::answered(std::string_view key, const RespValue& answer) {
     // Each node of a cluster says so.
     if (libraries_there_.insert(text).second) {
       --libraries_;
-      leave_out("already on the server (--replace overwrites)", library_of(text));
+      leave_out(kAlreadyThere, library_of(text));
     }
     return {};
   }
   if (not_set || text.starts_with("BUSYKEY")) {
-    leave_out("already on the server (--replace overwrites)", key);
+    leave_out(kAlreadyThere, key);
   } else if (text.starts_with("ERR Bad data format")) {
     leave_out(
         "damaged, or in a form that this server does not read (for Valkey, see export "
         "--for-valkey)",
         key);
   } else if (answer.error()) {
-    return Status::unavailable("the server refused " + quoted(key, kQuotedBytes) + ": " + text);
+    return refusal_of(key, answer);
   } else {
     return {};
   }
@@ -343,6 +434,11 @@ void Import::print() const {
     say("{} {} commands of the append-only log", command_.check ? "read" : "replayed", commands_);
   if (cut_off_ > 0) say("left out {} bytes at the end: they are an incomplete command", cut_off_);
   if (expired_ > 0) say("skipped {} keys that had expired", expired_);
+  if (inexact_ > 0) {
+    say("{} large streams lack the idle times of their consumers, and any pending entries that "
+        "were deleted: this server cannot take those in pieces",
+        inexact_);
+  }
   for (const auto& [why, keys] : left_out_) {
     say("{} left out, {}: {}{}", keys.count, why, fmt::join(keys.some, " "),
         keys.count > keys.some.size() ? " ..." : "");
@@ -363,8 +459,9 @@ ExitCode run_import(const ImportCommand& given) {
   if ((has_result && !command.quiet) || import.left_something_out()) import.print();
   if (done.ok()) return import.left_something_out() ? ExitCode::kUnhealthy : ExitCode::kOk;
   const bool of_file = done.code() == Code::kCorrupt || done.code() == Code::kInvalid;
+  const std::string incomplete = import.incomplete();
   return fail(of_file ? ExitCode::kDataError : ExitCode::kUnavailable,
-              command.path + ": " + done.message());
+              command.path + ": " + done.message() + (incomplete.empty() ? "" : "; " + incomplete));
 }
 
 }  // namespace holdfast

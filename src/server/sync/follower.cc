@@ -204,6 +204,17 @@ std::string Follower::as_commands(std::string_view part) {
     }
     const auto db = static_cast<int>(file_.key().db);
     if (std::exchange(db_, db) != db) append_command(&commands, {"SELECT", std::to_string(db)});
+    if (found.value() == RdbFile::Found::kLargeKey) {
+      file_.want(RdbPiece::Wanted::kStandard);
+      append_command(&commands, {"UNLINK", file_.key().name});
+      continue;
+    }
+    if (found.value() != RdbFile::Found::kKey) {
+      for (const RdbPiece::Command& command : file_.piece().commands) {
+        append_command(&commands, RdbPiece::words_of(command));
+      }
+      continue;
+    }
     RdbKeyCommand key;
     const bool made = key.make(file_, true);
     HF_ASSERT(made);

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <ranges>
 #include <utility>
 
 #include "base/log.h"
@@ -328,7 +329,8 @@ void SourceConn::consume(size_t size) {
 
 bool SourceConn::take_some() {
   std::string_view input = raw_;
-  size_t enough = made_.size() + kReadBytes;
+  const size_t made_before = made_.size();
+  size_t enough = made_before + kReadBytes;
   while (phase_ == Phase::kCopies && made_.size() < enough) {
     const Result<RdbFile::Found> found = file_.next(&input);
     if (!found.ok()) {
@@ -340,14 +342,17 @@ bool SourceConn::take_some() {
     } else if (found.value() == RdbFile::Found::kEnd) {
       phase_ = Phase::kCompletes;
     } else if (receives()) {
-      continue;  // The copy is only checked now.
-    } else if (found.value() == RdbFile::Found::kKey) {
-      take_key();
-    } else {
+      file_.want(RdbPiece::Wanted::kNothing);  // The copy is only checked now.
+    } else if (found.value() == RdbFile::Found::kFunctions) {
       append_command(&made_, {"FUNCTION", "LOAD", "REPLACE", file_.value().payload});
+    } else if (found.value() == RdbFile::Found::kKey ||
+               found.value() == RdbFile::Found::kLargeKey) {
+      take_key(found.value() == RdbFile::Found::kLargeKey);
+    } else {
+      take_piece(found.value() == RdbFile::Found::kLastPiece);
     }
   }
-  const bool took = input.size() < raw_.size();
+  const bool took = input.size() < raw_.size() || made_.size() > made_before;
   consume(raw_.size() - input.size());
   // A key is gone over from its start each time: of a large one when there is a quarter more.
   constexpr size_t kLarge = 1 << 20;
@@ -355,28 +360,48 @@ bool SourceConn::take_some() {
   return took;
 }
 
-void SourceConn::take_key() {
-  constexpr uint64_t kNamed = 10;
+void SourceConn::take_key(bool large) {
   const RdbFile::Key& key = file_.key();
   std::string why = file_.value().foreign;
   if (key.db >= uint64_t{kDbCount}) {
     why = "it is in database " + std::to_string(key.db);
   } else if (file_.value().payload.size() >= terms_.max_value_bytes) {
     why = "it is larger than resp.max_bulk_bytes";
-  } else if (why.empty() && !key_.make(file_, true)) {
+  } else if (why.empty() && !large && !key_.make(file_, true)) {
     why = "it is damaged";
   }
-  if (!why.empty()) {
-    if (++stream_->at.left_out > kNamed) return;
-    return log_warning("a key was left out of the copy",
-                       {{"key", quoted(key.name, kQuotedBytes)}, {"reason", why}});
-  }
+  if (!why.empty()) return leave_out(why);
   if (key.db != db_) {
     db_ = key.db;
     append_command(&made_, {"SELECT", std::to_string(db_)});
   }
+  if (large) return append_command(&made_, {"UNLINK", key.name});
   ++stream_->copied;
   append_command(&made_, key_.words);
+}
+
+void SourceConn::take_piece(bool last) {
+  const RdbPiece& piece = file_.piece();
+  if (piece.wanted == RdbPiece::Wanted::kNothing) return;
+  const auto too_long = [this](const std::string& word) {
+    return word.size() > terms_.max_value_bytes;
+  };
+  if (piece.damaged || std::ranges::any_of(piece.commands | std::views::join, too_long)) {
+    append_command(&made_, {"UNLINK", piece.key});
+    return leave_out(piece.damaged ? "it is damaged" : "it is larger than resp.max_bulk_bytes");
+  }
+  for (const RdbPiece::Command& command : piece.commands) {
+    append_command(&made_, RdbPiece::words_of(command));
+  }
+  if (last) ++stream_->copied;
+}
+
+void SourceConn::leave_out(const std::string& why) {
+  constexpr uint64_t kNamed = 10;
+  file_.want(RdbPiece::Wanted::kNothing);
+  if (++stream_->at.left_out > kNamed) return;
+  log_warning("a key was left out of the copy",
+              {{"key", quoted(file_.key().name, kQuotedBytes)}, {"reason", why}});
 }
 
 // Between the file and the mark, Holdfast sends the commands that bring all keys to one moment

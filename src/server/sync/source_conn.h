@@ -8,8 +8,8 @@
 // A copy that would replace data goes to an IncomingCopy first, and becomes commands only when all
 // of it has come and has been checked.
 //
-// Bounds: of a copy, what one key needs is in memory, once as it came and once as a command. The
-// rest waits at the source, which may lose patience (its client-output-buffer-limit).
+// Bounds: of a copy, one small key or one piece of a large one is in memory, as it came and as
+// commands. The rest waits at the source, which may lose patience (its client-output-buffer-limit).
 //
 // Threads: the reactor's.
 #pragma once
@@ -105,7 +105,9 @@ class SourceConn final : public Conn, private ConnHandler {
   void go_on(std::string_view reply);
   void expect_copy(std::string_view length);
   bool take_some();
-  void take_key();
+  void take_key(bool large);
+  void take_piece(bool last);
+  void leave_out(const std::string& why);
   bool take_completion();
   void consume(size_t size);
   void keep(std::string_view bytes);

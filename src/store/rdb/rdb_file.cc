@@ -38,13 +38,14 @@ bool RdbFile::begins(std::string_view bytes) {
 }
 
 Result<RdbFile::Found> RdbFile::next(std::string_view* input) {
+  if (std::exchange(piece_given_, false)) piece_.clear();
   Found found = Found::kNothing;
   while (found == Found::kNothing) {
     RdbWalk in(*input);
-    found = version_ == 0 ? take_header(in) : take_section(in);
+    found = version_ == 0 ? take_header(in) : large_ ? take_piece(in) : take_section(in);
     if (in.missing()) return Found::kNothing;
     if (!in.ok()) return Status::corrupt(in.why());
-    crc_ = crc64(in.since(0), crc_);
+    if (in.at() > 0) crc_ = crc64(in.since(0), crc_);
     input->remove_prefix(in.at());
   }
   return found;
@@ -130,15 +131,44 @@ RdbFile::Found RdbFile::take_section(RdbWalk& in) {
 
 RdbFile::Found RdbFile::take_key(uint8_t type, RdbWalk& in) {
   std::string name = in.string();
+  if (!in.ok()) return Found::kNothing;
+  const RdbWalk before_value = in;
   RdbSavedValue value = take_saved_value(type, of_valkey_, templates_, in);
+  // Of a large value, the part that has arrived is enough to tell.
+  if (in.unpacked() - before_value.unpacked() > whole_bytes_) {
+    large_ = RdbLargeValue::of(type, of_valkey_, producers_);
+  }
+  if (large_) in = before_value;
   if (!in.why().empty()) in.at_key(name);
   if (!in.ok()) return Found::kNothing;
   key_ = {db_, std::move(name), std::exchange(expire_at_ms_, 0)};
+  if (large_) {
+    producers_.clear();
+    value_ = {};
+    piece_ = {};
+    piece_.key = key_.name;
+    piece_.enough_bytes = whole_bytes_ / 2;
+    return Found::kLargeKey;
+  }
   value_ = std::move(value);
   if (!value_.payload.empty()) value_.payload += producers_;
   producers_.clear();
   // Redis passes over them, too.
   return value_.payload.empty() && value_.foreign.empty() ? Found::kNothing : Found::kKey;
+}
+
+RdbFile::Found RdbFile::take_piece(RdbWalk& in) {
+  const bool ends = large_->step(in, piece_);
+  if (!in.why().empty()) in.at_key(key_.name);
+  if (!piece_.goes_on()) piece_.clear();
+  if (!in.ok() || (!ends && !piece_.full())) return Found::kNothing;
+  piece_given_ = true;
+  if (!ends) return Found::kPiece;
+  large_ = nullptr;
+  if (key_.expire_at_ms != 0 && piece_.goes_on()) {
+    piece_.begin({"PEXPIREAT", key_.name, std::to_string(key_.expire_at_ms)});
+  }
+  return Found::kLastPiece;
 }
 
 void RdbFile::take_about(RdbWalk& in) {

@@ -6,14 +6,19 @@
 //              a key and its value (rdb_saved_value.h)
 //   end        the opcode 255 and CRC64 of all before it (0: not computed; none before version 5)
 //
+// A large collection comes in pieces, as commands (rdb_large_value.h). So the input never has to
+// hold more than a small value, or one element of a large one.
+//
 // Any bytes are safe to read.
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 
 #include "base/status.h"
+#include "store/rdb/rdb_large_value.h"
 #include "store/rdb/rdb_saved_value.h"
 
 namespace holdfast {
@@ -27,6 +32,9 @@ class RdbFile {
   enum class Found : uint8_t {
     kNothing,  // it goes on behind the end of the input
     kKey,
+    kLargeKey,  // Its pieces follow. They need a key that is absent, and must run once, in order.
+    kPiece,
+    kLastPiece,  // It sets the key's expiry. It may have no commands.
     kFunctions,  // a library: its code is value().payload
     kEnd,
   };
@@ -35,6 +43,12 @@ class RdbFile {
     std::string name;
     int64_t expire_at_ms = 0;  // 0: never
   };
+
+  static constexpr size_t kWholeBytes = 1 << 20;
+
+  RdbFile() = default;
+  // A collection above `whole_bytes` is large, and its pieces have about half of that.
+  explicit RdbFile(size_t whole_bytes) : whole_bytes_(whole_bytes) {}
 
   // Whether a file that begins so is one.
   static bool begins(std::string_view bytes);
@@ -45,6 +59,9 @@ class RdbFile {
 
   const Key& key() const { return key_; }
   const RdbSavedValue& value() const { return value_; }
+  const RdbPiece& piece() const { return piece_; }
+  // Applies to the rest of the current large key. Each begins with kExact.
+  void want(RdbPiece::Wanted wanted) { piece_.wanted = wanted; }
   // It is the first part of an append-only file: commands follow.
   bool is_base() const { return is_base_; }
   // For put_dump_footer(): what the types of its values mean.
@@ -54,10 +71,12 @@ class RdbFile {
   Found take_header(RdbWalk& in);
   Found take_section(RdbWalk& in);
   Found take_key(uint8_t type, RdbWalk& in);
+  Found take_piece(RdbWalk& in);
   Found take_end(RdbWalk& in);
   void take_about(RdbWalk& in);
   void take_template(RdbWalk& in);
 
+  size_t whole_bytes_ = kWholeBytes;
   uint16_t version_ = 0;  // 0: the header is still to come
   bool of_valkey_ = false;
   bool is_base_ = false;
@@ -68,6 +87,9 @@ class RdbFile {
   std::string producers_;     // of the next key
   Key key_;
   RdbSavedValue value_;
+  std::unique_ptr<RdbLargeValue> large_;  // while its pieces come
+  RdbPiece piece_;
+  bool piece_given_ = false;
 };
 
 }  // namespace holdfast

@@ -5,43 +5,14 @@
 #include <utility>
 
 #include "store/rdb/rdb_codec.h"
+#include "store/rdb/rdb_types.h"
 #include "store/types/listpack.h"
 #include "store/types/stream/stream_tag.h"
 
 namespace holdfast {
 namespace {
 
-enum Type : uint8_t {
-  kString = 0,
-  kList = 1,
-  kSet = 2,
-  kZset = 3,
-  kHash = 4,
-  kZset2 = 5,
-  kModule = 7,
-  kZipmap = 9,
-  kZiplistHash = 13,
-  kQuicklist = 14,
-  kStream = 15,
-  kListpackHash = 16,
-  kListpackZset = 17,
-  kQuicklist2 = 18,
-  kStream2 = 19,
-  kListpackSet = 20,
-  kStream3 = 21,
-  kCandidatesHash = 22,  // Valkey's is another: kValkeyHash
-  kValkeyHash = 22,
-  kCandidatesListpack = 23,
-  kExpiringHash = 24,
-  kExpiringListpack = 25,
-  kStream4 = 26,
-  kStream5 = 27,
-  kArray = 28,
-  kTemplateListpack = 29,
-  kTemplateListpackRef = 30,
-  kTemplateArray = 31,
-  kTemplateArrayRef = 32,
-};
+using namespace rdb_types;
 
 constexpr size_t kSavedIdBytes = 16;
 
@@ -161,8 +132,9 @@ void take_group(uint8_t type, RdbWalk& in, std::string* out) {
   out->append(consumers).append(nobody).append(unowned);
 }
 
-// What producers have sent, as the group that it is here (stream_tag.h); nothing, if nothing was.
-std::string take_producers(RdbWalk& in) {
+}  // namespace
+
+std::string take_saved_producers(RdbWalk& in) {
   const uint64_t duration = in.length(), most = in.length();
   std::map<std::string, StreamTag> sent;  // by entry, as pending ones are written
   std::string consumers;
@@ -202,6 +174,8 @@ std::string take_producers(RdbWalk& in) {
   return out + consumers;
 }
 
+namespace {
+
 RdbSavedValue take_stream(uint8_t type, RdbWalk& in) {
   const size_t start = in.at();
   for (uint64_t blocks = in.length(); blocks > 0 && in.ok(); --blocks) in.strings(2);
@@ -210,7 +184,7 @@ RdbSavedValue take_stream(uint8_t type, RdbWalk& in) {
   const uint64_t count = in.length();
   std::string groups;
   for (uint64_t i = 0; i < count && in.ok(); ++i) take_group(type, in, &groups);
-  const std::string producers = type >= kStream4 ? take_producers(in) : std::string();
+  const std::string producers = type >= kStream4 ? take_saved_producers(in) : std::string();
   put_rdb_length(count + (producers.empty() ? 0 : 1), &value.payload);
   value.payload.append(groups).append(producers);
   return value;

@@ -32,6 +32,10 @@ struct RdbSavedValue {
 RdbSavedValue take_saved_value(uint8_t type, bool of_valkey, const RdbTemplates& templates,
                                RdbWalk& in);
 
+// Takes what ends a stream of type 26 or 27: what producers have sent. Returns it as the group that
+// it is here (stream_tag.h), or nothing if nothing was sent.
+std::string take_saved_producers(RdbWalk& in);
+
 // What modules write: an opcode before each part, and one for the end. Gives the last text in it.
 std::string_view skip_module_parts(RdbWalk& in);
 // "ReJSON-RL", from the number in the file.

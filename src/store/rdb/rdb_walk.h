@@ -26,6 +26,8 @@ class RdbWalk {
   void at_key(std::string_view name);
 
   size_t at() const { return bytes_.size() - in_.left(); }
+  // Like at(), but with the strings that were passed over at their size without compression.
+  uint64_t unpacked() const { return at() + saved_; }
   // Everything from there to here.
   std::string_view since(size_t start) const { return bytes_.substr(start, at() - start); }
 
@@ -36,6 +38,8 @@ class RdbWalk {
   std::string_view bytes(uint64_t size) { return ok() ? in_.bytes(size) : std::string_view(); }
   uint64_t length();
   std::string string();
+  // Passes over a string, and returns it as it is in the file.
+  std::string_view raw_string();
   // Over `count` of them.
   void lengths(uint64_t count);
   void strings(uint64_t count);
@@ -44,6 +48,7 @@ class RdbWalk {
   std::string_view bytes_;
   Reader in_;
   std::string why_;
+  uint64_t saved_ = 0;  // by compression
 };
 
 }  // namespace holdfast

@@ -59,11 +59,21 @@ std::string file(std::string_view header, const std::string& sections) {
 
 // What is found in it, given in parts of at most `part` bytes more than are needed; each key as it
 // is at a server that has restored it, asked with `question` behind its name.
-std::string read(const std::string& bytes, size_t part = SIZE_MAX,
-                 const std::vector<std::string>& question = {}) {
+std::string read_with(RdbFile file, const std::string& bytes, size_t part,
+                      const std::vector<std::string>& question) {
   std::string seen;
   CommandFixture server;
-  RdbFile file;
+  const auto ask = [&] {
+    const std::string& name = file.key().name;
+    std::vector<std::string> command = question;
+    if (question.empty()) command = {"TYPE"};
+    command.insert(command.begin() + 1, name);
+    std::string answer = server.run(command);
+    for (size_t end = 0; (end = answer.find("\r\n")) != std::string::npos;) {
+      answer.replace(end, 2, " ");
+    }
+    seen += std::to_string(file.key().db) + " " + name + " " + answer + "|";
+  };
   size_t taken = 0, given = 0;
   while (true) {
     std::string_view input = std::string_view(bytes).substr(taken, given - taken);
@@ -81,6 +91,9 @@ std::string read(const std::string& bytes, size_t part = SIZE_MAX,
       break;
     } else if (found.value() == RdbFile::Found::kFunctions) {
       seen += "functions " + file.value().payload + "|";
+    } else if (found.value() != RdbFile::Found::kKey) {
+      for (const auto& command : file.piece().commands) CHECK(server.run(command)[0] != '-');
+      if (found.value() == RdbFile::Found::kLastPiece) ask();
     } else if (file.value().payload.empty()) {
       seen += file.key().name + ": " + file.value().foreign + "|";
     } else {
@@ -90,16 +103,17 @@ std::string read(const std::string& bytes, size_t part = SIZE_MAX,
       const std::string restored =
           server.run({"RESTORE", name, std::to_string(file.key().expire_at_ms), payload, "ABSTTL"});
       CHECK(restored == "+OK\r\n");
-      std::vector<std::string> command = question;
-      if (question.empty()) command = {"TYPE"};
-      command.insert(command.begin() + 1, name);
-      std::string answer = server.run(command);
-      for (size_t end = 0; (end = answer.find("\r\n")) != std::string::npos;) {
-        answer.replace(end, 2, " ");
-      }
-      seen += std::to_string(file.key().db) + " " + name + " " + answer + "|";
+      ask();
     }
   }
+  return seen;
+}
+
+// The answers must not depend on whether collections come whole or in pieces.
+std::string read(const std::string& bytes, size_t part = SIZE_MAX,
+                 const std::vector<std::string>& question = {}) {
+  std::string seen = read_with(RdbFile(), bytes, part, question);
+  CHECK(read_with(RdbFile(1), bytes, part, question) == seen);
   return seen;
 }
 

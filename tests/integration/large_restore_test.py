@@ -1,0 +1,145 @@
+"""Large values go in pieces: by `backup` and `restore`, by `import`, and to a server that follows.
+
+The servers refuse any argument above 1 MiB, so a value that came whole would fail."""
+import random
+import signal
+import subprocess
+import sys
+import tempfile
+
+from cluster import PATIENT, Cluster
+from harness import BINARY, Client, Server, check, check_equal, info, main, wait_for
+from import_test import imported, saved
+from reference import Redis
+
+STRICT = "resp.max_bulk_bytes=1mb"
+FAR = 4 * 10**12
+KEYS = ("list", "stream", "hash", "set", "zset")
+
+
+def fill(port, megabytes):
+    """The list has that size, and the other values about 2 MB each."""
+    rng = random.Random(1)
+    with Client(port, timeout=60) as c:
+        for _ in range(megabytes):
+            c("RPUSH", "list", *(rng.randbytes(1000) for _ in range(1000)))
+        for i in range(1, 2000, 100):
+            jobs = {n: rng.randbytes(1000) for n in range(i, i + 100)}
+            c.pipeline([command for n, job in jobs.items() for command in (
+                ("XADD", "stream", n, "job", job), ("HSET", "hash", n, job), ("SADD", "set", job),
+                ("ZADD", "zset", n, job))])
+        c("XGROUP", "CREATE", "stream", "g", 0)
+        c("XREADGROUP", "GROUP", "g", "worker", "COUNT", 50, "STREAMS", "stream", ">")
+        c("XDEL", "stream", 7)  # It stays pending.
+        c.pipeline([("PEXPIREAT", key, FAR) for key in KEYS])
+
+
+def contents(port):
+    with Client(port, timeout=60) as c:
+        fields = c("HGETALL", "hash")
+        return {"list": c("LRANGE", "list", 0, -1), "stream": c("XRANGE", "stream", "-", "+"),
+                "hash": dict(zip(fields[::2], fields[1::2])), "set": set(c("SMEMBERS", "set")),
+                "zset": c("ZRANGE", "zset", 0, -1, "WITHSCORES"),
+                "pending": c("XPENDING", "stream", "g"),
+                "expiry": [c("PEXPIRETIME", key) for key in KEYS]}
+
+
+def differing(port, expected):
+    return [name for name, value in contents(port).items() if value != expected[name]]
+
+
+def peak_megabytes(*words):
+    """Runs the tool, and returns its peak resident memory."""
+    # A child's ru_maxrss starts at its parent's size, so the parent must be small.
+    measure = ("import resource, subprocess, sys; subprocess.run(sys.argv[1:], check=True);"
+               "print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)")
+    done = subprocess.run([sys.executable, "-c", measure, BINARY, *map(str, words)],
+                          capture_output=True, text=True, timeout=120, check=False)
+    check_equal(done.returncode, 0, done.stdout + done.stderr)
+    return int(done.stdout.split()[-1]) // 1024
+
+
+def test_import_backup_and_restore_in_little_memory():
+    with Redis() as redis, Server(STRICT) as first, Server(STRICT) as second, \
+            tempfile.TemporaryDirectory() as backup:
+        most = peak_megabytes("import", saved(redis), "--port", first.port) + 20
+        fill(redis.port, 30)
+        expected = contents(redis.port)
+        for words in (("import", saved(redis), "--port", first.port),
+                      ("backup", backup, "--port", first.port), ("verify", backup),
+                      ("restore", backup, "--port", second.port)):
+            peak = peak_megabytes(*words)
+            check(peak < most, f"{words[0]} took {peak} MB")
+        check_equal(differing(second.port, expected), [])
+
+
+def test_keys_that_exist_and_an_import_that_ends_half_way():
+    with Redis() as redis, Server(STRICT) as server, server.client() as c:
+        fill(redis.port, 4)
+        path, expected = saved(redis), contents(redis.port)
+        c("RPUSH", "list", "mine")
+        code, said = imported(server.port, path)
+        check(code == 1 and "imported 4 keys" in said and "1 left out, already" in said, said)
+        check_equal(c("LRANGE", "list", 0, -1), [b"mine"])
+
+        with Client(redis.port) as theirs:
+            theirs("DEL", *KEYS[1:])
+        whole = path.rename(path.with_name("whole.rdb"))
+        half = saved(redis).read_bytes()[:3 << 20]
+        for interrupted in False, True:
+            c("DEL", "list")
+            with subprocess.Popen([BINARY, "import", "-", "--port", str(server.port)],
+                                  stdin=subprocess.PIPE, stderr=subprocess.PIPE) as tool:
+                tool.stdin.write(half)
+                tool.stdin.flush()
+                wait_for("the first piece", lambda: c("LLEN", "list") > 0)
+                if interrupted:
+                    tool.send_signal(signal.SIGTERM)
+                    tool.wait()
+                said = tool.communicate()[1]
+            check(tool.returncode != 0 and b'the key "list" is incomplete' in said, said)
+            check_equal(c("PTTL", "list"), -1)
+        check_equal(imported(server.port, whole, "--replace")[0], 0)
+        check_equal(differing(server.port, expected), [])
+
+
+def test_into_a_cluster_and_into_redis():
+    with Redis() as redis, Cluster(PATIENT, shards=3, gateways=1) as cluster:
+        fill(redis.port, 2)
+        path, expected = saved(redis), contents(redis.port)
+        cluster.whole()
+        for name, flags in (("s1", ()), ("g1", ("--replace",))):
+            code, said = imported(cluster.ports[name], path, *flags)
+            check(code == 0 and "imported 5 keys" in said, said)
+            check_equal(differing(cluster.ports["g1"], expected), [])
+        code, said = imported(redis.port, path, "--replace")
+        check(code == 0 and "1 large streams lack" in said, said)
+        expected["pending"] = [49, b"1-0", b"50-0", [[b"worker", b"49"]]]
+        check_equal(differing(redis.port, expected), [])
+
+
+def test_a_key_whose_last_piece_is_refused_is_deleted():
+    with Redis("--rename-command", "XSETID", "hidden") as redis, Client(redis.port) as c:
+        fill(redis.port, 0)
+        code, said = imported(redis.port, saved(redis), "--replace")
+        check(code == 1 and "imported 3 keys" in said and "1 left out, refused" in said, said)
+        check_equal(c("EXISTS", "stream"), 0)
+
+
+def test_a_server_that_follows():
+    with Redis("--repl-diskless-sync-delay", 0, "--enable-debug-command", "yes") as redis, \
+            Client(redis.port) as theirs, Server(STRICT) as server, server.client() as c:
+        fill(redis.port, 4)
+        c("REPLICAOF", "127.0.0.1", redis.port)
+        wait_for("the copy", lambda: info(c)["master_link_status"] == "up", 60)
+        check_equal(differing(server.port, contents(redis.port)), [])
+        # A copy that replaces data is checked first, and then loaded from the disk.
+        theirs.pipeline([("DEBUG", "CHANGE-REPL-ID"), ("CLIENT", "KILL", "TYPE", "replica"),
+                         ("LSET", "list", 0, "new")])
+        wait_for("the second copy", lambda: c("LINDEX", "list", 0) == b"new", 60)
+        check_equal(info(theirs)["sync_full"], "2")
+        check_equal(differing(server.port, contents(redis.port)), [])
+
+
+if __name__ == "__main__":
+    main(globals())
