@@ -71,8 +71,10 @@ TEST_CASE("collection pieces: random changes of every kind between them" *
     uint64_t place = 0;
     int pieces = 0;
     do {
-      place = read_piece(0, to.key, *from.object(), place, 1 + random.below(100),
-                         [&](const Effect& effect) { to.take(effect); });
+      place = read_piece(*from.object(), place, 1 + random.below(100),
+                         [&](EffectType piece, std::string_view operands) {
+                           to.take(Effect::edit(piece, 0, to.key, operands));
+                         });
       ++pieces;
       for (uint64_t i = place == 0 ? 0 : random.below(4); i > 0; --i) change();
     } while (place != 0 && from.object() != nullptr && has_pieces(*from.object()));

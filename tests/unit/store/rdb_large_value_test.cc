@@ -116,11 +116,7 @@ const Stream& stream_at(CommandFixture& f, const char* key) {
 }
 
 // Everything but the entries, with all times.
-std::string state_of(CommandFixture& f, const char* key) {
-  std::string state;
-  encode_stream_state(stream_at(f, key), 21, &state);
-  return state;
-}
+std::string state_of(CommandFixture& f, const char* key) { return stream_state(stream_at(f, key)); }
 
 void fill_stream(CommandFixture& f, Random& random, bool deletes) {
   const auto one_of = [&](const char* name) { return name + std::to_string(random.below(3)); };
@@ -150,7 +146,7 @@ TEST_CASE("rdb pieces: streams with groups, deleted pending entries and producer
     fill_stream(f, random, true);
     f.run({"XTRIM", "s", "MAXLEN", kept});
     std::string own;  // Unlike a DUMP, this form has the times when consumers were active.
-    encode_stream(stream_at(f, "s"), 21, true, &own);
+    encode_stream(stream_at(f, "s"), false, &own);
     REQUIRE(load(f, file_of(own)));
     check_same(f, "s", {"XRANGE", "-", "+"});
     CHECK(state_of(f, "k") == state_of(f, "s"));
@@ -171,7 +167,7 @@ TEST_CASE("rdb pieces: groups by the commands that Redis has") {
   CommandFixture f;
   fill_stream(f, random, false);
   std::string own;
-  encode_stream(stream_at(f, "s"), 21, true, &own);
+  encode_stream(stream_at(f, "s"), false, &own);
   REQUIRE(load(f, file_of(own), Wanted::kStandard));
   CHECK(f.run({"XINFO", "GROUPS", "k"}) == f.run({"XINFO", "GROUPS", "s"}));
   for (const auto& [name, group] : stream_at(f, "s").groups()) {
