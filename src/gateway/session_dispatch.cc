@@ -416,11 +416,11 @@ bool GatewaySession::split(const CommandPlan& plan, CommandArgs args) {
   if ((args.size() - plan.key) % plan.step != 0) {
     return refused(last_command, errors::wrong_arity(last_command->full_name));
   }
-  struct Part {
+  struct KeysOfSlot {
     SlotId slot;
     std::vector<size_t> keys;
   };
-  std::vector<Part> parts;
+  std::vector<KeysOfSlot> parts;
   std::vector<uint32_t> order;
   std::map<SlotId, uint32_t> part_of;
   for (size_t i = plan.key; i < args.size(); i += plan.step) {
@@ -431,12 +431,12 @@ bool GatewaySession::split(const CommandPlan& plan, CommandArgs args) {
     order.push_back(at->second);
   }
   if (parts.size() == 1) return to_slot(parts[0].slot, true, plan, args);
-  for (const Part& part : parts) {
+  for (const KeysOfSlot& part : parts) {
     if (!has_room(part.slot)) return false;
   }
   Fanout& fanout = start_fanout(plan);
   fanout.order = std::move(order);
-  for (const Part& part : parts) give_number(add_part(fanout, part.slot, plan), plan);
+  for (const KeysOfSlot& part : parts) give_number(add_part(fanout, part.slot, plan), plan);
   const std::vector<NodeCall*> calls = fanout.parts;
   std::string& bytes = gateway_.scratch();
   for (size_t i = 0; i < parts.size(); ++i) {

@@ -38,6 +38,15 @@ ClusterNode::Knobs ClusterWorld::draw_knobs() {
     knobs.link_queue_bytes = (16ULL << 10) << random_.below(4);
     options.gateway_queue_bytes = (64ULL << 10) << random_.below(3);
   }
+  if (story_.parts) {
+    CollectionLimits& limits = options.collections;
+    limits.large_bytes = limits.part_bytes = 16ULL << random_.below(4);
+    limits.stream_node_max_entries = 1 + random_.below(3);
+    limits.list_max_listpack_size = 1 + up_to(3);
+    limits.hash_max_listpack_entries = limits.set_max_intset_entries = 2;
+    limits.set_max_listpack_entries = limits.zset_max_listpack_entries = 2;
+    if (random_.one_in(2)) options.memory_limit = 64ULL << 20;
+  }
   return knobs;
 }
 
@@ -46,6 +55,7 @@ void ClusterWorld::make_node(const ClusterNode::Knobs& common) {
   const Mode mode = knobs.options.mode;
   if (mode == Mode::kGateway || mode == Mode::kCoordinator) knobs.options.gateway_port = 0;
   if (story_.priorities) knobs.options.cluster_priority = static_cast<uint32_t>(random_.below(3));
+  knobs.keeps_values_whole = story_.parts && random_.one_in(8);
   knobs.drift_ppm = up_to(998) - 499;
   if (std::abs(knobs.drift_ppm) > 400) mark("clocks that drift");
   knobs.boot_ns = up_to(1'000'000'000'000);

@@ -31,8 +31,9 @@ namespace holdfast {
 class ClusterNode {
  public:
   struct Knobs {
-    Options options;          // of the process
-    uint64_t grow_bytes = 0;  // of the data file
+    Options options;                  // of the process
+    uint64_t grow_bytes = 0;          // of the data file
+    bool keeps_values_whole = false;  // as a store of an earlier release does
     bool network_threads = false;
     size_t move_chunk_bytes = MoveSource::kChunkBytes;
     size_t link_queue_bytes = PeerOptions().max_queue_bytes;

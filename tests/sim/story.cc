@@ -32,6 +32,7 @@ Story::Story(uint64_t seed) {
   // A trial chooses the primary itself.
   priorities =
       !trials && shape != Shape::kSingle && shape != Shape::kProcesses && !random.one_in(3);
+  parts = !random.one_in(4);
 }
 
 std::string Story::words() const {
@@ -42,6 +43,8 @@ std::string Story::words() const {
   if (feed) text += " feed";
   if (threads) text += " threads";
   if (small_queues) text += " small-queues";
+  if (rollback) text += " rollback";
+  if (parts) text += " parts";
   if (trials) text += " trials";
   if (database != 0) text += " database";
   if (users) text += " users";

@@ -38,6 +38,7 @@ struct Story {
   bool users = false;          // Users and settings are changed at gateways.
   bool weighs = false;         // The balancer goes by size and load, however small they are.
   bool priorities = false;     // Nodes have different values of cluster.priority.
+  bool parts = false;          // Values of a few elements are kept in parts, by most nodes.
 };
 
 }  // namespace holdfast

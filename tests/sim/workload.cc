@@ -56,7 +56,8 @@ Workload::Workload(Random& random, const Story& story, int database)
       database_(database),
       one_slot_(story.one_slot),
       rollback_(story.rollback),
-      flushes_(story.flushes && database != 0) {
+      flushes_(story.flushes && database != 0),
+      parts_(story.parts) {
   const auto some = [&](uint64_t most) { return random_.below(most + 1); };
   add("register", ObjectKind::kRegister, 2 + some(4), 1);
   add("group", ObjectKind::kRegister, flushes_ ? 0 : some(2), 3);
@@ -436,6 +437,7 @@ Asked Workload::stir() {
     default:
       words = {"LTRIM", key + "l", "-10", "-1"};
   }
+  if (parts_ && random_.one_in(2)) words = stir_queue();
   if (random_.below(100) < large_percent_) {
     // One in ten is written to the data file at once.
     size_t size = random_.below(30'000);

@@ -121,6 +121,7 @@ class Workload {
   Asked ask_transaction(uint32_t client);
   Asked transaction(uint32_t client, const std::vector<history::Step>& steps);
   Asked stir();
+  std::vector<std::string> stir_queue();
   bool fails_next() { return ++may_fail_ % 3 == 0; }
   void make_fail(Asked* asked, const std::string& list);
   Asked failing_script(const std::string& tag);
@@ -134,7 +135,7 @@ class Workload {
 
   Random& random_;
   const int database_;
-  const bool one_slot_, rollback_, flushes_;
+  const bool one_slot_, rollback_, flushes_, parts_;
   uint64_t may_fail_ = 0, undone_ = 0;
   history::History history_;
   history::TransactionHistory transactions_;

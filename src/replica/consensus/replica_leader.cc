@@ -169,10 +169,10 @@ void ReplicaCore::take(const LogRead& read) {
   if (found == peers_.end()) return;
   auto& [id, peer] = *found;
   peer.read = 0;
-  using Parts = Result<std::vector<LogSlice>>;
+  using Slices = Result<std::vector<LogSlice>>;
   const uint64_t most = std::max(options_.prepare_bytes, options_.window_bytes);
-  const Parts parts =
-      read.status.ok() ? tail_.read_back(peer.sent, read.entries, most) : Parts(read.status);
+  const Slices parts =
+      read.status.ok() ? tail_.read_back(peer.sent, read.entries, most) : Slices(read.status);
   if (parts.ok()) {
     for (const LogSlice& part : parts.value()) send_entries(id, peer, part);
     replicate(id, peer);

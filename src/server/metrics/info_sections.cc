@@ -208,7 +208,7 @@ void stats_section(const ServerStats& stats, const InfoStats& more, MetricSheet&
 
 void usage_sections(const std::function<ProcessUsage()>& usage, const CallStats& calls,
                     MetricSheet& t) {
-  using Part = MetricSheet::Part;
+  using Shown = MetricSheet::Part;
   if (t.section("CPU")) {
     constexpr std::string_view kNoChildren = "Always 0; there are no child processes.";
     const ProcessUsage used = usage ? usage() : ProcessUsage{};
@@ -221,8 +221,8 @@ void usage_sections(const std::function<ProcessUsage()>& usage, const CallStats&
     t.counter("used_cpu_user_children", "redis_cpu_user_children_seconds_total", "0.000000",
               kNoChildren);
   }
-  t.section("Modules", Part::kDefaultButNotAll);
-  if (t.section("Commandstats", Part::kAll)) command_rows(calls, command_row, t);
+  t.section("Modules", Shown::kDefaultButNotAll);
+  if (t.section("Commandstats", Shown::kAll)) command_rows(calls, command_row, t);
   if (t.section("Errorstats")) {
     for (const auto& [code, count] : t.each(calls.errors())) {
       t.begin_row("errorstat_", code, {{"err", code}});
@@ -230,7 +230,7 @@ void usage_sections(const std::function<ProcessUsage()>& usage, const CallStats&
       t.end_row();
     }
   }
-  if (t.section("Latencystats", Part::kAll)) command_rows(calls, latency_row, t);
+  if (t.section("Latencystats", Shown::kAll)) command_rows(calls, latency_row, t);
 }
 
 void database_row(std::string_view number, uint64_t keys, uint64_t expires, int64_t average_ttl_ms,

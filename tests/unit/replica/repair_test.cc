@@ -42,7 +42,7 @@ void fill_cold(World& w) {
 
 TEST_CASE(
     "repair: who waits for a value on a damaged record of the primary gets it from a backup") {
-  World w(1);
+  World w(1, false);
   fill_cold(w);
   World::Node& node = w.primary();
   REQUIRE(w.find(node, "key:7")->cold());
@@ -65,7 +65,7 @@ TEST_CASE(
 }
 
 TEST_CASE("repair: a value that is read on the spot is an error, and there the next time") {
-  World w(2);
+  World w(2, false);
   fill_cold(w);
   World::Node& node = w.primary();
   w.damage_record(node, "list:3", 100);
@@ -76,7 +76,7 @@ TEST_CASE("repair: a value that is read on the spot is an error, and there the n
 }
 
 TEST_CASE("repair: a backup applies nothing until it has the value that an entry needs") {
-  World w(3);
+  World w(3, false);
   fill_cold(w);
   World::Node& node = w.backup();
   w.damage_record(node, "list:2", 100);
@@ -99,7 +99,7 @@ TEST_CASE("repair: a backup applies nothing until it has the value that an entry
 }
 
 TEST_CASE("repair: a record that a scrub finds damaged is repaired, its value being nowhere here") {
-  World w(4);
+  World w(4, false);
   fill_cold(w);
   for (auto& [id, node] : w.nodes) w.damage_record(*node, "key:" + std::to_string(id), 100);
   for (auto& [id, node] : w.nodes) REQUIRE(node->engine->start_scrub(100 << 20).ok());
@@ -118,7 +118,7 @@ TEST_CASE("repair: a record that a scrub finds damaged is repaired, its value be
 TEST_CASE("repair: what is not what is expected there is refused (I28)" *
           doctest::test_suite("slow")) {
   const auto refused = [](const std::function<void(RecordIs&)>& forge) {
-    World w(5);
+    World w(5, false);
     fill_cold(w);
     World::Node& node = w.primary();
     w.damage_record(node, "key:7", 100);
@@ -171,7 +171,7 @@ TEST_CASE("repair: what is not what is expected there is refused (I28)" *
 }
 
 TEST_CASE("repair: records that a start finds damaged; nobody leads before it has them") {
-  World w(6);
+  World w(6, false);
   fill_cold(w);
   World::Node& node = w.backup();
   w.stop(node);
@@ -208,7 +208,7 @@ TEST_CASE("repair: records that a start finds damaged; nobody leads before it ha
 }
 
 TEST_CASE("repair: a record whose key is damaged too: everything comes anew") {
-  World w(7);
+  World w(7, false);
   fill_cold(w);
   World::Node& node = w.backup();
   const StoreId store = node.core().self().store;
