@@ -50,7 +50,7 @@ void Eviction::step(EvictionPolicy policy) {
           is_feed(keyspace.catalog().feeds(), db_, object->key()))
         return;
       if (by_use(policy) && object->used()) {
-        object->clear_used();
+        object->set_used(false);
       } else {
         victims_.push_back(object);
       }

@@ -162,7 +162,7 @@ Status RecordLoader::load_one(const Record& record, const KeyRef& key, std::stri
 }
 
 void RecordLoader::loaded(DbId db, RecordRef ref, Object& object) {
-  object.clear_used();  // nobody has asked for it
+  object.set_used(false);  // nobody has asked for it
   if (ref != 0 && object.mod_seq() <= covered_) {
     object.set_ref(ref);
   } else if (ref != 0) {

@@ -68,12 +68,14 @@ void Repairs::want_missing(DbId db, std::string_view key, RecordRef ref) {
   const auto at = add(db, key, ref);
   if (!at->second.missing) ++missing_;
   at->second.missing = true;
+  host_.keyspace.parts().withhold_released(true);
 }
 
 void Repairs::forget() {
   for (auto& [name, wanted] : wanted_) run_done(wanted);
   wanted_.clear();
   missing_ = 0;
+  host_.keyspace.parts().withhold_released(false);
   held_up_ = rewrite_ = false;
 }
 
@@ -160,7 +162,8 @@ void Repairs::answer(const Message& message, const GetRecord& get) {
   if (object != nullptr && is_too_large(*object) &&
       host_.links.share_parts(message.from, host_.engine.info().parts)) {
     is.state = RecordIs::kInParts;
-  } else if (object != nullptr && object->mod_seq() <= at.seq) {  // P4
+  } else if (object != nullptr && object->mod_seq() <= at.seq &&  // P4
+             (!is_too_large(*object) || host_.keyspace.parts().has_room(object->memory()))) {
     if (object->cold() && !in_parts(*object, host_.keyspace.parts(), host_.keyspace.limits())) {
       answer_from_device(message, get, *object);
       return;
@@ -221,7 +224,7 @@ void Repairs::take(const Message& message, const RecordIs& is) {
   const auto at = wanted_.find({is.db, is.key});
   if (at == wanted_.end() || at->second.answer != nullptr) return;
   Wanted& wanted = at->second;
-  if (is.state == RecordIs::kInParts && !host_.serves()) return host_.give_up_copy();
+  if (is.state == RecordIs::kInParts) host_.give_up_copy();
   if (is.state == RecordIs::kUnknown || is.state == RecordIs::kInParts) {
     if (!wanted.slow) wanted.ask_ns = host_.reactor.clock().mono_ns() + kTickMs * kMs;
     return;
@@ -336,7 +339,7 @@ void Repairs::repaired(Map::iterator at) {
 
 void Repairs::drop(Map::iterator at) {
   const bool held = holds_up();
-  if (at->second.missing) --missing_;
+  if (at->second.missing) host_.keyspace.parts().withhold_released(--missing_ > 0);
   run_done(at->second);
   wanted_.erase(at);
   held_up_ = false;

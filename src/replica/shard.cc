@@ -108,7 +108,10 @@ void Shard::emit(const Effect& effect) {
   if (needs_value(effect.type) && keyspace_.cold().may_exist()) {
     keyspace_.find_value(effect.db, effect.key);
   }
-  if (keyspace_.parts().cold_count() > 0) load_pages(effect, keyspace_);
+  if (keyspace_.parts().cold_count() > 0) {
+    const PartStore::LoadLimit limit(keyspace_.parts());  // a replica will have no choice
+    load_pages(effect, keyspace_);
+  }
   const size_t first = first_listener();
   for (size_t i = first; i < listeners_end_; ++i) {
     if (listeners_[i] != nullptr) listeners_[i]->prepare(*this, effect);
@@ -211,7 +214,7 @@ void Shard::submit() {
   trace.logged_ns = reactor_.clock().mono_ns();
   traces_.logged(trace);
   uncommitted_bytes_ += bytes;
-  kept_log_.written_ += bytes;
+  brakes_.wrote(bytes);
   snapshots_->catch_ups().wrote(bytes);
   LogSlice slice{replica_->core().last(), group.bytes, last_};
   replica_->propose(std::move(group), std::move(slice));
@@ -447,6 +450,7 @@ void Shard::on_part_damaged() {
 
 // The store is marked as an unfinished snapshot leaves it, so the next start asks for a whole one.
 void Shard::give_up_copy() {
+  if (serves_) return on_part_damaged();  // it comes back as a replica
   if (std::exchange(deposed_, true)) return;
   log_error(
       "a damaged value is too large to be repaired by itself: the group has to send everything",

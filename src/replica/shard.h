@@ -36,6 +36,7 @@
 #include "base/reactor/reactor.h"
 #include "base/status.h"
 #include "engine/engine.h"
+#include "replica/brakes.h"
 #include "replica/change_listener.h"
 #include "replica/checkpoint.h"
 #include "replica/cold_values.h"
@@ -216,11 +217,12 @@ class Shard final : private ReplicaOwner {
   // or a copy has to catch up.
   bool wants_pause() const {
     return slowed_ || uncommitted_bytes_ > kMaxUncommittedBytes || engine_.wants_pause() ||
-           kept_log_.slows_writers();
+           brakes_.hold();
   }
   // Of what this replica wrote as primary. Who ends a command adds its trace.
   WriteTraces& traces() { return traces_; }
   KeptLog& kept_log() { return kept_log_; }
+  Brakes& brakes() { return brakes_; }
   // Entries since the last finished checkpoint.
   uint64_t changes_since_checkpoint() const { return last_.seq - checkpoint_.finished_seq(); }
 
@@ -330,7 +332,8 @@ class Shard final : private ReplicaOwner {
   bool emitted_ = false;
   bool undoable_ = false;
   bool moves_slots_ = false;  // the command is begin_move()'s
-  KeptLog kept_log_{*this, reactor_.clock(), options_.is_device, options_.checkpoint_log_bytes};
+  KeptLog kept_log_{*this, options_.is_device};
+  Brakes brakes_{reactor_.clock(), engine_, options_.checkpoint_log_bytes};
   Seq pending_first_ = 0;
   std::deque<std::pair<Seq, uint64_t>> submitted_;  // groups: last entry, bytes
   uint64_t uncommitted_bytes_ = 0;

@@ -394,7 +394,7 @@ void Shard::start_snapshots(Random& random) {
   host.catch_up = {options_.checkpoint_log_bytes, [this](bool pause) { slowed_ = pause; }};
   host.base = [this] { return snapshot_base(); };
   host.state = [this](const LogSummary& base) { return checkpoint_state(base); };
-  host.brake = [this] { return kept_log_.brake(keyspace_.parts().bytes()); };
+  host.brake = [this] { return brakes_.begin(keyspace_.parts().bytes()); };
   host.applied = [this] { return last_.seq; };
   host.memory_is_short = [this] { return options_.memory_is_short && options_.memory_is_short(0); };
   host.forget_state = [this] { forget_state(); };

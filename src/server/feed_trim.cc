@@ -44,8 +44,14 @@ void trim_feeds(Shard& shard, uint64_t memory_limit, int64_t now_ms) {
     if (!stream->excess(std::max(most, now), &last)) continue;
     std::string operands;
     put_stream_id(operands, last);
+    const Effect trim = Effect::edit(EffectType::kStreamTrim, feed.db, key, operands);
+    try {
+      load_pages(trim, keyspace);
+    } catch (const ValueUnreadable&) {
+      continue;  // ColdValues has reported it
+    }
     shard.begin_command(now_ms);
-    shard.emit(Effect::edit(EffectType::kStreamTrim, feed.db, key, operands));
+    shard.emit(trim);
     shard.end_own_command("feed-trim");
   }
 }

@@ -185,8 +185,8 @@ void FeedWriter::write_messages(Shard& shard) noexcept {
   for (const Message& message : messages_) {
     try {
       if (tell(shard, message)) continue;
-    } catch (const ValueUnreadable& unreadable) {
-      log_error("a page of a feed's stream cannot be read", {{"reason", unreadable.what()}});
+    } catch (const std::exception& error) {
+      log_error("a page of a feed's stream cannot be read", {{"reason", error.what()}});
     }
     log_error("a feed has ended: its stream takes no more messages",
               {{"feed", quoted(message.feed->name, kMostName)}});

@@ -122,7 +122,7 @@ uint64_t ColdObjects::cool_some(const std::function<bool(const Object&)>& may_go
       return;
     }
     if (object->used()) {
-      object->clear_used();
+      object->set_used(false);
     } else if (may_go(*object)) {
       candidates_.push_back(object);
     }

@@ -69,7 +69,8 @@ size_t Keyspace::filter_place(DbId db, const KeyRef& key) {
 
 Seq Keyspace::erased_at(DbId db, const KeyRef& key) const {
   const Seq erased = erased_ == nullptr ? 0 : erased_[filter_place(db, key)];
-  return std::max({erased, databases_[db].flushed_at, emptied_at(key.slot)});
+  const Seq emptied = emptied_at_ == nullptr ? 0 : emptied_at_[key.slot];
+  return std::max({erased, databases_[db].flushed_at, emptied});
 }
 
 int Keyspace::logical(DbId physical) const {

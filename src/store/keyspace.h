@@ -78,8 +78,6 @@ class Keyspace {
 
   // Upper bound of the seq at which an absent key was last erased (K1); 0: never.
   Seq erased_at(DbId db, const KeyRef& key) const;
-  // The seq at which the slot was last emptied as a whole; 0: never.
-  Seq emptied_at(SlotId slot) const { return emptied_at_ == nullptr ? 0 : emptied_at_[slot]; }
   // The seq at which the database was last dropped, or mapped to another logical number.
   Seq replaced_at(DbId db) const { return databases_[db].flushed_at; }
   // The seq of the newest change of anything in the database.

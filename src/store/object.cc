@@ -117,7 +117,7 @@ Object* Object::create_cold(std::string_view key, ObjectType type, uint64_t size
   return object;
 }
 
-uint64_t Object::counted_size(uint64_t memory, uint64_t length) {
+uint64_t counted_size(uint64_t memory, uint64_t length) {
   return kCounted | (length <= INT32_MAX ? length << 32 : 0) |
          std::min<uint64_t>(memory, UINT32_MAX);
 }

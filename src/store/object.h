@@ -41,8 +41,12 @@ struct RawString {
 struct LargeString {
   std::shared_ptr<LargeBlock> block;
   std::string_view value;
+  bool edited = false;                      // a part of it was changed since it was set or read
   std::unique_ptr<ChangeLog> changes = {};  // null: the next checkpoint writes all of it
 };
+
+// What Object::create_cold() is to know of a collection of so much memory, and so many elements.
+uint64_t counted_size(uint64_t memory, uint64_t length);
 
 class Object {
  public:
@@ -56,8 +60,6 @@ class Object {
   // Without its value, `size` bytes long in the record that the caller sets; 0: not known.
   static Object* create_cold(std::string_view key, ObjectType type, uint64_t size,
                              int64_t expire_at_ms);
-  // The `size` of a cold collection that takes so much memory, and has so many elements.
-  static uint64_t counted_size(uint64_t memory, uint64_t length);
   static void destroy(Object* object);
   // An equal object that is in no heap. If `object` has a collection in memory, the copy takes over
   // `collection` in its place. REQUIRES: it is no large string.
@@ -95,10 +97,9 @@ class Object {
   }
   void set_clean() { set_flag(kDirty, false); }
 
-  // Used since the last clear_used(): the second chance of the clock algorithm.
+  // Used since the last set_used(false): the second chance of the clock algorithm.
   bool used() const { return has_flag(kUsed); }
-  void set_used() { set_flag(kUsed, true); }
-  void clear_used() { set_flag(kUsed, false); }
+  void set_used(bool on = true) { set_flag(kUsed, on); }
   bool cold() const { return encoding() == Encoding::kCold; }
   struct ColdSize {
     uint64_t bytes;   // roughly, once the value is read
@@ -126,8 +127,6 @@ class Object {
 
   // REQUIRES: encoding() is kLarge.
   LargeString* large() const { return load_fixed<LargeString*>(payload()); }
-  // A part of the string was changed since it was set.
-  bool edited() const { return has_flag(kEdited); }
 
   bool is_collection() const { return type() != ObjectType::kString; }
   // REQUIRES: is_collection(), !cold(). The object keeps it.

@@ -130,9 +130,8 @@ constexpr const char* kFaultNames[] = {"none", "lost superblock copy", "lost sup
 class Campaign {
  public:
   explicit Campaign(uint64_t seed)
-      : seed_(seed),
-        chance_(seed),
-        kind_{seed % 3 == 2, seed % 4 == 1, seed % 5 == 3 ? 3 : 1, seed % 2 == 0, seed % 6 == 4, seed % 7 == 6} {}
+      : seed_(seed), chance_(seed), kind_{seed % 3 == 2, seed % 4 == 1, seed % 5 == 3 ? 3 : 1,
+                                          seed % 2 == 0, seed % 6 == 4, seed % 7 == 6} {}
 
   // Gives the number of states; throws std::string with what is wrong.
   uint64_t run() {

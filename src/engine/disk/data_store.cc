@@ -313,6 +313,10 @@ void DataStore::write(ShardId shard, const std::vector<RecordWrite>& writes, con
   slice->done = std::move(done);
   slice->writes.reserve(writes.size());
   slice->refs.reserve(writes.size());
+  size_t most = 0;
+  for (const RecordWrite& write : writes)
+    most += plain_record_size(write.key.key, write.image.size());
+  slice->bytes.reserve(most);
   for (const RecordWrite& write : writes) {
     if (write.key.ref != 0) segments_.prefetch(write.key.ref);
     const size_t at = slice->bytes.size();

@@ -342,11 +342,6 @@ void DiskEngine::write_large_record(ShardId shard, const RecordKey& key,
       });
 }
 
-void DiskEngine::use_parts() {
-  HF_ASSERT(allows_parts());
-  has_parts_ = true;
-}
-
 const LoggedRecord* DiskEngine::logged_record(ShardId shard, const RecordKey& key, Seq seq,
                                               bool on_device) const {
   const auto log = logs_.find(shard);

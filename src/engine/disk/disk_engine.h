@@ -91,7 +91,10 @@ class DiskEngine final : public Engine {
                      RecordsDone done) override;
   void write_large_record(ShardId shard, const RecordKey& key, std::vector<std::string> image,
                           RecordsDone done) override;
-  void use_parts() override;
+  void use_parts() override {
+    HF_ASSERT(allows_parts());
+    has_parts_ = true;
+  }
   bool has_logged_record(ShardId shard, const RecordKey& key, Seq seq) const override;
   void erase_database(ShardId shard, DbId db, Done done) override;
   void replace_records(ShardId shard) override { data_->replace_records(shard); }

@@ -296,7 +296,7 @@ void MoveSource::gather_piece() {
 void MoveSource::begin_pages(DbId db, const KeyRef& key, const Object& object, Parts& pages) {
   paging_.emplace(object.type(), pages);
   paging_->expire_at_ms = object.expire_at_ms();
-  paging_->brake = shard_.kept_log().brake(pages.bytes());
+  paging_->brake = shard_.brakes().begin(pages.bytes());
   if (object.type() == ObjectType::kStream) {
     const Stream& stream = Stream::of(object);
     add(Effect::put_value(db, key, encode_groups(stream), 0));

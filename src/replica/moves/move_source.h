@@ -131,7 +131,7 @@ class MoveSource {
     PartReader reader;
     int64_t expire_at_ms = 0;
     std::string ids;  // of a stream, as kStreamSetIds has them
-    std::shared_ptr<KeptLog::Brake> brake;
+    std::shared_ptr<Brake> brake;
   };
   std::optional<Paging> paging_;
 

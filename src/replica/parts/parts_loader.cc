@@ -101,7 +101,7 @@ Status PartsLoader::complete(Value& value) {
   if (!value.builder) {
     const uint64_t bytes = head.type == ObjectType::kString
                                ? head.size
-                               : Object::counted_size(value.parts->bytes(), head.size);
+                               : counted_size(value.parts->bytes(), head.size);
     object = keyspace_.cold().put(db, key, head.type, bytes, head.expire_at_ms);
   } else if (value.builder->finish(head.state)) {
     object = keyspace_.put_object(db, key, value.builder->take(name, head.expire_at_ms, true),

@@ -15,7 +15,7 @@ bool PartsWriter::prepare(const Object& object) {
   const CollectionLimits& limits = keyspace_.limits();
   const size_t memory = object.memory();
   const bool large = object.is_collection() ? memory >= limits.large_bytes
-                                            : object.edited() || *changes != nullptr;
+                                            : object.large()->edited || *changes != nullptr;
   if (!large || !engine_.info().parts) {
     changes->reset();
     return false;

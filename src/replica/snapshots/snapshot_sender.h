@@ -111,7 +111,7 @@ class SnapshotSender {
   std::pair<DbId, std::string> records_of_;
   uint64_t last_number_ = 0;
   bool waits_ = false;  // for the next of them, or for a base
-  std::shared_ptr<KeptLog::Brake> brake_;
+  std::shared_ptr<Brake> brake_;
   bool gathered_ = false;  // all of it
   Seq shown_ = 0;          // the newest entry that may be in it, once all is gathered
   SnapshotRows rows_;

@@ -14,9 +14,9 @@
 #include "base/random.h"
 #include "base/reactor/reactor.h"
 #include "engine/engine.h"
+#include "replica/brakes.h"
 #include "replica/catch_ups.h"
 #include "replica/checkpoint.h"
-#include "replica/kept_log.h"
 #include "replica/replica.h"
 #include "store/keyspace.h"
 #include "store/log_position.h"
@@ -38,7 +38,7 @@ struct SnapshotHost {
   // Of a copy that begins now: the log up to it, and the state as a checkpoint would keep it.
   std::function<LogSummary()> base = {};
   std::function<std::string(const LogSummary& base)> state = {};
-  std::function<std::shared_ptr<KeptLog::Brake>()> brake = {};  // for a copy that begins now
+  std::function<std::shared_ptr<Brake>()> brake = {};  // for a copy that begins now
   std::function<Seq()> applied = {};  // the newest entry that the keyspace may show
   // Values that come should stay on the device.
   std::function<bool()> memory_is_short = {};

@@ -95,6 +95,7 @@ bool Follower::begin_copy(ClientConn& client) {
   libraries.resize(libraries.size() - kDumpFooterBytes);
   copy_ = std::make_shared<RdbExport>(terms.keys ? shards_ : std::vector<Shard*>(), libraries,
                                       dialect());
+  if (!terms.copy_only) copy_->brake_writers();
   if (terms.reads_to_mark) {
     client.output.append("$EOF:" + id_ + "\r\n");
   } else if (!terms.silent) {

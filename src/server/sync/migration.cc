@@ -98,6 +98,8 @@ void Migration::encode_part() {
     }
   } catch (const ValueUnreadable&) {
     return end_with(std::string(errors::kUnreadable));
+  } catch (const std::length_error&) {
+    return end_with(std::string(errors::kTooMuchMemory));
   }
   part_shows_ = {&shard_, shard_.last_seq()};
 }
@@ -111,10 +113,10 @@ void Migration::encode(Key& key) {
   key.expire_at_ms = object->expire_at_ms();
   const int64_t left_ms = key.expire_at_ms == 0 ? 0 : key.expire_at_ms - now_ms;
   if (left_ms < 0) return;
+  std::string value = dump_value(*object);
   unanswered_.push_back(&key);
   if (!terms.copies) host_.watched_keys.watch(key.watch, db_, ref, now_ms);
   const std::string ttl = std::to_string(key.expire_at_ms == 0 ? 0 : std::max<int64_t>(left_ms, 1));
-  std::string value = dump_value(*object);
   key.expiring_hash = is_expiring_hash(value);
   if (key.expiring_hash && key.for_valkey) {
     value = for_valkey_9(std::string_view(value).substr(0, value.size() - kDumpFooterBytes));

@@ -47,9 +47,12 @@ RdbExport::RdbExport(std::vector<Shard*> shards, std::string_view sections, RdbD
   part_ = dialect == RdbDialect::kValkey9 ? "VALKEY0" + std::to_string(kRdbVersionOfValkey9)
                                           : "REDIS00" + std::to_string(kRdbVersionWritten);
   part_ += sections;
+  for (Shard* shard : shards_) mapped_at_.push_back(shard->keyspace().catalog().mapped_at());
+}
+
+void RdbExport::brake_writers() {
   for (Shard* shard : shards_) {
-    mapped_at_.push_back(shard->keyspace().catalog().mapped_at());
-    brakes_[shard] = shard->kept_log().brake(shard->keyspace().parts().bytes());
+    brakes_[shard] = shard->brakes().begin(shard->keyspace().parts().bytes());
   }
 }
 
@@ -149,7 +152,7 @@ void RdbExport::hold_pages(Shard& shard, const Object& object, Parts& pages) {
   put_named(object, producers_of(object),
             list ? list_head(pages.count()) : stream_head(pages.count(), true), &paged.head);
   if (!list) paged.tail = stream_state(Stream::of(object), true);
-  paged.brake = brakes_.at(&shard);
+  paged.brake = brakes_[&shard];
 }
 
 void RdbExport::put_page() {
@@ -166,7 +169,7 @@ void RdbExport::put_page() {
   const PartReader::Taken page = paged.reader.take();
   (paged.type == ObjectType::kList ? dump_list_page : dump_stream_page)(page.label, page.bytes,
                                                                         &part_);
-  paged.brake->advance(page.bytes.size());
+  if (paged.brake != nullptr) paged.brake->advance(page.bytes.size());
 }
 
 // Gives the hash in the reader's dialect.

@@ -28,6 +28,8 @@ class RdbExport {
   // `sections`: to come before the keys. The shards outlive it.
   RdbExport(std::vector<Shard*> shards, std::string_view sections, RdbDialect dialect);
 
+  // The reader needs the log behind the file, too.
+  void brake_writers();
   // Appends the next part, of about kPartBytes; false: that was the last. Throws ValueUnreadable.
   bool take(std::string* out);
   // The device is being read for the next part, and the turn that brings it will call take() again.
@@ -50,7 +52,7 @@ class RdbExport {
     ObjectType type;
     PartReader reader;
     std::string head, tail;  // what comes before its pages, and behind them
-    std::shared_ptr<KeptLog::Brake> brake;
+    std::shared_ptr<Brake> brake;
   };
 
   void next_slot();
@@ -65,7 +67,7 @@ class RdbExport {
   const RdbDialect dialect_;
   std::map<std::pair<const Shard*, DbId>, Read> read_;
   std::vector<Seq> mapped_at_;  // by shard
-  std::map<const Shard*, std::shared_ptr<KeptLog::Brake>> brakes_;
+  std::map<const Shard*, std::shared_ptr<Brake>> brakes_;
   std::deque<Paged> paged_;  // of the slot that was read last
   bool waits_ = false;
   bool spoilt_ = false;

@@ -74,6 +74,7 @@ void edit_collection(EffectType type, std::string_view operands, const Collectio
 }
 
 void log_range(LargeString& string, uint64_t offset, std::string_view bytes) {
+  string.edited = true;
   if (string.changes == nullptr) return;
   const bool began = append_range(*string.changes, offset, bytes, offset >= string.value.size());
   if (began && string.changes->outgrew(string.value.size())) string.changes.reset();

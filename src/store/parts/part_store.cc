@@ -49,7 +49,7 @@ PartStore::~PartStore() {
 
 void PartStore::set_memory(uint64_t limit, uint64_t share) {
   limit_ = limit;
-  most_wanted_ = std::min(share / 8, 16 * kAheadBytes);
+  most_wanted_ = std::min(share / 8, 8 * kAheadBytes);
 }
 
 // --- records ---
@@ -124,6 +124,7 @@ void PartStore::release(Part& part) {
 }
 
 std::vector<PartStore::Released> PartStore::take_released(size_t most) {
+  if (withholds_) return {};
   const auto end = released_.begin() + static_cast<ptrdiff_t>(std::min(most, released_.size()));
   std::vector<Released> taken(released_.begin(), end);
   released_.erase(released_.begin(), end);
@@ -181,7 +182,13 @@ bool PartStore::warm(Part& part, std::string_view image) {
   return !bytes.empty();
 }
 
-void PartStore::load(Part& part) { take_bytes(part, read(part)); }
+void PartStore::load(Part& part) {
+  if (loaded_) {
+    if (!has_room(2 * *loaded_)) throw std::length_error("memory.limit");
+    *loaded_ += part.size;
+  }
+  take_bytes(part, read(part));
+}
 
 std::string PartStore::read(const Part& part) const {
   if (!device_.on_device(part.ref)) throw ValueUnreadable("a snapshot is being installed");  // V4
@@ -204,7 +211,7 @@ void PartStore::fetch(const Part& part, std::function<void(Result<std::string>)>
 void PartStore::read_ahead(Part& from, bool forward) {
   if (cold_count_ == 0) return;
   from.read_ahead = true;
-  const uint64_t window = most_wanted_ == 0 ? kAheadBytes : most_wanted_ / 16;
+  const uint64_t window = most_wanted_ == 0 ? kAheadBytes : most_wanted_ / 8;
   uint64_t bytes = 0;
   for (Part* part = &from; part != nullptr && bytes <= window + from.size;
        part = forward ? part->next : part->prev) {

@@ -17,6 +17,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -57,6 +58,19 @@ class PartStore {
   void set_memory(uint64_t limit, uint64_t share);
   bool has_room(uint64_t bytes) const { return limit_ == 0 || bytes <= limit_; }
 
+  // While one of these lives, pages that would take half of memory.limit are not loaded:
+  // Parts::load() throws std::length_error instead.
+  class LoadLimit {
+   public:
+    explicit LoadLimit(PartStore& store) : store_(store) { store.loaded_ = 0; }
+    ~LoadLimit() { store_.loaded_.reset(); }
+    LoadLimit(const LoadLimit&) = delete;
+    LoadLimit& operator=(const LoadLimit&) = delete;
+
+   private:
+    PartStore& store_;
+  };
+
   // --- records ---
   // The parts will have records from now on. Does nothing if they have some already.
   void adopt(Parts& parts, DbId db, ObjectType type, std::string_view key);
@@ -78,10 +92,12 @@ class PartStore {
 
   // The record belongs to no part, and is to be given back.
   void release(DbId db, RecordRef ref, uint64_t bytes);
+  // While a key is missing, what is left of its value stays on the device (D12).
+  void withhold_released(bool on) { withholds_ = on; }
   // Up to `most` records that are to be given back.
   std::vector<Released> take_released(size_t most);
   // Roughly, the room on the device that parts have stopped using since the last take_released().
-  uint64_t dead_bytes() const { return dead_bytes_; }
+  uint64_t dead_bytes() const { return withholds_ ? 0 : dead_bytes_; }
 
   // --- memory ---
   uint64_t count() const { return by_ref_.size(); }
@@ -102,7 +118,7 @@ class PartStore {
  private:
   friend class Parts;
 
-  static constexpr uint64_t kAheadBytes = 2 << 20;
+  static constexpr uint64_t kAheadBytes = 4 << 20;
   static constexpr size_t kMostFetches = 256;
 
   void leave(Parts& parts) { adopted_.erase(&parts); }
@@ -120,12 +136,14 @@ class PartStore {
 
   Device device_;
   uint64_t limit_ = 0;
-  uint64_t most_wanted_ = 0;  // bytes of wanted pages that stay, however short memory is
+  uint64_t most_wanted_ = 0;        // bytes of wanted pages that stay, however short memory is
+  std::optional<uint64_t> loaded_;  // bytes, under a LoadLimit
   uint64_t last_number_ = 0;
   std::set<Parts*> adopted_;
   std::map<RecordRef, Part*> by_ref_;
   std::map<RecordRef, StoredHead> heads_;
   std::deque<Released> released_;
+  bool withholds_ = false;
   uint64_t bytes_ = 0;  // of by_ref_
   uint64_t dead_bytes_ = 0;
   std::deque<std::shared_ptr<Parts>> to_sweep_;

@@ -90,7 +90,7 @@ TEST_CASE("cold values: a value that is used stays, for one look") {
   w.put("used", kValue);
   w.put("idle", kValue);
   w.checkpoint();
-  w.find("idle")->clear_used();
+  w.find("idle")->set_used(false);
   const uint64_t round = w.replica.keyspace.cold().rounds();
   while (w.replica.keyspace.cold().rounds() == round) {
     w.replica.keyspace.cold().cool_some([](const Object&) { return true; });

@@ -230,6 +230,40 @@ TEST_CASE("parts: a hold shows the value as it was, and keeps its records") {
   CHECK(store.records().size() == 1);
 }
 
+TEST_CASE("parts: an effect that would load most of memory.limit is refused before it begins") {
+  SimDisk disk(1);
+  Store store(disk);
+  for (uint64_t n = 0; n < 500; ++n) add(store.replica, ObjectType::kStream, n);
+  store.checkpoint();
+  store.cool();
+  const Model whole = contents(store.replica.keyspace);
+  store.parts().set_memory(10'000, 10'000);
+  std::string operands;
+  StreamIdWriter ids(operands);
+  for (uint64_t n = 1; n < 500; n += 2) ids.put({n, 0});
+  const KeyRef key = store.replica.keyspace.key("large");
+  CHECK_THROWS_AS(store.replica.command(Effect::edit(EffectType::kStreamRemove, 0, key, operands)),
+                  std::length_error);
+  CHECK(contents(store.replica.keyspace) == whole);
+}
+
+TEST_CASE("parts: writers keep step with a copy, but owe nothing from before it") {
+  SimReactor reactor;
+  Brake brake(reactor.clock(), 400, 10'000);
+  brake.wrote(1000);
+  CHECK_FALSE(brake.holds());
+  brake.advance(100);
+  CHECK_FALSE(brake.holds());
+  brake.wrote(100);
+  CHECK(brake.holds());
+  brake.advance(5000);
+  CHECK_FALSE(brake.holds());
+  brake.wrote(100);
+  CHECK(brake.holds());
+  reactor.run_for(1001);  // the copy stands still
+  CHECK_FALSE(brake.holds());
+}
+
 TEST_CASE("parts: only its caller waits for a cold table") {
   SimDisk disk(1);
   Store store(disk);

@@ -463,7 +463,6 @@ TEST_CASE("keyspace: fields that expire go with their slot, and records of its k
 
   apply(Effect::empty(slots_image({gone.slot, gone.slot})), 3, keyspace);
   CHECK(keyspace.find(0, gone) == nullptr);
-  CHECK(keyspace.emptied_at(gone.slot) == 3);
   CHECK(keyspace.erased_at(0, gone) == 3);
   CHECK(keyspace.erased_at(0, stays) == 0);
   CHECK(keyspace.size(0) == 1);

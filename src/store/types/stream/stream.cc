@@ -86,11 +86,12 @@ void Stream::load_pages(EffectType type, Reader& operands) const {
 void Stream::add(const StreamId& id, const StreamPairs& pairs, const CollectionLimits& limits) {
   if (id <= last_id_) return;
   const auto tail = blocks_.last();
+  const bool large = bytes() >= limits.large_bytes;
   bool full = true;
   if (tail && tail.value()->data != nullptr) {
     const StreamBlock block(tail.value()->data, tail.id());
     uint64_t most = limits.stream_node_max_bytes;
-    if (bytes() >= limits.large_bytes) most = std::max(most, limits.part_bytes);
+    if (large) most = std::max(most, limits.part_bytes);
     full = (most != 0 && block.bytes() + pairs.text_bytes() >= most) || !block.fits(pairs);
     const uint64_t most_entries = limits.stream_node_max_entries;
     full = full || (most_entries != 0 && block.live() + block.dead() >= most_entries);
@@ -98,7 +99,10 @@ void Stream::add(const StreamId& id, const StreamPairs& pairs, const CollectionL
     full = full || (block.dead() > 0 && block.last().id >= id);
   }
   if (full) {
-    StreamBlock block(StreamBlock::create(pairs), id);
+    Listpack pack(StreamBlock::create(pairs));
+    // A page is likely to grow as large as the one before it, and would be copied again and again.
+    if (large && tail) pack.set_capacity(std::min<size_t>(tail.value()->size, limits.part_bytes));
+    StreamBlock block(pack.block(), id);
     block.append(id, pairs);
     insert_block(id, block.data());
   } else {

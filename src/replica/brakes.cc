@@ -1,0 +1,49 @@
+// See brakes.h.
+#include "replica/brakes.h"
+
+#include <algorithm>
+
+namespace holdfast {
+
+// A copy that stands still, or is at small keys, holds up nobody; nor does one that is short.
+bool Brake::is_on() const {
+  constexpr int64_t kStillNs = 1'000'000'000;
+  return done_ > 0 && total_ > budget_ / 16 && clock_.mono_ns() - advanced_ns_ < kStillNs;
+}
+
+// Writers have a quarter of the budget at once.
+uint64_t Brake::allowed() const {
+  const double share = static_cast<double>(done_) / static_cast<double>(total_ + 1);
+  return static_cast<uint64_t>(static_cast<double>(budget_) * (1 + 3 * share) / 4);
+}
+
+// What was written while the brake was off is no debt: writers might wait for the whole copy.
+void Brake::advance(uint64_t bytes) {
+  if (!is_on()) written_ = std::min(written_, allowed());
+  done_ += bytes;
+  advanced_ns_ = clock_.mono_ns();
+}
+
+std::shared_ptr<Brake> Brakes::begin(uint64_t total) {
+  const uint64_t quarter = engine_.log_room(UINT64_MAX) / 4 + engine_.log_bytes() / 4;
+  auto brake = std::make_shared<Brake>(clock_, std::min(most_bytes_, quarter), total);
+  all_.push_back(brake);
+  return brake;
+}
+
+void Brakes::wrote(uint64_t bytes) {
+  std::erase_if(all_, [bytes](const std::weak_ptr<Brake>& weak) {
+    const std::shared_ptr<Brake> brake = weak.lock();
+    if (brake != nullptr) brake->wrote(bytes);
+    return brake == nullptr;
+  });
+}
+
+bool Brakes::any_holds() const {
+  return std::ranges::any_of(all_, [](const std::weak_ptr<Brake>& weak) {
+    const std::shared_ptr<Brake> brake = weak.lock();
+    return brake != nullptr && brake->holds();
+  });
+}
+
+}  // namespace holdfast
