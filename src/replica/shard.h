@@ -177,7 +177,6 @@ class Shard final : private ReplicaOwner {
   static constexpr uint64_t kMaxEntryBytes = 1ULL << 30;
   bool has_emitted() const { return emitted_; }  // since begin_command()
   size_t entry_bytes() const { return writer_.size(); }
-  bool entry_is_full() const { return entry_bytes() > kMaxEntryBytes; }
   // What the command emits from here on is provisional, until one of the next two is called.
   // REQUIRES: begin_command() without a `run`, and nothing was emitted since.
   void begin_undoable() {

@@ -129,7 +129,8 @@ void Executor::answer_thrown(CommandContext& context, uint64_t start) {
 void Executor::run_nested(CommandContext& outer, ReplyWriter& reply, const Command& command,
                           std::span<const std::string_view> args, bool in_script) {
   std::string reason;
-  if (command.has(kWrite) && outer.has_shard() && outer.shard().entry_is_full()) {
+  if (command.has(kWrite) && outer.has_shard() &&
+      outer.shard().entry_bytes() > Shard::kMaxEntryBytes) {
     reason = errors::kEntryFull;
   } else if (shards_.in_cluster() &&
              router_.route_of_keys(outer.client.settings.db, command, args).slot ==

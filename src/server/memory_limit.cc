@@ -13,9 +13,11 @@ constexpr int64_t kCoolBudgetUs = 1000;
 constexpr int64_t kUrgentBudgetUs = 3000;  // when commands wait
 constexpr int64_t kEvictBudgetUs = 2000;
 constexpr uint64_t kCheckpointShare = 8;  // of the limit: as much log makes a checkpoint due
-constexpr int64_t kExhaustedMs = 100;     // after nothing was left that could be forgotten
-constexpr int64_t kWantedMs = 5000;       // so long a large value stays after it was wanted
-constexpr int64_t kFutileMs = 5000;       // between checkpoints that such a value makes futile
+constexpr uint64_t kFruitfulShare =
+    64;                                // of the limit: a checkpoint that frees less has not helped
+constexpr int64_t kExhaustedMs = 100;  // after nothing was left that could be forgotten
+constexpr int64_t kWantedMs = 5000;    // so long a large value stays after it was wanted
+constexpr int64_t kFutileMs = 5000;    // between checkpoints that such a value makes futile
 
 // Values are forgotten from here on, so that commands seldom have to wait.
 uint64_t low_mark(uint64_t limit) { return limit - limit / 16; }
@@ -31,6 +33,12 @@ void MemoryLimit::want(const Object& object) {
   if (options_.memory_limit == 0 || bytes < large_mark(options_.memory_limit)) return;
   const bool has_parts = shards_.any([](Shard& shard) { return shard.engine().info().parts; });
   if (has_parts && has_pages(object.type()) && !object.cold()) return;  // its middle can go
+  if (wanted_.bytes > 0 && wanted_.key != object.key()) {  // the one before may go now
+    exhausted_ = false;
+    for (const auto& hosted : hosted_) {
+      hosted->fruitful_round = hosted->shard.keyspace().cold().rounds();
+    }
+  }
   wanted_ = {std::string(object.key()), bytes, reactor_.clock().mono_ns()};
 }
 
@@ -90,6 +98,14 @@ uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t bytes, int64_t budget
     hosted.fruitful_round = keyspace.cold().rounds();
     hosted.fruitful_checkpoint = checkpoint.finished_count();
   }
+  // The changes of a large table take memory until a checkpoint has them, so that one has helped
+  // too.
+  const uint64_t part_bytes = keyspace.parts().bytes();
+  if (shard.serves() && part_bytes > hosted.part_bytes + options_.memory_limit / kFruitfulShare) {
+    hosted.fruitful_checkpoint = checkpoint.finished_count();
+    hosted.part_bytes = part_bytes;
+  }
+  hosted.part_bytes = std::min(hosted.part_bytes, part_bytes);
   const bool fruitless = keyspace.cold().rounds() >= hosted.fruitful_round + 2;
   // What was changed since the last checkpoint can only be forgotten after the next one.
   const bool changed = shard.changes_since_checkpoint() > 0;

@@ -80,6 +80,7 @@ class MemoryLimit {
     // ColdObjects::rounds() and Checkpoint::finished_count() when values were forgotten last.
     uint64_t fruitful_round = 0;
     uint64_t fruitful_checkpoint = 0;
+    uint64_t part_bytes = 0;  // PartStore::bytes() when a checkpoint last wrote many
   };
 
   struct Wanted {

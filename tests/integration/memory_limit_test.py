@@ -1,7 +1,9 @@
 """A data set four times memory.limit: it is loaded, read back whole, survives kill -9 and a
 restart, and memory stays within the limit. Commands are refused only when nothing can be freed.
 """
+import itertools
 import random
+import re
 import subprocess
 
 from cluster import PATIENT, Cluster
@@ -125,28 +127,73 @@ def test_refused_when_nothing_can_be_freed():
         server.stop()
 
 
-def test_a_list_that_outgrows_the_limit_is_refused():
-    """It is not written to the device and read back for each further job."""
+def test_a_hash_that_outgrows_the_limit_is_refused():
+    """It is not written to the device and read back for each further field."""
     with Server(f"memory.limit={LIMIT_MB}mb") as server, server.client(timeout=60) as c:
-        push = ("RPUSH", "jobs", *[NOISE[:VALUE]] * 200)
+        names = itertools.count()
+
+        def adds():
+            return isinstance(c.pipeline([some_fields("sessions", names)])[0], int)
 
         def refused_for_its_size():  # right at the limit, the buffers of the moment decide
-            while isinstance(reply := c.pipeline([push])[0], int):
-                assert reply * VALUE < 1.1 * (LIMIT_MB << 20), "the list has outgrown the limit"
-            return str(reply).startswith("OOM ") and b"a single value of" in c("INFO", "health")
+            while adds():
+                assert c("HLEN", "sessions") * VALUE < 1.1 * (LIMIT_MB << 20), "it is too large"
+            problem = rb'a single value of \S+ \(key "sessions"\)'
+            return not adds() and re.search(problem, c("INFO", "health"))
         wait_for("OOM, and a problem that says why", refused_for_its_size)
-        length = c("LLEN", "jobs")
-        check(length * VALUE > LIMIT_MB << 19, f"only {length} jobs were taken")
-        check_equal(len(c("LPOP", "jobs", length // 2)), length // 2, "a consumer goes on")
-        wait_for("room", lambda: isinstance(c.pipeline([push])[0], int))
+        fields = c("HKEYS", "sessions")
+        check(len(fields) * VALUE > LIMIT_MB << 19, f"only {len(fields)} fields were taken")
+        check_equal(c("HDEL", "sessions", *fields[::2]), len(fields[::2]), "deleting goes on")
+        wait_for("room", adds)
+
+
+def some_fields(key, names):
+    return ("HSET", key, *(word for _ in range(200) for word in (next(names), NOISE[:VALUE])))
 
 
 def test_large_values_that_fit_one_at_a_time_are_taken():
     with Server(f"memory.limit={LIMIT_MB}mb") as server, server.client(timeout=60) as c:
         for key in range(5):
+            names = itertools.count()
             for _ in range(LIMIT_MB * 2):
-                c("RPUSH", f"list:{key}", *[NOISE[:VALUE]] * 200)
-        check_equal(c("LLEN", "list:0"), LIMIT_MB * 400)
+                c(*some_fields(f"hash:{key}", names))
+        check_equal(c("HLEN", "hash:0"), LIMIT_MB * 400)
+        check(c("HGET", "hash:0", 7) == NOISE[:VALUE], "a field of a hash that was on the device")
+
+
+def test_queues_larger_than_the_limit():
+    jobs = KEYS // 2 // STEP * STEP
+    with Server(f"memory.limit={LIMIT_MB}mb") as server:
+        with server.client(timeout=60) as c:
+            c("XGROUP", "CREATE", "stream", "g", 0, "MKSTREAM")
+            for first in range(0, jobs, STEP):
+                numbers = range(first, first + STEP)
+                c("RPUSH", "list", *map(value_of, numbers))
+                added = c.pipeline([("XADD", "stream", i + 1, "job", value_of(i)) for i in numbers])
+                check_equal(added[-1], b"%d-0" % (first + STEP))
+            check(used_mb(c) < LIMIT_MB * 1.1, "memory with both queues")
+        server.kill()
+        server.start()
+        with server.client(timeout=60) as c, Server() as other:
+            check(info(c, "cold_pages") > 0, "all pages are in memory")
+            for whole in (("RENAME", "list", "new"), ("DUMP", "stream"), ("SORT", "list"),
+                          ("MIGRATE", "127.0.0.1", other.port, "list", 0, 1000)):
+                check(c.error(*whole).startswith("OOM "), f"{whole[0]} was not refused")
+            undone = c.pipeline([("MULTI",), ("ATOMIC",), ("XTRIM", "stream", "MAXLEN", 0),
+                                 ("EXEC",)])
+            check("OOM " in str(undone[-1]), f"a trim that could be taken back: {undone}")
+            check_equal(c("XTRIM", "stream", "MINID", jobs // 2 + 1), jobs // 2)
+            for first in range(0, jobs, STEP):
+                expected = [value_of(i) for i in range(first, first + STEP)]
+                check(c("LPOP", "list", STEP) == expected, f"the list from job {first} on")
+            for first in range(jobs // 2, jobs, STEP):
+                [[_, entries]] = c("XREADGROUP", "GROUP", "g", "c", "COUNT", STEP, "NOACK",
+                                   "STREAMS", "stream", ">")
+                expected = [value_of(i) for i in range(first, min(first + STEP, jobs))]
+                check([fields[1] for _, fields in entries] == expected, f"the stream at {first}")
+            check(used_mb(c) < LIMIT_MB * 1.1, "memory after reading all")
+            c("DEL", "stream")
+            wait_for("all parts to go", lambda: c("SAVE") and info(c, "value_parts") == 0)
 
 
 def test_the_length_of_a_collection_on_the_device_is_known():

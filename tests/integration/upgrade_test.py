@@ -6,12 +6,13 @@ HOLDFAST_OLD: the program of a released version. `make upgrade` builds each of t
 """
 import contextlib
 import os
+import subprocess
 import tempfile
 import time
 
 import load
-from harness import (BINARY, Client, ReplyError, Server, Skipped, check, check_equal, info,
-                     main, run, wait_for)
+from harness import (BINARY, ROOT, Client, ReplyError, Server, Skipped, check, check_equal,
+                     info, main, run, wait_for)
 from rolling_restart_test import LocalCluster, RestartedWriter, clients_of, restart_each
 from strangers_test import (KEYS, count, fill, hand_over_often, is_refused, small_cluster, status,
                             swap_disks)
@@ -48,6 +49,34 @@ def test_what_the_old_version_does_not_know_stays():
                 check_equal(c(*again), entry)
         with server.client() as c:
             check_equal((c("XLEN", "s"), len(c("XINFO", "GROUPS", "s"))), (4, 2))
+
+
+def test_the_old_version_opens_a_store_until_it_has_parts():
+    old, jobs = old_binary(), [b"%01000d" % i for i in range(2000)]
+    with Server() as server:
+        def live(binary, lengths):
+            server.stop()
+            server.binary = binary
+            server.start()
+            with server.client() as c:
+                check_equal(c("RPUSH", "jobs", *jobs), lengths * len(jobs))
+                check(c("LRANGE", "jobs", 0, -1) == jobs * lengths, "the list")
+                c("BGSAVE")
+                wait_for("a checkpoint", lambda: info(c)["rdb_bgsave_in_progress"] == "0")
+
+        for lengths, binary in enumerate((old, BINARY, old), 1):
+            live(binary, lengths)
+        without_option = server.command()
+        server.env = {"HOLDFAST_ENGINE_UPGRADE_FORMAT": "yes"}
+        live(BINARY, 4)
+        server.env = {}
+        server.stop()
+        refused = subprocess.run(without_option, capture_output=True, text=True, cwd=ROOT,
+                                 timeout=60)
+        check(refused.returncode != 0, "the old version ran")
+        check("the store has format 3" in refused.stderr + server.log(), refused.stderr)
+        server.start()
+        live(BINARY, 5)
 
 
 def test_a_cluster_is_upgraded_and_taken_back():

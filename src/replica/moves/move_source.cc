@@ -129,6 +129,7 @@ void MoveSource::work() {
 bool MoveSource::rests() {
   constexpr uint64_t kFarBehind = 4096;  // entries
   if (copied() || shard_.last_seq() - log_->at().seq > kFarBehind) return false;
+  if (shard_.brakes().hold()) return false;
   if (!shard_.replica()->core().tail().in_memory(log_->at().seq + 1)) return false;
   const int64_t left_ns = sent_ns_ + pause_ns_() - reactor_.clock().mono_ns();
   if (left_ns <= 0) return false;

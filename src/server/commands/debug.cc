@@ -199,7 +199,7 @@ void populate(CommandContext& c) {
     Shard* shard = c.server.shards().of_key(c.client.settings.db, key);
     if (shard == nullptr || !shard->accepts_writes()) continue;
     if (c.server.memory().out_of_memory()) return c.fail(errors::kOutOfMemory);
-    if (shard->entry_is_full()) return c.fail(errors::kEntryFull);
+    if (shard->entry_bytes() > Shard::kMaxEntryBytes) return c.fail(errors::kEntryFull);
     if (shard != &c.shard()) c.bind(owning_slot(c.client.settings.db, key.slot), *shard);
     if (c.find_write(key) != nullptr) continue;
     std::string value = "value:" + std::to_string(i);

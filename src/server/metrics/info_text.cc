@@ -181,6 +181,12 @@ void memory_section(const FigureSource& s, MetricSheet& t) {
   t.counter("lazyfreed_objects", "redis_lazyfreed_objects",
             s.shards.sum([](Shard& shard) { return shard.keyspace().garbage().freed(); }),
             "Objects freed in the background.");
+  t.gauge("value_parts", "holdfast_value_parts",
+          s.shards.sum([](Shard& shard) { return shard.keyspace().parts().count(); }),
+          "Parts of large values that have records on the device.");
+  t.gauge("cold_pages", "holdfast_cold_pages",
+          s.shards.sum([](Shard& shard) { return shard.keyspace().parts().cold_count(); }),
+          "Pages of lists and streams that are on the device only.");
   t.counter("cold_freed_bytes", "holdfast_cold_freed_bytes_total", cold(&ColdStats::cooled_bytes),
             "Bytes freed by keeping unused values on the device only.");
   t.counter("cold_values_fetched", "holdfast_cold_values_fetched_total", cold(&ColdStats::fetched),

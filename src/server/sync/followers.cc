@@ -98,6 +98,8 @@ bool Followers::work_for(Known& one, ClientConn& client, int64_t now_ms) {
 // Times what the copy takes. The log is kept for it meanwhile, and must not run full.
 double Followers::share_of_clients(const Follower& follower) const {
   constexpr double kMost = 12;
+  const auto is_braked = [](Shard* shard) { return shard->brakes().hold(); };
+  if (std::ranges::any_of(follower.shards(), is_braked)) return 0;  // writers wait for the copy
   const double room = static_cast<double>(clients_.options().engine_wal_bytes) / 4;
   return kMost * std::max(0.0, 1 - static_cast<double>(follower.log_grown()) / room);
 }

@@ -14,6 +14,8 @@ constexpr size_t kMaxCopy = 264;
 constexpr size_t kMaxDistance = 8192;
 constexpr size_t kLongCopy = 7;  // in the upper bits: another length byte follows
 constexpr int kHashBits = 13;
+// After so many bytes without a copy, the search takes longer steps: noise is not worth the time.
+constexpr size_t kPatience = 256;
 
 unsigned char byte_at(std::string_view bytes, size_t i) {
   return static_cast<unsigned char>(bytes[i]);
@@ -79,7 +81,8 @@ bool lzf_compress(std::string_view in, size_t limit, std::string* out) {
     size_t distance = 0;
     const size_t length = seen.find(at, &distance);
     if (length == 0) {
-      seen.add(at++);
+      seen.add(at);
+      at += 1 + (at - literals) / kPatience;
       continue;
     }
     put_literals(in.substr(literals, at - literals), out);
