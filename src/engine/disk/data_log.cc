@@ -257,7 +257,7 @@ Result<std::string> DataStore::read_logged(std::string_view payload) {
 }
 
 void DataStore::fetch_logged(std::string payload, Engine::LogRead done) {
-  struct Fetch {
+  struct Pieces {
     std::string payload;
     Engine::LogRead done;
     std::vector<LoggedRecord> records = {};
@@ -266,7 +266,7 @@ void DataStore::fetch_logged(std::string payload, Engine::LogRead done) {
     size_t left = 0;
     Status failure = {};
   };
-  auto fetch = std::make_shared<Fetch>(Fetch{std::move(payload), std::move(done)});
+  auto fetch = std::make_shared<Pieces>(Pieces{std::move(payload), std::move(done)});
   if (!decode_logged(fetch->payload, &fetch->records, &fetch->rest)) {
     return fetch->done(undecodable());
   }

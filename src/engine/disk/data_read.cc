@@ -93,14 +93,6 @@ void DataStore::check_records(const Segment& segment, std::span<char> blocks,
   });
 }
 
-// The blocks that hold a record, as far as its length can be known before it is read.
-struct DataStore::RecordPlace {
-  uint64_t segment;
-  uint64_t offset;  // of the record
-  uint64_t first;   // of its first block
-  uint64_t size;    // of the blocks
-};
-
 std::optional<DataStore::RecordPlace> DataStore::place_of(const RecordKey& key) const {
   const Segment* segment = segments_.find(key.ref);
   if (key.ref == 0 || segment == nullptr) return {};
@@ -143,15 +135,52 @@ Result<std::string> DataStore::read(ShardId shard, const RecordKey& key) {
   return open_record(*place, shard, key, blocks.span());
 }
 
+// The pages of a queue are asked for many at a time, and mostly lie side by side. A read costs the
+// thread and the device much the same whatever its length, so neighbours share one.
 void DataStore::fetch(ShardId shard, const RecordKey& key, Engine::RecordRead done) {
+  constexpr uint64_t kLong = 16 << 10;
   const auto place = place_of(key);
   HF_ASSERT(place);
-  writer_->read(place->first, place->size,
-                [this, place = *place, shard, db = key.db, name = std::string(key.key),
-                 done = std::move(done)](const Status& status, AlignedBuffer blocks) {
-                  if (!status.ok()) return done(status);
-                  done(open_record(place, shard, {db, 0, name}, blocks.span()));
-                });
+  std::vector<Fetch> alone;
+  const bool waits = key.most_bytes >= kLong && key.most_bytes <= kMaxSmall;
+  (waits ? fetches_ : alone)
+      .push_back({*place, shard, key.db, std::string(key.key), std::move(done)});
+  if (!waits) return read_together(std::move(alone));
+  if (fetches_.size() == 1) post([this] { start_fetches(); });
+}
+
+void DataStore::start_fetches() {
+  constexpr size_t kMostTogether = 8;  // more would keep the log's writes waiting
+  std::vector<Fetch> all = std::exchange(fetches_, {}), run;
+  std::ranges::stable_sort(all, {}, [](const Fetch& fetch) { return fetch.place.offset; });
+  for (Fetch& fetch : all) {
+    const bool follows = !run.empty() && run.size() < kMostTogether &&
+                         fetch.place.first <= run.back().place.first + run.back().place.size;
+    if (!follows && !run.empty()) read_together(std::exchange(run, {}));
+    run.push_back(std::move(fetch));
+  }
+  read_together(std::move(run));
+}
+
+// After an error each is read alone, as only one may be to blame.
+void DataStore::read_together(std::vector<Fetch> fetches) {
+  const uint64_t first = fetches.front().place.first;
+  uint64_t end = first;
+  for (const Fetch& fetch : fetches) end = std::max(end, fetch.place.first + fetch.place.size);
+  writer_->read(
+      first, end - first,
+      [this, first, fetches = std::move(fetches)](const Status& status, AlignedBuffer blocks) {
+        for (const Fetch& one : fetches) {
+          if (status.ok()) {
+            one.done(open_record(one.place, one.shard, {one.db, 0, one.key},
+                                 blocks.span().subspan(one.place.first - first, one.place.size)));
+          } else if (fetches.size() == 1) {
+            one.done(status);
+          } else {
+            read_together({one});
+          }
+        }
+      });
 }
 
 }  // namespace holdfast::disk

@@ -218,7 +218,22 @@ class DataStore {
   Status open_logged(const LoggedRecord& record, std::span<char> blocks, std::string* out) const;
   void pace();
   Status flush_for_reading();
-  struct RecordPlace;
+  // The blocks that hold a record, as far as its length can be known before it is read.
+  struct RecordPlace {
+    uint64_t segment;
+    uint64_t offset;  // of the record
+    uint64_t first;   // of its first block
+    uint64_t size;    // of the blocks
+  };
+  struct Fetch {
+    RecordPlace place;
+    ShardId shard;
+    DbId db;
+    std::string key;
+    Engine::RecordRead done;
+  };
+  void start_fetches();
+  void read_together(std::vector<Fetch> fetches);
   std::optional<RecordPlace> place_of(const RecordKey& key) const;
   Result<std::string> open_record(const RecordPlace& place, ShardId shard, const RecordKey& key,
                                   std::span<char> blocks) const;
@@ -258,7 +273,8 @@ class DataStore {
   std::set<uint64_t> shared_;
   uint64_t in_flight_ = 0;  // writes of the checkpoint
   uint64_t in_flight_bytes_ = 0;
-  std::deque<Task> paced_;  // completions that wait for writes to arrive
+  std::vector<Fetch> fetches_;  // of long records, asked for in this turn
+  std::deque<Task> paced_;      // completions that wait for writes to arrive
   std::unique_ptr<RootWork> root_work_;
   std::deque<std::function<bool()>> attempts_;
   std::deque<std::function<bool()>> writes_;  // see when_open()
