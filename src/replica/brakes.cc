@@ -26,22 +26,28 @@ void Brake::advance(uint64_t bytes) {
 
 std::shared_ptr<Brake> Brakes::begin(uint64_t total) {
   const uint64_t quarter = engine_.log_room(UINT64_MAX) / 4 + engine_.log_bytes() / 4;
-  auto brake = std::make_shared<Brake>(clock_, std::min(most_bytes_, quarter), total);
-  all_.push_back(brake);
+  std::shared_ptr<Brake> brake = begin_own(std::min(most_bytes_, quarter), total);
+  all_.back().counts_log = true;
+  return brake;
+}
+
+std::shared_ptr<Brake> Brakes::begin_own(uint64_t budget, uint64_t total) {
+  auto brake = std::make_shared<Brake>(clock_, budget, total);
+  all_.push_back({brake, false});
   return brake;
 }
 
 void Brakes::wrote(uint64_t bytes) {
-  std::erase_if(all_, [bytes](const std::weak_ptr<Brake>& weak) {
-    const std::shared_ptr<Brake> brake = weak.lock();
-    if (brake != nullptr) brake->wrote(bytes);
+  std::erase_if(all_, [bytes](const Known& known) {
+    const std::shared_ptr<Brake> brake = known.brake.lock();
+    if (brake != nullptr && known.counts_log) brake->wrote(bytes);
     return brake == nullptr;
   });
 }
 
 bool Brakes::any_holds() const {
-  return std::ranges::any_of(all_, [](const std::weak_ptr<Brake>& weak) {
-    const std::shared_ptr<Brake> brake = weak.lock();
+  return std::ranges::any_of(all_, [](const Known& known) {
+    const std::shared_ptr<Brake> brake = known.brake.lock();
     return brake != nullptr && brake->holds();
   });
 }

@@ -45,16 +45,23 @@ class Brakes {
 
   // For a copy that will have so many bytes of large values.
   std::shared_ptr<Brake> begin(uint64_t total);
+  // For a copy that keeps what it needs of the log in memory, and tells its brake of that itself.
+  std::shared_ptr<Brake> begin_own(uint64_t budget, uint64_t total);
   void wrote(uint64_t bytes);
   bool hold() const { return !all_.empty() && any_holds(); }
 
  private:
+  struct Known {
+    std::weak_ptr<Brake> brake;
+    bool counts_log;
+  };
+
   bool any_holds() const;
 
   Clock& clock_;
   const Engine& engine_;
   const uint64_t most_bytes_;
-  std::vector<std::weak_ptr<Brake>> all_;
+  std::vector<Known> all_;
 };
 
 }  // namespace holdfast

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "server/feed_trim.h"
+#include "store/parts/in_parts.h"
 
 namespace holdfast {
 namespace {
@@ -33,7 +34,7 @@ void MemoryLimit::want(const Object& object) {
   if (options_.memory_limit == 0 || bytes < large_mark(options_.memory_limit)) return;
   const bool has_parts = shards_.any([](Shard& shard) { return shard.engine().info().parts; });
   if (has_parts && has_pages(object.type()) && !object.cold()) return;  // its middle can go
-  if (wanted_.bytes > 0 && wanted_.key != object.key()) {  // the one before may go now
+  if (wanted_.bytes > 0 && wanted_.key != object.key()) {               // the one before may go now
     exhausted_ = false;
     for (const auto& hosted : hosted_) {
       hosted->fruitful_round = hosted->shard.keyspace().cold().rounds();
@@ -51,7 +52,24 @@ void MemoryLimit::want_all(const Command& command, std::span<const std::string_v
     Shard* shard = shards_.of_key(db, key);
     const Object* object =
         shard == nullptr ? nullptr : shard->keyspace().find(shards_.physical(db), key);
-    if (object != nullptr && !object->cold()) want(*object);
+    if (object == nullptr || object->cold()) continue;
+    want(*object);
+    cut_into_pages(*shard, shards_.physical(db), key, *object);
+  }
+}
+
+// A queue that an earlier release wrote whole would be cut by the checkpoint after its next change,
+// but that change may be refused for want of memory.
+void MemoryLimit::cut_into_pages(Shard& shard, DbId db, const KeyRef& key, const Object& object) {
+  const Parts* pages = pages_of(object, shard.keyspace().limits());
+  if (pages == nullptr || !shard.engine().info().parts) return;
+  if (wanted_.key == key.bytes) wanted_ = {};
+  if (pages->home() != nullptr || shard.failed()) return;
+  if (object.has_ref()) shard.checkpoint().rewrite(db, key, object.ref());
+  shard.checkpoint().start();
+  exhausted_ = false;
+  for (const auto& hosted : hosted_) {
+    hosted->fruitful_checkpoint = hosted->shard.checkpoint().finished_count();
   }
 }
 

@@ -97,6 +97,7 @@ class MemoryLimit {
     return shards_.any([](Shard& shard) { return shard.cold_values().supported(); });
   }
   void want_all(const Command& command, std::span<const std::string_view> args, int db);
+  void cut_into_pages(Shard& shard, DbId db, const KeyRef& key, const Object& object);
   void relieve();
   uint64_t cool_values(uint64_t used);
   uint64_t cool_values(Hosted& hosted, uint64_t bytes, int64_t budget_us, bool* exhausted);

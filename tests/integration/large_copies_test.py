@@ -137,6 +137,26 @@ def test_a_slot_with_a_large_list_moves():
             check_equal(c("GET", "{foo}small"), b"v")
 
 
+def test_a_queue_moves_although_its_copy_fills_the_log():
+    """Both shards are on one node, so what the target writes takes the room of the source's log."""
+    with Cluster("cluster.move_rate=0", "engine.wal_bytes=16mb", "checkpoint.log_bytes=2mb",
+                 PATIENT, coordinators=1, storage=1, gateways=1, shards=2, replicas=1) as cluster:
+        cluster.whole()
+        with cluster.client("g1", timeout=SECONDS) as c:
+            fill_list(c, "{foo}list", 60)
+            ordered(cluster, "MOVE", 1, 12182)
+            first, deadline = 0, time.monotonic() + SECONDS
+            while moves(cluster):
+                check(time.monotonic() < deadline, "the move does not end")
+                for _ in range(5):
+                    c("RPUSH", "{foo}list", noise(first + 6000, 10_000))
+                    check(c("LPOP", "{foo}list") == noise(first, 10_000), f"job {first}")
+                    first += 1
+            check(c("LRANGE", "{foo}list", 0, -1) ==
+                  [noise(first + i, 10_000) for i in range(6000)], "the queue after the move")
+        check("begins anew" not in cluster.servers[cluster.storage()[0]].log(), "the copy began anew")
+
+
 class FastWriter(threading.Thread):
     def __init__(self, port):
         super().__init__(daemon=True)

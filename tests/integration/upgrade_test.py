@@ -79,6 +79,26 @@ def test_the_old_version_opens_a_store_until_it_has_parts():
         live(BINARY, 5)
 
 
+def test_a_queue_that_was_written_whole_is_cut_although_memory_is_full():
+    old, job = old_binary(), os.urandom(8000)
+    with Server("memory.limit=24mb") as server:
+        server.stop()
+        server.binary, server.sets = old, []
+        server.start()
+        with server.client() as c:
+            c.pipeline([("RPUSH", "jobs", job)] * 4000)
+            c("BGSAVE")
+            wait_for("a checkpoint", lambda: info(c)["rdb_bgsave_in_progress"] == "0")
+        server.stop()
+        server.binary, server.sets = BINARY, ["memory.limit=24mb", "engine.upgrade_format=yes"]
+        server.start()
+        with server.client() as c:
+            check(c("LINDEX", "jobs", 0) == job, "the first job")
+            wait_for("pages to leave memory", lambda: c.pipeline([("LINDEX", "jobs", 0)]) and
+                     int(info(c)["cold_pages"]) > 0)
+            wait_for("room", lambda: c.pipeline([("RPUSH", "jobs", job)]) == [4001])
+
+
 def test_a_cluster_is_upgraded_and_taken_back():
     old = old_binary()
     with LocalCluster(old) as cluster:

@@ -21,6 +21,12 @@ namespace {
 // The length of an entry has 32 bits, and the target adds some effects of its own.
 constexpr uint64_t kMostEntryBytes = UINT32_MAX - (16 << 20);
 
+void add_to(EntryWriter& writer, const Effect& effect) {
+  if (!writer.open()) writer.begin({});
+  if (effect.db != 0) writer.require(kEntryVersionShared);  // an older target refuses the move
+  writer.add(effect);
+}
+
 }  // namespace
 
 uint64_t keys_of_slot(const Keyspace& keyspace, uint32_t slot) {
@@ -96,11 +102,7 @@ void MoveSource::begin_anew() {
   close_images();
 }
 
-void MoveSource::add(const Effect& effect) {
-  if (!writer_.open()) writer_.begin({});
-  if (effect.db != 0) writer_.require(kEntryVersionShared);  // an older target refuses the move
-  writer_.add(effect);
-}
+void MoveSource::add(const Effect& effect) { add_to(writer_, effect); }
 
 void MoveSource::close_images() {
   if (!writer_.open()) return;
@@ -211,9 +213,10 @@ void MoveSource::gather() {
   constexpr int64_t kAgainNs = 100'000'000;
   const int64_t now_ns = reactor_.clock().mono_ns();
   if (now_ns - unreadable_ns_ < kAgainNs) return;
-  if (!paging_) shows_ = shard_.last_seq();
   try {
-    if (paging_) return gather_pages();
+    if (paging_) gather_pages();
+    if (paging_) return;
+    shows_ = shard_.last_seq();
     while (!large_.empty() && images_.empty()) gather_piece();
     if (images_.empty()) gather_keys();
   } catch (const ValueUnreadable&) {  // the other members are asked for it
@@ -297,7 +300,10 @@ void MoveSource::gather_piece() {
 void MoveSource::begin_pages(DbId db, const KeyRef& key, const Object& object, Parts& pages) {
   paging_.emplace(object.type(), pages);
   paging_->expire_at_ms = object.expire_at_ms();
-  paging_->brake = shard_.brakes().begin(pages.bytes());
+  constexpr uint64_t kMostHeld = 32 << 20, kShareOfLimit = 8;
+  const uint64_t share = shard_.keyspace().parts().limit() / kShareOfLimit;
+  paging_->brake =
+      shard_.brakes().begin_own(share == 0 ? kMostHeld : std::min(share, kMostHeld), pages.bytes());
   if (object.type() == ObjectType::kStream) {
     const Stream& stream = Stream::of(object);
     add(Effect::put_value(db, key, encode_groups(stream), 0));
@@ -310,27 +316,57 @@ void MoveSource::begin_pages(DbId db, const KeyRef& key, const Object& object, P
   close_images();
 }
 
-// The rest of a value whose database was flushed is not needed: the log will say so.
+// The log is read on meanwhile, because other shards may need its room. It rests while the changes
+// that were held back are sent, so that they come to an end.
 void MoveSource::gather_pages() {
   images_next_ = next_;
+  Paging& paging = *paging_;
+  paging.begun = true;
+  if (!paging.read) {
+    shows_ = shard_.commit_seq();
+    return add_page(shard_.keyspace().key(large_.front().key));
+  }
+  close_held();
+  if (paging.held.empty()) {
+    paging_.reset();
+    return large_.pop_front();
+  }
+  paging.brake->advance(0);
+  images_.push_back(std::move(paging.held.front()));
+  paging.held.pop_front();
+}
+
+// The rest of a value whose database was flushed is not needed: the log will say so.
+void MoveSource::add_page(const KeyRef& key) {
   const DbId db = next_.db;
-  const KeyRef key = shard_.keyspace().key(large_.front().key);
   PartReader& reader = paging_->reader;
-  if (!reader.at_end() && !reader.hold().lost()) {
-    if (!reader.ready()) return;  // work() is called at the end of the turn that brings it
+  if (reader.at_end() || reader.hold().lost()) {
+    if (!paging_->ids.empty()) add(Effect::edit(EffectType::kStreamSetIds, db, key, paging_->ids));
+    add(Effect::set_expiry(db, key, paging_->expire_at_ms));
+    paging_->read = true;
+  } else if (reader.ready()) {  // else work() is called at the end of the turn that brings it
     const PartReader::Taken page = reader.take();
     read_page(paging_->type, page.label, page.bytes,
               [&](EffectType type, std::string_view operands) {
                 add(Effect::edit(type, db, key, operands));
               });
     paging_->brake->advance(page.bytes.size());
-  } else {
-    if (!paging_->ids.empty()) add(Effect::edit(EffectType::kStreamSetIds, db, key, paging_->ids));
-    add(Effect::set_expiry(db, key, paging_->expire_at_ms));
-    paging_.reset();
-    large_.pop_front();
   }
   close_images();
+}
+
+void MoveSource::hold_back(const Effect& effect) {
+  EntryWriter& writer = paging_->writer;
+  const size_t before = writer.size();
+  add_to(writer, effect);
+  paging_->brake->wrote(writer.size() - before);
+  if (writer.size() >= chunk_bytes_) close_held();
+}
+
+void MoveSource::close_held() {
+  if (!paging_->writer.open()) return;
+  paging_->writer.end();
+  paging_->held.push_back(paging_->writer.take());
 }
 
 // Those of the next keys that are on the device only; false: they are waited for. Whose value has
@@ -412,6 +448,17 @@ bool MoveSource::was_read(DbId db, const KeyRef& key) const {
 }
 
 void MoveSource::take(const Effect& effect) {
+  if (paging_ && paging_->begun) {
+    const std::string& name = large_.front().key;
+    if (has_key(effect.type) && effect.db == next_.db && effect.key.bytes == name) {
+      return hold_back(effect);
+    }
+    // The pages that follow would bring the key back.
+    const std::optional<SlotRange> gone = emptied_slots(effect, next_.db);
+    if (gone && gone->has(next_.table)) {
+      hold_back(Effect::erase(next_.db, shard_.keyspace().key(name)));
+    }
+  }
   if (has_key(effect.type)) {
     if (was_read(effect.db, effect.key)) add(effect);
     return;

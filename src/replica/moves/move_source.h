@@ -10,7 +10,8 @@
 //
 // Large hashes, sets and sorted sets follow the other keys of their bucket in pieces
 // (collection_pieces.h), each as it is when it is read. A large list or stream goes page by page as
-// it was at one moment; the log waits meanwhile, and writers are slowed so that it has room.
+// it was at one moment; its later changes are held back in memory until the last page, and writers
+// are slowed so that those stay few.
 //
 // The target's position (MovePart: at, next) is all that another process needs to go on.
 //
@@ -89,6 +90,9 @@ class MoveSource {
   void gather_piece();
   void begin_pages(DbId db, const KeyRef& key, const Object& object, Parts& pages);
   void gather_pages();
+  void add_page(const KeyRef& key);
+  void hold_back(const Effect& effect);
+  void close_held();
   bool fetch_values(Cursor at);
   bool is_large(const Object& object) const;
   void add_image(DbId db, const Object& object);
@@ -124,7 +128,7 @@ class MoveSource {
     uint64_t place = 0;  // of the next piece
   };
   std::deque<Large> large_;  // keys of the table of `next_` that are still to be sent
-  struct Paging {            // the first of them, as of shows_
+  struct Paging {            // the first of them, as of one entry
     Paging(ObjectType its_type, Parts& pages) : type(its_type), reader(Hold(pages), {}) {}
 
     ObjectType type;
@@ -132,6 +136,11 @@ class MoveSource {
     int64_t expire_at_ms = 0;
     std::string ids;  // of a stream, as kStreamSetIds has them
     std::shared_ptr<Brake> brake;
+    bool begun = false;  // the log was read up to that entry
+    bool read = false;   // to its end
+    std::string text;
+    EntryWriter writer{&text};  // of the changes since, which then join `held`
+    std::deque<Bytes> held;
   };
   std::optional<Paging> paging_;
 

@@ -56,6 +56,7 @@ class PartStore {
   void set_device(Device device) { device_ = std::move(device); }
   // `limit` is memory.limit, and `share` the part of it that falls to this keyspace. 0: none.
   void set_memory(uint64_t limit, uint64_t share);
+  uint64_t limit() const { return limit_; }
   bool has_room(uint64_t bytes) const { return limit_ == 0 || bytes <= limit_; }
 
   // While one of these lives, pages that would take half of memory.limit are not loaded:
