@@ -139,8 +139,9 @@ def test_a_slot_with_a_large_list_moves():
 
 def test_a_queue_moves_although_its_copy_fills_the_log():
     """Both shards are on one node, so what the target writes takes the room of the source's log."""
-    with Cluster("cluster.move_rate=0", "engine.wal_bytes=16mb", "checkpoint.log_bytes=2mb",
-                 PATIENT, coordinators=1, storage=1, gateways=1, shards=2, replicas=1) as cluster:
+    with Cluster("cluster.move_rate=20mb", "engine.wal_bytes=16mb", "checkpoint.log_bytes=2mb",
+                 "memory.limit=48mb", PATIENT, coordinators=1, storage=1, gateways=1, shards=2,
+                 replicas=1) as cluster:
         cluster.whole()
         with cluster.client("g1", timeout=SECONDS) as c:
             fill_list(c, "{foo}list", 60)

@@ -87,8 +87,8 @@ def test_a_queue_that_was_written_whole_is_cut_although_memory_is_full():
         server.start()
         with server.client() as c:
             c.pipeline([("RPUSH", "jobs", job)] * 4000)
-            c("BGSAVE")
-            wait_for("a checkpoint", lambda: info(c)["rdb_bgsave_in_progress"] == "0")
+            wait_for("a checkpoint", lambda: info(c)["rdb_changes_since_last_save"] == "0" or
+                     not c.pipeline([("BGSAVE",)]))
         server.stop()
         server.binary, server.sets = BINARY, ["memory.limit=24mb", "engine.upgrade_format=yes"]
         server.start()
