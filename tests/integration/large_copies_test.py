@@ -155,7 +155,8 @@ def test_a_queue_moves_although_its_copy_fills_the_log():
                     first += 1
             check(c("LRANGE", "{foo}list", 0, -1) ==
                   [noise(first + i, 10_000) for i in range(6000)], "the queue after the move")
-        check("begins anew" not in cluster.servers[cluster.storage()[0]].log(), "the copy began anew")
+        log = cluster.servers[cluster.storage()[0]].log()
+        check("begins anew" not in log, "the copy began anew")
 
 
 class FastWriter(threading.Thread):

@@ -88,7 +88,7 @@ struct RandomReplica {
     if (what < 2) return shard.emit(Effect::flush_db(db));
     if (what < 4) return swap_databases(random);
     if (what < 5) return change_library(random);
-    if (what < 6) return empty_slots(random);
+    if (what < 6 && empties_slots) return empty_slots(random);
     if (what < 12) return shard.emit(Effect::erase(db, key));
     if (what < 20) return shard.emit(Effect::set_expiry(db, key, expiry));
     if (what < 25) return copy(random, db, key, expiry);
@@ -161,6 +161,7 @@ struct RandomReplica {
   const bool cold;
   bool large_values = false;
   bool noise = false;  // some values of 64 KiB to 1 MiB that lz4 leaves alone
+  bool empties_slots = true;
   Keyspace keyspace;
   Shard shard;
 };

@@ -222,6 +222,7 @@ class World {
 
 TEST_CASE_TEMPLATE("snapshot: a new member gets everything, while it changes", M, MEDIA) {
   World<M> world(3);
+  world.a().replica->empties_slots = false;  // That could leave little to be sent.
   world.fill();
   world.add_b();
   REQUIRE(world.until([&] { return world.installed(); }, 20'000));
