@@ -282,27 +282,32 @@ uint64_t DataStore::wanted_free() const {
 void DataStore::watch_room() {
   if (shrink_timer_ != 0) return;
   least_free_ = extents_.free_blocks();
-  if (least_free_ < 2 * wanted_free()) return;
-  shrink_timer_ = reactor_.run_after(kShrinkMs, [this] {
+  if (least_free_ >= 2 * wanted_free()) shrink_after(kShrinkMs, reserve());
+}
+
+void DataStore::shrink_after(int64_t ms, uint64_t least_blocks) {
+  shrink_timer_ = reactor_.run_after(ms, [this, least_blocks] {
     shrink_timer_ = 0;
-    shrink();
+    shrink(least_blocks);
   });
 }
 
-// What nothing has used since the last look goes, as far as it lies at the end; a part at a time,
-// as a file system takes its time for much.
-void DataStore::shrink() {
-  constexpr uint64_t kPartBlocks = (512 << 20) / kBlock;
+// What nothing has used since the last look goes, as far as it lies at the end. It goes in small
+// steps, because a file system that discards what it frees takes about a millisecond for each MB.
+void DataStore::shrink(uint64_t least_blocks) {
+  constexpr uint64_t kStepBlocks = (4 << 20) / kBlock;
+  constexpr int64_t kPauseMs = 20;
   const uint64_t kept = wanted_free();
   const uint64_t unused = least_free_ > kept ? least_free_ - kept : 0;
-  const uint64_t part = std::min({unused, extents_.free_at_end(), kPartBlocks});
-  const uint64_t blocks = extents_.blocks() - part;
-  const bool cut =
-      part >= reserve() && failure_.ok() && file_.truncate(kRegionOffset + blocks * kBlock).ok();
+  const uint64_t spare = std::min(unused, extents_.free_at_end());
+  const uint64_t step = std::min(spare, kStepBlocks);
+  const uint64_t blocks = extents_.blocks() - step;
+  const bool cut = spare >= least_blocks && failure_.ok() &&
+                   file_.truncate(kRegionOffset + blocks * kBlock).ok();
   if (!cut) return watch_room();
   extents_.cut(blocks);
-  least_free_ -= part;
-  post([this] { shrink(); });
+  least_free_ -= step;
+  shrink_after(kPauseMs, 1);
 }
 
 // --- writing records ---

@@ -194,7 +194,8 @@ class DataStore {
   uint64_t reserve() const;
   uint64_t wanted_free() const;
   void watch_room();
-  void shrink();
+  void shrink_after(int64_t ms, uint64_t least_blocks);
+  void shrink(uint64_t least_blocks);
   void find_sparse();
   void leave_end();
   const Segment* next_sparse(ShardId shard);

@@ -92,7 +92,9 @@ void DiskEngine::look_around() {
   constexpr int64_t kLookMs = 1000;
   constexpr uint64_t kIdleBytes = 1 << 20;
   watch_timer_ = reactor_.run_after(kLookMs, [this] { look_around(); });
-  idle_ = stats_.appended_bytes - std::exchange(seen_bytes_, stats_.appended_bytes) < kIdleBytes;
+  // Consumers of a queue log little, and cleaning would move the pages that they are about to free.
+  const uint64_t bytes = stats_.appended_bytes + fetched_bytes_;
+  idle_ = bytes - std::exchange(seen_bytes_, bytes) < kIdleBytes;
   const uint64_t kept_from = wal_->kept_from();
   const bool stands = std::exchange(kept_from_, kept_from) == kept_from;
   full_looks_ = stands && wants_pause() ? full_looks_ + 1 : 0;
@@ -561,6 +563,7 @@ Result<std::string> DiskEngine::read_record(ShardId shard, const RecordKey& key)
 }
 
 void DiskEngine::fetch_record(ShardId shard, const RecordKey& key, const RecordRead& done) {
+  fetched_bytes_ += key.most_bytes;
   data_->fetch(shard, key, done);
 }
 

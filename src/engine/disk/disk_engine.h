@@ -254,7 +254,8 @@ class DiskEngine final : public Engine {
   int full_looks_ = 0;            // in a row, at which writes waited and nothing had been freed
   bool removed_ = false;          // the files
   bool has_parts_ = false;        // some were written since it was opened
-  bool idle_ = false;             // little was appended in the last second
+  bool idle_ = false;             // little was appended or fetched in the last second
+  uint64_t fetched_bytes_ = 0;
   uint64_t seen_bytes_ = 0;
   Status failure_;
   EngineStats stats_;

@@ -2,6 +2,8 @@
 // keys are gone; and what an engine says when the device is full or its files are removed.
 #include <doctest/doctest.h>
 
+#include <algorithm>
+
 #include "tests/support/sim_store.h"
 
 namespace holdfast::disk_room_test {
@@ -102,11 +104,25 @@ TEST_CASE("disk room: what deleted keys took goes back to the file system" *
     if (i % 8 != 0) store.erase(name(i));
     if (i % 100 == 0) store.turn();
   }
-  // Nobody asks for checkpoints: turns go by, as a server has them when it is idle.
-  for (int i = 0; i < 300; ++i) {
-    store.replica.shard.submit();
-    store.reactor.run_for(100);
+  // A store that is read from is not idle, so it leaves its records where they are.
+  const KeyRef kept = store.replica.keyspace.key("key:0");
+  const uint64_t checkpoints = store.replica.shard.checkpoint().finished_count();
+  for (int i = 0; i < 4000; ++i) {
+    const RecordRef ref = store.replica.keyspace.find(0, kept)->ref();
+    if (store.engine.on_device(ref)) {
+      store.engine.fetch_record(0, {0, kept.slot, kept.bytes, ref, 11'000}, [](const auto&) {});
+    }
+    store.turn();
   }
+  CHECK(store.replica.shard.checkpoint().finished_count() <= checkpoints + 1);
+  // Nobody asks for checkpoints: turns go by, as a server has them when it is idle.
+  uint64_t largest_cut = 0;
+  for (int i = 0; i < 6000; ++i) {
+    const uint64_t before = data_size(disk);
+    store.turn();
+    largest_cut = std::max(largest_cut, before - std::min(before, data_size(disk)));
+  }
+  CHECK(largest_cut <= 4 << 20);
   CHECK(data_size(disk) < full / 4);
   const Model expected = contents(store.replica.keyspace);
   store.engine.close();
