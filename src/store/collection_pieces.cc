@@ -2,8 +2,10 @@
 #include "store/collection_pieces.h"
 
 #include <string>
+#include <vector>
 
 #include "base/codec.h"
+#include "base/prefetch.h"
 #include "store/types/hash.h"
 #include "store/types/list.h"
 #include "store/types/set.h"
@@ -14,11 +16,25 @@
 namespace holdfast {
 namespace {
 
-template <typename Table, typename Visit>
-uint64_t read_table(const Table& table, uint64_t place, const std::string& operands, size_t bytes,
-                    Visit&& visit) {
+// Each entry lies elsewhere in memory, so those of a few buckets are asked for together.
+template <typename Entry, typename Traits, typename Visit>
+uint64_t read_table(const LinearTable<Entry, Traits>& table, uint64_t place,
+                    const std::string& operands, size_t bytes, Visit&& visit) {
+  constexpr size_t kTogether = 32;
+  std::vector<const Entry*> found;
+  size_t together = 1;
   do {
-    place = table.scan(place, visit);
+    found.clear();
+    do {
+      place = table.scan(place, [&](const Entry* entry) {
+        prefetch_line(entry);
+        found.push_back(entry);
+      });
+    } while (place != 0 && found.size() < together);
+    const size_t before = operands.size();
+    for (const Entry* entry : found) visit(entry);
+    // Large entries come a bucket at a time, or the piece would be far too long.
+    together = operands.size() - before < found.size() * (bytes / kTogether) ? kTogether : 1;
   } while (place != 0 && operands.size() < bytes);
   return place;
 }

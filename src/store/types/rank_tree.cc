@@ -131,6 +131,13 @@ void RankTree::insert(ScoredMember* entry) {
   insert_at(path, entry);
 }
 
+void RankTree::append(ScoredMember* entry) {
+  if (root_ == nullptr) return insert(entry);
+  Path path;
+  descend([](double, const ScoredMember*) { return true; }, &path);
+  insert_at(path, entry);
+}
+
 namespace {
 
 // Where a full node is cut for a new item at `at`: at an end of the whole level what is there stays

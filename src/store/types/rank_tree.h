@@ -64,6 +64,8 @@ class RankTree {
 
   // REQUIRES: no equal member of equal score is there.
   void insert(ScoredMember* entry);
+  // REQUIRES: it comes behind all members that are there.
+  void append(ScoredMember* entry);
   // REQUIRES: it is there.
   void erase(const ScoredMember* entry);
   // Gives the member another score and its place. REQUIRES: it is there.

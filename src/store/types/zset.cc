@@ -325,8 +325,20 @@ bool zset_decode(uint8_t rdb_type, Reader& in, const CollectionLimits& limits, C
 
 bool zset_creates(EffectType type) { return type == EffectType::kZsetAdd; }
 
+// The buckets of many members lie all over memory, so they are asked for together.
+void prefetch_added(Reader operands, const ZsetIndex& index) {
+  while (operands.ok() && !operands.at_end()) {
+    operands.fixed<double>();
+    index.prefetch(operands.sized_bytes(), false);
+  }
+}
+
 void zset_apply(EffectType type, Reader& operands, const CollectionLimits& limits,
                 Collection* value) {
+  constexpr size_t kManyBytes = 1024;
+  if (type == EffectType::kZsetAdd && operands.left() > kManyBytes && !is_listpack(*value)) {
+    prefetch_added(operands, index_of(*value));
+  }
   while (operands.ok() && !operands.at_end()) {
     switch (type) {
       case EffectType::kZsetAdd: {

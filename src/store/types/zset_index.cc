@@ -5,8 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/prefetch.h"
-
 namespace holdfast {
 
 ZsetIndex::~ZsetIndex() {
@@ -41,7 +39,7 @@ bool ZsetIndex::erase(std::string_view member) {
   return true;
 }
 
-// Members that come in order find their place in what the processor's cache has already.
+// Members that come in order need no search for their place.
 void ZsetIndex::order_now() {
   if (std::exchange(ordered_, true)) return;
   struct Scored {
@@ -58,11 +56,7 @@ void ZsetIndex::order_now() {
   std::ranges::sort(all, [](const Scored& a, const Scored& b) {
     return a.score != b.score ? a.score < b.score : a.entry->member() < b.entry->member();
   });
-  constexpr size_t kAhead = 16;
-  for (size_t i = 0; i < all.size(); ++i) {
-    if (i + kAhead < all.size()) prefetch_line(all[i + kAhead].entry);
-    order_.insert(all[i].entry);
-  }
+  for (const Scored& one : all) order_.append(one.entry);
 }
 
 bool ZsetIndex::drain(uint32_t limit, uint32_t* freed) {
