@@ -72,6 +72,7 @@ class Import {
   Status take(RdbFile::Found found);
   Status take_key(bool large);
   Status put_key();
+  Result<bool> takes_pieces();
   Status begin_large_key();
   Status put_piece(bool last);
   Status give_up_large_key(const std::string& why);
@@ -98,6 +99,7 @@ class Import {
   uint64_t read_ = 0;
   uint64_t left_ = UINT64_MAX;  // that may be read of this file
   RdbKeyCommand key_;
+  std::optional<bool> takes_pieces_;
   std::optional<LastWords> in_pieces_;  // while the server has only a part of the current key
   uint64_t inexact_ = 0;                // streams whose groups went by XCLAIM
   bool in_order_ = false;
@@ -311,11 +313,40 @@ Result<RespValue> Import::run_on_key(const std::vector<RdbPiece::Command>& comma
   return refusal_of(key, answer.value());
 }
 
+// Whether pieces give the same as the whole value does, and the user may send them.
+Result<bool> Import::takes_pieces() {
+  const std::string& key = file_.key().name;
+  const auto fails_with = [&](std::string_view error,
+                              const std::vector<RdbPiece::Command>& commands) -> Result<bool> {
+    const Result<RespValue> answer = sender_.run(target_db(), key, commands);
+    if (!answer.ok()) return answer.status();
+    return answer.value().text.starts_with(error);
+  };
+  // Only a server that knows the option gets as far as the payload.
+  Result<bool> knows =
+      fails_with("ERR DUMP payload", {{"EXISTS", key}, {"RESTORE", key, "0", "", "ADDGROUPS"}});
+  if (!knows.ok() || !knows.value()) return knows;
+  // Rights are checked as commands are queued. The last one keeps the transaction from running.
+  return fails_with("ERR wrong number", {{"UNLINK", key},
+                                         {"RPUSH", key, ""},
+                                         {"SADD", key, ""},
+                                         {"ZADD", key, "0", ""},
+                                         {"HSET", key, "", ""},
+                                         {"HPEXPIREAT", key, "0", "FIELDS", "1", ""},
+                                         {"XADD", key, "*", "", ""},
+                                         {"XSETID", key, "0"},
+                                         {"PEXPIREAT", key, "0"},
+                                         {"EXISTS"}});
+}
+
 Status Import::begin_large_key() {
   const std::string& key = file_.key().name;
-  // Only a server that knows the option gets as far as the payload.
-  const Result<RespValue> probe = run_on_key({{"RESTORE", key, "0", "", "ADDGROUPS"}});
-  if (!probe.ok()) return probe.status();
+  if (!takes_pieces_) {
+    const Result<bool> takes = takes_pieces();
+    if (!takes.ok()) return takes.status();
+    takes_pieces_ = takes.value();
+  }
+  if (!*takes_pieces_ && file_.want_whole(kMostCommandBytes)) return {};
   const Result<RespValue> there = run_on_key({{command_.replace ? "UNLINK" : "EXISTS", key}});
   if (!there.ok()) return there.status();
   if (there.value().error()) {
@@ -323,8 +354,7 @@ Status Import::begin_large_key() {
   } else if (there.value().number != 0 && !command_.replace) {
     leave_out(kAlreadyThere, key);
   } else {
-    const bool exact = probe.value().text.starts_with("ERR DUMP payload");
-    file_.want(exact ? RdbPiece::Wanted::kExact : RdbPiece::Wanted::kStandard);
+    file_.want(*takes_pieces_ ? RdbPiece::Wanted::kExact : RdbPiece::Wanted::kStandard);
     in_pieces_.emplace("\n" + incomplete_key(key) + "\n");
   }
   return {};

@@ -42,7 +42,13 @@ Result<RdbFile::Found> RdbFile::next(std::string_view* input) {
   Found found = Found::kNothing;
   while (found == Found::kNothing) {
     RdbWalk in(*input);
-    found = version_ == 0 ? take_header(in) : large_ ? take_piece(in) : take_section(in);
+    if (version_ == 0) {
+      found = take_header(in);
+    } else if (value_again_) {
+      found = take_value(in);
+    } else {
+      found = large_ ? take_piece(in) : take_section(in);
+    }
     if (in.missing()) return Found::kNothing;
     if (!in.ok()) return Status::corrupt(in.why());
     if (in.at() > 0) crc_ = crc64(in.since(0), crc_);
@@ -130,24 +136,36 @@ RdbFile::Found RdbFile::take_section(RdbWalk& in) {
 }
 
 RdbFile::Found RdbFile::take_key(uint8_t type, RdbWalk& in) {
-  std::string name = in.string();
-  if (!in.ok()) return Found::kNothing;
+  key_ = {db_, in.string(), expire_at_ms_};
+  type_ = type;
+  return in.ok() ? take_value(in) : Found::kNothing;
+}
+
+bool RdbFile::want_whole(size_t bytes) {
+  if (bytes <= whole_bytes_) return false;
+  whole_bytes_ = bytes;
+  large_ = nullptr;
+  value_again_ = true;
+  return true;
+}
+
+RdbFile::Found RdbFile::take_value(RdbWalk& in) {
   const RdbWalk before_value = in;
-  RdbSavedValue value = take_saved_value(type, of_valkey_, templates_, in);
+  RdbSavedValue value = take_saved_value(type_, of_valkey_, templates_, in);
   // Of a large value, the part that has arrived is enough to tell.
   if (in.unpacked() - before_value.unpacked() > whole_bytes_) {
-    large_ = RdbLargeValue::of(type, of_valkey_, producers_);
+    large_ = RdbLargeValue::of(type_, of_valkey_, producers_);
   }
   if (large_) in = before_value;
-  if (!in.why().empty()) in.at_key(name);
+  if (!in.why().empty()) in.at_key(key_.name);
   if (!in.ok()) return Found::kNothing;
-  key_ = {db_, std::move(name), std::exchange(expire_at_ms_, 0)};
+  expire_at_ms_ = 0;
+  value_again_ = false;
   if (large_) {
-    producers_.clear();
     value_ = {};
     piece_ = {};
     piece_.key = key_.name;
-    piece_.enough_bytes = whole_bytes_ / 2;
+    piece_.enough_bytes = piece_bytes_;
     return Found::kLargeKey;
   }
   value_ = std::move(value);
@@ -165,6 +183,7 @@ RdbFile::Found RdbFile::take_piece(RdbWalk& in) {
   piece_given_ = true;
   if (!ends) return Found::kPiece;
   large_ = nullptr;
+  producers_.clear();
   if (key_.expire_at_ms != 0 && piece_.goes_on()) {
     piece_.begin({"PEXPIREAT", key_.name, std::to_string(key_.expire_at_ms)});
   }

@@ -62,6 +62,9 @@ class RdbFile {
   const RdbPiece& piece() const { return piece_; }
   // Applies to the rest of the current large key. Each begins with kExact.
   void want(RdbPiece::Wanted wanted) { piece_.wanted = wanted; }
+  // Raises the size up to which collections come whole, and has the large key that was just found
+  // come again. False, and nothing changes: it is that high already.
+  bool want_whole(size_t bytes);
   // It is the first part of an append-only file: commands follow.
   bool is_base() const { return is_base_; }
   // For put_dump_footer(): what the types of its values mean.
@@ -71,12 +74,14 @@ class RdbFile {
   Found take_header(RdbWalk& in);
   Found take_section(RdbWalk& in);
   Found take_key(uint8_t type, RdbWalk& in);
+  Found take_value(RdbWalk& in);
   Found take_piece(RdbWalk& in);
   Found take_end(RdbWalk& in);
   void take_about(RdbWalk& in);
   void take_template(RdbWalk& in);
 
   size_t whole_bytes_ = kWholeBytes;
+  size_t piece_bytes_ = whole_bytes_ / 2;
   uint16_t version_ = 0;  // 0: the header is still to come
   bool of_valkey_ = false;
   bool is_base_ = false;
@@ -86,6 +91,8 @@ class RdbFile {
   int64_t expire_at_ms_ = 0;  // of the next key
   std::string producers_;     // of the next key
   Key key_;
+  uint8_t type_ = 0;  // of its value
+  bool value_again_ = false;
   RdbSavedValue value_;
   std::unique_ptr<RdbLargeValue> large_;  // while its pieces come
   RdbPiece piece_;
