@@ -119,6 +119,8 @@ void Executor::answer_thrown(CommandContext& context, uint64_t start) {
     error = errors::kTooMuchMemory;
   } catch (const std::bad_alloc&) {
     error = errors::kTooMuchMemory;
+  } catch (const ValueTooLarge&) {
+    error = errors::kValueTooLarge;
   } catch (const std::length_error&) {
     error = errors::kTooMuchMemory;
   }

@@ -47,7 +47,8 @@ constexpr Remedy kRemedies[] = {
      "Keep the other members running until the repair is done. Check this node's disk with dmesg."},
     {"", "a single value of",
      "Raise memory.limit with CONFIG SET, or shorten or delete the large value, which "
-     "redis-cli --bigkeys finds."},
+     "redis-cli --bigkeys finds. For a list or stream in a store of an earlier release, set "
+     "engine.upgrade_format."},
     {"memory", "memory.limit is reached",
      "Raise memory.limit with CONFIG SET, or delete keys. For a cache, set memory.policy to "
      "allkeys-lru."},

@@ -98,8 +98,8 @@ void Migration::encode_part() {
     }
   } catch (const ValueUnreadable&) {
     return end_with(std::string(errors::kUnreadable));
-  } catch (const std::length_error&) {
-    return end_with(std::string(errors::kTooMuchMemory));
+  } catch (const ValueTooLarge&) {
+    return end_with(std::string(errors::kValueTooLarge));
   }
   part_shows_ = {&shard_, shard_.last_seq()};
 }

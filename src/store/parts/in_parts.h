@@ -18,7 +18,7 @@ namespace holdfast {
 
 // The pages of a list or stream, if it is large or some have records; else null.
 Parts* pages_of(const Object& object, const CollectionLimits& limits);
-// Throws std::length_error if the whole value cannot be in memory at once.
+// Throws ValueTooLarge if the whole value cannot be in memory at once.
 void expect_room_for(const Object& object);
 
 // Where the value keeps its log, which may be null. Null if it is not of a kind that can have one.

@@ -19,6 +19,11 @@ struct ValueUnreadable : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
+// More of a list or stream is needed at once than memory.limit allows.
+struct ValueTooLarge : std::length_error {
+  ValueTooLarge() : std::length_error("memory.limit") {}
+};
+
 inline bool has_pages(ObjectType type) {
   return type == ObjectType::kList || type == ObjectType::kStream;
 }

@@ -184,7 +184,7 @@ bool PartStore::warm(Part& part, std::string_view image) {
 
 void PartStore::load(Part& part) {
   if (loaded_) {
-    if (!has_room(2 * *loaded_)) throw std::length_error("memory.limit");
+    if (!has_room(2 * *loaded_)) throw ValueTooLarge();
     *loaded_ += part.size;
   }
   take_bytes(part, read(part));

@@ -60,7 +60,7 @@ class PartStore {
   bool has_room(uint64_t bytes) const { return limit_ == 0 || bytes <= limit_; }
 
   // While one of these lives, pages that would take half of memory.limit are not loaded:
-  // Parts::load() throws std::length_error instead.
+  // Parts::load() throws ValueTooLarge instead.
   class LoadLimit {
    public:
     explicit LoadLimit(PartStore& store) : store_(store) { store.loaded_ = 0; }

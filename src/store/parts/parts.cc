@@ -111,7 +111,7 @@ void Parts::read_ahead(Part& from, bool forward) const {
 }
 
 void Parts::expect_room(uint64_t bytes) const {
-  if (store() != nullptr && !store()->has_room(bytes)) throw std::length_error("memory.limit");
+  if (store() != nullptr && !store()->has_room(bytes)) throw ValueTooLarge();
 }
 
 Hold::Hold(Parts& parts)

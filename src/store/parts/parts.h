@@ -70,7 +70,7 @@ class Parts : public std::enable_shared_from_this<Parts> {
   std::string read(const Part& part) const;
   // A consumer has come to this part: those that follow it are fetched.
   void read_ahead(Part& from, bool forward) const;
-  // Throws std::length_error if so many of its bytes cannot be in memory at once.
+  // Throws ValueTooLarge if so many of its bytes cannot be in memory at once.
   void expect_room(uint64_t bytes) const;
 
  private:
