@@ -90,6 +90,7 @@ void ColdValues::load_some(RecordRef ref) {
   Loading& value = loading_.at(ref);
   value.posted = false;
   bool sound = !value.reader.hold().lost();
+  if (sound && value.builder.reserve_some()) return load_later(ref);
   if (sound && !value.reader.at_end()) {
     if (!value.reader.ready()) return;
     try {

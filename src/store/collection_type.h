@@ -57,7 +57,7 @@ struct CollectionType {
   // encode() for DUMP, where that has to differ so that Redis 7.0 can read it; null: as encode().
   void (*dump)(const Collection& value, std::string* out) = nullptr;
   // Begins what encode() gives, to be made in parts while the value changes. Null, the function or
-  // what it gives: encode() it. REQUIRES: no other image of the value is being made.
+  // what it gives: encode() it.
   std::unique_ptr<CollectionImage> (*begin_image)(const Collection& value) = nullptr;
 
   // Brings the pages into memory that apply() will need for these operands (V5). Null: the type has

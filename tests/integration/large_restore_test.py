@@ -1,6 +1,7 @@
 """Large values go in pieces: by `backup` and `restore`, by `import`, and to a server that follows.
 
 The servers refuse any argument above 1 MiB, so a value that came whole would fail."""
+import pathlib
 import random
 import signal
 import subprocess
@@ -73,6 +74,28 @@ def test_import_backup_and_restore_in_little_memory():
         check_equal(differing(second.port, expected), [])
 
 
+def test_nobody_waits_while_a_backup_reads_cold_values():
+    with Server() as first, first.client() as c, Server() as second, \
+            tempfile.TemporaryDirectory() as backup:
+        fill(first.port, 2)
+        c("SETRANGE", "string", 20_000_000, "its end")
+        c("SETRANGE", "string", 0, "its beginning")
+        expected = contents(first.port)
+        c("SAVE")
+        warm = int(info(c)["used_memory"])
+        c("CONFIG", "SET", "maxmemory", 1)
+        wait_for("cold values", lambda: int(info(c)["used_memory"]) < warm - 25_000_000)
+        c("CONFIG", "SET", "maxmemory", 0)
+        peak_megabytes("backup", backup, "--port", first.port)
+        check_equal(int(info(c)["cold_values_waited_for"]), 0, "reads that held up all clients")
+        files = [file for file in pathlib.Path(backup).rglob("*") if file.is_file()]
+        check(any(b"holdfast-busy" in file.read_bytes() for file in files), "no sign of life")
+        peak_megabytes("restore", backup, "--port", second.port)
+        check_equal(differing(second.port, expected), [])
+        with second.client() as restored:
+            check(restored("GET", "string") == c("GET", "string"), "the string")
+
+
 def test_keys_that_exist_and_an_import_that_ends_half_way():
     with Redis() as redis, Server(STRICT) as server, server.client() as c:
         fill(redis.port, 4)
@@ -113,16 +136,35 @@ def test_into_a_cluster_and_into_redis():
             check(code == 0 and "imported 5 keys" in said, said)
             check_equal(differing(cluster.ports["g1"], expected), [])
         code, said = imported(redis.port, path, "--replace")
-        check(code == 0 and "1 large streams lack" in said, said)
-        expected["pending"] = [49, b"1-0", b"50-0", [[b"worker", b"49"]]]
+        check(code == 0 and "lack" not in said, said)
         check_equal(differing(redis.port, expected), [])
 
 
-def test_a_key_whose_last_piece_is_refused_is_deleted():
-    with Redis("--rename-command", "XSETID", "hidden") as redis, Client(redis.port) as c:
-        fill(redis.port, 0)
-        code, said = imported(redis.port, saved(redis), "--replace")
-        check(code == 1 and "imported 3 keys" in said and "1 left out, refused" in said, said)
+def test_a_user_who_may_not_send_pieces_sends_whole_values():
+    with Redis() as redis, Server() as server, server.client() as c:
+        fill(redis.port, 2)
+        path, expected = saved(redis), contents(redis.port)
+        for rights in ("-@transaction", "-exec", "-xadd", "-unlink"):
+            c("FLUSHALL")
+            c("ACL", "SETUSER", "default", "+@all", rights)
+            code, said = imported(server.port, path, "--replace")
+            check(code == 0 and "imported 5 keys" in said, f"{rights}: {said}")
+            check_equal(differing(server.port, expected), [])
+
+
+def test_a_key_whose_piece_is_refused_is_deleted():
+    with Redis() as redis, Client(redis.port) as theirs, Server() as server, server.client() as c:
+        for i in range(1, 400):
+            theirs("XADD", "stream", i, "job", random.randbytes(10_000))
+        file = saved(redis).read_bytes()
+        with subprocess.Popen([BINARY, "import", "-", "--port", str(server.port)],
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE) as tool:
+            tool.stdin.write(file[:3 << 20])
+            tool.stdin.flush()
+            wait_for("the first piece", lambda: c("XLEN", "stream") > 0)
+            c("XADD", "stream", "*", "job", "of somebody else")
+            said = tool.communicate(file[3 << 20:])[0]
+        check(tool.returncode == 1 and b"1 left out, refused" in said, said)
         check_equal(c("EXISTS", "stream"), 0)
 
 

@@ -7,10 +7,8 @@
 #include "replica/shard.h"
 #include "resp/protocol/append_command.h"
 #include "server/sync/effect_commands.h"
-#include "store/parts/in_parts.h"
 #include "store/rdb/rdb_codec.h"
 #include "store/rdb/rdb_file.h"
-#include "store/types/list.h"
 #include "store/types/stream/stream.h"
 
 namespace holdfast {
@@ -22,21 +20,30 @@ std::string producers_of(const Object& object) {
   return object.type() == ObjectType::kStream ? dump_producers(Stream::of(object)) : "";
 }
 
-// Appends the key with its value, or with the beginning of that. In a file, unlike in a payload of
-// DUMP, nothing can follow the value, so a stream's producers come first.
-void put_named(const Object& object, std::string_view producers, std::string_view value,
-               std::string* out) {
-  if (!producers.empty()) {
-    out->push_back(kAbout);
-    put_rdb_string(kRdbProducersField, out);
-    put_rdb_string(producers, out);
-  }
+// Appends an auxiliary field. Readers skip those that they do not know.
+void put_about(std::string_view name, std::string_view value, std::string* out) {
+  out->push_back(kAbout);
+  put_rdb_string(name, out);
+  put_rdb_string(value, out);
+}
+
+// Gives what comes before a key. In a file, unlike in a payload of DUMP, nothing can follow the
+// value, so a stream's producers are here.
+std::string head_of(const Object& object, std::string_view producers) {
+  std::string head;
+  if (!producers.empty()) put_about(kRdbProducersField, producers, &head);
   if (object.expire_at_ms() != 0) {
-    out->push_back(kExpiresMs);
-    put_fixed(*out, object.expire_at_ms());
+    head.push_back(kExpiresMs);
+    put_fixed(head, object.expire_at_ms());
   }
-  out->push_back(value[0]);
-  put_rdb_string(object.key(), out);
+  return head;
+}
+
+// Appends the key with its value, or with the beginning of that.
+void put_named(std::string_view head, std::string_view key, std::string_view value,
+               std::string* out) {
+  out->append(head).push_back(value[0]);
+  put_rdb_string(key, out);
   out->append(value.substr(1));
 }
 
@@ -59,16 +66,16 @@ void RdbExport::brake_writers() {
 bool RdbExport::take(std::string* out) {
   look_for_changes();
   waits_ = false;
-  while (part_.size() < kPartBytes && !waits_ && !spoilt_) {
-    if (!paged_.empty()) {
-      put_page();
+  while (part_.size() < kPartBytes && !spoilt_) {
+    if (!large_.empty()) {
+      if (!put_some_large()) break;
     } else if (db_ < kDbCount) {
       next_slot();
     } else {
       break;
     }
   }
-  const bool ends = db_ == kDbCount && paged_.empty();
+  const bool ends = db_ == kDbCount && large_.empty();
   if (ends) brakes_.clear();
   if (ends) part_.push_back(kEnd);
   crc_ = crc64(part_, crc_);
@@ -113,27 +120,21 @@ void RdbExport::put_slot(Shard& shard, int db, SlotId slot) {
   const DbId physical = keyspace.physical(db);
   if (keyspace.hides(physical, slot)) return;  // it is on its way from or to another shard
   std::vector<std::string> on_device;
-  const auto put = [&](const Object& object) {
+  keyspace.visit_slot(physical, slot, [&](const Object& object) {
     if (std::exchange(named_db_, db) != db) {
       part_.push_back(kDatabase);
       put_rdb_length(static_cast<uint64_t>(db), &part_);
     }
-    if (Parts* pages = pages_of(object, keyspace.limits())) {
-      hold_pages(shard, object, *pages);
-    } else {
-      put_key(object);
-    }
-  };
-  keyspace.visit_slot(physical, slot, [&](const Object& object) {
+    if (put_later(shard, object)) return;
     if (object.cold()) {
       on_device.emplace_back(object.key());
     } else {
-      put(object);
+      put_key(object);
     }
   });
   for (const std::string& key : on_device) {
     const Object* object = keyspace.find_value(physical, keyspace.key(key));
-    if (object != nullptr) put(*object);
+    if (object != nullptr && !put_later(shard, *object)) put_key(*object);
   }
 }
 
@@ -143,33 +144,39 @@ void RdbExport::put_key(const Object& object) {
   if (is_expiring_hash(value)) value = expiring_hash(object.key(), std::move(value));
   const std::string producers = producers_of(object);
   value.resize(value.size() - producers.size());
-  put_named(object, producers, value, &part_);
+  put_named(head_of(object, producers), object.key(), value, &part_);
 }
 
-void RdbExport::hold_pages(Shard& shard, const Object& object, Parts& pages) {
-  Paged& paged = paged_.emplace_back(object.type(), pages);
-  const bool list = object.type() == ObjectType::kList;
-  put_named(object, producers_of(object),
-            list ? list_head(pages.count()) : stream_head(pages.count(), true), &paged.head);
-  if (!list) paged.tail = stream_state(Stream::of(object), true);
-  paged.brake = brakes_[&shard];
+// False: the value is to be written in one step.
+bool RdbExport::put_later(Shard& shard, const Object& object) {
+  std::unique_ptr<RdbLargeDump> value = RdbLargeDump::of(object, shard.keyspace(), dialect_);
+  if (value == nullptr) return false;
+  large_.push_back({std::move(value), head_of(object, producers_of(object)),
+                    std::string(object.key()), brakes_[&shard]});
+  return true;
 }
 
-void RdbExport::put_page() {
-  Paged& paged = paged_.front();
-  part_ += std::exchange(paged.head, {});
-  spoilt_ = paged.reader.hold().lost();
-  if (spoilt_) return;
-  if (paged.reader.at_end()) {
-    part_ += paged.tail;
-    return paged_.pop_front();
+// False: the turn should end.
+bool RdbExport::put_some_large() {
+  using Step = RdbLargeDump::Step;
+  Large& large = large_.front();
+  std::string bytes;
+  const Step step = large.value->step(&bytes);
+  waits_ = step == Step::kWaits;
+  spoilt_ = step == Step::kLost;
+  if (bytes.empty()) {
+    // A reader that gets nothing while a cold value is built would give up.
+    constexpr uint64_t kSilentSteps = 16;
+    if (!large.begun && ++large.silent_steps % kSilentSteps == 0)
+      put_about("holdfast-busy", "", &part_);
+  } else if (std::exchange(large.begun, true)) {
+    part_ += bytes;
+  } else {
+    put_named(large.head, large.key, bytes, &part_);
   }
-  waits_ = !paged.reader.ready();
-  if (waits_) return;
-  const PartReader::Taken page = paged.reader.take();
-  (paged.type == ObjectType::kList ? dump_list_page : dump_stream_page)(page.label, page.bytes,
-                                                                        &part_);
-  if (paged.brake != nullptr) paged.brake->advance(page.bytes.size());
+  if (large.brake != nullptr && !bytes.empty()) large.brake->advance(bytes.size());
+  if (step == Step::kEnd) large_.pop_front();
+  return !bytes.empty();
 }
 
 // Gives the hash in the reader's dialect.

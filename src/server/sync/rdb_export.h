@@ -4,7 +4,7 @@
 // beginning, but not all at the same one. It is known which (shows()), so who then gets the log has
 // just what is here. Nothing may leave before all that was written up to then is committed.
 //
-// A large list or stream is held at that moment, and follows its slot page by page.
+// A large value is held at that moment, and follows its slot in steps (RdbLargeDump).
 //
 // Threads: the reactor's.
 #pragma once
@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "replica/shards.h"
-#include "store/parts/part_reader.h"
+#include "store/rdb/rdb_large_dump.h"
 #include "store/rdb/rdb_value.h"
 
 namespace holdfast {
@@ -30,7 +30,8 @@ class RdbExport {
 
   // The reader needs the log behind the file, too.
   void brake_writers();
-  // Appends the next part, of about kPartBytes; false: that was the last. Throws ValueUnreadable.
+  // Appends the next part, of up to about kPartBytes; false: that was the last. Throws
+  // ValueUnreadable.
   bool take(std::string* out);
   // The device is being read for the next part, and the turn that brings it will call take() again.
   bool waits() const { return waits_; }
@@ -46,20 +47,20 @@ class RdbExport {
   // The newest entry when each slot was read; of an empty database the first stands for all.
   using Read = std::vector<Seq>;
 
-  struct Paged {
-    Paged(ObjectType its_type, Parts& pages) : type(its_type), reader(Hold(pages), {}) {}
-
-    ObjectType type;
-    PartReader reader;
-    std::string head, tail;  // what comes before its pages, and behind them
+  struct Large {
+    std::unique_ptr<RdbLargeDump> value;
+    std::string head;  // what comes before the value's type
+    std::string key;
     std::shared_ptr<Brake> brake;
+    bool begun = false;
+    uint64_t silent_steps = 0;
   };
 
   void next_slot();
   void put_slot(Shard& shard, int db, SlotId slot);
   void put_key(const Object& object);
-  void hold_pages(Shard& shard, const Object& object, Parts& pages);
-  void put_page();
+  bool put_later(Shard& shard, const Object& object);
+  bool put_some_large();
   std::string expiring_hash(std::string_view key, std::string value);
   void look_for_changes();
 
@@ -68,7 +69,7 @@ class RdbExport {
   std::map<std::pair<const Shard*, DbId>, Read> read_;
   std::vector<Seq> mapped_at_;  // by shard
   std::map<const Shard*, std::shared_ptr<Brake>> brakes_;
-  std::deque<Paged> paged_;  // of the slot that was read last
+  std::deque<Large> large_;  // of the slot that was read last
   bool waits_ = false;
   bool spoilt_ = false;
   std::string part_, expiries_;

@@ -14,17 +14,6 @@
 #include "store/types/zset_index.h"
 
 namespace holdfast {
-namespace {
-
-// The members may come in an order that a growing table does not like.
-template <typename Table>
-Table* new_table(uint64_t size, uint64_t seed) {
-  auto* table = new Table(seed);
-  table->reserve(size);
-  return table;
-}
-
-}  // namespace
 
 ValueBuilder::ValueBuilder(ObjectType type, uint64_t size, Parts& parts,
                            const CollectionLimits& limits, bool at_once)
@@ -33,6 +22,7 @@ ValueBuilder::ValueBuilder(ObjectType type, uint64_t size, Parts& parts,
     case ObjectType::kString:
       text_ = LargeBlock::copy_of("", size);
       text_->added(size);  // of new memory, which is zero
+      reserved_ = size;
       break;
     case ObjectType::kList:
       value_ = {Encoding::kQuicklist, new Quicklist(parts.shared_from_this())};
@@ -41,19 +31,35 @@ ValueBuilder::ValueBuilder(ObjectType type, uint64_t size, Parts& parts,
       value_ = {Encoding::kStream, new Stream(parts.shared_from_this())};
       break;
     case ObjectType::kHash:
-      value_ = {Encoding::kHashtable, new_table<HashTable>(size, limits.hash_seed)};
+      value_ = {Encoding::kHashtable, new HashTable(limits.hash_seed)};
       break;
     case ObjectType::kSet:
-      value_ = {Encoding::kHashtable, new_table<SetTable>(size, limits.hash_seed)};
+      value_ = {Encoding::kHashtable, new SetTable(limits.hash_seed)};
       break;
     case ObjectType::kZset:
-      value_ = {Encoding::kSkiplist, new_table<ZsetIndex>(size, limits.hash_seed)};
+      value_ = {Encoding::kSkiplist, new ZsetIndex(limits.hash_seed)};
       if (at_once) static_cast<ZsetIndex*>(value_.data)->order_later();
   }
 }
 
 ValueBuilder::~ValueBuilder() {
   if (value_.data != nullptr) destroy_collection(type_, value_);
+}
+
+// The members may come in an order that a growing table does not like.
+bool ValueBuilder::reserve_some() {
+  constexpr uint64_t kStep = 64 << 10;
+  if (reserved_ == size_) return false;
+  reserved_ = std::min(size_, reserved_ + kStep);
+  if (type_ == ObjectType::kHash) static_cast<HashTable*>(value_.data)->reserve(reserved_);
+  if (type_ == ObjectType::kSet) static_cast<SetTable*>(value_.data)->reserve(reserved_);
+  if (type_ == ObjectType::kZset) static_cast<ZsetIndex*>(value_.data)->reserve(reserved_);
+  return reserved_ < size_;
+}
+
+void ValueBuilder::omit_order() {
+  orders_ = false;
+  if (type_ == ObjectType::kZset) static_cast<ZsetIndex*>(value_.data)->order_later();
 }
 
 bool ValueBuilder::add_page(Part& page) {
@@ -85,6 +91,7 @@ bool ValueBuilder::apply(EffectType type, std::string_view operands) {
 }
 
 bool ValueBuilder::add_changes(std::string_view bytes) {
+  while (reserve_some()) continue;
   for (Reader in(bytes); !in.at_end();) {
     const auto type = in.fixed<EffectType>();
     const std::string_view operands = in.sized_bytes();
@@ -99,7 +106,7 @@ bool ValueBuilder::finish(std::string_view state) {
   if (type_ == ObjectType::kStream) {
     return take_stream_state(state, static_cast<Stream*>(value_.data)) && size_now() == size_;
   }
-  if (type_ == ObjectType::kZset) static_cast<ZsetIndex*>(value_.data)->order_now();
+  if (type_ == ObjectType::kZset && orders_) static_cast<ZsetIndex*>(value_.data)->order_now();
   return state.empty() && size_ > 0 && size_now() == size_;
 }
 

@@ -23,6 +23,12 @@ class ValueBuilder {
   ValueBuilder(const ValueBuilder&) = delete;
   ValueBuilder& operator=(const ValueBuilder&) = delete;
 
+  // Makes a part of the room that the table will need; false when there is no more to make.
+  // Otherwise the first add_changes() makes all of it.
+  bool reserve_some();
+  // A sorted set gets no order, so it is good only for an image. REQUIRES: no part was added.
+  void omit_order();
+
   // Each of these says false if what it is given cannot be a part of such a value.
   // The next page of a list or stream, which need not be in memory.
   bool add_page(Part& page);
@@ -32,7 +38,7 @@ class ValueBuilder {
   bool finish(std::string_view state);
 
   // The value, in an object that is in no keyspace. `goes_on`: its changes are to be appended to
-  // the parts. REQUIRES: finish() said true.
+  // the parts. Unless finish() said true, it is good only to be freed.
   Object* take(std::string_view key, int64_t expire_at_ms, bool goes_on);
 
  private:
@@ -46,6 +52,8 @@ class ValueBuilder {
   Collection value_;
   std::shared_ptr<LargeBlock> text_;  // of a string
   uint64_t text_size_ = 0;
+  uint64_t reserved_ = 0;  // elements
+  bool orders_ = true;
   uint64_t stale_bytes_ = 0;
 };
 

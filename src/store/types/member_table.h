@@ -1,5 +1,5 @@
 // MemberTable: what large hashes, sets and sorted sets have in common. It finds their entries by
-// name, counts their memory, and tells an image that is being made of what comes and goes.
+// name, counts their memory, and tells the images that are being made of what comes and goes.
 //
 // An Entry is one allocation, with memory() and a static destroy().
 #pragma once
@@ -49,13 +49,15 @@ class MemberTable {
     entry ? table_.prefetch_entry(hash) : table_.prefetch_bucket(hash);
   }
 
-  // `head`: what comes before the entries. REQUIRES: there is no other image.
+  // `head`: what comes before the entries.
   std::unique_ptr<Image> begin_image(std::string head, typename Image::Encode encode) {
-    return std::make_unique<Image>(table_, seed_, &image_, std::move(head), std::move(encode));
+    return std::make_unique<Image>(table_, seed_, &images_, std::move(head), std::move(encode));
   }
-  // Frees up to `limit` entries; the number freed, less than `limit` when none are left.
+  // Frees up to `limit` entries; the work done, less than `limit` when none are left.
   uint32_t drain(uint32_t limit) {
-    if (image_ != nullptr) std::exchange(image_, nullptr)->lose();
+    while (images_ != nullptr) {
+      if (!images_->let_go(limit)) return limit;
+    }
     return table_.drain(limit, [this](Entry* entry) { destroy(entry); });
   }
 
@@ -65,10 +67,12 @@ class MemberTable {
   void insert(const MemberRef& key, Entry* entry) {
     entry_bytes_ += entry->memory();
     table_.insert(key, entry, seed_);
-    if (image_ != nullptr) image_->added(*entry);
+    for (Image* image = images_; image != nullptr; image = image->other()) image->added(*entry);
   }
   void before_change(const Entry& entry) {
-    if (image_ != nullptr) image_->before_change(entry);
+    for (Image* image = images_; image != nullptr; image = image->other()) {
+      image->before_change(entry);
+    }
   }
   // Takes the entry out of the table, for destroy(); null when there is none.
   Entry* take(std::string_view name) {
@@ -90,7 +94,7 @@ class MemberTable {
   uint64_t entry_bytes_ = 0;  // of all entries
 
  private:
-  Image* image_ = nullptr;  // that is being made
+  Image* images_ = nullptr;  // the first of those that are being made
 };
 
 // Reads a varint of an entry, which needs no bounds. Gives the byte behind it.

@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <string>
 #include <string_view>
@@ -29,53 +30,51 @@ class TableImage final : public CollectionImage {
   using Table = LinearTable<Entry, Traits>;
   using Encode = std::function<void(const Entry& entry, std::string* out)>;
 
-  // `place`: where the table's owner keeps the image that it tells of changes. The owner outlives
-  // the image, or calls lose(). `head`: what comes before the elements.
-  TableImage(const Table& table, uint64_t seed, TableImage** place, std::string head, Encode encode)
+  // `first`: the owner's list of the images that it tells of changes. The owner outlives the image,
+  // or calls let_go(). `head`: what comes before the elements.
+  TableImage(const Table& table, uint64_t seed, TableImage** first, std::string head, Encode encode)
       : table_(table),
         seed_(seed),
-        place_(place),
-        early_(std::move(head)),
+        place_(first),
+        other_(std::exchange(*first, this)),
+        early_{std::move(head)},
         encode_(std::move(encode)),
         left_(table.size()) {
-    HF_ASSERT(*place == nullptr);
-    *place = this;
+    if (other_ != nullptr) other_->place_ = &other_;
   }
-  ~TableImage() override {
-    if (place_ != nullptr) *place_ = nullptr;
-  }
+  ~TableImage() override { leave_list(); }
 
   bool append_some(size_t bytes, std::string* out) override {
     HF_ASSERT(!lost());
     const size_t end = out->size() + bytes;
-    out->append(std::exchange(early_, {}));
-    while (next_ != kEnd && out->size() < end) {
-      ask_for_some();
-      for (const Found& found : found_) {
-        // A bucket may reach back to before its place, if others were joined with it.
-        if (place_of(*found.entry) < found.from || settled(*found.entry)) continue;
-        append(*found.entry, out);
-      }
-    }
-    if (next_ != kEnd) return true;
-    HF_ASSERT(left_ == 0);
-    return false;
+    for (; !early_.empty() && out->size() < end; early_.pop_front()) out->append(early_.front());
+    while (next_ != kEnd && out->size() < end) append_next(out);
+    return next_ != kEnd || !early_.empty();
   }
-  bool lost() const override { return place_ == nullptr; }
+  bool lost() const override { return place_ == nullptr && !insists_; }
+  void insist() override { insists_ = true; }
 
   // --- told by the table's owner ---
 
+  TableImage* other() const { return other_; }
   // The entry is about to be changed or destroyed.
   void before_change(const Entry& entry) {
     if (place_of(entry) < next_) return;
-    if (settled_.emplace(Traits::name(entry)).second) append(entry, &early_);
+    if (settled_.emplace(Traits::name(entry)).second) append(entry, early());
   }
   // The entry is new.
   void added(const Entry& entry) {
     if (place_of(entry) >= next_) settled_.emplace(Traits::name(entry));
   }
-  // All entries go at once, or the owner does.
-  void lose() { place_ = nullptr; }
+  // All entries are to go. False: the image still needs them, after about `limit` were encoded.
+  bool let_go(uint32_t limit) {
+    for (uint64_t seen = 0; insists_ && next_ != kEnd; seen += found_.size()) {
+      if (seen >= limit) return false;
+      append_next(early());
+    }
+    leave_list();
+    return true;
+  }
 
  private:
   static constexpr uint64_t kEnd = 1ULL << Table::kScanBits;
@@ -87,6 +86,29 @@ class TableImage final : public CollectionImage {
     const Entry* entry;
     uint64_t from;  // the place of its bucket
   };
+
+  void leave_list() {
+    if (place_ == nullptr) return;
+    if (other_ != nullptr) other_->place_ = place_;
+    *std::exchange(place_, nullptr) = other_;
+  }
+
+  // What is encoded early lies in pieces, because it can be all of a large table.
+  std::string* early() {
+    constexpr size_t kPieceBytes = 64 << 10;
+    if (early_.empty() || early_.back().size() >= kPieceBytes) early_.emplace_back();
+    return &early_.back();
+  }
+
+  void append_next(std::string* out) {
+    ask_for_some();
+    for (const Found& found : found_) {
+      // A bucket may reach back to before its place, if others were joined with it.
+      if (place_of(*found.entry) < found.from || settled(*found.entry)) continue;
+      append(*found.entry, out);
+    }
+    HF_ASSERT(next_ != kEnd || left_ == 0);
+  }
 
   // Each entry lies elsewhere in memory: those of the next buckets are asked for together.
   void ask_for_some() {
@@ -116,8 +138,10 @@ class TableImage final : public CollectionImage {
 
   const Table& table_;
   const uint64_t seed_;
-  TableImage** place_;  // null: lost
-  std::string early_;   // encoded, and not handed out yet
+  TableImage** place_;  // in the owner's list; null: the table is gone
+  TableImage* other_;   // the next in that list
+  bool insists_ = false;
+  std::deque<std::string> early_;  // encoded, and not handed out yet
   const Encode encode_;
   uint64_t next_ = 0;  // what lies before it is done
   uint64_t left_;      // elements to be appended

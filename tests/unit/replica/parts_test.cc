@@ -2,6 +2,7 @@
 // finds, and how a group copies and repairs them.
 #include <doctest/doctest.h>
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -10,6 +11,7 @@
 
 #include "engine/disk/disk_store.h"
 #include "store/parts/in_parts.h"
+#include "store/rdb/rdb_large_dump.h"
 #include "store/types/list.h"
 #include "store/types/stream/stream_effects.h"
 #include "tests/support/disk_group.h"
@@ -89,6 +91,23 @@ struct Store : SimStore {
     return bytes;
   }
 };
+
+// Takes all steps of a dump, calls `between` after each, and gives the value as a record has it.
+RestoredValue dumped(Store& store, RdbLargeDump& dump, const std::function<void()>& between) {
+  std::string payload;
+  for (auto step = RdbLargeDump::Step::kMore; step != RdbLargeDump::Step::kEnd;) {
+    const size_t before = payload.size();
+    step = dump.step(&payload);
+    REQUIRE(step != RdbLargeDump::Step::kLost);
+    CHECK(payload.size() - before < 128 << 10);
+    between();
+    store.turn();
+  }
+  put_dump_footer(kRdbVersionWritten, &payload);
+  RestoredValue value;
+  REQUIRE(restore_value(payload, UINT32_MAX, store.replica.keyspace.limits(), &value));
+  return value;
+}
 
 Model found_at_start(SimDisk& disk) { return contents(Store(disk).replica.keyspace); }
 
@@ -243,7 +262,7 @@ TEST_CASE("parts: an effect that would load most of memory.limit is refused befo
   for (uint64_t n = 1; n < 500; n += 2) ids.put({n, 0});
   const KeyRef key = store.replica.keyspace.key("large");
   CHECK_THROWS_AS(store.replica.command(Effect::edit(EffectType::kStreamRemove, 0, key, operands)),
-                  std::length_error);
+                  ValueTooLarge);
   CHECK(contents(store.replica.keyspace) == whole);
 }
 
@@ -284,6 +303,65 @@ TEST_CASE("parts: only its caller waits for a cold table") {
   CHECK(contents(store.replica.keyspace) == whole);
   store.fill(ObjectType::kZset, 300, 301);
   CHECK(store.checkpoint_bytes() < 1000);
+}
+
+TEST_CASE("parts: two exports get a collection as it was, warm or cold, though it is deleted") {
+  for (const ObjectType type : kCollections) {
+    for (const bool cold : {false, true}) {
+      SimDisk disk(1);
+      Store store(disk);
+      Keyspace& keyspace = store.replica.keyspace;
+      const KeyRef key = keyspace.key("large");
+      store.fill(type, 0, 300);
+      const Model whole = contents(keyspace);
+      store.checkpoint();
+      if (cold) store.cool();
+      REQUIRE(store.large().cold() == (cold && !has_pages(type)));
+      const std::unique_ptr<RdbLargeDump> dumps[] = {
+          RdbLargeDump::of(store.large(), keyspace, RdbDialect::kRedis70),
+          RdbLargeDump::of(store.large(), keyspace, RdbDialect::kRedis74)};
+      uint64_t steps = 0;
+      const auto change = [&] {
+        if (++steps < 3) add(store.replica, type, 300 + steps);
+        if (steps == 3) store.replica.command(Effect::erase(0, key));
+        keyspace.garbage().collect(20);
+      };
+      for (const auto& dump : dumps) {
+        REQUIRE(dump != nullptr);
+        const RestoredValue value = dumped(store, *dump, change);
+        store.replica.command(Effect::put_value(0, key, value.bytes, 0));
+        CHECK(contents(keyspace) == whole);
+      }
+      CHECK(steps > 3);
+    }
+  }
+}
+
+TEST_CASE("parts: an export gets a large string in steps, whether it compresses or not" *
+          doctest::test_suite("slow")) {
+  for (const size_t noise : {size_t{0}, size_t{200'000}}) {
+    for (const bool cold : {false, true}) {
+      SimDisk disk(1);
+      Store store(disk, 32 << 20);
+      Keyspace& keyspace = store.replica.keyspace;
+      keyspace.set_limits({});
+      const KeyRef key = keyspace.key("large");
+      SeededRandom random(1);
+      std::string text(LargeBlock::kLeast + 1, 'x');
+      for (size_t at = 0; at < noise; at += 8) store_fixed(&text[500'000 + at], random.next());
+      store.replica.command(Effect::put_string(0, key, text, 0));
+      store.replica.command(Effect::write_range(0, key, 0, "x"));
+      store.checkpoint();
+      if (cold) store.cool();
+      const auto dump = RdbLargeDump::of(store.large(), keyspace, RdbDialect::kRedis74);
+      REQUIRE(dump != nullptr);
+      uint64_t at = 0;
+      const auto change = [&] {
+        store.replica.command(Effect::write_range(0, key, at += 999, "y"));
+      };
+      CHECK((dumped(store, *dump, change).bytes == text));
+    }
+  }
 }
 
 TEST_CASE("parts: a start releases those without a head, and misses those that are gone") {
