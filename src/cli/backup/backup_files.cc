@@ -304,8 +304,15 @@ Status BackupWriter::go_on(const BackupPart& part) {
   return {};
 }
 
+Status write_and_pace(File& file, uint64_t offset, std::string_view bytes) {
+  constexpr uint64_t kFlushBytes = 8 << 20;
+  const Status written = file.write_at(offset, bytes);
+  const bool due = (offset + bytes.size()) / kFlushBytes != offset / kFlushBytes;
+  return written.ok() && due ? file.sync() : written;
+}
+
 Status BackupWriter::add_copy(std::string_view bytes) {
-  const Status written = copy_->write_at(copied_, bytes);
+  const Status written = write_and_pace(*copy_, copied_, bytes);
   copied_ += bytes.size();
   return written;
 }

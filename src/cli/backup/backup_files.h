@@ -75,6 +75,10 @@ Result<std::vector<BackupPart>> parts_at(const FoundBackup& backup, int64_t mome
 // Reads all of it. kCorrupt: says what is damaged, and what can still be restored.
 Status verify_part(Disk& disk, const BackupPart& part);
 
+// Writes the next bytes of a long file, and flushes it now and then. One flush of gigabytes would
+// stall the log of a server on the same disk for so long that the server is taken for failed.
+Status write_and_pace(File& file, uint64_t offset, std::string_view bytes);
+
 // The last entry that a part is to have, and the time that the part then ends with. All that was
 // written before is older than that time.
 struct BackupEnd {

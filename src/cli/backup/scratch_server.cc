@@ -3,6 +3,7 @@
 
 #include "base/io/real_disk.h"
 #include "base/process.h"
+#include "cli/backup/backup_files.h"
 #include "cli/shard_finder.h"
 
 namespace holdfast {
@@ -51,7 +52,7 @@ Status save_rdb(const ServerChoice& server, ShardId shard, const std::string& pa
   status = client.receive_copy([&](std::string_view part) {
     const uint64_t at = size;
     size += part.size();
-    return file.value()->write_at(at, {part.data(), part.size()});
+    return write_and_pace(*file.value(), at, part);
   });
   return status.ok() ? file.value()->sync() : status;
 }

@@ -63,6 +63,17 @@ FoundBackup found(SimDisk& disk) {
 
 }  // namespace
 
+TEST_CASE("backup files: a long copy is flushed while it comes") {
+  SimDisk disk(1);
+  BackupWriter writer(disk);
+  REQUIRE(writer.begin(std::string(kPart)).ok());
+  disk.fail_sync(1);
+  const std::string megabyte(1 << 20, 'x');
+  int taken = 0;
+  while (taken < 20 && writer.add_copy(megabyte).ok()) ++taken;
+  CHECK(taken == 7);
+}
+
 TEST_CASE("backup files: times are converted, and a part ends at the entry that it is told") {
   const int64_t end_ms = clock_ms(2) - 1000;  // The server's clock says that entry 3 came later.
   for (const std::string& rest : {entry(4) + note(4), note(3) + entry(4) + note(4)}) {
