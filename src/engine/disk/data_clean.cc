@@ -71,9 +71,15 @@ void DataStore::leave_end() {
   if (held) sparse_blocks_ += half;
 }
 
-// The first call of a checkpoint sees what that has made sparse.
+// The first call of a checkpoint sees what that has made sparse, and only those segments are
+// cleaned, each once. The list is made anew when another shard ends a checkpoint, and a segment is
+// in it again if the keys of its records have changed meanwhile.
 const Segment* DataStore::next_sparse(ShardId shard) {
-  if (!std::exchange(cleans_, true)) find_sparse();
+  const auto [left, first] = to_clean_.try_emplace(shard);
+  if (!std::exchange(cleans_, true) || first) find_sparse();
+  if (first) {
+    for (const uint64_t block : sparse_) left->second.insert(segments_.all().at(block).id);
+  }
   constexpr uint64_t kLeastBlocks = kLeastCleaned * kSegmentBlocks / 2;
   if (cleaned_blocks_ >= std::max(written_blocks_, kLeastBlocks)) return nullptr;
   for (size_t i = sparse_.size(); i > 0; --i) {
@@ -81,7 +87,7 @@ const Segment* DataStore::next_sparse(ShardId shard) {
     const bool there = at != segments_.all().end() && at->second.live > 0;
     if (there && at->second.shard != shard) continue;
     sparse_.erase(sparse_.begin() + static_cast<ptrdiff_t>(i - 1));
-    if (!there) continue;
+    if (!there || left->second.erase(at->second.id) == 0) continue;
     cleaned_blocks_ += live_blocks(at->second);
     return &at->second;
   }

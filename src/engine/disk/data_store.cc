@@ -534,6 +534,7 @@ void DataStore::pace() {
 void DataStore::write_root(uint64_t id, ShardId shard, const ShardMetas& metas, RootDone done) {
   HF_ASSERT(!ending_);
   ending_ = true;
+  to_clean_.erase(shard);
   seal_all();
   segments_.change_over(shard);
   if (!metas.contains(shard)) segments_.drop_shard(shard);  // no root has the one without the other

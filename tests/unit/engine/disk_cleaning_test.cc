@@ -2,6 +2,10 @@
 // is moved stays what it was.
 #include <doctest/doctest.h>
 
+#include <algorithm>
+#include <functional>
+#include <optional>
+
 #include "tests/support/sim_store.h"
 
 namespace holdfast::disk_cleaning_test {
@@ -81,6 +85,43 @@ TEST_CASE("disk cleaning: a damaged record is written anew from memory, and clea
   store.engine.close();
   Store again(disk, kWalBytes);  // would be refused
   CHECK(contents(again.replica.keyspace) == contents(store.replica.keyspace));
+}
+
+TEST_CASE("disk cleaning: it ends, however many checkpoints other shards take meanwhile") {
+  // The keys have changed since the checkpoint began, so their records stay until the next one.
+  struct Changed final : RecordOwner {
+    void look(std::span<const RecordKey>, std::span<Wish> wishes) override {
+      std::ranges::fill(wishes, Wish::kNothing);
+    }
+    void copied(size_t, RecordRef) override { FAIL("no copy was wished"); }
+    void visit(const RecordKey&, std::string_view) override { FAIL("no visit was wished"); }
+  } owner;
+  constexpr ShardId kOther = 7;
+  SimDisk disk(3);
+  Store store(disk, kWalBytes);
+  for (int i = 0; i < 100; ++i) store.put(name(i), 200);
+  store.checkpoint();
+  const ShardId shard = store.replica.shard.id();
+  const auto wait = [&store](const std::function<void(Engine::Done)>& begin) {
+    std::optional<Status> ended;
+    begin([&ended](const Status& status) { ended = status; });
+    while (!ended) store.reactor.run_for(1);
+    return *ended;
+  };
+  std::vector<RecordWrite> erases;
+  for (int i = 10; i < 100; ++i) {
+    const Object* object = store.replica.keyspace.find(0, store.replica.keyspace.key(name(i)));
+    erases.push_back({{0, 0, {}, object->ref()}, true, {}});
+  }
+  store.engine.write_records(shard, erases, [](const Status&, const auto&) {});
+
+  int cleaned = 0;
+  while (cleaned < 10 && wait([&](auto done) { store.engine.clean(shard, owner, done); }).ok()) {
+    ++cleaned;
+    REQUIRE(wait([&](auto done) { store.engine.finish_checkpoint(kOther, {}, done); }).ok());
+  }
+  CHECK(cleaned == 1);
+  store.engine.close();
 }
 
 }  // namespace holdfast::disk_cleaning_test
