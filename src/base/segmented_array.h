@@ -1,9 +1,9 @@
-// SegmentedArray: a growable array whose growth never copies more than a page of elements.
+// SegmentedArray: a growable array whose elements never move, and which has little room to spare.
 //
-// While it fits in one 4 KiB segment, the segment doubles; beyond that, whole segments are added
-// and found through a directory of pointers. At 50 million elements the largest copy is the
-// directory's (about a megabyte, well under a millisecond). 16 bytes when empty, so that 16384
-// of them cost little.
+// The elements lie in segments, which a directory of pointers finds. The first eight segments have
+// 128 bytes each. From there on their size doubles after every four, up to 4 KiB. At 200 MB the
+// largest copy is the directory's, which takes well under a millisecond. The array has 16 bytes
+// when it is empty, so that 16384 of them cost little.
 //
 // T must be trivially copyable. Not copyable itself. REQUIRES: size < 2^32.
 #pragma once
@@ -11,31 +11,27 @@
 #include <algorithm>
 #include <bit>
 #include <cstdint>
-#include <cstdlib>
-#include <cstring>
-#include <new>
 #include <type_traits>
 #include <utility>
 
 #include "base/assert.h"
 #include "base/prefetch.h"
+#include "base/slabs.h"
 
 namespace holdfast {
 
 template <typename T>
 class SegmentedArray {
   static_assert(std::is_trivially_copyable_v<T>);
+  static_assert(std::has_single_bit(sizeof(T)) && sizeof(T) <= 64);
 
  public:
-  static constexpr uint32_t kPerSegment = 4096 / sizeof(T);
-  static_assert(std::has_single_bit(kPerSegment), "index arithmetic is shifts and masks");
-
   SegmentedArray() = default;
   SegmentedArray(const SegmentedArray&) = delete;
   SegmentedArray& operator=(const SegmentedArray&) = delete;
   ~SegmentedArray() { clear(); }
   void swap(SegmentedArray& other) noexcept {
-    std::swap(base_, other.base_);
+    std::swap(directory_, other.directory_);
     std::swap(size_, other.size_);
     std::swap(directory_capacity_, other.directory_capacity_);
   }
@@ -44,99 +40,70 @@ class SegmentedArray {
   bool empty() const { return size_ == 0; }
 
   T& operator[](uint32_t i) { return *at(i); }
-  const T& operator[](uint32_t i) const { return *const_cast<SegmentedArray*>(this)->at(i); }
+  const T& operator[](uint32_t i) const { return *at(i); }
 
   void push_back(const T& value) {
-    const uint32_t i = size_;
-    if (i < kPerSegment) {
-      grow_first(i);
-    } else if (i % kPerSegment == 0) {
-      add_segment(i / kPerSegment);
-    }
+    const Place place = place_of(size_);
+    if (place.offset == 0) add_segment(place);
+    directory_[place.segment][place.offset] = value;
     ++size_;
-    *at(i) = value;
   }
 
   void pop_back() {
     HF_ASSERT(size_ > 0);
-    --size_;
-    if (size_ == 0) {
-      std::free(base_);
-      base_ = nullptr;
-      return;
-    }
-    if (size_ % kPerSegment != 0) return;
-    std::free(directory()[size_ / kPerSegment]);
-    if (size_ == kPerSegment) drop_directory();
+    if (size_ == 1) return clear();
+    const Place place = place_of(--size_);
+    if (place.offset == 0) slabs::free(directory_[place.segment]);
   }
 
   void clear() {
-    if (segmented()) {
-      for (uint32_t s = 0; s <= (size_ - 1) / kPerSegment; ++s) std::free(directory()[s]);
-    }
-    std::free(base_);
-    base_ = nullptr;
-    size_ = 0;
-    directory_capacity_ = 0;
+    const uint32_t segments = empty() ? 0 : place_of(size_ - 1).segment + 1;
+    for (uint32_t s = 0; s < segments; ++s) slabs::free(directory_[s]);
+    slabs::free(std::exchange(directory_, nullptr));
+    size_ = directory_capacity_ = 0;
   }
 
   // Asks the processor to fetch the element's place (for a later access).
-  void prefetch(uint32_t i) const { prefetch_line(const_cast<SegmentedArray*>(this)->at(i)); }
+  void prefetch(uint32_t i) const { prefetch_line(at(i)); }
 
   size_t memory() const {
-    if (!segmented()) return size_ == 0 ? 0 : std::bit_ceil(size_) * sizeof(T);
-    return ((size_ - 1) / kPerSegment + 1) * size_t{4096} + directory_capacity_ * sizeof(T*);
+    if (empty()) return 0;
+    const Place last = place_of(size_ - 1);
+    const size_t capacity = size_t{size_} - 1 - last.offset + last.capacity;
+    return capacity * sizeof(T) + directory_capacity_ * sizeof(T*);
   }
 
  private:
-  bool segmented() const { return directory_capacity_ != 0; }
-  T** directory() const { return static_cast<T**>(base_); }
-  T* at(uint32_t i) {
-    if (!segmented()) return static_cast<T*>(base_) + i;
-    return directory()[i / kPerSegment] + i % kPerSegment;
+  struct Place {
+    uint32_t segment;
+    uint32_t offset;
+    uint32_t capacity;  // of that segment
+  };
+
+  static Place place_of(uint32_t i) {
+    constexpr uint32_t kLeast = 128 / sizeof(T);
+    const auto doublings = static_cast<uint32_t>(std::bit_width(std::min(i / kLeast / 8, 31U)));
+    const uint32_t capacity = kLeast << doublings;
+    return {(i / kLeast >> doublings) + 4 * doublings, i & (capacity - 1), capacity};
   }
 
-  static void* allocate(size_t bytes, size_t alignment) {
-    void* block =
-        std::aligned_alloc(std::max(alignment, sizeof(void*)), std::max(bytes, alignment));
-    if (block == nullptr) throw std::bad_alloc();
-    return block;
+  T* at(uint32_t i) const {
+    const Place place = place_of(i);
+    return directory_[place.segment] + place.offset;
   }
 
-  // Room for element i within the only segment, whose capacity is the next power of two.
-  void grow_first(uint32_t i) {
-    if (i != 0 && !std::has_single_bit(i)) return;
-    const uint32_t capacity = i == 0 ? 1 : i * 2;
-    void* grown = allocate(capacity * sizeof(T), alignof(T));
-    if (i != 0) std::memcpy(grown, base_, i * sizeof(T));
-    std::free(base_);
-    base_ = grown;
-  }
-
-  void add_segment(uint32_t index) {
-    if (index >= directory_capacity_) {
-      const uint32_t capacity = index == 1 ? 4 : directory_capacity_ * 2;
-      auto** grown = static_cast<T**>(allocate(capacity * sizeof(T*), alignof(T*)));
-      if (segmented()) {
-        std::memcpy(grown, base_, index * sizeof(T*));
-        std::free(base_);
-      } else {
-        grown[0] = static_cast<T*>(base_);
-      }
-      base_ = grown;
+  void add_segment(const Place& place) {
+    if (place.segment == directory_capacity_) {
+      const uint32_t capacity = std::max(2U, 2 * directory_capacity_);
+      auto** grown = static_cast<T**>(slabs::allocate(capacity * sizeof(T*)));
+      std::copy_n(directory_, directory_capacity_, grown);
+      slabs::free(std::exchange(directory_, grown));
       directory_capacity_ = capacity;
     }
-    directory()[index] = static_cast<T*>(allocate(4096, std::max<size_t>(64, alignof(T))));
+    directory_[place.segment] = static_cast<T*>(slabs::allocate(place.capacity * sizeof(T)));
   }
 
-  void drop_directory() {
-    T* first = directory()[0];
-    std::free(base_);
-    base_ = first;
-    directory_capacity_ = 0;
-  }
-
-  void* base_ = nullptr;  // the only segment, or the directory
+  T** directory_ = nullptr;
   uint32_t size_ = 0;
   uint32_t directory_capacity_ = 0;
 };

@@ -7,18 +7,14 @@
 
 #ifdef HF_JEMALLOC
 #include <jemalloc/jemalloc.h>
+#include "base/slabs.h"
 #elif defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 // As in sanitizer/allocator_interface.h, which not every gcc comes with.
 extern "C" size_t __sanitizer_get_current_allocated_bytes();
 extern "C" size_t __sanitizer_get_heap_size();
 #endif
 
-namespace holdfast {
-
 #ifdef HF_JEMALLOC
-
-}  // namespace holdfast
-
 // Read by jemalloc at start. Free pages go back to the kernel from a thread of the allocator's:
 // done by whoever frees, it took the reactor milliseconds at a time (tests/bench/table_bench.cc
 // shows). And free pages are used again even if they are part of a much larger free area: by
@@ -30,8 +26,22 @@ namespace holdfast {
 extern "C" {
 const char* malloc_conf = "background_thread:true,oversize_threshold:0,lg_extent_max_active_fit:16";
 }
+#endif
 
 namespace holdfast {
+namespace {
+
+// What the process maps itself, beside what `from_malloc` counts.
+AllocatorUsage with_own(const AllocatorUsage& from_malloc) {
+  const uint64_t large = LargeBlock::used_by_all();
+  const slabs::Usage small = slabs::usage();
+  return {from_malloc.allocated + large + small.blocks, from_malloc.active + large + small.active,
+          from_malloc.resident + large + small.resident};
+}
+
+}  // namespace
+
+#ifdef HF_JEMALLOC
 
 namespace {
 
@@ -52,14 +62,13 @@ uint64_t statistic(const char* name) {
 
 uint64_t memory_allocated() {
   renew_statistics();
-  return statistic("stats.allocated") + LargeBlock::used_by_all();
+  return with_own({statistic("stats.allocated"), 0, 0}).allocated;
 }
 
 AllocatorUsage memory_usage() {
   renew_statistics();
-  const uint64_t large = LargeBlock::used_by_all();
-  return {statistic("stats.allocated") + large, statistic("stats.active") + large,
-          statistic("stats.resident") + large};
+  return with_own(
+      {statistic("stats.allocated"), statistic("stats.active"), statistic("stats.resident")});
 }
 
 std::string memory_allocator_report() {
@@ -79,7 +88,10 @@ std::string memory_allocator_name() {
   return "jemalloc-" + text.substr(0, text.find('-'));
 }
 
-void memory_purge() { mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0); }
+void memory_purge() {
+  slabs::purge();
+  mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0);
+}
 
 void memory_after_fork() {
   bool on = true;
@@ -91,32 +103,30 @@ void memory_after_fork() {
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 
 // The allocator is the sanitizer's: mallinfo2() knows of nothing there, and no limit would hold.
-uint64_t memory_allocated() {
-  return __sanitizer_get_current_allocated_bytes() + LargeBlock::used_by_all();
-}
-
 AllocatorUsage memory_usage() {
-  const uint64_t allocated = memory_allocated();
-  return {allocated, allocated, __sanitizer_get_heap_size() + LargeBlock::used_by_all()};
+  const uint64_t allocated = __sanitizer_get_current_allocated_bytes();
+  return with_own({allocated, allocated, __sanitizer_get_heap_size()});
 }
 
 #else
 
-uint64_t memory_allocated() { return mallinfo2().uordblks + LargeBlock::used_by_all(); }
-
 AllocatorUsage memory_usage() {
   const struct mallinfo2 info = mallinfo2();
-  const uint64_t large = LargeBlock::used_by_all();
-  return {info.uordblks + large, info.uordblks + large, info.arena + info.hblkhd + large};
+  return with_own({info.uordblks, info.uordblks, info.arena + info.hblkhd});
 }
 
 #endif
+
+uint64_t memory_allocated() { return memory_usage().allocated; }
 
 std::string memory_allocator_report() { return "Stats not supported for the current allocator"; }
 
 std::string memory_allocator_name() { return "libc"; }
 
-void memory_purge() { malloc_trim(0); }
+void memory_purge() {
+  slabs::purge();
+  malloc_trim(0);
+}
 
 void memory_after_fork() {}
 

@@ -50,7 +50,8 @@ std::string ColdObjects::read(DbId db, const Object& object) const {
 }
 
 // False, and nothing is changed, when the value cannot be decoded.
-bool ColdObjects::take_value(DbId db, const KeyRef& key, Object** place, std::string_view value) {
+bool ColdObjects::take_value(DbId db, const KeyRef& key, ObjectPlace* place,
+                             std::string_view value) {
   Object* warm;
   if ((*place)->is_collection()) {
     ObjectType type;
@@ -68,13 +69,13 @@ bool ColdObjects::take_value(DbId db, const KeyRef& key, Object** place, std::st
   return true;
 }
 
-void ColdObjects::take_object(DbId db, const KeyRef& key, Object** place, Object* warm) {
+void ColdObjects::take_object(DbId db, const KeyRef& key, ObjectPlace* place, Object* warm) {
   keyspace_.replace(db, key, place, Object::into_warm(*place, warm));
   --count_;
   warm->set_used();
 }
 
-void ColdObjects::warm_now(DbId db, const KeyRef& key, Object** place) {
+void ColdObjects::warm_now(DbId db, const KeyRef& key, ObjectPlace* place) {
   if (Object* warm = read_parts(**place)) return take_object(db, key, place, warm);
   if (!take_value(db, key, place, read(db, **place))) {
     throw ValueUnreadable("a collection cannot be decoded");
@@ -134,7 +135,7 @@ uint64_t ColdObjects::cool_some(const std::function<bool(const Object&)>& may_go
   uint64_t freed = 0;
   for (Object* object : candidates_) {
     const KeyRef key = keyspace_.key(object->key());
-    Object** place = keyspace_.slot(db, key.slot).table.find(key);
+    ObjectPlace* place = keyspace_.slot(db, key.slot).table.find(key);
     const size_t before = object->memory();
     Object* cold = Object::without_value(*object);
     keyspace_.replace(db, key, place, cold);

@@ -13,6 +13,7 @@
 #include "base/status.h"
 #include "store/key.h"
 #include "store/object.h"
+#include "store/slot_table.h"
 
 namespace holdfast {
 
@@ -50,10 +51,10 @@ class ColdObjects {
  private:
   friend class Keyspace;  // keeps the count, and warms what it is about to change (K4)
 
-  bool take_value(DbId db, const KeyRef& key, Object** place, std::string_view value);
-  void take_object(DbId db, const KeyRef& key, Object** place, Object* warm);
+  bool take_value(DbId db, const KeyRef& key, ObjectPlace* place, std::string_view value);
+  void take_object(DbId db, const KeyRef& key, ObjectPlace* place, Object* warm);
   Object* read_parts(const Object& object) const;
-  void warm_now(DbId db, const KeyRef& key, Object** place);
+  void warm_now(DbId db, const KeyRef& key, ObjectPlace* place);
 
   Keyspace& keyspace_;
   Source source_;

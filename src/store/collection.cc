@@ -2,8 +2,11 @@
 #include "store/collection.h"
 
 #include "base/assert.h"
+#include "base/slabs.h"
 #include "store/types/hash.h"
+#include "store/types/intset.h"
 #include "store/types/list.h"
+#include "store/types/listpack.h"
 #include "store/types/set.h"
 #include "store/types/stream/stream.h"
 #include "store/types/zset.h"
@@ -22,8 +25,18 @@ const CollectionType& collection_type(ObjectType type) {
   return *kTypes[static_cast<size_t>(type)];
 }
 
+void fit_collection(Collection* value) {
+  if (value->data == nullptr) return;
+  if (value->encoding == Encoding::kListpack) {
+    value->data = slabs::reallocate(value->data, Listpack(value->data).total());
+  } else if (value->encoding == Encoding::kIntset) {
+    value->data = slabs::reallocate(value->data, Intset(value->data).bytes().size());
+  }
+}
+
 void prefetch_member(ObjectType type, const Collection& value, std::string_view member,
                      bool entry) {
+  if (value.encoding == Encoding::kSkiplist) Zset(value).index()->prefetch(member, entry);
   if (value.encoding != Encoding::kHashtable) return;
   if (type == ObjectType::kHash) hash_table(value)->prefetch(member, entry);
   if (type == ObjectType::kSet) set_table(value)->prefetch(member, entry);

@@ -17,8 +17,11 @@ bool type_of_rdb(uint8_t rdb_type, ObjectType* type);
 // At once, however large.
 void destroy_collection(ObjectType type, Collection value);
 
-// A cache hint for finding `member` in a large hash or set: first for its bucket, later for its
-// `entry`. Does nothing for other collections.
+// A collection that was just made gives back the room that it got while it grew.
+void fit_collection(Collection* value);
+
+// A cache hint for finding `member` in a large hash, set or sorted set: first for its bucket, later
+// for its `entry`. Does nothing for other collections.
 void prefetch_member(ObjectType type, const Collection& value, std::string_view member, bool entry);
 
 // A value as encode() gives it. False when it is none; bytes behind it are wrong too.

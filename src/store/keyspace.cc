@@ -36,14 +36,14 @@ KeySlot& Keyspace::slot(DbId db, SlotId slot) {
 Object* Keyspace::find(DbId db, const KeyRef& key) {
   Database& database = databases_[db];
   if (database.slots == nullptr) return nullptr;
-  Object** place = database.slots[key.slot].table.find(key);
-  return place == nullptr ? nullptr : *place;
+  ObjectPlace* place = database.slots[key.slot].table.find(key);
+  return place == nullptr ? nullptr : place->get();
 }
 
 Object* Keyspace::find_value(DbId db, const KeyRef& key) {
   Object* object = find(db, key);
   if (object == nullptr || !object->cold()) return object;
-  Object** place = databases_[db].slots[key.slot].table.find(key);
+  ObjectPlace* place = databases_[db].slots[key.slot].table.find(key);
   cold_.warm_now(db, key, place);
   return *place;
 }
@@ -167,7 +167,7 @@ void Keyspace::insert(DbId db, const KeyRef& key, Object* object) {
 
 // Puts `object`, made from the one at `place`, in its stead; the old one is destroyed already.
 // The heap position was carried over.
-void Keyspace::replace(DbId db, const KeyRef& key, Object** place, Object* object) {
+void Keyspace::replace(DbId db, const KeyRef& key, ObjectPlace* place, Object* object) {
   *place = object;
   if (object->expire_at_ms() != 0) databases_[db].slots[key.slot].heap->moved(object);
   if (may_track_fields(*object)) track_fields(db, key.slot, object);
@@ -182,7 +182,7 @@ void Keyspace::reserve(DbId db, uint64_t keys) {
 
 Object* Keyspace::put_string(DbId db, const KeyRef& key, std::string_view value,
                              int64_t expire_at_ms, Seq seq) {
-  Object** place = slot(db, key.slot).table.find(key);
+  ObjectPlace* place = slot(db, key.slot).table.find(key);
   if (place == nullptr) {
     Object* object = Object::create_string(key.bytes, value, expire_at_ms);
     insert(db, key, object);
@@ -205,7 +205,7 @@ Object* Keyspace::put_string(DbId db, const KeyRef& key, std::string_view value,
 }
 
 // Puts another value in the place of the object there.
-Object* Keyspace::overwrite(DbId db, const KeyRef& key, Object** place, Object* fresh) {
+Object* Keyspace::overwrite(DbId db, const KeyRef& key, ObjectPlace* place, Object* fresh) {
   Object* old = *place;
   if (old->expire_at_ms() != 0) leave_heap(db, key.slot, old);
   if (may_track_fields(*old)) forget_fields(db, key.slot, old);
@@ -217,7 +217,7 @@ Object* Keyspace::overwrite(DbId db, const KeyRef& key, Object** place, Object* 
 }
 
 // Takes the object out of its table and its heaps.
-void Keyspace::unlink(DbId db, const KeyRef& key, Object** place) {
+void Keyspace::unlink(DbId db, const KeyRef& key, ObjectPlace* place) {
   Object* object = *place;
   if (object->expire_at_ms() != 0) leave_heap(db, key.slot, object);
   if (may_track_fields(*object)) forget_fields(db, key.slot, object);
@@ -226,8 +226,8 @@ void Keyspace::unlink(DbId db, const KeyRef& key, Object** place) {
 }
 
 Object* Keyspace::exchange(DbId db, const KeyRef& key, Object* object) noexcept {
-  Object** place = slot(db, key.slot).table.find(key);
-  Object* old = place == nullptr ? nullptr : *place;
+  ObjectPlace* place = slot(db, key.slot).table.find(key);
+  Object* old = place == nullptr ? nullptr : place->get();
   if (old != nullptr) {
     unlink(db, key, place);
     if (old->cold()) --cold_.count_;
@@ -246,7 +246,7 @@ void Keyspace::discard(Object* object) {
 }
 
 Object* Keyspace::put_object(DbId db, const KeyRef& key, Object* object, Seq seq) {
-  Object** place = slot(db, key.slot).table.find(key);
+  ObjectPlace* place = slot(db, key.slot).table.find(key);
   if (place == nullptr) {
     insert(db, key, object);
   } else {
@@ -262,7 +262,7 @@ Object* Keyspace::edit(DbId db, const KeyRef& key, EffectType type, std::string_
                        Seq seq) {
   const ObjectType object_type = edited_type(type);
   const CollectionType& functions = collection_type(object_type);
-  Object** place = slot(db, key.slot).table.find(key);
+  ObjectPlace* place = slot(db, key.slot).table.find(key);
   if (place != nullptr && (*place)->cold()) cold_.warm_now(db, key, place);
   Object* object;
   if (place != nullptr) {
@@ -276,6 +276,7 @@ Object* Keyspace::edit(DbId db, const KeyRef& key, EffectType type, std::string_
   }
   Collection value = object->collection();
   edit_collection(type, operands, limits_, &value);
+  if (place == nullptr) fit_collection(&value);
   object->set_collection(value);
   if (object_type != ObjectType::kStream && functions.size(value) == 0) {
     erase(db, key, seq);
@@ -289,7 +290,7 @@ Object* Keyspace::edit(DbId db, const KeyRef& key, EffectType type, std::string_
 
 void Keyspace::write_range(DbId db, const KeyRef& key, uint64_t offset, std::string_view bytes,
                            Seq seq) {
-  Object** place = slot(db, key.slot).table.find(key);
+  ObjectPlace* place = slot(db, key.slot).table.find(key);
   if (place == nullptr) {
     insert(db, key, Object::create_string(key.bytes, "", 0));
     place = slot(db, key.slot).table.find(key);
@@ -337,7 +338,7 @@ void Keyspace::erase(DbId db, const KeyRef& key, Seq seq) {
   Seq& erased = erased_[filter_place(db, key)];
   erased = std::max(erased, seq);
   database.last_change = std::max(database.last_change, seq);
-  Object** place = slot(db, key.slot).table.find(key);
+  ObjectPlace* place = slot(db, key.slot).table.find(key);
   if (place == nullptr) {
     note_dirty(db, key.bytes, 0);
     return;

@@ -192,9 +192,9 @@ class Keyspace {
 
   KeySlot& slot(DbId db, SlotId slot);
   void insert(DbId db, const KeyRef& key, Object* object);
-  void replace(DbId db, const KeyRef& key, Object** place, Object* object);
-  Object* overwrite(DbId db, const KeyRef& key, Object** place, Object* fresh);
-  void unlink(DbId db, const KeyRef& key, Object** place);
+  void replace(DbId db, const KeyRef& key, ObjectPlace* place, Object* object);
+  Object* overwrite(DbId db, const KeyRef& key, ObjectPlace* place, Object* fresh);
+  void unlink(DbId db, const KeyRef& key, ObjectPlace* place);
   void discard(Object* object);
   void note_change(DbId db, Object* object, Seq seq);
   void note_dirty(DbId db, std::string_view key, RecordRef ref) {

@@ -61,7 +61,7 @@ void Keyspace::leave_heap(DbId db, SlotId s, Object* object) {
 }
 
 void Keyspace::set_expiry(DbId db, const KeyRef& key, int64_t expire_at_ms, Seq seq) {
-  Object** place = slot(db, key.slot).table.find(key);
+  ObjectPlace* place = slot(db, key.slot).table.find(key);
   if (place == nullptr) return;  // replay over a newer image; see effect.h
   if ((*place)->cold()) cold_.warm_now(db, key, place);
   Object* object = *place;

@@ -2,8 +2,8 @@
 // fields of a large hash, the members of a large set or sorted set. Linear hashing (Litwin 1980)
 // over cache-line buckets.
 //
-// A bucket is one 64-byte line: seven one-byte tags (hash bits 56..63) and seven pointers to
-// entries; when it overflows, the seventh place links another bucket. The table grows and shrinks
+// A bucket is one 64-byte line: nine one-byte tags (hash bits 56..63) and nine short pointers to
+// entries; when it overflows, the ninth place links another bucket. The table grows and shrinks
 // one bucket at a time, as entries come and go, so no operation ever touches more than two buckets'
 // chains: growth cannot stall, at any number of entries.
 //
@@ -30,15 +30,17 @@
 
 #include <bit>
 #include <cstdint>
-#include <cstdlib>
 #include <cstring>
 #include <new>
+#include <span>
 #include <string_view>
 #include <utility>
 
 #include "base/assert.h"
 #include "base/prefetch.h"
 #include "base/segmented_array.h"
+#include "base/short_pointer.h"
+#include "base/slabs.h"
 #include "store/key.h"
 
 namespace holdfast {
@@ -47,6 +49,7 @@ template <typename Entry, typename Traits>
 class LinearTable {
  public:
   using Key = typename Traits::Key;
+  using Place = ShortPointer<Entry>;
 
   LinearTable() = default;
   ~LinearTable() { free_buckets(); }
@@ -61,15 +64,15 @@ class LinearTable {
 
   // The place that holds the key's entry, or null. Valid until the table changes; another entry of
   // the same key may be put there.
-  Entry** find(const Key& key);
+  Place* find(const Key& key);
   const Entry* find(const Key& key) const {
-    Entry** place = const_cast<LinearTable*>(this)->find(key);
-    return place == nullptr ? nullptr : *place;
+    const Place* place = const_cast<LinearTable*>(this)->find(key);
+    return place == nullptr ? nullptr : place->get();
   }
   // REQUIRES: the key is absent.
   void insert(const Key& key, Entry* entry, uint64_t seed);
   // REQUIRES: `place` came from find(key) just now. Does not destroy the entry.
-  void erase(const Key& key, Entry** place);
+  void erase(const Key& key, Place* place);
 
   // Room for `entries` in all, so that they are inserted without a split. REQUIRES: size() == 0.
   void reserve(uint64_t entries);
@@ -112,26 +115,26 @@ class LinearTable {
     std::swap(overflow_, other.overflow_);
   }
 
-  static constexpr int kPlaces = 7;
+  static constexpr int kPlaces = 9;
+  static constexpr uint32_t kGrowLoad = 7;  // entries per bucket, on average, before one splits
+
+  // Its entries are in the first places, and only the last bucket of a chain has room.
   struct alignas(64) Bucket {
     uint8_t tags[kPlaces];
-    uint8_t used;  // bit i: places[i] holds an entry; bit 7: places[6] links a Bucket, bit 6 is 0
-    void* places[kPlaces];
+    uint8_t taken;  // places; kPlaces + 1 if the last of them links a Bucket
+    Place places[kPlaces];
+
+    bool linked() const { return taken > kPlaces; }
+    int size() const { return linked() ? kPlaces - 1 : taken; }
+    std::span<Place> entries() { return {places, static_cast<size_t>(size())}; }
+    Bucket* next() const {
+      void* last = places[kPlaces - 1].get();
+      return linked() ? static_cast<Bucket*>(last) : nullptr;
+    }
   };
   static_assert(sizeof(Bucket) == 64);
-  static constexpr uint8_t kLinked = 0x80;
-  static constexpr uint8_t kEntries = 0x7f;     // bits of places with entries
-  static constexpr uint8_t kFullLinked = 0x3f;  // all of them, in a bucket with a link
-  static constexpr uint32_t kGrowLoad = 4;      // entries per bucket, on average, before one splits
 
-  static Bucket* link(Bucket* b) {
-    return (b->used & kLinked) != 0 ? static_cast<Bucket*>(b->places[kPlaces - 1]) : nullptr;
-  }
-  static Entry** entry_at(Bucket* b, int i) { return reinterpret_cast<Entry**>(&b->places[i]); }
   static uint8_t tag_of(uint64_t hash) { return static_cast<uint8_t>(hash >> 56); }
-  static int last_used(const Bucket* b) {
-    return 7 - std::countl_zero(static_cast<uint8_t>(b->used & kEntries));
-  }
   static unsigned matches(const Bucket& bucket, uint8_t tag);
   static uint64_t reverse_bits(uint64_t v);
   Bucket& bucket_at(uint32_t i) const { return const_cast<SegmentedArray<Bucket>&>(buckets_)[i]; }
@@ -139,11 +142,11 @@ class LinearTable {
   uint32_t address(uint64_t hash) const;
   uint32_t split_mask() const;
   void put(Bucket* bucket, uint8_t tag, Entry* entry);
-  void remove(Bucket* head, Bucket* bucket, int index);
+  void remove(Bucket* head, Bucket* bucket, ptrdiff_t index);
   void split(uint64_t seed);
   void merge();
   void free_linked(Bucket* b) {
-    std::free(b);
+    slabs::free(b);
     --overflow_;
   }
   void free_buckets();
@@ -160,22 +163,16 @@ class LinearTable<Entry, Traits>::Iterator {
   explicit Iterator(const LinearTable* table) : table_(table) { enter(0); }
   // The next entry; null behind the last one.
   Entry* next() {
-    while (in_ == 0) {
-      if (bucket_ == nullptr) return nullptr;
-      bucket_ = link(bucket_);
-      if (bucket_ == nullptr) {
-        enter(index_ + 1);
-      } else {
-        in_ = bucket_->used & kEntries;
-      }
+    while (bucket_ != nullptr && at_ == bucket_->size()) {
+      at_ = 0;
+      bucket_ = bucket_->next();
+      if (bucket_ == nullptr) enter(index_ + 1);
     }
-    const int i = std::countr_zero(in_);
-    in_ &= in_ - 1;
-    return *entry_at(bucket_, i);
+    return bucket_ == nullptr ? nullptr : bucket_->places[at_++].get();
   }
 
  private:
-  static constexpr uint32_t kAhead = 3;  // buckets whose entries are asked for before their turn
+  static constexpr uint32_t kAhead = 2;  // buckets whose entries are asked for before their turn
 
   Bucket* bucket_at(uint32_t index) const {
     return index < table_->buckets_.size() ? &table_->bucket_at(index) : nullptr;
@@ -183,24 +180,22 @@ class LinearTable<Entry, Traits>::Iterator {
   void enter(uint32_t index) {
     index_ = index;
     bucket_ = bucket_at(index);
-    in_ = bucket_ == nullptr ? 0 : bucket_->used & kEntries;
-    Bucket* ahead = bucket_at(index + kAhead);
-    for (unsigned in = ahead == nullptr ? 0 : ahead->used & kEntries; in != 0; in &= in - 1) {
-      prefetch_line(*entry_at(ahead, std::countr_zero(in)));
+    for (Bucket* ahead = bucket_at(index + kAhead); ahead != nullptr; ahead = ahead->next()) {
+      for (const Entry* entry : ahead->entries()) prefetch_line(entry);
     }
   }
 
   const LinearTable* table_ = nullptr;
   Bucket* bucket_ = nullptr;
   uint32_t index_ = 0;
-  unsigned in_ = 0;
+  int at_ = 0;
 };
 
 // Bits of the places whose tag equals `tag` and which hold an entry.
 template <typename Entry, typename Traits>
 inline unsigned LinearTable<Entry, Traits>::matches(const Bucket& bucket, uint8_t tag) {
 #ifdef __SSE2__
-  const __m128i tags = _mm_loadl_epi64(reinterpret_cast<const __m128i*>(&bucket));
+  const __m128i tags = _mm_load_si128(reinterpret_cast<const __m128i*>(&bucket));
   const __m128i wanted = _mm_set1_epi8(static_cast<char>(tag));
   const auto equal = static_cast<unsigned>(_mm_movemask_epi8(_mm_cmpeq_epi8(tags, wanted)));
 #else
@@ -210,9 +205,10 @@ inline unsigned LinearTable<Entry, Traits>::matches(const Bucket& bucket, uint8_
   differ ^= tag * kOnes;
   // The top bit is set in each byte that is zero. The product gathers those bits in its top byte.
   const uint64_t zero = ~(((differ & kLow) + kLow) | differ | kLow);
-  const auto equal = static_cast<unsigned>((zero >> 7) * 0x0102040810204080 >> 56);
+  const auto equal = static_cast<unsigned>((zero >> 7) * 0x0102040810204080 >> 56) |
+                     (bucket.tags[8] == tag ? 1U << 8 : 0);
 #endif
-  return equal & bucket.used & kEntries;
+  return equal & ((1U << bucket.size()) - 1);
 }
 
 template <typename Entry, typename Traits>
@@ -238,12 +234,12 @@ inline uint32_t LinearTable<Entry, Traits>::address(uint64_t hash) const {
 }
 
 template <typename Entry, typename Traits>
-Entry** LinearTable<Entry, Traits>::find(const Key& key) {
+ShortPointer<Entry>* LinearTable<Entry, Traits>::find(const Key& key) {
   if (count_ == 0) return nullptr;
   const uint8_t tag = tag_of(key.hash);
-  for (Bucket* b = &buckets_[address(key.hash)]; b != nullptr; b = link(b)) {
+  for (Bucket* b = &buckets_[address(key.hash)]; b != nullptr; b = b->next()) {
     for (unsigned hit = matches(*b, tag); hit != 0; hit &= hit - 1) {
-      Entry** place = entry_at(b, std::countr_zero(hit));
+      Place* place = &b->places[std::countr_zero(hit)];
       if (same_text(Traits::name(**place), key.bytes)) return place;
     }
   }
@@ -262,41 +258,26 @@ void LinearTable<Entry, Traits>::prefetch_entry(uint64_t hash) const {
   const unsigned hit = matches(bucket, tag_of(hash));
   if (hit != 0) {
     // An entry with a short value often spans two lines.
-    const auto* entry = static_cast<const char*>(bucket.places[std::countr_zero(hit)]);
-    prefetch_line(entry);
-    prefetch_line(entry + 64);
-  } else if ((bucket.used & kLinked) != 0) {
-    prefetch_line(bucket.places[kPlaces - 1]);
+    prefetch_lines(bucket.places[std::countr_zero(hit)].get(), 128);
+  } else if (bucket.linked()) {
+    prefetch_line(bucket.next());
   }
 }
 
 template <typename Entry, typename Traits>
 void LinearTable<Entry, Traits>::put(Bucket* bucket, uint8_t tag, Entry* entry) {
-  while (true) {
-    const bool linked = (bucket->used & kLinked) != 0;
-    const auto full = static_cast<uint8_t>(linked ? kFullLinked : kEntries);
-    const auto free = static_cast<unsigned>(full & ~bucket->used);
-    if (free != 0) {
-      const int i = std::countr_zero(free);
-      bucket->tags[i] = tag;
-      bucket->places[i] = entry;
-      bucket->used |= static_cast<uint8_t>(1 << i);
-      return;
-    }
-    if (!linked) {
-      auto* next = static_cast<Bucket*>(std::aligned_alloc(alignof(Bucket), sizeof(Bucket)));
-      if (next == nullptr) throw std::bad_alloc();
-      // The last place becomes the link; its entry moves on.
-      *next = {};
-      next->tags[0] = bucket->tags[kPlaces - 1];
-      next->places[0] = bucket->places[kPlaces - 1];
-      next->used = 1;
-      bucket->places[kPlaces - 1] = next;
-      bucket->used = kLinked | kFullLinked;
-      ++overflow_;
-    }
-    bucket = static_cast<Bucket*>(bucket->places[kPlaces - 1]);
+  while (bucket->linked()) bucket = bucket->next();
+  if (bucket->taken == kPlaces) {
+    // The last place becomes the link; its entry moves on.
+    auto* next = new (slabs::allocate(sizeof(Bucket)))
+        Bucket{{bucket->tags[kPlaces - 1]}, 1, {bucket->places[kPlaces - 1]}};
+    bucket->places[kPlaces - 1] = reinterpret_cast<Entry*>(next);
+    ++bucket->taken;
+    ++overflow_;
+    bucket = next;
   }
+  bucket->tags[bucket->taken] = tag;
+  bucket->places[bucket->taken++] = entry;
 }
 
 template <typename Entry, typename Traits>
@@ -315,30 +296,25 @@ void LinearTable<Entry, Traits>::reserve(uint64_t entries) {
 
 // Takes one place out and fills the hole from the end of the chain, so that chains stay dense.
 template <typename Entry, typename Traits>
-void LinearTable<Entry, Traits>::remove(Bucket* head, Bucket* bucket, int index) {
+void LinearTable<Entry, Traits>::remove(Bucket* head, Bucket* bucket, ptrdiff_t index) {
   Bucket* before = nullptr;
   Bucket* last = head;
-  while (Bucket* next = link(last)) {
-    before = last;
-    last = next;
-  }
-  const int last_index = last_used(last);
-  bucket->tags[index] = last->tags[last_index];
-  bucket->places[index] = last->places[last_index];
-  last->used = static_cast<uint8_t>(last->used & ~(1U << last_index));
-  if ((last->used & kEntries) == 0 && before != nullptr) {
+  while (last->linked()) before = std::exchange(last, last->next());
+  --last->taken;
+  bucket->tags[index] = last->tags[last->taken];
+  bucket->places[index] = last->places[last->taken];
+  if (last->taken == 0 && before != nullptr) {
     free_linked(last);
-    before->used = static_cast<uint8_t>(before->used & kFullLinked);
+    before->taken = kPlaces - 1;
   }
 }
 
 template <typename Entry, typename Traits>
-void LinearTable<Entry, Traits>::erase(const Key& key, Entry** place) {
+void LinearTable<Entry, Traits>::erase(const Key& key, Place* place) {
   Bucket* head = &buckets_[address(key.hash)];
-  for (Bucket* b = head; b != nullptr; b = link(b)) {
-    const auto index = place - entry_at(b, 0);
-    if (index < 0 || index >= kPlaces) continue;
-    remove(head, b, static_cast<int>(index));
+  for (Bucket* b = head; b != nullptr; b = b->next()) {
+    if (place < b->places || place >= b->places + kPlaces) continue;
+    remove(head, b, place - b->places);
     --count_;
     if (count_ == 0) {
       free_buckets();
@@ -358,11 +334,13 @@ void LinearTable<Entry, Traits>::split(uint64_t seed) {
   buckets_.push_back({});
   Bucket moved_chain = buckets_[source];
   buckets_[source] = {};
+  for (Bucket* b = &moved_chain; b != nullptr; b = b->next()) {
+    for (const Entry* entry : b->entries()) prefetch_line(entry);
+  }
   Bucket* b = &moved_chain;
   while (b != nullptr) {
-    Bucket* next = link(b);
-    for (unsigned in = b->used & kEntries; in != 0; in &= in - 1) {
-      Entry* entry = *entry_at(b, std::countr_zero(in));
+    Bucket* next = b->next();
+    for (Entry* entry : b->entries()) {
       const uint64_t hash = hash_of(Traits::name(*entry), seed);
       put(&buckets_[address(hash)], tag_of(hash), entry);
     }
@@ -380,11 +358,8 @@ void LinearTable<Entry, Traits>::merge() {
   buckets_.pop_back();
   Bucket* b = &chain;
   while (b != nullptr) {
-    Bucket* next = link(b);
-    for (unsigned in = b->used & kEntries; in != 0; in &= in - 1) {
-      const int i = std::countr_zero(in);
-      put(&buckets_[buddy], b->tags[i], *entry_at(b, i));
-    }
+    Bucket* next = b->next();
+    for (int i = 0; i < b->size(); ++i) put(&buckets_[buddy], b->tags[i], b->places[i]);
     if (b != &chain) free_linked(b);
     b = next;
   }
@@ -396,10 +371,8 @@ uint64_t LinearTable<Entry, Traits>::scan(uint64_t position, Visit&& visit) cons
   if (count_ == 0) return 0;
   const uint64_t hash = reverse_bits(position) >> (64 - kScanBits);
   const uint32_t a = address(hash);
-  for (Bucket* b = &bucket_at(a); b != nullptr; b = link(b)) {
-    for (unsigned in = b->used & kEntries; in != 0; in &= in - 1) {
-      visit(*entry_at(b, std::countr_zero(in)));
-    }
+  for (Bucket* b = &bucket_at(a); b != nullptr; b = b->next()) {
+    for (Entry* entry : b->entries()) visit(entry);
   }
   // The bucket is addressed by one bit more if it, or its upper buddy, exists at that level.
   const uint32_t level = std::bit_floor(buckets_.size());
@@ -419,10 +392,9 @@ Entry* LinearTable<Entry, Traits>::random_entry(RandomBelow&& random) const {
     // than four buckets, which a good hash hardly makes, lose their tail's share.
     Bucket* b = &bucket_at(static_cast<uint32_t>(random(buckets_.size())));
     uint64_t skip = random(overflow_ == 0 ? kPlaces : uint64_t{kPlaces} * 4);
-    for (; b != nullptr; b = link(b)) {
-      const auto here = static_cast<uint64_t>(std::popcount(unsigned{b->used} & kEntries));
-      if (skip < here) return *entry_at(b, static_cast<int>(skip));
-      skip -= here;
+    for (; b != nullptr; b = b->next()) {
+      if (skip < b->entries().size()) return b->places[skip];
+      skip -= b->entries().size();
     }
   }
 }
@@ -433,16 +405,13 @@ uint32_t LinearTable<Entry, Traits>::drain(uint32_t limit, Take&& take) {
   uint32_t taken = 0;
   while (taken < limit && !buckets_.empty()) {
     Bucket* head = &buckets_[buckets_.size() - 1];
-    while ((head->used & kEntries) != 0 && taken < limit) {
-      Bucket* last = head;
-      while (Bucket* next = link(last)) last = next;
-      const int i = last_used(last);
-      take(*entry_at(last, i));
-      remove(head, last, i);
+    while (head->taken != 0 && taken < limit) {
+      take(head->places[0].get());
+      remove(head, head, 0);
       --count_;
       ++taken;
     }
-    if (head->used == 0) buckets_.pop_back();
+    if (head->taken == 0) buckets_.pop_back();
   }
   return taken;
 }
@@ -450,9 +419,9 @@ uint32_t LinearTable<Entry, Traits>::drain(uint32_t limit, Take&& take) {
 template <typename Entry, typename Traits>
 void LinearTable<Entry, Traits>::free_buckets() {
   for (uint32_t i = 0; i < buckets_.size() && overflow_ > 0; ++i) {
-    Bucket* b = link(&buckets_[i]);
+    Bucket* b = buckets_[i].next();
     while (b != nullptr) {
-      Bucket* next = link(b);
+      Bucket* next = b->next();
       free_linked(b);
       b = next;
     }

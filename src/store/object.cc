@@ -6,7 +6,9 @@
 #include <algorithm>
 #include <cstdlib>
 #include <new>
+#include <utility>
 
+#include "base/slabs.h"
 #include "store/collection.h"
 
 namespace holdfast {
@@ -17,14 +19,24 @@ namespace {
 // its memory in 32.
 constexpr uint64_t kCounted = uint64_t{1} << 63;
 
-constexpr size_t kIntPayload = sizeof(int64_t);
-constexpr size_t kPointerPayload = sizeof(void*);
+constexpr size_t kPointerPayload = sizeof(ShortPointer<void>);
 constexpr uint64_t kEmbstrLimit = 44;  // OBJECT ENCODING says embstr up to here, as Redis does
 constexpr uint64_t kMaxPreallocation = 1 << 20;  // growth doubles up to this much to spare
 
 // An empty view may have no address, which memcpy must not be given.
 void move_bytes(char* to, std::string_view from) {
   if (!from.empty()) std::memmove(to, from.data(), from.size());
+}
+
+std::optional<int64_t> as_number(std::string_view value) {
+  int64_t number;
+  return parse_int64(value, &number) ? std::optional(number) : std::nullopt;
+}
+
+// The payload of a string that lies in its object.
+size_t payload_of(std::string_view value, std::optional<int64_t> number) {
+  if (!number) return value.size();
+  return std::in_range<int32_t>(*number) ? sizeof(int32_t) : sizeof(int64_t);
 }
 
 RawString* allocate_raw(uint64_t capacity) {
@@ -49,49 +61,59 @@ LargeString* make_large(std::string_view value) {
 }  // namespace
 
 Object* Object::allocate(std::string_view key, size_t payload, int64_t expire_at_ms, bool prefix) {
-  const bool long_key = key.size() >= kLongKey;
-  const size_t head = (prefix ? sizeof(Prefix) : 0) + sizeof(Object);
-  const size_t total = head + (long_key ? sizeof(uint32_t) : 0) + key.size() + payload;
-  auto* block = static_cast<char*>(std::malloc(total));
-  if (block == nullptr) throw std::bad_alloc();
-  auto* object = reinterpret_cast<Object*>(block + head - sizeof(Object));
+  const bool is_long = key.size() >= kLong || payload > UINT8_MAX;
+  const size_t before = prefix ? sizeof(Prefix) : 0;
+  const size_t head = sizeof(Object) + (is_long ? sizeof(LongSizes) : 0);
+  char* at = static_cast<char*>(slabs::allocate(before + head + key.size() + payload)) + before;
+  auto* object = reinterpret_cast<Object*>(at);
   object->word_ = prefix ? kPrefix : 0;
   object->access_ = 0;
-  object->key_size_ = long_key ? kLongKey : static_cast<uint16_t>(key.size());
-  object->value_size_ = 0;
-  if (long_key) store_fixed(object->body(), static_cast<uint32_t>(key.size()));
-  move_bytes(object->body() + object->key_offset(), key);
-  if (prefix) *object->prefix() = {expire_at_ms, 0, 0};
+  object->key_size_ = is_long ? kLong : static_cast<uint8_t>(key.size());
+  object->payload_size_ = static_cast<uint8_t>(payload);
+  if (is_long) {
+    *object->long_sizes() = {static_cast<uint32_t>(key.size()), static_cast<uint16_t>(payload)};
+  }
+  move_bytes(at + head, key);
+  if (prefix) *object->prefix() = {expire_at_ms, 0};
   return object;
+}
+
+// REQUIRES: the payload has the size that payload_of() gives.
+void Object::set_string(std::string_view value, std::optional<int64_t> number) {
+  set_encoding(number ? Encoding::kInt : Encoding::kEmbedded);
+  if (!number) {
+    move_bytes(payload(), value);
+  } else if (std::in_range<int32_t>(*number)) {
+    store_fixed(payload(), static_cast<int32_t>(*number));
+  } else {
+    store_fixed(payload(), *number);
+  }
+}
+
+int64_t Object::number() const {
+  if (payload_size() == sizeof(int32_t)) return load_fixed<int32_t>(payload());
+  return load_fixed<int64_t>(payload());
 }
 
 Object* Object::create_string(std::string_view key, std::string_view value, int64_t expire_at_ms) {
   const bool prefix = expire_at_ms != 0;
-  int64_t number;
-  if (parse_int64(value, &number)) {
-    Object* object = allocate(key, kIntPayload, expire_at_ms, prefix);
-    object->set_encoding(Encoding::kInt);
-    store_fixed(object->payload(), number);
-    return object;
-  }
   if (value.size() <= kMaxEmbedded) {
-    Object* object = allocate(key, value.size(), expire_at_ms, prefix);
-    object->set_encoding(Encoding::kEmbedded);
-    object->value_size_ = static_cast<uint16_t>(value.size());
-    move_bytes(object->payload(), value);
+    const std::optional<int64_t> number = as_number(value);
+    Object* object = allocate(key, payload_of(value, number), expire_at_ms, prefix);
+    object->set_string(value, number);
     return object;
   }
   Object* object = allocate(key, kPointerPayload, expire_at_ms, prefix);
   if (value.size() >= LargeBlock::kLeast) {
     object->set_encoding(Encoding::kLarge);
-    store_fixed(object->payload(), make_large(value));
+    object->set_pointer(make_large(value));
     return object;
   }
   object->set_encoding(Encoding::kRaw);
   RawString* raw = allocate_raw(value.size());
   raw->size = value.size();
   move_bytes(raw->data, value);
-  store_fixed(object->payload(), raw);
+  object->set_pointer(raw);
   return object;
 }
 
@@ -105,12 +127,12 @@ Object* Object::create_collection(std::string_view key, ObjectType type, Collect
 
 void Object::set_collection(Collection value) {
   set_encoding(value.encoding);
-  store_fixed(payload(), value.data);
+  set_pointer(value.data);
 }
 
 Object* Object::create_cold(std::string_view key, ObjectType type, uint64_t size,
                             int64_t expire_at_ms) {
-  Object* object = allocate(key, kIntPayload, expire_at_ms, expire_at_ms != 0);
+  Object* object = allocate(key, sizeof size, expire_at_ms, expire_at_ms != 0);
   object->set_type(type);
   object->set_encoding(Encoding::kCold);
   store_fixed(object->payload(), size);
@@ -130,22 +152,20 @@ void Object::destroy(Object* object) {
   } else if (object->is_collection() && !object->cold()) {
     destroy_collection(object->type(), object->collection());
   }
-  std::free(object->block());
+  slabs::free(object->block());
 }
 
 Object* Object::copy_of(const Object& object, Collection collection) {
   HF_ASSERT(object.encoding() != Encoding::kLarge);
-  const bool embedded = object.encoding() == Encoding::kEmbedded;
-  const size_t size = embedded ? object.value_size_ : kPointerPayload;
+  const size_t size = object.payload_size();
   Object* copy = allocate(object.key(), size, object.expire_at_ms(), object.has_prefix());
   copy->word_ = object.word_;
   copy->access_ = object.access_;
-  copy->value_size_ = object.value_size_;
   if (object.encoding() == Encoding::kRaw) {
     RawString* raw = allocate_raw(object.raw()->size);
     raw->size = raw->capacity;
     std::memcpy(raw->data, object.raw()->data, raw->size);
-    store_fixed(copy->payload(), raw);
+    copy->set_pointer(raw);
   } else if (object.is_collection() && !object.cold()) {
     copy->set_collection(collection);
   } else {
@@ -156,16 +176,16 @@ Object* Object::copy_of(const Object& object, Collection collection) {
 
 Collection Object::destroy_around_collection(Object* object) {
   const Collection value = object->collection();
-  std::free(object->block());
+  slabs::free(object->block());
   return value;
 }
 
 std::string_view Object::string(IntScratch& scratch) const {
   switch (encoding()) {
     case Encoding::kInt:
-      return format_int64(load_fixed<int64_t>(payload()), scratch.bytes);
+      return format_int64(number(), scratch.bytes);
     case Encoding::kEmbedded:
-      return {payload(), value_size_};
+      return {payload(), payload_size()};
     case Encoding::kRaw:
       return {raw()->data, raw()->size};
     case Encoding::kLarge:
@@ -192,7 +212,7 @@ Object::ColdSize Object::cold_size() const {
 
 bool Object::integer(int64_t* out) const {
   if (encoding() == Encoding::kInt) {
-    *out = load_fixed<int64_t>(payload());
+    *out = number();
     return true;
   }
   IntScratch scratch;
@@ -227,11 +247,9 @@ std::string_view Object::encoding_name() const {
 
 bool Object::assign_string(std::string_view value) {
   if (encoding() == Encoding::kLarge || value.size() >= LargeBlock::kLeast) return false;
-  int64_t number;
-  const bool is_int = parse_int64(value, &number);
   if (encoding() == Encoding::kRaw) {
     RawString* old = raw();
-    if (is_int || value.size() <= kMaxEmbedded || value.size() > old->capacity ||
+    if (value.size() <= kMaxEmbedded || value.size() > old->capacity ||
         value.size() < old->capacity / 2) {
       return false;
     }
@@ -240,24 +258,20 @@ bool Object::assign_string(std::string_view value) {
     set_flag(kEdited, false);
     return true;
   }
-  if (!is_int && value.size() > kMaxEmbedded) return false;
-  const size_t had = encoding() == Encoding::kEmbedded ? value_size_ : kIntPayload;
-  const size_t needs = is_int ? kIntPayload : value.size();
-  if (needs != had) {
-    // Reuse the allocation when the value fits and does not leave half of it idle.
-    const size_t usable = malloc_usable_size(block());
+  if (value.size() > kMaxEmbedded) return false;
+  const std::optional<int64_t> number = as_number(value);
+  if (const size_t needs = payload_of(value, number); needs != payload_size()) {
     const auto head = static_cast<size_t>(payload() - static_cast<char*>(block()));
-    if (head + needs > usable || head + needs < usable / 2) return false;
+    if (!slabs::suits(block(), head + needs)) return false;
+    if (key_size_ == kLong) {
+      long_sizes()->payload = static_cast<uint16_t>(needs);
+    } else if (needs <= UINT8_MAX) {
+      payload_size_ = static_cast<uint8_t>(needs);
+    } else {
+      return false;
+    }
   }
-  if (is_int) {
-    set_encoding(Encoding::kInt);
-    value_size_ = 0;
-    store_fixed(payload(), number);
-  } else {
-    set_encoding(Encoding::kEmbedded);
-    value_size_ = static_cast<uint16_t>(value.size());
-    move_bytes(payload(), value);
-  }
+  set_string(value, number);
   set_flag(kEdited, false);
   return true;
 }
@@ -293,7 +307,7 @@ void Object::write_range(uint64_t offset, std::string_view bytes) {
     const std::string_view value(string->data, string->size);
     auto block = LargeBlock::copy_of(value, end - string->size);
     const std::string_view copy(block->data(), value.size());
-    store_fixed(payload(), new LargeString{std::move(block), copy});
+    set_pointer(new LargeString{std::move(block), copy});
     std::free(string);
     set_encoding(Encoding::kLarge);
     return write_large(offset, bytes);
@@ -304,7 +318,7 @@ void Object::write_range(uint64_t offset, std::string_view bytes) {
     if (grown == nullptr) throw std::bad_alloc();
     string = grown;
     string->capacity = capacity;
-    store_fixed(payload(), string);
+    set_pointer(string);
   }
   if (offset > string->size) std::memset(string->data + string->size, 0, offset - string->size);
   move_bytes(string->data + offset, bytes);
@@ -316,12 +330,6 @@ RecordRef Object::take_ref() {
   if (taken == 0) return 0;
   word_ &= ~(kRef | kPlaceMask);
   return taken;
-}
-
-void Object::copy_header_from(const Object& other) {
-  set_encoding(other.encoding());
-  value_size_ = other.value_size_;
-  inherit_rest(other);
 }
 
 void Object::inherit_rest(const Object& other) {
@@ -339,26 +347,24 @@ Object* Object::into_raw(Object* old, uint64_t capacity) {
   IntScratch scratch;
   const std::string_view value = old->string(scratch);
   Object* object = allocate(old->key(), kPointerPayload, old->expire_at_ms(), old->has_prefix());
-  object->copy_header_from(*old);
+  object->inherit_rest(*old);
   object->set_encoding(Encoding::kRaw);
-  object->value_size_ = 0;
   RawString* raw = allocate_raw(std::max<uint64_t>(capacity, value.size()));
   raw->size = value.size();
   move_bytes(raw->data, value);
-  store_fixed(object->payload(), raw);
+  object->set_pointer(raw);
   destroy(old);
   return object;
 }
 
 Object* Object::into_prefixed(Object* old, int64_t expire_at_ms) {
   HF_ASSERT(!old->has_prefix());
-  static_assert(kIntPayload == kPointerPayload);
-  const bool embedded = old->encoding() == Encoding::kEmbedded;
-  const size_t size = embedded ? old->value_size_ : kPointerPayload;
+  const size_t size = old->payload_size();
   Object* object = allocate(old->key(), size, expire_at_ms, true);
-  object->copy_header_from(*old);
+  object->inherit_rest(*old);
+  object->set_encoding(old->encoding());
   std::memcpy(object->payload(), old->payload(), size);
-  std::free(old->block());  // not destroy: the raw value, if any, lives on
+  slabs::free(old->block());  // not destroy: the raw value, if any, lives on
   return object;
 }
 
@@ -394,7 +400,7 @@ Object* Object::into_warm(Object* cold, Object* warm) {
 }
 
 size_t Object::memory() const {
-  size_t total = malloc_usable_size(block());
+  size_t total = slabs::size_of(block());
   if (encoding() == Encoding::kRaw) {
     total += malloc_usable_size(raw());
   } else if (encoding() == Encoding::kLarge) {

@@ -1,14 +1,15 @@
 // Object: one key with its value, in one allocation.
 //
-//   [prefix 16 B: expiry, place in the expiry heap]   only when the key has (had) an expiry
-//   [header 16 B: mod_seq, type, encoding, flags, access clock, lengths]   <- Object*
-//   [long key length 4 B]                              only when the key is 64 KiB or longer
+//   [prefix 12 B: expiry, place in the expiry heap]   only when the key has (had) an expiry
+//   [header 14 B: mod_seq, type, encoding, flags, access clock, lengths]   <- Object*
+//   [long lengths 6 B]                                 only when key or payload needs them
 //   key bytes
-//   payload: an integer (8 B), the value's bytes (up to 1 KiB), a pointer to a RawString, to a
-//            LargeString or to a collection, or what is known (8 B) of a value that is on the
+//   payload: an integer (4 or 8 B), the value's bytes (up to 1 KiB), a short pointer to a
+//   RawString,
+//            to a LargeString or to a collection, or what is known (8 B) of a value that is on the
 //            device only
 //
-// A 16-byte key with a 32-byte value takes 64 bytes in all.
+// A 16-byte key with a 32-byte value takes 62 bytes in all.
 //
 // Invariants: the object never moves while it is in a table, except through Keyspace, which owns
 // it and updates table and heap. Only effects (store/apply.h) change one.
@@ -17,11 +18,13 @@
 #include <cstdint>
 #include <cstring>
 #include <memory>
+#include <optional>
 #include <string_view>
 
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/large_block.h"
+#include "base/short_pointer.h"
 #include "base/types.h"
 #include "store/integer_text.h"
 #include "store/parts/change_log.h"
@@ -48,7 +51,7 @@ struct LargeString {
 // What Object::create_cold() is to know of a collection of so much memory, and so many elements.
 uint64_t counted_size(uint64_t memory, uint64_t length);
 
-class Object {
+class [[gnu::packed]] Object {
  public:
   static constexpr uint64_t kMaxEmbedded = 1024;
 
@@ -67,7 +70,10 @@ class Object {
   // Frees the object and gives its collection. REQUIRES: is_collection(), !cold().
   static Collection destroy_around_collection(Object* object);
 
-  std::string_view key() const { return {body() + key_offset(), key_size()}; }
+  std::string_view key() const {
+    if (key_size_ != kLong) return {body(), key_size_};
+    return {body() + sizeof(LongSizes), long_sizes()->key};
+  }
   ObjectType type() const { return static_cast<ObjectType>(word_ >> kTypeAt & 0xf); }
   Encoding encoding() const { return static_cast<Encoding>(word_ >> kEncodingAt & 0xf); }
 
@@ -126,11 +132,11 @@ class Object {
   std::string_view encoding_name() const;
 
   // REQUIRES: encoding() is kLarge.
-  LargeString* large() const { return load_fixed<LargeString*>(payload()); }
+  LargeString* large() const { return pointer<LargeString>(); }
 
   bool is_collection() const { return type() != ObjectType::kString; }
   // REQUIRES: is_collection(), !cold(). The object keeps it.
-  Collection collection() const { return {encoding(), load_fixed<void*>(payload())}; }
+  Collection collection() const { return {encoding(), pointer<void>()}; }
   // Only effects do.
   void set_collection(Collection value);
 
@@ -163,10 +169,13 @@ class Object {
   size_t memory() const;
 
  private:
-  struct Prefix {
+  struct [[gnu::packed]] Prefix {
     int64_t expire_at_ms;
     uint32_t heap_index;
-    uint32_t reserved;
+  };
+  struct [[gnu::packed]] LongSizes {
+    uint32_t key;
+    uint16_t payload;
   };
   static constexpr unsigned kTypeAt = 48, kEncodingAt = 52, kFlagsAt = 56;
   static constexpr uint64_t kPlaceMask = (1ULL << 48) - 1;
@@ -174,11 +183,10 @@ class Object {
                             kEdited = kPrefix << 2, kRef = kPrefix << 3, kOddList = kPrefix << 4,
                             kUsed = kPrefix << 5, kInParts = kPrefix << 6;
   static constexpr uint64_t kVersion = kPlaceMask | kRef | kDirty | kOddList;
-  static constexpr uint16_t kLongKey = 0xffff;
+  static constexpr uint8_t kLong = UINT8_MAX;  // as key_size_: LongSizes follow the header
 
   Object() = default;
   static Object* allocate(std::string_view key, size_t payload, int64_t expire_at_ms, bool prefix);
-  void copy_header_from(const Object& other);
   void inherit_rest(const Object& other);  // all but how the value is kept
 
   bool has_flag(uint64_t flag) const { return (word_ & flag) != 0; }
@@ -188,18 +196,23 @@ class Object {
   void set_encoding(Encoding to) { set_nibble(kEncodingAt, static_cast<uint64_t>(to)); }
   void set_nibble(unsigned at, uint64_t value) { word_ = (word_ & ~(0xfULL << at)) | value << at; }
   const char* body() const { return reinterpret_cast<const char*>(this + 1); }
-  char* body() { return reinterpret_cast<char*>(this + 1); }
   Prefix* prefix() const { return reinterpret_cast<Prefix*>(const_cast<Object*>(this)) - 1; }
   void* block() const {
     return has_prefix() ? static_cast<void*>(prefix()) : const_cast<Object*>(this);
   }
-  size_t key_offset() const { return key_size_ == kLongKey ? sizeof(uint32_t) : 0; }
-  size_t key_size() const {
-    return key_size_ == kLongKey ? load_fixed<uint32_t>(body()) : key_size_;
+  LongSizes* long_sizes() const {
+    return reinterpret_cast<LongSizes*>(const_cast<Object*>(this) + 1);
   }
-  char* payload() { return body() + key_offset() + key_size(); }
-  const char* payload() const { return body() + key_offset() + key_size(); }
-  RawString* raw() const { return load_fixed<RawString*>(payload()); }
+  char* payload() const { return const_cast<char*>(key().data()) + key().size(); }
+  size_t payload_size() const { return key_size_ == kLong ? long_sizes()->payload : payload_size_; }
+  int64_t number() const;
+  void set_string(std::string_view value, std::optional<int64_t> number);
+  template <typename T>
+  T* pointer() const {
+    return static_cast<T*>(reinterpret_cast<const ShortPointer<void>*>(payload())->get());
+  }
+  void set_pointer(void* to) { *reinterpret_cast<ShortPointer<void>*>(payload()) = to; }
+  RawString* raw() const { return pointer<RawString>(); }
   void write_large(uint64_t offset, std::string_view bytes);
 
   // From the lowest bit: mod_seq, or with kRef the record (48), type (4), encoding (4), flags (8).
@@ -207,9 +220,9 @@ class Object {
   // written before has left the processor, a line of the value that is not in its cache included.
   uint64_t word_;
   uint32_t access_;
-  uint16_t key_size_;
-  uint16_t value_size_;  // of an embedded value
+  uint8_t key_size_;
+  uint8_t payload_size_;
 };
-static_assert(sizeof(Object) == 16);
+static_assert(sizeof(Object) == 14);
 
 }  // namespace holdfast

@@ -14,5 +14,6 @@ struct SlotTableTraits {
 
 extern template class LinearTable<Object, SlotTableTraits>;
 using SlotTable = LinearTable<Object, SlotTableTraits>;
+using ObjectPlace = SlotTable::Place;
 
 }  // namespace holdfast

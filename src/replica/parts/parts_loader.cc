@@ -1,16 +1,16 @@
 // See parts_loader.h.
 #include "replica/parts/parts_loader.h"
 
-#include <cstdlib>
 #include <utility>
 
 #include "base/mutant.h"
+#include "base/slabs.h"
 #include "store/effects/effect.h"
 
 namespace holdfast {
 
 void PartsLoader::FreePart::operator()(Part* part) const {
-  std::free(part->data);
+  slabs::free(part->data);
   delete part;
 }
 
@@ -79,7 +79,7 @@ bool PartsLoader::take(Value& value, Loose loose, std::string_view bytes) {
     value.offset = 0;
   }
   Part& part = *value.parts->insert(loose.part.release(), nullptr);
-  std::unique_ptr<char, void (*)(void*)> spent(nullptr, std::free);
+  std::unique_ptr<char, void (*)(void*)> spent(nullptr, slabs::free);
   if (!has_pages(loose.type)) spent.reset(std::exchange(part.data, nullptr));
   keyspace_.parts().set_record(part, loose.ref);
   if (!value.builder) return true;
@@ -116,7 +116,7 @@ Status PartsLoader::complete(Value& value) {
 
 void PartsLoader::keep_no_bytes() {
   if (!std::exchange(keeps_bytes_, false)) return;
-  for (auto& [number, loose] : loose_) std::free(std::exchange(loose.part->data, nullptr));
+  for (auto& [number, loose] : loose_) slabs::free(std::exchange(loose.part->data, nullptr));
 }
 
 std::vector<MissingRecord> PartsLoader::finish() {

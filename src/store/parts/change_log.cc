@@ -2,11 +2,11 @@
 #include "store/parts/change_log.h"
 
 #include <algorithm>
-#include <cstdlib>
 #include <cstring>
 
 #include "base/assert.h"
 #include "base/codec.h"
+#include "base/slabs.h"
 
 namespace holdfast {
 
@@ -17,8 +17,7 @@ bool ChangeLog::append(EffectType type, std::string_view operands, bool grew) {
   if (begins) {
     open_capacity_ = std::max(part_bytes_, most);
     open_ = parts_->insert(new Part(), nullptr);
-    open_->data = static_cast<char*>(std::malloc(open_capacity_));
-    HF_ASSERT(open_->data != nullptr);
+    open_->data = static_cast<char*>(slabs::allocate(open_capacity_));
   }
   char* end = parts_->edit(open_)->data + open_->size;
   *end++ = static_cast<char>(type);

@@ -80,10 +80,10 @@ struct Part : PartLink, PartLabel {
   bool read_ahead = false;  // the parts that follow it were asked for
 
   std::string_view bytes() const { return {data, size}; }
-  char* memory() const { return data - room; }  // from malloc()
+  char* memory() const { return data - room; }  // from slabs::allocate()
 };
 
-// From malloc().
+// From slabs::allocate().
 char* copy_bytes(std::string_view bytes);
 
 }  // namespace holdfast

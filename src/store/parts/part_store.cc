@@ -2,11 +2,11 @@
 #include "store/parts/part_store.h"
 
 #include <algorithm>
-#include <cstdlib>
 #include <utility>
 
 #include "base/assert.h"
 #include "base/mutant.h"
+#include "base/slabs.h"
 #include "store/key.h"
 #include "store/parts/part_records.h"
 
@@ -153,7 +153,7 @@ void PartStore::want(Part& part) {
 
 uint64_t PartStore::forget_bytes(Part& part) {
   unlist(part);
-  std::free(part.memory());
+  slabs::free(part.memory());
   part.data = nullptr;
   part.room = 0;
   part.read_ahead = false;

@@ -2,23 +2,18 @@
 #include "store/parts/parts.h"
 
 #include <algorithm>
-#include <cstdlib>
 #include <cstring>
-#include <new>
 #include <utility>
 
 #include "base/assert.h"
 #include "base/mutant.h"
+#include "base/slabs.h"
 #include "store/parts/part_store.h"
 
 namespace holdfast {
 namespace {
 
-char* allocate_part(size_t bytes) {
-  auto* memory = static_cast<char*>(std::malloc(bytes));
-  if (memory == nullptr) throw std::bad_alloc();
-  return memory;
-}
+char* allocate_part(size_t bytes) { return static_cast<char*>(slabs::allocate(bytes)); }
 
 PartStore& store_with(PartStore* store) {
   if (store == nullptr) throw ValueUnreadable("its database was flushed");
@@ -79,7 +74,7 @@ void Parts::discard(Part* part) {
   (part->prev == nullptr ? first_ : part->prev->next) = part->next;
   (part->next == nullptr ? last_ : part->next->prev) = part->prev;
   if (part->ref != 0 && store() != nullptr) store()->release(*part);
-  if (part->data != nullptr) std::free(part->memory());
+  if (part->data != nullptr) slabs::free(part->memory());
   delete part;
 }
 

@@ -1,13 +1,10 @@
 // See hash_table.h.
 #include "store/types/hash_table.h"
 
-#include <malloc.h>
-
-#include <cstdlib>
 #include <cstring>
-#include <new>
 
 #include "base/codec.h"
+#include "base/slabs.h"
 
 namespace holdfast {
 namespace {
@@ -50,8 +47,7 @@ HashEntry* HashEntry::create(std::string_view field, std::string_view value, int
   const uint64_t first = uint64_t{field.size()} << 1 | (expires ? 1 : 0);
   const size_t total = varint_size(first) + (expires ? kTableExpiryBytes : 0) +
                        varint_size(value.size()) + field.size() + value.size();
-  char* block = static_cast<char*>(std::malloc(total));
-  if (block == nullptr) throw std::bad_alloc();
+  char* block = static_cast<char*>(slabs::allocate(total));
   char* out = store_varint(block, first);
   if (expires) {
     store_fixed(out, at_ms);
@@ -63,7 +59,7 @@ HashEntry* HashEntry::create(std::string_view field, std::string_view value, int
   return reinterpret_cast<HashEntry*>(block);
 }
 
-void HashEntry::destroy(HashEntry* entry) { std::free(entry); }
+void HashEntry::destroy(HashEntry* entry) { slabs::free(entry); }
 
 std::string_view HashEntry::field() const {
   const Layout l = layout();
@@ -91,18 +87,15 @@ void HashEntry::set_heap_index(uint32_t index) { store_fixed(expiry() + sizeof(i
 bool HashEntry::assign(std::string_view value) {
   const Layout l = layout();
   if (value.size() != l.value_size) {
-    // Reuse the allocation when the value fits and does not leave half of it idle.
     if (varint_size(value.size()) != l.field - l.value_head) return false;
-    const size_t needs = l.field + l.field_size + value.size();
-    const size_t usable = memory();
-    if (needs > usable || needs < usable / 2) return false;
+    if (!slabs::suits(this, l.field + l.field_size + value.size())) return false;
     store_varint(bytes() + l.value_head, value.size());
   }
   append(bytes() + l.field + l.field_size, value);
   return true;
 }
 
-size_t HashEntry::memory() const { return malloc_usable_size(const_cast<HashEntry*>(this)); }
+size_t HashEntry::memory() const { return slabs::size_of(this); }
 
 void HashTable::enter_heap(HashEntry* entry) {
   if (heap_ == nullptr) heap_ = std::make_unique<FieldHeap>();
@@ -115,7 +108,7 @@ void HashTable::leave_heap(HashEntry* entry) {
 }
 
 // Puts another entry of the same field in the place of the one there.
-void HashTable::replace(HashEntry** place, HashEntry* entry) {
+void HashTable::replace(Place* place, HashEntry* entry) {
   HashEntry* old = *place;
   if (old->expires()) leave_heap(old);
   entry_bytes_ += entry->memory();
@@ -126,7 +119,7 @@ void HashTable::replace(HashEntry** place, HashEntry* entry) {
 
 bool HashTable::set(std::string_view field, std::string_view value, bool keep_expiry) {
   const MemberRef key(field, seed_);
-  HashEntry** place = table_.find(key);
+  Place* place = table_.find(key);
   if (place == nullptr) {
     insert(key, HashEntry::create(field, value, 0));
     return true;
@@ -139,7 +132,7 @@ bool HashTable::set(std::string_view field, std::string_view value, bool keep_ex
 }
 
 bool HashTable::set_expiry(std::string_view field, int64_t at_ms) {
-  HashEntry** place = table_.find(MemberRef(field, seed_));
+  Place* place = table_.find(MemberRef(field, seed_));
   if (place == nullptr) return false;
   HashEntry* entry = *place;
   before_change(*entry);

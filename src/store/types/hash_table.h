@@ -75,7 +75,7 @@ class HashTable : public MemberTable<HashEntry, &HashEntry::field> {
   uint32_t place_in_keyspace = UINT32_MAX;
 
  private:
-  void replace(HashEntry** place, HashEntry* entry);
+  void replace(Place* place, HashEntry* entry);
   void leave_heap(HashEntry* entry);
   void enter_heap(HashEntry* entry);
 

@@ -1,14 +1,11 @@
 // See intset.h.
 #include "store/types/intset.h"
 
-#include <malloc.h>
-
-#include <cstdlib>
 #include <cstring>
-#include <new>
 
 #include "base/assert.h"
 #include "base/codec.h"
+#include "base/slabs.h"
 
 namespace holdfast {
 namespace {
@@ -40,21 +37,19 @@ void store(char* block, uint32_t width, uint32_t index, int64_t value) {
 }  // namespace
 
 char* Intset::create() {
-  char* block = static_cast<char*>(std::malloc(kHeaderBytes));
-  if (block == nullptr) throw std::bad_alloc();
+  char* block = static_cast<char*>(slabs::allocate(kHeaderBytes));
   store_fixed(block, uint32_t{2});
   store_fixed(block + 4, uint32_t{0});
   return block;
 }
 
 char* Intset::copy(std::string_view bytes) {
-  char* block = static_cast<char*>(std::malloc(bytes.size()));
-  if (block == nullptr) throw std::bad_alloc();
+  char* block = static_cast<char*>(slabs::allocate(bytes.size()));
   std::memcpy(block, bytes.data(), bytes.size());
   return block;
 }
 
-void Intset::destroy(char* block) { std::free(block); }
+void Intset::destroy(char* block) { slabs::free(block); }
 
 bool Intset::valid(std::string_view bytes) {
   if (bytes.size() < kHeaderBytes) return false;
@@ -72,7 +67,7 @@ uint32_t Intset::width() const { return load_fixed<uint32_t>(block_); }
 uint32_t Intset::count() const { return load_fixed<uint32_t>(block_ + 4); }
 int64_t Intset::at(uint32_t index) const { return load(block_, width(), index); }
 void Intset::put(uint32_t index, int64_t value) { store(block_, width(), index, value); }
-size_t Intset::memory() const { return malloc_usable_size(block_); }
+size_t Intset::memory() const { return slabs::size_of(block_); }
 
 bool Intset::search(int64_t value, uint32_t* index) const {
   uint32_t low = 0, high = count();
@@ -96,9 +91,8 @@ bool Intset::contains(int64_t value) const {
 }
 
 void Intset::resize(uint32_t count, uint32_t width) {
-  auto* block = static_cast<char*>(std::realloc(block_, kHeaderBytes + size_t{count} * width));
-  if (block == nullptr) throw std::bad_alloc();
-  block_ = block;
+  const size_t bytes = kHeaderBytes + size_t{count} * width, had = memory();
+  if (bytes > had || bytes < had / 2) block_ = static_cast<char*>(slabs::reallocate(block_, bytes));
 }
 
 // A value that needs more bytes than all before is the smallest or the largest.

@@ -1,16 +1,13 @@
 // See listpack.h.
 #include "store/types/listpack.h"
 
-#include <malloc.h>
-
 #include <algorithm>
-#include <cstdlib>
 #include <cstring>
-#include <new>
 #include <string>
 #include <unordered_set>
 
 #include "base/assert.h"
+#include "base/slabs.h"
 
 namespace holdfast {
 namespace {
@@ -156,8 +153,7 @@ struct Listpack::Encoded {
 };
 
 char* Listpack::create(size_t capacity) {
-  auto* block = static_cast<char*>(std::malloc(std::max(capacity, kHeaderBytes + 1)));
-  if (block == nullptr) throw std::bad_alloc();
+  auto* block = static_cast<char*>(slabs::allocate(std::max(capacity, kHeaderBytes + 1)));
   store_fixed(block, static_cast<uint32_t>(kHeaderBytes + 1));
   store_fixed(block + 4, uint16_t{0});
   block[kHeaderBytes] = static_cast<char>(kListpackEnd);
@@ -165,13 +161,12 @@ char* Listpack::create(size_t capacity) {
 }
 
 char* Listpack::copy(std::string_view bytes) {
-  auto* block = static_cast<char*>(std::malloc(bytes.size()));
-  if (block == nullptr) throw std::bad_alloc();
+  auto* block = static_cast<char*>(slabs::allocate(bytes.size()));
   std::memcpy(block, bytes.data(), bytes.size());
   return block;
 }
 
-void Listpack::destroy(char* block) { std::free(block); }
+void Listpack::destroy(char* block) { slabs::free(block); }
 
 bool Listpack::valid(std::string_view bytes) {
   if (bytes.size() < kHeaderBytes + 1 || bytes.size() > kMaxBytes) return false;
@@ -209,7 +204,7 @@ uint32_t Listpack::count() const {
   return count;
 }
 
-size_t Listpack::memory() const { return malloc_usable_size(block_); }
+size_t Listpack::memory() const { return slabs::size_of(block_); }
 
 uint32_t Listpack::size_at(Pos at) const {
   const Shape shape = shape_at(block_ + at, kMaxHead);
@@ -325,9 +320,7 @@ void Listpack::shrink() {
 }
 
 void Listpack::set_capacity(size_t bytes) {
-  auto* block = static_cast<char*>(std::realloc(block_, std::max<size_t>(bytes, total())));
-  if (block == nullptr) throw std::bad_alloc();
-  block_ = block;
+  block_ = static_cast<char*>(slabs::reallocate(block_, std::max<size_t>(bytes, total())));
 }
 
 void Listpack::set_count(int64_t by) {

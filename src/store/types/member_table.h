@@ -64,6 +64,8 @@ class MemberTable {
   std::unique_ptr<ChangeLog> changes;  // null: the next checkpoint writes all entries
 
  protected:
+  using Place = typename Table::Place;
+
   void insert(const MemberRef& key, Entry* entry) {
     entry_bytes_ += entry->memory();
     table_.insert(key, entry, seed_);
@@ -77,7 +79,7 @@ class MemberTable {
   // Takes the entry out of the table, for destroy(); null when there is none.
   Entry* take(std::string_view name) {
     const MemberRef key(name, seed_);
-    Entry** place = table_.find(key);
+    Place* place = table_.find(key);
     if (place == nullptr) return nullptr;
     Entry* entry = *place;
     before_change(*entry);

@@ -1,27 +1,18 @@
 // See rank_tree.h.
 #include "store/types/rank_tree.h"
 
-#include <malloc.h>
-
 #include <algorithm>
-#include <cstdlib>
 #include <cstring>
-#include <new>
 #include <numeric>
 
 #include "base/assert.h"
+#include "base/slabs.h"
 
 namespace holdfast {
 namespace {
 
 // Nodes are joined when what is in both fills at most three quarters of one.
 constexpr uint32_t joined_at_most(uint32_t max) { return max * 3 / 4; }
-
-void* allocate(size_t bytes) {
-  void* block = std::malloc(bytes);
-  if (block == nullptr) throw std::bad_alloc();
-  return block;
-}
 
 // Makes room for one more at `at` among `used`.
 template <typename T>
@@ -38,37 +29,30 @@ void close_gap(T* items, uint32_t at, uint32_t used) {
 
 ScoredMember* ScoredMember::create(std::string_view member, double score) {
   const size_t bytes = offsetof(ScoredMember, bytes) + member.size();
-  auto* entry = static_cast<ScoredMember*>(allocate(std::max(bytes, sizeof(ScoredMember))));
+  auto* entry = static_cast<ScoredMember*>(slabs::allocate(bytes));
   entry->score = score;
   entry->size = static_cast<uint32_t>(member.size());
   if (!member.empty()) std::memcpy(entry->bytes, member.data(), member.size());
   return entry;
 }
 
-void ScoredMember::destroy(ScoredMember* entry) { std::free(entry); }
+void ScoredMember::destroy(ScoredMember* entry) { slabs::free(entry); }
 
-size_t ScoredMember::memory() const { return malloc_usable_size(const_cast<ScoredMember*>(this)); }
-
-namespace {
-
-template <typename Node>
-uint32_t used(const void* node) {
-  return static_cast<const Node*>(node)->used;
-}
-
-}  // namespace
+size_t ScoredMember::memory() const { return slabs::size_of(this); }
 
 // Where the entry itself is: path.leaf->entries[path.at].
 void RankTree::locate(const ScoredMember* entry, Path* path) const {
   const double score = entry->score;
   const std::string_view member = entry->member();
-  descend(
+  find_leaf(
       [score, member](double s, const ScoredMember* e) {
         return s < score || (s == score && e->member() <= member);
       },
       path);
-  HF_ASSERT(path->at > 0 && path->leaf->entries[path->at - 1] == entry);
-  --path->at;
+  const Leaf& leaf = *path->leaf;
+  path->at = static_cast<uint32_t>(std::find(leaf.entries, leaf.entries + leaf.used, entry) -
+                                   leaf.entries);
+  HF_ASSERT(path->at < leaf.used);
 }
 
 uint64_t RankTree::rank_of(const Path& path) const {
@@ -117,7 +101,7 @@ void RankTree::refresh(Inner* node, uint32_t i, int level) const {
 
 void RankTree::insert(ScoredMember* entry) {
   if (root_ == nullptr) {
-    auto* leaf = static_cast<Leaf*>(allocate(sizeof(Leaf)));
+    auto* leaf = static_cast<Leaf*>(slabs::allocate(sizeof(Leaf)));
     *leaf = {};
     root_ = leaf;
     ++leaves_;
@@ -158,7 +142,7 @@ RankTree::Leaf* RankTree::put_into_leaf(Leaf* leaf, uint32_t at, ScoredMember* e
   Leaf* right = nullptr;
   Leaf* target = leaf;
   if (leaf->used == Leaf::kMax) {
-    right = static_cast<Leaf*>(allocate(sizeof(Leaf)));
+    right = static_cast<Leaf*>(slabs::allocate(sizeof(Leaf)));
     ++leaves_;
     const uint32_t cut = cut_for(at, leaf->used, leaf->prev == nullptr, leaf->next == nullptr);
     right->used = leaf->used - cut;
@@ -190,7 +174,7 @@ RankTree::Inner* RankTree::put_into_inner(const Path& path, int level, void* chi
   if (node->used == Inner::kMax) {
     bool last = true;
     for (int l = 0; l < level; ++l) last = last && path.index[l] + 1 == path.node[l]->used;
-    right = static_cast<Inner*>(allocate(sizeof(Inner)));
+    right = static_cast<Inner*>(slabs::allocate(sizeof(Inner)));
     ++inners_;
     const uint32_t cut = cut_for(at, node->used, false, last);
     right->used = node->used - cut;
@@ -218,7 +202,7 @@ RankTree::Inner* RankTree::put_into_inner(const Path& path, int level, void* chi
 // The root was split: a new one above both halves, `count` members being in the right one.
 void RankTree::grow(void* right, uint32_t count) {
   HF_ASSERT(height_ < kMaxHeight);
-  auto* root = static_cast<Inner*>(allocate(sizeof(Inner)));
+  auto* root = static_cast<Inner*>(slabs::allocate(sizeof(Inner)));
   ++inners_;
   root->used = 2;
   root->children[0] = root_;
@@ -240,7 +224,7 @@ void RankTree::insert_at(const Path& path, ScoredMember* entry) {
   for (int level = height_ - 1; level >= 0; --level) {
     Inner* node = path.node[level];
     node->counts[path.index[level]] += 1 - count;
-    refresh(node, path.index[level], level);
+    if (path.at == 0) refresh(node, path.index[level], level);
     if (added == nullptr) continue;
     Inner* right = put_into_inner(path, level, added, count);
     added = right;
@@ -262,6 +246,7 @@ void RankTree::erase_at(const Path& path) {
   Leaf* leaf = path.leaf;
   close_gap(leaf->entries, path.at, leaf->used);
   --leaf->used;
+  bool shrank = true;  // the node below has fewer items than before
   for (int level = height_ - 1; level >= 0; --level) {
     Inner* node = path.node[level];
     const uint32_t i = path.index[level];
@@ -269,8 +254,8 @@ void RankTree::erase_at(const Path& path) {
     if (node->counts[i] == 0) {
       remove_child(node, i, level);
     } else {
-      refresh(node, i, level);
-      join_around(node, i, level);
+      if (path.at == 0) refresh(node, i, level);
+      if (shrank) shrank = join_around(node, i, level);
     }
   }
   if (size_ == 0) {
@@ -281,7 +266,7 @@ void RankTree::erase_at(const Path& path) {
   }
   while (height_ > 0 && static_cast<Inner*>(root_)->used == 1) {
     void* only = static_cast<Inner*>(root_)->children[0];
-    std::free(root_);
+    slabs::free(root_);
     --inners_;
     root_ = only;
     --height_;
@@ -298,7 +283,7 @@ void RankTree::remove_child(Inner* node, uint32_t i, int level) {
   } else {
     --inners_;
   }
-  std::free(node->children[i]);
+  slabs::free(node->children[i]);
   close_gap(node->counts, i, node->used);
   close_gap(node->scores, i, node->used);
   close_gap(node->firsts, i, node->used);
@@ -307,9 +292,8 @@ void RankTree::remove_child(Inner* node, uint32_t i, int level) {
 }
 
 // Joins the child at `i`, which has become smaller, with a neighbour if both fit (R2).
-void RankTree::join_around(Inner* node, uint32_t i, int level) {
-  if (i + 1 < node->used && join(node, i, level)) return;
-  if (i > 0) join(node, i - 1, level);
+bool RankTree::join_around(Inner* node, uint32_t i, int level) {
+  return (i + 1 < node->used && join(node, i, level)) || (i > 0 && join(node, i - 1, level));
 }
 
 // Moves all of the child behind `left` into it, if that is not too much.
@@ -317,15 +301,15 @@ bool RankTree::join(Inner* node, uint32_t left, int level) {
   void* a = node->children[left];
   void* b = node->children[left + 1];
   if (leaf_level(level)) {
-    if (used<Leaf>(a) + used<Leaf>(b) > joined_at_most(Leaf::kMax)) return false;
+    if (node->counts[left] + node->counts[left + 1] > joined_at_most(Leaf::kMax)) return false;
     auto* to = static_cast<Leaf*>(a);
     const auto* from = static_cast<const Leaf*>(b);
     std::memcpy(to->entries + to->used, from->entries, from->used * sizeof from->entries[0]);
     to->used += from->used;
   } else {
-    if (used<Inner>(a) + used<Inner>(b) > joined_at_most(Inner::kMax)) return false;
     auto* to = static_cast<Inner*>(a);
     const auto* from = static_cast<const Inner*>(b);
+    if (to->used + from->used > joined_at_most(Inner::kMax)) return false;
     const uint32_t n = to->used;
     std::memcpy(to->counts + n, from->counts, from->used * sizeof from->counts[0]);
     std::memcpy(to->scores + n, from->scores, from->used * sizeof from->scores[0]);
@@ -369,7 +353,7 @@ void RankTree::free_below(void* node, int level) {
   } else {
     --leaves_;
   }
-  std::free(node);
+  slabs::free(node);
 }
 
 void RankTree::clear() {
@@ -387,11 +371,11 @@ bool RankTree::drop_leaf() {
     above[level] = static_cast<Inner*>(node);
     node = above[level]->children[above[level]->used - 1];
   }
-  std::free(node);
+  slabs::free(node);
   --leaves_;
   for (int level = height_ - 1; level >= 0; --level) {
     if (--above[level]->used > 0) return true;
-    std::free(above[level]);
+    slabs::free(above[level]);
     --inners_;
   }
   root_ = nullptr;
@@ -429,7 +413,7 @@ bool RankTree::consistent_below(const void* node, int level, uint64_t* count,
     uint64_t below = 0;
     if (!consistent_below(child, level + 1, &below, previous)) return false;
     const bool leaves = leaf_level(level);
-    const ScoredMember* first = leaves ? static_cast<const Leaf*>(child)->entries[0]
+    const ScoredMember* first = leaves ? static_cast<const Leaf*>(child)->entries[0].get()
                                        : static_cast<const Inner*>(child)->firsts[0];
     if (below != inner->counts[i] || first != inner->firsts[i]) return false;
     if (first->score != inner->scores[i]) return false;

@@ -11,14 +11,17 @@
 // The tree does not own the members.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
+#include "base/prefetch.h"
+#include "base/short_pointer.h"
 
 namespace holdfast {
 
 // A member with its score, one allocation.
-struct ScoredMember {
+struct [[gnu::packed]] ScoredMember {
   double score;
   uint32_t size;
   char bytes[];
@@ -102,6 +105,8 @@ class RankTree {
   };
 
   template <typename Before>
+  void find_leaf(Before before, Path* path) const;
+  template <typename Before>
   void descend(Before before, Path* path) const;
   void locate(const ScoredMember* entry, Path* path) const;
   uint64_t rank_of(const Path& path) const;
@@ -112,7 +117,7 @@ class RankTree {
   void erase_at(const Path& path);
   bool leaf_level(int level) const { return level == height_ - 1; }
   void refresh(Inner* node, uint32_t i, int level) const;
-  void join_around(Inner* node, uint32_t i, int level);
+  bool join_around(Inner* node, uint32_t i, int level);
   bool join(Inner* node, uint32_t left, int level);
   void remove_child(Inner* node, uint32_t i, int level);
   void free_below(void* node, int level);
@@ -128,11 +133,11 @@ class RankTree {
 // --- nodes ---
 
 struct RankTree::Leaf {
-  static constexpr uint32_t kMax = 61;  // 512 bytes in all
+  static constexpr uint32_t kMax = 60;  // 384 bytes in all
   Leaf* prev;
   Leaf* next;
   uint32_t used;
-  ScoredMember* entries[kMax];
+  ShortPointer<ScoredMember> entries[kMax];
 };
 
 struct RankTree::Inner {
@@ -158,35 +163,43 @@ inline void RankTree::Cursor::prev() {
   if (leaf_ != nullptr) index_ = leaf_->used - 1;
 }
 
+// In a large tree each node is a cache miss. All its lines are asked for at once, so that the
+// search within it waits only for the first.
 template <typename Before>
-void RankTree::descend(Before before, Path* path) const {
+void RankTree::find_leaf(Before before, Path* path) const {
   void* node = root_;
   for (int level = 0; level < height_; ++level) {
     auto* inner = static_cast<Inner*>(node);
     // The last child that begins with a member before the place; the place is in it.
     uint32_t low = 0;
-    uint32_t high = inner->used;
-    while (high - low > 1) {
-      const uint32_t middle = (low + high) / 2;
-      (before(inner->scores[middle], inner->firsts[middle]) ? low : high) = middle;
+    for (uint32_t left = inner->used; left > 1; left -= left / 2) {
+      const uint32_t middle = low + left / 2;
+      low = before(inner->scores[middle], inner->firsts[middle]) ? middle : low;
     }
     path->node[level] = inner;
     path->index[level] = low;
     node = inner->children[low];
+    prefetch_lines(node, leaf_level(level) ? sizeof(Leaf) : sizeof(Inner));
   }
-  auto* leaf = static_cast<Leaf*>(node);
-  uint32_t low = 0;
-  uint32_t high = leaf->used;
-  while (low < high) {
-    const uint32_t middle = (low + high) / 2;
-    if (before(leaf->entries[middle]->score, leaf->entries[middle])) {
-      low = middle + 1;
-    } else {
-      high = middle;
+  path->leaf = static_cast<Leaf*>(node);
+}
+
+// A leaf has no scores, so each comparison is a cache miss, too. Every eighth member is asked for
+// together, and then those between two of them: that makes two waits instead of six.
+template <typename Before>
+void RankTree::descend(Before before, Path* path) const {
+  find_leaf(before, path);
+  const Leaf& leaf = *path->leaf;
+  uint32_t at = 0;  // so many members are known to come before the place
+  for (const uint32_t step : {8U, 1U}) {
+    const uint32_t end = std::min(leaf.used, at + 8 * step);
+    for (uint32_t i = at + step; i <= end; i += step) prefetch_line(leaf.entries[i - 1]);
+    for (; at + step <= end; at += step) {
+      const ScoredMember* entry = leaf.entries[at + step - 1];
+      if (!before(entry->score, entry)) break;
     }
   }
-  path->leaf = leaf;
-  path->at = low;
+  path->at = at;
 }
 
 template <typename Before>

@@ -1,27 +1,23 @@
 // See set_table.h.
 #include "store/types/set_table.h"
 
-#include <malloc.h>
-
-#include <cstdlib>
 #include <cstring>
-#include <new>
 
 #include "base/codec.h"
+#include "base/slabs.h"
 
 namespace holdfast {
 
 SetEntry* SetEntry::create(std::string_view member) {
   char head[kMaxVarintBytes];
   const auto head_size = static_cast<size_t>(store_varint(head, member.size()) - head);
-  char* block = static_cast<char*>(std::malloc(head_size + member.size()));
-  if (block == nullptr) throw std::bad_alloc();
+  char* block = static_cast<char*>(slabs::allocate(head_size + member.size()));
   std::memcpy(block, head, head_size);
   if (!member.empty()) std::memcpy(block + head_size, member.data(), member.size());
   return reinterpret_cast<SetEntry*>(block);
 }
 
-void SetEntry::destroy(SetEntry* entry) { std::free(entry); }
+void SetEntry::destroy(SetEntry* entry) { slabs::free(entry); }
 
 std::string_view SetEntry::member() const {
   uint64_t size;
@@ -29,7 +25,7 @@ std::string_view SetEntry::member() const {
   return {at, size};
 }
 
-size_t SetEntry::memory() const { return malloc_usable_size(const_cast<SetEntry*>(this)); }
+size_t SetEntry::memory() const { return slabs::size_of(this); }
 
 bool SetTable::add(std::string_view member) {
   const MemberRef key(member, seed_);

@@ -14,7 +14,7 @@ ZsetIndex::~ZsetIndex() {
 
 bool ZsetIndex::set(std::string_view member, double score) {
   const MemberRef key(member, seed_);
-  ScoredMember** place = table_.find(key);
+  Place* place = table_.find(key);
   if (place != nullptr) {
     if ((*place)->score == score) return false;
     before_change(**place);

@@ -286,12 +286,12 @@ TEST_CASE("parts: writers keep step with a copy, but owe nothing from before it"
 TEST_CASE("parts: only its caller waits for a cold table") {
   SimDisk disk(1);
   Store store(disk);
-  store.fill(ObjectType::kZset, 0, 300);
+  store.fill(ObjectType::kZset, 0, 500);
   const Model whole = contents(store.replica.keyspace);
   store.checkpoint();
   store.cool();
   REQUIRE(store.large().cold());
-  CHECK(store.large().cold_size().length == 300);
+  CHECK(store.large().cold_size().length == 500);
   bool done = false;
   int turns = 0;
   store.replica.shard.cold_values().fetch(0, store.replica.keyspace.key("large"), store.large(),
@@ -301,7 +301,7 @@ TEST_CASE("parts: only its caller waits for a cold table") {
   CHECK(store.reads().waited == 0);
   CHECK(!store.large().cold());
   CHECK(contents(store.replica.keyspace) == whole);
-  store.fill(ObjectType::kZset, 300, 301);
+  store.fill(ObjectType::kZset, 500, 501);
   CHECK(store.checkpoint_bytes() < 1000);
 }
 

@@ -63,7 +63,7 @@ TEST_CASE("collection pieces: random changes of every kind between them" *
       const Object* object = from.object();
       object == nullptr ? effects.make() : effects.change(*object);
     };
-    for (uint64_t i = 5 + random.below(60); i > 0; --i) change();
+    for (uint64_t i = 5 + random.below(130); i > 0; --i) change();
     if (from.object() == nullptr || !has_pieces(*from.object())) continue;
     begun = true;  // its changes are passed on, though there is nothing yet of what they change
     for (uint64_t i = random.below(4); i > 0; --i) change();

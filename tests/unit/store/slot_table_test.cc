@@ -36,7 +36,7 @@ class Table {
 
   void erase(const std::string& key) {
     const KeyRef ref = make_key(key, kSeed);
-    Object** place = table.find(ref);
+    ObjectPlace* place = table.find(ref);
     REQUIRE(place != nullptr);
     Object* object = *place;
     table.erase(ref, place);
@@ -45,7 +45,7 @@ class Table {
   }
 
   bool agrees_on(const std::string& key) {
-    Object** place = table.find(make_key(key, kSeed));
+    ObjectPlace* place = table.find(make_key(key, kSeed));
     const auto expected = model.find(key);
     if (expected == model.end()) return place == nullptr;
     return place != nullptr && *place == expected->second;
