@@ -156,7 +156,7 @@ void Session::execute(const ParsedRequest& request, std::span<const std::string_
   if (number.given() && answer_again(context, route, number)) return;
   if (number.given() && called->has(kBlocking) && !take_over_wait(number)) return;
   const bool undoable = rolls_back(*this, *called, server_.options());
-  const bool alone = number.given() || request.traced || called != request.command || undoable;
+  const bool alone = request.traced || called != request.command || undoable;
   executor.begin(context, route, alone ? 0 : run);
   CallTimes times{received_ns_, *clock_ns};
   if (undoable) {

@@ -156,9 +156,10 @@ template <typename KeyspaceOf>
 void Session::prefetch_keys(const KeyspaceOf& keyspace_of) {
   auto& batch = server_.batch().requests;
   const DbId db = server_.shards().physical(settings.db);
-  const ParsedRequest* before = nullptr;
+  const ParsedRequest *before = nullptr, *tag_before = nullptr;
   for (ParsedRequest& parsed : batch) {
-    resolve(parsed, std::exchange(before, &parsed));
+    parsed.is_tag = parsed.argc == 5 && args_of(parsed)[0] == "TAG";
+    resolve(parsed, std::exchange(parsed.is_tag ? tag_before : before, &parsed));
     if (parsed.key_index == 0 || parsed.same_key) continue;
     if (auto* keyspace = keyspace_of(parsed.key.slot)) {
       keyspace->prefetch_slot(db, parsed.key.slot);
@@ -176,8 +177,8 @@ void Session::prefetch_keys(const KeyspaceOf& keyspace_of) {
   prefetch_members(keyspace_of);
 }
 
-// In a large hash or set, finding a member misses the cache as finding a key does. Nearly all of
-// their commands name one right behind the key.
+// In a large hash, set or sorted set, finding a member misses the cache as finding a key does.
+// Nearly all commands name one right behind the key, but those of sorted sets name it last.
 template <typename KeyspaceOf>
 void Session::prefetch_members(const KeyspaceOf& keyspace_of) {
   const DbId db = server_.shards().physical(settings.db);
@@ -185,11 +186,13 @@ void Session::prefetch_members(const KeyspaceOf& keyspace_of) {
   size_t count = 0;
   for (const ParsedRequest& parsed : server_.batch().requests) {
     if (parsed.key_index == 0 || parsed.key_index + 1 == parsed.argc) continue;
-    if ((parsed.command->spec.categories & (kCatHash | kCatSet)) == 0) continue;
+    const auto categories = parsed.command->spec.categories;
+    if ((categories & (kCatHash | kCatSet | kCatSortedSet)) == 0) continue;
     auto* keyspace = keyspace_of(parsed.key.slot);
     const Object* object = keyspace == nullptr ? nullptr : keyspace->find(db, parsed.key);
     if (object == nullptr || object->cold() || !object->is_collection()) continue;
-    members[count++] = {object, args_of(parsed)[parsed.key_index + 1]};
+    const size_t at = (categories & kCatSortedSet) != 0 ? parsed.argc - 1 : parsed.key_index + 1;
+    members[count++] = {object, args_of(parsed)[at]};
   }
   for (const bool entry : {false, true}) {
     for (const auto& [object, member] : std::span(members).first(count)) {
@@ -245,6 +248,13 @@ size_t Session::run_requests(std::string_view input) {
     for (size_t i = 0; i < count && may_run(); ++i) {
       ParsedRequest parsed = batch[i];
       const auto request_args = args_of(parsed);
+      // A gateway sends a TAG with each write. It needs no checks, and leaves the entry open.
+      if (parsed.is_tag && of_gateway() && !in_multi) {
+        used = parsed.end;
+        front.stats().calls.ran(*parsed.command, 0);
+        take_tag(request_args);
+        continue;
+      }
       const Route route = server_.router().route(in_multi ? transaction_.get() : nullptr,
                                                  settings.db, parsed.command, request_args);
       const BlockReason reason = reason_to_wait(i, route, now_ms);

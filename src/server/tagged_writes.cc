@@ -4,6 +4,7 @@
 // Whatever a numbered write does is remembered, nothing and errors included: was it carried out a
 // second time because it had changed nothing, it could come after later ones of the same client.
 #include "base/mutant.h"
+#include "base/text/parse_number.h"
 #include "server/server.h"
 
 namespace holdfast {
@@ -34,6 +35,15 @@ void remember(Shard& shard, const WriteTag& tag, const Output& output, uint64_t 
 }
 
 }  // namespace
+
+void Session::take_tag(std::span<const std::string_view> args) {
+  const auto read = [&](size_t i, uint64_t* to) {
+    return parse_number(args[i], to) == std::errc();
+  };
+  const bool numbers =
+      read(1, &tag.gateway) && read(2, &tag.session) && read(3, &tag.number) && read(4, &tag.first);
+  if (!numbers || !tag.given() || tag.first > tag.number) close_now("a tag that is none");
+}
 
 // True: it was carried out before, and has its answer.
 bool Session::answer_again(CommandContext& context, const Route& route, const WriteTag& number) {

@@ -1,5 +1,4 @@
 // Connection commands: PING, ECHO, QUIT, RESET, SELECT, AUTH, HELLO.
-#include <charconv>
 #include <optional>
 #include <string>
 
@@ -114,19 +113,7 @@ void hello(Call& c) {
 }
 
 // Answers nothing, whatever happens: it goes in front of a command, which is answered.
-void tag(CommandContext& c) {
-  uint64_t words[4] = {};
-  for (size_t i = 0; i < 4; ++i) {
-    const std::string_view text = c.args[i + 1];
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), words[i]);
-    if (error != std::errc() || end != text.data() + text.size()) {
-      return c.client.close_now("a tag that is none");
-    }
-  }
-  const WriteTag tag{words[0], words[1], words[2], words[3]};
-  if (!tag.given() || tag.first > tag.number) return c.client.close_now("a tag that is none");
-  session_of(c).tag = tag;
-}
+void tag(CommandContext& c) { session_of(c).take_tag(c.args); }
 
 // Answers nothing, as TAG. What it says holds for the next command.
 void within(CommandContext& c) {

@@ -64,10 +64,13 @@ Status WhySearch::look_at(Seq from, Seq to) {
     WhyChange change;
     bool concerned = false;
     std::string number;
+    bool unnumbered = false;  // a write's number follows its effects, and writes may share an entry
     damaged = read_effects(entry, c_.keyspace(), [&](const Effect& effect) {
-      if (effect.type == EffectType::kRemember) number = effect_text(effect);
+      if (effect.type == EffectType::kRemember && std::exchange(unnumbered, false)) {
+        number = effect_text(effect);
+      }
       if (!concerns(effect, c_.db(), key_)) return;
-      concerned = true;
+      concerned = unnumbered = true;
       if (change.effects.size() < EntryText::kMostEffects) {
         change.effects.push_back(effect_text(effect));
       }

@@ -31,6 +31,26 @@ TEST_CASE("tag: a write is done once, on whichever connection it comes") {
   CHECK(f.server().stats().commands_processed == 5);  // a tag is none, nor what is answered again
 }
 
+TEST_CASE("tag: like writes of a gateway share an entry, and each keeps its own answer") {
+  ClusterFixture f(1);
+  const std::string key = f.key(0);
+  auto gateway = f.connect();
+  CHECK(gateway->run({"CLIENT", "SETNAME", "holdfast-gateway"}) == "+OK\r\n");
+  CHECK(gateway->run({"PING"}) == "+PONG\r\n");
+  std::string writes, answers;
+  for (int client = 1; client <= 30; ++client) {
+    writes += encode_request({"TAG", "77", std::to_string(client), "1", "1"});
+    writes += encode_request({"INCR", key});
+    answers += ":" + std::to_string(client) + "\r\n";
+  }
+  for (int sent = 0; sent < 2; ++sent) {
+    gateway->send_raw(writes);
+    CHECK(gateway->received() == answers);
+  }
+  CHECK(f.server().shards().first()->last_seq() < 10);  // the network splits what is sent
+  CHECK(gateway->run({"INCR", key}) == ":31\r\n");
+}
+
 TEST_CASE("tag: what did nothing, and errors, are remembered too") {
   ClusterFixture f(1);
   const std::string key = f.key(0);
