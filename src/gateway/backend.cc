@@ -19,6 +19,15 @@ const std::string& password_at_nodes(const Options& options) {
   return shares ? options.resp_password : options.gateway_password;
 }
 
+Result<std::unique_ptr<Conn>> connect_to(BackendContext& context, const std::string& address) {
+  if (context.connect_own_node) {
+    if (std::unique_ptr<Conn> own = context.connect_own_node(address)) return own;
+  }
+  const Result<Address> to = Address::parse(address);
+  if (!to.ok()) return to.status();
+  return context.net.connect(to.value());
+}
+
 }  // namespace
 
 std::string encode_command(std::initializer_list<std::string_view> words) {
@@ -46,9 +55,7 @@ Backend::~Backend() {
 
 void Backend::connect() {
   since_ns_ = context_.reactor.clock().mono_ns();
-  const Result<Address> to = Address::parse(address_);
-  auto conn =
-      to.ok() ? context_.net.connect(to.value()) : Result<std::unique_ptr<Conn>>(to.status());
+  Result<std::unique_ptr<Conn>> conn = connect_to(context_, address_);
   state_ = State::kConnecting;
   if (!conn.ok()) {
     // Never inside send(): the caller has not linked the call yet.

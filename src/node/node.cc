@@ -8,6 +8,7 @@
 #include <iterator>
 
 #include "base/log.h"
+#include "base/net/memory_conn.h"
 #include "engine/mem_engine.h"
 #include "engine/rocks_engine.h"
 #include "node/cluster/full_device.h"
@@ -233,9 +234,27 @@ Status Node::make_server() {
   return server_->listen();
 }
 
+// The gateway outlives the node, and so does the reactor that the connection needs.
+std::unique_ptr<Conn> Node::connect_own_gateway(const std::string& address) {
+  Clients& clients = server_->front().clients();
+  if (clients.addresses().empty()) return nullptr;  // it is stopping
+  const bool own = address == clients.addresses()[0].to_string() ||
+                   address == role_->peering().client_address(options_.cluster_node);
+  if (!own) return nullptr;
+  auto [dials, accepts] =
+      connect_in_memory(system_.gateway->context().reactor, Address::unix_socket("gateway"));
+  clients.adopt(std::move(accepts));
+  return std::move(dials);
+}
+
 // It may be open since another node of this process.
 Status Node::open_gateway() {
-  if (system_.gateway == nullptr || !system_.gateway->addresses().empty()) return {};
+  if (system_.gateway == nullptr) return {};
+  system_.gateway->context().connect_own_node =
+      [this, alive = lifetime_.alive()](const std::string& address) {
+        return *alive ? connect_own_gateway(address) : nullptr;
+      };
+  if (!system_.gateway->addresses().empty()) return {};
   if (system_.machine != nullptr) return system_.gateway->listen(system_.machine->common);
   Options where = options_;
   where.resp_port = options_.gateway_port;

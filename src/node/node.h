@@ -76,6 +76,7 @@ class Node {
   Status recover();
   Status load(const RecoveredShard& found, ShardOptions shard, HostedShard& hosted);
   Status make_server();
+  std::unique_ptr<Conn> connect_own_gateway(const std::string& address);
   Status open_gateway();
   Status open_http();
   std::vector<Problem> own_problems() const;
