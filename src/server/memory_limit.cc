@@ -160,7 +160,8 @@ uint64_t MemoryLimit::evict_keys(uint64_t used) {
           front_.key_event(NotifyClass::kEvicted, "evicted", shards_.logical(db), key.bytes);
         });
     stats_.evicted_keys += eviction.evicted() - before;
-    exhausted = exhausted && eviction.exhausted();
+    // What FLUSHALL has set aside is about to be freed, so a write waits for that.
+    exhausted = exhausted && eviction.exhausted() && shard.keyspace().garbage().count() == 0;
     front_.settle_pushes_of(shard);
   }
   if (freed > 0) {

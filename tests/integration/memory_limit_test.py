@@ -279,6 +279,15 @@ def test_a_cache_evicts_what_was_not_used():
             server.stop()
 
 
+def test_a_cache_that_was_just_flushed_takes_writes():
+    with Server("memory.policy=allkeys-lru", config="conf/memory.yaml") as server:
+        with server.client(timeout=60) as c:
+            c("DEBUG", "POPULATE", 1_000_000)
+            c("FLUSHALL")
+            c("CONFIG", "SET", "maxmemory", "30mb")
+            check_equal(c("SET", "a", "1"), "OK")
+
+
 def test_only_keys_that_expire_are_evicted():
     for policy in ("volatile-ttl", "volatile-lru", "volatile-random"):
         with Server(f"memory.limit={LIMIT_MB}mb", config="conf/memory.yaml") as server:
