@@ -4,10 +4,10 @@
 #include <malloc.h>
 
 #include "base/large_block.h"
+#include "base/slabs.h"
 
 #ifdef HF_JEMALLOC
 #include <jemalloc/jemalloc.h>
-#include "base/slabs.h"
 #elif defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 // As in sanitizer/allocator_interface.h, which not every gcc comes with.
 extern "C" size_t __sanitizer_get_current_allocated_bytes();

@@ -254,13 +254,10 @@ void LinearTable<Entry, Traits>::prefetch_bucket(uint64_t hash) const {
 template <typename Entry, typename Traits>
 void LinearTable<Entry, Traits>::prefetch_entry(uint64_t hash) const {
   if (count_ == 0) return;
-  const Bucket& bucket = buckets_[address(hash)];
-  const unsigned hit = matches(bucket, tag_of(hash));
-  if (hit != 0) {
+  for (const Bucket* b = &buckets_[address(hash)]; b != nullptr; b = b->next()) {
+    const unsigned hit = matches(*b, tag_of(hash));
     // An entry with a short value often spans two lines.
-    prefetch_lines(bucket.places[std::countr_zero(hit)].get(), 128);
-  } else if (bucket.linked()) {
-    prefetch_line(bucket.next());
+    if (hit != 0) return prefetch_lines(b->places[std::countr_zero(hit)].get(), 128);
   }
 }
 

@@ -223,6 +223,21 @@ def trace_writes(cluster):
         told = newest["effects"][1].decode()
         check(told.endswith(f" of client {c('CLIENT', 'ID')} of gateway {gateway}"), told)
         check(newest["seq"] > why["writes"][1]["seq"], why)
+        # Pipelined writes share an entry, in which each has a number of its own.
+        c.send_raw(c.encode("SET", "{traced}1", "v") + c.encode("SET", "{traced}2", "v"))
+        check_equal([c.read(), c.read()], ["OK", "OK"])
+        one, two = (c("WHY", f"{{traced}}{n}")["writes"][0]["effects"][1] for n in (1, 2))
+        check(one != two, one)
+
+
+def test_a_gateway_inside_a_node_needs_no_socket():
+    port = harness.free_ports(1)[0]
+    with Server(f"gateway.port={port}") as server, server.client() as direct:
+        with harness.Client(port) as through:
+            check_equal(through("SET", "k", "v"), "OK")
+        links = [line for line in direct("CLIENT", "LIST").decode().splitlines()
+                 if "name=holdfast-gateway" in line]
+        check(links and all(" addr=gateway:0 " in line for line in links), links)
 
 
 def test_a_write_is_traced_and_explained():

@@ -51,7 +51,8 @@ class EntryReplay {
 
  private:
   static constexpr size_t kBatchEntries = 64;
-  static constexpr size_t kBatchBytes = 1 << 20;
+  // With more, what was prefetched for the first effects has left the caches before its turn.
+  static constexpr size_t kBatchBytes = 16 << 10;
 
   struct Entry {
     Seq seq;

@@ -26,7 +26,7 @@ std::string encoding_of_value(const std::string& value) {
 
 // Strings of all encodings, of sizes around their borders.
 std::string random_value(Random& random) {
-  switch (random.below(5)) {
+  switch (random.below(6)) {
     case 0:
       return std::to_string(static_cast<int64_t>(random.next()) >> random.below(64));
     case 1:
@@ -35,6 +35,8 @@ std::string random_value(Random& random) {
       return std::string(1000 + random.below(50), 'b');
     case 3:
       return std::string(random.below(5000), 'r');
+    case 4:
+      return std::string(250 + random.below(12), 'l');
     default:
       return std::to_string(random.below(100));
   }
@@ -81,7 +83,7 @@ TEST_CASE("object: what was edited in place is raw, however short, until it is s
 }
 
 TEST_CASE("object: keys of every length class, with and without expiry") {
-  for (const size_t size : {0, 1, 16, 300, 65534, 65535, 65536, 200'000}) {
+  for (const size_t size : {0, 1, 16, 254, 255, 256, 65534, 65535, 65536, 200'000}) {
     for (const int64_t expire : {int64_t{0}, int64_t{1234567890123}}) {
       const std::string key(size, 'k');
       for (const std::string& value :
