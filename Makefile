@@ -108,7 +108,7 @@ LIB_OBJ := $(call objects,$(LIB_SRC)) $(B)/dashboard_page.o $(B)/command_texts.o
 TEST_OBJ := $(call objects,$(TEST_SRC))
 
 .PHONY: all build build-all help deps run demo cluster test test-all check unit integration clients crash failover moves upgrade \
-	mutants sim sim-protocol museum fuzz fuzz-corpus coverage compile-commands bench wal-bench lint tidy format reference \
+	mutants sim sim-protocol museum fuzz fuzz-corpus coverage compile-commands guided bench wal-bench lint tidy format reference \
 	dashboard-picture asan asan-unit asan-unit-build tsan tsan-network tsan-network-build arm64-tools arm64-build arm64-test docs-check clean \
 	install static static-program toolchain deb packages apt-repository image packages-test chart-test
 
@@ -170,7 +170,29 @@ endef
 $(B)/holdfast: $(LIB_OBJ) $(MAIN_OBJ) $(B)/revision.o
 	$(link)
 
-STATIC_INPUT := $(LIB_OBJ) $(MAIN_OBJ) $(B)/revision.o $(B)/packaging/static.o
+# The layers that run commands are compiled twice: first to count what scripts/train.py makes them
+# do, and then by those counts. A program for the other processor cannot be trained here.
+HOT := $(addprefix src/,base engine gateway replica resp server server/commands store)
+TRAINING_OBJ := $(HOT:%=$(B)/training/%/all.o)
+COLD_OBJ := $(filter-out $(HOT:%=$(B)/%/all.o),$(LIB_OBJ)) $(MAIN_OBJ)
+TRAINING_PACKAGES := libhiredis-dev python3 redis-tools
+GUIDED ?= $(if $(CROSS)$(SPLIT)$(filter-out release,$(FLAVOR)),,1)
+PROGRAM_OBJ := $(if $(GUIDED),$(HOT:%=$(B)/guided/%/all.o) $(COLD_OBJ),$(LIB_OBJ) $(MAIN_OBJ))
+
+$(B)/training/holdfast: $(TRAINING_OBJ) $(COLD_OBJ) $(B)/revision.o
+	$(link) -fprofile-generate
+
+$(B)/guided/counts: $(TRAINING_OBJ) scripts/train.py | $(B)/training/holdfast build/tests/load
+	@echo "train $(B)/training/holdfast"
+	@rm -f $(TRAINING_OBJ:.o=.gcda)
+	@HOLDFAST=$(B)/training/holdfast scripts/train.py
+	@mkdir -p $(@D)
+	@touch $@
+
+$(B)/guided/holdfast: $(PROGRAM_OBJ) $(B)/revision.o
+	$(link)
+
+STATIC_INPUT := $(PROGRAM_OBJ) $(B)/revision.o $(B)/packaging/static.o
 $(B)/holdfast-static: $(STATIC_INPUT) $(SYSROOT)/complete
 	@echo "link $@"
 	@$(CXX) $(STATIC_LDFLAGS) -o $@ $(STATIC_INPUT) $(LIBS) $(STATIC_LIBS)
@@ -215,10 +237,19 @@ $(B)/%.o: %.cc | $(PREPARED) $(PRECOMPILED)
 	@$(CXX) $(CXXFLAGS) $(PRECOMPILED:%=-include %) -c -o $@ $<
 
 .SECONDEXPANSION:
+define compile_unit
+@mkdir -p $(@D)
+@echo "c++ $(@D:$(B)/%=%)"
+@printf '#include "%s"\n' $(call files_in,$*) | $(CXX) $(CXXFLAGS) $(PRECOMPILED:%=-include %) -c -o $@ -x c++ -
+endef
 $(B)/%/all.o: $$(call files_in,$$*) | $(PREPARED) $(PRECOMPILED)
-	@mkdir -p $(@D)
-	@echo "c++ $*"
-	@printf '#include "%s"\n' $(call files_in,$*) | $(CXX) $(CXXFLAGS) $(PRECOMPILED:%=-include %) -c -o $@ -x c++ -
+	$(compile_unit)
+$(B)/training/%/all.o: $$(call files_in,$$*) | $(PREPARED)
+	$(compile_unit) -fprofile-generate
+# gcc finds the counts, and knows a private function in them, by the name of the training's output.
+$(B)/guided/%/all.o: $(B)/guided/counts
+	$(compile_unit) -dumpdir $(B)/training/$*/ -dumpbase all -fprofile-use -fprofile-partial-training -fprofile-correction \
+	  --param max-inline-insns-auto=150 -Wno-all -Wno-error -Werror=missing-profile
 
 # --- tasks ---
 
@@ -304,8 +335,12 @@ coverage: ## the lines that the tests reach, by folder; ONLY selects integration
 compile-commands: ## compile_commands.json, for clangd and other editors' tools
 	@scripts/compile_commands.py $(CXX) $(filter-out -MMD -MP -Werror,$(CXXFLAGS))
 
-bench: build build/tests/load build/tests/queue_load ## side by side with Redis 8.8 and Valkey 9.1, as ratios; BENCH_ARGS="--section NAME": one part
-	@scripts/bench.py $(BENCH_ARGS)
+guided: ## build/release/guided/holdfast: the faster build of the packages, which is compiled by a profile
+	@scripts/deps.sh --build $(TRAINING_PACKAGES)
+	@$(MAKE) --no-print-directory -j$(JOBS) $(B)/guided/holdfast
+
+bench: guided build/tests/load build/tests/queue_load ## side by side with Redis 8.8 and Valkey 9.1, as ratios; BENCH_ARGS="--section NAME": one part
+	@HOLDFAST=$(B)/guided/holdfast scripts/bench.py $(BENCH_ARGS)
 
 wal-bench: ## the log alone, beside the device and fio
 	@scripts/deps.sh fio
@@ -389,7 +424,8 @@ static: ## build/dist/holdfast-amd64 and -arm64: each is one file that runs on a
 	@$(call for_each_arch,static-program)
 
 toolchain:
-	@scripts/deps.sh --build debian-archive-keyring dpkg-dev $(if $(CROSS),g++-$(subst _,-,$(TRIPLET))) $(if $(filter amd64,$(ARCH)),nasm)
+	@scripts/deps.sh --build debian-archive-keyring dpkg-dev $(if $(CROSS),g++-$(subst _,-,$(TRIPLET))) $(if $(filter amd64,$(ARCH)),nasm) \
+	  $(if $(GUIDED),$(TRAINING_PACKAGES))
 
 static-program: toolchain
 	@$(MAKE) --no-print-directory -j$(JOBS) $(B)/holdfast-static

@@ -3,7 +3,8 @@
 
 The rivals are Redis 8.8 and Valkey 9.1, which micromamba installs from conda-forge into
 build/partners. If that fails, they are Debian 13's, which scripts/rivals.sh unpacks into
-build/rivals. From four cores on they use I/O threads. All run on loopback.
+build/rivals. From four cores on they use I/O threads. All run on loopback. HOLDFAST names the
+program to measure (default: build/holdfast).
 
 Sections, all of them by default, in this order:
 
@@ -61,7 +62,7 @@ from benchmark.queues import add_queue_options, queues
 from benchmark.replicated import replicated
 from benchmark.restart import restart
 from benchmark.scrape import scrape
-from benchmark.servers import ROOT, Client, Rival, fail, stop_all
+from benchmark.servers import HOLDFAST, Client, Rival, fail, stop_all
 from benchmark.speed import durable, volatile
 from benchmark.suite import suite
 from benchmark.threads import threads
@@ -148,7 +149,7 @@ def main() -> None:
     if not options.rivals:
         fail(f"{options.rival}-server is not installed: run scripts/deps.sh {options.rival}-server")
     Rival.io_threads = options.io_threads
-    ours = subprocess.run([ROOT / "build/holdfast", "--version"], capture_output=True, text=True)
+    ours = subprocess.run([HOLDFAST, "--version"], capture_output=True, text=True)
     print(f"{os.cpu_count()} cores; {ours.stdout.strip()}; "
           f"{', '.join(program.title for program in found)} with io-threads {options.io_threads}")
     runs = options.runs

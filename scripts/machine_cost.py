@@ -35,7 +35,7 @@ def main() -> None:
     parser.add_argument("--requests", type=int, default=200_000)
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--port", type=int, default=16380, help="the first of processes + 2 ports")
-    parser.add_argument("--program", type=pathlib.Path, default=servers.ROOT / "build/holdfast")
+    parser.add_argument("--program", type=pathlib.Path, default=servers.HOLDFAST)
     given = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))  # stops the servers
     servers.Client.command = servers.Client.REDIS_BENCHMARK  # the one that knows clusters

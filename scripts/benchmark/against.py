@@ -12,7 +12,7 @@ import statistics
 
 from benchmark.gateway import start_gateway
 from benchmark.memory import resident
-from benchmark.servers import ROOT, Rival, benchmark, fail, fill, start_holdfast
+from benchmark.servers import HOLDFAST, Rival, benchmark, fail, fill, start_holdfast
 from benchmark.speed import Case, load_all, turns, wanted
 
 TESTS = ["set", "get", "incr", "lpush", "lpop", "hset", "sadd", "zadd", "mset", "multi"]
@@ -85,7 +85,7 @@ def against(options: argparse.Namespace, directory: pathlib.Path) -> None:
     for program in others:
         if not program.is_file():
             fail(f"--against {program}: there is no such program")
-    programs = {f"program{i}": path for i, path in enumerate([ROOT / "build/holdfast", *others])}
+    programs = {f"program{i}": path for i, path in enumerate([HOLDFAST, *others])}
     print(f"\nagainst {', '.join(options.against)}, a row for each: processor time, 50 clients, "
           f"64-byte values, {options.keys:,} keys; {options.runs} runs of each. Above 1: this "
           "build needs more")

@@ -7,9 +7,7 @@ import statistics
 import subprocess
 import time
 
-from benchmark.servers import ROOT, Rival, benchmark, fill, settle, start_holdfast, start_redis
-
-HOLDFAST = ROOT / "build/holdfast"
+from benchmark.servers import HOLDFAST, Rival, benchmark, fill, settle, start_holdfast, start_redis
 
 
 def follows(replica: Rival, master: Rival) -> float:

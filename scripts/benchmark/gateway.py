@@ -1,11 +1,12 @@
 """Section gateway: a store asked through a gateway, beside the same store asked directly; the same
-of a cluster that keeps three durable copies."""
+of a group and of a cluster that keep three durable copies."""
 import argparse
 import pathlib
 import subprocess
 from collections.abc import Sequence
 
-from benchmark.servers import ROOT, Rival, benchmark, fail, free_port, start_holdfast
+from benchmark.replicated import Group
+from benchmark.servers import HOLDFAST, ROOT, Rival, benchmark, fail, free_port, start_holdfast
 from benchmark.speed import compare, table_head, wanted
 
 CASES = [
@@ -27,11 +28,17 @@ CLUSTER = [
     ("SET P=1 c=1", ["-t", "set", "-c", "1"], 0.005),
     ("GET P=1 c=1", ["-t", "get", "-c", "1"], 0.02),
 ]
+OWN = [
+    ("SET P=16", ["-t", "set", "-P", "16"], 0.5),
+    ("GET P=16", ["-t", "get", "-P", "16"], 0.5),
+    ("SET P=1", ["-t", "set"], 0.05),
+    ("GET P=1", ["-t", "get"], 0.1),
+]
 ALONE = [("SET P=16", ["-t", "set", "-P", "16"], 0.5), ("GET P=16", ["-t", "get", "-P", "16"], 0.5)]
 
 
 def start_gateway(directory: pathlib.Path, store: Rival, sets: Sequence[str] = (),
-                  name: str = "gateway", program: pathlib.Path = ROOT / "build/holdfast") -> Rival:
+                  name: str = "gateway", program: pathlib.Path = HOLDFAST) -> Rival:
     port = free_port()
     settings = [f"resp.port={port}", f"gateway.seeds=127.0.0.1:{store.port}", *sets]
     return Rival(name, [str(program), str(ROOT / "conf/cluster/gateway.yaml"),
@@ -53,7 +60,7 @@ def processor(store: Rival, gateway: Rival, options: argparse.Namespace) -> None
 
 
 class Node(Rival):
-    """One of a cluster's processes, which scripts/cluster.sh starts and stops."""
+    """A port of a process that something else starts and stops."""
 
     def __init__(self, name: str, port: int) -> None:
         self.name, self.port = name, port
@@ -87,6 +94,14 @@ def cluster(options: argparse.Namespace, directory: pathlib.Path) -> None:
         subprocess.run([*script, "stop", *where], capture_output=True)
 
 
+def own_gateway(options: argparse.Namespace, directory: pathlib.Path) -> None:
+    group = Group(directory, options.holdfast_set, gateways=True)
+    table_head(["through", "direct"])
+    compare([Node("own gateway", group.gateways[group.port]), Node("primary", group.port)],
+            wanted(OWN, options.only), options)
+    group.stop()
+
+
 def gateway(options: argparse.Namespace, directory: pathlib.Path) -> None:
     print("\n-- gateway: engine mem through a gateway beside the same server asked directly; all "
           "processes and the load share this machine's cores")
@@ -97,6 +112,8 @@ def gateway(options: argparse.Namespace, directory: pathlib.Path) -> None:
     processor(store, through, options)
     for process in (through, store):
         process.stop()
+    print("\n-- gateway: a group of three, durable; the primary's own gateway beside the primary\n")
+    own_gateway(options, directory)
     print("\n-- gateway: a cluster of three copies, durable; the primary asked directly, and a "
           "gateway that does not number writes\n")
     cluster(options, directory)

@@ -20,10 +20,13 @@ CASES: dict[str, Command] = {
     "strings that expire": lambda i: (b"SET", *filled(i), b"EX", b"86400"),
     "counters": lambda i: (b"INCRBY", filled(i)[0], b"%d" % i),
     "hashes": small(b"HSET", lambda i, j: (b"field%d" % j, b"value:%d" % (i + j))),
+    "hashes, 32 bytes": small(b"HSET", lambda i, j: (b"field%d" % j, filled(i + j)[1])),
     "lists": small(b"RPUSH", lambda i, j: (b"element:%d" % (i + j),)),
     "sets": small(b"SADD", lambda i, j: (b"member:%d" % (i + j),)),
     "sets of numbers": small(b"SADD", lambda i, j: (b"%d" % (i + j),)),
     "sorted sets": small(b"ZADD", lambda i, j: (b"%d" % (i * j % 1000), b"member:%d" % j)),
+    "sorted sets, 32 bytes": small(b"ZADD",
+                                   lambda i, j: (b"%d" % (i * j % 1000), filled(i + j)[1])),
     "one hash": lambda i: (b"HSET", b"hash", *filled(i)),
     "one sorted set": lambda i: (b"ZADD", b"zset", b"%d" % (i * 7919 % 100000), filled(i)[0]),
     "one stream": lambda i: (b"XADD", b"stream", b"%d-0" % (i + 1), b"sensor", b"%d" % (i % 100),
@@ -55,15 +58,16 @@ def memory(options: argparse.Namespace, directory: pathlib.Path) -> None:
           f"Keys have 16 bytes, strings 32, and small collections {FIELDS} elements.\n"
           "The ratio is to the leanest rival.\n")
     titles = ["Holdfast", *(program.title for program in options.rivals)]
-    print(f"{'resident bytes each':<20}{''.join(f'{title:>14}' for title in titles)}{'ratio':>8}")
+    print(f"{'resident bytes each':<22}{''.join(f'{title:>14}' for title in titles)}{'ratio':>8}")
     for name, command in CASES.items():
         count = keys if name == "strings" else keys // 10
+        commands = [encoded(*command(i)) for i in range(count)]
 
         def load(server: Rival) -> None:
-            pipe_in(server, (encoded(*command(i)) for i in range(count)))
+            pipe_in(server, commands)
 
         ours = resident(start_holdfast(directory, False, options.holdfast_set), load)
         theirs = [resident(start_redis(directory, name=p.name, program=p.server), load)
                   for p in options.rivals]
         each = "".join(f"{taken / count:>14.1f}" for taken in [ours, *theirs])
-        print(f"{name:<20}{each}{ours / max(1, min(theirs)):>8.2f}", flush=True)
+        print(f"{name:<22}{each}{ours / max(1, min(theirs)):>8.2f}", flush=True)

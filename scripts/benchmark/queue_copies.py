@@ -13,9 +13,8 @@ from typing import Any
 from benchmark.gateway import Node
 from benchmark.jobs import Queue, jobs_in
 from benchmark.probes import Pinger, forget_peak, peak_bytes
-from benchmark.servers import ROOT, Rival, fail, free_port, start_holdfast
+from benchmark.servers import HOLDFAST, Rival, fail, free_port, start_holdfast
 
-HOLDFAST = ROOT / "build/holdfast"
 KEY, SLOT = "{b}jobs", "3300"  # The slot is in shard 1 at first.
 
 

@@ -13,12 +13,13 @@ import time
 import urllib.request
 from collections.abc import Sequence
 
-from benchmark.servers import ROOT, Rival, benchmark, fail, free_port, start_redis
-from benchmark.speed import Results, medians, table_head, table_row, wanted
+from benchmark.rivals import Program
+from benchmark.servers import HOLDFAST, ROOT, Rival, benchmark, fail, free_port, start_redis
+from benchmark.speed import Rates, Results, medians, table_head, table_row, to_the_better, wanted
 
 # name, clients, pipeline, share of --requests
 CASES = [("SET P=1 c=50", 50, 1, 0.05), ("SET P=1 c=500", 500, 1, 0.05),
-         ("SET P=32 c=50", 50, 32, 0.5)]
+         ("SET P=16 c=50", 50, 16, 0.5), ("SET P=32 c=50", 50, 32, 0.5)]
 
 
 class Nodes:
@@ -32,7 +33,7 @@ class Nodes:
     def add(self, name: str, port: int, *sets: str) -> None:
         args = [x for s in (f"resp.port={port}", f"data.dir={self.directory}/{name}-data", *sets)
                 for x in ("--set", s)]
-        self.nodes.append(Rival(name, [str(ROOT / "build/holdfast"),
+        self.nodes.append(Rival(name, [str(HOLDFAST),
                                        str(ROOT / "conf/standalone.yaml"), *args],
                                 port, self.directory))
 
@@ -46,16 +47,19 @@ class Nodes:
 
 
 class Group(Nodes):
-    """Three that elect their primary."""
+    """Three that elect their primary. `gateways` gives the port of each one's own gateway."""
 
-    def __init__(self, directory: pathlib.Path, sets: Sequence[str]) -> None:
+    def __init__(self, directory: pathlib.Path, sets: Sequence[str],
+                 gateways: bool = False) -> None:
         super().__init__(directory)
         ports = [(free_port(), free_port()) for _ in range(3)]
         members = " ".join(f"{i + 1}=127.0.0.1:{peer}/{resp}"
                            for i, (peer, resp) in enumerate(ports))
+        self.gateways = {resp: free_port() for _, resp in ports} if gateways else {}
         for i, (_, resp) in enumerate(ports):
             self.add(f"node{i + 1}", resp, "cluster.replication=raft", f"cluster.node={i + 1}",
-                     f"cluster.members={members}", *sets)
+                     f"cluster.members={members}", f"gateway.port={self.gateways.get(resp, 0)}",
+                     *sets)
         deadline = time.monotonic() + 30
         while True:
             for node in self.nodes:
@@ -150,15 +154,10 @@ class WaitAof:
     """A server and two replicas whose files are flushed: WAITAOF 1 1 waits for it and for one."""
 
     @staticmethod
-    def program() -> str | None:
+    def known_to(program: Program) -> bool:
         """Redis has WAITAOF since 7.2, Valkey always."""
-        for name in ("valkey-server", "redis-server"):
-            version = subprocess.run([name, "--version"], capture_output=True, text=True).stdout \
-                if shutil.which(name) else ""
-            found = re.search(r"v=(\d+)\.(\d+)", version)
-            if found and (int(found.group(1)), int(found.group(2))) >= (7, 2):
-                return name
-        return None
+        found = re.search(r"(\d+)\.(\d+)", program.title)
+        return found is not None and (int(found[1]), int(found[2])) >= (7, 2)
 
     def __init__(self, directory: pathlib.Path, program: str) -> None:
         self.name = f"{program} x3"
@@ -181,24 +180,26 @@ class WaitAof:
 
 def replicated(options: argparse.Namespace, directory: pathlib.Path) -> None:
     etcd_there = shutil.which("etcd") and shutil.which("h2load")
-    waitaof = WaitAof.program()
+    waitaof = [program for program in options.rivals if WaitAof.known_to(program)]
     print("\nreplicated: three copies on this machine, two of them durable before an answer, "
           "64-byte values.\netcd: "
           + ("three members" if etcd_there else
              "not installed: scripts/deps.sh etcd-server nghttp2-client")
-          + "\nWAITAOF: " + (f"{waitaof}, two replicas, WAITAOF 1 1" if waitaof else
+          + "\nWAITAOF: " + ("two replicas, WAITAOF 1 1" if waitaof else
                              "not installed: it takes Redis 7.2 or Valkey (valkey-server of "
                              "bookworm-backports)")
           + "\nWAIT: Redis, one replica, WAIT 1, in memory only"
           + f"\nMedians of {options.runs} alternating runs.\n")
-    table_head(["Holdfast", "etcd", "WAITAOF", "Redis WAIT"])
+    titles = ["Holdfast", *(program.title for program in waitaof), "etcd", "Redis WAIT"]
+    table_head(titles)
+    rates: Rates = {}
     for name, clients, pipeline, share in wanted(CASES, options.only):
         requests = int(options.requests * share)
         args = ["-t", "set", "-c", str(clients), "-P", str(pipeline)]
-        results: Results = {"holdfast": [], "etcd": [], "waitaof": [], "redis": []}
+        results: Results = {title: [] for title in titles}
         for _ in range(options.runs):
             group = Group(directory, options.holdfast_set)
-            results["holdfast"].append(benchmark(group, args, requests, options.keys))
+            results["Holdfast"].append(benchmark(group, args, requests, options.keys))
             group.stop()
             clean(directory, "node*-data")
             if etcd_there and pipeline == 1:
@@ -206,9 +207,9 @@ def replicated(options: argparse.Namespace, directory: pathlib.Path) -> None:
                 results["etcd"].append(etcd.put(clients, min(requests, 20000)))
                 etcd.stop()
                 clean(directory, "etcd[0-9]")
-            if waitaof:
-                rival = WaitAof(directory, waitaof)
-                results["waitaof"].append(benchmark(
+            for program in waitaof:
+                rival = WaitAof(directory, program.server)
+                results[program.title].append(benchmark(
                     rival, [*args, "--waitaof", "1"], requests, options.keys))
                 rival.stop()
                 clean(directory, "waitaof*-data")
@@ -217,12 +218,14 @@ def replicated(options: argparse.Namespace, directory: pathlib.Path) -> None:
                                   more=["--replicaof", "127.0.0.1", str(master.port)])
             while "state=online" not in master.cli("INFO", "replication"):
                 time.sleep(0.1)
-            results["redis"].append(benchmark(
+            results["Redis WAIT"].append(benchmark(
                 master, [*args, "--wait", "1"], requests, options.keys))
             replica.stop()
             master.stop()
-        rates, p99s = medians({rival: rows or [(0, 0)] for rival, rows in results.items()})
-        table_row(name, rates, p99s)
+        rates[name], p99s = medians({rival: rows or [(0, 0)] for rival, rows in results.items()})
+        table_row(name, rates[name], p99s)
+    if waitaof:
+        to_the_better(rates, len(waitaof))
 
 
 def clean(directory: pathlib.Path, pattern: str) -> None:

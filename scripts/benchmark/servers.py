@@ -2,6 +2,7 @@
 import contextlib
 import csv
 import io
+import os
 import pathlib
 import re
 import socket
@@ -12,6 +13,7 @@ from collections.abc import Iterable, Sequence
 from typing import NoReturn, Protocol
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
+HOLDFAST = pathlib.Path(os.environ.get("HOLDFAST", ROOT / "build/holdfast")).resolve()
 
 
 def fail(why: str) -> NoReturn:
@@ -113,7 +115,7 @@ def settle(servers: Sequence[Rival], seconds: float = 60) -> None:
 
 def start_holdfast(directory: pathlib.Path, durable: bool, sets: Sequence[str],
                    name: str = "holdfast",
-                   program: pathlib.Path = ROOT / "build/holdfast") -> Rival:
+                   program: pathlib.Path = HOLDFAST) -> Rival:
     port = free_port()
     config = ROOT / ("conf/standalone.yaml" if durable else "conf/memory.yaml")
     args = [x for s in [f"resp.port={port}", f"data.dir={directory}/{name}-data", *sets]

@@ -11,29 +11,29 @@ import statistics
 from collections.abc import Iterator, Sequence
 from typing import Any, TypeVar
 
+from benchmark import counters
 from benchmark.servers import Load, Rival, benchmark, settle, start_holdfast, start_redis
 
 Case = tuple[str, list[str], float]  # name, arguments of the client, share of --requests
 Named = TypeVar("Named", bound=tuple[Any, ...])
 Results = dict[str, list[tuple[float, ...]]]  # of each server
+Rates = dict[str, tuple[float, ...]]  # of each case, one for each server
+COMMANDS = ("set", "get", "incr", "lpush", "hset", "zadd")
 VOLATILE: list[Case] = [
     ("SET P=32", ["-t", "set", "-P", "32"], 1.0),
     ("GET P=32", ["-t", "get", "-P", "32"], 1.0),
     ("INCR P=32", ["-t", "incr", "-P", "32"], 1.0),
     ("MSET(10) P=32", ["-t", "mset", "-P", "32"], 0.2),
     ("PING P=32", ["-t", "ping_mbulk", "-P", "32"], 1.0),
-    ("SET P=16", ["-t", "set", "-P", "16"], 1.0),
-    ("GET P=16", ["-t", "get", "-P", "16"], 1.0),
-    ("HSET P=16", ["-t", "hset", "-P", "16"], 1.0),
-    ("SET P=1", ["-t", "set"], 0.2),
-    ("GET P=1", ["-t", "get"], 0.2),
-    ("INCR P=1", ["-t", "incr"], 0.2),
+    *((f"{test.upper()} P=16", ["-t", test, "-P", "16"], 1.0) for test in COMMANDS),
+    *((f"{test.upper()} P=1", ["-t", test], 0.1) for test in COMMANDS),
     ("MSET(10) P=1", ["-t", "mset"], 0.1),
-    ("PING P=1", ["-t", "ping_mbulk"], 0.2),
+    ("PING P=1", ["-t", "ping_mbulk"], 0.1),
 ]
 
 DURABLE: list[Case] = [
     ("SET P=32", ["-t", "set", "-P", "32"], 1.0),
+    ("SET P=16", ["-t", "set", "-P", "16"], 1.0),
     ("SET P=1", ["-t", "set"], 0.1),
     ("SET P=1 c=200", ["-t", "set", "-c", "200"], 0.1),
     ("GET P=32", ["-t", "get", "-P", "32"], 1.0),
@@ -90,14 +90,46 @@ def medians(results: Results) -> list[tuple[float, ...]]:
     return list(zip(*(map(statistics.median, zip(*rows)) for rows in results.values())))
 
 
-def compare(servers: Sequence[Rival], cases: Sequence[Case], options: argparse.Namespace) -> None:
+def compare(servers: Sequence[Rival], cases: Sequence[Case], options: argparse.Namespace) -> Rates:
+    found: Rates = {}
     for name, args, share in cases:
         results: Results = {server.name: [] for server in servers}
         for server in turns(servers, options.runs):
             results[server.name].append(
                 benchmark(server, args, int(options.requests * share), options.keys))
-        rates, p99s = medians(results)
-        table_row(name, rates, p99s)
+        found[name], p99s = medians(results)
+        table_row(name, found[name], p99s)
+    return found
+
+
+def to_the_better(rates: Rates, rivals: int) -> None:
+    """Prints the first server's rates over the best of the `rivals` that follow it."""
+    if not rates:
+        return
+    ratios = {name: row[0] / max(row[1:1 + rivals]) for name, row in rates.items()}
+    print("\nRatios to the better rival: "
+          + ", ".join(f"{name} {ratio:.2f}" for name, ratio in ratios.items()))
+    pipelined = [ratios.get(f"{test.upper()} P=16", 0) for test in COMMANDS]
+    if all(pipelined):
+        print(f"Geometric mean with P=16: {statistics.geometric_mean(pipelined):.2f}")
+
+
+def count_work(servers: Sequence[Rival], cases: Sequence[Case],
+               options: argparse.Namespace) -> None:
+    """Instructions and cycles a command, from one more run of each case."""
+    if not counters.available():
+        print("\nInstructions and cycles are not counted: that takes perf, and a processor that "
+              "lets it count them.")
+        return
+    print("\nInstructions and cycles a command, in the same order of servers:")
+    for name, args, share in cases:
+        requests = int(options.requests * share)
+        line = f"{name:<21}"
+        for server in turns(servers, 1):
+            counts = counters.counted(server.process.pid,
+                                      lambda: benchmark(server, args, requests, options.keys))
+            line += f"{' / '.join(f'{count / requests:,.0f}' for count in counts) or '-':>21}"
+        print(line, flush=True)
 
 
 def beside_writers(servers: Sequence[Rival], pipeline: int, share: float,
@@ -133,7 +165,8 @@ def volatile(options: argparse.Namespace, directory: pathlib.Path) -> None:
           f"medians of {options.runs} alternating runs\n")
     table_head(["Holdfast", *(program.title for program in options.rivals)])
     load_all(servers, options)
-    compare(servers, cases, options)
+    to_the_better(compare(servers, cases, options), len(options.rivals))
+    count_work(servers, cases, options)
     for server in servers:
         server.stop()
 
@@ -156,9 +189,11 @@ def durable(options: argparse.Namespace, directory: pathlib.Path) -> None:
     table_head(["Holdfast", *(f"{program.name.title()} always" for program in options.rivals),
                 "Redis vol.", "rocks"])
     load_all(servers, options)
-    compare(servers, cases, options)
+    rates = compare(servers, cases, options)
     if beside:
         beside_writers(servers, 32, 1.0, options)
         beside_writers(servers, 1, 0.05, options)
+    to_the_better(rates, len(options.rivals))
+    count_work(servers, cases, options)
     for server in servers:
         server.stop()

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from benchmark.rivals import Program
 from benchmark.servers import Rival, free_port, start_holdfast, start_redis
-from benchmark.speed import Case, compare, load_all, table_head, wanted
+from benchmark.speed import Case, compare, load_all, table_head, to_the_better, wanted
 
 CASES: list[Case] = [
     ("SET P=32, TLS", ["-t", "set", "-P", "32", "--tls"], 1.0),
@@ -54,6 +54,6 @@ def tls(options: argparse.Namespace, directory: pathlib.Path) -> None:
           f"of {options.runs} alternating runs\n")
     table_head(["Holdfast", *(program.title for program in options.rivals)])
     load_all(servers, options)
-    compare(servers, wanted(CASES, options.only), options)
+    to_the_better(compare(servers, wanted(CASES, options.only), options), len(options.rivals))
     for server in servers:
         server.stop()
