@@ -28,6 +28,20 @@ struct OneKey {
                                      [&](const Effect& decoded) { apply(decoded, seq, keyspace); });
     REQUIRE_MESSAGE(read.ok(), read.message());
   }
+  // A piece is at least one bucket, and random effects have too few names to fill several.
+  void add_members(uint64_t count) {
+    const ObjectType type = object()->type();
+    std::string operands;
+    for (uint64_t i = 0; i < count; ++i) {
+      if (type == ObjectType::kZset) put_fixed(operands, 1.5);
+      put_bytes(operands, "more" + std::to_string(i));
+      if (type == ObjectType::kHash) put_bytes(operands, "value");
+    }
+    const EffectType adds = type == ObjectType::kZset   ? EffectType::kZsetAdd
+                            : type == ObjectType::kHash ? EffectType::kHashSet
+                                                        : EffectType::kSetAdd;
+    take(Effect::edit(adds, 0, key, operands));
+  }
   std::string text() {
     const Object* at = object();
     if (at == nullptr) return "none";
@@ -63,8 +77,9 @@ TEST_CASE("collection pieces: random changes of every kind between them" *
       const Object* object = from.object();
       object == nullptr ? effects.make() : effects.change(*object);
     };
-    for (uint64_t i = 5 + random.below(130); i > 0; --i) change();
+    for (uint64_t i = 5 + random.below(60); i > 0; --i) change();
     if (from.object() == nullptr || !has_pieces(*from.object())) continue;
+    if (round % 2 == 0) from.add_members(1 + random.below(20));
     begun = true;  // its changes are passed on, though there is nothing yet of what they change
     for (uint64_t i = random.below(4); i > 0; --i) change();
     if (from.object() == nullptr || !has_pieces(*from.object())) continue;
