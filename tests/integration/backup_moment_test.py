@@ -58,7 +58,9 @@ def test_a_cluster_is_of_one_moment_whatever_its_clocks_say():
         shift(30)
         restart_with(cluster, ahead, env)
         with cluster.client(ahead) as c:
-            check(now_ms(c) / 1000 > time.time() + 20, "the clock was not shifted")
+            # TIME shows it only until the other nodes have outvoted this one.
+            check(now_ms(c) / 1000 > time.time() + 20 or b"s ahead of" in c("INFO"),
+                  "the clock was not shifted")
         port = cluster.ports["s1"]
         with cluster.client("g1", timeout=60) as c:
             chain = Chain(c)
