@@ -70,8 +70,8 @@ struct BackendContext {
   std::unique_ptr<char[]> read_buffer = std::make_unique<char[]>(kReadBufferBytes);
   std::list<Backend*> backends;  // all that there are, in the order they were made
   std::vector<Backend*> unflushed;
-  // Of a gateway within a node: connects without a socket, or gives null if the address is
-  // another's.
+  // Only a gateway within a node has this hook. It connects to that node without a socket, and
+  // gives null for any other address.
   std::function<std::unique_ptr<Conn>(const std::string& address)> connect_own_node;
   // The node behind a backend cannot be reached, broke the connection, or does not answer.
   std::function<void(const std::string& address)> on_trouble;

@@ -247,7 +247,7 @@ std::unique_ptr<Conn> Node::connect_own_gateway(const std::string& address) {
   return std::move(dials);
 }
 
-// It may be open since another node of this process.
+// The gateway's port may be open since an earlier node of this process.
 Status Node::open_gateway() {
   if (system_.gateway == nullptr) return {};
   system_.gateway->context().connect_own_node =

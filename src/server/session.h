@@ -67,8 +67,8 @@ struct ParsedRequest {
   KeyRef key;
   uint32_t key_index = 0;     // 0: no key was hashed ahead
   bool traced = false;        // TRACE was in front of it
-  bool is_tag = false;        // it is a TAG, as gateways write it
-  bool same_command = false;  // as the request before it, not counting those
+  bool is_tag = false;        // the request is a TAG, as gateways write it
+  bool same_command = false;  // as the request before it, not counting TAGs
   bool same_key = false;      // likewise
 };
 
@@ -88,7 +88,7 @@ class Session final : public FrontClient, public CallOrigin {
   std::shared_ptr<Follower> follower;
   // Of the next write (TAG).
   WriteTag tag;
-  // Takes it from the arguments of TAG, or closes the client if they are wrong.
+  // Sets `tag` from the arguments of TAG, or closes the client if they are wrong.
   void take_tag(std::span<const std::string_view> args);
   // Of the next command on all keys (WITHIN); null: it is about all slots that are served here.
   std::unique_ptr<const std::vector<SlotRange>> within;

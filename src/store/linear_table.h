@@ -118,7 +118,7 @@ class LinearTable {
   static constexpr int kPlaces = 9;
   static constexpr uint32_t kGrowLoad = 7;  // entries per bucket, on average, before one splits
 
-  // Its entries are in the first places, and only the last bucket of a chain has room.
+  // A bucket's entries are in its first places, and only the last bucket of a chain has room.
   struct alignas(64) Bucket {
     uint8_t tags[kPlaces];
     uint8_t taken;  // places; kPlaces + 1 if the last of them links a Bucket

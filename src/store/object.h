@@ -4,10 +4,9 @@
 //   [header 14 B: mod_seq, type, encoding, flags, access clock, lengths]   <- Object*
 //   [long lengths 6 B]                                 only when key or payload needs them
 //   key bytes
-//   payload: an integer (4 or 8 B), the value's bytes (up to 1 KiB), a short pointer to a
-//   RawString,
-//            to a LargeString or to a collection, or what is known (8 B) of a value that is on the
-//            device only
+//   payload: an integer (4 or 8 B); the value's bytes (up to 1 KiB); a short pointer to a
+//            RawString, a LargeString or a collection; or what is known (8 B) of a value that is
+//            on the device only
 //
 // A 16-byte key with a 32-byte value takes 62 bytes in all.
 //

@@ -269,7 +269,7 @@ class DataStore {
   uint64_t written_blocks_ = 0;   // by it, before that
   uint64_t least_free_ = 0;       // blocks, since shrink() last looked
   TimerId shrink_timer_ = 0;
-  // Of each shard whose checkpoint cleans: the ids of the segments that it has not looked at yet.
+  // The ids of the segments that a shard's running checkpoint may still clean.
   std::map<ShardId, std::set<uint64_t>> to_clean_;
   // First blocks of extents that both the log and a checkpoint hold: as long as one is here, the
   // first of the two to let go of it does not free it.

@@ -51,7 +51,7 @@ class EntryReplay {
 
  private:
   static constexpr size_t kBatchEntries = 64;
-  // With more, what was prefetched for the first effects has left the caches before its turn.
+  // In a longer batch, what was prefetched for the first effects leaves the caches too early.
   static constexpr size_t kBatchBytes = 16 << 10;
 
   struct Entry {
