@@ -165,7 +165,13 @@ uint64_t PartStore::forget_bytes(Part& part) {
 void PartStore::died(Part& part) {
   if (part.ref == 0) return;
   dead_bytes_ += part.size;
-  if (part.data != nullptr && readable(part)) forget_bytes(part);
+  if (part.data == nullptr || part.moving) return;
+  if (readable(part)) {
+    forget_bytes(part);
+  } else {  // Its checkpoint is still running.
+    unlist(part);
+    part.go_before(spent_);
+  }
 }
 
 void PartStore::take_bytes(Part& part, std::string_view bytes) {

@@ -228,6 +228,25 @@ TEST_CASE("parts: a page stays in memory until its checkpoint has finished") {
   }
 }
 
+TEST_CASE("parts: a list that is deleted during its checkpoint leaves memory before the next one") {
+  for (int moment = 0; moment < 12; ++moment) {
+    CAPTURE(moment);
+    SimDisk disk(1);
+    Store store(disk, 1 << 20);
+    store.fill(ObjectType::kList, 0, 100);
+    const Hold hold(*pages_of(store.large(), store.replica.keyspace.limits()));
+    store.replica.shard.checkpoint().start();
+    int events = 0;
+    store.reactor.run_until([&] { return ++events > moment; }, 1000);
+    store.erase("large");
+    store.reactor.run_until([&] { return !store.replica.shard.checkpoint().running(); }, 1000);
+    while (store.replica.keyspace.garbage().collect(1000)) continue;
+    for (const Part* page = hold.first(); page != nullptr; page = hold.next(*page)) {
+      CHECK((page->ref == 0 || page->data == nullptr));
+    }
+  }
+}
+
 TEST_CASE("parts: a hold shows the value as it was, and keeps its records") {
   SimDisk disk(1);
   Store store(disk);
