@@ -22,7 +22,8 @@ LDFLAGS := -pthread $(shell command -v mold >/dev/null 2>&1 && echo -fuse-ld=mol
 # Lua as C++: its errors are exceptions, so destructors run. Its libraries are C and call it by name.
 # Some of cjson's calls go by src/script/lua_cjson.cc first.
 LUA := -Wl,--wrap=strbuf_resize,--wrap=lua_checkstack,--wrap=lua_createtable -l:liblua5.1-cjson.a -l:liblua5.1-bitop.a -l:liblua5.1-c++.a
-LIBS := $(LUA) -levent -levent_pthreads -lssl -lcrypto -lrocksdb -lyaml-cpp -lfmt -lisal -luring -llz4 -lxxhash -ledit
+LIBS := $(LUA) -levent -levent_pthreads -lssl -lcrypto -lrocksdb -lyaml-cpp -lfmt -lisal -luring -llz4 -lxxhash -ledit \
+  -lsimdjson -lstemmer -lutf8proc
 STATIC_LDFLAGS := -pthread -static-pie -Wl,--gc-sections --sysroot=$(SYSROOT) -B$(SYSROOT)/usr/lib/$(TRIPLET)
 # Archives do not name the libraries that they need.
 STATIC_LIBS := -lgflags -lsnappy -lbz2 -lz -lzstd -ltinfo -lbsd -lmd

@@ -48,11 +48,13 @@ unpack_source() {
 
 # Debian has these only as shared libraries, so they are compiled from its source packages.
 compile_missing_archives() {
-  for name in libisal fmtlib xxhash; do unpack_source "$name"; done
+  for name in libisal fmtlib xxhash simdjson; do unpack_source "$name"; done
   MAKEFLAGS="" make -C libisal/ -f Makefile.unx lib units=crc lib_name="$lib/libisal.a" have_threads=n \
     host_cpu="${triplet%%-*}" CC="$triplet-gcc" AR="$triplet-ar"
   "$triplet-g++" -std=c++20 -O2 -I fmtlib/include -c fmtlib/src/format.cc
   "$triplet-ar" rcs "$lib/libfmt.a" format.o
+  "$triplet-g++" -std=c++20 -O2 -I simdjson/include -I simdjson/src -c simdjson/src/simdjson.cpp
+  "$triplet-ar" rcs "$lib/libsimdjson.a" simdjson.o
   if [ "$arch" = amd64 ]; then
     "$triplet-gcc" -O3 -c xxhash/xxh_x86dispatch.c
     "$triplet-ar" rs "$lib/libxxhash.a" xxh_x86dispatch.o

@@ -109,6 +109,15 @@ enum class Mutant {
   kLoseScript,            // C21
   kStaleUser,             // C22
   kMoveForgetsDatabase,   // C1
+  // Of searches, likewise.
+  kOfSearches = 500,     //
+  kIndexKeepsEmptied,    // X2
+  kIndexMissesRollback,  // X2
+  kSearchWhileBuilding,  // X2
+  kSearchAllSlots,       // C23
+  kCountDeadRows,        // C23
+  kShowExpired,          // C23
+  kSearchUncommitted,    // I6
 };
 
 #ifdef HOLDFAST_MUTANTS

@@ -361,6 +361,8 @@ void describe_command_line(CLI::App& app, Parsed& out) {
   import->add_flag("--check", out.import.check, "Only read the file");
   import->add_flag("--replace", out.import.replace,
                    "Replace existing keys instead of keeping them");
+  import->add_flag("--json-as-strings", out.import.json_as_strings,
+                   "Store the JSON documents of an RDB file as strings");
   import->add_option("--to", out.import.moment, "Load an append-only file up to this time")
       ->type_name("TIME");
   import->add_option("--db", out.import.db, "Load only this database, into database 0")

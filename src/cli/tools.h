@@ -100,10 +100,11 @@ ExitCode run_reshape(const ReshapeCommand& command);
 // `holdfast import`: puts what a Redis or Valkey has saved into a running server or cluster.
 struct ImportCommand {
   ServerChoice server;
-  std::string path;                                        // "-": standard input
-  bool quiet = false;                                      // tells only what goes wrong
-  bool check = false;                                      // only read it
-  bool replace = false;                                    // what is there already
+  std::string path;      // "-": standard input
+  bool quiet = false;    // tells only what goes wrong
+  bool check = false;    // only read it
+  bool replace = false;  // what is there already
+  bool json_as_strings = false;
   bool replace_libraries = false;                          // of functions only
   bool flush = false;                                      // right before an append-only log
   std::set<std::pair<uint64_t, std::string>> passed_over;  // keys, with their databases

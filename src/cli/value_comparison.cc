@@ -188,13 +188,14 @@ Status ValueComparison::compare_parts(const std::vector<Reading*>& readings, uin
   for (const Reading* one : readings) {
     const std::string &key = one->key, &type = one->type, from = std::to_string(one->at);
     const std::string last = std::to_string(one->at + (type == "string" ? bytes : size) - 1);
-    questions.push_back(type == "string"   ? Words{"GETRANGE", key, from, last}
-                        : type == "list"   ? Words{"LRANGE", key, from, last}
-                        : type == "zset"   ? Words{"ZRANGE", key, from, last, "WITHSCORES"}
-                        : type == "stream" ? Words{"XRANGE", key, one->id, "+", "COUNT", count}
-                        : type == "set"    ? Words{"SSCAN", key, "0", "COUNT", count}
-                        : type == "hash"   ? Words{"HSCAN", key, "0", "COUNT", count}
-                                           : Words{"DUMP", key});
+    questions.push_back(type == "string"      ? Words{"GETRANGE", key, from, last}
+                        : type == "list"      ? Words{"LRANGE", key, from, last}
+                        : type == "zset"      ? Words{"ZRANGE", key, from, last, "WITHSCORES"}
+                        : type == "stream"    ? Words{"XRANGE", key, one->id, "+", "COUNT", count}
+                        : type == "set"       ? Words{"SSCAN", key, "0", "COUNT", count}
+                        : type == "hash"      ? Words{"HSCAN", key, "0", "COUNT", count}
+                        : type == "ReJSON-RL" ? Words{"JSON.GET", key}
+                                              : Words{"DUMP", key});
   }
   Answers a, b;
   if (const Status asked = ask_both(questions, &a, &b); !asked.ok()) return asked;

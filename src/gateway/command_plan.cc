@@ -21,8 +21,13 @@ constexpr CommandPlan own(Here handler, bool alone = false) {
 constexpr CommandPlan own_or_queued(Here handler, bool alone = false) {
   return {.route = CommandRoute::kHere, .alone = alone, .writes = false, .here = handler};
 }
-constexpr CommandPlan split(Merge merge, bool writes, uint8_t step = 1) {
-  return {.route = CommandRoute::kSplit, .merge = merge, .key = 1, .step = step, .writes = writes};
+constexpr CommandPlan split(Merge merge, bool writes, uint8_t step = 1, uint8_t tail = 0) {
+  return {.route = CommandRoute::kSplit,
+          .merge = merge,
+          .key = 1,
+          .step = step,
+          .tail = tail,
+          .writes = writes};
 }
 constexpr CommandPlan all(Merge merge, bool writes) {
   return {.route = CommandRoute::kAll,
@@ -46,6 +51,12 @@ constexpr CommandPlan flushes() {
   plan.repeatable = true;
   return plan;
 }
+constexpr CommandPlan on_index(Here handler, bool writes) {
+  CommandPlan plan = own(handler, true);
+  plan.every_slot = true;
+  plan.writes = writes;
+  return plan;
+}
 constexpr CommandPlan kAnyNode{.route = CommandRoute::kAny, .writes = false};
 // Inside MULTI it keeps its order with the changes of users, which the gateway runs.
 constexpr CommandPlan kReadsShared{.route = CommandRoute::kAny, .writes = false, .in_multi = false};
@@ -53,6 +64,9 @@ constexpr CommandPlan kOperates = own(here::operate, true);
 constexpr CommandPlan kShares = own(here::share, true);
 // It is about the one node that has all data, if there is such a node.
 constexpr CommandPlan kOfPrimary{.route = CommandRoute::kAny, .alone = true, .waits = true};
+// It may take long, and may be sent twice: see search_commands.cc.
+constexpr CommandPlan kOnIndexOfPrimary{
+    .route = CommandRoute::kAny, .alone = true, .waits = true, .writes = false};
 constexpr CommandPlan kScans{
     .route = CommandRoute::kScan, .merge = Merge::kScan, .writes = false, .in_multi = false};
 // A busy node would not read it behind what makes it busy, so it has a connection of its own.
@@ -75,6 +89,17 @@ constexpr Row kRows[] = {
     {"unlink", split(Merge::kSum, true)},
     {"exists", split(Merge::kSum, false)},
     {"touch", split(Merge::kSum, false)},
+    {"json.mget", split(Merge::kGather, false, 1, 1)},
+    {"json.mset", split(Merge::kOk, true, 3)},
+
+    {"ft.create", on_index(here::index_create, true)},
+    {"ft._createifnx", on_index(here::index_create, true)},
+    {"ft.dropindex", on_index(here::index_drop, true)},
+    {"ft._dropindexifx", on_index(here::index_drop, true)},
+    {"ft.info", on_index(here::index_info, false)},
+    {"ft.search", on_index(here::index_search, false)},
+    {"ft.aggregate", on_index(here::index_aggregate, false)},
+    {"ft._list", every_slot(Merge::kUnion, false)},
 
     {"dbsize", every_slot(Merge::kSum, false)},
     {"keys", every_slot(Merge::kConcat, false)},
@@ -267,6 +292,7 @@ CommandPlan for_one_server(const Command& command, CommandPlan plan) {
                 {"engine", "oplog", "epoch", "debug", "replicaof", "slaveof", "failover"})) {
     return kOfPrimary;
   }
+  if (plan.route == CommandRoute::kHere && plan.every_slot) return kOnIndexOfPrimary;
   if (plan.urgent) plan.in_multi = true;
   const bool merged = plan.merge != Merge::kNone && !plan.waits;
   return merged || (plan.here == here::operate && is_one_of(command, {"wal", "volume"}))

@@ -63,6 +63,7 @@ struct CommandPlan {
   Merge merge = Merge::kNone;
   uint8_t key = 0;          // kOneKey, kChannel, kDevice: the argument; kSplit: the first key
   uint8_t step = 1;         // kSplit: arguments a key has
+  uint8_t tail = 0;         // kSplit: arguments after the last key, which each part gets
   bool alone = false;       // nothing else of the session may be on its way
   bool waits = false;       // it may wait for others (BLPOP): on a connection of its own
   bool urgent = false;      // a node that is busy or paused has to get it
@@ -131,6 +132,11 @@ void script_load(GatewaySession& session, CommandArgs args);
 void script_exists(GatewaySession& session, CommandArgs args);
 void script_show(GatewaySession& session, CommandArgs args);
 void script_flush(GatewaySession& session, CommandArgs args);
+void index_create(GatewaySession& session, CommandArgs args);
+void index_drop(GatewaySession& session, CommandArgs args);
+void index_info(GatewaySession& session, CommandArgs args);
+void index_search(GatewaySession& session, CommandArgs args);
+void index_aggregate(GatewaySession& session, CommandArgs args);
 }  // namespace here
 
 }  // namespace holdfast

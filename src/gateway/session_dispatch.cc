@@ -51,7 +51,7 @@ bool asks_for_rollback(const Command& command, CommandArgs args) {
 bool needs_shape(const Command& command, const CommandPlan& plan) {
   return (plan.route != CommandRoute::kHere && plan.route != CommandRoute::kExec) ||
          plan.here == here::select || plan.here == here::operate || plan.here == here::watch ||
-         command.full_name.starts_with("cluster|");
+         plan.every_slot || command.full_name.starts_with("cluster|");
 }
 
 }  // namespace
@@ -413,7 +413,8 @@ void GatewaySession::wait_for_copies() {
 }
 
 bool GatewaySession::split(const CommandPlan& plan, CommandArgs args) {
-  if ((args.size() - plan.key) % plan.step != 0) {
+  const size_t end = args.size() - plan.tail;
+  if ((end - plan.key) % plan.step != 0) {
     return refused(last_command, errors::wrong_arity(last_command->full_name));
   }
   struct KeysOfSlot {
@@ -423,7 +424,7 @@ bool GatewaySession::split(const CommandPlan& plan, CommandArgs args) {
   std::vector<KeysOfSlot> parts;
   std::vector<uint32_t> order;
   std::map<SlotId, uint32_t> part_of;
-  for (size_t i = plan.key; i < args.size(); i += plan.step) {
+  for (size_t i = plan.key; i < end; i += plan.step) {
     const SlotId slot = slot_of(args[i]);
     const auto [at, is_new] = part_of.emplace(slot, static_cast<uint32_t>(parts.size()));
     if (is_new) parts.push_back({slot, {}});
@@ -444,6 +445,7 @@ bool GatewaySession::split(const CommandPlan& plan, CommandArgs args) {
     for (const size_t key : parts[i].keys) {
       for (size_t k = key; k < key + plan.step; ++k) words.push_back(args[k]);
     }
+    words.insert(words.end(), args.end() - plan.tail, args.end());
     bytes.clear();
     append_command(&bytes, words);
     send(*calls[i], bytes);

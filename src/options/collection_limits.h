@@ -22,6 +22,10 @@ struct CollectionLimits {
   // them.
   uint64_t large_bytes = 1 << 20;
   uint64_t part_bytes = 56 << 10;  // a size of the allocator, of which 18 fill a segment
+  // Likewise: a document of over `document_bytes` is a tree, and a segment of an index has at most
+  // `segment_rows` rows.
+  uint64_t document_bytes = 16 << 10;
+  uint64_t segment_rows = UINT16_MAX;
 
   // Of the hash tables of large collections: drawn when the server starts, no option.
   uint64_t hash_seed = 0;

@@ -23,7 +23,7 @@ enum class NotifyClass : uint16_t {
   kExpired = 1 << 8,   // x
   kEvicted = 1 << 9,   // e
   kStream = 1 << 10,   // t
-  kModule = 1 << 11,   // d: nothing here makes such events
+  kModule = 1 << 11,   // d: JSON.* and BF.*
   kKeyMiss = 1 << 12,  // m
   kNew = 1 << 13,      // n
 };

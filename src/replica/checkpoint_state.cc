@@ -12,7 +12,8 @@ namespace {
 constexpr char kStateVersion = 4;
 constexpr char kStateWithHoldings = 5;  // of a shard whose log says which slots it has
 constexpr char kStateWithFeeds = 6;     // has holdings too, known or not
-constexpr char kStateWithShared = 7;  // has feeds too; also of a shard with other databases than 0
+constexpr char kStateWithShared = 7;   // has feeds too; also of a shard with other databases than 0
+constexpr char kStateWithIndexes = 8;  // has what is shared too
 constexpr char kStateWithoutOutcomes = 3;  // as versions before wrote it
 constexpr char kUnfinished = 0x55;         // in place of a version
 
@@ -48,13 +49,15 @@ Membership nobody() { return {{Member{1, 0}}, {}}; }
 std::string encode_checkpoint_state(const LogSummary& log, const Membership& members,
                                     const Keyspace& keyspace) {
   const bool holds = keyspace.catalog().holdings().known;
+  const bool indexes = !keyspace.catalog().indexes().empty();
   const bool shares =
-      !keyspace.catalog().shared().empty() || (holds && has_other_databases(keyspace));
+      indexes || !keyspace.catalog().shared().empty() || (holds && has_other_databases(keyspace));
   const bool feeds = shares || !keyspace.catalog().feeds().empty();
-  std::string state(1, shares  ? kStateWithShared
-                       : feeds ? kStateWithFeeds
-                       : holds ? kStateWithHoldings
-                               : kStateVersion);
+  std::string state(1, indexes  ? kStateWithIndexes
+                       : shares ? kStateWithShared
+                       : feeds  ? kStateWithFeeds
+                       : holds  ? kStateWithHoldings
+                                : kStateVersion);
   state.append(reinterpret_cast<const char*>(keyspace.catalog().db_map().data()),
                keyspace.catalog().db_map().size());
   put_varint(state, log.last.epoch);
@@ -74,6 +77,11 @@ std::string encode_checkpoint_state(const LogSummary& log, const Membership& mem
     put_bytes(state, holds ? keyspace.catalog().holdings().encode() : std::string());
   if (feeds) put_bytes(state, encode_feeds(keyspace.catalog().feeds()));
   if (shares) put_bytes(state, keyspace.catalog().shared());
+  if (indexes) put_varint(state, keyspace.catalog().indexes().size());
+  for (const auto& [name, definition] : keyspace.catalog().indexes()) {
+    put_bytes(state, name);
+    put_bytes(state, definition);
+  }
   for (const auto& [name, code] : keyspace.catalog().libraries()) {
     put_bytes(state, library_image(name, code));
   }
@@ -99,7 +107,7 @@ Status load_checkpoint_state(std::string_view state, LogSummary* log, Membership
   Reader reader(state);
   const char version = reader.fixed<char>();
   DbMap map;
-  const bool known = version >= kStateWithoutOutcomes && version <= kStateWithShared;
+  const bool known = version >= kStateWithoutOutcomes && version <= kStateWithIndexes;
   if (!known || !parse_db_map(reader.bytes(map.size()), &map)) return corrupt;
   keyspace.map_databases(map, 0);
   if (!read_log_summary(reader, log)) return corrupt;
@@ -121,6 +129,10 @@ Status load_checkpoint_state(std::string_view state, LogSummary* log, Membership
   if (version >= kStateWithFeeds && !decode_feeds(reader.sized_bytes(), &feeds)) return corrupt;
   keyspace.catalog().set_feeds(std::move(feeds), 0);
   keyspace.catalog().set_shared(version >= kStateWithShared ? reader.sized_bytes() : "", 0);
+  for (uint64_t n = version >= kStateWithIndexes ? reader.varint() : 0; n > 0 && reader.ok(); --n) {
+    const std::string_view name = reader.sized_bytes();
+    keyspace.catalog().put_index(name, reader.sized_bytes(), 0);
+  }
   if (!reader.ok()) return corrupt;
   while (!reader.at_end()) {
     std::string_view name, code;

@@ -19,6 +19,7 @@ std::string state_without_outcomes(const Catalog& catalog, Seq seq) {
   bare.catalog().set_feeds(catalog.feeds(), seq);
   bare.catalog().set_shared(catalog.shared(), seq);
   for (const auto& [name, code] : catalog.libraries()) bare.catalog().put_library(name, code, seq);
+  for (const auto& [name, words] : catalog.indexes()) bare.catalog().put_index(name, words, seq);
   return encode_checkpoint_state({{1, seq, 0}, {}}, {}, bare);
 }
 

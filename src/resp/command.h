@@ -92,6 +92,9 @@ enum Category : uint32_t {
   kCatGeo = 1 << 12,
   kCatStream = 1 << 13,
   kCatAdmin = 1 << 14,  // only for the few that are in it without the flag
+  kCatJson = 1 << 15,
+  kCatSearch = 1 << 16,
+  kCatBloom = 1 << 17,
 };
 
 // What a command does to the keys of one specification, in Redis's words.

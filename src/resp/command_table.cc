@@ -53,6 +53,9 @@ constexpr Named kCategoryNames[] = {
     {kCatGeo, "geo"},
     {kCatStream, "stream"},
     {kCatAdmin, "admin"},
+    {kCatJson, "json"},
+    {kCatSearch, "search"},
+    {kCatBloom, "bloom"},
 };
 
 constexpr Named kKeyFlagNames[] = {
@@ -85,7 +88,7 @@ bool needs_value(const CommandSpec& spec, const KeySpec& key) {
   if (key.find == KeySpec::kNone || (key.flags & (kKeyRO | kKeyRW)) == 0) return false;
   // The size of a string is known without it; all else about a collection is not.
   constexpr uint32_t kCollections =
-      kCatList | kCatSet | kCatSortedSet | kCatHash | kCatStream | kCatGeo;
+      kCatList | kCatSet | kCatSortedSet | kCatHash | kCatStream | kCatGeo | kCatJson | kCatBloom;
   if ((spec.categories & kCollections) != 0) return true;
   return (key.flags & (kKeyAccess | kKeyUpdate | kKeyInsert)) != 0;
 }

@@ -18,7 +18,7 @@ const CommandTable& all_commands() {
       shard_commands,         cluster_view_commands, coordinator_commands, oplog_commands,
       trace_commands,         why_commands,          debug_commands,       acl_commands,
       cluster_commands,       pubsub_commands,       share_commands,       commands_for_gateways,
-      hotkeys_commands,
+      hotkeys_commands,       json_commands,         bloom_commands,       search_commands,
   };
   static const CommandTable table(kFamilies);
   return table;

@@ -36,6 +36,11 @@ class Executor;
 class Server;
 struct SourceStream;
 
+// What a command has done so far, while it pauses (CommandContext::repeat).
+struct CallProgress {
+  virtual ~CallProgress() = default;
+};
+
 // Where a call comes from, as far as that matters to the data.
 class CallOrigin {
  public:
@@ -44,7 +49,10 @@ class CallOrigin {
   virtual void wait_for_keys(std::unique_ptr<KeyWait> wait, std::span<const std::string_view> keys,
                              int64_t timeout_ms) = 0;
   KeyWait* key_wait() const { return key_wait_.get(); }  // null: it does not wait for keys
+  // The call that runs is to run again in the next turn, or `after_ms` later.
+  virtual void repeat_call(int64_t after_ms) = 0;
 
+  std::unique_ptr<CallProgress> progress;  // of that call
   // Not null: the calls were carried out by another server (redis_source.h).
   std::shared_ptr<SourceStream> source;
 
@@ -97,6 +105,13 @@ class CommandContext : public Call {
   // again, if that is not as it was given. REQUIRES: may_block(); nothing was emitted.
   void block_on(std::span<const std::string_view> keys, int64_t timeout_ms,
                 const AwaitedKeys& awaited, std::span<const std::string_view> args_then = {});
+  // The command has more to do than others should wait for. What it has replied is dropped, and it
+  // runs again from the beginning, with `origin.progress`. REQUIRES: may_block().
+  void repeat(std::unique_ptr<CallProgress> progress, int64_t after_ms) {
+    waits_ = true;
+    origin.progress = std::move(progress);
+    origin.repeat_call(after_ms);
+  }
   bool waits() const { return waits_; }
 
   // --- keys ---

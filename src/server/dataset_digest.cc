@@ -84,6 +84,10 @@ void add_collection(Sha1& digest, ObjectType type, const Collection& value) {
   if (type == ObjectType::kHash) add_hash(digest, value);
   if (type == ObjectType::kSet) add_set(digest, value);
   if (type == ObjectType::kList) add_list(digest, value);
+  if (type < ObjectType::kDocument) return;
+  std::string encoded;
+  collection_type(type).encode(value, &encoded);
+  add_ordered(digest, encoded);
 }
 
 // `encoded`: as CollectionType::encode() gives it.
@@ -96,10 +100,11 @@ void add_encoded(Sha1& digest, std::string_view encoded, const CollectionLimits&
 }
 
 void add_value(Sha1& digest, const Object& object, const Keyspace* keyspace, DbId db) {
-  // Redis numbers the types as ObjectType does, but for streams.
-  constexpr uint32_t kStream = 6;
+  // Redis numbers the types as ObjectType does, but for streams and modules.
+  constexpr uint32_t kModule = 5, kStream = 6;
   const ObjectType type = object.type();
-  add_number(digest, type == ObjectType::kStream ? kStream : static_cast<uint32_t>(type));
+  add_number(digest, type == ObjectType::kStream ? kStream
+                                                 : std::min(kModule, static_cast<uint32_t>(type)));
   IntScratch scratch;
   if (object.is_collection()) {
     if (object.cold()) {

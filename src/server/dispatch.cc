@@ -113,6 +113,7 @@ std::string Session::refusal(const Command& command, std::span<const std::string
 }
 
 void Session::refuse(const Command* command, std::string_view reason) {
+  progress = nullptr;
   RedisSource& followed = server_.source();
   // BUSY, NOREPLICAS and their like pass: then the same command can be carried out.
   if (followed.is_stream(source.get()) && !reason.starts_with("ERR ")) return followed.go_back();
@@ -132,7 +133,7 @@ void Session::execute(const ParsedRequest& request, std::span<const std::string_
   if (called == nullptr) return;
   if (source != nullptr && source->no_such_db) return refuse(called, errors::kDbIndex);
   const WriteTag number = std::exchange(tag, {});
-  const auto slots = std::exchange(within, nullptr);
+  auto slots = std::exchange(within, nullptr);
   std::string reason = refusal(*called, args, route, number);
   if (request.traced && reason.empty()) reason = trace_refusal(*called, route);
   if (!reason.empty()) return refuse(called, reason);
@@ -171,7 +172,10 @@ void Session::execute(const ParsedRequest& request, std::span<const std::string_
   }
   const CommitPoint wrote = executor.end(context, route, times);
   depends_on.add(context.observed());
-  if (request.traced) {
+  if (block_reason_ == BlockReason::kRepeat) {
+    output.rewind(start);
+    within = std::move(slots);
+  } else if (request.traced) {
     trace_reply(context, wrote, times, start);
     end_command(called);
   } else {

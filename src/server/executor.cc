@@ -53,7 +53,8 @@ void Executor::run(CommandContext& context, int64_t* clock_ns) {
   const uint64_t errors_before = context.reply.error_count();
   const int64_t start_ns = *clock_ns;
   // A command that waits for keys is shown when it comes and counted when it goes.
-  const bool runs_again = context.origin.key_wait() != nullptr;
+  const bool runs_again =
+      context.origin.key_wait() != nullptr || context.origin.progress != nullptr;
   Output& output = context.reply.output();
   const uint64_t start = output.position();
   const bool bounds = !output.bounded();  // the commands of EXEC share its reply and its bound

@@ -81,6 +81,7 @@ void Server::listen_to(Shard& shard) {
 void Server::host(Shard& shard) {
   hosted_.push_back({&shard});
   memory_.add(shard);
+  indexing_.add(shard);
   configure(shard);
   listen_to(shard);
   source_->look();
@@ -122,6 +123,7 @@ void Server::turn_end() {
   front_.flush();
   front_.free_closed();
   look_at_logs();
+  indexing_.turn_end();
   bool garbage = false;
   for (Shard* shard : shards_.all()) {
     Keyspace& keyspace = shard->keyspace();

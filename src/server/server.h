@@ -35,6 +35,7 @@
 #include "server/gateways/gateway_hub.h"
 #include "server/memory_limit.h"
 #include "server/router.h"
+#include "server/search/indexing.h"
 #include "server/server_hooks.h"
 #include "server/session.h"
 #include "server/watched_keys.h"
@@ -122,6 +123,7 @@ class Server {
   // Calls Session::look() at the end of each turn, until that is true.
   void look_each_turn(const Session& session) { lookers_.insert(session.id()); }
   FeedWriter& feeds() { return feeds_; }
+  Indexing& indexing() { return indexing_; }
 
   // --- following a Redis (in following.cc) ---
   RedisSource& source() { return *source_; }
@@ -221,6 +223,7 @@ class Server {
   Awaiters awaiters_{reactor_, shards_, [this](uint64_t id) { session(id)->end_block({}); }};
   GatewayHub hub_{front_};
   FeedWriter feeds_{shards_};
+  Indexing indexing_{reactor_, [this] { return !memory_.makes_room(); }};
   std::set<uint64_t> lookers_;  // sessions
   WatchedKeys watched_keys_{shards_};
   std::unique_ptr<Followers> followers_;

@@ -129,6 +129,7 @@ void Server::slots_changed() {
     hosted.shard->events().on_commit = {};
     hosted.shard->events().on_serving = {};
     memory_.remove(*hosted.shard);
+    indexing_.remove(*hosted.shard);
     scripting_.forget(hosted.shard->keyspace());
     return true;
   });

@@ -274,8 +274,12 @@ size_t Session::run_requests(std::string_view input) {
         source->note_request(parsed.command, parsed.end - used);
         parsed.same_command = used > 0;  // Commands that came together share entries.
       }
-      used = parsed.end;
       execute(parsed, request_args, route, now_ms, &clock_ns);
+      if (block_reason_ == BlockReason::kRepeat) {  // It stays in the buffer, too.
+        waits_since_ns_ = received_ns_;
+        break;
+      }
+      used = parsed.end;
       if (waits_since_ns_ != 0) {
         received_ns_ = read_ns;
         waits_since_ns_ = 0;
@@ -415,6 +419,11 @@ void Session::wait_for_keys(std::unique_ptr<KeyWait> wait, std::span<const std::
   key_wait_ = std::move(wait);
   server_.blocked_keys().add(*this, *key_wait_, settings.db, keys);
   block(BlockReason::kKeys, timeout_ms);
+}
+
+void Session::repeat_call(int64_t after_ms) {
+  if (after_ms > 0) return block(BlockReason::kRepeat, after_ms);
+  wait_until(BlockReason::kRepeat, [](ReplyWriter&) { return true; });
 }
 
 void Session::forget_key_wait() {

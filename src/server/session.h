@@ -38,7 +38,8 @@ class Server;
 // kLog: the log, which is too far behind for more. kMemory: memory to be freed. kRoom: the same,
 // for values that are to be read. kKeys: keys that have what a command waits for. kMap: a newer map
 // of the cluster. kTrace: the commit of what is traced. kMove: whose the slot is from now on, or
-// who leads. kDevice: records of a WAL device. kAwait: see awaiters.h.
+// who leads. kDevice: records of a WAL device. kAwait: see awaiters.h. kRepeat: the next turn of a
+// long command.
 enum class BlockReason : uint8_t {
   kNone,
   kWait,
@@ -55,7 +56,8 @@ enum class BlockReason : uint8_t {
   kTrace,
   kMove,
   kDevice,
-  kAwait
+  kAwait,
+  kRepeat
 };
 
 // One request of a batch, its arguments being in Batch::args.
@@ -155,6 +157,7 @@ class Session final : public FrontClient, public CallOrigin {
 
   void wait_for_keys(std::unique_ptr<KeyWait> wait, std::span<const std::string_view> keys,
                      int64_t timeout_ms) override;
+  void repeat_call(int64_t after_ms) override;
   // Runs the command that waits for keys again, with an entry of its own.
   void run_again(int64_t now_ms);
 

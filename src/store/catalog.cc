@@ -4,6 +4,8 @@
 #include <bitset>
 #include <numeric>
 
+#include "base/codec.h"
+
 namespace holdfast {
 
 bool parse_db_map(std::string_view bytes, DbMap* map) {
@@ -21,6 +23,24 @@ DbMap plain_db_map() {
   DbMap map;
   std::iota(map.begin(), map.end(), DbId{0});
   return map;
+}
+
+std::vector<std::string_view> index_command(std::string_view name, std::string_view definition) {
+  std::vector<std::string_view> words = {"FT._CREATEIFNX", name};
+  for (Reader in(definition); in.ok() && !in.at_end();) words.push_back(in.sized_bytes());
+  return words;
+}
+
+void Catalog::put_index(std::string_view name, std::string_view definition, Seq seq) {
+  indexes_.insert_or_assign(std::string(name), std::string(definition));
+  indexes_at_ = seq;
+  ++indexes_version_;
+}
+
+void Catalog::erase_index(std::string_view name, Seq seq) {
+  indexes_.erase(std::string(name));
+  indexes_at_ = seq;
+  ++indexes_version_;
 }
 
 void Catalog::put_library(std::string_view name, std::string_view code, Seq seq) {

@@ -9,6 +9,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/types.h"
 #include "store/feed.h"
@@ -23,6 +24,9 @@ bool parse_db_map(std::string_view bytes, DbMap* map);
 // Maps each number to itself.
 DbMap plain_db_map();
 
+// The command that makes an index of that definition, unless there is one of its name.
+std::vector<std::string_view> index_command(std::string_view name, std::string_view definition);
+
 class Catalog {
  public:
   const DbMap& db_map() const { return db_map_; }
@@ -32,6 +36,12 @@ class Catalog {
   const std::map<std::string, std::string, std::less<>>& libraries() const { return libraries_; }
   Seq libraries_at() const { return libraries_at_; }
   uint64_t libraries_version() const { return libraries_version_; }  // counts their changes
+
+  // The definitions of the search indexes, by name. Each is the words of FT.CREATE that follow the
+  // name, as put_bytes() writes them.
+  const std::map<std::string, std::string, std::less<>>& indexes() const { return indexes_; }
+  Seq indexes_at() const { return indexes_at_; }
+  uint64_t indexes_version() const { return indexes_version_; }  // counts their changes
 
   // What became of the writes that gateways numbered.
   const Outcomes& outcomes() const { return outcomes_; }
@@ -51,13 +61,15 @@ class Catalog {
 
   // The newest change of any part.
   Seq changed_at() const {
-    return std::max(
-        {mapped_at_, libraries_at_, outcomes_.newest(), held_at_, feeds_at_, shared_at_});
+    return std::max({mapped_at_, libraries_at_, outcomes_.newest(), held_at_, feeds_at_, shared_at_,
+                     indexes_at_});
   }
 
   // --- changing: by apply(), and when a checkpoint is loaded ---
   void put_library(std::string_view name, std::string_view code, Seq seq);
   void erase_library(std::string_view name, Seq seq);  // an empty name: all
+  void put_index(std::string_view name, std::string_view definition, Seq seq);
+  void erase_index(std::string_view name, Seq seq);
   void remember(const Remembered& remembered, Seq seq) { outcomes_.note(remembered, seq); }
   void set_feeds(Feeds feeds, Seq seq) {
     feeds_ = std::move(feeds);
@@ -77,6 +89,9 @@ class Catalog {
   std::map<std::string, std::string, std::less<>> libraries_;
   Seq libraries_at_ = 0;
   uint64_t libraries_version_ = 0;
+  std::map<std::string, std::string, std::less<>> indexes_;
+  Seq indexes_at_ = 0;
+  uint64_t indexes_version_ = 0;
   Outcomes outcomes_;
   Feeds feeds_;
   Seq feeds_at_ = 0;

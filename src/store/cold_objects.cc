@@ -107,6 +107,7 @@ Object* ColdObjects::put(DbId db, const KeyRef& key, ObjectType type, uint64_t s
   ++count_;
   Object* object = Object::create_cold(key.bytes, type, size, expire_at_ms);
   keyspace_.insert(db, key, object);
+  keyspace_.tell_watcher(db, key.bytes);
   return object;
 }
 

@@ -3,6 +3,9 @@
 
 #include "base/assert.h"
 #include "base/slabs.h"
+#include "store/rdb/rdb_module.h"
+#include "store/types/bloom.h"
+#include "store/types/document.h"
 #include "store/types/hash.h"
 #include "store/types/intset.h"
 #include "store/types/list.h"
@@ -15,13 +18,13 @@ namespace holdfast {
 namespace {
 
 // In the order of ObjectType.
-constexpr const CollectionType* kTypes[] = {nullptr,    &kListType, &kSetType,
-                                            &kZsetType, &kHashType, &kStreamType};
+constexpr const CollectionType* kTypes[] = {nullptr,    &kListType,   &kSetType,      &kZsetType,
+                                            &kHashType, &kStreamType, &kDocumentType, &kBloomType};
 
 }  // namespace
 
 const CollectionType& collection_type(ObjectType type) {
-  HF_ASSERT(type != ObjectType::kString && type <= ObjectType::kStream);
+  HF_ASSERT(type != ObjectType::kString && type <= ObjectType::kBloom);
   return *kTypes[static_cast<size_t>(type)];
 }
 
@@ -42,9 +45,14 @@ void prefetch_member(ObjectType type, const Collection& value, std::string_view 
   if (type == ObjectType::kSet) set_table(value)->prefetch(member, entry);
 }
 
-bool type_of_rdb(uint8_t rdb_type, ObjectType* type) {
-  for (size_t i = 1; i < std::size(kTypes); ++i) {
-    if (kTypes[i]->rdb_types.find(static_cast<char>(rdb_type)) == std::string_view::npos) continue;
+bool type_of_rdb(std::string_view value, ObjectType* type) {
+  if (const uint64_t id = rdb_module::id_in(value); id != 0) {
+    const bool is_document = id == rdb_module::kDocumentAsText || id == rdb_module::kDocumentAsCbor;
+    *type = is_document ? ObjectType::kDocument : ObjectType::kBloom;
+    return is_document || id == rdb_module::kBloomFilter;
+  }
+  for (size_t i = 1; i < std::size(kTypes) && !value.empty(); ++i) {
+    if (kTypes[i]->rdb_types.find(value[0]) == std::string_view::npos) continue;
     *type = static_cast<ObjectType>(i);
     return true;
   }
@@ -57,7 +65,7 @@ bool decode_collection(std::string_view bytes, const CollectionLimits& limits, O
                        Collection* out) {
   Reader in(bytes);
   const auto rdb_type = in.fixed<uint8_t>();
-  if (!in.ok() || !type_of_rdb(rdb_type, type)) return false;
+  if (!type_of_rdb(bytes, type)) return false;
   if (!collection_type(*type).decode(rdb_type, in, limits, out)) return false;
   if (in.ok() && in.at_end()) return true;
   destroy_collection(*type, *out);

@@ -11,8 +11,8 @@ namespace holdfast {
 // REQUIRES: not kString.
 const CollectionType& collection_type(ObjectType type);
 
-// Which type an RDB value is of, by its first byte; false for strings, modules and what is unknown.
-bool type_of_rdb(uint8_t rdb_type, ObjectType* type);
+// Which type an RDB value is of, by its first bytes; false for strings and what is unknown.
+bool type_of_rdb(std::string_view value, ObjectType* type);
 
 // At once, however large.
 void destroy_collection(ObjectType type, Collection value);

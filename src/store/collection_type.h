@@ -1,4 +1,4 @@
-// CollectionType: the value of a list, set, hash, sorted set or stream, however it is kept.
+// CollectionType: any value but a string, however it is kept.
 //
 // A small one is a single block of bytes, a listpack or an intset in Redis's own format: it costs
 // what it costs there and travels in DUMP payloads and records as it lies. A larger one is a
@@ -52,7 +52,7 @@ struct CollectionType {
   // Applies the effect. REQUIRES: operands as docs/internals/ONDISK.md says; asserted.
   void (*apply)(EffectType type, Reader& operands, const CollectionLimits& limits,
                 Collection* value);
-  // The values of RDB's type byte that decode() knows.
+  // The values of RDB's type byte that decode() knows; none if Redis has the type in a module.
   std::string_view rdb_types;
   // encode() for DUMP, where that has to differ so that Redis 7.0 can read it; null: as encode().
   void (*dump)(const Collection& value, std::string* out) = nullptr;

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "base/mutant.h"
 #include "base/prefetch.h"
 #include "store/parts/in_parts.h"
 #include "store/scan_cursor.h"
@@ -157,6 +158,7 @@ void Keyspace::note_change(DbId db, Object* object, Seq seq) {
     object->set_dirty(dirty_->odd());
     dirty_->add(db, object->key(), ref);
   }
+  tell_watcher(db, object->key());
 }
 
 void Keyspace::insert(DbId db, const KeyRef& key, Object* object) {
@@ -228,6 +230,7 @@ void Keyspace::unlink(DbId db, const KeyRef& key, ObjectPlace* place) {
 Object* Keyspace::exchange(DbId db, const KeyRef& key, Object* object) noexcept {
   ObjectPlace* place = slot(db, key.slot).table.find(key);
   Object* old = place == nullptr ? nullptr : place->get();
+  if (!mutant(Mutant::kIndexMissesRollback)) tell_watcher(db, key.bytes);
   if (old != nullptr) {
     unlink(db, key, place);
     if (old->cold()) --cold_.count_;
@@ -345,6 +348,7 @@ void Keyspace::erase(DbId db, const KeyRef& key, Seq seq) {
   }
   Object* object = *place;
   if (!object->dirty()) note_dirty(db, key.bytes, object->take_ref());
+  tell_watcher(db, key.bytes);
   unlink(db, key, place);
   discard(object);
 }
@@ -359,6 +363,7 @@ void Keyspace::flush(DbId db, Seq seq) {
   database.flushed_at = seq;
   database.last_change = seq;
   if (dirty_ != nullptr) dirty_->add_flush(db, seq);
+  if (watcher_ != nullptr) watcher_->emptied(db, kAllSlots);
 }
 
 void Keyspace::clear() {
@@ -370,11 +375,14 @@ void Keyspace::clear() {
   catalog_.erase_library("", 0);
   catalog_.outcomes_ = Outcomes();
   catalog_.feeds_.clear();
+  catalog_.indexes_.clear();
+  ++catalog_.indexes_version_;
 }
 
 void Keyspace::empty_slots(DbId db, const SlotRange& slots, Seq seq) {
   if (emptied_at_ == nullptr) emptied_at_ = std::make_unique<Seq[]>(kSlotCount);
   std::fill(&emptied_at_[slots.first], &emptied_at_[slots.last] + 1, seq);
+  if (watcher_ != nullptr) watcher_->emptied(db, slots);
   Database& database = databases_[db];
   for (uint32_t s = slots.first; database.slots != nullptr && s <= slots.last; ++s) {
     KeySlot& slot = database.slots[s];

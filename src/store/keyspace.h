@@ -35,6 +35,7 @@
 #include "store/dirty_keys.h"
 #include "store/garbage.h"
 #include "store/key.h"
+#include "store/key_watcher.h"
 #include "store/object.h"
 #include "store/parts/part_store.h"
 #include "store/use_clock.h"
@@ -146,6 +147,9 @@ class Keyspace {
   Object* exchange(DbId db, const KeyRef& key, Object* object) noexcept;
   DirtyKeys* dirty_keys() const { return dirty_; }
 
+  // The watcher is owned by the caller; null: there is none.
+  void set_watcher(KeyWatcher* watcher) { watcher_ = watcher; }
+
   // --- checkpoints ---
   // From now on changed keys and dropped databases are listed. Owned by the caller; null turns it
   // off.
@@ -200,6 +204,10 @@ class Keyspace {
   void note_dirty(DbId db, std::string_view key, RecordRef ref) {
     if (dirty_ != nullptr) dirty_->add(db, key, ref);
   }
+  void tell_watcher(DbId db, std::string_view key) {
+    if (watcher_ != nullptr) [[unlikely]]
+      watcher_->changed(db, key);
+  }
   void enter_heap(DbId db, SlotId slot, Object* object);
   void leave_heap(DbId db, SlotId slot, Object* object);
   void refresh_due(Database& db, SlotId slot) const;
@@ -217,6 +225,7 @@ class Keyspace {
   Catalog catalog_;
   std::array<Database, kDbCount> databases_;
   DirtyKeys* dirty_ = nullptr;
+  KeyWatcher* watcher_ = nullptr;
 
   static constexpr SlotRange kNoSlots{1, 0};
   SlotRange hidden_ = kNoSlots;

@@ -237,6 +237,10 @@ std::string_view Object::encoding_name() const {
       return "skiplist";
     case Encoding::kStream:
       return "stream";
+    case Encoding::kJsonText:
+    case Encoding::kJsonTree:
+    case Encoding::kBloom:
+      return "raw";
     default:
       break;
   }

@@ -5,7 +5,7 @@
 
 namespace holdfast {
 
-enum class ObjectType : uint8_t { kString, kList, kSet, kZset, kHash, kStream };
+enum class ObjectType : uint8_t { kString, kList, kSet, kZset, kHash, kStream, kDocument, kBloom };
 // kCold: the value is on the device only, in the record of its object. The last ones are those of
 // collections, in Redis's words.
 enum class Encoding : uint8_t {
@@ -21,6 +21,9 @@ enum class Encoding : uint8_t {
   kSkiplist,
   kStream,
   kLarge,  // a string in a block that others may hold too
+  kJsonText,
+  kJsonTree,
+  kBloom,
 };
 
 // A collection (store/collection_type.h): how it is kept, and where. Owned by who holds it.

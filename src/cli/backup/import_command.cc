@@ -18,6 +18,7 @@
 #include "cli/backup/moment.h"
 #include "cli/tool_output.h"
 #include "cli/tools.h"
+#include "resp/protocol/append_command.h"
 #include "resp/protocol/parser.h"
 #include "store/effects/entry_text.h"
 #include "store/rdb/rdb_file.h"
@@ -70,6 +71,7 @@ class Import {
   Status take_commands(bool last);
   bool is_later(std::string_view note) const;
   Status take(RdbFile::Found found);
+  Status take_index();
   Status take_key(bool large);
   Status put_key();
   Result<bool> takes_pieces();
@@ -105,7 +107,9 @@ class Import {
   bool in_order_ = false;
   uint64_t keys_ = 0, libraries_ = 0, expired_ = 0, commands_ = 0;
   std::set<std::string> libraries_there_;  // what the server says of those that it has
-  size_t cut_off_ = 0;                     // bytes at the end that are no whole command
+  std::set<std::string> indexes_;          // their names
+  bool foreign_indexes_ = false;
+  size_t cut_off_ = 0;  // bytes at the end that are no whole command
   std::map<std::string, LeftOut, std::less<>> left_out_;
 };
 
@@ -187,6 +191,7 @@ Status Import::take_keys(bool last) {
     const Result<RdbFile::Found> found = file_.next(&input);
     taken_ = buffer_.size() - input.size();
     if (!found.ok()) return found.status();
+    foreign_indexes_ = foreign_indexes_ || file_.has_foreign_indexes();
     if (found.value() == RdbFile::Found::kEnd) return {};
     if (found.value() == RdbFile::Found::kNothing) {
       if (!read_more()) return Status::corrupt("the file ends too early: a part of it is missing");
@@ -262,6 +267,7 @@ bool Import::is_later(std::string_view note) const {
 Status Import::take(RdbFile::Found found) {
   using Found = RdbFile::Found;
   if (found == Found::kKey || found == Found::kLargeKey) return take_key(found == Found::kLargeKey);
+  if (found == Found::kIndex) return take_index();
   if (found != Found::kFunctions) return put_piece(found == Found::kLastPiece);
   ++libraries_;
   if (command_.check) return {};
@@ -270,6 +276,19 @@ Status Import::take(RdbFile::Found found) {
   words.push_back(file_.value().payload);
   sender_.add_everywhere(std::move(words));
   return {};
+}
+
+// Commands that follow the keys may drop the index, so then it cannot wait until the end.
+Status Import::take_index() {
+  const std::vector<std::string_view> words = index_command(file_);
+  if (command_.db > 0 || !indexes_.emplace(words[1]).second || command_.check) return {};
+  if (!in_order_) {
+    sender_.add_everywhere({words.begin(), words.end()});
+    return {};
+  }
+  std::string command;
+  append_command(&command, words);
+  return sender_.add_as_it_is(command, words[1]);
 }
 
 Status Import::take_key(bool large) {
@@ -294,6 +313,7 @@ Status Import::take_key(bool large) {
 }
 
 Status Import::put_key() {
+  key_.documents_as_strings = command_.json_as_strings;
   if (!key_.make(file_, command_.replace)) {
     return Status::corrupt("the value of " + quoted(file_.key().name, kQuotedBytes) +
                            " is not a valid string");
@@ -422,6 +442,11 @@ Status Import::answered(std::string_view key, const RespValue& answer) {
     }
     return {};
   }
+  if (key == "FT._CREATEIFNX" && text.starts_with("ERR unknown command")) {
+    for (const std::string& name : std::exchange(indexes_, {}))
+      leave_out("an index, which this server cannot have", name);
+    return {};
+  }
   if (not_set || text.starts_with("BUSYKEY")) {
     leave_out(kAlreadyThere, key);
   } else if (text.starts_with("ERR Bad data format")) {
@@ -460,6 +485,10 @@ void Import::print() const {
   if (command_.check) say("{} keys can be imported", keys_);
   if (!command_.check) say("imported {} keys in {:.1f} s", keys_, seconds());
   if (libraries_ > 0) say("function libraries: {}", libraries_);
+  if (!indexes_.empty()) say("search indexes: {}", indexes_.size());
+  if (foreign_indexes_) {
+    say("the search indexes of Redis are not imported: create them again with FT.CREATE");
+  }
   if (commands_ > 0)
     say("{} {} commands of the append-only log", command_.check ? "read" : "replayed", commands_);
   if (cut_off_ > 0) say("left out {} bytes at the end: they are an incomplete command", cut_off_);

@@ -226,7 +226,7 @@ struct Pull {
   uint64_t committed = 0;  // chunks of it, there
   LogPosition at;          // as MovePart
   uint32_t next = 0;
-  bool wants_libraries = false;  // of functions, and feeds: it has none, having had no slots
+  bool wants_libraries = false;  // and indexes and feeds: it has none, having had no slots
   bool serves_clients = false;   // this node does: who sends lets them have their turn
 };
 // To the target: what is committed at the source of the slots that were begun, in order.

@@ -81,7 +81,7 @@ void MoveSource::begin_at(uint32_t slot) {
 }
 
 // With what belongs to no key: what became of numbered writes, what all nodes share, and, for who
-// has none, libraries and feeds.
+// has none, libraries, indexes and feeds.
 void MoveSource::begin_anew() {
   shows_ = shard_.last_seq();
   begin_at(slots_.first);
@@ -95,6 +95,9 @@ void MoveSource::begin_anew() {
   });
   for (const auto& [name, code] : keyspace.catalog().libraries()) {
     if (wants_libraries_) add(Effect::put_library(library_image(name, code)));
+  }
+  for (const auto& [name, definition] : keyspace.catalog().indexes()) {
+    if (wants_libraries_) add(Effect::put_index(library_image(name, definition)));
   }
   if (wants_libraries_ && !keyspace.catalog().feeds().empty()) {
     add(Effect::set_feeds(encode_feeds(keyspace.catalog().feeds())));
@@ -468,6 +471,8 @@ void MoveSource::take(const Effect& effect) {
       return add(effect);
     case EffectType::kPutLibrary:
     case EffectType::kEraseLibrary:
+    case EffectType::kPutIndex:
+    case EffectType::kEraseIndex:
     case EffectType::kFeeds:
       if (wants_libraries_) add(effect);
       return;

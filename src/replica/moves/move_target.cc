@@ -27,6 +27,8 @@ bool belongs(const Effect& effect, const SlotRange& slots) {
     case EffectType::kRemember:
     case EffectType::kPutLibrary:
     case EffectType::kEraseLibrary:
+    case EffectType::kPutIndex:
+    case EffectType::kEraseIndex:
     case EffectType::kFeeds:
       return true;
     default:

@@ -10,6 +10,22 @@
 #include "replica/transport/peer_link.h"
 
 namespace holdfast {
+namespace {
+
+// A shard without slots was not told of changes to its feeds and indexes. It gets those of the
+// shard that its first slots come from.
+void forget_definitions(Shard& shard, int64_t now_ms) {
+  const Catalog& catalog = shard.keyspace().catalog();
+  if (catalog.feeds().empty() && catalog.indexes().empty()) return;
+  shard.begin_move(now_ms);
+  if (!catalog.feeds().empty()) shard.emit(Effect::set_feeds({}));
+  while (!catalog.indexes().empty()) {
+    shard.emit(Effect::erase_index(std::string(catalog.indexes().begin()->first)));
+  }
+  shard.end_own_command("move");
+}
+
+}  // namespace
 
 Moves::Moves(Reactor& reactor, Shard& shard, Random& random, Hooks hooks)
     : reactor_(reactor), shard_(shard), random_(random), hooks_(std::move(hooks)) {
@@ -191,11 +207,7 @@ void Moves::lead_target() {
     return write(has);
   }
   if (holdings.part.role == MovePart::kNone) {
-    if (holdings.slots.empty() && !shard_.keyspace().catalog().feeds().empty()) {
-      shard_.begin_move(reactor_.clock().wall_ms());
-      shard_.emit(Effect::set_feeds({}));  // of the time when it had some; now the source's hold
-      shard_.end_own_command("move");
-    }
+    if (holdings.slots.empty()) forget_definitions(shard_, reactor_.clock().wall_ms());
     Holdings pulls = shard_.keyspace().catalog().holdings();
     pulls.part = {MovePart::kPulls, move_->id, move_->from, move_->slots, {}, move_->slots.first};
     write(pulls);

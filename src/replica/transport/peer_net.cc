@@ -37,7 +37,8 @@ PeerNet::PeerNet(Reactor& reactor, Net& net, Random& random, LinkIdentity identi
                PeerConnShared(kReadBufferBytes)} {
   context_.identity.features |= kFeaturePublished | kFeatureBusy | kFeatureMoves | kFeatureFigures |
                                 kFeatureFeeds | kFeatureDevices | kFeatureMoreFigures;
-  context_.identity.features |= kFeatureIdentity | kFeatureWatch | kFeatureShared;
+  context_.identity.features |=
+      kFeatureIdentity | kFeatureWatch | kFeatureShared | kFeatureDocuments;
   context_.identity.features |= kFeatureBalance | kFeatureUsage;
 }
 

@@ -47,6 +47,8 @@ inline constexpr uint32_t kFeatureBalance = 2048;  // the receiver knows RankIs 
 inline constexpr uint32_t kFeatureUsage = 4096;    // the receiver knows MoreFigures::usage
 // The receiver's store takes values in parts, and it knows RecordIs::kInParts.
 inline constexpr uint32_t kFeatureParts = 8192;
+// The receiver knows logs, records and states with documents, Bloom filters and indexes.
+inline constexpr uint32_t kFeatureDocuments = 16384;
 
 // What a handshake has settled.
 struct LinkSession {

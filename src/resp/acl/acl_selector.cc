@@ -8,10 +8,11 @@
 namespace holdfast {
 namespace {
 
-constexpr std::array<std::string_view, 21> kCategories = {
-    "keyspace", "read",   "write",       "set",       "sortedset",  "list",        "hash",
-    "string",   "bitmap", "hyperloglog", "geo",       "stream",     "pubsub",      "admin",
-    "fast",     "slow",   "blocking",    "dangerous", "connection", "transaction", "scripting"};
+constexpr std::array<std::string_view, 24> kCategories = {
+    "keyspace",   "read",        "write",     "set",         "sortedset", "list",
+    "hash",       "string",      "bitmap",    "hyperloglog", "geo",       "stream",
+    "pubsub",     "admin",       "fast",      "slow",        "blocking",  "dangerous",
+    "connection", "transaction", "scripting", "json",        "search",    "bloom"};
 
 // Categories and commands that Redis 8.8 or Valkey 9.1 has and Holdfast lacks. Rules may name them,
 // so that the ACL files of those servers load. Such a rule is kept, but allows and forbids nothing.
@@ -306,11 +307,16 @@ bool AclSelector::allows_key(std::string_view key, uint16_t flags) const {
   });
 }
 
-bool AclSelector::allows_all_keys(uint16_t flags) const {
+// A pattern that ends with a star and matches the prefix matches whatever begins with it.
+bool AclSelector::allows_prefix(std::string_view prefix, uint16_t flags) const {
   if (all_keys_) return true;
   const uint8_t wanted = access_of(flags);
-  return std::ranges::any_of(keys_, [wanted](const KeyPattern& each) {
-    return (each.access & wanted) == wanted && each.pattern == "*";
+  return std::ranges::any_of(keys_, [prefix, wanted](const KeyPattern& each) {
+    const std::string& pattern = each.pattern;
+    const bool is_open = pattern.ends_with('*') && !pattern.ends_with("\\*") &&
+                         pattern.rfind('[') + 1 <= pattern.rfind(']') + 1;
+    return (each.access & wanted) == wanted &&
+           (pattern == "*" || (is_open && glob_match(pattern, prefix)));
   });
 }
 

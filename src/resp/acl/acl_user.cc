@@ -169,11 +169,11 @@ bool AclUser::check_channel(std::string_view channel, bool is_pattern) const {
   });
 }
 
-bool AclUser::check_with_all_keys(const Command& command, std::span<const std::string_view> args,
-                                  uint16_t flags) const {
+bool AclUser::check_with_prefix(const Command& command, std::span<const std::string_view> args,
+                                std::string_view prefix, uint16_t flags) const {
   forget_keys();
   return std::ranges::any_of(selectors_, [&](const AclSelector& selector) {
-    return selector.check(command, args, &keys_).allowed() && selector.allows_all_keys(flags);
+    return selector.check(command, args, &keys_).allowed() && selector.allows_prefix(prefix, flags);
   });
 }
 

@@ -92,8 +92,8 @@ class AclSelector {
                     Keys* keys) const;
   // `flags`: KeyFlag, what is done to the key.
   bool allows_key(std::string_view key, uint16_t flags) const;
-  // Every key may be used so.
-  bool allows_all_keys(uint16_t flags) const;
+  // Every key that begins with the prefix may be used so.
+  bool allows_prefix(std::string_view prefix, uint16_t flags) const;
   // `is_pattern`: of PSUBSCRIBE, which needs the very same pattern among the user's.
   bool allows_channel(std::string_view channel, bool is_pattern) const;
 
@@ -163,9 +163,9 @@ class AclUser {
   AclDecision check(const Command& command, std::span<const std::string_view> args) const;
   bool check_key(std::string_view key, uint16_t flags) const;
   bool check_channel(std::string_view channel, bool is_pattern) const;
-  // Like check(), of a command that may also touch keys that its arguments do not name.
-  bool check_with_all_keys(const Command& command, std::span<const std::string_view> args,
-                           uint16_t flags) const;
+  // Like check(), of a command that may also touch any key that begins with the prefix.
+  bool check_with_prefix(const Command& command, std::span<const std::string_view> args,
+                         std::string_view prefix, uint16_t flags) const;
   // True if a subscription that `before` was allowed may be one that this user is not.
   bool lost_channels(const AclUser& before) const;
 

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "replica/shard.h"
 #include "resp/help.h"
+#include "resp/modules.h"
 #include "server/commands/checkpoint_wait.h"
 #include "server/commands/copy_wait.h"
 #include "server/commands/families.h"
@@ -117,9 +118,22 @@ void time_of_day(Call& c) {
   c.reply.bulk_integer(now_us % 1'000'000);
 }
 
-// --- modules: there are none ---
+// --- modules: none can be loaded ---
 
-void module_list(CommandContext& c) { c.reply.array(0); }
+void module_list(CommandContext& c) {
+  c.reply.array(std::size(kBuiltInModules));
+  for (const BuiltInModule& module : kBuiltInModules) {
+    c.reply.map(4);
+    c.reply.bulk("name");
+    c.reply.bulk(module.name);
+    c.reply.bulk("ver");
+    c.reply.integer(module.version);
+    c.reply.bulk("path");
+    c.reply.bulk("");
+    c.reply.bulk("args");
+    c.reply.array(0);
+  }
+}
 
 void module_load(CommandContext& c) {
   c.fail("ERR MODULE command not allowed: this server has nothing to load modules into");

@@ -78,8 +78,9 @@ constexpr uint32_t type_bit(ObjectType type) { return uint32_t{1} << static_cast
 // A bit for each type that is wanted. An unknown type has no keys.
 uint32_t wanted_types(const ScanArguments& scan) {
   if (!scan.type) return ~uint32_t{0};
-  for (const ObjectType type : {ObjectType::kString, ObjectType::kList, ObjectType::kSet,
-                                ObjectType::kZset, ObjectType::kHash, ObjectType::kStream}) {
+  for (const ObjectType type :
+       {ObjectType::kString, ObjectType::kList, ObjectType::kSet, ObjectType::kZset,
+        ObjectType::kHash, ObjectType::kStream, ObjectType::kDocument, ObjectType::kBloom}) {
     if (equals_ignoring_case(*scan.type, type_name(type))) return type_bit(type);
   }
   return 0;
@@ -152,6 +153,11 @@ void swapdb_command(CommandContext& c) {
   if (!c.keyspace().catalog().feeds().empty() && !c.from_source()) {
     return c.fail("ERR SWAPDB is not possible while there are feeds: FEED DROP ends them");
   }
+  if ((first == 0) != (second == 0) && !c.keyspace().catalog().indexes().empty() &&
+      !c.from_source()) {
+    return c.fail(
+        "ERR SWAPDB of database 0 is not possible while there are indexes: drop them first");
+  }
   if (first != second) {
     DbMap map = c.keyspace().catalog().db_map();
     std::swap(map[static_cast<size_t>(first)], map[static_cast<size_t>(second)]);
@@ -188,11 +194,22 @@ bool feeds_fit(CommandContext& c) {
   return true;
 }
 
+// As in Redis, the indexes go with the keys of database 0.
+void drop_indexes(CommandContext& c, Shard& shard) {
+  const Catalog& catalog = shard.keyspace().catalog();
+  c.observe(shard, catalog.indexes_at());
+  while (!catalog.indexes().empty()) {
+    CommandContext::emit_on(shard,
+                            Effect::erase_index(std::string(catalog.indexes().begin()->first)));
+  }
+}
+
 void database_flush(CommandContext& c, const Within& within, DbId db) {
   c.observe_database(db);  // "it is empty now" must hold even if it was empty before
   const bool followed = !c.server.followers().empty();
   for (Shard* shard : within.shards) {
     const Keyspace& keyspace = shard->keyspace();
+    if (db == keyspace.physical(0)) drop_indexes(c, *shard);
     if (keyspace.shown_size(db) == 0) continue;
     if (db != 0 || keyspace.catalog().holdings().part.role == MovePart::kNone) {
       c.server.feeds().flush(*shard, Effect::flush_db(db), followed);

@@ -18,6 +18,9 @@ std::span<const CommandSpec> hash_commands();
 std::span<const CommandSpec> set_commands();
 std::span<const CommandSpec> list_commands();
 std::span<const CommandSpec> sort_commands();
+std::span<const CommandSpec> json_commands();
+std::span<const CommandSpec> bloom_commands();
+std::span<const CommandSpec> search_commands();
 std::span<const CommandSpec> key_commands();          // DEL, RENAME, COPY, MOVE, OBJECT, ...
 std::span<const CommandSpec> dump_commands();         // DUMP, RESTORE
 std::span<const CommandSpec> migrate_commands();      // MIGRATE

@@ -25,8 +25,8 @@ std::optional<SharedState> state_to_change(CommandContext& c) {
   c.observe(catalog.shared_at());
   SharedState state = SharedState::decode(catalog.shared()).value_or(SharedState());
   if (keeper->state().revision > state.revision) state = keeper->state();
-  if (state.revision == 0 && keeper->older_peer() != 0) {
-    c.fail("ERR node " + std::to_string(keeper->older_peer()) +
+  if (state.revision == 0 && keeper->peer_without(kFeatureShared) != 0) {
+    c.fail("ERR node " + std::to_string(keeper->peer_without(kFeatureShared)) +
            " has an older version: upgrade it, or send this command to each node");
     return std::nullopt;
   }

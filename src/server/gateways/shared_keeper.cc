@@ -94,12 +94,18 @@ void SharedKeeper::offer(std::string_view encoded) { take(encoded, false); }
 void SharedKeeper::connected(NodeId node) {
   revisions_.erase(node);
   const PeerLink* link = hooks_.net()->link(node);
-  if (link == nullptr || link->has(kFeatureShared)) {
-    older_.erase(node);
-  } else {
-    older_.insert(node);
+  lacking_.erase(node);
+  for (const uint32_t feature : {kFeatureShared, kFeatureDocuments}) {
+    if (link != nullptr && !link->has(feature)) lacking_[node] |= feature;
   }
   tell(node, true);
+}
+
+NodeId SharedKeeper::peer_without(uint32_t feature) const {
+  for (const auto& [node, features] : lacking_) {
+    if ((features & feature) != 0) return node;
+  }
+  return 0;
 }
 
 void SharedKeeper::receive(NodeId from, const SharedIs& message) {
@@ -136,7 +142,8 @@ void SharedKeeper::every_second() {
   reactor_.run_after(kKeeperTickMs, lifetime_.guard([this] { every_second(); }));
   for (const NodeId node : behind()) tell(node, true);
   if (!saved_.ok()) save();
-  std::erase_if(older_, [this](NodeId node) { return hooks_.net()->link(node) == nullptr; });
+  std::erase_if(lacking_,
+                [this](const auto& peer) { return hooks_.net()->link(peer.first) == nullptr; });
 }
 
 std::vector<Problem> SharedKeeper::problems() const {
@@ -145,8 +152,8 @@ std::vector<Problem> SharedKeeper::problems() const {
   if (!saved_.ok()) {
     found.push_back({"shared", "shared users and settings cannot be saved: " + saved_.message()});
   }
-  if (state_.revision != 0 && older_peer() != 0) {
-    found.push_back({"shared", "node " + std::to_string(older_peer()) +
+  if (state_.revision != 0 && peer_without(kFeatureShared) != 0) {
+    found.push_back({"shared", "node " + std::to_string(peer_without(kFeatureShared)) +
                                    " ignores the shared users and settings: upgrade it"});
   }
   if (reactor_.clock().mono_ns() - changed_ns_ < kPatienceNs) return found;

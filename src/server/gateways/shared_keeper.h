@@ -9,7 +9,6 @@
 
 #include <functional>
 #include <map>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -52,8 +51,8 @@ class SharedKeeper {
 
   // All connected peers have this revision, except those that cannot know of it.
   bool is_spread() const { return behind().empty(); }
-  // A peer whose version knows neither this state nor databases in a cluster; 0 if none was seen.
-  NodeId older_peer() const { return older_.empty() ? 0 : *older_.begin(); }
+  // A peer whose version lacked that feature of wire.h when it was last connected; 0 if none did.
+  NodeId peer_without(uint32_t feature) const;
   std::vector<Problem> problems() const;
 
  private:
@@ -73,7 +72,7 @@ class SharedKeeper {
   Status saved_;
   bool heard_ = false;                    // from any peer, since the start
   std::map<NodeId, uint64_t> revisions_;  // of peers, over their present connections
-  std::set<NodeId> older_;
+  std::map<NodeId, uint32_t> lacking_;    // the features that older peers lack
   Lifetime lifetime_;
 };
 

@@ -5,6 +5,7 @@
 
 #include "base/version.h"
 #include "resp/client_conn.h"
+#include "resp/modules.h"
 #include "server/all_commands.h"
 
 namespace holdfast {
@@ -221,7 +222,12 @@ void usage_sections(const std::function<ProcessUsage()>& usage, const CallStats&
     t.counter("used_cpu_user_children", "redis_cpu_user_children_seconds_total", "0.000000",
               kNoChildren);
   }
-  t.section("Modules", Shown::kDefaultButNotAll);
+  if (t.section("Modules", Shown::kDefaultButNotAll)) {
+    for (const auto& [name, version] : kBuiltInModules) {
+      t.line("module", fmt::format("name={},ver={},api=1,filters=0,usedby=[],using=[],options=[]",
+                                   name, version));
+    }
+  }
   if (t.section("Commandstats", Shown::kAll)) command_rows(calls, command_row, t);
   if (t.section("Errorstats")) {
     for (const auto& [code, count] : t.each(calls.errors())) {

@@ -96,6 +96,8 @@ int CommittedCommands::put(const Effect& effect, Seq seq, int* db) {
       return map_databases(effect.value);
     case EffectType::kPutLibrary:
     case EffectType::kEraseLibrary:
+    case EffectType::kPutIndex:
+    case EffectType::kEraseIndex:
       if (!wanted_.libraries || (copied_at_ != 0 && seq <= begun_at_)) return 0;
       return effects_.append(effect, &commands_);
     default:

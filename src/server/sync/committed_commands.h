@@ -20,7 +20,7 @@ namespace holdfast {
 
 struct CommandsWanted {
   bool fields_expire = false;  // see EffectCommands
-  bool libraries = true;       // of functions, which all shards of a server have alike
+  bool libraries = true;       // and indexes, which all shards of a server have alike
   bool notes = false;
 };
 

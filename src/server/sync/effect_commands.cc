@@ -5,6 +5,8 @@
 
 #include "base/assert.h"
 #include "base/text/double_text.h"
+#include "store/types/bloom.h"
+#include "store/types/document.h"
 #include "store/types/list.h"
 #include "store/types/stream/stream_effects.h"
 #include "store/types/stream/stream_tag.h"
@@ -70,6 +72,11 @@ int EffectCommands::append_expiries(std::string_view key, const std::vector<Fiel
   return count_;
 }
 
+void EffectCommands::append_on_index(std::vector<std::string_view> words, std::string* out) {
+  words.insert(words.begin(), {"EVAL", "redis.pcall(unpack(ARGV))", "0"});
+  append_command(out, words);
+}
+
 void EffectCommands::put(const Effect& effect) {
   const std::string_view key = effect.key.bytes;
   Reader operands(effect.value);
@@ -82,6 +89,10 @@ void EffectCommands::put(const Effect& effect) {
       case ObjectType::kSet:
       case ObjectType::kZset:
         return edit_set(effect, operands);
+      case ObjectType::kDocument:
+        return edit_document(effect, operands);
+      case ObjectType::kBloom:
+        return edit_bloom(effect, operands);
       default:
         return edit_stream(effect, operands);
     }
@@ -112,6 +123,16 @@ void EffectCommands::put(const Effect& effect) {
     case EffectType::kEraseLibrary:
       if (effect.value.empty()) return end({"FUNCTION", "FLUSH"});
       return end({"FUNCTION", "DELETE", effect.value});
+    case EffectType::kPutIndex: {
+      std::string_view name, definition;
+      const bool is_one = parse_library_image(effect.value, &name, &definition);
+      HF_ASSERT(is_one);
+      ++count_;
+      return append_on_index(index_command(name, definition), out_);
+    }
+    case EffectType::kEraseIndex:
+      ++count_;
+      return append_on_index({"FT._DROPINDEXIFX", effect.value}, out_);
     default:
       HF_ASSERT(false);
   }
@@ -225,6 +246,42 @@ void EffectCommands::edit_set(const Effect& effect, Reader& operands) {
     add({score, operands.sized_bytes()});
   }
   end();
+}
+
+// --- documents and Bloom filters ---
+
+void EffectCommands::edit_document(const Effect& effect, Reader& operands) {
+  const std::string_view key = effect.key.bytes;
+  const json::Edit edit = decode_edit(effect.type, operands);
+  const std::string path = json::path_of(edit.place);
+  if (edit.action == json::Edit::kPut) return end({"JSON.SET", key, path, edit.text});
+  if (edit.action == json::Edit::kAppend) {
+    return end({"JSON.STRAPPEND", key, path, '"' + std::string(edit.text) + '"'});
+  }
+  if (edit.action == json::Edit::kRemove && edit.count == 1) return end({"JSON.DEL", key, path});
+  const std::string array = json::path_of(std::span(edit.place).first(edit.place.size() - 1));
+  const auto index = static_cast<int64_t>(edit.place.back().index);
+  if (edit.action == json::Edit::kRemove) {  // Only JSON.ARRTRIM removes several, at either end.
+    const int64_t first = index == 0 ? static_cast<int64_t>(edit.count) : 0;
+    return end({"JSON.ARRTRIM", key, array, number(first), number(index - 1)});
+  }
+  add({"JSON.ARRINSERT", key, array, number(index)});
+  const std::string elements = '[' + std::string(edit.text) + ']';
+  for (json::TextCursor each(elements); each.next();) add({each.value()});
+  end();
+}
+
+// A follower's filter grows by itself, at the same item.
+void EffectCommands::edit_bloom(const Effect& effect, Reader& operands) {
+  const std::string_view key = effect.key.bytes;
+  if (effect.type == EffectType::kBloomAdd) return end({"BF.ADD", key, effect.value});
+  const BloomShape shape = BloomShape::decode(operands);
+  if (shape.layer > 0) return;
+  char text[kMaxDoubleText];
+  add({"BF.RESERVE", key, format_double(shape.error_of_filter(), text),
+       number(static_cast<int64_t>(shape.capacity))});
+  if (shape.expansion == 0) return end({"NONSCALING"});
+  end({"EXPANSION", number(static_cast<int64_t>(shape.expansion))});
 }
 
 // --- streams ---

@@ -26,12 +26,14 @@ class EffectCommands {
   // here.
   explicit EffectCommands(bool fields_expire) : fields_expire_(fields_expire) {}
 
-  // Appends the commands in RESP, and gives how many. REQUIRES: the effect is of a key, a database
-  // or a library of functions.
+  // Appends the commands in RESP, and gives how many. REQUIRES: the effect is of a key, a database,
+  // an index or a library of functions.
   int append(const Effect& effect, std::string* out);
   // Adds commands that set expiries of fields of a hash, which the follower has without them.
   int append_expiries(std::string_view key, const std::vector<FieldExpiry>& expiries,
                       std::string* out);
+  // Appends a command on an index, in a form that does no harm to a follower that lacks it.
+  static void append_on_index(std::vector<std::string_view> words, std::string* out);
   // Whether the expiry of a field was ever put into a script.
   bool scripted_expiry() const { return scripted_expiry_; }
 
@@ -56,6 +58,8 @@ class EffectCommands {
   void put_expiries(std::string_view key, const std::vector<FieldExpiry>& expiries);
   void edit_list(const Effect& effect, Reader& operands);
   void edit_set(const Effect& effect, Reader& operands);
+  void edit_document(const Effect& effect, Reader& operands);
+  void edit_bloom(const Effect& effect, Reader& operands);
   void edit_stream(const Effect& effect, Reader& operands);
   void edit_group(const Effect& effect, Reader& operands);
   void read(std::string_view key, std::string_view group, Reader& operands);

@@ -93,6 +93,9 @@ bool Follower::begin_copy(ClientConn& client) {
   }
   std::string libraries = dump_functions(codes);
   libraries.resize(libraries.size() - kDumpFooterBytes);
+  for (const auto& [name, words] : shards_.front()->keyspace().catalog().indexes()) {
+    if (terms.keys) put_about(kRdbIndexField, library_image(name, words), &libraries);
+  }
   copy_ = std::make_shared<RdbExport>(terms.keys ? shards_ : std::vector<Shard*>(), libraries,
                                       dialect());
   if (!terms.copy_only) copy_->brake_writers();
@@ -201,6 +204,10 @@ std::string Follower::as_commands(std::string_view part) {
     if (found.value() == RdbFile::Found::kNothing || found.value() == RdbFile::Found::kEnd) break;
     if (found.value() == RdbFile::Found::kFunctions) {
       append_command(&commands, {"FUNCTION", "LOAD", "REPLACE", file_.value().payload});
+      continue;
+    }
+    if (found.value() == RdbFile::Found::kIndex) {
+      EffectCommands::append_on_index(index_command(file_), &commands);
       continue;
     }
     const auto db = static_cast<int>(file_.key().db);

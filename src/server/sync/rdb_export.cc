@@ -20,13 +20,6 @@ std::string producers_of(const Object& object) {
   return object.type() == ObjectType::kStream ? dump_producers(Stream::of(object)) : "";
 }
 
-// Appends an auxiliary field. Readers skip those that they do not know.
-void put_about(std::string_view name, std::string_view value, std::string* out) {
-  out->push_back(kAbout);
-  put_rdb_string(name, out);
-  put_rdb_string(value, out);
-}
-
 // Gives what comes before a key. In a file, unlike in a payload of DUMP, nothing can follow the
 // value, so a stream's producers are here.
 std::string head_of(const Object& object, std::string_view producers) {
@@ -48,6 +41,12 @@ void put_named(std::string_view head, std::string_view key, std::string_view val
 }
 
 }  // namespace
+
+void put_about(std::string_view name, std::string_view value, std::string* out) {
+  out->push_back(kAbout);
+  put_rdb_string(name, out);
+  put_rdb_string(value, out);
+}
 
 RdbExport::RdbExport(std::vector<Shard*> shards, std::string_view sections, RdbDialect dialect)
     : shards_(std::move(shards)), dialect_(dialect) {

@@ -23,6 +23,9 @@
 
 namespace holdfast {
 
+// Appends an auxiliary field. Readers skip those that they do not know.
+void put_about(std::string_view name, std::string_view value, std::string* out);
+
 class RdbExport {
  public:
   // `sections`: to come before the keys. The shards outlive it.

@@ -25,7 +25,7 @@ bool has_data(const Keyspace& keyspace) {
   for (DbId db = 0; db < kDbCount; ++db) {
     if (keyspace.size(db) > 0) return true;
   }
-  return !keyspace.catalog().libraries().empty();
+  return !keyspace.catalog().libraries().empty() || !keyspace.catalog().indexes().empty();
 }
 
 // Each word of INFO's field group_members is "HOST:PORT/STORE".

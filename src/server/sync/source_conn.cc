@@ -345,6 +345,8 @@ bool SourceConn::take_some() {
       file_.want(RdbPiece::Wanted::kNothing);  // The copy is only checked now.
     } else if (found.value() == RdbFile::Found::kFunctions) {
       append_command(&made_, {"FUNCTION", "LOAD", "REPLACE", file_.value().payload});
+    } else if (found.value() == RdbFile::Found::kIndex) {
+      append_command(&made_, index_command(file_));
     } else if (found.value() == RdbFile::Found::kKey ||
                found.value() == RdbFile::Found::kLargeKey) {
       take_key(found.value() == RdbFile::Found::kLargeKey);

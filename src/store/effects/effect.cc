@@ -9,6 +9,7 @@
 #include "base/codec.h"
 #include "base/large_block.h"
 #include "base/mutant.h"
+#include "store/rdb/rdb_types.h"
 #include "store/types/list.h"
 
 namespace holdfast {
@@ -44,9 +45,10 @@ Effect read_effect(Reader& reader, const Keyspace& keyspace) {
 
 // What the codec cannot rule out by itself.
 bool valid(const Effect& effect) {
-  const bool known = (effect.type >= EffectType::kPutString && effect.type <= EffectType::kEmpty) ||
-                     (effect.type >= EffectType::kFeeds && effect.type <= EffectType::kShare) ||
-                     edits_collection(effect.type);
+  const bool known =
+      (effect.type >= EffectType::kPutString && effect.type <= EffectType::kEmpty) ||
+      (effect.type >= EffectType::kFeeds && effect.type <= EffectType::kEraseIndex) ||
+      edits_collection(effect.type);
   if (!known) return false;
   if (effect.db >= kDbCount) return false;
   switch (effect.type) {
@@ -54,6 +56,7 @@ bool valid(const Effect& effect) {
       DbMap map;
       return parse_db_map(effect.value, &map);
     }
+    case EffectType::kPutIndex:
     case EffectType::kPutLibrary: {
       std::string_view name, code;
       return parse_library_image(effect.value, &name, &code);
@@ -77,6 +80,29 @@ bool valid(const Effect& effect) {
     }
     default:
       return true;
+  }
+}
+
+// The oldest version of entries that can hold the effect.
+uint8_t version_for(const Effect& effect) {
+  switch (effect.type) {
+    case EffectType::kRemember:
+      return kEntryVersionRemembers;
+    case EffectType::kHold:
+    case EffectType::kEmpty:
+      return kEntryVersionSlots;
+    case EffectType::kFeeds:
+      return kEntryVersionFeeds;
+    case EffectType::kEmptyDb:
+    case EffectType::kShare:
+      return kEntryVersionShared;
+    case EffectType::kPutIndex:
+    case EffectType::kEraseIndex:
+      return kEntryVersionDocuments;
+    case EffectType::kPutValue:
+      return effect.value.starts_with(rdb_types::kModule) ? kEntryVersionDocuments : kEntryVersion;
+    default:
+      return effect.type >= EffectType::kJsonPut ? kEntryVersionDocuments : kEntryVersion;
   }
 }
 
@@ -179,6 +205,15 @@ bool apply(const Effect& effect, Seq seq, Keyspace& keyspace) {
     case EffectType::kEraseLibrary:
       keyspace.catalog().erase_library(effect.value, seq);
       return false;
+    case EffectType::kPutIndex: {
+      std::string_view name, definition;
+      HF_ASSERT(parse_library_image(effect.value, &name, &definition));
+      keyspace.catalog().put_index(name, definition, seq);
+      return false;
+    }
+    case EffectType::kEraseIndex:
+      keyspace.catalog().erase_index(effect.value, seq);
+      return false;
     case EffectType::kRemember: {
       Remembered remembered;
       HF_ASSERT(Remembered::decode(effect.value, &remembered));
@@ -227,15 +262,7 @@ void EntryWriter::begin(const EntryHeader& header) {
 void EntryWriter::add(const Effect& effect) {
   HF_ASSERT(open_);
   ++header_.effects;
-  if (effect.type == EffectType::kRemember) {
-    require(kEntryVersionRemembers);
-  } else if (effect.type == EffectType::kHold || effect.type == EffectType::kEmpty) {
-    require(kEntryVersionSlots);
-  } else if (effect.type == EffectType::kFeeds) {
-    require(kEntryVersionFeeds);
-  } else if (effect.type == EffectType::kEmptyDb || effect.type == EffectType::kShare) {
-    require(kEntryVersionShared);
-  }
+  if (effect.type > EffectType::kMapDatabases) require(version_for(effect));
   constexpr size_t kShort = 512;
   const std::string_view key = has_key(effect.type) ? effect.key.bytes : std::string_view();
   const std::string_view value = has_value(effect.type) ? effect.value : std::string_view();
@@ -426,7 +453,7 @@ Result<RecordImage> decode_record(std::string_view key, std::string_view image) 
   record.type = static_cast<ObjectType>(reader.fixed<uint8_t>());
   record.mod_seq = reader.fixed<uint64_t>();
   record.expire_at_ms = static_cast<int64_t>(reader.varint());
-  bool ok = version == kRecordVersion && record.type <= ObjectType::kStream;
+  bool ok = version == kRecordVersion && record.type <= ObjectType::kBloom;
   if (record.type == ObjectType::kString) {
     record.value = reader.sized_bytes();
     ok = ok && reader.at_end();

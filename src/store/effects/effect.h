@@ -29,10 +29,8 @@
 namespace holdfast {
 
 inline bool has_key(EffectType type) {
-  return type != EffectType::kFlushDb && type != EffectType::kMapDatabases &&
-         type != EffectType::kPutLibrary && type != EffectType::kEraseLibrary &&
-         type != EffectType::kRemember && type != EffectType::kHold && type != EffectType::kEmpty &&
-         type != EffectType::kFeeds && type != EffectType::kEmptyDb && type != EffectType::kShare;
+  return type <= EffectType::kSetExpiry || type == EffectType::kPutValue ||
+         type >= EffectType::kHashSet;
 }
 
 struct Effect {
@@ -45,7 +43,8 @@ struct Effect {
   // it; of an effect that edits a collection: its operands; kPutLibrary: a library_image;
   // kEraseLibrary: its name, or nothing for all; kRemember: Remembered::encode(); kHold:
   // Holdings::encode(); kEmpty, kEmptyDb: slots_image(); kFeeds: encode_feeds(); kShare:
-  // SharedState::encode().
+  // SharedState::encode(); kPutIndex: a library_image of its name and definition; kEraseIndex: its
+  // name.
   std::string_view value;
 
   static Effect put_string(DbId db, const KeyRef& key, std::string_view value, int64_t expire) {
@@ -72,6 +71,12 @@ struct Effect {
   }
   static Effect erase_library(std::string_view name) {
     return {EffectType::kEraseLibrary, 0, {}, 0, 0, name};
+  }
+  static Effect put_index(std::string_view image) {
+    return {EffectType::kPutIndex, 0, {}, 0, 0, image};
+  }
+  static Effect erase_index(std::string_view name) {
+    return {EffectType::kEraseIndex, 0, {}, 0, 0, name};
   }
   static Effect remember(std::string_view remembered) {
     return {EffectType::kRemember, 0, {}, 0, 0, remembered};

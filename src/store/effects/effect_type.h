@@ -24,6 +24,8 @@ enum class EffectType : uint8_t {
   kFeeds = 15,     // all feeds there are: store/feed.h
   kEmptyDb = 16,   // slots, of one database
   kShare = 17,     // all that nodes and gateways share: resp/shared_state.h
+  kPutIndex = 18,  // the definition of an index, in place of one of its name
+  kEraseIndex = 19,
 
   // Changes of a part of a collection. Sixteen numbers for each type.
   kHashSet = 32,          // (field, value)...; creates the key; a field's expiry is removed
@@ -51,7 +53,13 @@ enum class EffectType : uint8_t {
   kStreamRead,            // group, last id, entries read, consumer, time, id...: handed out anew
   kStreamClaim,           // group, consumer, times, (id, deliveries)...: pending with this consumer
   kStreamAck,             // group, id...
-  kCollectionsEnd = 112,
+  kJsonPut = 112,         // place, value; creates the key if the place is the root
+  kJsonRemove,            // place, count
+  kJsonInsert,            // place, elements
+  kJsonAppend,            // place, text
+  kBloomGrow = 128,       // the shape of a layer; creates the key if it is the first
+  kBloomAdd,              // item
+  kCollectionsEnd = 144,
 };
 
 // Whether the effect changes a part of a collection, and of which type.
@@ -64,8 +72,9 @@ inline bool needs_value(EffectType type) {
          edits_collection(type);
 }
 inline ObjectType edited_type(EffectType type) {
-  constexpr ObjectType kTypes[] = {ObjectType::kHash, ObjectType::kList, ObjectType::kSet,
-                                   ObjectType::kZset, ObjectType::kStream};
+  constexpr ObjectType kTypes[] = {ObjectType::kHash, ObjectType::kList,   ObjectType::kSet,
+                                   ObjectType::kZset, ObjectType::kStream, ObjectType::kDocument,
+                                   ObjectType::kBloom};
   return kTypes[(static_cast<uint8_t>(type) - 32) / 16];
 }
 

@@ -28,6 +28,8 @@ inline constexpr uint8_t kEntryVersionSlots = 4;
 inline constexpr uint8_t kEntryVersionFeeds = 5;
 // Likewise of types kEmptyDb and kShare, and with effects on a cluster's other databases than 0.
 inline constexpr uint8_t kEntryVersionShared = 6;
+// Likewise with documents, Bloom filters or indexes.
+inline constexpr uint8_t kEntryVersionDocuments = 7;
 
 enum class EntryKind : uint8_t {
   kEffects,     // on the keyspace: store/effects/effect.h

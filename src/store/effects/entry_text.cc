@@ -7,6 +7,7 @@
 
 #include "base/text/parse_number.h"
 #include "base/text/quoted.h"
+#include "store/types/document.h"
 
 namespace holdfast {
 namespace {
@@ -34,6 +35,8 @@ constexpr EffectName kEffectNames[] = {
     {EffectType::kFeeds, "set-feeds"},
     {EffectType::kEmptyDb, "empty-slots"},
     {EffectType::kShare, "share"},
+    {EffectType::kPutIndex, "put-index"},
+    {EffectType::kEraseIndex, "erase-index"},
     {EffectType::kHashSet, "hash-set"},
     {EffectType::kHashDelete, "hash-delete"},
     {EffectType::kHashUpdate, "hash-update"},
@@ -59,6 +62,12 @@ constexpr EffectName kEffectNames[] = {
     {EffectType::kStreamRead, "stream-read"},
     {EffectType::kStreamClaim, "stream-claim"},
     {EffectType::kStreamAck, "stream-ack"},
+    {EffectType::kJsonPut, "json-put"},
+    {EffectType::kJsonRemove, "json-remove"},
+    {EffectType::kJsonInsert, "json-insert"},
+    {EffectType::kJsonAppend, "json-append"},
+    {EffectType::kBloomGrow, "bloom-grow"},
+    {EffectType::kBloomAdd, "bloom-add"},
 };
 
 std::string expiry_text(int64_t expire_at_ms) {
@@ -126,6 +135,12 @@ std::string effect_text(const Effect& effect) {
   }
   if (const auto slots = emptied_slots(effect, effect.db)) return text + ' ' + slots_text({*slots});
   if (effect.type == EffectType::kShare) return text + " users and settings";  // it has secrets
+  if (edits_collection(effect.type) && edited_type(effect.type) == ObjectType::kDocument) {
+    Reader operands(effect.value);
+    const json::Edit edit = decode_edit(effect.type, operands);
+    text += " at " + quoted(json::path_of(edit.place), kMostKey);
+    return edit.text.empty() ? text : text + ": " + quoted(edit.text, kMostValue);
+  }
   text += ": " + quoted(effect.value, kMostValue);
   return effect.expire_at_ms == 0 ? text : text + expiry_text(effect.expire_at_ms);
 }

@@ -39,6 +39,10 @@ ValueBuilder::ValueBuilder(ObjectType type, uint64_t size, Parts& parts,
     case ObjectType::kZset:
       value_ = {Encoding::kSkiplist, new ZsetIndex(limits.hash_seed)};
       if (at_once) static_cast<ZsetIndex*>(value_.data)->order_later();
+      break;
+    case ObjectType::kDocument:
+    case ObjectType::kBloom:
+      HF_ASSERT(false);  // These are never in parts.
   }
 }
 

@@ -98,7 +98,8 @@ RdbFile::Found RdbFile::take_section(RdbWalk& in) {
       value_.payload = in.string();
       return Found::kFunctions;
     case kModuleNotes:
-      in.lengths(3);
+      if (rdb_module_name(in.length()).starts_with("ft_index")) has_foreign_indexes_ = true;
+      in.lengths(2);
       skip_module_parts(in);
       return Found::kNothing;
     case kIdle:
@@ -108,8 +109,7 @@ RdbFile::Found RdbFile::take_section(RdbWalk& in) {
       in.bytes(1);
       return Found::kNothing;
     case kAbout:
-      take_about(in);
-      return Found::kNothing;
+      return take_about(in);
     case kSizes:
       in.lengths(2);
       return Found::kNothing;
@@ -190,11 +190,14 @@ RdbFile::Found RdbFile::take_piece(RdbWalk& in) {
   return Found::kLastPiece;
 }
 
-void RdbFile::take_about(RdbWalk& in) {
+RdbFile::Found RdbFile::take_about(RdbWalk& in) {
   const std::string name = in.string(), value = in.string();
   const bool tells = name == "aof-base" || name == "aof-preamble";  // since 7.0, and before
   if (in.ok() && tells) is_base_ = value == "1";
   if (in.ok() && name == kRdbProducersField) producers_ = value;
+  if (!in.ok() || name != kRdbIndexField) return Found::kNothing;
+  value_.payload = value;
+  return Found::kIndex;
 }
 
 void RdbFile::take_template(RdbWalk& in) {

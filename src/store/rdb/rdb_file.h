@@ -26,6 +26,8 @@ namespace holdfast {
 // The name of an auxiliary field, which other readers skip. It holds dump_producers() of the stream
 // that comes next.
 inline constexpr std::string_view kRdbProducersField = "holdfast-producers";
+// Likewise. It holds the definition of a search index, as the effect kPutIndex does.
+inline constexpr std::string_view kRdbIndexField = "holdfast-index";
 
 class RdbFile {
  public:
@@ -36,6 +38,7 @@ class RdbFile {
     kPiece,
     kLastPiece,  // It sets the key's expiry. It may have no commands.
     kFunctions,  // a library: its code is value().payload
+    kIndex,      // a search index: value().payload is what kRdbIndexField holds
     kEnd,
   };
   struct Key {
@@ -67,6 +70,8 @@ class RdbFile {
   bool want_whole(size_t bytes);
   // It is the first part of an append-only file: commands follow.
   bool is_base() const { return is_base_; }
+  // It has definitions of search indexes in Redis's private format, which were passed over.
+  bool has_foreign_indexes() const { return has_foreign_indexes_; }
   // For put_dump_footer(): what the types of its values mean.
   uint16_t version() const { return version_; }
 
@@ -77,7 +82,7 @@ class RdbFile {
   Found take_value(RdbWalk& in);
   Found take_piece(RdbWalk& in);
   Found take_end(RdbWalk& in);
-  void take_about(RdbWalk& in);
+  Found take_about(RdbWalk& in);
   void take_template(RdbWalk& in);
 
   size_t whole_bytes_ = kWholeBytes;
@@ -85,6 +90,7 @@ class RdbFile {
   uint16_t version_ = 0;  // 0: the header is still to come
   bool of_valkey_ = false;
   bool is_base_ = false;
+  bool has_foreign_indexes_ = false;
   uint64_t crc_ = 0;
   RdbTemplates templates_;
   uint64_t db_ = 0;

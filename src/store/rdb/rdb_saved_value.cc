@@ -4,7 +4,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "store/collection.h"
 #include "store/rdb/rdb_codec.h"
+#include "store/rdb/rdb_module.h"
 #include "store/rdb/rdb_types.h"
 #include "store/types/listpack.h"
 #include "store/types/stream/stream_tag.h"
@@ -278,58 +280,50 @@ void skip_array(RdbWalk& in) {
   }
 }
 
-constexpr uint64_t kModuleVersions = 1024;
-
 RdbSavedValue take_module(RdbWalk& in) {
-  constexpr uint64_t kLastAsText = 3;
+  const size_t start = in.at();
   const uint64_t id = in.length();
-  const std::string name = rdb_module_name(id);
-  const std::string_view text = skip_module_parts(in);
-  if (name == "ReJSON-RL" && id % kModuleVersions == kLastAsText) return value_of(kString, text);
-  return {{}, "a value of the module " + name};
+  skip_module_parts(in);
+  if (!in.ok()) return {};
+  RdbSavedValue value = value_of(kModule, in.since(start));
+  if (ObjectType type; type_of_rdb(value.payload, &type)) return value;
+  return {{}, "a value of the module " + rdb_module_name(id)};
 }
 
 }  // namespace
 
 std::string rdb_module_name(uint64_t id) {
-  constexpr std::string_view kLetters =
-      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+  using rdb_module::kLetters;
   std::string name(9, ' ');
-  id /= kModuleVersions;
+  id /= rdb_module::kVersions;
   for (size_t i = name.size(); i > 0; --i, id /= kLetters.size()) {
     name[i - 1] = kLetters[id % kLetters.size()];
   }
   return name;
 }
 
-std::string_view skip_module_parts(RdbWalk& in) {
-  enum Opcode : uint8_t { kEnd, kSigned, kUnsigned, kFloat, kDouble, kText };
-  std::string_view text;
+void skip_module_parts(RdbWalk& in) {
   while (in.ok()) {
     switch (in.length()) {
-      case kEnd:
-        return text;
-      case kSigned:
-      case kUnsigned:
+      case rdb_module::kEnd:
+        return;
+      case rdb_module::kSigned:
+      case rdb_module::kUnsigned:
         in.lengths(1);
         break;
-      case kFloat:
+      case rdb_module::kFloat:
         in.bytes(sizeof(float));
         break;
-      case kDouble:
+      case rdb_module::kDouble:
         in.bytes(sizeof(double));
         break;
-      case kText: {
-        const size_t start = in.at();
+      case rdb_module::kText:
         in.strings(1);
-        text = in.since(start);
         break;
-      }
       default:
         in.refuse("a part of a module's value has an unknown type");
     }
   }
-  return text;
 }
 
 RdbSavedValue take_saved_value(uint8_t type, bool of_valkey, const RdbTemplates& templates,

@@ -6,7 +6,6 @@
 //   26, 27   of Redis 8.6 and 8.8: streams. Entries that were given back by their consumers are
 //            pending for one called "released"
 //   29 - 32  of Redis 8.10: hashes whose fields' names are in a template
-//   7        of the module ReJSON: a document that is kept as text becomes a string
 //
 // Sources: the issues and pull requests of redis/librdb (#93, #98, #107) and redis/redis (#14797).
 #pragma once
@@ -36,8 +35,8 @@ RdbSavedValue take_saved_value(uint8_t type, bool of_valkey, const RdbTemplates&
 // it is here (stream_tag.h), or nothing if nothing was sent.
 std::string take_saved_producers(RdbWalk& in);
 
-// What modules write: an opcode before each part, and one for the end. Gives the last text in it.
-std::string_view skip_module_parts(RdbWalk& in);
+// Passes over what a module has written (rdb_module.h).
+void skip_module_parts(RdbWalk& in);
 // "ReJSON-RL", from the number in the file.
 std::string rdb_module_name(uint64_t id);
 

@@ -109,13 +109,13 @@ bool dump_is_known(std::string_view payload) {
   const bool of_valkey = dump_version(payload) >= kRdbVersionOfValkey9;
   if (type > kLastShared && of_valkey != (type == kTypeValkeyHash)) return false;
   ObjectType known;
-  return type == kTypeString || type_of_rdb(type, &known);
+  return type == kTypeString || type_of_rdb(payload, &known);
 }
 
 std::string as_known_dump(std::string_view payload) {
   RdbWalk in(payload.substr(0, payload.size() - kDumpFooterBytes));
   const auto type = in.fixed<uint8_t>();
-  if (type <= kLastShared) return {};  // A module's value must not turn into a string unasked.
+  if (type <= kLastShared) return {};
   const bool of_valkey = dump_version(payload) >= kRdbVersionOfValkey9;
   std::string known = take_saved_value(type, of_valkey, {}, in).payload;
   if (!in.ok() || known.empty()) return {};
@@ -135,7 +135,7 @@ bool restore_value(std::string_view payload, uint64_t max_size, const Collection
     return take_rdb_string(in, max_size, &value->bytes);
   }
   Collection collection;
-  if (!type_of_rdb(type, &value->type)) return false;
+  if (!type_of_rdb(payload, &value->type)) return false;
   const CollectionType& functions = collection_type(value->type);
   if (!functions.decode(type, in, limits, &collection)) return false;
   value->bytes.clear();

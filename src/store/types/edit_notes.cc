@@ -6,6 +6,8 @@
 #include <vector>
 
 #include "store/parts/in_parts.h"
+#include "store/types/bloom.h"
+#include "store/types/document.h"
 #include "store/types/hash.h"
 #include "store/types/hash_forms.h"
 #include "store/types/intset.h"
@@ -180,6 +182,7 @@ void revert_list(EffectType type, Reader& note, Editor& list) {
 }  // namespace
 
 Collection copy_compact(const Collection& value) {
+  if (value.encoding == Encoding::kJsonText) return copy_document(value);
   if (value.encoding == Encoding::kIntset) {
     return {value.encoding, Intset::copy(Intset(value.data).bytes())};
   }
@@ -200,6 +203,10 @@ void note_edit(EffectType type, std::string_view operands, const Collection& val
       return note_list(type, in, value, *note);
     case ObjectType::kStream:
       return static_cast<const Stream*>(value.data)->note_edit(type, in, *note);
+    case ObjectType::kDocument:
+      return note_document_edit(type, in, value, note);
+    case ObjectType::kBloom:
+      return BloomFilter::of(value).note_edit(type, in, note);
     default:
       return note_members(type, in, value, *note);
   }
@@ -220,6 +227,10 @@ void revert_edit(EffectType type, Reader& note, const CollectionLimits& limits, 
       return revert_list(type, note, editor);
     case ObjectType::kStream:
       return static_cast<Stream*>(value->data)->revert_edit(type, note);
+    case ObjectType::kDocument:
+      return revert_document_edit(note, limits, value);
+    case ObjectType::kBloom:
+      return BloomFilter::of(*value).revert_edit(type, note);
     default:
       while (!note.at_end()) revert_member(edited_type(type) == ObjectType::kZset, note, editor);
   }

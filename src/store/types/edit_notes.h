@@ -14,7 +14,7 @@ namespace holdfast {
 // True if the collection is a single block of bytes.
 inline bool is_compact(const Collection& value) {
   return value.encoding == Encoding::kListpack || value.encoding == Encoding::kIntset ||
-         value.encoding == Encoding::kListpackEx;
+         value.encoding == Encoding::kListpackEx || value.encoding == Encoding::kJsonText;
 }
 // REQUIRES: is_compact(value).
 Collection copy_compact(const Collection& value);

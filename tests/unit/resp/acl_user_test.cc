@@ -293,7 +293,7 @@ TEST_CASE("acl: keys beyond those that the arguments name") {
                                                       {"allkeys", true}}) {
     CAPTURE(rules);
     CHECK(world.set(rules) == "");
-    CHECK(world.acl.find("u")->check_with_all_keys(get, call, kKeyAccess) == allowed);
+    CHECK(world.acl.find("u")->check_with_prefix(get, call, "", kKeyAccess) == allowed);
   }
 }
 

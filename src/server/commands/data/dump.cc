@@ -8,6 +8,7 @@
 
 #include "server/commands/data/streams.h"
 #include "server/commands/data/values.h"
+#include "server/commands/documents/upgrades.h"
 #include "server/commands/families.h"
 #include "store/collection.h"
 #include "store/rdb/rdb_value.h"
@@ -76,7 +77,7 @@ bool decode(CommandContext& c, std::string_view payload, RestoredValue* value) {
   if (!restore_value(payload, c.options().resp_max_bulk_bytes, c.keyspace().limits(), value)) {
     return refuse(c, "ERR Bad data format");
   }
-  return true;
+  return value->type < ObjectType::kDocument || may_make_documents(c);
 }
 
 // --- RESTORE key 0 payload ADDGROUPS ---

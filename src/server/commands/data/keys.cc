@@ -288,6 +288,10 @@ std::string_view type_name(ObjectType type) {
       return "hash";
     case ObjectType::kStream:
       return "stream";
+    case ObjectType::kDocument:
+      return "ReJSON-RL";
+    case ObjectType::kBloom:
+      return "MBbloom--";
   }
   HF_ASSERT(false);
 }

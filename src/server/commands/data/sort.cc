@@ -82,7 +82,7 @@ bool may_use_patterns(CommandContext& c, std::string_view option) {
     return false;
   }
   const AclUser& user = *c.client.user;
-  if (user.unrestricted() || user.check_with_all_keys(c.command, c.args, kKeyRO | kKeyAccess)) {
+  if (user.unrestricted() || user.check_with_prefix(c.command, c.args, "", kKeyRO | kKeyAccess)) {
     return true;
   }
   c.fail("ERR " + std::string(option) +

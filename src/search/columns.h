@@ -1,0 +1,99 @@
+// The structures in which a segment (segment.h) keeps the values of one field. All only grow.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace holdfast::search {
+
+using Row = char16_t;
+// In ascending order. It is a string because most terms have few rows, which then need no block.
+using Rows = std::basic_string<Row>;
+
+// Any number of values for each row.
+template <typename T>
+class Column {
+ public:
+  void add(std::span<const T> values) {
+    values_.insert(values_.end(), values.begin(), values.end());
+  }
+  void end_row() { ends_.push_back(static_cast<uint32_t>(values_.size())); }
+
+  std::span<const T> of(Row row) const {
+    const uint32_t begin = row == 0 ? 0 : ends_[row - 1];
+    return std::span(values_).subspan(begin, ends_[row] - begin);
+  }
+  void shrink() {
+    if (values_.capacity() > values_.size() + values_.size() / 16) values_.shrink_to_fit();
+    ends_.shrink_to_fit();
+  }
+
+ private:
+  std::vector<T> values_;
+  std::vector<uint32_t> ends_;
+};
+
+// The tags or words of a field, each with the rows that have it.
+class Terms {
+ public:
+  using Id = uint32_t;
+  // `hash`: of the text, by a seed that clients do not know.
+  struct Key {
+    std::string_view text;
+    uint64_t hash;
+  };
+
+  size_t size() const { return terms_.size(); }
+  std::optional<Id> find(const Key& key) const;
+  // Finds the term, or adds it with the next ID.
+  Id insert(const Key& key);
+  std::string_view text(Id id) const;
+
+  // A row is there as often as it has the term.
+  Rows& rows(Id id) { return terms_[id].rows; }
+  const Rows& rows(Id id) const { return terms_[id].rows; }
+  void shrink();
+
+  static constexpr size_t kBytesOfTerm = 48;  // beside its text
+
+ private:
+  struct Term {
+    Rows rows;
+    uint32_t text_end;
+    uint32_t hash;
+  };
+
+  size_t place_of(const Key& key) const;
+
+  std::vector<Term> terms_;
+  std::string texts_;
+  std::vector<Id> table_;  // by hash, with linear probing: an ID plus one, or 0
+};
+
+// Finds the rows that have a number in a range. The numbers are sorted in blocks, each when it is
+// full, so adding one takes little time.
+class NumberOrder {
+ public:
+  void add(double number, Row row);
+  // Appends the rows, in any order.
+  void find(double low, double high, Rows* rows) const;
+  void shrink() { entries_.shrink_to_fit(); }
+
+  static constexpr size_t kBytesOfNumber = 10;
+
+ private:
+  static constexpr size_t kBlock = 4096;
+  struct [[gnu::packed]] Entry {
+    double number;
+    Row row;
+  };
+
+  std::vector<Entry> entries_;
+};
+
+}  // namespace holdfast::search

@@ -1,0 +1,174 @@
+// See definition.h.
+#include "search/definition.h"
+
+#include <algorithm>
+
+#include "base/codec.h"
+#include "search/words.h"
+#include "store/catalog.h"
+
+namespace holdfast::search {
+namespace {
+
+// Lucene's, which are also Redis's. Sorted.
+constexpr std::string_view kUsualStopWords[] = {
+    "a",   "an",    "and",  "are",   "as",    "at",   "be",   "but", "by",  "for",  "if",
+    "in",  "into",  "is",   "it",    "no",    "not",  "of",   "on",  "or",  "such", "that",
+    "the", "their", "then", "there", "these", "they", "this", "to",  "was", "will", "with"};
+
+// The place of the next word among `names`, if it is one of them.
+std::optional<size_t> take_choice(Arguments& in, Words names) {
+  for (size_t i = 0; i < names.size(); ++i) {
+    if (in.take(names[i])) return i;
+  }
+  return std::nullopt;
+}
+
+// Vectors are searched exactly, so what tunes an approximate search is accepted and has no effect.
+void read_vector_options(Arguments& outer, Field* field) {
+  constexpr std::string_view kAlgorithms[] = {"FLAT", "HNSW", "SVS-VAMANA"};
+  const std::optional<size_t> algorithm = take_choice(outer, kAlgorithms);
+  if (!algorithm) return outer.fail("ERR VECTOR must be followed by FLAT or HNSW");
+  field->algorithm = kAlgorithms[*algorithm];
+  Arguments in(outer.counted());
+  bool has_type = false;
+  std::optional<size_t> metric;
+  while (!in.at_end()) {
+    if (in.take("TYPE")) {
+      has_type = in.take("FLOAT32");
+      if (!has_type) in.fail("ERR only vectors of TYPE FLOAT32 are supported");
+    } else if (in.take("DIM")) {
+      field->dimensions = in.count();
+    } else if (in.take("DISTANCE_METRIC")) {
+      metric = take_choice(in, Field::kMetricNames);
+      if (!metric) break;
+    } else if (in.take_any({"INITIAL_CAP", "BLOCK_SIZE", "M", "EF_CONSTRUCTION", "EF_RUNTIME",
+                            "EPSILON", "GRAPH_MAX_DEGREE", "CONSTRUCTION_WINDOW_SIZE",
+                            "SEARCH_WINDOW_SIZE"})) {
+      in.number();
+    } else {
+      in.refuse_next({"COMPRESSION"});
+    }
+  }
+  if (!in.status().ok()) return outer.fail(in.status().message());
+  if (!has_type || !metric || field->dimensions == 0 ||
+      field->dimensions > Definition::kMaxDimensions) {
+    return outer.fail(
+        "ERR a vector needs TYPE FLOAT32, a DIM from 1 to 32768, and a DISTANCE_METRIC of L2, IP "
+        "or "
+        "COSINE");
+  }
+  field->metric = static_cast<Metric>(*metric);
+}
+
+// False: the next word is not an option of this field.
+bool read_field_option(Arguments& in, Field* field) {
+  const auto flag = [&in](std::string_view word, bool* set) {
+    return in.take(word) && (*set = true);
+  };
+  if (field->type == Field::kTag && in.take("SEPARATOR")) {
+    field->separator = in.next();
+    if (field->separator.size() > 1) in.fail("ERR a SEPARATOR is one ASCII character");
+    return true;
+  }
+  if (field->type == Field::kText && in.take("WEIGHT")) {
+    field->weight = in.number();
+    return true;
+  }
+  if (field->type == Field::kText && in.take("PHONETIC")) {
+    in.fail("ERR PHONETIC is not supported; see LIMITS.md");
+  }
+  return flag("SORTABLE", &field->sortable) || flag("UNF", &field->unfolded) ||
+         flag("NOINDEX", &field->no_index) || flag("INDEXMISSING", &field->index_missing) ||
+         (field->type == Field::kTag && flag("CASESENSITIVE", &field->case_sensitive)) ||
+         (field->type == Field::kText && flag("NOSTEM", &field->no_stem)) ||
+         (field->has_strings() &&
+          (flag("INDEXEMPTY", &field->index_empty) || in.take("WITHSUFFIXTRIE")));
+}
+
+Field read_field(Arguments& in, ObjectType on) {
+  Field field;
+  field.identifier = in.next();
+  field.name = in.take("AS") ? in.next() : field.identifier;
+  const std::optional<size_t> type = take_choice(in, Field::kTypeNames);
+  if (!type) {
+    in.fail("ERR the field " + shown(field.name) +
+            " needs a type: TAG, NUMERIC, TEXT, GEO or VECTOR");
+    return field;
+  }
+  field.type = static_cast<Field::Type>(*type);
+  if (field.type == Field::kTag && on == ObjectType::kHash) field.separator = ",";
+  if (field.type == Field::kVector) read_vector_options(in, &field);
+  while (read_field_option(in, &field)) continue;
+  if (on == ObjectType::kHash) return field;
+  Result<json::Path> path = json::Path::parse(field.identifier);
+  if (!path.ok()) in.fail("ERR " + shown(field.identifier) + ": " + path.status().message());
+  if (path.ok()) field.path = std::move(path.value());
+  return field;
+}
+
+void read_index_option(Arguments& in, Definition* index) {
+  if (in.take("ON")) {
+    index->on = in.take("JSON") ? ObjectType::kDocument : ObjectType::kHash;
+    if (index->on == ObjectType::kHash && !in.take("HASH")) in.fail("ERR ON takes HASH or JSON");
+  } else if (in.take("PREFIX")) {
+    for (const std::string_view prefix : in.counted()) index->prefixes.emplace_back(prefix);
+  } else if (in.take("SCORE")) {
+    index->score = in.number();
+  } else if (in.take("LANGUAGE")) {
+    index->language = folded(in.next());
+    if (!is_language(index->language)) in.fail("ERR no stemmer knows " + shown(index->language));
+  } else if (in.take("STOPWORDS")) {
+    index->stop_words.emplace();
+    for (const std::string_view word : in.counted()) index->stop_words->insert(folded(word));
+  } else if (!in.take_any({"MAXTEXTFIELDS", "NOOFFSETS", "NOHL", "NOFIELDS", "NOFREQS"})) {
+    in.refuse_next({"FILTER", "TEMPORARY", "SKIPINITIALSCAN", "LANGUAGE_FIELD", "SCORE_FIELD",
+                    "PAYLOAD_FIELD"});
+  }
+}
+
+}  // namespace
+
+Result<Definition> Definition::parse(std::string_view name, Words words) {
+  constexpr size_t kMaxBytes = 256 << 10;
+  Definition index;
+  index.name = name;
+  for (const std::string_view word : words) put_bytes(index.words, word);
+  Arguments in(words);
+  if (name.empty() || name.size() + index.words.size() > kMaxBytes) {
+    in.fail("ERR an index needs a name, and its definition may have at most 256 KiB");
+  }
+  while (!in.at_end() && !in.take("SCHEMA")) read_index_option(in, &index);
+  if (in.at_end()) in.fail("ERR an index needs SCHEMA and at least one field");
+  while (!in.at_end()) {
+    Field field = read_field(in, index.on);
+    if (index.find(field.name)) in.fail("Duplicate field in schema - " + field.name);
+    if (index.fields.size() == kMaxFields) in.fail("ERR an index may have at most 1024 fields");
+    index.fields.push_back(std::move(field));
+  }
+  if (!in.status().ok()) return in.status();
+  if (index.prefixes.empty()) index.prefixes.emplace_back();
+  return index;
+}
+
+Result<Definition> Definition::decode(std::string_view name, std::string_view words) {
+  return parse(name, Words(index_command(name, words)).subspan(2));
+}
+
+bool Definition::covers(std::string_view key) const {
+  return std::ranges::any_of(prefixes,
+                             [key](const auto& prefix) { return key.starts_with(prefix); });
+}
+
+bool Definition::is_stop_word(std::string_view word) const {
+  return stop_words ? stop_words->contains(word)
+                    : std::ranges::binary_search(kUsualStopWords, word);
+}
+
+std::optional<size_t> Definition::find(std::string_view field) const {
+  const auto found = std::ranges::find(fields, field, &Field::name);
+  if (found == fields.end()) return std::nullopt;
+  return static_cast<size_t>(found - fields.begin());
+}
+
+}  // namespace holdfast::search

@@ -1,0 +1,260 @@
+// See index.h.
+#include "search/index.h"
+
+#include <algorithm>
+#include <cstring>
+#include <new>
+#include <utility>
+
+#include "base/mutant.h"
+#include "base/slabs.h"
+#include "store/scan_cursor.h"
+#include "store/types/hash.h"
+
+namespace holdfast::search {
+namespace {
+
+constexpr size_t kKeysInStep = 32;
+constexpr size_t kMostFetches = 128;
+// The open segment is left alone until it has so many dead rows, or is full.
+constexpr size_t kLeastDead = 1024;
+
+IndexedKey* new_key(std::string_view name) {
+  auto* key = new (slabs::allocate(sizeof(IndexedKey) + name.size())) IndexedKey;
+  key->size = static_cast<uint32_t>(name.size());
+  std::ranges::copy(name, reinterpret_cast<char*>(key + 1));
+  return key;
+}
+
+Segment::Expiry expiry_of(const Object& object) {
+  const int64_t of_key_ms = object.expire_at_ms() == 0 ? INT64_MAX : object.expire_at_ms();
+  if (object.type() != ObjectType::kHash) return {of_key_ms, of_key_ms};
+  return {of_key_ms, std::min(of_key_ms, hash_next_expiry_ms(object.collection()))};
+}
+
+bool is_mostly_dead(const Segment& segment) { return 2 * segment.living() < segment.size(); }
+
+}  // namespace
+
+Index::Index(std::shared_ptr<const Definition> definition, Keyspace& keyspace, DbId db,
+             const ColdReader& reader)
+    : definition_(std::move(definition)),
+      keyspace_(keyspace),
+      db_(db),
+      reader_(reader),
+      values_(definition_->fields.size()) {
+  if (keyspace_.size(db_) == 0) scan_.reset();
+}
+
+void Index::note_changed(std::string_view key) {
+  if (definition_->covers(key)) put_bytes(noted_, key);
+}
+
+void Index::note_emptied(const SlotRange& slots) {
+  if (mutant(Mutant::kIndexKeepsEmptied)) return;
+  emptied_ |= slot_set({slots});
+  rechecked_ = {};
+  recheck_end_ = end();
+}
+
+RowPlace Index::end() const {
+  return open_ != nullptr ? RowPlace{open_->number(), open_->size()} : RowPlace{next_number_, 0};
+}
+
+std::optional<Window> Index::next_window(RowPlace* place, size_t most) const {
+  auto next = std::ranges::lower_bound(segments_, place->segment, {}, &Segment::number);
+  for (; next != segments_.end(); ++next) {
+    const size_t first = (*next)->number() == place->segment ? place->row : 0;
+    if (first == (*next)->size()) continue;
+    *place = {(*next)->number(), first + std::min(most, (*next)->size() - first)};
+    return Window{*next, first, place->row};
+  }
+  return std::nullopt;
+}
+
+// --- one key ---
+
+// A key that was noted many times is indexed once.
+void Index::catch_up() {
+  constexpr size_t kKeptBytes = 64 << 10;
+  const RowPlace fresh = end();
+  for (Reader in(noted_); !in.at_end();) {
+    const KeyRef key = keyspace_.key(in.sized_bytes());
+    const IndexedKey* entry = std::as_const(keys_).find(key);
+    if (entry == nullptr || RowPlace{entry->segment->number(), entry->row} < fresh) update(key);
+  }
+  noted_.clear();
+  if (noted_.capacity() > kKeptBytes) noted_.shrink_to_fit();
+}
+
+// `key` may lie in the index's own entry.
+void Index::update(const KeyRef& key, bool needed) {
+  const Object* object = keyspace_.find(db_, key);
+  if (object != nullptr && object->type() != definition_->on) object = nullptr;
+  if (object != nullptr && object->cold()) return await(key, *object, needed);
+  if (!awaited_.empty()) stop_awaiting(key.bytes);
+  auto* place = keys_.find(key);
+  IndexedKey* entry = place == nullptr ? nullptr : place->get();
+  if (entry != nullptr) kill_row(*entry);  // X1
+  if (object == nullptr) {
+    if (entry != nullptr) keys_.erase(key, place);
+    return slabs::free(entry);
+  }
+  if (entry == nullptr) {
+    entry = new_key(key.bytes);
+    keys_.insert(key, entry, keyspace_.hash_seed());
+  }
+  add_row(entry, key, *object);
+}
+
+void Index::add_row(IndexedKey* entry, const KeyRef& key, const Object& object) {
+  std::string fault;
+  for (size_t i = 0; i < values_.size() && fault.empty(); ++i) {
+    fault = read_values(definition_->fields[i], object, &values_[i]);
+  }
+  if (open_ == nullptr) {
+    segments_.push_back(
+        std::make_shared<Segment>(definition_, next_number_++, keyspace_.hash_seed()));
+    open_ = segments_.back().get();
+  }
+  open_->add(entry, key.slot, expiry_of(object),
+             std::span(values_).first(fault.empty() ? values_.size() : 0));
+  if (!fault.empty()) last_failure_ = {std::string(key.bytes), std::move(fault)};
+  if (!open_->is_full(keyspace_.limits().segment_rows)) return;
+  open_->close();
+  if (is_mostly_dead(*open_)) to_sweep_.push_back(open_->number());
+  open_ = nullptr;
+}
+
+void Index::kill_row(const IndexedKey& entry) {
+  Segment& segment = *entry.segment;
+  const bool was_listed = &segment != open_ && is_mostly_dead(segment);
+  segment.kill(entry.row);
+  if ((was_listed && segment.living() > 0) || !is_mostly_dead(segment)) return;
+  if (&segment == open_) {
+    if (segment.size() - segment.living() < kLeastDead) return;
+    open_ = nullptr;
+  }
+  to_sweep_.push_back(segment.number());
+}
+
+// --- values on the device ---
+
+void Index::await(const KeyRef& key, const Object& object, bool needed) {
+  Awaited& awaited = awaited_[std::string(key.bytes)];
+  if (needed && !std::exchange(awaited.needed, true)) ++needed_;
+  if (awaited.fetching) return;
+  awaited.fetching = true;
+  ++fetching_;
+  reader_.fetch(db_, key, object, lifetime_.guard([this, name = std::string(key.bytes)] {
+    --fetching_;
+    const auto found = awaited_.find(name);
+    if (found == awaited_.end()) return;
+    found->second.fetching = false;
+    const Object* fetched = keyspace_.find(db_, keyspace_.key(name));
+    if (fetched == nullptr || !fetched->cold()) return update(keyspace_.key(name));
+    if (!found->second.needed) awaited_.erase(found);
+  }));
+}
+
+void Index::stop_awaiting(std::string_view key) {
+  const auto found = awaited_.find(key);
+  if (found == awaited_.end()) return;
+  if (found->second.needed) --needed_;
+  awaited_.erase(found);
+}
+
+void Index::read_awaited(bool all) {
+  for (auto next = awaited_.begin(); next != awaited_.end();) {
+    const auto [name, awaited] = *next++;
+    if (!awaited.needed || (awaited.fetching && !all)) continue;
+    keyspace_.find_value(db_, keyspace_.key(name));
+    update(keyspace_.key(name));
+  }
+}
+
+// --- in the background ---
+
+bool Index::work() {
+  const bool may_fetch = !keyspace_.cold().may_exist() ||
+                         (awaited_.size() < kMostFetches && reader_.has_room()) ||
+                         needed_ + fetching_ == 0;
+  if (!may_fetch) return false;
+  if (emptied_.any()) {
+    recheck_some();
+  } else if (scan_) {
+    scan_some();
+  } else if (!to_sweep_.empty()) {
+    sweep_some();
+  } else {
+    return false;
+  }
+  return true;
+}
+
+// A key that has a row already was indexed because it changed, and is noted if it changes again.
+void Index::scan_some() {
+  for (size_t seen = 0; scan_ && seen < kKeysInStep; ++seen) {
+    scan_ = keyspace_.scan(db_, *scan_, [&](const Object* object) {
+      ++seen;
+      if (object->type() != definition_->on || !definition_->covers(object->key())) return;
+      const KeyRef key = keyspace_.key(object->key());
+      if (keys_.find(key) == nullptr) update(key);
+    });
+    if (scan_ == 0) scan_.reset();
+  }
+}
+
+void Index::recheck_some() {
+  constexpr size_t kRowsInStep = 8 * kKeysInStep;  // Most are only passed over, or removed.
+  const auto window =
+      rechecked_ < recheck_end_ ? next_window(&rechecked_, kRowsInStep) : std::nullopt;
+  if (!window) emptied_.reset();
+  for (size_t i = window ? window->first : 0; window && i < window->end; ++i) {
+    const auto row = static_cast<Row>(i);
+    const IndexedKey* entry = window->segment->key(row);
+    if (entry != nullptr && emptied_[window->segment->slot(row)])
+      update(keyspace_.key(entry->name()));
+  }
+}
+
+// A cold key leaves its segment only when it has been read. kill_row() then lists the segment
+// again.
+void Index::sweep_some() {
+  const auto at = std::ranges::lower_bound(segments_, to_sweep_.front(), {}, &Segment::number);
+  if (at == segments_.end() || (*at)->number() != to_sweep_.front()) return to_sweep_.pop_front();
+  const std::shared_ptr<Segment> segment = *at;
+  if (segment->living() == 0) {
+    segments_.erase(at);
+    return to_sweep_.pop_front();
+  }
+  if (swept_.segment != segment->number()) swept_ = {segment->number(), 0};
+  for (size_t moved = 0; swept_.row < segment->size() && moved < kKeysInStep; ++swept_.row) {
+    const IndexedKey* entry = segment->key(static_cast<Row>(swept_.row));
+    if (entry == nullptr) continue;
+    update(keyspace_.key(entry->name()), false);
+    ++moved;
+  }
+  if (swept_.row == segment->size()) to_sweep_.pop_front();
+}
+
+double Index::built() const {
+  constexpr double kNearly = 0.99;
+  if (scan_) return kNearly * ScanCursor::slot_of(*scan_) / kSlotCount;
+  return complete() ? 1 : kNearly;
+}
+
+size_t Index::memory() const {
+  size_t bytes = keys_.memory();
+  for (const auto& segment : segments_) bytes += segment->memory();
+  return bytes;
+}
+
+// The table of keys is not used any more, so it may point to what is freed.
+bool Index::free_some() {
+  lifetime_.end();
+  if (!segments_.empty()) segments_.pop_back();
+  return !segments_.empty();
+}
+
+}  // namespace holdfast::search

@@ -1,0 +1,135 @@
+// Index: what one definition makes of the keys of one shard. It is derived from the keyspace, and
+// never stored: each copy of the shard builds its own.
+//
+// Invariants:
+//   X1  a key has at most one living row.
+//   X2  while complete(), each key that the definition covers has a living row of its present
+//   value,
+//       and no other key has one.
+//
+// A segment whose rows are mostly dead is *swept*: its living keys are indexed anew, and it is
+// freed.
+//
+// Threads: the keyspace's. Only the two note functions may be called while the keyspace changes.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/lifetime.h"
+#include "search/segment.h"
+#include "store/keyspace.h"
+#include "store/linear_table.h"
+
+namespace holdfast::search {
+
+// How values that are on the device only come into memory.
+struct ColdReader {
+  // `done` runs in a later turn, also if the value could not be read.
+  std::function<void(DbId, const KeyRef&, const Object&, std::function<void()> done)> fetch;
+  std::function<bool()> has_room;  // in memory, for values that nobody waits for yet
+};
+
+// A place among the rows of an index. It stays valid whatever happens to the index.
+struct RowPlace {
+  uint64_t segment = 0;
+  size_t row = 0;
+  auto operator<=>(const RowPlace&) const = default;
+};
+
+// Some rows of one segment, from `first` up to `end`, which is not included.
+struct Window {
+  std::shared_ptr<Segment> segment;
+  size_t first = 0, end = 0;
+};
+
+class Index {
+ public:
+  struct Failure {
+    std::string key, why;
+  };
+
+  // The keyspace and the reader outlive the index.
+  Index(std::shared_ptr<const Definition> definition, Keyspace& keyspace, DbId db,
+        const ColdReader& reader);
+
+  const std::shared_ptr<const Definition>& definition() const { return definition_; }
+  Keyspace& keyspace() const { return keyspace_; }
+  DbId db() const { return db_; }
+  // Tells this index from any other, also from one that comes to have its address.
+  std::shared_ptr<const bool> identity() const { return lifetime_.alive(); }
+
+  void note_changed(std::string_view key);
+  void note_emptied(const SlotRange& slots);
+
+  // Indexes the keys that were noted.
+  void catch_up();
+  // Takes one short step of building or sweeping. False: there is none to take now.
+  bool work();
+  // Reads the values that could not be fetched, or with `all` any that are awaited, and waits for
+  // the device. Throws ValueUnreadable.
+  void read_awaited(bool all);
+  bool complete() const { return noted_.empty() && !builds() && needed_ == 0; }
+  double built() const;  // from 0 to 1
+
+  // Up to `most` rows from that place on, which is moved behind them. Nothing at the present end.
+  std::optional<Window> next_window(RowPlace* place, size_t most) const;
+  const std::vector<std::shared_ptr<Segment>>& segments() const { return segments_; }
+  const Failure& last_failure() const { return last_failure_; }
+  size_t memory() const;
+
+  // Frees a part of an index that is no longer used. False when nothing is left.
+  bool free_some();
+
+ private:
+  struct KeyTraits {
+    using Key = KeyRef;
+    static std::string_view name(const IndexedKey& key) { return key.name(); }
+  };
+  struct Awaited {
+    bool needed = false;  // The key's row is out of date. Otherwise it is only being swept.
+    bool fetching = false;
+  };
+
+  bool builds() const { return scan_.has_value() || emptied_.any(); }
+  RowPlace end() const;
+  void update(const KeyRef& key, bool needed = true);
+  void add_row(IndexedKey* entry, const KeyRef& key, const Object& object);
+  void kill_row(const IndexedKey& entry);
+  void await(const KeyRef& key, const Object& object, bool needed);
+  void stop_awaiting(std::string_view key);
+  void scan_some();
+  void recheck_some();
+  void sweep_some();
+
+  const std::shared_ptr<const Definition> definition_;
+  Keyspace& keyspace_;
+  const DbId db_;
+  const ColdReader& reader_;
+
+  std::vector<std::shared_ptr<Segment>> segments_;  // oldest first
+  Segment* open_ = nullptr;                         // takes new rows; null: the next one will
+  uint64_t next_number_ = 1;
+  LinearTable<IndexedKey, KeyTraits> keys_;
+  std::vector<FieldValues> values_;  // of the key at hand
+  Failure last_failure_;
+
+  std::string noted_;                 // keys, as put_bytes() writes them
+  std::optional<uint64_t> scan_ = 0;  // the cursor of the first walk through the keyspace
+  SlotSet emptied_;                   // Their rows between the next two places are to be checked.
+  RowPlace rechecked_, recheck_end_;
+  std::deque<uint64_t> to_sweep_;  // segments, by number
+  RowPlace swept_;
+  std::map<std::string, Awaited, std::less<>> awaited_;
+  size_t needed_ = 0, fetching_ = 0;  // of those
+  Lifetime lifetime_;
+};
+
+}  // namespace holdfast::search

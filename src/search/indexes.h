@@ -1,0 +1,54 @@
+// Indexes: all indexes of one shard. It follows the definitions in the catalog, and tells each
+// index of the keys that change. It does so on replicas too, which then take over with ready
+// indexes.
+//
+// Threads: the keyspace's.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "search/index.h"
+#include "store/key_watcher.h"
+
+namespace holdfast::search {
+
+class Indexes final : private KeyWatcher {
+ public:
+  // The keyspace outlives this.
+  Indexes(Keyspace& keyspace, ColdReader reader)
+      : keyspace_(keyspace), reader_(std::move(reader)) {}
+  ~Indexes() override { keyspace_.set_watcher(nullptr); }
+  Indexes(const Indexes&) = delete;
+  Indexes& operator=(const Indexes&) = delete;
+
+  // There is no index, and nothing to do.
+  bool idle() const {
+    return by_name_.empty() && dropped_.empty() &&
+           version_ == keyspace_.catalog().indexes_version();
+  }
+  // Null if there is none of that name. It lives until the next call of this or of catch_up().
+  Index* find(std::string_view name);
+  void catch_up();
+  // Takes one short step of work that can wait. False: there is none to take now.
+  bool work();
+  size_t memory() const;
+
+ private:
+  void changed(DbId db, std::string_view key) override;
+  void emptied(DbId db, const SlotRange& slots) override;
+  void follow_catalog();
+
+  Keyspace& keyspace_;
+  const ColdReader reader_;
+  std::map<std::string, std::unique_ptr<Index>, std::less<>> by_name_;
+  std::vector<std::unique_ptr<Index>> dropped_;  // which are freed in steps
+  uint64_t version_ = 0;                         // of the definitions
+  DbId db_ = 0;                                  // the physical number of database 0
+  bool flushed_ = false;
+};
+
+}  // namespace holdfast::search

@@ -1,0 +1,294 @@
+// See matcher.h.
+#include "search/matcher.h"
+
+#include <algorithm>
+#include <cmath>
+#include <iterator>
+#include <utility>
+
+#include "base/mutant.h"
+#include "search/words.h"
+#include "store/glob.h"
+
+namespace holdfast::search {
+namespace {
+
+// How soon more occurrences of a word stop counting, and how much a long text is held against it.
+constexpr double kSaturation = 1.2, kLengthShare = 0.75;
+// A set of rows is *few* beside another that is so many times larger.
+constexpr size_t kFewShare = 16;
+
+}  // namespace
+
+Matcher::Matcher(const Window& window, const SlotSet* slots, const std::function<void()>& check)
+    : segment_(*window.segment),
+      first_(window.first),
+      end_(window.end),
+      slots_(mutant(Mutant::kSearchAllSlots) ? nullptr : slots),
+      check_(check) {}
+
+Rows Matcher::matches(const Node& node) const {
+  Rows rows = select(node, nullptr);
+  std::erase_if(rows, [this](Row row) { return !counts(row); });
+  return rows;
+}
+
+// --- sets of rows ---
+
+template <typename Holds>
+Rows Matcher::select_if(const Rows* within, const Holds& holds) const {
+  Rows rows;
+  const size_t count = within != nullptr ? within->size() : end_ - first_;
+  for (size_t i = 0; i < count; ++i) {
+    const Row row = within != nullptr ? (*within)[i] : static_cast<Row>(first_ + i);
+    if (holds(row)) rows.push_back(row);
+  }
+  return rows;
+}
+
+// `rows` is in order, but may have a row more than once.
+Rows Matcher::restricted(const Rows& rows, const Rows* within) const {
+  if (within != nullptr && within->size() * kFewShare < rows.size()) {
+    return select_if(within, [&rows](Row row) { return std::ranges::binary_search(rows, row); });
+  }
+  Rows kept;
+  if (within != nullptr) {
+    std::ranges::set_intersection(*within, rows, std::back_inserter(kept));
+  } else {
+    std::unique_copy(std::ranges::lower_bound(rows, first_), std::ranges::lower_bound(rows, end_),
+                     std::back_inserter(kept));
+  }
+  return kept;
+}
+
+Rows Matcher::in_order(Rows rows) const {
+  if (rows.size() * kFewShare < segment_.size()) {
+    std::ranges::sort(rows);
+    rows.erase(std::unique(rows.begin(), rows.end()), rows.end());
+    return rows;
+  }
+  std::vector<uint8_t> has(segment_.size());
+  for (const Row row : rows) has[row] = 1;
+  return select_if(nullptr, [&has](Row row) { return has[row] != 0; });
+}
+
+// --- the kinds of nodes ---
+
+Rows Matcher::select(const Node& node, const Rows* within) const {
+  if (node.kind != Node::kTerm || within != nullptr) check_();
+  const auto own = [&]() -> const FieldRows& { return segment_.field(node.fields->front()); };
+  switch (node.kind) {
+    case Node::kAll:
+    case Node::kOptional:
+      return select_if(within, [](Row) { return true; });
+    case Node::kAnd:
+      return select_all_of(node.children, within);
+    case Node::kOr: {
+      Rows any;
+      for (const Node& child : node.children) {
+        any += select(child, within);
+        if (any.size() > 2 * segment_.size()) any = in_order(std::move(any));
+      }
+      return in_order(std::move(any));
+    }
+    case Node::kNot: {
+      const Rows excluded = select(node.children[0], within);
+      size_t next = 0;
+      return select_if(within, [&](Row row) {
+        const bool is_excluded = next < excluded.size() && excluded[next] == row;
+        next += is_excluded ? 1 : 0;
+        return !is_excluded;
+      });
+    }
+    case Node::kTerm:
+    case Node::kPattern:
+    case Node::kFuzzy:
+      return select_terms(node, within);
+    case Node::kPhrase: {
+      const Rows with_all = select_all_of(node.children, within);
+      return select_if(&with_all, [&](Row row) { return has_phrase(row, node); });
+    }
+    case Node::kMissing:
+      return restricted(own().missing, within);
+    case Node::kRange:
+      return select_range(node, within);
+    case Node::kCircle:
+      return select_if(within, [&](Row row) {
+        // The latitudes alone rule out most places, without any trigonometry.
+        constexpr double kLeastMetersPerDegree = 111'000;
+        for (auto at = own().numbers.of(row); !at.empty(); at = at.subspan(2)) {
+          if (std::abs(at[1] - node.center.latitude) * kLeastMetersPerDegree > node.high) continue;
+          if (geo_distance(node.center, {at[0], at[1]}) <= node.high) return true;
+        }
+        return false;
+      });
+    case Node::kNearVector:
+      return select_if(within, [&](Row row) {
+        return counts(row) && distance_of(row, node.fields->front(), node.vector) <= node.high;
+      });
+  }
+  HF_ASSERT(false);
+}
+
+// Each node chooses from what the cheaper ones have left.
+Rows Matcher::select_all_of(std::span<const Node> nodes, const Rows* within) const {
+  std::vector<std::pair<size_t, const Node*>> by_cost;
+  for (const Node& node : nodes) by_cost.emplace_back(estimate(node), &node);
+  std::ranges::sort(by_cost);
+  Rows rows;
+  for (const auto& [cost, node] : by_cost) {
+    rows = select(*node, within);
+    if (rows.empty()) break;
+    within = &rows;
+  }
+  return rows;
+}
+
+size_t Matcher::estimate(const Node& node) const {
+  size_t cost = 0;
+  if (node.kind == Node::kTerm) {
+    visit_terms(node, [&cost](const Field&, const Rows& rows) { cost += rows.size(); });
+    return std::min(cost, segment_.size());
+  }
+  if (node.kind == Node::kAll || node.kind == Node::kOptional) return SIZE_MAX / UINT16_MAX;
+  if (node.kind != Node::kOr) return segment_.size() * node.kind;
+  for (const Node& child : node.children) cost += estimate(child);
+  return cost;
+}
+
+// Calls visit(field, rows) for each term that the node stands for.
+template <typename Visit>
+void Matcher::visit_terms(const Node& node, const Visit& visit) const {
+  for (const size_t place : *node.fields) {
+    const Field& field = segment_.definition().fields[place];
+    const Terms& terms = segment_.field(place).terms;
+    if (node.kind == Node::kTerm) {
+      const bool by_stem = !node.stem.empty() && !field.no_stem;
+      const auto id = terms.find(segment_.term(by_stem ? node.stem : node.text));
+      if (id) visit(field, terms.rows(*id));
+      continue;
+    }
+    check_();
+    for (Terms::Id id = 0; id < terms.size(); ++id) {
+      const std::string_view term = terms.text(id);
+      if (field.type == Field::kText && is_stem_term(term)) continue;
+      if (node.kind == Node::kPattern ? glob_match(node.text, term)
+                                      : is_near(node.text, term, static_cast<size_t>(node.high))) {
+        visit(field, terms.rows(id));
+      }
+    }
+  }
+}
+
+Rows Matcher::select_terms(const Node& node, const Rows* within) const {
+  Rows any;
+  size_t lists = 0;
+  visit_terms(node, [&](const Field&, const Rows& rows) {
+    if (within != nullptr && node.kind != Node::kTerm) {
+      any += rows;  // There may be very many short lists, so they are restricted together.
+    } else {
+      any += restricted(rows, within);
+    }
+    ++lists;
+  });
+  if (lists > 1) any = in_order(std::move(any));
+  return within != nullptr && node.kind != Node::kTerm ? restricted(any, within) : any;
+}
+
+Rows Matcher::select_range(const Node& node, const Rows* within) const {
+  const FieldRows& field = segment_.field(node.fields->front());
+  if (within != nullptr || first_ > 0 || end_ < segment_.size()) {
+    const auto is_in = [&node](double number) { return number >= node.low && number <= node.high; };
+    return select_if(within,
+                     [&](Row row) { return std::ranges::any_of(field.numbers.of(row), is_in); });
+  }
+  Rows rows;
+  field.order.find(node.low, node.high, &rows);
+  return in_order(std::move(rows));
+}
+
+bool Matcher::has_phrase(Row row, const Node& phrase) const {
+  return std::ranges::any_of(*phrase.fields, [&](size_t place) {
+    const FieldRows& field = segment_.field(place);
+    const auto is_word = [&field](Terms::Id id, const Node& word) {
+      return id < field.terms.size() && field.terms.text(id) == word.text;
+    };
+    return !segment_.definition().fields[place].no_index &&
+           !std::ranges::search(field.words.of(row), phrase.children, is_word).empty();
+  });
+}
+
+float Matcher::distance_of(Row row, size_t field, std::span<const float> vector) const {
+  const Metric metric = segment_.definition().fields[field].metric;
+  float nearest = NAN;
+  for (auto at = segment_.field(field).vectors.of(row); !at.empty();
+       at = at.subspan(vector.size())) {
+    nearest = std::fmin(nearest, distance(metric, vector, at.first(vector.size())));
+  }
+  return nearest;
+}
+
+// --- scores ---
+
+void Matcher::count(const Query& query, Statistics* statistics) const {
+  if (end_ - first_ == segment_.size() && (slots_ == nullptr || segment_.is_within(*slots_))) {
+    statistics->documents += segment_.living() - segment_.broken();
+    statistics->words += segment_.shown_words();
+  } else {
+    for (const Row row : matches({Node::kAll})) {
+      ++statistics->documents;
+      statistics->words += segment_.words(row);
+    }
+  }
+  for (size_t i = 0; i < query.scored.size(); ++i) {
+    check_();
+    statistics->matching[i] += matches(query.scored[i]).size();
+  }
+}
+
+// Occurrences are counted before they are weighted, so that no sum depends on the order in which a
+// segment happens to have its terms.
+std::vector<double> Matcher::scores(const Query& query, const Statistics& statistics,
+                                    const Rows& rows) const {
+  const double documents = std::max(1.0, static_cast<double>(statistics.documents));
+  const double mean_words = std::max(1.0, static_cast<double>(statistics.words)) / documents;
+  std::vector<double> scores(rows.size()), frequencies;
+  std::vector<uint32_t> occurrences(rows.size());
+  for (size_t word = 0; word < query.scored.size(); ++word) {
+    check_();
+    frequencies.assign(rows.size(), 0);
+    const Field* counted = nullptr;  // the field that `occurrences` is about
+    const auto weigh = [&] {
+      for (size_t i = 0; counted != nullptr && i < rows.size(); ++i) {
+        frequencies[i] += counted->weight * std::exchange(occurrences[i], 0);
+      }
+    };
+    visit_terms(query.scored[word], [&](const Field& field, const Rows& with_term) {
+      if (counted != &field) weigh();
+      counted = &field;
+      auto at = rows.begin();
+      for (const Row row : with_term) {
+        if (at != rows.end() && *at < row && ++at != rows.end() && *at < row) {
+          at = std::lower_bound(at, rows.end(), row);
+        }
+        if (at == rows.end()) break;
+        if (*at == row) ++occurrences[static_cast<size_t>(at - rows.begin())];
+      }
+    });
+    weigh();
+    const double matching = std::min(documents, static_cast<double>(statistics.matching[word]));
+    const double rarity = std::log(1 + (documents - matching + 0.5) / (matching + 0.5));
+    for (size_t i = 0; i < rows.size(); ++i) {
+      const double length = 1 - kLengthShare + kLengthShare * segment_.words(rows[i]) / mean_words;
+      scores[i] += query.scored[word].weight * rarity * frequencies[i] * (kSaturation + 1) /
+                   (frequencies[i] + kSaturation * length);
+    }
+  }
+  for (double& score : scores) {
+    score *= segment_.definition().score;
+    if (std::isnan(score)) score = INFINITY;  // Weights have overflowed.
+  }
+  return scores;
+}
+
+}  // namespace holdfast::search

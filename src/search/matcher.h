@@ -1,0 +1,57 @@
+// Matcher: finds and scores the rows of one window (index.h) that match a query.
+//
+// Scores are Okapi BM25. A prefix, a fuzzy word, or a word with all others of its stem counts as
+// one term.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <span>
+#include <vector>
+
+#include "search/index.h"
+#include "search/query.h"
+#include "search/results.h"
+
+namespace holdfast::search {
+
+class Matcher {
+ public:
+  // `slots`: only their rows count; null: all do. `check` is called between the parts of a query,
+  // and may throw. All outlive the matcher.
+  Matcher(const Window& window, const SlotSet* slots, const std::function<void()>& check);
+
+  Rows matches(const Node& node) const;
+  // Adds this window's share.
+  void count(const Query& query, Statistics* statistics) const;
+  std::vector<double> scores(const Query& query, const Statistics& statistics,
+                             const Rows& rows) const;
+  // Of the nearest of the row's vectors; NaN if it has none.
+  float distance_of(Row row, size_t field, std::span<const float> vector) const;
+
+ private:
+  // In the following, `within` is a set of rows to choose from; null: the window's.
+  Rows select(const Node& node, const Rows* within) const;
+  Rows select_all_of(std::span<const Node> nodes, const Rows* within) const;
+  Rows select_terms(const Node& node, const Rows* within) const;
+  Rows select_range(const Node& node, const Rows* within) const;
+  template <typename Holds>
+  Rows select_if(const Rows* within, const Holds& holds) const;
+  Rows restricted(const Rows& rows, const Rows* within) const;
+  Rows in_order(Rows rows) const;
+
+  size_t estimate(const Node& node) const;
+  template <typename Visit>
+  void visit_terms(const Node& node, const Visit& visit) const;
+  bool has_phrase(Row row, const Node& phrase) const;
+  bool counts(Row row) const {
+    return segment_.shows(row) && (slots_ == nullptr || (*slots_)[segment_.slot(row)]);
+  }
+
+  const Segment& segment_;
+  const size_t first_, end_;
+  const SlotSet* const slots_;
+  const std::function<void()>& check_;
+};
+
+}  // namespace holdfast::search

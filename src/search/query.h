@@ -1,0 +1,75 @@
+// Query: the text of a search, parsed for one index. docs/SEARCH.md has the syntax. Pure; any bytes
+// are safe.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "search/definition.h"
+#include "store/types/geohash.h"
+
+namespace holdfast::search {
+
+using FieldPlaces = std::shared_ptr<const std::vector<size_t>>;  // in Definition::fields
+
+struct Node {
+  // The kinds from kTerm on are in the order of their cost.
+  enum Kind : uint8_t {
+    kAll,
+    kOptional,  // It matches all, and its child adds to the score.
+    kAnd,
+    kTerm,  // a tag, or a word
+    kMissing,
+    kOr,  // Without children it matches nothing.
+    kPhrase,
+    kRange,
+    kPattern,
+    kNot,
+    kFuzzy,
+    kCircle,
+    kNearVector,
+  };
+
+  Kind kind;
+  std::vector<Node> children = {};  // of a phrase: its words
+  FieldPlaces fields = {};          // Only words may be looked for in several.
+  std::string text = {};            // a term, or a glob pattern
+  std::string stem = {};            // as a term; empty: only the word itself counts
+  double low = 0, high = 0;         // both included; `high` is also a radius, or a number of edits
+  GeoPoint center = {};
+  std::vector<float> vector = {};
+  double weight = 1;
+};
+
+// The distance from a vector that the results of a query have.
+struct Distance {
+  size_t field;
+  std::vector<float> vector;
+  std::string name;
+};
+
+struct QueryOptions {
+  int dialect = 1;
+  bool verbatim = false;
+  bool no_stop_words = false;
+  std::map<std::string, std::string, std::less<>> parameters;
+  std::vector<std::string> in_fields;  // where words are looked for by default; empty: in all text
+};
+
+struct Query {
+  Node root;
+  std::optional<Distance> distance = {};
+  std::optional<uint64_t> nearest = {};  // KNN
+  std::vector<Node> scored = {};         // The words that add to a score, with their whole weights.
+
+  // An error is the whole reply.
+  static Result<Query> parse(std::string_view text, const Definition& index,
+                             const QueryOptions& options);
+};
+
+}  // namespace holdfast::search

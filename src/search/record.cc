@@ -1,0 +1,148 @@
+// See record.h.
+#include "search/record.h"
+
+#include <cstring>
+
+#include "json/select.h"
+#include "search/words.h"
+#include "store/types/document.h"
+#include "store/types/geohash.h"
+#include "store/types/hash.h"
+
+namespace holdfast::search {
+namespace {
+
+// "longitude,latitude", or the same with a space.
+bool add_place(std::string_view text, FieldValues* values) {
+  text = trimmed(text);
+  const size_t cut = std::min(text.find(','), text.rfind(' '));
+  GeoPoint point;
+  const bool read =
+      cut != std::string_view::npos &&
+      parse_double(trimmed(text.substr(0, cut)), &point.longitude) &&
+      parse_double(trimmed(text.substr(text.find_last_of(", ") + 1)), &point.latitude);
+  values->numbers.insert(values->numbers.end(), {point.longitude, point.latitude});
+  return read && std::abs(point.longitude) <= 180 && std::abs(point.latitude) <= 90;
+}
+
+bool end_vector(const Field& field, size_t first, FieldValues* values) {
+  return values->vectors.size() - first == field.dimensions &&
+         prepare_vector(field.metric, std::span(values->vectors).subspan(first));
+}
+
+// These return false if the value is not of the field's type.
+bool add_hash_value(const Field& field, std::string_view value, FieldValues* values) {
+  if (field.has_strings()) {
+    values->strings.emplace_back(value);
+    return true;
+  }
+  if (field.type == Field::kGeo) return add_place(value, values);
+  if (field.type == Field::kNumeric) {
+    return parse_double(trimmed(value), &values->numbers.emplace_back());
+  }
+  if (value.size() != field.dimensions * sizeof(float)) return false;
+  values->vectors.resize(field.dimensions);
+  std::memcpy(values->vectors.data(), value.data(), value.size());
+  return end_vector(field, 0, values);
+}
+
+bool add_json_vector(const Field& field, const json::Value& array, FieldValues* values) {
+  const size_t first = values->vectors.size();
+  for (json::Children each(array); each.next();) {
+    if (each.value().kind() != json::Kind::kNumber) return false;
+    values->vectors.push_back(static_cast<float>(json::to_double(each.value().scalar())));
+  }
+  return end_vector(field, first, values);
+}
+
+bool add_json_value(const Field& field, const json::Value& value, FieldValues* values) {
+  std::string scratch;
+  switch (value.kind()) {
+    case json::Kind::kNull:
+      return true;
+    case json::Kind::kObject:
+      return false;
+    case json::Kind::kArray:
+      if (field.type == Field::kVector) return add_json_vector(field, value, values);
+      for (json::Children each(value); each.next();) {
+        if (!add_json_value(field, each.value(), values)) return false;
+      }
+      return true;
+    case json::Kind::kString:
+      return field.type != Field::kNumeric && field.type != Field::kVector &&
+             add_hash_value(field, value.string(&scratch), values);
+    default:
+      if (field.has_strings()) return add_hash_value(field, value.scalar(), values);
+      if (field.type != Field::kNumeric || value.kind() != json::Kind::kNumber) return false;
+      values->numbers.push_back(json::to_double(value.scalar()));
+      return true;
+  }
+}
+
+std::string wrong_value(const Field& field) {
+  const std::string wanted = field.type == Field::kVector
+                                 ? "a vector of " + std::to_string(field.dimensions) + " numbers"
+                             : field.type == Field::kGeo     ? "a longitude and a latitude"
+                             : field.type == Field::kNumeric ? "a number"
+                                                             : "a string";
+  return "the field " + shown(field.name) + " is not " + wanted;
+}
+
+}  // namespace
+
+std::string read_values(const Field& field, const Object& object, FieldValues* values) {
+  values->present = false;
+  values->strings.clear();
+  values->numbers.clear();
+  values->vectors.clear();
+  bool sound = true;
+  if (object.type() == ObjectType::kHash) {
+    IntScratch scratch;
+    const auto value = hash_get(object.collection(), field.identifier, scratch);
+    values->present = value.has_value();
+    sound = !value || add_hash_value(field, *value, values);
+  } else {
+    const auto add = [&](const json::Value& value, const json::Place&) {
+      values->present = true;
+      sound = sound && add_json_value(field, value, values);
+    };
+    if (!json::select(field.path, document_root(object.collection()), std::ref(add))) {
+      return "the path of the field " + shown(field.name) + " takes too long";
+    }
+  }
+  return sound ? std::string() : wrong_value(field);
+}
+
+std::optional<std::string> sort_text(const Field& field, const FieldValues& values) {
+  if (values.strings.empty()) return std::nullopt;
+  return field.unfolded ? values.strings[0] : folded(values.strings[0]);
+}
+
+void add_content(const Object& object, const Returned& field, Content* content) {
+  if (object.type() == ObjectType::kHash) {
+    IntScratch scratch;
+    const auto value = hash_get(object.collection(), field.identifier, scratch);
+    if (value) content->emplace_back(field.name, *value);
+    return;
+  }
+  if (!field.path) return;
+  std::optional<json::Value> first;
+  (void)json::select(*field.path, document_root(object.collection()),
+                     [&first](const json::Value& value, const json::Place&) {
+                       if (!first) first = value;
+                     });
+  if (!first || first->kind() == json::Kind::kNull) return;
+  std::string scratch;
+  const bool is_string = first->kind() == json::Kind::kString && !field.path->is_root();
+  content->emplace_back(field.name, is_string ? first->string(&scratch) : first->text(&scratch));
+}
+
+void add_whole_content(const Object& object, Content* content) {
+  if (object.type() == ObjectType::kDocument) {
+    return document_root(object.collection()).append_to(&content->emplace_back("$", "").second);
+  }
+  for (HashCursor at(object.collection()); at.next();)
+    content->emplace_back(at.field(), at.value());
+}
+
+}  // namespace holdfast::search

@@ -1,0 +1,42 @@
+// What a hash or document has for an index, and for the reply to a search. Pure.
+//
+// All of these REQUIRE: the object is of the index's type, and in memory.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "search/definition.h"
+#include "store/object.h"
+
+namespace holdfast::search {
+
+// A document may have several values for one field.
+struct FieldValues {
+  bool present = false;
+  std::vector<std::string> strings;
+  std::vector<double> numbers;  // of places: longitude and latitude, in turn
+  std::vector<float> vectors;   // one after the other, prepared for distance()
+};
+
+// Returns why the object cannot be indexed; empty if it can.
+std::string read_values(const Field& field, const Object& object, FieldValues* values);
+
+// What a field of tags or text is sorted by; nothing if it has no value.
+std::optional<std::string> sort_text(const Field& field, const FieldValues& values);
+
+// A field that a search is to return.
+struct Returned {
+  std::string identifier, name;
+  std::optional<json::Path> path = {};  // in a document
+};
+using Content = std::vector<std::pair<std::string, std::string>>;  // names and values
+
+void add_content(const Object& object, const Returned& field, Content* content);
+// All fields of a hash, or a document as "$".
+void add_whole_content(const Object& object, Content* content);
+
+}  // namespace holdfast::search

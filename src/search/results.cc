@@ -1,0 +1,143 @@
+// See results.h. docs/internals/SEARCH.md lists the fields.
+#include "search/results.h"
+
+#include <iterator>
+#include <type_traits>
+#include <utility>
+
+#include "base/codec.h"
+
+namespace holdfast::search {
+namespace {
+
+constexpr uint8_t kResultsVersion = 1;
+
+// Each structure is described once, by a function that either of these is given.
+struct FieldWriter {
+  std::string out;
+
+  void one(const std::string& text) { put_bytes(out, text); }
+  void one(uint64_t number) { put_varint(out, number); }
+  void one(bool flag) { put_varint(out, flag ? 1 : 0); }
+  void one(double number) { put_fixed(out, number); }
+  void one(float number) { put_fixed(out, number); }
+  void operator()(const auto&... fields) { (one(fields), ...); }
+  void each(const auto& list, const auto& describe) {
+    put_varint(out, list.size());
+    for (const auto& element : list) describe(element);
+  }
+};
+
+struct FieldReader {
+  Reader in;
+
+  void one(std::string& text) { text = in.sized_bytes(); }
+  void one(uint64_t& number) { number = in.varint(); }
+  void one(bool& flag) { flag = in.varint() != 0; }
+  void one(double& number) { number = in.fixed<double>(); }
+  void one(float& number) { number = in.fixed<float>(); }
+  void operator()(auto&... fields) { (one(fields), ...); }
+  void each(auto& list, const auto& describe) {
+    for (uint64_t left = in.varint(); left > 0 && in.ok(); --left) describe(list.emplace_back());
+  }
+};
+
+constexpr auto kStatisticsFields = [](auto& io, auto& s) {
+  io(s.documents, s.words);
+  io.each(s.matching, [&io](auto& count) { io(count); });
+};
+
+constexpr auto kResultsFields = [](auto& io, auto& r, auto& statistics) {
+  io(r.definition, statistics, r.total);
+  io(r.order.nearest, r.order.by_distance, r.order.descending, r.order.offset, r.order.count);
+  io.each(r.hits, [&io](auto& hit) {
+    io(hit.key, hit.rank.score, hit.rank.distance, hit.rank.has_value, hit.rank.number,
+       hit.rank.text);
+    io.each(hit.content, [&io](auto& field) { io(field.first, field.second); });
+  });
+};
+
+constexpr auto kFactsFields = [](auto& io, auto& f) {
+  io(f.definition, f.documents, f.failures, f.terms, f.bytes, f.vector_bytes, f.built, f.failed_key,
+     f.why_failed);
+};
+
+std::string encoded(const auto& describe, const auto&... values) {
+  FieldWriter io{std::string(1, kResultsVersion)};
+  describe(io, values...);
+  return std::move(io.out);
+}
+
+bool decode_into(std::string_view bytes, const auto& describe, auto&... values) {
+  FieldReader io{Reader(bytes)};
+  if (io.in.fixed<uint8_t>() != kResultsVersion) return false;
+  describe(io, values...);
+  return io.in.ok() && io.in.at_end();
+}
+
+}  // namespace
+
+std::string Statistics::encode() const { return encoded(kStatisticsFields, *this); }
+
+std::optional<Statistics> Statistics::decode(std::string_view bytes) {
+  Statistics statistics;
+  if (!decode_into(bytes, kStatisticsFields, statistics)) return std::nullopt;
+  return statistics;
+}
+
+bool Results::add(Results other) {
+  if (definition != other.definition || statistics.has_value() != other.statistics.has_value()) {
+    return false;
+  }
+  total += other.total;
+  std::ranges::move(other.hits, std::back_inserter(hits));
+  if (!statistics) return true;
+  if (statistics->matching.size() != other.statistics->matching.size()) return false;
+  statistics->documents += other.statistics->documents;
+  statistics->words += other.statistics->words;
+  for (size_t i = 0; i < statistics->matching.size(); ++i) {
+    statistics->matching[i] += other.statistics->matching[i];
+  }
+  return true;
+}
+
+std::string Results::encode() const {
+  return encoded(kResultsFields, *this, statistics ? statistics->encode() : std::string());
+}
+
+// Sorting is safe only while the numbers that it goes by are numbers.
+std::optional<Results> Results::decode(std::string_view bytes) {
+  Results results;
+  std::string counts;
+  if (!decode_into(bytes, kResultsFields, results, counts)) return std::nullopt;
+  if (!counts.empty() && !(results.statistics = Statistics::decode(counts))) return std::nullopt;
+  for (const Hit& hit : results.hits) {
+    const bool lacks_distance = results.order.keeps_nearest() && std::isnan(hit.rank.distance);
+    if (std::isnan(hit.rank.number) || lacks_distance) return std::nullopt;
+  }
+  return results;
+}
+
+bool IndexFacts::add(IndexFacts other) {
+  documents += other.documents;
+  failures += other.failures;
+  terms += other.terms;
+  bytes += other.bytes;
+  vector_bytes += other.vector_bytes;
+  built = std::min(built, other.built);
+  if (!other.why_failed.empty()) {
+    failed_key = std::move(other.failed_key);
+    why_failed = std::move(other.why_failed);
+  }
+  return definition == other.definition;
+}
+
+std::string IndexFacts::encode() const { return encoded(kFactsFields, *this); }
+
+std::optional<IndexFacts> IndexFacts::decode(std::string_view bytes) {
+  IndexFacts facts;
+  if (!decode_into(bytes, kFactsFields, facts)) return std::nullopt;
+  return facts;
+}
+
+}  // namespace holdfast::search

@@ -1,0 +1,117 @@
+// Segment: a part of an index, small enough to be searched in one step.
+//
+// Each version of a key is a *row*. Rows are only added, and only to the newest segment. When its
+// key changes or goes, a row dies, and all else stays as it is. So a search that has seen a row has
+// to ask only one thing at its end: whether the row is still alive.
+//
+// Threads: the keyspace's.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/short_pointer.h"
+#include "search/columns.h"
+#include "search/definition.h"
+#include "search/record.h"
+#include "store/slot_set.h"
+
+namespace holdfast::search {
+
+class Segment;
+
+// A key of an index, with its living row. The bytes of the key follow it, in one block of `slabs`.
+struct [[gnu::packed]] IndexedKey {
+  ShortPointer<Segment> segment;
+  Row row;
+  uint32_t size;
+
+  std::string_view name() const { return {reinterpret_cast<const char*>(this + 1), size}; }
+};
+
+// What a key has of one field's type is in these; the others stay empty.
+struct FieldRows {
+  Terms terms;                   // tags, or words and their stems
+  std::vector<Terms::Id> stems;  // of each term
+  Column<Terms::Id> words;       // in the order of the text, for phrases
+  Column<double> numbers;        // or places
+  NumberOrder order;
+  Column<float> vectors;
+  Column<char> sort_texts;  // of a SORTABLE field, after one byte; empty if it has no value
+  Rows missing;             // of an INDEXMISSING field
+};
+
+// No word begins with this byte, which is not UTF-8.
+inline std::string stem_term(std::string_view stem) { return '\xff' + std::string(stem); }
+inline bool is_stem_term(std::string_view term) { return term.starts_with('\xff'); }
+
+class Segment {
+ public:
+  struct Expiry {
+    int64_t of_key_ms = INT64_MAX;
+    int64_t due_ms = INT64_MAX;  // of the key, or of one of its fields
+  };
+
+  Segment(std::shared_ptr<const Definition> definition, uint64_t number, uint64_t hash_seed);
+  ~Segment();  // frees the keys of its living rows
+  Segment(const Segment&) = delete;
+  Segment& operator=(const Segment&) = delete;
+
+  // Takes over the key. Without `values` the row is *broken*: it is there, but matches nothing.
+  void add(IndexedKey* key, SlotId slot, const Expiry& expiry, std::span<const FieldValues> values);
+  // Gives the key back.
+  void kill(Row row);
+  bool is_full(size_t most_rows) const;
+  // No more rows will come.
+  void close();
+
+  const Definition& definition() const { return *definition_; }
+  uint64_t number() const { return number_; }  // newer segments have higher ones
+  size_t size() const { return keys_.size(); }
+  size_t living() const { return living_; }
+  size_t broken() const { return broken_; }                                 // of the living
+  size_t memory() const { return bytes_ + vector_bytes_ + sizeof(*this); }  // an estimate
+  size_t vector_memory() const { return vector_bytes_; }
+
+  const FieldRows& field(size_t place) const { return fields_[place]; }
+  Terms::Key term(std::string_view text) const { return {text, hash_of(text, hash_seed_)}; }
+  IndexedKey* key(Row row) const { return keys_[row]; }  // null: the row is dead
+  SlotId slot(Row row) const { return slots_[row]; }
+  uint32_t words(Row row) const { return words_.empty() ? 0 : words_[row]; }  // in all its text
+  uint64_t shown_words() const { return shown_words_; }
+
+  // The row is alive and not broken.
+  bool shows(Row row) const { return shown_[row]; }
+  bool is_within(const SlotSet& slots) const { return (all_slots_ & slots) == all_slots_; }
+  bool has_expired(Row row, int64_t now_ms) const {
+    return row < expiries_.size() && expiries_[row].of_key_ms <= now_ms;
+  }
+  bool may_have_due(int64_t now_ms) const { return soonest_ms_ <= now_ms; }
+  // The living rows whose key, or a field of it, has expired.
+  Rows due_rows(int64_t now_ms);
+
+ private:
+  void add_tags(const Field& field, const FieldValues& values, Row row, FieldRows& to);
+  uint32_t add_text(const Field& field, const FieldValues& values, Row row, FieldRows& to);
+  void add_values(const Field& field, const FieldValues& values, Row row, FieldRows& to);
+  Terms::Id insert_term(std::string_view text, FieldRows& to);
+
+  const std::shared_ptr<const Definition> definition_;
+  const uint64_t number_, hash_seed_;
+  std::vector<FieldRows> fields_;
+  std::vector<ShortPointer<IndexedKey>> keys_;
+  std::vector<bool> shown_;
+  std::vector<SlotId> slots_;
+  std::vector<uint32_t> words_;   // empty if the index has no text
+  std::vector<Expiry> expiries_;  // up to the last row that has one
+  SlotSet all_slots_;
+  int64_t soonest_ms_ = INT64_MAX;  // No living row is due before this.
+  size_t living_ = 0, broken_ = 0, bytes_ = 0, vector_bytes_ = 0;
+  uint64_t shown_words_ = 0;
+};
+
+}  // namespace holdfast::search

@@ -1,0 +1,142 @@
+// See words.h.
+#include "search/words.h"
+
+#include <libstemmer.h>
+#include <utf8proc.h>
+
+#include <algorithm>
+#include <cctype>
+#include <cstdlib>
+#include <map>
+#include <memory>
+#include <new>
+#include <numeric>
+
+namespace holdfast::search {
+namespace {
+
+const uint8_t* as_unsigned(std::string_view text) {
+  return reinterpret_cast<const uint8_t*>(text.data());
+}
+
+struct Character {
+  utf8proc_int32_t code;  // negative for a byte that is not UTF-8
+  size_t bytes;
+};
+
+Character first_character(std::string_view text) {
+  utf8proc_int32_t code = 0;
+  const auto bytes = utf8proc_iterate(as_unsigned(text), std::ssize(text), &code);
+  return bytes > 0 ? Character{code, static_cast<size_t>(bytes)} : Character{text[0], 1};
+}
+
+bool separates(utf8proc_int32_t code) {
+  if (code >= 0 && code < 0x80) return std::isalnum(code) == 0 && code != '_';
+  const utf8proc_category_t category = utf8proc_category(code);
+  return (category >= UTF8PROC_CATEGORY_PC && category <= UTF8PROC_CATEGORY_PO) ||
+         (category >= UTF8PROC_CATEGORY_ZS && category <= UTF8PROC_CATEGORY_CC) || code == 0xfeff;
+}
+
+sb_stemmer* stemmer_for(const std::string& language) {
+  using Owned = std::unique_ptr<sb_stemmer, void (*)(sb_stemmer*)>;
+  thread_local std::map<std::string, Owned> made;
+  if (const auto found = made.find(language); found != made.end()) return found->second.get();
+  sb_stemmer* stemmer = sb_stemmer_new(language.c_str(), "UTF_8");
+  if (stemmer != nullptr) made.emplace(language, Owned(stemmer, sb_stemmer_delete));
+  return stemmer;
+}
+
+std::u32string characters_of(std::string_view text) {
+  std::u32string all;
+  while (!text.empty()) {
+    const Character next = first_character(text);
+    all.push_back(static_cast<char32_t>(next.code));
+    text.remove_prefix(next.bytes);
+  }
+  return all;
+}
+
+}  // namespace
+
+std::string folded(std::string_view text) {
+  if (std::ranges::any_of(text, [](char c) { return c < 0; })) {
+    uint8_t* mapped = nullptr;
+    const auto options = static_cast<utf8proc_option_t>(UTF8PROC_CASEFOLD | UTF8PROC_COMPOSE);
+    const auto size = utf8proc_map(as_unsigned(text), std::ssize(text), &mapped, options);
+    const std::unique_ptr<uint8_t, void (*)(void*)> owned(mapped, std::free);
+    if (size >= 0) return {reinterpret_cast<const char*>(mapped), static_cast<size_t>(size)};
+  }
+  std::string lower(text);
+  for (char& c : lower) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c | 0x20) : c;
+  return lower;
+}
+
+std::string_view trimmed(std::string_view text) {
+  const auto is_blank = [](char c) { return c == ' ' || (c >= '\t' && c <= '\r'); };
+  while (!text.empty() && is_blank(text.front())) text.remove_prefix(1);
+  while (!text.empty() && is_blank(text.back())) text.remove_suffix(1);
+  return text;
+}
+
+std::vector<std::string> words_of(std::string_view text) {
+  std::vector<std::string> words;
+  std::string word;
+  const auto end_word = [&] {
+    if (!word.empty()) words.push_back(folded(word));
+    word.clear();
+  };
+  for (bool escaped = false; !text.empty();) {
+    const Character next = first_character(text);
+    const bool escapes = !escaped && next.code == '\\';
+    if (escaped || !separates(next.code)) {
+      word.append(text, 0, next.bytes);
+    } else if (!escapes) {
+      end_word();
+    }
+    escaped = escapes;
+    text.remove_prefix(next.bytes);
+  }
+  end_word();
+  return words;
+}
+
+bool is_language(const std::string& language) {
+  return language.find('\0') == std::string::npos && stemmer_for(language) != nullptr;
+}
+
+// Snowball relies on its input being UTF-8.
+std::string_view stem_of(std::string_view word, const std::string& language) {
+  constexpr size_t kLongestWord = 128;
+  if (word.size() > kLongestWord) return word;
+  for (std::string_view rest = word; !rest.empty();) {
+    const Character next = first_character(rest);
+    if (next.code < 0) return word;
+    rest.remove_prefix(next.bytes);
+  }
+  sb_stemmer* stemmer = stemmer_for(language);
+  const sb_symbol* stem =
+      sb_stemmer_stem(stemmer, as_unsigned(word), static_cast<int>(word.size()));
+  if (stem == nullptr) throw std::bad_alloc();
+  return {reinterpret_cast<const char*>(stem), static_cast<size_t>(sb_stemmer_length(stemmer))};
+}
+
+bool is_near(std::string_view a, std::string_view b, size_t edits) {
+  constexpr size_t kMostBytes = 4;  // of a character
+  if (std::max(a.size(), b.size()) - std::min(a.size(), b.size()) > kMostBytes * edits)
+    return false;
+  const std::u32string from = characters_of(a), to = characters_of(b);
+  std::vector<size_t> cost(to.size() + 1);  // of making each beginning of `to`
+  std::iota(cost.begin(), cost.end(), 0);
+  for (const char32_t c : from) {
+    size_t diagonal = cost[0]++;
+    for (size_t i = 1; i < cost.size(); ++i) {
+      const size_t replaced = diagonal + (c == to[i - 1] ? 0 : 1);
+      diagonal = cost[i];
+      cost[i] = std::min({replaced, cost[i] + 1, cost[i - 1] + 1});
+    }
+    if (std::ranges::min(cost) > edits) return false;
+  }
+  return cost.back() <= edits;
+}
+
+}  // namespace holdfast::search

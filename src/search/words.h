@@ -1,0 +1,30 @@
+// How text becomes the words that are indexed and searched for. Any bytes are safe.
+//
+// Threads: any.
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace holdfast::search {
+
+// The same text for all ways to write it that differ only in letter case, or in whether accents are
+// characters of their own. In bytes that are not UTF-8, only ASCII letters are folded.
+std::string folded(std::string_view text);
+std::string_view trimmed(std::string_view text);
+
+// The folded words of a text. White space and all punctuation but _ separate them, unless a
+// backslash stands before it.
+std::vector<std::string> words_of(std::string_view text);
+
+// Snowball has a stemmer for it. Names are in lower case.
+bool is_language(const std::string& language);
+// The view lives until the next call. REQUIRES: is_language(language).
+std::string_view stem_of(std::string_view word, const std::string& language);
+
+// Whether at most `edits` characters have to be added, removed or replaced to make one the other.
+bool is_near(std::string_view a, std::string_view b, size_t edits);
+
+}  // namespace holdfast::search

@@ -1,0 +1,155 @@
+// See index_call.h.
+#include "server/commands/documents/index_call.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/mutant.h"
+#include "server/commands/arguments.h"
+#include "server/commands/documents/search_replies.h"
+#include "server/server.h"
+
+namespace holdfast {
+namespace {
+
+constexpr int64_t kIndexSliceNs = 1'000'000;
+constexpr size_t kExpiredInStep = 128;
+
+}  // namespace
+
+std::optional<Within> begin_on_indexes(CommandContext& c, bool directly) {
+  if (c.server.shards().in_cluster() && c.within == nullptr && !directly) {
+    c.fail(
+        "ERR an index spans all shards of a cluster: send this command to a gateway, and outside "
+        "of "
+        "scripts");
+    return std::nullopt;
+  }
+  std::optional<Within> within = begin_within(c);
+  if (!within) return std::nullopt;
+  for (Shard* shard : within->shards) c.observe(*shard, shard->keyspace().catalog().indexes_at());
+  return within;
+}
+
+bool may_use_index(CommandContext& c, const search::Definition& index, uint16_t key_flags) {
+  const AclUser& user = *c.client.user;
+  for (const std::string& prefix : index.prefixes) {
+    if (user.unrestricted() || user.check_with_prefix(c.command, c.args, prefix, key_flags))
+      continue;
+    return refuse(c, "NOPERM User " + user.name() +
+                         " has no permissions for all keys of this index, which begin with " +
+                         search::shown(prefix));
+  }
+  return true;
+}
+
+// Only this class leaves progress in a session.
+IndexCall::IndexCall(CommandContext& c, int64_t timeout_ms)
+    : c_(c),
+      clock_(c.server.clock()),
+      timeout_ms_(timeout_ms),
+      began_ns_(clock_.mono_ns()),
+      progress_(static_cast<IndexProgress*>(c.origin.progress.release())) {
+  if (progress_ != nullptr) return;
+  progress_ = std::make_unique<IndexProgress>();
+  progress_->began_ns = began_ns_;
+}
+
+bool IndexCall::open(const std::function<std::string()>& missing, uint16_t key_flags) {
+  std::optional<Within> within = begin_on_indexes(c_);
+  if (!within) return false;
+  shards_ = std::move(within->shards);
+  for (const Shard* shard : shards_) {
+    search::Index* index = c_.server.indexing().find(*shard, c_.args[1]);
+    if (index == nullptr) return refuse(c_, missing());
+    if (!sources_.empty() && index->definition()->words != sources_[0].index->definition()->words) {
+      return refuse(c_, kIndexesDiffer);
+    }
+    std::shared_ptr<SlotSet> slots;
+    if (c_.server.shards().in_cluster()) slots = std::make_shared<SlotSet>();
+    for (const SlotId slot : within->slots) {
+      if (slots != nullptr && c_.server.shards().of_slot(slot) == shard) slots->set(slot);
+    }
+    sources_.push_back({index, std::move(slots)});
+  }
+  return may_use_index(c_, *sources_[0].index->definition(), key_flags);
+}
+
+Shard& IndexCall::shard_of(const search::Index& index) const {
+  const auto found = std::ranges::find(sources_, &index, &search::Source::index);
+  return *shards_[static_cast<size_t>(found - sources_.begin())];
+}
+
+void IndexCall::observe() {
+  if (mutant(Mutant::kSearchUncommitted)) return;
+  for (size_t i = 0; i < shards_.size(); ++i)
+    c_.observe_database(*shards_[i], sources_[i].index->db());
+}
+
+// --- time ---
+
+void IndexCall::check_time() const {
+  if (clock_.mono_ns() - progress_->began_ns > timeout_ms_ * 1'000'000) throw TimedOut();
+}
+
+// In the simulation, work takes no time. There a call gets one more step after each pause, so that
+// it meets the writes of others and yet comes to an end.
+bool IndexCall::pauses() {
+  check_time();
+  const int64_t took_ns = clock_.mono_ns() - began_ns_;
+  const bool over = took_ns == 0 ? ++steps_ > progress_->pauses + 1 : took_ns >= kIndexSliceNs;
+  if (!over || !may_pause()) return false;
+  pause(took_ns == 0);
+  return true;
+}
+
+void IndexCall::pause(bool for_device) {
+  ++progress_->pauses;
+  c_.repeat(std::move(progress_), for_device ? 1 : 0);
+}
+
+// --- the indexes ---
+
+bool IndexCall::complete(search::Index& index) {
+  index.catch_up();
+  while (!index.complete() && !mutant(Mutant::kSearchWhileBuilding)) {
+    index.read_awaited(!may_pause());
+    if (index.complete()) break;
+    if (!index.work() && may_pause()) {
+      check_time();
+      pause(true);
+      return false;
+    }
+    if (pauses()) return false;
+  }
+  return true;
+}
+
+// Returns how many keys have changed. On a replica none do, and the search leaves them out.
+size_t IndexCall::erase_due(const search::Source& source) {
+  search::Index& index = *source.index;
+  c_.bind_all(shard_of(index));
+  size_t changed = 0;
+  for (const auto& segment : index.segments()) {
+    for (const search::Row row : segment->due_rows(c_.now_ms)) {
+      if (source.slots != nullptr && !(*source.slots)[segment->slot(row)]) continue;
+      const size_t before = c_.shard().entry_bytes();
+      c_.expire(index.db(), c_.keyspace().key(segment->key(row)->name()));
+      if (c_.shard().entry_bytes() != before && ++changed == kExpiredInStep) return changed;
+    }
+  }
+  return changed;
+}
+
+bool IndexCall::bring_up_to_date() {
+  for (const search::Source& source : sources_) {
+    while (true) {
+      if (!complete(*source.index)) return false;
+      if (mutant(Mutant::kShowExpired) || erase_due(source) == 0) break;
+      if (pauses()) return false;
+    }
+  }
+  return true;
+}
+
+}  // namespace holdfast

@@ -1,0 +1,75 @@
+// IndexCall: one call of an FT command on the shards that it concerns here.
+//
+// A call that has more to do than fits into a millisecond pauses. Its request stays in the client's
+// buffer, goes through all checks again in a later turn, and finds its progress in the session. So
+// the reply rests on a lease and on slots that were valid in its own turn. Within a transaction or
+// a script, a call cannot pause and runs in one piece.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "search/search.h"
+#include "server/commands/within.h"
+#include "server/context.h"
+
+namespace holdfast {
+
+struct IndexProgress : CallProgress {
+  int64_t began_ns = 0;
+  uint32_t pauses = 0;
+  std::optional<search::Search> search;
+  std::shared_ptr<size_t> fetching;  // values of the page; null until they are asked for
+};
+
+// The shards of a command on indexes. Nothing, and the error is replied, if it cannot run here.
+// `directly`: it may be sent to each node of a cluster, instead of to a gateway.
+std::optional<Within> begin_on_indexes(CommandContext& c, bool directly = false);
+// Whether the caller may do that with all keys of the index. Otherwise the error is replied.
+bool may_use_index(CommandContext& c, const search::Definition& index, uint16_t key_flags);
+
+class IndexCall {
+ public:
+  // Thrown by check_time().
+  struct TimedOut {};
+
+  IndexCall(CommandContext& c, int64_t timeout_ms);
+
+  // Finds the index that argument 1 names. False if the call is answered; with `missing` if a shard
+  // has none.
+  bool open(const std::function<std::string()>& missing, uint16_t key_flags);
+  const std::vector<search::Source>& sources() const { return sources_; }
+  Shard& shard_of(const search::Index& index) const;
+  IndexProgress& progress() { return *progress_; }
+
+  // Completes the indexes, and erases their keys that have expired. False: the call has paused.
+  // Throws TimedOut.
+  bool bring_up_to_date();
+  // To be called after each step. True: the call has paused. Throws TimedOut.
+  bool pauses();
+  // `for_device`: there is nothing to do until a value has been read.
+  void pause(bool for_device);
+  bool may_pause() const { return c_.may_block() && !c_.from_source(); }
+  void check_time() const;
+  // The reply shows all keys of the index.
+  void observe();
+
+ private:
+  bool complete(search::Index& index);
+  size_t erase_due(const search::Source& source);
+
+  CommandContext& c_;
+  Clock& clock_;
+  const int64_t timeout_ms_, began_ns_;
+  uint32_t steps_ = 0;
+  std::unique_ptr<IndexProgress> progress_;
+  std::vector<Shard*> shards_;
+  std::vector<search::Source> sources_;  // one for each shard
+};
+
+}  // namespace holdfast

@@ -1,0 +1,278 @@
+// The FT commands: indexes, and searches in them (docs/internals/SEARCH.md).
+//
+// A gateway asks each node for its part, with WITHIN. The reply is then what the gateway can add
+// up: a count, or an array with one string of search/results.h.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "base/mutant.h"
+#include "server/commands/documents/index_call.h"
+#include "server/commands/documents/search_replies.h"
+#include "server/commands/documents/upgrades.h"
+#include "server/commands/families.h"
+
+namespace holdfast {
+namespace {
+
+constexpr uint16_t kReadsIndex = kKeyRO | kKeyAccess;
+
+void reply_index_part(CommandContext& c, std::string_view encoded) {
+  c.reply.array(1);
+  c.reply.bulk(encoded);
+}
+
+void reply_timeout(CommandContext& c, const IndexCall& call) {
+  double built = 1;
+  for (const search::Source& source : call.sources())
+    built = std::min(built, source.index->built());
+  if (built == 1) return c.fail("Timeout limit was reached");
+  c.fail(fmt::format("ERR the index is still being built ({:.0f}% are done): try again soon",
+                     100 * built));
+}
+
+// --- definitions ---
+
+// `quietly`: an index of that name may be there already, as when a copy is loaded.
+template <bool kQuietly>
+void ft_create(CommandContext& c) {
+  constexpr size_t kMaxIndexes = 1000;
+  if (c.client.settings.db != 0 && !kQuietly) return c.fail("Cannot create index on db != 0");
+  const Result<search::Definition> index = search::Definition::parse(c.args[1], c.args.subspan(2));
+  if (!index.ok()) return c.fail(index.status().message());
+  if (!may_use_index(c, index.value(), kReadsIndex)) return;
+  const std::optional<Within> within = begin_on_indexes(c, kQuietly);
+  if (!within) return;
+  std::vector<Shard*> lack;
+  for (Shard* shard : within->shards) {
+    const auto& indexes = shard->keyspace().catalog().indexes();
+    const auto found = indexes.find(c.args[1]);
+    if (found == indexes.end()) {
+      if (indexes.size() >= kMaxIndexes) return c.fail("ERR there may be at most 1000 indexes");
+      lack.push_back(shard);
+    } else if (!kQuietly && (c.within == nullptr || found->second != index.value().words)) {
+      return c.fail(kIndexExists);
+    }
+  }
+  if (!lack.empty() && !may_make_documents(c)) return;
+  for (Shard* shard : lack) {
+    c.bind_all(*shard);
+    c.emit(Effect::put_index(library_image(c.args[1], index.value().words)));
+  }
+  c.within != nullptr ? c.reply.integer(std::ssize(lack)) : c.reply.ok();
+}
+
+// False if the call is answered, or has paused.
+bool erase_indexed_keys(CommandContext& c, IndexCall& call) {
+  constexpr size_t kRowsInStep = 256;
+  if (!call.bring_up_to_date()) return false;
+  for (const search::Source& source : call.sources()) {
+    c.bind_all(call.shard_of(*source.index));
+    search::RowPlace place;
+    while (const auto window = source.index->next_window(&place, kRowsInStep)) {
+      const search::Segment& segment = *window->segment;
+      const size_t before = c.shard().entry_bytes();
+      for (auto row = static_cast<search::Row>(window->first); row < window->end; ++row) {
+        if (!segment.shows(row) || (source.slots != nullptr && !(*source.slots)[segment.slot(row)]))
+          continue;
+        const KeyRef key = c.keyspace().key(segment.key(row)->name());
+        c.emit(Effect::erase(source.index->db(), key));
+        c.notify(NotifyClass::kGeneric, "del", source.index->db(), key);
+      }
+      if (c.shard().entry_bytes() != before && call.pauses()) return false;
+    }
+  }
+  return true;
+}
+
+// With DD, a gateway first has the keys erased at all nodes, and then asks again without it. So no
+// key escapes by moving to a shard that has already dropped the index.
+template <bool kQuietly>
+void ft_dropindex(CommandContext& c) {
+  constexpr int64_t kDayMs = 24 * 3600 * 1000;
+  const bool with_keys = c.argc() == 3 && c.is(2, "dd");
+  if (c.argc() > 2 && !with_keys && !c.is(2, "_forcekeepdocs")) return c.fail();
+  std::vector<Shard*> shards;
+  if (with_keys && !kQuietly) {
+    IndexCall call(c, kDayMs);
+    if (!call.open([] { return std::string(kNoIndexToDrop); }, kKeyRM | kKeyDelete)) return;
+    try {
+      if (!erase_indexed_keys(c, call)) return;
+    } catch (const IndexCall::TimedOut&) {
+      return reply_timeout(c, call);
+    }
+    call.observe();
+    if (c.within != nullptr) return c.reply.integer(0);
+    shards.push_back(&c.shard());
+  } else if (std::optional<Within> within = begin_on_indexes(c, kQuietly)) {
+    shards = std::move(within->shards);
+  } else {
+    return;
+  }
+  std::erase_if(shards,
+                [&c](Shard* s) { return !s->keyspace().catalog().indexes().contains(c.args[1]); });
+  for (const Shard* shard : shards) {
+    const search::Index* index = c.server.indexing().find(*shard, c.args[1]);
+    if (index != nullptr && !may_use_index(c, *index->definition(), kKeyRO)) return;
+  }
+  for (Shard* shard : shards) {
+    c.bind_all(*shard);
+    c.emit(Effect::erase_index(c.args[1]));
+  }
+  if (c.within != nullptr) return c.reply.integer(std::ssize(shards));
+  shards.empty() && !kQuietly ? c.fail(kNoIndexToDrop) : c.reply.ok();
+}
+
+void ft_list(CommandContext& c) {
+  const std::optional<Within> within = begin_on_indexes(c, true);
+  if (!within) return;
+  std::set<std::string_view> names;
+  for (Shard* shard : within->shards) {
+    for (const auto& [name, words] : shard->keyspace().catalog().indexes()) names.insert(name);
+  }
+  c.reply.set(names.size());
+  for (const std::string_view name : names) c.reply.bulk(name);
+}
+
+// Applications take num_docs for the number of their keys, so a short build is waited for.
+void ft_info(CommandContext& c) {
+  constexpr int64_t kPatienceMs = 200;
+  IndexCall call(c, kPatienceMs);
+  if (!call.open([] { return std::string(kNoIndexToShow); }, kReadsIndex)) return;
+  try {
+    if (!call.bring_up_to_date()) return;
+  } catch (const IndexCall::TimedOut&) {
+    for (const search::Source& source : call.sources()) source.index->catch_up();
+  }
+  call.observe();
+  search::IndexFacts facts = search::facts_of(call.sources()[0]);
+  for (const search::Source& source : std::span(call.sources()).subspan(1)) {
+    (void)facts.add(search::facts_of(source));
+  }
+  if (c.within != nullptr) return reply_index_part(c, facts.encode());
+  reply_index_info(c.reply, c.args[1], facts);
+}
+
+// --- searches ---
+
+// The values of the page that are on the device only are fetched once, side by side. Any that are
+// still missing after that are read on the spot. True: the call has paused.
+bool awaits_page(IndexCall& call) {
+  std::shared_ptr<size_t>& fetching = call.progress().fetching;
+  if (!call.may_pause()) return false;
+  if (fetching == nullptr) {
+    call.progress().search->visit_cold(
+        [&](search::Index& index, const KeyRef& key, const Object& object) {
+          if (fetching == nullptr) fetching = std::make_shared<size_t>(0);
+          if (*fetching == ColdValues::kMaxAhead) return;
+          ++*fetching;
+          call.shard_of(index).cold_values().fetch(index.db(), key, object,
+                                                   [left = fetching] { --*left; });
+        });
+  }
+  if (fetching == nullptr || *fetching == 0) return false;
+  call.check_time();
+  call.pause(true);
+  return true;
+}
+
+// Nothing if the call is answered, or has paused.
+std::optional<search::Results> search_steps(CommandContext& c, IndexCall& call,
+                                            const search::Request& request) {
+  std::optional<search::Search>& search = call.progress().search;
+  if (!search || !search->has_sources(call.sources())) {
+    Result<search::Search> begun =
+        search::Search::begin(request, call.sources(), c.within != nullptr);
+    if (!begun.ok()) {
+      c.fail(begun.status().message());
+      return std::nullopt;
+    }
+    search = std::move(begun.value());
+  }
+  if (!call.bring_up_to_date()) return std::nullopt;
+  const std::function<void()> check = [&call] { call.check_time(); };
+  while (search->step(check)) {
+    if (call.pauses()) return std::nullopt;
+  }
+  const uint64_t matches = search->choose(mutant(Mutant::kShowExpired) ? 0 : c.now_ms);
+  if (awaits_page(call)) return std::nullopt;
+  call.observe();
+  if (!accepts_matches(c.reply, request, matches)) return std::nullopt;
+  return search->finish(c.server.hooks().memory_for_one());
+}
+
+// Nothing if the call is answered, or has paused.
+std::optional<search::Results> run_search(CommandContext& c, const search::Request& request) {
+  IndexCall call(c, request.timeout_ms);
+  const auto missing = [&c] { return std::string(c.args[1].substr(0, 200)) + ": no such index"; };
+  if (!call.open(missing, kReadsIndex)) return std::nullopt;
+  try {
+    std::optional<search::Results> results = search_steps(c, call, request);
+    if (!results || c.within == nullptr) return results;
+    reply_index_part(c, results->encode());
+  } catch (const IndexCall::TimedOut&) {
+    reply_timeout(c, call);
+  }
+  return std::nullopt;
+}
+
+void ft_search(CommandContext& c) {
+  const Result<search::Request> request = search::Request::parse(c.args.subspan(2));
+  if (!request.ok()) return c.fail(request.status().message());
+  if (const auto results = run_search(c, request.value()))
+    reply_search(c.reply, request.value(), *results);
+}
+
+void ft_aggregate(CommandContext& c) {
+  const Result<search::Aggregation> aggregation = search::Aggregation::parse(c.args.subspan(2));
+  if (!aggregation.ok()) return c.fail(aggregation.status().message());
+  if (auto results = run_search(c, aggregation.value().request())) {
+    reply_aggregation(c.reply, aggregation.value(), std::move(*results));
+  }
+}
+
+constexpr CommandRows kSearchRows{"search", kCatSearch};
+constexpr std::string_view kQueryCost = "O(N) where N is the number of matches";
+constexpr std::string_view kCreateSyntax =
+    "index [ON <HASH | JSON>] [PREFIX count prefix [prefix ...]] [LANGUAGE language] [SCORE score] "
+    "[STOPWORDS count [word [word ...]]] SCHEMA field [field ...]";
+
+constexpr CommandSpec kSearchCommands[] = {
+    kSearchRows.row("ft._createifnx", -5, kWrite | kDenyOom, {}, ft_create<true>, "2.0.0", "O(1)",
+                    "Makes an index unless there is one of that name. Replicas are sent this.",
+                    kCreateSyntax),
+    kSearchRows.row("ft._dropindexifx", -2, kWrite, {}, ft_dropindex<true>, "2.0.0", "O(1)",
+                    "Drops an index if there is one of that name. Replicas are sent this.",
+                    "index"),
+    kSearchRows.row("ft._list", 1, kReadonly, {}, ft_list, "2.0.0",
+                    "O(N) where N is the number of indexes", "Returns the names of all indexes."),
+    kSearchRows.row("ft.aggregate", -3, kReadonly, {}, ft_aggregate, "1.1.0", kQueryCost,
+                    "Groups, computes and sorts the matches of a query.",
+                    "index query [step [step ...]]"),
+    kSearchRows.row("ft.create", -5, kWrite | kDenyOom, {}, ft_create<false>, "1.0.0",
+                    "O(1); the keys are indexed in the background",
+                    "Makes an index of hashes or JSON documents.", kCreateSyntax),
+    kSearchRows.in(kCatSearch | kCatDangerous)
+        .row("ft.dropindex", -2, kWrite, {}, ft_dropindex<false>, "2.0.0",
+             "O(1), or with DD O(N) where N is the number of keys",
+             "Drops an index, and with DD deletes its keys.", "index [DD]"),
+    kSearchRows.row("ft.info", 2, kReadonly, {}, ft_info, "1.0.0", "O(1)",
+                    "Returns the definition and the figures of an index.", "index"),
+    kSearchRows.row(
+        "ft.search", -3, kReadonly, {}, ft_search, "1.0.0", kQueryCost,
+        "Returns the keys of an index that match a query.",
+        "index query [NOCONTENT] [VERBATIM] [NOSTOPWORDS] [WITHSCORES] "
+        "[INFIELDS count field [field ...]] [RETURN count field [field ...]] "
+        "[SORTBY field [ASC | DESC]] [LIMIT offset count] "
+        "[PARAMS count name value [name value ...]] [TIMEOUT timeout] [DIALECT dialect]"),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> search_commands() { return kSearchCommands; }
+
+}  // namespace holdfast

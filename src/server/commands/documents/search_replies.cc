@@ -1,0 +1,227 @@
+// See search_replies.h.
+#include "server/commands/documents/search_replies.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+namespace holdfast {
+namespace {
+
+using search::Field;
+
+// In RESP3, results are a part of a map, and each is a map itself.
+void begin_results(ReplyWriter& reply, size_t count, size_t parts_of_each, uint64_t total) {
+  if (!reply.resp3()) {
+    reply.array(1 + count * parts_of_each);
+    return reply.integer(static_cast<int64_t>(total));
+  }
+  reply.map(5);
+  reply.simple("attributes");
+  reply.array(0);
+  reply.simple("format");
+  reply.simple("STRING");
+  reply.simple("results");
+  reply.array(count);
+}
+
+void end_results(ReplyWriter& reply, uint64_t total) {
+  if (!reply.resp3()) return;
+  reply.simple("total_results");
+  reply.integer(static_cast<int64_t>(total));
+  reply.simple("warning");
+  reply.array(0);
+}
+
+void begin_part(ReplyWriter& reply, std::string_view label) {
+  if (reply.resp3()) reply.simple(label);
+}
+
+void end_result(ReplyWriter& reply) {
+  begin_part(reply, "values");
+  if (reply.resp3()) reply.array(0);
+}
+
+void reply_datum(ReplyWriter& reply, const search::Datum& datum) {
+  if (datum.index() == 0) return reply.null();
+  const auto* list = std::get_if<std::vector<std::string>>(&datum);
+  if (list == nullptr) return reply.bulk(search::text_of(datum));
+  reply.array(list->size());
+  for (const std::string& text : *list) reply.bulk(text);
+}
+
+// --- FT.INFO ---
+
+// In RESP2, the flags follow the pairs in the same array.
+void reply_index_field(ReplyWriter& reply, const Field& field) {
+  std::vector<std::string_view> flags;
+  for (const auto& [is_set, flag] : {std::pair(field.case_sensitive, "CASESENSITIVE"),
+                                     {field.sortable, "SORTABLE"},
+                                     {field.unfolded, "UNF"},
+                                     {field.no_stem, "NOSTEM"},
+                                     {field.no_index, "NOINDEX"},
+                                     {field.index_empty, "INDEXEMPTY"},
+                                     {field.index_missing, "INDEXMISSING"}}) {
+    if (is_set) flags.emplace_back(flag);
+  }
+  const size_t pairs = field.type == Field::kVector ? 7 : field.has_strings() ? 4 : 3;
+  reply.resp3() ? reply.map(pairs + 1) : reply.array(2 * pairs + flags.size());
+  const auto text = [&reply](std::string_view label, std::string_view value) {
+    reply.simple(label);
+    reply.bulk(value);
+  };
+  text("identifier", field.identifier);
+  text("attribute", field.name);
+  text("type", Field::kTypeNames[field.type]);
+  if (field.type == Field::kTag) text("SEPARATOR", field.separator);
+  if (field.type == Field::kText) {
+    reply.simple("WEIGHT");
+    reply.real(field.weight);
+  }
+  if (field.type == Field::kVector) {
+    text("algorithm", field.algorithm);
+    text("data_type", "FLOAT32");
+    reply.simple("dim");
+    reply.integer(static_cast<int64_t>(field.dimensions));
+    text("distance_metric", Field::kMetricNames[static_cast<size_t>(field.metric)]);
+  }
+  begin_part(reply, "flags");
+  if (reply.resp3()) reply.array(flags.size());
+  for (const std::string_view flag : flags) reply.simple(flag);
+}
+
+void reply_index_definition(ReplyWriter& reply, const search::Definition& index) {
+  reply.simple("index_name");
+  reply.bulk(index.name);
+  reply.simple("index_options");
+  reply.array(0);
+  reply.simple("index_definition");
+  reply.map(4);
+  reply.simple("key_type");
+  reply.simple(index.on == ObjectType::kHash ? "HASH" : "JSON");
+  reply.simple("prefixes");
+  reply.array(index.prefixes.size());
+  for (const std::string& prefix : index.prefixes) reply.bulk(prefix);
+  reply.simple("default_score");
+  reply.real(index.score);
+  reply.simple("default_language");
+  reply.bulk(index.language);
+  reply.simple("attributes");
+  reply.array(index.fields.size());
+  for (const Field& field : index.fields) reply_index_field(reply, field);
+}
+
+// Clients read these by their positions, so those that mean nothing here are there too, as 0.
+void reply_index_figures(ReplyWriter& reply, const search::IndexFacts& facts) {
+  constexpr double kMiB = 1 << 20;
+  const auto count = [&reply](std::string_view label, uint64_t value) {
+    reply.simple(label);
+    reply.integer(static_cast<int64_t>(value));
+  };
+  const auto real = [&reply](std::string_view label, double value) {
+    reply.simple(label);
+    reply.real(value);
+  };
+  count("num_docs", facts.documents);
+  count("max_doc_id", facts.documents);
+  count("num_terms", facts.terms);
+  count("num_records", 0);
+  real("inverted_sz_mb", static_cast<double>(facts.bytes - facts.vector_bytes) / kMiB);
+  real("vector_index_sz_mb", static_cast<double>(facts.vector_bytes) / kMiB);
+  count("total_inverted_index_blocks", 0);
+  for (const char* label : {"offset_vectors_sz_mb", "doc_table_size_mb", "sortable_values_size_mb",
+                            "key_table_size_mb", "records_per_doc_avg", "bytes_per_record_avg",
+                            "offsets_per_term_avg", "offset_bits_per_record_avg"}) {
+    real(label, 0);
+  }
+  count("hash_indexing_failures", facts.failures);
+  count("indexing", facts.built < 1 ? 1 : 0);
+  real("percent_indexed", facts.built);
+  for (const char* label : {"gc_stats", "cursor_stats"}) {
+    reply.simple(label);
+    reply.map(0);
+  }
+}
+
+}  // namespace
+
+bool accepts_matches(ReplyWriter& reply, const search::Request& request, uint64_t matches) {
+  if (matches <= request.most_matches) return true;
+  reply.error("ERR FT.AGGREGATE takes at most 100,000 matches: narrow its query");
+  return false;
+}
+
+void reply_search(ReplyWriter& reply, const search::Request& request,
+                  const search::Results& results) {
+  const uint64_t total = std::min(results.total, results.order.nearest);
+  const size_t parts = 1 + (request.with_scores ? 1 : 0) + (request.no_content ? 0 : 1);
+  begin_results(reply, results.hits.size(), parts, total);
+  for (const search::Hit& hit : results.hits) {
+    if (reply.resp3()) reply.map(parts + 1);
+    begin_part(reply, "id");
+    reply.bulk(hit.key);
+    if (request.with_scores) {
+      begin_part(reply, "score");
+      reply.real(hit.rank.score);
+    }
+    if (!request.no_content) {
+      begin_part(reply, "extra_attributes");
+      reply.map(hit.content.size());
+    }
+    for (const auto& [name, value] : hit.content) {
+      reply.bulk(name);
+      reply.bulk(value);
+    }
+    end_result(reply);
+  }
+  end_results(reply, total);
+}
+
+void reply_aggregation(ReplyWriter& reply, const search::Aggregation& aggregation,
+                       search::Results results) {
+  if (!accepts_matches(reply, aggregation.request(),
+                       std::min(results.total, results.order.nearest))) {
+    return;
+  }
+  uint64_t total = 0;
+  const search::Aggregation::Table table = aggregation.run(std::move(results.hits), &total);
+  begin_results(reply, table.size(), 1, total);
+  for (const search::Properties& row : table) {
+    if (reply.resp3()) reply.map(2);
+    begin_part(reply, "extra_attributes");
+    reply.map(row.size());
+    for (const auto& [name, value] : row) {
+      reply.bulk(name);
+      reply_datum(reply, value);
+    }
+    end_result(reply);
+  }
+  end_results(reply, total);
+}
+
+void reply_index_info(ReplyWriter& reply, std::string_view name, const search::IndexFacts& facts) {
+  constexpr size_t kPairs = 26;  // without the stop words
+  const Result<search::Definition> parsed = search::Definition::decode(name, facts.definition);
+  if (!parsed.ok()) return reply.error(parsed.status().message());
+  const search::Definition& index = parsed.value();
+  reply.map(kPairs + (index.stop_words ? 1 : 0));
+  reply_index_definition(reply, index);
+  reply_index_figures(reply, facts);
+  if (index.stop_words) {
+    reply.simple("stopwords_list");
+    reply.array(index.stop_words->size());
+    for (const std::string& word : *index.stop_words) reply.bulk(word);
+  }
+  reply.simple("total_index_memory_sz_mb");
+  reply.real(static_cast<double>(facts.bytes) / (1 << 20));
+  reply.simple("Index Errors");
+  reply.map(3);
+  reply.simple("indexing failures");
+  reply.integer(static_cast<int64_t>(facts.failures));
+  reply.simple("last indexing error");
+  reply.bulk(facts.failures > 0 ? facts.why_failed : "N/A");
+  reply.simple("last indexing error key");
+  reply.bulk(facts.failures > 0 ? facts.failed_key : "N/A");
+}
+
+}  // namespace holdfast

@@ -1,0 +1,52 @@
+// Indexing: keeps the search indexes of all shards here up to date, whether they serve or follow.
+//
+// What a turn has changed is indexed at its end, after the replies have left, so writers cannot get
+// ahead of it. Building and sweeping take a share of the time between turns.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "base/reactor/reactor.h"
+#include "base/reactor/time_share.h"
+#include "replica/shard.h"
+#include "search/indexes.h"
+
+namespace holdfast {
+
+class Indexing {
+ public:
+  // `has_room`: whether values may be read into memory ahead of need. The reactor outlives this.
+  Indexing(Reactor& reactor, std::function<bool()> has_room)
+      : reactor_(reactor), has_room_(std::move(has_room)), share_(reactor.clock()) {}
+
+  // The shard outlives this, or is removed first.
+  void add(Shard& shard);
+  void remove(const Shard& shard);
+
+  // Null if the shard has none of that name. It lives until the end of the command.
+  search::Index* find(const Shard& shard, std::string_view name);
+  size_t memory() const;
+
+  void turn_end() {
+    for (const auto& [shard, indexes] : hosted_) {
+      if (!indexes->idle()) return work();
+    }
+  }
+
+ private:
+  void work();
+
+  Reactor& reactor_;
+  const std::function<bool()> has_room_;
+  TimeShare share_;
+  std::vector<std::pair<const Shard*, std::unique_ptr<search::Indexes>>> hosted_;
+  size_t next_ = 0;  // the shard, by its place, that works first
+};
+
+}  // namespace holdfast
