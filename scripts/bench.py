@@ -25,6 +25,7 @@ copies    a copy of all data from Redis, to Redis and from its file, beside a Re
           SETs beside a backup
 wal       logs for applications, beside fio and the log alone
 few       durable SETs of 1 to 16 clients, one at a time, beside Redis with appendfsync always
+documents JSON documents beside strings and Kvrocks, indexes at two sizes, and vectors
 queues    a queue that is larger than memory, and other large values, beside Redis and Kvrocks; not
           by default, because it needs 30 GB of disk
 rollback  processor time of a transaction with transaction.rollback and without; not by default
@@ -39,7 +40,8 @@ Usage: scripts/bench.py [--section NAME]... [--runs N] [--requests N] [--keys N]
        [--rival NAME] [--installed-rivals] [--io-threads N] [--network-threads N...]
        [--against PROGRAM] [--restart-keys N] [--restart-tail-mb N] [--restart-runs N]
        [--restart-cached] [--latency-seconds N] [--memory-keys N] [--skip-memory]
-       [--holdfast-set key=value]... [--redis-benchmark] [--dir DIR] [options of section queues]
+       [--holdfast-set key=value]... [--redis-benchmark] [--dir DIR]
+       [options of sections documents and queues]
 """
 import argparse
 import os
@@ -53,6 +55,7 @@ import tempfile
 from benchmark import rivals
 from benchmark.against import against, rollback
 from benchmark.copies import copies
+from benchmark.documents import add_document_options, documents
 from benchmark.few import few
 from benchmark.gateway import gateway
 from benchmark.large import large
@@ -70,8 +73,8 @@ from benchmark.tls import tls
 from benchmark.wal import wal
 
 SECTIONS = {s.__name__: s for s in (volatile, durable, suite, threads, gateway, replicated, restart,
-                                    latency, memory, large, scrape, tls, copies, wal, few, queues,
-                                    rollback, against)}
+                                    latency, memory, large, scrape, tls, copies, wal, few,
+                                    documents, queues, rollback, against)}
 RUNS = {"large": 3, "few": 9, "queues": 1, "rollback": 11, "against": 11}  # of the others: 5
 
 
@@ -115,9 +118,11 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--skip-memory", action="store_true")
     parser.add_argument("--holdfast-set", action="append", default=[])
     parser.add_argument("--redis-benchmark", action="store_true",
-                        help="redis-benchmark sends the load, in all sections but replicated")
+                        help="redis-benchmark sends the load, in all sections but replicated. "
+                        "Section documents is then left out")
     parser.add_argument("--dir", help="where the servers keep their data while this runs: on the "
                         "device to be measured (default: the directory of temporary files)")
+    add_document_options(parser)
     add_queue_options(parser)
     options = parser.parse_args()
     if options.against and not options.section:

@@ -51,6 +51,7 @@ class Pinger(threading.Thread):
         super().__init__(daemon=True)
         self.port, self.pid = port, pid
         self.wait_ms = self.busy_ms = 0.0
+        self.waits_ms: list[float] = []
         self.ended = False
 
     def run(self) -> None:
@@ -65,7 +66,8 @@ class Pinger(threading.Thread):
                 busy, began = busy_ns(), time.monotonic()
                 server.sendall(b"PING\r\n")
                 server.recv(1000)
-                self.wait_ms = max(self.wait_ms, (time.monotonic() - began) * 1000)
+                self.waits_ms.append((time.monotonic() - began) * 1000)
+                self.wait_ms = max(self.wait_ms, self.waits_ms[-1])
                 self.busy_ms = max(self.busy_ms, (busy_ns() - busy) / 1e6)
                 time.sleep(0.002)
 

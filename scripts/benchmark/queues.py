@@ -14,7 +14,7 @@ from benchmark.jobs import JOB_BYTES, Queue, jobs_in
 from benchmark.probes import Pinger, available_bytes, peak_bytes, read_once, written_bytes
 from benchmark.queue_copies import queue_copies
 from benchmark.restart import LAST, first_answer_s, forget_pages, save
-from benchmark.servers import Rival, fail, free_port, settle, start_holdfast, start_redis
+from benchmark.servers import Rival, fail, settle, start_holdfast, start_kvrocks, start_redis
 
 TITLES = {"holdfast": "Holdfast", "redis": "Redis", "kvrocks": "Kvrocks",
           "kvrocks-unsynced": "Kvrocks, log not synced"}
@@ -27,13 +27,7 @@ def start(name: str, options: argparse.Namespace, directory: pathlib.Path,
         return start_holdfast(directory, True, [f"memory.limit={limit}", *options.holdfast_set])
     if name == "redis":
         return start_redis(directory, fsync)
-    port = free_port()
-    return Rival(name, [
-        options.kvrocks, "--bind", "127.0.0.1", "--port", str(port), "--log-dir", "stdout",
-        "--dir", str(directory / f"{name}-data"), "--rocksdb.block_cache_size", "256",
-        # By default Kvrocks keeps up to 16 GB of old logs for replicas.
-        "--rocksdb.wal_ttl_seconds", "0", "--rocksdb.wal_size_limit_mb", "0",
-        "--rocksdb.write_options.sync", "yes" if name == "kvrocks" else "no"], port, directory)
+    return start_kvrocks(directory, options.kvrocks, name == "kvrocks", name)
 
 
 def data_of(server: Rival) -> pathlib.Path:

@@ -8,6 +8,7 @@
 //        [--wait REPLICAS]     each batch ends with WAIT, whose answer has to be at least that
 //        [--waitaof REPLICAS]  the same with WAITAOF, for the server's own file, too
 //        [--tls]               over TLS, whatever the server's certificate
+//   load [OPTION]... WORD...   sends this command instead of a test; see kRandom
 //
 // Prints a line of CSV under a head: requests per second, percentiles of the time that a batch
 // takes in milliseconds, and the share of one processor that this program used.
@@ -38,6 +39,7 @@ using Words = std::vector<std::string>;
 
 struct Options {
   std::string test;
+  Words words;  // a command that takes the place of a test
   int port = 6379, clients = 50, pipeline = 1, wait = 0;
   bool wait_for_files = false, tls = false;
   uint64_t requests = 100000, keys = 1000000, bytes = 64;
@@ -93,6 +95,7 @@ std::string encoded(const Words& words) {
 
 // One request of the test. That of "multi" is a transaction of three writes, with five answers.
 std::string request_of(const Options& options) {
+  if (!options.words.empty()) return encoded(options.words);
   if (options.test == "ping_inline") return "PING\r\n";
   if (options.test != "multi") return encoded(command(options, options.test));
   std::string writes;
@@ -305,7 +308,9 @@ Options parse(int argc, char** argv) {
     if (flag == 'r') options.keys = value;
     if (flag == 'd') options.bytes = value;
   }
-  if (optind < argc) fail(std::string("unexpected: ") + argv[optind]);
+  if (optind == argc) return options;
+  if (!options.test.empty()) fail(std::string("unexpected: ") + argv[optind]);
+  options.words.assign(argv + optind, argv + argc);
   return options;
 }
 
