@@ -33,6 +33,7 @@ NOT_MESSAGES = re.compile("|".join([
     # Replies that are not errors, help, and the descriptions of commands, options and metrics.
     r" (simple|bulk|verbatim|reply_help\w*|\w*row|\w*container|gauge|counter|greeting)\b",
     r" (lolwut_command|latency_\w+_command|kDeprecated|subcommand_help|describe|kEpoch)\b",
+    r"^src/server/commands/documents/.* (bf_info|kCreateSyntax)\b",
     r"/(reference|config_reference|command_log|inspect|entry_text)\.cc|^src/node/memory\.",
     r"^src/server/metrics/(?!health\.cc)",
     r"^src/options/option_(table\.cc k[A-Z]|forms\.h (?!.* refused\b))",
