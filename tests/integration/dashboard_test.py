@@ -6,7 +6,7 @@ import urllib.request
 
 from browser import Browser
 from cluster import Cluster
-from harness import Client, Server, check, check_equal, free_ports, main, wait_for
+from harness import Client, Server, check, check_equal, free_ports, info, main, wait_for
 from http_test import served
 from machines import machine
 
@@ -142,6 +142,41 @@ def test_keys_and_console():
         submit(browser, "login", user="reader", password="word")
         submit(browser, "prompt", line="DEL k1")
         sees(browser, "#output", "NOPERM User reader has no permissions to run the 'del' command")
+        quiet(browser)
+
+
+def test_documents_and_bloom_filters():
+    large = {HTML: HTML, "long": "x" * (3 << 20), "empty": {}, "no": None,
+             "rows": [{"n": n} for n in range(50_000)]}
+    with Browser() as browser, served() as (server, port), server.client() as c:
+        c("JSON.SET", "small", "$",
+          f'{{"a":[12345678901234567890,"\u202e"],"b":{json.dumps(HTML)}}}')
+        c("JSON.SET", "large", "$", json.dumps(large))
+        c("BF.INSERT", "seen", "CAPACITY", 5000, "NONSCALING", "ITEMS", "a", "b")
+        browser.open(f"http://127.0.0.1:{port}/#keys")
+        submit(browser, "login")
+        sees(browser, "#found", "smallReJSON-RL")
+        submit(browser, "search", match="exact", query="small")
+        sees(browser, "#value", '{\n  "a": [\n    12345678901234567890,\n    "\\u202e"\n  ],\n'
+                                f'  "b": {json.dumps(HTML)}\n}}')
+
+        submit(browser, "search", query="large")
+        sees(browser, "#value", f"$[{json.dumps(HTML)}]{json.dumps(HTML)}"
+                                '$["long"]string of 3,145,728 bytes$["empty"]{}$["no"]null'
+                                '$["rows"]array of 50,000 elements')
+        check_equal(browser.value("document.querySelectorAll('img').length"), 0, "elements")
+        click(browser, "#value button")
+        sees(browser, "#pages", "1 to 100 of 50,000")
+        click(browser, "#pages button:last-child")
+        sees(browser, "#pages", "101 to 200 of 50,000")
+        click(browser, "#value button")
+        sees(browser, "#value", '$["rows"][100]["n"]100')
+        check(int(info(c)["total_net_output_bytes"]) < 100_000, "a large value was fetched")
+
+        submit(browser, "search", query="seen")
+        sees(browser, "#key", "Size2 items")
+        sees(browser, "#value", "Capacity5,000")
+        sees(browser, "#value", "Number of items inserted2Expansion ratenone")
         quiet(browser)
 
 

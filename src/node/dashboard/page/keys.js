@@ -4,6 +4,8 @@ const PAGE_KEYS = 100;
 const MAX_SCAN_COUNT = 2000;
 const PAGE_ELEMENTS = 100;
 const PAGE_BYTES = 16384;    // of a string, and the most that is shown of one element
+const WHOLE_DOCUMENT_BYTES = 262144;  // a larger one is shown level by level
+const LISTED_STRING_BYTES = 2048;     // a longer string in such a list is only described
 
 let search = null;  // the one whose keys are listed
 let opened = null;  // the key that is shown
@@ -126,6 +128,73 @@ async function stringPage(key, first = 0) {
   return {data, first, next: end > 0 && first + end < key.length ? first + end : null};
 }
 
+// JSON as text. Characters that hide or reorder others become escapes, which mean the same.
+const jsonText = (data) => toText(data).replace(/[\x7f-\x9f\u200b\u202a-\u202e\u2066-\u2069\ufeff]/g,
+  (letter) => `\\u${letter.charCodeAt(0).toString(16).padStart(4, '0')}`);
+
+// For each kind of JSON value that can be large: the command for its length, and what that counts.
+const JSON_LENGTHS = {
+  object: ['JSON.OBJLEN', 'member'],
+  array: ['JSON.ARRLEN', 'element'],
+  string: ['JSON.STRLEN', 'byte'],
+};
+
+// Runs a command for each value that names one, and hands `take` the value and the reply.
+async function askAbout(key, values, commandOf, take) {
+  const asked = values.filter(commandOf);
+  if (asked.length === 0) return;
+  const replies = await run(...asked.map((value) => [commandOf(value), key.name, value.path]));
+  replies.forEach((reply, i) => {
+    if (reply instanceof Error) throw reply;
+    take(asked[i], reply);
+  });
+}
+
+// Finds the kind and length of the value at each path, and gets those that are short.
+async function describeJson(key, paths) {
+  const values = paths.map((path) => ({path}));
+  await askAbout(key, values, () => 'JSON.TYPE', (value, reply) => { value.kind = reply?.[0] && toText(reply[0]); });
+  await askAbout(key, values, ({kind}) => JSON_LENGTHS[kind]?.[0],
+    (value, reply) => { value.length = Number(reply?.[0]); });
+  const isShort = ({kind, length}) => kind && (!length || (kind === 'string' && length <= LISTED_STRING_BYTES));
+  await askAbout(key, values, (value) => isShort(value) && 'JSON.GET',
+    (value, reply) => { value.text = reply && toBytes(jsonText(reply).slice(1, reply.cut ? undefined : -1)); });
+  return values;
+}
+
+function jsonRow({path, kind, length, text}) {
+  const unit = JSON_LENGTHS[kind]?.[1];
+  const cells = [toBytes(path), text ?? toBytes(unit ? `${kind} of ${plural(length, unit, `${unit}s`)}` : '…')];
+  return Object.assign(cells, {inner: !text && unit && kind !== 'string' && {path, first: 0}});
+}
+
+// The server indents a small document, because JSON.parse would round its numbers. Of a large one,
+// a page lists the children of one array or object, so that nothing large is fetched.
+async function documentPage(key, place) {
+  // MEMORY USAGE counts a value that is only on disk as small, so JSON.TYPE loads it first.
+  const [, memory] = place ? [] : await run(['JSON.TYPE', key.name], ['MEMORY', 'USAGE', key.name]);
+  if (typeof memory === 'bigint' && memory <= WHOLE_DOCUMENT_BYTES) {
+    const data = await call('JSON.GET', key.name, 'INDENT', '  ', 'NEWLINE', '\n', 'SPACE', ' ');
+    if (data && !data.cut) return {text: jsonText(data)};
+  }
+  const {path, first} = place ?? {path: '$', first: 0};
+  const [parent] = await describeJson(key, [path]);
+  if (!jsonRow(parent).inner) return {rows: [jsonRow(parent)]};
+  const names = parent.kind === 'object' && ((await call('JSON.OBJKEYS', key.name, path))?.[0] ?? []);
+  const length = names ? names.length - (names.at(-1)?.cut ? 1 : 0) : parent.length;
+  const end = Math.min(length, first + PAGE_ELEMENTS), paths = [];
+  const selector = (i) => names ? jsonText(toBytes(JSON.stringify(toText(names[i])))) : i;
+  for (let i = first; i < end; ++i) paths.push(`${path}[${selector(i)}]`);
+  return {rows: (await describeJson(key, paths)).map(jsonRow), next: end < length ? {path, first: end} : null,
+    caption: `${count(first + 1)} to ${count(end)} of ${count(parent.length)}` +
+      (names.cut ? '. Only the first 1 MiB of names can be listed.' : '')};
+}
+
+async function bloomPage(key) {
+  return {rows: pairs(await call('BF.INFO', key.name)).map(([name, value]) =>
+    [toBytes(name), toBytes(typeof value === 'bigint' ? count(value) : 'none')])};
+}
+
 // For each type: the command for its length, what that counts, its columns, and how to get a page
 // of `n` elements from a place that the page before has named.
 const TYPES = {
@@ -142,6 +211,8 @@ const TYPES = {
     const rows = reply.filter((entry) => Array.isArray(entry[1])).slice(0, n);
     return {rows, next: reply.cut || reply.length > n ? `(${toText(rows.at(-1)[0])}` : null};
   }],
+  'ReJSON-RL': [null, null, ['Path', 'Value'], documentPage],
+  'MBbloom--': ['BF.CARD', 'item', ['Figure', 'Value'], bloomPage],
 };
 
 // Runs a step for the key, and shows what has come of it.
@@ -179,7 +250,7 @@ async function openKey(name, scroll) {
     if (type instanceof Error) throw type;
     Object.assign(key, {type, ttl: number(ttl), memory: number(memory)});
     if (!TYPES[type]) throw new Error('This key does not exist.');
-    key.length = number(await call(TYPES[type][0], name));
+    if (TYPES[type][0]) key.length = number(await call(TYPES[type][0], name));
     await loadPage(key, [undefined]);
   });
   if (key === opened && key.type) await loadChanges(key, 1);
@@ -206,14 +277,18 @@ function hexDump(data, first) {
 }
 
 function pageOf(key) {
-  const {data, first, rows, next, places, skips} = key.page;
-  const place = data ? `Bytes ${count(first + 1)} to ${count(first + data.length)}` : `Page ${places.length}`;
+  const {data, text, first, rows, next, places, skips, caption} = key.page;
+  const place = caption ??
+    (data ? `Bytes ${count(first + 1)} to ${count(first + data.length)}` : `Page ${places.length}`);
+  const cellOf = (row) => (cell, i) => el('td', {}, row.inner && i > 0
+    ? el('button', {onclick: () => loadPage(key, [...places, row.inner])}, toText(cell))
+    : el('pre', {}, shortened(cell)));
   return [
     el('h2', {}, 'Value'),
-    el('div', {id: 'value', tabindex: 0}, data ? el('pre', {}, plain(data) ?? hexDump(data, first))
+    el('div', {id: 'value', tabindex: 0}, !rows ? el('pre', {}, text ?? plain(data) ?? hexDump(data, first))
       : el('table', {},
         el('thead', {}, el('tr', {}, TYPES[key.type][2].map((name) => el('th', {scope: 'col'}, name)))),
-        el('tbody', {}, rows.map((row) => el('tr', {}, row.map((cell) => el('td', {}, el('pre', {}, shortened(cell))))))))),
+        el('tbody', {}, rows.map((row) => el('tr', {}, row.map(cellOf(row))))))),
     (known(next) || places.length > 1 || skips) && el('div', {id: 'pages'},
       el('span', {}, place, skips && '. An element is over 1 MiB, and may hide a few that follow it.'),
       places.length > 1 && el('button', {onclick: () => loadPage(key, places.slice(0, -1))}, 'Previous'),
@@ -245,9 +320,9 @@ function showKey() {
   fill('key',
     el('div', {class: 'bar'}, el('pre', {}, nameOf(key.name)),
       el('button', {onclick: () => openKey(key.name)}, 'Refresh')),
-    unit && el('dl', {class: 'tiles'},
+    TYPES[key.type] && el('dl', {class: 'tiles'},
       tile('Type', key.type),
-      tile('Size', known(key.length) && plural(key.length, unit, `${unit}s`)),
+      unit && tile('Size', known(key.length) && plural(key.length, unit, `${unit}s`)),
       tile('Memory', bytes(key.memory)),
       tile('Time to live', known(key.ttl) && (key.ttl < 0 ? 'no expiry' : seconds(key.ttl / 1000)))),
     key.error && el('p', {class: 'bad', role: 'alert'}, key.error),
