@@ -60,7 +60,7 @@ bool list_keys(const Keyspace& keyspace, DbId db, const SlotSet& slots, size_t b
   }
   for (size_t slot = 0; slot < slots.size() && cost <= bytes; ++slot) {
     if (!slots[slot]) continue;
-    keyspace.visit_slot(db, static_cast<SlotId>(slot), [&](const Object& object) {
+    visit_slot(keyspace, db, static_cast<SlotId>(slot), [&](const Object& object) {
       cost += object.key().size();
       if (cost <= bytes) keys->emplace_back(object.key());
     });

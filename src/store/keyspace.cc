@@ -125,11 +125,11 @@ uint64_t Keyspace::scan_slot(DbId db, SlotId slot, uint64_t place,
   return database.slots == nullptr ? 0 : database.slots[slot].table.scan(place, visit);
 }
 
-void Keyspace::visit_slot(DbId db, SlotId slot,
-                          const std::function<void(const Object&)>& visit) const {
+void visit_slot(const Keyspace& keyspace, DbId db, SlotId slot,
+                const std::function<void(const Object&)>& visit) {
   uint64_t place = 0;
   do {
-    place = scan_slot(db, slot, place, [&](Object* object) { visit(*object); });
+    place = keyspace.scan_slot(db, slot, place, [&](Object* object) { visit(*object); });
   } while (place != 0);
 }
 

@@ -99,8 +99,6 @@ class Keyspace {
   // The scan has passed a key once that place is beyond SlotTable::position_of() its hash.
   uint64_t scan_slot(DbId db, SlotId slot, uint64_t place,
                      const std::function<void(Object*)>& visit) const;
-  // Every object of a slot, each once.
-  void visit_slot(DbId db, SlotId slot, const std::function<void(const Object&)>& visit) const;
   // Null when the database is empty, but for hidden slots.
   Object* random_object(DbId db, Random& random) const;
   // An object of the database whose expiry is at or before now, or null. Hidden slots are left
@@ -242,6 +240,9 @@ class Keyspace {
   Garbage garbage_{*this};
 };
 
+// Every object of a slot, each once.
+void visit_slot(const Keyspace& keyspace, DbId db, SlotId slot,
+                const std::function<void(const Object&)>& visit);
 // Whether any database but 0 has keys.
 bool has_other_databases(const Keyspace& keyspace);
 

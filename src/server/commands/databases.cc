@@ -66,7 +66,7 @@ void keys_command(CommandContext& c) {
     if (cursor == 0) break;
   }
   for (const SlotId slot : within->slots) {
-    shards.serving(slot)->keyspace().visit_slot(c.db(), slot, visit);
+    visit_slot(shards.serving(slot)->keyspace(), c.db(), slot, visit);
   }
   reply_keys(c, keys);
 }

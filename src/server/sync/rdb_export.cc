@@ -119,7 +119,7 @@ void RdbExport::put_slot(Shard& shard, int db, SlotId slot) {
   const DbId physical = keyspace.physical(db);
   if (keyspace.hides(physical, slot)) return;  // it is on its way from or to another shard
   std::vector<std::string> on_device;
-  keyspace.visit_slot(physical, slot, [&](const Object& object) {
+  visit_slot(keyspace, physical, slot, [&](const Object& object) {
     if (std::exchange(named_db_, db) != db) {
       part_.push_back(kDatabase);
       put_rdb_length(static_cast<uint64_t>(db), &part_);

@@ -146,7 +146,7 @@ void get_keys_in_slot(CommandContext& c) {
   if (most < 0) return c.fail("ERR Invalid number of keys");
   std::vector<std::string_view> keys;
   if (Shard* shard = c.server.shards().of_slot(slot)) {
-    shard->keyspace().visit_slot(c.db(), slot, [&](const Object& object) {
+    visit_slot(shard->keyspace(), c.db(), slot, [&](const Object& object) {
       if (keys.size() < static_cast<uint64_t>(most)) keys.push_back(object.key());
     });
     c.observe_database(*shard, c.db());
