@@ -201,6 +201,8 @@ Result<Aggregation> Aggregation::parse(Words words) {
     }
     if (all.steps_.size() > kMaxSteps) in.fail("ERR an aggregation is too long");
   }
+  // redis-py names a scorer in every aggregation, also in those that compute no score.
+  if (request.has_other_scorer && request.with_scores) in.fail(std::string(Request::kOtherScorer));
   if (!in.status().ok()) return in.status();
   return all;
 }

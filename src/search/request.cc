@@ -21,7 +21,8 @@ bool Request::take_common_option(Arguments& in) {
     const auto asked = static_cast<int64_t>(in.count());
     timeout_ms = asked == 0 ? kMaxTimeoutMs : std::min(asked, kMaxTimeoutMs);
   } else if (in.take("SCORER")) {
-    if (!in.take_any({"BM25STD", "BM25"})) in.fail("ERR only SCORER BM25STD is supported");
+    has_other_scorer = !in.take_any({"BM25STD", "BM25"});
+    if (has_other_scorer) in.next();
   } else if (in.take(kStatisticsOption)) {
     statistics = Statistics::decode(in.next());
     if (!statistics) in.fail("ERR syntax error");
@@ -72,6 +73,7 @@ Result<Request> Request::parse(Words words) {
                       "WITHSORTKEYS"});
     }
   }
+  if (request.has_other_scorer) in.fail(std::string(kOtherScorer));
   if (!in.status().ok()) return in.status();
   return request;
 }

@@ -18,6 +18,7 @@ struct Request {
   static constexpr int64_t kMaxTimeoutMs = 5000;
   // A gateway adds this option, with the statistics of all shards.
   static constexpr std::string_view kStatisticsOption = "_STATISTICS";
+  static constexpr std::string_view kOtherScorer = "ERR only SCORER BM25STD is supported";
 
   std::string query;
   QueryOptions options;
@@ -29,6 +30,7 @@ struct Request {
   uint64_t offset = 0, count = 10;
   uint64_t most_matches = UINT64_MAX;
 
+  bool has_other_scorer = false;
   bool with_scores = false;
   bool no_content = false;
   bool whole_content = true;
