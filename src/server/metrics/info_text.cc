@@ -170,6 +170,8 @@ void memory_section(const FigureSource& s, MetricSheet& t) {
           "Memory for WAL devices and volumes.");
   t.gauge("mem_feeds", "holdfast_feeds_memory_bytes", memory.feeds,
           "Memory for the streams that feeds write; it counts as data.");
+  t.gauge("mem_indexes", "holdfast_indexes_memory_bytes", memory.indexes,
+          "Memory for search indexes, as an estimate; it counts as data.");
   t.zero("mem_cluster_links", "redis_mem_cluster_links_bytes");
   t.gauge("mem_aof_buffer", "redis_mem_aof_buffer_bytes", uncommitted_bytes(s.shards),
           kUncommitted);

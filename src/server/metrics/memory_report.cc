@@ -69,6 +69,7 @@ MemoryReport memory_report(Server& server) {
   if (hooks.allocator_usage) report.allocator = hooks.allocator_usage();
   for (const Session& session : server.sessions()) report.clients += session.memory();
   report.feeds = server.shards().sum(feed_bytes);
+  report.indexes = server.indexing().memory();
   for (int number = 0; number < kDbCount; ++number) {
     DatabaseMemory database{number, 0, 0};
     for (Shard* shard : server.shards().all()) {

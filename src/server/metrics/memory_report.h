@@ -40,7 +40,8 @@ struct MemoryReport : WorkMemory {
   uint64_t limit = 0;    // 0: none
   uint64_t startup = 0;  // before any data was loaded
   uint64_t clients = 0;
-  uint64_t feeds = 0;  // their streams, which are data
+  uint64_t feeds = 0;    // their streams, which are data
+  uint64_t indexes = 0;  // for searches; they are data too
   uint64_t tables = 0;
   uint64_t keys = 0;
   uint64_t process_resident = 0;
