@@ -111,8 +111,11 @@ class Gateway {
   std::vector<std::string_view>& args() { return args_; }
   std::vector<FoundKey>& found_keys() { return found_keys_; }
   std::string& scratch() { return scratch_; }
-  // Only Holdfast knows TAG and WITHIN. Seeds may be other servers.
-  bool nodes_are_holdfast() const { return map_is_told_ || seeds_are_holdfast_; }
+  // Only Holdfast knows TAG and WITHIN. Seeds may be other servers. A gateway without seeds knows
+  // its nodes to be Holdfast even before its first map, when commands may already be waiting.
+  bool nodes_are_holdfast() const {
+    return map_is_told_ || seeds_are_holdfast_ || options_.gateway_seeds.empty();
+  }
   // False until the first map shows whether there is one server or a cluster behind this gateway.
   bool knows_shape() const {
     return map_is_told_ || learned_revision_ > 0 ||
