@@ -38,6 +38,7 @@ only="$*"
 room 100 "build/mutant/$program"
 room 200 build/mutant/sim --with cluster
 room 300 build/mutant/sim --with moves
+room 500 build/mutant/sim --with search
 seeds=$((seeds < 300 ? seeds : 300)) # as many as `make test-all` runs
 room 400 build/mutant/sim
 exit $((missed > 0))

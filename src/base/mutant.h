@@ -114,9 +114,9 @@ enum class Mutant {
   kIndexKeepsEmptied,    // X2
   kIndexMissesRollback,  // X2
   kSearchWhileBuilding,  // X2
-  kSearchAllSlots,       // C23
-  kCountDeadRows,        // C23
-  kShowExpired,          // C23
+  kSearchAllSlots,       // C26
+  kCountDeadRows,        // C26
+  kShowExpired,          // C26
   kSearchUncommitted,    // I6
 };
 

@@ -138,6 +138,7 @@ void ClusterWorld::disk_fault(int kind) {
 
 void ClusterWorld::clock_step(ClusterNode& node) {
   mark("wall clock steps");
+  if (searcher_ != nullptr) searcher_->note_clock_step();
   const int64_t hour_us = 3'600'000'000;
   node.step_wall(up_to(2 * hour_us) - hour_us);
 }

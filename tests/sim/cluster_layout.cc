@@ -47,6 +47,14 @@ ClusterNode::Knobs ClusterWorld::draw_knobs() {
     limits.set_max_listpack_entries = limits.zset_max_listpack_entries = 2;
     if (random_.one_in(2)) options.memory_limit = 64ULL << 20;
   }
+  if (story_.search) {
+    // Searches pause between small segments, and these are swept. Some stories keep large ones,
+    // because a sweep also mends the rows that a mistake has left behind.
+    if (!random_.one_in(story_.moves ? 3 : 6))
+      options.collections.segment_rows = 3 + random_.below(14);
+    options.collections.document_bytes = 16ULL << random_.below(4);
+    if (coordinated()) options.gateway_port = kGatewayPort;  // Only gateways take searches there.
+  }
   return knobs;
 }
 
@@ -205,6 +213,27 @@ void ClusterWorld::make_client(const ClusterClient::Manner& manner, Workload& wo
       connects_from(client_host(number))));
 }
 
+// A gateway may ask a second time for a slot that has moved. So where slots move, each has its own
+// moment.
+void ClusterWorld::make_searcher() {
+  if (!story_.search) return;
+  Searcher::Surroundings around{gateways(), {}, {}, connects_from("searcher"), {}};
+  for (const auto& node : nodes_) {
+    if (node->mode() == Mode::kCoordinator) around.coordinators.push_back(node->host());
+  }
+  std::ranges::move(doors(Door::kDirect),
+                    std::back_inserter(coordinated() ? around.refusers : around.doors));
+  around.shard_of = [this, known = std::map<SlotId, ShardId>()](SlotId slot) mutable -> uint32_t {
+    if (!coordinated()) return 0;
+    const ClusterCore* core = leading_coordinator();
+    if (!story_.moves && !known.contains(slot) && core != nullptr && !core->map().shards.empty()) {
+      known[slot] = SlotOwners(core->map()).owner(slot);
+    }
+    return known.contains(slot) ? kSlotCount + known[slot] : slot;
+  };
+  searcher_ = std::make_unique<Searcher>(story_, random_.next(), around, reactor_, marks_);
+}
+
 void ClusterWorld::make_operator() {
   if (coordinated()) {
     Hosts coordinators, nodes, servers;
@@ -225,6 +254,7 @@ void ClusterWorld::make_operator() {
     for (const Workload& workload : workloads_) {
       std::ranges::copy(workload.slots(), std::back_inserter(slots));
     }
+    if (searcher_ != nullptr) std::ranges::copy(searcher_->slots(), std::back_inserter(slots));
     for (uint64_t i = 1 + random_.below(3); i > 0; --i) {
       coordinator_clients_.push_back(std::make_unique<CoordinatorClient>(
           coordinators, nodes, reactor_, random_, marks_, map_told_,

@@ -307,6 +307,9 @@ void ClusterWorld::describe() {
     if (calm_ && !client->finished()) note("unfinished: " + client->state());
   }
   if (calm_ && log_writer_ != nullptr && !log_writer_->finished()) note("unfinished: the log");
+  if (calm_ && searcher_ != nullptr && !searcher_->finished()) {
+    note("unfinished: the searches, whose last error was: " + searcher_->last_error());
+  }
   note("--- nodes:");
   for (const auto& node : nodes_) note(state(*node));
   if (const ClusterCore* core = leading_coordinator()) {
@@ -323,6 +326,7 @@ void ClusterWorld::calm() {
   for (const auto& client : coordinator_clients_) client->change_nothing();
   if (log_writer_ != nullptr) log_writer_->finish();
   if (administrator_ != nullptr) administrator_->change_nothing();
+  if (searcher_ != nullptr) searcher_->finish();
   for (const auto& client : clients_) client->finish();
   const int64_t end_ms = now_ms() + kCalmMs;
   while (now_ms() < end_ms) {
@@ -332,7 +336,10 @@ void ClusterWorld::calm() {
     const bool finished =
         std::ranges::all_of(clients_, [](const auto& client) { return client->finished(); });
     const bool logged = log_writer_ == nullptr || log_writer_->finished();
-    if (finished && logged && converged() && (!story_.priorities || primaries_at_rest())) return;
+    const bool searched = searcher_ == nullptr || searcher_->finished();
+    if (finished && logged && searched && converged() &&
+        (!story_.priorities || primaries_at_rest()))
+      return;
   }
   throw Violation("C4: no progress within 60 s after the faults ended");
 }

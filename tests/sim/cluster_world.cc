@@ -22,6 +22,7 @@ ClusterWorld::ClusterWorld(uint64_t seed) : story_(seed), random_(seed), net_(re
     make_group();
   }
   make_clients();
+  make_searcher();
   make_operator();
   make_administrator();
   chaos_ms_ = 4000 + up_to(random_.one_in(4) ? 16'000 : 6000);
@@ -278,6 +279,7 @@ void ClusterWorld::run() {
   for (const auto& client : coordinator_clients_) client->start();
   if (log_writer_ != nullptr) log_writer_->start();
   if (administrator_ != nullptr) administrator_->start();
+  if (searcher_ != nullptr) searcher_->start();
   schedule_fault();
   bool loses_coordinators = story_.loses_coordinators;
   bool mislays_disks = story_.mislays_disks && keepers().size() >= 3;

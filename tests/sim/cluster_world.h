@@ -41,6 +41,7 @@
 //   C21 a gateway's client never loses a script (workload.h)
 //   C22 users and settings that were changed at a gateway hold everywhere (administrator.h)
 //   C25 in the end no member has a better priority than its primary
+//   C26 each search equals a full scan at a moment between its request and its reply (searcher.h)
 // Of the trials:
 //   C16 commands on whole databases cover every shard, or fail
 //   C17 through a gateway, one change of the primary is only a pause: each write is done once and
@@ -72,6 +73,7 @@
 #include "tests/sim/feed_reader.h"
 #include "tests/sim/log_writer.h"
 #include "tests/sim/probe.h"
+#include "tests/sim/searcher.h"
 #include "tests/sim/story.h"
 #include "tests/sim/violation.h"
 #include "tests/sim/workload.h"
@@ -111,6 +113,7 @@ class ClusterWorld {
   void make_clients();
   void make_client(const ClusterClient::Manner& manner, Workload& workload);
   void make_administrator();
+  void make_searcher();
   void make_operator();
   ConnectTo connects_from(const std::string& host);
   bool coordinated() const { return story_.coordinated(); }
@@ -235,6 +238,7 @@ class ClusterWorld {
   std::unique_ptr<LogWriter> log_writer_;         // null: none
   std::unique_ptr<FeedReader> feed_reader_;       // likewise
   std::unique_ptr<Administrator> administrator_;  // likewise
+  std::unique_ptr<Searcher> searcher_;            // likewise
   ShardId database_at_ = 0;        // the shard that had the story's database at the last look
   std::unique_ptr<Probe> orders_;  // carries the last order of a trial
   bool calm_ = false;

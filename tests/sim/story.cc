@@ -33,6 +33,7 @@ Story::Story(uint64_t seed) {
   priorities =
       !trials && shape != Shape::kSingle && shape != Shape::kProcesses && !random.one_in(3);
   parts = !random.one_in(4);
+  search = random.one_in(4);
 }
 
 std::string Story::words() const {
@@ -50,6 +51,7 @@ std::string Story::words() const {
   if (users) text += " users";
   if (weighs) text += " weighs";
   if (priorities) text += " priorities";
+  if (search) text += " search";
   return text;
 }
 

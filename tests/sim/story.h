@@ -39,6 +39,7 @@ struct Story {
   bool weighs = false;         // The balancer goes by size and load, however small they are.
   bool priorities = false;     // Nodes have different values of cluster.priority.
   bool parts = false;          // Values of a few elements are kept in parts, by most nodes.
+  bool search = false;         // An application writes documents and searches them.
 };
 
 }  // namespace holdfast

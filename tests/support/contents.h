@@ -8,6 +8,8 @@
 #include <utility>
 
 #include "store/keyspace.h"
+#include "store/types/bloom.h"
+#include "store/types/document.h"
 #include "store/types/hash.h"
 #include "store/types/list.h"
 #include "store/types/set.h"
@@ -130,6 +132,16 @@ inline std::string collection_text(ObjectType type, const Collection& value) {
       return "zset " + zset_text(value);
     case ObjectType::kStream:
       return "stream " + stream_text(*static_cast<const Stream*>(value.data));
+    case ObjectType::kDocument: {
+      std::string text = "document ";
+      document_root(value).append_to(&text);
+      return text;
+    }
+    case ObjectType::kBloom: {
+      std::string text = "filter ";
+      BloomFilter::of(value).encode(&text);
+      return text;
+    }
     case ObjectType::kString:
       break;
   }
