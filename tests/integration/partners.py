@@ -8,6 +8,9 @@ A partner is installed from conda-forge into build/partners when a test first ne
 HOLDFAST_PARTNERS names a directory, it must hold redis-8.8/bin and valkey-9.1/bin already.
 Run as a program, this file prints the paths of their servers. With the argument `kvrocks` it prints
 that of Kvrocks instead, which only the benchmark needs.
+
+RedisVL, a library for Python, is installed in the same way, with a Python and a redis-py of its
+own. In HOLDFAST_PARTNERS it is redisvl-0.16/bin.
 """
 import dataclasses
 import fcntl
@@ -25,6 +28,7 @@ class Partner:
     name: str
     version: str
     package: str  # The server's program has the same name.
+    also: tuple = ()  # further packages, with their versions
 
     def __str__(self):
         return f"{self.name}-{self.version}"
@@ -55,7 +59,7 @@ class Partner:
             shutil.rmtree(prefix, ignore_errors=True)  # An earlier attempt may have broken off.
             run("micromamba", "create", "--yes", "--quiet", "--prefix", prefix,
                 "--override-channels", "--channel", "conda-forge",
-                f"{self.package}={self.version}", timeout=600)
+                f"{self.package}={self.version}", *self.also, timeout=600)
             complete.touch()
         return prefix
 
@@ -63,6 +67,7 @@ class Partner:
 REDIS = Partner("redis", "8.8", "redis-server")
 VALKEY = Partner("valkey", "9.1", "valkey-server")
 KVROCKS = Partner("kvrocks", "2.14", "kvrocks")
+REDISVL = Partner("redisvl", "0.16", "redisvl", also=("redis-py=7.1",))
 PARTNERS = (REDIS, VALKEY)
 
 if __name__ == "__main__":
