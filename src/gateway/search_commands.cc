@@ -103,7 +103,7 @@ void index_aggregate(GatewaySession& session, CommandArgs args) {
   if (!aggregation.ok()) return session.answer_error(aggregation.status().message());
   if (auto results = search_all(session, args)) {
     session.answer([&](ReplyWriter& reply) {
-      reply_aggregation(reply, aggregation.value(), std::move(*results));
+      reply_aggregation(reply, aggregation.value(), std::move(*results), session.gateway().clock());
     });
   }
 }

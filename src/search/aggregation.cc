@@ -15,6 +15,7 @@ using Table = Aggregation::Table;
 using Group = std::vector<const Properties*>;
 
 constexpr size_t kMaxSteps = 32;  // and properties in a step
+constexpr char kTooLong[] = "ERR an aggregation may have 32 steps, with 32 properties each";
 constexpr std::string_view kKeyProperty = "__key", kScoreProperty = "__score";
 constexpr std::string_view kReducers[] = {
     "count", "count_distinct", "tolist", "first_value", "sum", "min", "max", "avg"};
@@ -117,15 +118,14 @@ void Aggregation::read_grouping(Arguments& in) {
         arguments.size() != (reducer.function == "count" ? 0 : 1)) {
       in.fail(
           "ERR REDUCE takes COUNT 0, or one property for COUNT_DISTINCT, SUM, MIN, MAX, AVG, "
-          "TOLIST "
-          "or FIRST_VALUE");
+          "TOLIST or FIRST_VALUE");
     }
     if (!arguments.empty()) reducer.property = needed(in, arguments[0]);
     reducer.name = in.take("AS")
                        ? std::string(in.next())
                        : "__generated_alias" + reducer.function + folded(reducer.property);
   }
-  if (by.size() + reducers.size() > kMaxSteps) in.fail("ERR an aggregation is too long");
+  if (by.size() + reducers.size() > kMaxSteps) in.fail(kTooLong);
   grouped_ = true;
   known_ = {by.begin(), by.end()};
   for (const Reducer& reducer : reducers) known_.insert(reducer.name);
@@ -138,7 +138,7 @@ void Aggregation::read_sorting(Arguments& outer) {
     std::string name = needed(outer, in.next());
     by.emplace_back(std::move(name), !in.take("ASC") && in.take("DESC"));
   }
-  if (by.size() > kMaxSteps) outer.fail("ERR an aggregation is too long");
+  if (by.size() > kMaxSteps) outer.fail(kTooLong);
   steps_.push_back({[by](Table& table) {
     std::ranges::stable_sort(table, [&by](const Properties& a, const Properties& b) {
       for (const auto& [name, descending] : by) {
@@ -199,7 +199,7 @@ Result<Aggregation> Aggregation::parse(Words words) {
     } else if (!in.take("WITHCOUNT") && !request.take_common_option(in)) {
       in.refuse_next({"WITHCURSOR", "WITHSCHEMA"});
     }
-    if (all.steps_.size() > kMaxSteps) in.fail("ERR an aggregation is too long");
+    if (all.steps_.size() > kMaxSteps) in.fail(kTooLong);
   }
   // redis-py names a scorer in every aggregation, also in those that compute no score.
   if (request.has_other_scorer && request.with_scores) in.fail(std::string(Request::kOtherScorer));
@@ -207,7 +207,8 @@ Result<Aggregation> Aggregation::parse(Words words) {
   return all;
 }
 
-Table Aggregation::run(std::vector<Hit> hits, uint64_t* total) const {
+std::optional<Table> Aggregation::run(std::vector<Hit> hits, const std::function<bool()>& is_late,
+                                      uint64_t* total) const {
   Table table(hits.size());
   for (size_t i = 0; i < hits.size(); ++i) {
     Properties& row = table[i];
@@ -222,6 +223,7 @@ Table Aggregation::run(std::vector<Hit> hits, uint64_t* total) const {
   }
   *total = table.size();
   for (const Step& step : steps_) {
+    if (is_late()) return std::nullopt;
     step.run(table);
     if (!step.cuts) *total = table.size();
   }

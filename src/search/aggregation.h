@@ -4,6 +4,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -24,7 +25,9 @@ class Aggregation {
 
   const Request& request() const { return request_; }
   // `total` is set to the number of rows before they were cut by LIMIT or MAX.
-  Table run(std::vector<Hit> hits, uint64_t* total) const;
+  // Nothing if `is_late`, which is asked between the steps, says so.
+  std::optional<Table> run(std::vector<Hit> hits, const std::function<bool()>& is_late,
+                           uint64_t* total) const;
 
  private:
   struct Step {
@@ -41,8 +44,7 @@ class Aggregation {
 
   Request request_;
   std::vector<Step> steps_;
-  std::set<std::string, std::less<>>
-      known_;  // the properties that rows have after the steps so far
+  std::set<std::string, std::less<>> known_;  // the properties of rows after the steps so far
   bool grouped_ = false;
 };
 

@@ -172,7 +172,8 @@ std::optional<double> number_of(const Datum& datum) {
   if (const double* number = std::get_if<double>(&datum)) return *number;
   const std::string* text = std::get_if<std::string>(&datum);
   double number = 0;
-  return text != nullptr && parse_double(*text, &number) ? std::optional(number) : std::nullopt;
+  return text != nullptr && parse_double(trimmed(*text), &number) ? std::optional(number)
+                                                                  : std::nullopt;
 }
 
 std::string text_of(const Datum& datum) {

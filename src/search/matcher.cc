@@ -252,14 +252,16 @@ std::vector<double> Matcher::scores(const Query& query, const Statistics& statis
                                     const Rows& rows) const {
   const double documents = std::max(1.0, static_cast<double>(statistics.documents));
   const double mean_words = std::max(1.0, static_cast<double>(statistics.words)) / documents;
-  std::vector<double> scores(rows.size()), frequencies;
+  std::vector<double> scores(rows.size()), frequencies(rows.size());
   std::vector<uint32_t> occurrences(rows.size());
+  std::vector<size_t> with_word;  // places in `rows`, once for each field that has the word
   for (size_t word = 0; word < query.scored.size(); ++word) {
     check_();
-    frequencies.assign(rows.size(), 0);
     const Field* counted = nullptr;  // the field that `occurrences` is about
+    size_t weighed = 0;
     const auto weigh = [&] {
-      for (size_t i = 0; counted != nullptr && i < rows.size(); ++i) {
+      for (; weighed < with_word.size(); ++weighed) {
+        const size_t i = with_word[weighed];
         frequencies[i] += counted->weight * std::exchange(occurrences[i], 0);
       }
     };
@@ -267,22 +269,26 @@ std::vector<double> Matcher::scores(const Query& query, const Statistics& statis
       if (counted != &field) weigh();
       counted = &field;
       auto at = rows.begin();
-      for (const Row row : with_term) {
-        if (at != rows.end() && *at < row && ++at != rows.end() && *at < row) {
-          at = std::lower_bound(at, rows.end(), row);
+      for (auto row = std::ranges::lower_bound(with_term, first_); row != with_term.end(); ++row) {
+        if (at != rows.end() && *at < *row && ++at != rows.end() && *at < *row) {
+          at = std::lower_bound(at, rows.end(), *row);
         }
         if (at == rows.end()) break;
-        if (*at == row) ++occurrences[static_cast<size_t>(at - rows.begin())];
+        const auto i = static_cast<size_t>(at - rows.begin());
+        if (*at == *row && occurrences[i]++ == 0) with_word.push_back(i);
       }
     });
     weigh();
     const double matching = std::min(documents, static_cast<double>(statistics.matching[word]));
     const double rarity = std::log(1 + (documents - matching + 0.5) / (matching + 0.5));
-    for (size_t i = 0; i < rows.size(); ++i) {
+    for (const size_t i : with_word) {
+      const double frequency = std::exchange(frequencies[i], 0);
+      if (frequency == 0) continue;
       const double length = 1 - kLengthShare + kLengthShare * segment_.words(rows[i]) / mean_words;
-      scores[i] += query.scored[word].weight * rarity * frequencies[i] * (kSaturation + 1) /
-                   (frequencies[i] + kSaturation * length);
+      scores[i] += query.scored[word].weight * rarity * frequency * (kSaturation + 1) /
+                   (frequency + kSaturation * length);
     }
+    with_word.clear();
   }
   for (double& score : scores) {
     score *= segment_.definition().score;

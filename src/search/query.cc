@@ -18,6 +18,9 @@ namespace {
 constexpr size_t kMaxQueryBytes = 64 << 10;
 constexpr int kMaxQueryDepth = 100;
 constexpr size_t kMaxEdits = 3;
+constexpr size_t kMaxParameterBytes = 1 << 20;  // counted each time that one is used
+// Comparing a term takes its length times that of a fuzzy word, or of what follows a star.
+constexpr size_t kMaxInexactBytes = 128;
 
 // Nothing: a stop word, or punctuation, which counts as if it were not there.
 using Clause = std::optional<Node>;
@@ -54,6 +57,14 @@ std::string without_escapes(std::string_view text) {
   return plain;
 }
 
+bool has_long_inexact(const Node& node) {
+  const size_t exact = node.kind == Node::kFuzzy     ? 0
+                       : node.kind == Node::kPattern ? node.text.find('*')
+                                                     : node.text.size();
+  return (exact < node.text.size() && node.text.size() - exact > kMaxInexactBytes) ||
+         std::ranges::any_of(node.children, has_long_inexact);
+}
+
 void collect_scored(const Node& node, double weight, const Definition& index,
                     std::vector<Node>* to) {
   weight *= node.weight;
@@ -84,6 +95,9 @@ class QueryParser {
     query_.root = expression().value_or(Node{Node::kOr});
     if (take("=>")) nearest();
     if (peek() != '\0' || at_ < text_.size()) fail();
+    if (has_long_inexact(query_.root)) {
+      refuse("ERR a fuzzy word, or a pattern from its first * on, may have at most 128 bytes");
+    }
     if (!fault_.empty()) return Status::invalid(fault_);
     collect_scored(query_.root, 1, index_, &query_.scored);
     return std::move(query_);
@@ -144,8 +158,13 @@ class QueryParser {
   std::string_view parameter() {
     const std::string wanted = name();
     const auto found = options_.parameters.find(wanted);
-    if (found != options_.parameters.end()) return found->second;
-    refuse("No such parameter " + shown(wanted));
+    if (found == options_.parameters.end()) {
+      refuse("No such parameter " + shown(wanted));
+      return {};
+    }
+    parameter_bytes_ += found->second.size();
+    if (parameter_bytes_ <= kMaxParameterBytes) return found->second;
+    refuse("ERR a query may use at most 1 MiB of parameters");
     return {};
   }
   std::string_view argument() {
@@ -510,7 +529,7 @@ class QueryParser {
   const QueryOptions& options_;
   Query query_{{Node::kAll}};
   FieldPlaces scope_;  // the fields that the clause at hand is about
-  size_t at_ = 0;
+  size_t at_ = 0, parameter_bytes_ = 0;
   int depth_ = 0;
   std::string fault_;
 };

@@ -13,8 +13,22 @@
 namespace holdfast::search {
 namespace {
 
-// Each of these rows may have to be looked up in the keyspace.
-constexpr size_t kRowsWithValues = 1024;
+// The number of times that a query may look at each row. A list of alternative terms mostly looks
+// only at those that match, and a pattern looks at all terms of a segment, whatever the window.
+double passes_of(const Node& node) {
+  constexpr double kAlternativeTerm = 1.0 / 16;
+  double passes = node.kind == Node::kPattern || node.kind == Node::kFuzzy ? 0 : 1;
+  for (const Node& child : node.children) {
+    const bool is_alternative = node.kind == Node::kOr && child.kind == Node::kTerm;
+    passes += is_alternative ? kAlternativeTerm : passes_of(child);
+  }
+  return passes;
+}
+
+size_t window_rows(const Query& query) {
+  constexpr double kRowsTimesPasses = 1 << 20;
+  return 1 + static_cast<size_t>(kRowsTimesPasses / std::max(1.0, passes_of(query.root)));
+}
 
 size_t dead_rows(const Segment& segment) { return segment.size() - segment.living(); }
 
@@ -32,6 +46,7 @@ Search::Search(Request request, Query query, std::vector<Source> sources, bool o
       sources_(std::move(sources)),
       definition_(sources_.front().index->definition()),
       of_part_(of_part),
+      window_rows_(window_rows(query_)),
       places_(sources_.size()) {
   for (const Source& source : sources_) identities_.push_back(source.index->identity());
 }
@@ -103,10 +118,18 @@ bool Search::sorts_by_values() const {
   return field != nullptr && field->has_strings() && !field->sortable && order_.kept() > 0;
 }
 
+// To be sorted by its value, each row is looked up in the keyspace, and maybe read from the device.
+size_t Search::rows_in_step(const Source& source) const {
+  constexpr size_t kInMemory = 1024, kOnDevice = 32;
+  if (!sorts_by_values() || counts_) return window_rows_;
+  const bool has_cold = source.index->keyspace().cold().may_exist();
+  return std::min(window_rows_, has_cold ? kOnDevice : kInMemory);
+}
+
 bool Search::step(const std::function<void()>& check) {
-  const size_t most_rows = sorts_by_values() && !counts_ ? kRowsWithValues : SIZE_MAX;
   for (size_t i = 0; i < sources_.size(); ++i) {
-    const std::optional<Window> window = sources_[i].index->next_window(&places_[i], most_rows);
+    const std::optional<Window> window =
+        sources_[i].index->next_window(&places_[i], rows_in_step(sources_[i]));
     if (!window) continue;
     if (counts_) {
       Matcher(*window, sources_[i].slots.get(), check).count(query_, &statistics_);
@@ -190,8 +213,12 @@ void Search::choose_best(Part& part) const {
 // --- the end ---
 
 uint64_t Search::choose(int64_t now_ms) {
-  total_ = 0;
+  for (size_t i = 0; i < contents_.size(); ++i) {
+    earlier_[{chosen_[i].segment, chosen_[i].row}] = std::move(contents_[i]);
+  }
+  contents_.clear();
   chosen_.clear();
+  total_ = looked_ahead_ = 0;
   for (Part& part : parts_) {
     const Segment& segment = *part.segment;
     const auto is_gone = [&](const auto& match) {
@@ -222,52 +249,66 @@ bool Search::needs_values() const {
          (request_.whole_content || std::ranges::any_of(request_.returned, is_of_value));
 }
 
-void Search::visit_cold(
-    const std::function<void(Index&, const KeyRef&, const Object&)>& visit) const {
-  for (const Candidate& candidate : chosen_) {
+void Search::look_ahead(size_t count,
+                        const std::function<void(Index&, const KeyRef&, const Object&)>& visit) {
+  if (contents_.size() < looked_ahead_) return;
+  looked_ahead_ = std::min(chosen_.size(), contents_.size() + count);
+  for (size_t i = contents_.size(); i < looked_ahead_; ++i) {
+    const Candidate& candidate = chosen_[i];
     Keyspace& keyspace = candidate.index->keyspace();
     if (!keyspace.cold().may_exist() || !needs_values()) continue;
+    if (!candidate.segment->shows(candidate.row)) continue;
     const KeyRef key = keyspace.key(candidate.name());
     const Object* object = keyspace.find(candidate.index->db(), key);
     if (object != nullptr && object->cold()) visit(*candidate.index, key, *object);
   }
 }
 
-Hit Search::hit_of(Candidate candidate) const {
-  Hit hit{std::string(candidate.name()), std::move(candidate.rank), {}};
-  if (request_.no_content) return hit;
-  const auto add_distance = [&hit](const std::string& name) {
-    if (std::isnan(hit.rank.distance)) return;
-    hit.content.emplace_back(name, fmt::format("{:.12g}", double{hit.rank.distance}));
+Content Search::content_of(const Candidate& candidate) const {
+  Content content;
+  const auto add_distance = [&](const std::string& name) {
+    if (std::isnan(candidate.rank.distance)) return;
+    content.emplace_back(name, fmt::format("{:.12g}", double{candidate.rank.distance}));
   };
-  const Object* object = needs_values() ? &value_of(*candidate.index, hit.key) : nullptr;
+  const Object* object = needs_values() ? &value_of(*candidate.index, candidate.name()) : nullptr;
   const std::string* distance = query_.distance ? &query_.distance->name : nullptr;
   const bool names_distance =
       distance != nullptr &&
       std::ranges::count(request_.returned, *distance, &Returned::identifier) > 0;
   if (distance != nullptr && request_.with_distance && !names_distance) add_distance(*distance);
-  if (request_.whole_content) add_whole_content(*object, &hit.content);
+  if (request_.whole_content) add_whole_content(*object, &content);
   for (const Returned& field : request_.returned) {
     if (distance != nullptr && field.identifier == *distance) {
       add_distance(field.name);
     } else {
-      add_content(*object, field, &hit.content);
+      add_content(*object, field, &content);
     }
   }
-  return hit;
+  return content;
 }
 
-Results Search::finish(uint64_t most_bytes) {
+// Any change of a key kills its row, so what was read of a living row is still true.
+void Search::read_next(uint64_t most_bytes) {
+  const Candidate& candidate = chosen_[contents_.size()];
+  if (auto known = earlier_.extract({candidate.segment, candidate.row})) {
+    return contents_.push_back(std::move(known.mapped()));
+  }
+  contents_.push_back(candidate.segment->shows(candidate.row) ? content_of(candidate) : Content());
+  for (const auto& [name, value] : contents_.back()) content_bytes_ += name.size() + value.size();
+  if (content_bytes_ > most_bytes) throw std::length_error("results");
+}
+
+Results Search::finish() {
+  HF_ASSERT(!has_unread());
   Results results;
   results.definition = hash_of(definition_->words, 0);
   results.order = order_;
   results.total = total_;
   if (counts_) results.statistics = statistics_;
-  uint64_t bytes = 0;
-  for (Candidate& candidate : chosen_) {
-    const Hit& hit = results.hits.emplace_back(hit_of(std::move(candidate)));
-    for (const auto& [name, value] : hit.content) bytes += name.size() + value.size();
-    if (bytes > most_bytes) throw std::length_error("results");
+  contents_.resize(chosen_.size());
+  for (size_t i = 0; i < chosen_.size(); ++i) {
+    results.hits.push_back(
+        {std::string(chosen_[i].name()), std::move(chosen_[i].rank), std::move(contents_[i])});
   }
   return results;
 }

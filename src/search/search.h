@@ -41,14 +41,22 @@ class Search {
   // False if there was none left to take. `check` is called every so often, and may throw.
   bool step(const std::function<void()>& check);
 
-  // The following REQUIRE: step() has just returned false. Keys that have expired by `now_ms` are
-  // left out.
-  // Chooses the results, and gives their number on all pages.
+  // Chooses the results, and gives their number on all pages. Keys that have expired by `now_ms`
+  // are left out. REQUIRES: step() has just returned false.
   uint64_t choose(int64_t now_ms);
-  // Calls visit(index, key, object) for each chosen value that is needed and is on the device only.
-  void visit_cold(const std::function<void(Index&, const KeyRef&, const Object&)>& visit) const;
+
+  // The contents of the chosen rows are read one by one. The data may change in between; then the
+  // results must be chosen again, and what was read of rows that still live is kept.
+  bool has_unread() const { return !request_.no_content && contents_.size() < chosen_.size(); }
   // Throws ValueUnreadable, or std::length_error if the contents take more than `most_bytes`.
-  Results finish(uint64_t most_bytes);
+  void read_next(uint64_t most_bytes);
+  // Calls visit(index, key, object) for the values that are on the device only, among the next
+  // `count` that will be read. It does nothing more until those have been read.
+  void look_ahead(size_t count,
+                  const std::function<void(Index&, const KeyRef&, const Object&)>& visit);
+
+  // REQUIRES: nothing is unread, and nothing has changed since choose().
+  Results finish();
 
  private:
   struct Match {
@@ -78,13 +86,14 @@ class Search {
   Status resolve_order();
   Status resolve_returned();
   bool sorts_by_values() const;
+  size_t rows_in_step(const Source& source) const;
   bool needs_values() const;
 
   void search_window(const Source& source, const Window& window,
                      const std::function<void()>& check);
   Rank rank_of(const Part& part, const Match& match) const;
   void choose_best(Part& part) const;
-  Hit hit_of(Candidate candidate) const;
+  Content content_of(const Candidate& candidate) const;
 
   Request request_;
   Query query_;
@@ -93,6 +102,7 @@ class Search {
   std::shared_ptr<const Definition> definition_;
   bool of_part_;
 
+  size_t window_rows_;
   Order order_;
   std::optional<size_t> sort_field_;
   bool scores_ = false;  // They are needed.
@@ -102,6 +112,10 @@ class Search {
   std::vector<Part> parts_;
   uint64_t total_ = 0;
   std::vector<Candidate> chosen_;
+  std::vector<Content> contents_;                              // of the first of those
+  std::map<std::pair<const Segment*, Row>, Content> earlier_;  // read after an earlier choice
+  size_t looked_ahead_ = 0;
+  uint64_t content_bytes_ = 0;
 };
 
 // Of the keys in the source's slots. REQUIRES: the index has caught up.

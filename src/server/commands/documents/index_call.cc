@@ -1,6 +1,8 @@
 // See index_call.h.
 #include "server/commands/documents/index_call.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -21,8 +23,7 @@ std::optional<Within> begin_on_indexes(CommandContext& c, bool directly) {
   if (c.server.shards().in_cluster() && c.within == nullptr && !directly) {
     c.fail(
         "ERR an index spans all shards of a cluster: send this command to a gateway, and outside "
-        "of "
-        "scripts");
+        "of scripts");
     return std::nullopt;
   }
   std::optional<Within> within = begin_within(c);
@@ -36,9 +37,9 @@ bool may_use_index(CommandContext& c, const search::Definition& index, uint16_t 
   for (const std::string& prefix : index.prefixes) {
     if (user.unrestricted() || user.check_with_prefix(c.command, c.args, prefix, key_flags))
       continue;
-    return refuse(c, "NOPERM User " + user.name() +
-                         " has no permissions for all keys of this index, which begin with " +
-                         search::shown(prefix));
+    return refuse(c, fmt::format("NOPERM User {} may not {} all keys of this index, which match {}",
+                                 user.name(), (key_flags & kKeyDelete) != 0 ? "write" : "read",
+                                 search::shown(prefix + '*')));
   }
   return true;
 }
@@ -56,6 +57,7 @@ IndexCall::IndexCall(CommandContext& c, int64_t timeout_ms)
 }
 
 bool IndexCall::open(const std::function<std::string()>& missing, uint16_t key_flags) {
+  if (c_.client.settings.db != 0) return refuse(c_, "ERR indexes cover only database 0: SELECT it");
   std::optional<Within> within = begin_on_indexes(c_);
   if (!within) return false;
   shards_ = std::move(within->shards);

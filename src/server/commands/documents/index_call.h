@@ -24,7 +24,9 @@ struct IndexProgress : CallProgress {
   int64_t began_ns = 0;
   uint32_t pauses = 0;
   std::optional<search::Search> search;
-  std::shared_ptr<size_t> fetching;  // values of the page; null until they are asked for
+  // If the reading of the page pauses, the rows are searched once more for what has changed.
+  enum { kSearching, kReading, kSearchingAgain } phase = kSearching;
+  std::shared_ptr<size_t> fetching;  // how many values of the page are on their way, if any
 };
 
 // The shards of a command on indexes. Nothing, and the error is replied, if it cannot run here.

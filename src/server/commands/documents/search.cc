@@ -20,6 +20,7 @@ namespace holdfast {
 namespace {
 
 constexpr uint16_t kReadsIndex = kKeyRO | kKeyAccess;
+constexpr uint16_t kDropsIndex = kKeyRM | kKeyDelete;
 
 void reply_index_part(CommandContext& c, std::string_view encoded) {
   c.reply.array(1);
@@ -30,7 +31,7 @@ void reply_timeout(CommandContext& c, const IndexCall& call) {
   double built = 1;
   for (const search::Source& source : call.sources())
     built = std::min(built, source.index->built());
-  if (built == 1) return c.fail("Timeout limit was reached");
+  if (built == 1) return c.fail(kSearchTimedOut);
   c.fail(fmt::format("ERR the index is still being built ({:.0f}% are done): try again soon",
                      100 * built));
 }
@@ -99,7 +100,7 @@ void ft_dropindex(CommandContext& c) {
   std::vector<Shard*> shards;
   if (with_keys && !kQuietly) {
     IndexCall call(c, kDayMs);
-    if (!call.open([] { return std::string(kNoIndexToDrop); }, kKeyRM | kKeyDelete)) return;
+    if (!call.open([] { return std::string(kNoIndexToDrop); }, kDropsIndex)) return;
     try {
       if (!erase_indexed_keys(c, call)) return;
     } catch (const IndexCall::TimedOut&) {
@@ -117,7 +118,7 @@ void ft_dropindex(CommandContext& c) {
                 [&c](Shard* s) { return !s->keyspace().catalog().indexes().contains(c.args[1]); });
   for (const Shard* shard : shards) {
     const search::Index* index = c.server.indexing().find(*shard, c.args[1]);
-    if (index != nullptr && !may_use_index(c, *index->definition(), kKeyRO)) return;
+    if (index != nullptr && !may_use_index(c, *index->definition(), kDropsIndex)) return;
   }
   for (Shard* shard : shards) {
     c.bind_all(*shard);
@@ -159,24 +160,28 @@ void ft_info(CommandContext& c) {
 
 // --- searches ---
 
-// The values of the page that are on the device only are fetched once, side by side. Any that are
-// still missing after that are read on the spot. True: the call has paused.
-bool awaits_page(IndexCall& call) {
+// Values that are on the device only are fetched ahead, side by side. One that is missing
+// nevertheless is read on the spot. False: the call has paused.
+bool read_page(CommandContext& c, IndexCall& call) {
+  search::Search& search = *call.progress().search;
   std::shared_ptr<size_t>& fetching = call.progress().fetching;
-  if (!call.may_pause()) return false;
-  if (fetching == nullptr) {
-    call.progress().search->visit_cold(
-        [&](search::Index& index, const KeyRef& key, const Object& object) {
-          if (fetching == nullptr) fetching = std::make_shared<size_t>(0);
-          if (*fetching == ColdValues::kMaxAhead) return;
-          ++*fetching;
-          call.shard_of(index).cold_values().fetch(index.db(), key, object,
-                                                   [left = fetching] { --*left; });
-        });
+  const auto fetch = [&](search::Index& index, const KeyRef& key, const Object& object) {
+    if (fetching == nullptr) fetching = std::make_shared<size_t>(0);
+    ++*fetching;
+    call.shard_of(index).cold_values().fetch(index.db(), key, object,
+                                             [left = fetching] { --*left; });
+  };
+  const uint64_t most_bytes = c.server.hooks().memory_for_one();
+  while (search.has_unread() && call.may_pause()) {
+    search.look_ahead(ColdValues::kMaxAhead, std::ref(fetch));
+    if (fetching != nullptr && *fetching > 0) {
+      call.check_time();
+      call.pause(true);
+      return false;
+    }
+    search.read_next(most_bytes);
+    if (search.has_unread() && call.pauses()) return false;
   }
-  if (fetching == nullptr || *fetching == 0) return false;
-  call.check_time();
-  call.pause(true);
   return true;
 }
 
@@ -184,6 +189,7 @@ bool awaits_page(IndexCall& call) {
 std::optional<search::Results> search_steps(CommandContext& c, IndexCall& call,
                                             const search::Request& request) {
   std::optional<search::Search>& search = call.progress().search;
+  auto& phase = call.progress().phase;
   if (!search || !search->has_sources(call.sources())) {
     Result<search::Search> begun =
         search::Search::begin(request, call.sources(), c.within != nullptr);
@@ -192,17 +198,26 @@ std::optional<search::Results> search_steps(CommandContext& c, IndexCall& call,
       return std::nullopt;
     }
     search = std::move(begun.value());
+    phase = IndexProgress::kSearching;
   }
   if (!call.bring_up_to_date()) return std::nullopt;
+  if (phase == IndexProgress::kReading) {
+    if (!read_page(c, call)) return std::nullopt;
+    phase = IndexProgress::kSearchingAgain;
+  }
   const std::function<void()> check = [&call] { call.check_time(); };
   while (search->step(check)) {
     if (call.pauses()) return std::nullopt;
   }
   const uint64_t matches = search->choose(mutant(Mutant::kShowExpired) ? 0 : c.now_ms);
-  if (awaits_page(call)) return std::nullopt;
+  if (phase == IndexProgress::kSearching && matches <= request.most_matches) {
+    phase = IndexProgress::kReading;
+    if (!read_page(c, call)) return std::nullopt;
+  }
   call.observe();
   if (!accepts_matches(c.reply, request, matches)) return std::nullopt;
-  return search->finish(c.server.hooks().memory_for_one());
+  for (; search->has_unread(); check()) search->read_next(c.server.hooks().memory_for_one());
+  return search->finish();
 }
 
 // Nothing if the call is answered, or has paused.
@@ -231,7 +246,7 @@ void ft_aggregate(CommandContext& c) {
   const Result<search::Aggregation> aggregation = search::Aggregation::parse(c.args.subspan(2));
   if (!aggregation.ok()) return c.fail(aggregation.status().message());
   if (auto results = run_search(c, aggregation.value().request())) {
-    reply_aggregation(c.reply, aggregation.value(), std::move(*results));
+    reply_aggregation(c.reply, aggregation.value(), std::move(*results), c.server.clock());
   }
 }
 

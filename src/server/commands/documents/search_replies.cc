@@ -178,15 +178,18 @@ void reply_search(ReplyWriter& reply, const search::Request& request,
 }
 
 void reply_aggregation(ReplyWriter& reply, const search::Aggregation& aggregation,
-                       search::Results results) {
+                       search::Results results, Clock& clock) {
   if (!accepts_matches(reply, aggregation.request(),
                        std::min(results.total, results.order.nearest))) {
     return;
   }
   uint64_t total = 0;
-  const search::Aggregation::Table table = aggregation.run(std::move(results.hits), &total);
-  begin_results(reply, table.size(), 1, total);
-  for (const search::Properties& row : table) {
+  const int64_t end_ns = clock.mono_ns() + aggregation.request().timeout_ms * 1'000'000;
+  const auto is_late = [&] { return clock.mono_ns() > end_ns; };
+  const auto table = aggregation.run(std::move(results.hits), is_late, &total);
+  if (!table) return reply.error(kSearchTimedOut);
+  begin_results(reply, table->size(), 1, total);
+  for (const search::Properties& row : *table) {
     if (reply.resp3()) reply.map(2);
     begin_part(reply, "extra_attributes");
     reply.map(row.size());

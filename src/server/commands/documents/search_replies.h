@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/clock.h"
 #include "resp/protocol/reply_writer.h"
 #include "search/aggregation.h"
 #include "search/request.h"
@@ -16,6 +17,7 @@ namespace holdfast {
 inline constexpr std::string_view kIndexExists = "Index already exists";
 inline constexpr std::string_view kNoIndexToDrop = "Unknown Index name";
 inline constexpr std::string_view kNoIndexToShow = "Unknown index name";
+inline constexpr std::string_view kSearchTimedOut = "Timeout limit was reached";
 
 inline constexpr std::string_view kIndexesDiffer =
     "ERR the shards have different definitions of this index: drop it and create it again";
@@ -24,7 +26,7 @@ inline constexpr std::string_view kIndexesDiffer =
 void reply_search(ReplyWriter& reply, const search::Request& request,
                   const search::Results& results);
 void reply_aggregation(ReplyWriter& reply, const search::Aggregation& aggregation,
-                       search::Results results);
+                       search::Results results, Clock& clock);
 void reply_index_info(ReplyWriter& reply, std::string_view name, const search::IndexFacts& facts);
 
 // Whether the request may have that many matches. Otherwise the error is replied.
