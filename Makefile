@@ -358,10 +358,10 @@ arm64-build: arm64-tools
 	@mkdir -p build/arm64/$(FLAVOR) && cd build/arm64/$(FLAVOR) && \
 	  { echo '$(ONLY)' | cmp -s - only || { rm -rf tests/unit unit_tests && echo '$(ONLY)' >only; }; }
 	@$(MAKE) --no-print-directory -j$(JOBS) ARCH=arm64 $(addprefix build/arm64/$(FLAVOR)/,holdfast-static unit_tests) \
-	  TEST_DIRS="$(addprefix tests/unit/,$(or $(ONLY),base engine store replica))"
+	  TEST_DIRS="$(addprefix tests/unit/,$(or $(ONLY),base engine json store replica search))"
 
 # qemu's default processor has extensions that are slow to emulate, and that a Raspberry Pi 4 lacks.
-arm64-test: arm64-build ## under qemu: ARM64's unit tests of base, engine, store and replica (or ONLY), and stores moved between processors
+arm64-test: arm64-build ## under qemu: ARM64's unit tests of the layers up to replica and search (or ONLY), and stores moved between processors
 	@$(MAKE) --no-print-directory -j$(JOBS) FLAVOR=release build
 	@qemu-aarch64 -cpu cortex-a72 build/arm64/$(FLAVOR)/unit_tests $(TEST_ARGS)
 	@HOLDFAST_ARM64=build/arm64/$(FLAVOR)/holdfast-static PYTHONPATH=tests/integration /usr/bin/python3 tests/packaging/arm64_test.py

@@ -87,7 +87,7 @@ for_everybody() {
 
 # Unoptimised code is slow under qemu, so only short tests of sums, numbers and formats run there.
 arm64_tests=(base/{crc32c,sha,double_text}_test.cc engine/disk_format_test.cc
-  store/{key,bits,geohash,zset,rdb_file}_test.cc)
+  store/{key,bits,geohash,zset,rdb_file}_test.cc json/parse_test.cc search/distance_test.cc)
 arm64=("${make[@]}" FLAVOR=quick "ONLY=${arm64_tests[*]}" "TEST_ARGS=-tce='*4 GiB*'")
 emulates() { [ "$(uname -m)" = x86_64 ]; }  # On ARM64, the other steps cover it.
 

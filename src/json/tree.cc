@@ -103,7 +103,7 @@ uint64_t Tree::hash_of(std::string_view name) const {
   return XXH3_64bits_withSeed(name.data(), name.size(), reinterpret_cast<uintptr_t>(this));
 }
 
-Tree::Run* Tree::find(std::string_view name) const {
+Tree::Run* Tree::run_of(std::string_view name) const {
   for (auto [each, end] = names_.equal_range(hash_of(name)); each != end; ++each) {
     if (TextCursor(each->second->text).find(name)) return each->second;
   }
@@ -146,7 +146,7 @@ void Tree::apply(std::span<const Step> place, const Edit& edit) {
     return edit_run(*runs_[position.run], in_run, edit);
   }
   near_run_ = near_first_ = 0;
-  if (Run* run = find(step.name)) {
+  if (Run* run = run_of(step.name)) {
     if (last && edit.action == Edit::kRemove) forget_name(step.name, *run);
     edit_run(*run, place, edit);
   } else if (last && edit.action == Edit::kPut) {

@@ -44,7 +44,7 @@ class Tree {
 
   const std::vector<std::unique_ptr<Run>>& runs() const { return runs_; }
   // The run that has the member; null if there is none.
-  const Run* run_of(std::string_view name) const { return find(name); }
+  Run* run_of(std::string_view name) const;
   // REQUIRES: index < count().
   Position position_of(size_t index) const;
 
@@ -60,7 +60,6 @@ class Tree {
   static size_t bytes_of(const Run& run);
 
   uint64_t hash_of(std::string_view name) const;
-  Run* find(std::string_view name) const;
   void forget_name(std::string_view name, const Run& run);
 
   void edit_run(Run& run, std::span<const Step> place, const Edit& edit);

@@ -15,6 +15,8 @@ using Table = Aggregation::Table;
 using Group = std::vector<const Properties*>;
 
 constexpr size_t kMaxSteps = 32;  // and properties in a step
+constexpr size_t kMaxExpressionBytes = 4 << 10, kMaxTableBytes = 1 << 30;
+constexpr char kTooLarge[] = "ERR the rows of this aggregation take more than 1 GiB: load less";
 constexpr char kTooLong[] = "ERR an aggregation may have 32 steps, with 32 properties each";
 constexpr std::string_view kKeyProperty = "__key", kScoreProperty = "__score";
 constexpr std::string_view kReducers[] = {
@@ -23,6 +25,15 @@ constexpr std::string_view kReducers[] = {
 struct Reducer {
   std::string function, property, name;
 };
+
+size_t bytes_of(const Properties& row) {
+  size_t bytes = 0;
+  for (const auto& each : row) {
+    const std::string* text = std::get_if<std::string>(&each.second);
+    bytes += sizeof(each) + each.first.size() + (text != nullptr ? text->size() : 0);
+  }
+  return bytes;
+}
 
 Datum reduce_numbers(const Reducer& reducer, const Group& group) {
   double sum = 0, count = 0, least = NAN, most = NAN;
@@ -83,7 +94,9 @@ std::string Aggregation::needed(Arguments& in, std::string_view name) {
 }
 
 Expression Aggregation::read_expression(Arguments& in) {
-  Result<Expression> expression = Expression::parse(in.next());
+  const std::string_view text = in.next();
+  if (text.size() > kMaxExpressionBytes) in.fail("ERR an expression may have at most 4 KiB");
+  Result<Expression> expression = Expression::parse(text);
   if (!expression.ok()) {
     in.fail(expression.status().message());
     return {};
@@ -174,10 +187,11 @@ Result<Aggregation> Aggregation::parse(Words words) {
       if (in.take("*")) {
         request.whole_content = true;
       } else {
+        size_t next = request.returned.size();
         request.take_returned(in);
-      }
-      for (const Returned& field : request.returned) {
-        if (!all.grouped_) all.known_.insert(field.name);
+        for (; next < request.returned.size() && !all.grouped_; ++next) {
+          all.known_.insert(request.returned[next].name);
+        }
       }
     } else if (in.take("ADDSCORES")) {
       request.with_scores = true;
@@ -207,9 +221,10 @@ Result<Aggregation> Aggregation::parse(Words words) {
   return all;
 }
 
-std::optional<Table> Aggregation::run(std::vector<Hit> hits, const std::function<bool()>& is_late,
-                                      uint64_t* total) const {
+Result<Table> Aggregation::run(std::vector<Hit> hits, const std::function<bool()>& is_late,
+                               uint64_t* total) const {
   Table table(hits.size());
+  size_t bytes = 0;
   for (size_t i = 0; i < hits.size(); ++i) {
     Properties& row = table[i];
     if (request_.with_scores) row.emplace_back(kScoreProperty, hits[i].rank.score);
@@ -220,11 +235,16 @@ std::optional<Table> Aggregation::run(std::vector<Hit> hits, const std::function
       const bool is_repeated = request_.whole_content && property(row, name).index() != 0;
       if (!is_repeated) row.emplace_back(std::move(name), std::move(value));
     }
+    bytes += bytes_of(row);
+    if (bytes > kMaxTableBytes) return Status::invalid(kTooLarge);
   }
   *total = table.size();
   for (const Step& step : steps_) {
-    if (is_late()) return std::nullopt;
+    if (is_late()) return Status::invalid(std::string(Request::kTimedOut));
     step.run(table);
+    bytes = 0;
+    for (const Properties& row : table) bytes += bytes_of(row);
+    if (bytes > kMaxTableBytes) return Status::invalid(kTooLarge);
     if (!step.cuts) *total = table.size();
   }
   return table;

@@ -4,7 +4,6 @@
 #pragma once
 
 #include <functional>
-#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -25,9 +24,9 @@ class Aggregation {
 
   const Request& request() const { return request_; }
   // `total` is set to the number of rows before they were cut by LIMIT or MAX.
-  // Nothing if `is_late`, which is asked between the steps, says so.
-  std::optional<Table> run(std::vector<Hit> hits, const std::function<bool()>& is_late,
-                           uint64_t* total) const;
+  // `is_late` is asked between the steps. An error is the whole reply.
+  Result<Table> run(std::vector<Hit> hits, const std::function<bool()>& is_late,
+                    uint64_t* total) const;
 
  private:
   struct Step {

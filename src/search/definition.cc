@@ -55,8 +55,7 @@ void read_vector_options(Arguments& outer, Field* field) {
       field->dimensions > Definition::kMaxDimensions) {
     return outer.fail(
         "ERR a vector needs TYPE FLOAT32, a DIM from 1 to 32768, and a DISTANCE_METRIC of L2, IP "
-        "or "
-        "COSINE");
+        "or COSINE");
   }
   field->metric = static_cast<Metric>(*metric);
 }

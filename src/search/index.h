@@ -4,8 +4,7 @@
 // Invariants:
 //   X1  a key has at most one living row.
 //   X2  while complete(), each key that the definition covers has a living row of its present
-//   value,
-//       and no other key has one.
+//       value, and no other key has one.
 //
 // A segment whose rows are mostly dead is *swept*: its living keys are indexed anew, and it is
 // freed.

@@ -19,8 +19,9 @@ constexpr size_t kMaxQueryBytes = 64 << 10;
 constexpr int kMaxQueryDepth = 100;
 constexpr size_t kMaxEdits = 3;
 constexpr size_t kMaxParameterBytes = 1 << 20;  // counted each time that one is used
-// Comparing a term takes its length times that of a fuzzy word, or of what follows a star.
-constexpr size_t kMaxInexactBytes = 128;
+// Comparing a term takes its length times that of a fuzzy word, or of what follows a star. It is
+// the same with a text and a phrase.
+constexpr size_t kMaxInexactBytes = 128, kMaxPhraseWords = 128;
 
 // Nothing: a stop word, or punctuation, which counts as if it were not there.
 using Clause = std::optional<Node>;
@@ -287,6 +288,8 @@ class QueryParser {
         fail("the field " + shown(wanted) + " has NOINDEX");
       }
     } while (here() == '|' && take("|"));
+    std::ranges::sort(places);
+    places.erase(std::ranges::unique(places).begin(), places.end());
     return std::make_shared<const std::vector<size_t>>(std::move(places));
   }
 
@@ -379,6 +382,7 @@ class QueryParser {
     if (text.empty()) return empty_value(field);
     Node node = leaf(Node::kPhrase);
     for (std::string& word : words_of(text)) add_word(std::move(word), false, &node.children);
+    if (node.children.size() > kMaxPhraseWords) refuse("ERR a phrase may have at most 128 words");
     return node.children.size() > 1 ? node : joined(Node::kAnd, std::move(node.children));
   }
 

@@ -115,7 +115,9 @@ std::string read_values(const Field& field, const Object& object, FieldValues* v
 
 std::optional<std::string> sort_text(const Field& field, const FieldValues& values) {
   if (values.strings.empty()) return std::nullopt;
-  return field.unfolded ? values.strings[0] : folded(values.strings[0]);
+  constexpr size_t kSortedBytes = 1024;
+  const std::string& text = values.strings[0];
+  return (field.unfolded ? text : folded(text)).substr(0, kSortedBytes);
 }
 
 void add_content(const Object& object, const Returned& field, Content* content) {

@@ -33,12 +33,14 @@ bool Request::take_common_option(Arguments& in) {
 }
 
 void Request::take_returned(Arguments& outer) {
+  constexpr size_t kMaxReturned = 1024;
   Arguments in(outer.counted());
   while (!in.at_end()) {
     std::string_view field = in.next();
     if (field.starts_with('@')) field.remove_prefix(1);
     returned.push_back({std::string(field), std::string(in.take("AS") ? in.next() : field)});
   }
+  if (returned.size() > kMaxReturned) in.fail("ERR at most 1024 fields can be returned or loaded");
   if (!in.status().ok()) outer.fail(in.status().message());
 }
 

@@ -18,6 +18,7 @@ struct Request {
   static constexpr int64_t kMaxTimeoutMs = 5000;
   // A gateway adds this option, with the statistics of all shards.
   static constexpr std::string_view kStatisticsOption = "_STATISTICS";
+  static constexpr std::string_view kTimedOut = "Timeout limit was reached";
   static constexpr std::string_view kOtherScorer = "ERR only SCORER BM25STD is supported";
 
   std::string query;

@@ -1,4 +1,4 @@
-// See results.h. docs/internals/SEARCH.md lists the fields.
+// See results.h.
 #include "search/results.h"
 
 #include <iterator>

@@ -42,7 +42,7 @@ struct Order {
   bool descending = false;
   uint64_t offset = 0, count = 0;
 
-  // The first results of each shard suffice, and so many of them. See also is_kept_before().
+  // How many of each shard's first results are needed. See also is_kept_before().
   uint64_t kept() const {
     return keeps_nearest() ? nearest : std::min(nearest, offset + std::min(count, kAll - offset));
   }
@@ -80,8 +80,8 @@ struct Hit {
 
 struct Results {
   uint64_t definition = 0;  // a hash of it
-  // If this is there, nothing else is: the search has to be asked again with the sum of all
-  // shards'.
+  // If this is there, nothing else is: the search has to be asked again with the sum of the
+  // counts of all shards.
   std::optional<Statistics> statistics;
   Order order;
   uint64_t total = 0;  // of the matches, before KNN has chosen

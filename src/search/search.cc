@@ -232,6 +232,7 @@ uint64_t Search::choose(int64_t now_ms) {
     }
     total_ += part.matches.size();
     chosen_.insert(chosen_.end(), part.best.begin(), part.best.end());
+    if (chosen_.size() / 2 > order_.kept()) order_.keep(&chosen_);
   }
   if (of_part_) {
     order_.keep(&chosen_);
@@ -264,8 +265,16 @@ void Search::look_ahead(size_t count,
   }
 }
 
-Content Search::content_of(const Candidate& candidate) const {
+Content Search::content_of(const Candidate& candidate, uint64_t most_bytes) {
   Content content;
+  size_t counted = 0;
+  const auto count_bytes = [&] {
+    for (; counted < content.size(); ++counted) {
+      const auto& [name, value] = content[counted];
+      content_bytes_ += sizeof(content[counted]) + name.size() + value.size();
+    }
+    if (content_bytes_ > most_bytes) throw std::length_error("results");
+  };
   const auto add_distance = [&](const std::string& name) {
     if (std::isnan(candidate.rank.distance)) return;
     content.emplace_back(name, fmt::format("{:.12g}", double{candidate.rank.distance}));
@@ -283,7 +292,9 @@ Content Search::content_of(const Candidate& candidate) const {
     } else {
       add_content(*object, field, &content);
     }
+    count_bytes();
   }
+  count_bytes();
   return content;
 }
 
@@ -293,9 +304,8 @@ void Search::read_next(uint64_t most_bytes) {
   if (auto known = earlier_.extract({candidate.segment, candidate.row})) {
     return contents_.push_back(std::move(known.mapped()));
   }
-  contents_.push_back(candidate.segment->shows(candidate.row) ? content_of(candidate) : Content());
-  for (const auto& [name, value] : contents_.back()) content_bytes_ += name.size() + value.size();
-  if (content_bytes_ > most_bytes) throw std::length_error("results");
+  const bool lives = candidate.segment->shows(candidate.row);
+  contents_.push_back(lives ? content_of(candidate, most_bytes) : Content());
 }
 
 Results Search::finish() {

@@ -34,7 +34,6 @@ class Search {
   // `of_part`: the sources are only some of all shards, and a gateway will add up the results.
   static Result<Search> begin(Request request, std::vector<Source> sources, bool of_part);
 
-  const Request& request() const { return request_; }
   // Whether these are the ones that it began with, which may be gone.
   bool has_sources(std::span<const Source> sources) const;
 
@@ -93,7 +92,7 @@ class Search {
                      const std::function<void()>& check);
   Rank rank_of(const Part& part, const Match& match) const;
   void choose_best(Part& part) const;
-  Content content_of(const Candidate& candidate) const;
+  Content content_of(const Candidate& candidate, uint64_t most_bytes);
 
   Request request_;
   Query query_;

@@ -506,7 +506,7 @@ def accepts(client, rule):
 def test_same_categories():
     with Redis() as redis, Server(config="conf/memory.yaml") as server:
         with redis.client() as theirs, server.client() as ours:
-            check_equal(ours("ACL", "CAT"), theirs("ACL", "CAT"), "categories")
+            check_equal(ours("ACL", "CAT"), theirs("ACL", "CAT") + [b"json", b"search", b"bloom"])
             for category in theirs("ACL", "CAT"):
                 mine, other = (set(c("ACL", "CAT", category)) for c in (ours, theirs))
                 different = {n for n in (mine ^ other) - OTHER_SINCE_7_2

@@ -26,8 +26,11 @@ CONTENTS = {
     "geo": ["GEOADD {} 13.1 38.1 m1 13.2 38.2 m2"],
     "stream": ["XADD {} 1-1 f 1", "XADD {} 2-1 f 2", "XADD {} 3-1 f 3", "XGROUP CREATE {} g 0",
                "XREADGROUP GROUP g c COUNT 2 STREAMS {} >"],
+    "json": ['JSON.SET {} $ {{"a":[1,2],"n":1,"t":true,"s":"x"}}'],
+    "bf": ["BF.MADD {} 1 2"],
 }
-TYPE_OF = {"sort": "list", "sort_ro": "list", "restore": None, "restore-asking": None}
+TYPE_OF = {"sort": "list", "sort_ro": "list", "restore": None, "restore-asking": None,
+           "bf.reserve": None}
 DESTINATIONS = {"destination", "destkey", "dst", "newkey"}
 
 # Values by an argument's name, or by "scope name", where the scope is a command, a container or a
@@ -68,6 +71,12 @@ VALUES = {name: shlex.split(values) for names, values in {
     "wal|create name, wal|drop name, volume|create name, volume|drop name": "spare",
     "wal bytes, volume|create bytes, volume|resize bytes": "16mb", "lsn": "0", "size": "512",
     "volume|write bytes": "x" * 512, "tag number, wal|trim lsn": "1", "opener": "me",
+    "json path": "$.* $.n", "json.arrinsert index, json.arrindex start": "0",
+    "json.strappend value": "'\"y\"'", "error_rate, bf error": "0.01", "capacity": "100",
+    "search index": "i", "ft.create index, ft._createifnx index": "new", "query": "one|two",
+    "search field": "f", "ft.create field, ft._createifnx field": "f TAG g TEXT",
+    "language": "german", "search count": "1", "search timeout": "0", "dialect": "2",
+    "step": "VERBATIM",
 }.items() for name in names.split(", ")}
 
 # Arguments that count others.
@@ -86,6 +95,10 @@ BITOP NOT {KEY}to {KEY}1
 BITOP DIFF {KEY}to {KEY}1 {KEY}2
 BITOP DIFF1 {KEY}to {KEY}1 {KEY}2
 BITOP ANDOR {KEY}to {KEY}1 {KEY}2
+FT.CREATE new ON JSON PREFIX 1 d SCHEMA $.a AS a NUMERIC
+FT._CREATEIFNX new SCHEMA f TAG
+FT.SEARCH i $w WITHSCORES PARAMS 2 w one
+FT.AGGREGATE i * GROUPBY 1 @f REDUCE COUNT 0
 SORT {KEY}1 BY {KEY}w* GET {KEY}v*
 COPY {KEY}1 {KEY}to DB 1
 MIGRATE 127.0.0.1 {OTHER_PORT} '' 0 20000 KEYS {KEY}1 {KEY}2
@@ -114,12 +127,16 @@ MORE_FORMS = [shlex.split(line) for line in MORE.splitlines()]
 # Commands before and after each form of a command or container, so that it succeeds and leaves
 # nothing that a later form would notice.
 SOME_KEYS = "FLUSHALL; MSET a 1 b 2 c 3"  # one in each third of the slots
+ONLY_INDEX = ("FLUSHALL; FT.CREATE i SCHEMA f TEXT; HSET a f one; HSET b f 'one two'; "
+              "HSET c f three")
 ONLY_LIBRARY = f"FUNCTION FLUSH; FUNCTION LOAD {shlex.quote(LIBRARY)}"
 BEFORE = {
     "dbsize, keys, scan, randomkey, flushall, flushdb, swapdb, info, memory|stats": SOME_KEYS,
     "script, evalsha, evalsha_ro": f"SCRIPT LOAD {shlex.quote(SCRIPT)}",
     "function, fcall, fcall_ro": ONLY_LIBRARY, "function|load": "FUNCTION FLUSH",
     "function|restore": f"{ONLY_LIBRARY}; FUNCTION DUMP",
+    "ft._createifnx, ft._dropindexifx, ft._list, ft.aggregate, ft.create, ft.dropindex, ft.info, "
+    "ft.search": ONLY_INDEX,
     "client": "CLIENT ID", "client|caching": "CLIENT TRACKING ON OPTIN",
     "exec, discard": "MULTI", "unwatch": "WATCH a",
     "unsubscribe": "SUBSCRIBE news", "punsubscribe": "PSUBSCRIBE n*",
@@ -133,6 +150,7 @@ BEFORE = {
 AFTER = {
     "acl|setuser": "ACL DELUSER a b", "client|pause": "CLIENT UNPAUSE",
     "shard|balance": "SHARD BALANCE OFF",
+    "ft._createifnx, ft._list, ft.aggregate, ft.create, ft.info, ft.search": "FLUSHALL",
     "replicaof, slaveof": "REPLICAOF NO ONE", "feed": "FEED DROP changes",
     "wal|create, wal|drop": "WAL DROP spare", "volume|create, volume|drop": "VOLUME DROP spare",
 }

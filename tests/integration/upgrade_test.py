@@ -79,6 +79,42 @@ def test_the_old_version_opens_a_store_until_it_has_parts():
         live(BINARY, 5)
 
 
+def test_the_old_version_refuses_a_store_with_documents():
+    """It must not take them for damage, and go on without them."""
+    old = old_binary()
+    for command in (("JSON.SET", "d", "$", "[1]"), ("FT.CREATE", "i", "SCHEMA", "f", "TAG")):
+        with Server() as server:
+            for saves in (0, 2):
+                with server.client() as c:
+                    before = c.pipeline([command, ("JSON.GET", "d"), ("FT._LIST",)])[1:]
+                    c.pipeline([("SET", "k", "v"), ("SAVE",)] * saves)
+                server.stop()
+                refused = subprocess.run([old, *server.command()[1:]], capture_output=True,
+                                         text=True, cwd=ROOT, timeout=60)
+                check(refused.returncode != 0, "the old version ran")
+                server.start()
+                with server.client() as c:
+                    check_equal([c("JSON.GET", "d"), c("FT._LIST")], before)
+
+
+def test_documents_wait_for_the_last_node_of_a_cluster():
+    commands = [("JSON.SET", "d", "$", "1"), ("BF.ADD", "f", "x"),
+                ("FT.CREATE", "i", "SCHEMA", "f", "TAG")]
+    with LocalCluster(old_binary()) as cluster:
+        cluster.binary = BINARY
+        for name in cluster.names("c") + cluster.names("g") + cluster.names("s"):
+            cluster.script("restart", name)
+        # A node that restarts hands its shards over, so new primaries have an old backup.
+        for binary, wanted in ((old_binary(), ["node 13 has an older version"] * 3),
+                               (BINARY, ["OK", "1", "OK"])):
+            cluster.binary = binary
+            cluster.script("restart", "s3")
+            with Client(cluster.port("g1")) as c:
+                for command, word in zip(commands, wanted):
+                    wait_for(f"{word!r} for {command[0]}",
+                             lambda: word in str(c.pipeline([command])[0]))
+
+
 def test_a_queue_that_was_written_whole_is_cut_although_memory_is_full():
     old, job = old_binary(), os.urandom(8000)
     with Server("memory.limit=24mb") as server:

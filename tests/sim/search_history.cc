@@ -205,7 +205,7 @@ void SearchHistory::judge(const Search& search, const Reply& reply) {
 }
 
 void SearchHistory::refute(const Search& search, const Reply& reply, const std::string& why) const {
-  constexpr size_t kVersionsTold = 4;
+  constexpr size_t kVersionsTold = 8;
   std::string text = "C26: a search " + why + "\n ";
   for (const std::string& word : search.query.request("index")) text += " " + word;
   text += fmt::format("\n  from {} to {} ns; total {}", search.asked_ns, search.answered_ns,
@@ -218,7 +218,7 @@ void SearchHistory::refute(const Search& search, const Reply& reply, const std::
   for (size_t slot = 0; slot < slots_.size(); ++slot) {
     const size_t first = first_version(slot, search.asked_ns);
     for (size_t i = first; i < std::min(slots_[slot].size(), first + kVersionsTold); ++i) {
-      text += fmt::format("\n  matches of {}, version {}, from {} to {} ns", tag(slot), i,
+      text += fmt::format("\n  matches of {} in shard {}, version {}, from {} to {} ns", tag(slot), search.shards[slot], i,
                           slots_[slot][i].sent_ns, end_ns(slot, i));
       for (const auto& [key, value] : slots_[slot][i].values) {
         if (!search.query.matches(value->document)) continue;

@@ -71,6 +71,8 @@ class RandomEffects {
       case ObjectType::kStream:
         return change_stream(Stream::of(object));
       case ObjectType::kString:
+      case ObjectType::kDocument:
+      case ObjectType::kBloom:
         break;
     }
     HF_ASSERT(false);

@@ -163,7 +163,7 @@ bool BloomFilter::decode(Reader& in) {
   uint64_t id = 0, all_items = 0, count = 0, options = 0, expansion = 0, all_bytes = 0;
   if (!take_rdb_length(in, &id) || !take_unsigned(in, &all_items) || !take_unsigned(in, &count) ||
       !take_unsigned(in, &options) || !take_unsigned(in, &expansion) || count == 0 ||
-      count > kMaxBloomHashes || (options & kBloomWideHash) == 0) {
+      count > kMaxLayers || (options & kBloomWideHash) == 0) {
     return false;
   }
   while (layers_.size() < count) {

@@ -43,6 +43,7 @@ struct BloomShape {
 class BloomFilter {
  public:
   static constexpr uint64_t kMaxBytes = 256 << 20;  // of all layers
+  static constexpr uint64_t kMaxLayers = 2000;
 
   static BloomFilter& of(const Collection& value) { return *static_cast<BloomFilter*>(value.data); }
 

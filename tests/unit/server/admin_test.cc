@@ -135,9 +135,9 @@ TEST_CASE("debug populate: makes strings, and leaves those alone that are there"
   CHECK(f.run({"DEBUG", "POPULATE", "-1"}) == "-ERR value is out of range, must be positive\r\n");
 }
 
-TEST_CASE("module: there are none") {
+TEST_CASE("module: none can be loaded") {
   CommandFixture f;
-  CHECK(f.run({"MODULE", "LIST"}) == "*0\r\n");
+  CHECK(f.run({"MODULE", "LIST"}).starts_with("*3\r\n*8\r\n$4\r\nname\r\n$6\r\nReJSON\r\n"));
   CHECK(f.run({"MODULE", "LOAD", "x.so"}).starts_with("-ERR MODULE command not allowed"));
   CHECK(f.run({"MODULE", "UNLOAD"}) ==
         "-ERR wrong number of arguments for 'module|unload' command\r\n");
@@ -301,7 +301,7 @@ TEST_CASE("debug: the rest") {
 
 TEST_CASE("acl: categories and passwords") {
   CommandFixture f;
-  CHECK(f.run({"ACL", "CAT"}).starts_with("*21\r\n$8\r\nkeyspace\r\n$4\r\nread\r\n"));
+  CHECK(f.run({"ACL", "CAT"}).starts_with("*24\r\n$8\r\nkeyspace\r\n$4\r\nread\r\n"));
   const std::string connection = f.run({"ACL", "CAT", "connection"});
   CHECK(connection.find("\r\nclient|kill\r\n") != std::string::npos);
   CHECK(connection.find("\r\nping\r\n") != std::string::npos);

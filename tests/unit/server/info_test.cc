@@ -85,7 +85,8 @@ TEST_CASE("info: lines, and a verbatim string for RESP3") {
   CHECK(f.run3({"INFO", "cluster"}) == "=34\r\ntxt:# Cluster\r\ncluster_enabled:0\r\n\r\n");
   CHECK(f.run({"INFO", "nosuch"}) == "$0\r\n\r\n");
   const std::string two = info(f, {"modules", "cluster"});
-  CHECK(two == "# Modules\r\n\r\n# Cluster\r\ncluster_enabled:0\r\n");
+  CHECK(two.starts_with("# Modules\r\nmodule:name=ReJSON,ver=20800,"));
+  CHECK(two.ends_with("options=[]\r\n\r\n# Cluster\r\ncluster_enabled:0\r\n"));
 }
 
 TEST_CASE("info: what clients and tools look for is there") {

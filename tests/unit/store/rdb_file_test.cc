@@ -204,9 +204,11 @@ TEST_CASE("rdb file: what others write is named") {
     return length(id) + length(5) + text("{\"a\":1}") + length(0);
   };
   CHECK(rdb_module_name(kJson) == "ReJSON-RL");
-  CHECK(read(file("REDIS0011", key(7, "j", module(kJson))), 9, {"GET"}) ==
+  CHECK(read(file("REDIS0011", key(7, "j", module(kJson))), 9, {"JSON.GET"}) ==
         "0 j $7 {\"a\":1} |end|");
-  CHECK(read(file("REDIS0011", key(7, "j", module(kJson + 1)))) ==
+  const std::string cbor = length(kJson + 1) + length(5) + text("\x82\x01\xf5") + length(0);
+  CHECK(read(file("REDIS0011", key(7, "j", cbor)), 9, {"JSON.GET"}) == "0 j $8 [1,true] |end|");
+  CHECK(read(file("REDIS0011", key(7, "j", module(kJson + 2)))) ==
         "j: a value of the module ReJSON-RL|end|");
   const std::string array = length(2) + length(1) + length(3) + length(0) + length(1) +
                             fixed(int64_t{5}) + length(1) + length(3) + text("x");

@@ -95,8 +95,10 @@ bool add_bloom_item(CommandContext& c, const KeyRef& key, std::string_view item)
   if (filter.full()) {
     if (filter.last_shape().expansion == 0) return refuse(c, "ERR non scaling filter is full");
     const std::optional<BloomShape> next = filter.last_shape().next();
-    if (!next || filter.bytes() + next->bytes > BloomFilter::kMaxBytes)
+    if (!next || filter.bytes() + next->bytes > BloomFilter::kMaxBytes ||
+        filter.layers() == BloomFilter::kMaxLayers) {
       return refuse(c, kBloomTooLarge);
+    }
     add_bloom_layer(c, key, *next);
   }
   c.edit(EffectType::kBloomAdd, key, item);

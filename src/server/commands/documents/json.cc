@@ -16,17 +16,27 @@ namespace {
 
 constexpr size_t kMaxJsonMatches = 100'000;
 constexpr size_t kMaxJsonReplyBytes = 512 << 20;
+constexpr size_t kMaxJsonWorkBytes = 3 * json::kMaxBytes;
+constexpr char kJsonPathTooSlow[] =
+    "ERR this path takes too long on this document: use a simpler one";
 constexpr std::string_view kJsonKindNames[] = {"null",   "boolean", "number",
                                                "string", "array",   "object"};
 
 void select_or_refuse(const json::Path& path, const json::Value& root,
                       const std::function<void(const json::Value&, const json::Place&)>& visit) {
-  if (!json::select(path, root, visit)) {
-    throw JsonRefusal{"ERR this path takes too long on this document: use a simpler one"};
-  }
+  if (!json::select(path, root, visit)) throw JsonRefusal{kJsonPathTooSlow};
 }
 
 }  // namespace
+
+void JsonWork::add(size_t bytes) {
+  bytes_ += bytes;
+  if (bytes_ > kMaxJsonWorkBytes) throw JsonRefusal{kJsonPathTooSlow};
+}
+
+void JsonWork::add(const json::Place& place) {
+  for (const json::Step& step : place) add(sizeof(step) + step.name.size());
+}
 
 JsonPath::JsonPath(const CommandContext& c, size_t i) : text_(i < c.argc() ? c.args[i] : ".") {
   Result<json::Path> path = json::Path::parse(text_);
@@ -52,10 +62,12 @@ bool JsonPath::append_matches(const json::Value& root, bool as_legacy, std::stri
 
 std::vector<JsonMatch> JsonPath::matches(const json::Value& root) const {
   std::vector<JsonMatch> all;
-  select_or_refuse(path_, root, [&all](const json::Value& value, const json::Place& place) {
+  JsonWork work;
+  select_or_refuse(path_, root, [&](const json::Value& value, const json::Place& place) {
     if (all.size() == kMaxJsonMatches) {
       throw JsonRefusal{"ERR this path has more than 100,000 matches: use it on a part at a time"};
     }
+    work.add(place);
     all.push_back({value, place});
   });
   return all;
@@ -86,6 +98,8 @@ void JsonEdits::add(json::Edit edit, size_t depth, size_t replaced) {
   if (edit.place.size() + depth > json::kMaxDepth) {
     throw JsonRefusal{"ERR arrays and objects nest more than 128 deep"};
   }
+  work_.add(edit.place);
+  work_.add(edit.text.size());
   edits_.push_back(std::move(edit));
 }
 

@@ -35,6 +35,17 @@ void json_handler(CommandContext& c) {
   }
 }
 
+// Counts the bytes that a command copies or reads for its matches, which may overlap or repeat.
+class JsonWork {
+ public:
+  // These throw JsonRefusal.
+  void add(size_t bytes);
+  void add(const json::Place& place);
+
+ private:
+  size_t bytes_ = 0;
+};
+
 struct JsonMatch {
   json::Value value;
   json::Place place;
@@ -79,7 +90,9 @@ class JsonEdits {
   void put(const JsonMatch& match, std::string_view text, size_t depth = 0) {
     add({json::Edit::kPut, match.place, text}, depth, match.value.bytes());
   }
-  bool empty() const { return edits_.empty(); }
+  // These edits will be emitted after the others, which are on the same document.
+  void follow(const JsonEdits& earlier) { bytes_ = earlier.bytes_; }
+  const std::vector<json::Edit>& all() const { return edits_; }
   // Returns the number of edits, of which those at the same place count once.
   size_t emit();
 
@@ -87,6 +100,7 @@ class JsonEdits {
   CommandContext& c_;
   const KeyRef key_;
   size_t bytes_;  // of the document after the edits, at most
+  JsonWork work_;
   std::vector<json::Edit> edits_;
   std::deque<std::string> texts_;
 };

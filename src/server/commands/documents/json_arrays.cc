@@ -55,7 +55,9 @@ void json_arrindex(CommandContext& c) {
   if (c.argc() > 6) return c.fail(wrong_arity(c));
   if ((c.argc() > 4 && !c.integer(4, &start)) || (c.argc() > 5 && !c.integer(5, &stop))) return;
   const JsonArgument wanted(c, 3);
+  JsonWork work;
   for_json_matches(c, {c, 2}, json::Kind::kArray, [&](const JsonMatch& array, JsonEdits&) {
+    work.add(array.value.bytes());
     const int64_t length = json_length(array), end = stop == 0 ? length : from_start(stop, length);
     int64_t at = std::max<int64_t>(0, from_start(start, length));
     for (json::Children each(array.value, static_cast<size_t>(at)); at < end && each.next(); ++at) {

@@ -1,5 +1,7 @@
 // The JSON commands that work on values of any kind: JSON.GET, SET, MERGE, DEL and their like.
 #include <algorithm>
+#include <deque>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -177,22 +179,37 @@ void json_set(CommandContext& c) {
   c.reply.ok();
 }
 
-// All are tried on the documents as they are before any is set.
+// All places are found in the documents as they are, before any is set. Setting one moves no other,
+// unless that lies inside it.
 void json_mset(CommandContext& c) {
   if (c.argc() % 3 != 1) return c.fail(wrong_arity(c));
-  std::vector<JsonArgument> values;
-  for (const bool sets : {false, true}) {
-    for (size_t i = 1; i < c.argc(); i += 3) {
-      if (!sets) values.emplace_back(c, i + 2);
-      const JsonPath path(c, i + 1);
-      const Lookup document = find_to_change(c, i, ObjectType::kDocument);
-      if (document.answered) return;
-      JsonEdits edits(c, document);
-      put_json(json_targets(c, document, path), values[i / 3], edits);
-      if (edits.empty()) throw path.missing();
-      if (sets) edits.emit();
+  struct Changed {
+    const JsonEdits* last = nullptr;
+    std::set<json::Place> places;
+  };
+  std::map<std::string_view, Changed> by_key;
+  std::deque<JsonArgument> values;
+  std::deque<JsonEdits> all;
+  for (size_t i = 1; i < c.argc(); i += 3) {
+    const JsonArgument& value = values.emplace_back(c, i + 2);
+    const JsonPath path(c, i + 1);
+    const Lookup document = find_to_change(c, i, ObjectType::kDocument);
+    if (document.answered) return;
+    JsonEdits& edits = all.emplace_back(c, document);
+    Changed& changed = by_key[c.args[i]];
+    if (const JsonEdits* earlier = std::exchange(changed.last, &edits)) edits.follow(*earlier);
+    put_json(json_targets(c, document, path), value, edits);
+    if (edits.all().empty()) throw path.missing();
+    for (const json::Edit& edit : edits.all()) {
+      for (json::Place outer = edit.place; !outer.empty();) {
+        outer.pop_back();
+        if (!changed.places.contains(outer)) continue;
+        throw JsonRefusal{"ERR JSON.MSET cannot set a value inside one that it replaces"};
+      }
     }
+    for (const json::Edit& edit : edits.all()) changed.places.insert(edit.place);
   }
+  for (JsonEdits& edits : all) edits.emit();
   c.reply.ok();
 }
 
@@ -238,6 +255,7 @@ void json_merge(CommandContext& c) {
   JsonTargets targets = json_targets(c, document, path);
   if (targets.matches.empty() && !targets.fresh) return c.reply.null();
   JsonEdits edits(c, document);
+  JsonWork().add(targets.matches.size() * patch.text.size());
   const json::Value value(patch.text);
   for (JsonMatch& match : targets.matches)
     merge_json(match.value, match.place, value, patch.depth, edits);

@@ -31,14 +31,14 @@ void reply_timeout(CommandContext& c, const IndexCall& call) {
   double built = 1;
   for (const search::Source& source : call.sources())
     built = std::min(built, source.index->built());
-  if (built == 1) return c.fail(kSearchTimedOut);
-  c.fail(fmt::format("ERR the index is still being built ({:.0f}% are done): try again soon",
+  if (built == 1) return c.fail(search::Request::kTimedOut);
+  c.fail(fmt::format("ERR the index is still being built ({:.0f}% is done): try again soon",
                      100 * built));
 }
 
 // --- definitions ---
 
-// `quietly`: an index of that name may be there already, as when a copy is loaded.
+// `kQuietly`: an index of that name may be there already, as when a copy is loaded.
 template <bool kQuietly>
 void ft_create(CommandContext& c) {
   constexpr size_t kMaxIndexes = 1000;

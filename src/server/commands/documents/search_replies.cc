@@ -187,9 +187,9 @@ void reply_aggregation(ReplyWriter& reply, const search::Aggregation& aggregatio
   const int64_t end_ns = clock.mono_ns() + aggregation.request().timeout_ms * 1'000'000;
   const auto is_late = [&] { return clock.mono_ns() > end_ns; };
   const auto table = aggregation.run(std::move(results.hits), is_late, &total);
-  if (!table) return reply.error(kSearchTimedOut);
-  begin_results(reply, table->size(), 1, total);
-  for (const search::Properties& row : *table) {
+  if (!table.ok()) return reply.error(table.status().message());
+  begin_results(reply, table.value().size(), 1, total);
+  for (const search::Properties& row : table.value()) {
     if (reply.resp3()) reply.map(2);
     begin_part(reply, "extra_attributes");
     reply.map(row.size());

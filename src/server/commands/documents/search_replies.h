@@ -17,7 +17,6 @@ namespace holdfast {
 inline constexpr std::string_view kIndexExists = "Index already exists";
 inline constexpr std::string_view kNoIndexToDrop = "Unknown Index name";
 inline constexpr std::string_view kNoIndexToShow = "Unknown index name";
-inline constexpr std::string_view kSearchTimedOut = "Timeout limit was reached";
 
 inline constexpr std::string_view kIndexesDiffer =
     "ERR the shards have different definitions of this index: drop it and create it again";

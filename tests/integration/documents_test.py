@@ -1,0 +1,144 @@
+"""Documents and indexes with real processes: a cluster answers as one server does, and they survive
+kills, cold values, moves, backups and replication.
+
+JSONPATH_CTS: the file of the JSONPath Compliance Test Suite, if it is to be run too.
+"""
+import json
+import os
+import pathlib
+import random
+import struct
+import tempfile
+
+from backup_test import holdfast
+from doors import ClusterDoors, connect, doors_of
+from follow_test import follow, same_data
+from followers_test import has_all
+from harness import Server, Skipped, check, check_equal, info, main, promise, run, wait_for
+
+WORDS = "red green blue fox foxes dog running runs quick lazy brown river stone".split()
+SCHEMA = ("ON JSON PREFIX 1 doc: SCHEMA $.text AS text TEXT $.tags[*] AS tag TAG $.n AS n NUMERIC "
+          "$.v AS v VECTOR HNSW 6 TYPE FLOAT32 DIM 3 DISTANCE_METRIC COSINE").split()
+VECTOR = ("PARAMS", 2, "v", struct.pack("3f", 1, 2, 3), "DIALECT", 2)
+QUERIES = [("FT.SEARCH", "i", *rest) for rest in (
+    ("*", "LIMIT", 7, 20),
+    ("fox | (run* -lazy)", "WITHSCORES", "LIMIT", 3, 40, "RETURN", 1, "n"),
+    ("@tag:{t1|t2} @n:[10 (60]", "SORTBY", "n", "DESC", "LIMIT", 5, 30, "NOCONTENT"),
+    ('"quick brown"', "SORTBY", "text", "RETURN", 1, "text"),
+    ("(@n:[0 50])=>[KNN 15 @v $v AS d]", "SORTBY", "n", "LIMIT", 2, 10, *VECTOR),
+    ("@v:[VECTOR_RANGE 0.01 $v]=>{$YIELD_DISTANCE_AS: d}", "SORTBY", "d", *VECTOR),
+)] + [("FT.AGGREGATE", "i", "river", "GROUPBY", 1, "@tag", "REDUCE", "AVG", 1, "@n", "AS", "mean"),
+      ("JSON.MGET", "doc:1", "none", "doc:2", "doc:3", "$.n"), ("FT._LIST",),
+      ("BF.MEXISTS", "seen", "a", "b", "z")]
+
+
+def fill(client, count, padding=0):
+    rng = random.Random(1)
+    check_equal(client("FT.CREATE", "i", *SCHEMA), "OK")
+    commands = [("JSON.SET", f"doc:{i}", "$", json.dumps({
+        "text": " ".join(rng.choices(WORDS, k=rng.randint(1, 12))), "n": rng.randrange(100),
+        "tags": [f"t{rng.randrange(9)}"], "v": [rng.random() for _ in range(3)],
+        "padding": rng.randbytes(padding // 2).hex()})) for i in range(count)]
+    for first in range(0, count, 500):
+        check_equal(set(client.pipeline(commands[first:first + 500])), {"OK"})
+    check_equal(client("BF.MADD", "seen", "a", "b"), [1, 1])
+
+
+def answers(client):
+    return [client(*query) for query in QUERIES]
+
+
+@promise
+def test_an_index_is_whole_after_a_kill_with_values_on_the_device():
+    with Server("memory.limit=24mb") as server:
+        with server.client() as c:
+            fill(c, 4000, padding=8000)
+            wait_for("values to leave memory", lambda: int(info(c)["cold_freed_bytes"]) > 8 << 20)
+            c("JSON.ARRAPPEND", "doc:1", "$.tags", '"t1"')
+            logged = c("WHY", "doc:1", 1)[-1][0][-1]
+            check_equal(logged, [b'json-insert "doc:1" in database 0 at "$[\\"tags\\"][1]": "\\"t1\\""'])
+            before = answers(c)
+        check_equal(before[0][0], 4000)
+        server.kill()
+        server.start()
+        with server.client() as c:
+            wait_for("the index", lambda: c.pipeline(QUERIES[:1]) == before[:1])
+            check_equal(answers(c), before)
+
+
+def test_a_cluster_answers_as_one_server_through_kills_and_moves():
+    with Server() as single, single.client() as one, doors_of(ClusterDoors) as doors, \
+            connect(doors.ports["lone"]) as many:
+        for client in (one, many):
+            fill(client, 1500)
+        wanted = answers(one)
+        check_equal(answers(many), wanted)
+        check_equal(many.error("FT.CREATE", "i", *SCHEMA), "Index already exists")
+        with doors.cluster.client(doors.cluster.primary()) as node:
+            check("send this command to a gateway" in node.error("FT.SEARCH", "i", "*"), "a node")
+        refused = many.pipeline([("SELECT", 1), QUERIES[0], ("SELECT", 0)])[1]
+        check("only database 0" in str(refused), f"in another database: {refused}")
+        doors.kill_and_restart(0)
+        check_equal(answers(many), wanted)
+        doors.cluster.admin("SHARD", "SPLIT", 1)
+
+        def has_moved():
+            check_equal(answers(many), wanted)
+            return not doors.cluster.admin("SHARD", "MOVES")
+        wait_for("a new shard to get its slots", has_moved, 60)
+        check_equal(answers(many), wanted)
+        check_equal(many("FT.DROPINDEX", "i", "DD"), "OK")
+        check_equal((many("DBSIZE"), many("FT._LIST")), (1, []))
+
+
+def test_followers_backups_and_exports_have_documents_and_indexes():
+    with Server() as first, first.client() as ours, tempfile.TemporaryDirectory() as directory:
+        fill(ours, 300)
+        with Server() as second, second.client() as theirs:
+            follow(second, first)
+            has_all(ours, theirs)
+            ours("JSON.MERGE", "doc:1", "$", '{"n":null,"new":{"a":[1]}}')
+            ours("BF.MADD", "seen", *range(500))
+            for change in (("FT.CREATE", "more", *SCHEMA), ("FT.DROPINDEX", "more")):
+                ours(*change)
+                has_all(ours, theirs)
+                check_equal(answers(theirs), answers(ours))
+            same_data(first, second)
+        dump = pathlib.Path(directory) / "dump.rdb"
+        run("redis-cli", "-p", first.port, "--rdb", dump)
+        holdfast("backup", f"{directory}/backup", "--port", first.port)
+        for load in (("import", dump), ("restore", f"{directory}/backup")):
+            with Server() as other, other.client() as c:
+                holdfast(*load, "--port", other.port)
+                check_equal(answers(c), answers(ours), load[0])
+        with Server() as other, other.client() as c:
+            holdfast("import", dump, "--json-as-strings", "--port", other.port)
+            check_equal(c("GET", "doc:2"), ours("JSON.GET", "doc:2"))
+
+
+def is_right(case, answer):
+    if case.get("invalid_selector"):
+        return isinstance(answer, Exception)
+    return (not isinstance(answer, Exception) and
+            json.loads(answer) in case.get("results", [case.get("result")]))
+
+
+def test_the_jsonpath_compliance_suite():
+    """Only regular expressions are missing, and Redis lets a name begin with a digit."""
+    if not os.environ.get("JSONPATH_CTS"):
+        raise Skipped("JSONPATH_CTS is not set")
+    cases = json.loads(pathlib.Path(os.environ["JSONPATH_CTS"]).read_bytes())["tests"]
+    wrong = []
+    with Server() as server, server.client() as c:
+        for case in cases:
+            c("JSON.SET", "d", "$", json.dumps(case.get("document")))
+            answer, = c.pipeline([("JSON.GET", "d", case["selector"].encode(errors="surrogatepass"))])
+            if not is_right(case, answer):
+                wrong.append((case["selector"], str(answer)))
+    others = [selector for selector, answer in wrong if "regular expressions" not in answer]
+    check_equal(others, ["$.1"])
+    print(f"        {len(cases) - len(wrong)} of {len(cases)} are right")
+
+
+if __name__ == "__main__":
+    main(globals())

@@ -1,0 +1,326 @@
+// The FT commands on one server.
+#include <doctest/doctest.h>
+
+#include <map>
+#include <sstream>
+#include <string>
+#include <vector>
+
+#include "tests/support/command_fixture.h"
+#include "tests/support/flat_reply.h"
+
+namespace holdfast::search_test {
+
+namespace {
+
+std::vector<std::string> split(const std::string& line) {
+  std::vector<std::string> words;
+  std::istringstream in(line);
+  for (std::string word; in >> word;) words.push_back(word);
+  return words;
+}
+
+std::string vector_of(float x, float y) {
+  std::string bytes;
+  put_fixed(bytes, x);
+  put_fixed(bytes, y);
+  return bytes;
+}
+
+// Segments are tiny, so that searches pause and rows are swept.
+struct Fixture : CommandFixture {
+  Fixture() : CommandFixture([](Options& options) { options.collections.segment_rows = 3; }) {}
+
+  std::string operator()(const std::string& line) { return flat(run(split(line))); }
+  std::string search(const std::string& query, const std::string& options = "NOCONTENT DIALECT 2",
+                     const std::string& command = "FT.SEARCH") {
+    std::vector<std::string> words = {command,         "i", query, "PARAMS", "4", "v",
+                                      vector_of(1, 0), "n", "20"};
+    for (const std::string& word : split(options)) words.push_back(word);
+    return flat(run(words));
+  }
+  std::string aggregate(const std::string& steps) { return search("*", steps, "FT.AGGREGATE"); }
+  search::Index& index() { return *server().indexing().find(shard(), "i"); }
+};
+
+struct Shop : Fixture {
+  Shop() {
+    add("1", "The quick brown fox", "Red, green", "10", "13.40,52.52", vector_of(1, 0));
+    add("2", "Foxes are running; e-mail them", "green", "20", "2.35 48.86", vector_of(0, 1));
+    REQUIRE((*this)("FT.CREATE i PREFIX 1 k SCHEMA text TEXT tags AS tag TAG INDEXMISSING "
+                    "n NUMERIC place GEO v VECTOR HNSW 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2") ==
+            "OK");
+    add("3", "Brown STRASSE, quick quick", "550e8400-e29b", "30", "13.06,52.39", vector_of(3, 0));
+    run({"HSET", "k4", "text", "“Straße” café"});
+    run({"HSET", "other", "text", "fox"});
+    run({"SET", "k5", "fox"});
+  }
+  void add(const std::string& id, const std::string& text, const std::string& tags,
+           const std::string& n, const std::string& place, const std::string& v) {
+    run({"HSET", "k" + id, "text", text, "tags", tags, "n", n, "place", place, "v", v});
+  }
+  // The matching keys, by number.
+  std::string keys(const std::string& query, const std::string& dialect = "2") {
+    return search(query, "NOCONTENT SORTBY n DIALECT " + dialect);
+  }
+};
+
+}  // namespace
+
+TEST_CASE("search: words") {
+  Shop f;
+  CHECK(f.keys("*") == "[4 k1 k2 k3 k4]");
+  CHECK(f.keys("FOX") == "[2 k1 k2]");
+  CHECK(f.search("fox", "NOCONTENT VERBATIM") == "[1 k1]");
+  CHECK(f.keys("the runs") == "[1 k2]");
+  CHECK(f.keys("the") == "[0]");
+  CHECK(f.keys("straße") == "[2 k3 k4]");
+  CHECK(f.keys("cafe\xcc\x81") == "[1 k4]");
+  CHECK(f.keys("@text:e-mail") == "[1 k2]");
+  CHECK(f.keys("\"quick brown\"") == "[1 k1]");
+  CHECK(f.keys("\"brown quick\"") == "[0]");
+  CHECK(f.keys("qu* -*ox") == "[1 k3]");
+  CHECK(f.keys("*unn* | %caff%") == "[2 k2 k4]");
+  CHECK(f.keys("w'f?x'") == "[1 k1]");
+}
+
+TEST_CASE("search: the dialects bind differently") {
+  Shop f;
+  CHECK(f.keys("@tag:{red} | @tag:{green} @n:[20 20]", "1") == "[1 k2]");
+  CHECK(f.keys("@tag:{red} | @tag:{green} @n:[20 20]", "2") == "[2 k1 k2]");
+  CHECK(f.keys("-quick fox", "1") == "[3 k2 k3 k4]");
+  CHECK(f.keys("-quick fox", "2") == "[1 k2]");
+  CHECK(f.keys("@none:{a}", "1") == "[0]");
+  CHECK(f.keys("@none:{a}", "2") == "-Unknown field at offset 0 near none");
+}
+
+TEST_CASE("search: tags, numbers and places") {
+  Shop f;
+  CHECK(f.keys("@tag:{ GREEN | none }") == "[2 k1 k2]");
+  CHECK(f.keys("@tag:{550e8400-e29b}") == "[1 k3]");
+  CHECK(f.keys("@tag:{550e8400\\-e29b}") == "[1 k3]");
+  CHECK(f.keys("@tag:({re*} | {\"550e8400-e29b\"})") == "[2 k1 k3]");
+  CHECK(f.keys("ismissing(@tag)") == "[1 k4]");
+  CHECK(f.keys("@n:[(10 +inf]") == "[2 k2 k3]");
+  CHECK(f.keys("@n:[-inf ($n]") == "[1 k1]");
+  CHECK(f.keys("@n>=20 @n!=30") == "[1 k2]");
+  CHECK(f.keys("@place:[13.4 52.5 5 km]") == "[1 k1]");
+  CHECK(f.keys("@place:[13.4 52.5 20 mi]") == "[2 k1 k3]");
+}
+
+TEST_CASE("search: vectors") {
+  Shop f;
+  CHECK(f.search("*=>[KNN 2 @v $v]", "RETURN 1 __v_score") ==
+        "[2 k1 [__v_score 0] k2 [__v_score 2]]");
+  CHECK(f.search("(quick)=>[KNN 9 @v $v AS d]", "RETURN 2 d n LIMIT 1 5") == "[2 k3 [d 4 n 30]]");
+  CHECK(f.search("*=>[KNN 2 @v $v]", "NOCONTENT SORTBY n DESC") == "[2 k2 k1]");
+  CHECK(f.search("@v:[VECTOR_RANGE 2 $v]=>{$YIELD_DISTANCE_AS: d}", "RETURN 1 d SORTBY d DESC") ==
+        "[2 k2 [d 2] k1 [d 0]]");
+  CHECK(f.search("*=>[KNN 2 @v $n]").starts_with("-ERR the query's vector has 2 bytes"));
+}
+
+TEST_CASE("search: scores are BM25, and pages follow the order") {
+  Shop f;
+  // 4 keys have 3, 5, 4 and 2 words; "quick" is once in the first, and twice in the third.
+  const double rarity = std::log(1 + (4 - 2 + 0.5) / (2 + 0.5));
+  const auto score = [&](double n, double words) {
+    return rarity * n * 2.2 / (n + 1.2 * (0.25 + 0.75 * words / 3.5));
+  };
+  const std::vector<std::string> reply = split(f.search("quick", "NOCONTENT WITHSCORES"));
+  REQUIRE(reply.size() == 5);
+  CHECK((reply[1] == "k3" && reply[3] == "k1"));
+  CHECK(std::stod(reply[2]) == doctest::Approx(score(2, 4)));
+  CHECK(std::stod(reply[4]) == doctest::Approx(score(1, 3)));
+  CHECK(f.search("quick ~fox") == "[2 k1 k3]");
+  CHECK(f.search("*", "NOCONTENT SORTBY n DESC LIMIT 2 5") == "[4 k1 k4]");
+  CHECK(f.search("*", "NOCONTENT SORTBY text") == "[4 k3 k2 k1 k4]");
+  CHECK(f.search("*", "LIMIT 0 0") == "[4]");
+  CHECK(flat(f.run3({"FT.SEARCH", "i", "@n:[10 10]", "RETURN", "3", "tag", "AS", "t"})) ==
+        "{attributes [] format STRING results [{id k1 extra_attributes {t Red, green} values []}] "
+        "total_results 1 warning []}");
+}
+
+TEST_CASE("search: documents, with several values for a field") {
+  Fixture f;
+  REQUIRE(
+      f("FT.CREATE i ON JSON SCHEMA $.t[*] AS t TAG $.b AS b TAG $.n AS n NUMERIC $.s AS s TEXT "
+        "$.v AS v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC COSINE") == "OK");
+  f(R"(JSON.SET a $ {"t":["x,y","z"],"b":true,"n":[1,9],"s":["one","two"],"v":[5,0]})");
+  f(R"(JSON.SET b $ {"t":[],"b":null,"n":5})");
+  f(R"(JSON.SET c $ {"n":"five"})");
+  CHECK(f.search("@t:{x,y} @b:{true} @n:[8 10] two", "RETURN 3 $.t b none") ==
+        R"([1 a [$.t ["x,y","z"] b true]])");
+  CHECK(f.search("\"one two\"") == "[0]");
+  CHECK(f.search("@n:[2 8]", "") == R"([1 b [$ {"t":[],"b":null,"n":5}]])");
+  CHECK(f.search("*=>[KNN 5 @v $v AS d]", "RETURN 1 d") == "[1 a [d 0]]");
+  CHECK(f("FT.INFO i")
+            .ends_with("[indexing failures 1 last indexing error the field `n` is not a "
+                       "number last indexing error key c]]"));
+  f("JSON.SET c $.n 6");
+  CHECK(f.search("@n:[2 8]") == "[2 b c]");
+}
+
+TEST_CASE("search: what has expired, was renamed or was rolled back is not found") {
+  Shop f;
+  f("DEBUG SET-ACTIVE-EXPIRE 0");
+  f("PEXPIRE k1 100");
+  f("HPEXPIRE k2 100 FIELDS 1 tags");
+  f("RENAME k3 gone");
+  f("RENAME other k6");
+  CHECK(f.keys("@tag:{green}") == "[2 k1 k2]");
+  f.advance_ms(200);
+  CHECK(f.keys("@tag:{green}") == "[0]");
+  CHECK(f.keyspace().find(0, f.keyspace().key("k1")) == nullptr);
+  CHECK(f("EVAL return(redis.call('ft.search','i','*','nocontent')) 0") == "[3 k2 k4 k6]");
+  for (const char* line : {"MULTI", "ATOMIC", "DEL k2", "HSET k7 n 1", "FT.SEARCH i *", "INCR k4"})
+    f(line);
+  CHECK(f("EXEC").starts_with('-'));
+  CHECK(f.search("*") == "[3 k2 k4 k6]");
+}
+
+TEST_CASE("search: a long one is true at its end, though others write meanwhile") {
+  for (uint64_t seed = 1; seed <= 6; ++seed) {
+    SeededRandom random(seed);
+    Fixture f;
+    f("FT.CREATE i SCHEMA n NUMERIC");
+    // The writer keeps the number of keys with 1, and lets them wander.
+    std::vector<int> values(60);
+    for (size_t i = 0; i < values.size(); ++i) {
+      values[i] = static_cast<int>(i % 3 == 0);
+      f.run({"HSET", std::to_string(i), "n", std::to_string(values[i])});
+    }
+    TestClient& reader = f.connect();
+    int turns = 0;
+    for (int round = 0; round < 5; ++round) {
+      reader.send({"FT.SEARCH", "i", "@n:[1 1]", "LIMIT", "0", "100", "RETURN", "1", "n"});
+      std::string reply;
+      for (; reply_length(reply) == 0; ++turns) {
+        const size_t a = random.below(60), b = random.below(60);
+        std::swap(values[a], values[b]);
+        f.client().send_raw(
+            encode_request({"MULTI"}) +
+            encode_request({"HSET", std::to_string(a), "n", std::to_string(values[a])}) +
+            encode_request({"HSET", std::to_string(b), "n", std::to_string(values[b])}) +
+            encode_request({"EXEC"}));
+        reply += reader.received(1);
+      }
+      CHECK(flat(reply).starts_with("[20 "));
+      CHECK(split(flat(reply)).size() == 1 + 20 * 3);
+      CHECK(flat(reply).find("[n 0]") == std::string::npos);
+    }
+    CHECK(turns > 20);
+  }
+}
+
+TEST_CASE("search: others go on during a long query, and while a large page is read") {
+  CommandFixture f;
+  f.run(split("FT.CREATE i SCHEMA t TEXT"));
+  for (int i = 0; i < 1000; ++i) f.run({"HSET", std::to_string(i), "t", "word"});
+  TestClient& reader = f.connect();
+  const auto turns_of = [&reader](const std::string& query, const std::string& count) {
+    reader.send({"FT.SEARCH", "i", query, "LIMIT", "0", count, "DIALECT", "2"});
+    int turns = 0;
+    std::string reply;
+    for (; reply_length(reply) == 0; ++turns) reply += reader.received(1);
+    CHECK(flat(reply).starts_with("[1000"));
+    return turns;
+  };
+  std::string long_query;
+  for (int i = 0; i < 4000; ++i) long_query += "-w" + std::to_string(i) + " ";
+  const int least = turns_of("*", "0");
+  CHECK(turns_of(long_query, "0") > least + 1);
+  CHECK(turns_of("*", "1000") > least + 1);
+}
+
+TEST_CASE("search: dead rows are swept") {
+  Fixture f;
+  f("FT.CREATE i SCHEMA n NUMERIC");
+  for (int i = 0; i < 300; ++i)
+    f.run({"HSET", "k" + std::to_string(i % 10 == 0 ? i : 1), "n", "1"});
+  size_t rows = 0;
+  for (const auto& segment : f.index().segments()) rows += segment->size();
+  CHECK(f.search("*", "LIMIT 0 0") == "[31]");
+  CHECK(rows <= 2 * 31 + 3);
+}
+
+TEST_CASE("search: making and dropping indexes") {
+  Shop f;
+  CHECK(f("FT.CREATE i SCHEMA a TAG") == "-Index already exists");
+  CHECK(f("FT._CREATEIFNX i SCHEMA a TAG") == "OK");
+  CHECK(f("FT.INFO none") == "-Unknown index name");
+  CHECK(f("FT.DROPINDEX none") == "-Unknown Index name");
+  CHECK(f("FT.SEARCH none *") == "-none: no such index");
+  CHECK(f("FT.CREATE j SCHEMA a TAG a TEXT") == "-Duplicate field in schema - a");
+  CHECK(f("FT.CREATE j FILTER x SCHEMA a TAG") == "-ERR FILTER is not supported; see LIMITS.md");
+  CHECK(f("FT.CREATE j LANGUAGE klingon SCHEMA a TAG") == "-ERR no stemmer knows `klingon`");
+  CHECK(f("FT.CREATE j SCHEMA v VECTOR FLAT 2 TYPE FLOAT64").starts_with("-ERR only vectors of"));
+  CHECK(f("SWAPDB 0 1").starts_with("-ERR SWAPDB of database 0"));
+  CHECK(f("FT.CREATE j SCHEMA a TAG") == "OK");
+  CHECK(f("FT._LIST") == "[i j]");
+  CHECK(f("FT.DROPINDEX i DD") == "OK");
+  CHECK(f("DBSIZE") == "2");
+  CHECK(f("FLUSHALL") == "OK");
+  CHECK(f("FT._LIST") == "[]");
+  f("SELECT 1");
+  CHECK(f("FT.SEARCH i *") == "-ERR indexes cover only database 0: SELECT it");
+  CHECK(f("FT.CREATE j SCHEMA a TAG") == "-Cannot create index on db != 0");
+}
+
+TEST_CASE("search: wrong queries are refused with the place") {
+  Shop f;
+  CHECK(f.keys("(fox") == "-Syntax error at offset 4 near (fox");
+  CHECK(f.keys("@n:{a}").ends_with("this needs one TAG field, and `n` is NUMERIC"));
+  CHECK(f.keys("@n:[a 1]").ends_with("`a` is not a number"));
+  CHECK(f.keys("@tag:{$none}") == "-No such parameter `none`");
+  CHECK(f.keys(std::string(10'000, '(')).ends_with("it nests too deep"));
+  CHECK(f.keys(std::string(70'000, 'a')) == "-ERR a query may have at most 64 KiB");
+  const std::string word(200, 'a');
+  CHECK(f.keys(word + "*") == "[0]");
+  for (const std::string& query : {"*" + word, "%" + word + "%", "-@tag:{*" + word + "*}"}) {
+    CHECK(f.keys(query).ends_with("may have at most 128 bytes"));
+  }
+  CHECK(f.search("@tag:{$x|$x}", "DIALECT 2 PARAMS 2 x " + std::string(600'000, 'a')) ==
+        "-ERR a query may use at most 1 MiB of parameters");
+  std::string words;
+  for (int i = 0; i < 1025; ++i) words += " n";
+  CHECK(f.keys('"' + words + '"') == "-ERR a phrase may have at most 128 words");
+  CHECK(f.search("*", "RETURN 1025" + words).starts_with("-ERR at most 1024 fields"));
+  CHECK(f.aggregate("APPLY '" + std::string(5000, 'a') + "' AS x").ends_with("at most 4 KiB"));
+  CHECK(f.search("@text|text:fox", "WITHSCORES") == f.search("@text:fox", "WITHSCORES"));
+  CHECK(f.search("*", "HIGHLIGHT") == "-ERR HIGHLIGHT is not supported; see LIMITS.md");
+  CHECK(f.search("*", "SORTBY none") == "-Property `none` not loaded nor in schema");
+  for (int i = 0; i < 200; ++i) f.run({"HSET", "k" + std::to_string(i), "n", "1"});
+  CHECK(f.search("*", "TIMEOUT 2") == "-Timeout limit was reached");
+  CHECK(f.search("*", "LIMIT 0 0") == "[199]");  // k5 is a string.
+}
+
+TEST_CASE("search: a user needs rights for all keys of the index") {
+  Shop f;
+  f("ACL SETUSER some on nopass +@search ~k1* ~k");
+  f("ACL SETUSER reader on nopass +@search %R~k*");
+  f("ACL SETUSER some +auth");
+  f("AUTH some x");
+  CHECK(f.keys("*").starts_with("-NOPERM"));
+  CHECK(f("FT.CREATE j SCHEMA a TAG").starts_with("-NOPERM"));
+  f("AUTH reader x");
+  CHECK(f.keys("fox") == "[2 k1 k2]");
+  for (const char* drop : {"FT.DROPINDEX i", "FT.DROPINDEX i DD"}) {
+    CHECK(f(drop) == "-NOPERM User reader may not write all keys of this index, which match `k*`");
+  }
+}
+
+TEST_CASE("search: aggregations") {
+  Shop f;
+  CHECK(f.aggregate("SCORER TFIDF LOAD 1 n") == f.aggregate("LOAD 1 n"));
+  CHECK(f.aggregate("SCORER TFIDF ADDSCORES") == "-ERR only SCORER BM25STD is supported");
+  CHECK(f.aggregate("LOAD 2 @__key n FILTER @n>10 SORTBY 2 @n DESC MAX 1") ==
+        "[2 [__key k3 n 30]]");
+  CHECK(f.aggregate("APPLY floor(@n/25) AS g GROUPBY 1 @g REDUCE COUNT 0 AS c REDUCE AVG 1 n AS a "
+                    "REDUCE TOLIST 1 @n AS l SORTBY 1 @g") ==
+        "[3 [g 0 c 2 a 15 l [10 20]] [g 1 c 1 a 30 l [30]] [g nil c 1 a nil l []]]");
+  CHECK(f.aggregate("APPLY 1+2*3^2-1e+1==9&&!('a'>'b') AS x LIMIT 0 1") == "[4 [x 1]]");
+  CHECK(f.aggregate("GROUPBY 0 SORTBY 1 @n") == "-Property `n` not loaded nor in pipeline");
+  CHECK(f.aggregate("APPLY upper(@n) AS x") == "-ERR an expression cannot be read at `upper(@n)`");
+}
+
+}  // namespace holdfast::search_test
