@@ -296,7 +296,7 @@ bool Searcher::judge(Line& line, SearchHistory::Search search, const Reply& repl
   if (failed(line, reply)) return false;
   search.answered_ns = now_ns();
   search.clocks_agree = clocks_agree_;
-  for (const SlotId slot : slots()) search.shards.push_back(surroundings_.shard_of(slot));
+  search.one_moment = !story_.coordinated();
   history_.judge(search, reply);
   ++marks_[story_.moves           ? "searches where slots move"
            : story_.coordinated() ? "searches where slots stay"
