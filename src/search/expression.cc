@@ -163,9 +163,9 @@ class ExpressionParser {
 }  // namespace
 
 const Datum& property(const Properties& row, std::string_view name) {
-  static const Datum kNothing;
+  static const Datum nothing;
   const auto found = std::ranges::find(row, name, &Properties::value_type::first);
-  return found == row.end() ? kNothing : found->second;
+  return found == row.end() ? nothing : found->second;
 }
 
 std::optional<double> number_of(const Datum& datum) {

@@ -223,6 +223,7 @@ void Index::recheck_some() {
 void Index::sweep_some() {
   const auto at = std::ranges::lower_bound(segments_, to_sweep_.front(), {}, &Segment::number);
   if (at == segments_.end() || (*at)->number() != to_sweep_.front()) return to_sweep_.pop_front();
+  // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): indexing anew may add segments.
   const std::shared_ptr<Segment> segment = *at;
   if (segment->living() == 0) {
     segments_.erase(at);

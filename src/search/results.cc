@@ -110,7 +110,10 @@ std::optional<Results> Results::decode(std::string_view bytes) {
   Results results;
   std::string counts;
   if (!decode_into(bytes, kResultsFields, results, counts)) return std::nullopt;
-  if (!counts.empty() && !(results.statistics = Statistics::decode(counts))) return std::nullopt;
+  if (!counts.empty()) {
+    results.statistics = Statistics::decode(counts);
+    if (!results.statistics) return std::nullopt;
+  }
   for (const Hit& hit : results.hits) {
     const bool lacks_distance = results.order.keeps_nearest() && std::isnan(hit.rank.distance);
     if (std::isnan(hit.rank.number) || lacks_distance) return std::nullopt;

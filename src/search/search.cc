@@ -339,7 +339,7 @@ IndexFacts facts_of(const Source& source) {
       facts.failures += segment->broken();
       continue;
     }
-    for (Row row = 0; row < segment->size(); ++row) {
+    for (Row row = 0; row < static_cast<Row>(segment->size()); ++row) {
       if (segment->key(row) == nullptr || !(*source.slots)[segment->slot(row)]) continue;
       ++(segment->shows(row) ? facts.documents : facts.failures);
     }

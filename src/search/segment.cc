@@ -160,7 +160,7 @@ Rows Segment::due_rows(int64_t now_ms) {
   Rows due;
   if (!may_have_due(now_ms)) return due;
   soonest_ms_ = INT64_MAX;
-  for (Row row = 0; row < expiries_.size(); ++row) {
+  for (Row row = 0; row < static_cast<Row>(expiries_.size()); ++row) {
     if (keys_[row] == nullptr) continue;
     soonest_ms_ = std::min(soonest_ms_, expiries_[row].due_ms);
     if (expiries_[row].due_ms <= now_ms) due.push_back(row);

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "json/edit.h"
 #include "search/aggregation.h"
 #include "search/search.h"
 #include "store/effects/effect.h"
@@ -56,7 +57,7 @@ std::vector<Hit> hits_of(const Definition& definition, const Request& request) {
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  static const Definition kUsual =
+  static const Definition usual =
       Definition::parse("i",
                         split("ON JSON SCHEMA $.t AS t TEXT INDEXEMPTY $.g AS g TAG SORTABLE "
                               "INDEXMISSING $.n AS n NUMERIC $.p AS p GEO $.v AS v VECTOR FLAT 6 "
@@ -68,11 +69,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (const auto index = Definition::parse("i", words); index.ok()) {
     hits_of(index.value(), Request::parse(split("dog|-a", ' ')).value());
   }
-  if (const auto request = Request::parse(words); request.ok()) hits_of(kUsual, request.value());
+  if (const auto request = Request::parse(words); request.ok()) hits_of(usual, request.value());
   if (const auto aggregation = Aggregation::parse(words); aggregation.ok()) {
     uint64_t total = 0;
     (void)aggregation.value().run(
-        hits_of(kUsual, aggregation.value().request()), [] { return false; }, &total);
+        hits_of(usual, aggregation.value().request()), [] { return false; }, &total);
   }
   if (auto results = Results::decode(input)) results->order.cut_page(&results->hits);
   (void)IndexFacts::decode(input);

@@ -59,7 +59,7 @@ MASKS = [
     ("trace", r"(\$(shard|slot|node|epoch) :\d+ )+|(?<=\$steps_usec .)\[.*?\]"),
     ("info", r"(?m)(?<=:)(?<!cluster_enabled:)(?<!^db0:)(?<!^role:)(?<!^redis_mode:)[^\r ]*"
              r"(?=\r)"),
-    ("ft.info", r"(?<=num_terms :)\d+|(?<=inverted_sz_mb .)[\d.]+"),  # sums over shards
+    ("ft.info", r"(?<=num_terms :)\d+|(?<=_sz_mb .)[\d.e-]+"),  # sums over shards
     ("memory.stats", r"(?<=[:,$])-?\d[\d.e+-]*"),
     ("memory.(doctor|malloc-stats)", r"(?s)(?<=[$=])(?!(txt:)?# 127).*\n"),
     ("client.(info|list)", r"\b(id|fd|laddr|addr|age|idle|qbuf|qbuf-free|tot-mem)=\S+"),

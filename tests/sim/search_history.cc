@@ -40,8 +40,7 @@ std::string content_of_hit(const Reply& fields, std::string* distance) {
 }
 
 std::string without_binary(std::string text) {
-  std::ranges::replace_if(
-      text, [](char c) { return c != '\n' && (c < ' ' || c > '~'); }, '.');
+  std::ranges::replace_if(text, [](char c) { return c != '\n' && (c < ' ' || c > '~'); }, '.');
   return text;
 }
 

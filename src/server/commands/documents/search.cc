@@ -77,7 +77,8 @@ bool erase_indexed_keys(CommandContext& c, IndexCall& call) {
     while (const auto window = source.index->next_window(&place, kRowsInStep)) {
       const search::Segment& segment = *window->segment;
       const size_t before = c.shard().entry_bytes();
-      for (auto row = static_cast<search::Row>(window->first); row < window->end; ++row) {
+      for (size_t at = window->first; at < window->end; ++at) {
+        const auto row = static_cast<search::Row>(at);
         if (!segment.shows(row) || (source.slots != nullptr && !(*source.slots)[segment.slot(row)]))
           continue;
         const KeyRef key = c.keyspace().key(segment.key(row)->name());
