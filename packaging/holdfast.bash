@@ -27,7 +27,7 @@ _holdfast() {
     status) words="$access --json --help" ;;
     rebalance) words="--dry-run --plan --wait $access --help" ;;
     remove) words="--forget --wait $access --help" ;;
-    import) words="--check --replace --db --to $access --help" ;;
+    import) words="--check --replace --db --json-as-strings --to $access --help" ;;
     cut-over) words="--accept $access $source --help" ;;
     compare) words="$access $source --help" ;;
     backup) words="--follow --prune --renew --rate $access --help" ;;

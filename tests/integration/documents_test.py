@@ -56,7 +56,8 @@ def test_an_index_is_whole_after_a_kill_with_values_on_the_device():
             wait_for("values to leave memory", lambda: int(info(c)["cold_freed_bytes"]) > 8 << 20)
             c("JSON.ARRAPPEND", "doc:1", "$.tags", '"t1"')
             logged = c("WHY", "doc:1", 1)[-1][0][-1]
-            check_equal(logged, [b'json-insert "doc:1" in database 0 at "$[\\"tags\\"][1]": "\\"t1\\""'])
+            check_equal(logged,
+                        [b'json-insert "doc:1" in database 0 at "$[\\"tags\\"][1]": "\\"t1\\""'])
             before = answers(c)
         check_equal(before[0][0], 4000)
         server.kill()
@@ -132,7 +133,8 @@ def test_the_jsonpath_compliance_suite():
     with Server() as server, server.client() as c:
         for case in cases:
             c("JSON.SET", "d", "$", json.dumps(case.get("document")))
-            answer, = c.pipeline([("JSON.GET", "d", case["selector"].encode(errors="surrogatepass"))])
+            path = case["selector"].encode(errors="surrogatepass")
+            answer, = c.pipeline([("JSON.GET", "d", path)])
             if not is_right(case, answer):
                 wrong.append((case["selector"], str(answer)))
     others = [selector for selector, answer in wrong if "regular expressions" not in answer]
