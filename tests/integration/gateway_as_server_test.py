@@ -182,7 +182,7 @@ def test_caches_opt_in_and_out():
 def test_questions_about_the_whole_cluster():
     with client(3) as c, client() as old, client() as web:
         c("MSET", "a", 1, "b", 2, "c", 3)
-        check_equal([each["name"] for each in c("MODULE", "LIST")], ["ReJSON", "search", "bf"])
+        check_equal([each["name"] for each in c("MODULE", "LIST")], [b"ReJSON", b"search", b"bf"])
         stats = c("MEMORY", "STATS")
         check_equal(stats["keys.count"], c("DBSIZE"))
         check(0 < stats["peak.percentage"] <= 100, stats)
