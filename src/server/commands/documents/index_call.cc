@@ -14,7 +14,7 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kIndexSliceNs = 1'000'000;
+constexpr int64_t kIndexSliceNs = 500'000;
 constexpr size_t kExpiredInStep = 128;
 
 }  // namespace
