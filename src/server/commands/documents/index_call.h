@@ -1,6 +1,6 @@
 // IndexCall: one call of an FT command on the shards that it concerns here.
 //
-// A call that has more to do than fits into a millisecond pauses. Its request stays in the client's
+// A call that has more to do than fits into one slice pauses. Its request stays in the client's
 // buffer, goes through all checks again in a later turn, and finds its progress in the session. So
 // the reply rests on a lease and on slots that were valid in its own turn. Within a transaction or
 // a script, a call cannot pause and runs in one piece.
