@@ -38,7 +38,7 @@ void json_handler(CommandContext& c) {
 // Counts the bytes that a command copies or reads for its matches, which may overlap or repeat.
 class JsonWork {
  public:
-  // These throw JsonRefusal.
+  // The methods that add an edit throw JsonRefusal if it cannot be made.
   void add(size_t bytes);
   void add(const json::Place& place);
 
@@ -90,7 +90,7 @@ class JsonEdits {
   void put(const JsonMatch& match, std::string_view text, size_t depth = 0) {
     add({json::Edit::kPut, match.place, text}, depth, match.value.bytes());
   }
-  // These edits will be emitted after the others, which are on the same document.
+  // follow() orders this batch after an earlier one on the same document.
   void follow(const JsonEdits& earlier) { bytes_ = earlier.bytes_; }
   const std::vector<json::Edit>& all() const { return edits_; }
   // Returns the number of edits, of which those at the same place count once.
