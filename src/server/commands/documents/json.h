@@ -38,7 +38,7 @@ void json_handler(CommandContext& c) {
 // Counts the bytes that a command copies or reads for its matches, which may overlap or repeat.
 class JsonWork {
  public:
-  // The methods that add an edit throw JsonRefusal if it cannot be made.
+  // add() throws JsonRefusal when the count passes the limit.
   void add(size_t bytes);
   void add(const json::Place& place);
 
