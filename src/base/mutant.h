@@ -118,6 +118,26 @@ enum class Mutant {
   kCountDeadRows,        // C26
   kShowExpired,          // C26
   kSearchUncommitted,    // I6
+  // Of cross-shard transactions, likewise.
+  kOfTransactions = 600,
+  kReadPastLock,              // T1
+  kExpireLockedKey,           // T1
+  kFeedFromTrial,             // T2
+  kPledgeUncommitted,         // T3
+  kTrustReadBranch,           // T3
+  kReadBranchUncommitted,     // T3
+  kNoBranchSerial,            // T3
+  kPledgeTimesOut,            // T4
+  kForgetLocks,               // T4
+  kCheckpointWithoutPledges,  // T4
+  kSettleUncommitted,         // T5
+  kDropWhenDeposed,           // T5
+  kOldHomeAnswers,            // T5
+  kForgetDecisionEarly,       // T6
+  kLookUpNumberEarly,         // T7
+  kLockInAnyOrder,            // T8
+  kWaitOutOfOrder,            // T8
+  kGiveLockedSlot,            // T9
 };
 
 #ifdef HOLDFAST_MUTANTS

@@ -43,10 +43,20 @@ bool ClusterCore::take_in_single() {
   return true;
 }
 
+// A new cluster has no older version to go back to, unless one of its nodes runs one.
+void ClusterCore::bootstrap() {
+  if (!wished_.shards.empty()) return;
+  place_first_shards();
+  const auto knows = [this](NodeId node) { return know_transactions_.contains(node); };
+  wished_.transactions = !wished_.shards.empty() && !know_transactions_.empty() &&
+                         std::ranges::all_of(voters_, knows) &&
+                         std::ranges::all_of(wished_.nodes, knows, &NodeRecord::id);
+}
+
 // Shards on as many nodes as there are, each node with about as many copies and primaries. Nothing
 // is placed over data that is there already: then it is these coordinators that have lost theirs.
-void ClusterCore::bootstrap() {
-  if (!wished_.shards.empty() || take_in_single()) return;
+void ClusterCore::place_first_shards() {
+  if (take_in_single()) return;
   if (keeps_data_already()) {
     return waits(
         "nodes have data of a cluster that these coordinators do not know: start the coordinators "

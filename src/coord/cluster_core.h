@@ -94,8 +94,9 @@ class ClusterCore {
   void link_lost(NodeId node, int64_t now_ns);
   // The coordinators that have a vote, and which nodes are connected and know moves. With this one.
   void know_moves(std::vector<NodeId> voters, std::set<NodeId> nodes);
-  // The same nodes, as far as they know devices.
+  // The same nodes, as far as they know devices, or cross-shard transactions.
   void know_devices(std::set<NodeId> nodes) { know_devices_ = std::move(nodes); }
+  void know_transactions(std::set<NodeId> nodes) { know_transactions_ = std::move(nodes); }
   // FenceOk, Ready, HandedOver; MapIs, Loads and Weights of a node.
   void receive(const Message& message, int64_t now_ns, Actions* actions);
   void decided(int64_t now_ns, Actions* actions);
@@ -208,6 +209,7 @@ class ClusterCore {
   void note_node(NodeId id, const Node& heard);
   void note_own_place();
   void bootstrap();
+  void place_first_shards();
   void move_slots();
   void reshape(const ShardOrder& order);
   void end_shards();
@@ -279,7 +281,7 @@ class ClusterCore {
   std::string copies_lack_;
   std::map<NodeId, Node> strangers_;
   std::vector<NodeId> voters_;  // of the coordinators
-  std::set<NodeId> know_moves_, know_devices_;
+  std::set<NodeId> know_moves_, know_devices_, know_transactions_;
   ClusterMap told_;  // the newest that a node knows, if it is newer than map_
   int64_t asked_ns_ = 0;
   bool recovering_ = false;  // what is proposed was made from it

@@ -188,8 +188,13 @@ Result<uint64_t> ClusterCore::carry_out(const ShardOrder& order, int64_t now_ns,
     const Status status = all_know(know_devices_, "WAL devices and volumes can be made", {});
     if (!status.ok()) return status;
   }
+  const bool allows_transactions = std::holds_alternative<AllowTransactions>(order);
+  if (allows_transactions) {
+    const Status status = all_know(know_transactions_, "transactions can span shards", {});
+    if (!status.ok()) return status;
+  }
   const auto* rescue = std::get_if<RescueShard>(&order);
-  if (!next.elastic) {
+  if (!next.elastic && !allows_transactions) {
     std::vector<NodeId> gone;
     if (const auto* lose = std::get_if<LoseShard>(&order)) gone = lose->nodes;
     if (rescue != nullptr) gone = rescue->nodes;

@@ -137,6 +137,7 @@ void Coordinator::look_at_peers() {
   }
   core_.know_moves(std::move(voters), who_has(kFeatureMoves));
   core_.know_devices(who_has(kFeatureDevices));
+  core_.know_transactions(who_has(kFeatureTransactions));
 }
 
 std::vector<Problem> Coordinator::problems() {
@@ -234,12 +235,7 @@ std::vector<Decision> Coordinator::history(size_t most) const {
 
 void Coordinator::publish() {
   note_decision();
-  const auto encode = [this](MapReader reader) {
-    return std::make_shared<const std::string>(encode_cluster_map(core_.map(), reader));
-  };
-  encoded_ = encode(MapReader::kKnowsAll);
-  for_older_ = encode(MapReader::kKnowsNoDevices);
-  for_oldest_ = encode(MapReader::kKnowsNoMoves);
+  encoded_.clear();
   peers_.set_cluster_identity(core_.map().identity);
   for (const NodeId node : peers_.nodes()) send_map(node);
 }
@@ -251,9 +247,12 @@ void Coordinator::send_map(NodeId node) {
   if (core_.map().revision == 0 || !link.up() || !core_.admits(link.peer())) return;
   sent_map_.insert(node);
   const uint64_t identity = link.has(kFeatureIdentity) ? core_.map().identity : 0;
-  const Bytes& map = link.has(kFeatureDevices) ? encoded_
-                     : link.has(kFeatureMoves) ? for_older_
-                                               : for_oldest_;
+  const MapReader reader = link.has(kFeatureTransactions) ? MapReader::kKnowsAll
+                           : link.has(kFeatureDevices)    ? MapReader::kKnowsNoTransactions
+                           : link.has(kFeatureMoves)      ? MapReader::kKnowsNoDevices
+                                                          : MapReader::kKnowsNoMoves;
+  Bytes& map = encoded_[reader];
+  if (!map) map = std::make_shared<const std::string>(encode_cluster_map(core_.map(), reader));
   peers_.send({0, 0, kCoordinatorMember, {node, 0}, MapIs{core_.map().revision, map, identity}});
 }
 

@@ -85,8 +85,7 @@ class Coordinator {
   Seq logged_ = 0;                        // the proposal's entry; 0: none is on its way
   std::map<uint64_t, int64_t> heard_ms_;  // of the newest revisions, when they became known
   Seq followed_ = 0;                      // the entry that changed the map which core_ follows
-  Bytes encoded_;                         // the committed map
-  Bytes for_older_, for_oldest_;          // for nodes that know of no devices, and of no moves
+  std::map<MapReader, Bytes> encoded_;    // the committed map
   std::set<NodeId> sent_map_;             // nodes that were sent it over their present connection
   Lifetime lifetime_;
 };

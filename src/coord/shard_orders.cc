@@ -2,6 +2,7 @@
 #include "coord/shard_orders.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "coord/copies_planner.h"
 #include "coord/names.h"
@@ -193,6 +194,11 @@ struct Orders {
   Result<uint64_t> operator()(const BalanceSlots& balance) {
     if (map.balances != balance.on) say(balance.on ? "slots are balanced" : "no balance any more");
     map.balances = balance.on;
+    return uint64_t{0};
+  }
+
+  Result<uint64_t> operator()(const AllowTransactions&) {
+    if (!std::exchange(map.transactions, true)) say("transactions may span shards");
     return uint64_t{0};
   }
 

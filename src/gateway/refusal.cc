@@ -1,6 +1,7 @@
 // See refusal.h.
 #include "gateway/refusal.h"
 
+#include <algorithm>
 #include <charconv>
 
 #include "base/net/net.h"
@@ -39,6 +40,15 @@ NodeRefusal classify_refusal(std::string_view line) {
     refusal.kind = RefusalKind::kLater;
   }
   return refusal;
+}
+
+std::string without_execabort(std::string_view error) {
+  constexpr std::string_view kAborted = "-EXECABORT Transaction discarded because of: ";
+  if (!error.starts_with(kAborted)) return std::string(error);
+  const std::string_view reason = error.substr(kAborted.size());
+  const std::string_view code = reason.substr(0, reason.find(' '));
+  const bool has_code = std::ranges::all_of(code, [](char c) { return c >= 'A' && c <= 'Z'; });
+  return (has_code ? "-" : "-ERR ") + std::string(reason);
 }
 
 bool refused_this_time(std::string_view line) {

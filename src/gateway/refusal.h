@@ -32,4 +32,7 @@ NodeRefusal classify_refusal(std::string_view line);
 // been done when it was sent before, they say nothing. `line`: without its '-'.
 bool refused_this_time(std::string_view line);
 
+// For a client that has sent no MULTI: of an error reply to EXEC, the reason alone.
+std::string without_execabort(std::string_view error);
+
 }  // namespace holdfast

@@ -99,6 +99,7 @@ bool GatewaySession::waits_for_others() const {
 
 size_t GatewaySession::process(std::string_view input) {
   const size_t used = run_requests(input);
+  send_gathered();
   if (transaction_.unanswered > 0) answer_queued();
   return used;
 }
@@ -118,6 +119,7 @@ size_t GatewaySession::run_requests(std::string_view input) {
       case RequestParser::Outcome::kIncomplete:
         return at;
       case RequestParser::Outcome::kError:
+        send_gathered();
         if (idle()) {
           protocol_error();
           return input.size();
@@ -302,7 +304,9 @@ void GatewaySession::part_settled(NodeCall& part) {
       return ask_all(fanout, false);
     }
   }
-  std::string text = gateway_.merge(*this, static_cast<Merge>(fanout.merge), whole, answers);
+  std::string text = fanout.gathered == 0
+                         ? gateway_.merge(*this, static_cast<Merge>(fanout.merge), whole, answers)
+                         : scatter(whole, answers[0]);
   free_parts(fanout);
   complete(whole, std::move(text));
 }
@@ -345,6 +349,7 @@ void GatewaySession::wake() {
     gateway_.retry_later(*this);
     return;
   }
+  if (std::exchange(unwatches_, false)) unwatch_everywhere();
   if (ends_ && long_command_ == nullptr && !has_begun()) return close_after_reply();
   if (!wants_idle_) return;
   wants_idle_ = false;

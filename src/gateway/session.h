@@ -41,13 +41,14 @@ class Gateway;
 class WholeCopy;
 
 inline constexpr std::string_view kSeveralSlots =
-    "CROSSSLOT Keys in request don't hash to the same slot. A cluster runs a transaction on one "
-    "slot: give its keys a common hash tag, as in {user1}:a and {user1}:b";
+    "CROSSSLOT Keys in request don't hash to the same slot. Give them a common hash tag, as in "
+    "{user1}:a and {user1}:b, or switch on transactions over several shards: SHARD TRANSACTIONS ON";
 
 // What is queued between MULTI and EXEC. It goes to its node as a whole, when EXEC comes.
 struct GatewayTransaction {
   bool writes = false;
-  int slot = -1;  // of its keys; -1: none yet
+  int slot = -1;       // of its first key; -1: none yet
+  bool spans = false;  // it may use other slots too
   uint32_t count = 0;
   // The last commands, whose QUEUED is held back while more input is at hand: if EXEC is part of
   // that input, the client gets the node's answers to them.
@@ -267,6 +268,7 @@ class GatewaySession final : public FrontClient, public ReplySink {
   void refuse_as_told(const Command& command, std::string_view error);
   bool run_plan(const Command& command, const CommandPlan& plan, CommandArgs args);
   bool traceable(const Command& command, const CommandPlan& plan, CommandArgs args);
+  bool to_home(SlotId slot, const CommandPlan& plan);
   bool one_slot(int db, const Command& command, CommandArgs args, int* slot);
   bool note_script(const Command& command, CommandArgs args, int slot);
   void become_question(NodeCall& call, std::string* verdict);
@@ -281,6 +283,11 @@ class GatewaySession final : public FrontClient, public ReplySink {
   void ask_all(Fanout& fanout, bool fails_fast);
   void ask_within(Fanout& fanout, const std::vector<SlotRange>& slots);
   void note_written(SlotId slot) { written_parts_ |= uint64_t{1} << slot / kSlotsOfPart; }
+  // gather.cc
+  bool may_gather(const Command* command, CommandArgs args) const;
+  void gather(SlotId slot, const CommandPlan& plan);
+  void send_gathered();
+  std::string scatter(const NodeCall& whole, std::string_view of_exec);
   // session_retry.cc
   void send(NodeCall& call, std::string_view bytes);
   bool try_send(NodeCall& call, std::string_view bytes, std::string* why);
@@ -300,7 +307,9 @@ class GatewaySession final : public FrontClient, public ReplySink {
   int database_of_queue() const {
     return transaction_.selected < 0 ? settings.db : transaction_.selected;
   }
+  bool exec_spans() const;
   void exec();
+  void unwatch_everywhere();
   void answer_queued();
   void end_watching();
   std::string begin_exec_answer(NodeCall& call, std::string_view piece);
@@ -355,7 +364,18 @@ class GatewaySession final : public FrontClient, public ReplySink {
   std::string* verdict_ = nullptr;    // where the answer to question_ goes
   NodeCall* confirmation_ = nullptr;  // see confirm_when_listening()
   int watched_slot_ = -1;
-  std::string watched_key_;  // any of them
+  std::vector<std::string> watched_keys_;  // the first is of that slot
+  std::string home_key_;                   // that first key, while its EXEC is on its way
+  int watched_db_ = 0;
+  bool watches_slots_ = false;  // several
+  bool unwatches_ = false;      // see unwatch_everywhere()
+  // Commands of a pipeline that go as one transaction (gather.cc).
+  struct Gathered {
+    std::string bytes;
+    uint32_t count = 0;
+    SlotId slot = 0;
+    bool writes = false;
+  } gathered_;
   bool watch_lost_ = false;
   uint64_t written_parts_ = 0;          // of the slots: a bit for each that a write went to
   const Backend* last_sent_ = nullptr;  // that try_send() used

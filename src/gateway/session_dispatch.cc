@@ -80,6 +80,10 @@ bool GatewaySession::execute(CommandArgs args, std::string_view raw, bool last) 
   const CommandArgs request = args;
   if (!needed_scripts_.empty()) needed_scripts_.clear();
   const Command* command = gateway_.commands().find(args[0]);
+  if (gathered_.count > 0 && !may_gather(command, args)) {
+    send_gathered();
+    return false;
+  }
   traced_ = command != nullptr && command->has(kTraces) && command->traces_another(args);
   if (traced_) {  // it goes the way of what is traced
     args = args.subspan(1);
@@ -164,16 +168,27 @@ bool GatewaySession::run_queued(const std::vector<std::string>& words) {
 }
 
 bool GatewaySession::run_plan(const Command& command, const CommandPlan& plan, CommandArgs args) {
+  const Topology& topology = gateway_.topology();
+  if (command.has(kReachesOut) && topology.spans_shards() && !traced_ &&
+      uses_unnamed_keys(command, args, settings.db)) {
+    return to_home(topology.slot_for(settings.db, args[1]), plan);
+  }
   switch (plan.route) {
     case CommandRoute::kOneKey:
-      return to_slot(gateway_.topology().slot_for(settings.db, args[plan.key]), true, plan, args);
+      return to_slot(topology.slot_for(settings.db, args[plan.key]), true, plan, args);
     case CommandRoute::kChannel:
     case CommandRoute::kDevice:
       return to_slot(slot_of(args[plan.key]), false, plan, args);
     case CommandRoute::kKeys: {
       int slot;
       if (!one_slot(settings.db, command, args, &slot)) {
-        if (traced_ || !SpreadPop::takes(command)) return refused(&command, errors::kCrossSlot);
+        const bool spans = topology.spans_shards() && command.full_name != "migrate";
+        if (traced_) return refused(&command, spans ? kNotTraceable : errors::kCrossSlot);
+        if (spans && !blocks_) {
+          if (command.has(kNoMandatoryKeys) && !note_script(command, args, slot)) return false;
+          return to_home(static_cast<SlotId>(slot), plan);
+        }
+        if (!SpreadPop::takes(command, spans)) return refused(&command, errors::kCrossSlot);
         run_alone();
         if (!idle()) return false;
         long_command_ = std::make_unique<SpreadPop>(*this, command, args);
@@ -193,6 +208,8 @@ bool GatewaySession::run_plan(const Command& command, const CommandPlan& plan, C
     case CommandRoute::kScan:
       return scan(plan, args);
     case CommandRoute::kExec:
+      if (exec_spans()) run_alone();
+      if (wants_idle_) return false;
       if (transaction_.slot >= 0 && !has_room(static_cast<SlotId>(transaction_.slot))) return false;
       exec();
       return long_command_ == nullptr || go_on();
@@ -217,8 +234,8 @@ bool GatewaySession::traceable(const Command& command, const CommandPlan& plan, 
          (plan.route == CommandRoute::kSplit && one_slot(settings.db, command, args, &slot));
 }
 
-// *slot: -1 when it has no keys, or when a node has to say what is wrong with it. False: they have
-// different slots.
+// *slot: that of the first key; -1 when it has no keys, or when a node has to say what is wrong
+// with it. False: they have different slots.
 bool GatewaySession::one_slot(int db, const Command& command, CommandArgs args, int* slot) {
   std::vector<FoundKey>& keys = gateway_.found_keys();
   keys.clear();
@@ -263,6 +280,21 @@ bool GatewaySession::to_slot(SlotId slot, bool keyed, const CommandPlan& plan, C
   if (keyed && !traced_) give_number(call, plan);
   forward(call, slot, raw_, plan);
   if (waits) wants_idle_ = true;
+  return true;
+}
+
+// A request over several shards takes several round trips, for which other clients must not wait.
+// It runs alone, because the client's other commands may go to any of those shards.
+bool GatewaySession::to_home(SlotId slot, const CommandPlan& plan) {
+  run_alone();
+  if (!idle()) return false;
+  NodeCall& call = take_call();
+  call.own_link = true;
+  call.caching = Caching::kUnsaid;
+  give_number(call, plan);
+  forward(call, slot, raw_, plan);
+  if (plan.writes) written_parts_ = UINT64_MAX;
+  wants_idle_ = true;
   return true;
 }
 
@@ -416,6 +448,17 @@ bool GatewaySession::split(const CommandPlan& plan, CommandArgs args) {
   const size_t end = args.size() - plan.tail;
   if ((end - plan.key) % plan.step != 0) {
     return refused(last_command, errors::wrong_arity(last_command->full_name));
+  }
+  // The nodes track only the keys that a client reads over its own connection to each of them.
+  if (gateway_.topology().spans_shards() && !gateway_.options().gateway_split &&
+      (plan.writes || tracking == nullptr)) {
+    int slot;
+    const bool alone = one_slot(0, *last_command, args, &slot) && gathered_.count == 0;
+    if (alone) return to_slot(static_cast<SlotId>(slot), true, plan, args);
+    if (!may_gather(last_command, args)) return to_home(static_cast<SlotId>(slot), plan);
+    run_alone();
+    if (idle()) gather(static_cast<SlotId>(slot), plan);
+    return idle();
   }
   struct KeysOfSlot {
     SlotId slot;

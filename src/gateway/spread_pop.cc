@@ -12,19 +12,17 @@
 namespace holdfast {
 namespace {
 
-// The client has sent no MULTI, so it gets the reason alone.
-std::string without_execabort(std::string_view error) {
-  constexpr std::string_view kAborted = "-EXECABORT Transaction discarded because of: ";
-  if (!error.starts_with(kAborted)) return std::string(error);
-  return "-" + std::string(error.substr(kAborted.size()));
+bool moves_element(const Command& command) {
+  return command.spec.name == "blmove" || command.spec.name == "brpoplpush";
 }
 
 }  // namespace
 
-bool SpreadPop::takes(const Command& command) {
+bool SpreadPop::takes(const Command& command, bool spans_shards) {
   constexpr std::string_view kNames[] = {"blpop",  "brpop", "bzpopmin", "bzpopmax", "blmpop",
                                          "bzmpop", "lmpop", "zmpop",    "xread",    "xreadgroup"};
-  return std::ranges::find(kNames, command.spec.name) != std::end(kNames);
+  return std::ranges::find(kNames, command.spec.name) != std::end(kNames) ||
+         (spans_shards && moves_element(command));
 }
 
 // The first round tries keys without a look wherever a node may have something to say: of a wrong
@@ -33,6 +31,7 @@ SpreadPop::SpreadPop(GatewaySession& session, const Command& command, CommandArg
     : session_(session), command_(command), of_streams_(command.spec.name.starts_with("xread")) {
   std::vector<FoundKey> found;
   find_keys(command.spec, args, &found);
+  if (moves_element(command)) found.resize(1);  // The destination is not waited for.
   const size_t first = found.front().index, end = first + found.size();
   const bool counted = command.spec.keys[0].find == KeySpec::kCounted;
   before_.assign(args.begin(), args.begin() + static_cast<ptrdiff_t>(first));
@@ -44,7 +43,7 @@ SpreadPop::SpreadPop(GatewaySession& session, const Command& command, CommandArg
   const int64_t timeout_ms = command.has(kBlocking) ? timeout_of(command, args).value_or(-1) : -1;
   blocks_ = timeout_ms >= 0;
   for (size_t i = first; i < end; ++i) {
-    const bool tried = of_streams_ || !blocks_ || (counted && i == first);
+    const bool tried = of_streams_ || !blocks_ || (counted && i == first) || moves_element(command);
     keys_.push_back(
         {std::string(args[i]), std::string(of_streams_ ? args[i + found.size()] : ""), tried});
   }
@@ -187,7 +186,8 @@ bool SpreadPop::pop() {
     Key& key = keys_[next_key_];
     if (!key.ready) continue;
     const std::string* reply = session_.consult(
-        request_for(key), {.own_link = false, .writes = !command_.has(kReadonly), .preludes = 2},
+        request_for(key),
+        {.own_link = moves_element(command_), .writes = !command_.has(kReadonly), .preludes = 2},
         slot_of(key.name));
     if (reply == nullptr) return false;
     ReplyCursor cursor(*reply);
@@ -195,7 +195,8 @@ bool SpreadPop::pop() {
     if (!reply->starts_with('-')) cursor.next(&element);  // the array of EXEC
     const std::string_view answer = cursor.rest();
     cursor.next(&element);
-    if (has_waited_ && !of_streams_ && answer.starts_with("-WRONGTYPE")) {
+    if (has_waited_ && !of_streams_ && !moves_element(command_) &&
+        answer.starts_with("-WRONGTYPE")) {
       met_other_type_ = true;  // as at a server, the wait goes on
     } else if (element.is_error()) {
       // What was taken from other streams must not be lost.

@@ -20,8 +20,8 @@ namespace holdfast {
 class SpreadPop final : public LongCommand {
  public:
   // Whether the command can run this way.
-  static bool takes(const Command& command);
-  // REQUIRES: takes(command), and `args` have keys.
+  static bool takes(const Command& command, bool spans_shards);
+  // REQUIRES: takes(), and `args` have keys.
   SpreadPop(GatewaySession& session, const Command& command, CommandArgs args);
   ~SpreadPop() override;
 

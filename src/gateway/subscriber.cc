@@ -252,7 +252,8 @@ void subscribe(GatewaySession& session, CommandArgs args) {
   const SubscriptionKind kind = subscription_kind(session.last_command->spec.name);
   const Topology& topology = session.gateway().topology();
   for (const std::string_view name : args.subspan(1)) {
-    if (kind == kShard && topology.slot_for(0, name) != topology.slot_for(0, args[1])) {
+    if (kind == kShard && !topology.spans_shards() &&
+        topology.slot_for(0, name) != topology.slot_for(0, args[1])) {
       return session.answer_error(errors::kCrossSlot);
     }
   }

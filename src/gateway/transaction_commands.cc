@@ -5,9 +5,11 @@
 // happened anywhere, so that a node that is lost meanwhile costs nothing.
 #include <algorithm>
 #include <iterator>
+#include <map>
 
 #include "gateway/gateway.h"
 #include "gateway/mixed_exec.h"
+#include "resp/protocol/append_command.h"
 #include "resp/protocol/errors.h"
 
 namespace holdfast {
@@ -16,6 +18,12 @@ namespace {
 constexpr std::string_view kMulti = "*1\r\n$5\r\nMULTI\r\n";
 constexpr std::string_view kExec = "*1\r\n$4\r\nEXEC\r\n";
 constexpr std::string_view kUnwatch = "*1\r\n$7\r\nUNWATCH\r\n";
+
+constexpr std::string_view kWatchedElsewhere =
+    "ERR in a cluster, WATCH and the MULTI that follows it must be sent in the same database";
+constexpr std::string_view kBehindAllSlots =
+    "CROSSSLOT in a transaction of a cluster, a command on all keys runs last, so no command that "
+    "it affects may follow it: send it separately";
 
 }  // namespace
 
@@ -35,20 +43,48 @@ void wait(GatewaySession& session, CommandArgs) { session.wait_for_copies(); }
 void GatewaySession::watch(CommandArgs keys) {
   if (in_multi) return answer_error(errors::kWatchInMulti);
   const Topology& topology = gateway_.topology();
-  const SlotId slot =
+  const SlotId first =
       watching() ? static_cast<SlotId>(watched_slot_) : topology.slot_for(settings.db, keys[0]);
+  std::map<SlotId, std::vector<std::string_view>> by_slot;
   for (const std::string_view key : keys) {
-    if (topology.slot_for(settings.db, key) != slot) return answer_error(kSeveralSlots);
+    auto& words = by_slot[topology.slot_for(settings.db, key)];
+    if (words.empty()) words.emplace_back("WATCH");
+    words.push_back(key);
   }
+  const bool several = by_slot.size() > 1 || by_slot.begin()->first != first;
+  if (several && !topology.spans_shards()) return answer_error(kSeveralSlots);
+  if (several && watching() && watched_db_ != settings.db) return answer_error(kWatchedElsewhere);
   if (!watching()) watch_lost_ = false;
-  watched_slot_ = slot;
-  watched_key_ = keys[0];
-  forward(take_call(), slot, raw_, {.writes = false});
+  watched_slot_ = first;
+  watched_db_ = settings.db;
+  watches_slots_ = watches_slots_ || several;
+  watched_keys_.insert(watched_keys_.end(), keys.begin(), keys.end());
+  constexpr CommandPlan kPlan{.merge = Merge::kOk, .writes = false};
+  Fanout& fanout = start_fanout(kPlan);
+  for (const auto& [slot, words] : by_slot) {
+    // The number tells the node who watches, for a home that asks it later.
+    NodeCall& part = add_part(fanout, slot, kPlan);
+    if (topology.spans_shards()) part.number = next_number_++;
+  }
+  const std::vector<NodeCall*> parts = fanout.parts;
+  for (NodeCall* part : parts) {
+    std::string bytes;
+    append_command(&bytes, by_slot.at(part->slot));
+    send(*part, bytes);
+  }
 }
 
 void GatewaySession::end_watching() {
   watched_slot_ = -1;
-  watch_lost_ = false;
+  watched_keys_.clear();
+  watch_lost_ = watches_slots_ = false;
+}
+
+// EXEC and UNWATCH end the watch at their own node. This ends it at the others.
+void GatewaySession::unwatch_everywhere() {
+  for (const OwnLink& link : own_links_) {
+    if (link.use == LinkUse::kCommands && !link.backend->closed()) link.backend->ask(kUnwatch, {});
+  }
 }
 
 void GatewaySession::discard_transaction() {
@@ -62,7 +98,9 @@ void GatewaySession::discard_transaction() {
 void GatewaySession::drop_watch() {
   if (!watching()) return;
   const auto slot = static_cast<SlotId>(watched_slot_);
-  if (!watch_lost_) {
+  if (watches_slots_) {
+    unwatch_everywhere();
+  } else if (!watch_lost_) {
     NodeCall& call = take_call();
     call.silent = true;
     forward(call, slot, kUnwatch, {.writes = false});
@@ -94,9 +132,13 @@ bool GatewaySession::queue(const Command& command, const CommandPlan& plan, Comm
   // A command on all slots runs after the transaction, so none that it affects may follow it.
   const bool out_of_order =
       keyed && (queued.writes_all_slots || (queued.reads_all_slots && plan.writes));
-  if (out_of_order || (keyed && !one_slot(database_of_queue(), command, args, &slot)) ||
-      (slot >= 0 && queued.slot >= 0 && slot != queued.slot)) {
-    return refused(&command, kSeveralSlots);
+  if (out_of_order) return refused(&command, kBehindAllSlots);
+  const bool spans_shards = gateway_.topology().spans_shards();
+  if ((keyed && !one_slot(database_of_queue(), command, args, &slot)) ||
+      (slot >= 0 && queued.slot >= 0 && slot != queued.slot) ||
+      (spans_shards && uses_unnamed_keys(command, args, database_of_queue()))) {
+    if (!spans_shards) return refused(&command, kSeveralSlots);
+    queued.spans = true;
   }
   if (keyed && queued.changes_tracking) {
     return refused(&command,
@@ -106,7 +148,7 @@ bool GatewaySession::queue(const Command& command, const CommandPlan& plan, Comm
   if (command.has(kNoMandatoryKeys) && !note_script(command, args, slot)) return false;
   std::ranges::move(needed_scripts_, std::back_inserter(queued.named_scripts));
   needed_scripts_.clear();
-  if (slot >= 0) queued.slot = slot;
+  if (queued.slot < 0) queued.slot = slot;
   queued.bytes.append(raw_);
   queued.writes = queued.writes || (plan.writes && plan.here != here::select);
   queued.scripts = queued.scripts || command.has(kNoMandatoryKeys);
@@ -130,11 +172,19 @@ bool GatewaySession::queue_own(const Command& command, const CommandPlan& plan, 
   return true;
 }
 
+bool GatewaySession::exec_spans() const {
+  return transaction_.spans || watches_slots_ ||
+         (watching() && transaction_.slot >= 0 && transaction_.slot != watched_slot_);
+}
+
 void GatewaySession::exec() {
   if (!in_multi) return answer_error(errors::kExecWithoutMulti);
-  const bool elsewhere = watching() && transaction_.slot >= 0 && transaction_.slot != watched_slot_;
-  if (multi_refused || elsewhere) {
-    const std::string_view error = multi_refused ? errors::kExecAbort : kSeveralSlots;
+  const bool spans = exec_spans(), checks_watch = spans && watching();
+  const std::string_view error = multi_refused                                  ? errors::kExecAbort
+                                 : spans && !gateway_.topology().spans_shards() ? kSeveralSlots
+                                 : checks_watch && watched_db_ != settings.db   ? kWatchedElsewhere
+                                                                                : "";
+  if (!error.empty()) {
     discard_transaction();
     return answer_error(error);
   }
@@ -142,7 +192,7 @@ void GatewaySession::exec() {
   GatewayTransaction queued = std::exchange(transaction_, {});
   transaction_.unanswered = queued.unanswered;  // they precede any answer that is given here
   if (watching() && watch_lost_) {              // as if a watched key had been changed
-    end_watching();
+    drop_watch();
     return answer([](ReplyWriter& to) { to.null_array(); });
   }
   const bool mixed = !queued.own.empty() || queued.selected >= 0;
@@ -153,27 +203,39 @@ void GatewaySession::exec() {
   }
   std::string unit;
   unit.reserve(queued.bytes.size() + kMulti.size() + kExec.size());
-  unit.append(kMulti).append(queued.bytes);
+  unit.append(kMulti);
+  if (checks_watch) {
+    std::vector<std::string_view> words = {"WATCH"};
+    words.insert(words.end(), watched_keys_.begin(), watched_keys_.end());
+    append_command(&unit, words);
+    queued.slot = watched_slot_;
+    unwatches_ = true;
+  }
+  unit.append(queued.bytes);
   // Others may share the connection, so the transaction leaves it in the database that it was in.
   if (queued.selected >= 0) unit += encode_command({"SELECT", std::to_string(settings.db)});
   unit.append(kExec);
   NodeCall& call = take_call();
   call.scripts = std::move(queued.named_scripts);
-  call.preludes = queued.count + (queued.selected >= 0 ? 2 : 1);
+  call.preludes = queued.count + (queued.selected >= 0 ? 2 : 1) + (checks_watch ? 1 : 0);
   call.preludes_owed = std::exchange(transaction_.unanswered, 0);
   call.watched = watching();
   call.runs_scripts = queued.scripts;
   CommandPlan plan;
-  plan.writes = queued.writes;
+  plan.writes = queued.writes || checks_watch;  // Its number names the watcher.
+  if (spans) call.caching = Caching::kUnsaid;
   const int slot = queued.slot >= 0 ? queued.slot
                    : watching()     ? watched_slot_
                                     : gateway_.any_slot();
   if (queued.slot >= 0) give_number(call, plan);
-  if (watching()) wants_idle_ = true;
+  if (watching()) home_key_ = watched_keys_[0];
+  if (watching() || spans) wants_idle_ = true;
+  if (spans && queued.writes) written_parts_ = UINT64_MAX;
   if (mixed) {
     become_question(call, &verdicts_["EXEC"]);
     long_command_ = std::make_unique<MixedExec>(*this, std::move(queued), true);
   }
+  call.own_link = spans;
   forward(call, static_cast<SlotId>(slot), unit, plan);
   end_watching();
 }
@@ -215,7 +277,7 @@ std::string GatewaySession::begin_exec_answer(NodeCall& call, std::string_view p
 // carried out, the node gives its remembered answer. If not, the node remembers the failure, so a
 // late copy cannot run, and the client is answered as if a watched key had changed.
 void GatewaySession::ask_outcome(NodeCall& call) {
-  call.bytes = keep_bytes(encode_command({"EXPIRE", watched_key_, "never"}));
+  call.bytes = keep_bytes(encode_command({"EXPIRE", home_key_, "never"}));
   call.preludes = 0;
   call.watched = call.runs_scripts = false;
   call.asks_outcome = call.of_gateway = true;

@@ -393,6 +393,9 @@ const OptionSpec kTable[] = {
     {integer(&O::gateway_retry_ms, 0, 3600000), "gateway.retry_ms", "", "ms", kRuntime,
      "How long a gateway retries a command that no node has run. While a primary is being "
      "replaced, clients wait up to this long, and then get an error."},
+    {yes_no(&O::gateway_split), "gateway.split", "", "", kRuntime,
+     "yes: MGET, MSET, DEL and their like are split by slot, which is faster but not atomic, and "
+     "suits a cache. no: they are atomic over all shards."},
     {byte_size(&O::gateway_queue_bytes, 64 << 10), "gateway.queue_bytes", "", "bytes", kAtStart,
      "When more than this waits on one connection to a node, the gateway stops reading from the "
      "clients that use that connection."},

@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "base/codec.h"
+#include "base/mutant.h"
 #include "replica/checkpoint.h"
 #include "replica/consensus/elected_core.h"
 #include "store/effects/effect.h"
@@ -14,8 +15,9 @@ constexpr char kStateWithHoldings = 5;  // of a shard whose log says which slots
 constexpr char kStateWithFeeds = 6;     // has holdings too, known or not
 constexpr char kStateWithShared = 7;   // has feeds too; also of a shard with other databases than 0
 constexpr char kStateWithIndexes = 8;  // has what is shared too
-constexpr char kStateWithoutOutcomes = 3;  // as versions before wrote it
-constexpr char kUnfinished = 0x55;         // in place of a version
+constexpr char kStateWithTransactions = 9;  // has indexes too
+constexpr char kStateWithoutOutcomes = 3;   // as versions before wrote it
+constexpr char kUnfinished = 0x55;          // in place of a version
 
 bool read_log_summary(Reader& reader, LogSummary* log) {
   log->last.epoch = reader.varint();
@@ -41,6 +43,14 @@ bool read_outcomes(std::string_view bytes, Keyspace& keyspace) {
   return true;
 }
 
+void put_named(const std::map<std::string, std::string, std::less<>>& named, std::string* state) {
+  put_varint(*state, named.size());
+  for (const auto& [name, value] : named) {
+    put_bytes(*state, name);
+    put_bytes(*state, value);
+  }
+}
+
 // Stands for members that only the coordinators know: an empty list cannot be decoded.
 Membership nobody() { return {{Member{1, 0}}, {}}; }
 
@@ -49,15 +59,18 @@ Membership nobody() { return {{Member{1, 0}}, {}}; }
 std::string encode_checkpoint_state(const LogSummary& log, const Membership& members,
                                     const Keyspace& keyspace) {
   const bool holds = keyspace.catalog().holdings().known;
-  const bool indexes = !keyspace.catalog().indexes().empty();
+  const bool transactions =
+      !keyspace.catalog().transactions().empty() && !mutant(Mutant::kCheckpointWithoutPledges);
+  const bool indexes = transactions || !keyspace.catalog().indexes().empty();
   const bool shares =
       indexes || !keyspace.catalog().shared().empty() || (holds && has_other_databases(keyspace));
   const bool feeds = shares || !keyspace.catalog().feeds().empty();
-  std::string state(1, indexes  ? kStateWithIndexes
-                       : shares ? kStateWithShared
-                       : feeds  ? kStateWithFeeds
-                       : holds  ? kStateWithHoldings
-                                : kStateVersion);
+  std::string state(1, transactions ? kStateWithTransactions
+                       : indexes    ? kStateWithIndexes
+                       : shares     ? kStateWithShared
+                       : feeds      ? kStateWithFeeds
+                       : holds      ? kStateWithHoldings
+                                    : kStateVersion);
   state.append(reinterpret_cast<const char*>(keyspace.catalog().db_map().data()),
                keyspace.catalog().db_map().size());
   put_varint(state, log.last.epoch);
@@ -77,11 +90,8 @@ std::string encode_checkpoint_state(const LogSummary& log, const Membership& mem
     put_bytes(state, holds ? keyspace.catalog().holdings().encode() : std::string());
   if (feeds) put_bytes(state, encode_feeds(keyspace.catalog().feeds()));
   if (shares) put_bytes(state, keyspace.catalog().shared());
-  if (indexes) put_varint(state, keyspace.catalog().indexes().size());
-  for (const auto& [name, definition] : keyspace.catalog().indexes()) {
-    put_bytes(state, name);
-    put_bytes(state, definition);
-  }
+  if (indexes) put_named(keyspace.catalog().indexes(), &state);
+  if (transactions) put_named(keyspace.catalog().transactions(), &state);
   for (const auto& [name, code] : keyspace.catalog().libraries()) {
     put_bytes(state, library_image(name, code));
   }
@@ -107,7 +117,7 @@ Status load_checkpoint_state(std::string_view state, LogSummary* log, Membership
   Reader reader(state);
   const char version = reader.fixed<char>();
   DbMap map;
-  const bool known = version >= kStateWithoutOutcomes && version <= kStateWithIndexes;
+  const bool known = version >= kStateWithoutOutcomes && version <= kStateWithTransactions;
   if (!known || !parse_db_map(reader.bytes(map.size()), &map)) return corrupt;
   keyspace.map_databases(map, 0);
   if (!read_log_summary(reader, log)) return corrupt;
@@ -132,6 +142,11 @@ Status load_checkpoint_state(std::string_view state, LogSummary* log, Membership
   for (uint64_t n = version >= kStateWithIndexes ? reader.varint() : 0; n > 0 && reader.ok(); --n) {
     const std::string_view name = reader.sized_bytes();
     keyspace.catalog().put_index(name, reader.sized_bytes(), 0);
+  }
+  for (uint64_t n = version >= kStateWithTransactions ? reader.varint() : 0; n > 0 && reader.ok();
+       --n) {
+    const std::string_view attempt = reader.sized_bytes();
+    keyspace.catalog().put_transaction(attempt, reader.sized_bytes(), 0);
   }
   if (!reader.ok()) return corrupt;
   while (!reader.at_end()) {

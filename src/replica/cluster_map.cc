@@ -10,8 +10,9 @@ namespace holdfast {
 namespace {
 
 constexpr uint8_t kVersion = 1;
-constexpr uint8_t kVersionElastic = 2;  // of a map whose slots may move
-constexpr uint8_t kVersionDevices = 3;  // of such a map with devices
+constexpr uint8_t kVersionElastic = 2;       // of a map whose slots may move
+constexpr uint8_t kVersionDevices = 3;       // of such a map with devices
+constexpr uint8_t kVersionTransactions = 4;  // of any map with cross-shard transactions
 // Above these a decoder believes nothing.
 constexpr size_t kMaxNodes = 4096;
 constexpr size_t kMaxShards = kSlotCount;
@@ -94,7 +95,8 @@ void map_fields(Fields& io, ClusterMap& map, uint8_t version, bool for_older) {
     io.number(shard.record.allocated);
     fields(io, shard.record.forming);
   }
-  if (version >= kVersionElastic) elastic_fields(io, map);
+  if (version >= kVersionTransactions) io.flags({&map.elastic});
+  if (version >= kVersionElastic && map.elastic) elastic_fields(io, map);
   if (version >= kVersionDevices) device_fields(io, map);
 }
 
@@ -179,7 +181,7 @@ bool ClusterMap::knows_store(StoreId store) const {
 
 std::string encode_cluster_map(const ClusterMap& map, MapReader reader) {
   const bool devices = std::ranges::any_of(map.shards, &ClusterShard::is_device);
-  if (devices && reader != MapReader::kKnowsAll) {
+  if (devices && reader <= MapReader::kKnowsNoDevices) {
     ClusterMap without = map;
     std::erase_if(without.shards, [](const ClusterShard& shard) { return shard.is_device(); });
     return encode_cluster_map(without, reader);
@@ -190,6 +192,7 @@ std::string encode_cluster_map(const ClusterMap& map, MapReader reader) {
   std::string out;
   Fields io = Fields::writing(&out);
   uint8_t version = devices ? kVersionDevices : elastic ? kVersionElastic : kVersion;
+  if (map.transactions && reader == MapReader::kKnowsAll) version = kVersionTransactions;
   io.fixed(version);
   map_fields(io, const_cast<ClusterMap&>(map), version, for_older);
   return out;
@@ -199,11 +202,12 @@ Result<ClusterMap> decode_cluster_map(std::string_view bytes) {
   Fields in = Fields::reading(bytes);
   uint8_t version = 0;
   in.fixed(version);
-  if (version < kVersion || version > kVersionDevices) {
+  if (version < kVersion || version > kVersionTransactions) {
     return Status::corrupt("cluster map: another version");
   }
   ClusterMap map;
   map.elastic = version >= kVersionElastic;
+  map.transactions = version >= kVersionTransactions;
   map_fields(in, map, version, false);
   if (!in.done()) return Status::corrupt("cluster map: not whole");
   return map;

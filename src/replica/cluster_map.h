@@ -113,6 +113,8 @@ struct ClusterMap {
   std::vector<NodeRecord> nodes;     // in order of their ids
   std::vector<ClusterShard> shards;  // in order of their ids
 
+  bool transactions = false;  // may span shards: every node knows what that is
+
   // Slots and copies may move: every node knows what that is. What follows, and what a shard has
   // behind its record, is empty until then; zones are not kept.
   bool elastic = false;
@@ -150,7 +152,12 @@ struct ClusterMap {
 };
 
 // What a reader of maps knows, by its version of Holdfast.
-enum class MapReader : uint8_t { kKnowsNoMoves = 1, kKnowsNoDevices = 2, kKnowsAll = 3 };
+enum class MapReader : uint8_t {
+  kKnowsNoMoves = 1,
+  kKnowsNoDevices,
+  kKnowsNoTransactions,
+  kKnowsAll
+};
 
 // Bytes with a version in front (docs/internals/PROTOCOL.md). A decoder takes nothing that is not
 // whole. What `reader` does not know is left out.

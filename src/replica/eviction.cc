@@ -46,6 +46,8 @@ void Eviction::step(EvictionPolicy policy) {
     cursor_ = keyspace.scan(db_, cursor_, [&](Object* object) {
       if (moving && keyspace.hides(db_, slot_of(object->key()))) return;
       if (volatile_only(policy) && object->expire_at_ms() == 0) return;
+      const KeyLocks& locks = shard_.locks();
+      if (!locks.empty() && locks.holder(db_, keyspace.key(object->key()), true) != nullptr) return;
       if (!keyspace.catalog().feeds().empty() &&
           is_feed(keyspace.catalog().feeds(), db_, object->key()))
         return;

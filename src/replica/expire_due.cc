@@ -1,9 +1,21 @@
 // See expire_due.h.
 #include "replica/expire_due.h"
 
+#include "base/mutant.h"
 #include "store/types/hash.h"
 
 namespace holdfast {
+namespace {
+
+Keyspace::Skips locked_slots(const Shard& shard, DbId db) {
+  if (shard.locks().empty() || mutant(Mutant::kExpireLockedKey)) return {};
+  return [&shard, db](SlotId slot) {
+    const SlotId owning = owning_slot(db, slot);
+    return shard.locks().holder({owning, owning}) != nullptr;
+  };
+}
+
+}  // namespace
 
 uint64_t expire_due_keys(Shard& shard, Clock& clock, int64_t now_ms, int64_t budget_us,
                          const KeyVisitor& expiring, bool* more) {
@@ -15,7 +27,7 @@ uint64_t expire_due_keys(Shard& shard, Clock& clock, int64_t now_ms, int64_t bud
   shard.begin_command(now_ms);
   for (int i = 0; i < kDbCount; ++i) {
     const auto db = static_cast<DbId>(i);
-    while (Object* object = shard.keyspace().next_due(db, now_ms)) {
+    while (Object* object = shard.keyspace().next_due(db, now_ms, locked_slots(shard, db))) {
       const KeyRef key = shard.keyspace().key(object->key());
       if (expiring) expiring(db, key);
       shard.emit(Effect::erase(db, key));
@@ -41,7 +53,7 @@ uint64_t expire_due_fields(Shard& shard, Clock& clock, int64_t now_ms, int64_t b
   std::string fields;
   for (int i = 0; i < kDbCount; ++i) {
     const auto db = static_cast<DbId>(i);
-    while (Object* hash = shard.keyspace().next_hash_due(db, now_ms)) {
+    while (Object* hash = shard.keyspace().next_hash_due(db, now_ms, locked_slots(shard, db))) {
       shard.begin_command(now_ms);
       const std::string name(hash->key());  // the object may go
       const KeyRef key = shard.keyspace().key(name);

@@ -100,8 +100,6 @@ size_t Shard::first_listener() const {
 
 void Shard::emit(const Effect& effect) {
   HF_ASSERT(!failed() && serves_);  // S4: commands that write are refused before they run
-  HF_ASSERT(moves_slots_ || !has_key(effect.type) ||
-            !keyspace_.hides(effect.db, effect.key.slot));  // M4
   if (effect.value.size() + effect.offset >= kProbed) probe_memory(effect);
   if (effect.type == EffectType::kWriteRange) probe_copy(keyspace_.find(effect.db, effect.key));
   // What the effect changes is read before the entry says that it did (K4).
@@ -111,6 +109,13 @@ void Shard::emit(const Effect& effect) {
   if (keyspace_.parts().cold_count() > 0) {
     const PartStore::LoadLimit limit(keyspace_.parts());  // a replica will have no choice
     load_pages(effect, keyspace_);
+  }
+  if (trial_ != nullptr) [[unlikely]]
+    return try_effect(effect);
+  if (has_key(effect.type)) {
+    HF_ASSERT(moves_slots_ || !keyspace_.hides(effect.db, effect.key.slot));  // M4
+    HF_ASSERT(locks_.empty() || settles_ || locks_.holder(effect.db, effect.key, true) == nullptr ||
+              is_feed(keyspace_.catalog().feeds(), effect.db, effect.key.bytes));  // T1
   }
   const size_t first = first_listener();
   for (size_t i = first; i < listeners_end_; ++i) {
@@ -140,6 +145,26 @@ void Shard::emit(const Effect& effect) {
   for (size_t i = listeners_end_; i > first; --i) {
     if (listeners_[i - 1] != nullptr) listeners_[i - 1]->after(*this, effect, emptied);
   }
+}
+
+void Shard::begin_trial(Trial& trial, int64_t now_ms) {
+  begin_command(now_ms);
+  trial_ = &trial;
+}
+
+// The effect carries the number of the next entry, by which Undo knows what it has saved.
+void Shard::try_effect(const Effect& effect) {
+  const bool feeds = mutant(Mutant::kFeedFromTrial) && listeners_[0] != nullptr;
+  if (feeds) listeners_[0]->prepare(*this, effect);
+  append_effect(effect, &trial_->effects);
+  undo_.save(effect, last_.seq + 1);
+  [&]() noexcept { apply(effect, last_.seq + 1, keyspace_); }();
+  if (feeds) listeners_[0]->after(*this, effect, false);
+}
+
+void Shard::end_trial() {
+  trial_ = nullptr;
+  undo_.take_back_entry(last_.seq);  // T2
 }
 
 void Shard::begin_entry(EntryKind kind) {

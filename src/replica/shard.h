@@ -44,6 +44,7 @@
 #include "replica/large_values.h"
 #include "replica/parts/parts_loader.h"
 #include "replica/replica_owner.h"
+#include "replica/transactions/key_locks.h"
 #include "replica/write_traces.h"
 #include "store/effects/effect.h"
 #include "store/effects/undo.h"
@@ -99,6 +100,13 @@ struct ShardEvents {
   // The shard's memory disagrees with its store: it was deposed with uncommitted effects, or it
   // lacks something that the store has. Nothing may be read or applied any more.
   std::function<void(std::string_view why)> on_outdated;
+};
+
+// What a command does while it is only tried (Shard::begin_trial).
+struct Trial {
+  std::string effects;  // see append_effect()
+  std::vector<LockedKey>* looked_for =
+      nullptr;  // If set, it gets every key that a command asks for.
 };
 
 class Shard final : private ReplicaOwner {
@@ -159,7 +167,7 @@ class Shard final : private ReplicaOwner {
   void begin_command(int64_t now_ms, uint64_t run = 0) {
     HF_ASSERT(!emitted_);  // one that comes in the middle of another would split its entry
     now_ms_ = now_ms;
-    moves_slots_ = false;
+    moves_slots_ = settles_ = false;
     if (writer_.open() && (run == 0 || run != run_ || writer_.size() > kMostShared)) end_entry();
     run_ = run;
   }
@@ -183,9 +191,21 @@ class Shard final : private ReplicaOwner {
     HF_ASSERT(!writer_.open());
     undoable_ = true;
   }
+  // The same for the effects of a transaction, which alone may change the keys that it has locked.
+  void begin_settlement() {
+    begin_undoable();
+    settles_ = true;
+  }
   void keep_effects();
   void undo_effects();
   const Undo& undo() const { return undo_; }
+  // From here on, effects go to the trial instead of the log and the listeners, until end_trial()
+  // takes them all back. REQUIRES: no command is begun.
+  void begin_trial(Trial& trial, int64_t now_ms);
+  void end_trial();
+  Trial* trial() const { return trial_; }
+  KeyLocks& locks() { return locks_; }
+  const KeyLocks& locks() const { return locks_; }
   // Its entry's seq, 0 when the command emitted nothing.
   Seq end_command();
   // The same of what the server does by itself; its trace says so. `what`: a literal.
@@ -255,6 +275,7 @@ class Shard final : private ReplicaOwner {
   Status read_positions(const RecoveredShard& recovered, LogSummary* log, Membership* newest);
   Status drop_replaced_log(const RecoveredShard& recovered);
   Status join_emptied(RecoveredShard recovered);
+  void try_effect(const Effect& effect);
   void end_entry();
   void free_memory();
   std::string checkpoint_state(const LogSummary& log) const;
@@ -331,6 +352,9 @@ class Shard final : private ReplicaOwner {
   bool emitted_ = false;
   bool undoable_ = false;
   bool moves_slots_ = false;  // the command is begin_move()'s
+  bool settles_ = false;
+  Trial* trial_ = nullptr;
+  KeyLocks locks_{keyspace_.hash_seed()};
   KeptLog kept_log_{*this, options_.is_device};
   Brakes brakes_{reactor_.clock(), engine_, options_.checkpoint_log_bytes};
   Seq pending_first_ = 0;

@@ -71,7 +71,8 @@ enum CommandFlag : uint32_t {
   // A subscribed RESP2 client may send it. Such a client could not tell other replies from
   // messages.
   kWhileSubscribed = 1 << 27,
-  kOnShared = 1 << 28,  // runs on the shard of kSharedSlot; COMMAND does not tell of it
+  kOnShared = 1 << 28,    // runs on the shard of kSharedSlot; COMMAND does not tell of it
+  kReachesOut = 1 << 29,  // see uses_unnamed_keys(); nor of this one
 };
 
 // ACL categories that do not follow from the flags (those that do: read, write, admin, dangerous,
@@ -224,6 +225,9 @@ struct FoundKey {
 };
 bool find_keys(const CommandSpec& spec, std::span<const std::string_view> args,
                std::vector<FoundKey>* keys);
+// Whether the call uses keys that find_keys() does not name and that another shard may have: those
+// of another database, or those that SORT's patterns lead to in database 0.
+bool uses_unnamed_keys(const Command& command, std::span<const std::string_view> args, int db);
 // The one of them that an option names (STORE); index 0: none does.
 FoundKey find_key_option(const CommandSpec& spec, std::span<const std::string_view> args);
 

@@ -5,6 +5,7 @@
 #include <bit>
 
 #include "base/assert.h"
+#include "base/text/plain_text.h"
 #include "store/object.h"
 
 namespace holdfast {
@@ -262,6 +263,21 @@ size_t find_word(const CommandSpec& spec, std::span<const std::string_view> args
 }
 
 }  // namespace
+
+bool uses_unnamed_keys(const Command& command, std::span<const std::string_view> args, int db) {
+  if (!command.has(kReachesOut)) return false;
+  if (command.spec.name == "move") return true;
+  const bool copies = command.spec.name == "copy";
+  for (size_t i = copies ? 3 : 2; i + 1 < args.size(); ++i) {
+    const auto is = [&](std::string_view word) { return equals_ignoring_case(args[i], word); };
+    if (copies ? is("db")
+               : db == 0 && (is("by") || is("get")) && args[i + 1] != "#" &&
+                     (is("get") || args[i + 1].find('*') != std::string_view::npos)) {
+      return true;
+    }
+  }
+  return false;
+}
 
 FoundKey find_key_option(const CommandSpec& spec, std::span<const std::string_view> args) {
   FoundKey found{0, 0};

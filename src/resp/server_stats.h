@@ -25,6 +25,7 @@ struct ServerStats {
   Counter replies_held = 0;         // replies that waited for a commit
   Counter undone_transactions = 0;  // that had written
   Counter undone_scripts = 0;
+  Counter cross_shard_requests = 0;
   Counter peak_memory = 0;
 };
 

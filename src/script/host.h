@@ -33,6 +33,8 @@ class ScriptHost {
   virtual std::optional<bool> permits(std::span<const std::string_view> args) const = 0;
   // Called now and then while the script computes. Returns the error to end it with, or nothing.
   virtual std::string_view interrupt() = 0;
+  // For math.random, if the script may be run again and must then do the same.
+  virtual std::optional<int32_t> random_seed() const { return {}; }
 };
 
 // One run of a script or function.

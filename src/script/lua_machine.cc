@@ -61,7 +61,8 @@ constexpr FlagName kFlagNames[] = {{kScriptNoWrites, "no-writes"},
                                    {kScriptAllowOom, "allow-oom"},
                                    {kScriptAllowStale, "allow-stale"},
                                    {kScriptNoCluster, "no-cluster"},
-                                   {kScriptAllowCrossSlotKeys, "allow-cross-slot-keys"}};
+                                   {kScriptAllowCrossSlotKeys, "allow-cross-slot-keys"},
+                                   {kScriptAllowCrossShardKeys, "allow-cross-shard-keys"}};
 
 }  // namespace
 
@@ -132,7 +133,9 @@ void LuaMachine::run(const ScriptCall& call, bool eval, std::string_view name) {
   const size_t before = budget_.used;
   reply_.set_protocol(2);
   reset_environment(lua_);
-  if (limits_.options.script_busy_ms > 0) {
+  const std::optional<int32_t> seed = call.host.random_seed();
+  if (seed) seed_random(lua_, *seed);
+  if (limits_.options.script_busy_ms > 0 || seed) {
     lua_sethook(lua_, hook, LUA_MASKCOUNT, kHookInstructions);
   }
   lua_pushcfunction(lua_, describe_error);

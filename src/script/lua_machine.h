@@ -28,6 +28,7 @@ enum ScriptFlag : uint32_t {
   kScriptNoCluster = 1 << 3,
   kScriptAllowCrossSlotKeys = 1 << 4,
   kScriptCompat = 1 << 5,  // an EVAL script without a first line: nothing is known about it
+  kScriptAllowCrossShardKeys = 1 << 6,
 };
 // 0 when there is no such flag.
 uint32_t script_flag(std::string_view name);

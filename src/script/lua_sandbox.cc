@@ -481,6 +481,8 @@ void lock_globals(lua_State* lua) {
   lua_pop(lua, 1);
 }
 
+void seed_random(lua_State* lua, int32_t seed) { generator(lua).seed(seed); }
+
 void reset_environment(lua_State* lua) {
   push_registered(lua, &g_globals_key);
   lua_pushvalue(lua, -1);

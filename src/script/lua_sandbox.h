@@ -63,6 +63,8 @@ void lock_globals(lua_State* lua);
 // Puts the read-only globals in place for code compiled from now on, and for the function on top of
 // the stack. A script that ran before may have changed both.
 void reset_environment(lua_State* lua);
+// As math.randomseed does.
+void seed_random(lua_State* lua, int32_t seed);
 
 // While a library is loaded scripts see only `redis` or `server`: the table on top of the stack,
 // which is taken.

@@ -121,6 +121,10 @@ void BlockedKeys::key_changed(Shard& shard, const Effect& effect, bool gone) {
   mark_ready(*found);
 }
 
+void BlockedKeys::look_again(const KeyWait& wait) {
+  for (const Place& place : wait.places) mark_ready(*place.first);
+}
+
 void BlockedKeys::mark_ready(Registry::value_type& entry) {
   if (entry.second.ready) return;
   entry.second.ready = true;

@@ -24,8 +24,8 @@
 #include <vector>
 
 #include "replica/shards.h"
-#include "server/key_registry.h"
 #include "store/effects/effect.h"
+#include "store/key_registry.h"
 #include "store/outcomes.h"
 
 namespace holdfast {
@@ -76,6 +76,8 @@ class BlockedKeys final : public ChangeListener {
   // Who waits for the same gateway's same client, or null.
   Session* numbered(const WriteTag& tag) const;
 
+  // The wait was passed over, so its keys count as ready again.
+  void look_again(const KeyWait& wait);
   // Keys that were changed and may have what is waited for.
   bool any_ready() const { return !ready_.empty(); }
   // Begins to serve the key that has been ready for longest. REQUIRES: any_ready().

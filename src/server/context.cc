@@ -43,11 +43,18 @@ void CommandContext::bind_all(Shard& shard) {
   db_ = keyspace_->physical(client.settings.db);
 }
 
+bool CommandContext::borrows() const {
+  return shard_->trial() != nullptr && shard_->trial()->looked_for != nullptr;
+}
+
 KeyRef CommandContext::key(size_t i) const {
   return i == first_key_index_ && i != 0 ? first_key_ : keyspace_->key(args[i]);
 }
 
 Object* CommandContext::find(DbId db, const KeyRef& key, bool with_value) {
+  if (borrows()) [[unlikely]] {
+    shard_->trial()->looked_for->push_back({db, std::string(key.bytes), command.has(kWrite)});
+  }
   Object* object = keyspace_->find(db, key);
   if (object == nullptr) {
     observe(keyspace_->erased_at(db, key));
@@ -57,18 +64,21 @@ Object* CommandContext::find(DbId db, const KeyRef& key, bool with_value) {
     object = keyspace_->find_value(db, key);
   }
   const int64_t expire_at_ms = object->expire_at_ms();
-  const bool erases = executor.erases_expired() && !from_source();
+  const auto erases = [&] {
+    return executor.erases_expired() && !from_source() &&
+           (shard_->trial() != nullptr || shard_->locks().holder(db, key, true) == nullptr);  // T1
+  };
   if (expire_at_ms != 0 && has_passed(expire_at_ms)) {
     // "Gone because expired" is a fact only once the erase is committed, so it is logged first.
-    if (!shard_->failed() && shard_->serves() && erases) {
+    if (!shard_->failed() && shard_->serves() && erases()) {
       client.front.key_event(NotifyClass::kExpired, "expired", keyspace_->logical(db), key.bytes);
       shard_->emit(Effect::erase(db, key));
       ++client.front.stats().expired_keys;
     }
     return nullptr;
   }
-  if (object->type() == ObjectType::kHash && !object->cold() && !shard_->failed() && erases &&
-      hash_next_expiry_ms(object->collection()) <= now_ms) {
+  if (object->type() == ObjectType::kHash && !object->cold() && !shard_->failed() &&
+      hash_next_expiry_ms(object->collection()) <= now_ms && erases()) {
     if (!shard_->serves()) throw AskPrimary{};  // its fields are deleted there first
     const bool emptied = expire_fields(*shard_, db, key, *object, now_ms);
     client.front.fields_expired(keyspace_->logical(db), key.bytes, emptied);
@@ -126,6 +136,7 @@ void CommandContext::publish_event(std::string_view event, DbId db, const KeyRef
 std::string& CommandContext::operands() { return executor.operands(); }
 
 void CommandContext::show_to_monitors() {
+  if (origin.replays) return;
   client.front.show_to_monitors(*this, client.settings.db, in_script_);
 }
 

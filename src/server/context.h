@@ -32,6 +32,7 @@
 
 namespace holdfast {
 
+class CrossShardRequest;
 class Executor;
 class Server;
 struct SourceStream;
@@ -55,6 +56,12 @@ class CallOrigin {
   std::unique_ptr<CallProgress> progress;  // of that call
   // Not null: the calls were carried out by another server (redis_source.h).
   std::shared_ptr<SourceStream> source;
+  // Not null: the call is part of a run of this request, and must touch no data itself.
+  CrossShardRequest* cross_shard = nullptr;
+  bool replays = false;  // It has been run before, and shown to monitors then.
+  // A script that reaches for another slot before it has changed anything may begin anew as such a
+  // request.
+  virtual bool may_span_shards() const { return false; }
 
  protected:
   std::unique_ptr<KeyWait> key_wait_;
@@ -112,6 +119,11 @@ class CommandContext : public Call {
     origin.progress = std::move(progress);
     origin.repeat_call(after_ms);
   }
+  // The script has changed nothing, and is to begin anew as a cross-shard request.
+  void reach_out() { waits_ = reaches_out_ = true; }
+  bool reaches_out() const { return reaches_out_; }
+  // The command is part of such a request, and is lent whichever keys of other shards it looks for.
+  bool borrows() const;
   bool waits() const { return waits_; }
 
   // --- keys ---
@@ -217,6 +229,7 @@ class CommandContext : public Call {
   KeyRef first_key_;            // hashed ahead of time by the session
   size_t first_key_index_ = 0;  // 0: none
   bool waits_ = false;
+  bool reaches_out_ = false;
 };
 
 inline void Handler::run(CommandContext& context) const {

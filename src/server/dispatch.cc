@@ -5,9 +5,12 @@
 // and changes nothing.
 #include <string>
 
+#include "base/mutant.h"
+#include "base/text/quoted.h"
 #include "replica/replica.h"
 #include "server/commands/scripting.h"
 #include "server/copies.h"
+#include "server/cross_shard/cross_shard_request.h"
 #include "server/script_run.h"
 #include "server/server.h"
 #include "server/sync/redis_source.h"
@@ -82,10 +85,15 @@ std::string Session::refusal(const Command& command, std::span<const std::string
   const uint32_t flags = effective_flags(command);
   if (server_.follows()) reason = server_.source().refusal(source.get(), command, flags);
   if (!reason.empty()) return reason;
-  if (route.shard == nullptr || !route.shard->replica()->core().alone() || route.crosses_slots ||
-      refuses_slot(route.slot)) {
+  const bool may_be_elsewhere = route.shard == nullptr || !route.shard->replica()->core().alone() ||
+                                route.crosses_slots || refuses_slot(route.slot);
+  if (may_be_elsewhere && !(in_multi && !command.has(kRunsQueue) && may_span_shards())) {
     reason = not_served(command, args, route, number);
     if (!reason.empty()) return reason;
+  }
+  if (std::exchange(locked_out_, false)) {
+    if (of_gateway()) refused_writes_->note(number, route.slot, received_ns_);
+    return std::string(errors::kLocked);
   }
   if (settings.db != 0 && may_write(flags))
     reason = server_.router().refusal_of_database(route, settings.db);
@@ -132,18 +140,26 @@ void Session::execute(const ParsedRequest& request, std::span<const std::string_
   const Command* called = Front::called(*this, request.command, args);
   if (called == nullptr) return;
   if (source != nullptr && source->no_such_db) return refuse(called, errors::kDbIndex);
-  const WriteTag number = std::exchange(tag, {});
+  WriteTag number = std::exchange(tag, {});
   auto slots = std::exchange(within, nullptr);
+  auto under_way = std::move(cross_shard_request_);  // It ends unless it is put back.
+  reaches_out_ = false;
   std::string reason = refusal(*called, args, route, number);
   if (request.traced && reason.empty()) reason = trace_refusal(*called, route);
   if (!reason.empty()) return refuse(called, reason);
   const uint64_t start = output.position();
-  if (queues(*called)) {
+  // A gateway numbers WATCH only to say which of its clients watches.
+  const bool names_watcher = number.given() && called->spec.name == "watch";
+  if (names_watcher) {
+    transaction().watcher = hex16(number.gateway) + ":" + std::to_string(number.session);
+  }
+  if (queues(*called) || (names_watcher && in_multi && may_span_shards())) {
     tag = number;  // it is EXEC's
-    transaction().queue(*called, args, route.slot, multi_refused);
+    transaction().queue(*called, args, route, multi_refused);
     reply.simple("QUEUED");
     return finish_reply(nullptr, start, {});
   }
+  if (names_watcher) number = {};
   Executor& executor = server_.executor();
   CommandContext context({*this, *called, args, reply, now_ms}, *this, server_, executor, route);
   context.set_first_key(request.key, request.key_index);
@@ -154,9 +170,15 @@ void Session::execute(const ParsedRequest& request, std::span<const std::string_
     executor.run(context, clock_ns);
     return finish_reply(called, start, context.observed());
   }
-  if (number.given() && answer_again(context, route, number)) return;
+  const bool looks_up = under_way == nullptr || !mutant(Mutant::kLookUpNumberEarly);  // T7
+  if (number.given() && looks_up && answer_again(context, route, number)) return;
   if (number.given() && called->has(kBlocking) && !take_over_wait(number)) return;
   const bool undoable = rolls_back(*this, *called, server_.options());
+  if (route.spans) {
+    run_over_shards(context, route, number, undoable, std::move(under_way));
+    *clock_ns = server_.clock().mono_ns();
+    return;
+  }
   const bool alone = request.traced || called != request.command || undoable;
   executor.begin(context, route, alone ? 0 : run);
   CallTimes times{received_ns_, *clock_ns};
@@ -166,6 +188,14 @@ void Session::execute(const ParsedRequest& request, std::span<const std::string_
     executor.run(context, clock_ns);
   }
   times.applied_ns = *clock_ns;
+  if (context.reaches_out()) [[unlikely]] {
+    executor.end(context, route, times);
+    output.rewind(start);
+    settle_pushes();
+    reaches_out_ = true;
+    tag = number;
+    return repeat_call(0);
+  }
   if (number.given()) remember_outcome(context, route, number, start);
   if (source != nullptr && !in_multi && server_.source().is_stream(source.get())) {
     server_.source().carried_out(*route.shard, settings.db);
@@ -210,6 +240,9 @@ void Session::run_again(int64_t now_ms) {
   if (command.has(kWrite) && wait.migration == nullptr && close_if_gone()) return;
   const uint64_t start = output.position();
   const Route route{.shard = &wait.shard, .slot = wait.slot};
+  if (may_meet_locks(server_.shards(), route) && obstacle(command, wait.args, route)) {
+    return server_.wait_for_locks(*this);
+  }
   Dependency rests_on;
   wait.found_nothing = false;
   const std::string reason = refusal(command, wait.args, route, {});

@@ -6,6 +6,7 @@
 #include <stdexcept>
 #include <utility>
 
+#include "server/cross_shard/obstacles.h"
 #include "server/sync/redis_source.h"
 
 namespace holdfast {
@@ -140,6 +141,10 @@ void Executor::run_nested(CommandContext& outer, ReplyWriter& reply, const Comma
                  Route::kNoSlot &&
              !router_.may_look_everywhere(command)) {
     reason = errors::kNotServed;
+  } else if (in_script && outer.shard().trial() == nullptr &&
+             may_meet_locks(shards_, {.everywhere = true}) &&
+             find_obstacle(shards_, outer.client.settings.db, command, args)) {
+    reason = errors::kLocked;
   } else if (source_.follows()) {
     reason = source_.refusal(outer.origin.source.get(), command, command.spec.flags);
   }
@@ -154,6 +159,13 @@ void Executor::run_nested(CommandContext& outer, ReplyWriter& reply, const Comma
   const uint64_t errors_before = reply.error_count();
   run(context, &clock_ns);
   outer.take_from_nested(context, reply.error_count() - errors_before);
+}
+
+// The commands on keys are counted by the shards that ran them.
+void Executor::count_over_shards(CommandContext& context) {
+  ++stats_.cross_shard_requests;
+  if (!context.command.has(kRunsQueue) && !context.command.has(kNoMandatoryKeys)) return;
+  record_call(context, context.reply.error_count(), 0);
 }
 
 void Executor::record_call(CommandContext& context, uint64_t errors_before, int64_t took_ns) {

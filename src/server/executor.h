@@ -65,6 +65,8 @@ class Executor {
   // effects into the entry of `outer`. Counted, timed and shown to monitors like any other.
   void run_nested(CommandContext& outer, ReplyWriter& reply, const Command& command,
                   std::span<const std::string_view> args, bool in_script);
+  // Counts a cross-shard request that has been decided.
+  void count_over_shards(CommandContext& context);
 
   const Options& options() const { return options_; }
   Random& random() const { return random_; }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "resp/protocol/errors.h"
 
 namespace holdfast {
 namespace {
@@ -17,6 +18,8 @@ constexpr std::string_view kHarmless[] = {
     "function|stats", "function|dump", "slowlog|get",    "slowlog|len",   "script|show",
     "commandlog|get", "commandlog|len"};
 
+}  // namespace
+
 // Changes of single keys can be undone. Changes of whole databases, of functions, of the server
 // (a checkpoint too: U2) and of the connection cannot.
 bool can_be_undone(const Command& command) {
@@ -26,7 +29,10 @@ bool can_be_undone(const Command& command) {
   return std::ranges::find(kHarmless, command.full_name) != std::end(kHarmless);
 }
 
-}  // namespace
+std::string undone_because(size_t number, const Command& command, std::string_view error) {
+  return std::string(errors::kUndone) + " because of command " + std::to_string(number) + " (" +
+         command.full_name + "): " + std::string(error);
+}
 
 void Rollback::begin(std::span<Shard* const> shards, uint64_t most_bytes) {
   HF_ASSERT(!active_);
@@ -70,8 +76,8 @@ std::vector<Rollback::Key> Rollback::undo(std::string_view error) {
     shard->undo_effects();
     if (!trace.keys.empty()) shard->traces().undid(std::move(trace));
   }
-  pubsub_.drop_held();
-  relay_.drop_pending();
+  pubsub_.take_held();
+  relay_.take_pending();
   return keys;
 }
 

@@ -20,6 +20,10 @@
 
 namespace holdfast {
 
+bool can_be_undone(const Command& command);
+// The error of a transaction that is undone. `number`: of its failed command, from 1.
+std::string undone_because(size_t number, const Command& command, std::string_view error);
+
 class Rollback {
  public:
   // Both outlive the rollback.

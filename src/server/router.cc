@@ -117,10 +117,14 @@ std::string Router::who_has_device(std::string_view name, int slot) const {
 Route Router::route_of_keys(int db, const Command& command,
                             std::span<const std::string_view> args) {
   Route route;
-  const auto add = [&route](int slot) {
-    route.crosses_slots =
-        route.crosses_slots || (route.slot != Route::kNoSlot && route.slot != slot);
-    route.slot = slot;
+  const auto add = [&](SlotId slot) {
+    if (route.slot == Route::kNoSlot) route.slot = slot;
+    if (route.slot == slot) return;
+    route.crosses_slots = true;
+    const Shard* shard = shards_.serving(slot);
+    if (shard == nullptr || shard != shards_.serving(static_cast<SlotId>(route.slot))) {
+      route.crosses_shards = true;
+    }
   };
   found_keys_.clear();
   if (command.arity_ok(args.size()) && find_keys(command.spec, args, &found_keys_)) {

@@ -3,6 +3,8 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "server/cross_shard/cross_shard_request.h"
+#include "server/cross_shard/obstacles.h"
 #include "server/server.h"
 #include "server/sync/redis_source.h"
 
@@ -64,7 +66,20 @@ std::string_view ScriptRun::busy_error() const {
                  "NOSAVE.";
 }
 
+// Whatever the script does from now on is dropped, so it does not matter if it catches the error.
+bool ScriptRun::stopped() const {
+  const CrossShardRequest* request = context.origin.cross_shard;
+  return context.reaches_out() || (request != nullptr && request->stopped());
+}
+
+std::optional<int32_t> ScriptRun::random_seed() const {
+  const CrossShardRequest* request = context.origin.cross_shard;
+  return request == nullptr ? std::nullopt : std::optional(request->random_seed());
+}
+
 std::string_view ScriptRun::interrupt() {
+  if (stopped()) return errors::kScriptRunsAgain;
+  if (server_.options().script_busy_ms == 0) return {};
   if (!busy_) {
     const int64_t took_ms = (server_.clock().mono_ns() - start_ns) / 1'000'000;
     if (took_ms < server_.options().script_busy_ms) return {};
@@ -129,27 +144,59 @@ std::string ScriptRun::refusal_of_keys(const Command& command,
     }
   }
   if (route.slot == Route::kNoSlot) return {};
+  const auto advised = [this](std::string text) {
+    if (!context.origin.may_span_shards()) return text;
+    return text +
+           ": declare the key, or begin the script with '#!lua flags=allow-cross-shard-keys'";
+  };
   constexpr const char* kOtherSlot =
       "Script attempted to access keys that do not hash to the same slot";
-  if (route.crosses_slots) return kOtherSlot;
+  if (route.crosses_slots) return advised(kOtherSlot);
   if (route.shard == nullptr || !route.shard->serves()) {
-    return "Script attempted to access a non local key in a cluster node";
+    return advised("Script attempted to access a non local key in a cluster node");
   }
   if (context.slot() == Route::kNoSlot) {
     context.bind(static_cast<SlotId>(route.slot), *route.shard);
   } else if (context.slot() != route.slot && !(any_slot_ && &context.shard() == route.shard)) {
-    return kOtherSlot;
+    return advised(kOtherSlot);
   }
   return {};
 }
 
+// Nothing has to be undone for a script that has only read so far. `refused`: by refusal_of_keys().
+// `had_slot`: before that; a script without keys has not waited for the slot that it has just
+// chosen.
+bool ScriptRun::reaches_out(const Command& command, std::span<const std::string_view> args,
+                            bool refused, bool had_slot) {
+  const auto slot = static_cast<SlotId>(context.slot());
+  const bool held_up =
+      !had_slot && context.slot() != Route::kNoSlot && find_obstacle(context.shard(), {slot, slot});
+  return (refused || held_up || uses_unnamed_keys(command, args, context.client.settings.db)) &&
+         !changed_ && context.outer() == nullptr && !command.on_all_keys() &&
+         context.origin.may_span_shards();
+}
+
 std::string ScriptRun::call(std::span<const std::string_view> args, ReplyWriter& reply) {
+  if (stopped()) return std::string(errors::kScriptRunsAgain);
   const Command* command = find_command(args);
   std::string reason =
       command == nullptr ? "Unknown Redis command called from script" : refusal(*command, args);
-  if (reason.empty() && server_.shards().in_cluster()) reason = refusal_of_keys(*command, args);
+  if (CrossShardRequest* request = context.origin.cross_shard;
+      request != nullptr && reason.empty()) {
+    if (command->has(kWrite)) wrote = true;
+    return request->call(context, *command, args, reply);
+  }
+  if (reason.empty() && server_.shards().in_cluster()) {
+    const bool had_slot = context.slot() != Route::kNoSlot;
+    reason = refusal_of_keys(*command, args);
+    if (reaches_out(*command, args, !reason.empty(), had_slot)) {
+      context.reach_out();
+      return std::string(errors::kScriptRunsAgain);
+    }
+  }
   if (reason.empty()) {
     if (command->has(kWrite)) wrote = true;
+    if (command->has(kWrite) || command->has(kMayReplicate)) changed_ = true;
     context.executor.run_nested(context, reply, *command, args, true);
   } else {
     CallStats& calls = server_.stats().calls;

@@ -28,6 +28,7 @@ class ScriptRun final : public ScriptHost {
   std::string call(std::span<const std::string_view> args, ReplyWriter& reply) override;
   std::optional<bool> permits(std::span<const std::string_view> args) const override;
   std::string_view interrupt() override;
+  std::optional<int32_t> random_seed() const override;
 
   // What other clients are answered meanwhile.
   std::string_view busy_error() const;
@@ -46,11 +47,16 @@ class ScriptRun final : public ScriptHost {
   // Why a node of a cluster refuses its keys. The first keys of a script decide on its shard.
   std::string refusal_of_keys(const Command& command, std::span<const std::string_view> args);
 
+  bool reaches_out(const Command& command, std::span<const std::string_view> args, bool refused,
+                   bool had_slot);
+  bool stopped() const;
+
   Server& server_;
   const int db_;  // of the caller: a SELECT holds until the script ends
   const bool read_only_, allow_oom_;
   const bool any_slot_;       // of its shard, in a cluster
   const bool out_of_memory_;  // when it began
+  bool changed_ = false;      // anything, or has published
   bool busy_ = false;         // over its time: others are served and refused
 };
 

@@ -7,9 +7,11 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/net/memory_conn.h"
 #include "base/text/quoted.h"
 #include "options/notify_class.h"
 #include "replica/expire_due.h"
+#include "server/cross_shard/cross_shard.h"
 #include "server/gateways/shared_keeper.h"
 #include "server/sync/failover.h"
 #include "server/sync/followers.h"
@@ -46,17 +48,21 @@ Server::Server(Reactor& reactor, Net& net, Random& random, Options& options, Sha
   // 40 hexadecimal digits that tell one process from another, as Redis's run_id.
   run_id_ = (hex16(random.next()) + hex16(random.next()) + hex16(random.next())).substr(0, 40);
   prepare_for_followers();
-  migrations_ = std::make_unique<Migrations>(
-      MigrationHost{reactor_, net, watched_keys_, [this](uint64_t waiting) {
-                      const int64_t now_ms = clock().wall_ms();
-                      if (front_.paused(now_ms)) return false;
-                      session(waiting)->run_again(now_ms);
-                      serve_ready_keys();
-                      return true;
-                    }});
+  migrations_ = std::make_unique<Migrations>(MigrationHost{
+      reactor_, net, watched_keys_, [this](uint64_t waiting) {
+        const int64_t now_ms = clock().wall_ms();
+        const KeyWait& wait = *session(waiting)->key_wait();
+        if (front_.paused(now_ms) ||
+            find_obstacle(shards_, session(waiting)->settings.db, wait.command, wait.args))
+          return false;
+        session(waiting)->run_again(now_ms);
+        serve_ready_keys();
+        return true;
+      }});
   front_.tracking().on_use = [this](bool used) {
     shards_.listen(ChangeListener::kClientCaches, used ? &front_.tracking() : nullptr);
   };
+  if (hooks_.send_step) join_transactions();
   for (Shard* shard : shards_.all()) host(*shard);
   shards_.on_added([this](Shard& shard) { host(shard); });
   shards_.on_slots([this] { slots_changed(); });
@@ -69,10 +75,32 @@ Server::Server(Reactor& reactor, Net& net, Random& random, Options& options, Sha
   memory_.watch();
 }
 
+void Server::join_transactions() {
+  branch_client_ = std::make_unique<Session>(
+      *this, 0, connect_in_memory(reactor_, Address::tcp("shard", 0)).second);
+  branch_client_->user = &source_user_;
+  branch_client_->settings.name = kGatewayName;
+  cross_shard_ = std::make_unique<CrossShard>(
+      reactor_, shards_, hooks_,
+      BranchRunner::Host{*this, executor_, router_, memory_, watched_keys_, *branch_client_,
+                         *branch_client_},
+      CrossShard::Hooks{[this] { locks_released(); }, [this] { serve_ready_keys(); }});
+}
+
+void Server::locks_released() {
+  for (const uint64_t id : std::exchange(lock_waiters_, {})) {
+    Session* waiter = session(id);
+    if (waiter == nullptr) continue;
+    if (waiter->block_reason() == BlockReason::kLock) waiter->unblock();
+    if (waiter->key_wait() != nullptr) blocked_keys_.look_again(*waiter->key_wait());
+  }
+}
+
 void Server::listen_to(Shard& shard) {
   shard.events().on_commit = [this, &shard] {
     source_->committed();
     front_.committed(shard);
+    if (cross_shard_ != nullptr) cross_shard_->committed(shard);
   };
   shard.events().on_failure = [this](const Status& status) { on_failure(status); };
   shard.events().on_serving = [this, &shard](bool serves) { serving_changed(shard, serves); };
@@ -84,11 +112,13 @@ void Server::host(Shard& shard) {
   indexing_.add(shard);
   configure(shard);
   listen_to(shard);
+  if (cross_shard_ != nullptr) cross_shard_->serving_changed(shard);
   source_->look();
 }
 
 Server::~Server() {
   lifetime_.end();
+  if (cross_shard_ != nullptr) cross_shard_->stop();
   shards_.on_added({});
   shards_.on_slots({});
   shards_.listen(ChangeListener::kClientCaches, nullptr);

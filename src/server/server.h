@@ -49,6 +49,7 @@ struct Loading {
   uint64_t loaded_bytes = 0;
 };
 
+class CrossShard;
 class Failover;
 class Followers;
 struct Followed;
@@ -125,6 +126,11 @@ class Server {
   FeedWriter& feeds() { return feeds_; }
   Indexing& indexing() { return indexing_; }
 
+  // --- transactions over several shards ---
+  CrossShard* cross_shard() { return cross_shard_.get(); }  // null outside of a cluster
+  // The session is unblocked, or its blocking command run again, when a lock is released.
+  void wait_for_locks(const Session& session) { lock_waiters_.insert(session.id()); }
+
   // --- following a Redis (in following.cc) ---
   RedisSource& source() { return *source_; }
   const RedisSource& source() const { return *source_; }
@@ -166,6 +172,8 @@ class Server {
     uint64_t shared_version = 0;  // of its catalog, when that was last offered to the keeper
   };
 
+  void join_transactions();
+  void locks_released();
   void host(Shard& shard);
   void configure(Shard& shard) const;  // by the options
   void serving_changed(Shard& shard, bool serves);
@@ -229,6 +237,9 @@ class Server {
   std::unique_ptr<Followers> followers_;
   std::unique_ptr<Failover> failover_;
   std::unique_ptr<Migrations> migrations_;
+  std::set<uint64_t> lock_waiters_;  // sessions
+  std::unique_ptr<Session> branch_client_;
+  std::unique_ptr<CrossShard> cross_shard_;
   int64_t served_while_busy_ns_ = 0;
 
   const Loading* loading_ = nullptr;

@@ -58,6 +58,9 @@ struct ServerHooks {
   // A node of a cluster with coordinators: what it knows of it, and who it is; empty: none.
   std::function<const ClusterMap*()> cluster_map;
   std::function<Member()> cluster_self;
+  // A storage node: the shard that has the slot by the map, or 0; and see ClusterLinks::send.
+  std::function<ShardId(SlotId)> shard_of_slot;
+  std::function<bool(NodeId, ShardId, std::string step)> send_step;
   Relay::Send publish;             // to the other nodes
   ClusterAdmin* admin = nullptr;   // of a coordinator; see Server::set_admin()
   WalDevices* wal = nullptr;       // null: it keeps none, as below

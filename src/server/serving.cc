@@ -7,6 +7,7 @@
 #include "base/mutant.h"
 #include "replica/replica.h"
 #include "resp/protocol/errors.h"
+#include "server/cross_shard/cross_shard.h"
 #include "server/server.h"
 #include "server/sync/followers.h"
 #include "server/sync/redis_source.h"
@@ -94,6 +95,7 @@ void Server::release_gateways() {
 // --- changes ---
 
 void Server::serving_changed(Shard& shard, bool serves) {
+  if (cross_shard_ != nullptr) cross_shard_->serving_changed(shard);
   source_->look();
   followers_->serving_changed(shard, serves, shards_.in_cluster());
   awaiters_.look_at_all();
@@ -128,6 +130,7 @@ void Server::slots_changed() {
     if (shards_.find(hosted.shard->id()) == hosted.shard) return false;
     hosted.shard->events().on_commit = {};
     hosted.shard->events().on_serving = {};
+    if (cross_shard_ != nullptr) cross_shard_->serving_changed(*hosted.shard);
     memory_.remove(*hosted.shard);
     indexing_.remove(*hosted.shard);
     scripting_.forget(hosted.shard->keyspace());

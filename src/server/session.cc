@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "resp/protocol/errors.h"
+#include "server/cross_shard/cross_shard_request.h"
 #include "server/server.h"
 #include "server/sync/source_conn.h"
 #include "store/collection.h"
@@ -26,6 +27,8 @@ constexpr uint64_t kSendAtOnceBytes = 64 * 1024;
 // while it is retrying what was refused.
 constexpr int64_t kMoveMs = 20;
 constexpr int kMostLooks = 10;
+// With these flags, a command may use several shards although the keys that it names do not.
+constexpr uint32_t kMaySpan = kRunsQueue | kNoMandatoryKeys | kReachesOut;
 
 bool may_be_cold(const Shards& shards, const Route& route) {
   if (route.shard != nullptr && !route.everywhere)
@@ -255,13 +258,25 @@ size_t Session::run_requests(std::string_view input) {
         take_tag(request_args);
         continue;
       }
-      const Route route = server_.router().route(in_multi ? transaction_.get() : nullptr,
-                                                 settings.db, parsed.command, request_args);
+      // Older gateways do not name their connections.
+      if (!of_gateway() && (tag.given() || settings.name == kGatewayName)) {
+        refused_writes_ = std::make_unique<RefusedWrites>();
+      }
+      Route route = server_.router().route(in_multi ? transaction_.get() : nullptr, settings.db,
+                                           parsed.command, request_args);
+      if (of_gateway() && parsed.command != nullptr &&
+          (route.crosses_slots || (parsed.command->spec.flags & kMaySpan) != 0)) {
+        route = widen(route, *parsed.command, request_args);
+      }
       const BlockReason reason = reason_to_wait(i, route, now_ms);
       if (reason != BlockReason::kNone) {  // the request stays in the buffer
+        if (reason == BlockReason::kPause) cross_shard_request_.reset();  // Its locks can go.
         waits_since_ns_ = received_ns_;
         if (reason == BlockReason::kMove) {
           block(reason, kMoveMs, [this](ReplyWriter&) { ++moves_awaited_; });
+        } else if (reason == BlockReason::kLock) {
+          block(reason, kMoveMs);
+          server_.wait_for_locks(*this);
         } else {
           block(reason);
         }
@@ -275,7 +290,8 @@ size_t Session::run_requests(std::string_view input) {
         parsed.same_command = used > 0;  // Commands that came together share entries.
       }
       execute(parsed, request_args, route, now_ms, &clock_ns);
-      if (block_reason_ == BlockReason::kRepeat) {  // It stays in the buffer, too.
+      if (block_reason_ == BlockReason::kRepeat ||
+          block_reason_ == BlockReason::kShards) {  // It stays, too.
         waits_since_ns_ = received_ns_;
         break;
       }
@@ -312,13 +328,10 @@ BlockReason Session::reason_to_wait(size_t request, const Route& route, int64_t 
   if (command != nullptr && !command->subcommands.empty()) {
     command = command->called(args_of(parsed));
   }
+  locked_out_ = false;
   if (command == nullptr) return BlockReason::kNone;
   const uint32_t flags = effective_flags(*command);
   if (front.paused(now_ms) && is_paused(*command, args_of(parsed))) return BlockReason::kPause;
-  // Older gateways do not name their connections.
-  if (!of_gateway() && (tag.given() || settings.name == kGatewayName)) {
-    refused_writes_ = std::make_unique<RefusedWrites>();
-  }
   if (of_gateway() && !server_.router().refusal_if_stranded(flags, *command, route).empty()) {
     return BlockReason::kNone;  // it is refused
   }
@@ -331,6 +344,14 @@ BlockReason Session::reason_to_wait(size_t request, const Route& route, int64_t 
       return BlockReason::kMove;
     }
     moves_awaited_ = 0;
+  }
+  if (may_meet_locks(server_.shards(), route) &&
+      waits_for_locks(*command, args_of(parsed), route)) {
+    return BlockReason::kLock;
+  }
+  if (route.spans && cross_shard_request_ == nullptr && route.shard != nullptr &&
+      route.shard->locks().holds_back(static_cast<SlotId>(route.slot))) {
+    return BlockReason::kLock;  // T9
   }
   if (server_.waits_for_log(flags, route)) return BlockReason::kLog;
   server_.memory().want(*command, args_of(parsed), settings.db);

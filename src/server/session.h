@@ -21,6 +21,7 @@
 #include "resp/command.h"
 #include "resp/commit_point.h"
 #include "resp/front_client.h"
+#include "server/cross_shard/obstacles.h"
 #include "server/executor.h"
 #include "server/refused_writes.h"
 #include "server/route.h"
@@ -30,6 +31,7 @@
 
 namespace holdfast {
 
+class CrossShardRequest;
 class Follower;
 class Server;
 
@@ -39,7 +41,8 @@ class Server;
 // for values that are to be read. kKeys: keys that have what a command waits for. kMap: a newer map
 // of the cluster. kTrace: the commit of what is traced. kMove: whose the slot is from now on, or
 // who leads. kDevice: records of a WAL device. kAwait: see awaiters.h. kRepeat: the next turn of a
-// long command.
+// long command. kLock: keys that a cross-shard transaction has locked. kShards: the other shards of
+// its own.
 enum class BlockReason : uint8_t {
   kNone,
   kWait,
@@ -57,7 +60,9 @@ enum class BlockReason : uint8_t {
   kMove,
   kDevice,
   kAwait,
-  kRepeat
+  kRepeat,
+  kLock,
+  kShards
 };
 
 // One request of a batch, its arguments being in Batch::args.
@@ -123,6 +128,7 @@ class Session final : public FrontClient, public CallOrigin {
   uint32_t effective_flags(const Command& command) const;
   // The client is a gateway, and may carry the commands of many clients of its own.
   bool of_gateway() const { return refused_writes_ != nullptr; }
+  bool may_span_shards() const override;
   // READONLY. Only a primary tells of changes, so a client that caches must ask there.
   bool reads_backups() const { return settings.reads_backups && tracking == nullptr; }
 
@@ -219,6 +225,15 @@ class Session final : public FrontClient, public CallOrigin {
   void finish_reply(const Command* ran, uint64_t start, const Dependency& rests_on);
   void settle_pushes();
   void key_wait_ends(std::string_view error);
+  // cross_shard_commands.cc
+  const Transaction* queue_of(const Command& command) const;
+  Route widen(Route route, const Command& named, std::span<const std::string_view> args);
+  Obstacle obstacle(const Command& command, std::span<const std::string_view> args,
+                    const Route& route);
+  bool waits_for_locks(const Command& command, std::span<const std::string_view> args,
+                       const Route& route);
+  void run_over_shards(CommandContext& context, const Route& route, const WriteTag& number,
+                       bool rolls_back, std::unique_ptr<CrossShardRequest> request);
   // traced_commands.cc
   std::string trace_refusal(const Command& command, const Route& route);
   void trace_reply(CommandContext& context, const CommitPoint& wrote, const CallTimes& times,
@@ -232,7 +247,10 @@ class Session final : public FrontClient, public CallOrigin {
 
   Server& server_;
   std::unique_ptr<Transaction> transaction_;
-  KeyRef expected_key_;  // of the next request, for prefetch(); its bytes may be gone
+  std::unique_ptr<CrossShardRequest> cross_shard_request_;  // of the first request in the buffer
+  bool reaches_out_ = false;  // that request is a script that has to become one
+  bool locked_out_ = false;   // that request is refused, because a lock has lasted too long
+  KeyRef expected_key_;       // of the next request, for prefetch(); its bytes may be gone
 
   BlockReason block_reason_ = BlockReason::kNone;
   TimerId block_timer_ = 0;

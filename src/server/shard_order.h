@@ -57,6 +57,8 @@ struct CancelGoal {
 struct BalanceSlots {
   bool on = false;
 };
+// Transactions may span shards from now on. This cannot be taken back.
+struct AllowTransactions {};
 // So many copies of that shard; 0: of all, and of those to come.
 struct SetCopies {
   static constexpr uint32_t kMost = 5;
@@ -90,7 +92,7 @@ struct ResizeDevice {
 using ShardOrder =
     std::variant<JoinShard, LeaveShard, LoseShard, MoveSlots, SplitShard, MergeShard, CancelGoal,
                  BalanceSlots, SetCopies, LeaveNode, AddCoordinator, RemoveCoordinator, MakeDevice,
-                 DropDevice, ResizeDevice, RescueShard>;
+                 DropDevice, ResizeDevice, RescueShard, AllowTransactions>;
 
 // One step of what the balancer would do.
 struct BalanceStep {

@@ -3,7 +3,7 @@
 
 #include <cstring>
 
-#include "resp/command.h"
+#include "resp/front.h"
 
 namespace holdfast {
 
@@ -15,11 +15,11 @@ std::string_view Transaction::keep(std::string_view bytes) {
   return {copy, bytes.size()};
 }
 
-void Transaction::queue(const Command& command, std::span<const std::string_view> args, int slot,
-                        bool refused) {
-  if (slot != Route::kNoSlot) {
-    crosses_slots_ = crosses_slots_ || (slot_ != Route::kNoSlot && slot_ != slot);
-    slot_ = slot;
+void Transaction::queue(const Command& command, std::span<const std::string_view> args,
+                        const Route& route, bool refused) {
+  if (route.slot != Route::kNoSlot) {
+    if (slot_ == Route::kNoSlot) slot_ = route.slot;
+    crosses_slots_ = crosses_slots_ || route.crosses_slots || slot_ != route.slot;
   }
   if (command.spec.name == "select") selected_ = parse_database(args[1]).value_or(selected_);
   if (refused || spoiled_) return;
@@ -46,6 +46,16 @@ void Transaction::end() {
   std::vector<Queued>().swap(commands_);
   std::vector<std::string_view>().swap(args_);
   arena_.reset();
+}
+
+std::string denial_at_exec(FrontClient& client, const Command& command,
+                           std::span<const std::string_view> args) {
+  const AclDecision access = client.front.access().check(client, command, args);
+  if (access.allowed()) return {};
+  client.front.access().record_denial(client, access, AclContext::kMulti, command, args);
+  return "NOPERM ACLs rules changed between the moment the transaction was accumulated and the "
+         "EXEC call. This command is no longer allowed for the following reason: " +
+         std::string(acl_exec_denial_text(access.reason));
 }
 
 }  // namespace holdfast

@@ -9,16 +9,18 @@
 #include <list>
 #include <memory_resource>
 #include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
+#include "resp/command.h"
 #include "resp/commit_point.h"
 #include "server/route.h"
 #include "server/watched_keys.h"
 
 namespace holdfast {
 
-struct Command;
+class FrontClient;
 
 class Transaction {
  public:
@@ -30,12 +32,12 @@ class Transaction {
 
   // --- MULTI ... EXEC ---
   // Copies the arguments. Nothing is kept once it is known that EXEC will run nothing: a watched
-  // key has changed, or a command was `refused`. `slot`: of its keys, in a cluster.
-  void queue(const Command& command, std::span<const std::string_view> args, int slot,
+  // key has changed, or a command was `refused`. `route`: the command's own.
+  void queue(const Command& command, std::span<const std::string_view> args, const Route& route,
              bool refused);
   // The database in which the next queued command will run, if the first one runs in `first`.
   int database(int first) const { return selected_ < 0 ? first : selected_; }
-  // Of the keys of all commands that have any.
+  // The slot of the first key, and whether any other key has another one.
   int slot() const { return slot_; }
   bool crosses_slots() const { return crosses_slots_; }
   const std::vector<Queued>& commands() const { return commands_; }
@@ -60,7 +62,14 @@ class Transaction {
   const CommitPoint& spoiled_by() const { return spoiled_by_; }
   void clear_spoiled() { spoiled_ = false; }
 
-  WatchList watches;  // the registry's
+  // A gateway begins the queue with WATCH, to have the home ask all shards whether the same
+  // `watcher` still watches those keys there.
+  bool checks_watch() const {
+    return !commands_.empty() && commands_[0].command->spec.name == "watch";
+  }
+
+  WatchList watches;    // the registry's
+  std::string watcher;  // names the gateway's client that this session is for, if it is known
 
  private:
   std::string_view keep(std::string_view bytes);
@@ -76,5 +85,22 @@ class Transaction {
   std::vector<std::string_view> args_;
   std::unique_ptr<std::pmr::monotonic_buffer_resource> arena_;
 };
+
+// Calls visit(command, args, database) for each command of the queue or, without a queue, for the
+// one that is given.
+template <typename Visit>
+void visit_commands(const Transaction* queue, const Command& command,
+                    std::span<const std::string_view> args, int db, const Visit& visit) {
+  if (queue == nullptr) return visit(command, args, db);
+  for (const Transaction::Queued& queued : queue->commands()) {
+    const std::span<const std::string_view> words = queue->args(queued);
+    visit(*queued.command, words, db);
+    if (queued.command->spec.name == "select") db = parse_database(words[1]).value_or(db);
+  }
+}
+
+// The error if the client's user has lost the right to a command since it was queued; else empty.
+std::string denial_at_exec(FrontClient& client, const Command& command,
+                           std::span<const std::string_view> args);
 
 }  // namespace holdfast

@@ -26,7 +26,9 @@ void WatchedKeys::watch(Transaction& by, int db, const KeyRef& key, int64_t now_
   const bool known =
       std::any_of(own.begin(), own.end(), [entry](const auto& w) { return w.first == entry; });
   if (known) return;
-  entry->second.push_front({&by, has_expired(find(db, key), now_ms)});
+  const Shard* shard = shards_.of_key(db, key);
+  entry->second.push_front(
+      {&by, has_expired(find(db, key), now_ms), shard == nullptr ? 0 : shard->epoch()});
   own.emplace_back(entry, entry->second.begin());
   listen_if_needed();
 }
@@ -46,6 +48,15 @@ bool WatchedKeys::any_expired(const Transaction& by, int64_t now_ms) const {
     if (has_expired(find(entry->first.db, shards_.key(entry->first.bytes)), now_ms)) return true;
   }
   return false;
+}
+
+bool WatchedKeys::still_watches(std::string_view watcher, int db, const KeyRef& key,
+                                int64_t now_ms) const {
+  const auto found = registry_.find(RegisteredKeyView{key.hash, db, key.bytes});
+  return found != registry_.end() && std::ranges::any_of(found->second, [&](const Watch& watch) {
+           return watch.by->watcher == watcher && watch.epoch == shards_.of_key(db, key)->epoch() &&
+                  (watch.expired || !has_expired(find(db, key), now_ms));
+         });
 }
 
 void WatchedKeys::before(Shard& shard, const Effect& effect) {

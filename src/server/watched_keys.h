@@ -17,8 +17,8 @@
 #include <vector>
 
 #include "replica/shards.h"
-#include "server/key_registry.h"
 #include "store/effects/effect.h"
+#include "store/key_registry.h"
 
 namespace holdfast {
 
@@ -29,6 +29,7 @@ class WatchedKeys final : public ChangeListener {
   struct Watch {
     Transaction* by;
     bool expired;  // it was when the watch began
+    Epoch epoch;   // of the key's shard then
   };
   using Watchers = std::list<Watch>;
   using Registry = KeyRegistry<Watchers>;
@@ -44,6 +45,9 @@ class WatchedKeys final : public ChangeListener {
   void unwatch_all(Transaction& by);
   // True if one of its keys has expired since it is watched.
   bool any_expired(const Transaction& by, int64_t now_ms) const;
+  // True if a transaction of that Transaction::watcher has watched the key without a break, and the
+  // key has neither changed nor expired.
+  bool still_watches(std::string_view watcher, int db, const KeyRef& key, int64_t now_ms) const;
   size_t keys() const { return registry_.size(); }
 
   void before(Shard& shard, const Effect& effect) override;

@@ -43,6 +43,16 @@ void Catalog::erase_index(std::string_view name, Seq seq) {
   ++indexes_version_;
 }
 
+void Catalog::put_transaction(std::string_view attempt, std::string_view record, Seq seq) {
+  transactions_.insert_or_assign(std::string(attempt), std::string(record));
+  transactions_at_ = seq;
+}
+
+void Catalog::erase_transaction(std::string_view attempt, Seq seq) {
+  transactions_.erase(std::string(attempt));
+  transactions_at_ = seq;
+}
+
 void Catalog::put_library(std::string_view name, std::string_view code, Seq seq) {
   libraries_.insert_or_assign(std::string(name), std::string(code));
   libraries_at_ = seq;

@@ -46,6 +46,12 @@ class Catalog {
   // What became of the writes that gateways numbered.
   const Outcomes& outcomes() const { return outcomes_; }
 
+  // The pledges and decisions of cross-shard transactions that are still open, by attempt
+  // (replica/transactions/steps.h).
+  const std::map<std::string, std::string, std::less<>>& transactions() const {
+    return transactions_;
+  }
+
   // The slots that are the shard's (docs/internals/REPLICATION_MOVES.md).
   const Holdings& holdings() const { return holdings_; }
   // The newest change of the holdings other than the progress of a copy.
@@ -62,7 +68,7 @@ class Catalog {
   // The newest change of any part.
   Seq changed_at() const {
     return std::max({mapped_at_, libraries_at_, outcomes_.newest(), held_at_, feeds_at_, shared_at_,
-                     indexes_at_});
+                     indexes_at_, transactions_at_});
   }
 
   // --- changing: by apply(), and when a checkpoint is loaded ---
@@ -70,6 +76,8 @@ class Catalog {
   void erase_library(std::string_view name, Seq seq);  // an empty name: all
   void put_index(std::string_view name, std::string_view definition, Seq seq);
   void erase_index(std::string_view name, Seq seq);
+  void put_transaction(std::string_view attempt, std::string_view record, Seq seq);
+  void erase_transaction(std::string_view attempt, Seq seq);
   void remember(const Remembered& remembered, Seq seq) { outcomes_.note(remembered, seq); }
   void set_feeds(Feeds feeds, Seq seq) {
     feeds_ = std::move(feeds);
@@ -93,6 +101,8 @@ class Catalog {
   Seq indexes_at_ = 0;
   uint64_t indexes_version_ = 0;
   Outcomes outcomes_;
+  std::map<std::string, std::string, std::less<>> transactions_;
+  Seq transactions_at_ = 0;
   Feeds feeds_;
   Seq feeds_at_ = 0;
   std::string shared_;

@@ -243,6 +243,13 @@ Object* Keyspace::exchange(DbId db, const KeyRef& key, Object* object) noexcept 
   return old;
 }
 
+void Keyspace::forget_changes_after(Seq seq, DbId db, const KeyRef& key) {
+  databases_[db].last_change = std::min(databases_[db].last_change, seq);
+  if (erased_ == nullptr) return;
+  Seq& erased = erased_[filter_place(db, key)];
+  erased = std::min(erased, seq);
+}
+
 void Keyspace::discard(Object* object) {
   if (object->cold()) --cold_.count_;
   garbage_.add(object);
@@ -374,6 +381,7 @@ void Keyspace::clear() {
   emptied_at_.reset();
   catalog_.erase_library("", 0);
   catalog_.outcomes_ = Outcomes();
+  catalog_.transactions_.clear();
   catalog_.feeds_.clear();
   catalog_.indexes_.clear();
   ++catalog_.indexes_version_;

@@ -102,11 +102,12 @@ class Keyspace {
   // Null when the database is empty, but for hidden slots.
   Object* random_object(DbId db, Random& random) const;
   // An object of the database whose expiry is at or before now, or null. Hidden slots are left
-  // alone, here and in next_hash_due().
-  Object* next_due(DbId db, int64_t now_ms);
+  // alone, here and in next_hash_due(), and so are those that the caller `skips`.
+  using Skips = std::function<bool(SlotId)>;
+  Object* next_due(DbId db, int64_t now_ms, const Skips& skips = {});
   // A hash with fields whose expiry is at or before now, or null. Of those that are on the device
   // only nothing is known.
-  Object* next_hash_due(DbId db, int64_t now_ms);
+  Object* next_hash_due(DbId db, int64_t now_ms, const Skips& skips = {});
 
   // Of all objects.
   UseClock& use_clock() { return use_clock_; }
@@ -143,6 +144,8 @@ class Keyspace {
   // Gives the key another object, or none, and returns the one that it had, or null. This does not
   // count as a change (K1).
   Object* exchange(DbId db, const KeyRef& key, Object* object) noexcept;
+  // The key's change was taken back, and there is no entry after `seq` for a read to wait for.
+  void forget_changes_after(Seq seq, DbId db, const KeyRef& key);
   DirtyKeys* dirty_keys() const { return dirty_; }
 
   // The watcher is owned by the caller; null: there is none.
@@ -181,7 +184,7 @@ class Keyspace {
 
     void set(SlotId slot, int64_t ms);
     // A slot where something is due, or none.
-    std::optional<SlotId> next(int64_t now_ms);
+    std::optional<SlotId> next(int64_t now_ms, const Skips& skips);
   };
   struct Database {
     std::unique_ptr<KeySlot[]> slots;  // null while the database was never used

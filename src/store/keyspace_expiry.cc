@@ -17,17 +17,17 @@ void Keyspace::Due::set(SlotId slot, int64_t ms) {
   at_ms[slot] = ms;
 }
 
-std::optional<SlotId> Keyspace::Due::next(int64_t now_ms) {
+std::optional<SlotId> Keyspace::Due::next(int64_t now_ms, const Skips& skips) {
   for (int steps = 0; slots > 0 && steps < kSlotCount; ++steps) {
-    if (at_ms[cursor] <= now_ms) return cursor;
+    if (at_ms[cursor] <= now_ms && !(skips && skips(cursor))) return cursor;
     cursor = static_cast<SlotId>((cursor + 1) % kSlotCount);
   }
   return {};
 }
 
-Object* Keyspace::next_due(DbId db, int64_t now_ms) {
+Object* Keyspace::next_due(DbId db, int64_t now_ms, const Skips& skips) {
   Database& database = databases_[db];
-  const std::optional<SlotId> slot = database.keys.next(now_ms);
+  const std::optional<SlotId> slot = database.keys.next(now_ms, skips);
   return slot ? database.slots[*slot].heap->first() : nullptr;
 }
 
@@ -143,9 +143,9 @@ void Keyspace::forget_fields(DbId db, SlotId s, Object* object) {
   if (hashes->size() == 0) hashes.reset();
 }
 
-Object* Keyspace::next_hash_due(DbId db, int64_t now_ms) {
+Object* Keyspace::next_hash_due(DbId db, int64_t now_ms, const Skips& skips) {
   Database& database = databases_[db];
-  const std::optional<SlotId> slot = database.fields.next(now_ms);
+  const std::optional<SlotId> slot = database.fields.next(now_ms, skips);
   return slot ? database.slots[*slot].hashes->first() : nullptr;
 }
 

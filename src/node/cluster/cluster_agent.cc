@@ -203,6 +203,10 @@ void ClusterAgent::on_message(const Message& message) {
   // Older coordinators take a stranger for a new store, and would have its copies overwritten.
   const Member& from = message.from;
   if (refuses_map_ && (from == kCoordinatorMember || !map_.knows_store(from.store))) return;
+  if (const auto* step = std::get_if<TransactionStep>(&message.body)) {
+    if (hooks_.step) hooks_.step(from.node, *step->step);
+    return;
+  }
   const auto found = shards_.find(message.shard);
   if (found == shards_.end()) return;
   const bool moves = std::holds_alternative<Pull>(message.body) ||
@@ -496,6 +500,13 @@ bool ClusterAgent::publish(const Published& message) {
     if (peers_->send(to_node) != SendResult::kQueued) to_all = false;
   }
   return to_all;
+}
+
+bool ClusterAgent::send_step(NodeId to, ShardId shard, std::string step) {
+  const PeerLink* link = peers_ == nullptr ? nullptr : peers_->link(to);
+  if (link == nullptr || !link->has(kFeatureTransactions)) return false;
+  const TransactionStep body{std::make_shared<const std::string>(std::move(step))};
+  return peers_->send({shard, 0, self_, {to, 0}, body}) == SendResult::kQueued;
 }
 
 // --- what others ask ---

@@ -47,6 +47,7 @@ class ClusterAgent final : public Peering {
     std::function<void(ShardId, Epoch, bool may_be_last)> let_go = {};
     std::function<void(const Status&)> write_failed = {};  // of the map: the node has to stop
     std::function<Weights()> weights = {};
+    std::function<void(NodeId, std::string_view)> step = {};  // of a cross-shard transaction
   };
 
   // Both outlive the agent.
@@ -81,6 +82,8 @@ class ClusterAgent final : public Peering {
   void suspect(NodeId node);
   // To all storage nodes that are reached now. False: one has no room for it.
   bool publish(const Published& message);
+  // False: the step has not left.
+  bool send_step(NodeId to, ShardId shard, std::string step);
   std::string client_address(NodeId node) const override;
   // Where a command for that slot belongs; empty: nobody serves it.
   std::string address_of(SlotId slot) const;

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "engine/renamed_engine.h"
 #include "gateway/gateway.h"
+#include "server/cross_shard/cross_shard.h"
 
 namespace holdfast {
 namespace {
@@ -63,6 +64,9 @@ ClusterAgent::Hooks StorageRole::agent_hooks() {
   hooks.published = [this](const Published& message) {
     server_->front().published_elsewhere(message);
   };
+  hooks.step = [this](NodeId from, std::string_view step) {
+    server_->cross_shard()->receive(from, step);
+  };
   hooks.write_failed = hooks_.write_failed;
   return hooks;
 }
@@ -81,6 +85,10 @@ void StorageRole::add_hooks(ServerHooks& hooks) {
   hooks.moved_to = [this](SlotId slot) { return agent_.address_of(slot); };
   hooks.cluster_map = [this] { return &agent_.map(); };
   hooks.cluster_self = [this] { return agent_.self(); };
+  hooks.shard_of_slot = [this](SlotId slot) { return agent_.slots().owner(slot); };
+  hooks.send_step = [this](NodeId to, ShardId shard, std::string step) {
+    return agent_.send_step(to, shard, std::move(step));
+  };
   hooks.publish = [this](const Published& message) { return agent_.publish(message); };
 }
 

@@ -350,12 +350,18 @@ struct SharedIs {
   Bytes state;            // empty if the receiver does not need it
 };
 
+// --- transactions over several shards (transactions/steps.h) ---
+
+struct TransactionStep {
+  Bytes step;
+};
+
 using MessageBody =
     std::variant<Prepare, PrepareOk, PrepareReject, Heartbeat, HeartbeatOk, LogMatch, MatchPoint,
                  Stale, Fence, FenceOk, Form, Ready, Activate, HandedOver, VoteRequest, Vote,
                  TimeoutNow, SnapshotBegin, SnapshotChunk, SnapshotEnd, SnapshotOk, GetRecord,
                  RecordIs, Unformed, NodeReport, MapIs, HandOverTo, Published, Busy, Pull, Pulled,
-                 Verdict, Loads, Figures, TimeIs, SharedIs, RankIs, Weights>;
+                 Verdict, Loads, Figures, TimeIs, SharedIs, RankIs, Weights, TransactionStep>;
 
 struct Message {
   ShardId shard = 0;

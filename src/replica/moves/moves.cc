@@ -172,10 +172,31 @@ void Moves::lead_source() {
     log_error("slots cannot be given: the shard has not all of them", {{"move", move_->id}});
     return source_.reset();
   }
+  if (transactions_need(move_->slots)) return;
   Holdings gives = holdings;
   gives.part = {MovePart::kGives, move_->id, move_->to, move_->slots, {}, 0};
   write(gives);
   if (mutant(Mutant::kEmptyBeforeVerdict)) end_source(true);
+}
+
+// T9. A shard ends soon after it has given its last slots, and its decisions would end with it. New
+// transactions are held back for only a part of each second, as the old ones may be stuck.
+bool Moves::transactions_need(const SlotRange& slots) {
+  if (mutant(Mutant::kGiveLockedSlot)) return false;
+  const Catalog& catalog = shard_.keyspace().catalog();
+  const KeyLocks::Owner* holder = shard_.locks().holder(slots);
+  Holdings left = catalog.holdings();
+  left.remove(slots);
+  if (holder == nullptr && (!left.slots.empty() || catalog.transactions().empty())) {
+    needed_since_ns_.reset();
+    return false;
+  }
+  const int64_t now_ns = reactor_.clock().mono_ns();
+  if (!needed_since_ns_) needed_since_ns_ = now_ns;
+  if ((now_ns - *needed_since_ns_) % kNsPerSecond < KeyLocks::kOverdueNs) {
+    shard_.locks().hold_back(slots);
+  }
+  return true;
 }
 
 // Who waits is sent on, or served again, before anything is emptied.

@@ -77,6 +77,7 @@ class Moves {
   void lead_target();
   void refuse();
   void tell_verdict();
+  bool transactions_need(const SlotRange& slots);
   void end_source(bool taken);
   void sweep();
   void write(const Holdings& holdings);
@@ -101,6 +102,7 @@ class Moves {
   bool swept_ = false;
   MoveId verdict_told_ = 0;  // to the source, and when
   int64_t verdict_told_ns_ = 0;
+  std::optional<int64_t> needed_since_ns_;  // see transactions_need()
   bool ticking_ = false;
   Lifetime lifetime_;
 };

@@ -78,6 +78,7 @@ enum class FrameType : uint8_t {
   kSharedIs = 51,
   kRankIs = 52,
   kWeights = 53,
+  kTransactionStep = 54,
 };
 
 // Flag 1 is reserved.

@@ -49,6 +49,8 @@ inline constexpr uint32_t kFeatureUsage = 4096;    // the receiver knows MoreFig
 inline constexpr uint32_t kFeatureParts = 8192;
 // The receiver knows logs, records and states with documents, Bloom filters and indexes.
 inline constexpr uint32_t kFeatureDocuments = 16384;
+// The receiver knows TransactionStep, and maps, logs and states with cross-shard transactions.
+inline constexpr uint32_t kFeatureTransactions = 32768;
 
 // What a handshake has settled.
 struct LinkSession {

@@ -94,10 +94,15 @@ void PubSub::hold_back(SubscriptionKind kind, std::string_view channel, std::str
   put_bytes(held_, message);
 }
 
-void PubSub::release() {
+void PubSub::release() { publish_held(take_held()); }
+
+std::string PubSub::take_held() {
   holds_ = false;
-  if (held_.empty()) return;
-  for (Reader in(held_); !in.at_end();) {
+  return std::exchange(held_, {});
+}
+
+void PubSub::publish_held(std::string_view held) {
+  for (Reader in(held); !in.at_end();) {
     const auto kind = in.fixed<SubscriptionKind>();
     const std::string_view channel = in.sized_bytes(), message = in.sized_bytes();
     if (kind == SubscriptionKind::kShard) {
@@ -106,12 +111,6 @@ void PubSub::release() {
       publish(channel, message);
     }
   }
-  drop_held();
-}
-
-void PubSub::drop_held() {
-  holds_ = false;
-  std::string().swap(held_);
 }
 
 uint64_t PubSub::publish(std::string_view channel, std::string_view message) {

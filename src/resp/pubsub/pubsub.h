@@ -97,11 +97,12 @@ class PubSub {
   void publish_event(NotifyMask classes, int logical_db, std::string_view event,
                      std::string_view key);
 
-  // From hold() on, messages are counted as usual but wait here, until they are released or
-  // dropped.
+  // From hold() on, messages are counted as usual but wait here, until they are released, or
+  // taken away to be dropped or published later.
   void hold() { holds_ = true; }
   void release();
-  void drop_held();
+  std::string take_held();
+  void publish_held(std::string_view held);
   size_t held_bytes() const { return held_.size(); }
 
   const Table& channels(SubscriptionKind kind) const { return tables_[static_cast<size_t>(kind)]; }

@@ -37,11 +37,14 @@ void Relay::settle(const Dependency& depends_on) {
   if (first && depends_on.committed()) send_committed();
 }
 
-void Relay::drop_pending() {
+std::vector<Published> Relay::take_pending() {
+  std::vector<Published> taken(unsettled_);
   for (; unsettled_ > 0; --unsettled_) {
     bytes_ -= waiting_.back().message.text->size();
+    taken[unsettled_ - 1] = std::move(waiting_.back().message);
     waiting_.pop_back();
   }
+  return taken;
 }
 
 void Relay::send_committed() {

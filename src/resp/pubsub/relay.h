@@ -13,6 +13,7 @@
 #include <deque>
 #include <functional>
 #include <string_view>
+#include <vector>
 
 #include "replica/consensus/published.h"
 #include "resp/commit_point.h"
@@ -35,7 +36,7 @@ class Relay {
   bool pending() const { return unsettled_ > 0; }
   // What was added since the last call waits for `depends_on`, or leaves at once.
   void settle(const Dependency& depends_on);
-  void drop_pending();
+  std::vector<Published> take_pending();
   // Once a turn, when nothing is pending.
   void send_committed();
 

@@ -81,18 +81,31 @@ void evalsha_ro(CommandContext& c) { eval_known(c, true); }
 
 }  // namespace
 
+uint32_t script_flags(Server& server, Shard* shard, const Command& command,
+                      std::span<const std::string_view> args) {
+  const std::string_view name = command.spec.name;
+  if (name.starts_with("evalsha")) {
+    const Scripts* known = server.scripting().known_scripts();
+    const Script* script = known == nullptr ? nullptr : known->find(args[1]);
+    return script == nullptr ? 0 : script->flags;
+  }
+  if (name.starts_with("eval")) {
+    std::string error;
+    ScriptHeader header;
+    return read_script_header(args[1], &header, &error) ? header.flags : 0;
+  }
+  if (shard == nullptr) shard = server.shards().first();
+  if (shard == nullptr || server.scripting().running != nullptr) return 0;
+  Functions& functions = server.scripting().functions(shard->keyspace());
+  functions.sync();
+  const Function* function = functions.find(args[1]);
+  return function == nullptr ? 0 : function->flags;
+}
+
 bool declares_no_writes(Server& server, const Command& command,
                         std::span<const std::string_view> args) {
-  uint32_t flags = 0;
-  std::string error;
-  ScriptHeader header;
-  if (command.spec.handler == eval) {
-    if (read_script_header(args[1], &header, &error)) flags = header.flags;
-  } else if (command.spec.handler == evalsha && server.scripting().known_scripts() != nullptr) {
-    const Script* script = server.scripting().known_scripts()->find(args[1]);
-    if (script != nullptr) flags = script->flags;
-  }
-  return (flags & kScriptNoWrites) != 0;
+  return command.spec.name.starts_with("eval") &&
+         (script_flags(server, nullptr, command, args) & kScriptNoWrites) != 0;
 }
 
 namespace {

@@ -13,6 +13,10 @@ bool script_arguments(CommandContext& c, std::span<const std::string_view>* keys
 // The call runs a script of EVAL's that says of itself that it writes nothing.
 bool declares_no_writes(Server& server, const Command& command,
                         std::span<const std::string_view> args);
+// The ScriptFlags of what EVAL, FCALL or their like would run; 0 if there is no such script.
+// `shard`: whose functions count; null means any.
+uint32_t script_flags(Server& server, Shard* shard, const Command& command,
+                      std::span<const std::string_view> args);
 // SCRIPT KILL and FUNCTION KILL.
 void kill_script(CommandContext& c, bool eval);
 

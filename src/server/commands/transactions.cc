@@ -50,15 +50,10 @@ void atomic(CommandContext& c) {
   c.reply.ok();
 }
 
-// What the user may do can have changed since the command was queued.
 void run_queued(CommandContext& c, const Command& command, std::span<const std::string_view> args) {
-  const AclDecision access = c.server.front().access().check(c.client, command, args);
-  if (access.allowed()) return c.executor.run_nested(c, c.reply, command, args, false);
-  c.server.front().access().record_denial(c.client, access, AclContext::kMulti, command, args);
-  c.fail(
-      "NOPERM ACLs rules changed between the moment the transaction was accumulated and the "
-      "EXEC call. This command is no longer allowed for the following reason: " +
-      std::string(acl_exec_denial_text(access.reason)));
+  const std::string denied = denial_at_exec(c.client, command, args);
+  if (!denied.empty()) return c.fail(denied);
+  c.executor.run_nested(c, c.reply, command, args, false);
 }
 
 void exec_command(CommandContext& c) {
@@ -85,8 +80,7 @@ void exec_command(CommandContext& c) {
     if (!c.executor.rollback().active()) continue;
     if (const std::optional<std::string> error = c.reply.error_at(mark)) {
       c.reply.output().rewind(start);
-      c.fail(std::string(errors::kUndone) + " because of command " + std::to_string(number) + " (" +
-             queued.command->full_name + "): " + *error);
+      c.fail(undone_because(number, *queued.command, *error));
       break;
     }
   }

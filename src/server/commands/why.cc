@@ -171,6 +171,10 @@ void why_command(CommandContext& c) {
   facts.number("searched_from", search.from());
   facts.number("searched_to", search.to());
   facts.number("log_begins", first_logged(c.shard()));
+  if (const KeyLocks::Owner* holder = c.shard().locks().holder(c.db(), c.key(1), true)) {
+    facts.text("locked_by", holder->attempt.text());
+    facts.number("waits_for_shard", holder->attempt.home);
+  }
   facts.name("writes");
   c.reply.array(search.changes().size());
   for (const WhyChange& change : search.changes()) reply_change(c, change);

@@ -34,7 +34,7 @@ std::optional<Within> begin_within(CommandContext& c) {
 }
 
 bool may_span_databases(CommandContext& c, std::string_view what) {
-  if (!c.server.shards().in_cluster()) return true;
+  if (!c.server.shards().in_cluster() || c.borrows()) return true;
   c.fail("ERR " + std::string(what) +
          " is not allowed in cluster mode, because databases are on different shards");
   return false;

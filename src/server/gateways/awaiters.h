@@ -17,7 +17,7 @@
 #include "base/lifetime.h"
 #include "base/reactor/reactor.h"
 #include "replica/shards.h"
-#include "server/key_registry.h"
+#include "store/key_registry.h"
 
 namespace holdfast {
 

@@ -11,6 +11,7 @@
 #include "replica/snapshots/snapshots.h"
 #include "server/cluster_admin.h"
 #include "server/copies.h"
+#include "server/cross_shard/cross_shard.h"
 #include "server/metrics/memory_report.h"
 #include "server/server.h"
 #include "server/sync/redis_source.h"
@@ -32,6 +33,9 @@ class Finder {
     look_at_process();
     for (const Problem& problem : server_.source().problems()) add(problem.name, problem.text);
     look_at_memory();
+    if (const CrossShard* transactions = server_.cross_shard()) {
+      for (const Problem& problem : transactions->problems()) add(problem.name, problem.text);
+    }
     if (ClusterAdmin* admin = server_.hooks().admin; admin != nullptr && admin->leads()) {
       for (Problem& problem : admin->problems()) found_.push_back(std::move(problem));
       for (const ClusterShard& shard : admin->map().shards) look_at_copies(shard);

@@ -10,6 +10,7 @@
 #include "script/functions.h"
 #include "script/scripts.h"
 #include "server/copies.h"
+#include "server/cross_shard/cross_shard.h"
 #include "server/metrics/health.h"
 #include "server/metrics/info_sections.h"
 #include "server/metrics/memory_report.h"
@@ -333,6 +334,21 @@ void own_stats(const FigureSource& s, MetricSheet& t) {
             s.stats.undone_transactions, "Failed transactions whose writes were undone.");
   t.counter("undone_scripts", "holdfast_undone_scripts_total", s.stats.undone_scripts,
             "Failed scripts and functions, outside of transactions, whose writes were undone.");
+  const CrossShard* cross_shard = s.server == nullptr ? nullptr : s.server->cross_shard();
+  const auto open = cross_shard == nullptr ? CrossShard::Figures() : cross_shard->figures();
+  t.counter("cross_shard_requests", "holdfast_cross_shard_requests_total",
+            s.stats.cross_shard_requests,
+            "Commands, transactions and scripts over several shards that this node has led.");
+  t.counter("cross_shard_conflicts", "holdfast_cross_shard_conflicts_total", open.conflicts,
+            "Times that one of them found a key locked, and began again by waiting for its keys.");
+  t.gauge("cross_shard_locked_keys", "holdfast_cross_shard_locked_keys", open.locked_keys,
+          "Keys here that such requests have locked or wait for.");
+  t.gauge("cross_shard_pledges", "holdfast_cross_shard_pledges", open.pledges,
+          "Such requests whose writes are logged here, and wait for their decision.");
+  t.gauge("cross_shard_decisions", "holdfast_cross_shard_decisions", open.decisions,
+          "Decisions that are kept here until all other shards have carried them out.");
+  t.gauge("cross_shard_oldest_lock_ms", "holdfast_cross_shard_oldest_lock_milliseconds",
+          open.oldest_lock_ms, "The age of the oldest lock here.");
   t.counter("replies_held", "holdfast_replies_held_total", s.stats.replies_held,
             "Replies that waited for a commit.");
   t.counter("writes_paused", "holdfast_writes_paused_total", s.stats.writes_paused,

@@ -37,6 +37,9 @@ constexpr Remedy kRemedies[] = {
     {"damaged-records", "are damaged: ENGINE SCRUB",
      "Do not stop a single server. ENGINE CHECKPOINT NOW rewrites the records from memory; then "
      "scrub again (docs/RECOVERY.md, \"Damaged records\")."},
+    {"transaction*", " locked",
+     "Bring back a majority of the shard that it waits for, and the transaction ends by itself. "
+     "If that shard is lost for good, see docs/RECOVERY.md."},
     {"stalled", "the device does not complete",
      "Check the disk with dmesg and iostat. Writes resume when it answers; if it does not, replace "
      "it (docs/RECOVERY.md, \"A disk\")."},

@@ -89,6 +89,8 @@ int CommittedCommands::put(const Effect& effect, Seq seq, int* db) {
     case EffectType::kHold:
     case EffectType::kFeeds:
     case EffectType::kShare:
+    case EffectType::kPutTransaction:
+    case EffectType::kEraseTransaction:
     case EffectType::kEmptyDb:
     case EffectType::kEmpty:  // slots that moved away, or a flush that no follower reads
       return 0;

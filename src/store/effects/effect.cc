@@ -22,23 +22,22 @@ bool has_value(EffectType type) {
          type != EffectType::kFlushDb;
 }
 
+bool has_expiry(EffectType type) {
+  return type == EffectType::kPutString || type == EffectType::kPutValue ||
+         type == EffectType::kSetExpiry;
+}
+
+bool has_offset(EffectType type) {
+  return type == EffectType::kWriteRange || type == EffectType::kEraseTransaction;
+}
+
 Effect read_effect(Reader& reader, const Keyspace& keyspace) {
   Effect effect{};
   effect.type = static_cast<EffectType>(reader.fixed<uint8_t>());
   effect.db = reader.fixed<uint8_t>();
   if (has_key(effect.type)) effect.key = keyspace.key(reader.sized_bytes());
-  switch (effect.type) {
-    case EffectType::kPutString:
-    case EffectType::kPutValue:
-    case EffectType::kSetExpiry:
-      effect.expire_at_ms = static_cast<int64_t>(reader.varint());
-      break;
-    case EffectType::kWriteRange:
-      effect.offset = reader.varint();
-      break;
-    default:
-      break;
-  }
+  if (has_expiry(effect.type)) effect.expire_at_ms = static_cast<int64_t>(reader.varint());
+  if (has_offset(effect.type)) effect.offset = reader.varint();
   if (has_value(effect.type)) effect.value = reader.sized_bytes();
   return effect;
 }
@@ -47,7 +46,7 @@ Effect read_effect(Reader& reader, const Keyspace& keyspace) {
 bool valid(const Effect& effect) {
   const bool known =
       (effect.type >= EffectType::kPutString && effect.type <= EffectType::kEmpty) ||
-      (effect.type >= EffectType::kFeeds && effect.type <= EffectType::kEraseIndex) ||
+      (effect.type >= EffectType::kFeeds && effect.type <= EffectType::kEraseTransaction) ||
       edits_collection(effect.type);
   if (!known) return false;
   if (effect.db >= kDbCount) return false;
@@ -57,6 +56,7 @@ bool valid(const Effect& effect) {
       return parse_db_map(effect.value, &map);
     }
     case EffectType::kPutIndex:
+    case EffectType::kPutTransaction:
     case EffectType::kPutLibrary: {
       std::string_view name, code;
       return parse_library_image(effect.value, &name, &code);
@@ -99,6 +99,9 @@ uint8_t version_for(const Effect& effect) {
     case EffectType::kPutIndex:
     case EffectType::kEraseIndex:
       return kEntryVersionDocuments;
+    case EffectType::kPutTransaction:
+    case EffectType::kEraseTransaction:
+      return kEntryVersionTransactions;
     case EffectType::kPutValue:
       return effect.value.starts_with(rdb_types::kModule) ? kEntryVersionDocuments : kEntryVersion;
     default:
@@ -214,6 +217,15 @@ bool apply(const Effect& effect, Seq seq, Keyspace& keyspace) {
     case EffectType::kEraseIndex:
       keyspace.catalog().erase_index(effect.value, seq);
       return false;
+    case EffectType::kPutTransaction: {
+      std::string_view attempt, record;
+      HF_ASSERT(parse_library_image(effect.value, &attempt, &record));
+      keyspace.catalog().put_transaction(attempt, record, seq);
+      return false;
+    }
+    case EffectType::kEraseTransaction:
+      keyspace.catalog().erase_transaction(effect.value, seq);
+      return false;
     case EffectType::kRemember: {
       Remembered remembered;
       HF_ASSERT(Remembered::decode(effect.value, &remembered));
@@ -244,6 +256,26 @@ bool apply(const Effect& effect, Seq seq, Keyspace& keyspace) {
     default:
       HF_ASSERT(false);
   }
+}
+
+void append_effect(const Effect& effect, std::string* out) {
+  HF_ASSERT(has_key(effect.type));
+  out->push_back(static_cast<char>(effect.type));
+  out->push_back(static_cast<char>(effect.db));
+  put_bytes(*out, effect.key.bytes);
+  if (has_expiry(effect.type)) put_varint(*out, static_cast<uint64_t>(effect.expire_at_ms));
+  if (has_offset(effect.type)) put_varint(*out, effect.offset);
+  if (has_value(effect.type)) put_bytes(*out, effect.value);
+}
+
+bool visit_effects(std::string_view effects, const Keyspace& keyspace,
+                   const std::function<void(const Effect&)>& visit) {
+  for (Reader reader(effects); !reader.at_end();) {
+    const Effect effect = read_effect(reader, keyspace);
+    if (!reader.ok() || !valid(effect) || !has_key(effect.type)) return false;
+    visit(effect);
+  }
+  return true;
 }
 
 void EntryWriter::begin(const EntryHeader& header) {
@@ -284,10 +316,9 @@ void EntryWriter::add(const Effect& effect) {
     end = store_varint(end, key.size());
     put(key);
   }
-  if (effect.type == EffectType::kPutString || effect.type == EffectType::kPutValue ||
-      effect.type == EffectType::kSetExpiry) {
+  if (has_expiry(effect.type)) {
     end = store_varint(end, static_cast<uint64_t>(effect.expire_at_ms));
-  } else if (effect.type == EffectType::kWriteRange) {
+  } else if (has_offset(effect.type)) {
     end = store_varint(end, effect.offset);
   }
   if (has_value(effect.type)) {

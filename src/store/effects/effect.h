@@ -38,13 +38,14 @@ struct Effect {
   DbId db = 0;               // physical
   KeyRef key;                // not for kFlushDb, kMapDatabases
   int64_t expire_at_ms = 0;  // kPutString, kPutValue, kSetExpiry: 0 is none
-  uint64_t offset = 0;       // kWriteRange
+  uint64_t offset = 0;       // kWriteRange; kEraseTransaction: 1 if the entry settles a pledge
   // kPutString, kWriteRange; kMapDatabases: 16 bytes; kPutValue: as CollectionType::encode gives
   // it; of an effect that edits a collection: its operands; kPutLibrary: a library_image;
   // kEraseLibrary: its name, or nothing for all; kRemember: Remembered::encode(); kHold:
   // Holdings::encode(); kEmpty, kEmptyDb: slots_image(); kFeeds: encode_feeds(); kShare:
   // SharedState::encode(); kPutIndex: a library_image of its name and definition; kEraseIndex: its
-  // name.
+  // name; kPutTransaction: a library_image of its attempt and record; kEraseTransaction: its
+  // attempt.
   std::string_view value;
 
   static Effect put_string(DbId db, const KeyRef& key, std::string_view value, int64_t expire) {
@@ -77,6 +78,12 @@ struct Effect {
   }
   static Effect erase_index(std::string_view name) {
     return {EffectType::kEraseIndex, 0, {}, 0, 0, name};
+  }
+  static Effect put_transaction(std::string_view image) {
+    return {EffectType::kPutTransaction, 0, {}, 0, 0, image};
+  }
+  static Effect erase_transaction(std::string_view attempt, bool settles) {
+    return {EffectType::kEraseTransaction, 0, {}, 0, settles ? 1U : 0U, attempt};
   }
   static Effect remember(std::string_view remembered) {
     return {EffectType::kRemember, 0, {}, 0, 0, remembered};
@@ -117,6 +124,12 @@ void load_pages(const Effect& effect, Keyspace& keyspace);
 // Changes the keyspace. The only caller of Keyspace's changing half. True when the effect took the
 // last element out of a collection, which is gone now.
 bool apply(const Effect& effect, Seq seq, Keyspace& keyspace);
+
+// Effects on keys outside of an entry, one behind the other. visit_effects() returns false, and
+// stops, at bytes that are no such effect.
+void append_effect(const Effect& effect, std::string* out);
+bool visit_effects(std::string_view effects, const Keyspace& keyspace,
+                   const std::function<void(const Effect&)>& visit);
 
 // --- entries ---
 

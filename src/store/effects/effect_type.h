@@ -26,6 +26,8 @@ enum class EffectType : uint8_t {
   kShare = 17,     // all that nodes and gateways share: resp/shared_state.h
   kPutIndex = 18,  // the definition of an index, in place of one of its name
   kEraseIndex = 19,
+  kPutTransaction = 20,  // a pledge or a decision: replica/transactions/steps.h
+  kEraseTransaction = 21,
 
   // Changes of a part of a collection. Sixteen numbers for each type.
   kHashSet = 32,          // (field, value)...; creates the key; a field's expiry is removed

@@ -39,7 +39,7 @@ Result<EntryHeader> read_entry_header(std::string_view bytes) {
   }
   const uint8_t version = header.version;
   const bool flags = load_fixed<uint16_t>(bytes.data() + 10) != 0;
-  const bool known = version >= kEntryVersion && version <= kEntryVersionDocuments;
+  const bool known = version >= kEntryVersion && version <= kEntryVersionTransactions;
   if (!known || flags || header.kind > EntryKind::kCommand) {
     return Status::corrupt("entry: version " + std::to_string(version) +
                            (version < kEntryVersion ? " is older than any release"

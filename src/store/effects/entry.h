@@ -30,6 +30,8 @@ inline constexpr uint8_t kEntryVersionFeeds = 5;
 inline constexpr uint8_t kEntryVersionShared = 6;
 // Likewise with documents, Bloom filters or indexes.
 inline constexpr uint8_t kEntryVersionDocuments = 7;
+// Likewise with pledges or decisions of cross-shard transactions.
+inline constexpr uint8_t kEntryVersionTransactions = 8;
 
 enum class EntryKind : uint8_t {
   kEffects,     // on the keyspace: store/effects/effect.h

@@ -37,6 +37,8 @@ constexpr EffectName kEffectNames[] = {
     {EffectType::kShare, "share"},
     {EffectType::kPutIndex, "put-index"},
     {EffectType::kEraseIndex, "erase-index"},
+    {EffectType::kPutTransaction, "put-transaction"},
+    {EffectType::kEraseTransaction, "erase-transaction"},
     {EffectType::kHashSet, "hash-set"},
     {EffectType::kHashDelete, "hash-delete"},
     {EffectType::kHashUpdate, "hash-update"},
@@ -135,6 +137,10 @@ std::string effect_text(const Effect& effect) {
   }
   if (const auto slots = emptied_slots(effect, effect.db)) return text + ' ' + slots_text({*slots});
   if (effect.type == EffectType::kShare) return text + " users and settings";  // it has secrets
+  if (std::string_view attempt, record; effect.type == EffectType::kPutTransaction &&
+                                        parse_library_image(effect.value, &attempt, &record)) {
+    return text + ": " + quoted(attempt, kMostKey);
+  }
   if (edits_collection(effect.type) && edited_type(effect.type) == ObjectType::kDocument) {
     Reader operands(effect.value);
     const json::Edit edit = decode_edit(effect.type, operands);

@@ -116,6 +116,11 @@ void Undo::take_back() noexcept {
   clear();
 }
 
+void Undo::take_back_entry(Seq last) noexcept {
+  for (const Step& step : steps_) keyspace_.forget_changes_after(last, step.db, key_of(step));
+  take_back();
+}
+
 void Undo::keep() {
   for (const Step& step : steps_) {
     if (step.old != nullptr) keyspace_.garbage().add(step.old);

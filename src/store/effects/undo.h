@@ -40,6 +40,8 @@ class Undo {
   // One of these two ends the entry.
   void keep();
   void take_back() noexcept;
+  // Or this one, if the entry is not going to exist. `last`: the one before it.
+  void take_back_entry(Seq last) noexcept;
 
   // Memory for copies and notes. Objects that were set aside had theirs before.
   size_t bytes() const { return notes_.size() + copied_bytes_ + steps_.size() * sizeof(Step); }

@@ -259,6 +259,10 @@ constexpr CommandSpec kShardRows[] = {
         "[ON | OFF | PLAN | STATUS]"),
     operator_row("copies", -3, kOperatorChange, shard_copies,
                  "Sets how many copies a shard has, or each.", "copies [shard]"),
+    operator_row("transactions", -2, kOperatorChange, shard_transactions,
+                 "Lets commands, transactions and scripts use keys of several shards, or returns "
+                 "whether they may. Nodes cannot go back to an older version afterwards.",
+                 "[ON]"),
     operator_help(),
 };
 

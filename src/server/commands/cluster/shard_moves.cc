@@ -183,6 +183,15 @@ void shard_balance(CommandContext& c) {
   c.fail("ERR SHARD BALANCE takes ON, OFF, PLAN or STATUS");
 }
 
+// SHARD TRANSACTIONS [ON]
+void shard_transactions(CommandContext& c) {
+  ClusterAdmin* admin = leading_admin(c);
+  if (admin == nullptr) return;
+  if (c.argc() == 2) return c.reply.bulk(admin->map().transactions ? "on" : "off");
+  if (c.argc() == 3 && c.is(2, "on")) return carry_out(c, *admin, AllowTransactions{}, false);
+  c.fail("ERR SHARD TRANSACTIONS takes ON or nothing: they cannot be switched off again");
+}
+
 // SHARD COPIES copies [shard]
 void shard_copies(CommandContext& c) {
   ClusterAdmin* admin = leading_admin(c);

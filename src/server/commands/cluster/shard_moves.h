@@ -15,6 +15,7 @@ void shard_merge(CommandContext& c);
 void shard_moves(CommandContext& c);
 void shard_cancel(CommandContext& c);
 void shard_balance(CommandContext& c);
+void shard_transactions(CommandContext& c);
 void shard_copies(CommandContext& c);
 void node_leave(CommandContext& c);
 

@@ -230,7 +230,7 @@ constexpr int kRemoved = kKeyRM | kKeyDelete;
 constexpr int kMovedAway = kKeyRW | kKeyAccess | kKeyDelete;
 
 constexpr CommandSpec kKeyCommands[] = {
-    kGenericRows.row("copy", -3, kWrite | kDenyOom,
+    kGenericRows.row("copy", -3, kWrite | kDenyOom | kReachesOut,
                      {kReadsKey, KeySpec::range(kKeyOW | kKeyUpdate, 2, 2)}, copy_command, "6.2.0",
                      "O(N) worst case for collections, where N is the number of nested items. O(1) "
                      "for string values.",
@@ -244,8 +244,8 @@ constexpr CommandSpec kKeyCommands[] = {
     kGenericRows.row("exists", -2, kReadonly | kFast, {KeySpec::range(kKeyRO, 1, -1)},
                      exists_command, "1.0.0", "O(N) where N is the number of keys to check.",
                      "Determine if a key exists", "key [key ...]"),
-    kGenericRows.row("move", 3, kWrite | kFast, {kChangesKey}, move_command, "1.0.0", "O(1)",
-                     "Move a key to another database", "key db"),
+    kGenericRows.row("move", 3, kWrite | kFast | kReachesOut, {kChangesKey}, move_command, "1.0.0",
+                     "O(1)", "Move a key to another database", "key db"),
     kGenericRows.container("object", kObjectSubcommands, "2.2.3",
                            "A container for object introspection commands"),
     kGenericRows.row("rename", 3, kWrite,

@@ -77,7 +77,8 @@ std::optional<std::string> lookup(CommandContext& c, std::string_view pattern,
 
 // Patterns lead to keys that the arguments do not name: they take the right to read every key.
 bool may_use_patterns(CommandContext& c, std::string_view option) {
-  if (c.server.shards().spreads(c.client.settings.db)) {  // they are of other slots
+  if (c.server.shards().spreads(c.client.settings.db) &&
+      !c.borrows()) {  // They are of other slots.
     c.fail("ERR " + std::string(option) + " option of SORT denied in cluster mode.");
     return false;
   }
@@ -282,7 +283,7 @@ constexpr std::string_view kComplexity =
 constexpr OptionArguments kSortOptions[] = {{"limit", 2}, {"store", 1}, {"by", 1}, {"get", 1}};
 
 constexpr CommandSpec kSortCommands[] = {
-    kGenericRows.in(kSorted).row("sort", -2, kWrite | kDenyOom | kMovableKeys,
+    kGenericRows.in(kSorted).row("sort", -2, kWrite | kDenyOom | kMovableKeys | kReachesOut,
                                  {KeySpec::range(kKeyRO | kKeyAccess, 1, 1),
                                   KeySpec::option(kKeyOW | kKeyUpdate, "STORE", 2)},
                                  sort_command, "1.0.0", kComplexity,
@@ -292,8 +293,8 @@ constexpr CommandSpec kSortCommands[] = {
                                  "[STORE destination]",
                                  {}, kSortOptions),
     kGenericRows.in(kSorted).row(
-        "sort_ro", -2, kReadonly | kMovableKeys, {KeySpec::range(kKeyRO | kKeyAccess, 1, 1)},
-        sort_ro_command, "7.0.0", kComplexity,
+        "sort_ro", -2, kReadonly | kMovableKeys | kReachesOut,
+        {KeySpec::range(kKeyRO | kKeyAccess, 1, 1)}, sort_ro_command, "7.0.0", kComplexity,
         "Sort the elements in a list, set or sorted set. Read-only variant of SORT.",
         "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] "
         "[ALPHA]"),

@@ -1,4 +1,4 @@
-// KeyRegistry: what sessions have to do with keys, by the logical database they named them in.
+// KeyRegistry: what sessions or transactions have to do with keys, by logical database.
 //
 // It is looked into for every effect while it is not empty: without copying the key.
 #pragma once

@@ -1,0 +1,291 @@
+// See home.h.
+#include "replica/transactions/home.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/mutant.h"
+
+namespace holdfast {
+namespace {
+
+constexpr std::string_view kOtherCalls =
+    "ERR a script over several shards is run repeatedly, and must make the same calls each time";
+
+std::string shard_is_silent(ShardId shard) {
+  return "TRYAGAIN Shard " + std::to_string(shard) +
+         ", which this transaction needs, does not answer";
+}
+
+}  // namespace
+
+// --- Home ---
+
+void Home::start() {
+  for (const auto& [name, bytes] : shard_.keyspace().catalog().transactions()) {
+    const std::optional<AttemptId> attempt = AttemptId::parse(name);
+    HF_ASSERT(attempt.has_value());
+    if (attempt->home != shard_.id()) continue;
+    Decision& decision = decisions_[*attempt];
+    HF_ASSERT(decode(bytes, &decision.unsettled));
+    tell(*attempt, decision);
+  }
+}
+
+void Home::stop() {
+  while (!attempts_.empty()) attempts_.begin()->second->fail(shard_is_silent(shard_.id()));
+  for (const auto& [attempt, decision] : std::exchange(decisions_, {})) {
+    if (!mutant(Mutant::kDropWhenDeposed) || decision.seq <= shard_.commit_seq()) continue;
+    for (const auto& writer : decision.unsettled.writers) {
+      sender_.links().send(0, {attempt, writer.shard, Decided{Decided::kDrop}});
+    }
+  }
+}
+
+void Home::receive(NodeId from, ShardStep& step) {
+  if (std::holds_alternative<Ask>(step.body)) answer(from, step);
+  if (const auto found = attempts_.find(step.attempt); found != attempts_.end()) {
+    return found->second->receive(step);
+  }
+  const auto decision = decisions_.find(step.attempt);
+  if (decision == decisions_.end() || !std::holds_alternative<Settled>(step.body)) return;
+  std::erase_if(decision->second.unsettled.writers,
+                [&step](const auto& writer) { return writer.shard == step.participant; });
+}
+
+// A primary of the attempt's epoch or a later one has every decision that can still be committed.
+void Home::answer(NodeId from, const ShardStep& ask) {
+  if (shard_.epoch() < ask.attempt.serial.epoch && !mutant(Mutant::kOldHomeAnswers)) return;
+  Decided decided{attempts_.contains(ask.attempt) ? Decided::kNotYet : Decided::kDrop};
+  if (const auto found = decisions_.find(ask.attempt); found != decisions_.end()) {
+    const bool committed = found->second.seq <= shard_.commit_seq();
+    decided.outcome = committed ? Decided::kCommit : Decided::kNotYet;  // T5
+    // The participant has the branch, so only tell() can prove that it has been settled.
+    decided.pledged_in = UINT64_MAX;
+  }
+  sender_.links().send(from, {ask.attempt, ask.participant, decided});
+}
+
+void Home::tell(const AttemptId& attempt, Decision& decision) {
+  decision.told_ns = clock_.mono_ns();
+  const Seq seq = mutant(Mutant::kSettleUncommitted) ? 0 : decision.seq;
+  for (const auto& [shard, pledged_in] : decision.unsettled.writers) {
+    sender_.send_after(seq, 0, {attempt, shard, Decided{Decided::kCommit, pledged_in}});
+  }
+  if (mutant(Mutant::kForgetDecisionEarly)) decision.unsettled.writers.clear();
+}
+
+// REQUIRES: a command is begun.
+void Home::forget_settled() {
+  std::erase_if(decisions_, [this](const auto& each) {
+    const auto& [attempt, decision] = each;
+    if (!decision.unsettled.writers.empty()) return false;  // T6
+    shard_.emit(Effect::erase_transaction(attempt.text(), false));
+    return true;
+  });
+}
+
+void Home::tick() {
+  for (auto next = attempts_.begin(); next != attempts_.end();) next++->second->tick();
+  if (decisions_.empty() || !shard_.accepts_writes()) return;
+  for (auto& [attempt, decision] : decisions_) {
+    if (decision.seq > shard_.commit_seq() || clock_.mono_ns() - decision.told_ns < kTellNs)
+      continue;
+    std::erase_if(decision.unsettled.writers,
+                  [this](const auto& writer) { return sender_.links().has_ended(writer.shard); });
+    tell(attempt, decision);
+  }
+  shard_.begin_command(clock_.wall_ms());
+  forget_settled();
+  shard_.end_own_command("settle");
+}
+
+// --- Attempt ---
+
+Attempt::Attempt(Home& home, std::vector<LockedKey> first, std::function<void()> wake)
+    : home_(home), wake_(std::move(wake)) {
+  wanted_.insert(std::make_move_iterator(first.begin()), std::make_move_iterator(first.end()));
+  begin();
+}
+
+Attempt::~Attempt() { end(); }
+
+void Attempt::begin() {
+  id_ = {home_.shard_.id(), {home_.shard_.epoch(), ++home_.last_serial_}};
+  home_.attempts_.emplace(id_, this);
+  shards_.clear();
+  calls_.clear();
+  place_ = sent_ = 0;
+  for (const LockedKey& key : wanted_) {
+    Try& step = to_lock_[shard_of(owning_slot(key.db, slot_of(key.name)))];
+    step.waits = true;
+    step.keys.push_back(key);
+    // Readers that all want to erase an expired key would otherwise refuse each other for ever.
+    if (conflicts_ > 1) step.keys.back().exclusive = true;
+  }
+  go_on();
+}
+
+// An attempt that ends undecided is never decided, so its branches may be dropped (T5).
+void Attempt::end() {
+  home_.attempts_.erase(id_);
+  for (const auto& [shard, branch] : std::exchange(branches_, {})) {
+    home_.sender_.links().send(0, {id_, shard, Decided{Decided::kDrop}});
+  }
+  to_lock_.clear();
+}
+
+void Attempt::fail(std::string_view error) {
+  if (state_ == State::kFailed) return;
+  error_ = error;
+  state_ = State::kFailed;
+  end();
+  wake_();
+}
+
+bool Attempt::awaits_any() const {
+  return std::ranges::any_of(branches_, [](const auto& each) { return each.second.awaited; });
+}
+
+ShardId Attempt::shard_of(SlotId slot) {
+  const auto [at, is_new] = shards_.try_emplace(slot);
+  if (is_new) at->second = home_.sender_.links().owner(slot);
+  return at->second;
+}
+
+const CallResult* Attempt::call(ShardId at, ShardCall call) {
+  if (state_ != State::kRunning) return nullptr;
+  if (place_ == calls_.size()) calls_.push_back({at, std::move(call)});
+  if (place_++ >= sent_) return nullptr;
+  const Recorded& recorded = calls_[place_ - 1];
+  if (recorded.at == at && recorded.call == call) return &recorded.result;
+  fail(kOtherCalls);
+  return nullptr;
+}
+
+void Attempt::send(ShardId to, ShardStep::Body body) {
+  if (state_ == State::kFailed) return;
+  state_ = State::kWaiting;
+  Branch& branch = branches_[to];
+  branch.awaited = true;
+  branch.heard_ns = home_.clock_.mono_ns();
+  if (!home_.sender_.links().send(0, {id_, to, std::move(body)})) fail(shard_is_silent(to));
+}
+
+void Attempt::end_run(bool keeps) {
+  if (state_ != State::kRunning) return;
+  if (calls_.size() == sent_) {
+    for (auto& [shard, branch] : branches_) branch.wrote = branch.wrote && keeps;
+    return place_ == sent_ || !keeps ? pledge() : fail(kOtherCalls);
+  }
+  std::map<ShardId, Try> tries;
+  for (; sent_ < calls_.size(); ++sent_) {
+    const Recorded& recorded = calls_[sent_];
+    Branch& branch = branches_[recorded.at];
+    branch.calls.push_back(sent_);
+    Try& step = tries[recorded.at];
+    step.round = branch.round;
+    step.waits = step.round == 0 && mutant(Mutant::kWaitOutOfOrder);
+    step.calls.push_back(recorded.call);
+  }
+  for (auto& [shard, step] : tries) send(shard, std::move(step));
+}
+
+void Attempt::pledge() {
+  pledging_ = true;
+  std::map<ShardId, Pledge> pledges;
+  for (const auto& [shard, branch] : branches_) {
+    if (!branch.wrote && mutant(Mutant::kTrustReadBranch)) continue;
+    if (shard != id_.home || !branch.wrote) pledges[shard] = {branch.serial, branch.wrote};
+  }
+  if (pledges.empty()) state_ = State::kPledged;
+  for (const auto& [shard, step] : pledges) send(shard, step);
+}
+
+// Called when no answer is outstanding.
+void Attempt::go_on() {
+  if (to_lock_.empty()) {
+    state_ = pledging_ ? State::kPledged : State::kRunning;
+    return wake_();
+  }
+  const bool backwards = mutant(Mutant::kLockInAnyOrder) && id_.serial.count % 2 == 0;
+  auto next = to_lock_.extract(backwards ? std::prev(to_lock_.end()) : to_lock_.begin());  // T8
+  send(next.key(), std::move(next.mapped()));
+}
+
+// The next attempt first waits for all keys that are known by now.
+void Attempt::begin_anew() {
+  for (const Recorded& recorded : calls_) {
+    wanted_.insert(recorded.call.keys.begin(), recorded.call.keys.end());
+  }
+  ++conflicts_;
+  ++home_.conflicts_;
+  end();
+  begin();
+}
+
+void Attempt::take(Branch& branch, Tried& step) {
+  if (step.outcome == Tried::kRefused) return fail(step.error);
+  if (step.outcome == Tried::kLocked) return begin_anew();
+  HF_ASSERT(step.results.size() == branch.calls.size());
+  for (size_t i = 0; i < branch.calls.size(); ++i) {
+    calls_[branch.calls[i]].result = std::move(step.results[i]);
+  }
+  branch.calls.clear();
+  if (branch.round++ == 0) branch.serial = step.branch;
+  branch.wrote = step.wrote;
+  branch.awaited = false;
+  if (!awaits_any()) go_on();
+}
+
+void Attempt::receive(ShardStep& step) {
+  const auto found = branches_.find(step.participant);
+  if (found == branches_.end() || !found->second.awaited) return;
+  Branch& branch = found->second;
+  branch.heard_ns = home_.clock_.mono_ns();
+  auto* tried = std::get_if<Tried>(&step.body);
+  if (tried != nullptr && !pledging_ && tried->round == branch.round) return take(branch, *tried);
+  const auto* pledged = std::get_if<Pledged>(&step.body);
+  if (pledged == nullptr || !pledging_) return;
+  if (!pledged->ok) return fail(shard_is_silent(step.participant));
+  branch.awaited = false;
+  if (!branch.wrote) branches_.erase(found);
+  if (!awaits_any()) go_on();
+}
+
+// A branch that waits for locks keeps asking, so silence means that a step or a node is lost.
+void Attempt::tick() {
+  if (!home_.shard_.accepts_writes()) return fail(shard_is_silent(id_.home));
+  for (const auto& [shard, branch] : branches_) {
+    if (branch.awaited && home_.clock_.mono_ns() - branch.heard_ns > kSilenceNs) {
+      return fail(shard_is_silent(shard));
+    }
+  }
+}
+
+bool Attempt::decide() {
+  HF_ASSERT(state_ == State::kPledged && !awaits_any());  // T3
+  std::erase_if(branches_, [](const auto& each) { return !each.second.wrote; });
+  if (const auto own = branches_.find(id_.home); own != branches_.end()) {
+    if (!home_.own_.has(id_, own->second.serial) || !home_.own_.settle(id_)) {
+      fail(shard_is_silent(id_.home));
+      return false;
+    }
+    branches_.erase(own);
+  }
+  home_.attempts_.erase(id_);
+  if (branches_.empty()) return true;
+  home_.forget_settled();
+  Home::Decision& decision = home_.decisions_[id_];
+  for (const auto& [shard, branch] : std::exchange(branches_, {})) {
+    decision.unsettled.writers.push_back({shard, branch.serial.epoch});
+  }
+  Shard& shard = home_.shard_;
+  shard.emit(Effect::put_transaction(library_image(id_.text(), encode(decision.unsettled))));
+  decision.seq = shard.last_seq();
+  home_.tell(id_, decision);
+  return true;
+}
+
+}  // namespace holdfast

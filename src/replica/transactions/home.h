@@ -1,0 +1,154 @@
+// Home: a primary's side of the cross-shard transactions that it leads, and Attempt: one of these
+// until it is decided (docs/internals/CROSS_SHARD.md).
+//
+// The owner of an attempt runs its request again and again. Calls that were made before have their
+// recorded results, and new ones are sent in the next round. A run without new calls is the last.
+//
+// Invariants:
+//   T3  a decision is logged only after all locks were held at one moment, and every branch has
+//       answered its Pledge.
+//   T5  "commit" is said only of a committed decision, and "drop" only if there will never be one.
+//   T6  a decision is kept until every settlement is committed.
+//   T8  locks are waited for only in ascending order of shards.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "replica/transactions/participant.h"
+
+namespace holdfast {
+
+class Attempt;
+
+class Home {
+ public:
+  // All outlive the home.
+  Home(Clock& clock, Shard& shard, StepSender& sender, Participant& own)
+      : clock_(clock), shard_(shard), sender_(sender), own_(own) {}
+  Home(const Home&) = delete;
+  Home& operator=(const Home&) = delete;
+
+  Shard& shard() const { return shard_; }
+  // The shard has begun, or ceased, to serve.
+  void start();
+  void stop();
+  // REQUIRES: the shard serves, as for tick().
+  void receive(NodeId from, ShardStep& step);
+  void tick();
+
+  size_t attempts() const { return attempts_.size(); }
+  size_t decisions() const { return decisions_.size(); }
+  uint64_t conflicts() const { return conflicts_; }  // attempts that began anew for a lock
+
+ private:
+  friend class Attempt;  // The two are one state machine, but an attempt belongs to its client.
+  static constexpr int64_t kTellNs = 100'000'000;
+
+  struct Decision {
+    DecisionRecord unsettled;
+    Seq seq = 0;
+    int64_t told_ns = 0;
+  };
+
+  void answer(NodeId from, const ShardStep& ask);
+  void tell(const AttemptId& attempt, Decision& decision);
+  void forget_settled();
+
+  Clock& clock_;
+  Shard& shard_;
+  StepSender& sender_;
+  Participant& own_;
+  std::map<AttemptId, Attempt*> attempts_;
+  std::map<AttemptId, Decision> decisions_;
+  uint64_t last_serial_ = 0, conflicts_ = 0;
+};
+
+class Attempt {
+ public:
+  enum class State : uint8_t {
+    kRunning,  // The owner runs the request, and then calls end_run().
+    kWaiting,  // The owner is woken when the state has changed.
+    kPledged,  // The owner calls decide().
+    kFailed,   // Nothing has happened, and error() says why.
+  };
+
+  // `first`: keys that are locked before the first run. REQUIRES: the home's shard serves.
+  Attempt(Home& home, std::vector<LockedKey> first, std::function<void()> wake);
+  ~Attempt();
+  Attempt(const Attempt&) = delete;
+  Attempt& operator=(const Attempt&) = delete;
+
+  Home& home() const { return home_; }
+  // After a conflict, the attempt has another id and no recorded calls.
+  const AttemptId& id() const { return id_; }
+  State state() const { return state_; }
+  const std::string& error() const { return error_; }
+
+  // --- while it is running ---
+  ShardId shard_of(SlotId slot);  // the same throughout the attempt
+  // The result, if the call was made at this place of an earlier run; otherwise null.
+  const CallResult* call(ShardId at, ShardCall call);
+  // A run may begin at any place that an earlier one has reached with all results known.
+  size_t place() const { return place_; }
+  void seek(size_t place) { place_ = place; }
+  bool knows_all() const { return place_ <= sent_; }  // results of the calls so far
+  // `keeps`: whether the effects are to happen, if this was the last run.
+  void end_run(bool keeps);
+  void fail(std::string_view error);
+
+  // Emits the effects of the home's own branch, and the decision. False: the attempt has failed.
+  // REQUIRES: a command is begun on the home's shard, and has emitted nothing.
+  bool decide();
+
+ private:
+  friend class Home;
+  static constexpr int64_t kSilenceNs = 1'000'000'000;
+
+  struct Recorded {
+    ShardId at;
+    ShardCall call;
+    CallResult result = {};
+  };
+  struct Branch {
+    Serial serial;
+    uint32_t round = 0;
+    bool wrote = false, awaited = false;
+    std::vector<size_t> calls;  // of this round, by their places
+    int64_t heard_ns = 0;
+  };
+
+  bool awaits_any() const;
+  void begin();
+  void end();
+  void send(ShardId to, ShardStep::Body body);
+  void go_on();
+  void pledge();
+  void take(Branch& branch, Tried& step);
+  void begin_anew();
+  void receive(ShardStep& step);
+  void tick();
+
+  Home& home_;
+  const std::function<void()> wake_;
+  AttemptId id_;
+  State state_ = State::kWaiting;
+  std::string error_;
+  std::set<LockedKey> wanted_;      // before the first run
+  std::map<ShardId, Try> to_lock_;  // those of them that are not asked for yet
+  std::unordered_map<SlotId, ShardId> shards_;
+  std::map<ShardId, Branch> branches_;
+  std::deque<Recorded> calls_;
+  size_t place_ = 0, sent_ = 0;  // in calls_
+  uint32_t conflicts_ = 0;
+  bool pledging_ = false;
+};
+
+}  // namespace holdfast

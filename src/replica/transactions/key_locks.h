@@ -1,0 +1,85 @@
+// KeyLocks: the keys of one shard that cross-shard transactions hold or wait for. Only a primary
+// has any, and ordinary commands take none: they only wait until the way is clear.
+//
+// Each key has a queue. An owner joins the queues of all its keys at once and gets them all at
+// once, so owners that wait cannot deadlock within a shard, and none is passed over for ever.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <span>
+#include <vector>
+
+#include "replica/transactions/steps.h"
+#include "store/key.h"
+#include "store/key_registry.h"
+#include "store/slot_set.h"
+
+namespace holdfast {
+
+class KeyLocks {
+ public:
+  // A lock that is older waits for a shard in trouble, so others give up instead of queueing.
+  static constexpr int64_t kOverdueNs = 250'000'000;
+
+  struct Owner;
+  struct Claim {
+    Owner* owner;
+    bool exclusive;
+  };
+  using Queues = KeyRegistry<std::vector<Claim>>;
+  struct Owner {
+    AttemptId attempt;
+    bool holds = false;  // its keys; until then it waits for them
+    bool pledged = false;
+    int64_t since_ns = 0;  // when it got its first keys
+    std::vector<std::pair<Queues::value_type*, SlotId>> keys = {};
+
+    bool overdue(int64_t now_ns) const { return holds && now_ns - since_ns > kOverdueNs; }
+  };
+
+  explicit KeyLocks(uint64_t hash_seed) : seed_(hash_seed) {}
+
+  bool empty() const { return owners_.empty(); }
+  bool idle() const { return empty() && !holding_; }
+  size_t size() const { return queues_.size(); }
+  const std::vector<Owner*>& owners() const { return owners_; }
+
+  // --- for transactions ---
+  // REQUIRES: the owner has no keys.
+  void enqueue(Owner& owner, std::span<const LockedKey> keys);
+  // Gives the owner the keys that it waits for, if it is its turn. True: it holds them.
+  bool grant(Owner& owner, int64_t now_ns);
+  // Gives it further keys, or none of them if one is taken or wanted. REQUIRES: owner.holds.
+  bool extend(Owner& owner, std::span<const LockedKey> keys);
+  void release(Owner& owner);
+  // Whether one of the keys that the owner waits for is held by one that is overdue.
+  static bool waits_in_vain(const Owner& owner, int64_t now_ns);
+  static std::vector<LockedKey> keys_of(const Owner& owner);
+
+  // --- for everything else ---
+  // The oldest owner that keeps a command from reading or writing the key; null if there is none.
+  const Owner* holder(DbId db, const KeyRef& key, bool writes) const;
+  // The oldest owner of any key in these slots. A database other than 0 counts as its one slot.
+  const Owner* holder(const SlotRange& slots) const;
+  // No new owner gets keys in these slots until whoever waits for them has had another look.
+  void hold_back(const SlotRange& slots);
+  bool holds_back(SlotId slot) const { return holding_ && (held_back_[slot] || ending_[slot]); }
+  // The look begins and ends. Slots that are held back again in between stay so.
+  void begin_look();
+  void end_look();
+
+ private:
+  void claim(Owner& owner, const LockedKey& key);
+
+  const uint64_t seed_;
+  Queues queues_;
+  std::vector<Owner*> owners_;
+  std::vector<uint32_t> claims_by_slot_;  // empty until the first claim
+  SlotSet held_back_, ending_;
+  bool holding_ = false;  // any slot
+};
+
+}  // namespace holdfast

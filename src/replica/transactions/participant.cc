@@ -1,0 +1,251 @@
+// See participant.h.
+#include "replica/transactions/participant.h"
+
+#include <algorithm>
+#include <exception>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "base/mutant.h"
+
+namespace holdfast {
+namespace {
+
+constexpr std::string_view kNotHere =
+    "TRYAGAIN A shard of this transaction is changing its primary or its slots";
+constexpr std::string_view kHeldUp =
+    "TRYAGAIN A key is locked by a transaction that waits for a shard; 'holdfast status' names it";
+
+}  // namespace
+
+void Participant::start() {
+  if (mutant(Mutant::kForgetLocks)) return;
+  for (const auto& [name, bytes] : shard_.keyspace().catalog().transactions()) {
+    const std::optional<AttemptId> attempt = AttemptId::parse(name);
+    HF_ASSERT(attempt.has_value());
+    if (attempt->home == shard_.id()) continue;
+    PledgeRecord record;
+    HF_ASSERT(decode(bytes, &record));
+    Branch& branch = branches_[*attempt];
+    branch.attempt = *attempt;
+    branch.work.effects = std::move(record.effects);
+    shard_.locks().enqueue(branch, record.keys);
+    branch.holds = branch.pledged = true;  // T4
+    branch.since_ns = now_ns();
+    branch.asked_ns = now_ns() - kAskNs;
+  }
+}
+
+void Participant::stop() {
+  for (auto& [attempt, branch] : branches_) shard_.locks().release(branch);
+  branches_.clear();
+}
+
+void Participant::receive(NodeId from, ShardStep& step) {
+  if (auto* tries = std::get_if<Try>(&step.body)) take(from, step.attempt, *tries);
+  if (const auto* pledge = std::get_if<Pledge>(&step.body)) take(from, step.attempt, *pledge);
+  if (const auto* decided = std::get_if<Decided>(&step.body)) take(from, step.attempt, *decided);
+}
+
+// --- trying ---
+
+bool Participant::serves_all(std::span<const LockedKey> keys) const {
+  return shard_.accepts_writes() && std::ranges::all_of(keys, [this](const LockedKey& key) {
+           return hooks_.serves(owning_slot(key.db, slot_of(key.name)));
+         });
+}
+
+void Participant::take(NodeId from, const AttemptId& attempt, Try& step) {
+  const auto [at, is_new] = branches_.try_emplace(attempt);
+  Branch& branch = at->second;
+  if (is_new) {
+    branch.attempt = attempt;
+    branch.serial = {shard_.epoch(), ++last_serial_};
+    branch.leader = from;
+    branch.round = step.round;
+  } else if (!branch.holds || branch.pledged || step.round != branch.round) {
+    return;  // The step has come twice.
+  }
+  branch.heard_ns = branch.asked_ns = now_ns();
+  branch.calls = std::move(step.calls);
+  for (const ShardCall& call : branch.calls) {
+    step.keys.insert(step.keys.end(), call.keys.begin(), call.keys.end());
+  }
+  if ((is_new && step.round != 0) || !serves_all(step.keys)) {
+    return refuse(branch, Tried::kRefused, kNotHere);
+  }
+  KeyLocks& locks = shard_.locks();
+  if (is_new) locks.enqueue(branch, step.keys);
+  if (is_new ? locks.grant(branch, now_ns()) : locks.extend(branch, step.keys)) return run(branch);
+  if (!step.waits) return refuse(branch, Tried::kLocked);
+  if (KeyLocks::waits_in_vain(branch, now_ns())) refuse(branch, Tried::kRefused, kHeldUp);
+}
+
+// A command that only reads still erases a key that has expired, and then needs it exclusively.
+void Participant::run(Branch& branch) {
+  Tried tried{.round = branch.round, .branch = branch.serial};
+  if (branch.round == 0) branch.work.now_ms = reactor_.clock().wall_ms();
+  const size_t before = branch.work.effects.size();
+  const std::string error =
+      hooks_.run(std::exchange(branch.calls, {}), branch.work, &tried.results);
+  if (!error.empty()) return refuse(branch, Tried::kRefused, error);
+  std::vector<LockedKey> written;
+  visit_effects(std::string_view(branch.work.effects).substr(before), shard_.keyspace(),
+                [&written](const Effect& effect) {
+                  written.push_back({effect.db, std::string(effect.key.bytes), true});
+                });
+  if (!shard_.locks().extend(branch, written)) return refuse(branch, Tried::kLocked);
+  ++branch.round;
+  tried.wrote = branch.work.wrote();
+  sender_.links().send(branch.leader, step_of(branch.attempt, std::move(tried)));
+}
+
+void Participant::refuse(Branch& branch, Tried::Outcome outcome, std::string_view error) {
+  sender_.links().send(branch.leader,
+                       step_of(branch.attempt, Tried{branch.round, outcome, std::string(error)}));
+  erase(branch);
+}
+
+void Participant::erase(Branch& branch) {
+  shard_.locks().release(branch);
+  branches_.erase(AttemptId(branch.attempt));
+  grant_soon();
+}
+
+// Commands that wait go first. Otherwise a stream of transactions on their key would starve them.
+void Participant::grant_soon() {
+  if (std::exchange(grants_soon_, true)) return;
+  shard_.locks().begin_look();
+  hooks_.wake();
+  reactor_.post(lifetime_.guard([this] {
+    grants_soon_ = false;
+    shard_.locks().end_look();
+    std::vector<AttemptId> waiting;
+    for (const KeyLocks::Owner* owner : shard_.locks().owners()) {
+      if (!owner->holds) waiting.push_back(owner->attempt);
+    }
+    for (const AttemptId& attempt : waiting) {
+      Branch& branch = branches_.at(attempt);
+      if (!shard_.locks().grant(branch, now_ns())) continue;
+      if (serves_all(KeyLocks::keys_of(branch))) {
+        run(branch);
+      } else {
+        refuse(branch, Tried::kRefused, kNotHere);
+      }
+    }
+  }));
+}
+
+// --- pledging ---
+
+bool Participant::has(const AttemptId& attempt, const Serial& branch) const {
+  const auto found = branches_.find(attempt);
+  return found != branches_.end() && found->second.holds &&
+         (found->second.serial == branch || mutant(Mutant::kNoBranchSerial));
+}
+
+void Participant::take(NodeId from, const AttemptId& attempt, const Pledge& step) {
+  if (!has(attempt, step.branch) || !shard_.accepts_writes()) {
+    sender_.links().send(from, step_of(attempt, Pledged{false}));
+    return;
+  }
+  Branch& branch = branches_.at(attempt);
+  if (branch.pledged) return;
+  if (!step.writes) return confirm(branch);
+  branch.pledged = true;
+  branch.asked_ns = now_ns();
+  shard_.begin_command(reactor_.clock().wall_ms());
+  const PledgeRecord record{KeyLocks::keys_of(branch), branch.work.effects};
+  shard_.emit(Effect::put_transaction(library_image(attempt.text(), encode(record))));
+  shard_.end_own_command("pledge");
+  sender_.send_after(mutant(Mutant::kPledgeUncommitted) ? 0 : shard_.last_seq(), from,
+                     step_of(attempt, Pledged{true}));
+}
+
+// What the branch has read is true if this is still the primary, and once it is committed.
+void Participant::confirm(Branch& branch) {
+  const Seq seen = mutant(Mutant::kReadBranchUncommitted) ? 0 : branch.work.seen;
+  auto answer = lifetime_.guard([this, seen, to = branch.leader, attempt = branch.attempt,
+                                 epoch = shard_.epoch()](bool leads) {
+    const bool ok = leads && shard_.serves() && shard_.epoch() == epoch;
+    sender_.send_after(ok ? seen : 0, to, step_of(attempt, Pledged{ok}));
+  });
+  erase(branch);
+  if (shard_.lease_valid()) return answer(true);
+  shard_.confirm_read(std::move(answer));
+}
+
+// --- settling ---
+
+bool Participant::settle(const AttemptId& attempt) {
+  Branch& branch = branches_.at(attempt);
+  shard_.begin_settlement();
+  try {
+    visit_effects(branch.work.effects, shard_.keyspace(),
+                  [this](const Effect& effect) { shard_.emit(effect); });
+  } catch (const std::exception& error) {
+    shard_.undo_effects();
+    log_warning("a transaction cannot be settled yet",
+                {{"transaction", attempt.text()}, {"reason", error.what()}});
+    return false;
+  }
+  shard_.keep_effects();
+  hooks_.settled(branch.work);
+  erase(branch);
+  return true;
+}
+
+void Participant::end_pledge(Branch& branch, bool commits) {
+  const AttemptId attempt = branch.attempt;
+  shard_.begin_command(reactor_.clock().wall_ms());
+  if (!commits) erase(branch);
+  if (!commits || settle(attempt)) shard_.emit(Effect::erase_transaction(attempt.text(), commits));
+  shard_.end_own_command("settle");
+}
+
+// A branch that has pledged nothing is not the one that a decision speaks of.
+void Participant::take(NodeId from, const AttemptId& attempt, const Decided& step) {
+  const bool commits = step.outcome == Decided::kCommit;
+  if (const auto found = branches_.find(attempt); found != branches_.end()) {
+    Branch& branch = found->second;
+    branch.heard_ns = now_ns();
+    if (step.outcome == Decided::kNotYet) return;
+    if (!branch.pledged) {
+      erase(branch);
+    } else if (shard_.accepts_writes()) {
+      end_pledge(branch, commits);
+    }
+  }
+  if (commits && !branches_.contains(attempt) && shard_.epoch() >= step.pledged_in) {
+    sender_.send_after(shard_.last_seq(), from, step_of(attempt, Settled{}));
+  }
+}
+
+void Participant::tick() {
+  const int64_t now = now_ns();
+  for (auto next = branches_.begin(); next != branches_.end();) {
+    Branch& branch = next++->second;
+    const bool forsaken = now - branch.heard_ns > kPatienceNs;
+    if (!branch.pledged && (forsaken || !shard_.accepts_writes())) {
+      refuse(branch, Tried::kRefused, kNotHere);
+    } else if (!branch.holds && KeyLocks::waits_in_vain(branch, now)) {
+      refuse(branch, Tried::kRefused, kHeldUp);
+    } else if (!shard_.accepts_writes()) {
+      continue;
+    } else if (branch.pledged && (sender_.links().has_ended(branch.attempt.home) ||
+                                  (mutant(Mutant::kPledgeTimesOut) && branch.overdue(now)))) {
+      log_warning(
+          "a transaction is dropped, because its home has ended; if that shard was lost, "
+          "other shards may have carried out their part",
+          {{"transaction", branch.attempt.text()}, {"shard", uint64_t{shard_.id()}}});
+      end_pledge(branch, false);
+    } else if (now - branch.asked_ns >= kAskNs) {
+      branch.asked_ns = now;
+      sender_.links().send(0, step_of(branch.attempt, Ask{}));
+    }
+  }
+  grant_soon();  // Whoever held slots back may be gone.
+}
+
+}  // namespace holdfast

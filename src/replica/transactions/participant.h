@@ -1,0 +1,112 @@
+// Participant: a primary's side of the cross-shard transactions that use its keys
+// (docs/internals/CROSS_SHARD.md). It has a *branch* of each: the locks, and the effects that the
+// transaction will have here if its home decides so.
+//
+// Invariants:
+//   T1  nothing changes a locked key but its own settlement, and nothing reads one that is locked
+//       exclusively.
+//   T2  between turns, the keyspace shows no effects of an undecided transaction.
+//   T4  only the home's word ends a pledge. A new primary locks the keys of all pledges before it
+//       serves.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "base/lifetime.h"
+#include "replica/consensus/published.h"
+#include "replica/shard.h"
+#include "replica/transactions/step_sender.h"
+
+namespace holdfast {
+
+// What a branch has done so far. None of it has happened until the branch is settled.
+struct BranchWork {
+  int64_t now_ms = 0;  // for all its commands
+  std::string effects = {};
+  Seq seen = 0;  // the newest entry that its replies show
+  // The messages for this node's subscribers, as PubSub holds them, and for the other nodes. They
+  // are not logged, so a failover loses them.
+  std::string messages = {};
+  std::vector<Published> relayed = {};
+
+  bool wrote() const { return !effects.empty() || !messages.empty() || !relayed.empty(); }
+};
+
+class Participant {
+ public:
+  struct Hooks {
+    // Runs the calls as a trial, and adds to the work. Returns an error if they cannot run.
+    std::function<std::string(std::span<const ShardCall>, BranchWork&, std::vector<CallResult>*)>
+        run;
+    std::function<bool(SlotId)> serves;
+    // The work is in the shard's newest entry.
+    std::function<void(BranchWork&)> settled;
+    // Commands that wait for locks should look again, in a task that this posts.
+    std::function<void()> wake;
+  };
+
+  // All references outlive the participant.
+  Participant(Reactor& reactor, Shard& shard, StepSender& sender, Hooks hooks)
+      : reactor_(reactor), shard_(shard), sender_(sender), hooks_(std::move(hooks)) {}
+  ~Participant() { stop(); }
+  Participant(const Participant&) = delete;
+  Participant& operator=(const Participant&) = delete;
+
+  // The shard has begun, or ceased, to serve.
+  void start();
+  void stop();
+  // REQUIRES: the shard serves, as for what follows.
+  void receive(NodeId from, ShardStep& step);
+  void tick();
+
+  // The home's own branch needs no pledge, because its effects go into the decision's entry.
+  bool has(const AttemptId& attempt, const Serial& branch) const;
+  // Emits the effects and ends the branch. False: a value cannot be read or memory is short, and
+  // nothing has changed. REQUIRES: a command is begun, and has emitted nothing.
+  bool settle(const AttemptId& attempt);
+
+ private:
+  static constexpr int64_t kAskNs = 100'000'000;
+  static constexpr int64_t kPatienceNs = 2'000'000'000;  // of a branch that has pledged nothing
+
+  struct Branch : KeyLocks::Owner {
+    Serial serial;
+    NodeId leader = 0;             // of the attempt
+    uint32_t round = 0;            // that comes next
+    std::vector<ShardCall> calls;  // of this round
+    BranchWork work;
+    int64_t heard_ns = 0, asked_ns = 0;
+  };
+
+  void take(NodeId from, const AttemptId& attempt, Try& step);
+  void take(NodeId from, const AttemptId& attempt, const Pledge& step);
+  void take(NodeId from, const AttemptId& attempt, const Decided& step);
+  bool serves_all(std::span<const LockedKey> keys) const;
+  void run(Branch& branch);
+  void refuse(Branch& branch, Tried::Outcome outcome, std::string_view error = {});
+  void confirm(Branch& branch);
+  void end_pledge(Branch& branch, bool commits);
+  void erase(Branch& branch);
+  void grant_soon();
+  ShardStep step_of(const AttemptId& attempt, ShardStep::Body body) const {
+    return {attempt, shard_.id(), std::move(body)};
+  }
+  int64_t now_ns() const { return reactor_.clock().mono_ns(); }
+
+  Reactor& reactor_;
+  Shard& shard_;
+  StepSender& sender_;
+  const Hooks hooks_;
+  std::map<AttemptId, Branch> branches_;
+  uint64_t last_serial_ = 0;
+  bool grants_soon_ = false;
+  Lifetime lifetime_;
+};
+
+}  // namespace holdfast

@@ -1,0 +1,213 @@
+// See branch_runner.h.
+#include "server/cross_shard/branch_runner.h"
+
+#include <algorithm>
+#include <iterator>
+#include <new>
+#include <set>
+#include <stdexcept>
+#include <utility>
+
+#include "base/assert.h"
+#include "store/collection_type.h"
+
+namespace holdfast {
+namespace {
+
+constexpr std::string_view kTooLargeForShards =
+    "ERR a request over several shards may write or copy at most 64 MiB at each: split it, or give "
+    "its keys a common hash tag";
+
+using KeyNames = std::set<std::pair<DbId, std::string_view>>;
+
+void add_names(const ShardCall& call, KeyNames* names) {
+  for (const LockedKey& key : call.keys) names->emplace(key.db, key.name);
+}
+
+void emit_all(Shard& shard, std::string_view effects) {
+  visit_effects(effects, shard.keyspace(), [&shard](const Effect& effect) { shard.emit(effect); });
+}
+
+// The copy of an absent key is an erase, which hides what a move may have left at the borrower.
+void lend(CommandContext& c, const LockedKey& locked, std::string* effects) {
+  const KeyRef key = c.keyspace().key(locked.name);
+  if (c.find_write(locked.db, key) == nullptr) {
+    return append_effect(Effect::erase(locked.db, key), effects);
+  }
+  const Object& object = *c.keyspace().find_value(locked.db, key);
+  if (effects->size() + object.memory() > BranchRunner::kMaxBytes) throw std::length_error("lend");
+  IntScratch scratch;
+  std::string encoded;
+  if (object.is_collection()) collection_type(object.type()).encode(object.collection(), &encoded);
+  append_effect(
+      object.is_collection()
+          ? Effect::put_value(locked.db, key, encoded, object.expire_at_ms())
+          : Effect::put_string(locked.db, key, object.string(scratch), object.expire_at_ms()),
+      effects);
+}
+
+// A feed writes to its stream whether that is locked or not, so most effects could go wrong later.
+bool changes_feed(Keyspace& keyspace, std::string_view effects) {
+  const Feeds& feeds = keyspace.catalog().feeds();
+  bool changes = false;
+  if (feeds.empty()) return changes;
+  visit_effects(effects, keyspace, [&](const Effect& effect) {
+    if (effect.type != EffectType::kStreamAck && is_feed(feeds, effect.db, effect.key.bytes)) {
+      changes = true;
+    }
+  });
+  return changes;
+}
+
+}  // namespace
+
+const Command* BranchRunner::command_of(const ShardCall& call) const {
+  if (call.kind != ShardCall::kRun && call.kind != ShardCall::kRunWithLent) return nullptr;
+  const Command* command = host_.client.clients().commands().find(call.words[0]);
+  if (command == nullptr || command->subcommands.empty() || call.words.size() < 2) return command;
+  return command->subcommand(call.words[1]);
+}
+
+// A settlement cannot be refused, so everything that could hold a write up is checked here.
+std::string BranchRunner::refusal(Shard& shard, const ShardCall& call) const {
+  const Command* command = command_of(call);
+  if (command == nullptr && call.kind <= ShardCall::kRunWithLent) {
+    return "ERR a shard of this transaction does not know one of its commands: upgrade all nodes";
+  }
+  const bool applies = call.kind == ShardCall::kApply;
+  if (!applies && (command == nullptr || !command->has(kWrite))) return {};
+  if (shard.engine().removed()) return std::string(errors::kStoreRemoved);
+  const bool grows = applies || command->has(kDenyOom);
+  if (grows && host_.memory.out_of_memory()) return std::string(errors::kOutOfMemory);
+  if (grows && shard.engine().out_of_space()) return std::string(errors::kDeviceFull);
+  if (host_.client.front.paused(host_.client.clients().clock().wall_ms()) ||
+      (shard.wants_pause() && !shard.engine().out_of_space()) ||
+      (grows && host_.memory.holds_up_writes())) {
+    return "TRYAGAIN A shard of this transaction takes no writes at the moment";
+  }
+  for (const LockedKey& key : call.keys) {
+    if (key.db == 0) continue;
+    std::string reason = host_.router.refusal_of_database({&shard, database_slot(key.db)}, key.db);
+    if (!reason.empty()) return reason;
+  }
+  return {};
+}
+
+std::string BranchRunner::run(Shard& shard, std::span<const ShardCall> calls, BranchWork& work,
+                              std::vector<CallResult>* results) const {
+  if (calls.empty()) return {};
+  std::string error;
+  for (const ShardCall& call : calls) {
+    if (error = refusal(shard, call); !error.empty()) return error;
+  }
+  Front& front = host_.client.front;
+  Trial trial;
+  shard.begin_trial(trial, work.now_ms);
+  front.pubsub().hold();
+  try {
+    error = try_calls(shard, calls, work, results);
+  } catch (const ValueUnreadable&) {
+    error = errors::kUnreadable;
+  } catch (const std::length_error&) {
+    error = kTooLargeForShards;
+  } catch (const std::bad_alloc&) {
+    error = errors::kTooMuchMemory;
+  }
+  shard.end_trial();
+  work.messages += front.pubsub().take_held();
+  std::ranges::move(front.relay().take_pending(), std::back_inserter(work.relayed));
+  return error;
+}
+
+// Of earlier rounds, only the effects on the keys of these calls have to be there again.
+std::string BranchRunner::try_calls(Shard& shard, std::span<const ShardCall> calls,
+                                    BranchWork& work, std::vector<CallResult>* results) const {
+  const size_t before = work.effects.size();
+  if (before > 0) {
+    KeyNames used;
+    for (const ShardCall& call : calls) add_names(call, &used);
+    visit_effects(work.effects, shard.keyspace(), [&](const Effect& effect) {
+      if (used.contains({effect.db, effect.key.bytes})) shard.emit(effect);
+    });
+  }
+  for (const ShardCall& call : calls) {
+    results->push_back(try_call(shard, call, work));
+    if (work.effects.size() + results->back().effects.size() > kMaxBytes) {
+      return std::string(kTooLargeForShards);
+    }
+  }
+  if (!changes_feed(shard.keyspace(), std::string_view(work.effects).substr(before))) return {};
+  return "ERR a request over several shards may change the stream of a feed only with XACK";
+}
+
+CallResult BranchRunner::try_call(Shard& shard, const ShardCall& call, BranchWork& work) const {
+  const bool borrows = call.kind == ShardCall::kRunWithLent;
+  Trial& trial = *shard.trial();
+  if (borrows) emit_all(shard, call.effects);
+  trial.effects.clear();
+  CallResult result;
+  trial.looked_for = borrows ? &result.missing : nullptr;
+  host_.client.settings.db = call.db;
+  host_.client.reply.set_protocol(call.resp3 ? 3 : 2);
+  Route route{.shard = &shard};
+  if (!call.keys.empty()) route.slot = owning_slot(call.keys[0].db, slot_of(call.keys[0].name));
+  const Command& any = *host_.client.clients().commands().find("exists");
+  CommandContext outer({host_.client, any, {}, host_.client.reply, work.now_ms}, host_.origin,
+                       host_.server, host_.executor, route);
+  switch (call.kind) {
+    case ShardCall::kLend:
+      for (const LockedKey& key : call.keys) lend(outer, key, &result.effects);
+      break;
+    case ShardCall::kApply:
+      emit_all(shard, call.effects);
+      break;
+    case ShardCall::kCheckWatch:
+      result.reply = ":1\r\n";
+      for (const LockedKey& key : call.keys) {
+        const KeyRef ref = shard.keyspace().key(key.name);
+        if (!host_.watched_keys.still_watches(call.words[0], key.db, ref, work.now_ms)) {
+          result.reply = ":0\r\n";
+        }
+        outer.expire(key.db, ref);  // The answer waits for the key's last change.
+      }
+      break;
+    default:
+      run_command(outer, call, &result);
+  }
+  trial.looked_for = nullptr;
+  // What the trial itself has changed carries the number of an entry that does not exist.
+  work.seen = std::max(work.seen, std::min(outer.observed().of(&shard), shard.last_seq()));
+  if (!borrows) {
+    work.effects += trial.effects;
+    return result;
+  }
+  KeyNames own, lent;
+  add_names(call, &own);
+  visit_effects(call.effects, shard.keyspace(),
+                [&lent](const Effect& effect) { lent.emplace(effect.db, effect.key.bytes); });
+  std::erase_if(result.missing, [&](const LockedKey& key) {
+    return own.contains({key.db, key.name}) || lent.contains({key.db, key.name});
+  });
+  if (!result.missing.empty()) return result;
+  visit_effects(trial.effects, shard.keyspace(), [&](const Effect& effect) {
+    const bool is_own = own.contains({effect.db, effect.key.bytes});
+    append_effect(effect, is_own ? &work.effects : &result.effects);
+  });
+  return result;
+}
+
+void BranchRunner::run_command(CommandContext& outer, const ShardCall& call,
+                               CallResult* result) const {
+  const std::vector<std::string_view> args(call.words.begin(), call.words.end());
+  host_.executor.run_nested(outer, outer.reply, *command_of(call), args, call.in_script);
+  outer.reply.output().copy_to(&result->reply);
+  outer.reply.output().clear();
+}
+
+void BranchRunner::publish(BranchWork& work) const {
+  Front& front = host_.client.front;
+  front.pubsub().publish_held(work.messages);
+  for (const Published& each : work.relayed) front.relay().add(each.channel(), each.message());
+}
+
+}  // namespace holdfast

@@ -1,0 +1,53 @@
+// BranchRunner: runs the calls that a cross-shard transaction makes at one shard, with the ordinary
+// handlers, and takes everything back in the same turn. What remains are replies, and a list of
+// effects and messages for the settlement.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <span>
+#include <string>
+#include <vector>
+
+#include "replica/transactions/participant.h"
+#include "server/executor.h"
+#include "server/memory_limit.h"
+#include "server/watched_keys.h"
+
+namespace holdfast {
+
+class BranchRunner {
+ public:
+  // The most that a transaction may write at one shard, and the most that one shard may lend.
+  static constexpr size_t kMaxBytes = 64 << 20;
+
+  struct Host {
+    Server& server;
+    Executor& executor;
+    Router& router;
+    MemoryLimit& memory;
+    const WatchedKeys& watched_keys;
+    // The client in whose name the commands run. The home has checked the real client's rights.
+    FrontClient& client;
+    CallOrigin& origin;
+  };
+
+  explicit BranchRunner(const Host& host) : host_(host) {}
+
+  // See Participant::Hooks.
+  std::string run(Shard& shard, std::span<const ShardCall> calls, BranchWork& work,
+                  std::vector<CallResult>* results) const;
+  void publish(BranchWork& work) const;
+
+ private:
+  std::string refusal(Shard& shard, const ShardCall& call) const;
+  std::string try_calls(Shard& shard, std::span<const ShardCall> calls, BranchWork& work,
+                        std::vector<CallResult>* results) const;
+  CallResult try_call(Shard& shard, const ShardCall& call, BranchWork& work) const;
+  void run_command(CommandContext& outer, const ShardCall& call, CallResult* result) const;
+  const Command* command_of(const ShardCall& call) const;
+
+  const Host host_;
+};
+
+}  // namespace holdfast

@@ -1,0 +1,200 @@
+// See cross_shard.h.
+#include "server/cross_shard/cross_shard.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "base/log.h"
+#include "base/text/quoted.h"
+
+namespace holdfast {
+namespace {
+
+constexpr int64_t kLongWaitNs = kNsPerSecond;
+
+std::string lock_problem(const KeyLocks::Owner& owner) {
+  constexpr size_t kShownKeys = 3, kShownBytes = 64;
+  std::string text = "transaction " + owner.attempt.text() + " keeps ";
+  for (size_t i = 0; i < std::min(kShownKeys, owner.keys.size()); ++i) {
+    text += (i == 0 ? "" : ", ") + quoted(owner.keys[i].first->first.bytes, kShownBytes);
+  }
+  if (owner.keys.size() > kShownKeys) {
+    text += " and " + std::to_string(owner.keys.size() - kShownKeys) + " more";
+  }
+  return text + " locked while it waits for shard " + std::to_string(owner.attempt.home);
+}
+
+}  // namespace
+
+CrossShard::Sides::Sides(CrossShard& all, Shard& shard)
+    : sender(shard, all.links_),
+      participant(
+          all.reactor_, shard, sender,
+          {.run =
+               [&all, &shard](std::span<const ShardCall> calls, BranchWork& work,
+                              std::vector<CallResult>* results) {
+                 return all.runner_.run(shard, calls, work, results);
+               },
+           .serves = [&all, &shard](SlotId slot) { return all.shards_.serving(slot) == &shard; },
+           .settled = [&all](BranchWork& work) { all.runner_.publish(work); },
+           .wake = all.hooks_.wake}),
+      home(all.reactor_.clock(), shard, sender, participant) {}
+
+CrossShard::CrossShard(Reactor& reactor, Shards& shards, const ServerHooks& node,
+                       const BranchRunner::Host& runner, Hooks hooks)
+    : reactor_(reactor),
+      shards_(shards),
+      node_(node),
+      front_(runner.client.front),
+      runner_(runner),
+      hooks_(std::move(hooks)),
+      links_{
+          .owner = [this](SlotId slot) { return owner(slot); },
+          .has_ended =
+              [this](ShardId id) {
+                const ClusterMap& map = *node_.cluster_map();
+                return map.shard(id) == nullptr && id <= map.last_shard;
+              },
+          .send = [this, alive = lifetime_.alive()](
+                      NodeId to, ShardStep step) { return *alive && send(to, std::move(step)); }} {}
+
+void CrossShard::serving_changed(Shard& shard) {
+  if (shards_.find(shard.id()) == &shard && !sides_.contains(&shard)) {
+    sides_[&shard] = std::make_unique<Sides>(*this, shard);
+  }
+  const auto found = sides_.find(&shard);
+  if (found == sides_.end()) return;  // It is a device.
+  Sides& sides = *found->second;
+  sides.home.stop();
+  sides.participant.stop();
+  sides.sender.clear();
+  hooks_.wake();
+  if (!shard.serves() || shards_.find(shard.id()) != &shard) return;
+  sides.participant.start();
+  sides.home.start();
+  tick_later();
+}
+
+void CrossShard::committed(const Shard& shard) {
+  const auto found = sides_.find(&shard);
+  if (found != sides_.end()) found->second->sender.committed();
+}
+
+// --- steps ---
+
+// A shard's own log knows of a move before the map does.
+ShardId CrossShard::owner(SlotId slot) const {
+  const Shard* here = shards_.serving(slot);
+  return here != nullptr ? here->id() : node_.shard_of_slot(slot);
+}
+
+bool CrossShard::send(NodeId to, ShardStep step) {
+  tick_later();
+  const NodeId self = node_.cluster_self().node;
+  if (to == 0) {
+    const Shard* here = shards_.find(step.receiver());
+    const ClusterShard* mapped = node_.cluster_map()->shard(step.receiver());
+    to = here != nullptr && here->serves() ? self : mapped != nullptr ? mapped->primary().node : 0;
+  }
+  if (to != self) return to != 0 && node_.send_step(to, step.receiver(), encode(step));
+  own_steps_.push_back(std::move(step));
+  if (own_steps_.size() > 1) return true;
+  reactor_.post(lifetime_.guard([this, self] {
+    for (ShardStep& each : std::exchange(own_steps_, {})) deliver(self, each);
+  }));
+  return true;
+}
+
+void CrossShard::receive(NodeId from, std::string_view bytes) {
+  ShardStep step;
+  if (decode(bytes, &step)) return deliver(from, step);
+  log_warning("a step of a transaction cannot be read", {{"node", uint64_t{from}}});
+}
+
+// A home that asks the wrong node is told so, which is quicker than to let it wait.
+void CrossShard::deliver(NodeId from, ShardStep& step) {
+  const Shard* shard = shards_.find(step.receiver());
+  if (shard == nullptr || !shard->serves() || shard->failed()) {
+    if (const auto* tries = std::get_if<Try>(&step.body)) {
+      const Tried refused{tries->round, Tried::kRefused, std::string(errors::kNotServed)};
+      send(from, {step.attempt, step.participant, refused});
+    } else if (std::holds_alternative<Pledge>(step.body)) {
+      send(from, {step.attempt, step.participant, Pledged{false}});
+    }
+    return;
+  }
+  tick_later();
+  Sides& sides = *sides_.at(shard);
+  if (step.is_for_home()) return sides.home.receive(from, step);
+  sides.participant.receive(from, step);
+  after_steps(*shard);
+}
+
+void CrossShard::after_steps(const Shard& shard) {
+  front_.settle_pushes_of(shard);
+  if (front_.relay().pending()) {
+    Dependency all(&shard);
+    all.add(&shard, shard.last_seq());
+    front_.relay().settle(all);
+  }
+  hooks_.wrote();
+}
+
+// The timer runs only while there is something to look after.
+void CrossShard::tick_later() {
+  constexpr int64_t kTickMs = 20;
+  if (std::exchange(ticks_, true)) return;
+  reactor_.run_after(kTickMs, lifetime_.guard([this] {
+    ticks_ = false;
+    for (Shard* shard : shards_.all()) {
+      if (!shard->serves() || shard->failed()) continue;
+      Sides& sides = *sides_.at(shard);
+      sides.participant.tick();
+      sides.home.tick();
+      after_steps(*shard);
+      if (!shard->locks().idle() || sides.home.attempts() + sides.home.decisions() > 0) {
+        tick_later();
+      }
+    }
+  }));
+}
+
+// --- for operators ---
+
+CrossShard::Figures CrossShard::figures() const {
+  Figures all;
+  const int64_t now_ns = reactor_.clock().mono_ns();
+  for (const auto& [shard, sides] : sides_) {
+    all.conflicts += sides->home.conflicts();
+    all.decisions += sides->home.decisions();
+    all.locked_keys += shard->locks().size();
+    for (const KeyLocks::Owner* owner : shard->locks().owners()) {
+      if (!owner->holds) continue;
+      all.pledges += owner->pledged ? 1 : 0;
+      all.oldest_lock_ms = std::max(all.oldest_lock_ms, (now_ns - owner->since_ns) / kNsPerMs);
+    }
+  }
+  return all;
+}
+
+std::vector<Problem> CrossShard::problems() const {
+  constexpr size_t kMostOfShard = 5;
+  std::vector<Problem> found;
+  const int64_t now_ns = reactor_.clock().mono_ns();
+  for (const Shard* shard : shards_.all()) {
+    const std::string of = "shard " + std::to_string(shard->id()) + ": ";
+    size_t count = 0;
+    for (const KeyLocks::Owner* owner : shard->locks().owners()) {
+      if (!owner->pledged || now_ns - owner->since_ns < kLongWaitNs) continue;
+      if (++count > kMostOfShard) continue;
+      found.push_back({of + "transaction " + owner->attempt.text(), of + lock_problem(*owner)});
+    }
+    if (count <= kMostOfShard) continue;
+    found.push_back({of + "transactions", of + std::to_string(count - kMostOfShard) +
+                                              " more transactions keep keys locked"});
+  }
+  return found;
+}
+
+}  // namespace holdfast

@@ -1,0 +1,42 @@
+// Obstacles: the locks of cross-shard transactions that keep an ordinary command from running.
+//
+// A command waits for its own keys, and a script for its whole slot, because it need not declare
+// its keys. A command that reads all keys waits only for the transactions that were pledged before
+// it came, since only those can have been acknowledged. One that writes all keys waits for all.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string_view>
+
+#include "replica/shards.h"
+#include "resp/command.h"
+#include "server/route.h"
+
+namespace holdfast {
+
+struct Obstacle {
+  const KeyLocks::Owner* holder = nullptr;  // null: the way is clear
+  Shard* shard = nullptr;
+  SlotRange slots = {1, 0};  // in which further locks would prolong the wait
+
+  explicit operator bool() const { return holder != nullptr; }
+};
+
+inline bool may_meet_locks(const Shards& shards, const Route& route) {
+  if (!shards.in_cluster()) return false;
+  if (route.shard != nullptr && !route.everywhere) return !route.shard->locks().empty();
+  return shards.any([](const Shard& shard) { return !shard.locks().empty(); });
+}
+
+inline bool needs_exclusive_lock(const Command& command, const FoundKey& key) {
+  return command.has(kWrite) || (key.flags & kKeyRO) == 0;
+}
+
+// For a command other than a script. `came_ns`: when it came, by Clock::mono_ns().
+Obstacle find_obstacle(const Shards& shards, int db, const Command& command,
+                       std::span<const std::string_view> args, int64_t came_ns = INT64_MAX);
+// For work that may use any key in these slots of the shard.
+Obstacle find_obstacle(Shard& shard, const SlotRange& slots);
+
+}  // namespace holdfast

@@ -1,0 +1,293 @@
+// See shard_calls.h.
+#include "server/cross_shard/shard_calls.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/text/parse_number.h"
+#include "base/text/plain_text.h"
+#include "resp/protocol/errors.h"
+#include "resp/protocol/reply_framer.h"
+#include "server/cross_shard/obstacles.h"
+
+namespace holdfast {
+
+// A command that does the same to each of its keys, which begin with the first argument.
+struct ShardCalls::Cut {
+  enum Join : uint8_t { kSum, kOk, kInOrder };
+  std::string_view name;
+  Join join;
+  size_t step = 1;  // arguments of each key
+  size_t tail = 0;  // arguments behind the keys
+};
+
+namespace {
+
+std::string error_reply(std::string_view text) { return "-" + std::string(text) + "\r\n"; }
+std::string integer_reply(int64_t value) { return ":" + std::to_string(value) + "\r\n"; }
+bool is_error(const std::string& reply) { return reply.starts_with('-'); }
+
+ReplyElement first_of(std::string_view reply) {
+  ReplyElement element;
+  ReplyCursor(reply).next(&element);
+  return element;
+}
+
+// `type`: a reply to TYPE.
+bool is_none_or(const std::string& type, std::string_view wanted) {
+  return first_of(type).text == "none" || first_of(type).text == wanted;
+}
+
+std::optional<bool> is_left(std::string_view side) {
+  if (equals_ignoring_case(side, "left")) return true;
+  return equals_ignoring_case(side, "right") ? std::optional(false) : std::nullopt;
+}
+
+bool is_any_of(const Command& command, std::initializer_list<std::string_view> names) {
+  return std::ranges::find(names, command.full_name) != names.end();
+}
+
+}  // namespace
+
+ShardId ShardCalls::shard_of(const LockedKey& key) {
+  return attempt_.shard_of(owning_slot(key.db, slot_of(key.name)));
+}
+
+ShardCalls::KeysByShard ShardCalls::by_shard(const auto& keys) {
+  KeysByShard all;
+  for (const LockedKey& key : keys) all[shard_of(key)].push_back(key);
+  return all;
+}
+
+const CallResult* ShardCalls::call(ShardId at, ShardCall::Kind kind, std::vector<LockedKey> keys,
+                                   Words words, std::string effects) {
+  return attempt_.call(at,
+                       {kind, how_.db, how_.resp3, how_.in_script, std::move(keys),
+                        std::vector<std::string>(words.begin(), words.end()), std::move(effects)});
+}
+
+ShardCalls::Reply ShardCalls::ask(const std::vector<std::string_view>& words) {
+  return run(*commands_.find(words[0]), words);
+}
+
+std::optional<bool> ShardCalls::check_watch(std::string_view watcher, Words names) {
+  std::vector<LockedKey> keys;
+  for (const std::string_view name : names) keys.push_back({how_.db, std::string(name)});
+  bool known = true, watches = true;
+  for (auto& [shard, of_shard] : by_shard(keys)) {
+    const CallResult* result =
+        call(shard, ShardCall::kCheckWatch, std::move(of_shard), {&watcher, 1});
+    known = known && result != nullptr;
+    watches = watches && known && result->reply == integer_reply(1);
+  }
+  return known ? std::optional(watches) : std::nullopt;
+}
+
+ShardCalls::Reply ShardCalls::run(const Command& command, Words args) {
+  std::vector<FoundKey> found;
+  if (!find_keys(command.spec, args, &found)) found.clear();  // The handler says what is wrong.
+  const auto locked = [&](const FoundKey& key) {
+    return LockedKey{how_.db, std::string(args[key.index]), needs_exclusive_lock(command, key)};
+  };
+  const auto shard_at = [&](const FoundKey& key) {
+    return attempt_.shard_of(owning_slot(how_.db, slot_of(args[key.index])));
+  };
+  ShardId at = attempt_.id().home;
+  if (command.full_name == "spublish") at = attempt_.shard_of(slot_of(args[1]));
+  if (!found.empty()) at = shard_at(found[0]);
+  const bool spans = std::ranges::any_of(found, [&](auto& key) { return shard_at(key) != at; });
+  if (spans) {
+    Reply reply = over_shards(command, args, found);
+    if (!reply || !reply->empty()) return reply;
+  }
+  std::vector<LockedKey> keys;
+  keys.reserve(found.size());
+  for (const FoundKey& key : found) keys.push_back(locked(key));
+  if (!spans && !uses_unnamed_keys(command, args, 0)) {
+    const CallResult* result = call(at, ShardCall::kRun, std::move(keys), args);
+    return result == nullptr ? Reply() : result->reply;
+  }
+  const auto destination =
+      std::ranges::find_if(found, [](const FoundKey& key) { return (key.flags & kKeyOW) != 0; });
+  if (destination != found.end()) at = shard_at(*destination);
+  return borrow(args, {keys.begin(), keys.end()}, at);
+}
+
+// An empty reply: the command is none of these, or its arguments are wrong.
+ShardCalls::Reply ShardCalls::over_shards(const Command& command, Words args,
+                                          const std::vector<FoundKey>& found) {
+  static constexpr Cut kCuts[] = {{"mget", Cut::kInOrder}, {"json.mget", Cut::kInOrder, 1, 1},
+                                  {"mset", Cut::kOk, 2},   {"del", Cut::kSum},
+                                  {"unlink", Cut::kSum},   {"exists", Cut::kSum},
+                                  {"touch", Cut::kSum}};
+  const std::string& name = command.full_name;
+  if (is_any_of(command, {"mset", "msetnx"}) && args.size() % 2 == 0) {
+    return error_reply(errors::wrong_arity(name));
+  }
+  if (const Cut* how = std::ranges::find(kCuts, name, &Cut::name); how != std::end(kCuts)) {
+    return cut(*how, args);
+  }
+  if (name == "msetnx") return set_if_none_exists(args);
+  if (name == "smove") return move_member(args);
+  if (is_any_of(command, {"rpoplpush", "brpoplpush"})) {
+    return move_element(args[1], args[2], false, true);
+  }
+  if (is_any_of(command, {"lmove", "blmove"})) {
+    const std::optional<bool> from_left = is_left(args[3]), to_left = is_left(args[4]);
+    if (!from_left || !to_left) return error_reply(errors::kSyntax);
+    return move_element(args[1], args[2], *from_left, *to_left);
+  }
+  if (is_any_of(command, {"xread", "xreadgroup"})) return read_streams(args, found);
+  if (name.ends_with("mpop") || command.has(kBlocking)) return pop_first(command, args, found);
+  return std::string();
+}
+
+ShardCalls::Reply ShardCalls::cut(const Cut& how, Words args) {
+  const size_t end = args.size() - how.tail;
+  std::map<ShardId, std::vector<std::string_view>> parts;
+  std::vector<ShardId> order;
+  for (size_t i = 1; i < end; i += how.step) {
+    order.push_back(attempt_.shard_of(owning_slot(how_.db, slot_of(args[i]))));
+    std::vector<std::string_view>& words = parts[order.back()];
+    if (words.empty()) words.push_back(args[0]);
+    std::ranges::copy(args.subspan(i, how.step), std::back_inserter(words));
+  }
+  std::map<ShardId, std::string> replies;
+  for (auto& [shard, words] : parts) {
+    std::ranges::copy(args.subspan(end), std::back_inserter(words));
+    if (Reply reply = ask(words)) replies[shard] = std::move(*reply);
+  }
+  if (replies.size() < parts.size()) return {};
+  int64_t sum = 0;
+  std::map<ShardId, ReplyCursor> cursors;
+  for (const auto& [shard, reply] : replies) {
+    if (is_error(reply)) return reply;
+    ReplyElement head;
+    cursors.emplace(shard, reply).first->second.next(&head);
+    if (int64_t count = 0; parse_number(head.text, &count) == std::errc()) sum += count;
+  }
+  if (how.join != Cut::kInOrder) return how.join == Cut::kSum ? integer_reply(sum) : "+OK\r\n";
+  std::string all = "*" + std::to_string(order.size()) + "\r\n";
+  for (const ShardId shard : order) all += cursors.at(shard).next_whole();
+  return all;
+}
+
+ShardCalls::Reply ShardCalls::set_if_none_exists(Words args) {
+  std::vector<std::string_view> words = {"exists"};
+  for (size_t i = 1; i < args.size(); i += 2) words.push_back(args[i]);
+  const Reply existing = ask(words);
+  if (!need(existing)) return {};
+  if (*existing != integer_reply(0)) return is_error(*existing) ? *existing : integer_reply(0);
+  words.assign(args.begin(), args.end());
+  words[0] = "mset";
+  const Reply set = ask(words);
+  return !set || is_error(*set) ? set : integer_reply(1);
+}
+
+// The push comes first, because subscribers are told of the two in this order.
+ShardCalls::Reply ShardCalls::move_element(std::string_view from, std::string_view to,
+                                           bool from_left, bool to_left) {
+  const Reply element = ask({"lindex", from, from_left ? "0" : "-1"}), type = ask({"type", to});
+  if (!need(element, type)) return {};
+  if (is_error(*element) || first_of(*element).null) return element;
+  if (!is_none_or(*type, "list")) return error_reply(errors::kWrongType);
+  const Reply pushed = ask({to_left ? "lpush" : "rpush", to, first_of(*element).text});
+  Reply popped = ask({from_left ? "lpop" : "rpop", from});
+  if (pushed && is_error(*pushed)) attempt_.fail(first_of(*pushed).text);
+  return popped;
+}
+
+ShardCalls::Reply ShardCalls::move_member(Words args) {
+  const Reply from = ask({"type", args[1]}), to = ask({"type", args[2]});
+  const Reply has = ask({"sismember", args[1], args[3]});
+  if (!need(from, to, has)) return {};
+  if (first_of(*from).text == "none") return integer_reply(0);
+  if (!is_none_or(*from, "set") || !is_none_or(*to, "set")) return error_reply(errors::kWrongType);
+  if (*has != integer_reply(1)) return has;
+  Reply removed = ask({"srem", args[1], args[3]});
+  const Reply added = ask({"sadd", args[2], args[3]});
+  if (added && is_error(*added)) attempt_.fail(first_of(*added).text);
+  return removed;
+}
+
+ShardCalls::Reply ShardCalls::pop_first(const Command& command, Words args,
+                                        const std::vector<FoundKey>& found) {
+  const size_t first = found.front().index;
+  std::vector<std::string_view> words(args.begin(),
+                                      args.begin() + static_cast<ptrdiff_t>(first + 1));
+  std::ranges::copy(args.subspan(first + found.size()), std::back_inserter(words));
+  if (command.spec.keys[0].find == KeySpec::kCounted) words[first - 1] = "1";
+  Reply reply;
+  for (const FoundKey& key : found) {
+    words[first] = args[key.index];
+    reply = ask(words);
+    if (!need(reply) || !first_of(*reply).null) break;
+  }
+  return reply;
+}
+
+// An error about one stream must leave the groups of the others as they were.
+ShardCalls::Reply ShardCalls::read_streams(Words args, const std::vector<FoundKey>& found) {
+  const size_t first = found.front().index;
+  const auto read = [&](const FoundKey& key) {
+    std::vector<std::string_view> words(args.begin(), args.begin() + static_cast<ptrdiff_t>(first));
+    words.insert(words.end(), {args[key.index], args[key.index + found.size()]});
+    return ask(words);
+  };
+  for (size_t i = 1; i + 2 < first; ++i) {
+    if (!equals_ignoring_case(args[i], "group")) continue;
+    for (const FoundKey& key : found) {
+      const Reply pending = ask({"xpending", args[key.index], args[i + 1], "-", "+", "0"});
+      if (!need(pending)) return {};
+      if (is_error(*pending)) return read(key);
+    }
+    break;
+  }
+  std::vector<Reply> replies;
+  replies.reserve(found.size());
+  for (const FoundKey& key : found) replies.push_back(read(key));
+  std::string streams;
+  size_t count = 0;
+  for (const Reply& reply : replies) {
+    if (!reply || is_error(*reply)) return reply;
+    ReplyCursor cursor(*reply);
+    ReplyElement head;
+    if (!cursor.next(&head) || head.null) continue;
+    streams += cursor.rest();
+    ++count;
+  }
+  if (count == 0) return replies[0];
+  return (how_.resp3 ? "%" : "*") + std::to_string(count) + "\r\n" + streams;
+}
+
+// A command such as SORT BY finds out only as it runs which keys it needs, and then runs again.
+ShardCalls::Reply ShardCalls::borrow(Words args, std::set<LockedKey> keys, ShardId at) {
+  const CallResult* result = nullptr;
+  do {
+    if (result != nullptr) keys.insert(result->missing.begin(), result->missing.end());
+    KeysByShard lenders = by_shard(keys);
+    std::vector<LockedKey> own = std::move(lenders[at]);
+    lenders.erase(at);
+    std::string copies;
+    for (auto& [shard, lent] : lenders) {
+      const CallResult* copy = call(shard, ShardCall::kLend, std::move(lent));
+      if (need(copy)) copies += copy->effects;
+    }
+    if (stuck_) return {};
+    result = call(at, ShardCall::kRunWithLent, std::move(own), args, std::move(copies));
+    if (!need(result)) return {};
+  } while (!result->missing.empty());
+  std::map<ShardId, std::pair<std::vector<LockedKey>, std::string>> changes;
+  visit_effects(result->effects, attempt_.home().shard().keyspace(), [&](const Effect& effect) {
+    const LockedKey key{effect.db, std::string(effect.key.bytes), true};
+    auto& [changed, effects] = changes[shard_of(key)];
+    changed.push_back(key);
+    append_effect(effect, &effects);
+  });
+  for (auto& [shard, change] : changes) {
+    call(shard, ShardCall::kApply, std::move(change.first), {}, std::move(change.second));
+  }
+  return result->reply;
+}
+
+}  // namespace holdfast

@@ -1,0 +1,70 @@
+// ShardCalls: turns one command of a cross-shard transaction into calls at the shards of its keys,
+// and their results into the command's reply.
+//
+// A command whose keys are on one shard goes there as it is. Common ones over several shards become
+// a few ordinary commands, so that their cost does not depend on the size of the values. Any other
+// runs at its destination, which borrows copies of the other keys and hands back what it did to
+// them.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "replica/transactions/home.h"
+#include "resp/command_table.h"
+
+namespace holdfast {
+
+class ShardCalls {
+ public:
+  using Words = std::span<const std::string_view>;
+  // A whole reply; nothing until the attempt's next round has brought it.
+  using Reply = std::optional<std::string>;
+
+  // Both outlive this. `how`: the database, protocol and origin of the command.
+  ShardCalls(Attempt& attempt, const CommandTable& commands, ShardCall how)
+      : attempt_(attempt), commands_(commands), how_(std::move(how)) {}
+
+  Reply run(const Command& command, Words args);
+  // Whether the client of that name still watches the keys.
+  std::optional<bool> check_watch(std::string_view watcher, Words keys);
+  // The command's further calls depend on a result that has not come. Calls of later commands would
+  // overtake them, so the run has to stop.
+  bool stuck() const { return stuck_; }
+
+ private:
+  using KeysByShard = std::map<ShardId, std::vector<LockedKey>>;
+  struct Cut;
+
+  Reply ask(std::initializer_list<std::string_view> words) { return ask(std::vector(words)); }
+  Reply ask(const std::vector<std::string_view>& words);
+  // Returns whether all are known, and is stuck otherwise.
+  bool need(const auto&... replies) { return !(stuck_ = stuck_ || (!replies || ...)); }
+  ShardId shard_of(const LockedKey& key);
+  KeysByShard by_shard(const auto& keys);
+  const CallResult* call(ShardId at, ShardCall::Kind kind, std::vector<LockedKey> keys,
+                         Words words = {}, std::string effects = {});
+
+  Reply over_shards(const Command& command, Words args, const std::vector<FoundKey>& found);
+  Reply cut(const Cut& how, Words args);
+  Reply set_if_none_exists(Words args);
+  Reply move_element(std::string_view from, std::string_view to, bool from_left, bool to_left);
+  Reply move_member(Words args);
+  Reply pop_first(const Command& command, Words args, const std::vector<FoundKey>& found);
+  Reply read_streams(Words args, const std::vector<FoundKey>& found);
+  Reply borrow(Words args, std::set<LockedKey> keys, ShardId at);
+
+  Attempt& attempt_;
+  const CommandTable& commands_;
+  const ShardCall how_;
+  bool stuck_ = false;
+};
+
+}  // namespace holdfast

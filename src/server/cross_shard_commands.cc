@@ -1,0 +1,127 @@
+// Session: requests that use several shards, and ordinary ones that meet their locks.
+#include <utility>
+
+#include "server/commands/scripting.h"
+#include "server/cross_shard/cross_shard.h"
+#include "server/cross_shard/cross_shard_request.h"
+#include "server/server.h"
+
+namespace holdfast {
+
+bool Session::may_span_shards() const {
+  return of_gateway() && server_.hooks().cluster_map && server_.hooks().cluster_map()->transactions;
+}
+
+// Null unless the command is an EXEC that is going to run its queue.
+const Transaction* Session::queue_of(const Command& command) const {
+  const bool runs = command.has(kRunsQueue) && in_multi && !multi_refused && has_transaction() &&
+                    !transaction_->spoiled();
+  return runs ? transaction_.get() : nullptr;
+}
+
+// Keys of several slots are no obstacle if this shard has them all. That does not hold for a
+// script, because its further keys would work here only until a slot moves.
+Route Session::widen(Route route, const Command& named, std::span<const std::string_view> args) {
+  const Command* command = named.called(args);
+  if (command == nullptr || queues(*command) || !may_span_shards()) return route;
+  const Transaction* queue = queue_of(*command);
+  const bool crosses = std::exchange(route.crosses_slots, false);
+  if (command->has(kRunsQueue) && queue == nullptr) return route;
+  Shards& shards = server_.shards();
+  route.spans = reaches_out_ || cross_shard_request_ != nullptr ||
+                (queue != nullptr && queue->checks_watch());
+  visit_commands(queue, *command, args, settings.db, [&](const Command& each, auto words, int db) {
+    if (route.spans || !each.arity_ok(words.size())) return;
+    if (each.has(kNoMandatoryKeys)) {
+      route.spans = crosses || (script_flags(server_, route.shard, each, words) &
+                                kScriptAllowCrossShardKeys) != 0;
+    } else if (uses_unnamed_keys(each, words, db)) {
+      route.spans = true;
+    } else if (crosses) {
+      const Route own = server_.router().route_of_keys(db, each, words);
+      route.spans =
+          own.crosses_shards || (own.slot != Route::kNoSlot &&
+                                 shards.serving(static_cast<SlotId>(own.slot)) != route.shard);
+    }
+  });
+  if (!route.spans) return route;
+  // A script without keys is at home in any slot, as long as that is not given away (T9).
+  for (SlotId slot = 0; route.slot == Route::kNoSlot && slot < kSlotCount; ++slot) {
+    if (Shard* shard = shards.serving(slot)) route = {shard, slot, false, false, true};
+  }
+  route.spans = route.slot != Route::kNoSlot;
+  route.everywhere = !route.spans;
+  return route;
+}
+
+Obstacle Session::obstacle(const Command& command, std::span<const std::string_view> args,
+                           const Route& route) {
+  Obstacle found;
+  if (route.spans || queues(command) || route.crosses_slots) return found;
+  const auto look = [&](const Command& each, std::span<const std::string_view> words, int db) {
+    if (found || !each.arity_ok(words.size())) return;
+    if (!each.has(kNoMandatoryKeys)) {
+      found = find_obstacle(server_.shards(), db, each, words, received_ns_);
+    } else if (route.shard != nullptr) {
+      const auto slot = static_cast<SlotId>(route.slot);
+      const uint32_t flags = script_flags(server_, route.shard, each, words);
+      const bool any_slot = (flags & kScriptAllowCrossSlotKeys) != 0;
+      found = find_obstacle(*route.shard, any_slot ? kAllSlots : SlotRange{slot, slot});
+    }
+  };
+  visit_commands(queue_of(command), command, args, settings.db, look);
+  return found;
+}
+
+// The clients of a gateway share its connection, so it is refused as soon as the lock is overdue.
+bool Session::waits_for_locks(const Command& command, std::span<const std::string_view> args,
+                              const Route& route) {
+  constexpr int64_t kPatienceNs = 5 * kNsPerSecond;
+  const int64_t now_ns = server_.clock().mono_ns();
+  const Obstacle found = obstacle(command, args, route);
+  if (!found) return false;
+  const bool overdue = found.holder->overdue(now_ns);
+  locked_out_ = of_gateway() ? overdue : overdue && now_ns - received_ns_ > kPatienceNs;
+  if (!overdue) found.shard->locks().hold_back(found.slots);
+  return !locked_out_;
+}
+
+// `request`: as the last call has left it, if there was one.
+void Session::run_over_shards(CommandContext& context, const Route& route, const WriteTag& number,
+                              bool rolls_back, std::unique_ptr<CrossShardRequest> request) {
+  const Command& command = context.command;
+  if (request == nullptr || &request->home() != route.shard) {
+    request = std::make_unique<CrossShardRequest>(server_.cross_shard()->home(*route.shard),
+                                                  context, queue_of(command), rolls_back, [this] {
+                                                    if (block_reason_ == BlockReason::kShards)
+                                                      unblock();
+                                                  });
+  }
+  const CrossShardRequest::Outcome outcome = request->step(context);
+  if (outcome == CrossShardRequest::Outcome::kWaits) {
+    cross_shard_request_ = std::move(request);
+    tag = number;
+    return block(BlockReason::kShards);
+  }
+  const uint64_t start = output.position();
+  Executor& executor = server_.executor();
+  executor.begin(context, route, 0);
+  const bool decided = outcome == CrossShardRequest::Outcome::kPledged && request->decide(context);
+  if (decided && in_multi) discard_transaction();
+  if (decided && number.given()) remember_outcome(context, route, number, start);
+  const int64_t now_ns = server_.clock().mono_ns();
+  executor.end(context, route, {received_ns_, now_ns, now_ns});
+  if (decided) {
+    executor.count_over_shards(context);
+    if (tracking != nullptr) front.tracking().forget_all_of_caller();  // No shard knows its reads.
+    depends_on.add(context.observed());
+    finish_reply(&command, start, context.observed());
+  } else {
+    refused_writes_->note(number, route.slot, received_ns_);
+    refuse(&command, request->error());
+  }
+  settle_pushes();
+  server_.after_command();
+}
+
+}  // namespace holdfast

@@ -1,0 +1,321 @@
+"""Transactions over several shards, through a gateway and with real processes.
+
+HOLDFAST_SECONDS: how long money is transferred while faults come (one round of faults).
+HOLDFAST_DIFFERENTIAL_COMMANDS: how many random requests are compared with a single server (400).
+"""
+import concurrent.futures
+import contextlib
+import functools
+import itertools
+import os
+import random
+import threading
+import time
+
+from cluster import STEADY, Cluster
+from harness import BINARY, ReplyError, Server, check, check_equal, info, main, run, wait_for
+
+SECONDS = int(os.environ.get("HOLDFAST_SECONDS", "0"))
+REQUESTS = int(os.environ.get("HOLDFAST_DIFFERENTIAL_COMMANDS", "400"))
+OVER_SHARDS = "#!lua flags=allow-cross-shard-keys\n"
+running = contextlib.ExitStack()
+
+
+def teardown_module():
+    running.close()
+
+
+@functools.cache
+def three_shards():
+    """The keys b, c and a are in its shards 1, 2 and 3."""
+    made = running.enter_context(Cluster(STEADY, coordinators=1, gateways=1, shards=3, replicas=1))
+    made.whole()
+    return made
+
+
+def client():
+    c = three_shards().client("g1", timeout=20)
+    c("FLUSHALL")
+    return c
+
+
+def transaction(c, *commands):
+    return c.pipeline([("MULTI",), *commands, ("EXEC",)])[-1]
+
+
+def figure(cluster, name):
+    total = 0
+    for node in cluster.storage():
+        with cluster.client(node) as c:
+            total += int(info(c)[f"cross_shard_{name}"])
+    return total
+
+
+def nothing_is_left(cluster):
+    wait_for("the end of all transactions", lambda: not any(
+        figure(cluster, name) for name in ("locked_keys", "pledges", "decisions")))
+
+
+# --- the same answers as a single server ---
+
+# A capital letter is a key, usually of that type. "v" is a small number.
+FORMS = """set S v; incr S; append S v; get S; mget S S S; mset S v S v S v; msetnx S v S v;
+    del S L; unlink T Z; exists S L T; touch S H; rename S S; renamenx L L; rename Z T; copy T T;
+    copy H H replace; copy S S db 1 replace; move L 1; expire S 100000; persist S; type L;
+    rpush L v v v; lpop L; lmove L L left right; rpoplpush L L; lmpop 2 L L right count 2;
+    blpop L L 0.001; blmove L L right left 0.001; sort L store L; sort L by nosort get s* get #;
+    sort_ro T by s* get h*->1; sadd T v v; smove T T v; sunionstore T T T; sinterstore T T T;
+    sdiffstore T T T; sintercard 2 T T; zadd Z v v v v; zunionstore Z 2 Z T weights 2 3;
+    zinter 2 Z Z withscores; zdiffstore Z 2 Z Z; zrangestore Z Z 0 1; zmpop 2 Z Z min;
+    bzpopmax Z Z 0.001; hset H v v; hgetall H; bitop xor S S S; lcs S S; pfadd P v v; pfcount P P;
+    pfmerge P P P; xadd X v-v f v; xread count 2 streams X X 0 0; publish news v; ping"""
+SCRIPTS = [
+    "return {redis.call('incr', KEYS[1]), redis.pcall('lpush', KEYS[2], ARGV[1])}",
+    "local v = redis.call('get', KEYS[1]) return redis.call('rpush', KEYS[2], v or 'none')",
+    OVER_SHARDS + "redis.call('set', KEYS[1], 1) return redis.call('incr', 's' .. ARGV[1])",
+    "return redis.call('mget', 's1', 's2', 's3', 's' .. ARGV[1])",
+]
+
+
+def random_command(draw):
+    def word(form):
+        if form.isupper():
+            return (form if draw.random() < 0.95 else draw.choice("SLT")).lower() + word("v")
+        return form if form not in ("v", "v-v") else form.replace("v", str(draw.randrange(1, 7)))
+    if draw.random() < 0.1:
+        return ["eval", draw.choice(SCRIPTS), 2, word("S"), word("L"), word("v")]
+    return [word(form) for form in draw.choice(FORMS.split(";")).split()]
+
+
+def random_request(draw):
+    commands = [random_command(draw) for _ in range(draw.randrange(1, 6))]
+    kind = draw.choice(["pipeline", "multi", "multi", "atomic"])
+    if kind == "pipeline":
+        return commands
+    return [["multi"], *([["atomic"]] if kind == "atomic" else []), *commands, ["exec"]]
+
+
+def contents(c):
+    reads = {"string": ["get"], "list": ["lrange", 0, -1], "set": ["sort_ro", "alpha"],
+             "zset": ["zrange", 0, -1, "withscores"], "hash": ["hgetall"],
+             "stream": ["xrange", "-", "+"]}
+    found = {}
+    for db in 1, 0:
+        c("SELECT", db)
+        for key in c("KEYS", "*"):
+            name, *rest = reads[c("TYPE", key)]
+            found[db, key] = c(name, key, *rest), c("TTL", key) > 0
+    return found
+
+
+def test_random_requests_get_the_answers_of_a_single_server():
+    draw = random.Random(REQUESTS)
+    with Server() as server, server.client() as single, client() as gateway:
+        for protocol in 2, 3:
+            for c in single, gateway:
+                c("HELLO", protocol)
+            for _ in range(REQUESTS // 2):
+                request = random_request(draw)
+                check_equal(repr(gateway.pipeline(request)), repr(single.pipeline(request)), request)
+            check_equal(contents(gateway), contents(single))
+    nothing_is_left(three_shards())
+
+
+def test_watch_on_several_shards():
+    with client() as c, three_shards().client("g1") as other:
+        for changed in "a", "b", "c":
+            c("WATCH", "a", "b")
+            c("WATCH", "c")
+            other("SET", changed, "other")
+            check_equal(transaction(c, ("SET", "a", 1), ("SET", "d", 1)), None, changed)
+            check_equal(c("EXISTS", "d"), 0)
+        c("WATCH", "b")
+        other("MSET", "a", 2, "b", 2)
+        check_equal(transaction(c, ("SET", "c", 1)), None, "a settlement spoils a watch")
+        c("WATCH", "a", "b")
+        check_equal(transaction(c, ("INCR", "a"), ("DEL", "c")), [3, 1])
+        other("SET", "b", "later")
+        check_equal(transaction(c, ("GET", "b")), [b"later"], "EXEC ends every watch")
+
+
+def test_a_settlement_wakes_clients_and_publishes_once():
+    cluster = three_shards()
+    with client() as c, cluster.client("g1", 20) as waiter, cluster.client("g1", 20) as listener:
+        listener("SUBSCRIBE", "news")
+        waiter.send("BLMOVE", "a", "c", "LEFT", "LEFT", 0)
+        undone = transaction(c, ("ATOMIC",), ("PUBLISH", "news", "no"), ("RPUSH", "a", "no"),
+                             ("SET", "b", "text"), ("INCR", "b"))
+        check(isinstance(undone, ReplyError), undone)
+        script = ("redis.call('publish', 'news', 'yes') redis.call('set', KEYS[1], 1) "
+                  "return redis.call('rpush', KEYS[2], 'job')")
+        check_equal(c("EVAL", script, 2, "b", "a"), 1)
+        check_equal([waiter.read(), c("LRANGE", "c", 0, -1)], [b"job", [b"job"]])
+        c("PUBLISH", "news", "end")
+        check_equal([listener.read()[2], listener.read()[2]], [b"yes", b"end"])
+
+
+def test_scripts_with_undeclared_keys():
+    with client() as c:
+        late = "redis.call('set', KEYS[1], 1) return redis.call('incr', 'b')"
+        check("allow-cross-shard-keys" in c.error("EVAL", late, 1, "a"), "the error names the flag")
+        check_equal(c("EVAL", OVER_SHARDS + late, 1, "a"), 1)
+        drawn = c("EVAL", "local n = math.random(1e9) redis.call('set', KEYS[1], n) "
+                  "pcall(redis.call, 'set', KEYS[2], n) return n", 2, "a", "b")
+        check_equal(c("MGET", "a", "b"), [b"%d" % drawn] * 2, "each run draws the same number")
+        c("FUNCTION", "LOAD", "REPLACE", "#!lua name=bank\nredis.register_function('pay', "
+          "function(keys) redis.call('decr', keys[1]) return redis.call('incr', keys[2]) end)")
+        check_equal(c("FCALL", "pay", 2, "c", "d"), 1)
+
+
+def test_past_a_limit_nothing_happens():
+    with client() as c:
+        many = "for i = 1, 1001 do redis.call('incr', KEYS[i % 2 + 1]) end"
+        check("at most 1000" in c.error("EVAL", many, 2, "a", "b"), "calls")
+        c("SETRANGE", "c", 65 << 20, "x")
+        check("64 MiB" in c.error("RENAME", "c", "a"), "bytes")
+        check_equal([c("EXISTS", "a", "b"), c("DEL", "c")], [0, 1])
+    nothing_is_left(three_shards())
+
+
+def test_a_transaction_over_two_processes():
+    with Server("machine.processes=2", "engine.wal_bytes=16mb") as server, server.client() as c:
+        c("MSET", "a", 1, "b", 2)
+        check_equal(transaction(c, ("RENAME", "a", "c"), ("INCR", "b"), ("GET", "c")),
+                    ["OK", 3, b"1"])
+
+
+# --- faults ---
+
+class Bank:
+    """Tellers move money between accounts, and auditors add it up. Each teller also counts its
+    transfers in a key of its own, which shows one that is lost or doubled."""
+
+    ACCOUNTS = [f"account:{n}" for n in range(20)]
+    PAY = ("redis.call('decrby', KEYS[1], ARGV[1]) redis.call('incrby', KEYS[2], ARGV[1]) "
+           "return {0, 0, redis.call('incr', KEYS[3])}")
+
+    def __init__(self, cluster):
+        self.cluster, self.closed = cluster, threading.Event()
+        self.done = {}
+        with cluster.client("g1") as c:
+            c("MSET", *itertools.chain(*((account, 100) for account in self.ACCOUNTS)))
+
+    def by_multi(self, c, payer, payee, counter):
+        return transaction(c, ("DECRBY", payer, 7), ("INCRBY", payee, 7), ("INCR", counter))
+
+    def by_script(self, c, payer, payee, counter):
+        return c("EVAL", self.PAY, 3, payer, payee, counter, 3)
+
+    def by_watch(self, c, payer, payee, counter):
+        c("WATCH", payer, payee)
+        has, gets = map(int, c("MGET", payer, payee))
+        return transaction(c, ("SET", payer, has - 5), ("SET", payee, gets + 5), ("INCR", counter))
+
+    def teller(self, pay):
+        name = pay.__name__
+        with self.cluster.client("g1", timeout=90) as c:
+            while not self.closed.is_set():
+                reply = pay(c, *random.sample(self.ACCOUNTS, 2), name)
+                if reply is not None:
+                    check(isinstance(reply, list), f"{name}: {reply}")
+                    self.done[name] = self.done.get(name, 0) + 1
+                    check_equal(reply[2], self.done[name], f"transfers {name}")
+
+    def auditor(self):
+        with self.cluster.client("g1", timeout=90) as c:
+            while not self.closed.wait(0.005):
+                check_equal(sum(map(int, c("MGET", *self.ACCOUNTS))), 100 * len(self.ACCOUNTS))
+                self.done["audits"] = self.done.get("audits", 0) + 1
+
+    @contextlib.contextmanager
+    def at_work(self):
+        """Gives a function that waits until everybody has got further."""
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            staff = [pool.submit(self.teller, pay)
+                     for pay in (self.by_multi, self.by_script, self.by_watch)]
+            staff.append(pool.submit(self.auditor))
+
+            def progress():
+                before = dict(self.done)
+                wait_for("progress", lambda: any(each.done() for each in staff) or sum(
+                    count > before.get(name, 0) + 2 for name, count in list(self.done.items()))
+                    == len(staff), 90)
+                for each in staff:
+                    check(not each.done(), each.done() and repr(each.exception()))
+            try:
+                progress()
+                yield progress
+            finally:
+                self.closed.set()
+            for each in staff:
+                each.result()
+
+
+def kill(cluster, shard):
+    node = cluster.servers[cluster.primary(shard)]
+    node.kill()
+    cluster.primary(shard)
+    node.start()
+
+
+def isolate(cluster, shard):
+    node = cluster.id(cluster.primary(shard))
+    cluster.relay("isolate", node)
+    time.sleep(random.uniform(0.2, 2))
+    cluster.relay("heal", node)
+
+
+def hand_over(cluster, shard):
+    cluster.hand_over(random.choice(cluster.storage()), shard)
+
+
+def move_account(cluster, shard):
+    slot = cluster.ask("g1", "CLUSTER", "KEYSLOT", random.choice(Bank.ACCOUNTS))
+    with contextlib.suppress(ReplyError):  # The shard may have the slot already.
+        cluster.admin("SHARD", "MOVE", shard, slot)
+    wait_for("the move", lambda: not cluster.admin("SHARD", "MOVES"), 120)
+
+
+def test_transfers_on_five_shards_keep_their_sum():
+    with Cluster("gateway.retry_ms=60000", "engine.wal_bytes=16mb", coordinators=1, gateways=1,
+                 shards=5, relay=True) as cluster:
+        cluster.whole()
+        bank, end = Bank(cluster), time.monotonic() + SECONDS
+        with bank.at_work() as progress:
+            for faults, fault in enumerate(itertools.cycle([move_account, hand_over, isolate, kill])):
+                if faults >= 4 and time.monotonic() > end:
+                    break
+                cluster.healthy()
+                fault(cluster, random.randint(1, 5))
+                progress()
+        nothing_is_left(cluster)
+        print(f"        {faults} faults: {bank.done}")
+
+
+def test_without_its_home_a_transaction_holds_up_only_its_own_keys():
+    """The home is killed while it waits for the pledge of a node whose answers are slow."""
+    with Cluster(STEADY, "gateway.retry_ms=60000", coordinators=1, gateways=1, shards=3, replicas=1,
+                 relay=True) as cluster:
+        cluster.whole()
+        home, other = cluster.primary(1), cluster.primary(2)
+        with cluster.client("g1", 60) as c, cluster.client("g1", 60) as bystander:
+            c("MSET", "a", 0, "b", 0, "c", 0)
+            nothing_is_left(cluster)
+            cluster.relay("delay", cluster.id(cluster.primary(3)), 150)
+            c.send("MSET", "b", 1, "c", 1, "a", 1)
+            with cluster.client(other) as node:
+                wait_for("a pledge", lambda: info(node)["cross_shard_pledges"] == "1")
+                cluster.servers[home].kill()
+                check_equal(transaction(bystander, ("INCR", "{c}2"), ("INCR", "{a}2")), [1, 1])
+                why = cluster.ask(other, "WHY", "c")
+                check_equal(why["waits_for_shard"], 1, why)
+            wait_for("status names the key", lambda: "'c' locked while it waits for shard 1" in run(
+                BINARY, "status", "--port", cluster.ports["c1"], expect=None))
+            cluster.relay("delay", cluster.id(cluster.primary(3)), 0)
+            cluster.servers[home].start()
+            check_equal([c.read(), c("MGET", "a", "b", "c")], ["OK", [b"1"] * 3])
+        nothing_is_left(cluster)
+
+
+if __name__ == "__main__":
+    main(globals())
