@@ -170,7 +170,9 @@ void Attempt::send(ShardId to, ShardStep::Body body) {
   Branch& branch = branches_[to];
   branch.awaited = true;
   branch.heard_ns = home_.clock_.mono_ns();
-  if (!home_.sender_.links().send(0, {id_, to, std::move(body)})) fail(shard_is_silent(to));
+  const ClusterLinks& links = home_.sender_.links();
+  branch.node = links.primary(to);
+  if (!links.send(branch.node, {id_, to, std::move(body)})) fail(shard_is_silent(to));
 }
 
 void Attempt::end_run(bool keeps) {
@@ -243,7 +245,7 @@ void Attempt::receive(ShardStep& step) {
   const auto found = branches_.find(step.participant);
   if (found == branches_.end() || !found->second.awaited) return;
   Branch& branch = found->second;
-  branch.heard_ns = home_.clock_.mono_ns();
+  if (step.body == ShardStep::Body(Ask{.busy = true})) branch.heard_ns = home_.clock_.mono_ns();
   auto* tried = std::get_if<Tried>(&step.body);
   if (tried != nullptr && !pledging_ && tried->round == branch.round) return take(branch, *tried);
   const auto* pledged = std::get_if<Pledged>(&step.body);
@@ -254,11 +256,12 @@ void Attempt::receive(ShardStep& step) {
   if (!awaits_any()) go_on();
 }
 
-// A branch that waits for locks keeps asking, so silence means that a step or a node is lost.
+// A branch that is busy keeps saying so. Without that or an answer, a step or a node is lost.
 void Attempt::tick() {
   if (!home_.shard_.accepts_writes()) return fail(shard_is_silent(id_.home));
   for (const auto& [shard, branch] : branches_) {
-    if (branch.awaited && home_.clock_.mono_ns() - branch.heard_ns > kSilenceNs) {
+    if (branch.awaited && (home_.clock_.mono_ns() - branch.heard_ns > kSilenceNs ||
+                           home_.sender_.links().primary(shard) != branch.node)) {
       return fail(shard_is_silent(shard));
     }
   }

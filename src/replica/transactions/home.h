@@ -118,6 +118,7 @@ class Attempt {
     CallResult result = {};
   };
   struct Branch {
+    NodeId node = 0;  // that was asked last
     Serial serial;
     uint32_t round = 0;
     bool wrote = false, awaited = false;

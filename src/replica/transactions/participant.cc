@@ -159,7 +159,8 @@ void Participant::take(NodeId from, const AttemptId& attempt, const Pledge& step
   const PledgeRecord record{KeyLocks::keys_of(branch), branch.work.effects};
   shard_.emit(Effect::put_transaction(library_image(attempt.text(), encode(record))));
   shard_.end_own_command("pledge");
-  sender_.send_after(mutant(Mutant::kPledgeUncommitted) ? 0 : shard_.last_seq(), from,
+  branch.pledge_seq = shard_.last_seq();
+  sender_.send_after(mutant(Mutant::kPledgeUncommitted) ? 0 : branch.pledge_seq, from,
                      step_of(attempt, Pledged{true}));
 }
 
@@ -180,12 +181,14 @@ void Participant::confirm(Branch& branch) {
 
 bool Participant::settle(const AttemptId& attempt) {
   Branch& branch = branches_.at(attempt);
-  shard_.begin_settlement();
+  shard_.begin_undoable();
+  branch.holds = false;  // Its own locks are not in the way of its effects (T1).
   try {
     visit_effects(branch.work.effects, shard_.keyspace(),
                   [this](const Effect& effect) { shard_.emit(effect); });
   } catch (const std::exception& error) {
     shard_.undo_effects();
+    branch.holds = true;
     log_warning("a transaction cannot be settled yet",
                 {{"transaction", attempt.text()}, {"reason", error.what()}});
     return false;
@@ -242,7 +245,8 @@ void Participant::tick() {
       end_pledge(branch, false);
     } else if (now - branch.asked_ns >= kAskNs) {
       branch.asked_ns = now;
-      sender_.links().send(0, step_of(branch.attempt, Ask{}));
+      const bool busy = !branch.holds || branch.pledge_seq > shard_.commit_seq();
+      sender_.links().send(0, step_of(branch.attempt, Ask{busy}));
     }
   }
   grant_soon();  // Whoever held slots back may be gone.

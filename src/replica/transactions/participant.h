@@ -81,6 +81,7 @@ class Participant {
     uint32_t round = 0;            // that comes next
     std::vector<ShardCall> calls;  // of this round
     BranchWork work;
+    Seq pledge_seq = 0;
     int64_t heard_ns = 0, asked_ns = 0;
   };
 

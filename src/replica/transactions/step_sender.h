@@ -14,7 +14,8 @@ namespace holdfast {
 
 // What a node knows of its cluster. The answers may be out of date.
 struct ClusterLinks {
-  std::function<ShardId(SlotId)> owner;  // 0: nobody has the slot
+  std::function<ShardId(SlotId)> owner;    // 0: nobody has the slot
+  std::function<NodeId(ShardId)> primary;  // 0: none is known
   std::function<bool(ShardId)> has_ended;
   // Sends the step to that node; 0 means the primary of its receiver. It arrives in a later turn,
   // if at all. False: it has certainly not left.

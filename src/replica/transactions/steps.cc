@@ -74,7 +74,7 @@ void step_fields(Fields& io, Tried& step) {
 }
 
 void step_fields(Fields& io, Pledged& step) { io.flags({&step.ok}); }
-void step_fields(Fields&, Ask&) {}
+void step_fields(Fields& io, Ask& step) { io.flags({&step.busy}); }
 void step_fields(Fields&, Settled&) {}
 
 template <size_t... kIndex>

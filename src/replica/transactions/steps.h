@@ -104,6 +104,7 @@ struct Pledged {
   bool operator==(const Pledged&) const = default;
 };
 struct Ask {
+  bool busy = false;  // An answer is still to come: it waits for locks, or for its pledge's commit.
   bool operator==(const Ask&) const = default;
 };
 struct Settled {

@@ -51,6 +51,7 @@ CrossShard::CrossShard(Reactor& reactor, Shards& shards, const ServerHooks& node
       hooks_(std::move(hooks)),
       links_{
           .owner = [this](SlotId slot) { return owner(slot); },
+          .primary = [this](ShardId id) { return primary(id); },
           .has_ended =
               [this](ShardId id) {
                 const ClusterMap& map = *node_.cluster_map();
@@ -89,14 +90,17 @@ ShardId CrossShard::owner(SlotId slot) const {
   return here != nullptr ? here->id() : node_.shard_of_slot(slot);
 }
 
+NodeId CrossShard::primary(ShardId id) const {
+  const Shard* here = shards_.find(id);
+  if (here != nullptr && here->serves()) return node_.cluster_self().node;
+  const ClusterShard* mapped = node_.cluster_map()->shard(id);
+  return mapped != nullptr ? mapped->primary().node : 0;
+}
+
 bool CrossShard::send(NodeId to, ShardStep step) {
   tick_later();
   const NodeId self = node_.cluster_self().node;
-  if (to == 0) {
-    const Shard* here = shards_.find(step.receiver());
-    const ClusterShard* mapped = node_.cluster_map()->shard(step.receiver());
-    to = here != nullptr && here->serves() ? self : mapped != nullptr ? mapped->primary().node : 0;
-  }
+  if (to == 0) to = primary(step.receiver());
   if (to != self) return to != 0 && node_.send_step(to, step.receiver(), encode(step));
   own_steps_.push_back(std::move(step));
   if (own_steps_.size() > 1) return true;

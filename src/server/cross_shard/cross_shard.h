@@ -53,6 +53,7 @@ class CrossShard {
   };
 
   ShardId owner(SlotId slot) const;
+  NodeId primary(ShardId id) const;
   bool send(NodeId to, ShardStep step);
   void deliver(NodeId from, ShardStep& step);
   void after_steps(const Shard& shard);
@@ -62,7 +63,7 @@ class CrossShard {
   Shards& shards_;
   const ServerHooks& node_;
   Front& front_;
-  const BranchRunner runner_;
+  BranchRunner runner_;
   const Hooks hooks_;
   Lifetime lifetime_;
   const ClusterLinks links_;
