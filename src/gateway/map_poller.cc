@@ -146,7 +146,7 @@ void MapPoller::ask() {
     options.on_break = [this] { question_ = Question::kIsHoldfast; };
     backend_ = std::make_unique<Backend>(context_, known_[at_ % known_.size()], options);
   }
-  send(question_);
+  send(question_ == Question::kSlots ? about_slots() : question_);
   schedule(kEveryMs);
 }
 
@@ -160,6 +160,7 @@ void MapPoller::send(Question question, uint32_t skipped_replies) {
   call_->started_ns = asked_ns_ = context_.reactor.clock().mono_ns();
   const std::string bytes = question == Question::kIsHoldfast
                                 ? encode_command({"WITHIN", "0-0"}) + encode_command({"HELLO"})
+                            : question == Question::kSpans ? encode_command({"CLUSTER", "INFO"})
                             : question == Question::kSlots ? encode_command({"CLUSTER", "SLOTS"})
                                                            : encode_command({"DBSIZE"});
   backend_->send(*call_, bytes, false);
@@ -182,7 +183,11 @@ void MapPoller::on_reply(NodeCall& call, std::string_view piece, bool done) {
   if (question_ == Question::kIsHoldfast) {
     const bool hello_to_come = !prefix_unknown && answer.starts_with("-ERR");
     holdfast_ = !prefix_unknown && !hello_to_come;
-    send(Question::kSlots, hello_to_come ? 1 : 0);
+    spans_ = false;
+    send(about_slots(), hello_to_come ? 1 : 0);
+  } else if (question_ == Question::kSpans) {
+    spans_ = answer.find("\ncluster_transactions:on") != std::string::npos;
+    send(Question::kSlots);
   } else if (question_ == Question::kPrimary) {
     note(map_of_one(asked), true);
   } else if (answer.starts_with("-ERR This instance has cluster support disabled")) {
@@ -205,6 +210,7 @@ void MapPoller::note(ClusterMap map, bool unsharded) {
       known_.push_back(node.resp_address);
     }
   }
+  map.transactions = spans_;
   on_map_({std::move(map), unsharded, holdfast_});
 }
 

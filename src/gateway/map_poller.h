@@ -48,8 +48,9 @@ class MapPoller final : public ReplySink {
   void on_lost(NodeCall& call) override;
 
  private:
-  // Each connection goes through these in order, and repeats the last one that applies.
-  enum class Question : uint8_t { kIsHoldfast, kSlots, kPrimary };
+  // Each connection goes through these in order, and repeats the last one that applies. Until a
+  // cluster has said that its transactions span shards, it is asked that before every kSlots.
+  enum class Question : uint8_t { kIsHoldfast, kSpans, kSlots, kPrimary };
 
   static constexpr int64_t kEveryMs = 1000;
   static constexpr int64_t kAgainMs = 20;  // between two questions, at least
@@ -59,6 +60,9 @@ class MapPoller final : public ReplySink {
   void schedule(int64_t delay_ms);
   void ask();
   void send(Question question, uint32_t skipped_replies = 0);
+  Question about_slots() const {
+    return holdfast_ && !spans_ ? Question::kSpans : Question::kSlots;
+  }
   void next_node();
   void finish(NodeCall& call);
   void note(ClusterMap map, bool unsharded);
@@ -72,7 +76,7 @@ class MapPoller final : public ReplySink {
   std::unique_ptr<Backend> leaving_;
   NodeCall* call_ = nullptr;
   Question question_ = Question::kIsHoldfast;
-  bool holdfast_ = false;
+  bool holdfast_ = false, spans_ = false;
   std::string answer_;
   TimerId timer_ = 0;
   int64_t due_ns_ = 0;

@@ -268,6 +268,7 @@ class GatewaySession final : public FrontClient, public ReplySink {
   void refuse_as_told(const Command& command, std::string_view error);
   bool run_plan(const Command& command, const CommandPlan& plan, CommandArgs args);
   bool traceable(const Command& command, const CommandPlan& plan, CommandArgs args);
+  bool splits(const CommandPlan& plan) const;
   bool to_home(SlotId slot, const CommandPlan& plan);
   bool one_slot(int db, const Command& command, CommandArgs args, int* slot);
   bool note_script(const Command& command, CommandArgs args, int slot);

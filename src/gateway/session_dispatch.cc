@@ -19,7 +19,7 @@ namespace holdfast {
 namespace {
 
 constexpr std::string_view kNotTraceable =
-    "ERR TRACE takes commands on keys of one shard that do not block, outside of transactions";
+    "ERR TRACE takes commands on keys that do not block, outside of transactions";
 
 // Null if the map does not say where that device is.
 GatewayNode* node_of_device(Topology& topology, std::string_view name) {
@@ -169,7 +169,7 @@ bool GatewaySession::run_queued(const std::vector<std::string>& words) {
 
 bool GatewaySession::run_plan(const Command& command, const CommandPlan& plan, CommandArgs args) {
   const Topology& topology = gateway_.topology();
-  if (command.has(kReachesOut) && topology.spans_shards() && !traced_ &&
+  if (command.has(kReachesOut) && topology.spans_shards() &&
       uses_unnamed_keys(command, args, settings.db)) {
     return to_home(topology.slot_for(settings.db, args[1]), plan);
   }
@@ -183,12 +183,12 @@ bool GatewaySession::run_plan(const Command& command, const CommandPlan& plan, C
       int slot;
       if (!one_slot(settings.db, command, args, &slot)) {
         const bool spans = topology.spans_shards() && command.full_name != "migrate";
-        if (traced_) return refused(&command, spans ? kNotTraceable : errors::kCrossSlot);
         if (spans && !blocks_) {
           if (command.has(kNoMandatoryKeys) && !note_script(command, args, slot)) return false;
           return to_home(static_cast<SlotId>(slot), plan);
         }
-        if (!SpreadPop::takes(command, spans)) return refused(&command, errors::kCrossSlot);
+        if (traced_ || !SpreadPop::takes(command, spans))
+          return refused(&command, errors::kCrossSlot);
         run_alone();
         if (!idle()) return false;
         long_command_ = std::make_unique<SpreadPop>(*this, command, args);
@@ -230,8 +230,14 @@ bool GatewaySession::run_plan(const Command& command, const CommandPlan& plan, C
 bool GatewaySession::traceable(const Command& command, const CommandPlan& plan, CommandArgs args) {
   if (in_multi || plan.waits) return false;
   int slot;
-  return plan.goes_by_keys() ||
-         (plan.route == CommandRoute::kSplit && one_slot(settings.db, command, args, &slot));
+  return plan.goes_by_keys() || (plan.route == CommandRoute::kSplit &&
+                                 (!splits(plan) || one_slot(settings.db, command, args, &slot)));
+}
+
+// The nodes track only the keys that a client reads over its own connection to each of them.
+bool GatewaySession::splits(const CommandPlan& plan) const {
+  return !gateway_.topology().spans_shards() || gateway_.options().gateway_split ||
+         (!plan.writes && tracking != nullptr);
 }
 
 // *slot: that of the first key; -1 when it has no keys, or when a node has to say what is wrong
@@ -291,7 +297,7 @@ bool GatewaySession::to_home(SlotId slot, const CommandPlan& plan) {
   NodeCall& call = take_call();
   call.own_link = true;
   call.caching = Caching::kUnsaid;
-  give_number(call, plan);
+  if (!traced_) give_number(call, plan);
   forward(call, slot, raw_, plan);
   if (plan.writes) written_parts_ = UINT64_MAX;
   wants_idle_ = true;
@@ -449,13 +455,11 @@ bool GatewaySession::split(const CommandPlan& plan, CommandArgs args) {
   if ((end - plan.key) % plan.step != 0) {
     return refused(last_command, errors::wrong_arity(last_command->full_name));
   }
-  // The nodes track only the keys that a client reads over its own connection to each of them.
-  if (gateway_.topology().spans_shards() && !gateway_.options().gateway_split &&
-      (plan.writes || tracking == nullptr)) {
+  if (!splits(plan)) {
     int slot;
     const bool alone = one_slot(0, *last_command, args, &slot) && gathered_.count == 0;
     if (alone) return to_slot(static_cast<SlotId>(slot), true, plan, args);
-    if (!may_gather(last_command, args)) return to_home(static_cast<SlotId>(slot), plan);
+    if (traced_ || !may_gather(last_command, args)) return to_home(static_cast<SlotId>(slot), plan);
     run_alone();
     if (idle()) gather(static_cast<SlotId>(slot), plan);
     return idle();

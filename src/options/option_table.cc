@@ -268,9 +268,8 @@ const OptionSpec kTable[] = {
 
     {integer(&O::machine_processes, 1, 64), "machine.processes", "", "processes", kAtStart,
      "Above 1, a single server spreads its keys over this many processes behind resp.port, and "
-     "they share memory.limit. In database 0, transactions and scripts must then stay within one "
-     "slot. If the option is not set, the server keeps the number that data.dir was last used "
-     "with."},
+     "they share memory.limit. If the option is not set, the server keeps the number that data.dir "
+     "was last used with."},
 
     {integer(&O::poll_us, 0, 1000), "reactor.poll_us", "", "us", kAtStart,
      "How long the server polls for the next request before it sleeps, provided that recent "

@@ -110,11 +110,11 @@ void Shard::emit(const Effect& effect) {
     const PartStore::LoadLimit limit(keyspace_.parts());  // a replica will have no choice
     load_pages(effect, keyspace_);
   }
-  if (trial_ != nullptr) [[unlikely]]
+  if (tried_ != nullptr) [[unlikely]]
     return try_effect(effect);
   if (has_key(effect.type)) {
     HF_ASSERT(moves_slots_ || !keyspace_.hides(effect.db, effect.key.slot));  // M4
-    HF_ASSERT(locks_.empty() || settles_ || locks_.holder(effect.db, effect.key, true) == nullptr ||
+    HF_ASSERT(locks_.empty() || locks_.holder(effect.db, effect.key, true) == nullptr ||
               is_feed(keyspace_.catalog().feeds(), effect.db, effect.key.bytes));  // T1
   }
   const size_t first = first_listener();
@@ -147,24 +147,14 @@ void Shard::emit(const Effect& effect) {
   }
 }
 
-void Shard::begin_trial(Trial& trial, int64_t now_ms) {
-  begin_command(now_ms);
-  trial_ = &trial;
-}
-
 // The effect carries the number of the next entry, by which Undo knows what it has saved.
 void Shard::try_effect(const Effect& effect) {
   const bool feeds = mutant(Mutant::kFeedFromTrial) && listeners_[0] != nullptr;
   if (feeds) listeners_[0]->prepare(*this, effect);
-  append_effect(effect, &trial_->effects);
+  append_effect(effect, tried_);
   undo_.save(effect, last_.seq + 1);
   [&]() noexcept { apply(effect, last_.seq + 1, keyspace_); }();
   if (feeds) listeners_[0]->after(*this, effect, false);
-}
-
-void Shard::end_trial() {
-  trial_ = nullptr;
-  undo_.take_back_entry(last_.seq);  // T2
 }
 
 void Shard::begin_entry(EntryKind kind) {
@@ -198,9 +188,10 @@ void Shard::keep_effects() {
   undo_.keep();
 }
 
-// The entry stays, empty: the reply and the table of erases wait for its seq.
+// The entry stays, empty: the reply and the table of erases wait for its seq. A trial has none.
 void Shard::undo_effects() {
   undoable_ = false;
+  if (std::exchange(tried_, nullptr) != nullptr) return undo_.take_back(last_.seq);  // T2
   if (!emitted_) return;
   undo_.take_back();
   if (mutant(Mutant::kLogUndoneEffects)) return;

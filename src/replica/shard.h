@@ -102,13 +102,6 @@ struct ShardEvents {
   std::function<void(std::string_view why)> on_outdated;
 };
 
-// What a command does while it is only tried (Shard::begin_trial).
-struct Trial {
-  std::string effects;  // see append_effect()
-  std::vector<LockedKey>* looked_for =
-      nullptr;  // If set, it gets every key that a command asks for.
-};
-
 class Shard final : private ReplicaOwner {
  public:
   static constexpr uint64_t kMaxUncommittedBytes = 64ULL << 20;
@@ -167,7 +160,7 @@ class Shard final : private ReplicaOwner {
   void begin_command(int64_t now_ms, uint64_t run = 0) {
     HF_ASSERT(!emitted_);  // one that comes in the middle of another would split its entry
     now_ms_ = now_ms;
-    moves_slots_ = settles_ = false;
+    moves_slots_ = false;
     if (writer_.open() && (run == 0 || run != run_ || writer_.size() > kMostShared)) end_entry();
     run_ = run;
   }
@@ -187,23 +180,16 @@ class Shard final : private ReplicaOwner {
   size_t entry_bytes() const { return writer_.size(); }
   // What the command emits from here on is provisional, until one of the next two is called.
   // REQUIRES: begin_command() without a `run`, and nothing was emitted since.
-  void begin_undoable() {
+  // With `tried`, the command is a *trial*: its effects go there (append_effect) instead of to the
+  // log and the listeners, and must be undone.
+  void begin_undoable(std::string* tried = nullptr) {
     HF_ASSERT(!writer_.open());
     undoable_ = true;
-  }
-  // The same for the effects of a transaction, which alone may change the keys that it has locked.
-  void begin_settlement() {
-    begin_undoable();
-    settles_ = true;
+    tried_ = tried;
   }
   void keep_effects();
   void undo_effects();
   const Undo& undo() const { return undo_; }
-  // From here on, effects go to the trial instead of the log and the listeners, until end_trial()
-  // takes them all back. REQUIRES: no command is begun.
-  void begin_trial(Trial& trial, int64_t now_ms);
-  void end_trial();
-  Trial* trial() const { return trial_; }
   KeyLocks& locks() { return locks_; }
   const KeyLocks& locks() const { return locks_; }
   // Its entry's seq, 0 when the command emitted nothing.
@@ -229,7 +215,6 @@ class Shard final : private ReplicaOwner {
   int64_t log_clock_ms() const { return log_clock_ms_; }  // of the newest entry; never goes back
   Seq commit_seq() const { return committed_.last.seq; }
   bool failed() const { return !failure_.ok(); }
-  const Status& failure() const { return failure_; }
   // Bytes logged and not committed.
   uint64_t uncommitted_bytes() const { return uncommitted_bytes_; }
   // Nothing more should be written: too much is not committed, the log has no room, or a member
@@ -352,8 +337,7 @@ class Shard final : private ReplicaOwner {
   bool emitted_ = false;
   bool undoable_ = false;
   bool moves_slots_ = false;  // the command is begin_move()'s
-  bool settles_ = false;
-  Trial* trial_ = nullptr;
+  std::string* tried_ = nullptr;
   KeyLocks locks_{keyspace_.hash_seed()};
   KeptLog kept_log_{*this, options_.is_device};
   Brakes brakes_{reactor_.clock(), engine_, options_.checkpoint_log_bytes};

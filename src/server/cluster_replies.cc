@@ -172,6 +172,9 @@ void cluster_info_figures(const ClusterMap& map, MetricSheet& t) {
   t.gauge("cluster_my_epoch", "redis_cluster_my_epoch", newest, kEpoch);
   t.gauge("cluster_map_revision", "holdfast_cluster_map_revision", map.revision,
           "Revision of the cluster map that this node has.");
+  t.gauge("cluster_transactions", "holdfast_cluster_transactions",
+          MetricValue::word(map.transactions, "on", "off"),
+          "1 (on) if a request may use keys of several shards.");
 }
 
 std::string cluster_info_text(const ClusterMap& map) {

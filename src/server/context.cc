@@ -43,17 +43,13 @@ void CommandContext::bind_all(Shard& shard) {
   db_ = keyspace_->physical(client.settings.db);
 }
 
-bool CommandContext::borrows() const {
-  return shard_->trial() != nullptr && shard_->trial()->looked_for != nullptr;
-}
-
 KeyRef CommandContext::key(size_t i) const {
   return i == first_key_index_ && i != 0 ? first_key_ : keyspace_->key(args[i]);
 }
 
 Object* CommandContext::find(DbId db, const KeyRef& key, bool with_value) {
   if (borrows()) [[unlikely]] {
-    shard_->trial()->looked_for->push_back({db, std::string(key.bytes), command.has(kWrite)});
+    origin.looked_for->push_back({db, std::string(key.bytes), command.has(kWrite)});
   }
   Object* object = keyspace_->find(db, key);
   if (object == nullptr) {
@@ -66,7 +62,7 @@ Object* CommandContext::find(DbId db, const KeyRef& key, bool with_value) {
   const int64_t expire_at_ms = object->expire_at_ms();
   const auto erases = [&] {
     return executor.erases_expired() && !from_source() &&
-           (shard_->trial() != nullptr || shard_->locks().holder(db, key, true) == nullptr);  // T1
+           (origin.is_trial || shard_->locks().holder(db, key, true) == nullptr);  // T1
   };
   if (expire_at_ms != 0 && has_passed(expire_at_ms)) {
     // "Gone because expired" is a fact only once the erase is committed, so it is logged first.

@@ -62,6 +62,8 @@ class CallOrigin {
   // A script that reaches for another slot before it has changed anything may begin anew as such a
   // request.
   virtual bool may_span_shards() const { return false; }
+  bool is_trial = false;  // The call is tried for such a request, which has locked its keys.
+  std::vector<LockedKey>* looked_for = nullptr;  // If set, it gets every key that is asked for.
 
  protected:
   std::unique_ptr<KeyWait> key_wait_;
@@ -123,7 +125,7 @@ class CommandContext : public Call {
   void reach_out() { waits_ = reaches_out_ = true; }
   bool reaches_out() const { return reaches_out_; }
   // The command is part of such a request, and is lent whichever keys of other shards it looks for.
-  bool borrows() const;
+  bool borrows() const { return origin.looked_for != nullptr; }
   bool waits() const { return waits_; }
 
   // --- keys ---

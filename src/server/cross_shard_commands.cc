@@ -1,9 +1,7 @@
-// Session: requests that use several shards, and ordinary ones that meet their locks.
+// Session: which requests use several shards, and which have to wait for their locks.
 #include <utility>
 
 #include "server/commands/scripting.h"
-#include "server/cross_shard/cross_shard.h"
-#include "server/cross_shard/cross_shard_request.h"
 #include "server/server.h"
 
 namespace holdfast {
@@ -74,54 +72,17 @@ Obstacle Session::obstacle(const Command& command, std::span<const std::string_v
 }
 
 // The clients of a gateway share its connection, so it is refused as soon as the lock is overdue.
-bool Session::waits_for_locks(const Command& command, std::span<const std::string_view> args,
+bool Session::waits_for_locks(const Command& command, const ParsedRequest& request,
                               const Route& route) {
   constexpr int64_t kPatienceNs = 5 * kNsPerSecond;
   const int64_t now_ns = server_.clock().mono_ns();
-  const Obstacle found = obstacle(command, args, route);
+  const Obstacle found = obstacle(command, args_of(request), route);
   if (!found) return false;
+  if (request.traced) traced_lock_ = found.holder->attempt;
   const bool overdue = found.holder->overdue(now_ns);
   locked_out_ = of_gateway() ? overdue : overdue && now_ns - received_ns_ > kPatienceNs;
   if (!overdue) found.shard->locks().hold_back(found.slots);
   return !locked_out_;
-}
-
-// `request`: as the last call has left it, if there was one.
-void Session::run_over_shards(CommandContext& context, const Route& route, const WriteTag& number,
-                              bool rolls_back, std::unique_ptr<CrossShardRequest> request) {
-  const Command& command = context.command;
-  if (request == nullptr || &request->home() != route.shard) {
-    request = std::make_unique<CrossShardRequest>(server_.cross_shard()->home(*route.shard),
-                                                  context, queue_of(command), rolls_back, [this] {
-                                                    if (block_reason_ == BlockReason::kShards)
-                                                      unblock();
-                                                  });
-  }
-  const CrossShardRequest::Outcome outcome = request->step(context);
-  if (outcome == CrossShardRequest::Outcome::kWaits) {
-    cross_shard_request_ = std::move(request);
-    tag = number;
-    return block(BlockReason::kShards);
-  }
-  const uint64_t start = output.position();
-  Executor& executor = server_.executor();
-  executor.begin(context, route, 0);
-  const bool decided = outcome == CrossShardRequest::Outcome::kPledged && request->decide(context);
-  if (decided && in_multi) discard_transaction();
-  if (decided && number.given()) remember_outcome(context, route, number, start);
-  const int64_t now_ns = server_.clock().mono_ns();
-  executor.end(context, route, {received_ns_, now_ns, now_ns});
-  if (decided) {
-    executor.count_over_shards(context);
-    if (tracking != nullptr) front.tracking().forget_all_of_caller();  // No shard knows its reads.
-    depends_on.add(context.observed());
-    finish_reply(&command, start, context.observed());
-  } else {
-    refused_writes_->note(number, route.slot, received_ns_);
-    refuse(&command, request->error());
-  }
-  settle_pushes();
-  server_.after_command();
 }
 
 }  // namespace holdfast

@@ -10,6 +10,7 @@
 #include "replica/replica.h"
 #include "server/commands/scripting.h"
 #include "server/copies.h"
+#include "server/cross_shard/cross_shard.h"
 #include "server/cross_shard/cross_shard_request.h"
 #include "server/script_run.h"
 #include "server/server.h"
@@ -146,7 +147,10 @@ void Session::execute(const ParsedRequest& request, std::span<const std::string_
   reaches_out_ = false;
   std::string reason = refusal(*called, args, route, number);
   if (request.traced && reason.empty()) reason = trace_refusal(*called, route);
-  if (!reason.empty()) return refuse(called, reason);
+  if (!reason.empty()) {
+    traced_lock_ = {};
+    return refuse(called, reason);
+  }
   const uint64_t start = output.position();
   // A gateway numbers WATCH only to say which of its clients watches.
   const bool names_watcher = number.given() && called->spec.name == "watch";
@@ -173,12 +177,12 @@ void Session::execute(const ParsedRequest& request, std::span<const std::string_
   const bool looks_up = under_way == nullptr || !mutant(Mutant::kLookUpNumberEarly);  // T7
   if (number.given() && looks_up && answer_again(context, route, number)) return;
   if (number.given() && called->has(kBlocking) && !take_over_wait(number)) return;
-  const bool undoable = rolls_back(*this, *called, server_.options());
   if (route.spans) {
-    run_over_shards(context, route, number, undoable, std::move(under_way));
+    run_over_shards(context, route, number, request.traced, std::move(under_way));
     *clock_ns = server_.clock().mono_ns();
     return;
   }
+  const bool undoable = rolls_back(*this, *called, server_.options());
   const bool alone = request.traced || called != request.command || undoable;
   executor.begin(context, route, alone ? 0 : run);
   CallTimes times{received_ns_, *clock_ns};
@@ -213,6 +217,51 @@ void Session::execute(const ParsedRequest& request, std::span<const std::string_
   }
   settle_pushes();
   if (server_.after_command()) *clock_ns = server_.clock().mono_ns();
+}
+
+// `request`: as the last call has left it, if there was one.
+void Session::run_over_shards(CommandContext& context, const Route& route, const WriteTag& number,
+                              bool traced, std::unique_ptr<CrossShardRequest> request) {
+  const Command& command = context.command;
+  if (request == nullptr || &request->home() != route.shard) {
+    const auto wake = [this] {
+      if (block_reason_ == BlockReason::kShards) unblock();
+    };
+    request = std::make_unique<CrossShardRequest>(
+        server_.cross_shard()->home(*route.shard), context, queue_of(command),
+        rolls_back(*this, command, server_.options()), wake);
+  }
+  const CrossShardRequest::Outcome outcome = request->step(context);
+  if (outcome == CrossShardRequest::Outcome::kWaits) {
+    cross_shard_request_ = std::move(request);
+    tag = number;
+    return block(BlockReason::kShards);
+  }
+  const uint64_t start = output.position();
+  Executor& executor = server_.executor();
+  executor.begin(context, route, 0);
+  const bool decided = outcome == CrossShardRequest::Outcome::kPledged && request->decide(context);
+  if (decided && in_multi) discard_transaction();
+  if (decided && number.given()) remember_outcome(context, route, number, start);
+  const int64_t now_ns = server_.clock().mono_ns();
+  const CallTimes times{received_ns_, now_ns, now_ns};
+  const CommitPoint wrote = executor.end(context, route, times);
+  if (decided) {
+    executor.count_over_shards(context);
+    if (tracking != nullptr) front.tracking().forget_all_of_caller();  // No shard knows its reads.
+    depends_on.add(context.observed());
+  }
+  if (decided && traced) {
+    trace_reply(context, wrote, times, start, request->id());
+    end_command(&command);
+  } else if (decided) {
+    finish_reply(&command, start, context.observed());
+  } else {
+    refused_writes_->note(number, route.slot, received_ns_);
+    refuse(&command, request->error());
+  }
+  settle_pushes();
+  server_.after_command();
 }
 
 // The reply from `start` on waits until all that it shows is committed, or is dropped.

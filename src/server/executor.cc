@@ -141,8 +141,7 @@ void Executor::run_nested(CommandContext& outer, ReplyWriter& reply, const Comma
                  Route::kNoSlot &&
              !router_.may_look_everywhere(command)) {
     reason = errors::kNotServed;
-  } else if (in_script && outer.shard().trial() == nullptr &&
-             may_meet_locks(shards_, {.everywhere = true}) &&
+  } else if (in_script && !outer.origin.is_trial && may_meet_locks(shards_, {.everywhere = true}) &&
              find_obstacle(shards_, outer.client.settings.db, command, args)) {
     reason = errors::kLocked;
   } else if (source_.follows()) {

@@ -78,6 +78,7 @@ Server::Server(Reactor& reactor, Net& net, Random& random, Options& options, Sha
 void Server::join_transactions() {
   branch_client_ = std::make_unique<Session>(
       *this, 0, connect_in_memory(reactor_, Address::tcp("shard", 0)).second);
+  branch_client_->is_trial = true;
   branch_client_->user = &source_user_;
   branch_client_->settings.name = kGatewayName;
   cross_shard_ = std::make_unique<CrossShard>(

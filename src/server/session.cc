@@ -345,8 +345,7 @@ BlockReason Session::reason_to_wait(size_t request, const Route& route, int64_t 
     }
     moves_awaited_ = 0;
   }
-  if (may_meet_locks(server_.shards(), route) &&
-      waits_for_locks(*command, args_of(parsed), route)) {
+  if (may_meet_locks(server_.shards(), route) && waits_for_locks(*command, parsed, route)) {
     return BlockReason::kLock;
   }
   if (route.spans && cross_shard_request_ == nullptr && route.shard != nullptr &&

@@ -230,14 +230,13 @@ class Session final : public FrontClient, public CallOrigin {
   Route widen(Route route, const Command& named, std::span<const std::string_view> args);
   Obstacle obstacle(const Command& command, std::span<const std::string_view> args,
                     const Route& route);
-  bool waits_for_locks(const Command& command, std::span<const std::string_view> args,
-                       const Route& route);
+  bool waits_for_locks(const Command& command, const ParsedRequest& request, const Route& route);
   void run_over_shards(CommandContext& context, const Route& route, const WriteTag& number,
-                       bool rolls_back, std::unique_ptr<CrossShardRequest> request);
+                       bool traced, std::unique_ptr<CrossShardRequest> request);
   // traced_commands.cc
   std::string trace_refusal(const Command& command, const Route& route);
   void trace_reply(CommandContext& context, const CommitPoint& wrote, const CallTimes& times,
-                   uint64_t start);
+                   uint64_t start, const AttemptId& transaction = {});
   // tagged_writes.cc
   bool answer_again(CommandContext& context, const Route& route, const WriteTag& number);
   bool take_over_wait(const WriteTag& number);
@@ -248,6 +247,7 @@ class Session final : public FrontClient, public CallOrigin {
   Server& server_;
   std::unique_ptr<Transaction> transaction_;
   std::unique_ptr<CrossShardRequest> cross_shard_request_;  // of the first request in the buffer
+  AttemptId traced_lock_;     // the last that this request, if it is traced, has waited for
   bool reaches_out_ = false;  // that request is a script that has to become one
   bool locked_out_ = false;   // that request is refused, because a lock has lasted too long
   KeyRef expected_key_;       // of the next request, for prefetch(); its bytes may be gone

@@ -21,18 +21,20 @@ std::string Session::trace_refusal(const Command& command, const Route& route) {
   const uint32_t flags = effective_flags(command);
   const bool works_on_data = (flags & (kWrite | kReadonly | kNoMandatoryKeys)) != 0;
   if (!works_on_data || command.has(kBlocking) || route.shard == nullptr) {
-    return "ERR TRACE takes commands on keys of one shard that do not block";
+    return "ERR TRACE takes commands on keys that do not block";
   }
   return {};
 }
 
 void Session::trace_reply(CommandContext& context, const CommitPoint& wrote, const CallTimes& times,
-                          uint64_t start) {
+                          uint64_t start, const AttemptId& transaction) {
   std::string said;
   output.copy_from(start, &said);
   output.rewind(start);
   if (!wants_reply()) return;
   TracedCall call{&context.shard(), context.slot(), wrote.seq, 0, times, std::move(said)};
+  call.transaction = transaction;
+  call.awaited = std::exchange(traced_lock_, {});
   call.saw = context.observed().of(call.shard);
   const auto& undone = call.shard->traces().undone();
   call.undone = !undone.empty() && undone.front().seq == wrote.seq;

@@ -227,7 +227,12 @@ void Keyspace::unlink(DbId db, const KeyRef& key, ObjectPlace* place) {
   --databases_[db].size;
 }
 
-Object* Keyspace::exchange(DbId db, const KeyRef& key, Object* object) noexcept {
+Object* Keyspace::exchange(DbId db, const KeyRef& key, Object* object, Seq last) noexcept {
+  databases_[db].last_change = std::min(databases_[db].last_change, last);
+  if (erased_ != nullptr) {
+    Seq& erased = erased_[filter_place(db, key)];
+    erased = std::min(erased, last);
+  }
   ObjectPlace* place = slot(db, key.slot).table.find(key);
   Object* old = place == nullptr ? nullptr : place->get();
   if (!mutant(Mutant::kIndexMissesRollback)) tell_watcher(db, key.bytes);
@@ -241,13 +246,6 @@ Object* Keyspace::exchange(DbId db, const KeyRef& key, Object* object) noexcept 
     if (object->cold()) ++cold_.count_;
   }
   return old;
-}
-
-void Keyspace::forget_changes_after(Seq seq, DbId db, const KeyRef& key) {
-  databases_[db].last_change = std::min(databases_[db].last_change, seq);
-  if (erased_ == nullptr) return;
-  Seq& erased = erased_[filter_place(db, key)];
-  erased = std::min(erased, seq);
 }
 
 void Keyspace::discard(Object* object) {

@@ -142,10 +142,8 @@ class Keyspace {
 
   // --- taking changes back: called by store/effects/undo.cc only ---
   // Gives the key another object, or none, and returns the one that it had, or null. This does not
-  // count as a change (K1).
-  Object* exchange(DbId db, const KeyRef& key, Object* object) noexcept;
-  // The key's change was taken back, and there is no entry after `seq` for a read to wait for.
-  void forget_changes_after(Seq seq, DbId db, const KeyRef& key);
+  // count as a change (K1). Afterwards no read of the key waits for an entry behind `last`.
+  Object* exchange(DbId db, const KeyRef& key, Object* object, Seq last = UINT64_MAX) noexcept;
   DirtyKeys* dirty_keys() const { return dirty_; }
 
   // The watcher is owned by the caller; null: there is none.

@@ -86,6 +86,7 @@ struct Life {
       replicas.emplace_back(reactor, engine, 1 << 30, kind.cold, id);
       replicas.back().large_values = true;
       replicas.back().noise = kind.noise;
+      replicas.back().shard.events().on_failure = [this](const Status& why) { failure = why; };
       if (!opened.ok()) continue;
       opened = replicas.back().shard.recover(recovered_shard(found.value(), id)).status();
     }
@@ -120,7 +121,7 @@ struct Life {
 
   DiskEngine engine;
   std::deque<RandomReplica> replicas;
-  Status opened;
+  Status opened, failure;
 };
 
 enum class Fault : uint8_t { kNone, kLostCopy, kLostSlot, kRot, kUnreadable };
@@ -145,7 +146,7 @@ class Campaign {
     for (step_ = 0; step_ < kSteps; ++step_) {
       if (step_ == full_from) disk.keep_holes();
       life->step(chance_, &history);
-      if (life->failed()) throw life->replicas.front().shard.failure().message();
+      if (life->failed()) throw life->failure.message();
       if (disk.changes() == seen) continue;
       seen = disk.changes();
       const Seqs acked = life->acknowledged();

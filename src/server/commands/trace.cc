@@ -79,6 +79,8 @@ void reply_trace(ReplyWriter& reply, const TracedCall& call, int64_t answered_ns
   if (call.wrote != 0) facts.number("seq", call.wrote);
   if (call.undone) facts.number("undone", 1);
   if (call.wrote == 0 && call.waited) facts.number("waited_for", call.saw);
+  if (call.transaction != AttemptId()) facts.text("transaction", call.transaction.text());
+  if (call.awaited != AttemptId()) facts.text("locked_by", call.awaited.text());
   const WriteTrace times{call.wrote,           0, {}, call.times.received_ns, call.times.started_ns,
                          call.times.applied_ns};
   facts.number("epoch", call.shard->epoch());

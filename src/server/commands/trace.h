@@ -23,6 +23,8 @@ struct TracedCall {
   std::string reply;    // encoded
   bool waited = false;  // for the commit of what it saw
   bool undone = false;  // it failed, and its writes were taken back
+  AttemptId transaction = {},
+            awaited = {};  // Those over several shards that it was, or waited for.
 };
 // `answered_ns`: now.
 void reply_trace(ReplyWriter& reply, const TracedCall& call, int64_t answered_ns);

@@ -94,15 +94,15 @@ std::string BranchRunner::refusal(Shard& shard, const ShardCall& call) const {
 }
 
 std::string BranchRunner::run(Shard& shard, std::span<const ShardCall> calls, BranchWork& work,
-                              std::vector<CallResult>* results) const {
+                              std::vector<CallResult>* results) {
   if (calls.empty()) return {};
   std::string error;
   for (const ShardCall& call : calls) {
     if (error = refusal(shard, call); !error.empty()) return error;
   }
   Front& front = host_.client.front;
-  Trial trial;
-  shard.begin_trial(trial, work.now_ms);
+  shard.begin_command(work.now_ms);
+  shard.begin_undoable(&tried_);
   front.pubsub().hold();
   try {
     error = try_calls(shard, calls, work, results);
@@ -113,7 +113,9 @@ std::string BranchRunner::run(Shard& shard, std::span<const ShardCall> calls, Br
   } catch (const std::bad_alloc&) {
     error = errors::kTooMuchMemory;
   }
-  shard.end_trial();
+  shard.undo_effects();
+  std::string().swap(tried_);
+  host_.origin.looked_for = nullptr;
   work.messages += front.pubsub().take_held();
   std::ranges::move(front.relay().take_pending(), std::back_inserter(work.relayed));
   return error;
@@ -121,7 +123,7 @@ std::string BranchRunner::run(Shard& shard, std::span<const ShardCall> calls, Br
 
 // Of earlier rounds, only the effects on the keys of these calls have to be there again.
 std::string BranchRunner::try_calls(Shard& shard, std::span<const ShardCall> calls,
-                                    BranchWork& work, std::vector<CallResult>* results) const {
+                                    BranchWork& work, std::vector<CallResult>* results) {
   const size_t before = work.effects.size();
   if (before > 0) {
     KeyNames used;
@@ -140,13 +142,12 @@ std::string BranchRunner::try_calls(Shard& shard, std::span<const ShardCall> cal
   return "ERR a request over several shards may change the stream of a feed only with XACK";
 }
 
-CallResult BranchRunner::try_call(Shard& shard, const ShardCall& call, BranchWork& work) const {
+CallResult BranchRunner::try_call(Shard& shard, const ShardCall& call, BranchWork& work) {
   const bool borrows = call.kind == ShardCall::kRunWithLent;
-  Trial& trial = *shard.trial();
   if (borrows) emit_all(shard, call.effects);
-  trial.effects.clear();
+  tried_.clear();
   CallResult result;
-  trial.looked_for = borrows ? &result.missing : nullptr;
+  host_.origin.looked_for = borrows ? &result.missing : nullptr;
   host_.client.settings.db = call.db;
   host_.client.reply.set_protocol(call.resp3 ? 3 : 2);
   Route route{.shard = &shard};
@@ -174,11 +175,10 @@ CallResult BranchRunner::try_call(Shard& shard, const ShardCall& call, BranchWor
     default:
       run_command(outer, call, &result);
   }
-  trial.looked_for = nullptr;
   // What the trial itself has changed carries the number of an entry that does not exist.
   work.seen = std::max(work.seen, std::min(outer.observed().of(&shard), shard.last_seq()));
   if (!borrows) {
-    work.effects += trial.effects;
+    work.effects += tried_;
     return result;
   }
   KeyNames own, lent;
@@ -189,7 +189,7 @@ CallResult BranchRunner::try_call(Shard& shard, const ShardCall& call, BranchWor
     return own.contains({key.db, key.name}) || lent.contains({key.db, key.name});
   });
   if (!result.missing.empty()) return result;
-  visit_effects(trial.effects, shard.keyspace(), [&](const Effect& effect) {
+  visit_effects(tried_, shard.keyspace(), [&](const Effect& effect) {
     const bool is_own = own.contains({effect.db, effect.key.bytes});
     append_effect(effect, is_own ? &work.effects : &result.effects);
   });

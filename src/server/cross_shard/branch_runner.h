@@ -36,18 +36,19 @@ class BranchRunner {
 
   // See Participant::Hooks.
   std::string run(Shard& shard, std::span<const ShardCall> calls, BranchWork& work,
-                  std::vector<CallResult>* results) const;
+                  std::vector<CallResult>* results);
   void publish(BranchWork& work) const;
 
  private:
   std::string refusal(Shard& shard, const ShardCall& call) const;
   std::string try_calls(Shard& shard, std::span<const ShardCall> calls, BranchWork& work,
-                        std::vector<CallResult>* results) const;
-  CallResult try_call(Shard& shard, const ShardCall& call, BranchWork& work) const;
+                        std::vector<CallResult>* results);
+  CallResult try_call(Shard& shard, const ShardCall& call, BranchWork& work);
   void run_command(CommandContext& outer, const ShardCall& call, CallResult* result) const;
   const Command* command_of(const ShardCall& call) const;
 
   const Host host_;
+  std::string tried_;  // the effects of the call that is being tried
 };
 
 }  // namespace holdfast

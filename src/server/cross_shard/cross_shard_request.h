@@ -28,6 +28,7 @@ class CrossShardRequest {
                     std::function<void()> wake);
 
   const Shard& home() const { return attempt_.home().shard(); }
+  const AttemptId& id() const { return attempt_.id(); }
   enum class Outcome : uint8_t { kWaits, kPledged, kFailed };
   // Takes the request as far as it can go now.
   Outcome step(CommandContext& c);

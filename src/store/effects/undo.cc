@@ -100,11 +100,11 @@ Object* Undo::reverted(const Step& step, std::string_view key, Object* edited) c
   return object;
 }
 
-void Undo::take_back() noexcept {
+void Undo::take_back(Seq last) noexcept {
   if (mutant(Mutant::kForgetUndoStep) && steps_.size() > 1) steps_.erase(steps_.begin());
   for (auto step = steps_.rbegin(); step != steps_.rend(); ++step) {
     const KeyRef key = key_of(*step);
-    Object* changed = keyspace_.exchange(step->db, key, step->old);
+    Object* changed = keyspace_.exchange(step->db, key, step->old, last);
     if (!step->whole) {
       keyspace_.exchange(step->db, key, reverted(*step, key.bytes, changed));
     } else if (changed != nullptr) {
@@ -114,11 +114,6 @@ void Undo::take_back() noexcept {
   if (!steps_.empty() && keyspace_.dirty_keys() != nullptr) keyspace_.dirty_keys()->rewind(listed_);
   if (feeds_) keyspace_.catalog().set_feeds(std::move(*feeds_), keyspace_.catalog().feeds_at());
   clear();
-}
-
-void Undo::take_back_entry(Seq last) noexcept {
-  for (const Step& step : steps_) keyspace_.forget_changes_after(last, step.db, key_of(step));
-  take_back();
 }
 
 void Undo::keep() {

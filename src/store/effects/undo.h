@@ -37,11 +37,9 @@ class Undo {
   // std::bad_alloc, nothing has changed. REQUIRES: the effect has a key or sets the feeds; a value
   // that it edits is in memory.
   void save(const Effect& effect, Seq seq);
-  // One of these two ends the entry.
+  // One of these two ends the entry. `last`: the one before it, if it is not going to exist.
   void keep();
-  void take_back() noexcept;
-  // Or this one, if the entry is not going to exist. `last`: the one before it.
-  void take_back_entry(Seq last) noexcept;
+  void take_back(Seq last = UINT64_MAX) noexcept;
 
   // Memory for copies and notes. Objects that were set aside had theirs before.
   size_t bytes() const { return notes_.size() + copied_bytes_ + steps_.size() * sizeof(Step); }
