@@ -1,6 +1,6 @@
 # group: every pod holds all the data, and clients see one ordinary server.
-# cluster: the data is spread over the pods, and three small coordinator pods are added. In database
-# 0, commands with several keys then need them in one slot. Each other database is on one shard.
+# cluster: the data is spread over the pods, and three small coordinator pods are added. Database 0
+# is then spread over all shards, and each other database is on one.
 # A release keeps its mode. `helm get notes RELEASE` shows how to copy a group into a cluster.
 mode: group
 
