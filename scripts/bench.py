@@ -13,6 +13,7 @@ durable   engine disk beside both with appendfsync always, Redis without persist
 suite     all tests of redis-benchmark: engine disk beside both without persistence
 threads   processor time a command of the data thread and of the process, by threads.network
 gateway   a server asked through a gateway beside the same server asked directly
+spanning  requests over several shards beside their like on one slot
 replicated  three copies beside etcd with three members and Redis with WAIT
 restart   from the start of the process to the first correct answer
 latency   what one client sees while others write, and while large collections are saved;
@@ -66,15 +67,16 @@ from benchmark.replicated import replicated
 from benchmark.restart import restart
 from benchmark.scrape import scrape
 from benchmark.servers import HOLDFAST, Client, Rival, fail, stop_all
+from benchmark.spanning import spanning
 from benchmark.speed import durable, volatile
 from benchmark.suite import suite
 from benchmark.threads import threads
 from benchmark.tls import tls
 from benchmark.wal import wal
 
-SECTIONS = {s.__name__: s for s in (volatile, durable, suite, threads, gateway, replicated, restart,
-                                    latency, memory, large, scrape, tls, copies, wal, few,
-                                    documents, queues, rollback, against)}
+SECTIONS = {s.__name__: s for s in (volatile, durable, suite, threads, gateway, spanning,
+                                    replicated, restart, latency, memory, large, scrape, tls,
+                                    copies, wal, few, documents, queues, rollback, against)}
 RUNS = {"large": 3, "few": 9, "queues": 1, "rollback": 11, "against": 11}  # of the others: 5
 
 

@@ -1,9 +1,10 @@
 """Section gateway: a store asked through a gateway, beside the same store asked directly; the same
 of a group and of a cluster that keep three durable copies."""
 import argparse
+import contextlib
 import pathlib
 import subprocess
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from benchmark.replicated import Group
 from benchmark.servers import HOLDFAST, ROOT, Rival, benchmark, fail, free_port, start_holdfast
@@ -73,25 +74,33 @@ class Node(Rival):
         return 0.0  # its heartbeats never rest: there is nothing to wait for
 
 
-def cluster(options: argparse.Namespace, directory: pathlib.Path) -> None:
-    """Writes through a gateway that has coordinators are numbered, through one with seeds not."""
+@contextlib.contextmanager
+def local_cluster(options: argparse.Namespace, directory: pathlib.Path,
+                  shards: int) -> Iterator[int]:
+    """Gives the port of its gateway. Those of its three storage nodes are 11 to 13 higher."""
     base = 20000 + free_port() % 20000
     script = [str(ROOT / "scripts/cluster.sh")]
-    where = ["--dir", str(directory / "cluster")]
-    size = ["--coordinators", "1", "--storage", "3", "--gateways", "1", "--shards", "1",
+    where = ["--dir", str(directory / f"cluster-{shards}")]
+    size = ["--coordinators", "1", "--storage", "3", "--gateways", "1", "--shards", str(shards),
             "--replicas", "3", "--base-port", str(base)]
     sets = [x for s in options.holdfast_set for x in ("--set", s)]
     done = subprocess.run([*script, "start", *where, *size, *sets], capture_output=True, text=True)
     if done.returncode != 0:
         fail(f"the cluster did not start: {done.stderr}")
     try:
+        yield base
+    finally:
+        subprocess.run([*script, "stop", *where], capture_output=True)
+
+
+def cluster(options: argparse.Namespace, directory: pathlib.Path) -> None:
+    """Writes through a gateway that has coordinators are numbered, through one with seeds not."""
+    with local_cluster(options, directory, shards=1) as base:
         nodes = [Node(f"s{n}", base + 10 + n) for n in (1, 2, 3)]
         direct = next(n for n in nodes if n.cli("SET", "ready", "yes").strip() == "OK")
         plain = start_gateway(directory, direct)
         table_head(["through", "direct", "unnumbered"])
         compare([Node("g1", base), direct, plain], wanted(CLUSTER, options.only), options)
-    finally:
-        subprocess.run([*script, "stop", *where], capture_output=True)
 
 
 def own_gateway(options: argparse.Namespace, directory: pathlib.Path) -> None:

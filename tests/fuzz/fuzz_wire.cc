@@ -1,6 +1,6 @@
 // libFuzzer target: what comes from other nodes. The first byte of an input chooses what its rest
 // is: bytes of a stream behind the handshake, or before it; the same as a row of frames that get
-// right checksums, so that what is inside is reached; rows of a snapshot.
+// right checksums, so that what is inside is reached; rows of a snapshot; a transaction's step.
 //
 // What must hold: no crash; the same outcome in any pieces; a message that was accepted, encoded
 // and decoded again is the same message; rows that were accepted are the rows when written again;
@@ -13,6 +13,7 @@
 
 #include "base/codec.h"
 #include "replica/snapshots/snapshot_rows.h"
+#include "replica/transactions/steps.h"
 #include "replica/transport/handshake.h"
 #include "replica/transport/wire.h"
 #include "tests/support/random_messages.h"
@@ -151,12 +152,18 @@ void try_rows(std::string_view bytes) {
   must(*rows.take() == *once);
 }
 
+template <typename Value>
+void try_as(std::string_view bytes) {
+  Value once, twice;
+  if (holdfast::decode(bytes, &once)) must(holdfast::decode(encode(once), &twice) && once == twice);
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (size == 0) return 0;
   const std::string_view rest(reinterpret_cast<const char*>(data) + 1, size - 1);
-  switch (data[0] % 5) {
+  switch (data[0] % 6) {
     case 0:
       try_stream(rest);
       break;
@@ -169,8 +176,13 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     case 3:
       try_handshakes(sealed_frames(rest, true));
       break;
-    default:
+    case 4:
       try_rows(rest);
+      break;
+    default:
+      try_as<ShardStep>(rest);
+      try_as<PledgeRecord>(rest);
+      try_as<DecisionRecord>(rest);
   }
   return 0;
 }

@@ -9,6 +9,7 @@ import concurrent.futures
 import contextlib
 import importlib.util
 import os
+import re
 import shutil
 import signal
 
@@ -135,13 +136,13 @@ def test_sidekiq_with_a_backlog_larger_than_memory():
     backlog(application_at, "sidekiq_backlog.rb", interpreter="ruby")
 
 
-# --- all applications at once, each in a database of its own ---
+# --- all applications at once ---
 
 @contextlib.contextmanager
 def at_work(ports, databases):
     with contextlib.ExitStack() as stack:
-        everyone = [stack.enter_context(driver.Application(name, ports[db % len(ports)], db, 0.05))
-                    for db, name in zip(databases, driver.APPLICATIONS)]
+        everyone = [stack.enter_context(driver.Application(name, ports[n % len(ports)], db, 0.05))
+                    for n, (db, name) in enumerate(zip(databases, driver.APPLICATIONS))]
         driver.do_new_jobs(everyone, "the first jobs")
         yield everyone
         driver.do_new_jobs(everyone, "jobs after all faults")
@@ -200,10 +201,19 @@ def kill_node(doors, name):
     doors.restart(name)
 
 
-def test_all_at_once_on_a_cluster():
+def move_ranges(cluster, _):
+    """Each shard gives a thousand slots to the next."""
+    firsts = {shard: int(re.search(rb"(\d+)-", cluster.view(shard)["slots"])[1])
+              for shard in (1, 2, 3)}
+    for shard, first in firsts.items():
+        cluster.admin("SHARD", "MOVE", shard % 3 + 1, f"{first}-{first + 999}")
+    wait_for("the moves", lambda: not cluster.admin("SHARD", "MOVES"), 120)
+
+
+def all_at_once_on_a_cluster(databases, move):
     """One node leads all shards, so that each fault hits every database. No gateway in use dies."""
     driver.need_packages()
-    with doors_of(ClusterDoors) as doors, at_work([*doors.ports.values()], range(1, 9)) as everyone:
+    with doors_of(ClusterDoors) as doors, at_work([*doors.ports.values()], databases) as everyone:
         cluster = doors.cluster
         # Socket.IO stores nothing, and subscribers may miss messages when a node is killed.
         broadcasts = next(each for each in everyone if each.name == "socket.io")
@@ -211,7 +221,7 @@ def test_all_at_once_on_a_cluster():
         for _ in range(1 + ROUNDS):
             for name in "s3", "s1", "s2", "s3", "s2":  # The first only gathers the primaries.
                 meanwhile(everyone, hand_all_over, cluster, name)
-            meanwhile(everyone, move_databases, cluster, [each.db for each in everyone])
+            meanwhile(everyone, move, cluster, databases)
             for name in "s1", "s2":
                 meanwhile(everyone, hand_all_over, cluster, name)
                 meanwhile(everyone, kill_node, doors, name)
@@ -219,6 +229,14 @@ def test_all_at_once_on_a_cluster():
     for each in everyone:
         if each is not broadcasts:  # A PUBLISH whose outcome is unknown closes its connection.
             check_equal(each.errors, [], f"errors of {each.name}")
+
+
+def test_all_at_once_on_a_cluster():
+    all_at_once_on_a_cluster(range(1, 9), move_databases)
+
+
+def test_all_at_once_in_database_0_of_a_cluster():
+    all_at_once_on_a_cluster([0] * len(driver.APPLICATIONS), move_ranges)
 
 
 def kill_process(server, name):

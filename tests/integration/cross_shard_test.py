@@ -272,7 +272,7 @@ def hand_over(cluster, shard):
 def move_account(cluster, shard):
     slot = cluster.ask("g1", "CLUSTER", "KEYSLOT", random.choice(Bank.ACCOUNTS))
     with contextlib.suppress(ReplyError):  # The shard may have the slot already.
-        cluster.admin("SHARD", "MOVE", shard, slot)
+        cluster.ask("c1", "SHARD", "MOVE", shard, slot)
     wait_for("the move", lambda: not cluster.admin("SHARD", "MOVES"), 120)
 
 
@@ -309,7 +309,7 @@ def test_without_its_home_a_transaction_holds_up_only_its_own_keys():
                 check_equal(transaction(bystander, ("INCR", "{c}2"), ("INCR", "{a}2")), [1, 1])
                 why = cluster.ask(other, "WHY", "c")
                 check_equal(why["waits_for_shard"], 1, why)
-            wait_for("status names the key", lambda: "'c' locked while it waits for shard 1" in run(
+            wait_for("status names the key", lambda: '"c" locked while it waits for shard 1' in run(
                 BINARY, "status", "--port", cluster.ports["c1"], expect=None))
             cluster.relay("delay", cluster.id(cluster.primary(3)), 0)
             cluster.servers[home].start()

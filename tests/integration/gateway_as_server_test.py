@@ -1,5 +1,5 @@
 """Through a gateway a client gets what a server would answer: at a group's gateway.port, in front
-of one Redis, and as far as slots allow in front of a cluster."""
+of one Redis, and in front of a cluster."""
 import contextlib
 import functools
 import importlib
@@ -238,9 +238,8 @@ def same_answers(port, impossible=()):
                 check(not differ, f"{command}: {got[:200]} instead of {wanted[:200]}")
 
 
-def test_a_cluster_answers_as_a_server_where_slots_allow():
-    same_answers(cluster().ports["g1"],
-                 [b"CROSSSLOT", b"luster mode", b"'move' is not", b"'swapdb' is not"])
+def test_a_cluster_answers_as_a_server():
+    same_answers(cluster().ports["g1"], [b"'swapdb' is not"])
 
 
 if __name__ == "__main__":

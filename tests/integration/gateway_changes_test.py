@@ -123,8 +123,7 @@ def test_a_shard_channel_counts_as_a_key_of_its_transaction():
             check_equal(c.pipeline([("MULTI",), ("SPUBLISH", tag, "x"), ("EXEC",)])[-1], [0])
         replies = c.pipeline([("MULTI",), ("SET", doors.tags[0], 1),
                               ("SPUBLISH", doors.tags[1], "x"), ("EXEC",)])
-        check_equal([str(reply).split()[0] for reply in replies],
-                    ["OK", "QUEUED", "CROSSSLOT", "EXECABORT"])
+        check_equal(replies[-1], ["OK", 0])
 
 
 def test_a_client_that_sends_no_more_gets_its_replies():

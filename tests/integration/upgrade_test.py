@@ -148,6 +148,7 @@ def test_a_cluster_is_upgraded_and_taken_back():
                 print("        longest pause in ms: " + ", ".join(
                     f"{name} {pause * 1000:.0f}" for name, pause in pauses.items()), flush=True)
             slots_move_when_all_are_upgraded(cluster, threads)
+            transactions_span_shards_once_they_are_on(cluster, threads)
             check_equal(common_identity(cluster), drawn, "the identity, there and back")
         with Client(cluster.port("g1")) as c:
             for thread in threads:
@@ -240,6 +241,9 @@ def slots_move_when_all_are_upgraded(cluster, threads):
     """The gateways may stay as they were: they follow MOVED."""
     cluster.binary = BINARY
     restart_each(cluster, threads, "c")
+    with contextlib.closing(leader(cluster)) as c:
+        refused = c.error("SHARD", "TRANSACTIONS", "ON")
+        check("upgrade or forget node 11, node 12, node 13" in refused, refused)
     if "rebalance" not in run(old_binary(), "--help"):  # the first release cannot move slots
         with contextlib.closing(leader(cluster)) as c:
             for command in (("SHARD", "SPLIT", 1), ("WAL", "CREATE", "log", "SIZE", "16mb")):
@@ -252,6 +256,21 @@ def slots_move_when_all_are_upgraded(cluster, threads):
         wait_for("half of the slots to move", lambda: not c("SHARD", "MOVES"), 60)
         check_equal(c("WAL", "CREATE", "log", "SIZE", "16mb"), "OK")
         check(len(c("VIEW", "LIST")) > 0, "views")
+
+
+def transactions_span_shards_once_they_are_on(cluster, threads):
+    """One gateway stays as it was, and goes on splitting and refusing."""
+    cluster.script("restart", "g1")
+    with Client(cluster.port("g1")) as c:
+        check_equal(c("MSET", "a", 1, "b", 2), "OK")
+        check("CROSSSLOT" in c.error("RENAME", "a", "b"), "it is off")
+        check_equal(c("SHARD", "TRANSACTIONS", "ON"), "OK")
+        wait_for("RENAME", lambda: c("RENAME", "a", "b"))
+    with Client(cluster.port("g2")) as c:
+        check_equal(c("MGET", "a", "b"), [None, b"1"])
+    before = [len(thread.answered) for thread in threads]
+    wait_for("further writes", lambda: all(
+        len(thread.answered) > count for thread, count in zip(threads, before)))
 
 
 def leader(cluster):

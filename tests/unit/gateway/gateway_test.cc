@@ -427,7 +427,7 @@ TEST_CASE("gateway: TRACE and WHY go to the node of the keys, as they came") {
   client->send(encoded({"TRACE", "MGET", a, b}) + encoded({"TRACE", "DBSIZE"}) +
                encoded({"TRACE", "BLPOP", a, "0"}) + encoded({"TRACE", "NOSUCH"}));
   const std::string refused =
-      "-ERR TRACE takes commands on keys of one shard that do not block, outside of transactions"
+      "-ERR TRACE takes commands on keys that do not block, outside of transactions"
       "\r\n";
   CHECK(w.gets(*client, refused + refused + refused +
                             "-ERR unknown command 'NOSUCH', with args beginning with: \r\n"));
@@ -581,9 +581,9 @@ TEST_CASE("gateway: a transaction goes to its node as a whole when EXEC comes") 
   client->send(encoded({"MULTI"}) + encoded({"SET", key, "1"}) +
                encoded({"SET", key_of('b', 1), "1"}) + encoded({"EXEC"}));
   CHECK(w.gets(*client,
-               "+OK\r\n+QUEUED\r\n-CROSSSLOT Keys in request don't hash to the same slot. A "
-               "cluster runs a transaction on one slot: give its keys a common hash tag, as in "
-               "{user1}:a and {user1}:b\r\n"
+               "+OK\r\n+QUEUED\r\n-CROSSSLOT Keys in request don't hash to the same slot. Give "
+               "them a common hash tag, as in {user1}:a and {user1}:b, or switch on transactions "
+               "over several shards: SHARD TRANSACTIONS ON\r\n"
                "-EXECABORT Transaction discarded because of previous errors.\r\n"));
 }
 

@@ -21,7 +21,7 @@ size_t count(const std::string& reply, const std::string& part) {
 }
 
 constexpr std::string_view kNotTraceable =
-    "-ERR TRACE takes commands on keys of one shard that do not block\r\n";
+    "-ERR TRACE takes commands on keys that do not block\r\n";
 
 }  // namespace
 
