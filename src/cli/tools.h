@@ -113,6 +113,7 @@ struct ImportCommand {
   int64_t to_ms = INT64_MAX;
   uint64_t to_entry = UINT64_MAX, log_bytes = UINT64_MAX;
   std::string moment;  // of --to, as it was given
+  std::string then;    // commands that follow the log
   int64_t db = -1;     // only this one, into database 0; -1: all, each into its own
 };
 // kUnhealthy: something was left out.

@@ -17,6 +17,7 @@
 #include "cli/backup/moment.h"
 #include "cli/backup/one_moment.h"
 #include "cli/backup/shard_backup.h"
+#include "cli/backup/whole_transactions.h"
 #include "cli/shard_finder.h"
 #include "cli/shared_copy.h"
 #include "cli/tool_output.h"
@@ -230,6 +231,7 @@ Status Backup::look() {
     for (const Pulled& shard : shards_) ends_ms_ = std::max(ends_ms_, shard.now->clock_ms());
     const Status exact = command_.follow || shards_.size() == 1 ? Status() : end_at_one_moment();
     if (!exact.ok()) {
+      ends_ms_ += kYoungPartMs;
       std::fprintf(stderr, "the shards may be a few milliseconds apart in this backup: %s\n",
                    exact.message().c_str());
     }

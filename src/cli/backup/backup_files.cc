@@ -359,15 +359,17 @@ Status BackupWriter::take_note(std::string_view line, size_t size) {
   if (convert_ms_) noted.clock_ms = convert_ms_(noted.clock_ms);
   // The server's clock may have been set back.
   noted.clock_ms = std::max(noted.clock_ms, next_.clock_ms);
+  std::string note;
   if (end_ && (ends ? noted.at.seq >= end_->seq : noted.at.seq > end_->seq)) {
     if (noted.at.seq > end_->seq) noted.at = next_.at;
     noted.clock_ms = end_->clock_ms;
     ends = true;
+    note = fmt::format("#QUIET:{}\r\n", noted.clock_ms);
     pending_.resize(looked_ + size);
   } else if (end_) {
     noted.clock_ms = std::min(noted.clock_ms, end_->clock_ms - 1);
   }
-  const std::string note =
+  note +=
       fmt::format("#{}:{}:{}\r\n", ends ? "UPTO" : "AT", position_text(noted.at), noted.clock_ms);
   pending_.replace(looked_, size, note);
   size = note.size();

@@ -80,7 +80,7 @@ Status verify_part(Disk& disk, const BackupPart& part);
 Status write_and_pace(File& file, uint64_t offset, std::string_view bytes);
 
 // The last entry that a part is to have, and the time that the part then ends with. All that was
-// written before is older than that time.
+// written before is older than that time, and no transaction over several shards is half done.
 struct BackupEnd {
   Seq seq = 0;
   int64_t clock_ms = 0;

@@ -165,6 +165,11 @@ Status Import::run() {
       return files.value().size() == 1 ? taken
                                        : Status(taken.code(), file + ": " + taken.message());
   }
+  if (!command_.then.empty()) {
+    buffer_ = command_.then;
+    taken_ = left_ = 0;
+    if (const Status taken = take_commands(false); !taken.ok()) return taken;
+  }
   return sender_.finish();
 }
 

@@ -1,9 +1,12 @@
 // See one_moment.h.
 #include "cli/backup/one_moment.h"
 
+#include <poll.h>
+
 #include <algorithm>
 #include <cmath>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "base/clock.h"
@@ -31,24 +34,50 @@ Result<std::vector<RespValue>> ask_all(const Primaries& primaries,
   return answers;
 }
 
-Result<std::map<ShardId, Seq>> read_commits(const Primaries& primaries,
-                                            const std::vector<ShardFinder::Found>& shards) {
+// What the primaries say of their logs.
+struct LogEnds {
+  std::map<ShardId, Seq> last, committed;
+  bool writing = false;  // A transaction over several shards holds keys in order to write them.
+};
+
+Result<LogEnds> read_ends(const Primaries& primaries,
+                          const std::vector<ShardFinder::Found>& shards) {
   std::vector<std::string> questions;
   for (const ShardFinder::Found& found : shards) {
     append_command(&questions.emplace_back(), {"SHARD", "INFO", std::to_string(found.shard)});
   }
   const Result<std::vector<RespValue>> answers = ask_all(primaries, questions);
   if (!answers.ok()) return answers.status();
-  std::map<ShardId, Seq> commits;
+  LogEnds ends;
   for (size_t i = 0; i < shards.size(); ++i) {
     const RespValue& info = answers.value()[i];
     if (info.field("accepting").number == 0) {
       return Status::unavailable("shard " + std::to_string(shards[i].shard) +
                                  " is not accepting writes");
     }
-    commits[shards[i].shard] = static_cast<Seq>(info.field("commit").number);
+    ends.last[shards[i].shard] = static_cast<Seq>(info.field("last").number);
+    ends.committed[shards[i].shard] = static_cast<Seq>(info.field("commit").number);
+    ends.writing = ends.writing || info.field("cross_shard_writers").number != 0;
   }
-  return commits;
+  return ends;
+}
+
+// Transactions that are under way go on in a pause, but no new one writes. So once none holds keys,
+// the logs have all of each. Gives commits that include those logs, or nothing after the deadline.
+Result<std::optional<LogEnds>> wait_for_transactions(const Primaries& primaries,
+                                                     const std::vector<ShardFinder::Found>& shards,
+                                                     int64_t deadline_ns) {
+  for (std::map<ShardId, Seq> wanted;; ::poll(nullptr, 0, 1)) {
+    const Result<LogEnds> read = read_ends(primaries, shards);
+    if (!read.ok()) return read.status();
+    if (RealClock().mono_ns() >= deadline_ns) return std::optional<LogEnds>();
+    const LogEnds& ends = read.value();
+    if (wanted.empty() && !ends.writing) wanted = ends.last;
+    const auto is_committed = [&ends](const auto& each) {
+      return ends.committed.at(each.first) >= each.second;
+    };
+    if (!wanted.empty() && std::ranges::all_of(wanted, is_committed)) return std::optional(ends);
+  }
 }
 
 }  // namespace
@@ -95,20 +124,24 @@ Result<std::map<ShardId, Seq>> commits_at_one_moment(const std::vector<ShardFind
   // The first reading pauses nothing. It shows that the questions are allowed, and how long they
   // take.
   int64_t begun_ns = clock.mono_ns();
-  Result<std::map<ShardId, Seq>> commits = read_commits(primaries, shards);
-  for (int64_t pause_ms = 0; commits.ok();) {
+  if (const Result<LogEnds> first = read_ends(primaries, shards); !first.ok())
+    return first.status();
+  while (true) {
     const int64_t took_ms = 1 + (clock.mono_ns() - begun_ns) / kNsPerMs;
-    if (took_ms < pause_ms) break;
-    pause_ms = kLeastPauseMs + 3 * took_ms;
-    if (pause_ms > kMostPauseMs) return Status::unavailable("the primaries answer too slowly");
+    const int64_t pause_ms = kLeastPauseMs + 3 * took_ms;
+    if (pause_ms > kMostPauseMs) {
+      return Status::unavailable("the primaries answer, commit or end transactions too slowly");
+    }
     std::string pause;
     append_command(&pause, {"CLIENT", "PAUSE", std::to_string(pause_ms), "WRITE"});
     begun_ns = clock.mono_ns();
     const auto paused = ask_all(primaries, std::vector(shards.size(), pause));
     if (!paused.ok()) return paused.status();
-    commits = read_commits(primaries, shards);
+    const auto ends =
+        wait_for_transactions(primaries, shards, begun_ns + (pause_ms - 1) * kNsPerMs);
+    if (!ends.ok()) return ends.status();
+    if (const std::optional<LogEnds>& found = ends.value()) return found->committed;
   }
-  return commits;
 }
 
 }  // namespace holdfast

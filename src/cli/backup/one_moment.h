@@ -30,7 +30,8 @@ class RemoteClock {
 
 // Finds the newest committed entry of each shard while the writes of all primaries are paused. If
 // a write is among those entries, then so is every write that was acknowledged before it began.
-// The pause is a few round trips long, and ends by itself.
+// A transaction over several shards is in all of them or in none. The pause is a few round trips
+// and commits long, and ends by itself.
 Result<std::map<ShardId, Seq>> commits_at_one_moment(const std::vector<ShardFinder::Found>& shards,
                                                      const Credentials& credentials);
 

@@ -12,6 +12,7 @@
 #include "cli/backup/backup_shared.h"
 #include "cli/backup/moment.h"
 #include "cli/backup/scratch_server.h"
+#include "cli/backup/whole_transactions.h"
 #include "cli/shard_finder.h"
 #include "cli/shared_copy.h"
 #include "cli/tool_output.h"
@@ -157,6 +158,7 @@ class Restore {
   const RestoreCommand command_;
   RealDisk disk_;
   std::vector<BackupPart> parts_;
+  std::vector<LogCut> cuts_;  // one for each part, if there are several
   int64_t moment_ms_ = 0;
   SharedState shared_;
   uint64_t keys_ = 0;  // that were put there one by one
@@ -202,6 +204,11 @@ Status Restore::choose() {
     part.points.erase(enough + 1, part.points.end());
     if (const Status whole = verify_part(disk_, part); !whole.ok()) return whole;
   }
+  if (parts_.size() > 1) {
+    Result<std::vector<LogCut>> cuts = cut_logs(disk_, parts_, moment_ms_);
+    if (!cuts.ok()) return cuts.status();
+    cuts_ = std::move(cuts.value());
+  }
   return choose_shared();
 }
 
@@ -225,6 +232,10 @@ ImportCommand Restore::import_of(const BackupPart& part, const ServerChoice& int
   import.flush = command_.exact;
   if (command_.entry != 0) {
     import.to_entry = command_.entry;
+  } else if (!cuts_.empty()) {
+    const LogCut& cut = cuts_[static_cast<size_t>(&part - parts_.data())];
+    import.to_entry = cut.last;
+    import.then = cut.pledged;
   } else {
     import.to_ms = moment_ms_;
   }

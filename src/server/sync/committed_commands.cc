@@ -5,7 +5,9 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/text/quoted.h"
 #include "replica/consensus/log_tail.h"
+#include "replica/transactions/steps.h"
 #include "store/effects/entry_text.h"
 
 namespace holdfast {
@@ -41,6 +43,9 @@ void CommittedCommands::set_copy(std::shared_ptr<const RdbExport> copy) {
   copied_at_ = shard_.last_seq();
   completes_copy_ = copy_ != nullptr && wanted_.libraries;  // once, of several shards
   whole_ = false;
+  for (const auto& [attempt, record] : shard_.keyspace().catalog().transactions()) {
+    note_transaction(attempt, record);
+  }
 }
 
 void CommittedCommands::note_place(int64_t now_ms, std::string* out) const {
@@ -59,6 +64,7 @@ void CommittedCommands::take(size_t most, int* db, std::string* out) {
     out->append(copy_->expiries());
     *db = -1;  // whichever that was
   }
+  out->append(std::exchange(notes_, {}));
   log_.read(shard_.commit_seq(), [&](const EntryHeader& header, std::string_view entry) {
     take_entry(header, entry, db, out);
     return out->size() < most;
@@ -78,6 +84,7 @@ void CommittedCommands::take_entry(const EntryHeader& header, std::string_view e
   });
   HF_ASSERT(read.ok());
   if (wanted_.notes) put_note("#AT:", position_of(header), header.log_clock_ms, out);
+  if (!notes_.empty()) out->append(std::exchange(notes_, {}));
   if (count > 1) append_command(out, {"MULTI"});
   out->append(commands_);
   if (count > 1) append_command(out, {"EXEC"});
@@ -89,10 +96,19 @@ int CommittedCommands::put(const Effect& effect, Seq seq, int* db) {
     case EffectType::kHold:
     case EffectType::kFeeds:
     case EffectType::kShare:
-    case EffectType::kPutTransaction:
-    case EffectType::kEraseTransaction:
     case EffectType::kEmptyDb:
     case EffectType::kEmpty:  // slots that moved away, or a flush that no follower reads
+      return 0;
+    case EffectType::kPutTransaction: {
+      std::string_view attempt, record;
+      HF_ASSERT(parse_library_image(effect.value, &attempt, &record));
+      note_transaction(attempt, record);
+      return 0;
+    }
+    case EffectType::kEraseTransaction:
+      if (!wanted_.notes) return 0;
+      notes_.append(effect.offset != 0 ? "#SETTLE:" : "#FORGET:");
+      notes_.append(effect.value).append("\r\n");
       return 0;
     case EffectType::kMapDatabases:
       return map_databases(effect.value);
@@ -111,6 +127,38 @@ int CommittedCommands::put(const Effect& effect, Seq seq, int* db) {
   if (selects) append_command(&commands_, {"SELECT", std::to_string(number)});
   const int count = effects_.append(effect, &commands_) + (selects ? 1 : 0);
   return effects_.scripted_expiry() && warn_of_expiry(&commands_) ? count + 1 : count;
+}
+
+// A pledge comes with its commands, because a backup may end before the settlement.
+void CommittedCommands::note_transaction(std::string_view attempt, std::string_view record) {
+  constexpr size_t kBytesInLine = 240;  // Redis reads 1,024 bytes of a note, and an escape has 4.
+  if (!wanted_.notes) return;
+  if (AttemptId::parse(attempt).value_or(AttemptId()).home == shard_.id()) {
+    DecisionRecord decision;
+    HF_ASSERT(decode(record, &decision));
+    notes_.append("#DECIDE:").append(attempt);
+    for (const auto& writer : decision.writers) notes_ += " " + std::to_string(writer.shard);
+    notes_.append("\r\n");
+    return;
+  }
+  PledgeRecord pledge;
+  HF_ASSERT(decode(record, &pledge));
+  std::string commands;
+  EffectCommands translator(wanted_.fields_expire);
+  int db = -1;
+  visit_effects(pledge.effects, shard_.keyspace(), [&](const Effect& effect) {
+    const int number = logical(effect.db);
+    if (std::exchange(db, number) != number) {
+      append_command(&commands, {"SELECT", std::to_string(number)});
+    }
+    translator.append(effect, &commands);
+  });
+  notes_.append("#PLEDGE:").append(attempt).append("\r\n");
+  for (size_t at = 0; at < commands.size(); at += kBytesInLine) {
+    notes_.append("#DO:");
+    append_quoted(std::string_view(commands).substr(at, kBytesInLine), &notes_);
+    notes_.append("\r\n");
+  }
 }
 
 // Appends the warning, unless this follower has had it.

@@ -5,6 +5,7 @@
 //   #AT:EPOCH:SEQ:CRC:CLOCK     what follows is of this entry
 //   #UPTO:EPOCH:SEQ:CRC:CLOCK   all up to this entry has come, which is what there was at that time
 //   #WHOLE                      so it is from here on: a copy's keys are of several moments
+// Further notes tell of transactions over several shards (docs/internals/ONDISK.md).
 //
 // Threads: the reactor's.
 #pragma once
@@ -51,6 +52,7 @@ class CommittedCommands {
  private:
   void take_entry(const EntryHeader& header, std::string_view entry, int* db, std::string* out);
   int put(const Effect& effect, Seq seq, int* db);
+  void note_transaction(std::string_view attempt, std::string_view record);
   int map_databases(std::string_view map);
   bool warn_of_expiry(std::string* out);
   bool has(const Effect& effect, Seq seq) const;
@@ -69,6 +71,7 @@ class CommittedCommands {
   bool whole_ = true;
   Seq begun_at_;
   std::string commands_;  // of one entry
+  std::string notes_;     // on transactions: those of one entry, or those that a copy found open
 };
 
 }  // namespace holdfast

@@ -84,6 +84,13 @@ void reply_member(CommandContext& c, const ReplicaCore& core, const Member& memb
   facts.number("rtt_usec", static_cast<uint64_t>(link.rtt_us));
 }
 
+uint64_t count_cross_shard_writers(const KeyLocks& locks) {
+  const auto writes = [](const KeyLocks::Owner* owner) {
+    return owner->holds && std::ranges::any_of(KeyLocks::keys_of(*owner), &LockedKey::exclusive);
+  };
+  return static_cast<uint64_t>(std::ranges::count_if(locks.owners(), writes));
+}
+
 // SHARD INFO [id]
 void shard_info(CommandContext& c) {
   if (c.argc() > 3) return c.fail();
@@ -93,7 +100,7 @@ void shard_info(CommandContext& c) {
   Membership members = core->membership();
   if (members.voters.empty()) members.voters = core->members();  // as the coordinator's view says
   const Facts facts{c.reply};
-  c.reply.map(15);
+  c.reply.map(16);
   facts.number("node", core->self().node);
   facts.text("store", hex16(core->self().store));
   facts.text("role", role_name(core->role()));
@@ -108,6 +115,7 @@ void shard_info(CommandContext& c) {
   facts.number("whole", core->whole() ? 1 : 0);
   facts.number("accepting", c.shard().accepts_writes() ? 1 : 0);
   facts.number("write_quorum", core->write_quorum());
+  facts.number("cross_shard_writers", count_cross_shard_writers(c.shard().locks()));
   c.reply.bulk("members");
   c.reply.array(members.voters.size() + members.learners.size());
   for (const Member& member : members.voters) reply_member(c, *core, member, true);

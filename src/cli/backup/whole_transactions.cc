@@ -1,0 +1,296 @@
+// See whole_transactions.h.
+#include "cli/backup/whole_transactions.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <sstream>
+#include <unordered_map>
+#include <utility>
+
+#include "base/text/parse_number.h"
+#include "base/text/plain_text.h"
+#include "cli/backup/moment.h"
+#include "replica/transactions/steps.h"
+#include "store/effects/entry_text.h"
+
+namespace holdfast {
+namespace {
+
+constexpr Seq kAfterTheLog = UINT64_MAX;  // An entry 0 is before the log.
+
+// Calls `take` with each note and the offset behind it, until it returns false.
+template <typename Take>
+Status visit_notes(File& log, uint64_t size, const Take& take) {
+  constexpr size_t kChunk = 1 << 20;
+  RequestParser parser;
+  std::vector<std::string_view> words;
+  std::string buffer;
+  for (uint64_t read = 0; read < size;) {
+    const size_t kept = buffer.size();
+    buffer.resize(kept + std::min<uint64_t>(size - read, std::max(kChunk, kept)));
+    const Status status = log.read_at(read, std::span(buffer).subspan(kept));
+    if (!status.ok()) return status;
+    read += buffer.size() - kept;
+    std::string_view input = buffer;
+    while (!input.empty()) {
+      size_t end = 0;
+      if (input[0] == '#') {
+        end = input.find("\r\n");
+        if (end == std::string_view::npos) break;
+        if (!take(input.substr(0, end), read - input.size() + end + 2)) return {};
+        end += 2;
+      } else {
+        words.clear();
+        const auto outcome = parser.parse(input, &end, &words, {.max_bulk_bytes = UINT32_MAX});
+        if (outcome == RequestParser::Outcome::kError) return Status::corrupt(parser.error());
+        if (outcome == RequestParser::Outcome::kIncomplete) break;
+      }
+      input.remove_prefix(end);
+    }
+    buffer.erase(0, buffer.size() - input.size());
+  }
+  return {};
+}
+
+// What one shard's log says of the transactions that were open in the last seconds before a moment.
+class NotedLog {
+ public:
+  struct Pledge {
+    Seq pledged = 0, settled = kAfterTheLog;
+    int64_t settled_ms = 0;
+    uint64_t begin = 0, end = 0;  // of its commands in the file
+  };
+  struct Decision {
+    Seq decided = 0;
+    int64_t decided_ms = 0;
+    std::vector<ShardId> writers;
+  };
+
+  NotedLog(const BackupPart& part, int64_t moment_ms)
+      : part_(part),
+        moment_ms_(moment_ms),
+        since_ms_(std::max(part.points.front().clock_ms, moment_ms - kRememberedMs)),
+        least_(part.points.front().at.seq) {}
+
+  Status read(Disk& disk);
+  // Whether a step that these notes lack comes after them, given the time of a step close to it.
+  bool is_after(int64_t ms) const { return ms > since_ms_ + (moment_ms_ - since_ms_) / 2; }
+  bool is_young() const { return moment_ms_ - since_ms_ < kYoungPartMs; }
+  // Ends the log before that entry. False: the copy, or what is not remembered, is later.
+  bool end_before(Seq seq) {
+    last = seq - 1;
+    return seq > least_;
+  }
+  Status append_commands(const Pledge& pledge, std::string* out) const;
+
+  Seq last = 0;        // of the entries that are restored
+  bool quiet = false;  // The backup has seen to it that no transaction was open at the moment.
+  bool busy = false;   // with transactions, in the second before the moment
+  std::unordered_map<std::string, Pledge> pledges;
+  std::unordered_map<std::string, Decision> decisions;
+
+ private:
+  static constexpr int64_t kRememberedMs = 30'000, kBusyMs = 1000;
+
+  bool take(std::string_view note, uint64_t behind);
+  bool take_place(std::string_view place);
+  void take_step(std::string_view name, std::string_view rest, uint64_t behind);
+  Status unreadable() const {
+    return Status::corrupt(part_.log() + " has an annotation that cannot be read");
+  }
+
+  const BackupPart& part_;
+  const int64_t moment_ms_, since_ms_;
+  Seq least_;
+  std::unique_ptr<File> file_;
+  int64_t clock_ms_ = 0;      // of the entry `last`
+  Pledge* newest_ = nullptr;  // whose commands may follow
+  bool damaged_ = false;
+};
+
+Status NotedLog::read(Disk& disk) {
+  auto opened = disk.open(part_.log(), {.read_only = true});
+  if (!opened.ok()) return opened.status();
+  file_ = std::move(opened.value());
+  const Status visited =
+      visit_notes(*file_, part_.points.back().bytes,
+                  [this](std::string_view note, uint64_t behind) { return take(note, behind); });
+  return damaged_ ? unreadable() : visited;
+}
+
+bool NotedLog::take(std::string_view note, uint64_t behind) {
+  const std::string_view name = note.substr(0, note.find(':'));
+  const std::string_view rest = note.substr(std::min(note.size(), name.size() + 1));
+  if (name == "#DO") {
+    if (newest_ != nullptr) newest_->end = behind;
+    return true;
+  }
+  newest_ = nullptr;
+  if (name == "#AT" || name == "#UPTO") return take_place(rest);
+  if (name == "#QUIET") {
+    quiet = rest == std::to_string(moment_ms_);
+    return !quiet;
+  }
+  if (name == "#PLEDGE" || name == "#DECIDE" || name == "#SETTLE" || name == "#FORGET") {
+    take_step(name, rest, behind);
+  }
+  return !damaged_;
+}
+
+bool NotedLog::take_place(std::string_view place) {
+  const size_t colon = place.rfind(':');
+  LogPosition at;
+  damaged_ = !parse_position(place.substr(0, colon), &at) ||
+             parse_number(place.substr(colon + 1), &clock_ms_) != std::errc();
+  if (damaged_ || clock_ms_ > moment_ms_) return false;
+  last = at.seq;
+  if (clock_ms_ < since_ms_) least_ = std::max(least_, last);
+  return true;
+}
+
+void NotedLog::take_step(std::string_view name, std::string_view rest, uint64_t behind) {
+  const std::string attempt(rest.substr(0, rest.find(' ')));
+  damaged_ = !AttemptId::parse(attempt);
+  busy = std::max(clock_ms_, since_ms_) > moment_ms_ - kBusyMs;
+  const bool long_ago = clock_ms_ < moment_ms_ - kRememberedMs;
+  if (name == "#PLEDGE") {
+    newest_ = &(pledges[attempt] = {.pledged = last, .begin = behind, .end = behind});
+  } else if (name == "#DECIDE") {
+    Decision& decision = decisions[attempt] = {last, clock_ms_, {}};
+    std::istringstream writers{std::string(rest.substr(attempt.size()))};
+    for (ShardId shard = 0; writers >> shard;) decision.writers.push_back(shard);
+  } else if (name == "#SETTLE" && !long_ago) {
+    Pledge& pledge = pledges[attempt];
+    pledge.settled = last;
+    pledge.settled_ms = clock_ms_;
+  } else {
+    pledges.erase(attempt);
+    if (long_ago) decisions.erase(attempt);
+  }
+}
+
+Status NotedLog::append_commands(const Pledge& pledge, std::string* out) const {
+  constexpr std::string_view kName = "#DO:";
+  std::string notes(pledge.end - pledge.begin, '\0');
+  if (const Status status = file_->read_at(pledge.begin, notes); !status.ok()) return status;
+  for (const std::string_view line : lines_of(notes)) {
+    std::vector<std::string_view> words;
+    std::deque<std::string> storage;
+    if (!line.starts_with(kName) || !split_inline(line.substr(kName.size()), &words, &storage) ||
+        words.size() != 1) {
+      return unreadable();
+    }
+    out->append(words[0]);
+  }
+  return {};
+}
+
+using NotedLogs = std::map<ShardId, NotedLog>;
+
+// If the entry `effect` of one shard is restored, the entry `cause` of another must be.
+struct Dependency {
+  ShardId of_effect;
+  Seq effect;
+  ShardId of_cause;
+  Seq cause;
+};
+
+ShardId home_of(const std::string& attempt) {
+  return AttemptId::parse(attempt).value_or(AttemptId()).home;
+}
+
+// The entry of the home's log that decides the attempt.
+Seq decision_of(const NotedLog& home, const std::string& attempt, const NotedLog::Pledge& pledge) {
+  if (const auto found = home.decisions.find(attempt); found != home.decisions.end()) {
+    return found->second.decided;
+  }
+  return pledge.settled == kAfterTheLog || home.is_after(pledge.settled_ms) ? kAfterTheLog : 0;
+}
+
+// A shard that is not among the logs has ended, so its transactions are over.
+std::vector<Dependency> dependencies_of(const NotedLogs& logs) {
+  std::vector<Dependency> found;
+  for (const auto& [shard, log] : logs) {
+    for (const auto& [attempt, pledge] : log.pledges) {
+      const ShardId home = home_of(attempt);
+      if (!logs.contains(home)) continue;
+      const Seq decided = decision_of(logs.at(home), attempt, pledge);
+      found.push_back({home, decided, shard, pledge.pledged});
+      found.push_back({shard, pledge.settled, home, decided});
+    }
+    for (const auto& [attempt, decision] : log.decisions) {
+      for (const ShardId writer : decision.writers) {
+        if (!logs.contains(writer) || logs.at(writer).pledges.contains(attempt)) continue;
+        found.push_back(logs.at(writer).is_after(decision.decided_ms)
+                            ? Dependency{shard, decision.decided, writer, kAfterTheLog}
+                            : Dependency{writer, 0, shard, decision.decided});
+      }
+    }
+  }
+  return found;
+}
+
+// Ends the logs so that nothing is restored without its cause. Gives a shard that prevents it.
+std::optional<ShardId> end_before_effects(NotedLogs& logs) {
+  const bool busy = std::ranges::any_of(logs, [](const auto& each) { return each.second.busy; });
+  for (const auto& [shard, log] : logs) {
+    if (busy && log.is_young()) return shard;
+  }
+  const std::vector<Dependency> dependencies = dependencies_of(logs);
+  for (bool changed = true; std::exchange(changed, false);) {
+    for (const Dependency& each : dependencies) {
+      NotedLog& log = logs.at(each.of_effect);
+      if (each.effect > log.last || each.cause <= logs.at(each.of_cause).last) continue;
+      if (!log.end_before(each.effect)) return each.of_effect;
+      changed = true;
+    }
+  }
+  return std::nullopt;
+}
+
+// The keys of open pledges are locked, so their commands may come last, and in any order.
+Status complete_pledges(const NotedLogs& logs, const NotedLog& log, std::string* out) {
+  for (const auto& [attempt, pledge] : log.pledges) {
+    if (pledge.pledged > log.last || pledge.settled <= log.last) continue;
+    const auto home = logs.find(home_of(attempt));
+    const bool decided = home == logs.end()
+                             ? pledge.settled != kAfterTheLog
+                             : decision_of(home->second, attempt, pledge) <= home->second.last;
+    if (!decided) continue;
+    if (const Status status = log.append_commands(pledge, out); !status.ok()) return status;
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<std::vector<LogCut>> cut_logs(Disk& disk, std::span<const BackupPart> parts,
+                                     int64_t moment_ms) {
+  NotedLogs logs;
+  for (const BackupPart& part : parts) {
+    const Status read = logs.try_emplace(part.shard, part, moment_ms).first->second.read(disk);
+    if (!read.ok()) return read;
+  }
+  const bool quiet = std::ranges::all_of(logs, [](const auto& each) { return each.second.quiet; });
+  if (const auto shard = quiet ? std::nullopt : end_before_effects(logs)) {
+    return Status::not_found(fmt::format(
+        "transactions over several shards cannot be restored whole as of {}, because a full copy "
+        "of shard {} ended just before, or a clock was set; use --to with another time",
+        moment_text(moment_ms), *shard));
+  }
+  std::vector<LogCut> cuts;
+  for (const BackupPart& part : parts) {
+    const NotedLog& log = logs.at(part.shard);
+    cuts.push_back({log.last, {}});
+    const Status completed = quiet ? Status() : complete_pledges(logs, log, &cuts.back().pledged);
+    if (!completed.ok()) return completed;
+  }
+  return cuts;
+}
+
+}  // namespace holdfast
