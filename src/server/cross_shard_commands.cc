@@ -80,6 +80,7 @@ bool Session::waits_for_locks(const Command& command, const ParsedRequest& reque
   if (!found) return false;
   if (request.traced) traced_lock_ = found.holder->attempt;
   const bool overdue = found.holder->overdue(now_ns);
+  if (overdue && counts_keys(command)) return false;
   locked_out_ = of_gateway() ? overdue : overdue && now_ns - received_ns_ > kPatienceNs;
   if (!overdue) found.shard->locks().hold_back(found.slots);
   return !locked_out_;

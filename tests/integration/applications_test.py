@@ -201,7 +201,7 @@ def kill_node(doors, name):
     doors.restart(name)
 
 
-def move_ranges(cluster, _):
+def move_ranges(cluster):
     """Each shard gives a thousand slots to the next."""
     firsts = {shard: int(re.search(rb"(\d+)-", cluster.view(shard)["slots"])[1])
               for shard in (1, 2, 3)}
@@ -210,7 +210,7 @@ def move_ranges(cluster, _):
     wait_for("the moves", lambda: not cluster.admin("SHARD", "MOVES"), 120)
 
 
-def all_at_once_on_a_cluster(databases, move):
+def all_at_once_on_a_cluster(databases):
     """One node leads all shards, so that each fault hits every database. No gateway in use dies."""
     driver.need_packages()
     with doors_of(ClusterDoors) as doors, at_work([*doors.ports.values()], databases) as everyone:
@@ -221,7 +221,8 @@ def all_at_once_on_a_cluster(databases, move):
         for _ in range(1 + ROUNDS):
             for name in "s3", "s1", "s2", "s3", "s2":  # The first only gathers the primaries.
                 meanwhile(everyone, hand_all_over, cluster, name)
-            meanwhile(everyone, move, cluster, databases)
+            meanwhile(everyone, move_ranges, cluster)
+            meanwhile(everyone, move_databases, cluster, [db for db in databases if db != 0])
             for name in "s1", "s2":
                 meanwhile(everyone, hand_all_over, cluster, name)
                 meanwhile(everyone, kill_node, doors, name)
@@ -232,11 +233,10 @@ def all_at_once_on_a_cluster(databases, move):
 
 
 def test_all_at_once_on_a_cluster():
-    all_at_once_on_a_cluster(range(1, 9), move_databases)
-
-
-def test_all_at_once_in_database_0_of_a_cluster():
-    all_at_once_on_a_cluster([0] * len(driver.APPLICATIONS), move_ranges)
+    """Five applications share database 0, and so all shards. ROUNDS adds a run without it."""
+    all_at_once_on_a_cluster([0, 0, 0, 0, 0, 6, 7, 8])
+    if ROUNDS:
+        all_at_once_on_a_cluster(range(1, 9))
 
 
 def kill_process(server, name):

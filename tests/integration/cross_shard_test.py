@@ -13,6 +13,7 @@ import threading
 import time
 
 from cluster import STEADY, Cluster
+from doors import PATIENT
 from harness import BINARY, ReplyError, Server, check, check_equal, info, main, run, wait_for
 
 SECONDS = int(os.environ.get("HOLDFAST_SECONDS", "0"))
@@ -116,7 +117,8 @@ def test_random_requests_get_the_answers_of_a_single_server():
                 c("HELLO", protocol)
             for _ in range(REQUESTS // 2):
                 request = random_request(draw)
-                check_equal(repr(gateway.pipeline(request)), repr(single.pipeline(request)), request)
+                got, wanted = gateway.pipeline(request), single.pipeline(request)
+                check_equal(repr(got), repr(wanted), request)
             check_equal(contents(gateway), contents(single))
     nothing_is_left(three_shards())
 
@@ -175,6 +177,19 @@ def test_past_a_limit_nothing_happens():
         check("64 MiB" in c.error("RENAME", "c", "a"), "bytes")
         check_equal([c("EXISTS", "a", "b"), c("DEL", "c")], [0, 1])
     nothing_is_left(three_shards())
+
+
+def test_a_gateway_with_seeds_is_atomic_unless_it_is_to_split():
+    cluster = three_shards()
+    seeds = f"gateway.seeds=127.0.0.1:{cluster.ports['s1']}"
+    with Server(seeds, config="conf/cluster/gateway.yaml") as gateway, gateway.client() as c:
+        for split, requests in ("no", 1), ("yes", 0):
+            c("CONFIG", "SET", "gateway.split", split)
+            before = figure(cluster, "requests")
+            c("MSET", "a", 1, "b", 2)
+            check_equal(figure(cluster, "requests") - before, requests)
+        c("CONFIG", "SET", "gateway.split", "no")
+        check(b"transaction" in c("TRACE", "RENAME", "a", "b"), "TRACE names the transaction")
 
 
 def test_a_transaction_over_two_processes():
@@ -265,6 +280,15 @@ def isolate(cluster, shard):
     cluster.relay("heal", node)
 
 
+def part(cluster, shard):
+    """No coordinator sees a reason for a failover, but two primaries cannot reach each other."""
+    one = cluster.primary(shard)
+    ends = [cluster.id(n) for n in (one, random.choice([n for n in cluster.storage() if n != one]))]
+    cluster.relay("part", *ends)
+    time.sleep(random.uniform(0.2, 3 if SECONDS else 1))
+    cluster.relay("join", *ends)
+
+
 def hand_over(cluster, shard):
     cluster.hand_over(random.choice(cluster.storage()), shard)
 
@@ -277,13 +301,13 @@ def move_account(cluster, shard):
 
 
 def test_transfers_on_five_shards_keep_their_sum():
-    with Cluster("gateway.retry_ms=60000", "engine.wal_bytes=16mb", coordinators=1, gateways=1,
-                 shards=5, relay=True) as cluster:
+    with Cluster(*PATIENT, coordinators=1, gateways=1, shards=5, relay=True) as cluster:
         cluster.whole()
         bank, end = Bank(cluster), time.monotonic() + SECONDS
+        kinds = [move_account, hand_over, isolate, part, kill]
         with bank.at_work() as progress:
-            for faults, fault in enumerate(itertools.cycle([move_account, hand_over, isolate, kill])):
-                if faults >= 4 and time.monotonic() > end:
+            for faults, fault in enumerate(itertools.cycle(kinds)):
+                if faults >= len(kinds) and time.monotonic() > end:
                     break
                 cluster.healthy()
                 fault(cluster, random.randint(1, 5))

@@ -48,10 +48,32 @@ void Home::receive(NodeId from, ShardStep& step) {
   if (const auto found = attempts_.find(step.attempt); found != attempts_.end()) {
     return found->second->receive(step);
   }
+  note_late(step);
   const auto decision = decisions_.find(step.attempt);
   if (decision == decisions_.end() || !std::holds_alternative<Settled>(step.body)) return;
   std::erase_if(decision->second.unsettled.writers,
                 [&step](const auto& writer) { return writer.shard == step.participant; });
+}
+
+bool Home::gives_up(const AttemptId& attempt, int64_t heard_ns) {
+  const int64_t now_ns = clock_.mono_ns();
+  if (now_ns - heard_ns <= (now_ns < slow_until_ns_ ? 3 * slow_ns_ : kSilenceNs)) return false;
+  std::erase_if(given_up_, [now_ns](const auto& each) { return now_ns - each.second > kMemoryNs; });
+  given_up_[attempt] = heard_ns;
+  return true;
+}
+
+// The answer was slow rather than lost, as with large values. So its retry needs more patience.
+void Home::note_late(const ShardStep& step) {
+  const auto found = given_up_.find(step.attempt);
+  const auto* tried = std::get_if<Tried>(&step.body);
+  if (found == given_up_.end() || (tried == nullptr ? !std::holds_alternative<Pledged>(step.body)
+                                                    : tried->outcome != Tried::kDone)) {
+    return;
+  }
+  slow_ns_ = std::min(clock_.mono_ns() - found->second, kMemoryNs);
+  slow_until_ns_ = clock_.mono_ns() + kMemoryNs;
+  given_up_.erase(found);
 }
 
 // A primary of the attempt's epoch or a later one has every decision that can still be committed.
@@ -260,8 +282,8 @@ void Attempt::receive(ShardStep& step) {
 void Attempt::tick() {
   if (!home_.shard_.accepts_writes()) return fail(shard_is_silent(id_.home));
   for (const auto& [shard, branch] : branches_) {
-    if (branch.awaited && (home_.clock_.mono_ns() - branch.heard_ns > kSilenceNs ||
-                           home_.sender_.links().primary(shard) != branch.node)) {
+    if (branch.awaited && (home_.sender_.links().primary(shard) != branch.node ||
+                           home_.gives_up(id_, branch.heard_ns))) {
       return fail(shard_is_silent(shard));
     }
   }

@@ -51,6 +51,7 @@ class Home {
  private:
   friend class Attempt;  // The two are one state machine, but an attempt belongs to its client.
   static constexpr int64_t kTellNs = 100'000'000;
+  static constexpr int64_t kSilenceNs = 1'000'000'000, kMemoryNs = 60'000'000'000;
 
   struct Decision {
     DecisionRecord unsettled;
@@ -58,6 +59,8 @@ class Home {
     int64_t told_ns = 0;
   };
 
+  bool gives_up(const AttemptId& attempt, int64_t heard_ns);
+  void note_late(const ShardStep& step);
   void answer(NodeId from, const ShardStep& ask);
   void tell(const AttemptId& attempt, Decision& decision);
   void forget_settled();
@@ -68,6 +71,8 @@ class Home {
   Participant& own_;
   std::map<AttemptId, Attempt*> attempts_;
   std::map<AttemptId, Decision> decisions_;
+  std::map<AttemptId, int64_t> given_up_;    // for silence, with the time at which that began
+  int64_t slow_ns_ = 0, slow_until_ns_ = 0;  // how long one of their answers took after all
   uint64_t last_serial_ = 0, conflicts_ = 0;
 };
 
@@ -110,7 +115,6 @@ class Attempt {
 
  private:
   friend class Home;
-  static constexpr int64_t kSilenceNs = 1'000'000'000;
 
   struct Recorded {
     ShardId at;

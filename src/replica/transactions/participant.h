@@ -73,7 +73,7 @@ class Participant {
 
  private:
   static constexpr int64_t kAskNs = 100'000'000;
-  static constexpr int64_t kPatienceNs = 2'000'000'000;  // of a branch that has pledged nothing
+  static constexpr int64_t kPatienceNs = 5'000'000'000;  // of a branch that has pledged nothing
 
   struct Branch : KeyLocks::Owner {
     Serial serial;

@@ -136,8 +136,9 @@ CrossShardRequest::Reply CrossShardRequest::run_one(CommandContext& c, const Com
                                                     int protocol, bool in_script) {
   const std::string& name = command.full_name;
   if (name == "unwatch" || name == "atomic") return "+OK\r\n";
-  if (name == "select" || command.has(kNoMandatoryKeys))
+  if (name == "select" || name == "ssubscribe" || command.has(kNoMandatoryKeys)) {
     return run_here(c, command, args, protocol);
+  }
   if (const std::string reason = refusal_over_shards(c, command, args); !reason.empty()) {
     return "-" + reason + "\r\n";
   }

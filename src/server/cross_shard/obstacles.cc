@@ -39,7 +39,8 @@ Obstacle find_obstacle(const Shards& shards, int db, const Command& command,
     if (holder != nullptr) return {holder, shard, {slot, slot}};
   }
   const bool debugs = command.full_name.starts_with("debug");
-  if (!command.on_all_keys() && (command.spec.categories & kCatSearch) == 0 && !debugs) return {};
+  const bool searches = (command.spec.categories & kCatSearch) != 0;
+  if (!command.on_all_keys() && !searches && !debugs && !counts_keys(command)) return {};
   for (Shard* shard : shards.all()) {
     const bool writes = command.has(kWrite) || debugs;
     if (const Obstacle found = obstacle_to_all_keys(*shard, writes, came_ns)) return found;

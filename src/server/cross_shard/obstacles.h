@@ -33,6 +33,11 @@ inline bool needs_exclusive_lock(const Command& command, const FoundKey& key) {
   return command.has(kWrite) || (key.flags & kKeyRO) == 0;
 }
 
+// Such a report waits like a read of all keys, but not for a lock that is overdue.
+inline bool counts_keys(const Command& command) {
+  return command.full_name == "info" || command.full_name == "memory|stats";
+}
+
 // For a command other than a script. `came_ns`: when it came, by Clock::mono_ns().
 Obstacle find_obstacle(const Shards& shards, int db, const Command& command,
                        std::span<const std::string_view> args, int64_t came_ns = INT64_MAX);
