@@ -66,7 +66,6 @@ std::string_view ScriptRun::busy_error() const {
                  "NOSAVE.";
 }
 
-// Whatever the script does from now on is dropped, so it does not matter if it catches the error.
 bool ScriptRun::stopped() const {
   const CrossShardRequest* request = context.origin.cross_shard;
   return context.reaches_out() || (request != nullptr && request->stopped());

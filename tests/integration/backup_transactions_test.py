@@ -1,6 +1,6 @@
 """No restored backup of a cluster shows half of a transaction over several shards.
 
-HOLDFAST_SECONDS: for how long primaries are killed and slots moved meanwhile (not at all).
+HOLDFAST_SECONDS: for how long primaries are killed and cut off, and slots moved (not at all).
 """
 import concurrent.futures
 import contextlib
@@ -8,6 +8,7 @@ import itertools
 import os
 import pathlib
 import random
+import shutil
 import subprocess
 import tempfile
 import threading
@@ -15,12 +16,11 @@ import time
 
 from backup_test import Following, holdfast, newest_ms
 from cluster import STEADY, Cluster
-from cross_shard_test import hand_over, kill, move_account, transaction
+from cross_shard_test import FAULTS, Bank, transaction
 from harness import BINARY, Server, check, check_equal, main, wait_for
 
 SECONDS = int(os.environ.get("HOLDFAST_SECONDS", "0"))
-ACCOUNTS = [f"account:{n}" for n in range(40)]
-FAULTS = [kill, hand_over, kill, move_account]
+ACCOUNTS = [f"ledger:{n}" for n in range(40)]
 TELLERS = 8
 RECEIPT = bytes(range(256)) + b"\r\n#AT:1:1:00000000:1\r\n"
 
@@ -37,7 +37,7 @@ def transfers(connect):
 
     def teller(number):
         with connect() as c:
-            while not closed.is_set():
+            while not closed.wait(0.1 if SECONDS else 0):
                 payer, payee = random.sample(ACCOUNTS, 2)
                 amount = random.randrange(1, 10**6)
                 reply = transaction(c, ("DECRBY", payer, amount), ("INCRBY", payee, amount),
@@ -68,6 +68,8 @@ def audit(directory, target, *arguments, may_refuse=False):
             return None
         check_equal(done.returncode, 0, done.stdout + done.stderr)
         check_equal(sum(int(value or 0) for value in c("MGET", *ACCOUNTS)), 0, arguments)
+        if SECONDS:
+            check_equal(sum(map(int, c("MGET", *Bank.ACCOUNTS))), Bank.SUM, arguments)
         count = 0
         for number in range(TELLERS):
             paid, got = (c("LRANGE", f"{name}:{number}", -1, -1) + [c("LLEN", f"{name}:{number}")]
@@ -93,7 +95,7 @@ def start_following(directory, port, shards):
     return following
 
 
-def test_transfers_keep_their_sum_in_every_backup():
+def without_faults():
     with Cluster(STEADY, "engine.wal_bytes=16mb", coordinators=1, gateways=1, shards=5,
                  replicas=1) as cluster, Server() as target, tempfile.TemporaryDirectory() as home:
         cluster.whole()
@@ -116,9 +118,11 @@ def test_transfers_keep_their_sum_in_every_backup():
 
 def under_faults():
     with Cluster("gateway.retry_ms=60000", "engine.wal_bytes=16mb", coordinators=1, gateways=1,
-                 shards=5) as cluster, Server() as target, tempfile.TemporaryDirectory() as home:
+                 shards=5, relay=True) as cluster, Server() as target, \
+            tempfile.TemporaryDirectory() as home:
         cluster.whole()
-        with transfers(lambda: cluster.client("g1", timeout=90)) as count:
+        bank = Bank(cluster)
+        with bank.at_work() as progress, transfers(lambda: cluster.client("g1", 90)) as count:
             following = start_following(f"{home}/live", cluster.ports["s1"], 5)
             begun, moments = wall_ms(), []
             try:
@@ -129,19 +133,22 @@ def under_faults():
                     moments += [wall_ms() + random.randrange(span) for span in (50, 500, 3000)]
                     fault(cluster, random.randint(1, 5))
                     cluster.healthy()
-                    back_up_once(f"{home}/{number}", cluster.ports["s1"], target, count)
+                    progress()
+                    back_up_once(f"{home}/once", cluster.ports["s1"], target, count)
+                    shutil.rmtree(f"{home}/once")
             finally:
                 following.end(kill=True)
         counts = [audit(f"{home}/live", target, "--to", moment, may_refuse=True)
-                  for moment in sorted(moments)]
+                  for moment in sorted(random.sample(moments, min(40, len(moments))))]
         restored = [each for each in counts if each is not None]
         check(len(restored) > len(counts) / 2 and restored == sorted(restored), counts)
         print(f"        {number} faults, {len(restored)} of {len(counts)} moments restored, "
-              f"{audit(f'{home}/live', target)} transfers")
+              f"{audit(f'{home}/live', target)} transfers; {bank.done}")
 
 
-if SECONDS:
-    test_transfers_keep_their_sum_through_faults = under_faults
+def test_transfers_keep_their_sum_in_every_backup():
+    (under_faults if SECONDS else without_faults)()
+
 
 if __name__ == "__main__":
     main(globals())

@@ -171,8 +171,8 @@ def test_scripts_with_undeclared_keys():
 
 def test_past_a_limit_nothing_happens():
     with client() as c:
-        many = "for i = 1, 1001 do redis.call('incr', KEYS[i % 2 + 1]) end"
-        check("at most 1000" in c.error("EVAL", many, 2, "a", "b"), "calls")
+        endless = "while true do pcall(redis.call, 'incr', KEYS[2]) end"
+        check("at most 1000" in c.error("EVAL", endless, 2, "a", "b"), "calls")
         c("SETRANGE", "c", 65 << 20, "x")
         check("64 MiB" in c.error("RENAME", "c", "a"), "bytes")
         check_equal([c("EXISTS", "a", "b"), c("DEL", "c")], [0, 1])
@@ -206,6 +206,7 @@ class Bank:
     transfers in a key of its own, which shows one that is lost or doubled."""
 
     ACCOUNTS = [f"account:{n}" for n in range(20)]
+    SUM = 100 * len(ACCOUNTS)
     PAY = ("redis.call('decrby', KEYS[1], ARGV[1]) redis.call('incrby', KEYS[2], ARGV[1]) "
            "return {0, 0, redis.call('incr', KEYS[3])}")
 
@@ -229,7 +230,7 @@ class Bank:
     def teller(self, pay):
         name = pay.__name__
         with self.cluster.client("g1", timeout=90) as c:
-            while not self.closed.is_set():
+            while not self.closed.wait(0.01):
                 reply = pay(c, *random.sample(self.ACCOUNTS, 2), name)
                 if reply is not None:
                     check(isinstance(reply, list), f"{name}: {reply}")
@@ -238,8 +239,8 @@ class Bank:
 
     def auditor(self):
         with self.cluster.client("g1", timeout=90) as c:
-            while not self.closed.wait(0.005):
-                check_equal(sum(map(int, c("MGET", *self.ACCOUNTS))), 100 * len(self.ACCOUNTS))
+            while not self.closed.wait(0.01):
+                check_equal(sum(map(int, c("MGET", *self.ACCOUNTS))), self.SUM)
                 self.done["audits"] = self.done.get("audits", 0) + 1
 
     @contextlib.contextmanager
@@ -300,14 +301,16 @@ def move_account(cluster, shard):
     wait_for("the move", lambda: not cluster.admin("SHARD", "MOVES"), 120)
 
 
+FAULTS = [move_account, hand_over, isolate, part, kill]
+
+
 def test_transfers_on_five_shards_keep_their_sum():
     with Cluster(*PATIENT, coordinators=1, gateways=1, shards=5, relay=True) as cluster:
         cluster.whole()
         bank, end = Bank(cluster), time.monotonic() + SECONDS
-        kinds = [move_account, hand_over, isolate, part, kill]
         with bank.at_work() as progress:
-            for faults, fault in enumerate(itertools.cycle(kinds)):
-                if faults >= len(kinds) and time.monotonic() > end:
+            for faults, fault in enumerate(itertools.cycle(FAULTS)):
+                if faults >= len(FAULTS) and time.monotonic() > end:
                     break
                 cluster.healthy()
                 fault(cluster, random.randint(1, 5))

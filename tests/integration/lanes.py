@@ -29,7 +29,8 @@ BESIDE = """differential_types every_command differential pubsub memory_return a
 # that keep the disk busy come first. A cluster in any of these files must be PATIENT or STEADY.
 PAIRED = """full_disk memory_limit wal failed_write volume scrub crash import redis_cli backup
     applications documents_apps documents clients rollback server offered scripting follow_partners
-    cross_shard transactions threads script_kill command_reference balance large_restore""".split()
+    cross_shard backup_transactions transactions threads script_kill command_reference balance
+    large_restore""".split()
 
 Result = collections.namedtuple("Result", "outcome test reason")
 
