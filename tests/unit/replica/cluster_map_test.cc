@@ -121,6 +121,17 @@ TEST_CASE("cluster map: its bytes") {
   CHECK(encode_cluster_map(leaving, kOldest) == encode_cluster_map(draining));
 }
 
+TEST_CASE("cluster map: only nodes that know transactions are told of them") {
+  for (const ClusterMap& before : {example(), elastic_example(), example_with_devices()}) {
+    ClusterMap map = before;
+    map.transactions = true;
+    const std::string bytes = encode_cluster_map(map);
+    CHECK(bytes[0] == 4);
+    CHECK(decode_cluster_map(bytes).value() == map);
+    CHECK(encode_cluster_map(map, MapReader::kKnowsNoTransactions) == encode_cluster_map(before));
+  }
+}
+
 TEST_CASE("cluster map: slots have owners") {
   const SlotOwners owners(example());
   CHECK(owners.owner(0) == 1);

@@ -126,7 +126,8 @@ std::vector<MessageBody> examples() {
           TimeIs{9, 300},
           SharedIs{7, shared("state")},
           RankIs{100, true},
-          Weights{{{1, 4, true, false, {{{5, 6}, 900, 70, 8, "k"}}}}}};
+          Weights{{{1, 4, true, false, {{{5, 6}, 900, 70, 8, "k"}}}}},
+          TransactionStep{std::make_shared<const std::string>("step")}};
 }
 
 }  // namespace
@@ -210,6 +211,8 @@ TEST_CASE("wire: the bytes of every message") {
       "6401",
       "480135000f00000088776655443322110300000000000000050000003f9959a5"
       "01040101060584074608016b010100",
+      "480136000600000088776655443322110300000000000000050000006e776879"
+      "737465700000",
   };
   const auto bodies = examples();
   REQUIRE(bodies.size() == RandomMessages::kTypes);

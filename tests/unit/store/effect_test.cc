@@ -438,7 +438,7 @@ TEST_CASE("entry: right checksums over nonsense are safe") {
     decode(resealed(changed), &status);
     return status.code() == Code::kCorrupt;
   };
-  CHECK(refuses(8, 8));                  // a newer version
+  CHECK(refuses(8, 9));                  // a newer version
   CHECK(refuses(8, 1));                  // an older one
   CHECK(refuses(9, 4));                  // no such kind
   CHECK(refuses(10, 1));                 // unknown flags
