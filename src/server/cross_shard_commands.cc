@@ -47,8 +47,9 @@ Route Session::widen(Route route, const Command& named, std::span<const std::str
   for (SlotId slot = 0; route.slot == Route::kNoSlot && slot < kSlotCount; ++slot) {
     if (Shard* shard = shards.serving(slot)) route = {shard, slot, false, false, true};
   }
-  route.spans = route.slot != Route::kNoSlot;
-  route.everywhere = !route.spans;
+  // This node serves none, so the script is sent to one that does.
+  if (route.slot == Route::kNoSlot) route = {shards.of_slot(0), 0, false, false, true};
+  route.everywhere = false;
   return route;
 }
 

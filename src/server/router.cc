@@ -180,7 +180,8 @@ std::string Router::not_served(bool reads_backups, const Route& route, uint32_t 
     return !shard.failed() && !shard.accepts_writes();
   };
   if (route.shard != nullptr || route.slot != Route::kNoSlot) {
-    if (route.shard != nullptr && backup_answers(reads_backups, *route.shard, flags)) return {};
+    const bool may_be_backup = reads_backups && !route.spans;  // Only a primary can be a home.
+    if (route.shard != nullptr && backup_answers(may_be_backup, *route.shard, flags)) return {};
     if (route.shard == nullptr || !route.shard->serves()) return moved(route, command, args);
     if (!writes || !cannot_write(*route.shard)) return {};
     const bool goes = route.shard->replica()->core().hands_over();
