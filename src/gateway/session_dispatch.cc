@@ -54,6 +54,13 @@ bool needs_shape(const Command& command, const CommandPlan& plan) {
          plan.every_slot || command.full_name.starts_with("cluster|");
 }
 
+// What becomes of the command depends on whether the cluster lets transactions span shards.
+bool needs_map(const Command& command, const CommandPlan& plan, bool queued) {
+  return plan.route == CommandRoute::kKeys || plan.route == CommandRoute::kSplit ||
+         plan.here == here::watch ||
+         (plan.route == CommandRoute::kOneKey && (queued || command.has(kReachesOut)));
+}
+
 }  // namespace
 
 void GatewaySession::refuse(const Command* command, std::string_view reason) {
@@ -107,7 +114,8 @@ bool GatewaySession::execute(CommandArgs args, std::string_view raw, bool last) 
       asks_for_rollback(*command, args)
           ? kAskForRollback
           : gateway_.plans().of(*command, gateway_.topology().unsharded, database_of_queue());
-  if (!gateway_.knows_shape() && needs_shape(*command, plan)) {
+  if ((!gateway_.knows_shape() && needs_shape(*command, plan)) ||
+      (gateway_.topology().map().shards.empty() && needs_map(*command, plan, queued))) {
     // Like any command, the question waits for the first map until gateway.retry_ms is over.
     if (consult(encode_command({"PING"}), {.of_gateway = true}) == nullptr) return false;
     refuse_as_told(*command, errors::kNotServed);
