@@ -237,6 +237,7 @@ bool GatewaySession::retry_at_once() const {
 // EXEC was not carried out, and what was watched is forgotten with the connection: as if a watched
 // key had been changed.
 void GatewaySession::answer_unwatched(NodeCall& call) {
+  unwatches_ = true;  // Its WATCH may have been refused too, and be carried out later.
   ++in_flight_;
   on_reply(call, protocol() == 3 ? "_\r\n" : "*-1\r\n", true);
 }

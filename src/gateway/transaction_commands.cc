@@ -94,13 +94,15 @@ void GatewaySession::discard_transaction() {
   drop_watch();
 }
 
-// The watched keys are forgotten by the node too, unless its connection is gone.
+// The nodes forget the keys too, or a later EXEC on the same connection could be answered nil.
 void GatewaySession::drop_watch() {
   if (!watching()) return;
   const auto slot = static_cast<SlotId>(watched_slot_);
-  if (watches_slots_) {
-    unwatch_everywhere();
-  } else if (!watch_lost_) {
+  if (watches_slots_ || watch_lost_) {
+    run_alone();
+    unwatches_ = wants_idle_;  // A WATCH that is still to be sent again would come afterwards.
+    if (!unwatches_) unwatch_everywhere();
+  } else {
     NodeCall& call = take_call();
     call.silent = true;
     forward(call, slot, kUnwatch, {.writes = false});
