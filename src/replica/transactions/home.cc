@@ -252,6 +252,8 @@ void Attempt::begin_anew() {
 void Attempt::take(Branch& branch, Tried& step) {
   if (step.outcome == Tried::kRefused) return fail(step.error);
   if (step.outcome == Tried::kLocked) return begin_anew();
+  // A doubled Try can make a second branch, whose results are not those that would be pledged.
+  if (branch.round > 0 && step.branch != branch.serial) return;
   HF_ASSERT(step.results.size() == branch.calls.size());
   for (size_t i = 0; i < branch.calls.size(); ++i) {
     calls_[branch.calls[i]].result = std::move(step.results[i]);

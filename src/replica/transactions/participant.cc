@@ -40,6 +40,9 @@ void Participant::start() {
 void Participant::stop() {
   for (auto& [attempt, branch] : branches_) shard_.locks().release(branch);
   branches_.clear();
+  // Nobody waits here any more, so no slot is held back.
+  shard_.locks().begin_look();
+  shard_.locks().end_look();
 }
 
 void Participant::receive(NodeId from, ShardStep& step) {
