@@ -31,6 +31,7 @@ struct GroupPeer {
 class ClusterAdmin;
 class SetAside;
 class SharedKeeper;
+struct ShardStep;
 
 // All optional: without a hook the figure is 0, as in the simulation.
 struct ServerHooks {
@@ -61,6 +62,8 @@ struct ServerHooks {
   // A storage node: the shard that has the slot by the map, or 0; and see ClusterLinks::send.
   std::function<ShardId(SlotId)> shard_of_slot;
   std::function<bool(NodeId, ShardId, std::string step)> send_step;
+  // A simulation sees each step before it leaves for that node. True: it has taken the step over.
+  std::function<bool(NodeId, const ShardStep&)> takes_step;
   Relay::Send publish;             // to the other nodes
   ClusterAdmin* admin = nullptr;   // of a coordinator; see Server::set_admin()
   WalDevices* wal = nullptr;       // null: it keeps none, as below

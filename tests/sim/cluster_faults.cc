@@ -38,8 +38,9 @@ void ClusterWorld::draw_faults() {
 // Faults by number: 0-7 of processes, 8-13 of disks and clocks, 14-23 of the network, 24-28 aimed,
 // 29-35 what an operator does, or has to do with.
 void ClusterWorld::one_fault() {
-  const int kind = enabled_[random_.below(enabled_.size())];
   ++faults_;
+  if (story_.transactions && !random_.one_in(4)) return aim_at_step();
+  const int kind = enabled_[random_.below(enabled_.size())];
   if (kind < 8) {
     process_fault(kind);
   } else if (kind < 14) {

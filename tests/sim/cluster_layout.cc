@@ -55,6 +55,10 @@ ClusterNode::Knobs ClusterWorld::draw_knobs() {
     options.collections.document_bytes = 16ULL << random_.below(4);
     if (coordinated()) options.gateway_port = kGatewayPort;  // Only gateways take searches there.
   }
+  if (story_.transactions) {
+    options.gateway_port = kGatewayPort;
+    if (!random_.one_in(4)) options.memory_limit = 0;  // Cooling values takes a simulation long.
+  }
   return knobs;
 }
 
@@ -73,7 +77,10 @@ void ClusterWorld::make_node(const ClusterNode::Knobs& common) {
       ClusterNode::Hooks{[this, index](ExitCode code, std::string_view why) {
                            ended(*nodes_[index], code, std::string(why));
                          },
-                         [this, index](const Message& message) { sends(*nodes_[index], message); }},
+                         [this, index](const Message& message) { sends(*nodes_[index], message); },
+                         [this, index](NodeId to, const ShardStep& step) {
+                           return takes_step(*nodes_[index], to, step);
+                         }},
       marks_));
 }
 
@@ -98,11 +105,12 @@ void ClusterWorld::make_group() {
 }
 
 void ClusterWorld::make_cluster() {
-  const uint32_t coordinators = random_.one_in(4) ? 1 : 3;
+  const uint32_t coordinators = story_.transactions || random_.one_in(4) ? 1 : 3;
   // try_balance() needs three shards with equal shares.
   const bool tries_balance = story_.weighs && story_.trials;
-  const auto keepers = static_cast<uint32_t>(tries_balance ? 3 : 3 + random_.below(3));
-  const auto gateways = static_cast<uint32_t>(random_.below(3));
+  const uint64_t choices = story_.transactions ? 2 : 3;
+  const auto keepers = static_cast<uint32_t>(tries_balance ? 3 : 3 + random_.below(choices));
+  const auto gateways = static_cast<uint32_t>(random_.below(choices));
   ClusterNode::Knobs knobs = draw_knobs();
   Options& options = knobs.options;
   options.engine_wal_bytes = (512ULL << 10) << random_.below(3);  // there are many of them
@@ -118,9 +126,11 @@ void ClusterWorld::make_cluster() {
   if (tries_balance) options.cluster_shards = 3;
   // A node that leads several shards hands them to several others when it fails.
   if (!story_.moves && random_.one_in(2)) options.cluster_shards = keepers + 2;
+  if (story_.transactions) options.cluster_shards = 2 + static_cast<uint32_t>(random_.below(2));
   options.cluster_replicas = random_.one_in(4) ? 5 : 3;
   if (options.cluster_replicas > keepers) options.cluster_replicas = 3;
-  if (story_.trials) options.cluster_first_nodes = keepers;  // so that shards have other members
+  // Then shards have other members.
+  if (story_.trials || story_.transactions) options.cluster_first_nodes = keepers;
   add_to_cluster(knobs, coordinators, keepers, gateways);
 }
 
@@ -137,6 +147,7 @@ void ClusterWorld::make_processes() {
 void ClusterWorld::add_to_cluster(ClusterNode::Knobs knobs, uint32_t coordinators, uint32_t keepers,
                                   uint32_t gateways) {
   Options& options = knobs.options;
+  if (story_.transactions) options.engine_wal_bytes = 512 << 10;
   for (uint32_t node = 1; node <= coordinators; ++node) {
     options.cluster_coordinators.push_back({node, cluster_host(node), kPeerPort, kRespPort});
   }
@@ -174,6 +185,7 @@ ClusterWorld::Hosts ClusterWorld::gateways() const {
 
 void ClusterWorld::make_clients() {
   workloads_.emplace_back(random_, story_, 0);
+  if (story_.transactions) return make_clients_over_shards();
   const bool has_database = story_.database != 0 && !gateways().empty();
   if (has_database) workloads_.emplace_back(random_, story_, story_.database);
   const Hosts servers = doors(Door::kDirect);
@@ -202,6 +214,20 @@ void ClusterWorld::make_clients() {
     manner.think_ms = 20 + up_to(60);
     manner.pipeline = 100;
     manner.patience_ms = 2000 + up_to(6000);
+    make_client(manner, workloads_[0]);
+  }
+}
+
+// The first client goes to the nodes themselves, where its commands meet the locks of the others.
+void ClusterWorld::make_clients_over_shards() {
+  const int64_t think_ms = 20 + up_to(60);
+  for (size_t i = 0, count = 4 + random_.below(3); i < count; ++i) {
+    ClusterClient::Manner manner;
+    manner.think_ms = think_ms;
+    manner.pipeline = 1 + random_.below(3);
+    manner.patience_ms = 200 + up_to(1500);
+    manner.door = i == 0 ? Door::kDirect : static_cast<Door>(1 + random_.below(2));
+    if (doors(manner.door).empty()) manner.door = Door::kMembersGateway;
     make_client(manner, workloads_[0]);
   }
 }
@@ -236,9 +262,9 @@ void ClusterWorld::make_operator() {
     if (story_.log) {
       log_writer_ = std::make_unique<LogWriter>(coordinators, servers, reactor_, random_, marks_,
                                                 connects_from("application"));
-      if (story_.feed) {
-        feed_reader_ = std::make_unique<FeedReader>(servers, reactor_, connects_from("subscriber"));
-      }
+    }
+    if (story_.feed) {
+      feed_reader_ = std::make_unique<FeedReader>(servers, reactor_, connects_from("subscriber"));
     }
     std::vector<SlotId> slots(story_.users ? 4 : 0, kSharedSlot);
     for (const Workload& workload : workloads_) {

@@ -9,6 +9,7 @@
 #include "node/gateway_process.h"
 #include "node/node.h"
 #include "replica/replica.h"
+#include "server/cross_shard/cross_shard.h"
 #include "tests/sim/violation.h"
 #include "tests/support/sim_threads.h"
 
@@ -44,6 +45,7 @@ struct ClusterNode::Process {
     NodeSystem system{*scope, sockets(), *node.disk_, random, node.hooks_.ended};
     system.peers.max_queue_bytes = node.knobs_.link_queue_bytes;
     system.peers.watch = node.hooks_.sends;
+    system.facts.takes_step = node.hooks_.takes_step;
     system.nonce = [this] {
       Handshake::Nonce nonce;
       for (char& byte : nonce) byte = static_cast<char>(random.next());
@@ -180,6 +182,12 @@ void ClusterNode::say_busy() {
 void ClusterNode::step_wall(int64_t us) {
   wall_step_us_ += us;
   if (process_ != nullptr) process_->reactor.clock().step_wall(us);
+}
+
+void ClusterNode::take_step(NodeId from, const ShardStep& step) {
+  if (!running() || mode() != Mode::kStorage) return;
+  process_->scope->post(
+      [this, from, bytes = encode(step)] { server().cross_shard()->receive(from, bytes); });
 }
 
 std::vector<Shard*> ClusterNode::shards() const {

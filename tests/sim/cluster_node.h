@@ -45,6 +45,8 @@ class ClusterNode {
     std::function<void(ExitCode, std::string_view why)> ended;
     // To another node, before it leaves.
     std::function<void(const Message&)> sends;
+    // See ServerHooks.
+    std::function<bool(NodeId, const ShardStep&)> takes_step;
   };
   enum class Start : uint8_t {
     kOk,
@@ -86,6 +88,8 @@ class ClusterNode {
   // As Beacon does for a node that computes. REQUIRES: running().
   void say_busy();
   void step_wall(int64_t us);
+  // As if the step had come over a link. It is lost if the node has no server for it.
+  void take_step(NodeId from, const ShardStep& step);
 
   // Those that its process hosts; none when there is no process.
   std::vector<Shard*> shards() const;

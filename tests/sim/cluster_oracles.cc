@@ -23,6 +23,9 @@ std::map<std::string, uint64_t> hashes_of(const Keyspace& keyspace) {
   std::map<std::string, uint64_t> hashes;
   for (const auto& [key, value] : contents(keyspace)) {
     expect_nothing_undone(value, key.second);
+    if (key.second.starts_with(Workload::kScratch)) {
+      throw Violation("C1: " + key.second + " shows a part of a transaction");
+    }
     hashes[std::to_string(key.first) + " " + key.second] = std::hash<std::string>()(value);
   }
   return hashes;
@@ -332,15 +335,17 @@ void ClusterWorld::calm() {
   while (now_ms() < end_ms) {
     reactor_.run_for(kStepMs);
     heal();
-    look();
     const bool finished =
         std::ranges::all_of(clients_, [](const auto& client) { return client->finished(); });
+    if (!story_.transactions || (finished && converged())) look();
     const bool logged = log_writer_ == nullptr || log_writer_->finished();
     const bool searched = searcher_ == nullptr || searcher_->finished();
-    if (finished && logged && searched && converged() &&
+    if (finished && logged && searched && converged() && left_of_transactions().empty() &&
         (!story_.priorities || primaries_at_rest()))
       return;
   }
+  if (const std::string left = left_of_transactions(); !left.empty())
+    throw Violation("C27: " + left);
   throw Violation("C4: no progress within 60 s after the faults ended");
 }
 

@@ -29,6 +29,11 @@ ClusterWorld::ClusterWorld(uint64_t seed) : story_(seed), random_(seed), net_(re
   fault_every_ms_ = 40 + up_to(1200);
   rare_recovery_faults_ = random_.one_in(2);
   draw_faults();
+  if (!story_.transactions) return;
+  chaos_ms_ = 1500 + up_to(1500);
+  fault_every_ms_ = 200 + up_to(800);
+  mishap_percent_ = random_.one_in(4) ? 0 : random_.below(10);
+  reactor_.set_turn_window(100'000);  // Most of a seed's time would go into the ends of turns.
 }
 
 ClusterWorld::~ClusterWorld() = default;
@@ -262,6 +267,15 @@ void ClusterWorld::begin_feed() {
       kMostMs);
   feed_reader_->stop();
   if (!made) throw Violation("C14: no feed was made");
+  if (!story_.transactions) chaos_ms_ += now_ms();
+}
+
+// The story is short, so its time counts only from when the cluster serves.
+void ClusterWorld::begin_transactions() {
+  calm_ = true;
+  heal();
+  settle("the start");
+  calm_ = false;
   chaos_ms_ += now_ms();
 }
 
@@ -272,9 +286,11 @@ void ClusterWorld::run() {
     for (const auto& node : nodes_) start_after(*node, up_to(500));
   }
   if (story_.trials) run_trials();
-  draw_weather();
+  if (!story_.transactions) draw_weather();
   if (feed_reader_ != nullptr) begin_feed();
+  if (story_.transactions) begin_transactions();
   for (const auto& client : clients_) client->start();
+  if (story_.transactions && !story_.moves && !story_.priorities) try_conflicts();
   if (operator_ != nullptr) operator_->start();
   for (const auto& client : coordinator_clients_) client->start();
   if (log_writer_ != nullptr) log_writer_->start();
@@ -284,7 +300,7 @@ void ClusterWorld::run() {
   bool loses_coordinators = story_.loses_coordinators;
   bool mislays_disks = story_.mislays_disks && keepers().size() >= 3;
   while (now_ms() < chaos_ms_) {
-    reactor_.run_for(kLookMs);
+    reactor_.run_for(story_.transactions ? 4 * kLookMs : kLookMs);
     look();
     if (mislays_disks && converged()) {
       mislays_disks = false;

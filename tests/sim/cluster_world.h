@@ -17,6 +17,8 @@
 // or that most members of a group start without for a while; members taken out and back, handovers,
 // processes that are stopped in order. Small logs and checkpoints, so that logs are released.
 //
+// In a story of transactions, further faults are aimed at their steps (cluster_step_faults.cc).
+//
 // Oracles:
 //   C1  the history of the clients is linearizable, its transactions strictly serializable
 //       (tests/support/history); the last reads of it come after the faults
@@ -42,6 +44,7 @@
 //   C22 users and settings that were changed at a gateway hold everywhere (administrator.h)
 //   C25 in the end no member has a better priority than its primary
 //   C26 each search equals a full scan at a moment between its request and its reply (searcher.h)
+//   C27 in the end no node has a lock, a pledge or a decision of a cross-shard transaction
 // Of the trials:
 //   C16 commands on whole databases cover every shard, or fail
 //   C17 through a gateway, one change of the primary is only a pause: each write is done once and
@@ -51,6 +54,7 @@
 //   C20 `status` and CAN-STOP agree with what the simulator knows
 //   C23 nodes that meet another cluster keep their data
 //   C24 the balancer spreads large slots, unnoticed by clients, and then rests
+//   C28 transactions that want the same keys wait for each other, and none is refused
 // A broken oracle throws Violation.
 #pragma once
 
@@ -58,6 +62,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -111,6 +116,7 @@ class ClusterWorld {
   Hosts doors(ClusterClient::Door kind) const;
   Hosts gateways() const;
   void make_clients();
+  void make_clients_over_shards();
   void make_client(const ClusterClient::Manner& manner, Workload& workload);
   void make_administrator();
   void make_searcher();
@@ -134,6 +140,7 @@ class ClusterWorld {
 
   void begin_alone();
   void begin_feed();
+  void begin_transactions();
   std::vector<Shard*> served();
   void lose_coordinators();
 
@@ -174,6 +181,23 @@ class ClusterWorld {
   void hand_over();
   void stop_in_order(ClusterNode& node);
   void heal();
+
+  // --- steps of transactions: cluster_step_faults.cc ---
+  struct Sent {
+    NodeId from = 0, to = 0;
+    ShardStep step;
+  };
+  void try_conflicts();
+  void aim_at_step();
+  bool takes_step(ClusterNode& from, NodeId to, const ShardStep& step);
+  void carry(const Sent& sent, int64_t us);
+  bool mishandle(const Sent& sent);
+  void carry_to_decision(const Sent& pledged);
+  bool replay_after_restart(const Sent& pledge);
+  bool repeat_request(const Sent& sent);
+  bool ask_old_home(const Sent& sent);
+  void strike(ClusterNode& node, ShardId shard, int64_t in_us);
+  std::string left_of_transactions();
 
   // --- trials: cluster_trials.cc, cluster_hard_trials.cc, cluster_balance_trials.cc ---
   void run_trials();
@@ -244,9 +268,14 @@ class ClusterWorld {
   bool calm_ = false;
   bool strangers_ = false;     // Two clusters share the addresses, so `seen_` applies to neither.
   bool copy_missing_ = false;  // a disk was replaced, and it may not have everything again
+  bool conflicts_on_trial_ = false;
+  std::set<size_t> aims_;                      // the kinds of steps that get the next blows
+  std::map<ShardId, Sent> first_tries_;        // the newest of each participant
+  std::map<NodeId, int64_t> lonely_until_ms_;  // Only steps reach these nodes.
 
   // Knobs.
-  std::vector<int> enabled_;  // faults
+  uint64_t mishap_percent_ = 0;  // of the steps
+  std::vector<int> enabled_;     // faults
   int64_t fault_every_ms_ = 1;
   int64_t chaos_ms_ = 1;
   bool rare_recovery_faults_ = false;

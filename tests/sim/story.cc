@@ -34,6 +34,10 @@ Story::Story(uint64_t seed) {
       !trials && shape != Shape::kSingle && shape != Shape::kProcesses && !random.one_in(3);
   parts = !random.one_in(4);
   search = random.one_in(4);
+  transactions = coordinated() && !trials && random.one_in(3);
+  if (!transactions) return;
+  one_slot = log = flushes = users = search = false;
+  database = 0;
 }
 
 std::string Story::words() const {
@@ -52,6 +56,7 @@ std::string Story::words() const {
   if (weighs) text += " weighs";
   if (priorities) text += " priorities";
   if (search) text += " search";
+  if (transactions) text += " transactions";
   return text;
 }
 

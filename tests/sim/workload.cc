@@ -57,19 +57,21 @@ Workload::Workload(Random& random, const Story& story, int database)
       one_slot_(story.one_slot),
       rollback_(story.rollback),
       flushes_(story.flushes && database != 0),
-      parts_(story.parts) {
+      parts_(story.parts),
+      spans_(story.transactions) {
   const auto some = [&](uint64_t most) { return random_.below(most + 1); };
-  add("register", ObjectKind::kRegister, 2 + some(4), 1);
-  add("group", ObjectKind::kRegister, flushes_ ? 0 : some(2), 3);
+  if (spans_) add("group", ObjectKind::kRegister, 1, 3);  // It is hot.
+  add("register", ObjectKind::kRegister, spans_ ? 1 : 2 + some(4), 1);
+  add("group", ObjectKind::kRegister, flushes_ || spans_ ? 0 : some(2), 3);
   add("counter", ObjectKind::kCounter, 1 + some(2), 1);
   add("set", ObjectKind::kSet, some(2), 1);
   add("list", ObjectKind::kList, some(4), 1);
-  for (uint64_t i = flushes_ ? 0 : some(4); i > 0; --i) {
-    const std::string name = tag("log") + std::to_string(i);
+  for (uint64_t i = flushes_ ? 0 : some(4) + (spans_ ? 4 : 0); i > 0; --i) {
+    const std::string name = (spans_ ? "log" : tag("log")) + std::to_string(i);
     lists_.emplace_back(transactions_.add_key(name), name);
   }
   stir_percent_ = some(40);
-  transaction_percent_ = lists_.empty() ? 0 : 5 + some(30);
+  transaction_percent_ = lists_.empty() || spans_ ? 0 : 5 + some(30);
   read_percent_ = 10 + some(70);
   large_percent_ = random_.one_in(2) ? 0 : some(20);
   hot_ = 1 + some(2);
@@ -87,8 +89,10 @@ void Workload::add(const std::string& name, ObjectKind kind, uint64_t count, uin
     Object object{history_.add_object(name + std::to_string(i), kind, members), kind, {}};
     for (uint32_t member = 0; member < members; ++member) {
       const std::string numbered = name + std::to_string(i);
-      object.keys.push_back((one_slot_ ? tag("log") + numbered + ":" : tag(numbered)) +
-                            std::to_string(member));
+      const std::string stem = spans_      ? numbered + ":"
+                               : one_slot_ ? tag("log") + numbered + ":"
+                                           : tag(numbered);
+      object.keys.push_back(stem + std::to_string(member));
     }
     objects_.push_back(std::move(object));
   }
@@ -98,7 +102,9 @@ std::vector<SlotId> Workload::slots() const {
   if (database_ != 0) return std::vector<SlotId>(objects_.size(), database_slot(database_));
   std::vector<SlotId> slots;
   for (const Object& object : objects_) slots.push_back(slot_of(object.keys.front()));
-  if (!lists_.empty()) slots.push_back(slot_of(lists_.front().second));
+  for (const auto& [key, name] : lists_) {
+    if (key == 0 || spans_) slots.push_back(slot_of(name));
+  }
   return slots;
 }
 
@@ -138,6 +144,8 @@ std::optional<Asked> Workload::at_gateway(uint32_t client) {
 }
 
 Asked Workload::next(uint32_t client) {
+  if (spans_ && !connections_.contains(client)) return lone_step(client, any_step());
+  if (spans_ && !random_.one_in(4)) return ask_over_shards(client);
   if (script_percent_ > 0 && std::exchange(library_missing_, false)) {
     return {{load_library()}, [](std::span<const Reply>) {}};
   }
@@ -176,11 +184,14 @@ const Workload::Object& Workload::any_object() {
 
 std::vector<std::function<Asked()>> Workload::final_reads(uint32_t client) {
   std::vector<std::function<Asked()>> all;
+  if (spans_ && client != 1) return all;  // One client of a gateway is enough, and quicker.
   for (const Object& object : objects_) {
     all.emplace_back([this, client, &object] { return read_whole(client, object); });
   }
   for (const auto& [key, name] : lists_) {
-    all.emplace_back([this, client, id = key] { return transaction(client, {Step::read(id)}); });
+    all.emplace_back([this, client, step = Step::read(key)] {
+      return spans_ ? lone_step(client, step) : transaction(client, {step});
+    });
   }
   return all;
 }
@@ -197,7 +208,8 @@ Asked Workload::ask(uint32_t client, const Object& object, OpKind kind, Value ar
   if (by_hash(way) && (own == nullptr || !own->has_sent_it)) {
     way = in_multi(way) ? Way::kScriptInMulti : Way::kScript;
   }
-  const bool declares_key = database_ == 0 || random_.one_in(2);
+  const bool may_hide_key = database_ != 0 || (spans_ && !in_multi(way));
+  const bool declares_key = !may_hide_key || random_.one_in(2);
   return {wrap(way, words, own == nullptr ? kRunsArguments : own->script, declares_key),
           [this, op, way, own](std::span<const Reply> got) {
             take_wrapped(op, way, got.back());

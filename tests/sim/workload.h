@@ -11,6 +11,8 @@
 // A workload has one database. In any other than 0, the keys of an MSET or a transaction have no
 // common tag, and half of the scripts do not declare theirs. A flush deletes every object.
 //
+// In a story of transactions, those keys have no common tag either (workload_shards.cc).
+//
 //   C21 a connection to a gateway that has sent a script can call it by its hash from then on
 //
 // Outcomes: a reply is one; an error that says that nothing was done fails the operation; without
@@ -26,6 +28,7 @@
 
 #include "base/random.h"
 #include "base/types.h"
+#include "tests/sim/asker.h"
 #include "tests/sim/campaign.h"
 #include "tests/sim/reply.h"
 #include "tests/sim/story.h"
@@ -48,6 +51,8 @@ class Workload {
 
   // One in three transactions and scripts fails, after writing this.
   static constexpr std::string_view kUndone = "was undone";
+  // Keys whose names begin so exist only within a transaction.
+  static constexpr std::string_view kScratch = "scratch";
 
   // The ways to have one command on one key carried out.
   enum class Way : uint8_t {
@@ -132,10 +137,22 @@ class Workload {
   void take_wrapped(history::OpId op, Way way, const Reply& last);
   void expect_in_order(const history::Operation& operation);
   void take_transaction(history::TransactionId id, std::span<const Reply> replies);
+  // workload_shards.cc
+  struct Plan;
+  history::Step any_step();
+  Plan draw_plan();
+  Asked ask_over_shards(uint32_t client);
+  bool carried_out(history::TransactionId id, const Reply& last, const char* form);
+  Asked lone_step(uint32_t client, const history::Step& step);
+  Asked read_strings(uint32_t client);
+  Asked run_as_multi(uint32_t client, const Plan& plan);
+  Asked run_as_script(uint32_t client, const Plan& plan);
+  Asked watch_and_run(uint32_t client, const Plan& plan);
+  Asked stir_shards();
 
   Random& random_;
   const int database_;
-  const bool one_slot_, rollback_, flushes_, parts_;
+  const bool one_slot_, rollback_, flushes_, parts_, spans_;
   uint64_t may_fail_ = 0, undone_ = 0;
   history::History history_;
   history::TransactionHistory transactions_;

@@ -101,6 +101,7 @@ bool CrossShard::send(NodeId to, ShardStep step) {
   tick_later();
   const NodeId self = node_.cluster_self().node;
   if (to == 0) to = primary(step.receiver());
+  if (node_.takes_step && node_.takes_step(to, step)) return true;
   if (to != self) return to != 0 && node_.send_step(to, step.receiver(), encode(step));
   own_steps_.push_back(std::move(step));
   if (own_steps_.size() > 1) return true;
