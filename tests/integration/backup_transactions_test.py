@@ -82,9 +82,8 @@ def audit(directory, target, *arguments, may_refuse=False):
 
 def back_up_once(directory, port, target, count):
     before = count()
-    said = holdfast("backup", directory, "--port", port)
+    wait_for("a backup", lambda: [holdfast("backup", directory, "--port", port)], 60)
     check(audit(directory, target) >= before, "an acknowledged transfer is missing")
-    return said
 
 
 def start_following(directory, port, shards):

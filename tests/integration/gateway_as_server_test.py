@@ -239,7 +239,7 @@ def same_answers(port, impossible=()):
 
 
 def test_a_cluster_answers_as_a_server():
-    same_answers(cluster().ports["g1"], [b"'swapdb' is not"])
+    same_answers(cluster().ports["g1"], [b"SWAPDB is not"])
 
 
 if __name__ == "__main__":

@@ -364,7 +364,8 @@ MASKS = [
     ("ACL GENPASS.*", "[0-9a-f]+", "random"),
     ("INFO .*", r"^(cmdstat|errorstat|latency_percentiles_usec)_.*\n?", "what others asked for"),
     ("INFO .*", r"^(gateway_\w+):.*\n?", "what only gateways have"),
-    ("INFO .*", r"^(replies_held|writes_paused|undone_\w+):.*\n?", "what only nodes have"),
+    ("INFO .*", r"^(replies_held|writes_paused|(undone|cross_shard)_\w+):.*\n?",
+     "what only nodes have"),
     ("INFO .*", r"(?<=^holdfast_role:).*", "its own role"),
     ("INFO .*", r"(?<=^config_file:).*", "its own configuration"),
     ("INFO .*", r"[0-9a-f]{40}|-?\d[\d.]*[KMGB%]?", "ids, ports, times, counters"),
@@ -385,6 +386,7 @@ KNOWN = {
     "It finds the node for a key or a database, so that its clients need not": """
         ASKING
         MGET a b
+        MOVE a 1
         SELECT 1""",
     "A node refuses it, too": """
         CLUSTER REPLICAS nobody

@@ -312,8 +312,8 @@ def test_a_database_works_as_on_one_server_and_moves():
             cursor, keys = c("SCAN", cursor, "COUNT", 100)
             scanned.update(keys)
         check_equal(len(scanned), 500, "SCAN")
-        for command in ["MOVE", "key:1", 2], ["COPY", "key:1", "x", "DB", 0], ["SWAPDB", 1, 2]:
-            check("different shards" in c.error(*command), f"{command}")
+        check_equal([c("MOVE", "key:1", 2), c("COPY", "key:1", "key:2", "DB", 0)], [0, 0])
+        check("different shards" in c.error("SWAPDB", 1, 2), "SWAPDB")
         with cluster.client("s1") as direct:
             check("not allowed in cluster mode" in direct.error("SELECT", 1), "a cluster client")
         before = contents(c)

@@ -6,9 +6,11 @@
 
 #include "base/text/parse_number.h"
 #include "base/text/plain_text.h"
+#include "resp/long_double.h"
 #include "resp/protocol/errors.h"
 #include "resp/protocol/reply_framer.h"
 #include "server/cross_shard/obstacles.h"
+#include "store/types/stream/stream_id.h"
 
 namespace holdfast {
 
@@ -41,6 +43,11 @@ bool is_none_or(const std::string& type, std::string_view wanted) {
 std::optional<bool> is_left(std::string_view side) {
   if (equals_ignoring_case(side, "left")) return true;
   return equals_ignoring_case(side, "right") ? std::optional(false) : std::nullopt;
+}
+
+bool is_plain_timeout(std::string_view text) {
+  long double seconds;
+  return parse_long_double(text, &seconds) && seconds >= 0 && seconds < 1e12;
 }
 
 bool is_any_of(const Command& command, std::initializer_list<std::string_view> names) {
@@ -113,7 +120,7 @@ ShardCalls::Reply ShardCalls::run(const Command& command, Words args) {
   return borrow(args, {keys.begin(), keys.end()}, at);
 }
 
-// An empty reply: the command is none of these, or its arguments are wrong.
+// An empty reply: the command is none of these, or its arguments are unusual.
 ShardCalls::Reply ShardCalls::over_shards(const Command& command, Words args,
                                           const std::vector<FoundKey>& found) {
   static constexpr Cut kCuts[] = {{"mget", Cut::kInOrder}, {"json.mget", Cut::kInOrder, 1, 1},
@@ -127,6 +134,8 @@ ShardCalls::Reply ShardCalls::over_shards(const Command& command, Words args,
   if (const Cut* how = std::ranges::find(kCuts, name, &Cut::name); how != std::end(kCuts)) {
     return cut(*how, args);
   }
+  const bool moves = is_any_of(command, {"brpoplpush", "blmove"});
+  if (moves && !is_plain_timeout(args.back())) return std::string();
   if (name == "msetnx") return set_if_none_exists(args);
   if (name == "smove") return move_member(args);
   if (is_any_of(command, {"rpoplpush", "brpoplpush"})) {
@@ -137,7 +146,15 @@ ShardCalls::Reply ShardCalls::over_shards(const Command& command, Words args,
     if (!from_left || !to_left) return error_reply(errors::kSyntax);
     return move_element(args[1], args[2], *from_left, *to_left);
   }
-  if (is_any_of(command, {"xread", "xreadgroup"})) return read_streams(args, found);
+  if (is_any_of(command, {"xread", "xreadgroup"})) {
+    const Words ids = args.subspan(found.back().index + 1);
+    const bool plain =
+        ids.size() == found.size() && std::ranges::all_of(ids, [&](auto id) {
+          StreamId parsed;
+          return parse_stream_id(id, 0, &parsed) || id == (name == "xread" ? "$" : ">");
+        });
+    return plain ? read_streams(args, found) : std::string();
+  }
   if (name.ends_with("mpop") || command.has(kBlocking)) return pop_first(command, args, found);
   return std::string();
 }
