@@ -142,7 +142,8 @@ def under_faults():
         restored = [each for each in counts if each is not None]
         check(len(restored) > len(counts) / 2 and restored == sorted(restored), counts)
         print(f"        {number} faults, {len(restored)} of {len(counts)} moments restored, "
-              f"{audit(f'{home}/live', target)} transfers; {bank.done}")
+              f"{audit(f'{home}/live', target)} transfers; {bank.done}, "
+              f"{bank.unknown} unknown")
 
 
 def test_transfers_keep_their_sum_in_every_backup():

@@ -212,7 +212,7 @@ class Bank:
 
     def __init__(self, cluster):
         self.cluster, self.closed = cluster, threading.Event()
-        self.done = {}
+        self.done, self.unknown = {}, 0
         with cluster.client("g1") as c:
             c("MSET", *itertools.chain(*((account, 100) for account in self.ACCOUNTS)))
 
@@ -220,7 +220,14 @@ class Bank:
         return transaction(c, ("DECRBY", payer, 7), ("INCRBY", payee, 7), ("INCR", counter))
 
     def by_script(self, c, payer, payee, counter):
-        return c("EVAL", self.PAY, 3, payer, payee, counter, 3)
+        """A script that has seen two nodes fail is not sent again, and may have run or not."""
+        reply = c.pipeline([("EVAL", self.PAY, 3, payer, payee, counter, 3)])[0]
+        if "may have been carried out or not" not in str(reply):
+            return reply
+        self.unknown += 1
+        time.sleep(2)
+        count = int(c("GET", counter) or 0)
+        return [0, 0, count] if count != self.done.get(counter, 0) else None
 
     def by_watch(self, c, payer, payee, counter):
         c("WATCH", payer, payee)
@@ -316,7 +323,7 @@ def test_transfers_on_five_shards_keep_their_sum():
                 fault(cluster, random.randint(1, 5))
                 progress()
         nothing_is_left(cluster)
-        print(f"        {faults} faults: {bank.done}")
+        print(f"        {faults} faults: {bank.done}, {bank.unknown} unknown")
 
 
 def test_without_its_home_a_transaction_holds_up_only_its_own_keys():
