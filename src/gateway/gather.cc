@@ -1,13 +1,37 @@
 // GatewaySession: MGET, MSET and their like over several slots, in a pipeline.
 //
 // Each of them would have to wait for the one before it. So like ones that come together go to
-// their home as one transaction, and its reply is taken apart again.
+// their home as one request, and its reply is taken apart again.
 #include <utility>
 
+#include "base/text/plain_text.h"
 #include "gateway/gateway.h"
 #include "gateway/session.h"
+#include "resp/protocol/append_command.h"
 
 namespace holdfast {
+namespace {
+
+// Several MGETs, or MSETs, as one; empty for other commands. `counts` gets the arguments of each.
+std::string as_one_command(std::string_view requests, std::vector<uint32_t>* counts) {
+  RequestParser parser;
+  std::vector<std::string_view> all, args;
+  for (size_t at = 0; at < requests.size(); args.clear()) {
+    if (requests[at] != '*' ||
+        parser.parse(requests, &at, &args, {}) != RequestParser::Outcome::kCommand ||
+        !(equals_ignoring_case(args[0], "mget") || equals_ignoring_case(args[0], "mset"))) {
+      counts->clear();
+      return {};
+    }
+    all.insert(all.end(), args.begin() + (all.empty() ? 0 : 1), args.end());
+    counts->push_back(static_cast<uint32_t>(args.size() - 1));
+  }
+  std::string one;
+  append_command(&one, all);
+  return one;
+}
+
+}  // namespace
 
 // Whatever could refuse one of the commands but not the others keeps it out.
 bool GatewaySession::may_gather(const Command* command, CommandArgs args) const {
@@ -40,20 +64,31 @@ void GatewaySession::send_gathered() {
   fanout.gathered = all.count;
   NodeCall& part = add_part(fanout, all.slot, plan);
   part.own_link = true;
-  part.preludes = all.count + 1;
+  std::string request = as_one_command(all.bytes, &fanout.order);
+  if (request.empty()) {
+    part.preludes = all.count + 1;
+    request = encode_command({"MULTI"}) + all.bytes + encode_command({"EXEC"});
+  }
   give_number(part, plan);
-  send(part, encode_command({"MULTI"}) + all.bytes + encode_command({"EXEC"}));
+  send(part, request);
   if (plan.writes) written_parts_ = UINT64_MAX;
   wants_idle_ = true;
 }
 
-std::string GatewaySession::scatter(const NodeCall& whole, std::string_view of_exec) {
-  const uint32_t count = whole.fanout->gathered;
-  for (size_t i = 1; i < count; ++i) record(whole);
-  if (!of_exec.starts_with('-')) return std::string(of_exec.substr(of_exec.find('\n') + 1));
-  std::string errors;
-  for (size_t i = 0; i < count; ++i) errors += without_execabort(of_exec);
-  return errors;
+std::string GatewaySession::scatter(const NodeCall& whole, std::string_view of_all) {
+  const Fanout& fanout = *whole.fanout;
+  for (size_t i = 1; i < fanout.gathered; ++i) record(whole);
+  std::string replies;
+  if (!of_all.starts_with('*')) {
+    for (size_t i = 0; i < fanout.gathered; ++i) replies += without_execabort(of_all);
+    return replies;
+  }
+  ReplyCursor cursor(of_all.substr(of_all.find('\n') + 1));
+  for (const uint32_t count : fanout.order) {
+    replies += "*" + std::to_string(count) + "\r\n";
+    for (uint32_t i = 0; i < count; ++i) replies += cursor.next_whole();
+  }
+  return replies.append(cursor.rest());
 }
 
 }  // namespace holdfast

@@ -99,8 +99,9 @@ std::string Session::refusal(const Command& command, std::span<const std::string
   if (settings.db != 0 && may_write(flags))
     reason = server_.router().refusal_of_database(route, settings.db);
   if (!reason.empty()) return reason;
-  // Whatever is queued takes memory.
-  const bool needs_memory = (flags & kDenyOom) != 0 || queues(command);
+  // Whatever is queued takes memory. But a gateway sends EXEC at once, and it also wraps pops and
+  // deletes in MULTI, which have to work when memory is full.
+  const bool needs_memory = (flags & kDenyOom) != 0 || (queues(command) && !of_gateway());
   Shard* shard = route.shard != nullptr ? route.shard : server_.shards().first();
   std::string_view no_room;
   if (needs_memory && source == nullptr && server_.memory().out_of_memory()) {

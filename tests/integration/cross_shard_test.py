@@ -156,6 +156,33 @@ def test_a_settlement_wakes_clients_and_publishes_once():
         check_equal([listener.read()[2], listener.read()[2]], [b"yes", b"end"])
 
 
+def test_a_command_that_is_tried_twice_has_one_event():
+    with client() as c, three_shards().client("g1", 20) as listener:
+        c("CONFIG", "SET", "notify-keyspace-events", "Eg")
+        listener("SUBSCRIBE", "__keyevent@1__:move_to")
+        c("MSET", "a", 1, "b", 1)
+        for key in b"a", b"b":
+            c("MOVE", key, 1)
+            check_equal(listener.read()[2], key)
+        c("CONFIG", "SET", "notify-keyspace-events", "")
+
+
+def test_pipelines_of_like_commands_work_when_memory_is_full():
+    with client() as c:
+        check_equal(c.pipeline([("MSET", "a", n, "b", n + 1) for n in range(3)]), ["OK"] * 3)
+        c("RPUSH", "c", "job")
+        c("CONFIG", "SET", "maxmemory", 1)
+        try:
+            replies = c.pipeline([("MGET", "a", "b"), ("MGET", "b", "none", "a"),
+                                  ("MSET", "a", 0, "b", 0), ("MSET", "a", 0, "b", 0),
+                                  ("DEL", "a", "none"), ("DEL", "a", "b"), ("BLPOP", "c", "a", 1)])
+        finally:
+            c("CONFIG", "SET", "maxmemory", 0)
+        check_equal([str(error)[:3] for error in replies[2:4]], ["OOM"] * 2)
+        check_equal(replies[:2] + replies[4:],
+                    [[b"2", b"3"], [b"3", None, b"2"], 1, 1, [b"c", b"job"]])
+
+
 def test_scripts_with_undeclared_keys():
     with client() as c:
         late = "redis.call('set', KEYS[1], 1) return redis.call('incr', 'b')"

@@ -103,7 +103,6 @@ std::string BranchRunner::run(Shard& shard, std::span<const ShardCall> calls, Br
   Front& front = host_.client.front;
   shard.begin_command(work.now_ms);
   shard.begin_undoable(&tried_);
-  front.pubsub().hold();
   try {
     error = try_calls(shard, calls, work, results);
   } catch (const ValueUnreadable&) {
@@ -116,14 +115,15 @@ std::string BranchRunner::run(Shard& shard, std::span<const ShardCall> calls, Br
   shard.undo_effects();
   std::string().swap(tried_);
   host_.origin.looked_for = nullptr;
-  work.messages += front.pubsub().take_held();
-  std::ranges::move(front.relay().take_pending(), std::back_inserter(work.relayed));
+  front.pubsub().take_held();  // Only a call that has thrown leaves any.
+  front.relay().take_pending();
   return error;
 }
 
 // Of earlier rounds, only the effects on the keys of these calls have to be there again.
 std::string BranchRunner::try_calls(Shard& shard, std::span<const ShardCall> calls,
                                     BranchWork& work, std::vector<CallResult>* results) {
+  Front& front = host_.client.front;
   const size_t before = work.effects.size();
   if (before > 0) {
     KeyNames used;
@@ -133,7 +133,14 @@ std::string BranchRunner::try_calls(Shard& shard, std::span<const ShardCall> cal
     });
   }
   for (const ShardCall& call : calls) {
+    front.pubsub().hold();
     results->push_back(try_call(shard, call, work));
+    const std::string messages = front.pubsub().take_held();
+    std::vector<Published> relayed = front.relay().take_pending();
+    if (results->back().missing.empty()) {  // Otherwise the call will be made again.
+      work.messages += messages;
+      std::ranges::move(relayed, std::back_inserter(work.relayed));
+    }
     if (work.effects.size() + results->back().effects.size() > kMaxBytes) {
       return std::string(kTooLargeForShards);
     }
