@@ -135,7 +135,10 @@ void ClusterNode::count_process() {
     marks_["replies held for a commit"] += process_->keeper->server().stats().replies_held;
 }
 
-bool ClusterNode::running() const { return process_ != nullptr && process_->scope.has_value(); }
+// A server that is being destroyed may still send a step, and no longer counts as running then.
+bool ClusterNode::running() const {
+  return process_ != nullptr && (process_->keeper != nullptr || process_->gateway != nullptr);
+}
 
 void ClusterNode::end_server() {
   count_process();
