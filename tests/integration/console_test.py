@@ -198,7 +198,7 @@ def is_one_server(page):
         cursor, found = lines[2], found + lines[5::2]
     check_equal(sorted(found), sorted(keys))
     check_equal(page("SET k v", "DBSIZE", db=3), "+OK\r\n:1\r\n")
-    check("mset" in page("WHY app:1"), "WHY")
+    check("$3\r\nset\r\n" in page("SET app:1 v", "WHY app:1"), "WHY")
     check_equal(page(f"ACL SETUSER {READER}"), "+OK\r\n")
     reader = Page(page.port).log_in("reader", "r-secret")
     check_equal(reader("GET app:1"), "$1\r\nv\r\n")

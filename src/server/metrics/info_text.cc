@@ -347,8 +347,8 @@ void own_stats(const FigureSource& s, MetricSheet& t) {
           "Such requests whose writes are logged here, and wait for their decision.");
   t.gauge("cross_shard_decisions", "holdfast_cross_shard_decisions", open.decisions,
           "Decisions that are kept here until all other shards have carried them out.");
-  t.gauge("cross_shard_oldest_lock_ms", "holdfast_cross_shard_oldest_lock_milliseconds",
-          open.oldest_lock_ms, "The age of the oldest lock here.");
+  t.gauge("cross_shard_oldest_lock_ms", "holdfast_cross_shard_oldest_lock_seconds",
+          MetricValue::scaled(open.oldest_lock_ms, 1e-3), "The age of the oldest lock here.");
   t.counter("replies_held", "holdfast_replies_held_total", s.stats.replies_held,
             "Replies that waited for a commit.");
   t.counter("writes_paused", "holdfast_writes_paused_total", s.stats.writes_paused,
