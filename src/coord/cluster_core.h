@@ -94,7 +94,7 @@ class ClusterCore {
   void link_lost(NodeId node, int64_t now_ns);
   // The coordinators that have a vote, and which nodes are connected and know moves. With this one.
   void know_moves(std::vector<NodeId> voters, std::set<NodeId> nodes);
-  // The same nodes, as far as they know devices, or cross-shard transactions.
+  // The connected nodes that know devices, and those that know cross-shard transactions.
   void know_devices(std::set<NodeId> nodes) { know_devices_ = std::move(nodes); }
   void know_transactions(std::set<NodeId> nodes) { know_transactions_ = std::move(nodes); }
   // FenceOk, Ready, HandedOver; MapIs, Loads and Weights of a node.

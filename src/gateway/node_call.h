@@ -48,7 +48,7 @@ struct Fanout {
   std::vector<std::string> words;        // Merge::kInfo: the sections that are asked for
   std::vector<std::string> of_gateways;  // Merge::kInfo: the figures of the other gateways
   std::vector<uint32_t> order;  // Merge::kGather: the part of each key, in the order of the keys
-  uint32_t gathered = 0;        // Not 0: the one part is a transaction of so many requests.
+  uint32_t gathered = 0;        // Not 0: the one part stands for so many requests.
   // The rest is for a request that every primary gets, and that may need further parts.
   std::string request;
   CommandPlan plan;

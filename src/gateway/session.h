@@ -288,7 +288,7 @@ class GatewaySession final : public FrontClient, public ReplySink {
   bool may_gather(const Command* command, CommandArgs args) const;
   void gather(SlotId slot, const CommandPlan& plan);
   void send_gathered();
-  std::string scatter(const NodeCall& whole, std::string_view of_exec);
+  std::string scatter(const NodeCall& whole, std::string_view of_all);
   // session_retry.cc
   void send(NodeCall& call, std::string_view bytes);
   bool try_send(NodeCall& call, std::string_view bytes, std::string* why);
@@ -370,7 +370,7 @@ class GatewaySession final : public FrontClient, public ReplySink {
   int watched_db_ = 0;
   bool watches_slots_ = false;  // several
   bool unwatches_ = false;      // see unwatch_everywhere()
-  // Commands of a pipeline that go as one transaction (gather.cc).
+  // Commands of a pipeline that go as one request (gather.cc).
   struct Gathered {
     std::string bytes;
     uint32_t count = 0;

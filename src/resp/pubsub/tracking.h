@@ -86,7 +86,7 @@ class Tracking final : public ChangeListener {
   void prepare(Shard& shard, const Effect& effect) override;
   // A whole database went away, or came: every client forgets all it has.
   void flushed();
-  // The same for the client whose command runs, behind its reply.
+  // The client whose command runs forgets all it has, and is told so behind its reply.
   void forget_all_of_caller() { for_caller_.emplace_back(std::nullopt); }
   // Sends what was gathered. At the end of each turn.
   void broadcast();

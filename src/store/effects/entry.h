@@ -30,7 +30,7 @@ inline constexpr uint8_t kEntryVersionFeeds = 5;
 inline constexpr uint8_t kEntryVersionShared = 6;
 // Likewise with documents, Bloom filters or indexes.
 inline constexpr uint8_t kEntryVersionDocuments = 7;
-// Likewise with pledges or decisions of cross-shard transactions.
+// An entry has this version if it has a pledge or decision of a cross-shard transaction.
 inline constexpr uint8_t kEntryVersionTransactions = 8;
 
 enum class EntryKind : uint8_t {
