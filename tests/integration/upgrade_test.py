@@ -260,6 +260,8 @@ def slots_move_when_all_are_upgraded(cluster, threads):
 
 def transactions_span_shards_once_they_are_on(cluster, threads):
     """One gateway stays as it was, and goes on splitting and refusing."""
+    for thread in threads:
+        thread.gateways_restart = True
     cluster.script("restart", "g1")
     with Client(cluster.port("g1")) as c:
         check_equal(c("MSET", "a", 1, "b", 2), "OK")
@@ -271,6 +273,8 @@ def transactions_span_shards_once_they_are_on(cluster, threads):
     before = [len(thread.answered) for thread in threads]
     wait_for("further writes", lambda: all(
         len(thread.answered) > count for thread, count in zip(threads, before)))
+    for thread in threads:
+        thread.gateways_restart = False
 
 
 def leader(cluster):
