@@ -178,9 +178,12 @@ ShardId Attempt::shard_of(SlotId slot) {
 
 const CallResult* Attempt::call(ShardId at, ShardCall call) {
   if (state_ != State::kRunning) return nullptr;
-  if (place_ == calls_.size()) calls_.push_back({at, std::move(call)});
-  if (place_++ >= sent_) return nullptr;
-  const Recorded& recorded = calls_[place_ - 1];
+  const size_t place = place_++;
+  if (place >= sent_) {
+    if (place == calls_.size()) calls_.push_back({at, std::move(call)});
+    return nullptr;
+  }
+  const Recorded& recorded = calls_[place];
   if (recorded.at == at && recorded.call == call) return &recorded.result;
   fail(kOtherCalls);
   return nullptr;
