@@ -193,7 +193,7 @@ Status NotedLog::append_commands(const Pledge& pledge, std::string* out) const {
 using NotedLogs = std::map<ShardId, NotedLog>;
 
 // If the entry `effect` of one shard is restored, the entry `cause` of another must be.
-struct Dependency {
+struct Precondition {
   ShardId of_effect;
   Seq effect;
   ShardId of_cause;
@@ -213,8 +213,8 @@ Seq decision_of(const NotedLog& home, const std::string& attempt, const NotedLog
 }
 
 // A shard that is not among the logs has ended, so its transactions are over.
-std::vector<Dependency> dependencies_of(const NotedLogs& logs) {
-  std::vector<Dependency> found;
+std::vector<Precondition> preconditions_of(const NotedLogs& logs) {
+  std::vector<Precondition> found;
   for (const auto& [shard, log] : logs) {
     for (const auto& [attempt, pledge] : log.pledges) {
       const ShardId home = home_of(attempt);
@@ -227,8 +227,8 @@ std::vector<Dependency> dependencies_of(const NotedLogs& logs) {
       for (const ShardId writer : decision.writers) {
         if (!logs.contains(writer) || logs.at(writer).pledges.contains(attempt)) continue;
         found.push_back(logs.at(writer).is_after(decision.decided_ms)
-                            ? Dependency{shard, decision.decided, writer, kAfterTheLog}
-                            : Dependency{writer, 0, shard, decision.decided});
+                            ? Precondition{shard, decision.decided, writer, kAfterTheLog}
+                            : Precondition{writer, 0, shard, decision.decided});
       }
     }
   }
@@ -241,9 +241,9 @@ std::optional<ShardId> end_before_effects(NotedLogs& logs) {
   for (const auto& [shard, log] : logs) {
     if (busy && log.is_young()) return shard;
   }
-  const std::vector<Dependency> dependencies = dependencies_of(logs);
+  const std::vector<Precondition> preconditions = preconditions_of(logs);
   for (bool changed = true; std::exchange(changed, false);) {
-    for (const Dependency& each : dependencies) {
+    for (const Precondition& each : preconditions) {
       NotedLog& log = logs.at(each.of_effect);
       if (each.effect > log.last || each.cause <= logs.at(each.of_cause).last) continue;
       if (!log.end_before(each.effect)) return each.of_effect;
