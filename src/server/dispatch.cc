@@ -101,7 +101,8 @@ std::string Session::refusal(const Command& command, std::span<const std::string
   if (!reason.empty()) return reason;
   // Whatever is queued takes memory. But a gateway sends EXEC at once, and it also wraps pops and
   // deletes in MULTI, which have to work when memory is full.
-  const bool needs_memory = (flags & kDenyOom) != 0 || (queues(command) && !of_gateway());
+  const bool needs_memory =
+      (flags & kDenyOom) != 0 || (queues(command) && (multi_refused || !of_gateway()));
   Shard* shard = route.shard != nullptr ? route.shard : server_.shards().first();
   std::string_view no_room;
   if (needs_memory && source == nullptr && server_.memory().out_of_memory()) {
