@@ -83,8 +83,22 @@ async function dropIndexes() {
   await dropIndexes();
 }
 
+// The library's putWrites() reads the checkpoint and writes it back, so with any server it can undo
+// a put() that runs beside it.
+class OrderlySaver extends ShallowRedisSaver {
+  static async fromUrl(...given) {
+    return Object.setPrototypeOf(await super.fromUrl(...given), this.prototype);
+  }
+  put(...given) {
+    return (this.last = Promise.resolve(this.last).then(() => super.put(...given)));
+  }
+  putWrites(...given) {
+    return (this.last = Promise.resolve(this.last).then(() => super.putWrites(...given)));
+  }
+}
+
 {
-  const thread = await pauseAndResume(ShallowRedisSaver, randomUUID());
+  const thread = await pauseAndResume(OrderlySaver, randomUUID());
   assert.deepEqual(await stepsOf(thread.graph.getStateHistory(thread.config)), [3]);
   assert.deepEqual(await stepsOf(thread.saver.list({}, { filter: { source: "loop" } })), [3]);
   await deleteThread(thread);
