@@ -87,7 +87,7 @@ std::string Session::refusal(const Command& command, std::span<const std::string
   if (server_.follows()) reason = server_.source().refusal(source.get(), command, flags);
   if (!reason.empty()) return reason;
   const bool may_be_elsewhere = route.shard == nullptr || !route.shard->replica()->core().alone() ||
-                                route.crosses_slots || refuses_slot(route.slot);
+                                route.crosses_slots || route.spans || refuses_slot(route.slot);
   if (may_be_elsewhere && !(in_multi && !command.has(kRunsQueue) && may_span_shards())) {
     reason = not_served(command, args, route, number);
     if (!reason.empty()) return reason;

@@ -169,7 +169,7 @@ std::string Router::moved(const Route& route, const Command& command,
 std::string Router::not_served(bool reads_backups, const Route& route, uint32_t flags,
                                const Command& command,
                                std::span<const std::string_view> args) const {
-  if (!needs_data(flags, command)) return {};
+  if (!needs_data(flags, command) && !route.spans) return {};
   if (options_.mode == Mode::kCoordinator) {
     return "ERR this node is a coordinator and keeps no data; ask a storage node or a gateway";
   }

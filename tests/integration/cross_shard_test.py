@@ -140,6 +140,13 @@ def test_watch_on_several_shards():
         check_equal(transaction(c, ("GET", "b")), [b"later"], "EXEC ends every watch")
 
 
+def test_a_transaction_without_data_finds_its_home():
+    with client() as c:
+        for channels in itertools.permutations("abc", 2):
+            reply = transaction(c, ("SSUBSCRIBE", *channels))
+            check(isinstance(reply, list) and "isn't allowed" in str(reply[0]), reply)
+
+
 def test_a_settlement_wakes_clients_and_publishes_once():
     cluster = three_shards()
     with client() as c, cluster.client("g1", 20) as waiter, cluster.client("g1", 20) as listener:
