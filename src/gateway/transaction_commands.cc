@@ -62,8 +62,9 @@ void GatewaySession::watch(CommandArgs keys) {
   constexpr CommandPlan kPlan{.merge = Merge::kOk, .writes = false};
   Fanout& fanout = start_fanout(kPlan);
   for (const auto& [slot, words] : by_slot) {
-    // The number tells the node who watches, for a home that asks it later.
     NodeCall& part = add_part(fanout, slot, kPlan);
+    part.own_link = true;  // even if it is sent again after the watch has ended
+    // The number tells the node who watches, for a home that asks it later.
     if (topology.spans_shards()) part.number = next_number_++;
   }
   const std::vector<NodeCall*> parts = fanout.parts;
@@ -80,7 +81,7 @@ void GatewaySession::end_watching() {
   watch_lost_ = watches_slots_ = false;
 }
 
-// EXEC and UNWATCH end the watch at their own node. This ends it at the others.
+// EXEC ends the watch only at its own node.
 void GatewaySession::unwatch_everywhere() {
   for (const OwnLink& link : own_links_) {
     if (link.use == LinkUse::kCommands && !link.backend->closed()) link.backend->ask(kUnwatch, {});
@@ -97,17 +98,9 @@ void GatewaySession::discard_transaction() {
 // The nodes forget the keys too, or a later EXEC on the same connection could be answered nil.
 void GatewaySession::drop_watch() {
   if (!watching()) return;
-  const auto slot = static_cast<SlotId>(watched_slot_);
-  if (watches_slots_ || watch_lost_) {
-    run_alone();
-    unwatches_ = wants_idle_;  // A WATCH that is still to be sent again would come afterwards.
-    if (!unwatches_) unwatch_everywhere();
-  } else {
-    NodeCall& call = take_call();
-    call.silent = true;
-    forward(call, slot, kUnwatch, {.writes = false});
-    wants_idle_ = true;
-  }
+  run_alone();
+  unwatches_ = wants_idle_;  // A WATCH that is still to be sent again would come afterwards.
+  if (!unwatches_) unwatch_everywhere();
   end_watching();
 }
 

@@ -3,6 +3,7 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <deque>
 #include <functional>
 #include <map>
@@ -59,6 +60,9 @@ class FakeNode {
   void set_script(Script script) {
     script_ = std::move(script);
     for (const auto& end : ends_) end->answer();
+  }
+  bool is_watched() const {
+    return std::ranges::any_of(ends_, [](const auto& end) { return end->watches; });
   }
   std::string address() const { return address_.to_string(); }
   bool mute = false;              // answers are lost
@@ -118,6 +122,7 @@ class FakeNode {
         const bool refused = classify_refusal(reply).kind != RefusalKind::kNone ||
                              (reply[0] == '-' && refused_this_time(reply.substr(1)));
         if (numbered && !refused) node.remembered_.emplace(request.tag, reply);
+        if (!refused && request.words[0].ends_with("WATCH")) watches = request.words[0] == "WATCH";
         queued.pop_front();
         if (!node.mute) send(reply);
       }
@@ -129,7 +134,7 @@ class FakeNode {
     FakeNode& node;
     RequestParser parser;
     size_t parsed = 0;
-    bool in_multi = false;
+    bool in_multi = false, watches = false;
     std::vector<std::string> tag;  // of the next one
     std::deque<Request> queued;
   };

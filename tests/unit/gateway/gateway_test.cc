@@ -777,6 +777,18 @@ TEST_CASE("gateway: a transaction that watched is not run without its WATCH") {
   CHECK(w.gets(*client, "+OK\r\n+QUEUED\r\n*-1\r\n"));
 }
 
+TEST_CASE("gateway: a WATCH that is sent again does not outlive its UNWATCH") {
+  World w;
+  auto client = w.client();
+  w.a.set_script([times = 0](const std::vector<std::string>& args) mutable {
+    return args[0] == "WATCH" && times++ == 0 ? "-TRYAGAIN not now\r\n" : "+OK\r\n";
+  });
+  client->send(encoded({"WATCH", key_of('a', 1)}) + "UNWATCH\r\n");
+  REQUIRE(w.gets(*client, "+OK\r\n+OK\r\n"));
+  w.sim.run_for(100);
+  CHECK(!w.a.is_watched());
+}
+
 TEST_CASE("gateway: a client that tracks otherwise from now on forgets what it has cached") {
   World w;
   auto client = w.client();
