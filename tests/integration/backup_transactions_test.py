@@ -146,6 +146,16 @@ def under_faults():
               f"{bank.unknown} unknown")
 
 
+def test_the_end_of_a_log_includes_what_was_written_in_the_same_turn():
+    """Otherwise a backup could see that a transaction has ended, and yet stop before its entry."""
+    with Cluster(STEADY, coordinators=1, gateways=0, shards=1, replicas=1) as cluster:
+        cluster.whole()
+        with cluster.client(cluster.primary(1)) as c:
+            c("HELLO", 3)
+            before, _, after = c.pipeline([("SHARD", "INFO"), ("SET", "a", 1), ("SHARD", "INFO")])
+        check_equal(after["last"], before["last"] + 1)
+
+
 def test_transfers_keep_their_sum_in_every_backup():
     (under_faults if SECONDS else without_faults)()
 

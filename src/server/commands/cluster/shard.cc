@@ -107,7 +107,8 @@ void shard_info(CommandContext& c) {
   facts.number("epoch", core->epoch());
   facts.number("leader", core->leader().node);
   facts.number("first", core->tail().base().seq + 1);
-  facts.number("last", core->last().seq);
+  // The core gets the entries of this turn only at its end, but their locks are gone already.
+  facts.number("last", std::max(core->last().seq, c.shard().last_seq()));
   facts.number("durable", core->durable());
   facts.number("commit", core->committed().seq);
   facts.number("lease", c.shard().replica()->lease_valid() ? 1 : 0);
