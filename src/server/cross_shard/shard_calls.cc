@@ -201,17 +201,14 @@ ShardCalls::Reply ShardCalls::set_if_none_exists(Words args) {
   return !set || is_error(*set) ? set : integer_reply(1);
 }
 
-// The push comes first, because subscribers are told of the two in this order.
+// The source is usually at the home, so only the push needs a round trip.
 ShardCalls::Reply ShardCalls::move_element(std::string_view from, std::string_view to,
                                            bool from_left, bool to_left) {
-  const Reply element = ask({"lindex", from, from_left ? "0" : "-1"}), type = ask({"type", to});
-  if (!need(element, type)) return {};
-  if (is_error(*element) || first_of(*element).null) return element;
-  if (!is_none_or(*type, "list")) return error_reply(errors::kWrongType);
+  const Reply element = ask({"lindex", from, from_left ? "0" : "-1"});
+  if (!need(element) || is_error(*element) || first_of(*element).null) return element;
   const Reply pushed = ask({to_left ? "lpush" : "rpush", to, first_of(*element).text});
-  Reply popped = ask({from_left ? "lpop" : "rpop", from});
-  if (pushed && is_error(*pushed)) attempt_.fail(first_of(*pushed).text);
-  return popped;
+  if (!need(pushed) || is_error(*pushed)) return pushed;
+  return ask({from_left ? "lpop" : "rpop", from});
 }
 
 ShardCalls::Reply ShardCalls::move_member(Words args) {
