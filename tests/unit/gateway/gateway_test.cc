@@ -777,14 +777,15 @@ TEST_CASE("gateway: a transaction that watched is not run without its WATCH") {
   CHECK(w.gets(*client, "+OK\r\n+QUEUED\r\n*-1\r\n"));
 }
 
-TEST_CASE("gateway: a WATCH that is sent again does not outlive its UNWATCH") {
+TEST_CASE("gateway: a WATCH that is sent again does not outlive its EXEC") {
   World w;
   auto client = w.client();
-  w.a.set_script([times = 0](const std::vector<std::string>& args) mutable {
-    return args[0] == "WATCH" && times++ == 0 ? "-TRYAGAIN not now\r\n" : "+OK\r\n";
-  });
-  client->send(encoded({"WATCH", key_of('a', 1)}) + "UNWATCH\r\n");
-  REQUIRE(w.gets(*client, "+OK\r\n+OK\r\n"));
+  w.a.set_script([](const std::vector<std::string>&) { return "+OK\r\n"; });
+  w.a.cut(true);
+  client->send(encoded({"WATCH", key_of('a', 1)}) + "MULTI\r\nEXEC\r\n");
+  w.sim.run_for(100);
+  w.a.open();
+  REQUIRE(w.gets(*client, "+OK\r\n+OK\r\n*-1\r\n"));
   w.sim.run_for(100);
   CHECK(!w.a.is_watched());
 }
