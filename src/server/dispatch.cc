@@ -94,7 +94,7 @@ std::string Session::refusal(const Command& command, std::span<const std::string
   }
   if (std::exchange(locked_out_, false)) {
     if (of_gateway()) refused_writes_->note(number, route.slot, received_ns_);
-    return std::string(errors::kLocked);
+    return std::string(kKeyLocked);
   }
   if (settings.db != 0 && may_write(flags))
     reason = server_.router().refusal_of_database(route, settings.db);

@@ -143,7 +143,7 @@ void Executor::run_nested(CommandContext& outer, ReplyWriter& reply, const Comma
     reason = errors::kNotServed;
   } else if (in_script && !outer.origin.is_trial && may_meet_locks(shards_, {.everywhere = true}) &&
              find_obstacle(shards_, outer.client.settings.db, command, args)) {
-    reason = errors::kLocked;
+    reason = kKeyLocked;
   } else if (source_.follows()) {
     reason = source_.refusal(outer.origin.source.get(), command, command.spec.flags);
   }

@@ -39,7 +39,7 @@ void ClusterWorld::aim_at_step() { aims_.insert(random_.below(std::size(kAims)))
 bool ClusterWorld::takes_step(ClusterNode& from, NodeId to, const ShardStep& step) {
   const auto* tried = std::get_if<Tried>(&step.body);
   if (tried != nullptr && tried->outcome == Tried::kLocked) mark("conflicts of locks");
-  if (tried != nullptr && conflicts_on_trial_ && tried->error == errors::kLocked) {
+  if (tried != nullptr && conflicts_on_trial_ && tried->error == kKeyLocked) {
     throw Violation("C28: transactions wait for each other in vain");
   }
   if (!story_.transactions || calm_ || conflicts_on_trial_ || to == 0) return false;

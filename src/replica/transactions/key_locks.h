@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <functional>
 #include <span>
+#include <string_view>
 #include <vector>
 
 #include "replica/transactions/steps.h"
@@ -18,6 +19,10 @@
 #include "store/slot_set.h"
 
 namespace holdfast {
+
+// The error for whoever gives up behind a lock that is overdue.
+inline constexpr std::string_view kKeyLocked =
+    "TRYAGAIN A key is locked by a transaction that waits for a shard; 'holdfast status' names it";
 
 class KeyLocks {
  public:

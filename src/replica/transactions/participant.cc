@@ -14,8 +14,6 @@ namespace {
 
 constexpr std::string_view kNotHere =
     "TRYAGAIN A shard of this transaction is changing its primary or its slots";
-constexpr std::string_view kHeldUp =
-    "TRYAGAIN A key is locked by a transaction that waits for a shard; 'holdfast status' names it";
 
 }  // namespace
 
@@ -82,7 +80,7 @@ void Participant::take(NodeId from, const AttemptId& attempt, Try& step) {
   if (is_new) locks.enqueue(branch, step.keys);
   if (is_new ? locks.grant(branch, now_ns()) : locks.extend(branch, step.keys)) return run(branch);
   if (!step.waits) return refuse(branch, Tried::kLocked);
-  if (KeyLocks::waits_in_vain(branch, now_ns())) refuse(branch, Tried::kRefused, kHeldUp);
+  if (KeyLocks::waits_in_vain(branch, now_ns())) refuse(branch, Tried::kRefused, kKeyLocked);
 }
 
 // A command that only reads still erases a key that has expired, and then needs it exclusively.
@@ -236,7 +234,7 @@ void Participant::tick() {
     if (!branch.pledged && (forsaken || !shard_.accepts_writes())) {
       refuse(branch, Tried::kRefused, kNotHere);
     } else if (!branch.holds && KeyLocks::waits_in_vain(branch, now)) {
-      refuse(branch, Tried::kRefused, kHeldUp);
+      refuse(branch, Tried::kRefused, kKeyLocked);
     } else if (!shard_.accepts_writes()) {
       continue;
     } else if (branch.pledged && (sender_.links().has_ended(branch.attempt.home) ||

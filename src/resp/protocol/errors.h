@@ -52,8 +52,6 @@ inline constexpr std::string_view kMoving =
     "TRYAGAIN Hash slot is being handed over to another node";
 inline constexpr std::string_view kLeadsNext =
     "TRYAGAIN Another node is about to serve this hash slot";
-inline constexpr std::string_view kLocked =
-    "TRYAGAIN A key is locked by a transaction that waits for a shard; 'holdfast status' names it";
 // A script's run ends with this, and no client sees it.
 inline constexpr std::string_view kScriptRunsAgain = "again";
 inline constexpr std::string_view kCrossSlot =

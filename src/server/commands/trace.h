@@ -20,11 +20,11 @@ struct TracedCall {
   Seq wrote = 0;  // the entry; 0: nothing
   Seq saw = 0;    // the newest that it saw or wrote there
   CallTimes times;
-  std::string reply;    // encoded
-  bool waited = false;  // for the commit of what it saw
-  bool undone = false;  // it failed, and its writes were taken back
-  AttemptId transaction = {},
-            awaited = {};  // Those over several shards that it was, or waited for.
+  std::string reply;           // encoded
+  bool waited = false;         // for the commit of what it saw
+  bool undone = false;         // it failed, and its writes were taken back
+  AttemptId transaction = {};  // over several shards, that it ran as
+  AttemptId awaited = {};      // whose lock it waited for
 };
 // `answered_ns`: now.
 void reply_trace(ReplyWriter& reply, const TracedCall& call, int64_t answered_ns);

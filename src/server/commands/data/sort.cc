@@ -77,8 +77,7 @@ std::optional<std::string> lookup(CommandContext& c, std::string_view pattern,
 
 // Patterns lead to keys that the arguments do not name: they take the right to read every key.
 bool may_use_patterns(CommandContext& c, std::string_view option) {
-  if (c.server.shards().spreads(c.client.settings.db) &&
-      !c.borrows()) {  // They are of other slots.
+  if (c.server.shards().spreads(c.client.settings.db) && !c.borrows()) {
     c.fail("ERR " + std::string(option) + " option of SORT denied in cluster mode.");
     return false;
   }
