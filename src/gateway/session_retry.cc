@@ -237,7 +237,7 @@ bool GatewaySession::retry_at_once() const {
 // EXEC was not carried out, and what was watched is forgotten with the connection: as if a watched
 // key had been changed.
 void GatewaySession::answer_unwatched(NodeCall& call) {
-  unwatches_ = true;  // Its WATCH may have been refused too, and be carried out later.
+  unwatches_ = true;  // The node of its WATCH may have seen no EXEC.
   ++in_flight_;
   on_reply(call, protocol() == 3 ? "_\r\n" : "*-1\r\n", true);
 }
@@ -271,6 +271,10 @@ bool GatewaySession::resend(NodeCall& call, int64_t now_ns) {
       give_up(call);
     }
     return true;
+  }
+  // A WATCH whose transaction is over would spoil the next one on its connection.
+  if (call.command != nullptr && call.command->spec.name == "watch" && !watching()) {
+    unwatches_ = true;
   }
   ++call.attempts;
   ++gateway_.context().stats.retries;

@@ -780,12 +780,25 @@ TEST_CASE("gateway: a transaction that watched is not run without its WATCH") {
 TEST_CASE("gateway: a WATCH that is sent again does not outlive its EXEC") {
   World w;
   auto client = w.client();
-  w.a.set_script([](const std::vector<std::string>&) { return "+OK\r\n"; });
-  w.a.cut(true);
-  client->send(encoded({"WATCH", key_of('a', 1)}) + "MULTI\r\nEXEC\r\n");
-  w.sim.run_for(100);
-  w.a.open();
-  REQUIRE(w.gets(*client, "+OK\r\n+OK\r\n*-1\r\n"));
+  const std::string key = key_of('a', 1);
+  const auto send = [&] {
+    client->send(encoded({"WATCH", key}) + "MULTI\r\n" + encoded({"INCR", key}) + "EXEC\r\n");
+    w.sim.run_for(100);
+  };
+  w.a.set_script([](const std::vector<std::string>&) { return ""; });
+  SUBCASE("the node cannot be reached") {
+    w.a.cut(true);
+    send();
+    w.a.open();
+  }
+  SUBCASE("the connection breaks") {
+    send();
+    w.a.cut(false);
+  }
+  w.a.set_script([](const std::vector<std::string>& args) {
+    return args[0] == "EXPIRE" ? "-ERR value is not an integer or out of range\r\n" : "+OK\r\n";
+  });
+  REQUIRE(w.gets(*client, "+OK\r\n+OK\r\n+QUEUED\r\n*-1\r\n"));
   w.sim.run_for(100);
   CHECK(!w.a.is_watched());
 }
