@@ -781,18 +781,18 @@ TEST_CASE("gateway: a WATCH that is sent again does not outlive its EXEC") {
   World w;
   auto client = w.client();
   const std::string key = key_of('a', 1);
-  const auto send = [&] {
-    client->send(encoded({"WATCH", key}) + "MULTI\r\n" + encoded({"INCR", key}) + "EXEC\r\n");
+  const auto send = [&](std::string_view command) {
+    client->send(encoded({"WATCH", key}) + "MULTI\r\n" + encoded({command, key}) + "EXEC\r\n");
     w.sim.run_for(100);
   };
   w.a.set_script([](const std::vector<std::string>&) { return ""; });
   SUBCASE("the node cannot be reached") {
     w.a.cut(true);
-    send();
+    send("GET");
     w.a.open();
   }
   SUBCASE("the connection breaks") {
-    send();
+    send("INCR");
     w.a.cut(false);
   }
   w.a.set_script([](const std::vector<std::string>& args) {
