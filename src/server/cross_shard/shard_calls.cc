@@ -201,7 +201,8 @@ ShardCalls::Reply ShardCalls::set_if_none_exists(Words args) {
   return !set || is_error(*set) ? set : integer_reply(1);
 }
 
-// The source is usually at the home, so only the push needs a round trip.
+// The pop comes last, because the push may fail. The source is usually at the home, so only the
+// push needs a round trip.
 ShardCalls::Reply ShardCalls::move_element(std::string_view from, std::string_view to,
                                            bool from_left, bool to_left) {
   const Reply element = ask({"lindex", from, from_left ? "0" : "-1"});
