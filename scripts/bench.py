@@ -32,10 +32,13 @@ queues    a queue that is larger than memory, and other large values, beside Red
 rollback  processor time of a transaction with transaction.rollback and without; not by default
 against   this build beside another one, --against PROGRAM: processor time a command, and memory;
           not by default
+instructions  the same by valgrind's count of instructions, which shows small differences, for a
+          server, a storage node and a gateway; not by default
 
 In most of them a program with one thread (tests/programs/load.cc) runs each case --runs times
 against each server in turn; the tables show the medians and the ratios of the medians. A ratio
-above 1 is Holdfast's win, except in memory, the share of a rival's memory, and in against.
+above 1 is Holdfast's win, except in memory, the share of a rival's memory, and in the sections
+that compare what a command costs.
 
 Usage: scripts/bench.py [--section NAME]... [--runs N] [--requests N] [--keys N] [--only CASE]...
        [--rival NAME] [--installed-rivals] [--io-threads N] [--network-threads N...]
@@ -59,6 +62,7 @@ from benchmark.copies import copies
 from benchmark.documents import add_document_options, documents
 from benchmark.few import few
 from benchmark.gateway import gateway
+from benchmark.instructions import instructions
 from benchmark.large import large
 from benchmark.latency import latency
 from benchmark.memory import memory
@@ -76,7 +80,8 @@ from benchmark.wal import wal
 
 SECTIONS = {s.__name__: s for s in (volatile, durable, suite, threads, gateway, spanning,
                                     replicated, restart, latency, memory, large, scrape, tls,
-                                    copies, wal, few, documents, queues, rollback, against)}
+                                    copies, wal, few, documents, queues, rollback, against,
+                                    instructions)}
 RUNS = {"large": 3, "few": 9, "queues": 1, "rollback": 11, "against": 11}  # of the others: 5
 
 
@@ -92,7 +97,8 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--durable", dest="section", action="append_const", const="durable",
                         help="the same as --section durable")
     parser.add_argument("--against", metavar="PROGRAM", action="append",
-                        help="another holdfast: section against; may be repeated")
+                        help="another holdfast, for the sections against and instructions; may be "
+                        "repeated")
     parser.add_argument("--runs", type=int,
                         help="default: 5; large 3, few 9, queues 1, rollback and against 11 pairs")
     parser.add_argument("--requests", type=int, default=2_000_000,
@@ -130,7 +136,7 @@ def parse() -> argparse.Namespace:
     if options.against and not options.section:
         options.section = ["against"]
     elif not options.section:
-        options.section = ["volatile", "durable", "suite"] if options.only else list(SECTIONS)[:-3]
+        options.section = ["volatile", "durable", "suite"] if options.only else list(SECTIONS)[:-4]
         if options.skip_memory and not options.only:
             options.section.remove("memory")
     return options

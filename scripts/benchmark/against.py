@@ -76,16 +76,21 @@ def rollback(options: argparse.Namespace, directory: pathlib.Path) -> None:
             server.stop()
 
 
-def against(options: argparse.Namespace, directory: pathlib.Path) -> None:
+def programs_to_compare(options: argparse.Namespace) -> dict[str, pathlib.Path]:
+    """This build and those of --against, each with a name for its files."""
     if not options.against:
-        fail("--section against wants --against PROGRAM")
-    if options.runs < 2:
-        fail("--against wants two --runs or more: an interval has two ends")
+        fail("this section wants --against PROGRAM")
     others = [pathlib.Path(program).resolve() for program in options.against]
     for program in others:
         if not program.is_file():
             fail(f"--against {program}: there is no such program")
-    programs = {f"program{i}": path for i, path in enumerate([HOLDFAST, *others])}
+    return {f"program{i}": path for i, path in enumerate([HOLDFAST, *others])}
+
+
+def against(options: argparse.Namespace, directory: pathlib.Path) -> None:
+    programs = programs_to_compare(options)
+    if options.runs < 2:
+        fail("--against wants two --runs or more: an interval has two ends")
     print(f"\nagainst {', '.join(options.against)}, a row for each: processor time, 50 clients, "
           f"64-byte values, {options.keys:,} keys; {options.runs} runs of each. Above 1: this "
           "build needs more")
