@@ -19,14 +19,16 @@ bool by_use(EvictionPolicy policy) {
 
 }  // namespace
 
-uint64_t Eviction::evict(EvictionPolicy policy, uint64_t bytes, int64_t now_ms, int64_t budget_us,
+uint64_t Eviction::evict(EvictionPolicy policy, Enough enough, int64_t now_ms, int64_t budget_us,
                          const KeyVisitor& evicting) {
   constexpr int kStepsPerLook = 16;
   const int64_t deadline_ns = reactor_.clock().mono_ns() + budget_us * 1000;
   if (exhausted()) fruitful_round_ = rounds_;  // there may be new keys
   uint64_t freed = 0;
+  const uint64_t before = evicted_;
   shard_.begin_command(now_ms);
-  for (int steps = 1; freed < bytes && !exhausted(); ++steps) {
+  for (int steps = 1; freed < enough.bytes && evicted_ - before < enough.keys && !exhausted();
+       ++steps) {
     step(policy);
     freed += erase_victims(evicting);
     if (steps % kStepsPerLook == 0 && reactor_.clock().mono_ns() >= deadline_ns) break;
@@ -39,6 +41,10 @@ uint64_t Eviction::evict(EvictionPolicy policy, uint64_t bytes, int64_t now_ms, 
 void Eviction::step(EvictionPolicy policy) {
   victims_.clear();
   Keyspace& keyspace = shard_.keyspace();
+  if (volatile_only(policy) && keyspace.size_with_expiry(db_) == 0) {
+    cursor_ = 0;
+    return;
+  }
   const bool samples = policy == EvictionPolicy::kVolatileTtl || counts_uses(policy);
   const size_t wanted = samples ? kSample : 1;
   const bool moving = keyspace.catalog().holdings().part.role != MovePart::kNone;

@@ -24,10 +24,16 @@ class Eviction {
   // Both outlive this.
   Eviction(Reactor& reactor, Shard& shard) : reactor_(reactor), shard_(shard) {}
 
-  // Erases keys until about `bytes` are free, nothing is left to erase or `budget_us` is over;
-  // gives the bytes. `evicting` is told of each key before it goes. REQUIRES: !shard.failed(), a
+  // Whichever is reached first is enough.
+  struct Enough {
+    uint64_t bytes = UINT64_MAX;
+    uint64_t keys = UINT64_MAX;
+  };
+
+  // Erases keys until about `enough` have gone, nothing is left to erase or `budget_us` is over;
+  // gives their bytes. `evicting` is told of each key before it goes. REQUIRES: !shard.failed(), a
   // policy that evicts.
-  uint64_t evict(EvictionPolicy policy, uint64_t bytes, int64_t now_ms, int64_t budget_us,
+  uint64_t evict(EvictionPolicy policy, Enough enough, int64_t now_ms, int64_t budget_us,
                  const KeyVisitor& evicting);
   uint64_t evicted() const { return evicted_; }  // keys, since start
   // The last two rounds through all keys found nothing.

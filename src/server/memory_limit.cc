@@ -2,6 +2,7 @@
 #include "server/memory_limit.h"
 
 #include <algorithm>
+#include <cmath>
 
 #include "server/feed_trim.h"
 #include "store/parts/in_parts.h"
@@ -19,13 +20,21 @@ constexpr uint64_t kFruitfulShare =
 constexpr int64_t kExhaustedMs = 100;  // after nothing was left that could be forgotten
 constexpr int64_t kWantedMs = 5000;    // so long a large value stays after it was wanted
 constexpr int64_t kFutileMs = 5000;    // between checkpoints that such a value makes futile
+constexpr int64_t kShareOutMs = 20;    // between requests to evict
+constexpr int64_t kPatienceMs = 1000;  // so long writes wait for other primaries to evict
 
-// Values are forgotten from here on, so that commands seldom have to wait.
+// From here on values are forgotten, or shards asked to evict, so that commands seldom wait.
 uint64_t low_mark(uint64_t limit) { return limit - limit / 16; }
 // Keys are erased down to here.
 uint64_t evict_mark(uint64_t limit) { return limit - limit / 64; }
 // A value of this size is large. None below a megabyte is, as it is read back in no time.
 uint64_t large_mark(uint64_t limit) { return std::max<uint64_t>(limit / 4, 1 << 20); }
+
+uint64_t keys_of(Shard& shard) {
+  uint64_t keys = 0;
+  for (DbId db = 0; db < kDbCount; ++db) keys += shard.keyspace().size(db);
+  return keys;
+}
 
 }  // namespace
 
@@ -140,9 +149,8 @@ uint64_t MemoryLimit::cool_values(Hosted& hosted, uint64_t bytes, int64_t budget
 }
 
 uint64_t MemoryLimit::evict_keys(uint64_t used) {
-  const int64_t start_ns = reactor_.clock().mono_ns();
-  const auto served = shards_.served().size();
   const uint64_t wanted = used - evict_mark(options_.memory_limit);
+  const auto served = shards_.served().size();
   uint64_t freed = 0;
   bool exhausted = true;
   for (const auto& hosted : hosted_) {
@@ -152,33 +160,86 @@ uint64_t MemoryLimit::evict_keys(uint64_t used) {
       exhausted = false;
       continue;
     }
-    Eviction& eviction = hosted->eviction;
-    const uint64_t before = eviction.evicted();
-    freed += eviction.evict(
-        options_.memory_policy, wanted / served, reactor_.clock().wall_ms(),
-        kEvictBudgetUs / static_cast<int64_t>(served), [this](DbId db, const KeyRef& key) {
-          front_.key_event(NotifyClass::kEvicted, "evicted", shards_.logical(db), key.bytes);
-        });
-    stats_.evicted_keys += eviction.evicted() - before;
+    freed += evict_keys(*hosted, {.bytes = wanted / served});
     // What FLUSHALL has set aside is about to be freed, so a write waits for that.
-    exhausted = exhausted && eviction.exhausted() && shard.keyspace().garbage().count() == 0;
-    front_.settle_pushes_of(shard);
+    exhausted =
+        exhausted && hosted->eviction.exhausted() && shard.keyspace().garbage().count() == 0;
   }
   if (freed > 0) {
     exhausted_ = false;
   } else if (exhausted) {
     exhausted_ = true;
   }
+  return freed;
+}
+
+uint64_t MemoryLimit::evict_keys(Hosted& hosted, Eviction::Enough enough) {
+  const int64_t start_ns = reactor_.clock().mono_ns();
+  const uint64_t freed = hosted.eviction.evict(
+      options_.memory_policy, enough, reactor_.clock().wall_ms(),
+      kEvictBudgetUs / static_cast<int64_t>(shards_.served().size()),
+      [&](DbId db, const KeyRef& key) {
+        ++stats_.evicted_keys;
+        if (hosted.owed > 0) --hosted.owed;
+        front_.key_event(NotifyClass::kEvicted, "evicted", shards_.logical(db), key.bytes);
+      });
+  front_.settle_pushes_of(hosted.shard);
   latency_.record("eviction-cycle", reactor_.clock().wall_ms() / 1000,
-                  (reactor_.clock().mono_ns() - start_ns) / 1'000'000,
+                  (reactor_.clock().mono_ns() - start_ns) / kNsPerMs,
                   options_.latency_threshold_ms);
+  return freed;
+}
+
+bool MemoryLimit::shares_out() const {
+  return evicts() && host_.ask_to_evict && shards_.any([](Shard& s) { return !s.serves(); });
+}
+
+void MemoryLimit::share_out(uint64_t used) {
+  const uint64_t limit = options_.memory_limit;
+  const int64_t now_ns = reactor_.clock().mono_ns();
+  if (used <= low_mark(limit) || now_ns - shared_out_ns_ < kShareOutMs * kNsPerMs) return;
+  shared_out_ns_ = now_ns;
+  const double fraction = static_cast<double>(used - low_mark(limit)) / static_cast<double>(used);
+  for (const auto& hosted : hosted_) {
+    Shard& shard = hosted->shard;
+    const uint64_t has = keys_of(shard);
+    // A shard of a few keys loses one only when writes have to wait.
+    const double due = fraction * static_cast<double>(has);
+    const auto keys = static_cast<uint64_t>(used > limit ? std::ceil(due) : due);
+    if (keys == 0) continue;
+    if (shard.serves()) {
+      asked_to_evict(shard, {keys, has - keys});
+    } else if (shard.shows_committed()) {
+      host_.ask_to_evict(shard, {keys, has - keys});
+    }
+  }
+}
+
+void MemoryLimit::asked_to_evict(const Shard& shard, const Evict& evict) {
+  for (const auto& hosted : hosted_) {
+    if (&hosted->shard != &shard || options_.memory_limit == 0) continue;
+    const uint64_t has = keys_of(hosted->shard);
+    hosted->owed = std::max(hosted->owed, std::min(evict.keys, has - std::min(has, evict.room)));
+  }
+}
+
+uint64_t MemoryLimit::evict_owed() {
+  uint64_t freed = 0;
+  for (const auto& hosted : hosted_) {
+    if (hosted->owed == 0) continue;
+    if (!evicts() || !hosted->shard.accepts_writes()) {
+      hosted->owed = 0;
+    } else if (!hosted->shard.wants_pause()) {
+      freed += evict_keys(*hosted, {.keys = hosted->owed});
+      if (hosted->eviction.exhausted()) hosted->owed = 0;
+    }
+  }
   return freed;
 }
 
 void MemoryLimit::relieve() {
   const uint64_t limit = options_.memory_limit;
   uint64_t used = limit > 0 ? host_.used(low_mark(limit)) : 0;
-  uint64_t freed = 0;
   const int64_t now_ns = reactor_.clock().mono_ns();
   if (holds_up_writes()) wanted_.at_ns = now_ns;  // a command that waits cannot ask again
   if (now_ns - wanted_.at_ns > kWantedMs * kNsPerMs) wanted_ = {};
@@ -193,15 +254,19 @@ void MemoryLimit::relieve() {
     trim_feeds(shard, limit / hosted_.size(), reactor_.clock().wall_ms());
     front_.settle_pushes_of(shard);
   }
-  if (used <= mark || !(evicts() ? shards_.any(serves) : can_cool())) {
+  if (shares_out()) share_out(used);
+  uint64_t freed = evict_owed();
+  if (used <= limit || freed > 0) helped_ns_ = now_ns;
+  const bool others_help = shares_out() && now_ns - helped_ns_ < kPatienceMs * kNsPerMs;
+  if (used <= mark || others_help || !(evicts() ? shards_.any(serves) : can_cool())) {
     exhausted_ = false;
     for (const auto& hosted : hosted_) {  // checkpoints before the need for one do not count
       hosted->fruitful_checkpoint = hosted->shard.checkpoint().finished_count();
     }
   } else {
-    freed = evicts() ? evict_keys(used) : cool_values(used);
-    used -= std::min(used, freed);
+    freed += evicts() ? evict_keys(used - std::min(freed, used - limit)) : cool_values(used);
   }
+  used -= std::min(used, freed);
   over_ = limit > 0 && used > limit;
   frees_ = freed > 0;
   host_.looked();

@@ -6,6 +6,10 @@
 // are refused: to forget it would make room only until its next command, at the cost of writing and
 // reading all of it each time.
 //
+// Only a primary can evict, but in a cluster most of a node's memory goes to shards that it backs
+// up. If the node made room only among its own keys, they would all go while other shards grew. So
+// it asks each of its shards for the same fraction, a little before the limit is reached.
+//
 // Threads: the reactor's only.
 #pragma once
 
@@ -32,6 +36,7 @@ class MemoryLimit {
     std::function<uint64_t(uint64_t exact_above)> used;
     std::function<bool()> follows;  // another server decides which keys there are
     std::function<void()> looked;   // commands that wait may be able to go on
+    std::function<void(Shard&, const Evict&)> ask_to_evict;  // its primary; empty: no cluster
   };
 
   // All references outlive the object.
@@ -54,6 +59,8 @@ class MemoryLimit {
   }
   // Frees memory now, and from now on for as long as there is a limit. REQUIRES: no command runs.
   void watch();
+  // Has the shard evict those keys over the next few milliseconds, if it is served here.
+  void asked_to_evict(const Shard& shard, const Evict& evict);
 
   // Commands that add data have to wait, or are refused.
   bool holds_up_writes() const { return over_ && can_be_freed(); }
@@ -81,6 +88,7 @@ class MemoryLimit {
     uint64_t fruitful_round = 0;
     uint64_t fruitful_checkpoint = 0;
     uint64_t part_bytes = 0;  // PartStore::bytes() when a checkpoint last wrote many
+    uint64_t owed = 0;        // keys that it was asked to evict, and has not yet
   };
 
   struct Wanted {
@@ -102,6 +110,10 @@ class MemoryLimit {
   uint64_t cool_values(uint64_t used);
   uint64_t cool_values(Hosted& hosted, uint64_t bytes, int64_t budget_us, bool* exhausted);
   uint64_t evict_keys(uint64_t used);
+  uint64_t evict_keys(Hosted& hosted, Eviction::Enough enough);
+  bool shares_out() const;
+  void share_out(uint64_t used);
+  uint64_t evict_owed();
 
   Reactor& reactor_;
   const Options& options_;
@@ -116,6 +128,8 @@ class MemoryLimit {
   bool exhausted_ = false;     // and there is nothing that could be kept on the device only
   int64_t cool_again_ns_ = 0;  // if it is exhausted
   bool frees_ = false;         // the last look at it freed some
+  int64_t shared_out_ns_ = 0;
+  int64_t helped_ns_ = 0;  // when memory was last within the limit, or owed keys were evicted
   Wanted wanted_;
 };
 

@@ -95,7 +95,7 @@ MemoryLimit::Host Server::memory_host() {
       return !waits;
     });
   };
-  return {used, [this] { return follows(); }, looked};
+  return {used, [this] { return follows(); }, looked, hooks_.ask_to_evict};
 }
 
 }  // namespace holdfast

@@ -279,6 +279,43 @@ def test_a_cache_evicts_what_was_not_used():
             server.stop()
 
 
+def evicts_evenly(nodes):
+    with Cluster(f"memory.limit={LIMIT_MB}mb", "memory.policy=allkeys-lru", "engine.wal_bytes=64mb",
+                 PATIENT, coordinators=1, storage=nodes, shards=3, gateways=1) as cluster:
+        cluster.whole()
+
+        def served():
+            counts = []
+            for shard in 1, 2, 3:
+                with cluster.client(cluster.primary(shard)) as c:
+                    counts.append(c("DBSIZE"))
+            return counts
+
+        def within(limit_mb):
+            for name in cluster.storage():
+                with cluster.client(name) as c:
+                    wait_for(f"{name} is within the limit", lambda: used_mb(c) < limit_mb * 1.1)
+            counts = served()
+            check(min(counts) > max(counts) / 3, f"the shards have {counts} keys")
+            check(sum(counts) * VALUE > limit_mb << 18, f"only {counts} keys are left")
+
+        with cluster.client("g1", timeout=60) as c:
+            check_equal(fill(c, KEYS, "k"), 0, "refused")
+            within(LIMIT_MB)
+            check_equal(c("CONFIG", "SET", "maxmemory", f"{LIMIT_MB // 2}mb"), "OK")
+            within(LIMIT_MB // 2)
+            c("CONFIG", "SET", "maxmemory-policy", "volatile-lru")
+            check(fill(c, KEYS // 8 // STEP * STEP, "stays") > 0, "more than fits was taken")
+
+
+def test_a_cluster_evicts_evenly_from_its_shards():
+    evicts_evenly(nodes=3)
+
+
+def test_a_cluster_evicts_evenly_when_its_nodes_have_unequal_numbers_of_copies():
+    evicts_evenly(nodes=4)
+
+
 def test_a_cache_that_was_just_flushed_takes_writes():
     with Server("memory.policy=allkeys-lru", config="conf/memory.yaml") as server:
         with server.client(timeout=60) as c:

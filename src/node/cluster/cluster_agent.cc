@@ -209,6 +209,10 @@ void ClusterAgent::on_message(const Message& message) {
   }
   const auto found = shards_.find(message.shard);
   if (found == shards_.end()) return;
+  if (const auto* evict = std::get_if<Evict>(&message.body)) {
+    if (hooks_.evict) hooks_.evict(*found->second.shard, *evict);
+    return;
+  }
   const bool moves = std::holds_alternative<Pull>(message.body) ||
                      std::holds_alternative<Pulled>(message.body) ||
                      std::holds_alternative<Verdict>(message.body);
@@ -507,6 +511,12 @@ bool ClusterAgent::send_step(NodeId to, ShardId shard, std::string step) {
   if (link == nullptr || !link->has(kFeatureTransactions)) return false;
   const TransactionStep body{std::make_shared<const std::string>(std::move(step))};
   return peers_->send({shard, 0, self_, {to, 0}, body}) == SendResult::kQueued;
+}
+
+void ClusterAgent::ask_to_evict(Shard& shard, const Evict& evict) {
+  const Member& primary = shard.replica()->core().leader();
+  const PeerLink* link = peers_ == nullptr ? nullptr : peers_->link(primary.node);
+  if (link != nullptr && link->has(kFeatureEvict)) shard.replica()->send(evict, primary);
 }
 
 // --- what others ask ---

@@ -48,6 +48,7 @@ class ClusterAgent final : public Peering {
     std::function<void(const Status&)> write_failed = {};  // of the map: the node has to stop
     std::function<Weights()> weights = {};
     std::function<void(NodeId, std::string_view)> step = {};  // of a cross-shard transaction
+    std::function<void(const Shard&, const Evict&)> evict = {};
   };
 
   // Both outlive the agent.
@@ -84,6 +85,8 @@ class ClusterAgent final : public Peering {
   bool publish(const Published& message);
   // False: the step has not left.
   bool send_step(NodeId to, ShardId shard, std::string step);
+  // Sends it to the shard's primary, if that is known and understands it.
+  void ask_to_evict(Shard& shard, const Evict& evict);
   std::string client_address(NodeId node) const override;
   // Where a command for that slot belongs; empty: nobody serves it.
   std::string address_of(SlotId slot) const;

@@ -67,6 +67,9 @@ ClusterAgent::Hooks StorageRole::agent_hooks() {
   hooks.step = [this](NodeId from, std::string_view step) {
     server_->cross_shard()->receive(from, step);
   };
+  hooks.evict = [this](const Shard& shard, const Evict& evict) {
+    server_->memory().asked_to_evict(shard, evict);
+  };
   hooks.write_failed = hooks_.write_failed;
   return hooks;
 }
@@ -88,6 +91,9 @@ void StorageRole::add_hooks(ServerHooks& hooks) {
   hooks.shard_of_slot = [this](SlotId slot) { return agent_.slots().owner(slot); };
   hooks.send_step = [this](NodeId to, ShardId shard, std::string step) {
     return agent_.send_step(to, shard, std::move(step));
+  };
+  hooks.ask_to_evict = [this](Shard& shard, const Evict& evict) {
+    agent_.ask_to_evict(shard, evict);
   };
   hooks.publish = [this](const Published& message) { return agent_.publish(message); };
 }

@@ -356,12 +356,22 @@ struct TransactionStep {
   Bytes step;
 };
 
+// --- eviction (server/memory_limit.h) ---
+
+// A backup that is short of memory asks its primary to evict `keys` keys. The backup may not yet
+// have applied the latest evictions, so it also says how many keys it has room for.
+struct Evict {
+  uint64_t keys = 0;
+  uint64_t room = 0;
+};
+
 using MessageBody =
     std::variant<Prepare, PrepareOk, PrepareReject, Heartbeat, HeartbeatOk, LogMatch, MatchPoint,
                  Stale, Fence, FenceOk, Form, Ready, Activate, HandedOver, VoteRequest, Vote,
                  TimeoutNow, SnapshotBegin, SnapshotChunk, SnapshotEnd, SnapshotOk, GetRecord,
                  RecordIs, Unformed, NodeReport, MapIs, HandOverTo, Published, Busy, Pull, Pulled,
-                 Verdict, Loads, Figures, TimeIs, SharedIs, RankIs, Weights, TransactionStep>;
+                 Verdict, Loads, Figures, TimeIs, SharedIs, RankIs, Weights, TransactionStep,
+                 Evict>;
 
 struct Message {
   ShardId shard = 0;

@@ -79,6 +79,7 @@ enum class FrameType : uint8_t {
   kRankIs = 52,
   kWeights = 53,
   kTransactionStep = 54,
+  kEvict = 55,
 };
 
 // Flag 1 is reserved.

@@ -14,13 +14,13 @@ constexpr size_t kTrailerBytes = sizeof(uint16_t);  // the size of the fields, b
 
 // In the order of MessageBody, which is that of the numbers of FrameType.
 constexpr std::string_view kNames[] = {
-    "Prepare",       "PrepareOk",   "PrepareReject",  "Heartbeat", "HeartbeatOk", "LogMatch",
-    "MatchPoint",    "Stale",       "Fence",          "FenceOk",   "Form",        "Ready",
-    "Activate",      "HandedOver",  "VoteRequest",    "Vote",      "TimeoutNow",  "SnapshotBegin",
-    "SnapshotChunk", "SnapshotEnd", "SnapshotOk",     "GetRecord", "RecordIs",    "Unformed",
-    "NodeReport",    "MapIs",       "HandOverTo",     "Published", "Busy",        "Pull",
-    "Pulled",        "Verdict",     "Loads",          "Figures",   "TimeIs",      "SharedIs",
-    "RankIs",        "Weights",     "TransactionStep"};
+    "Prepare",       "PrepareOk",   "PrepareReject",   "Heartbeat", "HeartbeatOk", "LogMatch",
+    "MatchPoint",    "Stale",       "Fence",           "FenceOk",   "Form",        "Ready",
+    "Activate",      "HandedOver",  "VoteRequest",     "Vote",      "TimeoutNow",  "SnapshotBegin",
+    "SnapshotChunk", "SnapshotEnd", "SnapshotOk",      "GetRecord", "RecordIs",    "Unformed",
+    "NodeReport",    "MapIs",       "HandOverTo",      "Published", "Busy",        "Pull",
+    "Pulled",        "Verdict",     "Loads",           "Figures",   "TimeIs",      "SharedIs",
+    "RankIs",        "Weights",     "TransactionStep", "Evict"};
 static_assert(std::size(kNames) == std::variant_size_v<MessageBody>);
 
 constexpr size_t kFirst = static_cast<size_t>(FrameType::kPrepare);
@@ -100,6 +100,11 @@ void fields(Fields& io, TimeIs& m) {
 void fields(Fields& io, RankIs& m) {
   io.number(m.rank);
   io.flags({&m.full});
+}
+
+void fields(Fields& io, Evict& m) {
+  io.number(m.keys);
+  io.number(m.room);
 }
 
 void fields(Fields& io, VoteRequest& m) {
@@ -345,7 +350,7 @@ constexpr auto kHasBulk = bulk_table(kAll);
 
 // The place of a message's type in MessageBody: types are numbered in its order.
 size_t index_of(FrameType type) { return static_cast<size_t>(type) - kFirst; }
-static_assert(kFirst + std::size(kNames) - 1 == static_cast<size_t>(FrameType::kTransactionStep));
+static_assert(kFirst + std::size(kNames) - 1 == static_cast<size_t>(FrameType::kEvict));
 
 }  // namespace
 

@@ -39,7 +39,8 @@ PeerNet::PeerNet(Reactor& reactor, Net& net, Random& random, LinkIdentity identi
                                 kFeatureFeeds | kFeatureDevices | kFeatureMoreFigures;
   context_.identity.features |=
       kFeatureIdentity | kFeatureWatch | kFeatureShared | kFeatureDocuments;
-  context_.identity.features |= kFeatureBalance | kFeatureUsage | kFeatureTransactions;
+  context_.identity.features |=
+      kFeatureBalance | kFeatureUsage | kFeatureTransactions | kFeatureEvict;
 }
 
 PeerNet::~PeerNet() {

@@ -51,6 +51,7 @@ inline constexpr uint32_t kFeatureParts = 8192;
 inline constexpr uint32_t kFeatureDocuments = 16384;
 // The receiver knows TransactionStep, and maps, logs and states with cross-shard transactions.
 inline constexpr uint32_t kFeatureTransactions = 32768;
+inline constexpr uint32_t kFeatureEvict = 65536;  // the receiver knows Evict
 
 // What a handshake has settled.
 struct LinkSession {

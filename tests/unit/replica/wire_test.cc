@@ -127,7 +127,8 @@ std::vector<MessageBody> examples() {
           SharedIs{7, shared("state")},
           RankIs{100, true},
           Weights{{{1, 4, true, false, {{{5, 6}, 900, 70, 8, "k"}}}}},
-          TransactionStep{std::make_shared<const std::string>("step")}};
+          TransactionStep{std::make_shared<const std::string>("step")},
+          Evict{3, 300}};
 }
 
 }  // namespace
@@ -213,6 +214,8 @@ TEST_CASE("wire: the bytes of every message") {
       "01040101060584074608016b010100",
       "480136000600000088776655443322110300000000000000050000006e776879"
       "737465700000",
+      "4801370003000000887766554433221103000000000000000500000000cc587e"
+      "03ac02",
   };
   const auto bodies = examples();
   REQUIRE(bodies.size() == RandomMessages::kTypes);
