@@ -60,8 +60,9 @@ struct Fanout {
 // What a connection of a session's own is for. A session has at most one of each kind to a node.
 enum class LinkUse : uint8_t {
   kCommands,
-  kLogin,   // tries a password, so it logs in as nobody
-  kUrgent,  // see CommandPlan::urgent; a busy node would refuse a SELECT in its greeting
+  kBesideWatch,  // the same, for a MULTI of the gateway's own, whose EXEC would end the watch
+  kLogin,        // tries a password, so it logs in as nobody
+  kUrgent,       // see CommandPlan::urgent; a busy node would refuse a SELECT in its greeting
   kMonitor,
   kItself,  // the gateway acts for itself, after it has checked the client's rights
 };
@@ -104,6 +105,7 @@ struct NodeCallState {
   bool own_link = false;    // it goes over the session's own connection
   bool of_gateway = false;  // it is the gateway's own question, not the client's user's
   bool watched = false;     // EXEC of a transaction that depends on what was watched
+  bool skipped = false;     // such an EXEC was answered here, and not carried out
   bool failed = false;      // the answer is an error
   bool fails_fast = false;  // it is not worth waiting for
   bool runs_scripts = false;

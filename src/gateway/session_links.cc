@@ -15,6 +15,10 @@ namespace {
 constexpr std::string_view kInvalidate = ">2\r\n$10\r\ninvalidate\r\n";
 constexpr std::string_view kForgetAll = ">2\r\n$10\r\ninvalidate\r\n_\r\n";
 
+bool carries_commands(LinkUse use) {
+  return use == LinkUse::kCommands || use == LinkUse::kBesideWatch;
+}
+
 }  // namespace
 
 BackendOptions GatewaySession::link_options(int protocol) const {
@@ -36,7 +40,7 @@ Backend* GatewaySession::own_link(GatewayNode& node, LinkUse use) {
     if (link.node == &node && link.use == use) return link.backend.get();
   }
   BackendOptions options =
-      link_options(use == LinkUse::kCommands || use == LinkUse::kItself ? protocol() : 2);
+      link_options(carries_commands(use) || use == LinkUse::kItself ? protocol() : 2);
   options.on_push = [this](std::string_view frame) {
     if (frame.starts_with('+') && monitor) push_behind_answers(frame);
     if (frame.starts_with('>') && tracking != nullptr) invalidate(frame);
@@ -51,7 +55,7 @@ Backend* GatewaySession::own_link(GatewayNode& node, LinkUse use) {
   } else if (use == LinkUse::kMonitor) {
     options.setup = encode_command({"MONITOR"});
     options.setup_replies = 1;
-  } else if (use == LinkUse::kCommands) {
+  } else if (carries_commands(use)) {
     options.database = settings.db;
     options.setup = tracking_command();
     options.setup_replies = tracking != nullptr ? 1 : 0;
@@ -59,8 +63,8 @@ Backend* GatewaySession::own_link(GatewayNode& node, LinkUse use) {
       if (confirmation_ == nullptr) forget_caches();  // until now the node could not tell
       link_settled();
     };
-    options.on_break = [this] {
-      if (watching()) watch_lost_ = true;
+    options.on_break = [this, use] {
+      if (watching() && use == LinkUse::kCommands) watch_lost_ = true;
       forget_caches();
       link_settled();
     };
@@ -88,7 +92,7 @@ void GatewaySession::drop_own_links() {
 // The connections stay, with what they watch and track.
 void GatewaySession::protocol_changed() {
   for (const OwnLink& link : own_links_) {
-    const bool as_client = link.use == LinkUse::kCommands || link.use == LinkUse::kItself;
+    const bool as_client = carries_commands(link.use) || link.use == LinkUse::kItself;
     if (as_client) link.backend->change_protocol(protocol());
   }
 }
@@ -166,7 +170,7 @@ void GatewaySession::enter_database(int database) {
   settings.db = database;
   const size_t links = own_links_.size();
   drop_links([database](const OwnLink& link) {
-    return link.use == LinkUse::kCommands && link.backend->database() != database;
+    return carries_commands(link.use) && link.backend->database() != database;
   });
   if (own_links_.size() != links) forget_caches();
 }

@@ -219,6 +219,7 @@ bool GatewaySession::read_too_early(NodeCall& done) {
 
 // `done` was carried out although something that was sent before it is still to be.
 void GatewaySession::note_overtaking(const NodeCall& done) {
+  if (done.skipped) return;
   for (NodeCall* call : waiting_) {
     if (call->sequence > done.sequence || call->overtaken) continue;
     if (call->read_only && done.read_only) continue;
@@ -238,6 +239,7 @@ bool GatewaySession::retry_at_once() const {
 // key had been changed.
 void GatewaySession::answer_unwatched(NodeCall& call) {
   unwatches_ = true;  // The node of its WATCH may have seen no EXEC.
+  call.skipped = true;
   ++in_flight_;
   on_reply(call, protocol() == 3 ? "_\r\n" : "*-1\r\n", true);
 }

@@ -185,18 +185,27 @@ bool SpreadPop::pop() {
        ++next_key_) {
     Key& key = keys_[next_key_];
     if (!key.ready) continue;
-    const std::string* reply = session_.consult(
-        request_for(key),
-        {.own_link = moves_element(command_), .writes = !command_.has(kReadonly), .preludes = 2},
-        slot_of(key.name));
+    const std::string* reply =
+        session_.consult(request_for(key),
+                         {.own_link = moves_element(command_),
+                          .use = session_.watching() ? LinkUse::kBesideWatch : LinkUse::kCommands,
+                          .writes = !command_.has(kReadonly),
+                          .preludes = 2},
+                         slot_of(key.name));
     if (reply == nullptr) return false;
     ReplyCursor cursor(*reply);
     ReplyElement element;
     if (!reply->starts_with('-')) cursor.next(&element);  // the array of EXEC
     const std::string_view answer = cursor.rest();
     cursor.next(&element);
-    if (has_waited_ && !of_streams_ && !moves_element(command_) &&
-        answer.starts_with("-WRONGTYPE")) {
+    bool other_type = has_waited_ && !of_streams_ && answer.starts_with("-WRONGTYPE");
+    if (other_type && moves_element(command_)) {  // It may be the destination that has it.
+      const std::string* type = session_.consult(encode_command({"TYPE", key.name}),
+                                                 {.of_gateway = true}, slot_of(key.name));
+      if (type == nullptr) return false;
+      other_type = type->starts_with('+') && *type != "+list\r\n";
+    }
+    if (other_type) {
       met_other_type_ = true;  // as at a server, the wait goes on
     } else if (element.is_error()) {
       // What was taken from other streams must not be lost.

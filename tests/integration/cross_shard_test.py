@@ -140,6 +140,62 @@ def test_watch_on_several_shards():
         check_equal(transaction(c, ("GET", "b")), [b"later"], "EXEC ends every watch")
 
 
+def test_a_pop_over_several_slots_leaves_a_watch_as_it_is():
+    with client() as c, three_shards().client("g1") as other:
+        other("RPUSH", "a", *range(10))
+        other("XADD", "{a}s", "*", "f", "v")
+        for pop in (("BLMOVE", "a", "b", "LEFT", "LEFT", 1), ("BLPOP", "a", "c", 1),
+                    ("XREAD", "BLOCK", 1, "STREAMS", "{a}s", "{c}s", 0, 0)):
+            for change, outcome in (("SET", "{a}n", 1), None), (("PING",), ["OK", "OK"]):
+                c("WATCH", "{a}n")
+                check(isinstance(c(*pop), (bytes, list)), pop)
+                other(*change)
+                writes = [("SET", "{a}n", 2), ("SET", "{a}m" if outcome is None else "{c}m", 2)]
+                check_equal(transaction(c, *writes), outcome, pop)
+
+
+def test_blmove_waits_on_while_its_source_has_another_type():
+    with client() as c, three_shards().client("g1") as other:
+        for destination, outcome in ("b", "b'job'"), ("c", "WRONGTYPE"):
+            other("SET", "c", "text")
+            c.send("BLMOVE", "a", destination, "LEFT", "LEFT", 0)
+            for command in ("SET", "a", 1), ("DEL", "a"), ("RPUSH", "a", "job"):
+                time.sleep(0.2)  # The gateway has to see each state.
+                other(*command)
+            check(outcome in str(c.read()), outcome)
+
+
+def test_transactions_wait_for_one_that_takes_long():
+    """Each call of the script is a round trip to a slow node, and the gateway gives up early."""
+    with Cluster(STEADY, "gateway.retry_ms=1500", coordinators=1, gateways=1, shards=3, replicas=1,
+                 relay=True) as cluster:
+        cluster.whole()
+        with cluster.client("g1", 60) as slow, cluster.client("g1", 60) as c:
+            c("MSET", "a", 0, "b", 0, "c", 0)
+            nothing_is_left(cluster)
+            cluster.relay("delay", cluster.id(cluster.primary(3)), 20)
+            slow.send("EVAL", "for i = 1, 100 do redis.call('incr', KEYS[2]) end", 2, "b", "a")
+            wait_for("its locks", lambda: figure(cluster, "locked_keys") == 2)
+            check(c("MGET", "b", "a")[1] in (b"0", b"100"), "half of the script was seen")
+            check_equal([slow.read(), c("GET", "a")], [None, b"100"])
+
+
+def test_a_pipeline_with_watch_and_exec_gets_no_error_at_a_handover():
+    with Cluster(STEADY, coordinators=1, gateways=1, shards=1) as cluster:
+        cluster.whole()
+        with cluster.client("g1", 60) as c, concurrent.futures.ThreadPoolExecutor() as pool:
+            counted = 0
+            for _ in range(3):
+                handover = pool.submit(hand_over, cluster, 1)
+                while not handover.done():
+                    replies = c.pipeline([("WATCH", "n"), ("SET", "{n}2", 1), ("MULTI",),
+                                          ("INCR", "n"), ("EXEC",)])
+                    check_equal(replies[:4], ["OK", "OK", "OK", "QUEUED"])
+                    counted += replies[4] is not None
+                handover.result()
+            check_equal(int(c("GET", "n")), counted)
+
+
 def test_a_transaction_without_data_finds_its_home():
     with client() as c:
         for channels in itertools.permutations("abc", 2):
