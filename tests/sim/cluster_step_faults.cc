@@ -21,9 +21,14 @@ static_assert(kAtDecision == std::variant_size_v<ShardStep::Body>);
 
 constexpr int64_t kHopUs = 300;
 
+bool has_overdue_lock(ClusterNode& node, ShardId shard) {
+  const KeyLocks::Owner* oldest = node.server().shards().find(shard)->locks().holder(kAllSlots);
+  return oldest != nullptr && oldest->overdue(node.server().clock().mono_ns());
+}
+
 }  // namespace
 
-// C28. A deadlock would end after KeyLocks::kOverdueNs, with a refusal that gateways hide.
+// C28. Later, a fault would end a deadlock before anybody noticed it.
 void ClusterWorld::try_conflicts() {
   constexpr int64_t kTrialMs = 600;
   conflicts_on_trial_ = true;
@@ -39,7 +44,8 @@ void ClusterWorld::aim_at_step() { aims_.insert(random_.below(std::size(kAims)))
 bool ClusterWorld::takes_step(ClusterNode& from, NodeId to, const ShardStep& step) {
   const auto* tried = std::get_if<Tried>(&step.body);
   if (tried != nullptr && tried->outcome == Tried::kLocked) mark("conflicts of locks");
-  if (tried != nullptr && conflicts_on_trial_ && tried->error == kKeyLocked) {
+  if (conflicts_on_trial_ && step.body == ShardStep::Body(Ask{.busy = true}) &&
+      has_overdue_lock(from, step.participant)) {
     throw Violation("C28: transactions wait for each other in vain");
   }
   if (!story_.transactions || calm_ || conflicts_on_trial_ || to == 0) return false;

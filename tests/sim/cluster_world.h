@@ -54,7 +54,7 @@
 //   C20 `status` and CAN-STOP agree with what the simulator knows
 //   C23 nodes that meet another cluster keep their data
 //   C24 the balancer spreads large slots, unnoticed by clients, and then rests
-//   C28 transactions that want the same keys wait for each other, and none is refused
+//   C28 transactions that want the same keys wait for each other, but not for long
 // A broken oracle throws Violation.
 #pragma once
 

@@ -195,6 +195,9 @@ void Attempt::send(ShardId to, ShardStep::Body body) {
   Branch& branch = branches_[to];
   branch.awaited = true;
   branch.heard_ns = home_.clock_.mono_ns();
+  if (auto* tries = std::get_if<Try>(&body)) {
+    tries->age_ms = static_cast<uint32_t>((branch.heard_ns - came_ns_) / kNsPerMs);
+  }
   const ClusterLinks& links = home_.sender_.links();
   branch.node = links.primary(to);
   if (!links.send(branch.node, {id_, to, std::move(body)})) fail(shard_is_silent(to));

@@ -143,6 +143,7 @@ class Attempt {
 
   Home& home_;
   const std::function<void()> wake_;
+  const int64_t came_ns_ = home_.clock_.mono_ns();
   AttemptId id_;
   State state_ = State::kWaiting;
   std::string error_;

@@ -41,7 +41,10 @@ void KeyLocks::claim(Owner& owner, const LockedKey& key) {
     return;
   }
   const SlotId slot = owning_slot(key.db, ref.slot);
-  queue.second.push_back({&owner, key.exclusive});
+  const auto later = std::ranges::find_if(queue.second, [&owner](const Claim& claim) {
+    return !owner.holds && !claim.owner->holds && claim.owner->came_ns > owner.came_ns;
+  });
+  queue.second.insert(later, {&owner, key.exclusive});
   owner.keys.emplace_back(&queue, slot);
   ++claims_by_slot_[slot];
 }
@@ -59,7 +62,7 @@ bool KeyLocks::grant(Owner& owner, int64_t now_ns) {
     if (holds_back(slot) || is_contested(queue->second, owner, exclusive)) return false;
   }
   owner.holds = true;
-  owner.since_ns = now_ns;
+  owner.since_ns = owner.progress_ns = now_ns;
   return true;
 }
 
@@ -92,7 +95,7 @@ bool KeyLocks::waits_in_vain(const Owner& owner, int64_t now_ns) {
     const Claims& claims = key.first->second;
     const bool exclusive = claim_of(claims, owner)->exclusive;
     return std::ranges::any_of(claims, [&](const Claim& claim) {
-      return (exclusive || claim.exclusive) && claim.owner->overdue(now_ns);
+      return (exclusive || claim.exclusive) && claim.owner->stalled(now_ns);
     });
   });
 }

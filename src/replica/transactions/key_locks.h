@@ -3,6 +3,8 @@
 //
 // Each key has a queue. An owner joins the queues of all its keys at once and gets them all at
 // once, so owners that wait cannot deadlock within a shard, and none is passed over for ever.
+// The queues are in the order in which the requests came to their homes. If a request went to the
+// end of the queue at each shard, it would keep its keys at the others for all that time.
 //
 // Threads: the reactor's only.
 #pragma once
@@ -26,8 +28,10 @@ inline constexpr std::string_view kKeyLocked =
 
 class KeyLocks {
  public:
-  // A lock that is older waits for a shard in trouble, so others give up instead of queueing.
+  // A command does not wait for an older lock if that would hold up other clients.
   static constexpr int64_t kOverdueNs = 250'000'000;
+  // An owner without progress for so long waits for a shard in trouble, so nobody queues behind it.
+  static constexpr int64_t kStalledNs = 1'000'000'000;
 
   struct Owner;
   struct Claim {
@@ -39,10 +43,13 @@ class KeyLocks {
     AttemptId attempt;
     bool holds = false;  // its keys; until then it waits for them
     bool pledged = false;
-    int64_t since_ns = 0;  // when it got its first keys
+    int64_t came_ns = 0;      // when its request came to the home
+    int64_t since_ns = 0;     // when it got its first keys
+    int64_t progress_ns = 0;  // when it pledged; before that, when its home was last heard
     std::vector<std::pair<Queues::value_type*, SlotId>> keys = {};
 
     bool overdue(int64_t now_ns) const { return holds && now_ns - since_ns > kOverdueNs; }
+    bool stalled(int64_t now_ns) const { return holds && now_ns - progress_ns > kStalledNs; }
   };
 
   explicit KeyLocks(uint64_t hash_seed) : seed_(hash_seed) {}
@@ -60,7 +67,7 @@ class KeyLocks {
   // Gives it further keys, or none of them if one is taken or wanted. REQUIRES: owner.holds.
   bool extend(Owner& owner, std::span<const LockedKey> keys);
   void release(Owner& owner);
-  // Whether one of the keys that the owner waits for is held by one that is overdue.
+  // Whether one of the keys that the owner waits for is held by one that has stalled.
   static bool waits_in_vain(const Owner& owner, int64_t now_ns);
   static std::vector<LockedKey> keys_of(const Owner& owner);
 

@@ -30,7 +30,7 @@ void Participant::start() {
     branch.work.effects = std::move(record.effects);
     shard_.locks().enqueue(branch, record.keys);
     branch.holds = branch.pledged = true;  // T4
-    branch.since_ns = now_ns();
+    branch.since_ns = branch.progress_ns = now_ns();
     branch.asked_ns = now_ns() - kAskNs;
   }
 }
@@ -65,10 +65,11 @@ void Participant::take(NodeId from, const AttemptId& attempt, Try& step) {
     branch.serial = {shard_.epoch(), ++last_serial_};
     branch.leader = from;
     branch.round = step.round;
+    branch.came_ns = now_ns() - step.age_ms * kNsPerMs;
   } else if (!branch.holds || branch.pledged || step.round != branch.round) {
     return;  // The step has come twice.
   }
-  branch.heard_ns = branch.asked_ns = now_ns();
+  branch.progress_ns = branch.asked_ns = now_ns();
   branch.calls = std::move(step.calls);
   for (const ShardCall& call : branch.calls) {
     step.keys.insert(step.keys.end(), call.keys.begin(), call.keys.end());
@@ -155,7 +156,7 @@ void Participant::take(NodeId from, const AttemptId& attempt, const Pledge& step
   if (branch.pledged) return;
   if (!step.writes) return confirm(branch);
   branch.pledged = true;
-  branch.asked_ns = now_ns();
+  branch.progress_ns = branch.asked_ns = now_ns();
   shard_.begin_command(reactor_.clock().wall_ms());
   const PledgeRecord record{KeyLocks::keys_of(branch), branch.work.effects};
   shard_.emit(Effect::put_transaction(library_image(attempt.text(), encode(record))));
@@ -213,7 +214,7 @@ void Participant::take(NodeId from, const AttemptId& attempt, const Decided& ste
   const bool commits = step.outcome == Decided::kCommit;
   if (const auto found = branches_.find(attempt); found != branches_.end()) {
     Branch& branch = found->second;
-    branch.heard_ns = now_ns();
+    if (!branch.pledged) branch.progress_ns = now_ns();
     if (step.outcome == Decided::kNotYet) return;
     if (!branch.pledged) {
       erase(branch);
@@ -230,7 +231,7 @@ void Participant::tick() {
   const int64_t now = now_ns();
   for (auto next = branches_.begin(); next != branches_.end();) {
     Branch& branch = next++->second;
-    const bool forsaken = now - branch.heard_ns > kPatienceNs;
+    const bool forsaken = now - branch.progress_ns > kPatienceNs;
     if (!branch.pledged && (forsaken || !shard_.accepts_writes())) {
       refuse(branch, Tried::kRefused, kNotHere);
     } else if (!branch.holds && KeyLocks::waits_in_vain(branch, now)) {

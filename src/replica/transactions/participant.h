@@ -82,7 +82,7 @@ class Participant {
     std::vector<ShardCall> calls;  // of this round
     BranchWork work;
     Seq pledge_seq = 0;
-    int64_t heard_ns = 0, asked_ns = 0;
+    int64_t asked_ns = 0;
   };
 
   void take(NodeId from, const AttemptId& attempt, Try& step);

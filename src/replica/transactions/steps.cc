@@ -52,6 +52,7 @@ void step_fields(Fields& io, Try& step) {
   io.require(!step.waits || step.round == 0);
   step_fields(io, step.keys);
   step_fields(io, step.calls);
+  io.number(step.age_ms);
 }
 
 void step_fields(Fields& io, Pledge& step) {

@@ -73,6 +73,7 @@ struct Try {
   bool waits = false;  // for the locks; only in round 0
   std::vector<LockedKey> keys = {};
   std::vector<ShardCall> calls = {};
+  uint32_t age_ms = 0;  // of the request
   bool operator==(const Try&) const = default;
 };
 struct Pledge {

@@ -41,11 +41,28 @@ TEST_CASE("key locks: readers share a key, and do not overtake a writer that wai
   CHECK(!locks.grant(late, 0));
   CHECK(locks.grant(writer, 0));
   CHECK(holder(locks, reads("b")) == &writer);
-  CHECK(!KeyLocks::waits_in_vain(late, KeyLocks::kOverdueNs));
-  CHECK(KeyLocks::waits_in_vain(late, KeyLocks::kOverdueNs + 1));
+  CHECK(!KeyLocks::waits_in_vain(late, KeyLocks::kStalledNs));
+  CHECK(KeyLocks::waits_in_vain(late, KeyLocks::kStalledNs + 1));
+  writer.progress_ns = 1;
+  CHECK(!KeyLocks::waits_in_vain(late, KeyLocks::kStalledNs + 1));
   locks.release(writer);
   locks.release(late);
   CHECK((locks.idle() && locks.size() == 0));
+}
+
+TEST_CASE("key locks: the request that came to its home first is the next, at every key") {
+  KeyLocks locks(kSeed);
+  KeyLocks::Owner holds, young, old, twin;
+  holds.came_ns = young.came_ns = 20;
+  old.came_ns = twin.came_ns = 10;
+  REQUIRE(takes(locks, holds, {writes("a")}));
+  for (KeyLocks::Owner* owner : {&young, &old, &twin}) {
+    CHECK(!takes(locks, *owner, {writes("a"), writes("b")}));
+  }
+  locks.release(holds);
+  CHECK((!locks.grant(young, 0) && !locks.grant(twin, 0) && locks.grant(old, 0)));
+  locks.release(old);
+  CHECK((!locks.grant(young, 0) && locks.grant(twin, 0)));
 }
 
 TEST_CASE("key locks: further keys are given all together or not at all") {
@@ -75,7 +92,7 @@ TEST_CASE("key locks: a slot is held back until its waiter has looked again") {
 TEST_CASE("steps: each is read as it was written, and only whole") {
   const ShardCall call{ShardCall::kRunWithLent, 3, true, true, {writes("k")}, {"get", "k"}, "lent"};
   const CallResult result{"+OK\r\n", "effects", {reads("missing")}};
-  const ShardStep::Body bodies[] = {Try{0, true, {reads("a"), {15, "b", true}}, {call}},
+  const ShardStep::Body bodies[] = {Try{0, true, {reads("a"), {15, "b", true}}, {call}, 300},
                                     Pledge{{4, 5}, true},
                                     Decided{Decided::kCommit, 9},
                                     Tried{2, Tried::kRefused, "why", {4, 5}, true, {result}},
