@@ -181,7 +181,6 @@ class GatewaySession final : public FrontClient, public ReplySink {
   // For a connection of this client's own, as its user.
   BackendOptions link_options(int protocol) const;
   void watch(CommandArgs keys);
-  bool watching() const { return watched_slot_ >= 0; }
   void drop_watch();
   void wait_for_copies();
 
@@ -325,6 +324,7 @@ class GatewaySession final : public FrontClient, public ReplySink {
   void link_settled();
   void forget_caches();
   void push_behind_answers(std::string_view frame);
+  bool watching() const { return watched_slot_ >= 0; }
   bool has_own_user() const { return !user_.empty(); }
   // The client's user is not shared, so only the nodes know what it may do.
   bool has_nodes_user() const { return user == &front.access().unrestricted_user(); }

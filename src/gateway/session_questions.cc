@@ -28,7 +28,7 @@ const std::string* GatewaySession::consult(const std::string& question, const Qu
   call.caching = Caching::kUnsaid;
   call.of_gateway = how.of_gateway;
   call.own_link = how.own_link && !how.of_gateway;
-  call.use = how.use;
+  call.use = how.preludes > 0 && watching() ? LinkUse::kBesideWatch : how.use;
   call.selects = how.selects;
   call.fails_fast = how.fails_fast;
   call.preludes = how.preludes;

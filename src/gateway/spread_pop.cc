@@ -185,13 +185,10 @@ bool SpreadPop::pop() {
        ++next_key_) {
     Key& key = keys_[next_key_];
     if (!key.ready) continue;
-    const std::string* reply =
-        session_.consult(request_for(key),
-                         {.own_link = moves_element(command_),
-                          .use = session_.watching() ? LinkUse::kBesideWatch : LinkUse::kCommands,
-                          .writes = !command_.has(kReadonly),
-                          .preludes = 2},
-                         slot_of(key.name));
+    const std::string* reply = session_.consult(
+        request_for(key),
+        {.own_link = moves_element(command_), .writes = !command_.has(kReadonly), .preludes = 2},
+        slot_of(key.name));
     if (reply == nullptr) return false;
     ReplyCursor cursor(*reply);
     ReplyElement element;
