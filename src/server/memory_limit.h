@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "base/reactor/reactor.h"
+#include "replica/consensus/message.h"
 #include "replica/eviction.h"
 #include "replica/shards.h"
 #include "resp/front.h"

@@ -13,6 +13,7 @@
 #include "base/process.h"
 #include "options/options.h"
 #include "replica/cluster_map.h"
+#include "replica/consensus/message.h"
 #include "replica/devices/volume.h"
 #include "replica/devices/wal_device.h"
 #include "resp/pubsub/relay.h"
