@@ -35,7 +35,6 @@ class Eviction {
   // policy that evicts.
   uint64_t evict(EvictionPolicy policy, Enough enough, int64_t now_ms, int64_t budget_us,
                  const KeyVisitor& evicting);
-  uint64_t evicted() const { return evicted_; }  // keys, since start
   // The last two rounds through all keys found nothing.
   bool exhausted() const { return rounds_ >= fruitful_round_ + 2; }
 
@@ -54,7 +53,7 @@ class Eviction {
   uint64_t cursor_ = 0;
   uint64_t rounds_ = 0;
   uint64_t fruitful_round_ = 0;
-  uint64_t evicted_ = 0;
+  uint64_t evicted_ = 0;          // keys, since start
   std::vector<Object*> victims_;  // of db_
 };
 
