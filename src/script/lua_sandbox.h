@@ -27,14 +27,15 @@ struct LuaBudget {
   Allowance allowance;
   // A function of a library makes no longer text.
   size_t longest_text = 1 << 30;
-  // The script was killed or has run out of memory. It cannot catch the error that says so: pcall,
+  // The script was stopped or has run out of memory. It cannot catch the error that says so: pcall,
   // xpcall, coroutine.resume and load raise it again. Otherwise it could succeed half done.
   bool ended = false;
+  bool exhausted = false;  // It has ended for lack of memory.
 
   // Ends the script if the state may not grow to so many bytes.
   bool grants(size_t bytes) {
     if (bytes <= most && allowance.covers(bytes)) return true;
-    ended = true;
+    ended = exhausted = true;
     return false;
   }
 
