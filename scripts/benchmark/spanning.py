@@ -33,6 +33,7 @@ def cases(atomic: Rival, split: Rival) -> list[tuple[str, Load, Load, float]]:
         ("MSET : one slot", *and_on_one_slot(mset), 0.01),
         ("hot MSET : one slot", *and_on_one_slot("MSET {b}hot 1 {c}hot 1"), 0.001),
         ("EVAL : one slot", *and_on_one_slot(f"EVAL {SCRIPT} 2 {B}n {C}n"), 0.01),
+        ("hot EVAL : one slot", *and_on_one_slot(f"EVAL {SCRIPT} 2 {{b}}n {{c}}n"), 0.001),
         ("MGET P=16 : split", *both(f"-P 16 MGET {A} {B} {C}"), 0.1),
         ("MGET P=1 : split", *both(f"MGET {A} {B} {C}"), 0.02),
         ("MSET P=16 : split", *both(f"-P 16 {mset}"), 0.05),

@@ -2,6 +2,7 @@
 #include "replica/transactions/home.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "base/assert.h"
@@ -125,10 +126,11 @@ void Home::tick() {
 
 // --- Attempt ---
 
-Attempt::Attempt(Home& home, std::vector<LockedKey> first, std::function<void()> wake)
+Attempt::Attempt(Home& home, std::vector<LockedKey> declared, std::function<void()> wake)
     : home_(home), wake_(std::move(wake)) {
-  wanted_.insert(std::make_move_iterator(first.begin()), std::make_move_iterator(first.end()));
+  std::ranges::move(declared, std::inserter(wanted_, wanted_.end()));
   begin();
+  go_on();
 }
 
 Attempt::~Attempt() { end(); }
@@ -139,14 +141,6 @@ void Attempt::begin() {
   shards_.clear();
   calls_.clear();
   place_ = sent_ = 0;
-  for (const LockedKey& key : wanted_) {
-    Try& step = to_lock_[shard_of(owning_slot(key.db, slot_of(key.name)))];
-    step.waits = true;
-    step.keys.push_back(key);
-    // Readers that all want to erase an expired key would otherwise refuse each other for ever.
-    if (conflicts_ > 1) step.keys.back().exclusive = true;
-  }
-  go_on();
 }
 
 // An attempt that ends undecided is never decided, so its branches may be dropped (T5).
@@ -253,6 +247,14 @@ void Attempt::begin_anew() {
   ++home_.conflicts_;
   end();
   begin();
+  for (const LockedKey& key : wanted_) {
+    Try& step = to_lock_[shard_of(owning_slot(key.db, slot_of(key.name)))];
+    step.waits = true;
+    step.keys.push_back(key);
+    // Readers that all want to erase an expired key would otherwise refuse each other for ever.
+    if (conflicts_ > 1) step.keys.back().exclusive = true;
+  }
+  go_on();
 }
 
 void Attempt::take(Branch& branch, Tried& step) {

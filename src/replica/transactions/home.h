@@ -85,8 +85,9 @@ class Attempt {
     kFailed,   // Nothing has happened, and error() says why.
   };
 
-  // `first`: keys that are locked before the first run. REQUIRES: the home's shard serves.
-  Attempt(Home& home, std::vector<LockedKey> first, std::function<void()> wake);
+  // `declared`: keys that it waits for after a conflict, although no call has named them yet.
+  // REQUIRES: the home's shard serves.
+  Attempt(Home& home, std::vector<LockedKey> declared, std::function<void()> wake);
   ~Attempt();
   Attempt(const Attempt&) = delete;
   Attempt& operator=(const Attempt&) = delete;
@@ -147,7 +148,7 @@ class Attempt {
   AttemptId id_;
   State state_ = State::kWaiting;
   std::string error_;
-  std::set<LockedKey> wanted_;      // before the first run
+  std::set<LockedKey> wanted_;      // after a conflict, before the first run
   std::map<ShardId, Try> to_lock_;  // those of them that are not asked for yet
   std::unordered_map<SlotId, ShardId> shards_;
   std::map<ShardId, Branch> branches_;

@@ -14,7 +14,7 @@
 namespace holdfast {
 namespace {
 
-// A script's rounds would be wasted on a conflict, so it waits for its declared keys beforehand.
+// After one conflict a script waits for all its declared keys, so that it meets no more of them.
 std::vector<LockedKey> declared_keys(const CommandContext& c, const Transaction* queue) {
   std::vector<LockedKey> keys;
   const auto add = [&keys](const Command& command, std::span<const std::string_view> args, int db) {
