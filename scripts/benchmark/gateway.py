@@ -78,7 +78,7 @@ class Node(Rival):
 def local_cluster(options: argparse.Namespace, directory: pathlib.Path,
                   shards: int) -> Iterator[int]:
     """Gives the port of its gateway. Those of its three storage nodes are 11 to 13 higher."""
-    base = 20000 + free_port() % 20000
+    base = 20000 + free_port() % 12000  # The kernel gives ports from 32768 on to connections.
     script = [str(ROOT / "scripts/cluster.sh")]
     where = ["--dir", str(directory / f"cluster-{shards}")]
     size = ["--coordinators", "1", "--storage", "3", "--gateways", "1", "--shards", str(shards),
