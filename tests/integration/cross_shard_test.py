@@ -174,9 +174,11 @@ def test_transactions_wait_for_one_that_takes_long():
             c("MSET", "a", 0, "b", 0, "c", 0)
             nothing_is_left(cluster)
             cluster.relay("delay", cluster.id(cluster.primary(3)), 20)
-            slow.send("EVAL", "for i = 1, 100 do redis.call('incr', KEYS[2]) end", 2, "b", "a")
+            script = "redis.call('incr', KEYS[1]) for i = 1, 100 do redis.call('incr', KEYS[2]) end"
+            slow.send("EVAL", script, 2, "b", "a")
             wait_for("its locks", lambda: figure(cluster, "locked_keys") == 2)
-            check(c("MGET", "b", "a")[1] in (b"0", b"100"), "half of the script was seen")
+            seen = c("MGET", "b", "a")
+            check(seen in ([b"0", b"0"], [b"1", b"100"]), "half of the script was seen")
             check_equal([slow.read(), c("GET", "a")], [None, b"100"])
 
 
