@@ -108,7 +108,7 @@ MAIN_OBJ := $(B)/$(MAIN_SRC:.cc=.o)
 LIB_OBJ := $(call objects,$(LIB_SRC)) $(B)/dashboard_page.o $(B)/command_texts.o
 TEST_OBJ := $(call objects,$(TEST_SRC))
 
-.PHONY: all build build-all help deps run demo cluster test test-all check unit integration clients crash failover moves upgrade \
+.PHONY: all build build-all help deps run demo cluster test ci test-all check unit integration clients crash failover moves upgrade \
 	mutants sim sim-protocol museum fuzz fuzz-corpus coverage compile-commands guided bench wal-bench lint tidy format reference \
 	dashboard-picture asan asan-unit asan-unit-build tsan tsan-network tsan-network-build arm64-tools arm64-build arm64-test docs-check clean \
 	install static static-program toolchain deb packages apt-repository image packages-test chart-test
@@ -274,7 +274,10 @@ test: ## unit tests, simulators, power cuts, and the promises of the README; nee
 	@scripts/deps.sh --test
 	@scripts/test.sh
 
-test-all: test ## all that a change must pass: also lint, clients, the manual, upgrades, sanitizers, ARM64
+ci: test ## what a change must pass: also lint, clients, the manual and an upgrade
+	@scripts/test.sh --ci
+
+test-all: test ## what a release must pass: all of `make ci`, and also sanitizers, the fuzz corpus and ARM64
 	@scripts/test.sh --rest
 
 check: tidy ## while you work: the layers, and the unit tests that are quick without optimisation

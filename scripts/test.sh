@@ -1,8 +1,11 @@
 #!/usr/bin/env bash
-# Runs the tests. Usage: scripts/test.sh [--rest]
+# Runs the tests. Usage: scripts/test.sh [--ci | --other-builds | --rest]
 #
-# Without an option, it runs those of `make test`, which need neither root nor a network. With
-# --rest, it installs more tools and runs what `make test-all` adds.
+# Without an option, it runs those of `make test`, which need neither root nor a network. The
+# options install more tools, and run what comes after those tests:
+#   --ci            what `make ci` adds to `make test`
+#   --other-builds  what `make test-all` adds to `make ci`
+#   --rest          both
 # The last line counts tests: "N passed, N failed, N skipped". Logs stay in build/test.
 # shellcheck disable=SC2317,SC2329  # Steps call the functions by name.
 set -uo pipefail
@@ -18,8 +21,9 @@ broken=() report=()
 
 # Runners end with the line that this script ends with. A step without such a line is one test.
 # A step that ends with 77 was skipped, which tests/skips.txt must allow.
-record() {  # record NAME STATUS SECONDS
-  local counts
+record() {  # record NAME STATUS
+  local counts real user system
+  read -r real user system <"$logs/$1.time"
   read -ra counts < <(awk '/^[0-9]+ passed, [0-9]+ failed, [0-9]+ skipped$/ {
     passed += $1; failed += $3; skipped += $5 } END { print passed + 0, failed + 0, skipped + 0 }' \
     "$logs/$1.log")
@@ -32,28 +36,32 @@ record() {  # record NAME STATUS SECONDS
     counts[0]=1
   fi
   passed=$((passed + counts[0])) failed=$((failed + counts[1])) skipped=$((skipped + counts[2]))
-  report+=("$(printf '%-14s %6d %6d %7d %7d' "$1" "${counts[@]}" "$3")")
+  report+=("$(printf '%-14s %6d %6d %7d %7d %7d' "$1" "${counts[@]}" "$real" $((user + system)))")
   return "$2"
 }
 
+timed() {  # timed NAME COMMAND...
+  local TIMEFORMAT='%0R %0U %0S'
+  { time "${@:2}" 2>&1; } 2>"$logs/$1.time"
+}
+
 step() {  # step NAME COMMAND...
-  local start=$SECONDS
   echo "== $1"
-  "${@:2}" 2>&1 | tee "$logs/$1.log"
-  record "$1" "${PIPESTATUS[0]}" $((SECONDS - start))
+  timed "$@" | tee "$logs/$1.log"
+  record "$1" "${PIPESTATUS[0]}"
 }
 
 declare -A started
 start() {  # start NAME COMMAND...: runs a step in the background, until `finish NAME`
-  "${@:2}" >"$logs/$1.log" 2>&1 &
+  timed "$@" >"$logs/$1.log" &
   started[$1]=$!
 }
 finish() {  # finish NAME
-  local start=$SECONDS status=0
+  local status=0
   echo "== $1"
   wait "${started[$1]}" || status=$?
   cat "$logs/$1.log"
-  record "$1" $status $((SECONDS - start))
+  record "$1" $status
 }
 
 # A failure is repeated at the end, because that is all that some viewers of logs show.
@@ -63,7 +71,7 @@ summarize() {
     echo "== FAILED: $name; from $logs/$name.log:"
     { grep -m 10 -E 'ERROR|error:|^FAILED' "$logs/$name.log"; tail -n 15 "$logs/$name.log"; } | cut -c1-240
   done
-  printf '%s\n' '' 'step           passed failed skipped seconds' "${report[@]}"
+  printf '%s\n' '' 'step           passed failed skipped seconds     cpu' "${report[@]}"
   echo "$passed passed, $failed failed, $skipped skipped"
   exit $((failed > 0))
 }
@@ -83,7 +91,26 @@ for_everybody() {
   step promises tests/integration/run.sh --tier promise
 }
 
-# --- what make test-all adds ---
+# --- what make ci adds ---
+
+for_ci() {
+  # The integration tests wait much of the time. These steps take only what they leave unused.
+  local idle=(chrt --idle 0)
+  start tools scripts/deps.sh
+  start sim-300 "${idle[@]}" build/release/sim --seeds 300 --once
+  step build-benches "${make[@]}" -j"$jobs" build/release/{wal,wire,table}_bench
+  finish tools || return
+  start build-old "${idle[@]}" scripts/released_version.sh --quick
+  start lint "${idle[@]}" scripts/lint.sh
+  step docs scripts/docs_check.sh
+  step integration tests/integration/run.sh --tier rest
+  finish build-old && step upgrade env HOLDFAST_OLD="$(tail -n 1 $logs/build-old.log)" \
+    tests/integration/run.sh upgrade
+  finish sim-300
+  finish lint
+}
+
+# --- what make test-all adds: each of these compiles the whole program again ---
 
 # Unoptimised code is slow under qemu, so only short tests of sums, numbers and formats run there.
 arm64_tests=(base/{crc32c,sha,double_text}_test.cc engine/disk_format_test.cc
@@ -91,38 +118,24 @@ arm64_tests=(base/{crc32c,sha,double_text}_test.cc engine/disk_format_test.cc
 arm64=("${make[@]}" FLAVOR=quick "ONLY=${arm64_tests[*]}" "TEST_ARGS=-tce='*4 GiB*'")
 emulates() { [ "$(uname -m)" = x86_64 ]; }  # On ARM64, the other steps cover it.
 
-install_tools() { scripts/deps.sh && if emulates; then "${make[@]}" arm64-tools; fi; }
-
-the_rest() {
-  # These steps take only the processor time that the others leave unused.
-  local idle=(chrt --idle 0)
-  export HOLDFAST_STRICT_SKIPS=1 HOLDFAST_TEST_TIMEOUT=600
-  start tools install_tools
-  step sim-300 build/release/sim --seeds 300 --once
-  step build-benches "${make[@]}" -j"$jobs" build/release/{wal,wire,table}_bench
-  finish tools || return
-  start build-asan "${idle[@]}" "${make[@]}" asan-unit-build
-  start lint "${idle[@]}" scripts/lint.sh
-  start build-tsan "${idle[@]}" "${make[@]}" JOBS=1 tsan-network-build
-  start build-old "${idle[@]}" scripts/released_version.sh --quick
-  if emulates; then start build-arm64 "${idle[@]}" "${arm64[@]}" JOBS=1 arm64-build; fi
-  step docs scripts/docs_check.sh
-  step integration tests/integration/run.sh --tier rest
-  finish build-tsan && step tsan scripts/tsan_network.sh build/quick-tsan
-  finish build-old && step upgrade env HOLDFAST_OLD="$(tail -n 1 $logs/build-old.log)" \
-    tests/integration/run.sh upgrade
-  if finish build-asan; then
-    start asan "${make[@]}" asan-unit
-    if emulates; then finish build-arm64 && step arm64 "${arm64[@]}" arm64-test; fi
-    step fuzz-corpus "${make[@]}" fuzz-corpus
-    finish asan
+other_builds() {
+  step build-tsan "${make[@]}" tsan-network-build &&
+    step tsan scripts/tsan_network.sh build/quick-tsan
+  if emulates; then
+    step build-arm64 "${arm64[@]}" arm64-build && step arm64 "${arm64[@]}" arm64-test
   fi
-  finish lint
+  step build-asan "${make[@]}" asan-unit-build || return
+  start asan "${make[@]}" asan-unit
+  step fuzz-corpus "${make[@]}" fuzz-corpus
+  finish asan
 }
 
+[ $# -eq 0 ] || export HOLDFAST_STRICT_SKIPS=1 HOLDFAST_TEST_TIMEOUT=600
 case ${1:-} in
   '') for_everybody ;;
-  --rest) the_rest ;;
-  *) echo "usage: scripts/test.sh [--rest]" >&2; exit 2 ;;
+  --ci) for_ci ;;
+  --other-builds) other_builds ;;
+  --rest) for_ci; other_builds ;;
+  *) echo "usage: scripts/test.sh [--ci | --other-builds | --rest]" >&2; exit 2 ;;
 esac
 summarize
