@@ -138,6 +138,14 @@ enum class Mutant {
   kLockInAnyOrder,            // T8
   kWaitOutOfOrder,            // T8
   kGiveLockedSlot,            // T9
+  // Faults that Holdfast once had where two features meet.
+  kOfMixtures = 700,
+  kRefuseSettlement,    // T10
+  kRefuseWithinScript,  // G5
+  kRetryByText,         // G5
+  kWatchPastPledge,     // T1
+  kRereadBehindWrite,   // G2
+  kOvertakeScript,      // G2
 };
 
 #ifdef HOLDFAST_MUTANTS
