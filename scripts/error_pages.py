@@ -46,6 +46,7 @@ NOT_MESSAGES = re.compile("|".join([
     r" (starts_with|find|fscanf|set_text|set|places|k\w+Label|about)$",
     r"^src/store/parts/parts\.cc store_with\b",
     r" (guard_stores kText|tell_invalid|static_assert|socket_method|ports_of)\b",
+    r" is_refusal_of_redis\b",
     r"^src/(engine|replica)/.* (clean|start_scrub|check_anchors|fetch|position) .*(not_found|done)",
 ]))
 # Complexities, syntax and values.

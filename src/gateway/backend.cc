@@ -373,13 +373,16 @@ void Backend::take_prelude(NodeCall& call, std::string_view piece, bool done) {
   --call.preludes_left;
 }
 
-// TAG and WITHIN have no reply, except from a server that does not know them. True: the error at
-// hand is such a reply, and the one that the call waits for is still to come.
+// A prefix has no reply, except from a server that does not know it. True: the error at hand is
+// such a reply, and the one that the call waits for is still to come.
 bool Backend::take_unknown_prefix(NodeCall& call) {
-  constexpr std::string_view kUnknown = "-ERR unknown command ";
-  if (!kept_.starts_with(kUnknown) || kept_.size() == kUnknown.size()) return false;
-  const std::string_view name = std::string_view(kept_).substr(kUnknown.size() + 1);  // no quote
-  if (!name.starts_with("TAG") && !name.starts_with("WITHIN")) return false;
+  const std::string_view error = error_in(kept_);
+  if (call.unmarked || !error.starts_with(kUnknownCommand) || error == kUnknownCommand)
+    return false;
+  const std::string_view name = error.substr(kUnknownCommand.size() + 1);  // no quote
+  if (!name.starts_with("TAG") && !name.starts_with("BEFORE") && !name.starts_with("WITHIN")) {
+    return false;
+  }
   call.prefix_unknown = true;
   call.number = 0;
   kept_.clear();
@@ -389,6 +392,12 @@ bool Backend::take_unknown_prefix(NodeCall& call) {
 // An error is looked at before anybody sees it. True: the call was refused, and is over here.
 bool Backend::take_error(NodeCall& call) {
   std::string_view line = error_in(kept_);
+  if (call.unmarked && !is_refusal_of_redis(line)) return false;
+  call.ran = line.starts_with(kRan);
+  if (call.ran) {  // G5
+    kept_.erase(1, kRan.size());
+    return false;
+  }
   NodeRefusal refusal = classify_refusal(line);
   // The reason for a discarded transaction came when a command was queued, or comes with EXEC.
   if (line.starts_with("EXECABORT Transaction discarded")) {
@@ -414,11 +423,17 @@ bool Backend::take_error(NodeCall& call) {
 }
 
 void Backend::take_piece(NodeCall& call, std::string_view piece, bool done, int64_t now_ns) {
+  const bool unchecked = call.prefix_unknown && call.before != 0;
   if (framer_.kind() == '-') {
     kept_.append(piece);
     if (!done || take_unknown_prefix(call) || take_error(call)) return;
     call.failed = true;
     piece = kept_;
+  }
+  if (unchecked) [[unlikely]] {  // A released node may have let the read see the later write.
+    if (!done) return;
+    piece = kept_.assign("-").append(kReadLost).append("\r\n");
+    call.failed = true;
   }
   if (!done) {
     if (call.sink != nullptr) call.sink->on_reply(call, piece, false);

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -21,7 +22,8 @@ namespace holdfast {
 struct KnownScript {
   uint64_t serial = 0;  // no other script has it, not even the same text after SCRIPT FLUSH
   std::string text;
-  bool named = false;  // loaded, or called by its hash
+  bool named = false;                      // loaded, or called by its hash
+  std::optional<bool> declares_keys = {};  // see declared_keys.h; found out when it is first run
 };
 
 class KnownScripts {

@@ -86,6 +86,7 @@ struct NodeCallState {
   uint64_t sequence = 0;     // in the order of the client's requests
   uint64_t number = 0;       // of this write, by which its node knows it again; 0: it has none
   uint64_t next_number = 0;  // that the session's next write would have had when this was made
+  uint64_t before = 0;       // of a repeated read: the number of a later write that it must not see
   uint32_t preludes = 0;     // answers before the one that counts: of MULTI and what it queues
   uint32_t preludes_left = 0;
   uint32_t preludes_owed = 0;  // the client still waits for the answers to so many, the last ones
@@ -109,8 +110,10 @@ struct NodeCallState {
   bool failed = false;      // the answer is an error
   bool fails_fast = false;  // it is not worth waiting for
   bool runs_scripts = false;
+  bool ran = false;       // its node has marked its error with kRan
+  bool unmarked = false;  // it is a script, and goes to a server that marks no errors
   bool to_coordinator = false;
-  bool prefix_unknown = false;  // its node does not know the TAG or WITHIN in front of it
+  bool prefix_unknown = false;  // its node does not know the TAG, BEFORE or WITHIN in front of it
   bool asks_outcome = false;    // see GatewaySession::ask_outcome
 };
 

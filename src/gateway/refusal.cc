@@ -23,6 +23,7 @@ NodeRefusal classify_refusal(std::string_view line) {
   if (!line.empty() && line[0] == '-') line.remove_prefix(1);
   while (!line.empty() && (line.back() == '\r' || line.back() == '\n')) line.remove_suffix(1);
   NodeRefusal refusal;
+  if (!invites_retry(line)) return refusal;
   const std::string_view code = take_word(&line);
   if (code == "MOVED" || code == "ASK") {
     const std::string_view slot = take_word(&line);
@@ -33,10 +34,7 @@ NodeRefusal classify_refusal(std::string_view line) {
     refusal.slot = static_cast<SlotId>(number);
     const Result<Address> address = Address::parse(take_word(&line));
     if (address.ok() && address.value().port != 0) refusal.address = address.value().to_string();
-  } else if (code == "TRYAGAIN" || code == "CLUSTERDOWN" || code == "NOREPLICAS" ||
-             code == "LOADING" || code == "READONLY" || code == "MASTERDOWN" ||
-             (code == "UNBLOCKED" &&
-              line.starts_with("force"))) {  // it waited, and nothing happened
+  } else {
     refusal.kind = RefusalKind::kLater;
   }
   return refusal;
@@ -51,11 +49,19 @@ std::string without_execabort(std::string_view error) {
   return (has_code ? "-" : "-ERR ") + std::string(reason);
 }
 
-bool refused_this_time(std::string_view line) {
-  if (line.starts_with(errors::kUndone)) return false;
-  const std::string_view code = take_word(&line);
-  return code == "OOM" || code == "MISCONF" || code == "NOPERM" || code == "NOAUTH" ||
-         code == "BUSY" || code == "EXECABORT";
+bool is_refusal_of_redis(std::string_view line) {
+  constexpr std::string_view kBeginnings[] = {"MOVED ",
+                                              "ASK ",
+                                              "TRYAGAIN Multiple keys request",
+                                              "CLUSTERDOWN The cluster is down",
+                                              errors::kNotServed,
+                                              errors::kNoReplicas,
+                                              "LOADING Redis is",
+                                              "LOADING Valkey is",
+                                              "READONLY You can't write",
+                                              "READONLY Can not run",
+                                              "MASTERDOWN Link with"};
+  return std::ranges::any_of(kBeginnings, [line](auto words) { return line.starts_with(words); });
 }
 
 }  // namespace holdfast

@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "base/types.h"
+#include "resp/protocol/refusals.h"
 
 namespace holdfast {
 
@@ -28,9 +29,8 @@ struct NodeRefusal {
 
 // `line`: an error reply with or without "-" and its line end.
 NodeRefusal classify_refusal(std::string_view line);
-// Errors of a command that was not begun, which nodes do not remember: of a write that may have
-// been done when it was sent before, they say nothing. `line`: without its '-'.
-bool refused_this_time(std::string_view line);
+// A Redis does not mark the errors of scripts, so only its own wording shows a refusal.
+bool is_refusal_of_redis(std::string_view line);
 
 // For a client that has sent no MULTI: of an error reply to EXEC, the reason alone.
 std::string without_execabort(std::string_view error);

@@ -1,6 +1,7 @@
 // Scripts through a gateway: which texts it remembers (known_scripts.h), and which it sends along.
 #include "base/mutant.h"
 #include "gateway/gateway.h"
+#include "script/declared_keys.h"
 
 namespace holdfast {
 namespace {
@@ -45,12 +46,26 @@ void GatewaySession::use_script(std::shared_ptr<KnownScript> script) {
   if (!mutant(Mutant::kLoseScript)) needed_scripts_.push_back(std::move(script));
 }
 
-// False: the command runs again.
-bool GatewaySession::note_script(const Command& command, CommandArgs args, int slot) {
+// False: the command runs again. *roams is set if the script may use undeclared keys of other
+// slots.
+bool GatewaySession::note_script(const Command& command, CommandArgs args, int slot, bool* roams) {
   const std::string_view name = command.spec.name;
-  if (name == "eval" || name == "eval_ro") gateway_.scripts().add(args[1]);
-  return !name.starts_with("evalsha") ||
-         need_script(args[1], slot < 0 ? gateway_.any_slot() : static_cast<SlotId>(slot));
+  std::shared_ptr<KnownScript> script;
+  if (name == "eval" || name == "eval_ro") script = gateway_.scripts().add(args[1]);
+  if (name.starts_with("evalsha")) {
+    if (!need_script(args[1], slot < 0 ? gateway_.any_slot() : static_cast<SlotId>(slot)))
+      return false;
+    if (!needed_scripts_.empty()) script = needed_scripts_.back();
+  }
+  if (!gateway_.topology().spans_shards() || gateway_.options().gateway_declared_keys ||
+      mutant(Mutant::kOvertakeScript)) {
+    return true;
+  }
+  if (script != nullptr && !script->declares_keys.has_value()) {
+    script->declares_keys = uses_only_declared_keys(script->text, gateway_.commands());
+  }
+  if (script == nullptr || !*script->declares_keys) *roams = true;
+  return true;
 }
 
 namespace here {

@@ -185,7 +185,7 @@ void GatewaySession::on_reply(NodeCall& call, std::string_view piece, bool done)
     }
     return;
   }
-  if (call.lost && done && call.failed && piece.starts_with("-UNKNOWN ")) {
+  if (call.lost && done && call.failed && !call.ran && piece.starts_with("-UNKNOWN ")) {
     --in_flight_;
     call.done = true;
     return close_unknown("its node does not remember the answer");

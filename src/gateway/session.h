@@ -6,7 +6,8 @@
 //    also when some are refused and sent again: nothing new is sent while one waits to be sent
 //    again, it is sent again only when all others have been answered, and a command that a later
 //    write on its keys has overtaken meanwhile is answered with its refusal. A read that has
-//    overtaken a write is sent again behind it.
+//    overtaken a write is sent again behind it, and a repeated read fails if it would see a later
+//    write. A script that may use undeclared keys is in flight only with commands of its own slot.
 // G3 A command that changes something is sent again only if it was certainly not carried out, or if
 //    it has a number, by which the nodes know it again and do it once. If neither is so and nobody
 //    knows, the client's connection is closed, which is how clients learn of it.
@@ -14,6 +15,7 @@
 // G4 What may have ended the nodes that it was sent to is not sent on and on (kMostLosses). A
 //    script is answered with an error that says so: if its connection were closed, many clients
 //    would connect and send it again.
+// G5 A command that has run is never taken for refused, whatever its reply (refusals.h).
 //
 // Threads: the reactor's. Owned by the Gateway; closing is deferred to the end of the turn.
 #pragma once
@@ -54,6 +56,7 @@ struct GatewayTransaction {
   // that input, the client gets the node's answers to them.
   uint32_t unanswered = 0;
   bool scripts = false;
+  bool roams = false;  // one of them may use keys that it has not declared
   std::string bytes;
   std::vector<std::shared_ptr<KnownScript>> named_scripts;
   int selected = -1;  // the database of the last SELECT; -1: there was none
@@ -271,13 +274,15 @@ class GatewaySession final : public FrontClient, public ReplySink {
   bool splits(const CommandPlan& plan) const;
   bool to_home(SlotId slot, const CommandPlan& plan);
   bool one_slot(int db, const Command& command, CommandArgs args, int* slot);
-  bool note_script(const Command& command, CommandArgs args, int slot);
+  bool note_script(const Command& command, CommandArgs args, int slot, bool* roams);
+  bool keeps_order(int slot, bool roams);
   void become_question(NodeCall& call, std::string* verdict);
   bool split(const CommandPlan& plan, CommandArgs args);
   bool scan(const CommandPlan& plan, CommandArgs args);
   bool has_room(GatewayNode* node);
   bool has_room(SlotId slot);
-  bool to_slot(SlotId slot, bool keyed, const CommandPlan& plan, CommandArgs args);
+  bool to_slot(SlotId slot, bool keyed, const CommandPlan& plan, CommandArgs args,
+               bool roams = false);
   bool fix_ids(SlotId slot, CommandArgs args);
   Fanout& start_fanout(const CommandPlan& plan);
   NodeCall& add_part(Fanout& fanout, SlotId slot, const CommandPlan& plan);
@@ -293,6 +298,7 @@ class GatewaySession final : public FrontClient, public ReplySink {
   void send(NodeCall& call, std::string_view bytes);
   bool try_send(NodeCall& call, std::string_view bytes, std::string* why);
   void give_number(NodeCall& call, const CommandPlan& plan);
+  void give_number_at(SlotId home, NodeCall& call, const CommandPlan& plan);
   std::string_view tag_of(const NodeCall& call);
   void wait_for_retry(NodeCall& call, RefusalKind kind, std::string_view line);
   bool resend(NodeCall& call, int64_t now_ns);
@@ -351,6 +357,8 @@ class GatewaySession final : public FrontClient, public ReplySink {
   std::vector<NodeCall*> waiting_;  // refused ones
   uint64_t next_sequence_ = 1;
   uint64_t next_number_ = 1;  // of a write that is numbered
+  int slot_in_flight_ = -1;   // of all calls since the session was last idle; -1: they have several
+  bool roams_ = false;        // one of these calls may use keys that it has not declared
   uint64_t generation_ = 0;   // of the topology, when something was sent last
 
   std::string user_, password_;  // empty: the gateway's own

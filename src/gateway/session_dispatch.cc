@@ -61,6 +61,12 @@ bool needs_map(const Command& command, const CommandPlan& plan, bool queued) {
          (plan.route == CommandRoute::kOneKey && (queued || command.has(kReachesOut)));
 }
 
+// The command may go to the nodes, and no keys say to which.
+bool uses_any_slot(const CommandPlan& plan) {
+  return plan.route == CommandRoute::kAll || plan.route == CommandRoute::kScan ||
+         (plan.route == CommandRoute::kHere && plan.here != nullptr);
+}
+
 }  // namespace
 
 void GatewaySession::refuse(const Command* command, std::string_view reason) {
@@ -181,6 +187,7 @@ bool GatewaySession::run_plan(const Command& command, const CommandPlan& plan, C
       uses_unnamed_keys(command, args, settings.db)) {
     return to_home(topology.slot_for(settings.db, args[1]), plan);
   }
+  if (roams_ && uses_any_slot(plan) && !keeps_order(-1, false)) return false;
   switch (plan.route) {
     case CommandRoute::kOneKey:
       return to_slot(topology.slot_for(settings.db, args[plan.key]), true, plan, args);
@@ -189,10 +196,13 @@ bool GatewaySession::run_plan(const Command& command, const CommandPlan& plan, C
       return to_slot(slot_of(args[plan.key]), false, plan, args);
     case CommandRoute::kKeys: {
       int slot;
+      bool roams = false;
       if (!one_slot(settings.db, command, args, &slot)) {
         const bool spans = topology.spans_shards() && command.full_name != "migrate";
         if (spans && !blocks_) {
-          if (command.has(kNoMandatoryKeys) && !note_script(command, args, slot)) return false;
+          if (command.has(kNoMandatoryKeys) && !note_script(command, args, slot, &roams)) {
+            return false;
+          }
           return to_home(static_cast<SlotId>(slot), plan);
         }
         if (traced_ || !SpreadPop::takes(command, spans))
@@ -202,9 +212,9 @@ bool GatewaySession::run_plan(const Command& command, const CommandPlan& plan, C
         long_command_ = std::make_unique<SpreadPop>(*this, command, args);
         return go_on();
       }
-      if (command.has(kNoMandatoryKeys) && !note_script(command, args, slot)) return false;
-      if (slot < 0) return to_slot(gateway_.any_slot(), false, plan, args);
-      return to_slot(static_cast<SlotId>(slot), true, plan, args);
+      if (command.has(kNoMandatoryKeys) && !note_script(command, args, slot, &roams)) return false;
+      const SlotId home = slot < 0 ? gateway_.any_slot() : static_cast<SlotId>(slot);
+      return to_slot(home, slot >= 0, plan, args, roams);
     }
     case CommandRoute::kSplit:
       return split(plan, args);
@@ -217,7 +227,7 @@ bool GatewaySession::run_plan(const Command& command, const CommandPlan& plan, C
       return scan(plan, args);
     case CommandRoute::kExec:
       if (exec_spans()) run_alone();
-      if (wants_idle_) return false;
+      if (wants_idle_ || !keeps_order(transaction_.slot, transaction_.roams)) return false;
       if (transaction_.slot >= 0 && !has_room(static_cast<SlotId>(transaction_.slot))) return false;
       exec();
       return long_command_ == nullptr || go_on();
@@ -276,7 +286,22 @@ bool GatewaySession::has_room(GatewayNode* node) {
   return false;
 }
 
-bool GatewaySession::to_slot(SlotId slot, bool keyed, const CommandPlan& plan, CommandArgs args) {
+// Only the commands of one slot are sure to run in order, and a script that `roams` may use the
+// keys of any slot (G2). False: the command has to wait until all are answered. `slot` is -1 for
+// several.
+bool GatewaySession::keeps_order(int slot, bool roams) {
+  roams = roams || (roams_ && !idle());
+  if (roams && !idle() && (slot < 0 || slot != slot_in_flight_)) {
+    wants_idle_ = true;
+    return false;
+  }
+  roams_ = roams;
+  return true;
+}
+
+bool GatewaySession::to_slot(SlotId slot, bool keyed, const CommandPlan& plan, CommandArgs args,
+                             bool roams) {
+  if (!keeps_order(slot, roams)) return false;
   const bool waits = plan.waits && may_wait(*last_command, args);
   if (waits && !idle()) {
     wants_idle_ = true;
@@ -292,6 +317,10 @@ bool GatewaySession::to_slot(SlotId slot, bool keyed, const CommandPlan& plan, C
   call.own_link = waits;
   // What is remembered of a write is its own answer, not what a trace makes of it.
   if (keyed && !traced_) give_number(call, plan);
+  if (last_command->has(kNoMandatoryKeys)) {
+    if (!keyed && !traced_) give_number_at(slot, call, plan);
+    call.unmarked = !gateway_.nodes_are_holdfast();
+  }
   forward(call, slot, raw_, plan);
   if (waits) wants_idle_ = true;
   return true;
@@ -487,6 +516,7 @@ bool GatewaySession::split(const CommandPlan& plan, CommandArgs args) {
     order.push_back(at->second);
   }
   if (parts.size() == 1) return to_slot(parts[0].slot, true, plan, args);
+  if (!keeps_order(-1, false)) return false;
   for (const KeysOfSlot& part : parts) {
     if (!has_room(part.slot)) return false;
   }

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/mutant.h"
 #include "gateway/gateway.h"
 #include "gateway/session.h"
 #include "gateway/waits.h"
@@ -57,6 +58,37 @@ bool share_a_key(const NodeCall& a, const NodeCall& b) {
   });
 }
 
+// Finds for each read the first later write on its keys that may have run already (G2). `calls` are
+// in the order of the client's requests.
+void guard_reads(const std::vector<NodeCall*>& calls) {
+  constexpr uint64_t kNoWrite = UINT64_MAX;
+  struct FirstWrites {
+    uint64_t any = kNoWrite, of_unknown_keys = kNoWrite;
+    std::map<std::string_view, uint64_t> of_key;
+  };
+  std::map<SlotId, FirstWrites> slots;
+  for (size_t i = calls.size(); i-- > 0;) {
+    NodeCall& call = *calls[i];
+    if (!uses_data(call) || (!call.lost && !slots.contains(call.slot))) continue;
+    FirstWrites& later = slots[call.slot];
+    const std::vector<std::string_view> keys = keys_of(call);
+    if (call.lost) {
+      later.any = call.number;
+      if (keys.empty()) later.of_unknown_keys = call.number;
+      for (const std::string_view key : keys) later.of_key[key] = call.number;
+    } else if (call.read_only && call.command->spec.name != "watch") {
+      uint64_t first = keys.empty() ? later.any : later.of_unknown_keys;
+      for (const std::string_view key : keys) {
+        if (later.of_key.contains(key)) first = std::min(first, later.of_key[key]);
+      }
+      if (first == kNoWrite) continue;
+      call.before = first;
+      // BEFORE and CLIENT CACHING would both have to stand right in front of the read.
+      if (call.caching != Caching::kUnsaid) call.overtaken = true;
+    }
+  }
+}
+
 }  // namespace
 
 // A write that the nodes know again: its keys say which shard remembers it.
@@ -65,6 +97,17 @@ void GatewaySession::give_number(NodeCall& call, const CommandPlan& plan) {
   // only gets a needless invalidation, but without a YES it would miss one.
   if (call.caching == Caching::kYes) return;
   if (plan.writes && gateway_.nodes_are_holdfast()) call.number = next_number_++;
+}
+
+// A script without keys says by its number which slot remembers it. A released node would not
+// remember it at all. Nor can a node that leads all shards, because there it may write to several.
+void GatewaySession::give_number_at(SlotId home, NodeCall& call, const CommandPlan& plan) {
+  const Topology& topology = gateway_.topology();
+  const auto shards = std::ranges::count_if(
+      topology.map().shards, [](const ClusterShard& shard) { return !shard.slots.empty(); });
+  if (!topology.spans_shards() || (shards > 1 && gateway_.slots_of_all().size() == 1)) return;
+  next_number_ += (home - next_number_) % kSlotCount;
+  give_number(call, plan);
 }
 
 // What goes to the node in front of it; empty without a number. Until the next one is asked for.
@@ -115,7 +158,14 @@ bool GatewaySession::try_send(NodeCall& call, std::string_view bytes, std::strin
     return false;
   }
   call.hint.clear();
-  backend.send(call, bytes, call.refused == RefusalKind::kAsk, tag_of(call));
+  if (call.before != 0) [[unlikely]] {
+    const std::string number = std::to_string(call.before);
+    backend.send(call, bytes, call.refused == RefusalKind::kAsk,
+                 encode_command({"BEFORE", gateway_.tag_name(), std::to_string(id()), number,
+                                 std::to_string(std::min(first_->next_number, call.before))}));
+  } else {
+    backend.send(call, bytes, call.refused == RefusalKind::kAsk, tag_of(call));
+  }
   last_sent_ = &backend;
   call.sent_ns = now_ns_;
   ++in_flight_;
@@ -123,6 +173,7 @@ bool GatewaySession::try_send(NodeCall& call, std::string_view bytes, std::strin
 }
 
 void GatewaySession::send(NodeCall& call, std::string_view bytes) {
+  slot_in_flight_ = idle() || slot_in_flight_ == call.slot ? call.slot : -1;
   std::string why;
   if (try_send(call, bytes, &why)) return;
   if (call.watched) return answer_unwatched(call);
@@ -144,6 +195,7 @@ void GatewaySession::wait_for_retry(NodeCall& call, RefusalKind kind, std::strin
 }
 
 void GatewaySession::on_refused(NodeCall& call, const NodeRefusal& refusal, std::string_view line) {
+  HF_ASSERT(!call.ran);  // G5
   --in_flight_;
   if (closing()) return;
   if (call.watched) return answer_unwatched(call);
@@ -251,7 +303,7 @@ void GatewaySession::give_up(NodeCall& call) {
   const std::string_view why =
       redirect ? std::string_view("TRYAGAIN The slot moved while this command was on its way")
                : std::string_view(call.reply);
-  answer_failure(call, why);
+  answer_failure(call, call.before != 0 && call.overtaken ? kReadLost : why);
 }
 
 void GatewaySession::answer_failure(NodeCall& call, std::string_view error) {
@@ -301,6 +353,7 @@ bool GatewaySession::retry(int64_t now_ns) {
   waiting_.clear();
   std::sort(calls.begin(), calls.end(),
             [](const NodeCall* a, const NodeCall* b) { return a->sequence < b->sequence; });
+  if (!mutant(Mutant::kRereadBehindWrite)) guard_reads(calls);
   // Of one slot, all go to one connection, or those behind wait.
   const std::string nowhere = "-";
   std::map<SlotId, std::string> sent;

@@ -140,7 +140,9 @@ bool GatewaySession::queue(const Command& command, const CommandPlan& plan, Comm
                    "ERR through a gateway, CLIENT TRACKING and CLIENT CACHING do not hold for the "
                    "rest of their transaction: send them before MULTI");
   }
-  if (command.has(kNoMandatoryKeys) && !note_script(command, args, slot)) return false;
+  if (command.has(kNoMandatoryKeys) && !note_script(command, args, slot, &queued.roams)) {
+    return false;
+  }
   std::ranges::move(needed_scripts_, std::back_inserter(queued.named_scripts));
   needed_scripts_.clear();
   if (queued.slot < 0) queued.slot = slot;
@@ -222,7 +224,11 @@ void GatewaySession::exec() {
   const int slot = queued.slot >= 0 ? queued.slot
                    : watching()     ? watched_slot_
                                     : gateway_.any_slot();
-  if (queued.slot >= 0) give_number(call, plan);
+  if (queued.slot >= 0) {
+    give_number(call, plan);
+  } else if (queued.scripts) {
+    give_number_at(static_cast<SlotId>(slot), call, plan);
+  }
   if (watching()) home_key_ = watched_keys_[0];
   if (watching() || spans) wants_idle_ = true;
   if (spans && queued.writes) written_parts_ = UINT64_MAX;

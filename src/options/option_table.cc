@@ -395,6 +395,9 @@ const OptionSpec kTable[] = {
     {yes_no(&O::gateway_split), "gateway.split", "", "", kRuntime,
      "yes: MGET, MSET, DEL and their like are split by slot, which is faster but not atomic, and "
      "suits a cache. no: they are atomic over all shards."},
+    {yes_no(&O::gateway_declared_keys), "gateway.declared_keys", "", "", kRuntime,
+     "yes: in a cluster, a script or function keeps its place in a pipeline only for the keys that "
+     "it declares, which is faster. no: it keeps its place for all keys."},
     {byte_size(&O::gateway_queue_bytes, 64 << 10), "gateway.queue_bytes", "", "bytes", kAtStart,
      "When more than this waits on one connection to a node, the gateway stops reading from the "
      "clients that use that connection."},

@@ -181,6 +181,7 @@ struct Options {
   int gateway_connections = 1;             // to each node, for each protocol
   int64_t gateway_retry_ms = 10000;
   bool gateway_split = false;
+  bool gateway_declared_keys = false;
   uint64_t gateway_queue_bytes = 64ULL << 20;  // that wait on one connection
 
   const std::string& dashboard_password() const {

@@ -18,7 +18,7 @@ CommandContext::CommandContext(const Call& call, CallOrigin& from, Server& on, E
       options_(by.options()),
       shard_(route.shard != nullptr ? route.shard : by.shards().first()),
       keyspace_(shard_ == nullptr ? nullptr : &shard_->keyspace()),
-      slot_(route.slot),
+      slot_(route.keyless ? Route::kNoSlot : route.slot),
       db_(shard_ == nullptr ? DbId{0} : keyspace_->physical(client.settings.db)),
       observed_(shard_) {}
 

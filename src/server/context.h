@@ -65,6 +65,14 @@ class CallOrigin {
   bool is_trial = false;  // The call is tried for such a request, which has locked its keys.
   std::vector<LockedKey>* looked_for = nullptr;  // If set, it gets every key that is asked for.
 
+  // The script or transaction that runs.
+  struct Nesting {
+    int64_t came_ns = 0;          // when its request was read
+    const Shard* home = nullptr;  // if set, it may use no other, because its number is kept there
+    bool changed = false;         // one of its commands has written or published
+    bool turned_away = false;     // before that, the node refused one of them for the moment
+  } nesting;
+
  protected:
   std::unique_ptr<KeyWait> key_wait_;
 };

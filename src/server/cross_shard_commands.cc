@@ -2,9 +2,31 @@
 #include <utility>
 
 #include "server/commands/scripting.h"
+#include "server/script_run.h"
 #include "server/server.h"
 
 namespace holdfast {
+namespace {
+
+Obstacle obstacle_to_script(const Session& session, Server& server, const Route& route,
+                            uint32_t flags, int db, int64_t came_ns) {
+  const bool any_slot = (flags & kScriptAllowCrossSlotKeys) != 0;
+  const bool keyless = route.keyless || route.slot == Route::kNoSlot;
+  Obstacle found;
+  if (!keyless && route.shard != nullptr) {
+    const auto slot = static_cast<SlotId>(route.slot);
+    found = find_obstacle(*route.shard, any_slot ? kAllSlots : SlotRange{slot, slot});
+    if (found) return found;
+  }
+  // A script without keys may choose any slot. Usually it can start over if that slot has a lock.
+  const bool any_key = keyless && (any_slot || session.in_multi || !session.may_span_shards());
+  if (any_key || db == 0) found = obstacle_to_all_keys(server.shards(), any_key, came_ns);
+  if (!found || !(any_key || ScriptRun::may_use_all_keys(session, server.shards()))) return {};
+  // Few scripts need these keys, so a transaction that has stalled must not stop them all.
+  return found.holder->overdue(server.clock().mono_ns()) ? Obstacle() : found;
+}
+
+}  // namespace
 
 bool Session::may_span_shards() const {
   return of_gateway() && server_.hooks().cluster_map && server_.hooks().cluster_map()->transactions;
@@ -26,6 +48,12 @@ Route Session::widen(Route route, const Command& named, std::span<const std::str
   const bool crosses = std::exchange(route.crosses_slots, false);
   if (command->has(kRunsQueue) && queue == nullptr) return route;
   Shards& shards = server_.shards();
+  if (route.slot == Route::kNoSlot && tag.given() &&
+      (effective_flags(*command) & kNoMandatoryKeys) != 0) {
+    if (tag_guards_) return route;  // No shard can tell what the read must not see, so it fails.
+    const auto home = static_cast<SlotId>(tag.number % kSlotCount);
+    route = {.shard = shards.of_slot(home), .slot = home, .everywhere = true, .keyless = true};
+  }
   route.spans = reaches_out_ || cross_shard_request_ != nullptr ||
                 (queue != nullptr && queue->checks_watch());
   visit_commands(queue, *command, args, settings.db, [&](const Command& each, auto words, int db) {
@@ -49,7 +77,7 @@ Route Session::widen(Route route, const Command& named, std::span<const std::str
   }
   // This node serves none, so the script is sent to one that does.
   if (route.slot == Route::kNoSlot) route = {shards.of_slot(0), 0, false, false, true};
-  route.everywhere = false;
+  route.everywhere = route.keyless = false;
   return route;
 }
 
@@ -61,11 +89,9 @@ Obstacle Session::obstacle(const Command& command, std::span<const std::string_v
     if (found || !each.arity_ok(words.size())) return;
     if (!each.has(kNoMandatoryKeys)) {
       found = find_obstacle(server_.shards(), db, each, words, received_ns_);
-    } else if (route.shard != nullptr) {
-      const auto slot = static_cast<SlotId>(route.slot);
-      const uint32_t flags = script_flags(server_, route.shard, each, words);
-      const bool any_slot = (flags & kScriptAllowCrossSlotKeys) != 0;
-      found = find_obstacle(*route.shard, any_slot ? kAllSlots : SlotRange{slot, slot});
+    } else {
+      found = obstacle_to_script(*this, server_, route,
+                                 script_flags(server_, route.shard, each, words), db, received_ns_);
     }
   };
   visit_commands(queue_of(command), command, args, settings.db, look);

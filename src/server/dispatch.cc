@@ -5,9 +5,11 @@
 // and changes nothing.
 #include <string>
 
+#include "base/assert.h"
 #include "base/mutant.h"
 #include "base/text/quoted.h"
 #include "replica/replica.h"
+#include "resp/protocol/refusals.h"
 #include "server/commands/scripting.h"
 #include "server/copies.h"
 #include "server/cross_shard/cross_shard.h"
@@ -30,6 +32,16 @@ bool rolls_back(const Session& session, const Command& command, const Options& o
   if (!command.has(kRunsQueue) && !command.has(kNoMandatoryKeys)) return false;
   return (options.transaction_rollback && session.source == nullptr) ||
          (session.effective_flags(command) & kRollsBack) != 0;
+}
+
+// Whether the error of a command that has begun is the node's own refusal, after which the command
+// may come again. For a script, the text does not show that (G5).
+bool is_refusal(CommandContext& c, const ReplyWriter::Mark& start) {
+  if (!invites_retry(c.reply.error_at(start).value_or(""))) return false;
+  if (!c.command.has(kNoMandatoryKeys)) return !c.has_shard() || !c.shard().has_emitted();
+  const CallOrigin::Nesting& script = c.origin.nesting;
+  HF_ASSERT(!script.turned_away || !script.changed || mutant(Mutant::kRefuseWithinScript));
+  return script.turned_away;
 }
 
 }  // namespace
@@ -179,6 +191,10 @@ void Session::execute(const ParsedRequest& request, std::span<const std::string_
   const bool looks_up = under_way == nullptr || !mutant(Mutant::kLookUpNumberEarly);  // T7
   if (number.given() && looks_up && answer_again(context, route, number)) return;
   if (number.given() && called->has(kBlocking) && !take_over_wait(number)) return;
+  const bool scripted = called->has(kNoMandatoryKeys);
+  if (scripted || called->has(kRunsQueue)) {
+    nesting = {.came_ns = received_ns_, .home = route.keyless ? route.shard : nullptr};
+  }
   if (route.spans) {
     run_over_shards(context, route, number, request.traced, std::move(under_way));
     *clock_ns = server_.clock().mono_ns();
@@ -188,6 +204,7 @@ void Session::execute(const ParsedRequest& request, std::span<const std::string_
   const bool alone = request.traced || called != request.command || undoable;
   executor.begin(context, route, alone ? 0 : run);
   CallTimes times{received_ns_, *clock_ns};
+  const uint64_t errors_before = reply.error_count();
   if (undoable) {
     executor.run_undoable(context, route, clock_ns);
   } else {
@@ -202,7 +219,13 @@ void Session::execute(const ParsedRequest& request, std::span<const std::string_
     tag = number;
     return repeat_call(0);
   }
-  if (number.given()) remember_outcome(context, route, number, start);
+  const bool failed = reply.error_count() != errors_before;
+  if (failed && is_refusal(context, {start, errors_before})) {
+    if (of_gateway()) refused_writes_->note(number, route.slot, received_ns_);
+  } else {
+    if (number.given()) remember_outcome(context, route, number, start);
+    if (failed && scripted && !request.traced) mark_as_run(start, false);
+  }
   if (source != nullptr && !in_multi && server_.source().is_stream(source.get())) {
     server_.source().carried_out(*route.shard, settings.db);
   }
@@ -257,6 +280,7 @@ void Session::run_over_shards(CommandContext& context, const Route& route, const
     trace_reply(context, wrote, times, start, request->id());
     end_command(&command);
   } else if (decided) {
+    if (command.has(kNoMandatoryKeys)) mark_as_run(start, false);
     finish_reply(&command, start, context.observed());
   } else {
     refused_writes_->note(number, route.slot, received_ns_);

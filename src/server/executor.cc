@@ -6,6 +6,8 @@
 #include <stdexcept>
 #include <utility>
 
+#include "base/mutant.h"
+#include "resp/protocol/refusals.h"
 #include "server/cross_shard/obstacles.h"
 #include "server/sync/redis_source.h"
 
@@ -132,6 +134,8 @@ void Executor::answer_thrown(CommandContext& context, uint64_t start) {
 
 void Executor::run_nested(CommandContext& outer, ReplyWriter& reply, const Command& command,
                           std::span<const std::string_view> args, bool in_script) {
+  CallOrigin::Nesting& nesting = outer.origin.nesting;
+  const bool mistaken = mutant(Mutant::kRefuseWithinScript);
   std::string reason;
   if (command.has(kWrite) && outer.has_shard() &&
       outer.shard().entry_bytes() > Shard::kMaxEntryBytes) {
@@ -142,7 +146,9 @@ void Executor::run_nested(CommandContext& outer, ReplyWriter& reply, const Comma
              !router_.may_look_everywhere(command)) {
     reason = errors::kNotServed;
   } else if (in_script && !outer.origin.is_trial && may_meet_locks(shards_, {.everywhere = true}) &&
-             find_obstacle(shards_, outer.client.settings.db, command, args)) {
+             (!counts_keys(command) || mistaken) &&
+             find_obstacle(shards_, outer.client.settings.db, command, args,
+                           mistaken ? INT64_MAX : nesting.came_ns)) {
     reason = kKeyLocked;
   } else if (source_.follows()) {
     reason = source_.refusal(outer.origin.source.get(), command, command.spec.flags);
@@ -150,8 +156,17 @@ void Executor::run_nested(CommandContext& outer, ReplyWriter& reply, const Comma
   if (rollback_.active() && reason.empty()) reason = rollback_.refusal(command);
   if (!reason.empty()) {
     ++stats_.calls.of(command).rejected;
+    if (invites_retry(reason) && (nesting.changed || outer.origin.is_trial) && !mistaken) {
+      reason = "ERR '" + command.full_name +
+               "' could not run, but the commands before it did:" + reason.substr(reason.find(' '));
+    }
+    if (invites_retry(reason)) nesting.turned_away = true;
     reply.error(reason);
     return;
+  }
+  if (command.has(kWrite) || (command.has(kMayReplicate) && !command.has(kNoMandatoryKeys))) {
+    nesting.changed = true;
+    nesting.turned_away = false;
   }
   CommandContext context(outer, reply, command, args, in_script);
   int64_t clock_ns = clock_.mono_ns();

@@ -17,6 +17,7 @@ struct Route {
   bool everywhere = false;      // it may work on any shard that is here: no keys, EXEC, a script
   bool spans = false;           // it runs as a cross-shard transaction, whose home is `shard`
   bool crosses_shards = false;  // the shard here that serves the first key does not serve them all
+  bool keyless = false;  // it runs a script without keys, and `slot` is what its number names
 };
 
 }  // namespace holdfast

@@ -257,13 +257,13 @@ bool Router::awaits_primary(bool reads_backups, uint32_t flags, const Command& c
 
 bool Router::waits_for_move(uint32_t flags, const Command& command, const Route& route) const {
   if (!shards_.in_cluster() || mutant(Mutant::kServeGiven)) return false;
-  if (route.slot != Route::kNoSlot) {
-    return route.shard != nullptr && route.shard->keyspace().hides(static_cast<SlotId>(route.slot));
-  }
-  if (!needs_data(flags, command)) return false;
-  return shards_.any([](Shard& shard) {
+  const auto gives = [](Shard& shard) {
     return shard.serves() && shard.keyspace().catalog().holdings().part.role == MovePart::kGives;
-  });
+  };
+  if (route.slot == Route::kNoSlot) return needs_data(flags, command) && shards_.any(gives);
+  return route.shard != nullptr &&
+         (route.shard->keyspace().hides(static_cast<SlotId>(route.slot)) ||
+          (route.keyless && gives(*route.shard)));
 }
 
 bool Router::may_look_everywhere(const Command& command) const {

@@ -24,6 +24,7 @@ bool ScriptRun::admit(CommandContext& c, uint32_t flags, bool read_only_command)
   }
   if ((flags & kScriptNoWrites) != 0) return true;
   if (c.server.follows() && !c.server.source().is_stream(c.origin.source.get())) {
+    c.origin.nesting.turned_away = true;
     c.fail("READONLY Can not run script with write flag on readonly replica.");
     return false;
   }
@@ -34,6 +35,16 @@ bool ScriptRun::admit(CommandContext& c, uint32_t flags, bool read_only_command)
   if (read_only_command) {
     c.fail("ERR Can not execute a script with write flag using *_ro command.");
     return false;
+  }
+  return true;
+}
+
+bool ScriptRun::may_use_all_keys(const FrontClient& client, const Shards& shards) {
+  if (client.settings.name != kGatewayName) return true;
+  constexpr uint32_t kStride =
+      6151;  // It is odd, so it visits every slot, and soon leaves a range.
+  for (uint32_t i = 0; i < kSlotCount; ++i) {
+    if (shards.serving(static_cast<SlotId>(i * kStride % kSlotCount)) == nullptr) return false;
   }
   return true;
 }
@@ -134,13 +145,10 @@ std::string ScriptRun::refusal_of_keys(const Command& command,
                                        std::span<const std::string_view> args) {
   const Route route = server_.router().route_of_keys(context.client.settings.db, command, args);
   const bool on_all_shards = command.on_all_keys() && route.slot == Route::kNoSlot;
-  if (on_all_shards && context.client.settings.name == kGatewayName) {
-    for (SlotId slot = 0; slot < kSlotCount; ++slot) {
-      if (server_.shards().serving(slot) != nullptr) continue;
-      return "'" + command.full_name +
-             "' is not possible inside a script through a gateway, because the keys are on several "
-             "nodes: send it as a command of its own";
-    }
+  if (on_all_shards && !may_use_all_keys(context.client, server_.shards())) {
+    return "'" + command.full_name +
+           "' is not possible inside a script through a gateway, because the keys are on several "
+           "nodes: send it as a command of its own";
   }
   if (route.slot == Route::kNoSlot) return {};
   const auto advised = [this](std::string text) {
@@ -151,7 +159,9 @@ std::string ScriptRun::refusal_of_keys(const Command& command,
   constexpr const char* kOtherSlot =
       "Script attempted to access keys that do not hash to the same slot";
   if (route.crosses_slots) return advised(kOtherSlot);
-  if (route.shard == nullptr || !route.shard->serves()) {
+  const Shard* home = context.origin.nesting.home;
+  if (route.shard == nullptr || !route.shard->serves() ||
+      (home != nullptr && home != route.shard)) {
     return advised("Script attempted to access a non local key in a cluster node");
   }
   if (context.slot() == Route::kNoSlot) {
@@ -171,7 +181,7 @@ bool ScriptRun::reaches_out(const Command& command, std::span<const std::string_
   const bool held_up =
       !had_slot && context.slot() != Route::kNoSlot && find_obstacle(context.shard(), {slot, slot});
   return (refused || held_up || uses_unnamed_keys(command, args, context.client.settings.db)) &&
-         !changed_ && context.outer() == nullptr && !command.on_all_keys() &&
+         !context.origin.nesting.changed && context.outer() == nullptr && !command.on_all_keys() &&
          context.origin.may_span_shards();
 }
 
@@ -195,7 +205,6 @@ std::string ScriptRun::call(std::span<const std::string_view> args, ReplyWriter&
   }
   if (reason.empty()) {
     if (command->has(kWrite)) wrote = true;
-    if (command->has(kWrite) || command->has(kMayReplicate)) changed_ = true;
     context.executor.run_nested(context, reply, *command, args, true);
   } else {
     CallStats& calls = server_.stats().calls;

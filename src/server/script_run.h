@@ -9,6 +9,7 @@
 // Threads: the reactor's only.
 #pragma once
 
+#include "replica/shards.h"
 #include "script/host.h"
 #include "server/context.h"
 
@@ -18,6 +19,9 @@ class ScriptRun final : public ScriptHost {
  public:
   // Whether a script with these flags (ScriptFlag) may run now. If not, the reason was replied.
   static bool admit(CommandContext& c, uint32_t flags, bool read_only_command);
+  // Whether this client's scripts may call KEYS and its like in a cluster's database 0. A gateway's
+  // clients expect all keys, which few nodes have.
+  static bool may_use_all_keys(const FrontClient& client, const Shards& shards);
 
   ScriptRun(CommandContext& c, uint32_t flags, bool read_only_command, bool of_eval,
             std::string_view its_name);
@@ -56,7 +60,6 @@ class ScriptRun final : public ScriptHost {
   const bool read_only_, allow_oom_;
   const bool any_slot_;       // of its shard, in a cluster
   const bool out_of_memory_;  // when it began
-  bool changed_ = false;      // anything, or has published
   bool busy_ = false;         // over its time: others are served and refused
 };
 

@@ -95,7 +95,7 @@ class Session final : public FrontClient, public CallOrigin {
   std::shared_ptr<Follower> follower;
   // Of the next write (TAG).
   WriteTag tag;
-  // Sets `tag` from the arguments of TAG, or closes the client if they are wrong.
+  // Sets `tag` from the arguments of TAG or BEFORE, or closes the client if they are wrong.
   void take_tag(std::span<const std::string_view> args);
   // Of the next command on all keys (WITHIN); null: it is about all slots that are served here.
   std::unique_ptr<const std::vector<SlotRange>> within;
@@ -243,12 +243,14 @@ class Session final : public FrontClient, public CallOrigin {
   void remember_outcome(CommandContext& context, const Route& route, const WriteTag& number,
                         uint64_t reply_start);
   void remember_timeout(uint64_t reply_start);
+  void mark_as_run(uint64_t reply_start, bool again);
 
   Server& server_;
   std::unique_ptr<Transaction> transaction_;
   std::unique_ptr<CrossShardRequest> cross_shard_request_;  // of the first request in the buffer
   AttemptId traced_lock_;     // the last that this request, if it is traced, has waited for
   bool reaches_out_ = false;  // that request is a script that has to become one
+  bool tag_guards_ = false;   // `tag` came by BEFORE: it names a write that must not have run
   bool locked_out_ = false;   // that request is refused, because a lock has lasted too long
   KeyRef expected_key_;       // of the next request, for prefetch(); its bytes may be gone
 

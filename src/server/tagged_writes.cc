@@ -5,6 +5,7 @@
 // second time because it had changed nothing, it could come after later ones of the same client.
 #include "base/mutant.h"
 #include "base/text/parse_number.h"
+#include "resp/protocol/refusals.h"
 #include "server/server.h"
 
 namespace holdfast {
@@ -12,11 +13,6 @@ namespace {
 
 constexpr std::string_view kForgotten =
     "UNKNOWN this write was carried out before, or may have been; what it answered is not known";
-
-// Within a script that asked for what is not here; it may run elsewhere.
-bool tells_to_go_elsewhere(std::string_view reply) {
-  return reply.starts_with("-MOVED ") || reply.starts_with("-CLUSTERDOWN ");
-}
 
 // That the write was carried out, and what it answered: the output from `reply_start` on.
 void remember(Shard& shard, const WriteTag& tag, const Output& output, uint64_t reply_start) {
@@ -28,33 +24,62 @@ void remember(Shard& shard, const WriteTag& tag, const Output& output, uint64_t 
   Remembered remembered{tag, size <= Remembered::kMaxReplyBytes, {}};
   if (remembered.has_reply) {
     output.copy_from(reply_start, &reply);
-    if (!changed && tells_to_go_elsewhere(reply)) return;
     remembered.reply = reply;
   }
   shard.emit(Effect::remember(remembered.encode()));
 }
 
+// Whether this write of the client, or a later one, may have run.
+bool may_have_run(Shard* shard, const WriteTag& write) {
+  return shard == nullptr ||
+         shard->keyspace().catalog().outcomes().newest(write.gateway, write.session).number >=
+             write.number;
+}
+
 }  // namespace
+
+// The reply from `reply_start` on is of a command that has run, so a gateway must pass it on (G5).
+// `again`: it is a stored reply.
+void Session::mark_as_run(uint64_t reply_start, bool again) {
+  if (!of_gateway() || mutant(Mutant::kRetryByText)) return;
+  std::string said;
+  output.copy_from(reply_start, &said);
+  if (!said.starts_with('-')) return;
+  const std::string_view error = std::string_view(said).substr(1);
+  if (error.starts_with(errors::kUndone)) return;
+  if (!addresses_gateway(error) && !(again && refused_this_time(error))) return;
+  output.rewind(reply_start);
+  output.append(said.insert(1, kRan));
+}
 
 void Session::take_tag(std::span<const std::string_view> args) {
   const auto read = [&](size_t i, uint64_t* to) {
     return parse_number(args[i], to) == std::errc();
   };
+  tag_guards_ = args[0].size() != std::string_view("TAG").size();
   const bool numbers =
       read(1, &tag.gateway) && read(2, &tag.session) && read(3, &tag.number) && read(4, &tag.first);
   if (!numbers || !tag.given() || tag.first > tag.number) close_now("a tag that is none");
 }
 
-// True: it was carried out before, and has its answer.
+// True: the command is answered without running, because its numbered write has run already.
 bool Session::answer_again(CommandContext& context, const Route& route, const WriteTag& number) {
   // A transaction's number comes before MULTI, and is EXEC's.
-  if (route.shard == nullptr || context.command.full_name == "multi") return false;
+  if (context.command.full_name == "multi") return false;
+  if (tag_guards_) {
+    if (!may_have_run(route.shard, number)) return false;
+    if (in_multi) discard_transaction();
+    refuse(nullptr, kReadLost);
+    return true;
+  }
+  if (route.shard == nullptr) return false;
   const Outcomes::Outcome outcome = route.shard->keyspace().catalog().outcomes().find(number);
   if (outcome.found == Outcomes::Found::kNothing || mutant(Mutant::kDoAgain)) return false;
   if (in_multi) discard_transaction();
   const uint64_t start = output.position();
   if (outcome.found == Outcomes::Found::kReply) {
     output.append(outcome.reply);
+    mark_as_run(start, true);
   } else {
     reply.error(kForgotten);
   }
@@ -79,6 +104,8 @@ void Session::remember_outcome(CommandContext& context, const Route& route, cons
                                uint64_t reply_start) {
   if (in_multi) {  // it was MULTI
     tag = number;
+  } else if (tag_guards_) {
+    if (block_reason_ == BlockReason::kRepeat) tag = number;
   } else if (key_wait_ != nullptr && context.waits()) {
     server_.blocked_keys().set_number(*this, *key_wait_, number);
   } else if (route.shard != nullptr) {

@@ -30,7 +30,7 @@ BESIDE = """differential_types every_command differential pubsub memory_return a
 PAIRED = """full_disk memory_limit wal failed_write volume scrub crash import redis_cli backup
     applications documents_apps documents clients rollback server offered scripting follow_partners
     cross_shard backup_transactions transactions threads script_kill command_reference balance
-    large_restore""".split()
+    large_restore retries""".split()
 
 Result = collections.namedtuple("Result", "outcome test reason")
 

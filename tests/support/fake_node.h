@@ -88,7 +88,8 @@ class FakeNode {
           args.clear();
           continue;
         }
-        if (args[0] == "TAG") {
+        if (args[0] == "TAG" || args[0] == "BEFORE") {
+          guards = args[0] == "BEFORE";
           tag.assign(args.begin() + 1, args.begin() + 4);
           args.clear();
           continue;
@@ -98,7 +99,7 @@ class FakeNode {
           args.clear();
           continue;
         }
-        queued.push_back({{args.begin(), args.end()}, {}});
+        queued.push_back({{args.begin(), args.end()}, {}, guards});
         if (args[0] == "MULTI") in_multi = true;
         if (args[0] == "EXEC") in_multi = false;
         if (args[0] != "ASKING" && !in_multi) queued.back().tag = std::exchange(tag, {});
@@ -117,11 +118,12 @@ class FakeNode {
         const bool numbered = !request.tag.empty();
         const auto known = node.remembered_.find(request.tag);
         const bool again = numbered && known != node.remembered_.end();
-        const std::string reply = again ? known->second : node.script_(request.words);
+        std::string reply = again ? known->second : node.script_(request.words);
+        if (again && request.guards) reply = "-" + std::string(kReadLost) + "\r\n";
         if (reply.empty()) return;
         const bool refused = classify_refusal(reply).kind != RefusalKind::kNone ||
                              (reply[0] == '-' && refused_this_time(reply.substr(1)));
-        if (numbered && !refused) node.remembered_.emplace(request.tag, reply);
+        if (numbered && !refused && !request.guards) node.remembered_.emplace(request.tag, reply);
         if (!refused && request.words[0].ends_with("WATCH")) watches = request.words[0] == "WATCH";
         queued.pop_front();
         if (!node.mute) send(reply);
@@ -130,8 +132,10 @@ class FakeNode {
     struct Request {
       std::vector<std::string> words;
       std::vector<std::string> tag;  // gateway, session, number; empty: none
+      bool guards;                   // the tag came by BEFORE
     };
     FakeNode& node;
+    bool guards = false;
     RequestParser parser;
     size_t parsed = 0;
     bool in_multi = false, watches = false;

@@ -64,6 +64,7 @@ constexpr std::pair<std::string_view, std::string_view> kNotInConsole[] = {
     {"replconf", kSetsState},
     {"gateway", kSetsState},
     {"tag", kSetsState},
+    {"before", kSetsState},
     {"within", kSetsState},
     {"client|reply", kSetsState},
     {"client|tracking", kSetsState},

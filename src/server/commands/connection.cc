@@ -142,6 +142,10 @@ constexpr CommandSpec kConnectionCommands[] = {
         "tag", 5, kConnectionAnyTime | kSkipMonitor | kSkipSlowlog, {}, tag, "0.4.0", "O(1)",
         "Numbers the next write, so that it runs only once. For gateways. It has no reply.",
         "gateway session number first"),
+    kConnectionRows.row(
+        "before", 5, kConnectionAnyTime | kSkipMonitor | kSkipSlowlog, {}, tag, "0.2.0", "O(1)",
+        "Makes the next read fail if a numbered write has run. For gateways. It has no reply.",
+        "gateway session number first"),
     kConnectionRows.row("within", 2, kConnectionAnyTime | kSkipMonitor | kSkipSlowlog, {}, within,
                         "0.4.0", "O(N) where N is the number of ranges",
                         "Names the slots for the next command on all shards, such as DBSIZE, "

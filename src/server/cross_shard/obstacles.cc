@@ -6,17 +6,16 @@
 #include "base/mutant.h"
 
 namespace holdfast {
-namespace {
 
-Obstacle obstacle_to_all_keys(Shard& shard, bool writes, int64_t came_ns) {
-  if (writes) return find_obstacle(shard, kAllSlots);
-  for (const KeyLocks::Owner* owner : shard.locks().owners()) {
-    if (owner->pledged && owner->since_ns <= came_ns) return {owner, &shard};
+Obstacle obstacle_to_all_keys(const Shards& shards, bool writes, int64_t came_ns) {
+  for (Shard* shard : shards.all()) {
+    if (const Obstacle any = writes ? find_obstacle(*shard, kAllSlots) : Obstacle()) return any;
+    for (const KeyLocks::Owner* owner : shard->locks().owners()) {
+      if (owner->pledged && owner->since_ns <= came_ns) return {owner, shard};
+    }
   }
   return {};
 }
-
-}  // namespace
 
 Obstacle find_obstacle(Shard& shard, const SlotRange& slots) {
   return {shard.locks().holder(slots), &shard, slots};
@@ -38,14 +37,15 @@ Obstacle find_obstacle(const Shards& shards, int db, const Command& command,
                                         : shard->locks().holder(static_cast<DbId>(db), key, writes);
     if (holder != nullptr) return {holder, shard, {slot, slot}};
   }
+  if (db != 0 && command.on_database()) {
+    const SlotId slot = database_slot(db);
+    Shard* shard = shards.of_slot(slot);
+    return shard == nullptr ? Obstacle() : find_obstacle(*shard, {slot, slot});
+  }
   const bool debugs = command.full_name.starts_with("debug");
   const bool searches = (command.spec.categories & kCatSearch) != 0;
   if (!command.on_all_keys() && !searches && !debugs && !counts_keys(command)) return {};
-  for (Shard* shard : shards.all()) {
-    const bool writes = command.has(kWrite) || debugs;
-    if (const Obstacle found = obstacle_to_all_keys(*shard, writes, came_ns)) return found;
-  }
-  return {};
+  return obstacle_to_all_keys(shards, command.has(kWrite) || debugs, came_ns);
 }
 
 }  // namespace holdfast

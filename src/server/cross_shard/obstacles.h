@@ -3,6 +3,9 @@
 // A command waits for its own keys, and a script for its whole slot, because it need not declare
 // its keys. A command that reads all keys waits only for the transactions that were pledged before
 // it came, since only those can have been acknowledged. One that writes all keys waits for all.
+//
+// A script cannot wait once it has begun. So one that is allowed to read all keys waits like such a
+// command beforehand.
 #pragma once
 
 #include <cstdint>
@@ -41,6 +44,8 @@ inline bool counts_keys(const Command& command) {
 // For a command other than a script. `came_ns`: when it came, by Clock::mono_ns().
 Obstacle find_obstacle(const Shards& shards, int db, const Command& command,
                        std::span<const std::string_view> args, int64_t came_ns = INT64_MAX);
+// For work that reads, or `writes`, all keys of this node.
+Obstacle obstacle_to_all_keys(const Shards& shards, bool writes, int64_t came_ns);
 // For work that may use any key in these slots of the shard.
 Obstacle find_obstacle(Shard& shard, const SlotRange& slots);
 

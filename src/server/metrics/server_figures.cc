@@ -83,8 +83,8 @@ UsageFigures ServerFigures::take_usage() {
                               : usage.others) += more;
   };
   for (const auto& command : server_.commands().commands()) {
-    // A gateway puts these two before its clients' commands, so they are nobody's own.
-    if (command->full_name != "tag" && command->full_name != "within") count(*command);
+    // A gateway puts TAG and its like before its clients' commands, so they are nobody's own.
+    if (!command->has(kSkipMonitor) || !command->has(kSkipSlowlog)) count(*command);
     for (const auto& subcommand : command->subcommands) count(*subcommand);
   }
   for (uint64_t* kind : {&usage.reads, &usage.writes, &usage.others}) *kind = rate(*kind);

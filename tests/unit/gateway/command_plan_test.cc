@@ -12,9 +12,9 @@ TEST_CASE("command plans: every command of the table is routed, or refused on pu
   const CommandTable& commands = all_commands();
   const CommandPlans plans(commands);
   // Containers are decided by their subcommands.
-  const std::vector<std::string_view> refused = {"debug", "asking",  "failover", "replicaof",
-                                                 "await", "slaveof", "replconf", "sync",
-                                                 "psync", "epoch",   "tag",      "within"};
+  const std::vector<std::string_view> refused = {
+      "debug", "asking", "failover", "replicaof", "await",  "slaveof", "replconf",
+      "sync",  "psync",  "epoch",    "tag",       "within", "before"};
   for (const auto& command : commands.commands()) {
     if (!command->subcommands.empty()) continue;
     const bool expected =

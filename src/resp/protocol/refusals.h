@@ -1,0 +1,51 @@
+// Refusals: the errors by which a node says that a command has not run.
+//
+// A script can return any error, so the text alone proves nothing. If a command has run and its
+// error could be taken for a refusal, the node puts kRan in front of it. A gateway removes that
+// mark, and never sends the command again (G5). A released gateway passes it on as a plain error.
+//
+// The functions take the text of an error without its "-".
+#pragma once
+
+#include <algorithm>
+#include <initializer_list>
+#include <string_view>
+
+#include "resp/protocol/errors.h"
+
+namespace holdfast {
+
+inline constexpr std::string_view kRan = "RAN ";
+
+inline bool has_error_code(std::string_view error, std::initializer_list<std::string_view> codes) {
+  return std::ranges::find(codes, error.substr(0, error.find_first_of(" \r"))) != codes.end();
+}
+
+// Gateways and cluster clients send a command again after such an error.
+inline bool invites_retry(std::string_view error) {
+  return has_error_code(error, {"MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN", "NOREPLICAS", "LOADING",
+                                "READONLY", "MASTERDOWN"}) ||
+         error.starts_with("UNBLOCKED force");
+}
+
+// A node gives these errors before it looks up a write's number. So they do not show whether an
+// earlier copy of the write has run.
+inline bool refused_this_time(std::string_view error) {
+  return has_error_code(error, {"OOM", "MISCONF", "NOPERM", "NOAUTH", "BUSY", "EXECABORT"}) &&
+         !error.starts_with(errors::kUndone);
+}
+
+// A server that lacks a prefix such as TAG answers it with this error, followed by its name.
+inline constexpr std::string_view kUnknownCommand = "ERR unknown command ";
+
+// A gateway acts on such an error instead of passing it on, unless it is marked with kRan.
+inline bool addresses_gateway(std::string_view error) {
+  return invites_retry(error) || has_error_code(error, {"RAN", "UNKNOWN", "EXECABORT"}) ||
+         error.starts_with(kUnknownCommand);
+}
+
+inline constexpr std::string_view kReadLost =
+    "ERR the reply to this read was lost with a node, and it cannot be repeated, because a later "
+    "write of its pipeline may have run: put both into one MULTI";
+
+}  // namespace holdfast
