@@ -35,6 +35,7 @@
 #include "base/bytes.h"
 #include "base/problem.h"
 #include "base/status.h"
+#include "base/store_format.h"
 #include "base/types.h"
 
 namespace holdfast {
@@ -121,12 +122,18 @@ inline RecoveredShard recovered_shard(const std::vector<RecoveredShard>& found, 
 }
 
 struct EngineInfo {
-  std::string_view name;           // "mem", "rocks", "disk"
-  bool durable = false;            // completions mean stable media
-  bool wants_checkpoints = false;  // false: records are never read back, don't write them
-  bool inline_completion = false;  // completions may run inside the call
-  bool refs = false;               // records are found by ref, so values can stay on the device
-  bool parts = false;              // large values may be kept in parts; known once it is open
+  std::string_view name;               // "mem", "rocks", "disk"
+  bool durable = false;                // completions mean stable media
+  bool wants_checkpoints = false;      // false: records are never read back, don't write them
+  bool inline_completion = false;      // completions may run inside the call
+  bool refs = false;                   // records are found by ref, so values can stay on the device
+  bool parts = false;                  // large values may be kept in parts; known once it is open
+  bool is_new = false;                 // open() has made the store
+  StoreFormat format = kNewestFormat;  // known once it is open
+
+  // Whether what is new in that format may be written. From kOf02 on, a store gets its format only
+  // when all nodes of its group or cluster can read it (node/upgrade_keeper.h).
+  bool allows(StoreFormat wanted) const { return format >= wanted; }
 };
 
 struct EngineStats {
@@ -193,6 +200,9 @@ class Engine {
   virtual Result<std::vector<RecoveredShard>> salvage(ShardId shard, Salvage how);
   // At start: entries above `last_kept` cannot be read. As Salvage::kCutLog; waits.
   virtual Status cut_log(ShardId shard, Seq last_kept);
+  // Blocks until the store has that format on stable media. A failure is a failed write (E3).
+  // REQUIRES: the format rises, or no shard has used the store.
+  virtual Status set_format(StoreFormat) { return {}; }
   // Waits for what is in flight, completes it, and closes. Nothing may be called afterwards.
   virtual void close() = 0;
 
