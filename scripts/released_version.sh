@@ -7,7 +7,7 @@
 #   --list   only prints the commits of the releases
 set -euo pipefail
 cd "$(dirname "$0")/.."
-releases=(a931763 0b24581 5bc569a)
+releases=(a931763 0b24581 5bc569a 82fd054)
 commit=${1:-${releases[0]}} program=build/holdfast options=(-j"$(nproc)")
 case $commit in
   --list) echo "${releases[@]}"; exit ;;
