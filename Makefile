@@ -309,7 +309,7 @@ moves: build ## slots move, ROUNDS times, and a process is killed within KILLS m
 upgrade: build ## a cluster goes from each released version (built from git), or HOLDFAST_OLD, to this one and back, under load
 	@for commit in $(if $(HOLDFAST_OLD),given,$$(scripts/released_version.sh --list)); do \
 	  old=$${HOLDFAST_OLD:-$$(scripts/released_version.sh $$commit)} && \
-	  HOLDFAST_OLD=$$old /usr/bin/python3 tests/integration/upgrade_test.py || exit; done
+	  HOLDFAST_EVERY_WAY=1 HOLDFAST_OLD=$$old /usr/bin/python3 tests/integration/upgrade_test.py || exit; done
 
 mutants: ## each forbidden mistake, made alone: a test must fail
 	@scripts/mutants.sh $(ONLY)

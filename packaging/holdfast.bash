@@ -17,7 +17,7 @@ _holdfast() {
   local access='--host --port --user --tls --cacert --cert --key'
   local settings='--port --dir --password --set'
   local source='--source-user --source-tls --source-cacert --source-cert --source-key'
-  local commands='cli cluster demo check health status reference version help inspect verify rescue rebalance remove import cut-over compare backup restore export'
+  local commands='cli cluster demo check health status reference version help inspect verify rescue rebalance remove upgrade import cut-over compare backup restore export'
   case $command in
     cli) words="$access --socket --pass --askpass --db --resp3 --stdin --fail --raw --no-raw --help" ;;
     cluster)
@@ -27,6 +27,7 @@ _holdfast() {
     status) words="$access --json --help" ;;
     rebalance) words="--dry-run --plan --wait $access --help" ;;
     remove) words="--forget --wait $access --help" ;;
+    upgrade) words="finish $access --help" ;;
     import) words="--check --replace --db --json-as-strings --to $access --help" ;;
     cut-over) words="--accept $access $source --help" ;;
     compare) words="$access $source --help" ;;

@@ -80,6 +80,7 @@ CliCommand decide(const CLI::App& app, Parsed& parsed) {
   if (name == "inspect" || name == "verify") return parsed.inspect;
   if (name == "rescue") return parsed.rescue;
   if (name == "rebalance" || name == "remove") return parsed.reshape;
+  if (name == "upgrade") return parsed.upgrade;
   if (name == "import") return parsed.import;
   if (name == "cut-over") return parsed.cut_over;
   if (name == "compare") return parsed.compare;
@@ -156,6 +157,8 @@ ExitCode run_tool(const CliCommand& command) {
   }
   if (const auto* rescue = std::get_if<RescueCommand>(&command)) return run_rescue(*rescue);
   if (const auto* reshape = std::get_if<ReshapeCommand>(&command)) return run_reshape(*reshape);
+  if (const auto* upgrade = std::get_if<UpgradeCommand>(&command))
+    return run_upgrade_finish(*upgrade);
   if (const auto* import = std::get_if<ImportCommand>(&command)) return run_import(*import);
   if (const auto* cut = std::get_if<CutOverCommand>(&command)) return run_cut_over(*cut);
   if (const auto* compare = std::get_if<CompareCommand>(&command)) return run_compare(*compare);

@@ -10,6 +10,7 @@
 #include "cli/demo_command.h"
 #include "cli/status_command.h"
 #include "cli/tools.h"
+#include "cli/upgrade_command.h"
 
 namespace holdfast {
 
@@ -24,7 +25,7 @@ using CliCommand =
     std::variant<RunCommand, CheckCommand, HealthCommand, StatusCommand, InspectCommand,
                  RescueCommand, ReshapeCommand, ImportCommand, CutOverCommand, CompareCommand,
                  BackupCommand, RestoreCommand, DemoCommand, ClientCommand, LocalClusterCommand,
-                 PrintCommand, RefuseCommand>;
+                 UpgradeCommand, PrintCommand, RefuseCommand>;
 
 CliCommand parse_command_line(int argc, const char* const* argv);
 

@@ -211,6 +211,18 @@ void describe_cluster(CLI::App& app, LocalClusterCommand& out) {
       "\nA directory keeps the ports, nodes and settings with which its cluster was started.\n");
 }
 
+void describe_upgrade(CLI::App& app, UpgradeCommand& out) {
+  CLI::App* upgrade = app.add_subcommand("upgrade", "Finish an upgrade, and close the way back");
+  upgrade->add_option("ACTION", "The only action is 'finish'")
+      ->required()
+      ->check(CLI::IsMember({"finish"}));
+  add_server(*upgrade, "Host of the server, or of any node", out.server);
+  upgrade->footer(
+      "Run it when all nodes and gateways have the new release. It switches on all that earlier\n"
+      "releases cannot read, without restarts. Exit code 1: a node is older, or does not "
+      "answer.\n");
+}
+
 // The commands for a server that follows a Redis.
 void describe_following(CLI::App& app, Parsed& out) {
   constexpr const char* kPassword = "The other server's password is read from REDISCLI_AUTH.\n";
@@ -369,6 +381,7 @@ void describe_command_line(CLI::App& app, Parsed& out) {
       ->type_name("N")
       ->check(CLI::NonNegativeNumber);
   import->footer("Exit code 1: some keys were skipped; they are listed.\n");
+  describe_upgrade(app, out.upgrade);
   describe_following(app, out);
   describe_backup(app, out);
   CLI::App* demo =

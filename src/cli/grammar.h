@@ -7,6 +7,7 @@
 #include "cli/demo_command.h"
 #include "cli/status_command.h"
 #include "cli/tools.h"
+#include "cli/upgrade_command.h"
 
 namespace holdfast {
 
@@ -19,6 +20,7 @@ struct Parsed {
   InspectCommand inspect;
   RescueCommand rescue;
   ReshapeCommand reshape;
+  UpgradeCommand upgrade;
   ImportCommand import;
   CutOverCommand cut_over;
   CompareCommand compare;

@@ -12,6 +12,7 @@
 #include "base/text/escape.h"
 #include "base/text/json_writer.h"
 #include "cli/group_status.h"
+#include "cli/upgrade_command.h"
 #include "node/dashboard/cluster_status.h"
 #include "node/exit_codes.h"
 #include "node/info_reply.h"
@@ -152,13 +153,22 @@ int run_status(const StatusCommand& command) {
   const std::string& text = info.value().text;
   std::vector<std::string> notes;
   if (cluster.ok()) notes = cluster.value().notes;
+  std::vector<NodeRelease> releases;
+  if (cluster.ok()) releases = cluster.value().releases;
   std::optional<GroupStatus> group;
   if (cluster.status().code() == Code::kNotFound) {
-    ask_group(client, &problems, &notes);
+    ask_group(client, &problems, &notes, &releases);
     // A gateway of its own hears only the primary of a group, and the other members may know more.
     RespClient behind(client.credentials());
     const bool is_gateway = connect_behind_gateway(text, behind);
-    if (is_gateway && problems.empty()) ask_group(behind, &problems, &notes);
+    if (is_gateway && problems.empty()) {
+      releases.clear();
+      ask_group(behind, &problems, &notes, &releases);
+    }
+    if (is_gateway && releases.empty()) {
+      const Result<RespValue> own = behind.ask_ok({"INFO"});
+      if (own.ok()) releases.push_back(NodeRelease::from_info("server", own.value().text));
+    }
     group = ask_group_status(is_gateway ? behind : client);
     // A learner that has all data is no problem to itself or its primary, but has no vote yet.
     for (size_t i = 0; group && problems.empty() && i < group->members.size(); ++i) {
@@ -176,6 +186,7 @@ int run_status(const StatusCommand& command) {
     }
   }
   if (notes.empty()) notes = info_list(text, "note");
+  if (releases.empty()) releases.push_back(NodeRelease::from_info("server", text));
   if (command.json) {
     // "server" has had texts only since its first version: scripts compare them.
     const auto list = [](const std::vector<std::string>& texts) {
@@ -188,6 +199,7 @@ int run_status(const StatusCommand& command) {
     std::vector<std::string> remedies;
     for (const std::string& problem : problems) remedies.emplace_back(remedy_for(problem));
     if (!remedies.empty()) out += ",\"remedies\":" + list(remedies);
+    out += ",\"upgrade\":" + releases_json(releases);
     if (group) out += ",\"group\":" + group_json(*group);
     if (!notes.empty()) out += ",\"notes\":" + list(notes);
     if (cluster.ok()) out += ",\"cluster\":" + cluster_json(cluster.value());
@@ -195,13 +207,16 @@ int run_status(const StatusCommand& command) {
   } else {
     const bool colours = ::isatty(STDOUT_FILENO) != 0;
     std::string out = group ? format_group(*group) + "\n" : "";
-    if (cluster.ok() && !has_several_processes(client)) {
+    if (cluster.ok() && has_several_processes(client)) {
+      releases = {std::ranges::max(releases, {}, &NodeRelease::format)};
+      releases[0].who = "server";
+    } else if (cluster.ok()) {
       out += format_cluster(cluster.value(), colours) + "\n";
     }
     out += format_status(text);
     // Of a standby group, only the primary is connected to the source.
     if (group && source_line(text).empty()) out += source_line(group->primary_info);
-    out += "\n";
+    out += format_releases(releases) + "\n";
     for (const std::string& note : notes) out += note + "\n";
     std::fputs((out + with_remedies(problems, colours)).c_str(), stdout);
   }

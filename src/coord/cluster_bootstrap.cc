@@ -47,10 +47,15 @@ bool ClusterCore::take_in_single() {
 void ClusterCore::bootstrap() {
   if (!wished_.shards.empty()) return;
   place_first_shards();
-  const auto knows = [this](NodeId node) { return know_transactions_.contains(node); };
-  wished_.transactions = !wished_.shards.empty() && !know_transactions_.empty() &&
-                         std::ranges::all_of(voters_, knows) &&
-                         std::ranges::all_of(wished_.nodes, knows, &NodeRecord::id);
+  if (wished_.shards.empty()) return;
+  const auto all_among = [this](const std::set<NodeId>& who) {
+    const auto knows = [&who](NodeId node) { return who.contains(node); };
+    return !who.empty() && std::ranges::all_of(voters_, knows) &&
+           std::ranges::all_of(gateways_, knows) &&
+           std::ranges::all_of(wished_.nodes, knows, &NodeRecord::id);
+  };
+  wished_.transactions = all_among(know_transactions_);
+  if (all_among(know_formats_)) wished_.format = kNewestFormat;
 }
 
 // Shards on as many nodes as there are, each node with about as many copies and primaries. Nothing

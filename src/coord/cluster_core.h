@@ -97,6 +97,11 @@ class ClusterCore {
   // The connected nodes that know devices, and those that know cross-shard transactions.
   void know_devices(std::set<NodeId> nodes) { know_devices_ = std::move(nodes); }
   void know_transactions(std::set<NodeId> nodes) { know_transactions_ = std::move(nodes); }
+  // `nodes` read the newest format. `gateways` are connected, and run in processes of their own.
+  void know_formats(std::set<NodeId> nodes, std::vector<NodeId> gateways) {
+    know_formats_ = std::move(nodes);
+    gateways_ = std::move(gateways);
+  }
   // FenceOk, Ready, HandedOver; MapIs, Loads and Weights of a node.
   void receive(const Message& message, int64_t now_ns, Actions* actions);
   void decided(int64_t now_ns, Actions* actions);
@@ -231,6 +236,7 @@ class ClusterCore {
   bool learners_on_their_way();
   std::string lacking_copies() const;
   void waits(const std::string& why);
+  Status all_and_gateways_know(const std::set<NodeId>& who, std::string_view what) const;
   bool keeps_data_already() const;
   bool take_in_single();
   // cluster_recovery.cc
@@ -281,7 +287,8 @@ class ClusterCore {
   std::string copies_lack_;
   std::map<NodeId, Node> strangers_;
   std::vector<NodeId> voters_;  // of the coordinators
-  std::set<NodeId> know_moves_, know_devices_, know_transactions_;
+  std::set<NodeId> know_moves_, know_devices_, know_transactions_, know_formats_;
+  std::vector<NodeId> gateways_;
   ClusterMap told_;  // the newest that a node knows, if it is newer than map_
   int64_t asked_ns_ = 0;
   bool recovering_ = false;  // what is proposed was made from it

@@ -173,6 +173,17 @@ Status ClusterCore::all_know(const std::set<NodeId>& who, std::string_view what,
                              missing);
 }
 
+Status ClusterCore::all_and_gateways_know(const std::set<NodeId>& who,
+                                          std::string_view what) const {
+  if (Status status = all_know(who, what, {}); !status.ok()) return status;
+  for (const NodeId gateway : gateways_) {
+    if (who.contains(gateway)) continue;
+    return Status::unavailable("gateway " + std::to_string(gateway) +
+                               " has an older version: upgrade or stop it first");
+  }
+  return {};
+}
+
 Result<uint64_t> ClusterCore::carry_out(const ShardOrder& order, int64_t now_ns, Actions* actions) {
   passed(now_ns);
   if (Status status = may_propose(); !status.ok()) return status;
@@ -188,9 +199,12 @@ Result<uint64_t> ClusterCore::carry_out(const ShardOrder& order, int64_t now_ns,
     const Status status = all_know(know_devices_, "WAL devices and volumes can be made", {});
     if (!status.ok()) return status;
   }
-  const bool allows_transactions = std::holds_alternative<AllowTransactions>(order);
+  const bool finishes = std::holds_alternative<FinishUpgrade>(order);
+  const bool allows_transactions = finishes || std::holds_alternative<AllowTransactions>(order);
   if (allows_transactions) {
-    const Status status = all_know(know_transactions_, "transactions can span shards", {});
+    const Status status =
+        finishes ? all_and_gateways_know(know_formats_, "an upgrade can be finished")
+                 : all_and_gateways_know(know_transactions_, "transactions can span shards");
     if (!status.ok()) return status;
   }
   const auto* rescue = std::get_if<RescueShard>(&order);

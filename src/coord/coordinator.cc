@@ -138,6 +138,12 @@ void Coordinator::look_at_peers() {
   core_.know_moves(std::move(voters), who_has(kFeatureMoves));
   core_.know_devices(who_has(kFeatureDevices));
   core_.know_transactions(who_has(kFeatureTransactions));
+  std::vector<NodeId> gateways;
+  for (const NodeId node : peers_.nodes()) {
+    const PeerLink& link = *peers_.link(node);
+    if (link.up() && link.peer().store == 0) gateways.push_back(node);
+  }
+  core_.know_formats(who_has(kFeature02), std::move(gateways));
 }
 
 std::vector<Problem> Coordinator::problems() {
@@ -247,10 +253,11 @@ void Coordinator::send_map(NodeId node) {
   if (core_.map().revision == 0 || !link.up() || !core_.admits(link.peer())) return;
   sent_map_.insert(node);
   const uint64_t identity = link.has(kFeatureIdentity) ? core_.map().identity : 0;
-  const MapReader reader = link.has(kFeatureTransactions) ? MapReader::kKnowsAll
-                           : link.has(kFeatureDevices)    ? MapReader::kKnowsNoTransactions
-                           : link.has(kFeatureMoves)      ? MapReader::kKnowsNoDevices
-                                                          : MapReader::kKnowsNoMoves;
+  const MapReader reader = link.has(kFeature02)             ? MapReader::kKnowsAll
+                           : link.has(kFeatureTransactions) ? MapReader::kKnowsNoFormat
+                           : link.has(kFeatureDevices)      ? MapReader::kKnowsNoTransactions
+                           : link.has(kFeatureMoves)        ? MapReader::kKnowsNoDevices
+                                                            : MapReader::kKnowsNoMoves;
   Bytes& map = encoded_[reader];
   if (!map) map = std::make_shared<const std::string>(encode_cluster_map(core_.map(), reader));
   peers_.send({0, 0, kCoordinatorMember, {node, 0}, MapIs{core_.map().revision, map, identity}});

@@ -202,6 +202,12 @@ struct Orders {
     return uint64_t{0};
   }
 
+  Result<uint64_t> operator()(const FinishUpgrade&) {
+    if (std::exchange(map.format, kNewestFormat) != kNewestFormat) say("the upgrade is finished");
+    map.transactions = true;
+    return uint64_t{0};
+  }
+
   Result<uint64_t> operator()(const SetCopies& order) {
     if (order.shard != 0 && !find(order.shard).ok()) return find(order.shard).status();
     const auto nodes = static_cast<size_t>(std::ranges::count_if(

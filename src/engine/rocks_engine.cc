@@ -46,6 +46,7 @@ Result<std::vector<RecoveredShard>> RocksEngine::open() {
     store_.close();
     return status;
   }
+  if (store_.version == kVersion) format_ = StoreFormat::kOf02;
   std::vector<RecoveredShard> found;
   for (auto& [id, state] : shards_) {
     found.push_back({id, state.hard_state, state.checkpoint, state.log.first(), state.log.last()});
@@ -53,6 +54,21 @@ Result<std::vector<RecoveredShard>> RocksEngine::open() {
   }
   writer_ = std::make_unique<RocksWriter>(*store_.db, reactor_, options_.durability);
   return found;
+}
+
+// No version separates the releases of 0.1.0, so kLastOf01 is not stored. Each start finds it again
+// from what the store holds.
+Status RocksEngine::set_format(StoreFormat format) {
+  static_assert(kNewestFormat == StoreFormat::kOf02, "a new format needs a new kVersion");
+  const uint32_t version = format < StoreFormat::kOf02 ? kVersionOf01 : kVersion;
+  if (version != store_.version) {
+    const Status status = writer_->write_and_wait(
+        [this, version](rocksdb::WriteBatch* batch) { put_rocks_version(batch, store_, version); });
+    if (!status.ok()) return status;
+    store_.version = version;
+  }
+  format_ = format;
+  return {};
 }
 
 Status RocksEngine::load() {

@@ -44,9 +44,13 @@ class RocksEngine final : public Engine {
   ~RocksEngine() override;
 
   EngineInfo info() const override {
-    return {"rocks", options_.durability == Durability::kAlways, true, false};
+    return {"rocks",       options_.durability == Durability::kAlways,
+            true,          false,
+            false,         false,
+            store_.is_new, format_};
   }
   Result<std::vector<RecoveredShard>> open() override;
+  Status set_format(StoreFormat format) override;
   void close() override;
 
   void append(ShardId shard, LogGroup group, Done done) override;
@@ -90,6 +94,7 @@ class RocksEngine final : public Engine {
   const std::string directory_;
   const RocksOptions options_;
   RocksStore store_;
+  StoreFormat format_ = StoreFormat::kAnyRelease;
   std::map<ShardId, ShardState> shards_;
   std::unique_ptr<RocksWriter> writer_;
   uint64_t released_bytes_ = 0;  // since whole files were last looked for

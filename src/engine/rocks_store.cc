@@ -165,11 +165,10 @@ Status write_format(const std::string& directory, RocksStore* store) {
   const Status empty = check_empty(directory, *store);
   if (!empty.ok()) return empty;
   secure_bytes(store->uuid.data(), store->uuid.size());
-  std::string content;
-  put_fixed(content, kVersion);
-  content.append(reinterpret_cast<const char*>(store->uuid.data()), store->uuid.size());
+  store->is_new = true;
+  store->version = kVersionOf01;
   rocksdb::WriteBatch batch;
-  put_sealed(&batch, store->state, kFormatKey, {}, content);
+  put_rocks_version(&batch, *store, store->version);
   rocksdb::WriteOptions how;
   how.sync = true;
   const rocksdb::Status status = store->db->Write(how, &batch);
@@ -187,7 +186,7 @@ Status check_format(const std::string& directory, RocksStore* store) {
     return Status::corrupt("data directory " + directory + ": its format version is damaged");
   }
   const auto version = load_fixed<uint32_t>(content.data());
-  if (version != kVersion) {
+  if (version < kVersionOf01 || version > kVersion) {
     return Status::invalid("data directory " + directory + " has format version " +
                            std::to_string(version) + "; this holdfast reads version " +
                            std::to_string(kVersion));
@@ -195,6 +194,7 @@ Status check_format(const std::string& directory, RocksStore* store) {
   if (content.size() != sizeof kVersion + store->uuid.size()) {
     return Status::corrupt("data directory " + directory + ": its format value has another size");
   }
+  store->version = version;
   content.copy(reinterpret_cast<char*>(store->uuid.data()), store->uuid.size(), sizeof kVersion);
   return {};
 }
@@ -219,6 +219,13 @@ Status from_rocks(const std::string& what, const rocksdb::Status& status) {
   if (status.IsCorruption()) return Status::corrupt(message);
   if (status.IsNoSpace()) return {Code::kNoSpace, message};
   return Status::io(message);
+}
+
+void put_rocks_version(rocksdb::WriteBatch* batch, const RocksStore& store, uint32_t version) {
+  std::string content;
+  put_fixed(content, version);
+  content.append(reinterpret_cast<const char*>(store.uuid.data()), store.uuid.size());
+  put_sealed(batch, store.state, kFormatKey, {}, content);
 }
 
 void RocksStore::close() {

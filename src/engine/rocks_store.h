@@ -24,6 +24,8 @@ struct RocksStore {
   rocksdb::ColumnFamilyHandle* log = nullptr;
   rocksdb::ColumnFamilyHandle* records = nullptr;
   RocksUuid uuid{};  // drawn when the store was made
+  uint32_t version = 0;
+  bool is_new = false;
 
   RocksStore() = default;
   RocksStore(const RocksStore&) = delete;
@@ -35,6 +37,8 @@ struct RocksStore {
 // `directory` exists or can be made (its parent exists). REQUIRES: `store` is empty. After an error
 // it is closed.
 Status open_rocks_store(const std::string& directory, RocksStore* store);
+// Adds the write that gives the store that format version.
+void put_rocks_version(rocksdb::WriteBatch* batch, const RocksStore& store, uint32_t version);
 
 // `what` plus RocksDB's reason; the code follows from it.
 Status from_rocks(const std::string& what, const rocksdb::Status& status);

@@ -32,6 +32,13 @@ void RocksWriter::submit(Sync sync, Fill fill, Engine::Done done, Task after) {
   submit({sync, std::move(fill), std::move(done), std::move(after), {}});
 }
 
+Status RocksWriter::write_and_wait(Fill fill) {
+  const auto waiter = std::make_shared<std::promise<Status>>();
+  std::future<Status> result = waiter->get_future();
+  submit({Sync::kForced, std::move(fill), [](const Status&) {}, {}, {}, waiter});
+  return result.get();
+}
+
 void RocksWriter::submit_failure(Status failure, Engine::Done done) {
   HF_ASSERT(!failure.ok());
   submit({Sync::kNever, {}, std::move(done), {}, std::move(failure)});
@@ -115,6 +122,7 @@ size_t RocksWriter::do_some(std::vector<Job>& jobs, size_t from) {
   finished.reserve(end - from);
   for (size_t i = from; i < end; ++i) {
     if (status.ok() && jobs[i].after) jobs[i].after();
+    if (jobs[i].waiter) jobs[i].waiter->set_value(status);
     finished.push_back({std::move(jobs[i].done), status});
   }
   post(std::move(finished));

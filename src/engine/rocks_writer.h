@@ -20,6 +20,7 @@
 
 #include <condition_variable>
 #include <functional>
+#include <future>
 #include <memory>
 #include <mutex>
 #include <thread>
@@ -55,6 +56,8 @@ class RocksWriter {
 
   // `fill` runs on the writer's thread, and `after` (may be empty) when the batch is written.
   void submit(Sync sync, Fill fill, Engine::Done done, Task after = {});
+  // Blocks until a job with Sync::kForced is done.
+  Status write_and_wait(Fill fill);
   // In its turn: `done` gets `failure`, and it counts as an error of the writer (E3).
   void submit_failure(Status failure, Engine::Done done);
   // Does what is left, runs the completions here, ends the thread.
@@ -70,6 +73,7 @@ class RocksWriter {
     Engine::Done done;
     Task after;
     Status failure;
+    std::shared_ptr<std::promise<Status>> waiter = {};
   };
   struct Finished {
     Engine::Done done;

@@ -5,9 +5,21 @@
 #include <map>
 
 #include "base/log.h"
+#include "base/text/parse_number.h"
+#include "server/metrics/metrics.h"
 
 namespace holdfast {
 namespace {
+
+StoreFormat format_in(std::string_view cluster_info) {
+  for (const auto& [name, value] : info_fields(cluster_info)) {
+    uint8_t format = 0;
+    if (name == "cluster_store_format" && parse_number(value, &format) == std::errc()) {
+      return std::min(static_cast<StoreFormat>(format), kNewestFormat);
+    }
+  }
+  return StoreFormat::kAnyRelease;
+}
 
 // Of a node that does not know its host it is that of the one that was asked.
 std::string host_and_port(std::string_view host, int64_t port, const std::string& asked) {
@@ -184,9 +196,11 @@ void MapPoller::on_reply(NodeCall& call, std::string_view piece, bool done) {
     const bool hello_to_come = !prefix_unknown && answer.starts_with("-ERR");
     holdfast_ = !prefix_unknown && !hello_to_come;
     spans_ = false;
+    format_ = StoreFormat::kAnyRelease;
     send(about_slots(), hello_to_come ? 1 : 0);
   } else if (question_ == Question::kSpans) {
     spans_ = answer.find("\ncluster_transactions:on") != std::string::npos;
+    format_ = format_in(answer);
     send(Question::kSlots);
   } else if (question_ == Question::kPrimary) {
     note(map_of_one(asked), true);
@@ -211,6 +225,7 @@ void MapPoller::note(ClusterMap map, bool unsharded) {
     }
   }
   map.transactions = spans_;
+  map.format = format_;
   on_map_({std::move(map), unsharded, holdfast_});
 }
 

@@ -61,7 +61,7 @@ class MapPoller final : public ReplySink {
   void ask();
   void send(Question question, uint32_t skipped_replies = 0);
   Question about_slots() const {
-    return holdfast_ && !spans_ ? Question::kSpans : Question::kSlots;
+    return holdfast_ && format_ < kNewestFormat ? Question::kSpans : Question::kSlots;
   }
   void next_node();
   void finish(NodeCall& call);
@@ -77,6 +77,7 @@ class MapPoller final : public ReplySink {
   NodeCall* call_ = nullptr;
   Question question_ = Question::kIsHoldfast;
   bool holdfast_ = false, spans_ = false;
+  StoreFormat format_ = StoreFormat::kAnyRelease;
   std::string answer_;
   TimerId timer_ = 0;
   int64_t due_ns_ = 0;

@@ -126,7 +126,10 @@ Status Node::start() {
 void Node::make_network() {
   Peering& peering = role_->peering();
   peering.on_notice = [this](const Message& message) { return take_notice(message); };
-  peering.on_connected = [this](NodeId node) { shared_->connected(node); };
+  peering.on_connected = [this](NodeId node) {
+    shared_->connected(node);
+    upgrade_->connected(node);
+  };
   const auto adopt = [this](const SharedState& state, bool catching_up) {
     server_->adopt(state, catching_up);
     if (system_.gateway != nullptr) system_.gateway->adopt(state, catching_up);
@@ -147,7 +150,7 @@ bool Node::take_notice(const Message& message) {
   } else if (const auto* rank = std::get_if<RankIs>(&message.body)) {
     role_->peering().ranks.set(from, *rank);
   } else {
-    return false;
+    return std::holds_alternative<StoreIs>(message.body);  // Its link has kept it.
   }
   return true;
 }
@@ -157,11 +160,14 @@ Status Node::recover() {
   server_->set_loading(&*loading_);
   Result<std::vector<RecoveredShard>> found = role_->open(*engine_);
   if (!found.ok()) return found.status();
+  if (Status set = role_->set_first_format(*engine_, found.value()); !set.ok()) return set;
   const EngineStats stats = engine_->stats();
   loading_->total_bytes = stats.record_bytes + stats.log_bytes;
   if (const Status hosted = role_->recover(found.value()); !hosted.ok()) {
     return {hosted.code(), "data.dir " + options_.data_dir + ": " + hosted.message()};
   }
+  upgrade_ = std::make_unique<UpgradeKeeper>(*engine_, *role_, *shared_);
+  reactor_.add_turn_end(lifetime_.guard([this] { upgrade_->look(); }));
   server_->set_loading(nullptr);
   loading_.reset();
   return {};
@@ -219,6 +225,9 @@ Status Node::make_server() {
     hooks.volumes = &devices->volumes();
   }
   hooks.shared = shared_.get();
+  hooks.store_format = [this] {
+    return upgrade_ == nullptr ? StoreFormat() : engine_->info().format;
+  };
   hooks.client_address = [this](NodeId node) { return role_->peering().client_address(node); };
   hooks.group_peer = [this](NodeId node) { return role_->peering().peer(node); };
   role_->add_hooks(hooks);

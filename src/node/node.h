@@ -26,6 +26,7 @@
 #include "node/nbd/nbd_server.h"
 #include "node/node_system.h"
 #include "node/timekeeper.h"
+#include "node/upgrade_keeper.h"
 #include "options/options.h"
 #include "replica/shards.h"
 #include "server/gateways/shared_keeper.h"
@@ -96,6 +97,7 @@ class Node {
   SetAside set_aside_{reactor_, system_.disk, system_.random, options_};
   const std::unique_ptr<NodeRole> role_;
   std::unique_ptr<SharedKeeper> shared_;
+  std::unique_ptr<UpgradeKeeper> upgrade_;  // null until the store is loaded
   std::unique_ptr<Timekeeper> timekeeper_;
   std::unique_ptr<Server> server_;
   std::unique_ptr<Dashboard> dashboard_;

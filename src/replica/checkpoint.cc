@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mutant.h"
+#include "replica/required_format.h"
 #include "store/effects/effect.h"
 
 namespace holdfast {
@@ -484,6 +485,7 @@ void Checkpoint::keep_refs(const std::vector<RecordRef>& refs) {
 }
 
 void Checkpoint::finish() {
+  require_format(engine_, format_for_state(start_.state));
   engine_.finish_checkpoint(shard_, start_, [this](const Status& status) {
     if (status.ok()) {
       finished_seq_ = start_.seq;

@@ -211,6 +211,8 @@ std::string encode_checkpoint_state(const LogSummary& log, const Membership& mem
                                     const Keyspace& keyspace);
 // What stands there instead while a snapshot takes the place of the records: they are of no use.
 std::string encode_unfinished_state(const Membership& members);
+// The lowest format of a store that holds this state.
+StoreFormat format_for_state(std::string_view state);
 // Nothing: the store is new. False in *whole: only the members are known.
 Status load_checkpoint_state(std::string_view state, LogSummary* log, Membership* members,
                              Keyspace& keyspace, bool* whole);

@@ -98,6 +98,13 @@ std::string encode_checkpoint_state(const LogSummary& log, const Membership& mem
   return state;
 }
 
+StoreFormat format_for_state(std::string_view state) {
+  if (state.empty() || state[0] == kUnfinished || state[0] < kStateWithShared) {
+    return StoreFormat::kAnyRelease;
+  }
+  return state[0] <= kStateWithTransactions ? StoreFormat::kLastOf01 : StoreFormat::kOf02;
+}
+
 std::string encode_unfinished_state(const Membership& members) {
   return std::string(1, kUnfinished) +
          encode_membership(members.voters.empty() ? nobody() : members);
@@ -118,6 +125,8 @@ Status load_checkpoint_state(std::string_view state, LogSummary* log, Membership
   const char version = reader.fixed<char>();
   DbMap map;
   const bool known = version >= kStateWithoutOutcomes && version <= kStateWithTransactions;
+  if (!known && version > kStateVersion)
+    return written_by_newer("checkpoint", static_cast<uint8_t>(version));
   if (!known || !parse_db_map(reader.bytes(map.size()), &map)) return corrupt;
   keyspace.map_databases(map, 0);
   if (!read_log_summary(reader, log)) return corrupt;

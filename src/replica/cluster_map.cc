@@ -13,6 +13,7 @@ constexpr uint8_t kVersion = 1;
 constexpr uint8_t kVersionElastic = 2;       // of a map whose slots may move
 constexpr uint8_t kVersionDevices = 3;       // of such a map with devices
 constexpr uint8_t kVersionTransactions = 4;  // of any map with cross-shard transactions
+constexpr uint8_t kVersionOf02 = 5;          // of such a map with StoreFormat::kOf02
 // Above these a decoder believes nothing.
 constexpr size_t kMaxNodes = 4096;
 constexpr size_t kMaxShards = kSlotCount;
@@ -192,7 +193,8 @@ std::string encode_cluster_map(const ClusterMap& map, MapReader reader) {
   std::string out;
   Fields io = Fields::writing(&out);
   uint8_t version = devices ? kVersionDevices : elastic ? kVersionElastic : kVersion;
-  if (map.transactions && reader == MapReader::kKnowsAll) version = kVersionTransactions;
+  if (map.transactions && reader >= MapReader::kKnowsNoFormat) version = kVersionTransactions;
+  if (map.allows(StoreFormat::kOf02) && reader == MapReader::kKnowsAll) version = kVersionOf02;
   io.fixed(version);
   map_fields(io, const_cast<ClusterMap&>(map), version, for_older);
   return out;
@@ -202,12 +204,12 @@ Result<ClusterMap> decode_cluster_map(std::string_view bytes) {
   Fields in = Fields::reading(bytes);
   uint8_t version = 0;
   in.fixed(version);
-  if (version < kVersion || version > kVersionTransactions) {
-    return Status::corrupt("cluster map: another version");
-  }
+  if (version > kVersionOf02) return written_by_newer("map", version);
+  if (version < kVersion) return Status::corrupt("cluster map: another version");
   ClusterMap map;
   map.elastic = version >= kVersionElastic;
   map.transactions = version >= kVersionTransactions;
+  if (version >= kVersionOf02) map.format = StoreFormat::kOf02;
   map_fields(in, map, version, false);
   if (!in.done()) return Status::corrupt("cluster map: not whole");
   return map;

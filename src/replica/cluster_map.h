@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "base/store_format.h"
 #include "base/types.h"
 #include "options/group_member.h"
 #include "replica/consensus/view.h"
@@ -114,6 +115,8 @@ struct ClusterMap {
   std::vector<ClusterShard> shards;  // in order of their ids
 
   bool transactions = false;  // may span shards: every node knows what that is
+  // What all stores are to have, once an upgrade is finished. Transactions are on by then.
+  StoreFormat format = StoreFormat::kAnyRelease;
 
   // Slots and copies may move: every node knows what that is. What follows, and what a shard has
   // behind its record, is empty until then; zones are not kept.
@@ -132,6 +135,7 @@ struct ClusterMap {
   // such versions must still be able to read the map.
   uint64_t identity = 0;
 
+  bool allows(StoreFormat wanted) const { return format >= wanted; }
   // Null: there is none.
   const NodeRecord* node(NodeId id) const;
   NodeRecord* node(NodeId id);
@@ -156,6 +160,7 @@ enum class MapReader : uint8_t {
   kKnowsNoMoves = 1,
   kKnowsNoDevices,
   kKnowsNoTransactions,
+  kKnowsNoFormat,
   kKnowsAll
 };
 

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "replica/consensus/coordinated_core.h"
 #include "replica/consensus/elected_core.h"
+#include "replica/required_format.h"
 
 namespace holdfast {
 namespace {
@@ -198,6 +199,8 @@ void Replica::append(const AppendLog& append) {
   proposed_ = {};
   group.bytes = append.slice.entries;
   logged_ = group.last;
+  if (!engine_.info().allows(kNewestFormat))
+    require_format(engine_, format_for_entries(group.bytes));
   engine_.append(shard_, std::move(group), when_written(append.write, append.slice.last.seq));
 }
 

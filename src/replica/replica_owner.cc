@@ -17,7 +17,8 @@ bool ReplicaHooks::is_delayed(const Member& from) const {
 
 bool ReplicaHooks::share_parts(const Member& with, bool here) const {
   const PeerLink* found = link ? link(with.node) : nullptr;
-  return here && (!link || (found != nullptr && found->has(kFeatureParts)));
+  return here &&
+         (!link || (found != nullptr && (found->has(kFeatureParts) || found->store().parts)));
 }
 
 }  // namespace holdfast

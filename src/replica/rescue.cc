@@ -7,6 +7,7 @@
 
 #include "replica/checkpoint.h"
 #include "replica/consensus/elected_core.h"
+#include "replica/required_format.h"
 #include "store/effects/effect.h"
 #include "store/effects/entry.h"
 #include "store/keyspace.h"
@@ -24,6 +25,7 @@ class Rescue {
       : from_(from), to_(to), wait_until_(wait_until) {}
 
   Result<Rescued> run(const RecoveredShard& shard) {
+    require_format(to_, from_.info().format);
     Status status = copy_checkpoint(shard);
     if (status.ok()) status = copy_log(shard);
     if (status.ok() && knows_slots_) status = hold_all_slots();

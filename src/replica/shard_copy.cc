@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "replica/consensus/log_tail.h"
 #include "replica/replica.h"
+#include "replica/required_format.h"
 
 namespace holdfast {
 namespace {
@@ -34,6 +35,7 @@ ShardCopy::ShardCopy(Reactor& reactor, Shard& from, Engine& to, Engine::Done don
       applied_(from.last_seq()),
       logged_(from.replica()->core().last().seq),
       copied_(applied_) {
+  require_format(to_, from_.engine().info().format);
   from_.checkpoint().stop(lifetime_.guard([this] { next(&ShardCopy::copy_keys); }));
 }
 

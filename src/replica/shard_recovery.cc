@@ -11,6 +11,7 @@
 #include "replica/record_loader.h"
 #include "replica/repairs.h"
 #include "replica/replica.h"
+#include "replica/required_format.h"
 #include "replica/snapshots/snapshots.h"
 #include "store/effects/entry_replay.h"
 
@@ -111,6 +112,7 @@ Status Shard::load(const RecoveredShard& recovered) {
   Status status =
       load_checkpoint_state(recovered.checkpoint.state, &committed_, &members_, keyspace_, &whole);
   if (!status.ok()) return status;
+  require_format(engine_, format_for_state(recovered.checkpoint.state));
   if (!whole) return join_emptied(recovered);
   status = load_records(recovered);
   if (!status.ok()) return status;
@@ -131,6 +133,7 @@ Status Shard::load_records(const RecoveredShard& recovered) {
   Status status;
   const Engine::RecordVisitor add = [&](const RecordKey& record, std::string_view image) {
     status = loader.add(record, image);
+    if (status.ok()) require_format(engine_, format_for_record(image));
     loaded(image.size());
     return status.ok();
   };
@@ -212,6 +215,7 @@ Status Shard::read_positions(const RecoveredShard& recovered, LogSummary* log, M
                                     " does not follow the one before");
           return false;
         }
+        require_format(engine_, format_for_entry(header.value()));
         log->advance(position_of(header.value()));
         if (const auto named = members_named(header.value(), entry)) *newest = *named;
         loaded(entry.size());
@@ -266,6 +270,7 @@ Status Shard::replay_some(Seq to, bool* all) {
     Status applied;
     const auto add = [&](Seq, std::string_view entry) {
       applied = entries.add(entry);
+      if (applied.ok()) require_format(engine_, format_for_entry(peek_entry_header(entry)));
       loaded(entry.size());
       bytes += entry.size();
       const bool may_stop = bytes >= kLeastBytes && options_.turn && options_.memory_is_short;

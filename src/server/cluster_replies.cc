@@ -175,6 +175,9 @@ void cluster_info_figures(const ClusterMap& map, MetricSheet& t) {
   t.gauge("cluster_transactions", "holdfast_cluster_transactions",
           MetricValue::word(map.transactions, "on", "off"),
           "1 (on) if a request may use keys of several shards.");
+  t.gauge("cluster_store_format", "holdfast_cluster_store_format",
+          static_cast<uint64_t>(map.format),
+          "Lowest format of the cluster's stores; 4 once the upgrade to 0.2.0 is finished.");
 }
 
 std::string cluster_info_text(const ClusterMap& map) {

@@ -27,6 +27,8 @@ struct GroupPeer {
   uint64_t bytes_in = 0, bytes_out = 0, messages_in = 0, messages_out = 0;  // since the start
   int64_t rtt_us = 0;                                                       // 0: not known
   bool knows_feeds = false;                                                 // its version does
+  bool knows_newest_format = false;
+  bool has_newest_format = false;
 };
 
 class ClusterAdmin;
@@ -51,6 +53,7 @@ struct ServerHooks {
   std::function<void()> purge_memory;  // MEMORY PURGE
   std::function<ProcessUsage()> process_usage;
   ProcessFacts process;
+  std::function<StoreFormat()> store_format;  // 0 until the store is loaded
   // "HOST:PORT" of a member for clients; empty: unknown.
   std::function<std::string(NodeId)> client_address;
   // In a cluster: "HOST:PORT" of who serves a slot that is not here; empty: nobody, as is known.

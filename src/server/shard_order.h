@@ -59,6 +59,8 @@ struct BalanceSlots {
 };
 // Transactions may span shards from now on. This cannot be taken back.
 struct AllowTransactions {};
+// The same, and all stores get the newest format.
+struct FinishUpgrade {};
 // So many copies of that shard; 0: of all, and of those to come.
 struct SetCopies {
   static constexpr uint32_t kMost = 5;
@@ -92,7 +94,7 @@ struct ResizeDevice {
 using ShardOrder =
     std::variant<JoinShard, LeaveShard, LoseShard, MoveSlots, SplitShard, MergeShard, CancelGoal,
                  BalanceSlots, SetCopies, LeaveNode, AddCoordinator, RemoveCoordinator, MakeDevice,
-                 DropDevice, ResizeDevice, RescueShard, AllowTransactions>;
+                 DropDevice, ResizeDevice, RescueShard, AllowTransactions, FinishUpgrade>;
 
 // One step of what the balancer would do.
 struct BalanceStep {

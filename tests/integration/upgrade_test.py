@@ -3,16 +3,20 @@ no command through a gateway fails, and nothing acknowledged is lost. What only 
 stays through the other.
 
 HOLDFAST_OLD: the program of a released version. `make upgrade` builds each of them.
+HOLDFAST_EVERY_WAY: try all that closes the way back, and not only a sample. `make upgrade` does.
 """
 import contextlib
+import functools
+import itertools
 import os
 import subprocess
 import tempfile
 import time
 
 import load
-from harness import (BINARY, ROOT, Client, ReplyError, Server, Skipped, check, check_equal,
-                     info, main, run, wait_for)
+from harness import (BINARY, ROOT, Client, ReplyError, Skipped, check, check_equal, info, main,
+                     run, wait_for)
+from releases import SHAPES, Nodes, ServerOf
 from rolling_restart_test import LocalCluster, RestartedWriter, clients_of, restart_each
 from strangers_test import (KEYS, count, fill, hand_over_often, is_refused, small_cluster, status,
                             swap_disks)
@@ -25,10 +29,145 @@ def old_binary():
     return old
 
 
+@functools.cache
+def old_knows(command):
+    """JSON.SET came with format 3, and FEED with the second release."""
+    with ServerOf(old_binary()) as server, server.client() as c:
+        return c("COMMAND", "INFO", command) != [None]
+
+
+# What closes the way back to some release: its shapes, the commands, and a question about it.
+CLOSERS = {
+    "nothing": (SHAPES, [("SET", "plain", "v")], [("GET", "plain")]),
+    "setting": (SHAPES, [("SHARE", "CONFIG", "SET", "slowlog-max-len", 200)], [("SHARE", "LIST")]),
+    "user": (SHAPES, [("SHARE", "ACL", "SETUSER", "app", "on", ">pw")], [("SHARE", "LIST")]),
+    "document": (SHAPES, [("JSON.SET", "d", "$", "[1]")], [("JSON.GET", "d")]),
+    "filter": (SHAPES, [("BF.ADD", "f", "x")], [("BF.EXISTS", "f", "x")]),
+    "index": (SHAPES, [("FT.CREATE", "i", "SCHEMA", "f", "TAG")], [("FT._LIST",)]),
+    "parts": (SHAPES, [("RPUSH", "jobs", *[b"j" * 1000] * 1500), ("SAVE",)], [("LLEN", "jobs")]),
+    "database": (["cluster"], [("SELECT", 1), ("SET", "k", "v")], [("SELECT", 1), ("GET", "k")]),
+    "transactions": (["cluster"], [("SHARD", "TRANSACTIONS", "ON"), ("SET", "a", 1),
+                                   ("RENAME", "a", "b")], [("MGET", "a", "b")]),
+    "feed": (SHAPES, [("FEED", "CREATE", "changes")], [("EXISTS", "changes")]),
+    "move": (["cluster"], [("SHARD", "MOVE", 2, "0-9")], [("DBSIZE",)]),
+    "device": (["server", "cluster"], [("WAL", "CREATE", "log", "SIZE", "16mb")], [("DBSIZE",)]),
+    "finish": (SHAPES, [("SHARD", "UPGRADE", "FINISH")], [("DBSIZE",)]),
+}
+OF_SECOND_RELEASE = ("feed", "move", "device")
+SAMPLE = [("group", "disk", "setting", False), ("cluster", "disk", "transactions", True),
+          ("server", "rocks", "document", False), ("server", "rocks", "finish", False)]
+
+
+def go_back(shape, engine, closer, saves):
+    """Gives what the old program did."""
+    _, commands, question = CLOSERS[closer]
+    keys = [f"{{a}}{n}".encode() for n in range(101)]
+    with Nodes(shape, engine) as nodes:
+        nodes.start(old_binary())
+        wait_for("a write", lambda: nodes.at_owner([("SET", keys[0], keys[0])]))
+        nodes.start(BINARY, env={"HOLDFAST_ENGINE_UPGRADE_FORMAT": "yes"} if closer == "parts"
+                    else None)
+        nodes.ask(("MGET", "a", "b"), *commands)
+        for port in nodes.ports * 2 if saves else ():
+            with Client(port) as c:
+                wait_for("a checkpoint", lambda: c("SAVE"))
+        wait_for("writes", lambda: nodes.at_owner([("SET", key, key) for key in keys[1:]]))
+        answer = nodes.ask(*question)
+        if closer in OF_SECOND_RELEASE and shape != "server" and not old_knows("FEED"):
+            check("first release" in nodes.upgrade()["warning"], "no warning")
+            return "is warned of"
+
+        def outcome():
+            if not all(server.runs() for server in nodes.servers):
+                return "refuses"
+            return nodes.at_owner([("MGET", *keys)]) == [keys] and "works"
+        nodes.start(old_binary(), wait=False)
+        for server in nodes.servers:
+            server.process.stdout.readline()  # It is ready, or has ended.
+        did = wait_for("the old program to refuse or to work", outcome, 60)
+        if closer == "finish":
+            wait_for("all to refuse", lambda: not any(s.runs() for s in nodes.servers))
+        elif closer == "nothing" or old_knows("FEED" if closer in OF_SECOND_RELEASE
+                                              else "JSON.SET"):
+            check_equal(did, "works")
+        nodes.start(BINARY)
+        check(not any("is damaged" in server.log() for server in nodes.servers), "damage")
+        check_equal(nodes.ask(("MGET", *keys)), keys)
+        wait_for("the same answer", lambda: nodes.ask(*question) == answer)
+        return did
+
+
+def test_the_old_program_refuses_or_works_and_no_key_is_lost():
+    old_binary()
+    every = itertools.product(SHAPES, ("disk", "rocks"), CLOSERS, (False, True))
+    for shape, engine, closer, saves in every if os.environ.get("HOLDFAST_EVERY_WAY") else SAMPLE:
+        if shape in CLOSERS[closer][0] and (engine, closer) != ("rocks", "parts"):
+            print(f"        {shape}, {engine}, {closer}{', saved' * saves}: ", end="", flush=True)
+            print("it", go_back(shape, engine, closer, saves))
+
+
+def test_finishing_needs_all_nodes_and_no_restart():
+    old = old_binary()
+    for shape in SHAPES:
+        with Nodes(shape) as nodes:
+            nodes.start(old)
+            jobs = ("RPUSH", "jobs", *[b"j" * 1000] * 1500)
+            wait_for("a write", lambda: nodes.at_owner([jobs]))
+            if shape != "server":
+                nodes.start(BINARY, 0, 2)
+                wait_for("both releases", lambda: len(
+                    {node["version"] for node in nodes.upgrade()["nodes"]}) == 2)
+            wait_for("a refusal", lambda: "upgrade" in nodes.finish().stderr)
+            nodes.start(BINARY)
+            nodes.wait_for_format(2)
+            check(not nodes.upgrade()["finished"], "it has finished by itself")
+            wait_for("the end of the upgrade", lambda: nodes.finish().returncode == 0)
+            nodes.wait_for_format(4)
+            told = run(BINARY, "status", "--port", nodes.gateway, expect=None)
+            check("finished; the way back is closed" in told, told)
+            wait_for("it once more", lambda: nodes.finish(nodes.gateway).returncode == 0)
+            nodes.ask(("SET", "a", 1), ("RENAME", "a", "b"))
+            length = nodes.ask(jobs)
+            with Client(nodes.ports[0]) as c:
+                wait_for("parts", lambda: c("SAVE") and int(info(c)["value_parts"]) > 0)
+            nodes.start(BINARY)
+            check_equal(nodes.ask(("LLEN", "jobs")), length)
+
+
+def test_new_stores_start_finished():
+    for shape in SHAPES:
+        with Nodes(shape) as nodes:
+            nodes.start(BINARY)
+            nodes.ask(("MSET", "a", 1, "b", 2))
+            nodes.wait_for_format(4)
+            nodes.lose_disk(0)
+            nodes.start(BINARY, 0)
+            nodes.wait_for_format(4)
+
+
+def test_a_new_member_leaves_the_way_back_open():
+    """Its store was even made by a single server, as happens when the package is installed."""
+    old = old_binary()
+    with Nodes("group") as nodes, ServerOf(BINARY) as single:
+        nodes.start(old)
+        wait_for("a write", lambda: nodes.at_owner([("SET", "k", "v")]))
+        nodes.lose_disk(1)
+        single.stop()
+        (single.directory / "data").rename(nodes.servers[1].directory / "data")
+        nodes.start(BINARY)
+        wait_for("a whole group", lambda: run(BINARY, "status", "--port", nodes.ports[0]), 60)
+        nodes.wait_for_format(2)
+        nodes.start(old)
+        wait_for("the key", lambda: nodes.at_owner([("GET", "k")]) == [b"v"])
+
+
 def test_what_the_old_version_does_not_know_stays():
     """From the log, and from what was saved of it. It has producers as a group of consumers."""
     old = old_binary()
-    with Server() as server:
+    with ServerOf(old) as server:
+        server.stop()
+        server.binary = BINARY
+        server.start()
         for saves in (False, True):
             with server.client() as c:
                 again = ("XADD", "s", "IDMP", "producer", f"message {saves}", "*", "f", "v")
@@ -53,7 +192,7 @@ def test_what_the_old_version_does_not_know_stays():
 
 def test_the_old_version_opens_a_store_until_it_has_parts():
     old, jobs = old_binary(), [b"%01000d" % i for i in range(2000)]
-    with Server() as server:
+    with ServerOf(old) as server:
         def live(binary, lengths):
             server.stop()
             server.binary = binary
@@ -70,6 +209,9 @@ def test_the_old_version_opens_a_store_until_it_has_parts():
         server.env = {"HOLDFAST_ENGINE_UPGRADE_FORMAT": "yes"}
         live(BINARY, 4)
         server.env = {}
+        if old_knows("JSON.SET"):
+            live(old, 5)
+            return
         server.stop()
         refused = subprocess.run(without_option, capture_output=True, text=True, cwd=ROOT,
                                  timeout=60)
@@ -79,25 +221,9 @@ def test_the_old_version_opens_a_store_until_it_has_parts():
         live(BINARY, 5)
 
 
-def test_the_old_version_refuses_a_store_with_documents():
-    """It must not take them for damage, and go on without them."""
-    old = old_binary()
-    for command in (("JSON.SET", "d", "$", "[1]"), ("FT.CREATE", "i", "SCHEMA", "f", "TAG")):
-        with Server() as server:
-            for saves in (0, 2):
-                with server.client() as c:
-                    before = c.pipeline([command, ("JSON.GET", "d"), ("FT._LIST",)])[1:]
-                    c.pipeline([("SET", "k", "v"), ("SAVE",)] * saves)
-                server.stop()
-                refused = subprocess.run([old, *server.command()[1:]], capture_output=True,
-                                         text=True, cwd=ROOT, timeout=60)
-                check(refused.returncode != 0, "the old version ran")
-                server.start()
-                with server.client() as c:
-                    check_equal([c("JSON.GET", "d"), c("FT._LIST")], before)
-
-
 def test_documents_wait_for_the_last_node_of_a_cluster():
+    if old_knows("JSON.SET"):
+        return
     commands = [("JSON.SET", "d", "$", "1"), ("BF.ADD", "f", "x"),
                 ("FT.CREATE", "i", "SCHEMA", "f", "TAG")]
     with LocalCluster(old_binary()) as cluster:
@@ -117,10 +243,7 @@ def test_documents_wait_for_the_last_node_of_a_cluster():
 
 def test_a_queue_that_was_written_whole_is_cut_although_memory_is_full():
     old, job = old_binary(), os.urandom(8000)
-    with Server("memory.limit=24mb") as server:
-        server.stop()
-        server.binary, server.sets = old, []
-        server.start()
+    with ServerOf(old) as server:
         with server.client() as c:
             c.pipeline([("RPUSH", "jobs", job)] * 4000)
             wait_for("a checkpoint", lambda: info(c)["rdb_changes_since_last_save"] == "0" or
@@ -211,6 +334,8 @@ def common_identity(cluster):
 def test_nodes_of_the_old_version_are_told_from_strangers():
     """The stranger is an old node at new coordinators, and then a new node at old ones."""
     old = old_binary()
+    if old_knows("JSON.SET"):
+        return  # It knows its cluster's identity, which strangers_test.py is about.
     with small_cluster(gateway_ports=False) as cluster:
         def restart(binary, names, out, into=None):
             for name in names:
@@ -237,13 +362,20 @@ def test_nodes_of_the_old_version_are_told_from_strangers():
         check("receiving a snapshot" not in cluster.servers["s1"].log()[logged:], "overwritten")
 
 
+def orders_that_wait():
+    """The orders that a node or gateway of the old release holds up."""
+    finish = ("SHARD", "UPGRADE", "FINISH")
+    return [finish] if old_knows("JSON.SET") else [finish, ("SHARD", "TRANSACTIONS", "ON")]
+
+
 def slots_move_when_all_are_upgraded(cluster, threads):
     """The gateways may stay as they were: they follow MOVED."""
     cluster.binary = BINARY
     restart_each(cluster, threads, "c")
     with contextlib.closing(leader(cluster)) as c:
-        refused = c.error("SHARD", "TRANSACTIONS", "ON")
-        check("upgrade or forget node 11, node 12, node 13" in refused, refused)
+        for order in orders_that_wait():
+            refused = c.error(*order)
+            check("upgrade or forget node 11, node 12, node 13" in refused, refused)
     if "rebalance" not in run(old_binary(), "--help"):  # the first release cannot move slots
         with contextlib.closing(leader(cluster)) as c:
             for command in (("SHARD", "SPLIT", 1), ("WAL", "CREATE", "log", "SIZE", "16mb")):
@@ -259,15 +391,21 @@ def slots_move_when_all_are_upgraded(cluster, threads):
 
 
 def transactions_span_shards_once_they_are_on(cluster, threads):
-    """One gateway stays as it was, and goes on splitting and refusing."""
+    """An old gateway would go on splitting MSET, so the order waits for the last one."""
     for thread in threads:
         thread.gateways_restart = True
     cluster.script("restart", "g1")
     with Client(cluster.port("g1")) as c:
         check_equal(c("MSET", "a", 1, "b", 2), "OK")
-        check("CROSSSLOT" in c.error("RENAME", "a", "b"), "it is off")
+        if not old_knows("JSON.SET"):
+            check("CROSSSLOT" in c.error("RENAME", "a", "b"), "it is off")
+        for order in orders_that_wait():
+            refused = c.error(*order)
+            check("gateway" in refused and "has an older version" in refused, refused)
+        cluster.script("restart", "g2")
         check_equal(c("SHARD", "TRANSACTIONS", "ON"), "OK")
         wait_for("RENAME", lambda: c("RENAME", "a", "b"))
+        run(BINARY, "upgrade", "finish", "--port", cluster.port("g1"))
     with Client(cluster.port("g2")) as c:
         check_equal(c("MGET", "a", "b"), [None, b"1"])
     before = [len(thread.answered) for thread in threads]

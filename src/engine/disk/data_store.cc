@@ -17,7 +17,9 @@ constexpr uint64_t kSmallestSegment = 32;  // blocks, when there is no run for a
 
 Status decode_root(std::string_view root, ShardMetas* metas, std::vector<Segment>* segments) {
   Reader in(root);
-  if (in.fixed<uint32_t>() != kRootVersion) return Status::corrupt("a root of another version");
+  const auto version = in.fixed<uint32_t>();
+  if (version > kRootVersion) return written_by_newer("root", version);
+  if (version != kRootVersion) return Status::corrupt("a root of another version");
   const auto shards = in.fixed<uint32_t>();
   for (uint32_t i = 0; i < shards && in.ok(); ++i) {
     CheckpointMeta& meta = (*metas)[in.fixed<ShardId>()];

@@ -461,10 +461,42 @@ WalPosition DiskEngine::replay_from() const {
   return from;
 }
 
+// A checkpoint may be writing the other slot, so only the current one is rewritten. That is enough,
+// because every release refuses a store if any superblock has a format that it does not know.
+Status DiskEngine::set_format(StoreFormat format) {
+  if (!failure_.ok()) return failure_;
+  Status status = write_format(store_.superblock, format);
+  if (status.ok() && format < format_ && store_.older) {
+    HF_ASSERT(!finishing_);
+    status = write_format(*store_.older, format);
+  }
+  if (status.ok()) {
+    format_ = format;
+  } else {
+    fail(status);
+  }
+  return with_place(status);
+}
+
+// The copies are written one after the other, so that a crash leaves one of them whole.
+Status DiskEngine::write_format(Superblock& superblock, StoreFormat format) {
+  superblock.format = static_cast<uint32_t>(format);
+  AlignedBuffer block(kBlock);
+  for (const int copy : {0, 1}) {
+    File& file = copy == 0 ? *store_.wal : *store_.data;
+    encode_superblock(superblock, copy, block.span());
+    Status status = file.write_at(superblock_offset(superblock.slot()), block.span());
+    if (status.ok()) status = file.sync();
+    if (!status.ok()) return status;
+  }
+  return {};
+}
+
 void DiskEngine::write_superblock(const CheckpointPointer& pointer, Done done) {
   auto next = std::make_shared<Superblock>(store_.superblock);
   ++next->sequence;
-  next->format = std::max(next->format, has_parts_ ? kPartsFormat : kFormat);
+  next->format =
+      static_cast<uint32_t>(has_parts_ ? std::max(format_, StoreFormat::kLastOf01) : format_);
   next->allows_parts = allows_parts();
   next->wal_blocks = ring_blocks_;
   next->durable_block = wal_->durable_block();
@@ -505,7 +537,10 @@ void DiskEngine::write_copy(const Superblock& superblock, int copy, Done done) {
 
 namespace {
 
-Status check_copy(const Superblock& superblock, int copy, const AlignedBuffer& found) {
+// The format may differ, because set_format() changes it in place.
+Status check_copy(Superblock superblock, int copy, const AlignedBuffer& found) {
+  const auto decoded = decode_superblock(found.span(), superblock.slot(), copy);
+  if (decoded.ok() && decoded.value()) superblock.format = decoded.value()->format;
   AlignedBuffer expected(kBlock);
   encode_superblock(superblock, copy, expected.span());
   if (std::memcmp(found.data(), expected.data(), kBlock) == 0) return {};
@@ -529,6 +564,7 @@ void DiskEngine::compare_copies(const Superblock& superblock, int first, Done do
 void DiskEngine::checkpoint_current(const Superblock& superblock) {
   store_.older = store_.superblock;
   store_.superblock = superblock;
+  format_ = std::max(format_, static_cast<StoreFormat>(superblock.format));
   finishing_ = false;
   // Not sooner: should the newest be lost, the other one would look for the log behind that end.
   if (wal_->ring_ends() && store_.older->wal_blocks == ring_blocks_) {

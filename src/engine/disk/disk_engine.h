@@ -71,7 +71,14 @@ class DiskEngine final : public Engine {
   DiskEngine& operator=(const DiskEngine&) = delete;
 
   EngineInfo info() const override {
-    return {"disk", options_.wait_for_media, true, false, true, allows_parts()};
+    return {"disk",
+            options_.wait_for_media,
+            true,
+            false,
+            true,
+            allows_parts(),
+            store_.hard_states.generation == 1,
+            format_};
   }
   Result<std::vector<RecoveredShard>> open() override;
   Result<std::vector<RecoveredShard>> salvage(ShardId shard, Salvage how) override;
@@ -79,6 +86,7 @@ class DiskEngine final : public Engine {
   uint64_t identity() const override {
     return load_fixed<uint64_t>(reinterpret_cast<const char*>(&store_.superblock.uuid));
   }
+  Status set_format(StoreFormat format) override;
   void close() override;
   void append(ShardId shard, LogGroup group, Done done) override;
   Status read_log(ShardId shard, Seq from, Seq to, const EntryVisitor& visit) override;
@@ -147,7 +155,8 @@ class DiskEngine final : public Engine {
   };
 
   bool allows_parts() const {
-    return options_.allows_parts.value_or(store_.superblock.allows_parts);
+    return options_.allows_parts.value_or(store_.superblock.allows_parts ||
+                                          format_ >= StoreFormat::kOf02);
   }
   Status load();
   Status load_log();
@@ -183,6 +192,7 @@ class DiskEngine final : public Engine {
   void end_checkpoint(ShardId shard, std::optional<CheckpointMeta> meta, Done done);
   disk::WalPosition replay_from() const;
   void write_superblock(const disk::CheckpointPointer& pointer, Done done);
+  Status write_format(disk::Superblock& superblock, StoreFormat format);
   void write_copy(const disk::Superblock& superblock, int copy, Done done);
   void compare_copies(const disk::Superblock& superblock, int first, Done done);
   void check_anchors(const Done& done);
@@ -220,6 +230,7 @@ class DiskEngine final : public Engine {
 
   std::optional<std::pair<ShardId, Salvage>> salvage_;  // while it opens so
   disk::DiskStore store_;
+  StoreFormat format_ = StoreFormat::kAnyRelease;  // the highest that any superblock has
   std::unique_ptr<BlockWriter> wal_writer_;
   std::unique_ptr<BlockWriter> data_writer_;
   std::unique_ptr<disk::WalReader> reader_;

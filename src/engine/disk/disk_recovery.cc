@@ -89,6 +89,7 @@ Status DiskEngine::load() {
   Result<DiskStore> store = open_disk_store(disk_, directory_, wal_blocks, random_, first);
   if (!store.ok()) return store.status();
   store_ = std::move(store.value());
+  format_ = static_cast<StoreFormat>(std::max(store_.superblock.format, kFormat));
   if (salvage_ && store_.hard_states.shards.empty()) {
     return Status::invalid(
         "nobody was promised anything, so nobody else has what is in this store");

@@ -123,6 +123,7 @@ Result<std::optional<Superblock>> read_copy(File& file, int slot, int copy, bool
 Status read_superblocks(DiskStore& store) {
   std::optional<Superblock> slots[2];
   std::optional<StoreUuid> uuid;
+  uint32_t format = 0;
   for (int slot = 0; slot < 2; ++slot) {
     for (int copy = 0; copy < 2; ++copy) {
       File& file = copy == 0 ? *store.wal : *store.data;
@@ -141,6 +142,7 @@ Status read_superblocks(DiskStore& store) {
                                ": its wal and data files belong to different stores");
       }
       uuid = found->uuid;
+      format = std::max(format, found->format);
       std::optional<Superblock>& best = slots[slot];
       if (!best || best->sequence < found->sequence) best = found;
     }
@@ -151,6 +153,7 @@ Status read_superblocks(DiskStore& store) {
   }
   const bool first = slots[0] && (!slots[1] || slots[0]->sequence > slots[1]->sequence);
   store.superblock = *slots[first ? 0 : 1];
+  store.superblock.format = format;  // DiskEngine::set_format() may have reached only some copies.
   const std::optional<Superblock>& other = slots[first ? 1 : 0];
   if (other && other->sequence + 1 == store.superblock.sequence) store.older = other;
   return {};

@@ -123,10 +123,10 @@ Result<std::optional<Superblock>> decode_superblock(std::span<const char> block,
   if (!bytes.starts_with(kSuperblockMagic) || !sealed(block)) return std::optional<Superblock>();
   Reader in(bytes.substr(kSuperblockMagic.size()));
   const auto format = in.fixed<uint32_t>();
-  if (format < kOldestFormat || format > kPartsFormat) {
+  if (format < kOldestFormat || format > kMaxFormat) {
     return Status::invalid("the store has format " + std::to_string(format) +
                            "; this version reads formats " + std::to_string(kOldestFormat) +
-                           " to " + std::to_string(kPartsFormat));
+                           " to " + std::to_string(kMaxFormat));
   }
   const auto block_size = in.fixed<uint32_t>();
   const auto own_slot = in.fixed<uint32_t>();

@@ -27,8 +27,8 @@
 
 namespace holdfast::disk {
 
-inline constexpr uint32_t kFormat = 2;
-inline constexpr uint32_t kPartsFormat = 3;         // once a value in parts was written
+inline constexpr uint32_t kFormat = static_cast<uint32_t>(StoreFormat::kAnyRelease);
+inline constexpr uint32_t kMaxFormat = static_cast<uint32_t>(kNewestFormat);
 inline constexpr uint32_t kOldestFormat = 1;        // that is read; without kLarge in the log
 inline constexpr uint64_t kRegionOffset = 1 << 20;  // of the WAL ring and of the data blocks
 inline constexpr uint64_t kHardStateOffset = 2 * kBlock;

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "replica/replica.h"
+#include "replica/required_format.h"
 
 namespace holdfast {
 namespace {
@@ -204,6 +205,13 @@ void Group::form() {
   if (all) {
     std::sort(members.voters.begin(), members.voters.end());
     log_info("the group is formed", {{"members", members.voters.size()}});
+    // A new group has no release to go back to, unless a founder runs one. Coordinators leave this
+    // to their map.
+    const bool all_new = std::ranges::all_of(members.voters, [&](const Member& voter) {
+      return voter == core.self() || peer(voter.node).knows_newest_format;
+    });
+    if (all_new && options_.mode != Mode::kCoordinator)
+      require_format(shard_->engine(), kNewestFormat);
     shard_->replica()->step(Found{members});
     return;
   }
@@ -378,6 +386,8 @@ GroupPeer group_peer(const PeerNet& peers, NodeId node) {
   peer.up = link->up();
   if (peer.up) peer.member = link->peer();
   peer.knows_feeds = link->has(kFeatureFeeds);
+  peer.knows_newest_format = link->has(kFeature02);
+  peer.has_newest_format = peer.up && link->store().format >= kNewestFormat;
   peer.bytes_in = stats.bytes_in;
   peer.bytes_out = stats.bytes_out;
   peer.messages_in = stats.messages_in;

@@ -7,6 +7,7 @@
 // Threads: the reactor's.
 #pragma once
 
+#include <algorithm>
 #include <functional>
 #include <string>
 #include <utility>
@@ -59,6 +60,17 @@ class NodeRole {
   // Opens the store and returns its shards. The store of another kind of node is refused: it is no
   // use here, and would be none there any more. The engine outlives the role.
   virtual Result<std::vector<RecoveredShard>> open(Engine& engine) = 0;
+  // A new single server has no release to go back to. But if its store joins others before it is
+  // used, it must not finish their upgrade.
+  Status set_first_format(Engine& engine, const std::vector<RecoveredShard>& found) const {
+    if (is_single()) return engine.info().is_new ? engine.set_format(kNewestFormat) : Status();
+    const bool has_joined =
+        has_kept_map() || std::ranges::any_of(found, [](const RecoveredShard& shard) {
+          return is_used(shard) || shard.hard_state != HardState();
+        });
+    if (has_joined || !engine.info().allows(StoreFormat::kOf02)) return {};
+    return engine.set_format(StoreFormat::kAnyRelease);
+  }
   // Loads the shards that open() has returned, and then the devices.
   virtual Status recover(const std::vector<RecoveredShard>& found) = 0;
   // Looks for the other nodes.

@@ -7,6 +7,7 @@
 #include <map>
 
 #include "base/net/net.h"
+#include "base/text/parse_number.h"
 #include "node/info_reply.h"
 #include "options/option_table.h"
 #include "options/options.h"
@@ -140,11 +141,13 @@ Result<ClusterStatus> ask_one(RespClient& server, bool* copies_known) {
 
 // Adds the problems and notes of the server at that address. A failure to report is a problem too.
 void ask_health(const std::string& who, const Result<Address>& at, const Credentials& credentials,
-                std::vector<std::string>* problems, std::vector<std::string>* notes) {
+                std::vector<std::string>* problems, std::vector<std::string>* notes,
+                std::vector<NodeRelease>* releases) {
   RespClient client(credentials);
   Status status = at.status();
   if (at.ok()) status = client.connect(at.value().host, at.value().port);
-  Result<RespValue> info = status.ok() ? client.ask({"INFO", "health"}) : status;
+  Result<RespValue> info =
+      status.ok() ? client.ask({"INFO", "health", "server", "persistence"}) : status;
   if (info.ok() && info.value().error()) info = Status::unavailable(info.value().text);
   const auto known = [problems](const std::string& problem) {
     return std::ranges::find(*problems, problem) != problems->end();
@@ -153,6 +156,7 @@ void ask_health(const std::string& who, const Result<Address>& at, const Credent
     if (!known(problem)) problems->push_back(problem);
   };
   if (!info.ok()) return add(who + " does not say how it is: " + info.status().message());
+  releases->push_back(NodeRelease::from_info(who, info.value().text));
   for (const std::string& problem : info_problems(info.value().text)) {
     if (!known(problem)) add(fmt::format("{}: {}", who, problem));  // several may see it
   }
@@ -180,6 +184,14 @@ std::vector<Address> nodes_behind(RespClient& gateway) {
 }
 
 }  // namespace
+
+NodeRelease NodeRelease::from_info(std::string who, std::string_view info) {
+  const auto field = [info](std::string_view name) { return std::string(info_field(info, name)); };
+  NodeRelease release{std::move(who), field("holdfast_version"), field("holdfast_revision"),
+                      field("engine")};
+  (void)parse_number(info_field(info, "store_format"), &release.format);
+  return release;
+}
 
 std::vector<std::string> balance_notes(RespClient& coordinator) {
   std::vector<std::string> notes;
@@ -218,12 +230,13 @@ Result<ClusterStatus> ask_cluster(RespClient& server) {
   std::vector<std::string>& notes = cluster.value().notes;
   if (!copies_known) problems.emplace_back("no coordinator tells how the copies are");
   for (const Address& each : coordinators) {
-    ask_health("coordinator " + each.to_string(), each, server.credentials(), &problems, &notes);
+    ask_health("coordinator " + each.to_string(), each, server.credentials(), &problems, &notes,
+               &cluster.value().releases);
   }
   for (const NodeStatus& node : cluster.value().nodes) {
     if (node.state == "down") continue;  // already among the problems
     ask_health(fmt::format("node {}", node.id), Address::parse(node.address), server.credentials(),
-               &problems, &notes);
+               &problems, &notes, &cluster.value().releases);
   }
   return cluster;
 }
@@ -236,7 +249,7 @@ const RespValue* listed_member(const RespValue& shard_info, int64_t node) {
 }
 
 void ask_group(RespClient& server, std::vector<std::string>* problems,
-               std::vector<std::string>* notes) {
+               std::vector<std::string>* notes, std::vector<NodeRelease>* releases) {
   // With cluster.first_nodes, cluster.members may list nodes that have yet to be started.
   const Result<RespValue> first = server.ask_ok({"CONFIG", "GET", "cluster.first_nodes"});
   const Result<RespValue> shard = server.ask_ok({"SHARD", "INFO"});
@@ -245,7 +258,7 @@ void ask_group(RespClient& server, std::vector<std::string>* problems,
   for (const GroupMember& member : members_in(server, "cluster.members")) {
     if (grows && listed_member(shard.value(), member.node) == nullptr) continue;
     ask_health(fmt::format("node {}", member.node), Address::tcp(member.host, member.resp_port),
-               server.credentials(), problems, notes);
+               server.credentials(), problems, notes, releases);
   }
 }
 

@@ -18,6 +18,15 @@
 
 namespace holdfast {
 
+// The program that a process runs, and the format of its store.
+struct NodeRelease {
+  std::string who;  // such as "node 2"
+  std::string version, revision, engine;
+  uint32_t format = 0;  // 0: not told, as by releases before 0.2.0
+
+  static NodeRelease from_info(std::string who, std::string_view info);
+};
+
 struct ClusterStatus {
   struct Node {
     int64_t id = 0;
@@ -61,7 +70,8 @@ struct ClusterStatus {
   std::vector<Shard> shards;
   std::vector<std::string> problems;  // empty: all is well
   std::optional<More> more = {};
-  std::vector<std::string> notes = {};  // worth knowing, though nothing is wrong
+  std::vector<std::string> notes = {};     // worth knowing, though nothing is wrong
+  std::vector<NodeRelease> releases = {};  // of the nodes that answered
 };
 
 // Goes to the leading coordinator if this server is not it: no other knows how the copies are.
@@ -71,7 +81,7 @@ Result<ClusterStatus> ask_cluster(RespClient& server);
 const RespValue* listed_member(const RespValue& shard_info, int64_t node);
 // Adds what the members of a group without coordinators say of themselves.
 void ask_group(RespClient& server, std::vector<std::string>* problems,
-               std::vector<std::string>* notes);
+               std::vector<std::string>* notes, std::vector<NodeRelease>* releases);
 
 // What the leading coordinator has to say about uneven shards and hot slots.
 std::vector<std::string> balance_notes(RespClient& coordinator);

@@ -15,6 +15,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/store_format.h"
 #include "base/types.h"
 #include "replica/consensus/published.h"
 #include "replica/consensus/ranks.h"
@@ -365,13 +366,19 @@ struct Evict {
   uint64_t room = 0;
 };
 
+// A node tells each peer about its store, when they connect and after each change.
+struct StoreIs {
+  StoreFormat format = StoreFormat::kAnyRelease;
+  bool parts = false;  // The store takes values in parts, which it may not have at the handshake.
+};
+
 using MessageBody =
     std::variant<Prepare, PrepareOk, PrepareReject, Heartbeat, HeartbeatOk, LogMatch, MatchPoint,
                  Stale, Fence, FenceOk, Form, Ready, Activate, HandedOver, VoteRequest, Vote,
                  TimeoutNow, SnapshotBegin, SnapshotChunk, SnapshotEnd, SnapshotOk, GetRecord,
                  RecordIs, Unformed, NodeReport, MapIs, HandOverTo, Published, Busy, Pull, Pulled,
-                 Verdict, Loads, Figures, TimeIs, SharedIs, RankIs, Weights, TransactionStep,
-                 Evict>;
+                 Verdict, Loads, Figures, TimeIs, SharedIs, RankIs, Weights, TransactionStep, Evict,
+                 StoreIs>;
 
 struct Message {
   ShardId shard = 0;

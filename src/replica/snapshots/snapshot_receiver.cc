@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/log.h"
+#include "replica/required_format.h"
 #include "replica/snapshots/snapshot_rows.h"
 #include "store/effects/effect.h"
 
@@ -165,6 +166,7 @@ Status SnapshotReceiver::read_rows(const SnapshotChunk& chunk) {
     } else if (const Result<RecordImage> decoded = decode_record(key, image); !decoded.ok()) {
       return decoded.status();
     }
+    require_format(host_.engine, format_for_record(image));
     writes_.push_back({{db, slot_of(key), key}, false, image});
     return Status();
   });
@@ -225,6 +227,7 @@ void SnapshotReceiver::finish(const SnapshotEnd& end) {
 }
 
 void SnapshotReceiver::change_over() {
+  require_format(host_.engine, format_for_state(begin_.state));
   host_.engine.finish_checkpoint(host_.shard, {begin_.base.last.seq, begin_.state},
                                  when_done(&SnapshotReceiver::changed_over));
 }

@@ -80,6 +80,7 @@ enum class FrameType : uint8_t {
   kWeights = 53,
   kTransactionStep = 54,
   kEvict = 55,
+  kStoreIs = 56,
 };
 
 // Flag 1 is reserved.

@@ -20,7 +20,7 @@ constexpr std::string_view kNames[] = {
     "SnapshotChunk", "SnapshotEnd", "SnapshotOk",      "GetRecord", "RecordIs",    "Unformed",
     "NodeReport",    "MapIs",       "HandOverTo",      "Published", "Busy",        "Pull",
     "Pulled",        "Verdict",     "Loads",           "Figures",   "TimeIs",      "SharedIs",
-    "RankIs",        "Weights",     "TransactionStep", "Evict"};
+    "RankIs",        "Weights",     "TransactionStep", "Evict",     "StoreIs"};
 static_assert(std::size(kNames) == std::variant_size_v<MessageBody>);
 
 constexpr size_t kFirst = static_cast<size_t>(FrameType::kPrepare);
@@ -100,6 +100,11 @@ void fields(Fields& io, TimeIs& m) {
 void fields(Fields& io, RankIs& m) {
   io.number(m.rank);
   io.flags({&m.full});
+}
+
+void fields(Fields& io, StoreIs& m) {
+  io.fixed(m.format);
+  io.flags({&m.parts});
 }
 
 void fields(Fields& io, Evict& m) {
@@ -350,7 +355,7 @@ constexpr auto kHasBulk = bulk_table(kAll);
 
 // The place of a message's type in MessageBody: types are numbered in its order.
 size_t index_of(FrameType type) { return static_cast<size_t>(type) - kFirst; }
-static_assert(kFirst + std::size(kNames) - 1 == static_cast<size_t>(FrameType::kEvict));
+static_assert(kFirst + std::size(kNames) - 1 == static_cast<size_t>(FrameType::kStoreIs));
 
 }  // namespace
 

@@ -133,6 +133,7 @@ void PeerLink::adopt(Greeter& greeter) {
   refused_as_stranger_ = false;
   cluster_identity_ = greeter.handshake().peer_cluster_identity();
   const LinkSession& session = greeter.handshake().session();
+  store_ = {};
   conn_ = std::make_shared<PeerConn>(context_.reactor, greeter.take_conn(), session,
                                      context_.options, context_.conns, stats_, *this);
   log_info("peer up", {{"node", session.peer.node},
@@ -160,7 +161,10 @@ void PeerLink::drop_conn(const std::string& why) {
 
 // --- what the connection says ---
 
-void PeerLink::on_message(Message message) { context_.hooks.on_message(std::move(message)); }
+void PeerLink::on_message(Message message) {
+  if (const auto* store = std::get_if<StoreIs>(&message.body)) store_ = *store;
+  context_.hooks.on_message(std::move(message));
+}
 
 // Only now: a side that ends connections right behind the handshake is not dialled in a hurry.
 void PeerLink::on_pong() { retry_ms_ = context_.options.min_retry_ms; }

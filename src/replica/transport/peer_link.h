@@ -101,6 +101,8 @@ class PeerLink final : public PeerConn::Owner, public std::enable_shared_from_th
   bool has(uint32_t feature) const {
     return conn_ != nullptr && (conn_->session().features & feature) != 0;
   }
+  // What the peer has last said of its store over this connection.
+  const StoreIs& store() const { return store_; }
   // As PeerConn has them. While it is down there is nothing to wait for.
   bool has_room(ShardId shard, FrameType type) const {
     return conn_ == nullptr || conn_->has_room(shard, type);
@@ -145,6 +147,7 @@ class PeerLink final : public PeerConn::Owner, public std::enable_shared_from_th
   bool stopped_ = false;
   bool refused_as_stranger_ = false;
   uint64_t cluster_identity_ = 0;
+  StoreIs store_;
   std::shared_ptr<Greeter> greeter_;
   std::shared_ptr<PeerConn> conn_;
   TimerId retry_timer_ = 0;

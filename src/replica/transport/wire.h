@@ -52,6 +52,8 @@ inline constexpr uint32_t kFeatureDocuments = 16384;
 // The receiver knows TransactionStep, and maps, logs and states with cross-shard transactions.
 inline constexpr uint32_t kFeatureTransactions = 32768;
 inline constexpr uint32_t kFeatureEvict = 65536;  // the receiver knows Evict
+// The receiver is 0.2.0 or later: it knows StoreIs, and all that StoreFormat::kOf02 allows.
+inline constexpr uint32_t kFeature02 = 131072;
 
 // What a handshake has settled.
 struct LinkSession {

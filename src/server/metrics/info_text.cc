@@ -279,6 +279,9 @@ void persistence_section(const FigureSource& s, MetricSheet& t) {
   }
   t.line("engine", info.name);
   t.line("durability", find_option("durability")->get(s.options));
+  t.gauge("store_format", "holdfast_store_format",
+          s.hooks.store_format ? static_cast<uint64_t>(s.hooks.store_format()) : 0,
+          "Format of the store; 4 once the upgrade to 0.2.0 is finished, 0 while it is loaded.");
   t.gauge("last_seq", "holdfast_last_seq", shards.sum(std::mem_fn(&Shard::last_seq)),
           "Number of the newest log entry, summed over the shards.");
   t.gauge("commit_seq", "holdfast_commit_seq", shards.sum(std::mem_fn(&Shard::commit_seq)),

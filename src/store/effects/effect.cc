@@ -9,6 +9,7 @@
 #include "base/codec.h"
 #include "base/large_block.h"
 #include "base/mutant.h"
+#include "base/store_format.h"
 #include "store/rdb/rdb_types.h"
 #include "store/types/list.h"
 
@@ -16,6 +17,7 @@ namespace holdfast {
 namespace {
 
 constexpr uint8_t kRecordVersion = 1;
+constexpr uint8_t kMaxRecordVersion = 2;  // store/parts/part_records.h reads version 2.
 
 bool has_value(EffectType type) {
   return type != EffectType::kErase && type != EffectType::kSetExpiry &&
@@ -484,7 +486,10 @@ Result<RecordImage> decode_record(std::string_view key, std::string_view image) 
   record.type = static_cast<ObjectType>(reader.fixed<uint8_t>());
   record.mod_seq = reader.fixed<uint64_t>();
   record.expire_at_ms = static_cast<int64_t>(reader.varint());
-  bool ok = version == kRecordVersion && record.type <= ObjectType::kBloom;
+  bool ok = version == kRecordVersion;
+  if (version > kMaxRecordVersion || (ok && record.type > ObjectType::kBloom)) {
+    return written_by_newer("record", version);
+  }
   if (record.type == ObjectType::kString) {
     record.value = reader.sized_bytes();
     ok = ok && reader.at_end();

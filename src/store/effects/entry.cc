@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/crc32c.h"
+#include "base/store_format.h"
 
 namespace holdfast {
 namespace {
@@ -41,9 +42,9 @@ Result<EntryHeader> read_entry_header(std::string_view bytes) {
   const bool flags = load_fixed<uint16_t>(bytes.data() + 10) != 0;
   const bool known = version >= kEntryVersion && version <= kEntryVersionTransactions;
   if (!known || flags || header.kind > EntryKind::kCommand) {
+    if (version >= kEntryVersion) return written_by_newer("entry", version);
     return Status::corrupt("entry: version " + std::to_string(version) +
-                           (version < kEntryVersion ? " is older than any release"
-                                                    : " was written by a newer holdfast"));
+                           " is older than any release");
   }
   return header;
 }

@@ -52,7 +52,8 @@ struct EntryHeader {
   uint32_t previous_crc = 0;  // 0 in the first entry of all
 };
 
-// Checks the first entry of `bytes`: length, version, CRC. kCorrupt tells what is wrong.
+// Checks the first entry of `bytes`: length, version, CRC. Damage is kCorrupt, and an entry of a
+// newer program is kInvalid.
 Result<EntryHeader> read_entry_header(std::string_view bytes);
 // The same without the checksum, for bytes that were checked before. REQUIRES: a whole entry.
 EntryHeader peek_entry_header(std::string_view bytes);

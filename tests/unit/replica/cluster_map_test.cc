@@ -129,6 +129,9 @@ TEST_CASE("cluster map: only nodes that know transactions are told of them") {
     CHECK(bytes[0] == 4);
     CHECK(decode_cluster_map(bytes).value() == map);
     CHECK(encode_cluster_map(map, MapReader::kKnowsNoTransactions) == encode_cluster_map(before));
+    map.format = StoreFormat::kOf02;
+    CHECK(decode_cluster_map(encode_cluster_map(map)).value() == map);
+    CHECK(encode_cluster_map(map, MapReader::kKnowsNoFormat) == bytes);
   }
 }
 

@@ -128,7 +128,8 @@ std::vector<MessageBody> examples() {
           RankIs{100, true},
           Weights{{{1, 4, true, false, {{{5, 6}, 900, 70, 8, "k"}}}}},
           TransactionStep{std::make_shared<const std::string>("step")},
-          Evict{3, 300}};
+          Evict{3, 300},
+          StoreIs{StoreFormat::kOf02, true}};
 }
 
 }  // namespace
@@ -216,6 +217,8 @@ TEST_CASE("wire: the bytes of every message") {
       "737465700000",
       "4801370003000000887766554433221103000000000000000500000000cc587e"
       "03ac02",
+      "480138000200000088776655443322110300000000000000050000005b89ce88"
+      "0401",
   };
   const auto bodies = examples();
   REQUIRE(bodies.size() == RandomMessages::kTypes);

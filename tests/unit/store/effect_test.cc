@@ -431,24 +431,24 @@ TEST_CASE("entry: right checksums over nonsense are safe") {
   }
   CHECK(refused > 10'000);
 
-  const auto refuses = [&](size_t at, char byte) {
+  const auto refuses = [&](size_t at, char byte, Code code = Code::kCorrupt) {
     std::string changed = entry;
     changed[at] = byte;
     Status status;
     decode(resealed(changed), &status);
-    return status.code() == Code::kCorrupt;
+    return status.code() == code;
   };
-  CHECK(refuses(8, 9));                  // a newer version
-  CHECK(refuses(8, 1));                  // an older one
-  CHECK(refuses(9, 4));                  // no such kind
-  CHECK(refuses(10, 1));                 // unknown flags
-  CHECK(refuses(12, 5));                 // fewer effects than there are
-  CHECK(refuses(12, 7));                 // more
-  CHECK(refuses(44, 0));                 // no such effect
-  CHECK(refuses(44, 10));                //
-  CHECK(refuses(45, 16));                // no such database
-  CHECK(refuses(entry.size() - 1, 16));  // in the map too
-  CHECK(refuses(entry.size() - 1, 14));  // a map that names a database twice
+  CHECK(refuses(8, 99, Code::kInvalid));  // a newer version
+  CHECK(refuses(8, 1));                   // an older one
+  CHECK(refuses(9, 4, Code::kInvalid));   // no such kind
+  CHECK(refuses(10, 1, Code::kInvalid));  // unknown flags
+  CHECK(refuses(12, 5));                  // fewer effects than there are
+  CHECK(refuses(12, 7));                  // more
+  CHECK(refuses(44, 0));                  // no such effect
+  CHECK(refuses(44, 10));                 //
+  CHECK(refuses(45, 16));                 // no such database
+  CHECK(refuses(entry.size() - 1, 16));   // in the map too
+  CHECK(refuses(entry.size() - 1, 14));   // a map that names a database twice
 }
 
 TEST_CASE("record: what was written is loaded, clean and with its own number" *
@@ -506,8 +506,8 @@ TEST_CASE("record: damaged ones are refused or at least safe") {
   CHECK(load_record(0, to.key("k"), record + "x", to).status().code() == Code::kCorrupt);
   CHECK(load_record(16, to.key("k"), record, to).status().code() == Code::kCorrupt);
   std::string newer = record;
-  newer[0] = 2;
-  CHECK(load_record(0, to.key("k"), newer, to).status().code() == Code::kCorrupt);
+  newer[0] = 99;
+  CHECK(load_record(0, to.key("k"), newer, to).status().code() == Code::kInvalid);
   std::string list = record;
   list[1] = 1;
   CHECK(load_record(0, to.key("k"), list, to).status().code() == Code::kCorrupt);

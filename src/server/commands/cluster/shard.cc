@@ -8,6 +8,7 @@
 
 #include "base/text/quoted.h"
 #include "replica/replica.h"
+#include "replica/required_format.h"
 #include "resp/facts.h"
 #include "resp/protocol/errors.h"
 #include "server/commands/cluster/known_map.h"
@@ -215,6 +216,56 @@ void remove_member(CommandContext& c) {
   shard_change(c, *core, to);
 }
 
+// --- SHARD UPGRADE FINISH ---
+
+// Decides that the upgrade is finished, and adds the storage nodes of a cluster to `others`.
+Status finish_upgrade(CommandContext& c, std::vector<NodeId>* others) {
+  const ServerHooks& hooks = c.server.hooks();
+  if (hooks.admin != nullptr) {
+    for (const NodeRecord& node : hooks.admin->map().nodes) others->push_back(node.id);
+    return hooks.admin->carry_out(FinishUpgrade{}).status();
+  }
+  for (const NodeId node : *others) {
+    if (hooks.group_peer && hooks.group_peer(node).knows_newest_format) continue;
+    return Status::unavailable("node " + std::to_string(node) +
+                               " has an older version, or cannot be reached: upgrade it");
+  }
+  require_format(c.shard().engine(), kNewestFormat);
+  return {};
+}
+
+// The reply waits until every node has said that its store has the newest format.
+void shard_upgrade(CommandContext& c) {
+  constexpr int64_t kPatienceMs = 4000;
+  if (!c.is(2, "finish")) return c.fail();
+  const ServerHooks& hooks = c.server.hooks();
+  if ((hooks.admin != nullptr || hooks.cluster_map) && leading_admin(c) == nullptr) return;
+  const ReplicaCore* core = leading_core(c);
+  if (core == nullptr) return;
+  std::vector<NodeId> others;
+  const Membership members = core->membership();
+  for (const std::vector<Member>* kind : {&members.voters, &members.learners}) {
+    for (const Member& member : *kind) {
+      if (member.node != core->self().node) others.push_back(member.node);
+    }
+  }
+  if (const Status status = finish_upgrade(c, &others); !status.ok())
+    return c.fail("ERR " + status.message());
+  const auto confirmed = [&hooks, &engine = c.shard().engine(), others](ReplyWriter& reply) {
+    const auto has_it = [&hooks](NodeId node) {
+      return hooks.group_peer && hooks.group_peer(node).has_newest_format;
+    };
+    const bool all = engine.info().allows(kNewestFormat) && std::ranges::all_of(others, has_it);
+    if (all) reply.ok();
+    return all;
+  };
+  session_of(c).wait_until(BlockReason::kSleep, confirmed, kPatienceMs, [](ReplyWriter& reply) {
+    reply.error(
+        "ERR not all nodes have confirmed the end of the upgrade: see holdfast status, and try "
+        "again");
+  });
+}
+
 constexpr CommandSpec kShardRows[] = {
     operator_row("info", -2, kOperatorLook, shard_info,
                  "Returns the role and the log of this replica, and the members of its group.",
@@ -272,6 +323,11 @@ constexpr CommandSpec kShardRows[] = {
                  "Lets commands, transactions and scripts use keys of several shards, or returns "
                  "whether they may. Nodes cannot go back to an older version afterwards.",
                  "[ON]"),
+    kClusterRows.row("upgrade", 3, kOperatorChange & ~kLoading, {}, shard_upgrade, "0.2.0",
+                     "O(N) where N is the number of nodes",
+                     "Switches on all that waits for the end of an upgrade. No earlier release can "
+                     "open the data afterwards.",
+                     "FINISH"),
     operator_help(),
 };
 

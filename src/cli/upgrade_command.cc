@@ -1,0 +1,124 @@
+// See upgrade_command.h.
+#include "cli/upgrade_command.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+
+#include "base/net/net.h"
+#include "base/store_format.h"
+#include "base/text/json_writer.h"
+#include "cli/tool_output.h"
+
+namespace holdfast {
+namespace {
+
+struct WayBack {
+  bool finished = false;
+  std::string_view state;  // empty if no node tells its format
+  std::string_view warning;
+};
+
+// The store with the highest format decides. A warning names what no format prevents.
+WayBack way_back(const std::vector<NodeRelease>& nodes) {
+  uint32_t highest = 0;
+  for (const NodeRelease& node : nodes) highest = std::max(highest, node.format);
+  WayBack way;
+  if (highest >= static_cast<uint32_t>(kNewestFormat)) {
+    way.finished = true;
+    way.state = "finished; the way back is closed";
+    if (std::ranges::count(nodes, "0.1.0", &NodeRelease::version) > 0) {
+      way.warning = "nodes of 0.1.0 cannot read all that the others write: upgrade them";
+    }
+  } else if (highest == static_cast<uint32_t>(StoreFormat::kLastOf01)) {
+    way.state = "not finished; the way back is open to revision 82fd054 only";
+    if (std::ranges::count(nodes, "rocks", &NodeRelease::engine) > 0) {
+      way.warning = "start no older release: engine rocks cannot keep it out";
+    }
+  } else if (highest != 0) {
+    way.state = "not finished; the way back is open";
+    way.warning =
+        "do not start the first release if you have used anything that it lacks: it can destroy "
+        "data";
+  }
+  return way;
+}
+
+// A storage node or an older gateway cannot pass the order on, so a cluster's leader is looked for.
+Result<RespValue> order_finish(ServerChoice server) {
+  constexpr int kPatienceSeconds = 30, kMaxRedirections = 3;
+  constexpr std::string_view kMoved = "MOVED 0 ";
+  const auto order = [&](RespClient& client) {
+    client.wait_up_to(kPatienceSeconds);
+    return client.ask({"SHARD", "UPGRADE", "FINISH"});
+  };
+  if (auto leader = connect_to_leader(server); leader.ok()) return order(*leader.value());
+  const Result<Credentials> credentials = server.credentials();
+  if (!credentials.ok()) return credentials.status();
+  for (int redirections = 0;; ++redirections) {
+    RespClient client(credentials.value());
+    if (Status status = client.connect(server.host, server.port); !status.ok()) return status;
+    Result<RespValue> reply = order(client);
+    if (!reply.ok() || !reply.value().text.starts_with(kMoved) || redirections == kMaxRedirections)
+      return reply;
+    const Result<Address> primary = Address::parse(reply.value().text.substr(kMoved.size()));
+    if (!primary.ok()) return primary.status();
+    server.host = primary.value().host;
+    server.port = primary.value().port;
+  }
+}
+
+}  // namespace
+
+ExitCode run_upgrade_finish(const UpgradeCommand& command) {
+  const Result<RespValue> reply = order_finish(command.server);
+  if (!reply.ok()) return fail(ExitCode::kUnavailable, reply.status().message());
+  const std::string& text = reply.value().text;
+  if (text.starts_with("ERR unknown subcommand")) {
+    return fail(ExitCode::kUnhealthy,
+                "a node or gateway has an older version: upgrade all of them first");
+  }
+  if (reply.value().error()) return fail(ExitCode::kUnhealthy, text);
+  say("The upgrade is finished. No earlier release can open this data any more.");
+  return ExitCode::kOk;
+}
+
+std::string format_releases(const std::vector<NodeRelease>& nodes) {
+  std::map<std::string, std::string> by_release;
+  for (const NodeRelease& node : nodes) {
+    if (node.version.empty()) continue;  // It is a Redis.
+    std::string& names =
+        by_release[node.revision.empty() ? node.version
+                                         : node.version + ", revision " + node.revision];
+    names += (names.empty() ? "" : ", ") + node.who;
+  }
+  std::string out;
+  for (const auto& [release, names] : by_release)
+    out += fmt::format("release   {}: {}\n", release, names);
+  const WayBack way = way_back(nodes);
+  if (!way.state.empty()) out += fmt::format("upgrade   {}\n", way.state);
+  if (!way.warning.empty()) out += fmt::format("warning   {}\n", way.warning);
+  return out;
+}
+
+std::string releases_json(const std::vector<NodeRelease>& nodes) {
+  const WayBack way = way_back(nodes);
+  JsonWriter json;
+  json.object([&] {
+    json.field("finished", way.finished);
+    json.field("state", way.state);
+    json.field("warning", way.warning);
+    json.at("nodes").list(nodes, [&](const NodeRelease& node) {
+      json.object([&] {
+        json.field("name", node.who);
+        json.field("version", node.version);
+        json.field("revision", node.revision);
+        json.field("store_format", node.format);
+      });
+    });
+  });
+  return json.take();
+}
+
+}  // namespace holdfast

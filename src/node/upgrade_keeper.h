@@ -1,0 +1,40 @@
+// UpgradeKeeper: gives a node's store the format that its group or cluster has decided on.
+//
+// An upgrade is *finished* when the stores have the newest format. That is decided by SHARD UPGRADE
+// FINISH, or when a group or cluster begins, and only if all nodes can read the format. A cluster
+// keeps the decision in its map. A group keeps it in the stores themselves, so each member follows
+// any voter that is ahead. A new store that joins either one gets its format in the same way.
+//
+// Threads: the reactor's.
+#pragma once
+
+#include <set>
+
+#include "engine/engine.h"
+#include "node/cluster/node_role.h"
+#include "server/gateways/shared_keeper.h"
+
+namespace holdfast {
+
+class UpgradeKeeper {
+ public:
+  // The references outlive it. REQUIRES: the role has recovered.
+  UpgradeKeeper(Engine& engine, NodeRole& role, const SharedKeeper& shared)
+      : engine_(engine), role_(role), shared_(shared) {}
+
+  void connected(NodeId node) { untold_.insert(node); }
+  // Called at the end of each turn.
+  void look();
+
+ private:
+  StoreFormat wanted() const;
+  StoreFormat format_of_voters() const;
+
+  Engine& engine_;
+  NodeRole& role_;
+  const SharedKeeper& shared_;
+  StoreFormat announced_ = StoreFormat::kAnyRelease;
+  std::set<NodeId> untold_;  // peers that have yet to be sent StoreIs
+};
+
+}  // namespace holdfast
