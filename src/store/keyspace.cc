@@ -2,6 +2,7 @@
 #include "store/keyspace.h"
 
 #include <algorithm>
+#include <bit>
 
 #include "base/assert.h"
 #include "base/mutant.h"
@@ -12,10 +13,17 @@
 namespace holdfast {
 namespace {
 
-// Empty slots that one scan call may step over.
-constexpr int kScanSlotsPerCall = kSlotCount;
 // Of a table's places, which a cursor can name.
 constexpr uint64_t kScanStep = 1 << (32 - ScanCursor::kPlaceBits);
+
+// Returns the first slot from `slot` on whose bit is set, or kSlotCount.
+int next_used_slot(const uint64_t* used, int slot) {
+  for (; slot < kSlotCount; slot += 64 - slot % 64) {
+    const uint64_t bits = used[slot / 64] >> (slot % 64);
+    if (bits != 0) return slot + std::countr_zero(bits);
+  }
+  return kSlotCount;
+}
 
 }  // namespace
 
@@ -30,7 +38,10 @@ Keyspace::~Keyspace() {
 
 KeySlot& Keyspace::slot(DbId db, SlotId slot) {
   Database& database = databases_[db];
-  if (database.slots == nullptr) database.slots = std::make_unique<KeySlot[]>(kSlotCount);
+  if (database.slots == nullptr) {
+    database.used = std::make_unique<uint64_t[]>(kSlotCount / 64);
+    database.slots = std::make_unique<KeySlot[]>(kSlotCount);
+  }
   return database.slots[slot];
 }
 
@@ -108,7 +119,7 @@ uint64_t Keyspace::scan(DbId db, uint64_t cursor, const std::function<void(Objec
   const ScanCursor from = ScanCursor::read(cursor, seed_);
   uint64_t place = from.place;
   int slot = from.slot;
-  for (int steps = 0; steps < kScanSlotsPerCall && slot < kSlotCount; ++steps, ++slot, place = 0) {
+  for (; slot < kSlotCount; slot = next_used_slot(database.used.get(), slot + 1), place = 0) {
     const SlotTable& table = database.slots[static_cast<size_t>(slot)].table;
     if (table.size() == 0) continue;
     do place = table.scan(place, visit);
@@ -163,6 +174,7 @@ void Keyspace::note_change(DbId db, Object* object, Seq seq) {
 
 void Keyspace::insert(DbId db, const KeyRef& key, Object* object) {
   slot(db, key.slot).table.insert(key, object, seed_);
+  databases_[db].used[key.slot / 64] |= uint64_t{1} << (key.slot % 64);
   ++databases_[db].size;
   if (object->expire_at_ms() != 0) enter_heap(db, key.slot, object);
 }
