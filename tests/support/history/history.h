@@ -8,6 +8,8 @@
 //   - Times are numbers of one clock: virtual or real nanoseconds, or next_moment(). A reply and a
 //     request with the same time count as concurrent, so a coarse clock hides mistakes but never
 //     invents one.
+//   - If clients are `pipelined`, the answered operations of one client on one object take effect
+//     in the order in which they were sent, even where their times overlap.
 //   - Objects are empty when the history begins, and nobody else changes them.
 // Values are numbers; the store keeps their text. A checker finds most where each write has a value
 // of its own.
@@ -83,6 +85,10 @@ struct Operation {
 
 class History {
  public:
+  // Each client has one connection at a time, whose order the store must keep.
+  void set_pipelined() { pipelined_ = true; }
+  bool pipelined() const { return pipelined_; }
+
   // An object under test. `members` > 1: a group of registers that MGET and MSET treat as one.
   ObjectId add_object(std::string name, ObjectKind kind, uint32_t members = 1);
 
@@ -128,6 +134,7 @@ class History {
   std::vector<Operation> operations_;
   std::vector<Value> pool_;  // of the operations with many values
   int64_t moment_ = 0;
+  bool pipelined_ = false;
 };
 
 enum class Verdict : uint8_t { kCorrect, kWrong, kUnknown };

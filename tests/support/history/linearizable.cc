@@ -117,7 +117,8 @@ std::vector<std::vector<Act>> partition(const History& history) {
     if (op.outcome == Outcome::kFailed) continue;
     const bool answered = op.outcome == Outcome::kOk;
     const bool must = answered || op.outcome == Outcome::kHappened;
-    parts[op.object].push_back({&op, id, must ? op.returned : kForever, must, !answered});
+    parts[op.object].push_back(
+        {&op, id, must ? op.returned : kForever, must, !answered, answered && history.pipelined()});
   }
   return parts;
 }

@@ -33,6 +33,7 @@ struct Act {
   int64_t returned = kForever;
   bool must = false;        // it took effect; else it may have
   bool any_result = false;  // what it was told is not known
+  bool in_order = false;    // It follows the earlier acts of its client that are in order too.
 };
 
 class Model {

@@ -13,6 +13,7 @@ Search::Search(const std::vector<Act>& acts, Model& model, uint64_t step_limit)
   model_.prepare(acts_);
   link_events();
   find_twins();
+  find_predecessors();
 }
 
 void Search::link_events() {
@@ -58,6 +59,17 @@ void Search::find_twins() {
   open_done_.assign((open + 63) / 64, 0);
 }
 
+void Search::find_predecessors() {
+  predecessor_.assign(acts_.size(), kNone);
+  done_.assign(acts_.size(), false);
+  std::map<uint32_t, uint32_t> latest;  // by client
+  for (uint32_t act = 0; act < acts_.size(); ++act) {
+    if (!acts_[act].in_order) continue;
+    const auto [at, fresh] = latest.try_emplace(acts_[act].op->client, act);
+    if (!fresh) predecessor_[act] = std::exchange(at->second, act);
+  }
+}
+
 std::vector<std::string> Search::final_states(size_t count) {
   search(count);
   return states_;
@@ -88,7 +100,7 @@ Verdict Search::search(size_t states) {
   }
 }
 
-// The operations that may come next: sent before any outstanding reply.
+// The operations that may come next: sent before any outstanding reply, and next in their pipeline.
 void Search::find_moves() {
   const auto first = static_cast<uint32_t>(moves_.size());
   open_here_.clear();
@@ -99,6 +111,7 @@ void Search::find_moves() {
       open_here_.push_back(act);
       continue;
     }
+    if (predecessor_[act] != kNone && !done_[predecessor_[act]]) continue;
     must_here_.push_back(act);
     if (!changes_nothing(acts_[act])) {
       moves_.push_back(act);
@@ -196,6 +209,7 @@ void Search::unlift(uint32_t event) {
 // Done or, the second time, not done.
 void Search::mark(uint32_t act) {
   constexpr uint64_t kSalt = 0x5eed;  // none that a model uses
+  done_[act] = !done_[act];
   if (acts_[act].must) {
     must_done_ = must_done_ ^ fingerprint_of(act, kSalt);
   } else {

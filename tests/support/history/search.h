@@ -48,6 +48,7 @@ class Search {
 
   void link_events();
   void find_twins();
+  void find_predecessors();
   Verdict search(size_t states);
   void find_moves();
   void add_open_moves(uint32_t first);
@@ -68,6 +69,9 @@ class Search {
   std::vector<uint32_t> reply_;
   std::vector<uint32_t> open_number_;  // by act: its bit in open_done_, or kNone
   std::vector<uint32_t> twin_;  // by act: the open one that does the same and was sent before
+  // By act: the one before it in its pipeline, or kNone; and whether it is on the path.
+  std::vector<uint32_t> predecessor_;
+  std::vector<bool> done_;
   uint32_t must_left_ = 0;
 
   std::vector<Done> path_;

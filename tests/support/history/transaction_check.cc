@@ -1,5 +1,6 @@
 // check_transactions and what it says. See transactions.h.
 #include <algorithm>
+#include <map>
 
 #include "tests/support/history/dependency_graph.h"
 
@@ -46,6 +47,30 @@ bool is_lost_append(const DependencyGraph::Cycle& cycle) {
   return cycle.size() == 2 && has(Dependency::kReadWrite) && has(Dependency::kRealTime);
 }
 
+// Each step of a client must find its key at least as long as the client's last step left it.
+// Returns what is wrong, or nothing.
+std::string overtaking(const TransactionHistory& history, const VersionOrder& order) {
+  struct Left {
+    size_t length = 0;
+    TransactionId by = 0;
+  };
+  std::map<std::pair<uint32_t, KeyId>, Left> all;
+  for (TransactionId id = 0; id < history.size(); ++id) {
+    if (history.transaction(id).outcome != Outcome::kOk) continue;
+    for (const Step& step : history.steps(id)) {
+      size_t length = step.is_append ? order.place(step.key, step.element) : step.values_count;
+      if (step.is_append && length == 0) length = SIZE_MAX;  // It follows all that was seen.
+      Left& left = all[{history.transaction(id).client, step.key}];
+      if (length < left.length || (step.is_append && length == left.length && length != SIZE_MAX)) {
+        return "on " + history.name(step.key) + ", the second of these overtook the first\n  " +
+               history.describe(left.by) + "\n  " + history.describe(id) + "\n";
+      }
+      left = {length, id};
+    }
+  }
+  return {};
+}
+
 }  // namespace
 
 Judgement check_transactions(const TransactionHistory& history) {
@@ -53,7 +78,10 @@ Judgement check_transactions(const TransactionHistory& history) {
   if (order.mistake()) return {Verdict::kWrong, *order.mistake(), history.size()};
   const DependencyGraph graph(history, order);
   const DependencyGraph::Cycle cycle = graph.find_cycle();
-  if (cycle.empty()) return {Verdict::kCorrect, "", history.size()};
+  if (cycle.empty()) {
+    const std::string wrong = history.pipelined() ? overtaking(history, order) : "";
+    return {wrong.empty() ? Verdict::kCorrect : Verdict::kWrong, wrong, history.size()};
+  }
   std::string why = "not strictly serializable: each of these " + std::to_string(cycle.size()) +
                     " came before the next, and the last before the first (" + class_of(cycle) +
                     ")" + (is_lost_append(cycle) ? ": an acknowledged append is missing" : "") +

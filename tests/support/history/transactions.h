@@ -16,8 +16,8 @@
 // order, and transactions that do not see their own appends.
 //
 // What must hold: no element is appended to a key by two steps; elements are never removed; lists
-// are empty when the history begins. The rules on open, failed and resolved operations, and on
-// times, are those of history.h.
+// are empty when the history begins. The rules on open, failed and resolved operations, on
+// times and on pipelines are those of history.h.
 #pragma once
 
 #include <cstdint>
@@ -54,6 +54,10 @@ struct Transaction {
 
 class TransactionHistory {
  public:
+  // See History.
+  void set_pipelined() { pipelined_ = true; }
+  bool pipelined() const { return pipelined_; }
+
   KeyId add_key(std::string name);
 
   // A transaction was sent at `at`. REQUIRES: at least one step.
@@ -84,6 +88,7 @@ class TransactionHistory {
   std::vector<Step> steps_;
   std::vector<Value> pool_;
   int64_t moment_ = 0;
+  bool pipelined_ = false;
 };
 
 // kCorrect or kWrong; linear in the history's size, but for the values that reads show.

@@ -24,6 +24,8 @@ class VersionOrder {
   std::span<const Value> seen(KeyId key) const { return longest_[key]; }
   TransactionId writer(KeyId key, Value element) const { return appends_[key].at(element).by; }
   bool was_seen(KeyId key, Value element) const { return appends_[key].at(element).seen_at != 0; }
+  // The element's place in seen(), from 1, or 0 if nobody saw it.
+  size_t place(KeyId key, Value element) const { return appends_[key].at(element).seen_at; }
   // It was acknowledged or resolved so, or something that it appended was seen.
   bool happened(TransactionId id) const { return happened_[id]; }
 

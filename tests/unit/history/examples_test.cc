@@ -39,6 +39,42 @@ TEST_CASE("history: an empty one is correct") {
   CHECK(check_transactions(TransactionHistory()).verdict == Verdict::kCorrect);
 }
 
+TEST_CASE("history: a pipelined read sees the write before it, and not the one behind it") {
+  for (const Value seen : {kNil, Value{1}, Value{2}}) {
+    One h(ObjectKind::kRegister);
+    h.done(1, OpKind::kSet, 0, 10, 1, 0);
+    h.done(1, OpKind::kGet, 1, 11, 0, seen);
+    h.done(1, OpKind::kSet, 2, 12, 2, 0);
+    h.done(2, OpKind::kGet, 3, 13, 0, kNil);
+    CHECK(h.verdict() == Verdict::kCorrect);
+    h.history.set_pipelined();
+    CHECK(h.verdict() == (seen == 1 ? Verdict::kCorrect : Verdict::kWrong));
+  }
+}
+
+TEST_CASE("history: a write without a reply may follow its client's later commands") {
+  One h(ObjectKind::kRegister);
+  h.history.set_pipelined();
+  h.history.invoke(1, h.x, OpKind::kSet, 0, 1);
+  h.done(1, OpKind::kSet, 10, 20, 2, 0);
+  h.done(1, OpKind::kGet, 11, 21, 0, 1);
+  CHECK(h.verdict() == Verdict::kCorrect);
+}
+
+TEST_CASE("history: pipelined transactions keep their order on a key") {
+  for (const auto& seen : std::vector<std::vector<Value>>{{}, {1}, {1, 2}, {2}}) {
+    TransactionHistory history;
+    const KeyId x = history.add_key("x");
+    history.ok(history.invoke(1, 0, {Step::append(x, 1)}), 10, {});
+    history.ok(history.invoke(1, 1, {Step::read(x)}), 11, {seen});
+    history.ok(history.invoke(1, 2, {Step::append(x, 2)}), 12, {});
+    CHECK(check_transactions(history).verdict == Verdict::kCorrect);
+    history.set_pipelined();
+    CHECK(check_transactions(history).verdict ==
+          (seen == std::vector<Value>{1} ? Verdict::kCorrect : Verdict::kWrong));
+  }
+}
+
 TEST_CASE("history: a read during a write may see either value, but never the old one again") {
   One h(ObjectKind::kRegister);
   h.done(1, OpKind::kSet, 0, 10, 1, 0);
