@@ -42,4 +42,5 @@ room 500 build/mutant/sim --with search
 room 600 build/mutant/sim --with transactions
 seeds=$((seeds < 300 ? seeds : 300)) # as many as `make ci` runs
 room 400 build/mutant/sim
+room 700 build/mutant/sim
 exit $((missed > 0))

@@ -49,6 +49,10 @@ void ClusterClient::think() {
 void ClusterClient::ask() {
   if (conn_ == nullptr || leaves_ || waiting_.size() >= manner_.pipeline) return;
   if (finishing_ && (last_.empty() || !waiting_.empty())) return;
+  if (workload_.mixes() && !finishing_ && manner_.door != Door::kDirect && random_.one_in(3)) {
+    for (Asked& asked : workload_.pipeline(number_)) send(std::move(asked), {});
+    return;
+  }
   Ask again;
   if (finishing_) {
     again = std::move(last_.front());

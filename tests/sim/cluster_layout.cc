@@ -55,7 +55,7 @@ ClusterNode::Knobs ClusterWorld::draw_knobs() {
     options.collections.document_bytes = 16ULL << random_.below(4);
     if (coordinated()) options.gateway_port = kGatewayPort;  // Only gateways take searches there.
   }
-  if (story_.transactions) {
+  if (story_.is_short()) {
     options.gateway_port = kGatewayPort;
     if (!random_.one_in(4)) options.memory_limit = 0;  // Cooling values takes a simulation long.
   }
@@ -98,7 +98,7 @@ void ClusterWorld::make_group() {
     knobs.options.cluster_node = node;
     make_node(knobs);
   }
-  if (random_.one_in(3)) return;
+  if (!story_.mixtures && random_.one_in(3)) return;
   gateway.options.mode = Mode::kGateway;
   gateway.options.cluster_node = count + 1;
   make_node(gateway);

@@ -61,7 +61,9 @@ struct ClusterNode::Process {
       return gateway->start();
     }
     // Always nearly full: all that is not in use is forgotten.
-    system.facts.memory_used = [limit = node.knobs_.options.memory_limit] { return limit - 1; };
+    system.facts.memory_used = [this, &node] {
+      return node.exceeds_memory_ ? options.memory_limit + 1 : options.memory_limit - 1;
+    };
     keeper = std::make_unique<Node>(std::move(system), options);
     return keeper->start();
   }

@@ -88,6 +88,8 @@ class ClusterNode {
   // As Beacon does for a node that computes. REQUIRES: running().
   void say_busy();
   void step_wall(int64_t us);
+  // Its memory is just below memory.limit, or just above it, whatever it frees.
+  void exceed_memory(bool exceeds) { exceeds_memory_ = exceeds; }
   // As if the step had come over a link. It is lost if the node has no server for it.
   void take_step(NodeId from, const ShardStep& step);
 
@@ -133,6 +135,7 @@ class ClusterNode {
   const std::string host_;
   std::shared_ptr<SimDisk> disk_;
   int64_t wall_step_us_ = 0;
+  bool exceeds_memory_ = false;
   uint64_t life_ = 0;
   Seqs recovered_, known_before_;
   std::unique_ptr<Process> process_;

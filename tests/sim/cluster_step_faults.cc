@@ -48,6 +48,10 @@ bool ClusterWorld::takes_step(ClusterNode& from, NodeId to, const ShardStep& ste
       has_overdue_lock(from, step.participant)) {
     throw Violation("C28: transactions wait for each other in vain");
   }
+  if (decisions_late_ms_ > 0 && to != 0 && std::holds_alternative<Decided>(step.body)) {
+    carry({from.number(), to, step}, decisions_late_ms_ * 1000);
+    return true;
+  }
   if (!story_.transactions || calm_ || conflicts_on_trial_ || to == 0) return false;
   const Sent sent{from.number(), to, step};
   if (const auto* tries = std::get_if<Try>(&step.body); tries != nullptr && tries->round == 0) {

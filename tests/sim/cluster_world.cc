@@ -29,7 +29,7 @@ ClusterWorld::ClusterWorld(uint64_t seed) : story_(seed), random_(seed), net_(re
   fault_every_ms_ = 40 + up_to(1200);
   rare_recovery_faults_ = random_.one_in(2);
   draw_faults();
-  if (!story_.transactions) return;
+  if (!story_.is_short()) return;
   chaos_ms_ = 1500 + up_to(1500);
   fault_every_ms_ = 200 + up_to(800);
   mishap_percent_ = random_.one_in(4) ? 0 : random_.below(10);
@@ -271,10 +271,11 @@ void ClusterWorld::begin_feed() {
 }
 
 // The story is short, so its time counts only from when the cluster serves.
-void ClusterWorld::begin_transactions() {
+void ClusterWorld::begin_short_story() {
   calm_ = true;
   heal();
   settle("the start");
+  if (story_.mixtures) try_mixtures();
   calm_ = false;
   chaos_ms_ += now_ms();
 }
@@ -286,9 +287,9 @@ void ClusterWorld::run() {
     for (const auto& node : nodes_) start_after(*node, up_to(500));
   }
   if (story_.trials) run_trials();
-  if (!story_.transactions) draw_weather();
+  if (!story_.is_short()) draw_weather();
   if (feed_reader_ != nullptr) begin_feed();
-  if (story_.transactions) begin_transactions();
+  if (story_.is_short()) begin_short_story();
   for (const auto& client : clients_) client->start();
   if (story_.transactions && !story_.moves && !story_.priorities) try_conflicts();
   if (operator_ != nullptr) operator_->start();
@@ -300,7 +301,7 @@ void ClusterWorld::run() {
   bool loses_coordinators = story_.loses_coordinators;
   bool mislays_disks = story_.mislays_disks && keepers().size() >= 3;
   while (now_ms() < chaos_ms_) {
-    reactor_.run_for(story_.transactions ? 4 * kLookMs : kLookMs);
+    reactor_.run_for(story_.is_short() ? 4 * kLookMs : kLookMs);
     look();
     if (mislays_disks && converged()) {
       mislays_disks = false;

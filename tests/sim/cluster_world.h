@@ -21,7 +21,8 @@
 //
 // Oracles:
 //   C1  the history of the clients is linearizable, its transactions strictly serializable
-//       (tests/support/history); the last reads of it come after the faults
+//       (tests/support/history), and each connection's commands on a key keep their order; the last
+//       reads of it come after the faults
 //   C2  the same entry at a seq, once committed, on every node and in every life
 //   C3  replicas have equal contents when they have applied the same entries
 //   C4  after the faults end, all nodes come to the same commit, and all clients are answered,
@@ -55,6 +56,9 @@
 //   C23 nodes that meet another cluster keep their data
 //   C24 the balancer spreads large slots, unnoticed by clients, and then rests
 //   C28 transactions that want the same keys wait for each other, but not for long
+//   C29 a script runs once and to its end, whatever it calls and whichever error it returns
+//   C30 a write that was acknowledged before EXEC spoils a WATCH of its key
+//   C31 however short memory is, a transaction does what its reply says, and frees its keys
 // A broken oracle throws Violation.
 #pragma once
 
@@ -140,7 +144,7 @@ class ClusterWorld {
 
   void begin_alone();
   void begin_feed();
-  void begin_transactions();
+  void begin_short_story();
   std::vector<Shard*> served();
   void lose_coordinators();
 
@@ -229,6 +233,16 @@ class ClusterWorld {
   void try_strangers();
   void try_balance();
 
+  // --- trials of features that are used together: cluster_mixed_trials.cc ---
+  void try_mixtures();
+  std::vector<std::string> key_of_each_shard(const std::string& name);
+  void try_odd_scripts();
+  void try_unused_watch();
+  void try_full_memory();
+  void limit_memory(uint64_t bytes, bool exceeded);
+  void try_pipelines();
+  void lose_replies(const Probe& client);
+
   // --- oracles: cluster_oracles.cc ---
   void look();
   void look_at(const ClusterNode& node, Shard& shard);
@@ -269,6 +283,7 @@ class ClusterWorld {
   bool strangers_ = false;     // Two clusters share the addresses, so `seen_` applies to neither.
   bool copy_missing_ = false;  // a disk was replaced, and it may not have everything again
   bool conflicts_on_trial_ = false;
+  int64_t decisions_late_ms_ = 0;              // A trial keeps pledges open for so long.
   std::set<size_t> aims_;                      // the kinds of steps that get the next blows
   std::map<ShardId, Sent> first_tries_;        // the newest of each participant
   std::map<NodeId, int64_t> lonely_until_ms_;  // Only steps reach these nodes.

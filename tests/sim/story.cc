@@ -35,7 +35,13 @@ Story::Story(uint64_t seed) {
   parts = !random.one_in(4);
   search = random.one_in(4);
   transactions = coordinated() && !trials && random.one_in(3);
-  if (!transactions) return;
+  mixtures = shape != Shape::kSingle && random.one_in(10);
+  if (mixtures) {
+    transactions = coordinated();
+    parts = true;
+    trials = feed = weighs = priorities = begins_alone = mislays_disks = false;
+  }
+  if (!is_short()) return;
   one_slot = log = flushes = users = search = false;
   database = 0;
 }
@@ -57,6 +63,7 @@ std::string Story::words() const {
   if (priorities) text += " priorities";
   if (search) text += " search";
   if (transactions) text += " transactions";
+  if (mixtures) text += " mixtures";
   return text;
 }
 

@@ -18,6 +18,7 @@ struct Story {
   explicit Story(uint64_t seed);
 
   bool coordinated() const { return shape == Shape::kCluster || shape == Shape::kProcesses; }
+  bool is_short() const { return transactions || mixtures; }
   // Names the shape and the features, as `sim --with WORD` selects them.
   std::string words() const;
 
@@ -43,6 +44,9 @@ struct Story {
   // Clients use keys of several shards at once, and faults are aimed at the steps between those.
   // Such a story is short and has little else, so that thousands can be run.
   bool transactions = false;
+  // Clients use features together, first in the trials of cluster_mixed_trials.cc. Such a story is
+  // short too, and where there are shards it is also one of transactions.
+  bool mixtures = false;
 };
 
 }  // namespace holdfast

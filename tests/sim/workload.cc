@@ -22,6 +22,12 @@ using history::Value;
 
 constexpr uint64_t kStepsPerObject = 200'000;  // of the search; few objects need a thousand
 constexpr uint64_t kSetMembers = 6;
+// KEYS is refused in database 0 of a cluster.
+constexpr std::string_view kRunsAndLooksAround = R"(
+    local reply = redis.call(unpack(ARGV))
+    redis.call('info', 'server')
+    redis.pcall('keys', 'none')
+    return reply)";
 
 Value value_of(const Reply& reply) {
   if (reply.nil) return kNil;
@@ -58,7 +64,10 @@ Workload::Workload(Random& random, const Story& story, int database)
       rollback_(story.rollback),
       flushes_(story.flushes && database != 0),
       parts_(story.parts),
-      spans_(story.transactions) {
+      spans_(story.transactions),
+      mixes_(story.mixtures) {
+  history_.set_pipelined();
+  transactions_.set_pipelined();
   const auto some = [&](uint64_t most) { return random_.below(most + 1); };
   if (spans_) add("group", ObjectKind::kRegister, 1, 3);  // It is hot.
   add("register", ObjectKind::kRegister, spans_ ? 1 : 2 + some(4), 1);
@@ -77,6 +86,7 @@ Workload::Workload(Random& random, const Story& story, int database)
   hot_ = 1 + some(2);
   hot_percent_ = some(70);
   script_percent_ = random_.one_in(3) ? 0 : some(60);
+  if (mixes_) script_percent_ = 30 + some(30);
   list_percent_ = random_.one_in(2) ? 0 : some(15);
 }
 
@@ -135,7 +145,9 @@ Reply Workload::unwrap(Way way, const Reply& last) {
 
 // Commands follow SELECT at once, so a gateway that refuses it must not run them.
 std::optional<Asked> Workload::at_gateway(uint32_t client) {
-  connections_[client] = {std::string(kRunsArguments) + " -- " + std::to_string(database_) + " " +
+  const std::string_view script =
+      mixes_ && random_.one_in(2) ? kRunsAndLooksAround : kRunsArguments;
+  connections_[client] = {std::string(script) + " -- " + std::to_string(database_) + " " +
                           std::to_string(++scripts_)};
   if (database_ == 0) return std::nullopt;
   return Asked{{{"SELECT", std::to_string(database_)}}, [](std::span<const Reply> got) {
@@ -160,7 +172,27 @@ Asked Workload::next(uint32_t client) {
   if (draw < stir_percent_) return stir();
   if (random_.below(100) < transaction_percent_) return ask_transaction(client);
   const Object& object = any_object();
-  if (random_.below(100) < read_percent_) return read(client, object);
+  return random_.below(100) < read_percent_ ? read(client, object) : write(client, object);
+}
+
+std::vector<Asked> Workload::pipeline(uint32_t client) {
+  const Object& object = objects_[random_.below(objects_.size())];
+  std::vector<Asked> all;
+  bool reads = random_.one_in(2);
+  for (uint64_t i = 3 + random_.below(2); i > 0; --i) {
+    if (reads) {
+      all.push_back(read_whole(client, object));
+    } else if (object.kind == ObjectKind::kCounter && random_.one_in(3)) {
+      all.push_back(refusing_script(client, object));
+    } else {
+      all.push_back(write(client, object));
+    }
+    if (!random_.one_in(4)) reads = !reads;
+  }
+  return all;
+}
+
+Asked Workload::write(uint32_t client, const Object& object) {
   if (object.keys.size() > 1) return ask_group(client, object, false);
   switch (object.kind) {
     case ObjectKind::kRegister:
@@ -208,7 +240,7 @@ Asked Workload::ask(uint32_t client, const Object& object, OpKind kind, Value ar
   if (by_hash(way) && (own == nullptr || !own->has_sent_it)) {
     way = in_multi(way) ? Way::kScriptInMulti : Way::kScript;
   }
-  const bool may_hide_key = database_ != 0 || (spans_ && !in_multi(way));
+  const bool may_hide_key = database_ != 0 || (spans_ ? !in_multi(way) : mixes_ && own != nullptr);
   const bool declares_key = !may_hide_key || random_.one_in(2);
   return {wrap(way, words, own == nullptr ? kRunsArguments : own->script, declares_key),
           [this, op, way, own](std::span<const Reply> got) {
@@ -494,12 +526,29 @@ Asked Workload::failing_script(const std::string& tag) {
   return asked;
 }
 
+// The script counts, and then returns an error with which a node would say that nothing was done.
+Asked Workload::refusing_script(uint32_t client, const Object& counter) {
+  constexpr const char* kCodes[] = {"TRYAGAIN", "CLUSTERDOWN", "LOADING", "NOREPLICAS", "READONLY"};
+  const std::string error = std::string(kCodes[random_.below(std::size(kCodes))]) + " on purpose";
+  const std::string script = "redis.call(unpack(ARGV)) return redis.error_reply('" + error + "')";
+  const auto op = history_.invoke(client, counter.id, OpKind::kIncr, history_.next_moment(), 1);
+  return {wrap(Way::kScript, {"INCR", counter.keys[0]}, script, random_.one_in(2)),
+          [this, op, error](std::span<const Reply> got) {
+            if (!got[0].error()) unexpected(got[0]);
+            if (got[0].text != error) return take_wrapped(op, Way::kScript, got[0]);
+            ++marks_["scripts that return a refusal"];
+            history_.resolve(op, !rollback_, history_.next_moment());
+          }};
+}
+
 // --- answers ---
 
 bool Workload::refused(const Reply& reply) {
   constexpr std::string_view kNothingDone[] = {"MOVED",     "CLUSTERDOWN", "NOREPLICAS",
                                                "MISCONF",   "LOADING",     "TRYAGAIN",
                                                "EXECABORT", "BUSY",        "UNBLOCKED"};
+  // A gateway cannot repeat a read once a later write of its pipeline has run.
+  if (reply.error() && reply.text.starts_with("ERR the reply to this read was lost")) return true;
   return reply.error() && std::ranges::find(kNothingDone, reply.code()) != std::end(kNothingDone);
 }
 
@@ -536,19 +585,6 @@ void Workload::take(history::OpId op, const Reply& reply) {
       history_.ok(op, now, value_of(reply));
   }
   ++acknowledged_;
-  expect_in_order(history_.operation(op));
-}
-
-// The history takes pipelined operations for concurrent, but a connection keeps its order.
-void Workload::expect_in_order(const history::Operation& operation) {
-  if (history_.kind(operation.object) != ObjectKind::kCounter || flushes_) return;
-  const Value count = operation.result == kNil ? 0 : operation.result;
-  Value& last = last_counts_[{operation.client, operation.object}];
-  if (count < last) {
-    throw Violation("C1: a command of client " + std::to_string(operation.client) + " on " +
-                    history_.name(operation.object) + " overtook an earlier one");
-  }
-  last = count;
 }
 
 void Workload::take_wrapped(history::OpId op, Way way, const Reply& last) {

@@ -13,6 +13,9 @@
 //
 // In a story of transactions, those keys have no common tag either (workload_shards.cc).
 //
+// In a story of mixtures, clients of gateways send pipelines on one key. Their scripts also call
+// INFO and KEYS, and return errors that look like a node's refusals.
+//
 //   C21 a connection to a gateway that has sent a script can call it by its hash from then on
 //
 // Outcomes: a reply is one; an error that says that nothing was done fails the operation; without
@@ -77,6 +80,9 @@ class Workload {
   // The client has a new connection to a gateway. Returns what it has to send first, if anything.
   std::optional<Asked> at_gateway(uint32_t client);
   Asked next(uint32_t client);
+  bool mixes() const { return mixes_; }
+  // Returns reads and writes of one object, which a gateway's client sends all at once.
+  std::vector<Asked> pipeline(uint32_t client);
   // Of an object that others write often.
   Asked next_read(uint32_t client);
   // Reads of every object, each to be recorded when it is asked for.
@@ -130,12 +136,13 @@ class Workload {
   bool fails_next() { return ++may_fail_ % 3 == 0; }
   void make_fail(Asked* asked, const std::string& list);
   Asked failing_script(const std::string& tag);
+  Asked refusing_script(uint32_t client, const Object& counter);
+  Asked write(uint32_t client, const Object& object);
   Asked read(uint32_t client, const Object& object);
   Asked read_whole(uint32_t client, const Object& object);
   void note_refusal(const Reply& reply);
   void take(history::OpId op, const Reply& reply);
   void take_wrapped(history::OpId op, Way way, const Reply& last);
-  void expect_in_order(const history::Operation& operation);
   void take_transaction(history::TransactionId id, std::span<const Reply> replies);
   // workload_shards.cc
   struct Plan;
@@ -152,7 +159,7 @@ class Workload {
 
   Random& random_;
   const int database_;
-  const bool one_slot_, rollback_, flushes_, parts_, spans_;
+  const bool one_slot_, rollback_, flushes_, parts_, spans_, mixes_;
   uint64_t may_fail_ = 0, undone_ = 0;
   history::History history_;
   history::TransactionHistory transactions_;
@@ -166,7 +173,6 @@ class Workload {
   std::map<uint32_t, Connection> connections_;  // by client
   uint64_t scripts_ = 0;
   bool library_missing_ = true;  // on some shard, as far as clients know
-  std::map<std::pair<uint32_t, history::ObjectId>, Value> last_counts_;  // by client and counter
   MarkCounts marks_;
   uint64_t acknowledged_ = 0, refused_ = 0, device_full_ = 0;
   bool undecided_ = false;
