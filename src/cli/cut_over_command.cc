@@ -2,7 +2,7 @@
 //
 // The Redis's writes are paused until the server has them all. Then the Redis is made to refuse
 // writes, which is tried out, and only then the server takes them: there are never two that do, and
-// nothing is lost.
+// nothing is lost. If Sentinels watch the Redis, they are the ones that promote the server.
 
 #include <poll.h>
 
@@ -13,6 +13,7 @@
 
 #include "base/clock.h"
 #include "base/text/parse_number.h"
+#include "cli/sentinels.h"
 #include "cli/settings_comparison.h"
 #include "cli/shard_finder.h"
 #include "cli/tool_output.h"
@@ -125,14 +126,21 @@ class WriteBarrier {
 class CutOver {
  public:
   // `theirs` and `prober`: two connections to the Redis, whose HOST:PORT is `where`.
-  CutOver(RespClient& ours, RespClient& theirs, RespClient& prober, std::string where, bool accept)
-      : ours_(ours), theirs_(theirs), prober_(prober), where_(std::move(where)), accept_(accept) {}
+  // `command` has the addresses of both servers.
+  CutOver(RespClient& ours, RespClient& theirs, RespClient& prober, std::string where,
+          CutOverCommand command)
+      : ours_(ours),
+        theirs_(theirs),
+        prober_(prober),
+        where_(std::move(where)),
+        command_(std::move(command)) {}
 
   Status run() {
     for (RespClient* client : {&ours_, &theirs_, &prober_}) client->wait_up_to(kAnswersS);
     Status status = check_whole();
     if (status.ok()) status = check_kind();
     if (status.ok()) status = check_settings();
+    if (status.ok()) status = sentinels_.prepare(command_.source, ours_);
     // Behind a new copy the stream takes a moment to begin: nobody is to wait for that.
     if (status.ok()) status = wait_for_all();
     if (!status.ok()) return status;
@@ -148,12 +156,18 @@ class CutOver {
     const bool rests = gave_ && !refuses_.ok();
     if (!rests) (void)theirs_.ask({"CLIENT", "UNPAUSE"});
     if (!status.ok()) return gave_ ? status : with_what_stays(status);
-    const Status takes = done(ours_.ask({"COPY", kNoSuchKey, kNoSuchKey + std::string("2")}),
+    RespClient& master = promoted_ == nullptr ? ours_ : *promoted_;
+    const Status takes = done(master.ask({"COPY", kNoSuchKey, kNoSuchKey + std::string("2")}),
                               "this server has taken over, but refuses writes");
     say("this server has all the data{}; writes were paused for {} ms",
         takes.ok() ? " and accepts writes" : "", ms);
+    status = sentinels_.wait_until_all_agree();
+    if (status.ok() && sentinels_.count() > 0) {
+      say("all {} Sentinels name this server as the master", sentinels_.count());
+      if (demote_source()) return takes;
+    }
     tell_of_source();
-    return takes;
+    return takes.ok() ? status : takes;
   }
 
  private:
@@ -171,7 +185,7 @@ class CutOver {
     if (!copy.ok() || !stats.ok()) return copy.ok() ? stats.status() : copy.status();
     const uint64_t missing = number(copy.value(), "master_sync_left_out");
     const uint64_t failed = number(stats.value(), "unexpected_error_replies");
-    if (missing + failed == 0 || accept_) return {};
+    if (missing + failed == 0 || command_.accept) return {};
     return Status::unavailable(
         std::to_string(missing) + " keys could not be copied, and " + std::to_string(failed) +
         " commands failed; this server's log names them. Use --accept to proceed without them");
@@ -227,11 +241,12 @@ class CutOver {
     if (lacking.empty()) return {};
     const std::string told =
         where_ + " has users or settings that its clients would miss." + lacking;
-    if (accept_) say("{}", told);
-    return accept_ ? Status()
-                   : Status::unavailable(told +
-                                         "\nRun those commands, then CONFIG REWRITE (and ACL SAVE "
-                                         "if there is an ACL file); or go on with --accept");
+    if (command_.accept) say("{}", told);
+    return command_.accept
+               ? Status()
+               : Status::unavailable(told +
+                                     "\nRun those commands, then CONFIG REWRITE (and ACL SAVE "
+                                     "if there is an ACL file); or go on with --accept");
   }
 
   Status pause_writes() {
@@ -273,7 +288,7 @@ class CutOver {
     if (status.ok()) status = check_whole();
     if (!status.ok()) return status;
     refuses_ = barrier_.raise();
-    if (!refuses_.ok() && !accept_) {
+    if (!refuses_.ok() && !command_.accept) {
       return Status::unavailable(where_ + " cannot be made to refuse writes (" +
                                  refuses_.message() +
                                  "): stop its clients, then repeat with --accept");
@@ -286,11 +301,13 @@ class CutOver {
       return status;
     }
     ours_.wait_up_to(kCommitS);
-    const Result<RespValue> taken = ours_.ask({"REPLICAOF", "NO", "ONE"});
+    const Result<RespValue> taken = promote();
     gave_ = !taken.ok() || !taken.value().error();
     if (!gave_) {
       barrier_.lower();
-      return Status::unavailable("REPLICAOF NO ONE: " + taken.value().text);
+      return Status::unavailable(
+          (sentinels_.count() > 0 ? "SENTINEL FAILOVER: " : "REPLICAOF NO ONE: ") +
+          taken.value().text);
     }
     if (taken.ok()) return {};
     return Status::unavailable("it is not known whether this server has taken over (" +
@@ -298,6 +315,33 @@ class CutOver {
                                (refuses_.ok() ? ". " + where_ + " refuses writes until you run " +
                                                     barrier_.undo() + " there"
                                               : ""));
+  }
+
+  // An error reply means that nothing has happened. After any other failure, that is unknown.
+  Result<RespValue> promote() {
+    if (sentinels_.count() == 0) return ours_.ask({"REPLICAOF", "NO", "ONE"});
+    Result<RespValue> begun = sentinels_.fail_over();
+    if (!begun.ok() || begun.value().error()) return begun;
+    auto promoted = Sentinels::wait_for_promotion(command_.server);
+    if (!promoted.ok()) return promoted.status();
+    promoted_ = std::move(promoted.value());
+    return begun;
+  }
+
+  // Does now what the Sentinels would do in ten seconds, so that clients ask them for the master.
+  // The barrier has to go, or the Redis would refuse writes if they ever promoted it again.
+  bool demote_source() {
+    const Address& master = sentinels_.successor();
+    theirs_.wait_up_to(kCommitS);
+    if (!theirs_.ask_ok({"REPLICAOF", master.host, std::to_string(master.port)}).ok()) return false;
+    (void)theirs_.ask({"CLIENT", "KILL", "TYPE", "normal"});
+    barrier_.lower();
+    say("{} is now a replica of this server, and the Sentinels may promote it if this server fails",
+        where_);
+    if (const std::string undo = barrier_.undo(); !undo.empty()) say("run {} there", undo);
+    const Status kept = theirs_.ask_ok({"CONFIG", "REWRITE"}).status();
+    if (!kept.ok()) say("after a restart it accepts writes until they notice: {}", kept.message());
+    return true;
   }
 
   void tell_of_source() {
@@ -319,22 +363,24 @@ class CutOver {
     if (barrier_.scripts_write()) say("but scripts can still write there: stop it");
     const Result<std::string> state = info(theirs_, "replication");
     if (state.ok() && number(state.value(), "connected_slaves") > 0) {
-      say("it has replicas, and one of them will accept writes if a Sentinel or a person promotes "
-          "it");
+      say("it has replicas, and one of them will accept writes if it is promoted");
     }
   }
 
   RespClient &ours_, &theirs_, &prober_;
   const std::string where_;
-  const bool accept_;
+  const CutOverCommand command_;
+  Sentinels sentinels_;
+  std::unique_ptr<RespClient> promoted_;  // replaces ours_, which a Sentinel has closed
   WriteBarrier barrier_{theirs_, prober_};
   Status refuses_;     // ok: the Redis refuses writes
   bool gave_ = false;  // this server takes them, or may do so
   RealClock clock_;
 };
 
-Status cut_over(const CutOverCommand& command) {
-  const auto ours = connect_to(at_primary(command.server));
+Status cut_over(CutOverCommand command) {
+  command.server = at_primary(command.server);
+  const auto ours = connect_to(command.server);
   if (!ours.ok()) return ours.status();
   const Result<std::string> told = info(*ours.value(), "replication");
   if (!told.ok()) return told.status();
@@ -342,7 +388,7 @@ Status cut_over(const CutOverCommand& command) {
   if (info_field(state, "master_sync_left_out").empty()) {  // nor does a backup of a group
     return Status::unavailable("this server is not a replica: run REPLICAOF HOST PORT first");
   }
-  ServerChoice source = command.source;
+  ServerChoice& source = command.source;
   source.host = info_field(state, "master_host");
   const std::string where = source.host + ":" + std::string(info_field(state, "master_port"));
   if (info_field(state, "master_link_status") != "up") {
@@ -356,7 +402,7 @@ Status cut_over(const CutOverCommand& command) {
   if (!theirs.ok()) return theirs.status();
   const auto prober = connect_to(source);
   if (!prober.ok()) return prober.status();
-  return CutOver(*ours.value(), *theirs.value(), *prober.value(), where, command.accept).run();
+  return CutOver(*ours.value(), *theirs.value(), *prober.value(), where, std::move(command)).run();
 }
 
 }  // namespace

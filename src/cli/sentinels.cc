@@ -1,0 +1,185 @@
+// See sentinels.h.
+#include "cli/sentinels.h"
+
+#include <fmt/format.h>
+#include <poll.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <sstream>
+#include <vector>
+
+#include "base/clock.h"
+#include "base/text/parse_number.h"
+#include "cli/shard_finder.h"
+#include "cli/tool_output.h"
+#include "node/info_reply.h"
+
+namespace holdfast {
+namespace {
+
+// Each Sentinel subscribes to this channel at every server that it watches, and announces itself
+// there every two seconds.
+constexpr const char* kSentinelChannel = "__sentinel__:hello";
+constexpr int kSentinelHelloS = 10;
+constexpr int kSentinelLearnsS = 30;  // A Sentinel reads each server's INFO every ten seconds.
+
+// Repeats `step` until it gives true or fails. `late` is the error when the time is up.
+template <typename Step>
+Status repeat_for(int seconds, const std::string& late, const Step& step) {
+  constexpr int kAgainMs = 20;
+  RealClock clock;
+  const int64_t end_ns = clock.mono_ns() + seconds * kNsPerSecond;
+  while (clock.mono_ns() < end_ns) {
+    const Result<bool> over = step();
+    if (!over.ok() || over.value()) return over.status();
+    ::poll(nullptr, 0, kAgainMs);
+  }
+  return Status::unavailable(late);
+}
+
+Result<size_t> count_sentinels(RespClient& server) {
+  const Result<RespValue> counts = server.ask_ok({"PUBSUB", "NUMSUB", kSentinelChannel});
+  if (!counts.ok()) return counts.status();
+  return static_cast<size_t>(counts.value().field(kSentinelChannel).number);
+}
+
+}  // namespace
+
+Status Sentinels::prepare(const ServerChoice& source, RespClient& ours) {
+  const auto redis = connect_to(source);
+  if (!redis.ok()) return redis.status();
+  const Result<size_t> there = count_sentinels(*redis.value()), here = count_sentinels(ours);
+  if (!there.ok()) say("the source was not checked for Sentinels: {}", there.status().message());
+  const size_t expected = std::max(there.ok() ? there.value() : 0, here.ok() ? here.value() : 0);
+  if (expected == 0) return {};
+  Status status = listen(*redis.value(), expected);
+  if (status.ok()) status = check_successor(ours);
+  if (status.ok()) return {};
+  return Status::unavailable(
+      fmt::format("Sentinels watch the source, and would undo the switch: {}.\nTo do without them, "
+                  "run SENTINEL REMOVE {} at each one. Then repeat cut-over; nothing has changed",
+                  status.message(), name_.empty() ? "NAME" : name_));
+}
+
+Status Sentinels::listen(RespClient& redis, size_t expected) {
+  constexpr size_t kHost = 0, kPort = 1, kName = 4;  // fields of an announcement
+  const Result<RespValue> subscribed = redis.ask_ok({"SUBSCRIBE", kSentinelChannel});
+  if (!subscribed.ok()) return subscribed.status();
+  // Any client can announce an address, so the password of the Redis is never sent there.
+  Credentials credentials;
+  credentials.tls = redis.credentials().tls;
+  if (const char* password = std::getenv("SENTINEL_PASSWORD")) credentials.password = password;
+  const std::string late = fmt::format("not all {} of them have announced themselves", expected);
+  return repeat_for(kSentinelHelloS, late, [&]() -> Result<bool> {
+    if (!redis.has_more_within(0)) return false;
+    const Result<RespValue> message = redis.receive_reply();
+    if (!message.ok()) return message.status();
+    if (message.value().elements.empty()) return false;
+    std::istringstream text(message.value().elements.back().text);
+    std::vector<std::string> fields;
+    for (std::string field; std::getline(text, field, ',');) fields.push_back(field);
+    uint16_t port = 0;
+    if (fields.size() <= kName || parse_number(fields[kPort], &port) != std::errc()) return false;
+    if (name_.empty()) name_ = fields[kName];
+    if (name_ != fields[kName]) return Status::unavailable("they know it by several names");
+    const Address at = Address::tcp(fields[kHost], port);
+    std::unique_ptr<RespClient>& sentinel = all_[at.to_string()];
+    if (sentinel != nullptr) return false;
+    sentinel = std::make_unique<RespClient>(credentials);
+    Status status = sentinel->connect(at);
+    if (status.ok()) status = sentinel->ask_ok({"PING"}).status();
+    if (status.ok()) return all_.size() == expected;
+    return Status::unavailable(
+        fmt::format("{} cannot be asked ({}). If it has a password, set SENTINEL_PASSWORD",
+                    at.to_string(), status.message()));
+  });
+}
+
+Status Sentinels::check_successor(RespClient& ours) {
+  if (members_of_group(ours).size() > 1) {
+    return Status::unavailable("they cannot watch a group, which elects its own primary");
+  }
+  const Result<RespValue> about = ours.ask_ok({"INFO"});
+  if (!about.ok()) return about.status();
+  const std::string_view run_id = info_field(about.value().text, "run_id");
+  uint32_t priority = 0;
+  (void)parse_number(info_field(about.value().text, "slave_priority"), &priority);
+  if (priority == 0) {
+    return Status::unavailable(
+        "they never promote a server with priority 0. Run CONFIG SET replica-priority 1 here");
+  }
+  for (const auto& sentinel : all_) {
+    const Status ready =
+        repeat_for(kSentinelLearnsS,
+                   sentinel.first +
+                       " does not list this server as a healthy replica. Check that it reaches "
+                       "this server, and that its auth-pass is valid here",
+                   [&] { return would_promote(*sentinel.second, run_id, priority); });
+    if (!ready.ok()) return ready;
+  }
+  return {};
+}
+
+// False: it has yet to learn of this server, or of its priority.
+Result<bool> Sentinels::would_promote(RespClient& sentinel, std::string_view run_id,
+                                      uint32_t priority) {
+  const Result<RespValue> replicas = sentinel.ask_ok({"SENTINEL", "REPLICAS", name_});
+  if (!replicas.ok()) return replicas.status();
+  bool ready = false;
+  std::string rival;
+  for (const RespValue& replica : replicas.value().elements) {
+    uint32_t its_priority = 0;
+    (void)parse_number(replica.field("slave-priority").text, &its_priority);
+    if (replica.field("runid").text == run_id) {
+      uint16_t port = 0;
+      (void)parse_number(replica.field("port").text, &port);
+      successor_ = Address::tcp(replica.field("ip").text, port);
+      ready = its_priority == priority && replica.field("flags").text == "slave";
+    } else if (its_priority != 0 && its_priority <= priority) {
+      rival = replica.field("name").text;
+    }
+  }
+  if (!ready || rival.empty()) return ready;
+  return Status::unavailable("they might promote " + rival + " instead. " +
+                             (priority > 1 ? "Run CONFIG SET replica-priority 1 here"
+                                           : "Run CONFIG SET replica-priority 2 there"));
+}
+
+Result<RespValue> Sentinels::fail_over() {
+  return all_.begin()->second->ask({"SENTINEL", "FAILOVER", name_});
+}
+
+Result<std::unique_ptr<RespClient>> Sentinels::wait_for_promotion(const ServerChoice& ours) {
+  std::unique_ptr<RespClient> client;
+  const Status promoted =
+      repeat_for(kSentinelLearnsS, "the Sentinels have not promoted it yet", [&]() -> Result<bool> {
+        auto connected = connect_to(ours);
+        if (!connected.ok()) return false;
+        client = std::move(connected.value());
+        const Result<RespValue> state = client->ask_ok({"INFO", "replication"});
+        return state.ok() && info_field(state.value().text, "role") == "master";
+      });
+  if (!promoted.ok()) return promoted;
+  return client;
+}
+
+Status Sentinels::wait_until_all_agree() {
+  for (const auto& sentinel : all_) {
+    const Status agrees =
+        repeat_for(kSentinelLearnsS, "it names another master", [&]() -> Result<bool> {
+          const Result<RespValue> master =
+              sentinel.second->ask_ok({"SENTINEL", "GET-MASTER-ADDR-BY-NAME", name_});
+          if (!master.ok()) return master.status();
+          return master.value().field(successor_.host).text == std::to_string(successor_.port);
+        });
+    if (agrees.ok()) continue;
+    return Status::unavailable(
+        fmt::format("the Sentinel {} has not confirmed the switch ({}), and may undo it: stop it, "
+                    "or run SENTINEL REMOVE {} there",
+                    sentinel.first, agrees.message(), name_));
+  }
+  return {};
+}
+
+}  // namespace holdfast
