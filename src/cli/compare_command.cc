@@ -2,11 +2,12 @@
 //
 // All keys of the other server are compared, and then it is asked for all that are here. Keys that
 // differ are looked at again, a little later: what was written between two answers, or was still on
-// its way, is no difference.
+// its way, is no difference. Of a Redis Cluster, each key is read at the primary that has its slot.
 
 #include <poll.h>
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <set>
 #include <vector>
@@ -18,6 +19,7 @@
 #include "cli/tools.h"
 #include "cli/value_comparison.h"
 #include "node/info_reply.h"
+#include "store/key.h"
 
 namespace holdfast {
 namespace {
@@ -26,20 +28,55 @@ constexpr size_t kMostDoubts = 1000;     // keys that are looked at again togeth
 constexpr size_t kMostDifferent = 1000;  // then it is enough
 constexpr int kMostLooks = 10, kSettleMs = 100;
 
+// "HOST:PORT" of the primary to which the server redirects each slot; empty where it answers
+// itself, as a gateway or a single server does for all.
+Result<std::vector<std::string>> find_redirections(RespClient& server) {
+  std::vector<std::string> owners(kSlotCount);
+  const Result<RespValue> about = server.ask_ok({"INFO"});
+  if (!about.ok()) return about.status();
+  if (info_field(about.value().text, "cluster_enabled") != "1") return owners;
+  const Result<RespValue> ranges = server.ask_ok({"CLUSTER", "SLOTS"});
+  if (!ranges.ok()) return ranges.status();
+  int64_t covered = 0;
+  for (const RespValue& range : ranges.value().elements) {
+    if (range.elements.size() < 2) continue;
+    const int64_t first = range.elements[0].number, last = range.elements[1].number;
+    if (first < 0 || first > last || last >= int64_t{kSlotCount}) continue;
+    covered += last - first + 1;
+    uint64_t key = 0;
+    while (slot_of(std::to_string(key)) != first) ++key;
+    const Result<RespValue> answer = server.ask({"TYPE", std::to_string(key)});
+    if (!answer.ok()) return answer.status();
+    const std::string& text = answer.value().text;
+    if (!answer.value().error()) continue;
+    if (!text.starts_with("MOVED ")) return Status::unavailable("TYPE: " + text);
+    if (!info_field(about.value().text, "holdfast_version").empty()) {
+      return Status::unavailable(
+          "a node has only a part of the keys; to compare a cluster, give the port of a gateway");
+    }
+    std::fill(owners.begin() + first, owners.begin() + last + 1, text.substr(text.rfind(' ') + 1));
+  }
+  if (covered == int64_t{kSlotCount}) return owners;
+  return Status::unavailable(
+      fmt::format("the cluster serves only {} of {} slots: compare again when it serves all",
+                  covered, kSlotCount));
+}
+
+constexpr size_t kLargestElement = 512 << 20;
+
 class Comparison {
  public:
-  Comparison(RespClient& there, RespClient& here)
-      : there_(there), here_(here), both_(there, here), itself_(there, there) {}
+  explicit Comparison(RespClient& here) : here_(here) {}
 
-  Status run() {
-    Status status = both_.begin();
-    if (status.ok()) status = itself_.begin();
+  Status run(const ServerChoice& other) {
+    Status status = check_here();
+    if (status.ok()) status = connect(other);
     if (!status.ok()) return status;
     const Result<std::set<int>> databases = find_databases();
     if (!databases.ok()) return databases.status();
     for (const int db : databases.value()) {
-      for (RespClient* from : {&there_, &here_}) {
-        if (status.ok()) status = select(db);
+      if (status.ok()) status = select(db);
+      for (RespClient* from : servers_) {
         if (status.ok()) status = compare_keys_of(*from);
       }
       if (status.ok()) status = settle();
@@ -74,11 +111,77 @@ class Comparison {
     std::string key, what;
   };
 
+  // The other server, or one primary of its cluster.
+  struct Source {
+    Source(std::unique_ptr<RespClient> connected, RespClient& here)
+        : client(std::move(connected)), both(*client, here), itself(*client, *client) {}
+
+    std::unique_ptr<RespClient> client;
+    ValueComparison both, itself;
+  };
+  using Differences = std::vector<ValueComparison::Difference>;
+
+  Status check_here() {
+    const auto owners = find_redirections(here_);
+    if (!owners.ok()) return owners.status();
+    if (std::ranges::all_of(owners.value(), &std::string::empty)) return {};
+    return Status::invalid("a Redis Cluster can only be the other server: give it as HOST:PORT");
+  }
+
+  Status connect(const ServerChoice& other) {
+    const auto given = connect_to(other);
+    if (!given.ok()) return given.status();
+    const auto owners = find_redirections(*given.value());
+    if (!owners.ok()) return owners.status();
+    for (const std::string& owner : owners.value()) {
+      if (!sources_.contains(owner)) {
+        if (const Status added = add_source(owner, other); !added.ok()) return added;
+      }
+      by_slot_.push_back(&sources_.at(owner));
+    }
+    servers_.push_back(&here_);
+    for (RespClient* server : servers_) server->expect_replies_of(kLargestElement);
+    return {};
+  }
+
+  // Redis writes an IPv6 address without brackets, and no host if it is the one that was asked.
+  Status add_source(const std::string& owner, ServerChoice at) {
+    if (!owner.empty()) {
+      const size_t colon = owner.rfind(':');
+      if (colon == owner.npos || parse_number(owner.substr(colon + 1), &at.port) != std::errc()) {
+        return Status::unavailable("the cluster redirects to " + owner +
+                                   ", which is not HOST:PORT");
+      }
+      if (colon > 0) at.host = owner.substr(0, colon);
+    }
+    auto client = connect_to(at);
+    if (!client.ok()) return client.status();
+    Source& source = sources_.try_emplace(owner, std::move(client.value()), here_).first->second;
+    servers_.push_back(source.client.get());
+    const Status begun = source.both.begin();
+    return begun.ok() ? source.itself.begin() : begun;
+  }
+
+  Result<Differences> find(ValueComparison Source::* comparison,
+                           const std::vector<std::string>& keys, bool values = true) {
+    Differences all;
+    for (auto& [owner, source] : sources_) {
+      std::vector<std::string> its_keys;
+      for (const std::string& key : keys) {
+        if (by_slot_[slot_of(key)] == &source) its_keys.push_back(key);
+      }
+      const Result<Differences> found = (source.*comparison).find(its_keys, values);
+      if (!found.ok()) return found.status();
+      all.insert(all.end(), found.value().begin(), found.value().end());
+    }
+    return all;
+  }
+
   bool full() const { return different_.size() >= kMostDifferent; }
 
   Result<std::set<int>> find_databases() {
     std::set<int> found;
-    for (RespClient* server : {&there_, &here_}) {
+    for (RespClient* server : servers_) {
       const Result<RespValue> info = server->ask_ok({"INFO", "keyspace"});
       if (!info.ok()) return info.status();
       std::string_view text = info.value().text;
@@ -94,7 +197,7 @@ class Comparison {
 
   Status select(int db) {
     db_ = db;
-    for (RespClient* server : {&there_, &here_}) {
+    for (RespClient* server : servers_) {
       const Result<RespValue> answer = server->ask({"SELECT", std::to_string(db)});
       if (!answer.ok()) return answer.status();
       if (answer.value().error()) {
@@ -106,7 +209,7 @@ class Comparison {
 
   Status compare_keys_of(RespClient& server) {
     constexpr const char* kCount = "256";
-    const bool first = &server == &there_;
+    const bool first = &server != &here_;
     std::string cursor = "0";
     do {
       const Result<RespValue> part = server.ask_ok({"SCAN", cursor, "COUNT", kCount});
@@ -114,7 +217,7 @@ class Comparison {
       cursor = part.value().elements[0].text;
       std::vector<std::string> keys;
       for (const RespValue& key : part.value().elements[1].elements) keys.push_back(key.text);
-      const auto found = both_.find(keys, first);
+      const auto found = find(&Source::both, keys, first);
       if (!found.ok()) return found.status();
       for (const ValueComparison::Difference& one : found.value()) doubts_.push_back(one.key);
       if (first) keys_ += keys.size();
@@ -130,15 +233,15 @@ class Comparison {
     std::ranges::sort(doubts_);
     const auto again = std::ranges::unique(doubts_);
     doubts_.erase(again.begin(), again.end());
-    std::vector<ValueComparison::Difference> last;
+    Differences last;
     for (int looks = 0; looks < kMostLooks && !doubts_.empty(); ++looks) {
       ::poll(nullptr, 0, kSettleMs);
-      auto found = both_.find(std::exchange(doubts_, {}));
+      auto found = find(&Source::both, std::exchange(doubts_, {}));
       if (!found.ok()) return found.status();
       last = std::move(found.value());
       for (const ValueComparison::Difference& one : last) doubts_.push_back(one.key);
     }
-    const auto changes = itself_.find(std::exchange(doubts_, {}));
+    const auto changes = find(&Source::itself, std::exchange(doubts_, {}));
     if (!changes.ok()) return changes.status();
     for (ValueComparison::Difference& one : last) {
       if (std::ranges::count(changes.value(), one.key, &ValueComparison::Difference::key) > 0) {
@@ -151,9 +254,10 @@ class Comparison {
     return {};
   }
 
-  RespClient& there_;
   RespClient& here_;
-  ValueComparison both_, itself_;
+  std::map<std::string, Source> sources_;  // by the names of find_redirections()
+  std::vector<const Source*> by_slot_;
+  std::vector<RespClient*> servers_;  // the sources, and then this server
   ProgressLine progress_;
   int db_ = 0;
   uint64_t keys_ = 0, changing_ = 0;
@@ -183,12 +287,8 @@ Result<bool> compare(const CompareCommand& command) {
   ServerChoice source = command.source;
   source.host = other.value().host;
   source.port = other.value().port;
-  const auto there = connect_to(source);
-  if (!there.ok()) return there.status();
-  constexpr size_t kLargestElement = 512 << 20;
-  for (const auto* server : {&here, &there}) server->value()->expect_replies_of(kLargestElement);
-  Comparison comparison(*there.value(), *here.value());
-  const Status done = comparison.run();
+  Comparison comparison(*here.value());
+  const Status done = comparison.run(source);
   ProgressLine::clear();
   if (!done.ok()) return done;
   comparison.print();

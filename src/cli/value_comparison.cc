@@ -7,7 +7,11 @@
 
 #include "base/text/double_text.h"
 #include "base/text/parse_number.h"
+#include "json/parse.h"
+#include "json/value.h"
 #include "resp/protocol/append_command.h"
+#include "store/rdb/rdb_module.h"
+#include "store/types/bloom.h"
 #include "store/types/stream/stream_tag.h"
 
 namespace holdfast {
@@ -54,6 +58,24 @@ void normalize_scores(RespValue& members) {
   }
 }
 
+// Servers differ in how they write numbers and escapes, and in the order of an object's members.
+bool same_document(std::string_view a, std::string_view b) {
+  std::string x, y;
+  return a == b || (json::parse(a, &x).ok() && json::parse(b, &y).ok() &&
+                    json::equal(json::Value(x), json::Value(y)));
+}
+
+// A payload of DUMP also has its writer's version, and may be compressed.
+bool same_filter(std::string_view a, std::string_view b) {
+  const auto decode = [](std::string_view payload, BloomFilter* filter) {
+    if (rdb_module::id_in(payload) != rdb_module::kBloomFilter) return false;
+    Reader in(payload.substr(1));
+    return filter->decode(in);
+  };
+  BloomFilter x, y;
+  return a == b || (decode(a, &x) && decode(b, &y) && x.same_as(y));
+}
+
 // Behind "MS-SEQ".
 std::string next_id(const std::string& id) {
   uint64_t seq = 0;
@@ -90,10 +112,10 @@ Result<ValueComparison::Answers> ValueComparison::ask(RespClient& server,
     Result<RespValue> answer = server.receive_reply();
     if (!answer.ok()) return answer.status();
     if (answer.value().error() && !has_changed(answer.value())) {
-      const bool part = answer.value().text.starts_with("MOVED");
-      return Status::unavailable(
-          questions[i].front() + ": " + answer.value().text +
-          (part ? "; to compare a cluster, give the port of a gateway" : ""));
+      const std::string& error = answer.value().text;
+      const bool moves = error.starts_with("MOVED") || error.starts_with("ASK");
+      return Status::unavailable(questions[i].front() + ": " + error +
+                                 (moves ? "; compare again when no slots are moving" : ""));
     }
     answers.push_back(std::move(answer.value()));
   }
@@ -112,7 +134,7 @@ Status ValueComparison::ask_both(const std::vector<Words>& questions, Answers* a
 Result<bool> ValueComparison::knows(RespClient& server, const Words& question) {
   const Result<RespValue> answer = server.ask(question);
   if (!answer.ok()) return answer.status();
-  if (!answer.value().error()) return true;
+  if (!answer.value().error() || answer.value().text.starts_with("MOVED")) return true;
   if (answer.value().text.starts_with("ERR unknown command")) return false;
   return Status::unavailable(question.front() + ": " + answer.value().text);
 }
@@ -212,7 +234,9 @@ Status ValueComparison::compare_parts(const std::vector<Reading*>& readings, uin
       one.whole = true;
     } else if (equal) {
       if (one.type == "zset") normalize_scores(a[i]), normalize_scores(b[i]);
-      equal = same(a[i], b[i]);
+      equal = one.type == "ReJSON-RL"   ? same_document(a[i].text, b[i].text)
+              : one.type == "MBbloom--" ? same_filter(a[i].text, b[i].text)
+                                        : same(a[i], b[i]);
       const uint64_t got =
           one.type == "string" ? a[i].text.size() / kBytesOfElement : a[i].elements.size();
       one.whole = got < (one.type == "zset" ? 2 * size : size);

@@ -136,6 +136,13 @@ void BloomFilter::revert_edit(EffectType type, Reader& note) {
   --layers_.back().items;
 }
 
+bool BloomFilter::same_as(const BloomFilter& other) const {
+  return std::ranges::equal(layers_, other.layers_, [](const Layer& a, const Layer& b) {
+    return a.shape.capacity == b.shape.capacity && a.shape.expansion == b.shape.expansion &&
+           a.shape.hashes == b.shape.hashes && a.items == b.items && a.bits == b.bits;
+  });
+}
+
 void BloomFilter::encode(std::string* out) const {
   using namespace rdb_module;
   const uint64_t expansion = last_shape().expansion;

@@ -55,6 +55,9 @@ class BloomFilter {
   // REQUIRES: layers() > 0.
   const BloomShape& last_shape() const { return layers_.back().shape; }
   bool full() const { return layers_.back().items >= last_shape().capacity; }
+  // Whether both have the same items in layers of the same size. Rates are left out, because
+  // programs round them differently.
+  bool same_as(const BloomFilter& other) const;
 
   void apply(EffectType type, Reader& operands);
   void encode(std::string* out) const;
