@@ -47,7 +47,7 @@ Server::Server(Reactor& reactor, Net& net, Random& random, Options& options, Sha
       start_wall_ms_(reactor.clock().wall_ms()) {
   // 40 hexadecimal digits that tell one process from another, as Redis's run_id.
   run_id_ = (hex16(random.next()) + hex16(random.next()) + hex16(random.next())).substr(0, 40);
-  prepare_for_followers();
+  prepare_for_followers(net);
   migrations_ = std::make_unique<Migrations>(MigrationHost{
       reactor_, net, watched_keys_, [this](uint64_t waiting) {
         const int64_t now_ms = clock().wall_ms();

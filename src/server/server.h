@@ -183,7 +183,7 @@ class Server {
   void forget_tracked_keys();
   // following.cc
   std::unique_ptr<RedisSource> make_source(Net& net);
-  void prepare_for_followers();
+  void prepare_for_followers(Net& net);
   void follow_next(Followed whom);
 
   // All entries of this turn. Once a turn.

@@ -26,8 +26,9 @@ from harness import Client, Server, check, check_equal, free_ports, info, main, 
 from replication_test import Group
 
 LIST = pathlib.Path(__file__).with_name("gateway_differences.txt")
-# On a busy machine no command counts as slow, and no node as lost.
-SETTINGS = ["slowlog.slower_than_us=-1", "cluster.failure_timeout_ms=2500"]
+# On a busy machine no command counts as slow, and no node as lost. A server that sets nothing
+# aside refuses REPLICAOF, which would replace the keys of other cases.
+SETTINGS = ["slowlog.slower_than_us=-1", "cluster.failure_timeout_ms=2500", "data.set_aside_s=0"]
 DEVICES = [("WAL", "CREATE", "journal", "SIZE", "16mb"),
            ("WAL", "CREATE", "unfenced", "SIZE", "16mb"), ("VOLUME", "CREATE", "disk", "16mb")]
 # Most forms that fail belong to commands for clusters, which a single server refuses.

@@ -99,5 +99,19 @@ def test_they_follow_holdfast_and_take_turns_to_lead():
             check("CRITICAL" not in other.log(), other.log()[-2000:])
 
 
+def test_a_partner_with_a_password_and_without_modules():
+    for partner in PARTNERS:
+        with partner.server("--requirepass", "secret") as other, Client(other.port) as theirs, \
+                Server("source.password=secret") as server, server.client() as ours:
+            theirs("AUTH", "secret")
+            theirs("REPLICAOF", "127.0.0.1", server.port)
+            has_all(ours, theirs)
+            ours.pipeline([("MULTI",), ("SET", "paid", 1), ("JSON.SET", "doc", "$", 2), ("EXEC",)])
+            has_all(ours, theirs)
+            ours.pipeline([("FAILOVER",)])  # Redis is refused at once, and Valkey after a login.
+            wait_for("a problem", lambda: b"no module for JSON" in ours("INFO", "health"))
+            check_equal((theirs("GET", "paid"), ours("INCR", "paid")), (b"1", 2))
+
+
 if __name__ == "__main__":
     main(globals())

@@ -368,7 +368,8 @@ def test_who_imports_is_no_stream():
 
 
 def test_what_is_refused():
-    with Redis("--requirepass", "secret") as old, Server("source.password=wrong") as server:
+    with Redis("--requirepass", "secret") as old, \
+            Server("source.password=wrong", "data.set_aside_s=0") as server:
         with server.client() as c:
             c("SET", "k", "v")
             for words, error in (((old.port,), "this server has keys"), (("x",), "Invalid master")):

@@ -11,7 +11,8 @@ import threading
 import time
 
 from follow_test import Writer, caught_up, follow, redis, replication, same_data
-from harness import Client, ReplyError, Server, check, check_equal, main, promise, run, wait_for
+from harness import (BINARY, Client, ReplyError, Server, check, check_equal, free_ports, main,
+                     promise, run, wait_for)
 from reference import Redis
 from replication_test import Group
 
@@ -201,6 +202,61 @@ def test_who_declines_leaves_the_lead_here():
         check_equal(ours("INCR", "k"), 2)
         has_all(ours, theirs)
         check_equal(theirs("GET", "k"), b"2")
+
+
+def test_a_redis_without_modules_gets_the_rest_and_not_the_lead():
+    with Server() as server, server.client() as ours, redis() as other, \
+            Client(other.port) as theirs:
+        ours("BF.ADD", "filter", "x"), ours("MSET", "copied", 1, "replaced", 1)
+        theirs("REPLICAOF", "127.0.0.1", server.port)
+        has_all(ours, theirs)
+        ours.pipeline([("MULTI",), ("SET", "paid", 1), ("JSON.SET", "doc", "$", 2), ("EXEC",),
+                       ("COPY", "doc", "replaced", "REPLACE")])
+        has_all(ours, theirs)
+        check_equal(sorted(theirs("KEYS", "*")), [b"copied", b"paid"])
+        for said in (run(BINARY, "status", "--port", server.port, expect=1),
+                     ours.error("FAILOVER")):
+            check("no module for JSON documents and Bloom filters" in said, said)
+        ours("FAILOVER", "TO", "127.0.0.1", other.port, "FORCE", "TIMEOUT", 10000)
+        wait_for("another lead", lambda: leads(theirs))
+
+
+def test_a_redis_that_cannot_be_asked_for_its_modules():
+    with Server() as server, server.client() as ours, \
+            Redis("--replica-announce-port", free_ports(1)[0]) as other, \
+            Client(other.port) as theirs:
+        theirs("REPLICAOF", "127.0.0.1", server.port)
+        has_all(ours, theirs)
+        ours.pipeline([("MULTI",), ("SET", "paid", 1), ("JSON.SET", "doc", "$", 2), ("EXEC",)])
+        has_all(ours, theirs)
+        check_equal(theirs("GET", "paid"), b"1")
+        check(b"whether it can take JSON documents" in ours("INFO", "health"), "no note")
+        ours("FAILOVER")
+        wait_for("the reason", lambda: "has not shown that it can take" in server.log())
+        check_equal(ours("INCR", "paid"), 2)
+
+
+def test_documents_reach_a_follower_that_has_the_modules():
+    """A second Holdfast stands in for such a Redis, and the test carries the stream to it."""
+    for answers in (True, False):
+        with Server() as server, Server() as other, server.client() as ours, \
+                other.client() as theirs, server.client(timeout=60) as link:
+            link("REPLCONF", "listening-port", other.port if answers else free_ports(1)[0])
+            link("PSYNC", "?", "-1")
+            link.file.read(int(link.file.readline()[1:]))
+            wait_for("the stream", lambda: link.send("REPLCONF", "ACK", 0) or
+                     "state=online" in replication(ours)["slave0"])
+            ours.pipeline([("JSON.SET", "doc", "$", "[-1,-2]"), ("BF.ADD", "filter", "x"),
+                           ("JSON.ARRINSERT", "doc", "$", 1, *range(9000)),
+                           ("COPY", "filter", "copy"), ("SET", "last", 1)])
+            names = set()
+            while b"SET" not in names:
+                command = link.read()
+                names.add(command[0])
+                theirs.pipeline([command])
+            check_equal(b"EVAL" in names, not answers)
+            same_data(server, other)
+            check(b"problems:0" in ours("INFO", "health"), "a problem")
 
 
 def test_a_tool_gets_one_stream():

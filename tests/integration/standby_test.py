@@ -172,6 +172,61 @@ def test_a_standby_finds_the_other_members():
             wait_for("the write", lambda: c("GET", "k") == b"2")
 
 
+def test_failing_back_sets_the_lost_writes_aside():
+    with Server() as old, Server() as standby, old.client() as a, standby.client() as b, \
+            tempfile.TemporaryDirectory() as home:
+        a("SET", "both", 1)
+        follow(standby, old)
+        wait_for("the copy", lambda: replication(b)["master_link_status"] == "up")
+        for port in (old.port, standby.port):
+            check("use FAILOVER" in a.error("REPLICAOF", "127.0.0.1", port), "a circle")
+        b("REPLICAOF", "NO", "ONE")
+        a("SET", "lost", 1), b("SET", "new", 1)
+        wait_for("the link to end", lambda: replication(a)["connected_slaves"] == "0")
+        follow(old, standby)
+        wait_for("the new data", lambda: a("MGET", "both", "lost", "new") == [b"1", None, b"1"])
+        kept, = old.directory.glob("data/set-aside/*")
+        run(BINARY, "rescue", kept, f"{home}/data")
+        with Server(directory=home) as rescued, rescued.client() as c:
+            check_equal(c("MGET", "both", "lost", "new"), [b"1", b"1", None])
+
+
+def test_a_standby_moves_to_the_primary_for_a_planned_switch():
+    with Group(PATIENT, gateway_ports=True) as group, Server() as standby, standby.client() as c, \
+            Client(group.gateways[1], timeout=60) as gateway:
+        first = group.primary()
+        second = first % 3 + 1
+        gateway("SELECT", 2), c("SELECT", 2)
+        pushed = []
+
+        def follows(node):
+            pushed.append(b"%d" % len(pushed))
+            gateway("RPUSH", "list", pushed[-1])
+            return c("ROLE")[2:4] == [group.ports[node], b"connected"]
+        follow(standby, group.servers[second])
+        wait_for("the primary", lambda: follows(first))
+        wait_for("a handover", lambda: group.ask(first, "SHARD", "HANDOVER", second))
+        wait_for("the next primary", lambda: follows(second))
+        with group.client(first) as member:
+            check("needs the primary" in member.error("FAILOVER"), "a replica hands over")
+        check_equal(gateway("FAILOVER"), "OK")
+        wait_for("the switch", lambda: c("ROLE")[0] == b"master")
+        check_equal(c("LRANGE", "list", 0, -1), pushed)
+        check_equal(standby.log().count("copying a server"), 1)
+        c("SET", "after", 1)
+        wait_for("the group to follow", lambda: gateway("GET", "after") == b"1")
+
+
+def test_a_standby_that_lacks_data_declines_a_failover():
+    with Redis("--databases", "20", "--repl-diskless-sync-delay", "0") as old, \
+            Client(old.port) as theirs, Server() as server, server.client() as ours:
+        theirs("SELECT", 17)
+        fill_and_follow(server, theirs)
+        wait_for("the order", lambda: theirs("FAILOVER"))
+        wait_for("its end", lambda: replication(theirs)["master_failover_state"] == "no-failover")
+        check_equal((theirs("ROLE")[0], ours("ROLE")[0]), (b"master", b"slave"))
+
+
 def test_a_copy_ends_with_all_keys_at_one_moment():
     """The key b is in an early slot, so it is sent long before the copy ends."""
     with Server() as server, server.client(timeout=60) as c, server.client(timeout=60) as follower:
@@ -203,6 +258,7 @@ def test_status_names_the_source_and_what_is_missing():
         code, said = status(server)
         check(code == 0 and f"host 127.0.0.1, port {old.port}, link up, seconds behind" in said,
               said)
+        check("users and settings are not replicated" in said, said)
         old.process.send_signal(signal.SIGSTOP)
         try:
             complains(server, "it has not answered for")

@@ -10,6 +10,7 @@
 #include "replica/shard.h"
 #include "server/commands/families.h"
 #include "server/context.h"
+#include "server/copies.h"
 #include "server/server.h"
 #include "server/session.h"
 #include "server/sync/failover.h"
@@ -147,6 +148,8 @@ void replconf(CommandContext& c) {
              parse_number(c.args[3], &offset) == std::errc()) {
     c.client.settings.db = 0;
     source.copy_ends(c.shard(), c.args[2], offset);
+  } else if (c.is(1, "PRIMARY") && c.argc() == 4) {
+    source.referred(c.shard(), c.args[2], c.args[3]);
   } else if (c.is(1, "CONTINUES")) {
     source.continues(c.shard(), c.argc() > 2 ? c.args[2] : std::string_view());
   }
@@ -172,6 +175,11 @@ void take_over(CommandContext& c) {
   // It may not know that its last questions have come.
   const bool same = parse_number(c.args[2], &next) == std::errc() && next <= at.offset + 1 &&
                     next > source.stream().changed_offset;
+  if (same && at.left_out + at.failed > 0) {
+    return c.fail(
+        "ERR this replica lacks some of the data: see holdfast status. To promote it anyway, stop "
+        "the writers and send it REPLICAOF NO ONE");
+  }
   Followed nobody;
   nobody.decision = at.decision;
   c.emit(Effect::remember(nobody.decide()));
@@ -260,7 +268,17 @@ void follower_failover(CommandContext& c) {
   }
   if (c.server.follows()) return c.fail("ERR FAILOVER is not valid when server is a replica.");
   if (running.waits()) return c.fail("ERR FAILOVER already in progress.");
+  if (master_of(c.server)) {
+    return c.fail(
+        "ERR FAILOVER needs the primary of this group: send it there, or SHARD HANDOVER to this "
+        "member first");
+  }
   const auto followers = c.server.followers().connected();
+  if (followers.empty() && !connected_copies(c.server).empty()) {
+    return c.fail(
+        "ERR FAILOVER requires connected replicas. A Holdfast that replicates another member comes "
+        "to the primary within seconds; for a Redis, SHARD HANDOVER to its member");
+  }
   if (followers.empty()) return c.fail("ERR FAILOVER requires connected replicas.");
   Failover::Plan& plan = arguments.plan;
   for (const Followers::Connected& one : followers) {
@@ -268,6 +286,11 @@ void follower_failover(CommandContext& c) {
     if (port == 0) continue;  // a tool
     if (!plan.host.empty() && (plan.host != one.host() || plan.port != port)) continue;
     if (one.follower->copies()) return c.fail("ERR FAILOVER target replica is not online.");
+    const std::string values = one.follower->modules.needed(FollowerModules::Support::kMissing);
+    if (!values.empty() && !plan.forced) {
+      return c.fail("ERR FAILOVER target replica has no module for " + values +
+                    ", so it lacks those keys. Use FORCE to go on without them");
+    }
     plan.host = one.host();
     plan.port = port;
     running.begin(c.shard(), one.follower, std::move(plan));

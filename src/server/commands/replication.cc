@@ -1,5 +1,6 @@
 // REPLICAOF, which makes this server follow a Redis (redis_source.h), and ROLE. Those that follow
 // this one: followers.cc.
+#include <algorithm>
 #include <string>
 
 #include "base/log.h"
@@ -70,6 +71,16 @@ bool is_sentinel(const CommandContext& c) {
   return c.client.settings.name.starts_with("sentinel-");
 }
 
+// A server that has its data from this one would send each change back, the flush before a copy
+// too.
+bool has_its_data_from_here(CommandContext& c, const Followed& whom) {
+  const std::string host = whom.host == "localhost" ? "127.0.0.1" : whom.host;
+  const auto is_it = [&](const auto& at) { return at.host == host && at.port == whom.port; };
+  return is_it(c.client.conn().local()) ||
+         std::ranges::any_of(c.server.front().clients().addresses(), is_it) ||
+         std::ranges::any_of(connected_copies(c.server), is_it);
+}
+
 void replica_of(CommandContext& c) {
   const RedisSource& source = c.server.source();
   if (c.is(1, "NO") && c.is(2, "ONE")) {
@@ -98,12 +109,17 @@ void replica_of(CommandContext& c) {
   }
   const uint64_t keys = count_all_keys(c);
   if (keys > 0 && !source.follows()) {
-    if (!is_sentinel(c)) {
+    if (has_its_data_from_here(c, whom)) {
       return c.fail(
-          "ERR this server has keys, and a copy of the other would replace them: "
-          "FLUSHALL first");
+          "ERR that is this server, or one of its replicas: to change places with a replica, use "
+          "FAILOVER");
     }
-    log_warning("a Sentinel makes this server a replica: a copy replaces its keys",
+    if (!source.sets_aside() && !is_sentinel(c)) {
+      return c.fail(
+          "ERR this server has keys, and cannot set them aside before a copy of the other replaces "
+          "them: FLUSHALL first");
+    }
+    log_warning("this server becomes a replica: a copy will replace its keys",
                 {{"keys", keys}, {"host", whom.host}, {"port", uint64_t{whom.port}}});
   }
   follow(c, std::move(whom));

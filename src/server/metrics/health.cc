@@ -14,6 +14,7 @@
 #include "server/cross_shard/cross_shard.h"
 #include "server/metrics/memory_report.h"
 #include "server/server.h"
+#include "server/sync/followers.h"
 #include "server/sync/redis_source.h"
 
 namespace holdfast {
@@ -32,6 +33,7 @@ class Finder {
     look_at_certificate();
     look_at_process();
     for (const Problem& problem : server_.source().problems()) add(problem.name, problem.text);
+    for (const Problem& problem : server_.followers().problems()) add(problem.name, problem.text);
     look_at_memory();
     if (const CrossShard* transactions = server_.cross_shard()) {
       for (const Problem& problem : transactions->problems()) add(problem.name, problem.text);

@@ -48,8 +48,14 @@ void health_section(const FigureSource& s, MetricSheet& t) {
     t.line("readiness", why.empty() ? "ready" : "not ready: " + why);
   }
   problem_figures(s.server == nullptr ? std::vector<Problem>() : find_problems(*s.server), t);
-  if (s.hooks.set_aside == nullptr || !t.is_info()) return;
-  for (size_t i = 0; const std::string& text : s.hooks.set_aside->describe()) {
+  if (!t.is_info()) return;
+  std::vector<std::string> notes;
+  if (s.hooks.set_aside != nullptr) notes = s.hooks.set_aside->describe();
+  if (s.server != nullptr) {
+    for (const std::string& text : s.server->source().notes()) notes.push_back(text);
+    for (const std::string& text : s.server->followers().notes()) notes.push_back(text);
+  }
+  for (size_t i = 0; const std::string& text : notes) {
     t.line("note" + std::to_string(i++), text);
   }
 }

@@ -150,6 +150,9 @@ constexpr Remedy kRemedies[] = {
     {"source-data", "is missing here (keys left out",
      "Find the keys with holdfast compare, and copy them by hand or do without them before you "
      "move clients here."},
+    {"follower-data *", "has no module for",
+     "Do not move clients to that replica. Load the module there, or delete those keys here; then "
+     "send it REPLICAOF NO ONE and replicate again, for a new copy."},
     {"source-cluster", "is one node of a cluster",
      "Do not move clients here. Copy a Holdfast cluster with holdfast backup, and a Redis Cluster "
      "with holdfast import."},

@@ -30,7 +30,7 @@ void put_note(std::string_view name, const LogPosition& at, int64_t clock_ms, st
 CommittedCommands::CommittedCommands(Shard& shard, const LogPosition& behind, CommandsWanted wanted)
     : shard_(shard),
       log_(shard, behind),
-      effects_(wanted.fields_expire),
+      effects_(wanted.fields_expire, wanted.modules),
       map_(shard.keyspace().catalog().db_map()),
       shaped_at_(shard.keyspace().catalog().shaped_at()),
       wanted_(wanted),

@@ -23,6 +23,7 @@ struct CommandsWanted {
   bool fields_expire = false;  // see EffectCommands
   bool libraries = true;       // and indexes, which all shards of a server have alike
   bool notes = false;
+  FollowerModules* modules = nullptr;  // see EffectCommands
 };
 
 class CommittedCommands {
@@ -41,6 +42,7 @@ class CommittedCommands {
   // Only notes, and only if they are wanted.
   void note_place(int64_t now_ms, std::string* out) const;
 
+  LogPosition position() const { return log_.at(); }
   Seq at() const { return log_.at().seq; }
   // All that was committed is taken.
   bool at_end() const { return at() >= shard_.commit_seq() && !completes_copy_; }

@@ -5,6 +5,8 @@
 
 #include "base/assert.h"
 #include "base/text/double_text.h"
+#include "server/sync/follower_modules.h"
+#include "store/rdb/rdb_module.h"
 #include "store/types/bloom.h"
 #include "store/types/document.h"
 #include "store/types/list.h"
@@ -59,6 +61,7 @@ int EffectCommands::append(const Effect& effect, std::string* out) {
   out_ = out;
   count_ = 0;
   words_.clear();  // of a command that ran out of memory
+  guarded_ = false;
   put(effect);
   return count_;
 }
@@ -68,6 +71,7 @@ int EffectCommands::append_expiries(std::string_view key, const std::vector<Fiel
   out_ = out;
   count_ = 0;
   words_.clear();  // of a command that ran out of memory
+  guarded_ = false;
   put_expiries(key, expiries);
   return count_;
 }
@@ -77,10 +81,15 @@ void EffectCommands::append_on_index(std::vector<std::string_view> words, std::s
   append_command(out, words);
 }
 
+void EffectCommands::guard(ObjectType type) {
+  guarded_ = modules_ != nullptr && modules_->need(type) != FollowerModules::Support::kPresent;
+}
+
 void EffectCommands::put(const Effect& effect) {
   const std::string_view key = effect.key.bytes;
   Reader operands(effect.value);
   if (edits_collection(effect.type)) {
+    guard(edited_type(effect.type));
     switch (edited_type(effect.type)) {
       case ObjectType::kHash:
         return edit_hash(effect, operands);
@@ -139,6 +148,10 @@ void EffectCommands::put(const Effect& effect) {
 }
 
 void EffectCommands::put_value(const Effect& effect) {
+  if (const uint64_t module_id = rdb_module::id_in(effect.value); module_id != 0) {
+    guard(module_id == rdb_module::kBloomFilter ? ObjectType::kBloom : ObjectType::kDocument);
+    if (guarded_) end({"DEL", effect.key.bytes});  // A RESTORE that fails leaves the old value.
+  }
   std::vector<FieldExpiry> expiries;
   std::string payload =
       fields_expire_ ? std::string(effect.value) : for_redis_7_0(effect.value, &expiries);
@@ -154,6 +167,10 @@ std::string_view EffectCommands::id(const StreamId& value) {
 
 void EffectCommands::end(Words words) {
   add(words);
+  if (guarded_) {
+    std::swap(words_[0], words_[1]);  // The script takes the key first.
+    words_.insert(words_.begin(), {"EVAL", kIfKnown, "1"});
+  }
   append_command(out_, words_);
   ++count_;
   words_.clear();
@@ -265,9 +282,17 @@ void EffectCommands::edit_document(const Effect& effect, Reader& operands) {
     const int64_t first = index == 0 ? static_cast<int64_t>(edit.count) : 0;
     return end({"JSON.ARRTRIM", key, array, number(first), number(index - 1)});
   }
-  add({"JSON.ARRINSERT", key, array, number(index)});
+  constexpr size_t kMaxScriptWords = 1000;  // Lua unpacks only a few thousand.
   const std::string elements = '[' + std::string(edit.text) + ']';
-  for (json::TextCursor each(elements); each.next();) add({each.value()});
+  int64_t at = index;
+  add({"JSON.ARRINSERT", key, array, number(at)});
+  for (json::TextCursor each(elements); each.next(); ++at) {
+    if (guarded_ && words_.size() == kMaxScriptWords) {
+      end();
+      add({"JSON.ARRINSERT", key, array, number(at)});
+    }
+    add({each.value()});
+  }
   end();
 }
 

@@ -19,12 +19,15 @@
 
 namespace holdfast {
 
+class FollowerModules;
+
 class EffectCommands {
  public:
   // `fields_expire`: he surely knows hashes whose fields do. Else he is told of it in a script,
   // which a Redis before 7.4 carries out without effect: there they are until they are deleted
-  // here.
-  explicit EffectCommands(bool fields_expire) : fields_expire_(fields_expire) {}
+  // here. `modules` outlives this object; without it, the reader has all modules.
+  explicit EffectCommands(bool fields_expire, FollowerModules* modules = nullptr)
+      : fields_expire_(fields_expire), modules_(modules) {}
 
   // Appends the commands in RESP, and gives how many. REQUIRES: the effect is of a key, a database,
   // an index or a library of functions.
@@ -51,6 +54,8 @@ class EffectCommands {
   void end_with_strings(Words words, Reader& operands);
   void end_with_ids(Words words, Reader& operands, Words last = {});
 
+  // Has this effect's commands run by a script, unless the follower surely knows the type.
+  void guard(ObjectType type);
   void put(const Effect& effect);
   void put_value(const Effect& effect);
   void edit_hash(const Effect& effect, Reader& operands);
@@ -68,6 +73,8 @@ class EffectCommands {
   void edit_producers(const Effect& effect, Reader& operands);
 
   const bool fields_expire_;
+  FollowerModules* const modules_;
+  bool guarded_ = false;
   bool scripted_expiry_ = false;
   std::string* out_ = nullptr;
   int count_ = 0;

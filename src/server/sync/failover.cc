@@ -11,6 +11,7 @@ void Failover::begin(Shard& shard, std::shared_ptr<Follower> to, Plan plan) {
   shard_ = &shard;
   to_ = std::move(to);
   plan_ = std::move(plan);
+  asked_for_modules_ = false;
   begun_ns_ = host_.reactor.clock().mono_ns();
   log_info("giving the lead to a server that follows this one",
            {{"host", plan_.host}, {"port", uint64_t{plan_.port}}});
@@ -34,9 +35,29 @@ void Failover::look() {
   if (!host_.is_connected(*to_)) return abort("the other one has gone, or is copied anew");
   if (late && !plan_.forced) return abort("the other did not have everything in time");
   const bool same = to_->up_to_date() && shard_->commit_seq() == shard_->last_seq();
-  if (late || same) return give(same);
+  if (plan_.forced && (late || same)) return give(same);
+  if (same && !waits_for_modules()) {
+    using Support = FollowerModules::Support;
+    for (const Support support : {Support::kMissing, Support::kUnknown}) {
+      const std::string values = to_->modules.needed(support);
+      if (!values.empty()) return abort("the other one has not shown that it can take " + values);
+    }
+    return give(same);
+  }
   to_->ask();
   host_.reactor.run_after(kAgainMs, lifetime_.guard([this] { look(); }));
+}
+
+// A follower that has not answered without a login is asked again, with the one that it would be
+// followed with.
+bool Failover::waits_for_modules() {
+  FollowerModules& modules = to_->modules;
+  if (modules.needed(FollowerModules::Support::kUnknown).empty()) return false;
+  if (!std::exchange(asked_for_modules_, true)) {
+    modules.ask(host_.net, host_.reactor.clock(),
+                {plan_.host, plan_.port, host_.options.source_user, host_.options.source_password});
+  }
+  return modules.poll();
 }
 
 // Who lacks something, or has something else, goes on nowhere: this server is copied anew from it.

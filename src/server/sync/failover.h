@@ -14,6 +14,7 @@
 
 #include "base/lifetime.h"
 #include "base/reactor/reactor.h"
+#include "options/options.h"
 #include "replica/shard.h"
 #include "server/sync/followed.h"
 #include "server/sync/follower.h"
@@ -22,6 +23,8 @@ namespace holdfast {
 
 struct FailoverHost {
   Reactor& reactor;
+  Net& net;
+  const Options& options;
   std::function<bool(const Follower&)> is_connected;
   std::function<void(bool)> pause_writes;
   std::function<void(Followed)> follow;
@@ -44,6 +47,7 @@ class Failover {
 
  private:
   void look();
+  bool waits_for_modules();
   void give(bool same);
 
   const FailoverHost host_;
@@ -51,6 +55,7 @@ class Failover {
   std::shared_ptr<Follower> to_;
   Plan plan_;
   int64_t begun_ns_ = 0;
+  bool asked_for_modules_ = false;
   Lifetime lifetime_;
 };
 

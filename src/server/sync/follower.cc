@@ -9,6 +9,7 @@
 #include "replica/consensus/log_tail.h"
 #include "replica/replica.h"
 #include "resp/protocol/append_command.h"
+#include "store/effects/entry_text.h"
 #include "store/rdb/rdb_key_command.h"
 #include "store/rdb/rdb_value.h"
 
@@ -46,10 +47,12 @@ bool Follower::go_on_behind(Shard& shard, std::string id) {
 
 void Follower::follow_log(Shard& shard, const LogPosition& behind) {
   logs_.push_back(std::make_unique<CommittedCommands>(
-      shard, behind, CommandsWanted{knows_expiries(), &shard == shards_.front(), terms.notes}));
+      shard, behind,
+      CommandsWanted{knows_expiries(), &shard == shards_.front(), terms.notes, &modules}));
 }
 
 bool Follower::work(ClientConn& client, int64_t now_ms) {
+  if (modules.poll() && state_ == State::kBegins) return false;
   if (client.output.unsent_bytes() > kMostUnsent || frozen_) return false;
   if (terms.copy_only && state_ > State::kCopies) return false;
   for (const auto& log : logs_) {
@@ -98,6 +101,7 @@ bool Follower::begin_copy(ClientConn& client) {
   }
   copy_ = std::make_shared<RdbExport>(terms.keys ? shards_ : std::vector<Shard*>(), libraries,
                                       dialect());
+  copy_->suit(modules);
   if (!terms.copy_only) copy_->brake_writers();
   if (terms.reads_to_mark) {
     client.output.append("$EOF:" + id_ + "\r\n");
@@ -242,6 +246,11 @@ bool Follower::stream_some(ClientConn& client, int64_t now_ms) {
   if (asks && !terms.notes) append_command(&commands, {"REPLCONF", "GETACK", "*"});
   if (asks || !commands.empty()) {
     for (const auto& log : logs_) log->note_place(now_ms, &commands);
+  }
+  if (primary_ && logs_.front()->whole() && !more_to_send()) {
+    append_command(&commands, {"REPLCONF", "PRIMARY", primary_->to_string(),
+                               position_text(logs_.front()->position())});
+    primary_.reset();
   }
   if (commands.empty()) return false;
   sent_ += commands.size();

@@ -22,6 +22,7 @@
 #include "resp/client_conn.h"
 #include "resp/commit_point.h"
 #include "server/sync/committed_commands.h"
+#include "server/sync/follower_modules.h"
 #include "server/sync/rdb_export.h"
 #include "store/rdb/rdb_file.h"
 
@@ -47,6 +48,7 @@ struct FollowerTerms {
 class Follower {
  public:
   FollowerTerms terms;
+  FollowerModules modules;
 
   // It is sent a copy first. `id`: of its stream. The shards outlive it.
   void copy(std::vector<Shard*> shards, std::string id);
@@ -73,6 +75,8 @@ class Follower {
   void ask() { asks_ = true; }
   // Unless it is still to answer.
   void ask_once() { asks_ = asks_ || !std::exchange(awaited_, true); }
+  // Tells a standby where this group's primary is, and from which entry it can go on there.
+  void refer_to(const Address& primary) { primary_ = primary; }
   // The follower has confirmed the entry; `synced`: that its file has it, too.
   bool has(const CommitPoint& written, bool synced) const;
 
@@ -148,6 +152,7 @@ class Follower {
   Seq synced_seq_ = 0;   // at most that of synced_
   Place to_sync_;        // what synced_seq_ is to be next
   int64_t heard_ns_ = 0;
+  std::optional<Address> primary_;  // to be told of
   bool frozen_ = false;
   bool asks_ = false;
   bool awaited_ = false;  // its answer to ask_once()

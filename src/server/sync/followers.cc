@@ -9,12 +9,21 @@
 
 namespace holdfast {
 
-Followers::Followers(Reactor& reactor, Clients& clients) : reactor_(reactor), clients_(clients) {
+Followers::Followers(Reactor& reactor, Net& net, Clients& clients, OtherPrimary other_primary)
+    : reactor_(reactor), net_(net), clients_(clients), other_primary_(std::move(other_primary)) {
   tick();
 }
 
 void Followers::add(std::shared_ptr<Follower> follower, uint64_t client) {
   std::erase_if(known_, [&](const Known& one) { return one.follower == follower; });
+  // Tools have no port, and a Holdfast counts by itself what it could not take. The follower has
+  // chosen the address, so no password goes there.
+  const FollowerTerms& terms = follower->terms;
+  if (const ClientConn* conn = clients_.find(client);
+      conn != nullptr && terms.port != 0 && !terms.fields_expire) {
+    const Connected one{*conn, follower};
+    follower->modules.ask(net_, reactor_.clock(), {one.host(), terms.port, "", ""});
+  }
   known_.push_back({std::move(follower), client});
 }
 
@@ -110,6 +119,8 @@ void Followers::tick() {
   for (Known& one : known_) {
     one.gone_s = client_of(one) == nullptr ? one.gone_s + 1 : 0;
     if (asks || one.follower->terms.notes) one.follower->ask();
+    if (!one.follower->terms.wants_whole || one.follower->terms.notes) continue;  // not a standby
+    if (const std::optional<Address> primary = other_primary_()) one.follower->refer_to(*primary);
   }
   std::erase_if(known_, [](const Known& one) {
     const bool goes_on = one.follower->problem().empty() && !one.follower->copies();
@@ -130,9 +141,37 @@ std::vector<Followers::Connected> Followers::connected() const {
   return all;
 }
 
+std::vector<Problem> Followers::problems() const {
+  std::vector<Problem> found;
+  for (const Connected& one : connected()) {
+    const std::string values = one.follower->modules.needed(FollowerModules::Support::kMissing);
+    if (values.empty()) continue;
+    found.push_back({"follower-data " + one.address(), "the replica " + one.address() +
+                                                           " has no module for " + values +
+                                                           ", so it lacks those keys"});
+  }
+  return found;
+}
+
+std::vector<std::string> Followers::notes() const {
+  std::vector<std::string> found;
+  for (const Connected& one : connected()) {
+    const std::string values = one.follower->modules.needed(FollowerModules::Support::kUnknown);
+    if (values.empty()) continue;
+    const std::string note = "the replica " + one.address() + " does not say whether it can take " +
+                             values + ": check it with holdfast compare";
+    found.push_back(note);
+  }
+  return found;
+}
+
 int64_t Followers::backed_up_ms(ShardId shard) const {
   const auto found = backed_up_ms_.find(shard);
   return found == backed_up_ms_.end() ? 0 : found->second;
+}
+
+std::string Followers::Connected::address() const {
+  return Address::tcp(host(), follower->terms.port).to_string();
 }
 
 std::string Followers::Connected::host() const {

@@ -5,12 +5,16 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
+#include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/lifetime.h"
+#include "base/problem.h"
 #include "base/reactor/reactor.h"
 #include "resp/clients.h"
 #include "server/sync/follower.h"
@@ -19,8 +23,10 @@ namespace holdfast {
 
 class Followers {
  public:
-  // Both outlive it.
-  Followers(Reactor& reactor, Clients& clients);
+  // Gives the address of this group's primary, if that is another member.
+  using OtherPrimary = std::function<std::optional<Address>()>;
+  // The references outlive it.
+  Followers(Reactor& reactor, Net& net, Clients& clients, OtherPrimary other_primary);
 
   // It has begun, with the connection of that client.
   void add(std::shared_ptr<Follower> follower, uint64_t client);
@@ -43,11 +49,15 @@ class Followers {
     const ClientConn& client;
     std::shared_ptr<Follower> follower;
     std::string host() const;
+    std::string address() const;  // HOST:PORT
     int64_t silent_s = 0;
     int64_t sent_offset = -1;  // in its stream; -1 while more waits to be sent
   };
   // But for tools that want a copy, or a backup.
   std::vector<Connected> connected() const;
+  // The problems name the followers that lack data, and the notes those that may.
+  std::vector<Problem> problems() const;
+  std::vector<std::string> notes() const;
   // When `holdfast backup` was last sent all of that shard, by the wall clock; 0: not by this run.
   int64_t backed_up_ms(ShardId shard) const;
 
@@ -73,7 +83,9 @@ class Followers {
   void tick();
 
   Reactor& reactor_;
+  Net& net_;
   Clients& clients_;
+  const OtherPrimary other_primary_;
   std::vector<Known> known_;
   std::map<ShardId, int64_t> backed_up_ms_;
   int64_t ticks_ = 0;

@@ -2,6 +2,7 @@
 // are tied together.
 #include <utility>
 
+#include "server/copies.h"
 #include "server/server.h"
 #include "server/sync/failover.h"
 #include "server/sync/followers.h"
@@ -27,10 +28,17 @@ std::unique_ptr<RedisSource> Server::make_source(Net& net) {
       [this] { followers_->thaw(); }});
 }
 
-void Server::prepare_for_followers() {
-  followers_ = std::make_unique<Followers>(reactor_, front_.clients());
+void Server::prepare_for_followers(Net& net) {
+  followers_ = std::make_unique<Followers>(
+      reactor_, net, front_.clients(), [this]() -> std::optional<Address> {
+        if (shards_.in_cluster() || follows()) return std::nullopt;
+        const std::optional<Master> primary = master_of(*this);
+        if (!primary || !primary->connected() || primary->host.empty()) return std::nullopt;
+        return Address::tcp(primary->host, primary->port);
+      });
   failover_ = std::make_unique<Failover>(
-      FailoverHost{reactor_, [this](const Follower& one) { return followers_->is_connected(one); },
+      FailoverHost{reactor_, net, options_,
+                   [this](const Follower& one) { return followers_->is_connected(one); },
                    [this](bool pauses) {
                      if (!pauses) return front_.end_pause();
                      const int64_t now_ms = clock().wall_ms();

@@ -7,6 +7,7 @@
 #include "replica/shard.h"
 #include "resp/protocol/append_command.h"
 #include "server/sync/effect_commands.h"
+#include "server/sync/follower_modules.h"
 #include "store/rdb/rdb_codec.h"
 #include "store/rdb/rdb_file.h"
 #include "store/types/stream/stream.h"
@@ -120,6 +121,10 @@ void RdbExport::put_slot(Shard& shard, int db, SlotId slot) {
   if (keyspace.hides(physical, slot)) return;  // it is on its way from or to another shard
   std::vector<std::string> on_device;
   visit_slot(keyspace, physical, slot, [&](const Object& object) {
+    if (modules_ != nullptr &&
+        modules_->need(object.type()) == FollowerModules::Support::kMissing) {
+      return;
+    }
     if (std::exchange(named_db_, db) != db) {
       part_.push_back(kDatabase);
       put_rdb_length(static_cast<uint64_t>(db), &part_);

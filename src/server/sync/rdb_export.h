@@ -23,6 +23,8 @@
 
 namespace holdfast {
 
+class FollowerModules;
+
 // Appends an auxiliary field. Readers skip those that they do not know.
 void put_about(std::string_view name, std::string_view value, std::string* out);
 
@@ -33,6 +35,8 @@ class RdbExport {
 
   // The reader needs the log behind the file, too.
   void brake_writers();
+  // Leaves out the values whose module the reader lacks, because one would make it reject the file.
+  void suit(FollowerModules& modules) { modules_ = &modules; }
   // Appends the next part, of up to about kPartBytes; false: that was the last. Throws
   // ValueUnreadable.
   bool take(std::string* out);
@@ -73,6 +77,7 @@ class RdbExport {
   std::vector<Seq> mapped_at_;  // by shard
   std::map<const Shard*, std::shared_ptr<Brake>> brakes_;
   std::deque<Large> large_;  // of the slot that was read last
+  FollowerModules* modules_ = nullptr;
   bool waits_ = false;
   bool spoilt_ = false;
   std::string part_, expiries_;

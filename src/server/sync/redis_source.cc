@@ -45,7 +45,7 @@ RedisSource::RedisSource(RedisSourceHost host)
   tick();
 }
 
-void RedisSource::look() {
+void RedisSource::look(std::string behind) {
   Shard* shard = host_.shards.only();
   Followed wanted;
   if (shard != nullptr && shard->serves())
@@ -55,6 +55,7 @@ void RedisSource::look() {
   stop();
   stream_ = std::make_shared<SourceStream>();
   stream_->at = std::move(wanted);
+  stream_->behind = std::move(behind);
   stream_->changed_offset = stream_->at.offset;
   // If this server ends before that is committed, it leads.
   asks_behind_ = stream_->at.takes_over ? shard->last_seq() : 0;
@@ -71,6 +72,7 @@ void RedisSource::stop() {
   setting_aside_ = nullptr;
   watch_.reset();
   scout_.reset();
+  primary_.reset();
   tells_ = tells_again_ = false;
   asks_behind_ = 0;
 }
@@ -336,6 +338,14 @@ std::vector<Problem> RedisSource::problems() const {
   return found;
 }
 
+std::vector<std::string> RedisSource::notes() const {
+  if (!follows()) return {};
+  const std::string note = "users and settings are not replicated from " +
+                           Address::tcp(stream_->at.host, stream_->at.port).to_string() +
+                           ": set them up here before clients move over";
+  return {note};
+}
+
 // --- the stream ---
 
 // Whatever ends it before its end, all of it is copied anew.
@@ -366,6 +376,32 @@ void RedisSource::continues(Shard& shard, std::string_view master_id) {
     shard.emit(Effect::remember(stream_->at.decide()));
   }
   tell_soon();  // before that it sends nothing more
+}
+
+// The source says this once a second. The primary must have answered first, because the group's
+// own addresses need not be reachable from here. A crash before it continues the stream costs a
+// copy.
+void RedisSource::referred(Shard& shard, std::string_view primary, std::string_view behind) {
+  const Result<Address> at = Address::parse(primary);
+  if (!at.ok() || at.value().is_unix() || !connected() || !shard.accepts_writes()) return;
+  Target target = target_at(at.value().host, at.value().port);
+  if (!primary_ || primary_->target() != target) {
+    primary_.emplace(host_.net, host_.reactor.clock(), std::move(target));
+    return;
+  }
+  primary_->tick({});
+  if (primary_->silent_s() > 0 ||
+      !share_a_store(stream_->at.members, primary_->members().value_or("")))
+    return;
+  Followed next = stream_->at;
+  next.host = target.host;
+  next.port = target.port;
+  next.master_id.clear();
+  next.offset = 0;
+  log_info("following the primary of the source's group",
+           {{"host", next.host}, {"port", uint64_t{next.port}}});
+  shard.emit(Effect::remember(next.decide()));
+  look(std::string(behind));
 }
 
 void RedisSource::carried_out(Shard& shard, int db) {

@@ -5,7 +5,8 @@
 // expired is absent to them, and erased when the source says so.
 //
 // A new copy replaces data only when it is whole (IncomingCopy), and when that data has been set
-// aside. If the source is a member of a group and is lost, another member is followed.
+// aside. If the source is a member of a group and is lost, another member is followed. A member
+// that is not the primary refers this server to the one that is, because only that can hand over.
 //
 // Threads: the reactor's. Outlives the server's sessions.
 #pragma once
@@ -52,7 +53,8 @@ class RedisSource {
   explicit RedisSource(RedisSourceHost host);
 
   // Does what the log says now. To be called when it may say something new.
-  void look();
+  // `behind`: see SourceStream.
+  void look(std::string behind = {});
   bool follows() const { return stream_ != nullptr; }
   // What is here is a part of a copy.
   bool copies() const { return follows() && stream_->at.partial(); }
@@ -65,6 +67,11 @@ class RedisSource {
   int64_t silent_s() const { return client() == nullptr ? -1 : silent_s_; }
   int64_t lag_s() const { return watch_ ? watch_->lag_s() : -1; }  // -1: unknown
   std::vector<Problem> problems() const;
+  std::vector<std::string> notes() const;
+  // Whether the data here is set aside before a copy replaces it.
+  bool sets_aside() const {
+    return host_.hooks.set_aside != nullptr && host_.options.data_set_aside_s > 0;
+  }
   // That session carries the stream out, and is no client that imports.
   bool is_stream(const SourceStream* of) const { return follows() && of == stream_.get(); }
   // To be called right after it was decided that the followed server takes over: nobody has asked
@@ -83,6 +90,7 @@ class RedisSource {
   void copy_begins(Shard& shard);
   void copy_ends(Shard& shard, std::string_view master_id, uint64_t offset);
   void continues(Shard& shard, std::string_view master_id);
+  void referred(Shard& shard, std::string_view primary, std::string_view behind);
   void carried_out(Shard& shard, int db);
   // The source wants to know how far this server is: told once that is committed.
   void tell_soon();
@@ -118,10 +126,11 @@ class RedisSource {
   std::shared_ptr<SourceStream> stream_;
   IncomingCopy incoming_;
   std::shared_ptr<SetAside::Job> setting_aside_;
-  std::optional<SourceWatch> watch_;  // of the source
-  std::optional<SourceWatch> scout_;  // of another member of its group, while it is lost
-  size_t scouted_ = 0;                // members that were tried
-  uint64_t client_ = 0;               // the session's id
+  std::optional<SourceWatch> watch_;    // of the source
+  std::optional<SourceWatch> scout_;    // of another member of its group, while it is lost
+  std::optional<SourceWatch> primary_;  // of the member that the source refers to
+  size_t scouted_ = 0;                  // members that were tried
+  uint64_t client_ = 0;                 // the session's id
   // It is to take over, and is asked to when this entry, which says so, is committed; 0: it was.
   Seq asks_behind_ = 0;
   int64_t silent_s_ = 0;

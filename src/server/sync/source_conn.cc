@@ -66,6 +66,9 @@ SourceConn::SourceConn(std::unique_ptr<Conn> conn, SourceTerms terms,
   questions_.push_back(
       {"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "field-expiry", "capa", "whole"});
   questions_.push_back({"REPLCONF", "version", kValkeyVersion});  // Redis refuses only this.
+  if (stream_->at.master_id.empty() && !stream_->behind.empty()) {
+    questions_.push_back({"REPLCONF", "behind", stream_->behind});
+  }
   if (stream_->at.master_id.empty() || stream_->at.partial()) {
     questions_.push_back({"PSYNC", "?", "-1"});
   } else {

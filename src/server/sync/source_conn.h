@@ -54,6 +54,9 @@ struct SourceStream {
   // It was asked to take over from this server, or may have been; it has said no.
   bool asked_to_lead = true, declined = false;
   uint64_t copied = 0;
+  // The entry of the source's log up to which another member has sent everything, as EPOCH:SEQ:CRC.
+  // It counts only while `at` names no stream.
+  std::string behind;
   std::string problem;  // why the source does not serve us; empty: it does, or was not asked yet
 };
 

@@ -35,9 +35,7 @@ void SourceWatch::ask() {
     conn_ = std::make_unique<TargetConn>(target_, std::move(conn.value()), clock_);
     fields_.clear();
     may_ask_ = true;
-    const std::string &user = target_.user, &password = target_.password;
-    if (!password.empty() && user.empty()) append_command(&commands, {"AUTH", password});
-    if (!password.empty() && !user.empty()) append_command(&commands, {"AUTH", user, password});
+    commands = target_.login();
   }
   if (may_ask_) append_command(&commands, {"INFO"});
   if (may_ask_ && in_cluster_) append_command(&commands, {"CLUSTER", "INFO"});

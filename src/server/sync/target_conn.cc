@@ -4,8 +4,16 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "resp/protocol/append_command.h"
 
 namespace holdfast {
+
+std::string Target::login() const {
+  std::string command;
+  if (!password.empty() && user.empty()) append_command(&command, {"AUTH", password});
+  if (!password.empty() && !user.empty()) append_command(&command, {"AUTH", user, password});
+  return command;
+}
 
 TargetConn::TargetConn(Target whom, std::unique_ptr<Conn> conn, Clock& clock)
     : target(std::move(whom)), clock_(clock), conn_(std::move(conn)), active_ns_(clock.mono_ns()) {

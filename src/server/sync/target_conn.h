@@ -20,6 +20,7 @@ struct Target {
   uint16_t port = 0;
   std::string user, password;
 
+  std::string login() const;  // the command AUTH; empty without a password
   bool operator==(const Target&) const = default;
 };
 
