@@ -151,8 +151,14 @@ void Shard::emit(const Effect& effect) {
 void Shard::try_effect(const Effect& effect) {
   const bool feeds = mutant(Mutant::kFeedFromTrial) && listeners_[0] != nullptr;
   if (feeds) listeners_[0]->prepare(*this, effect);
-  append_effect(effect, tried_);
-  undo_.save(effect, last_.seq + 1);
+  const size_t before = tried_->size();
+  try {
+    append_effect(effect, tried_);
+    undo_.save(effect, last_.seq + 1);
+  } catch (...) {
+    if (!mutant(Mutant::kRefuseSettlement)) tried_->resize(before);  // T10
+    throw;
+  }
   [&]() noexcept { apply(effect, last_.seq + 1, keyspace_); }();
   if (feeds) listeners_[0]->after(*this, effect, false);
 }

@@ -93,6 +93,10 @@ void Executor::run_undoable(CommandContext& context, const Route& route, int64_t
   const Counter expired_keys = stats_.expired_keys;
   const ReplyWriter::Mark start = context.reply.mark();
   run(context, clock_ns);
+  if (const std::string cut = take_cut_short(); !cut.empty() && !context.reply.error_at(start)) {
+    context.reply.output().rewind(start.position);  // A script has caught the error.
+    context.reply.error(cut);
+  }
   const std::optional<std::string> error = context.reply.error_at(start);
   if (!error) return rollback_.keep();
 
@@ -130,7 +134,11 @@ void Executor::answer_thrown(CommandContext& context, uint64_t start) {
   }
   context.reply.output().rewind(start);
   context.reply.error(error);
+  const bool undoable = context.origin.is_trial || rollback_.active();
+  if (undoable && context.command.has(kWrite)) cut_short_ = std::move(error);
 }
+
+std::string Executor::take_cut_short() { return std::exchange(cut_short_, {}); }
 
 void Executor::run_nested(CommandContext& outer, ReplyWriter& reply, const Command& command,
                           std::span<const std::string_view> args, bool in_script) {

@@ -65,6 +65,9 @@ class Executor {
   // effects into the entry of `outer`. Counted, timed and shown to monitors like any other.
   void run_nested(CommandContext& outer, ReplyWriter& reply, const Command& command,
                   std::span<const std::string_view> args, bool in_script);
+  // The error of a write that was cut short in a trial or under rollback since the last call; empty
+  // if none was. Such a write may have emitted some of its effects, so its whole request must fail.
+  std::string take_cut_short();
   // Counts a cross-shard request that has been decided.
   void count_over_shards(CommandContext& context);
 
@@ -110,6 +113,7 @@ class Executor {
   LatencyMonitor latency_;
   SlotStats slot_stats_{shards_};
   std::string operands_;
+  std::string cut_short_;
 };
 
 }  // namespace holdfast

@@ -3,17 +3,30 @@
 
 #include <algorithm>
 #include <exception>
+#include <new>
 #include <utility>
 
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mutant.h"
+#include "base/text/quoted.h"
 
 namespace holdfast {
 namespace {
 
 constexpr std::string_view kNotHere =
     "TRYAGAIN A shard of this transaction is changing its primary or its slots";
+
+// A pledge says that it keeps T10 by naming its last key twice. Older programs never do that, and
+// they can read such a pledge, whereas they would fail on a further field.
+PledgeRecord vetted_pledge(std::vector<LockedKey> keys, const std::string& effects) {
+  if (!keys.empty()) keys.push_back(keys.back());
+  return {std::move(keys), effects};
+}
+
+bool is_vetted(const PledgeRecord& record) {
+  return std::ranges::adjacent_find(record.keys) != record.keys.end();
+}
 
 }  // namespace
 
@@ -27,6 +40,7 @@ void Participant::start() {
     HF_ASSERT(decode(bytes, &record));
     Branch& branch = branches_[*attempt];
     branch.attempt = *attempt;
+    branch.vetted = is_vetted(record);
     branch.work.effects = std::move(record.effects);
     shard_.locks().enqueue(branch, record.keys);
     branch.holds = branch.pledged = true;  // T4
@@ -155,12 +169,17 @@ void Participant::take(NodeId from, const AttemptId& attempt, const Pledge& step
   Branch& branch = branches_.at(attempt);
   if (branch.pledged) return;
   if (!step.writes) return confirm(branch);
+  shard_.begin_command(reactor_.clock().wall_ms());
+  try {
+    const PledgeRecord record = vetted_pledge(KeyLocks::keys_of(branch), branch.work.effects);
+    shard_.emit(Effect::put_transaction(library_image(attempt.text(), encode(record))));
+  } catch (const std::bad_alloc&) {
+    sender_.links().send(from, step_of(attempt, Pledged{false}));
+    return erase(branch);
+  }
+  shard_.end_own_command("pledge");
   branch.pledged = true;
   branch.progress_ns = branch.asked_ns = now_ns();
-  shard_.begin_command(reactor_.clock().wall_ms());
-  const PledgeRecord record{KeyLocks::keys_of(branch), branch.work.effects};
-  shard_.emit(Effect::put_transaction(library_image(attempt.text(), encode(record))));
-  shard_.end_own_command("pledge");
   branch.pledge_seq = shard_.last_seq();
   sender_.send_after(mutant(Mutant::kPledgeUncommitted) ? 0 : branch.pledge_seq, from,
                      step_of(attempt, Pledged{true}));
@@ -181,14 +200,38 @@ void Participant::confirm(Branch& branch) {
 
 // --- settling ---
 
+// The trial has passed the limits. They must not be asked again, because memory.limit may be lower
+// by now, and pages may have left memory (T10).
+void Participant::emit_settled(const Branch& branch, const Effect& effect) {
+  if (mutant(Mutant::kRefuseSettlement)) return shard_.emit(effect);
+  {
+    const PartStore::NoLimit no_limit(shard_.keyspace().parts());
+    if (branch.vetted) return shard_.emit(effect);
+    load_pages(effect, shard_.keyspace());
+  }
+  // An older program also pledged an effect that was too large to be undone, although its client
+  // got an error for it. The same test finds that effect again.
+  try {
+    shard_.emit(effect);
+  } catch (const ValueTooLarge&) {
+    constexpr size_t kShownBytes = 64;
+    log_warning(
+        "a transaction of an older version is settled without a change that memory.limit refuses",
+        {{"transaction", branch.attempt.text()}, {"key", quoted(effect.key.bytes, kShownBytes)}});
+  }
+}
+
+// The effects can be undone only so that a damaged page does not leave half of them in the entry.
 bool Participant::settle(const AttemptId& attempt) {
   Branch& branch = branches_.at(attempt);
   shard_.begin_undoable();
   branch.holds = false;  // Its own locks are not in the way of its effects (T1).
   try {
     visit_effects(branch.work.effects, shard_.keyspace(),
-                  [this](const Effect& effect) { shard_.emit(effect); });
+                  [&](const Effect& effect) { emit_settled(branch, effect); });
   } catch (const std::exception& error) {
+    HF_ASSERT(dynamic_cast<const ValueTooLarge*>(&error) == nullptr ||
+              mutant(Mutant::kRefuseSettlement));  // T10
     shard_.undo_effects();
     branch.holds = true;
     log_warning("a transaction cannot be settled yet",

@@ -8,6 +8,7 @@
 //   T2  between turns, the keyspace shows no effects of an undecided transaction.
 //   T4  only the home's word ends a pledge. A new primary locks the keys of all pledges before it
 //       serves.
+//   T10 a pledge holds no effect of a refused command, and no limit refuses its settlement.
 //
 // Threads: the reactor's only.
 #pragma once
@@ -67,7 +68,7 @@ class Participant {
 
   // The home's own branch needs no pledge, because its effects go into the decision's entry.
   bool has(const AttemptId& attempt, const Serial& branch) const;
-  // Emits the effects and ends the branch. False: a value cannot be read or memory is short, and
+  // Emits the effects and ends the branch. False: the device or the allocator has failed, and
   // nothing has changed. REQUIRES: a command is begun, and has emitted nothing.
   bool settle(const AttemptId& attempt);
 
@@ -83,6 +84,7 @@ class Participant {
     BranchWork work;
     Seq pledge_seq = 0;
     int64_t asked_ns = 0;
+    bool vetted = true;  // false: an older program pledged it, possibly with refused effects
   };
 
   void take(NodeId from, const AttemptId& attempt, Try& step);
@@ -92,6 +94,7 @@ class Participant {
   void run(Branch& branch);
   void refuse(Branch& branch, Tried::Outcome outcome, std::string_view error = {});
   void confirm(Branch& branch);
+  void emit_settled(const Branch& branch, const Effect& effect);
   void end_pledge(Branch& branch, bool commits);
   void erase(Branch& branch);
   void grant_soon();

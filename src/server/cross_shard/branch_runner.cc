@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/mutant.h"
 #include "store/collection_type.h"
 
 namespace holdfast {
@@ -107,6 +108,8 @@ std::string BranchRunner::run(Shard& shard, std::span<const ShardCall> calls, Br
     error = try_calls(shard, calls, work, results);
   } catch (const ValueUnreadable&) {
     error = errors::kUnreadable;
+  } catch (const ValueTooLarge&) {
+    error = errors::kValueTooLarge;
   } catch (const std::length_error&) {
     error = kTooLargeForShards;
   } catch (const std::bad_alloc&) {
@@ -117,6 +120,7 @@ std::string BranchRunner::run(Shard& shard, std::span<const ShardCall> calls, Br
   host_.origin.looked_for = nullptr;
   front.pubsub().take_held();  // Only a call that has thrown leaves any.
   front.relay().take_pending();
+  host_.executor.take_cut_short();
   return error;
 }
 
@@ -137,6 +141,8 @@ std::string BranchRunner::try_calls(Shard& shard, std::span<const ShardCall> cal
     results->push_back(try_call(shard, call, work));
     const std::string messages = front.pubsub().take_held();
     std::vector<Published> relayed = front.relay().take_pending();
+    std::string cut_short = host_.executor.take_cut_short();
+    if (!cut_short.empty() && !mutant(Mutant::kRefuseSettlement)) return cut_short;  // T10
     if (results->back().missing.empty()) {  // Otherwise the call will be made again.
       work.messages += messages;
       std::ranges::move(relayed, std::back_inserter(work.relayed));

@@ -21,6 +21,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "base/lifetime.h"
 #include "base/status.h"
@@ -70,6 +71,18 @@ class PartStore {
 
    private:
     PartStore& store_;
+  };
+  // While one of these lives, memory.limit refuses nothing, even under a LoadLimit.
+  class NoLimit {
+   public:
+    explicit NoLimit(PartStore& store) : store_(store), limit_(std::exchange(store.limit_, 0)) {}
+    ~NoLimit() { store_.limit_ = limit_; }
+    NoLimit(const NoLimit&) = delete;
+    NoLimit& operator=(const NoLimit&) = delete;
+
+   private:
+    PartStore& store_;
+    const uint64_t limit_;
   };
 
   // --- records ---

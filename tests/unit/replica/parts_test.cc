@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "engine/disk/disk_store.h"
+#include "replica/transactions/participant.h"
 #include "store/parts/in_parts.h"
 #include "store/rdb/rdb_large_dump.h"
 #include "store/types/list.h"
@@ -170,6 +171,55 @@ TEST_CASE("parts: so does one of a large string, once a part of it was changed" 
     store.engine.close();
   }
   CHECK(found_at_start(disk) == expected);
+}
+
+TEST_CASE("parts: a low limit neither refuses a settlement nor lets in what an old trial refused") {
+  for (const bool by_older_program : {false, true}) {
+    CAPTURE(by_older_program);
+    SimDisk disk(1);
+    Store store(disk);
+    store.fill(ObjectType::kList, 0, 1000);
+    store.checkpoint();
+    Keyspace& keyspace = store.replica.keyspace;
+    Shard& shard = store.replica.shard;
+    PledgeRecord pledge{{{0, "large", true}}, {}};
+    for (const uint64_t count : {900U, 1U}) {
+      std::string operands;
+      put_list_pop(operands, ListSide::kFront, count);
+      append_effect(Effect::edit(EffectType::kListPop, 0, keyspace.key("large"), operands),
+                    &pledge.effects);
+    }
+    ClusterLinks links;
+    links.send = [](NodeId, const ShardStep&) { return true; };
+    StepSender sender(shard, links);
+    const auto run = [&pledge](auto, BranchWork& work, auto) {
+      work.effects = pledge.effects;
+      return std::string();
+    };
+    Participant participant(store.reactor, shard, sender,
+                            {run, [](SlotId) { return true; }, [](BranchWork&) {}, [] {}});
+    const AttemptId attempt{7, {1, 1}};
+    const auto receive = [&](ShardStep::Body body) {
+      ShardStep step{attempt, shard.id(), std::move(body)};
+      participant.receive(1, step);
+      store.turn();
+    };
+    if (by_older_program) {
+      store.replica.command(Effect::put_transaction(library_image(attempt.text(), encode(pledge))));
+    } else {
+      receive(Try{.keys = pledge.keys});
+      receive(Pledge{{shard.epoch(), 1}, true});
+    }
+    participant.stop();
+    participant.start();
+    REQUIRE(shard.locks().size() == 1);
+    store.parts().set_memory(10'000, 10'000);
+    store.cool();
+    receive(Decided{Decided::kCommit, 0});
+    CHECK(shard.locks().empty());
+    CHECK(keyspace.catalog().transactions().empty());
+    CHECK(list_size(store.large().collection()) == (by_older_program ? 999 : 99));
+  }
 }
 
 TEST_CASE("parts: a log of changes does not grow without end") {
