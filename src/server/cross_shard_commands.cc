@@ -94,7 +94,9 @@ Obstacle Session::obstacle(const Command& command, std::span<const std::string_v
                                  script_flags(server_, route.shard, each, words), db, received_ns_);
     }
   };
-  visit_commands(queue_of(command), command, args, settings.db, look);
+  const Transaction* queue = queue_of(command);
+  if (queue != nullptr) found = find_obstacle(server_.shards(), queue->watches);
+  visit_commands(queue, command, args, settings.db, look);
   return found;
 }
 

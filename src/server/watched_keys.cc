@@ -42,10 +42,16 @@ void WatchedKeys::unwatch_all(Transaction& by) {
   listen_if_needed();
 }
 
-bool WatchedKeys::any_expired(const Transaction& by, int64_t now_ms) const {
+// Only a primary tells its listeners of changes, so a watch does not outlast its epoch.
+bool WatchedKeys::has_lapsed(const Watch& watch, int db, const KeyRef& key, int64_t now_ms) const {
+  const Shard* shard = shards_.serving(owning_slot(db, key.slot));
+  if (shard == nullptr || shard->epoch() != watch.epoch) return true;
+  return !watch.expired && has_expired(find(db, key), now_ms);
+}
+
+bool WatchedKeys::any_lapsed(const Transaction& by, int64_t now_ms) const {
   for (const auto& [entry, place] : by.watches) {
-    if (place->expired) continue;
-    if (has_expired(find(entry->first.db, shards_.key(entry->first.bytes)), now_ms)) return true;
+    if (has_lapsed(*place, entry->first.db, shards_.key(entry->first.bytes), now_ms)) return true;
   }
   return false;
 }
@@ -54,8 +60,7 @@ bool WatchedKeys::still_watches(std::string_view watcher, int db, const KeyRef& 
                                 int64_t now_ms) const {
   const auto found = registry_.find(RegisteredKeyView{key.hash, db, key.bytes});
   return found != registry_.end() && std::ranges::any_of(found->second, [&](const Watch& watch) {
-           return watch.by->watcher == watcher && watch.epoch == shards_.of_key(db, key)->epoch() &&
-                  (watch.expired || !has_expired(find(db, key), now_ms));
+           return watch.by->watcher == watcher && !has_lapsed(watch, db, key, now_ms);
          });
 }
 

@@ -43,8 +43,9 @@ class WatchedKeys final : public ChangeListener {
   // Twice is once. Whoever watches unwatches before it is freed.
   void watch(Transaction& by, int db, const KeyRef& key, int64_t now_ms);
   void unwatch_all(Transaction& by);
-  // True if one of its keys has expired since it is watched.
-  bool any_expired(const Transaction& by, int64_t now_ms) const;
+  // True if one of its keys may have changed without an effect here: the key has expired, or
+  // another node may have served it.
+  bool any_lapsed(const Transaction& by, int64_t now_ms) const;
   // True if a transaction of that Transaction::watcher has watched the key without a break, and the
   // key has neither changed nor expired.
   bool still_watches(std::string_view watcher, int db, const KeyRef& key, int64_t now_ms) const;
@@ -56,6 +57,7 @@ class WatchedKeys final : public ChangeListener {
   void key_changes(Shard& shard, const Effect& effect);
   void keys_go(Shard& shard, const std::function<bool(int db, SlotId slot)>& goes);
   void databases_mapped(Shard& shard, const Effect& effect);
+  bool has_lapsed(const Watch& watch, int db, const KeyRef& key, int64_t now_ms) const;
   void replaced(Watchers& watchers, const Object* old, const Object* now, int64_t now_ms);
   void spoil_marked(Shard& by);
   void listen_if_needed() { shards_.listen(kWatchedKeys, registry_.empty() ? nullptr : this); }

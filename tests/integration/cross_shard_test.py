@@ -140,6 +140,44 @@ def test_watch_on_several_shards():
         check_equal(transaction(c, ("GET", "b")), [b"later"], "EXEC ends every watch")
 
 
+def test_watch_sees_a_write_that_is_acknowledged_but_not_settled():
+    """A node's links are slow, so the decision reaches it after its client's EXEC."""
+    with Cluster(STEADY, coordinators=1, gateways=1, shards=3, replicas=1, relay=True) as cluster:
+        cluster.whole()
+        other = cluster.primary(3)
+        with cluster.client("g1", 60) as writer, cluster.servers[other].client() as c:
+            cluster.relay("delay", cluster.id(other), 60)
+            for queued in [("SET", "{a}x", 1)], []:
+                c("WATCH", "a")
+                writer("MSET", "b", 1, "a", 1)
+                check_equal(transaction(c, *queued), None, queued)
+        # The gateway sees one slot here. Only the node knows that the script may use other shards.
+        script = ("EVAL", OVER_SHARDS + "return redis.call('incr', KEYS[1])", 1, "{c}x")
+        with cluster.client("g1", 60) as writer, cluster.client("g1", 60) as c:
+            c("WATCH", "c")
+            check_equal(transaction(c, script), [1])
+            cluster.relay("delay", cluster.id(other), 150)
+            with cluster.client(cluster.primary(2), 60) as node:
+                c("WATCH", "c")
+                writer.send("MSET", "b", 2, "c", 2, "a", 2)
+                wait_for("a pledge", lambda: info(node)["cross_shard_pledges"] == "1"
+                         or node("DBSIZE") == 2)
+            check_equal([transaction(c, script), writer.read()], [None, "OK"])
+
+
+def test_watch_does_not_miss_a_write_at_another_primary():
+    with Cluster(STEADY, coordinators=1, gateways=1, shards=1) as cluster:
+        cluster.whole()
+        first = cluster.primary()
+        with cluster.client(first, 60) as c, cluster.client("g1", 60) as writer:
+            c("WATCH", "a")
+            cluster.hand_over(next(node for node in cluster.storage() if node != first))
+            writer("SET", "a", 1)
+            cluster.hand_over(first)
+            writer("SET", "b", 1)
+            check_equal(transaction(c, ("SET", "a", 2)), None)
+
+
 def test_a_pop_over_several_slots_leaves_a_watch_as_it_is():
     with client() as c, three_shards().client("g1") as other:
         other("RPUSH", "a", *range(10))
@@ -278,6 +316,29 @@ def test_past_a_limit_nothing_happens():
         check("64 MiB" in c.error("RENAME", "c", "a"), "bytes")
         check_equal([c("EXISTS", "a", "b"), c("DEL", "c")], [0, 1])
     nothing_is_left(three_shards())
+
+
+def test_a_trim_that_is_too_large_to_undo_leaves_nothing():
+    """The second range takes two effects, of which only the last is too large."""
+    cluster = three_shards()
+    with client() as c:
+        c("RPUSH", "a", *["x" * 1000] * 3000)
+        with cluster.client(cluster.primary(3), 60) as node:
+            wait_for("a checkpoint", lambda: node.pipeline([("SAVE",)]) == ["OK"])
+        c("SET", "b", 1)
+        c("CONFIG", "SET", "maxmemory", "2mb")
+        try:
+            for kept in (-10, -1), (5, 10):
+                for commands in itertools.permutations([("DEL", "b"), ("LTRIM", "a", *kept)]):
+                    reply = transaction(c, *commands)
+                    check(isinstance(reply, ReplyError) and "OOM this" in str(reply), reply)
+                    nothing_is_left(cluster)
+            caught = "redis.pcall('ltrim', KEYS[1], 5, 10) return 1"
+            reply = transaction(c, ("ATOMIC",), ("EVAL", caught, 1, "a"))
+            check("OOM this" in str(reply), reply)
+        finally:
+            c("CONFIG", "SET", "maxmemory", 0)
+        check_equal([c("LLEN", "a"), c("DBSIZE")], [3000, 2])
 
 
 def test_a_gateway_with_seeds_is_atomic_unless_it_is_to_split():

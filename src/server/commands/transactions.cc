@@ -65,7 +65,7 @@ void exec_command(CommandContext& c) {
   }
   // The refusal tells of a change, so it waits for it like a read.
   if (transaction.spoiled()) c.observe(transaction.spoiled_by());
-  if (transaction.spoiled() || c.server.watched_keys().any_expired(transaction, c.now_ms)) {
+  if (transaction.spoiled() || c.server.watched_keys().any_lapsed(transaction, c.now_ms)) {
     c.client.discard_transaction();
     return c.reply.null_array();
   }

@@ -2,6 +2,7 @@
 #include "server/cross_shard/cross_shard_request.h"
 
 #include <algorithm>
+#include <map>
 #include <new>
 #include <utility>
 
@@ -95,6 +96,26 @@ bool CrossShardRequest::run(CommandContext& c) {
   return !reply_.starts_with('-') || (!rolls_back_ && c.command.has(kNoMandatoryKeys));
 }
 
+// The watched keys are locked and checked like any that the transaction reads (T1). A gateway names
+// them only if it expects several shards; otherwise they are all watched on this connection.
+// False also while the answers are outstanding.
+bool CrossShardRequest::watch_is_broken(const CommandContext& c) {
+  std::map<int, std::vector<std::string_view>> keys_by_db;
+  if (queue_->checks_watch()) {
+    const auto args = queue_->args(queue_->commands()[0]);
+    keys_by_db[first_db_].assign(args.begin() + 1, args.end());
+  } else {
+    for (const auto& [entry, watch] : queue_->watches) {
+      keys_by_db[entry->first.db].emplace_back(entry->first.bytes);
+    }
+  }
+  for (const auto& [db, keys] : keys_by_db) {
+    ShardCalls calls(attempt_, c.client.clients().commands(), {.db = static_cast<DbId>(db)});
+    if (calls.check_watch(queue_->watcher, keys) == false) return true;
+  }
+  return false;
+}
+
 bool CrossShardRequest::run_queue(CommandContext& c) {
   const std::vector<Transaction::Queued>& queued = queue_->commands();
   const size_t first = queue_->checks_watch() ? 1 : 0;
@@ -103,16 +124,16 @@ bool CrossShardRequest::run_queue(CommandContext& c) {
     db_ = first_db_;
     return false;
   };
-  if (done_ == 0) reply_ = "*" + std::to_string(queued.size() - first) + "\r\n";
+  if (done_ == 0) {
+    if (watch_is_broken(c)) return give_up(c.reply.resp3() ? "_\r\n" : "*-1\r\n");
+    reply_ = "*" + std::to_string(queued.size() - first) + "\r\n";
+  }
   for (size_t i = done_; i < queued.size() && !stopped(); ++i) {
     const Command& command = *queued[i].command;
     const auto args = queue_->args(queued[i]);
     Reply reply;
     if (i < first) {
-      ShardCalls calls(attempt_, c.client.clients().commands(), {.db = static_cast<DbId>(db_)});
-      const std::optional<bool> watches = calls.check_watch(queue_->watcher, args.subspan(1));
-      if (watches == false) return give_up(c.reply.resp3() ? "_\r\n" : "*-1\r\n");
-      if (watches) reply = "";
+      reply = "";
     } else if (const std::string denied = denial_at_exec(c.client, command, args);
                !denied.empty()) {
       reply = "-" + denied + "\r\n";

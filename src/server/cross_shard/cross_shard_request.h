@@ -49,6 +49,7 @@ class CrossShardRequest {
 
   bool run(CommandContext& c);
   bool run_queue(CommandContext& c);
+  bool watch_is_broken(const CommandContext& c);
   Reply run_one(CommandContext& c, const Command& command, std::span<const std::string_view> args,
                 int protocol, bool in_script);
   Reply run_here(CommandContext& c, const Command& command, std::span<const std::string_view> args,

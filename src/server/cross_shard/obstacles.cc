@@ -21,6 +21,22 @@ Obstacle find_obstacle(Shard& shard, const SlotRange& slots) {
   return {shard.locks().holder(slots), &shard, slots};
 }
 
+// A pledged write may have been acknowledged, but it spoils a watch only when it is settled (T1).
+Obstacle find_obstacle(const Shards& shards, const WatchList& watches) {
+  if (mutant(Mutant::kWatchPastPledge)) return {};
+  for (const auto& [entry, watch] : watches) {
+    const auto db = static_cast<DbId>(entry->first.db);
+    const KeyRef key = shards.key(entry->first.bytes);
+    const SlotId slot = owning_slot(db, key.slot);
+    Shard* shard = shards.of_slot(slot);
+    if (shard == nullptr) continue;
+    if (const auto* holder = shard->locks().holder(db, key, false)) {
+      return {holder, shard, {slot, slot}};
+    }
+  }
+  return {};
+}
+
 Obstacle find_obstacle(const Shards& shards, int db, const Command& command,
                        std::span<const std::string_view> args, int64_t came_ns) {
   std::vector<FoundKey> keys;

@@ -3,6 +3,7 @@
 // A command waits for its own keys, and a script for its whole slot, because it need not declare
 // its keys. A command that reads all keys waits only for the transactions that were pledged before
 // it came, since only those can have been acknowledged. One that writes all keys waits for all.
+// EXEC reads the keys that it watches, so it waits for those too.
 //
 // A script cannot wait once it has begun. So one that is allowed to read all keys waits like such a
 // command beforehand.
@@ -15,6 +16,7 @@
 #include "replica/shards.h"
 #include "resp/command.h"
 #include "server/route.h"
+#include "server/watched_keys.h"
 
 namespace holdfast {
 
@@ -44,6 +46,8 @@ inline bool counts_keys(const Command& command) {
 // For a command other than a script. `came_ns`: when it came, by Clock::mono_ns().
 Obstacle find_obstacle(const Shards& shards, int db, const Command& command,
                        std::span<const std::string_view> args, int64_t came_ns = INT64_MAX);
+// For the check that EXEC makes of the keys that it watches.
+Obstacle find_obstacle(const Shards& shards, const WatchList& watches);
 // For work that reads, or `writes`, all keys of this node.
 Obstacle obstacle_to_all_keys(const Shards& shards, bool writes, int64_t came_ns);
 // For work that may use any key in these slots of the shard.
