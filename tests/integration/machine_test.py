@@ -122,6 +122,22 @@ def test_a_process_that_loads_is_not_ready_and_takes_no_clients():
         wait_for("it is ready again", lambda: get(http, "/ready")[0] == 200, 120)
 
 
+def test_processes_that_stand_still_are_not_ready():
+    http = free_ports(1)[0]
+    with machine(2, f"http.port={http}") as server:
+        children = children_of(server.process.pid)
+        nodes = [children["holdfast-1"], children["holdfast-2"]]
+        try:
+            for pid in nodes:
+                os.kill(pid, signal.SIGSTOP)
+            wait_for("it is not ready", lambda: get(http, "/ready")[0] == 503, 15)
+            check_equal(float(samples(http)["holdfast_ready"]), 0)
+        finally:
+            for pid in nodes:
+                os.kill(pid, signal.SIGCONT)
+        wait_for("it is ready again", lambda: get(http, "/ready")[0] == 200, 60)
+
+
 def test_sockets_go_elsewhere_if_the_data_directory_cannot_hold_them():
     with tempfile.TemporaryDirectory() as directory:
         # Directories in their places make sockets fail, as a file system without them does.

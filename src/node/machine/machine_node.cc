@@ -11,10 +11,12 @@
 #include <cstdlib>
 #include <memory>
 
+#include "base/clock.h"
 #include "base/net/libevent_net.h"
 #include "gateway/gateway.h"
 #include "node/info_reply.h"
 #include "node/machine/summed_metrics.h"
+#include "server/metrics/health.h"
 #include "server/metrics/info_text.h"
 #include "server/metrics/server_metrics.h"
 #include "server/server.h"
@@ -72,8 +74,9 @@ void* map_shared(size_t bytes) {
 struct MachineFigures::Row {
   static_assert(std::atomic<double>::is_always_lock_free);
   std::array<std::atomic<double>, kSummedFigures.size()> values;
-  std::atomic<bool> ready;
-  std::atomic<Phase> phase;  // only in the first row
+  std::atomic<bool> ready;         // The parent has seen the process start, and not end.
+  std::atomic<int64_t> served_ns;  // when the process last said that it serves, or still starts
+  std::atomic<Phase> phase;        // only in the first row
 
   // Readers take pages[published % 2], while the node writes the other one.
   struct Page {
@@ -100,6 +103,9 @@ bool MachineFigures::is_routine(LogLevel level, std::string_view message) const 
 }
 
 void MachineFigures::publish(size_t node, Server& server, Gateway& gateway) {
+  if (!rows_[node].ready || holdfast::why_not_ready(server).empty()) {
+    rows_[node].served_ns = RealClock().mono_ns();
+  }
   const std::string of_node = info_text(server, {"clients", "stats", "cpu"});
   // The gateway's clients are added, and the gateways' links, on the node's unix socket, left out.
   const auto links = std::ranges::count_if(server.front().clients().all(), [](const auto& client) {
@@ -176,9 +182,13 @@ std::string MachineFigures::whole_metrics(std::string_view own, uint16_t port) c
 
 void MachineFigures::set_ready(size_t node, bool ready) { rows_[node].ready = ready; }
 
+// A process that is stopped or hangs cannot say so. Therefore each must keep saying that it serves.
 std::string MachineFigures::why_not_ready() const {
+  constexpr int64_t kPatienceNs = 3 * kNsPerSecond;
+  const int64_t now_ns = RealClock().mono_ns();
   for (size_t node = 0; node < nodes_; ++node) {
-    if (!rows_[node].ready) return fmt::format("process node-{} is not serving its keys", node + 1);
+    if (rows_[node].ready && now_ns - rows_[node].served_ns < kPatienceNs) continue;
+    return fmt::format("process node-{} is not serving its keys", node + 1);
   }
   return {};
 }
