@@ -13,6 +13,7 @@
 #include "node/machine/machine_options.h"
 #include "options/option_table.h"
 #include "resp/acl/acl.h"
+#include "resp/acl/hidden_password.h"
 #include "resp/command_table.h"
 #include "server/all_commands.h"
 
@@ -54,6 +55,9 @@ std::string take_shared(Disk& disk, Config* config) {
   for (const OptionSpec* option : apply_settings({}, shared.value().settings, options)) {
     std::string& place = config->places[option];
     place = fmt::format("shared, wins over {}", place.empty() ? "the default" : place);
+  }
+  if (const auto hidden = password_hidden_by_shared(options, shared.value())) {
+    config->warnings.push_back(hidden->text);
   }
   std::string lines;
   for (const auto& [name, value] : shared.value().settings) {

@@ -7,6 +7,7 @@
 #include <map>
 
 #include "gateway/gateway.h"
+#include "resp/acl/hidden_password.h"
 #include "resp/protocol/reply_framer.h"
 #include "server/metrics/info_sections.h"
 #include "server/metrics/memory_report.h"
@@ -271,6 +272,8 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
     const std::string why = why_not_ready();
     t.line("readiness", why.empty() ? "ready" : "not ready: " + why);
     if (!why.empty()) totals.problems.push_back({"", "commands of clients wait: " + why});
+    const auto hidden = password_hidden_by_shared(options_, front_.access().shared());
+    if (hidden && options_.mode == Mode::kGateway) totals.problems.push_back(*hidden);
     problem_figures(totals.problems, t);
   }
   if (t.section("Clients")) {

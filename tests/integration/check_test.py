@@ -47,6 +47,19 @@ def test_a_variable_is_not_expanded_in_silence():
         check_equal(server.client()("AUTH", "${PW}"), "OK")
 
 
+def test_a_password_that_users_hide_is_not_ignored_in_silence():
+    for rules, wanted in (("app on >x", "anybody can log in"), ("default on nopass", "no effect"),
+                          ("default on >other", "no effect"), ("default on >word", ""),
+                          ("default off", "")):
+        with tempfile.NamedTemporaryFile("w") as users:
+            users.write(f"user {rules}\n")
+            users.flush()
+            said = warnings(f"resp.acl_file: {users.name}\n", "resp.password=word")
+            check(wanted in said if wanted else not said, f"{rules}: {said}")
+    check("no effect" in warnings("requirepass word\nuser default on >other\n"), "a redis.conf")
+    check_equal(warnings("requirepass word\nuser app on >other\n"), "")
+
+
 def test_shared_settings_are_shown_and_win():
     with Server() as server, server.client() as client:
         client("SHARE", "CONFIG", "SET", "maxmemory-policy", "allkeys-lru")

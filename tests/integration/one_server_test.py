@@ -12,7 +12,8 @@ import time
 
 from cluster import Cluster
 from doors import PATIENT, ClusterDoors, GroupDoors, connect, doors_of
-from harness import Client, Server, check, check_equal, free_ports, info, main, wait_for
+from harness import (BINARY, Client, Server, check, check_equal, free_ports, info, main, run,
+                     wait_for)
 
 LIBRARY = "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
 
@@ -265,6 +266,43 @@ def test_a_gateway_without_the_password_gains_nothing_by_what_is_shared():
             stranger.error("GET", "k")
             stranger.error("ACL", "SETUSER", "me", "on", ">pw", "+@all")
         check_equal(c("ACL", "USERS"), [b"app", b"default"])
+
+
+def test_a_shared_password_holds_everywhere_is_reported_and_can_be_dropped():
+    def accepted(port):
+        with connect(port) as c:
+            return [word for word in ("filed", "shared") if c.pipeline([("AUTH", word)]) == ["OK"]]
+
+    with Cluster(*PATIENT, "resp.password=filed", "gateway.password=filed", coordinators=1,
+                 storage=1, replicas=1, gateways=1, gateway_ports=True) as cluster:
+        for change, word in ((("CONFIG", "SET", "requirepass", "shared"), "shared"),
+                             (("SHARE", "DROP", "requirepass"), "filed")):
+            with connect(cluster.ports["g1"]) as c:
+                c("AUTH", *accepted(cluster.ports["g1"]))
+                c("SET", "k", word)
+                c(*change)
+            for name, port in cluster.ports.items():
+                wait_for(name, lambda: accepted(port) == [word])
+                with connect(port) as c:
+                    c("AUTH", word)
+                    check(name == "c1" or c("GET", "k") == word.encode(), name)
+            status = run("env", f"HOLDFAST_PASSWORD={word}", BINARY, "status", "--port",
+                         cluster.ports["c1"], expect=None)
+            check_equal("SHARE DROP" in " ".join(status.split()), word == "shared", status)
+
+
+def test_a_gateway_with_seeds_shares_a_password_that_cannot_be_dropped_for_none():
+    with Server() as server, Server(f"gateway.seeds=127.0.0.1:{server.port}",
+                                    config="conf/cluster/gateway.yaml") as gateway:
+        with gateway.client() as c:
+            c("CONFIG", "SET", "requirepass", "word", "maxclients", 77)
+        for door in server, gateway:
+            wait_for("the password", lambda: "NOAUTH" in str(door.client().pipeline([["PING"]])))
+            with door.client() as c:
+                c("AUTH", "word")
+                c("WATCH", "k")  # This takes a new connection to the node.
+                check("without a password" in c.error("SHARE", "DROP", "requirepass"), "dropped")
+                check_equal(c("CONFIG", "GET", "maxclients")[1] == b"77", door is gateway)
 
 
 def test_a_node_does_not_save_what_the_shared_state_would_undo():

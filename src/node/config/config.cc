@@ -18,6 +18,7 @@
 #include "node/machine/machine_options.h"
 #include "options/client_listeners.h"
 #include "options/redis_settings.h"
+#include "resp/acl/hidden_password.h"
 
 namespace holdfast {
 namespace {
@@ -86,6 +87,18 @@ void warn_of_open_dashboard(ConfigDraft* draft) {
         "clients need a password, but the dashboard and /metrics are open to all users of this "
         "machine; set http.password, or set it to \"\" if that is intended");
   }
+}
+
+void warn_of_users(ConfigDraft* draft) {
+  const Options& options = draft->options();
+  std::string acl_file;
+  if (!options.resp_acl_file.empty()) {
+    const Result<std::string> read = read_config_file(options.resp_acl_file);
+    if (!read.ok()) return;  // That is reported when the users are loaded.
+    acl_file = read.value();
+    draft->warn_of_variables_in_rules(acl_file, options.resp_acl_file);
+  }
+  if (const auto warning = password_hidden_by_files(options, acl_file)) draft->warn(*warning);
 }
 
 // Across options; only when each of them is good, or one mistake would be told twice.
@@ -172,11 +185,7 @@ Result<Config> load_config_text(std::string_view text, const std::string& name,
   if (name == kNoFile && text.empty()) add_default_dashboard(&draft);
   warn_of_open_dashboard(&draft);
   draft.warn_of_variables();
-  if (!options.resp_acl_file.empty()) {
-    // A file that cannot be read is reported when the users are loaded.
-    const Result<std::string> users = read_config_file(options.resp_acl_file);
-    if (users.ok()) draft.warn_of_variables_in_rules(users.value(), options.resp_acl_file);
-  }
+  warn_of_users(&draft);
   if (log != nullptr) *log = draft.options().log;
   return draft.finish();
 }

@@ -60,10 +60,19 @@ void Access::adopt(const SharedState& state, bool catching_up) {
     if (name != "default")
       acl_.remove(name, [this](AclUser& user) { close_clients_of(user, nullptr); });
   };
-  for (const auto& [name, rules] : before.users) {
-    if (!state.users.contains(name)) remove(name);
+  SharedState::Entries users = state.users;
+  if (before.users.contains("default") && !users.contains("default")) {
+    Acl own(clients_.commands());
+    if (const Status read = read_own_users(&own); read.ok()) {
+      users["default"] = own.default_user().describe();
+    } else {
+      log_error("the user default keeps its shared rules", {{"reason", read.message()}});
+    }
   }
-  for (const auto& [name, rules] : state.users) {
+  for (const auto& [name, rules] : before.users) {
+    if (!users.contains(name)) remove(name);
+  }
+  for (const auto& [name, rules] : users) {
     const auto old = before.users.find(name);
     if (old != before.users.end() && old->second == rules) continue;
     if (rules.empty()) {
@@ -171,30 +180,38 @@ bool Access::delete_user(std::string_view name, FrontClient& caller) {
 }
 
 Status Access::load_users() {
+  loads_users_ = true;
+  const Status read = read_own_users(&acl_);
+  if (read.ok() && !options_.resp_acl_file.empty()) {
+    log_info("users loaded", {{"file", options_.resp_acl_file}, {"users", acl_.users().size()}});
+  }
+  return read;
+}
+
+Status Access::read_own_users(Acl* into) const {
+  into->set_all_channels_by_default(options_.resp_acl_all_channels);
+  into->set_default_password(options_.resp_password);
+  if (!loads_users_) return {};
   const std::string& path = options_.resp_acl_file;
-  if (path.empty()) return load_configured_users();
+  if (path.empty()) return load_configured_users(into);
   if (disk_ == nullptr) return Status::invalid("resp.acl_file: there are no files here");
   const Result<std::string> text = disk_->read_file(path);
   if (!text.ok()) return {text.status().code(), "resp.acl_file: " + text.status().message()};
-  const std::string errors = acl_.load(text.value(), path, [](AclUser&) {});
+  const std::string errors = into->load(text.value(), path, [](AclUser&) {});
   if (!errors.empty()) return Status::invalid("resp.acl_file: " + errors);
-  if (!options_.resp_password.empty()) {
-    log_warning("resp.password has no effect: resp.acl_file decides about the user default");
-  }
-  log_info("users loaded", {{"file", path}, {"users", acl_.users().size()}});
   return {};
 }
 
 // Those of a redis.conf. Who is not among them is as without them: "default" has resp.password.
-Status Access::load_configured_users() {
+Status Access::load_configured_users(Acl* into) const {
   std::string text;
   for (const std::string& user : options_.users) text += "user " + user + "\n";
   if (text.empty()) return {};
-  const std::string errors = acl_.load(text, options_.config_file, [](AclUser&) {});
+  const std::string errors = into->load(text, options_.config_file, [](AclUser&) {});
   if (!errors.empty()) return Status::invalid(errors);
   const bool has_default = std::ranges::any_of(
       options_.users, [](const std::string& user) { return (user + " ").starts_with("default "); });
-  if (!has_default) acl_.set_default_password(options_.resp_password);
+  if (!has_default) into->set_default_password(options_.resp_password);
   return {};
 }
 

@@ -33,6 +33,8 @@ class Access {
   AclLog& acl_log() { return acl_log_; }
   // Reads the ACL file, if one is configured. Before listen().
   Status load_users();
+  // Gives a new Acl the users that this process would start with if none were shared.
+  Status read_own_users(Acl* into) const;
   // For Options::users, to keep them in the configuration file; none if there are no others than
   // without it, or an ACL file has them.
   std::vector<std::string> configured_users() const;
@@ -65,7 +67,7 @@ class Access {
 
  private:
   void close_clients_of(const AclUser& user, FrontClient* caller);
-  Status load_configured_users();
+  Status load_configured_users(Acl* into) const;
   std::string read_file(std::string* text);
   // Closes the clients that listen to what their user, changed a moment ago, may not any more.
   void close_if_lost_channels(const AclUser& user, const AclUser& before, FrontClient* caller);
@@ -77,6 +79,7 @@ class Access {
   Acl acl_;
   AclUser unrestricted_{std::string(kGatewayName), acl_.commands(), true};
   SharedState shared_;
+  bool loads_users_ = false;  // A gateway does not, even if its node has users in files.
   AclLog acl_log_;
 };
 

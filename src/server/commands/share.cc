@@ -144,15 +144,33 @@ void share_config(CommandContext& c) {
   if (log_change(c, *before, std::move(state))) c.reply.ok();
 }
 
-// SHARE DROP setting
+// Dropping the password must not open a server by accident. Only this node's files can be checked.
+bool may_drop_default(CommandContext& c) {
+  if (!may_run(c, {"ACL", "SETUSER", "default"})) return false;
+  const Access& access = c.server.front().access();
+  Acl own(c.server.commands());
+  if (const Status read = access.read_own_users(&own); !read.ok()) {
+    c.fail("ERR " + read.message());
+    return false;
+  }
+  if (!own.default_is_open() || access.acl().default_is_open()) return true;
+  c.fail(
+      "ERR the user default would be left without a password: first set resp.password on all "
+      "nodes and gateways");
+  return false;
+}
+
+// SHARE DROP setting. The password stands for the whole user "default", as which it is shared.
 void share_drop(CommandContext& c) {
   if (!may_run(c, {"CONFIG", "SET", c.args[2], ""})) return;
   const std::optional<SharedState> before = state_to_change(c);
   if (!before) return;
   SharedState state = *before;
   const OptionSpec* option = find_option(c.args[2]);
-  const size_t dropped =
-      state.settings.erase(option == nullptr ? lower_case(c.args[2]) : std::string(option->name));
+  const std::string name = option == nullptr ? lower_case(c.args[2]) : std::string(option->name);
+  const bool is_password = name == "resp.password";
+  const size_t dropped = is_password ? state.users.erase("default") : state.settings.erase(name);
+  if (is_password && dropped > 0 && !may_drop_default(c)) return;
   if (log_change(c, *before, std::move(state))) c.reply.integer(static_cast<int64_t>(dropped));
 }
 

@@ -9,6 +9,7 @@
 #include "base/text/quoted.h"
 #include "replica/replica.h"
 #include "replica/snapshots/snapshots.h"
+#include "resp/acl/hidden_password.h"
 #include "server/cluster_admin.h"
 #include "server/copies.h"
 #include "server/cross_shard/cross_shard.h"
@@ -152,6 +153,10 @@ class Finder {
   }
 
   void look_at_process() {
+    const SharedState& shared = server_.front().access().shared();
+    if (const auto hidden = password_hidden_by_shared(server_.options(), shared)) {
+      add(hidden->name, hidden->text);
+    }
     if (!server_.hooks().problems) return;
     for (const Problem& problem : server_.hooks().problems()) add(problem.name, problem.text);
   }

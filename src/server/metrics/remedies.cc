@@ -137,6 +137,9 @@ constexpr Remedy kRemedies[] = {
     {"", "commands of clients wait: ",
      "Start the nodes that are down, or check that the gateway reaches them and has their "
      "password."},
+    {"password", "resp.password has no effect",
+     "To go by the files, send SHARE DROP requirepass to a gateway. To keep the shared password, "
+     "put it into resp.password."},
     {"shared", "users and settings",
      "Check that the node is up to date, connected and able to write to its data.dir. Until then, "
      "it may go by older users and settings."},
