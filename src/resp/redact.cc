@@ -20,10 +20,23 @@ bool is_secret(std::string_view setting) {
       [setting](const char* each) { return equals_ignoring_case(setting, each); });
 }
 
+// Returns where the command begins that this one takes as its arguments, or 0 if it takes none.
+size_t inner_command_at(std::span<const std::string_view> args) {
+  if (args.size() < 3) return 0;
+  const auto is = [args](size_t i, std::string_view word) {
+    return equals_ignoring_case(args[i], word);
+  };
+  if (is(0, "TRACE")) return 1;
+  if (is(0, "COMMAND") && (is(1, "GETKEYS") || is(1, "GETKEYSANDFLAGS"))) return 2;
+  return is(0, "ACL") && is(1, "DRYRUN") ? 3 : 0;
+}
+
 }  // namespace
 
 std::vector<std::string_view> redact(std::span<const std::string_view> args) {
-  std::vector<std::string_view> shown(args.begin(), args.end());
+  std::vector<std::string_view> all(args.begin(), args.end());
+  while (const size_t inner = inner_command_at(args)) args = args.subspan(inner);
+  const std::span<std::string_view> shown = std::span(all).last(args.size());
   const auto is = [args](size_t i, std::string_view word) {
     return i < args.size() && equals_ignoring_case(args[i], word);
   };
@@ -46,14 +59,14 @@ std::vector<std::string_view> redact(std::span<const std::string_view> args) {
     }
   } else if (is(0, "ACL") && (is(1, "SETUSER") || is(1, "DELUSER") || is(1, "GETUSER"))) {
     hide(2, shown.size());
-  } else if (is(0, "SHARE")) {
+  } else if (is(0, "SHARE") || is(0, "GATEWAY")) {
     hide(3, shown.size());
   } else if (is(0, "CONFIG") && is(1, "SET")) {
     for (size_t i = 2; i + 1 < args.size(); i += 2) {
       if (is_secret(args[i])) hide(i + 1, i + 2);
     }
   }
-  return shown;
+  return all;
 }
 
 }  // namespace holdfast

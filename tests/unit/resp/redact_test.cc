@@ -38,6 +38,15 @@ TEST_CASE("redact: passwords of AUTH, HELLO and CONFIG SET, and the users of ACL
   CHECK(shown({"config", "set", "resp.password", "p"}) == "config set resp.password (redacted)");
 }
 
+TEST_CASE("redact: a command among the arguments of another") {
+  CHECK(shown({"ACL", "DRYRUN", "u", "AUTH", "p"}) == "ACL DRYRUN u AUTH (redacted)");
+  CHECK(shown({"command", "getkeys", "trace", "auth", "p"}) ==
+        "command getkeys trace auth (redacted)");
+  CHECK(shown({"ACL", "DRYRUN", "u", "GATEWAY", "JOIN", "1", "proof"}) ==
+        "ACL DRYRUN u GATEWAY JOIN 1 (redacted)");
+  CHECK(shown({"ACL", "DRYRUN", "u"}) == "ACL DRYRUN u");
+}
+
 TEST_CASE("redact: everything else is shown") {
   CHECK(shown({}) == "");
   CHECK(shown({"SET", "auth", "p"}) == "SET auth p");

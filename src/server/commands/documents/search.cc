@@ -261,9 +261,9 @@ constexpr CommandSpec kSearchCommands[] = {
     kSearchRows.row("ft._createifnx", -5, kWrite | kDenyOom, {}, ft_create<true>, "2.0.0", "O(1)",
                     "Makes an index unless there is one of that name. Replicas are sent this.",
                     kCreateSyntax),
-    kSearchRows.row("ft._dropindexifx", -2, kWrite, {}, ft_dropindex<true>, "2.0.0", "O(1)",
-                    "Drops an index if there is one of that name. Replicas are sent this.",
-                    "index"),
+    kSearchRows.in(kCatSearch | kCatDangerous)
+        .row("ft._dropindexifx", -2, kWrite, {}, ft_dropindex<true>, "2.0.0", "O(1)",
+             "Drops an index if there is one of that name. Replicas are sent this.", "index"),
     kSearchRows.row("ft._list", 1, kReadonly, {}, ft_list, "2.0.0",
                     "O(N) where N is the number of indexes", "Returns the names of all indexes."),
     kSearchRows.row("ft.aggregate", -3, kReadonly, {}, ft_aggregate, "1.1.0", kQueryCost,
