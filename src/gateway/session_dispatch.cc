@@ -209,6 +209,9 @@ bool GatewaySession::run_plan(const Command& command, const CommandPlan& plan, C
           return refused(&command, errors::kCrossSlot);
         run_alone();
         if (!idle()) return false;
+        // The gateway looks up "$" under its own login, which may see more keys than the client's.
+        const bool looks_up = has_own_user() && !relative_ids(command, args).empty();
+        if (looks_up && !permitted(command, args)) return !runs_again();
         long_command_ = std::make_unique<SpreadPop>(*this, command, args);
         return go_on();
       }

@@ -16,7 +16,7 @@ constexpr std::string_view kInvalidate = ">2\r\n$10\r\ninvalidate\r\n";
 constexpr std::string_view kForgetAll = ">2\r\n$10\r\ninvalidate\r\n_\r\n";
 
 bool carries_commands(LinkUse use) {
-  return use == LinkUse::kCommands || use == LinkUse::kBesideWatch;
+  return use == LinkUse::kCommands || use == LinkUse::kBesideWatch || use == LinkUse::kOutcome;
 }
 
 }  // namespace
@@ -52,6 +52,9 @@ Backend* GatewaySession::own_link(GatewayNode& node, LinkUse use) {
   } else if (use == LinkUse::kItself) {
     options.login = BackendOptions::Login::kItself;
     options.answers_refusal = true;
+  } else if (use == LinkUse::kOutcome) {
+    options.login = BackendOptions::Login::kItself;
+    options.database = settings.db;
   } else if (use == LinkUse::kMonitor) {
     options.setup = encode_command({"MONITOR"});
     options.setup_replies = 1;

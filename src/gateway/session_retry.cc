@@ -105,7 +105,8 @@ void GatewaySession::give_number_at(SlotId home, NodeCall& call, const CommandPl
   const Topology& topology = gateway_.topology();
   const auto shards = std::ranges::count_if(
       topology.map().shards, [](const ClusterShard& shard) { return !shard.slots.empty(); });
-  if (!topology.spans_shards() || (shards > 1 && gateway_.slots_of_all().size() == 1)) return;
+  if (!topology.map().allows(StoreFormat::kOf02)) return;
+  if (shards > 1 && gateway_.slots_of_all().size() == 1) return;
   next_number_ += (home - next_number_) % kSlotCount;
   give_number(call, plan);
 }

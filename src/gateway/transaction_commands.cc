@@ -281,7 +281,12 @@ void GatewaySession::ask_outcome(NodeCall& call) {
   call.bytes = keep_bytes(encode_command({"EXPIRE", home_key_, "never"}));
   call.preludes = 0;
   call.watched = call.runs_scripts = false;
-  call.asks_outcome = call.of_gateway = true;
+  call.asks_outcome = true;
+  // Only an administrator is told another user's reply, and a shared "default" may be none.
+  call.of_gateway = front.access().shared().key.empty();
+  if (call.of_gateway) return;
+  call.own_link = true;
+  call.use = LinkUse::kOutcome;
 }
 
 }  // namespace holdfast

@@ -16,6 +16,7 @@ constexpr char kStateWithFeeds = 6;     // has holdings too, known or not
 constexpr char kStateWithShared = 7;   // has feeds too; also of a shard with other databases than 0
 constexpr char kStateWithIndexes = 8;  // has what is shared too
 constexpr char kStateWithTransactions = 9;  // has indexes too
+constexpr char kStateWithUsers = 10;        // the same, with outcomes that belong to users
 constexpr char kStateWithoutOutcomes = 3;   // as versions before wrote it
 constexpr char kUnfinished = 0x55;          // in place of a version
 
@@ -58,19 +59,27 @@ Membership nobody() { return {{Member{1, 0}}, {}}; }
 
 std::string encode_checkpoint_state(const LogSummary& log, const Membership& members,
                                     const Keyspace& keyspace) {
+  std::string outcomes;
+  bool users = false;
+  keyspace.catalog().outcomes().visit([&](const Remembered& remembered) {
+    put_bytes(outcomes, remembered.encode());
+    users = users || remembered.tag.user != WriteTag::kNoUser;
+  });
   const bool holds = keyspace.catalog().holdings().known;
-  const bool transactions =
+  const bool pledges =
       !keyspace.catalog().transactions().empty() && !mutant(Mutant::kCheckpointWithoutPledges);
+  const bool transactions = users || pledges;
   const bool indexes = transactions || !keyspace.catalog().indexes().empty();
   const bool shares =
       indexes || !keyspace.catalog().shared().empty() || (holds && has_other_databases(keyspace));
   const bool feeds = shares || !keyspace.catalog().feeds().empty();
-  std::string state(1, transactions ? kStateWithTransactions
-                       : indexes    ? kStateWithIndexes
-                       : shares     ? kStateWithShared
-                       : feeds      ? kStateWithFeeds
-                       : holds      ? kStateWithHoldings
-                                    : kStateVersion);
+  std::string state(1, users          ? kStateWithUsers
+                       : transactions ? kStateWithTransactions
+                       : indexes      ? kStateWithIndexes
+                       : shares       ? kStateWithShared
+                       : feeds        ? kStateWithFeeds
+                       : holds        ? kStateWithHoldings
+                                      : kStateVersion);
   state.append(reinterpret_cast<const char*>(keyspace.catalog().db_map().data()),
                keyspace.catalog().db_map().size());
   put_varint(state, log.last.epoch);
@@ -82,16 +91,17 @@ std::string encode_checkpoint_state(const LogSummary& log, const Membership& mem
     put_varint(state, end.last);
   }
   put_bytes(state, members.voters.empty() ? std::string() : encode_membership(members));
-  std::string outcomes;
-  keyspace.catalog().outcomes().visit(
-      [&outcomes](const Remembered& remembered) { put_bytes(outcomes, remembered.encode()); });
   put_bytes(state, outcomes);
   if (holds || feeds)
     put_bytes(state, holds ? keyspace.catalog().holdings().encode() : std::string());
   if (feeds) put_bytes(state, encode_feeds(keyspace.catalog().feeds()));
   if (shares) put_bytes(state, keyspace.catalog().shared());
   if (indexes) put_named(keyspace.catalog().indexes(), &state);
-  if (transactions) put_named(keyspace.catalog().transactions(), &state);
+  if (pledges) {
+    put_named(keyspace.catalog().transactions(), &state);
+  } else if (transactions) {
+    put_named({}, &state);
+  }
   for (const auto& [name, code] : keyspace.catalog().libraries()) {
     put_bytes(state, library_image(name, code));
   }
@@ -124,7 +134,7 @@ Status load_checkpoint_state(std::string_view state, LogSummary* log, Membership
   Reader reader(state);
   const char version = reader.fixed<char>();
   DbMap map;
-  const bool known = version >= kStateWithoutOutcomes && version <= kStateWithTransactions;
+  const bool known = version >= kStateWithoutOutcomes && version <= kStateWithUsers;
   if (!known && version > kStateVersion)
     return written_by_newer("checkpoint", static_cast<uint8_t>(version));
   if (!known || !parse_db_map(reader.bytes(map.size()), &map)) return corrupt;

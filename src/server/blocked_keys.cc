@@ -61,19 +61,19 @@ void BlockedKeys::add(Session& session, KeyWait& wait, int db,
 void BlockedKeys::remove(KeyWait& wait) {
   for (const Place& place : wait.places) leave(place);
   wait.places.clear();
-  if (wait.tag.given()) numbered_.erase({wait.tag.gateway, wait.tag.session});
+  if (wait.tag.given()) numbered_.erase({wait.tag.gateway, wait.tag.session, wait.tag.user});
   listen_if_needed();
 }
 
 void BlockedKeys::set_number(Session& session, KeyWait& wait, const WriteTag& tag) {
   wait.tag = tag;
-  Session*& waiting = numbered_[{tag.gateway, tag.session}];
+  Session*& waiting = numbered_[{tag.gateway, tag.session, tag.user}];
   HF_ASSERT(waiting == nullptr || waiting == &session);
   waiting = &session;
 }
 
 Session* BlockedKeys::numbered(const WriteTag& tag) const {
-  const auto found = numbered_.find({tag.gateway, tag.session});
+  const auto found = numbered_.find({tag.gateway, tag.session, tag.user});
   return found == numbered_.end() ? nullptr : found->second;
 }
 

@@ -12,6 +12,7 @@
 // Threads: the reactor's only.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <deque>
 #include <list>
@@ -101,7 +102,7 @@ class BlockedKeys final : public ChangeListener {
 
   Shards& shards_;
   Registry registry_;
-  std::map<std::pair<uint64_t, uint64_t>, Session*> numbered_;  // by gateway and its client
+  std::map<std::array<uint64_t, 3>, Session*> numbered_;  // by gateway, its client and user
   size_t keys_or_gone_ = 0;
   std::deque<Registry::value_type*> ready_;  // pinned by Waiters::ready
   Registry::value_type* serving_ = nullptr;  // pinned too

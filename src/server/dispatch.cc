@@ -92,6 +92,7 @@ std::string Session::not_served(const Command& command, std::span<const std::str
 // `number` needs no room: it is only answered again.
 std::string Session::refusal(const Command& command, std::span<const std::string_view> args,
                              const Route& route, const WriteTag& number) {
+  if (number.user == WriteTag::kNoLogin) return std::string(errors::kNoAuth);
   std::string reason = front.refusal(*this, command, args);
   if (!reason.empty()) return reason;
   if (server_.loading() != nullptr && !command.has(kLoading)) return std::string(errors::kLoading);
@@ -169,7 +170,7 @@ void Session::execute(const ParsedRequest& request, std::span<const std::string_
   // A gateway numbers WATCH only to say which of its clients watches.
   const bool names_watcher = number.given() && called->spec.name == "watch";
   if (names_watcher) {
-    transaction().watcher = hex16(number.gateway) + ":" + std::to_string(number.session);
+    transaction().watcher = watcher_name(number);
   }
   if (queues(*called) || (names_watcher && in_multi && may_span_shards())) {
     tag = number;  // it is EXEC's

@@ -255,6 +255,10 @@ void Server::every_100ms() {
   executor_.every_100ms(now_ms);
   release_gateways();
   hub_.look();
+  const auto upgrades = [](Shard& shard) {
+    return !shard.engine().info().allows(StoreFormat::kOf02);
+  };
+  if (shards_.any(upgrades)) hub_.note_upgrading();
   serve_ready_keys();
   executor_.imports =
       std::ranges::any_of(sessions(), [](const Session& one) { return one.source != nullptr; });

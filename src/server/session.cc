@@ -11,6 +11,7 @@
 #include "resp/protocol/errors.h"
 #include "server/cross_shard/cross_shard_request.h"
 #include "server/server.h"
+#include "server/sync/follower.h"
 #include "server/sync/source_conn.h"
 #include "store/collection.h"
 
@@ -58,6 +59,14 @@ void Session::discard_transaction() {
   server_.watched_keys().unwatch_all(*transaction_);
   transaction_->end();
   transaction_->clear_spoiled();
+}
+
+// RESET ends the login, and with it what gateways and followers are sent without asking.
+void Session::reset() {
+  source = nullptr;
+  if (server_.hub().number_of(*this) != 0 || (follower != nullptr && follower->begun())) {
+    close_after_reply();
+  }
 }
 
 ClientFacts Session::facts() const {
@@ -258,7 +267,8 @@ size_t Session::run_requests(std::string_view input) {
         take_tag(request_args);
         continue;
       }
-      // Older gateways do not name their connections.
+      // Older gateways do not name their connections. Any user may claim to be a gateway, so that
+      // must give no right that the user lacks.
       if (!of_gateway() && (tag.given() || settings.name == kGatewayName)) {
         refused_writes_ = std::make_unique<RefusedWrites>();
       }

@@ -110,7 +110,7 @@ class Session final : public FrontClient, public CallOrigin {
     return front.log_in(call, name, password);
   }
   void discard_transaction() override;
-  void reset() override { source = nullptr; }
+  void reset() override;
   void pause_ended() override {
     if (block_reason_ == BlockReason::kPause) unblock();
   }
@@ -239,6 +239,7 @@ class Session final : public FrontClient, public CallOrigin {
                    uint64_t start, const AttemptId& transaction = {});
   // tagged_writes.cc
   bool answer_again(CommandContext& context, const Route& route, const WriteTag& number);
+  std::string watcher_name(const WriteTag& number) const;
   bool take_over_wait(const WriteTag& number);
   void remember_outcome(CommandContext& context, const Route& route, const WriteTag& number,
                         uint64_t reply_start);

@@ -3,8 +3,13 @@
 //
 // Whatever a numbered write does is remembered, nothing and errors included: was it carried out a
 // second time because it had changed nothing, it could come after later ones of the same client.
+//
+// Any user may send TAG, because a gateway logs in as its clients do. So a number proves nothing,
+// and counts only for the user that has sent it. This file has that rule and its exceptions.
+#include "base/assert.h"
 #include "base/mutant.h"
 #include "base/text/parse_number.h"
+#include "base/text/quoted.h"
 #include "resp/protocol/refusals.h"
 #include "server/server.h"
 
@@ -14,8 +19,58 @@ namespace {
 constexpr std::string_view kForgotten =
     "UNKNOWN this write was carried out before, or may have been; what it answered is not known";
 
+bool stores_users(Shard& shard) { return shard.engine().info().allows(StoreFormat::kOf02); }
+
+// A gateway's own login has this administrative right, which it needs to act for other users.
+bool acts_for_others(const FrontClient& client) {
+  static constexpr std::string_view kWords[] = {"ACL", "DRYRUN", "default", "PING"};
+  const Command& command = *client.clients().commands().find(kWords[0])->called(kWords);
+  return client.front.access().check(client, command, kWords).allowed();
+}
+
+// A gateway sends this under its own login, in place of a lost EXEC (GatewaySession::ask_outcome).
+bool asks_for_outcome(const CommandContext& c) {
+  return c.argc() == 3 && c.args[2] == "never" && c.command.spec.name == "expire";
+}
+
+// Whether the outcome has to count for other users too. The failure of a question keeps a late EXEC
+// from running, and SHARE may be repeated under a login that its first copy has made possible.
+bool is_gateways_business(const CommandContext& c) {
+  return c.command.has(kOnShared) || (asks_for_outcome(c) && acts_for_others(c.client));
+}
+
+// The question does not say whose EXEC it was. A reply counts only if no other user has stored one,
+// and its user could have watched the key.
+Outcomes::Outcome outcome_of_exec(const CommandContext& c, const Outcomes& outcomes,
+                                  const WriteTag& number) {
+  const std::vector<Outcomes::Outcome> all = outcomes.find_of_all_users(number);
+  if (all.empty()) return {};
+  if (all.size() == 1 && acts_for_others(c.client)) {
+    for (const auto& [name, user] : c.server.front().access().acl().users()) {
+      if (user->id() == all[0].user && user->check_key(c.args[1], kKeyRO)) return all[0];
+    }
+  }
+  return {Outcomes::Found::kForgotten, 0, {}};
+}
+
+// Returns what became of the write, as far as the client may know it.
+Outcomes::Outcome stored_outcome(const CommandContext& c, Shard& shard, const WriteTag& number) {
+  const Outcomes& outcomes = shard.keyspace().catalog().outcomes();
+  Outcomes::Outcome outcome = outcomes.find(number);
+  if (outcome.found == Outcomes::Found::kNothing) {
+    return asks_for_outcome(c) ? outcome_of_exec(c, outcomes, number) : outcome;
+  }
+  const bool may_see = outcome.user == number.user || !stores_users(shard) ||
+                       c.server.hub().was_upgrading_lately() || c.command.has(kOnShared) ||
+                       acts_for_others(c.client);
+  if (!may_see) outcome.found = Outcomes::Found::kForgotten;
+  return outcome;
+}
+
 // That the write was carried out, and what it answered: the output from `reply_start` on.
-void remember(Shard& shard, const WriteTag& tag, const Output& output, uint64_t reply_start) {
+void remember(Shard& shard, WriteTag tag, const Output& output, uint64_t reply_start) {
+  HF_ASSERT(tag.user != WriteTag::kNoLogin && tag.gateway != WriteTag::kFollower);
+  if (!stores_users(shard)) tag.user = WriteTag::kNoUser;
   // A change is never logged without its number, whatever has happened since it was admitted.
   const bool changed = shard.has_emitted() && !mutant(Mutant::kScriptUnnumbered);
   if (shard.failed() || !(changed || shard.accepts_writes())) return;
@@ -32,8 +87,7 @@ void remember(Shard& shard, const WriteTag& tag, const Output& output, uint64_t 
 // Whether this write of the client, or a later one, may have run.
 bool may_have_run(Shard* shard, const WriteTag& write) {
   return shard == nullptr ||
-         shard->keyspace().catalog().outcomes().newest(write.gateway, write.session).number >=
-             write.number;
+         shard->keyspace().catalog().outcomes().newest(write).number >= write.number;
 }
 
 }  // namespace
@@ -53,13 +107,29 @@ void Session::mark_as_run(uint64_t reply_start, bool again) {
 }
 
 void Session::take_tag(std::span<const std::string_view> args) {
+  // A gateway expects one reply for TAG and its command together, so the command gets the refusal.
+  if (front.access().needs_auth(*this)) {
+    tag = {.user = WriteTag::kNoLogin};
+    return;
+  }
+  tag.user = user->id();
   const auto read = [&](size_t i, uint64_t* to) {
     return parse_number(args[i], to) == std::errc();
   };
   tag_guards_ = args[0].size() != std::string_view("TAG").size();
   const bool numbers =
       read(1, &tag.gateway) && read(2, &tag.session) && read(3, &tag.number) && read(4, &tag.first);
-  if (!numbers || !tag.given() || tag.first > tag.number) close_now("a tag that is none");
+  if (!numbers || !tag.given() || tag.first > tag.number || tag.gateway == WriteTag::kFollower) {
+    tag = {};
+    close_now("a tag that is none");
+  }
+}
+
+// Nodes compare these names, so the user is left out while some of them may be older.
+std::string Session::watcher_name(const WriteTag& number) const {
+  std::string name = hex16(number.gateway) + ":" + std::to_string(number.session);
+  if (server_.shards().any(stores_users)) name += ":" + hex16(number.user);
+  return name;
 }
 
 // True: the command is answered without running, because its numbered write has run already.
@@ -73,7 +143,7 @@ bool Session::answer_again(CommandContext& context, const Route& route, const Wr
     return true;
   }
   if (route.shard == nullptr) return false;
-  const Outcomes::Outcome outcome = route.shard->keyspace().catalog().outcomes().find(number);
+  const Outcomes::Outcome outcome = stored_outcome(context, *route.shard, number);
   if (outcome.found == Outcomes::Found::kNothing || mutant(Mutant::kDoAgain)) return false;
   if (in_multi) discard_transaction();
   const uint64_t start = output.position();
@@ -109,7 +179,9 @@ void Session::remember_outcome(CommandContext& context, const Route& route, cons
   } else if (key_wait_ != nullptr && context.waits()) {
     server_.blocked_keys().set_number(*this, *key_wait_, number);
   } else if (route.shard != nullptr) {
-    remember(*route.shard, number, output, reply_start);
+    WriteTag stored = number;
+    if (is_gateways_business(context)) stored.user = WriteTag::kNoUser;
+    remember(*route.shard, stored, output, reply_start);
   }
 }
 

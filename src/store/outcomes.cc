@@ -6,15 +6,23 @@
 #include "base/codec.h"
 
 namespace holdfast {
+namespace {
+
+constexpr uint8_t kOutcomeHasReply = 1, kOutcomeHasUser = 2;
+
+}  // namespace
 
 std::string Remembered::encode() const {
   std::string bytes;
-  bytes.reserve(sizeof tag.gateway + 3 * kMaxVarintBytes + 1 + reply.size());
+  bytes.reserve(sizeof tag.gateway + 3 * kMaxVarintBytes + 1 + sizeof tag.user + reply.size());
   put_fixed(bytes, tag.gateway);
   put_varint(bytes, tag.session);
   put_varint(bytes, tag.number);
   put_varint(bytes, tag.number - tag.first);
-  put_fixed<uint8_t>(bytes, has_reply ? 1 : 0);
+  const bool has_user = tag.user != WriteTag::kNoUser;
+  put_fixed(bytes, static_cast<uint8_t>((has_reply ? kOutcomeHasReply : 0) |
+                                        (has_user ? kOutcomeHasUser : 0)));
+  if (has_user) put_fixed(bytes, tag.user);
   return bytes.append(reply);
 }
 
@@ -24,36 +32,62 @@ bool Remembered::decode(std::string_view bytes, Remembered* into) {
   into->tag.session = in.varint();
   into->tag.number = in.varint();
   const uint64_t open = in.varint();
-  const auto has_reply = in.fixed<uint8_t>();
+  const auto flags = in.fixed<uint8_t>();
+  const bool has_user = (flags & kOutcomeHasUser) != 0;
+  into->tag.user = has_user ? in.fixed<uint64_t>() : WriteTag::kNoUser;
+  if (has_user && into->tag.user <= WriteTag::kNoLogin) return false;
   into->tag.first = into->tag.number - open;
-  into->has_reply = has_reply == 1;
+  into->has_reply = (flags & kOutcomeHasReply) != 0;
   into->reply = in.bytes(in.left());
-  return in.ok() && into->tag.given() && open <= into->tag.number && has_reply <= 1 &&
+  return in.ok() && into->tag.given() && open <= into->tag.number &&
+         flags <= (kOutcomeHasReply | kOutcomeHasUser) &&
          (into->has_reply || into->reply.empty()) && into->reply.size() <= kMaxReplyBytes;
 }
 
-Outcomes::Outcome Outcomes::find(const WriteTag& tag) const {
-  const auto found = by_key_.find({tag.gateway, tag.session});
-  if (found == by_key_.end()) return {};
-  const Client& client = *found->second;
-  if (tag.number < client.first) return {Found::kForgotten, 0, {}};
-  if (client.done.empty() || client.done.back().number < tag.number) return {};
-  const auto done = std::ranges::lower_bound(client.done, tag.number, {}, &Done::number);
-  if (done->number != tag.number) return {};
-  return {done->has_reply ? Found::kReply : Found::kForgotten, done->seq, done->reply};
+Outcomes::Outcome Outcomes::outcome_of(const Client& client, uint64_t number) {
+  if (number < client.first) return {Found::kForgotten, 0, {}, client.key.user};
+  if (client.done.empty() || client.done.back().number < number) return {};
+  const auto done = std::ranges::lower_bound(client.done, number, {}, &Done::number);
+  if (done->number != number) return {};
+  return {done->has_reply ? Found::kReply : Found::kForgotten, done->seq, done->reply,
+          client.key.user};
 }
 
-Outcomes::Newest Outcomes::newest(uint64_t gateway, uint64_t session) const {
-  const auto found = by_key_.find({gateway, session});
-  if (found == by_key_.end() || found->second->done.empty()) return {};
-  const Done& last = found->second->done.back();
-  return {last.number, last.reply};
+Outcomes::Outcome Outcomes::find(const WriteTag& tag) const {
+  for (const uint64_t user : {tag.user, WriteTag::kNoUser}) {
+    const auto found = by_key_.find({tag.gateway, tag.session, user});
+    if (found == by_key_.end()) continue;
+    const Outcome outcome = outcome_of(*found->second, tag.number);
+    if (outcome.found != Found::kNothing) return outcome;
+  }
+  return {};
+}
+
+std::vector<Outcomes::Outcome> Outcomes::find_of_all_users(const WriteTag& tag) const {
+  std::vector<Outcome> all;
+  for (const Client& client : clients_) {
+    if (client.key.gateway != tag.gateway || client.key.session != tag.session) continue;
+    const Outcome outcome = outcome_of(client, tag.number);
+    if (outcome.found != Found::kNothing) all.push_back(outcome);
+  }
+  return all;
+}
+
+Outcomes::Newest Outcomes::newest(const WriteTag& tag) const {
+  Newest write;
+  for (const uint64_t user : {tag.user, WriteTag::kNoUser}) {
+    const auto found = by_key_.find({tag.gateway, tag.session, user});
+    if (found == by_key_.end() || found->second->done.empty()) continue;
+    const Done& last = found->second->done.back();
+    if (last.number > write.number) write = {last.number, last.reply};
+  }
+  return write;
 }
 
 void Outcomes::note(const Remembered& remembered, Seq seq) {
   const WriteTag& tag = remembered.tag;
   newest_ = std::max(newest_, seq);
-  const Key key{tag.gateway, tag.session};
+  const Key key{tag.gateway, tag.session, tag.user};
   auto [at, is_new] = by_key_.try_emplace(key);
   if (is_new) {
     at->second = clients_.insert(clients_.end(), {key, 0, {}});
@@ -82,12 +116,23 @@ void Outcomes::forget_below(Client& client, uint64_t first) {
   }
 }
 
+// A follower's client 0 has its newest decision, whose number names the client with its progress.
+bool Outcomes::is_kept(const Key& key) const {
+  return key.gateway == WriteTag::kFollower &&
+         (key.session == 0 || key.session == newest({.gateway = key.gateway}).number);
+}
+
 void Outcomes::keep_within_bounds() {
-  while (bytes_ > kMaxBytes && clients_.size() > 1) {
-    forget_below(clients_.front(), UINT64_MAX);
+  auto oldest = clients_.begin();
+  while (bytes_ > kMaxBytes && std::next(oldest) != clients_.end()) {
+    if (is_kept(oldest->key)) {
+      ++oldest;
+      continue;
+    }
+    forget_below(*oldest, UINT64_MAX);
     bytes_ -= kClientBytes;
-    by_key_.erase(clients_.front().key);
-    clients_.pop_front();
+    by_key_.erase(oldest->key);
+    oldest = clients_.erase(oldest);
   }
 }
 

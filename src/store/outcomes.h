@@ -9,7 +9,9 @@
 // O1  A client's number is carried out at most once, for as long as the client is remembered.
 // O2  Numbers below the client's `first` are answered: their outcomes are gone, and they are never
 //     carried out any more.
-// O3  It is bounded: kMaxBytes, then the client goes that wrote longest ago.
+// O3  It is bounded: kMaxBytes, then the client goes that wrote longest ago. What a server
+//     follows (WriteTag::kFollower) is kept.
+// O4  Each user has numbers of its own: what one user has stored never affects another's write.
 //
 // Threads: the keyspace's.
 #pragma once
@@ -21,6 +23,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <vector>
 
 #include "base/types.h"
 
@@ -28,10 +31,18 @@ namespace holdfast {
 
 // Names one write of one client of a gateway.
 struct WriteTag {
+  // This stands in place of a gateway's number in server/sync/followed.h. No client may use it.
+  static constexpr uint64_t kFollower = 0x666f6c6c6f776564;
+  // An outcome without a user counts for all users. It was stored before the upgrade to 0.2 was
+  // finished, or for the gateway itself.
+  static constexpr uint64_t kNoUser = 0;
+  static constexpr uint64_t kNoLogin = 1;  // The command is refused, and nothing is stored.
+
   uint64_t gateway = 0;  // random for each start of a gateway
   uint64_t session = 0;  // its client
   uint64_t number = 0;   // grows from 1; 0: no tag
   uint64_t first = 0;    // of those whose answers the client may still wait for; at most `number`
+  uint64_t user = kNoUser;  // AclUser::id() of the connection's user
 
   bool given() const { return number != 0; }
 };
@@ -63,9 +74,13 @@ class Outcomes {
     Found found = Found::kNothing;
     Seq seq = 0;             // the entry that did it; 0: long ago
     std::string_view reply;  // until the next change
+    uint64_t user = WriteTag::kNoUser;
   };
 
+  // Looks among the outcomes of the tag's user, and then among those without a user.
   Outcome find(const WriteTag& tag) const;
+  // Returns what any user has stored under the number. It goes through all clients.
+  std::vector<Outcome> find_of_all_users(const WriteTag& tag) const;
   // Applying the same twice, or an older one again, changes nothing.
   void note(const Remembered& remembered, Seq seq);
 
@@ -73,8 +88,8 @@ class Outcomes {
     uint64_t number = 0;  // 0: the client is not known
     std::string_view reply;
   };
-  // The client's newest write.
-  Newest newest(uint64_t gateway, uint64_t session) const;
+  // Returns the newest write of the tag's client, among the outcomes that find() looks at.
+  Newest newest(const WriteTag& tag) const;
 
   // The entry of the newest change.
   Seq newest() const { return newest_; }
@@ -87,12 +102,12 @@ class Outcomes {
 
  private:
   struct Key {
-    uint64_t gateway, session;
+    uint64_t gateway, session, user;
     bool operator==(const Key&) const = default;
   };
   struct HashKey {
     size_t operator()(const Key& key) const {
-      return key.gateway ^ (key.session * 0x9e3779b97f4a7c15ULL);
+      return key.gateway ^ key.user ^ (key.session * 0x9e3779b97f4a7c15ULL);
     }
   };
   struct Done {
@@ -110,6 +125,8 @@ class Outcomes {
   static constexpr size_t kClientBytes = 768;  // about what one costs, without its replies
   static constexpr size_t kDoneBytes = 64;
 
+  static Outcome outcome_of(const Client& client, uint64_t number);
+  bool is_kept(const Key& key) const;
   void forget_below(Client& client, uint64_t first);
   void keep_within_bounds();
 
@@ -123,7 +140,8 @@ template <typename Visit>
 void Outcomes::visit(const Visit& visit) const {
   for (const Client& client : clients_) {
     for (const Done& done : client.done) {
-      const WriteTag tag{client.key.gateway, client.key.session, done.number, client.first};
+      const WriteTag tag{client.key.gateway, client.key.session, done.number, client.first,
+                         client.key.user};
       visit(Remembered{tag, done.has_reply, done.reply});
     }
   }

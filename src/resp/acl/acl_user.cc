@@ -56,6 +56,9 @@ std::string_view acl_error_text(AclError error) {
 
 AclUser::AclUser(std::string name, const AclCommands& commands, bool all_channels)
     : name_(std::move(name)), commands_(&commands) {
+  const Sha256 hash = sha256(name_);
+  for (const uint8_t byte : std::span(hash).first(sizeof id_)) id_ = id_ << 8 | byte;
+  id_ |= uint64_t{1} << 63;
   selectors_.emplace_back(commands, all_channels);
 }
 

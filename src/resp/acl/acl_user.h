@@ -147,6 +147,8 @@ class AclUser {
   AclUser(std::string name, const AclCommands& commands, bool all_channels);
 
   const std::string& name() const { return name_; }
+  // A hash of the name, which is the same on all nodes and is stored in logs. Its top bit is set.
+  uint64_t id() const { return id_; }
   bool enabled() const { return enabled_; }
   bool no_password() const { return no_password_; }
   const std::vector<std::string>& passwords() const { return passwords_; }  // SHA-256, hexadecimal
@@ -180,6 +182,7 @@ class AclUser {
   void forget_keys() const;
 
   std::string name_;
+  uint64_t id_ = 0;
   const AclCommands* commands_;
   bool enabled_ = false;
   bool no_password_ = false;

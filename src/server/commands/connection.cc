@@ -118,7 +118,10 @@ void tag(CommandContext& c) { session_of(c).take_tag(c.args); }
 // Answers nothing, as TAG. What it says holds for the next command.
 void within(CommandContext& c) {
   auto slots = std::make_unique<std::vector<SlotRange>>();
-  if (!parse_slots(c.args[1], slots.get())) return c.client.close_now("slots that are none");
+  const bool parsed = parse_slots(c.args[1], slots.get());
+  size_t count = 0;  // Repeated ranges would make the next command take any time and memory.
+  for (const SlotRange& range : *slots) count += size_t{1} + range.last - range.first;
+  if (!parsed || count > kSlotCount) return c.client.close_now("slots that are none");
   session_of(c).within = std::move(slots);
 }
 

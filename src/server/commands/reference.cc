@@ -45,7 +45,7 @@ std::string syntax_and_summary(std::string_view heading) {
 }
 
 std::string rights_line(const Command& command) {
-  std::string rights = "none, and no login";
+  std::string rights = "those of the command behind it";
   if (!command.has(kNoAuth)) {
     rights = fmt::format("`{}`, which is in `{}`", command.full_name,
                          fmt::join(category_names(command.spec), "`, `"));

@@ -36,6 +36,10 @@ class GatewayHub {
   void look();
   // The gateway's number; 0 if the client has not joined.
   uint64_t number_of(const ClientConn& client) const;
+  // Replies that were stored before the upgrade was finished belong to no user. Any user gets them
+  // for one more minute, because gateways may still be repeating those writes.
+  void note_upgrading();
+  bool was_upgrading_lately() const;
 
  private:
   void push(uint64_t number, std::span<const std::string> words);
@@ -45,6 +49,7 @@ class GatewayHub {
   Front& front_;
   std::map<uint64_t, uint64_t> clients_;  // their ids, by the gateway's number
   std::set<uint64_t> trusted_;            // the numbers of those that know the secret
+  int64_t upgrading_until_ns_ = INT64_MIN;
 };
 
 }  // namespace holdfast

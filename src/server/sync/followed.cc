@@ -6,7 +6,7 @@
 namespace holdfast {
 namespace {
 
-constexpr uint64_t kFollower = 0x666f6c6c6f776564;  // in place of a gateway's random number
+constexpr uint64_t kFollower = WriteTag::kFollower;
 constexpr uint64_t kDecisions = 0;
 
 std::string remembered(uint64_t session, uint64_t number, std::string_view text) {
@@ -17,7 +17,7 @@ std::string remembered(uint64_t session, uint64_t number, std::string_view text)
 
 Followed Followed::read(const Outcomes& outcomes) {
   Followed followed;
-  const Outcomes::Newest decided = outcomes.newest(kFollower, kDecisions);
+  const Outcomes::Newest decided = outcomes.newest({kFollower, kDecisions});
   Reader in(decided.reply);
   followed.decision = decided.number;
   followed.host = in.sized_bytes();
@@ -37,7 +37,7 @@ Followed Followed::read(const Outcomes& outcomes) {
     followed.decision = decided.number;
     return followed;
   }
-  const Outcomes::Newest since = outcomes.newest(kFollower, followed.decision);
+  const Outcomes::Newest since = outcomes.newest({kFollower, followed.decision});
   Reader progress(since.reply);
   const auto db = progress.fixed<uint8_t>();
   const uint64_t failed = progress.varint();

@@ -88,8 +88,12 @@ bool valid(const Effect& effect) {
 // The oldest version of entries that can hold the effect.
 uint8_t version_for(const Effect& effect) {
   switch (effect.type) {
-    case EffectType::kRemember:
-      return kEntryVersionRemembers;
+    case EffectType::kRemember: {
+      Remembered of;
+      const bool has_user =
+          Remembered::decode(effect.value, &of) && of.tag.user != WriteTag::kNoUser;
+      return has_user ? kEntryVersionUsers : kEntryVersionRemembers;
+    }
     case EffectType::kHold:
     case EffectType::kEmpty:
       return kEntryVersionSlots;

@@ -1,6 +1,7 @@
 // TAG: a numbered write is carried out once, and answered alike however often it comes.
 #include <doctest/doctest.h>
 
+#include "engine/mem_engine.h"
 #include "tests/support/cluster_fixture.h"
 
 namespace holdfast::tagged_writes_test {
@@ -146,7 +147,11 @@ TEST_CASE("tag: a long answer is forgotten, the write is not") {
 TEST_CASE("tag: what is no tag ends the connection, so that answers keep their places") {
   ClusterFixture f(1);
   for (const auto& words : std::vector<std::vector<std::string>>{
-           {"TAG", "1", "1", "0", "0"}, {"TAG", "1", "1", "1", "2"}, {"TAG", "x", "1", "1", "1"}}) {
+           {"TAG", "1", "1", "0", "0"},
+           {"TAG", "1", "1", "1", "2"},
+           {"TAG", "x", "1", "1", "1"},
+           {"TAG", std::to_string(WriteTag::kFollower), "0", "1", "1"},
+           {"WITHIN", "0-16383 0-16383"}}) {
     auto c = f.connect();
     c->send(words);
     CHECK(c->received().empty());
@@ -239,6 +244,101 @@ TEST_CASE("tag: the end of a wait is answered when it is committed") {
   CHECK(one->received(300).empty());
   f.release_all(0);
   CHECK(one->received() == "*-1\r\n");
+}
+
+namespace {
+
+// Connects as a user whose keys begin with its name.
+TestClient& connect_as(CommandFixture& f, const std::string& name) {
+  f.run({"ACL", "SETUSER", name, "on", ">pw", "~" + name + "*", "+@all", "-@admin"});
+  TestClient& client = f.connect();
+  REQUIRE(client.run({"AUTH", name, "pw"}) == "+OK\r\n");
+  return client;
+}
+
+std::string numbered_exec(TestClient& client, int number, const std::string& key) {
+  client.run({"WATCH", key});
+  numbered(client, 1, number, 1, {"MULTI"});
+  client.run({"INCR", key});
+  return client.run({"EXEC"});
+}
+
+class UpgradedEngine final : public MemEngine {
+ public:
+  explicit UpgradedEngine(const bool& finished) : finished_(finished) {}
+  EngineInfo info() const override {
+    EngineInfo facts = MemEngine::info();
+    if (!finished_) facts.format = StoreFormat::kLastOf01;
+    return facts;
+  }
+
+ private:
+  const bool& finished_;
+};
+
+}  // namespace
+
+TEST_CASE("tag: without a login, the command behind it is refused and nothing is logged") {
+  CommandFixture f([](Options& options) { options.resp_password = "pw"; });
+  TestClient& client = f.connect();
+  client.run({"AUTH", "pw"});
+  CHECK(numbered(client, 1, 1, 1, {"INCR", "n"}) == ":1\r\n");
+  client.run({"RESET"});
+  const Seq before = f.shard().last_seq();
+  for (TestClient* stranger : {&client, &f.connect()}) {
+    CHECK(numbered(*stranger, 1, 1, 1, {"RESET"}).starts_with("-NOAUTH"));
+    CHECK(numbered(*stranger, 1, 2, 1, {"RESET"}).starts_with("-NOAUTH"));
+    CHECK(stranger->run({"AUTH", "pw"}) == "+OK\r\n");
+  }
+  CHECK(f.shard().last_seq() == before);
+}
+
+TEST_CASE("tag: a user cannot read, use up or take over another's number") {
+  CommandFixture f;
+  TestClient &ann = connect_as(f, "ann"), &bob = connect_as(f, "bob");
+  CHECK(numbered(ann, 1, 1, 1, {"INCRBY", "ann", "7"}) == ":7\r\n");
+  CHECK(numbered(bob, 1, 1, 1, {"INCR", "bob"}) == ":1\r\n");
+  CHECK(numbered(bob, 1, 9, 9, {"EXPIRE", "bob", "never"}).starts_with("-ERR value"));
+  CHECK(numbered(ann, 1, 1, 1, {"INCRBY", "ann", "7"}) == ":7\r\n");
+  CHECK(numbered(ann, 1, 2, 1, {"INCR", "ann"}) == ":8\r\n");
+  begin(ann, 2, 1, {"BLPOP", "ann:queue", "0"});
+  begin(bob, 2, 1, {"BLPOP", "bob:queue", "0"});
+  CHECK_FALSE(ann.closed());
+}
+
+TEST_CASE("tag: a gateway asks under its own login what became of a user's EXEC") {
+  CommandFixture f;
+  TestClient &ann = connect_as(f, "ann"), &bob = connect_as(f, "bob");
+  const auto ask = [&f](int number) {
+    return numbered(f.client(), 1, number, 1, {"EXPIRE", "ann", "never"});
+  };
+  CHECK(numbered_exec(ann, 1, "ann") == "*1\r\n:1\r\n");
+  CHECK(ask(1) == "*1\r\n:1\r\n");
+  CHECK(numbered(bob, 1, 1, 1, {"EXPIRE", "bob", "never"}).starts_with("-UNKNOWN"));
+  // An EXEC that comes after the question does not run.
+  CHECK(ask(2).starts_with("-ERR value"));
+  CHECK(numbered_exec(ann, 2, "ann").starts_with("-UNKNOWN"));
+  CHECK(f.run({"GET", "ann"}) == "$1\r\n1\r\n");
+  // Another user's reply is not taken for it.
+  CHECK(numbered_exec(bob, 3, "bob") == "*1\r\n:1\r\n");
+  CHECK(ask(3).starts_with("-UNKNOWN"));
+}
+
+TEST_CASE("tag: a write runs once across the end of an upgrade") {
+  bool finished = false;
+  CommandFixture f({}, std::make_unique<UpgradedEngine>(finished));
+  TestClient &ann = connect_as(f, "ann"), &waiting = connect_as(f, "ann");
+  CHECK(numbered(ann, 1, 1, 1, {"INCR", "ann"}) == ":1\r\n");
+  CHECK(f.keyspace().catalog().outcomes().find({77, 1, 1, 1}).reply == ":1\r\n");  // the old form
+  begin(waiting, 2, 1, {"BLPOP", "ann:queue", "0"});
+  f.advance_ms(200);
+  finished = true;
+  CHECK(numbered(ann, 1, 2, 1, {"INCR", "ann"}) == ":2\r\n");
+  CHECK(numbered(ann, 1, 1, 1, {"INCR", "ann"}) == ":1\r\n");
+  begin(ann, 2, 1, {"BLPOP", "ann:queue", "0"});
+  CHECK(waiting.closed());
+  f.advance_ms(61'000);
+  CHECK(numbered(connect_as(f, "bob"), 1, 1, 1, {"INCR", "bob"}).starts_with("-UNKNOWN"));
 }
 
 }  // namespace holdfast::tagged_writes_test

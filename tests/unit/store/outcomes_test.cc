@@ -77,6 +77,36 @@ TEST_CASE("outcomes: bounded; who wrote longest ago is forgotten (O3)") {
   CHECK(outcomes.find(tag(1, 10'001, 10'000)).reply == "+OK\r\n");
 }
 
+TEST_CASE("outcomes: clients cannot push out what a server follows (O3)") {
+  Outcomes outcomes;
+  const WriteTag decision{WriteTag::kFollower, 0, 2, 2};
+  const WriteTag outdated{WriteTag::kFollower, 1, 50, 50}, progress{WriteTag::kFollower, 2, 9, 9};
+  for (const WriteTag& each : {outdated, decision, progress}) note(outcomes, each, "state", 1);
+  const std::string reply(4000, 'x');
+  for (uint64_t client = 1; client <= 4000; ++client) note(outcomes, tag(client, 1, 1), reply, 2);
+  CHECK(outcomes.bytes() <= Outcomes::kMaxBytes);
+  CHECK(outcomes.newest(decision).reply == "state");
+  CHECK(outcomes.newest(progress).reply == "state");
+  CHECK(outcomes.newest(outdated).number == 0);
+}
+
+TEST_CASE("outcomes: a user's are its own, also after a checkpoint (O4)") {
+  const WriteTag mine{1, 2, 3, 3, 0x8877665544332211}, theirs{1, 2, 3, 3, 99};
+  const std::string bytes = Remembered{mine, true, "+"}.encode();
+  CHECK(bytes.substr(11) == "\x03\x11\x22\x33\x44\x55\x66\x77\x88+");
+  Keyspace keyspace(1), loaded(2);
+  apply(Effect::remember(bytes), 1, keyspace);
+  const std::string state = encode_checkpoint_state({}, {}, keyspace);
+  CHECK(state[0] == 10);
+  LogSummary log;
+  Membership members;
+  bool whole = false;
+  REQUIRE(load_checkpoint_state(state, &log, &members, loaded, &whole).ok());
+  CHECK(loaded.catalog().outcomes().find(mine).reply == "+");
+  CHECK(loaded.catalog().outcomes().find(theirs).found == Outcomes::Found::kNothing);
+  CHECK(loaded.catalog().outcomes().newest(theirs).number == 0);
+}
+
 TEST_CASE("outcomes: applied as an effect, kept by a checkpoint's state") {
   Keyspace keyspace(1);
   const auto remember = [&](const WriteTag& tag, std::string_view reply, Seq seq) {
