@@ -230,6 +230,14 @@ void own_memory_figure(uint64_t bytes, MetricSheet& t) {
           "Memory of the gateway itself. In its INFO, used_memory is the sum of the nodes.");
 }
 
+// A gateway inside a node has the node's certificate, on which the node reports.
+std::vector<Problem> own_problems(const GatewayHooks& hooks) {
+  if (!hooks.change_tls || !hooks.certificate) return {};
+  const std::string problem = hooks.certificate().problem;
+  if (problem.empty()) return {};
+  return {{"tls-files", problem}};
+}
+
 }  // namespace
 
 MetricSheet metrics_reference() {
@@ -272,6 +280,7 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
     const std::string why = why_not_ready();
     t.line("readiness", why.empty() ? "ready" : "not ready: " + why);
     if (!why.empty()) totals.problems.push_back({"", "commands of clients wait: " + why});
+    for (const Problem& problem : own_problems(hooks_)) totals.problems.push_back(problem);
     const auto hidden = password_hidden_by_shared(options_, front_.access().shared());
     if (hidden && options_.mode == Mode::kGateway) totals.problems.push_back(*hidden);
     problem_figures(totals.problems, t);
@@ -337,8 +346,9 @@ void Gateway::add_metrics(MetricSheet& t) {
   const bool ready = why_not_ready().empty();
   add_sections(t, {});
   instance_metrics(start_wall_ms_, t);
-  state_metrics(ready, {}, hooks_.certificate ? hooks_.certificate() : CertificateLife(),
-                clock().wall_ms(), t);
+  state_metrics(ready, own_problems(hooks_),
+                hooks_.certificate ? hooks_.certificate() : CertificateLife(), clock().wall_ms(),
+                t);
 }
 
 namespace here {

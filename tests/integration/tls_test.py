@@ -171,6 +171,30 @@ def test_new_certificates_under_load():
             client.close()
 
 
+def test_a_certificate_that_nodes_would_refuse_is_not_taken():
+    with authority() as ca, Cluster(*ca.options(), "tls.links=yes", coordinators=1, storage=1,
+                                    replicas=1, gateways=1) as cluster:
+        def reload_and_wait(name, problem):
+            cluster.servers[name].process.send_signal(signal.SIGHUP)
+            with cluster.client(name, timeout=60) as c:
+                wait_for(f"the health of {name}",
+                         lambda: (b"old certificate stays" in c("INFO", "health")) == problem)
+            check_equal(redis_cli(cluster.ports[name], *ca.flags()), "PONG")
+
+        cluster.whole()
+        stranger = Authority(ca.directory, "stranger").sign("server")
+        for name in "g1", "s1":
+            reload_and_wait(name, problem=True)
+        said = answer(BINARY, "status", "--port", cluster.ports["s1"])
+        check("would be refused by other nodes" in said, said)
+        ca.sign("server")
+        for name in "s1", "g1":
+            reload_and_wait(name, problem=False)
+        with cluster.client("s1", timeout=60) as c:
+            said = c.error("CONFIG", "SET", "tls-ca-cert-file", str(stranger.file("stranger")))
+            check("would be refused by other nodes" in said, said)
+
+
 def test_a_cluster_goes_over_node_by_node():
     """No client of the gateway sees an error. Each node goes from plain text to both, and then to
     TLS alone."""

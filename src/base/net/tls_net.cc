@@ -14,12 +14,34 @@ TlsNet::~TlsNet() { shared_.reactor.cancel(timer_); }
 
 // --- certificates ---
 
+CertificateLife TlsNet::certificate() const {
+  if (context_ == nullptr) return {};
+  CertificateLife life = context_->life();
+  if (!last_failure_.empty()) {
+    life.problem = "the TLS files are not usable, so the old certificate stays: " + last_failure_;
+  } else if (!first_failure_.empty()) {
+    life.problem = "the TLS files are not usable: " + first_failure_;
+  }
+  return life;
+}
+
+// Every certificate comes through here. The first one is taken even if other nodes would refuse it,
+// because there is no better one to keep.
 Status TlsNet::load(const TlsOptions& options, std::shared_ptr<const TlsContext>* context) {
   Result<TlsFiles> files = TlsFiles::read(disk_, options);
   if (!files.ok()) return files.status();
   if (*context != nullptr && files.value() == (*context)->files()) return {};
   auto made = TlsContext::make(options, std::move(files.value()));
   if (!made.ok()) return made.status();
+  const TlsContext& next = *made.value();
+  const Status for_links = options.links == Demand::kNo ? Status() : check_for_links(next, options);
+  if (context_ != nullptr && next.files() != context_->files()) {
+    if (!next.life().is_good(shared_.reactor.clock().wall_ms() / 1000)) {
+      return Status::invalid("tls.cert_file: the new certificate is not valid now");
+    }
+    if (!for_links.ok()) return for_links;
+  }
+  first_failure_ = for_links.message();
   *context = std::move(made.value());
   return {};
 }
@@ -49,12 +71,10 @@ void TlsNet::look_later(int64_t ms) {
 void TlsNet::look_at_files() {
   if (context_ == nullptr) return;
   std::shared_ptr<const TlsContext> context = context_;
-  Status status = load(options_, &context);
+  const Status status = load(options_, &context);
   const int64_t now_s = shared_.reactor.clock().wall_ms() / 1000;
   const bool is_new = context != context_;
-  if (is_new && !context->life().is_good(now_s)) {
-    status = Status::invalid("tls.cert_file: the new certificate is not valid now");
-  }
+  if (!first_failure_.empty()) first_failure_ = check_for_links(*context, options_).message();
   if (!status.ok()) {
     if (status.message() != std::exchange(last_failure_, status.message())) {
       log_warning("the certificates stay as they were", {{"why", status.message()}});

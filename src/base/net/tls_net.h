@@ -4,8 +4,8 @@
 // for TLS only (ListenOptions::tls_only). Nodes: who connects to them, or is dialled, is another
 // node or a gateway; tls.links decides.
 //
-// Files that were changed are loaded anew: each reload_s, and when somebody asks. Those that do not
-// go together, or are not valid now, are not taken, as nobody replaces two files in one step.
+// Files that have changed are loaded every reload_s seconds, and on request. They replace a
+// certificate only if they fit together, are valid now, and would be accepted by other nodes.
 // Connections go on with what they began with.
 //
 // Threads: the reactor's. Outlives its connections and listeners.
@@ -32,9 +32,7 @@ class TlsNet final : public Net {
   // Goes over to these options, or says what is wrong with them and stays as it was.
   Status configure(const TlsOptions& options);
   void look_at_files();
-  CertificateLife certificate() const {
-    return context_ == nullptr ? CertificateLife() : context_->life();
-  }
+  CertificateLife certificate() const;
 
   Result<std::unique_ptr<Listener>> listen(const Address& address, const ListenOptions& options,
                                            OnAccept on_accept) override;
@@ -52,6 +50,7 @@ class TlsNet final : public Net {
   TlsOptions options_;
   std::shared_ptr<const TlsContext> context_;  // null: there is no certificate
   std::string last_failure_;                   // of a look at the files; told already
+  std::string first_failure_;  // why other nodes refuse the certificate of the start
   TimerId timer_ = 0;
 };
 

@@ -29,6 +29,7 @@ struct TlsOptions {
 // Of a certificate; Unix times.
 struct CertificateLife {
   int64_t begins_s = 0, ends_s = 0;  // 0: there is none
+  std::string problem = {};          // what is wrong with the files, as `status` shows it
 
   bool is_good(int64_t now_s) const { return now_s >= begins_s && now_s < ends_s; }
   int64_t days_left(int64_t now_s) const { return (ends_s - now_s) / kDayS; }

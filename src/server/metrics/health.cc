@@ -164,6 +164,7 @@ class Finder {
   void look_at_certificate() {
     const CertificateLife life = server_.hooks().certificate_life();
     const int64_t now_s = server_.clock().wall_ms() / 1000;
+    if (!life.problem.empty()) add("tls-files", life.problem);
     if (!life.nears_end(now_s)) return;
     add("certificate", life.is_good(now_s) ? "the certificate of tls.cert_file ends in " +
                                                  std::to_string(life.days_left(now_s)) + " days"

@@ -55,6 +55,9 @@ constexpr Remedy kRemedies[] = {
     {"memory", "memory.limit is reached",
      "Raise memory.limit with CONFIG SET, or delete keys. For a cache, set memory.policy to "
      "allkeys-lru."},
+    {"tls-files", "the TLS files are not usable",
+     "Correct the files until holdfast check accepts them, then send SIGHUP. Do not restart the "
+     "process before that."},
     {"certificate", "the certificate of tls.cert_file",
      "Replace the files of tls.cert_file and tls.key_file. The server loads them within a minute."},
     {"clock*", "the clock of this machine",
