@@ -301,7 +301,7 @@ void describe_backup(CLI::App& app, Parsed& out) {
   restore->add_flag("--replace", out.restore.replace,
                     "Replace existing keys instead of keeping them");
   restore->add_flag("--exact", out.restore.exact,
-                    "Replace existing keys, and delete those that are not in the backup");
+                    "Replace all keys, libraries and indexes by those of the backup");
   restore->add_flag("--shared", out.restore.shared,
                     "Also restore the users and settings that were set through a gateway");
   add_path(*to_file, "FILE", out.restore.export_path, "The file to write");

@@ -27,7 +27,7 @@ Result<std::vector<ShardFinder::Found>> ShardFinder::find() {
       servers_.insert(servers_.begin(), server);
       return found;
     }
-    if (problem.ok()) problem = found.status();
+    if (problem.ok() || is_access_denied(found.status().message())) problem = found.status();
   }
   return problem;
 }
@@ -96,6 +96,14 @@ Result<std::vector<ShardFinder::Found>> ShardFinder::ask(const Address& server) 
   if (!info.ok()) return info.status();
   const std::string_view text = info.value().text;
   if (info.value().error()) return Status::unavailable(info.value().text);
+  // One node of a cluster must not be taken for all of it.
+  if (map.value().text.starts_with("NOPERM")) {
+    const Result<RespValue> mode = client.ask({"INFO", "cluster"});
+    if (!mode.ok()) return mode.status();
+    if (info_field(mode.value().text, "cluster_enabled") == "1") {
+      return Status::unavailable(map.value().text);
+    }
+  }
   for (const std::string& member : members_of_group(client)) remember(member);
   Address primary = server;
   // One that follows a Redis has all of its own data, too.
@@ -109,6 +117,18 @@ Result<std::vector<ShardFinder::Found>> ShardFinder::ask(const Address& server) 
   }
   found.push_back({0, primary});
   return found;
+}
+
+bool is_access_denied(std::string_view error) {
+  constexpr std::string_view kSigns[] = {"WRONGPASS ",
+                                         "NOAUTH ",
+                                         "NOPERM ",
+                                         "DENIED ",
+                                         "ERR AUTH ",
+                                         "Only TLS is taken",
+                                         "its certificate is not accepted",
+                                         "the other side refuses"};
+  return std::ranges::any_of(kSigns, [error](auto sign) { return error.find(sign) != error.npos; });
 }
 
 std::vector<std::string> members_of_group(RespClient& server) {

@@ -7,6 +7,7 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/net/net.h"
@@ -39,6 +40,8 @@ class ShardFinder {
   std::vector<std::string> servers_;  // HOST:PORT; the one that answered last comes first
 };
 
+// Whether the error is about a password, a user's rights or a certificate. Waiting cures none.
+bool is_access_denied(std::string_view error);
 // "HOST:PORT" of each member of the group that the server belongs to; none for a single server.
 // Servers that merely replicate it are not members.
 std::vector<std::string> members_of_group(RespClient& server);

@@ -105,8 +105,8 @@ struct ImportCommand {
   bool check = false;    // only read it
   bool replace = false;  // what is there already
   bool json_as_strings = false;
-  bool replace_libraries = false;                          // of functions only
-  bool flush = false;                                      // right before an append-only log
+  bool replace_libraries = false;  // of functions only
+  bool indexes = true;             // false: those of the file are passed over
   std::set<std::pair<uint64_t, std::string>> passed_over;  // keys, with their databases
   // Of an append-only log only what there was at that time, by its notes; only up to that entry;
   // and so much of its last file.

@@ -58,9 +58,10 @@ class Backup {
   Status look_at(Pulled& shard);
   Status end_at_one_moment();
   bool done();
+  Status check_complete();
   Status what_lacks(const ShardBackup& shard) const;
-  void tell_problems();
-  void tell_problem(const std::string& problem);
+  std::string worst_problem() const;
+  Status wait_out(const std::string& problem);
   void tell_progress();
   void prune();
 
@@ -76,8 +77,11 @@ class Backup {
   int64_t looked_ns_ = 0;
   int64_t begun_ns_ = 0;
   std::string problem_;  // that was told
-  uint64_t size_ = 0;    // of the copies, estimated; 0: not known
-  int64_t ends_ms_ = 0;  // all shards are whole: there is a backup of that moment
+  int64_t told_ns_ = 0;
+  int64_t denied_ns_ = 0;     // since when the server denies access; 0: it does not
+  std::string look_problem_;  // why the last look for shards failed
+  uint64_t size_ = 0;         // of the copies, estimated; 0: not known
+  int64_t ends_ms_ = 0;       // all shards are whole: there is a backup of that moment
   int64_t pruned_ns_ = 0;
   bool warned_of_shared_ = false;
   ProgressLine progress_{.shown_ns = 0};
@@ -89,7 +93,7 @@ Status Backup::run() {
   while (interrupted == 0) {
     if (const Status looked = look(); !looked.ok()) return looked;
     if (done()) break;
-    tell_problems();
+    if (const Status waits = wait_out(worst_problem()); !waits.ok()) return waits;
     tell_progress();
     ::poll(nullptr, 0, kLookMs);
   }
@@ -99,7 +103,15 @@ Status Backup::run() {
     const Status written = shard.now->end();  // what it has
     if (ended.ok()) ended = written.ok() ? lacks : written;
   }
-  return ended;
+  return ended.ok() && !command_.follow ? check_complete() : ended;
+}
+
+// Each shard's part can be whole while slots that moved are in none of them.
+Status Backup::check_complete() {
+  const Result<FoundBackup> found = find_backup(disk_, command_.directory);
+  if (!found.ok() && found.status().code() != Code::kInvalid) return found.status();
+  if (found.ok() && parts_at(found.value(), ends_ms_).ok()) return {};
+  return Status::unavailable("slots moved during the backup, so it lacks some; run it again");
 }
 
 // Of one that is ended by a signal, or has done all.
@@ -124,7 +136,7 @@ Status Backup::begin() {
   auto found = find();
   for (; !found.ok() && command_.follow && interrupted == 0; found = find()) {
     if (found.status().code() == Code::kInvalid) break;
-    tell_problem(found.status().message());
+    if (const Status waits = wait_out(found.status().message()); !waits.ok()) return waits;
     ::poll(nullptr, 0, kServerAgainMs);
   }
   if (!found.ok()) return found.status();
@@ -200,6 +212,7 @@ Status Backup::list_shards() {
 Status Backup::look_for_shards() {
   looked_ns_ = clock_.mono_ns();
   const auto found = find();
+  look_problem_ = found.status().message();
   if (!found.ok()) return found.status().code() == Code::kInvalid ? found.status() : Status();
   std::set<ShardId> there;
   for (const ShardFinder::Found& one : found.value()) there.insert(one.shard);
@@ -208,8 +221,9 @@ Status Backup::look_for_shards() {
   for (const ShardId shard : there)
     shards_.push_back({start(shard, {}), nullptr, clock_.wall_ms()});
   const Status listed = list_shards();
-  as_of_ms_ = INT64_MAX;
-  for (const Pulled& shard : shards_) as_of_ms_ = std::min(as_of_ms_, shard.now->clock_ms());
+  int64_t oldest_ms = INT64_MAX;  // 0 while a shard's first copy is under way
+  for (const Pulled& shard : shards_) oldest_ms = std::min(oldest_ms, shard.now->clock_ms());
+  as_of_ms_ = std::max(as_of_ms_, oldest_ms);
   return listed;
 }
 
@@ -291,20 +305,36 @@ bool Backup::done() {
       shards_, [this](const Pulled& shard) { return shard.now->clock_ms() >= ends_ms_; });
 }
 
-// Each once, as long as it lasts.
-void Backup::tell_problems() {
-  std::string problem;
+std::string Backup::worst_problem() const {
+  std::string worst = look_problem_;
   for (const Pulled& shard : shards_) {
-    const ShardBackup& newest = shard.next != nullptr ? *shard.next : *shard.now;
-    if (problem.empty()) problem = newest.problem();
+    const std::string problem = (shard.next != nullptr ? shard.next : shard.now)->problem();
+    if (!problem.empty() && !is_access_denied(worst)) worst = problem;
   }
-  tell_problem(problem);
+  return worst;
 }
 
-void Backup::tell_problem(const std::string& problem) {
-  if (problem == problem_) return;
-  problem_ = problem;
-  if (!problem.empty()) std::fprintf(stderr, "waiting: %s\n", problem.c_str());
+// Reports the problem, if there is one, and says whether to go on. A denial gets a short while,
+// because a node that has just started may not have the shared users yet.
+Status Backup::wait_out(const std::string& problem) {
+  constexpr int64_t kRemindNs = 60 * kNsPerSecond;
+  constexpr int64_t kMaxDeniedNs = kLookForShardsNs + 3 * kNsPerSecond;  // outlasts one look
+  const int64_t now_ns = clock_.mono_ns();
+  const bool is_new = problem != std::exchange(problem_, problem);
+  if (!problem.empty() && (is_new || now_ns - told_ns_ > kRemindNs)) {
+    std::fprintf(stderr, "waiting: %s\n", problem.c_str());
+    told_ns_ = now_ns;
+  }
+  if (!is_access_denied(problem)) {
+    denied_ns_ = 0;
+    return {};
+  }
+  if (denied_ns_ == 0) denied_ns_ = now_ns;
+  if (now_ns - denied_ns_ < kMaxDeniedNs) return {};
+  return Status::unavailable(
+      "access is denied; correct HOLDFAST_PASSWORD, the user's rights or the certificates, and "
+      "start the backup again: " +
+      problem);
 }
 
 void Backup::tell_progress() {
@@ -328,12 +358,14 @@ void Backup::tell_progress() {
   ProgressLine::show(line);
 }
 
-// A part may go when the next one of its shard reaches back far enough.
+// A part may go when the next one of its shard reaches back far enough. The newest moment that
+// can be restored is kept, however old it is.
 void Backup::prune() {
   pruned_ns_ = clock_.mono_ns();
   const Result<FoundBackup> found = find_backup(disk_, command_.directory);
-  const int64_t oldest_ms = clock_.wall_ms() - command_.keep_s * 1000;
   if (!found.ok()) return;
+  const int64_t oldest_ms =
+      std::min(clock_.wall_ms() - command_.keep_s * 1000, newest_moment(found.value()));
   prune_shared(disk_, command_.directory, oldest_ms);
   const std::vector<BackupPart>& parts = found.value().parts;
   for (size_t i = 0; i + 1 < parts.size(); ++i) {

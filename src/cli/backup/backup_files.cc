@@ -7,6 +7,7 @@
 #include <array>
 #include <filesystem>
 #include <functional>
+#include <map>
 #include <optional>
 #include <set>
 #include <sstream>
@@ -131,6 +132,38 @@ Status verify_manifest(Disk& disk, const BackupPart& part) {
              : Status::corrupt(part.manifest() + " does not name the files of a backup");
 }
 
+// Reads the notes with which a log begins. If they are damaged, verify_part() says so.
+std::optional<SlotSet> read_slots(std::string_view log) {
+  constexpr std::string_view kName = "#SLOTS:";
+  if (!log.starts_with(kName)) return std::nullopt;
+  std::vector<SlotRange> ranges;
+  while (log.starts_with(kName)) {
+    log.remove_prefix(kName.size());
+    const size_t end = log.find("\r\n");
+    if (end == log.npos || !parse_slots(log.substr(0, end), &ranges)) return std::nullopt;
+    log.remove_prefix(end + 2);
+  }
+  return slot_set(ranges);
+}
+
+Status not_covered(const std::string& what) {
+  return Status::not_found("the backup" + what + " does not cover that time");
+}
+
+Status shard_not_covered(ShardId shard) {
+  return not_covered(shard == 0 ? "" : " of shard " + std::to_string(shard));
+}
+
+Status check_each_slot_once(const std::vector<BackupPart>& parts) {
+  SlotSet seen, twice;
+  for (const BackupPart& part : parts) {
+    twice |= seen & *part.slots;
+    seen |= *part.slots;
+  }
+  const SlotSet wrong = ~seen | twice;
+  return wrong.none() ? Status() : not_covered(" of slots " + slots_text(ranges_of(wrong)));
+}
+
 // The part in that directory. None: it is not whole, or is being removed.
 Result<std::optional<BackupPart>> read_part(Disk& disk, ShardId shard,
                                             const std::string& directory) {
@@ -150,6 +183,10 @@ Result<std::optional<BackupPart>> read_part(Disk& disk, ShardId shard,
   if (!size.ok()) return size.status();
   std::erase_if(part.points, [&](const BackupPoint& point) { return point.bytes > size.value(); });
   if (part.points.empty()) return Status::corrupt(part.log() + " ends too early");
+  constexpr uint64_t kMaxSlotNotesBytes = 11 * kSlotCount;  // 20 for every other slot
+  std::string head(std::min(part.points.front().bytes, kMaxSlotNotesBytes), '\0');
+  if (const Status read = log.value()->read_at(0, head); !read.ok()) return read;
+  part.slots = read_slots(head);
   return std::optional(std::move(part));
 }
 
@@ -220,27 +257,58 @@ int64_t newest_moment(const FoundBackup& backup) {
   return newest == ends.end() ? 0 : *newest;
 }
 
+// The list of shards is only accurate to some seconds, so the slots of the parts decide. If those
+// are not known, a moment soon after the end of a shard is refused: its keys may be on their way.
 Result<std::vector<BackupPart>> parts_at(const FoundBackup& backup, int64_t moment_ms) {
   const BackupShards* shards = &backup.shards.front();
   for (const BackupShards& line : backup.shards) {
     if (line.since_ms <= moment_ms) shards = &line;
   }
+  constexpr int64_t kHandOverMs = 10'000;
+  std::map<ShardId, const BackupPart*> chosen;
+  std::map<ShardId, int64_t> ended_ms;
+  for (const BackupPart& part : backup.parts) {
+    if (part.points.back().clock_ms < moment_ms) {
+      ended_ms[part.shard] = part.points.back().clock_ms;
+    } else if (part.points.front().clock_ms <= moment_ms) {
+      chosen[part.shard] = &part;
+    }
+  }
   std::vector<BackupPart> found;
+  for (const auto& [shard, part] : chosen) found.push_back(*part);
+  const auto has_slots = [](const BackupPart& part) { return part.slots.has_value(); };
+  const bool by_slots = !found.empty() && std::ranges::all_of(found, has_slots);
   for (const ShardId shard : shards->shards) {
-    const BackupPart* chosen = nullptr;
-    for (const BackupPart& part : backup.parts) {
-      const bool has_it = part.shard == shard && part.points.front().clock_ms <= moment_ms &&
-                          part.points.back().clock_ms >= moment_ms;
-      if (has_it) chosen = &part;
+    const bool comes_later = by_slots && !ended_ms.contains(shard);
+    if (!chosen.contains(shard) && !comes_later) return shard_not_covered(shard);
+  }
+  if (by_slots) {
+    if (const Status whole = check_each_slot_once(found); !whole.ok()) return whole;
+  } else if (!chosen.contains(0)) {
+    for (const auto& [shard, end_ms] : ended_ms) {
+      const bool has_gone = shard != 0 && !chosen.contains(shard);
+      if (has_gone && moment_ms - kHandOverMs < end_ms) return shard_not_covered(shard);
     }
-    if (chosen == nullptr) {
-      return Status::not_found("the backup" +
-                               (shard == 0 ? "" : " of shard " + std::to_string(shard)) +
-                               " does not cover that time");
-    }
-    found.push_back(*chosen);
   }
   return found;
+}
+
+Result<BackupPart> part_with_entry(const FoundBackup& backup, Seq entry) {
+  std::vector<const BackupPart*> found;
+  for (const BackupPart& part : backup.parts) {
+    if (part.points.front().at.seq <= entry && entry <= part.points.back().at.seq) {
+      found.push_back(&part);
+    }
+  }
+  if (found.empty()) {
+    return Status::not_found(fmt::format("--entry: the backup does not include entry {}", entry));
+  }
+  const BackupPart& part = *found.back();
+  const bool has_all =
+      part.slots ? part.slots->all() : part.shard == 0 || all_shards(backup.shards).size() == 1;
+  if (has_all && found.front()->shard == part.shard) return part;
+  return Status::invalid(
+      "--entry: the backup has several shards, which number their entries separately; use --to");
 }
 
 Status verify_part(Disk& disk, const BackupPart& part) {

@@ -29,6 +29,7 @@
 #include "base/status.h"
 #include "resp/protocol/parser.h"
 #include "store/log_position.h"
+#include "store/slot_set.h"
 
 namespace holdfast {
 
@@ -43,6 +44,8 @@ struct BackupPart {
   ShardId shard = 0;
   std::string directory;
   std::vector<BackupPoint> points = {};  // at least one
+  // The slots whose keys it has. Only the nodes of a cluster say, and older versions do not.
+  std::optional<SlotSet> slots = {};
 
   std::string manifest() const { return directory + "/appendonly.aof.manifest"; }
   std::string copy() const { return directory + "/appendonly.aof.1.base.rdb"; }
@@ -70,8 +73,11 @@ void remove_part(Disk& disk, const BackupPart& part);
 void remove_unfinished(Disk& disk, const std::string& directory);
 // The newest moment that all shards have; 0: none.
 int64_t newest_moment(const FoundBackup& backup);
-// Of each shard the newest part that has that moment. kNotFound: some shard has none.
+// Of each shard the newest part that has that moment. kNotFound: some shard has none, or the parts
+// do not have each slot exactly once.
 Result<std::vector<BackupPart>> parts_at(const FoundBackup& backup, int64_t moment_ms);
+// The newest part that has that entry. kInvalid: it has only some of the slots.
+Result<BackupPart> part_with_entry(const FoundBackup& backup, Seq entry);
 // Reads all of it. kCorrupt: says what is damaged, and what can still be restored.
 Status verify_part(Disk& disk, const BackupPart& part);
 

@@ -68,11 +68,11 @@ Status BulkSender::connect() {
   return {};
 }
 
-Status BulkSender::keep_order(bool flush) {
+Status BulkSender::keep_order() {
   keeps_order_ = true;
   const Result<RespValue> keys = first_->client.ask({"INFO", "keyspace"});
   if (!keys.ok()) return keys.status();
-  if (!flush && keys.value().text.find("\ndb") != std::string::npos) {
+  if (keys.value().text.find("\ndb") != std::string::npos) {
     return Status::unavailable(
         "the server has keys, which the commands of an append-only file "
         "would change: run FLUSHALL first");
@@ -83,7 +83,7 @@ Status BulkSender::keep_order(bool flush) {
     return Status::unavailable("an append-only file can be imported only into a single server: " +
                                answer.value().text);
   }
-  return flush ? first_->client.ask_ok({"FLUSHALL"}).status() : Status();
+  return {};
 }
 
 Result<BulkSender::Node*> BulkSender::node_at(const std::string& host, uint16_t port) {
@@ -106,7 +106,7 @@ void BulkSender::put(Batch& batch, std::string_view bytes, std::string_view key)
 // Behind all commands for the database before, those that had to be sent again too.
 Status BulkSender::select(uint64_t db) {
   if (db == db_) return {};
-  Status status = finish_commands();
+  Status status = finish();
   db_ = db;
   for (const auto& [address, node] : nodes_) {
     if (status.ok()) status = select_at(*node);
@@ -139,7 +139,7 @@ BulkSender::Node& BulkSender::node_of(std::string_view key) {
 Result<RespValue> BulkSender::run(uint64_t db, std::string_view key,
                                   std::span<const std::vector<std::string>> commands) {
   Status before = select(db);
-  if (before.ok()) before = finish_commands();
+  if (before.ok()) before = finish();
   if (!before.ok()) return before;
   std::string request;
   if (commands.size() > 1) append_command(&request, {"MULTI"});
@@ -254,23 +254,23 @@ Result<std::vector<BulkSender::Node*>> BulkSender::all_primaries() {
   return all;
 }
 
-Status BulkSender::finish() {
-  const Status finished = finish_commands();
-  if (!finished.ok() || everywhere_.empty()) return finished;
-  const Result<std::vector<Node*>> primaries = all_primaries();
-  if (!primaries.ok()) return primaries.status();
-  for (const std::vector<std::string>& words : everywhere_) {
-    for (Node* node : primaries.value()) {
-      const Result<RespValue> answer = node->client.ask(words);
-      if (!answer.ok()) return answer.status();
-      const Status taken = on_answer_(words[0], answer.value());
-      if (!taken.ok()) return taken;
-    }
+Result<RespValue> BulkSender::run_everywhere(const std::vector<std::string>& words) {
+  if (const Status finished = finish(); !finished.ok()) return finished;
+  if (primaries_.empty()) {
+    const Result<std::vector<Node*>> all = keeps_order_ ? std::vector{first_} : all_primaries();
+    if (!all.ok()) return all.status();
+    primaries_ = all.value();
   }
-  return {};
+  RespValue result;
+  for (Node* node : primaries_) {
+    Result<RespValue> answer = node->client.ask(words);
+    if (!answer.ok()) return answer;
+    if (!result.error()) result = std::move(answer.value());
+  }
+  return result;
 }
 
-Status BulkSender::finish_commands() {
+Status BulkSender::finish() {
   for (bool some = true; some;) {
     some = false;
     for (const auto& [address, node] : nodes_) {

@@ -30,8 +30,8 @@ class BulkSender {
       : server_(server), on_answer_(std::move(on_answer)) {}
 
   Status connect();
-  // `flush`: deletes what is there; else nothing may be.
-  Status keep_order(bool flush);
+  // The server must have no keys.
+  Status keep_order();
   // A command in RESP. REQUIRES: keep_order().
   Status add_as_it_is(std::string_view command, std::string_view key);
   // The command's second word is its key.
@@ -41,8 +41,9 @@ class BulkSender {
   // else the answer to the last one.
   Result<RespValue> run(uint64_t db, std::string_view key,
                         std::span<const std::vector<std::string>> commands);
-  // The command is sent to the primary of each shard, once all others are answered.
-  void add_everywhere(std::vector<std::string> words) { everywhere_.push_back(std::move(words)); }
+  // Runs the command at the primary of each shard, behind all others. Returns the first error, or
+  // else the last answer.
+  Result<RespValue> run_everywhere(const std::vector<std::string>& words);
   // Until all is answered.
   Status finish();
 
@@ -69,7 +70,6 @@ class BulkSender {
   Node& node_of(std::string_view key);
   Result<Node*> redirect(std::string_view moved, std::string_view key);
   Result<std::vector<Node*>> all_primaries();
-  Status finish_commands();
   Status send(Node& node);
   Status take_answers(Node& node, const Batch& batch);
   Status take_answer(Node& node, std::string_view bytes, std::string_view key);
@@ -82,8 +82,8 @@ class BulkSender {
   std::map<std::string, std::unique_ptr<Node>> nodes_;  // by address
   std::array<Node*, kSlotCount> owners_{};              // once a node has said that it has not all
   Node* first_ = nullptr;
-  uint64_t db_ = 0;  // that all nodes have selected
-  std::vector<std::vector<std::string>> everywhere_;
+  uint64_t db_ = 0;               // that all nodes have selected
+  std::vector<Node*> primaries_;  // once they were needed
   bool keeps_order_ = false;
   bool wants_pause_ = false;
   int pauses_ = 0;  // since a server last did what it was asked for

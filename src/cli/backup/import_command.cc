@@ -18,8 +18,8 @@
 #include "cli/backup/moment.h"
 #include "cli/tool_output.h"
 #include "cli/tools.h"
-#include "resp/protocol/append_command.h"
 #include "resp/protocol/parser.h"
+#include "script/functions.h"
 #include "store/effects/entry_text.h"
 #include "store/rdb/rdb_file.h"
 #include "store/rdb/rdb_key_command.h"
@@ -71,7 +71,9 @@ class Import {
   Status take_commands(bool last);
   bool is_later(std::string_view note) const;
   Status take(RdbFile::Found found);
-  Status take_index();
+  Status put_definitions();
+  Status put_library(const std::string& code);
+  Status put_index(const std::vector<std::string>& create);
   Status take_key(bool large);
   Status put_key();
   Result<bool> takes_pieces();
@@ -106,8 +108,10 @@ class Import {
   uint64_t inexact_ = 0;                // streams whose groups went by XCLAIM
   bool in_order_ = false;
   uint64_t keys_ = 0, libraries_ = 0, expired_ = 0, commands_ = 0;
-  std::set<std::string> libraries_there_;  // what the server says of those that it has
-  std::set<std::string> indexes_;          // their names
+  uint64_t indexes_ = 0;
+  std::vector<std::string> library_codes_;                          // of the current file
+  std::map<std::string, std::vector<std::string>> index_commands_;  // likewise, by name
+  std::vector<std::string> kept_indexes_;
   bool foreign_indexes_ = false;
   size_t cut_off_ = 0;  // bytes at the end that are no whole command
   std::map<std::string, LeftOut, std::less<>> left_out_;
@@ -197,7 +201,7 @@ Status Import::take_keys(bool last) {
     taken_ = buffer_.size() - input.size();
     if (!found.ok()) return found.status();
     foreign_indexes_ = foreign_indexes_ || file_.has_foreign_indexes();
-    if (found.value() == RdbFile::Found::kEnd) return {};
+    if (found.value() == RdbFile::Found::kEnd) return put_definitions();
     if (found.value() == RdbFile::Found::kNothing) {
       if (!read_more()) return Status::corrupt("the file ends too early: a part of it is missing");
       continue;
@@ -214,7 +218,7 @@ Status Import::keep_order() {
   if (std::exchange(in_order_, true) || command_.check) return {};
   if (command_.db >= 0)
     return Status::invalid("--db works only with an RDB file, not with an append-only file");
-  return sender_.keep_order(command_.flush);
+  return sender_.keep_order();
 }
 
 Status Import::take_commands(bool last) {
@@ -272,28 +276,80 @@ bool Import::is_later(std::string_view note) const {
 Status Import::take(RdbFile::Found found) {
   using Found = RdbFile::Found;
   if (found == Found::kKey || found == Found::kLargeKey) return take_key(found == Found::kLargeKey);
-  if (found == Found::kIndex) return take_index();
-  if (found != Found::kFunctions) return put_piece(found == Found::kLastPiece);
-  ++libraries_;
-  if (command_.check) return {};
-  std::vector<std::string> words = {"FUNCTION", "LOAD"};
-  if (command_.replace || command_.replace_libraries || in_order_) words.emplace_back("REPLACE");
-  words.push_back(file_.value().payload);
-  sender_.add_everywhere(std::move(words));
+  if (found == Found::kFunctions) {
+    library_codes_.push_back(file_.value().payload);
+  } else if (found != Found::kIndex) {
+    return put_piece(found == Found::kLastPiece);
+  } else if (command_.indexes && command_.db <= 0) {
+    const std::vector<std::string_view> words = index_command(file_);
+    index_commands_.try_emplace(std::string(words[1]), words.begin(), words.end());
+  }
   return {};
 }
 
-// Commands that follow the keys may drop the index, so then it cannot wait until the end.
-Status Import::take_index() {
-  const std::vector<std::string_view> words = index_command(file_);
-  if (command_.db > 0 || !indexes_.emplace(words[1]).second || command_.check) return {};
-  if (!in_order_) {
-    sender_.add_everywhere({words.begin(), words.end()});
-    return {};
+// Libraries and indexes go before the commands of an append-only log, which may change them.
+Status Import::put_definitions() {
+  libraries_ += library_codes_.size();
+  indexes_ += index_commands_.size();
+  Status status;
+  for (const std::string& code : std::exchange(library_codes_, {})) {
+    if (status.ok() && !command_.check) status = put_library(code);
   }
-  std::string command;
-  append_command(&command, words);
-  return sender_.add_as_it_is(command, words[1]);
+  for (const auto& [name, create] : std::exchange(index_commands_, {})) {
+    if (status.ok() && !command_.check) status = put_index(create);
+  }
+  return status;
+}
+
+Status Import::put_library(const std::string& code) {
+  std::vector<std::string> words = {"FUNCTION", "LOAD"};
+  if (command_.replace || command_.replace_libraries || in_order_) words.emplace_back("REPLACE");
+  words.push_back(code);
+  const Result<RespValue> answer = sender_.run_everywhere(words);
+  if (!answer.ok() || !answer.value().error()) return answer.status();
+  --libraries_;
+  std::string name, error;
+  std::string_view body;
+  if (!read_library_header(code, &name, &body, &error)) name = words[0];
+  const std::string& text = answer.value().text;
+  if (!text.starts_with("ERR ")) return refusal_of(name, answer.value());
+  if (!text.ends_with("already exists")) {
+    leave_out("refused with " + text, name);
+  } else if (text.starts_with("ERR Library ")) {
+    leave_out(kAlreadyThere, name);
+  } else {
+    leave_out("a library that clashes with one on the server (" + text +
+                  "; FUNCTION DELETE removes the other)",
+              name);
+  }
+  return {};
+}
+
+// The first `create` leaves an existing index alone, but shows that the server takes the new one.
+Status Import::put_index(const std::vector<std::string>& create) {
+  const std::string& name = create[1];
+  const Result<RespValue> list = sender_.run_everywhere({"FT._LIST"});
+  if (!list.ok()) return list.status();
+  const bool exists = std::ranges::count(list.value().elements, name, &RespValue::text) > 0;
+  std::vector<std::vector<std::string>> steps = {create};
+  if (command_.replace && (exists || list.value().error())) {
+    steps.push_back({"FT._DROPINDEXIFX", name});
+    steps.push_back(create);
+  } else if (exists) {
+    kept_indexes_.push_back(quoted(name, kQuotedBytes));
+  }
+  for (const std::vector<std::string>& words : steps) {
+    const Result<RespValue> answer = sender_.run_everywhere(words);
+    if (!answer.ok()) return answer.status();
+    if (!answer.value().error()) continue;
+    const std::string& text = answer.value().text;
+    leave_out(text.starts_with("ERR unknown command") ? "an index, which this server cannot have"
+                                                      : "an index, refused with " + text,
+              name);
+    --indexes_;
+    break;
+  }
+  return {};
 }
 
 Status Import::take_key(bool large) {
@@ -419,12 +475,6 @@ std::string Import::incomplete() const {
 
 // --- answers and reports ---
 
-// "ERR Library 'NAME' already exists"
-std::string_view library_of(std::string_view refusal) {
-  const size_t begin = refusal.find('\'') + 1;
-  return refusal.substr(begin, refusal.rfind('\'') - begin);
-}
-
 Status Import::answered(std::string_view key, const RespValue& answer) {
   const std::string& text = answer.text;
   if (in_order_) {
@@ -439,19 +489,6 @@ Status Import::answered(std::string_view key, const RespValue& answer) {
     return {};
   }
   const bool not_set = answer.type == '$' && answer.number < 0;
-  if (text.starts_with("ERR Library ") && text.ends_with("already exists")) {
-    // Each node of a cluster says so.
-    if (libraries_there_.insert(text).second) {
-      --libraries_;
-      leave_out(kAlreadyThere, library_of(text));
-    }
-    return {};
-  }
-  if (key == "FT._CREATEIFNX" && text.starts_with("ERR unknown command")) {
-    for (const std::string& name : std::exchange(indexes_, {}))
-      leave_out("an index, which this server cannot have", name);
-    return {};
-  }
   if (not_set || text.starts_with("BUSYKEY")) {
     leave_out(kAlreadyThere, key);
   } else if (text.starts_with("ERR Bad data format")) {
@@ -490,7 +527,11 @@ void Import::print() const {
   if (command_.check) say("{} keys can be imported", keys_);
   if (!command_.check) say("imported {} keys in {:.1f} s", keys_, seconds());
   if (libraries_ > 0) say("function libraries: {}", libraries_);
-  if (!indexes_.empty()) say("search indexes: {}", indexes_.size());
+  if (indexes_ > 0) say("search indexes: {}", indexes_);
+  if (!kept_indexes_.empty()) {
+    say("indexes that keep their definitions, {}: {}", kAlreadyThere,
+        fmt::join(kept_indexes_, " "));
+  }
   if (foreign_indexes_) {
     say("the search indexes of Redis are not imported: create them again with FT.CREATE");
   }

@@ -1,23 +1,18 @@
 // `holdfast restore`: see tools.h.
 
 #include <algorithm>
-#include <deque>
 #include <filesystem>
 
 #include "base/io/real_disk.h"
-#include "base/text/parse_number.h"
-#include "base/text/plain_text.h"
 #include "cli/backup/backup_files.h"
 #include "cli/backup/backup_origin.h"
 #include "cli/backup/backup_shared.h"
 #include "cli/backup/moment.h"
+#include "cli/backup/restore_target.h"
 #include "cli/backup/scratch_server.h"
 #include "cli/backup/whole_transactions.h"
-#include "cli/shard_finder.h"
-#include "cli/shared_copy.h"
 #include "cli/tool_output.h"
 #include "cli/tools.h"
-#include "resp/protocol/parser.h"
 
 namespace holdfast {
 namespace {
@@ -33,105 +28,6 @@ uint64_t bytes_of(const BackupPart& part) {
   std::error_code error;
   const uint64_t copy = std::filesystem::file_size(part.copy(), error);
   return (error ? 0 : copy) + part.points.back().bytes;
-}
-
-// The running server, group or cluster that a backup is put into.
-class RestoreTarget {
- public:
-  // Connects to the primaries of all shards, and looks.
-  Status open(const ServerChoice& server);
-
-  // One server that takes the log of another as it is.
-  bool takes_logs() const { return takes_logs_; }
-  // Of feeds that are there, with their databases: they go on, whatever becomes of the keys.
-  const std::set<std::pair<uint64_t, std::string>>& streams() const { return streams_; }
-  Result<uint64_t> count_keys();
-  // Deletes all keys but those streams.
-  Status flush();
-  // A line of besides_at(). kNotFound: it is none that can be made here.
-  Status make(const std::string& line);
-  // Returns a line for each user or setting that was refused.
-  Result<std::vector<std::string>> share(const SharedState& state) {
-    return put_shared(state, primaries_);
-  }
-
- private:
-  std::vector<std::unique_ptr<RespClient>> primaries_;
-  std::set<std::pair<uint64_t, std::string>> streams_;
-  bool takes_logs_ = false;
-};
-
-Status RestoreTarget::open(const ServerChoice& server) {
-  constexpr int kLongestStepS = 60;  // a server may have to wait for its device
-  const Result<Credentials> credentials = server.credentials();
-  if (!credentials.ok()) return credentials.status();
-  const auto shards = ShardFinder(server, credentials.value()).find();
-  if (!shards.ok()) return shards.status();
-  std::set<std::string> known;
-  for (const ShardFinder::Found& shard : shards.value()) {
-    if (!known.insert(shard.primary.to_string()).second) continue;
-    auto client = std::make_unique<RespClient>(credentials.value());
-    const Status connected = client->connect(shard.primary.host, shard.primary.port);
-    if (!connected.ok()) return connected;
-    client->wait_up_to(kLongestStepS);
-    const Result<RespValue> feeds = client->ask({"FEED", "LIST"});
-    if (!feeds.ok()) return feeds.status();
-    for (const RespValue& feed : feeds.value().elements) {
-      streams_.emplace(static_cast<uint64_t>(feed.field("db").number), feed.field("stream").text);
-    }
-    primaries_.push_back(std::move(client));
-  }
-  const Result<RespValue> taken = primaries_.front()->ask({"CLIENT", "IMPORT-SOURCE", "ON"});
-  if (!taken.ok()) return taken.status();
-  takes_logs_ = !taken.value().error();
-  return primaries_.front()->ask({"CLIENT", "IMPORT-SOURCE", "OFF"}).status();
-}
-
-Result<uint64_t> RestoreTarget::count_keys() {
-  uint64_t all = 0;
-  for (const auto& primary : primaries_) {
-    const Result<RespValue> info = primary->ask_ok({"INFO", "keyspace"});
-    if (!info.ok()) return info.status();
-    for (std::string_view line : lines_of(info.value().text)) {
-      constexpr std::string_view kKeys = ":keys=";
-      const size_t at = line.find(kKeys);
-      if (at == line.npos) continue;
-      line.remove_prefix(at + kKeys.size());
-      uint64_t keys = 0;
-      if (parse_number(line.substr(0, line.find(',')), &keys) == std::errc()) all += keys;
-    }
-  }
-  return all;
-}
-
-Status RestoreTarget::flush() {
-  for (const auto& primary : primaries_) {
-    const Result<RespValue> flushed = primary->ask_ok({"FLUSHALL"});
-    if (!flushed.ok()) return flushed.status();
-  }
-  return {};
-}
-
-// "feed DB NAME PATTERN MAXLEN VALUES"
-Status RestoreTarget::make(const std::string& line) {
-  constexpr size_t kWords = 6;
-  std::vector<std::string_view> words;
-  std::deque<std::string> storage;
-  if (!split_inline(line, &words, &storage) || words.size() != kWords || words[0] != "feed") {
-    return Status::not_found("backups do not include WAL devices or volumes");
-  }
-  const std::vector<std::string> given(words.begin(), words.end());
-  for (const auto& primary : primaries_) {
-    Result<RespValue> done = RespValue();
-    if (given[1] != "0") done = primary->ask_ok({"SELECT", given[1]});
-    if (done.ok()) {
-      done = primary->ask_ok(
-          {"FEED", "CREATE", given[2], "MATCH", given[3], "MAXLEN", given[4], "VALUES", given[5]});
-    }
-    if (done.ok() && given[1] != "0") done = primary->ask_ok({"SELECT", "0"});
-    if (!done.ok()) return done.status();
-  }
-  return {};
 }
 
 class Restore {
@@ -152,7 +48,10 @@ class Restore {
   ImportCommand import_of(const BackupPart& part, const ServerChoice& into) const;
   Result<ExitCode> restore(const ServerChoice& into);
   Result<ExitCode> replay(const BackupPart& part, ScratchServer& scratch) const;
+  Result<ExitCode> rehearse(const BackupPart& part, ScratchServer& scratch,
+                            RestoreTarget& target) const;
   Result<ExitCode> restore_keys(const ServerChoice& into, RestoreTarget& target);
+  Result<ExitCode> count(RestoreTarget& target, const RestoreTarget::Counts& before) const;
   Result<ExitCode> finish(RestoreTarget& target, ExitCode worst);
 
   const RestoreCommand command_;
@@ -161,7 +60,8 @@ class Restore {
   std::vector<LogCut> cuts_;  // one for each part, if there are several
   int64_t moment_ms_ = 0;
   SharedState shared_;
-  uint64_t keys_ = 0;  // that were put there one by one
+  uint64_t keys_ = 0;          // that were put there one by one
+  uint64_t lasting_keys_ = 0;  // those of them that do not expire
 };
 
 // Of each shard the part that has the moment, and no more of its log than that needs.
@@ -173,20 +73,9 @@ Status Restore::choose() {
     return Status::invalid(not_a_time(command_.moment));
   }
   if (command_.entry != 0) {
-    std::vector<BackupPart>& parts = all.value().parts;
-    std::erase_if(parts, [this](const BackupPart& part) {
-      return part.points.front().at.seq > command_.entry ||
-             part.points.back().at.seq < command_.entry;
-    });
-    if (parts.empty())
-      return Status::not_found(
-          fmt::format("--entry: the backup does not include entry {}", command_.entry));
-    if (parts.front().shard != parts.back().shard) {
-      return Status::invalid(
-          "--entry: the backup has several shards, which number their entries separately; use "
-          "--to");
-    }
-    parts_ = {parts.back()};
+    const Result<BackupPart> part = part_with_entry(all.value(), command_.entry);
+    if (!part.ok()) return part.status();
+    parts_ = {part.value()};
   } else {
     Result<std::vector<BackupPart>> found = parts_at(all.value(), moment_ms_);
     if (!found.ok()) {
@@ -229,7 +118,6 @@ ImportCommand Restore::import_of(const BackupPart& part, const ServerChoice& int
   import.path = part.directory;
   import.log_bytes = part.points.back().bytes;
   import.quiet = !command_.export_path.empty();
-  import.flush = command_.exact;
   if (command_.entry != 0) {
     import.to_entry = command_.entry;
   } else if (!cuts_.empty()) {
@@ -245,24 +133,47 @@ ImportCommand Restore::import_of(const BackupPart& part, const ServerChoice& int
 // The log of one shard can be carried out by a single server, if nothing else is there. Else keys
 // have to find their shards, and what they are at that moment has to be known first.
 Result<ExitCode> Restore::restore(const ServerChoice& into) {
-  RestoreTarget target;
-  if (const Status opened = target.open(into); !opened.ok()) return opened;
-  const bool feeds = !target.streams().empty();
+  RestoreTarget target(into);
+  if (const Status opened = target.open(); !opened.ok()) return opened;
+  const Result<RestoreTarget::Counts> before = target.count();
+  if (!before.ok()) return before.status();
   const bool alone = parts_.size() == 1 && target.takes_logs() && !merges();
-  if (alone && !command_.exact) {
-    const Result<uint64_t> keys = target.count_keys();
-    if (!keys.ok()) return keys.status();
-    if (keys.value() > target.streams().size()) {
-      return Status::unavailable(
-          "the server already has keys: use --exact to delete them first, or --replace to "
-          "overwrite only those that are in the backup");
-    }
+  if (alone && !command_.exact && before.value().keys > target.streams().size()) {
+    return Status::unavailable(
+        "the server already has keys: use --exact to delete them first, or --replace to "
+        "overwrite only those that are in the backup");
   }
-  const Result<ExitCode> done = alone && !feeds
+  const bool empty =
+      before.value().keys == 0 && target.streams().empty() && !target.has_definitions();
+  const Result<ExitCode> done = alone && empty
                                     ? Result<ExitCode>(run_import(import_of(parts_.front(), into)))
                                     : restore_keys(into, target);
   if (has_failed(done)) return done;
-  return command_.export_path.empty() ? finish(target, done.value()) : done;
+  const Result<ExitCode> counted = count(target, before.value());
+  if (!counted.ok()) return counted;
+  const ExitCode worst = std::max(done.value(), counted.value());
+  return command_.export_path.empty() ? finish(target, worst) : worst;
+}
+
+Result<ExitCode> Restore::count(RestoreTarget& target, const RestoreTarget::Counts& before) const {
+  if (const Status opened = target.open(); !opened.ok()) return opened;
+  const Result<RestoreTarget::Counts> counted = target.count();
+  if (!counted.ok()) return counted.status();
+  const RestoreTarget::Counts& now = counted.value();
+  if (now.evicted > 0) {
+    say("the server evicted {} keys meanwhile: raise memory.limit, and restore again", now.evicted);
+    return ExitCode::kUnhealthy;
+  }
+  if (now.keys < lasting_keys_) {
+    say("the server has only {} of {} keys: unless clients deleted the others, restore again with "
+        "--replace",
+        now.keys, keys_);
+    return ExitCode::kUnhealthy;
+  }
+  if (before.keys > 0 && now.keys > keys_ && !command_.exact) {
+    say("other keys that are still there: {} (--exact deletes them)", now.keys - keys_);
+  }
+  return ExitCode::kOk;
 }
 
 // All that the part's shard had at that moment, as a file.
@@ -276,17 +187,38 @@ Result<ExitCode> Restore::replay(const BackupPart& part, ScratchServer& scratch)
   return saved.ok() ? Result<ExitCode>(done) : saved;
 }
 
+// Replays the part, and checks that the target would take the result.
+Result<ExitCode> Restore::rehearse(const BackupPart& part, ScratchServer& scratch,
+                                   RestoreTarget& target) const {
+  const Result<ExitCode> replayed = replay(part, scratch);
+  if (has_failed(replayed)) return replayed;
+  if (replayed.value() != ExitCode::kOk) {
+    return Status::unavailable(
+        "nothing was changed, because a part of the backup cannot be restored; --replace restores "
+        "the rest");
+  }
+  const Status taken = target.check_takes(scratch.directory() + kReplayed);
+  return taken.ok() ? replayed : taken;
+}
+
 Result<ExitCode> Restore::restore_keys(const ServerChoice& into, RestoreTarget& target) {
   ExitCode worst = ExitCode::kOk;
-  // Nothing is deleted before each shard's part has shown that there is the memory and the room to
-  // replay it. The first one shows it below.
-  for (size_t i = 1; command_.exact && i < parts_.size(); ++i) {
-    ScratchServer scratch;
-    if (const Result<ExitCode> tried = replay(parts_[i], scratch); has_failed(tried)) return tried;
-  }
+  // A shard without slots has no keys, and its libraries and indexes may be out of date.
+  std::vector<const BackupPart*> parts;
   for (const BackupPart& part : parts_) {
+    if (!part.slots || part.slots->any()) parts.push_back(&part);
+  }
+  // Nothing is deleted before every part has been rehearsed. The first one has its turn below.
+  for (size_t i = 1; command_.exact && i < parts.size(); ++i) {
     ScratchServer scratch;
-    const Result<ExitCode> replayed = replay(part, scratch);
+    const Result<ExitCode> tried = rehearse(*parts[i], scratch, target);
+    if (has_failed(tried)) return tried;
+  }
+  for (const BackupPart* part : parts) {
+    ScratchServer scratch;
+    const bool clears = command_.exact && part == parts.front();
+    const Result<ExitCode> replayed =
+        clears ? rehearse(*part, scratch, target) : replay(*part, scratch);
     if (has_failed(replayed)) return replayed;
     worst = std::max(worst, replayed.value());
     ImportCommand import;
@@ -295,22 +227,18 @@ Result<ExitCode> Restore::restore_keys(const ServerChoice& into, RestoreTarget& 
     import.quiet = !command_.export_path.empty();
     import.replace = command_.replace || command_.exact;
     import.replace_libraries = true;  // all shards have the same
+    import.indexes = part == parts.front();
     if (!merges()) import.passed_over = target.streams();
-    RestoreTarget restored;
-    if (const Status opened = restored.open(scratch.choice()); !opened.ok()) return opened;
-    const Result<uint64_t> keys = restored.count_keys();
-    if (!keys.ok()) return keys.status();
-    keys_ += keys.value();
-    if (command_.exact && &part == parts_.data()) {
-      if (const Status flushed = target.flush(); !flushed.ok()) return flushed;
-    }
+    RestoreTarget restored(scratch.choice());
+    if (const Status opened = restored.open(); !opened.ok()) return opened;
+    const Result<RestoreTarget::Counts> counts = restored.count();
+    if (!counts.ok()) return counts.status();
+    keys_ += counts.value().keys;
+    const uint64_t lasting = counts.value().keys - counts.value().expiring;
+    lasting_keys_ += lasting - std::min<uint64_t>(lasting, import.passed_over.size());
+    if (const Status cleared = clears ? target.clear() : Status(); !cleared.ok()) return cleared;
     worst = std::max(worst, run_import(import));
     if (has_failed(worst)) return worst;
-  }
-  const Result<uint64_t> there = target.count_keys();  // which not every user may
-  if (there.ok() && there.value() > keys_ && !command_.exact) {
-    say("other keys that are still there: {} (--exact deletes them)",
-        static_cast<unsigned long long>(there.value() - keys_));
   }
   return worst;
 }

@@ -134,6 +134,7 @@ Status ShardBackup::greet(RespClient& client) {
   const bool has_part = writer_ && writer_->whole();
   std::vector<std::string> terms = {"REPLCONF",     "capa", "eof",  "capa",
                                     "field-expiry", "capa", "notes"};
+  if (work_.patient) terms.insert(terms.end(), {"capa", "continuous"});
   if (work_.shard != 0) terms.insert(terms.end(), {"shard", std::to_string(work_.shard)});
   if (has_part) terms.insert(terms.end(), {"behind", position_text(writer_->at())});
   for (const std::vector<std::string>& words : {terms, {"PSYNC", "?", "-1"}}) {

@@ -9,6 +9,7 @@
 #include "replica/consensus/log_tail.h"
 #include "replica/transactions/steps.h"
 #include "store/effects/entry_text.h"
+#include "store/slot_set.h"
 
 namespace holdfast {
 
@@ -23,6 +24,22 @@ constexpr std::string_view kWarnOfExpiry =
 void put_note(std::string_view name, const LogPosition& at, int64_t clock_ms, std::string* out) {
   out->append(name).append(position_text(at)).append(":");
   out->append(std::to_string(clock_ms)).append("\r\n");
+}
+
+// These slots hold for the whole stream, because it ends when they change (see lost()). Each range
+// has a line of its own, because Redis reads only 1,024 bytes of a note.
+void note_slots(const Keyspace& keyspace, std::string* out) {
+  const Holdings& holdings = keyspace.catalog().holdings();
+  if (!holdings.known) return;
+  SlotSet slots;
+  for (const HeldSlots& held : holdings.slots) slots |= slot_set({held.slots});
+  for (SlotId slot = 0; slot < kSlotCount; ++slot) {
+    if (keyspace.hides(slot)) slots.reset(slot);
+  }
+  if (slots.none()) out->append("#SLOTS:\r\n");
+  for (const SlotRange& range : ranges_of(slots)) {
+    out->append("#SLOTS:").append(slots_text({range})).append("\r\n");
+  }
 }
 
 }  // namespace
@@ -59,6 +76,7 @@ std::string_view CommittedCommands::lost() const {
 }
 
 void CommittedCommands::take(size_t most, int* db, std::string* out) {
+  if (completes_copy_ && wanted_.notes) note_slots(shard_.keyspace(), out);
   if (std::exchange(completes_copy_, false) && !copy_->expiries().empty()) {
     warn_of_expiry(out);
     out->append(copy_->expiries());

@@ -272,4 +272,29 @@ TEST_CASE("backup files: a moment needs all shards that there were then") {
   CHECK_FALSE(find_backup(disk, "backup").ok());
 }
 
+TEST_CASE("backup files: a moment needs each slot once, whatever the list of shards says") {
+  const auto part = [](ShardId shard, int64_t from_s, int64_t to_s, SlotRange slots) {
+    return BackupPart{
+        shard,
+        "",
+        {{0, 0, position(shard), from_s * 1000}, {0, 0, position(shard), to_s * 1000}},
+        slot_set({slots})};
+  };
+  FoundBackup backup{
+      {part(1, 1, 22, {0, 99}), part(1, 23, 60, kAllSlots), part(2, 1, 20, {100, kAllSlots.last})},
+      {{0, {1, 2}}, {15'000, {1}}}};
+  SUBCASE("with slots") { CHECK(parts_at(backup, 23'000).ok()); }
+  SUBCASE("of an older version") {
+    for (BackupPart& each : backup.parts) each.slots.reset();
+  }
+  SUBCASE("with slots in two parts") {
+    backup.parts.push_back(part(3, 50, 55, {7, 8}));
+    CHECK(parts_at(backup, 51'000).status().message().find("slots 7-8") != std::string::npos);
+  }
+  CHECK(parts_at(backup, 18'000).value().size() == 2);
+  CHECK(parts_at(backup, 21'000).status().code() == Code::kNotFound);
+  CHECK(parts_at(backup, 40'000).value().size() == 1);
+  CHECK(part_with_entry(backup, 2).status().code() == Code::kInvalid);
+}
+
 }  // namespace holdfast::backup_files_test

@@ -1,0 +1,190 @@
+"""`backup` and `restore` check before they delete, count before they succeed, and do not wait for
+what will never come."""
+import contextlib
+import re
+import subprocess
+import urllib.request
+
+from backup_test import Following, holdfast, newest_ms, now_ms
+from cluster import STEADY, Cluster
+from harness import BINARY, Server, check, check_equal, free_ports, main, wait_for
+from moves_test import ordered
+
+KEYS = 300
+
+
+def fill(client, value="old"):
+    client.pipeline([("SET", f"k{i}", value) for i in range(KEYS)])
+
+
+def load(client, library, result):
+    client("FUNCTION", "LOAD", "REPLACE",
+           f"#!lua name={library}\nredis.register_function('f', function() return {result} end)")
+
+
+@contextlib.contextmanager
+def three_shards(storage=2):
+    with Cluster(STEADY, coordinators=1, storage=storage, shards=3, replicas=1,
+                 gateways=1) as cluster:
+        cluster.whole()
+        with cluster.client("g1", timeout=60) as client:
+            fill(client)
+            yield cluster, client
+
+
+@contextlib.contextmanager
+def followed(directory, port, shards=1):
+    following = Following(directory, port)
+    try:
+        wait_for("copies", lambda: len(list(directory.glob("*/*/*.manifest"))) >= shards, 60)
+        yield following.process
+    finally:
+        print(following.end())
+
+
+def test_every_moment_around_a_merge_has_all_keys_or_is_refused():
+    with three_shards() as (cluster, c), Server() as target, target.client(timeout=60) as theirs:
+        directory = cluster.directory / "backup"
+
+        def restores(*arguments):
+            theirs("FLUSHALL")
+            done = subprocess.run(
+                [BINARY, "restore", directory, *map(str, ("--port", target.port, *arguments))],
+                capture_output=True, text=True, timeout=120, check=False)
+            check_equal(theirs("DBSIZE"), 0 if done.returncode else KEYS, done.stdout + done.stderr)
+            return done.returncode == 0
+
+        with followed(directory, c.port, shards=3):
+            before = now_ms(c)
+            wait_for("that moment", lambda: newest_ms(directory) > before, 60)
+            ordered(cluster, "MERGE", 3, 1)
+            wait_for("the merge", lambda: (directory / "shards").read_text().endswith(" 1 2\n"), 60)
+            after = now_ms(c)
+            wait_for("a moment after it", lambda: restores("--to", after), 60)
+        check(restores("--to", before), "the moment before the merge")
+        for points in directory.glob("shard-[13]/*/points"):
+            for last in points.read_text().splitlines()[-1:]:
+                restores("--to", last.split()[3])
+                check(not restores("--entry", last.split()[2].split(":")[1]), "one shard alone")
+
+
+def check_libraries_and_indexes(c, directory):
+    def redefine():
+        c("FT.DROPINDEX", "i")
+        c("FT.CREATE", "i", "SCHEMA", "other", "TEXT")
+        fill(c, "new")
+
+    def check_restored():
+        check_equal(c.pipeline([("GET", f"k{i}") for i in range(KEYS)]), [b"old"] * KEYS)
+        check_equal(c("FT.SEARCH", "i", "@n:[1 1]", "NOCONTENT"), [1, b"h"])
+
+    load(c, "v1", 1)
+    c("HSET", "h", "n", 1)
+    c("FT.CREATE", "i", "SCHEMA", "n", "NUMERIC")
+    holdfast("backup", directory, "--port", c.port)
+    restore = ["restore", directory, "--port", c.port]
+    redefine()
+    holdfast(*restore, "--replace")
+    check_restored()
+
+    redefine()
+    c("FUNCTION", "DELETE", "v1")
+    load(c, "v2", 2)
+    check("Function f already exists" in holdfast(*restore, "--replace", status=1), "the clash")
+    check_restored()
+
+    redefine()
+    c("FT.CREATE", "later", "SCHEMA", "t", "TEXT")
+    holdfast(*restore, "--exact")
+    check_restored()
+    check_equal([c("FCALL", "f", 1, key) for key in "abc"], [1, 1, 1])
+    check_equal(c("FT._LIST"), [b"i"])
+
+
+def test_libraries_and_indexes_of_a_server():
+    with Server() as server, server.client(timeout=60) as c:
+        fill(c)
+        check_libraries_and_indexes(c, server.directory / "backup")
+
+
+def test_libraries_and_indexes_of_a_cluster():
+    with three_shards() as (cluster, c):
+        check_libraries_and_indexes(c, cluster.directory / "backup")
+
+
+def test_one_node_is_not_taken_for_the_cluster():
+    with three_shards() as (cluster, c):
+        directory, node = cluster.directory / "backup", ["--port", cluster.ports["s1"]]
+        c("ACL", "SETUSER", "u", "on", "nopass", "~*", "+@all", "-view", "-shard")
+        check("NOPERM" in holdfast("backup", directory, *node, "--user", "u", status=69), "why")
+        holdfast("backup", directory, *node)
+        c("MSET", "a", 1, "b", 1, "c", 1)
+        holdfast("restore", directory, *node, "--user", "u", "--exact")
+        check_equal(c("DBSIZE"), KEYS)
+
+
+def test_the_newest_version_of_a_library_is_restored():
+    with Server() as server, server.client() as c, Server() as other, other.client() as theirs:
+        directory = server.directory / "backup"
+        load(c, "library", 1)
+        with followed(directory, server.port):
+            load(c, "library", 2)
+            end = now_ms(c)
+            wait_for("the rest", lambda: newest_ms(directory) > end, 60)
+        holdfast("restore", directory, "--port", other.port)
+        check_equal(theirs("FCALL", "f", 0), 2)
+
+
+def test_a_target_that_would_refuse_keeps_its_data():
+    with Server() as server, server.client(timeout=60) as c, \
+            Server("engine.type=mem", "durability=none") as other, \
+            other.client(timeout=60) as theirs:
+        directory = server.directory / "backup"
+        fill(c, "v" * 100_000)
+        c("SET", "k0", "v" * 2_000_000)
+        load(c, "v1", 1)
+        holdfast("backup", directory, "--port", server.port)
+        theirs("SET", "mine", 1)
+        load(theirs, "v2", 2)
+        restore = ["restore", directory, "--port", other.port]
+
+        def refused(why, *arguments):
+            said = holdfast(*restore, "--exact", *arguments, status=69)
+            check_equal((theirs("KEYS", "*"), theirs("FCALL", "f", 0)), ([b"mine"], 2), said)
+            check("nothing was changed" in said and why in said, said)
+
+        for rules in "~k1*", "~* -function|load", "~* -flushall":
+            theirs("ACL", "SETUSER", "u", "reset", "on", "nopass", "+@all", *rules.split())
+            refused("NOPERM", "--user", "u")
+        theirs("CONFIG", "SET", "proto-max-bulk-len", "1mb")
+        refused("proto-max-bulk-len")
+        theirs("CONFIG", "SET", "proto-max-bulk-len", "512mb", "maxmemory", "24mb")
+        refused("memory.limit")
+        theirs("FUNCTION", "FLUSH")
+        theirs("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+        check("evicted" in holdfast(*restore, "--replace", status=1), "evictions")
+
+
+def test_a_new_password_ends_the_backup_and_its_age_grows():
+    http, = free_ports(1)
+
+    def ages():
+        with urllib.request.urlopen(f"http://127.0.0.1:{http}/metrics", timeout=60) as page:
+            found = re.findall(r'backup_age_seconds{shard="0",kind="(\w+)"} (.+)',
+                               page.read().decode())
+        return {kind: float(age) for kind, age in found}
+
+    with Server(f"http.port={http}") as server, server.client(timeout=60) as c:
+        check_equal(ages(), {})
+        with followed(server.directory / "backup", server.port) as process:
+            c("CONFIG", "SET", "requirepass", "new")
+            c("CLIENT", "KILL", "USER", "default")
+            check_equal(process.wait(40), 69)
+        c("CONFIG", "SET", "requirepass", "")
+        holdfast("backup", server.directory / "backup", "--port", server.port)
+        found = ages()
+        check(found["continuous"] > found["single"] + 5, found)
+
+
+if __name__ == "__main__":
+    main(globals())
