@@ -145,3 +145,37 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: the certificate expires soon, or has expired"
           description: "Replace the file; the server reloads it without a restart."
+
+      - alert: HoldfastCertificateRefused
+        expr: holdfast_problem{name="tls-files"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: the TLS files are not usable"
+          description: "holdfast status says why. Correct them before the process restarts."
+
+      # A process forgets its backups when it restarts, and any node may have sent the last one. So
+      # these two rules ask whether a shard that was backed up this week has had a fresh backup.
+      - alert: HoldfastBackupStopped
+        expr: >-
+          count by (job, shard)
+          (last_over_time(holdfast_backup_age_seconds{kind="continuous"}[7d]) < 7 * 86400)
+          unless on (job, shard) holdfast_backup_age_seconds{kind="continuous"} < 60
+          and on (job, shard) holdfast_shard_serves
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The continuous backup of shard {{ $labels.shard }} has stopped, or is behind"
+          description: "Read the messages of holdfast backup --follow, and start it again."
+
+      - alert: HoldfastBackupOld
+        expr: >-
+          count by (job, shard) (last_over_time(holdfast_backup_age_seconds[7d]))
+          unless on (job, shard) min_over_time(holdfast_backup_age_seconds[26h]) < 600
+          unless on (job, shard) holdfast_backup_age_seconds < 26 * 3600
+          and on (job, shard) holdfast_shard_serves
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Shard {{ $labels.shard }} has had no backup for more than 26 hours"
+          description: "Run holdfast backup, and find out why its schedule has failed."

@@ -153,6 +153,8 @@ def test_names_of_redis_exporter():
 
 # What each alarm is for, as minutes of figures; the others must not sound.
 COORDINATOR = {'holdfast_info{role="coordinator"}': "1x30"}
+SHARD = {'holdfast_shard_serves{shard="1"}': "1x30"}
+BACKUP = 'holdfast_backup_age_seconds{shard="%d",kind="%s"}'
 ALARMS = {
     "HoldfastDown": {'up{job="holdfast"}': "0x30"},
     "HoldfastNotReady": {"holdfast_ready": "0x30"},
@@ -172,10 +174,15 @@ ALARMS = {
     "HoldfastWritesPaused": {"holdfast_writes_paused_total": "0+1x30"},
     "HoldfastClientsRefused": {'redis_rejected_connections_total{job="holdfast"}': "0+1x30"},
     "HoldfastCertificateEnds": {'holdfast_problem{name="certificate"}': "1x30"},
+    "HoldfastCertificateRefused": {'holdfast_problem{name="tls-files"}': "1x30"},
+    "HoldfastBackupStopped": {BACKUP % (1, "continuous"): "0x3", **SHARD},  # then a restart
+    "HoldfastBackupOld": {BACKUP % (1, "single"): "100000+60x30", **SHARD},
     None: {'up{job="holdfast"}': "1x30", "holdfast_ready": "1x30",
            "redis_cluster_slots_fail": "0x30", "redis_cluster_slots_assigned": "16384x30",
            "holdfast_device_free_bytes": "50x30", "holdfast_device_bytes": "100x30",
            "holdfast_writes_paused_total": "7x30",
+           BACKUP % (1, "single"): "3600+60x30", **SHARD,
+           BACKUP % (2, "continuous"): "0x3",  # a shard that was merged into another
            **COORDINATOR},
 }
 

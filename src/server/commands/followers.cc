@@ -92,6 +92,7 @@ bool take_term(CommandContext& c, size_t i, FollowerTerms* terms) {
     terms->fields_expire = terms->fields_expire || c.is(i + 1, "field-expiry");
     terms->wants_whole = terms->wants_whole || c.is(i + 1, "whole");
     terms->notes = terms->notes || c.is(i + 1, "notes");
+    terms->continuous = terms->continuous || c.is(i + 1, "continuous");
   } else if (c.is(i, "rdb-only")) {
     terms->copy_only = value == "1";
   } else if (c.is(i, "rdb-filter-only")) {

@@ -12,6 +12,7 @@
 #include "server/metrics/info_sections.h"
 #include "server/metrics/info_text.h"
 #include "server/server.h"
+#include "server/sync/followers.h"
 
 namespace holdfast {
 namespace {
@@ -99,6 +100,21 @@ void add_shard(const Shard* shard, int64_t now_ns, MetricSheet& t) {
   }
 }
 
+void add_backups(const FigureSource& s, MetricSheet& t) {
+  for (const Shard* shard : t.each(s.shards.all())) {
+    const std::string id = shard == nullptr ? "" : std::to_string(shard->id());
+    for (const bool continuous : {false, true}) {
+      const int64_t ms =
+          shard == nullptr ? 0 : s.server->followers().backed_up_ms(shard->id(), continuous);
+      if (!t.shows(ms != 0)) continue;
+      t.gauge("", "holdfast_backup_age_seconds", double(s.now_ms - ms) / 1e3,
+              "Seconds since this process last sent all of the shard to holdfast backup. The kind "
+              "is single, or continuous for --follow.",
+              {{"shard", id}, {"kind", continuous ? "continuous" : "single"}});
+    }
+  }
+}
+
 void add_nodes(const ClusterMap& map, MetricSheet& t) {
   std::map<std::string_view, int> nodes;
   for (const NodeState state :
@@ -142,6 +158,7 @@ void add_metrics(const FigureSource& s, MetricSheet& t,
   }
   add_commits(s.shards, t);
   add_room(s, t);
+  add_backups(s, t);
   if (server == nullptr) {
     add_shard(nullptr, 0, t);
   } else {

@@ -41,6 +41,7 @@ struct FollowerTerms {
   bool wants_whole = false;           // its copy is to end at one moment (State::kCompletes)
   bool silent = false;                // it never says how far it is
   bool notes = false;                 // it keeps what it is sent (CommittedCommands)
+  bool continuous = false;            // it is `holdfast backup --follow`
   std::optional<ShardId> shard = {};  // it wants that one only, of several
   LogPosition behind;                 // it has all up to this entry of that
 };

@@ -77,7 +77,9 @@ void Followers::work() {
     more = work_for(one, *client, now_ms) || more;
     one.sent_all = one.follower->sent_all();
     if (one.sent_all && one.follower->terms.notes) {
-      for (const Shard* shard : one.follower->shards()) backed_up_ms_[shard->id()] = now_ms;
+      for (const Shard* shard : one.follower->shards()) {
+        backed_up_ms_[{shard->id(), one.follower->terms.continuous}] = now_ms;
+      }
     }
     const std::string& problem = one.follower->problem();
     if (problem.empty()) continue;
@@ -166,7 +168,11 @@ std::vector<std::string> Followers::notes() const {
 }
 
 int64_t Followers::backed_up_ms(ShardId shard) const {
-  const auto found = backed_up_ms_.find(shard);
+  return std::max(backed_up_ms(shard, false), backed_up_ms(shard, true));
+}
+
+int64_t Followers::backed_up_ms(ShardId shard, bool continuous) const {
+  const auto found = backed_up_ms_.find({shard, continuous});
   return found == backed_up_ms_.end() ? 0 : found->second;
 }
 

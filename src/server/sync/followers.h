@@ -60,6 +60,8 @@ class Followers {
   std::vector<std::string> notes() const;
   // When `holdfast backup` was last sent all of that shard, by the wall clock; 0: not by this run.
   int64_t backed_up_ms(ShardId shard) const;
+  // The same for only the continuous backups, or only the others.
+  int64_t backed_up_ms(ShardId shard, bool continuous) const;
 
  private:
   static constexpr int64_t kTickMs = 1000;
@@ -87,7 +89,7 @@ class Followers {
   Clients& clients_;
   const OtherPrimary other_primary_;
   std::vector<Known> known_;
-  std::map<ShardId, int64_t> backed_up_ms_;
+  std::map<std::pair<ShardId, bool>, int64_t> backed_up_ms_;
   int64_t ticks_ = 0;
   Lifetime lifetime_;
 };
