@@ -256,16 +256,16 @@ void GatewaySession::end_lost_script(NodeCall& call) {
                            "answered: it is not sent again, and may have been carried out or not");
 }
 
-// A node that refuses writes may still serve reads. True: `done` is a read that did not see an
-// earlier write of this client, so its answer is dropped and it waits behind that write.
+// A node that has refused a command may still serve the next. True: `done` is a read that has
+// overtaken a command on its keys, so its answer is dropped and it waits behind that command.
 bool GatewaySession::read_too_early(NodeCall& done) {
   if (!done.read_only || done.failed || done.watched) return false;
-  const bool missed_write = std::ranges::any_of(waiting_, [&done](const NodeCall* call) {
-    return call->sequence < done.sequence && !call->read_only && share_a_key(*call, done);
+  const bool overtook = std::ranges::any_of(waiting_, [&done](const NodeCall* call) {
+    return call->sequence < done.sequence && share_a_key(*call, done);
   });
-  if (!missed_write) return false;
-  done.refused_ns = 0;  // its own time for retries begins when the write's is over
-  wait_for_retry(done, RefusalKind::kLater, "TRYAGAIN An earlier write is still to be carried out");
+  if (!overtook) return false;
+  done.refused_ns = 0;  // its own time for retries begins when the other's is over
+  wait_for_retry(done, RefusalKind::kLater, "TRYAGAIN An earlier command is still to be carried out");
   update_reading();
   return true;
 }
