@@ -140,8 +140,7 @@ def test_a_target_that_would_refuse_keeps_its_data():
             Server("engine.type=mem", "durability=none") as other, \
             other.client(timeout=60) as theirs:
         directory = server.directory / "backup"
-        fill(c, "v" * 100_000)
-        c("SET", "k0", "v" * 2_000_000)
+        fill(c)
         load(c, "v1", 1)
         holdfast("backup", directory, "--port", server.port)
         theirs("SET", "mine", 1)
@@ -150,18 +149,27 @@ def test_a_target_that_would_refuse_keeps_its_data():
 
         def refused(why, *arguments):
             said = holdfast(*restore, "--exact", *arguments, status=69)
-            check_equal((theirs("KEYS", "*"), theirs("FCALL", "f", 0)), ([b"mine"], 2), said)
+            check_equal(theirs("KEYS", "*"), [b"mine"], said)
+            check_equal([library[1] for library in theirs("FUNCTION", "LIST")], [b"v2"], said)
             check("nothing was changed" in said and why in said, said)
 
         for rules in "~k1*", "~* -function|load", "~* -flushall":
             theirs("ACL", "SETUSER", "u", "reset", "on", "nopass", "+@all", *rules.split())
             refused("NOPERM", "--user", "u")
+        c("SET", "k0", "v" * 1_100_000)
+        holdfast("backup", directory, "--port", server.port)
         theirs("CONFIG", "SET", "proto-max-bulk-len", "1mb")
         refused("proto-max-bulk-len")
-        theirs("CONFIG", "SET", "proto-max-bulk-len", "512mb", "maxmemory", "24mb")
+        theirs("CONFIG", "SET", "proto-max-bulk-len", "512mb", "maxmemory", "1mb")
         refused("memory.limit")
         theirs("FUNCTION", "FLUSH")
-        theirs("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+        theirs("CONFIG", "SET", "maxmemory", 0)
+        for i in range(3000):
+            theirs("SET", f"cached{i}", "v" * 10_000)
+        used = int(re.search(rb"used_memory:(\d+)", theirs("INFO", "memory"))[1])
+        theirs("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", used - 10_000_000)
+        for i in range(300):  # so that it is as full as it gets
+            theirs("SET", f"more{i}", "v" * 10_000)
         check("evicted" in holdfast(*restore, "--replace", status=1), "evictions")
 
 
