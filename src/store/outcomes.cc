@@ -9,6 +9,8 @@ namespace holdfast {
 namespace {
 
 constexpr uint8_t kOutcomeHasReply = 1, kOutcomeHasUser = 2;
+// Making room goes through all clients, so it is done only once for so many bytes.
+constexpr size_t kOutcomesStepBytes = Outcomes::kMaxBytes / 32;
 
 }  // namespace
 
@@ -87,6 +89,7 @@ Outcomes::Newest Outcomes::newest(const WriteTag& tag) const {
 void Outcomes::note(const Remembered& remembered, Seq seq) {
   const WriteTag& tag = remembered.tag;
   newest_ = std::max(newest_, seq);
+  const size_t steps = bytes_ / kOutcomesStepBytes;
   const Key key{tag.gateway, tag.session, tag.user};
   auto [at, is_new] = by_key_.try_emplace(key);
   if (is_new) {
@@ -105,7 +108,7 @@ void Outcomes::note(const Remembered& remembered, Seq seq) {
                        {tag.number, seq, remembered.has_reply, std::string(remembered.reply)});
     bytes_ += kDoneBytes + remembered.reply.size();
   }
-  keep_within_bounds();
+  if (bytes_ >= kMaxBytes && bytes_ / kOutcomesStepBytes > steps) keep_within_bounds();
 }
 
 void Outcomes::forget_below(Client& client, uint64_t first) {
@@ -122,15 +125,26 @@ bool Outcomes::is_kept(const Key& key) const {
          (key.session == 0 || key.session == newest({.gateway = key.gateway}).number);
 }
 
+// Only users that have more than an equal share lose clients (O4).
 void Outcomes::keep_within_bounds() {
+  constexpr size_t kTargetBytes = kMaxBytes - kOutcomesStepBytes;
+  std::unordered_map<uint64_t, size_t> of_users;
+  for (const Client& client : clients_) {
+    size_t& bytes = of_users[client.key.user];
+    bytes += kClientBytes;
+    for (const Done& done : client.done) bytes += kDoneBytes + done.reply.size();
+  }
   auto oldest = clients_.begin();
-  while (bytes_ > kMaxBytes && std::next(oldest) != clients_.end()) {
-    if (is_kept(oldest->key)) {
+  while (bytes_ > kTargetBytes && std::next(oldest) != clients_.end()) {
+    size_t& of_user = of_users[oldest->key.user];
+    if (is_kept(oldest->key) || of_user <= kTargetBytes / of_users.size()) {
       ++oldest;
       continue;
     }
+    const size_t before = bytes_;
     forget_below(*oldest, UINT64_MAX);
     bytes_ -= kClientBytes;
+    of_user -= before - bytes_;
     by_key_.erase(oldest->key);
     oldest = clients_.erase(oldest);
   }

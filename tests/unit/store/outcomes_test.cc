@@ -77,6 +77,17 @@ TEST_CASE("outcomes: bounded; who wrote longest ago is forgotten (O3)") {
   CHECK(outcomes.find(tag(1, 10'001, 10'000)).reply == "+OK\r\n");
 }
 
+TEST_CASE("outcomes: one user cannot push out another's (O4)") {
+  Outcomes outcomes;
+  const WriteTag mine{1, 1, 1, 1, 77};
+  note(outcomes, mine, ":1\r\n", 1);
+  const std::string reply(4000, 'x');
+  for (uint64_t client = 1; client <= 8000; ++client)
+    note(outcomes, {1, client, 1, 1, 99}, reply, 2);
+  CHECK(outcomes.bytes() <= Outcomes::kMaxBytes);
+  CHECK(outcomes.find(mine).reply == ":1\r\n");
+}
+
 TEST_CASE("outcomes: clients cannot push out what a server follows (O3)") {
   Outcomes outcomes;
   const WriteTag decision{WriteTag::kFollower, 0, 2, 2};
