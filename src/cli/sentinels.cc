@@ -27,13 +27,13 @@ constexpr int kSentinelLearnsS = 30;  // A Sentinel reads each server's INFO eve
 // Repeats `step` until it gives true or fails. `late` is the error when the time is up.
 template <typename Step>
 Status repeat_for(int seconds, const std::string& late, const Step& step) {
-  constexpr int kAgainMs = 20;
+  constexpr int kRepeatMs = 20;
   RealClock clock;
   const int64_t end_ns = clock.mono_ns() + seconds * kNsPerSecond;
   while (clock.mono_ns() < end_ns) {
     const Result<bool> over = step();
     if (!over.ok() || over.value()) return over.status();
-    ::poll(nullptr, 0, kAgainMs);
+    ::poll(nullptr, 0, kRepeatMs);
   }
   return Status::unavailable(late);
 }

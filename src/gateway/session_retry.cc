@@ -265,7 +265,8 @@ bool GatewaySession::read_too_early(NodeCall& done) {
   });
   if (!overtook) return false;
   done.refused_ns = 0;  // its own time for retries begins when the other's is over
-  wait_for_retry(done, RefusalKind::kLater, "TRYAGAIN An earlier command is still to be carried out");
+  wait_for_retry(done, RefusalKind::kLater,
+                 "TRYAGAIN An earlier command is still to be carried out");
   update_reading();
   return true;
 }
