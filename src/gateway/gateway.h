@@ -124,6 +124,7 @@ class Gateway {
   // Without coordinators or a node around it, a gateway gets the shared users from its hub.
   bool knows_users() const { return map_is_told_ || !seeds_are_holdfast_ || others_->settled(); }
   bool has_own_settings = false;  // that CONFIG SET has changed
+  bool has_own_password = false;  // CONFIG SET has changed resp.password.
   int highest_database = 0;       // that a node has let the gateway's own user select
   // What this gateway is called in TAG.
   const std::string& tag_name() const { return tag_name_; }

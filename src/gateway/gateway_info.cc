@@ -283,6 +283,11 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
     for (const Problem& problem : own_problems(hooks_)) totals.problems.push_back(problem);
     const auto hidden = password_hidden_by_shared(options_, front_.access().shared());
     if (hidden && options_.mode == Mode::kGateway) totals.problems.push_back(*hidden);
+    if (has_own_password && nodes_are_holdfast() &&
+        options_.resp_password != options_.gateway_password &&
+        !front_.access().shared().users.contains("default")) {
+      totals.problems.push_back({"password", "the new password holds only at this gateway"});
+    }
     problem_figures(totals.problems, t);
   }
   if (t.section("Clients")) {

@@ -30,40 +30,6 @@ void refuse_config(GatewaySession& session, std::string_view name, std::string_v
                        std::string(name.substr(0, 128)) + "') - " + std::string(reason));
 }
 
-constexpr std::string_view kNodesCannotShare = "-ERR unknown command";
-
-// Returns the reply to SHARE, or null until the other nodes have the change. The hub is one of
-// them, and sends it to a gateway before any question that comes later.
-const std::string* share_change(GatewaySession& session, CommandArgs args) {
-  std::vector<std::string_view> words(args.begin(), args.end());
-  // A client that sends SHARE itself goes by its own login, so that the node checks what is inside.
-  const bool is_share = equals_ignoring_case(args[0], "share");
-  if (!is_share) words.insert(words.begin(), "SHARE");
-  std::string change;
-  append_command(&change, words);
-  const GatewaySession::Question how{.use = is_share ? LinkUse::kCommands : LinkUse::kItself,
-                                     .writes = true};
-  const std::string* changed = session.consult(change, how, kSharedSlot);
-  if (changed == nullptr || changed->starts_with('-')) return changed;
-  const std::string wait = encode_command({"SHARE", "WAIT"});
-  if (session.consult(wait, {.use = LinkUse::kItself}, kSharedSlot) == nullptr) return nullptr;
-  return session.ask_gateways({"ping"}) == nullptr ? nullptr : changed;
-}
-
-// A new password holds at all nodes and gateways, unless this gateway's "default" is not theirs.
-// With resp.previous_password, it is one step of a change that is made at each process in turn.
-// REQUIRES: the arguments of CONFIG SET name known options.
-bool shares_password(CommandArgs args, const Options& options) {
-  bool sets_it = false;
-  for (size_t i = 2; i < args.size(); i += 2) {
-    const std::string_view name = find_option(args[i])->name;
-    if (name == "resp.previous_password") return false;
-    sets_it = sets_it || name == "resp.password";
-  }
-  return sets_it && options.resp_shared_users &&
-         (options.gateway_user.empty() || options.gateway_user == "default");
-}
-
 void set_own(GatewaySession& session, CommandArgs args) {
   Gateway& gateway = session.gateway();
   Options changed = gateway.options();
@@ -76,22 +42,6 @@ void set_own(GatewaySession& session, CommandArgs args) {
                           : Status::invalid("can't set immutable config");
     if (!set.ok()) return refuse_config(session, args[i], set.message());
   }
-  size_t own_settings = args.size() / 2 - 1;
-  if (shares_password(args, changed)) {
-    if (!session.permitted(*session.last_command, args)) return;
-    const std::string_view words[] = {"CONFIG", "SET", "requirepass", changed.resp_password};
-    const std::string* told = share_change(session, words);
-    if (told == nullptr) return;
-    if (!told->starts_with(kNodesCannotShare)) {
-      if (told->starts_with('-')) return session.answer_as_told(*told);
-      // Without the shared key, this gateway has to log in to the nodes with the new password.
-      if (gateway.front().access().shared().key.empty()) {
-        changed.gateway_password = changed.resp_password;
-      }
-      changed.resp_password = gateway.options().resp_password;
-      --own_settings;
-    }
-  }
   const auto& change_tls = gateway.hooks().change_tls;
   if (change_tls && changed.tls != gateway.options().tls) {
     const Status done = change_tls(changed.tls);
@@ -99,7 +49,8 @@ void set_own(GatewaySession& session, CommandArgs args) {
   }
   std::swap(gateway.options(), changed);
   if (gateway.options().log.level != changed.log.level) set_log_level(gateway.options().log.level);
-  if (own_settings > 0) gateway.has_own_settings = true;
+  gateway.has_own_settings = true;
+  if (gateway.options().resp_password != changed.resp_password) gateway.has_own_password = true;
   session.answer_ok();
 }
 
@@ -122,14 +73,29 @@ void take_nodes_values(std::string_view reply, const Options& options,
 
 }  // namespace
 
+// The reply waits until the other nodes have the change. The hub is one of them, and sends it to a
+// gateway before any question that comes later.
 void share(GatewaySession& session, CommandArgs args) {
   if (!session.permitted(*session.last_command, args)) return;
-  const std::string* changed = share_change(session, args);
+  std::vector<std::string_view> words(args.begin(), args.end());
+  // A client that sends SHARE itself goes by its own login, so that the node checks what is inside.
+  const bool is_share = equals_ignoring_case(args[0], "share");
+  if (!is_share) words.insert(words.begin(), "SHARE");
+  std::string change;
+  append_command(&change, words);
+  const GatewaySession::Question how{.use = is_share ? LinkUse::kCommands : LinkUse::kItself,
+                                     .writes = true};
+  const std::string* changed = session.consult(change, how, kSharedSlot);
   if (changed == nullptr) return;
-  if (changed->starts_with(kNodesCannotShare)) {
+  if (changed->starts_with("-ERR unknown command")) {
     return session.answer_error("ERR '" + session.last_command->full_name +
                                 "' is not possible through a gateway to Redis or to an older "
                                 "Holdfast: upgrade all nodes, or ask each node");
+  }
+  if (!changed->starts_with('-')) {
+    const std::string wait = encode_command({"SHARE", "WAIT"});
+    if (session.consult(wait, {.use = LinkUse::kItself}, kSharedSlot) == nullptr) return;
+    if (session.ask_gateways({"ping"}) == nullptr) return;
   }
   session.answer_as_told(*changed);
 }

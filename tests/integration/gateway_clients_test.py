@@ -43,7 +43,7 @@ def cluster_port():
     cluster.whole()
     for node in cluster.storage():
         cluster.ask(node, *USER)
-    cluster.ask("g1", "CONFIG", "SET", "requirepass", "another", "resp.previous_password", "")
+    cluster.ask("g1", "CONFIG", "SET", "requirepass", "another")
     return cluster.ports["g1"]
 
 

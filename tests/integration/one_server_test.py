@@ -275,7 +275,7 @@ def test_a_shared_password_holds_everywhere_is_reported_and_can_be_dropped():
 
     with Cluster(*PATIENT, "resp.password=filed", "gateway.password=filed", coordinators=1,
                  storage=1, replicas=1, gateways=1, gateway_ports=True) as cluster:
-        for change, word in ((("CONFIG", "SET", "requirepass", "shared"), "shared"),
+        for change, word in ((("ACL", "SETUSER", "default", "resetpass", ">shared"), "shared"),
                              (("SHARE", "DROP", "requirepass"), "filed")):
             with connect(cluster.ports["g1"]) as c:
                 c("AUTH", *accepted(cluster.ports["g1"]))
@@ -291,18 +291,20 @@ def test_a_shared_password_holds_everywhere_is_reported_and_can_be_dropped():
             check_equal("SHARE DROP" in " ".join(status.split()), word == "shared", status)
 
 
-def test_a_gateway_with_seeds_shares_a_password_that_cannot_be_dropped_for_none():
-    with Server() as server, Server(f"gateway.seeds=127.0.0.1:{server.port}",
-                                    config="conf/cluster/gateway.yaml") as gateway:
-        with gateway.client() as c:
-            c("CONFIG", "SET", "requirepass", "word", "maxclients", 77)
-        for door in server, gateway:
-            wait_for("the password", lambda: "NOAUTH" in str(door.client().pipeline([["PING"]])))
-            with door.client() as c:
-                c("AUTH", "word")
-                c("WATCH", "k")  # This takes a new connection to the node.
-                check("without a password" in c.error("SHARE", "DROP", "requirepass"), "dropped")
-                check_equal(c("CONFIG", "GET", "maxclients")[1] == b"77", door is gateway)
+def test_a_password_of_one_gateway_is_reported_and_a_shared_one_is_not_dropped_for_none():
+    def status():
+        return run("env", "HOLDFAST_PASSWORD=word", BINARY, "status", "--port", cluster.ports["g1"],
+                   expect=None)
+
+    with Cluster(*PATIENT, coordinators=1, storage=1, replicas=1, gateways=1) as cluster:
+        cluster.whole()
+        with connect(cluster.ports["g1"]) as c:
+            c("SET", "k", 1)
+            c("CONFIG", "SET", "requirepass", "word")
+            check("only at this gateway" in status(), status())
+            c("ACL", "SETUSER", "default", "resetpass", ">word")
+            check("only at this gateway" not in status(), status())
+            check("without a password" in c.error("SHARE", "DROP", "requirepass"), "dropped")
 
 
 def test_a_node_does_not_save_what_the_shared_state_would_undo():
