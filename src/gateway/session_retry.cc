@@ -103,10 +103,10 @@ void GatewaySession::give_number(NodeCall& call, const CommandPlan& plan) {
 // remember it at all. Nor can a node that leads all shards, because there it may write to several.
 void GatewaySession::give_number_at(SlotId home, NodeCall& call, const CommandPlan& plan) {
   const Topology& topology = gateway_.topology();
-  const auto shards = std::ranges::count_if(
-      topology.map().shards, [](const ClusterShard& shard) { return !shard.slots.empty(); });
+  size_t ranges = 0;  // In a map from seeds, only its ranges show that a node has several shards.
+  for (const ClusterShard& shard : topology.map().shards) ranges += shard.slots.size();
   if (!topology.map().allows(StoreFormat::kOf02)) return;
-  if (shards > 1 && gateway_.slots_of_all().size() == 1) return;
+  if (ranges > 1 && gateway_.slots_of_all().size() == 1) return;
   next_number_ += (home - next_number_) % kSlotCount;
   give_number(call, plan);
 }
@@ -264,6 +264,7 @@ bool GatewaySession::read_too_early(NodeCall& done) {
     return call->sequence < done.sequence && share_a_key(*call, done);
   });
   if (!overtook) return false;
+  if (&done == question_) verdict_->clear();
   done.refused_ns = 0;  // its own time for retries begins when the other's is over
   wait_for_retry(done, RefusalKind::kLater,
                  "TRYAGAIN An earlier command is still to be carried out");

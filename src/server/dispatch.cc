@@ -37,6 +37,8 @@ bool rolls_back(const Session& session, const Command& command, const Options& o
 // Whether the error of a command that has begun is the node's own refusal, after which the command
 // may come again. For a script, the text does not show that (G5).
 bool is_refusal(CommandContext& c, const ReplyWriter::Mark& start) {
+  // EXEC is refused only before it begins, and error_at() would copy all the values in its reply.
+  if (c.command.has(kRunsQueue)) return false;
   if (!invites_retry(c.reply.error_at(start).value_or(""))) return false;
   if (!c.command.has(kNoMandatoryKeys)) return !c.has_shard() || !c.shard().has_emitted();
   const CallOrigin::Nesting& script = c.origin.nesting;
@@ -76,9 +78,10 @@ std::string Session::not_served(const Command& command, std::span<const std::str
   if (!one_slot) return reason;
   if (reason.empty()) {
     if (!serves || !needs_data(flags, command)) return reason;
+    // The number behind BEFORE is that of a later write, so it does not give the read's own place.
     const bool overtakes =
-        refuses_slot(route.slot) ||
-        (of_gateway() && refused_writes_->overtakes(number, route.slot, received_ns_));
+        refuses_slot(route.slot) || (of_gateway() && !tag_guards_ &&
+                                     refused_writes_->overtakes(number, route.slot, received_ns_));
     if (!overtakes) return reason;
     reason = errors::kServedSince;
   } else if (!serves || reason == errors::kMoving) {

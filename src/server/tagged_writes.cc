@@ -99,7 +99,8 @@ void Session::mark_as_run(uint64_t reply_start, bool again) {
   std::string said;
   output.copy_from(reply_start, &said);
   if (!said.starts_with('-')) return;
-  const std::string_view error = std::string_view(said).substr(1);
+  // A gateway overlooks a second "-", with which a script's own text may begin.
+  const std::string_view error = std::string_view(said).substr(said.starts_with("--") ? 2 : 1);
   if (error.starts_with(errors::kUndone)) return;
   if (!addresses_gateway(error) && !(again && refused_this_time(error))) return;
   output.rewind(reply_start);

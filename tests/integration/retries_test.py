@@ -2,6 +2,7 @@
 import concurrent.futures
 import contextlib
 import functools
+import pathlib
 import select
 import socket
 import threading
@@ -10,6 +11,7 @@ import pytest
 
 from cluster import STEADY, Cluster
 from harness import Server, check, check_equal, main, wait_for
+from replication_test import Group
 
 running = contextlib.ExitStack()
 
@@ -52,8 +54,9 @@ def in_background(step):
 @pytest.mark.parametrize("keys", [(), ("a",), ("a", "b")])
 def test_the_error_of_a_script_is_no_refusal(keys):
     errors = ["TRYAGAIN later", "MOVED 1 127.0.0.1:1", "CLUSTERDOWN now", "RAN away", "UNKNOWN id",
-              "EXECABORT Transaction discarded because of: LOADING", "ERR unknown command 'TAG'"]
-    script = "redis.call('incr', 'a') return redis.error_reply(ARGV[1])"
+              "EXECABORT Transaction discarded because of: LOADING", "ERR unknown command 'TAG'",
+              "-TRYAGAIN later"]
+    script = "redis.call('incr', 'a') return {err = ARGV[1]}"
     with client() as c:
         for runs, error in enumerate(errors, 1):
             check_equal(c.error("EVAL", script, len(keys), *keys, error), error)
@@ -110,12 +113,43 @@ def test_a_node_remembers_a_script_without_keys():
             check_equal(node("EVAL", "return redis.call('incr', ARGV[1])", 0, key), 1)
 
 
-class Cutter:
-    """A proxy that ends the first connection on which `word` passes, instead of passing it on."""
+def test_a_script_without_keys_may_use_all_shards_of_the_only_primary():
+    with Cluster(STEADY, coordinators=1, storage=1, shards=2, replicas=1) as cluster:
+        cluster.whole()
+        seeds = f"gateway.seeds=127.0.0.1:{cluster.ports['s1']}"
+        with Server(seeds, config="conf/cluster/gateway.yaml") as lone, lone.client() as c:
+            c("SET", "a", 1)
+            check_equal(c("EVAL", "return redis.call('del', redis.call('keys', '*')[1])", 0), 1)
 
-    def __init__(self, target, word):
+
+def test_an_error_in_a_transaction_copies_no_values():
+    with Server() as server, server.client() as c, server.client() as other:
+        def peak_mb():
+            status = pathlib.Path(f"/proc/{server.process.pid}/status").read_text()
+            return int(status.split("VmHWM:")[1].split()[0]) >> 10
+        c("SET", "large", "x" * (4 << 20))
+        before = peak_mb()
+        c.pipeline([("MULTI",), *[("GET", "large")] * 100, ("INCR", "large"), ("SET", "done", 1)])
+        c.send("EXEC")
+        wait_for("the transaction", lambda: other("GET", "done"))
+        check(peak_mb() < before + 200, f"memory rose from {before} to {peak_mb()} MiB")
+
+
+def test_a_repeated_read_does_not_wait_for_the_writes_behind_it():
+    with Group(STEADY) as group, group.servers[group.primary()].client() as node:
+        wait_for("a write", lambda: node.pipeline([("SET", "k", 1)]) == ["OK"])
+        node.send("TAG", 7, 1, 1, 1)
+        node.error("DEBUG", "ERROR", "TRYAGAIN as if this write were refused")
+        node.send("BEFORE", 7, 1, 2, 1)
+        check_equal(node("GET", "k"), b"1")
+
+
+class Cutter:
+    """A proxy that ends the first connection on which `word` passes, or sends `instead` for it."""
+
+    def __init__(self, target, word, instead=None):
         self.listener = socket.create_server(("127.0.0.1", 0))
-        self.target, self.word, self.peers = target, word, {}
+        self.target, self.word, self.instead, self.peers = target, word, instead, {}
 
     def step(self):
         for end in select.select([self.listener, *self.peers], [], [], 0.05)[0][:1]:
@@ -126,8 +160,9 @@ class Cutter:
             with contextlib.suppress(ConnectionError):
                 data = end.recv(1 << 16)
                 if self.word and self.word in data:
+                    data = self.instead and data.replace(self.word, self.instead)
                     self.word = None
-                elif data:
+                if data:
                     self.peers[end].sendall(data)
                     continue
             other = self.peers.pop(end)
@@ -147,6 +182,20 @@ def test_a_repeated_read_sees_no_later_write(lost):
                 read, *rest = c.pipeline([("LRANGE", "k", 0, -1), ("GET", "other"), ("DEL", "k")])
         check_equal([proxy.word, rest], [None, [b"1", 1]])
         check(read == [b"precious"] if lost == "request" else "was lost" in str(read), f"{read}")
+
+
+def test_a_repeated_transaction_drops_its_first_reply():
+    with Server() as server:
+        # The write goes to the node as a command that is refused.
+        proxy = Cutter(server.port, b"$3\r\nSET\r\n$1\r\nk\r\n$3\r\nnew",
+                       b"$5\r\nDEBUG\r\n$5\r\nERROR\r\n$8\r\nTRYAGAIN")
+        seeds = f"gateway.seeds=127.0.0.1:{proxy.listener.getsockname()[1]}"
+        with in_background(proxy.step), Server(seeds, config="conf/cluster/gateway.yaml") as lone:
+            with lone.client() as c:
+                c("SET", "k", "old")
+                replies = c.pipeline([("SET", "k", "new"), ("MULTI",), ("GET", "k"),
+                                      ("CLIENT", "ID"), ("EXEC",)])
+        check_equal([proxy.word, replies[0], replies[-1][0]], [None, "OK", b"new"])
 
 
 if __name__ == "__main__":
