@@ -48,7 +48,7 @@ CLOSERS = {
     "database": (["cluster"], [("SELECT", 1), ("SET", "k", "v")], [("SELECT", 1), ("GET", "k")]),
     "transactions": (["cluster"], [("SHARD", "TRANSACTIONS", "ON"), ("SET", "a", 1),
                                    ("RENAME", "a", "b")], [("MGET", "a", "b")]),
-    "feed": (SHAPES, [("FEED", "CREATE", "changes")], [("EXISTS", "changes")]),
+    "feed": (SHAPES, [("FEED", "CREATE", "changes", "MATCH", "*")], [("XLEN", "changes")]),
     "move": (["cluster"], [("SHARD", "MOVE", 2, "0-9")], [("DBSIZE",)]),
     "device": (["server", "cluster"], [("WAL", "CREATE", "log", "SIZE", "16mb")], [("DBSIZE",)]),
     "finish": (SHAPES, [("SHARD", "UPGRADE", "FINISH")], [("DBSIZE",)]),
