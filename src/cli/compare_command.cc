@@ -36,7 +36,12 @@ Result<std::vector<std::string>> find_redirections(RespClient& server) {
   if (!about.ok()) return about.status();
   if (info_field(about.value().text, "cluster_enabled") != "1") return owners;
   const Result<RespValue> ranges = server.ask_ok({"CLUSTER", "SLOTS"});
-  if (!ranges.ok()) return ranges.status();
+  if (!ranges.ok()) {
+    // A gateway redirects nothing, so its user needs no right to list the slots.
+    const bool is_gateway = info_field(about.value().text, "holdfast_role") == "gateway";
+    if (is_gateway && ranges.status().message().find("NOPERM") != std::string::npos) return owners;
+    return ranges.status();
+  }
   int64_t covered = 0;
   for (const RespValue& range : ranges.value().elements) {
     if (range.elements.size() < 2) continue;

@@ -51,6 +51,9 @@ def test_a_holdfast_cluster_is_compared_at_a_gateway():
                 c("SET", "a", 1), c("SET", "b", 2)
         for here, there in ((server.port, gateway), (gateway, server.port)):
             check_equal(compare(here, there, 0), ["2 keys are equal"])
+        with Client(gateway, timeout=60) as c:
+            c("ACL", "SETUSER", "default", "-cluster|slots")
+        check_equal(compare(gateway, server.port, 0), ["2 keys are equal"])
 
 
 def with_checksum(payload):
