@@ -191,6 +191,42 @@ def test_failing_back_sets_the_lost_writes_aside():
             check_equal(c("MGET", "both", "lost", "new"), [b"1", b"1", None])
 
 
+def check_refuses_a_circle(server, client, port):
+    client("REPLICAOF", "127.1", port)  # another name for 127.0.0.1
+    complains(server, "it is this server, or one of its replicas")
+    client("REPLICAOF", "NO", "ONE")
+    check_equal(client("GET", "k"), b"1")
+    check("copying a server" not in server.log(), server.log())
+
+
+def test_a_server_takes_no_copy_of_its_own_data():
+    with Server() as server, Server() as near, Server() as far, server.client() as c, \
+            Redis("--repl-diskless-sync-delay", "0") as other:
+        c("SET", "k", 1)
+        check_refuses_a_circle(server, c, server.port)
+        for replica, source in ((other, server), (near, server), (far, near)):
+            with Client(replica.port) as theirs:
+                theirs("REPLICAOF", "127.0.0.1", source.port)
+                wait_for("the copy", lambda: replication(theirs)["master_link_status"] == "up")
+                if replica is far:
+                    wait_for("its lineage",
+                             lambda: info(c)["run_id"] in replication(theirs)["source_lineage"])
+            check_refuses_a_circle(server, c, replica.port)
+        with near.client() as theirs:  # A Sentinel may demote a master whose replica seems linked.
+            c("CLIENT", "SETNAME", "sentinel-1-cmd")
+            c("REPLICAOF", "127.0.0.1", near.port)
+            theirs("REPLICAOF", "NO", "ONE"), theirs("SET", "new", 1)
+            wait_for("the new data", lambda: holds(c, 2))
+
+
+def test_a_group_takes_no_copy_from_its_own_member():
+    with Group(PATIENT) as group:
+        first = group.primary()
+        with group.client(first) as c:
+            c("SET", "k", 1)
+            check_refuses_a_circle(group.servers[first], c, group.ports[first % 3 + 1])
+
+
 def test_a_standby_moves_to_the_primary_for_a_planned_switch():
     with Group(PATIENT, gateway_ports=True) as group, Server() as standby, standby.client() as c, \
             Client(group.gateways[1], timeout=60) as gateway:

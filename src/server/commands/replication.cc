@@ -71,8 +71,7 @@ bool is_sentinel(const CommandContext& c) {
   return c.client.settings.name.starts_with("sentinel-");
 }
 
-// A server that has its data from this one would send each change back, the flush before a copy
-// too.
+// This catches the plain cases at once. RedisSource::refuse_circle() catches the others later.
 bool has_its_data_from_here(CommandContext& c, const Followed& whom) {
   const std::string host = whom.host == "localhost" ? "127.0.0.1" : whom.host;
   const auto is_it = [&](const auto& at) { return at.host == host && at.port == whom.port; };
@@ -109,7 +108,8 @@ void replica_of(CommandContext& c) {
   }
   const uint64_t keys = count_all_keys(c);
   if (keys > 0 && !source.follows()) {
-    if (has_its_data_from_here(c, whom)) {
+    // After a partition, the replica that a Sentinel has promoted can still seem connected.
+    if (!is_sentinel(c) && has_its_data_from_here(c, whom)) {
       return c.fail(
           "ERR that is this server, or one of its replicas: to change places with a replica, use "
           "FAILOVER");

@@ -399,6 +399,9 @@ void standby_lines(Server& server, MetricSheet& t) {
   if (const std::string members = group_members(server); !members.empty()) {
     t.line("group_members", members);
   }
+  if (const std::string lineage = server.source().lineage(); !lineage.empty()) {
+    t.line("source_lineage", lineage);
+  }
   for (const Followers::Connected& one : server.followers().connected()) {
     if (!one.follower->terms.wants_whole) continue;  // Redis and Valkey have no use for it.
     t.line("stream_offset_" + one.follower->id(), std::to_string(one.sent_offset));

@@ -1,7 +1,9 @@
 // A server that follows a Redis (redis_source.h): how that, its own followers and FAILOVER
 // are tied together.
+#include <algorithm>
 #include <utility>
 
+#include "options/option_lists.h"
 #include "server/copies.h"
 #include "server/server.h"
 #include "server/sync/failover.h"
@@ -25,7 +27,14 @@ std::unique_ptr<RedisSource> Server::make_source(Net& net) {
         session.source = std::move(stream);
         return session;
       },
-      [this] { followers_->thaw(); }});
+      [this] { followers_->thaw(); },
+      [this](std::string_view lineage) {
+        const std::string members = group_members(*this);
+        if (!members.empty() && lineage.find(members) != lineage.npos) return true;
+        return std::ranges::any_of(kinds::split_words(lineage), [this](std::string_view id) {
+          return id == run_id_ || followers_->find(id) != nullptr;
+        });
+      }});
 }
 
 void Server::prepare_for_followers(Net& net) {

@@ -90,12 +90,29 @@ bool RedisSource::syncs() const {
   return copies() || (client() != nullptr && stream_->state != State::kGreets && !connected());
 }
 
+std::string RedisSource::lineage() const {
+  if (!follows() || stream_->at.master_id.empty() || stream_->at.takes_over) return {};
+  return stream_->at.master_id + (watch_ ? watch_->lineage() : "");
+}
+
+// A source that has its data from here would send each change back, including the flush before a
+// copy. A server can have many addresses, so its IDs decide.
+bool RedisSource::refuse_circle() {
+  if (!watch_) return false;
+  watch_->read({});
+  if (!host_.is_named_in(watch_->lineage())) return false;
+  stream_->problem = "it is this server, or one of its replicas. Run REPLICAOF NO ONE here";
+  log_warning("a copy of the followed server is not loaded", {{"reason", stream_->problem}});
+  return true;
+}
+
 void RedisSource::connect() {
   const Followed& at = stream_->at;
   stream_->state = State::kGreets;
   silent_s_ = waited_s_ = 0;
   std::unique_ptr<Conn> conn;  // A load that was interrupted needs none.
   if (!at.partial() || !incoming_.whole()) {
+    if (refuse_circle()) return;
     Result<std::unique_ptr<Conn>> made = host_.net.connect(Address::tcp(at.host, at.port));
     if (!made.ok()) {
       stream_->problem = made.status().message();
@@ -127,6 +144,11 @@ void RedisSource::connect() {
 
 // The source may have come back empty, so what its copy replaces may be the last of its kind.
 void RedisSource::set_old_data_aside() {
+  if (refuse_circle()) {
+    return host_.reactor.post(lifetime_.guard([this] {  // The connection is being read now.
+      if (ClientConn* source = client()) source->close_now("its server has its data from here");
+    }));
+  }
   const auto load = [this](const Status& set_aside) {
     ClientConn* source = client();
     if (source == nullptr) return;

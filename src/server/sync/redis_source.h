@@ -46,6 +46,8 @@ struct RedisSourceHost {
   std::function<ClientConn&(std::unique_ptr<Conn> conn, std::shared_ptr<SourceStream> stream)>
       carry_out;
   std::function<void()> leads_again;  // who was to take over from it has not
+  // Whether a lineage (see SourceWatch) names this server, its group or one of its streams.
+  std::function<bool(std::string_view lineage)> is_named_in;
 };
 
 class RedisSource {
@@ -66,6 +68,8 @@ class RedisSource {
   bool connected() const;
   int64_t silent_s() const { return client() == nullptr ? -1 : silent_s_; }
   int64_t lag_s() const { return watch_ ? watch_->lag_s() : -1; }  // -1: unknown
+  // Where the data here came from (see SourceWatch); empty if it is this server's own.
+  std::string lineage() const;
   std::vector<Problem> problems() const;
   std::vector<std::string> notes() const;
   // Whether the data here is set aside before a copy replaces it.
@@ -110,6 +114,7 @@ class RedisSource {
   void lead_again();
   void read_log();
   void decide(Followed whom, std::string_view what);
+  bool refuse_circle();
   void connect();
   void set_old_data_aside();
   void remove_spent_copy();

@@ -12,13 +12,17 @@ SourceWatch::SourceWatch(Net& net, Clock& clock, Target target)
   ask();
 }
 
-void SourceWatch::tick(const std::optional<Position>& at) {
-  ++ticks_;
+void SourceWatch::read(const std::optional<Position>& at) {
   while (conn_ != nullptr && conn_->has_answers()) {
     const std::optional<std::string> line = conn_->take_answer();
     if (!line) break;
     take_line(*line, at);
   }
+}
+
+void SourceWatch::tick(const std::optional<Position>& at) {
+  ++ticks_;
+  read(at);
   if (!at) samples_.clear();  // A new copy has other offsets.
   for (; at && !samples_.empty() && samples_.front().second <= at->offset; samples_.pop_front()) {
     current_at_ = samples_.front().first;
@@ -66,6 +70,12 @@ void SourceWatch::take_fields(const std::optional<Position>& at) {
     return fields[name];
   };
   members_ = field("group_members");
+  constexpr size_t kMaxLineageBytes = 2048;
+  lineage_.clear();
+  for (const char* name : {"run_id", "master_replid", "group_members", "source_lineage"}) {
+    if (lineage_.find(field(name)) == lineage_.npos) lineage_.append(" ").append(field(name));
+  }
+  if (lineage_.size() > kMaxLineageBytes) lineage_.resize(kMaxLineageBytes);
   const bool asked_of_cluster = std::exchange(in_cluster_, field("cluster_enabled") == "1");
   const bool has_all_slots =
       field("cluster_size") == "1" && field("cluster_slots_assigned") == std::to_string(kSlotCount);

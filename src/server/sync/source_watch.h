@@ -35,6 +35,8 @@ class SourceWatch {
   // Reads the answers and asks again. To be called once a second, without a position while no
   // stream is being followed.
   void tick(const std::optional<Position>& at);
+  // Only reads the answers that have come.
+  void read(const std::optional<Position>& at);
 
   const Target& target() const { return target_; }
   bool has_answered() const { return answered_at_ > 0; }
@@ -46,6 +48,8 @@ class SourceWatch {
   bool has_part_of_cluster() const { return part_of_cluster_; }
   // The field group_members of the newest INFO; none before the first.
   const std::optional<std::string>& members() const { return members_; }
+  // The IDs of the source and of the servers, groups and streams that its data came through.
+  const std::string& lineage() const { return lineage_; }
 
  private:
   static constexpr int64_t kPatienceS = 5;
@@ -67,6 +71,7 @@ class SourceWatch {
   bool in_cluster_ = false;  // so CLUSTER INFO is asked for, too
   bool part_of_cluster_ = false;
   std::optional<std::string> members_;
+  std::string lineage_;
   // The times on the next line are counted in calls of tick().
   int64_t ticks_ = 0, asked_at_ = 0, answered_at_ = 0, cut_off_at_ = 0, current_at_ = -1;
   // When the source had which offset, as far as this server has not reached it.
