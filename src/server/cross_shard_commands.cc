@@ -59,8 +59,11 @@ Route Session::widen(Route route, const Command& named, std::span<const std::str
   visit_commands(queue, *command, args, settings.db, [&](const Command& each, auto words, int db) {
     if (route.spans || !each.arity_ok(words.size())) return;
     if (each.has(kNoMandatoryKeys)) {
-      route.spans = crosses || (script_flags(server_, route.shard, each, words) &
-                                kScriptAllowCrossShardKeys) != 0;
+      // In a transaction, a script cannot start over if its key is at another shard of this node.
+      const bool may_leave = queue != nullptr && route.keyless && shards.served().size() > 1;
+      route.spans =
+          crosses || may_leave ||
+          (script_flags(server_, route.shard, each, words) & kScriptAllowCrossShardKeys) != 0;
     } else if (uses_unnamed_keys(each, words, db)) {
       route.spans = true;
     } else if (crosses) {

@@ -122,6 +122,15 @@ def test_a_script_without_keys_may_use_all_shards_of_the_only_primary():
             check_equal(c("EVAL", "return redis.call('del', redis.call('keys', '*')[1])", 0), 1)
 
 
+def test_a_queued_script_without_keys_is_not_tied_to_the_shard_of_its_number():
+    script = "return redis.call('incr', ARGV[1])"
+    with Cluster(STEADY, coordinators=1, storage=2, gateways=1, shards=4, replicas=1) as cluster:
+        cluster.whole()
+        with cluster.client("g1", timeout=30) as c:
+            for key in "abcd":
+                check_equal(c.pipeline([("MULTI",), ("EVAL", script, 0, key), ("EXEC",)])[-1], [1])
+
+
 def test_an_error_in_a_transaction_copies_no_values():
     with Server() as server, server.client() as c, server.client() as other:
         def peak_mb():
