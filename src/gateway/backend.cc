@@ -377,9 +377,8 @@ void Backend::take_prelude(NodeCall& call, std::string_view piece, bool done) {
 // such a reply, and the one that the call waits for is still to come.
 bool Backend::take_unknown_prefix(NodeCall& call) {
   const std::string_view error = error_in(kept_);
-  if (call.unmarked || !error.starts_with(kUnknownCommand) || error == kUnknownCommand)
-    return false;
-  const std::string_view name = error.substr(kUnknownCommand.size() + 1);  // no quote
+  if (call.unmarked || !error.starts_with(kUnknownPrefix) || error == kUnknownPrefix) return false;
+  const std::string_view name = error.substr(kUnknownPrefix.size() + 1);  // no quote
   if (!name.starts_with("TAG") && !name.starts_with("BEFORE") && !name.starts_with("WITHIN")) {
     return false;
   }

@@ -36,12 +36,12 @@ inline bool refused_this_time(std::string_view error) {
 }
 
 // A server that lacks a prefix such as TAG answers it with this error, followed by its name.
-inline constexpr std::string_view kUnknownCommand = "ERR unknown command ";
+inline constexpr std::string_view kUnknownPrefix = "ERR unknown command ";
 
 // A gateway acts on such an error instead of passing it on, unless it is marked with kRan.
 inline bool addresses_gateway(std::string_view error) {
   return invites_retry(error) || has_error_code(error, {"RAN", "UNKNOWN", "EXECABORT"}) ||
-         error.starts_with(kUnknownCommand);
+         error.starts_with(kUnknownPrefix);
 }
 
 inline constexpr std::string_view kReadLost =
