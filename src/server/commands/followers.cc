@@ -275,11 +275,6 @@ void follower_failover(CommandContext& c) {
         "member first");
   }
   const auto followers = c.server.followers().connected();
-  if (followers.empty() && !connected_copies(c.server).empty()) {
-    return c.fail(
-        "ERR FAILOVER requires connected replicas. A Holdfast that replicates another member comes "
-        "to the primary within seconds; for a Redis, SHARD HANDOVER to its member");
-  }
   if (followers.empty()) return c.fail("ERR FAILOVER requires connected replicas.");
   Failover::Plan& plan = arguments.plan;
   for (const Followers::Connected& one : followers) {
