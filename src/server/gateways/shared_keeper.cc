@@ -7,6 +7,7 @@
 #include "base/mutant.h"
 #include "base/random.h"
 #include "base/sha.h"
+#include "base/store_format.h"
 
 namespace holdfast {
 namespace {
@@ -37,7 +38,9 @@ Result<SharedState> SharedKeeper::read_file(Disk& disk, const std::string& path)
   const auto crc = in.fixed<uint32_t>();
   const std::string_view bytes = in.bytes(in.left());
   std::optional<SharedState> state = SharedState::decode(bytes);
-  if (state && crc == crc32c(bytes.data(), bytes.size())) return std::move(*state);
+  const bool whole = !bytes.empty() && crc == crc32c(bytes.data(), bytes.size());
+  if (whole && state) return std::move(*state);
+  if (whole) return written_by_newer(path, static_cast<uint8_t>(bytes[0]));
   return Status::corrupt(path + " is damaged");
 }
 

@@ -10,6 +10,7 @@
 #include "base/random.h"
 #include "cli/backup/moment.h"
 #include "resp/protocol/append_command.h"
+#include "server/gateways/shared_keeper.h"
 #include "store/effects/entry_text.h"
 #include "store/rdb/rdb_value.h"
 #include "tests/support/sim/sim_disk.h"
@@ -295,6 +296,15 @@ TEST_CASE("backup files: a moment needs each slot once, whatever the list of sha
   CHECK(parts_at(backup, 21'000).status().code() == Code::kNotFound);
   CHECK(parts_at(backup, 40'000).value().size() == 1);
   CHECK(part_with_entry(backup, 2).status().code() == Code::kInvalid);
+}
+
+TEST_CASE("backup files: shared users that a newer program wrote are not called damaged") {
+  SimDisk disk(1);
+  std::string state = SharedState().encode();
+  ++state[0];
+  REQUIRE(SharedKeeper::write_file(disk, "shared", state).ok());
+  CHECK(SharedKeeper::read_file(disk, "shared").status().message() ==
+        "shared: version 2 was written by a newer holdfast");
 }
 
 }  // namespace holdfast::backup_files_test
