@@ -149,6 +149,7 @@ TEST_CASE("options: a value other than the default round-trips") {
       {"gateway.connections", "2"},
       {"gateway.retry_ms", "100"},
       {"gateway.split", "yes"},
+      {"gateway.declared_keys", "yes"},
       {"gateway.queue_bytes", "1048576"},
       {"transaction.rollback", "yes"},
       {"script.busy_ms", "100"},
