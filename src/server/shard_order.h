@@ -59,7 +59,7 @@ struct BalanceSlots {
 };
 // Transactions may span shards from now on. This cannot be taken back.
 struct AllowTransactions {};
-// The same, and all stores get the newest format.
+// Transactions may span shards from now on, and all stores get the newest format.
 struct FinishUpgrade {};
 // So many copies of that shard; 0: of all, and of those to come.
 struct SetCopies {

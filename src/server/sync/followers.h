@@ -60,7 +60,7 @@ class Followers {
   std::vector<std::string> notes() const;
   // When `holdfast backup` was last sent all of that shard, by the wall clock; 0: not by this run.
   int64_t backed_up_ms(ShardId shard) const;
-  // The same for only the continuous backups, or only the others.
+  // When a continuous backup, or a single one, was last sent all of that shard.
   int64_t backed_up_ms(ShardId shard, bool continuous) const;
 
  private:

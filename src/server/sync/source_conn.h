@@ -55,7 +55,7 @@ struct SourceStream {
   bool asked_to_lead = true, declined = false;
   uint64_t copied = 0;
   // The entry of the source's log up to which another member has sent everything, as EPOCH:SEQ:CRC.
-  // It counts only while `at` names no stream.
+  // This entry counts only while `at` names no stream.
   std::string behind;
   std::string problem;  // why the source does not serve us; empty: it does, or was not asked yet
 };
