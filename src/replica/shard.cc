@@ -242,17 +242,18 @@ void Shard::submit() {
   replica_->propose(std::move(group), std::move(slice));
 }
 
-// Where there are others, what is not committed stays in the log however many checkpoints there
-// are.
+// Entries that are not committed stay in the log however many checkpoints there are. They may wait
+// for long: for other members, or at a fenced shard for its next epoch.
 bool Shard::checkpoint_due() const {
   if (!engine_.info().wants_checkpoints || checkpoint_.running()) return false;
   if (committed_.last.seq == 0) return false;  // nothing could be covered
   if (options_.is_device) {
     return kept_log_.frees_room_now() && replica_->core().durable() >= kept_log_.trimmed_to();
   }
-  if (has_others()) {
-    if (engine_.found_damage()) return true;
-    if (std::min(committed_.last.seq, replica_->core().durable()) <= released_) return false;
+  if (has_others() && engine_.found_damage()) return true;
+  const ReplicaCore& core = replica_->core();
+  if (has_others() || (core.role() == Role::kFenced && committed_.last.seq < core.last().seq)) {
+    if (std::min(committed_.last.seq, core.durable()) <= released_) return false;
   }
   return changes_since_checkpoint() > options_.checkpoint_entries ||
          engine_.log_bytes_of(options_.id) >= log_bytes_kept_ + options_.checkpoint_log_bytes ||
