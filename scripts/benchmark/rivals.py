@@ -39,7 +39,8 @@ def prefer_newest() -> None:
 
 def partners(*arguments: str) -> list[pathlib.Path]:
     """The current redis-server and valkey-server, as the tests install them; none if that fails."""
-    found = subprocess.run([sys.executable, ROOT / "tests/integration/partners.py", *arguments],
+    found = subprocess.run([sys.executable, "-m", "fixtures.partners", *arguments],
+                           env=os.environ | {"PYTHONPATH": str(ROOT / "tests/integration")},
                            stdout=subprocess.PIPE, text=True)
     return [pathlib.Path(line) for line in found.stdout.splitlines()]
 

@@ -20,7 +20,7 @@ import threading
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "integration"))
-from harness import Client, Failed, Server, check  # noqa: E402
+from fixtures.harness import Client, Failed, Server, check  # noqa: E402
 from typed_writer import TypedWriter  # noqa: E402
 
 KEYS = 200

@@ -9,7 +9,7 @@ import json
 import random
 import threading
 
-from harness import Client, Failed, ReplyError
+from fixtures.harness import Client, Failed, ReplyError
 
 PIPELINE = 8
 KEYS = 3  # of each type

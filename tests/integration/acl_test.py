@@ -10,8 +10,8 @@ import subprocess
 import tempfile
 import time
 
-from harness import (Client, Failed, ReplyError, Server, check, check_equal, info, free_ports, main,
-                     promise)
+from fixtures.harness import (Client, Failed, ReplyError, Server, check, check_equal, free_ports,
+                              info, main, promise)
 
 SECRET = "2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b"  # of "secret"
 

@@ -16,10 +16,11 @@ import signal
 import redis
 
 from apps import driver
-from children import children_of
-from doors import ClusterDoors, doors_of
-from harness import ROOT, ReplyError, Server, Skipped, check, check_equal, info, main, run, wait_for
-from node_packages import node, node_at
+from fixtures.children import children_of
+from fixtures.doors import ClusterDoors, doors_of
+from fixtures.harness import (ROOT, ReplyError, Server, Skipped, check, check_equal, info, main,
+                              run, wait_for)
+from fixtures.node_packages import node, node_at
 from replication_test import Group
 
 APPLICATIONS = ROOT / "tests/integration/apps"

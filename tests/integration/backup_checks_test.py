@@ -6,8 +6,8 @@ import subprocess
 import urllib.request
 
 from backup_test import Following, holdfast, newest_ms, now_ms
-from cluster import STEADY, Cluster
-from harness import BINARY, Server, check, check_equal, free_ports, main, wait_for
+from fixtures.cluster import STEADY, Cluster
+from fixtures.harness import BINARY, Server, check, check_equal, free_ports, main, wait_for
 from moves_test import ordered
 
 KEYS = 300

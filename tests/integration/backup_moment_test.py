@@ -8,9 +8,9 @@ import threading
 import time
 
 from backup_test import Following, holdfast, newest_ms, now_ms
-from cluster import PATIENT, Cluster
+from fixtures.cluster import PATIENT, Cluster
+from fixtures.harness import BINARY, Server, check, check_equal, free_ports, main, run, wait_for
 from follow_test import follow, replication
-from harness import BINARY, Server, check, check_equal, free_ports, main, run, wait_for
 from health_test import shifted_clock
 from replication_test import Group
 

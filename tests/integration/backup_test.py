@@ -8,11 +8,11 @@ import subprocess
 import tempfile
 import time
 
-from cluster import STEADY, Cluster, free_ports
+from fixtures.cluster import STEADY, Cluster, free_ports
+from fixtures.harness import BINARY, Client, Server, check, check_equal, main, run, wait_for
+from fixtures.machines import SMALL, contents, fill, machine
+from fixtures.reference import Redis, redis_since
 from follow_test import Writer, same_data
-from harness import BINARY, Client, Server, check, check_equal, main, run, wait_for
-from machines import SMALL, contents, fill, machine
-from reference import Redis, redis_since
 
 
 def holdfast(*words, status=0):

@@ -15,9 +15,9 @@ import threading
 import time
 
 from backup_test import Following, holdfast, newest_ms
-from cluster import STEADY, Cluster
 from cross_shard_test import FAULTS, Bank, transaction
-from harness import BINARY, Server, check, check_equal, main, wait_for
+from fixtures.cluster import STEADY, Cluster
+from fixtures.harness import BINARY, Server, check, check_equal, main, wait_for
 
 SECONDS = int(os.environ.get("HOLDFAST_SECONDS", "0"))
 ACCOUNTS = [f"ledger:{n}" for n in range(40)]

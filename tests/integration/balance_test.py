@@ -10,8 +10,8 @@ import os
 import threading
 import time
 
-from cluster import STEADY, Cluster
-from harness import BINARY, Server, check, check_equal, main, run, wait_for
+from fixtures.cluster import STEADY, Cluster
+from fixtures.harness import BINARY, Server, check, check_equal, main, run, wait_for
 
 THOROUGH = os.environ.get("HOLDFAST_THOROUGH") == "1"
 QUICK = [STEADY, "cluster.move_rate=0", *([] if THOROUGH else ["balance.window_s=1"])]

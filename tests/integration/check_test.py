@@ -3,7 +3,7 @@ import pathlib
 import subprocess
 import tempfile
 
-from harness import BINARY, Server, check, check_equal, free_ports, main
+from fixtures.harness import BINARY, Server, check, check_equal, free_ports, main
 from http_test import get
 
 

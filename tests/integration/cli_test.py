@@ -7,9 +7,10 @@ import signal
 import subprocess
 import tempfile
 
-from certificates import Authority
-from cluster import STEADY
-from harness import BINARY, Client, Server, check, check_equal, main, promise, run, wait_for
+from fixtures.certificates import Authority
+from fixtures.cluster import STEADY
+from fixtures.harness import (BINARY, Client, Server, check, check_equal, main, promise, run,
+                              wait_for)
 from rolling_restart_test import LocalCluster
 
 

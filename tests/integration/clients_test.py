@@ -3,8 +3,8 @@ import threading
 
 import redis
 
-from harness import ROOT, Server, check, check_equal, info, main, run
-from node_packages import node
+from fixtures.harness import ROOT, Server, check, check_equal, info, main, run
+from fixtures.node_packages import node
 
 
 def hiredis(program):

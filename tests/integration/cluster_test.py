@@ -10,11 +10,10 @@ import signal
 import statistics
 import time
 
-import harness
-import load
-from cluster import Cluster
-from harness import ReplyError, check, check_equal, info, promise, wait_for
-from node_packages import node_at
+from fixtures import harness, load
+from fixtures.cluster import Cluster
+from fixtures.harness import ReplyError, check, check_equal, info, promise, wait_for
+from fixtures.node_packages import node_at
 
 FAILOVERS = int(os.environ.get("HOLDFAST_FAILOVERS", "3"))
 

@@ -2,10 +2,11 @@
 import contextlib
 import struct
 
-from cluster import PATIENT, Cluster
+from fixtures.cluster import PATIENT, Cluster
+from fixtures.harness import (BINARY, Client, Server, check, check_equal, free_ports, main, run,
+                              wait_for)
+from fixtures.reference import Redis
 from follow_test import refusal
-from harness import BINARY, Client, Server, check, check_equal, free_ports, main, run, wait_for
-from reference import Redis
 
 
 def compare(here, there, expect):

@@ -4,8 +4,8 @@ import contextlib
 import socket
 import time
 
-from harness import Client, Server, check_equal, free_ports, info, main, wait_for
-from stalled_threads import StalledThreads
+from fixtures.harness import Client, Server, check_equal, free_ports, info, main, wait_for
+from fixtures.stalled_threads import StalledThreads
 
 
 @contextlib.contextmanager

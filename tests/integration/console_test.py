@@ -6,11 +6,12 @@ import ssl
 import tempfile
 import threading
 
-from certificates import Authority
-from cluster import PATIENT, Cluster
-from harness import BINARY, Client, Server, check, check_equal, free_ports, main, run, wait_for
+from fixtures.certificates import Authority
+from fixtures.cluster import PATIENT, Cluster
+from fixtures.harness import (BINARY, Client, Server, check, check_equal, free_ports, main, run,
+                              wait_for)
+from fixtures.machines import machine
 from http_test import get, served
-from machines import machine
 
 READER = "reader on >r-secret ~app:* +@read"
 PROXY = {"X-Forwarded-For": "192.0.2.7"}

@@ -2,7 +2,7 @@
 import subprocess
 import sys
 
-from harness import ROOT, check, main, promise
+from fixtures.harness import ROOT, check, main, promise
 
 
 @promise

@@ -12,9 +12,10 @@ import random
 import threading
 import time
 
-from cluster import STEADY, Cluster
-from doors import PATIENT
-from harness import BINARY, ReplyError, Server, check, check_equal, info, main, run, wait_for
+from fixtures.cluster import STEADY, Cluster
+from fixtures.doors import PATIENT
+from fixtures.harness import (BINARY, ReplyError, Server, check, check_equal, info, main, run,
+                              wait_for)
 
 SECONDS = int(os.environ.get("HOLDFAST_SECONDS", "0"))
 REQUESTS = int(os.environ.get("HOLDFAST_DIFFERENTIAL_COMMANDS", "400"))

@@ -10,9 +10,9 @@ import sys
 import threading
 import time
 
-from browser import Browser
-from cluster import Cluster
-from harness import Client, ReplyError, wait_for
+from fixtures.browser import Browser
+from fixtures.cluster import Cluster
+from fixtures.harness import Client, ReplyError, wait_for
 
 SECONDS = 100  # of load before the picture
 

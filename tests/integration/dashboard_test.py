@@ -4,11 +4,11 @@ import time
 import urllib.error
 import urllib.request
 
-from browser import Browser
-from cluster import Cluster
-from harness import Client, Server, check, check_equal, free_ports, info, main, wait_for
+from fixtures.browser import Browser
+from fixtures.cluster import Cluster
+from fixtures.harness import Client, Server, check, check_equal, free_ports, info, main, wait_for
+from fixtures.machines import machine
 from http_test import served
-from machines import machine
 
 HTML = "<img src=x onerror=\"document.title='taken'\">"
 PRIMARY = "document.querySelector('#shards .leads')?.firstChild.data"

@@ -7,8 +7,8 @@ import signal
 import subprocess
 import tempfile
 
-from children import children_of, is_running
-from harness import BINARY, Client, check, check_equal, main, promise, wait_for
+from fixtures.children import children_of, is_running
+from fixtures.harness import BINARY, Client, check, check_equal, main, promise, wait_for
 
 
 @contextlib.contextmanager

@@ -10,8 +10,8 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster import STEADY, Cluster
-from harness import ReplyError, check, check_equal, free_ports, main, wait_for
+from fixtures.cluster import STEADY, Cluster
+from fixtures.harness import ReplyError, check, check_equal, free_ports, main, wait_for
 from shapes_test import Shape
 from volume_test import Nbd, keep_a_database
 from wal_test import append, everything, fields

@@ -7,8 +7,8 @@ HOLDFAST_DIFFERENTIAL_COMMANDS sets how many requests are compared (default 100,
 import os
 import random
 
-from harness import Client, Server, check, main, promise
-from reference import Redis, raw_reply, redis_since
+from fixtures.harness import Client, Server, check, main, promise
+from fixtures.reference import Redis, raw_reply, redis_since
 
 COMMANDS = int(os.environ.get("HOLDFAST_DIFFERENTIAL_COMMANDS", "100000"))
 BATCH = 50

@@ -13,9 +13,9 @@ import os
 import pathlib
 import random
 
+from fixtures.harness import Client, Server, check, main, promise
+from fixtures.reference import Redis, digest, in_our_words, raw_reply
 from generators import like_redis
-from harness import Client, Server, check, main, promise
-from reference import Redis, digest, in_our_words, raw_reply
 
 COMMANDS = int(os.environ.get("HOLDFAST_DIFFERENTIAL_COMMANDS", "40000"))
 BATCH = 50

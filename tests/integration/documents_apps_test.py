@@ -13,10 +13,10 @@ import time
 
 import pytest
 
-import node_packages
-from doors import ClusterDoors, GroupDoors, connect
-from harness import ROOT, Server, Skipped, check, check_equal, free_ports, main, run
-from partners import REDISVL
+from fixtures import node_packages
+from fixtures.doors import ClusterDoors, GroupDoors, connect
+from fixtures.harness import ROOT, Server, Skipped, check, check_equal, free_ports, main, run
+from fixtures.partners import REDISVL
 
 KILLS = int(os.environ.get("HOLDFAST_KILLS", "5"))
 

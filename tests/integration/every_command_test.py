@@ -19,10 +19,10 @@ import sys
 import tempfile
 from unittest import mock
 
-import harness
-from cluster import Cluster
 from command_forms import ANSWER, KEY, OTHER_PORT, PAYLOAD, cases_of
-from harness import Client, Server, check, check_equal, free_ports, info, main, wait_for
+from fixtures import harness
+from fixtures.cluster import Cluster
+from fixtures.harness import Client, Server, check, check_equal, free_ports, info, main, wait_for
 from replication_test import Group
 
 LIST = pathlib.Path(__file__).with_name("gateway_differences.txt")

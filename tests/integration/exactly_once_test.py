@@ -9,8 +9,8 @@ import random
 import threading
 import traceback
 
-from doors import ClusterDoors, GroupDoors, connect, doors_of
-from harness import check, check_equal, main, promise, wait_for
+from fixtures.doors import ClusterDoors, GroupDoors, connect, doors_of
+from fixtures.harness import check, check_equal, main, promise, wait_for
 
 HANDOVERS = int(os.environ.get("HOLDFAST_HANDOVERS", "9"))
 KILLS = int(os.environ.get("HOLDFAST_KILLS", "2"))

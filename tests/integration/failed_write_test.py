@@ -9,7 +9,8 @@ import tempfile
 import threading
 import time
 
-from harness import BINARY, ROOT, ReplyError, Server, check, check_equal, main, promise, run
+from fixtures.harness import (BINARY, ROOT, ReplyError, Server, check, check_equal, main, promise,
+                              run)
 
 CLIENTS = 4
 PIPELINE = 8

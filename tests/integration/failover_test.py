@@ -14,11 +14,10 @@ import os
 import signal
 import time
 
-import harness
-import load
-from cluster import Cluster
-from harness import Client, ReplyError, check, promise, wait_for
-from stalled_threads import StalledThreads
+from fixtures import harness, load
+from fixtures.cluster import Cluster
+from fixtures.harness import Client, ReplyError, check, promise, wait_for
+from fixtures.stalled_threads import StalledThreads
 
 ROUNDS = int(os.environ.get("HOLDFAST_ROUNDS", "1"))
 PAUSE_S = float(os.environ.get("HOLDFAST_PAUSE_S", "2"))

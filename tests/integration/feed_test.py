@@ -12,14 +12,14 @@ import time
 import redis
 from redis.crc import key_slot
 
-from cluster import Cluster
+from fixtures.cluster import Cluster
+from fixtures.harness import (Client, ReplyError, Server, Skipped, check, check_equal, free_ports,
+                              main, wait_for)
+from fixtures.node_packages import NODE_DIRECTORY, install
+from fixtures.reference import Redis, key_digests
 from follow_test import BLOCKS, FAMILIES, same_data
 from generators import like_redis
-from harness import (Client, ReplyError, Server, Skipped, check, check_equal, free_ports, main,
-                     wait_for)
 from moves_test import HURRY, ended, ordered
-from node_packages import NODE_DIRECTORY, install
-from reference import Redis, key_digests
 from replication_test import Group
 
 KILLS = int(os.environ.get("HOLDFAST_FEED_KILLS", "3"))

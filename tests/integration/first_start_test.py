@@ -13,9 +13,10 @@ import tempfile
 import urllib.parse
 import urllib.request
 
-from certificates import Authority
-from harness import BINARY, Client, Server, check, check_equal, free_ports, main, promise, run
-from machines import machine
+from fixtures.certificates import Authority
+from fixtures.harness import (BINARY, Client, Server, check, check_equal, free_ports, main, promise,
+                              run)
+from fixtures.machines import machine
 
 SMALL = {"HOLDFAST_ENGINE_WAL_BYTES": "4mb"}
 

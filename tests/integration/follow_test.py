@@ -11,10 +11,10 @@ import subprocess
 import threading
 import time
 
+from fixtures.harness import (BINARY, Client, ReplyError, Server, check, check_equal, free_ports,
+                              info, main, promise, run, wait_for)
+from fixtures.reference import Redis
 from generators import like_redis
-from harness import (BINARY, Client, ReplyError, Server, check, check_equal, free_ports, info, main,
-                     promise, run, wait_for)
-from reference import Redis
 from replication_test import Group
 
 KILLS = int(os.environ.get("HOLDFAST_FOLLOW_KILLS", "3"))

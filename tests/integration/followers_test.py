@@ -10,10 +10,10 @@ import tempfile
 import threading
 import time
 
+from fixtures.harness import (BINARY, Client, ReplyError, Server, check, check_equal, free_ports,
+                              main, promise, run, wait_for)
+from fixtures.reference import Redis
 from follow_test import Writer, caught_up, follow, redis, replication, same_data
-from harness import (BINARY, Client, ReplyError, Server, check, check_equal, free_ports, main,
-                     promise, run, wait_for)
-from reference import Redis
 from replication_test import Group
 
 FAILOVERS = int(os.environ.get("HOLDFAST_FAILOVERS", "2"))

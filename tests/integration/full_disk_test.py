@@ -13,8 +13,8 @@ import subprocess
 import tempfile
 import time
 
-from harness import (BINARY, Failed, ReplyError, Server, Skipped, check, check_equal, free_ports,
-                     info, main, run, wait_for)
+from fixtures.harness import (BINARY, Failed, ReplyError, Server, Skipped, check, check_equal,
+                              free_ports, info, main, run, wait_for)
 
 BATCH = 16
 COMMANDS = ("SET", "APPEND")

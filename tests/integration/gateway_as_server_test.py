@@ -8,9 +8,9 @@ import random
 
 import differential_test
 import differential_types_test as types
-from cluster import STEADY, Cluster
-from harness import Client, Server, check, check_equal, free_ports, info, main, wait_for
-from reference import Redis, raw_reply
+from fixtures.cluster import STEADY, Cluster
+from fixtures.harness import Client, Server, check, check_equal, free_ports, info, main, wait_for
+from fixtures.reference import Redis, raw_reply
 from replication_test import Group
 
 GATEWAY = "conf/cluster/gateway.yaml"

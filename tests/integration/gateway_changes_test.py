@@ -4,9 +4,9 @@ import contextlib
 import signal
 import socket
 
-from cluster import Cluster
-from doors import ClusterDoors, GroupDoors, connect, doors_of, tag_in
-from harness import Client, ReplyError, check, check_equal, info, main, wait_for
+from fixtures.cluster import Cluster
+from fixtures.doors import ClusterDoors, GroupDoors, connect, doors_of, tag_in
+from fixtures.harness import Client, ReplyError, check, check_equal, info, main, wait_for
 
 LIBRARY = "#!lua name=one\nredis.register_function('one', function() return 1 end)"
 

@@ -13,9 +13,10 @@ import tempfile
 import urllib.parse
 import urllib.request
 
-from cluster import STEADY, Cluster
-from harness import ROOT, Client, Skipped, check, check_equal, free_ports, main, run, wait_for
-from node_packages import NODE_DIRECTORY, install, node_at
+from fixtures.cluster import STEADY, Cluster
+from fixtures.harness import (ROOT, Client, Skipped, check, check_equal, free_ports, main, run,
+                              wait_for)
+from fixtures.node_packages import NODE_DIRECTORY, install, node_at
 from replication_test import Group
 
 USER = ("ACL", "SETUSER", "app", "on", ">secret", "~app:*", "&app:*", "+@all", "-@admin")

@@ -10,8 +10,8 @@ import tempfile
 import threading
 import time
 
-from harness import (Client, Failed, ReplyError, Server, Skipped, check, check_equal, free_ports,
-                     info, main, run)
+from fixtures.harness import (Client, Failed, ReplyError, Server, Skipped, check, check_equal,
+                              free_ports, info, main, run)
 
 try:
     import redis

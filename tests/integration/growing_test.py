@@ -5,10 +5,11 @@ import pathlib
 import shutil
 import tempfile
 
-import load
-from cluster import STEADY, Cluster
-from harness import BINARY, Client, Server, check, check_equal, free_ports, main, run, wait_for
-from machines import contents, fill
+from fixtures import load
+from fixtures.cluster import STEADY, Cluster
+from fixtures.harness import (BINARY, Client, Server, check, check_equal, free_ports, main, run,
+                              wait_for)
+from fixtures.machines import contents, fill
 
 
 class Nodes:

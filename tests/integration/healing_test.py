@@ -3,7 +3,7 @@ new members, and a new password."""
 import shutil
 import time
 
-from harness import BINARY, Client, check, check_equal, info, main, run, wait_for
+from fixtures.harness import BINARY, Client, check, check_equal, info, main, run, wait_for
 from replication_test import Group
 
 SMALL = "engine.wal_bytes=4mb"

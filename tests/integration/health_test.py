@@ -7,9 +7,9 @@ import subprocess
 import tempfile
 import time
 
-import harness
-from cluster import PATIENT, Cluster
-from harness import ROOT, Server, check, check_equal, run, wait_for
+from fixtures import harness
+from fixtures.cluster import PATIENT, Cluster
+from fixtures.harness import ROOT, Server, check, check_equal, run, wait_for
 from replication_test import Group
 
 

@@ -10,7 +10,7 @@ import tempfile
 import threading
 import time
 
-from harness import Server, Skipped, check, check_equal, main, run, wait_for
+from fixtures.harness import Server, Skipped, check, check_equal, main, run, wait_for
 
 UNSHARE = ["unshare", "--map-root-user", "--net", "--mount"]
 

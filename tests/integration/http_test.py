@@ -12,8 +12,8 @@ import tempfile
 import urllib.error
 import urllib.request
 
-from cluster import Cluster
-from harness import ROOT, Server, Skipped, check, check_equal, free_ports, main, wait_for
+from fixtures.cluster import Cluster
+from fixtures.harness import ROOT, Server, Skipped, check, check_equal, free_ports, main, wait_for
 
 NAMES = pathlib.Path(__file__).with_name("exporter_names.txt")
 ALERTS = ROOT / "conf/alerts.yaml"

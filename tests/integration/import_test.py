@@ -10,12 +10,12 @@ import subprocess
 import tempfile
 import time
 
-import harness
-from cluster import PATIENT, Cluster
+from fixtures import harness
+from fixtures.cluster import PATIENT, Cluster
+from fixtures.harness import Client, Server, check, check_equal, main, wait_for
+from fixtures.machines import machine
+from fixtures.reference import Redis, digest
 from generators import like_redis
-from harness import Client, Server, check, check_equal, main, wait_for
-from machines import machine
-from reference import Redis, digest
 
 KEYS = int(os.environ.get("HOLDFAST_IMPORT_KEYS", "20000"))
 BLOCKS = ("XREAD", "XREADGROUP", "BLPOP", "BRPOP", "BLMOVE", "BRPOPLPUSH", "BLMPOP", "BZMPOP",

@@ -6,7 +6,7 @@ import socket
 import subprocess
 import tempfile
 
-from harness import BINARY, ROOT, Server, check, check_equal, main
+from fixtures.harness import BINARY, ROOT, Server, check, check_equal, main
 
 
 def run(*command, **options):

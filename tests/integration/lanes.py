@@ -15,7 +15,7 @@ import time
 from xml.etree import ElementTree
 
 import skips
-from harness import ROOT
+from fixtures.harness import ROOT
 
 HERE = pathlib.Path(__file__).resolve().parent
 TIERS = {None: [], "promise": ["-m", "promise"], "rest": ["-m", "not promise"]}

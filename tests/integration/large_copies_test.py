@@ -12,9 +12,9 @@ import signal
 import threading
 import time
 
-import load
-from cluster import PATIENT, Cluster
-from harness import BINARY, Client, check, check_equal, info, main, run, wait_for
+from fixtures import load
+from fixtures.cluster import PATIENT, Cluster
+from fixtures.harness import BINARY, Client, check, check_equal, info, main, run, wait_for
 from moves_test import moves, ordered
 from replication_test import Group, check_same_data, replace_disk, writers
 

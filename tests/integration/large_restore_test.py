@@ -8,10 +8,10 @@ import subprocess
 import sys
 import tempfile
 
-from cluster import PATIENT, Cluster
-from harness import BINARY, Client, Server, check, check_equal, info, main, wait_for
+from fixtures.cluster import PATIENT, Cluster
+from fixtures.harness import BINARY, Client, Server, check, check_equal, info, main, wait_for
+from fixtures.reference import Redis
 from import_test import imported, saved
-from reference import Redis
 
 STRICT = "resp.max_bulk_bytes=1mb"
 FAR = 4 * 10**12

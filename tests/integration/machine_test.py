@@ -12,14 +12,14 @@ import time
 
 import redis
 
-from certificates import Authority
-from children import children_of, is_running, status_of
-from harness import (BINARY, ROOT, Client, Failed, Server, check, check_equal, free_ports, info,
-                     main, run, wait_for)
+from fixtures.certificates import Authority
+from fixtures.children import children_of, is_running, status_of
+from fixtures.harness import (BINARY, ROOT, Client, Failed, Server, check, check_equal, free_ports,
+                              info, main, run, wait_for)
+from fixtures.machines import KEYS, SMALL, contents, fill, machine
+from fixtures.node_packages import node_at
+from fixtures.reference import Redis
 from http_test import get, samples
-from machines import KEYS, SMALL, contents, fill, machine
-from node_packages import node_at
-from reference import Redis
 
 
 def refusal(directory, processes, *sets):

@@ -7,8 +7,8 @@ import random
 import re
 import subprocess
 
-from cluster import PATIENT, Cluster
-from harness import Client, Server, check, check_equal, main, promise, run, wait_for
+from fixtures.cluster import PATIENT, Cluster
+from fixtures.harness import Client, Server, check, check_equal, main, promise, run, wait_for
 
 LIMIT_MB = 48
 VALUE = 1000

@@ -8,7 +8,7 @@ import os
 import random
 import time
 
-from harness import Server, check, check_equal, info, main, wait_for
+from fixtures.harness import Server, check, check_equal, info, main, wait_for
 
 LIMIT_MB = 100
 PUSHED = int(float(os.environ.get("MEMORY_TIMES", "0.2")) * LIMIT_MB * 1024 * 1024)

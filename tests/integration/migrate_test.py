@@ -4,11 +4,12 @@ import random
 import threading
 import time
 
-from cluster import Cluster
+from fixtures.cluster import Cluster
+from fixtures.harness import (Client, ReplyError, Server, check, check_equal, free_ports, info,
+                              main, run)
+from fixtures.reference import Redis, digest, key_digests
 from gateway_test import RedisCluster
 from generators import like_redis
-from harness import Client, ReplyError, Server, check, check_equal, free_ports, info, main, run
-from reference import Redis, digest, key_digests
 from replication_test import Group
 from tls_test import authority
 

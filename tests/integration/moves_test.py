@@ -12,11 +12,11 @@ import shutil
 import threading
 import time
 
-import load
-from cluster import STEADY, Cluster
+from fixtures import load
+from fixtures.cluster import STEADY, Cluster
+from fixtures.harness import (Client, Failed, ReplyError, Server, check, check_equal, free_ports,
+                              main, wait_for)
 from growing_test import Nodes, attempt
-from harness import (Client, Failed, ReplyError, Server, check, check_equal, free_ports, main,
-                     wait_for)
 
 HURRY = "cluster.move_rate=8mb"
 KILLS = int(os.environ.get("HOLDFAST_MOVE_KILLS", "3"))

@@ -5,8 +5,8 @@ import re
 import shlex
 import time
 
-from harness import Client, ReplyError, Server, check, check_equal, free_ports, main
-from partners import REDIS, VALKEY
+from fixtures.harness import Client, ReplyError, Server, check, check_equal, free_ports, main
+from fixtures.partners import REDIS, VALKEY
 
 
 def answer(client, *command):

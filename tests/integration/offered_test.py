@@ -14,9 +14,9 @@ import subprocess
 import sys
 import textwrap
 
-import harness
-from cluster import STEADY, Cluster
-from harness import ReplyError, check
+from fixtures import harness
+from fixtures.cluster import STEADY, Cluster
+from fixtures.harness import ReplyError, check
 
 RECORD = pathlib.Path(__file__).with_name("offered.txt")
 HEADER = """\

@@ -10,10 +10,10 @@ import tempfile
 import threading
 import time
 
-from cluster import Cluster
-from doors import PATIENT, ClusterDoors, GroupDoors, connect, doors_of
-from harness import (BINARY, Client, Server, check, check_equal, free_ports, info, main, run,
-                     wait_for)
+from fixtures.cluster import Cluster
+from fixtures.doors import PATIENT, ClusterDoors, GroupDoors, connect, doors_of
+from fixtures.harness import (BINARY, Client, Server, check, check_equal, free_ports, info, main,
+                              run, wait_for)
 
 LIBRARY = "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
 

@@ -6,10 +6,10 @@ import subprocess
 import threading
 import time
 
-import harness
 from cluster_test import Cluster, writers
-from harness import Server, check, check_equal, wait_for
-from stalled_threads import StalledThreads
+from fixtures import harness
+from fixtures.harness import Server, check, check_equal, wait_for
+from fixtures.stalled_threads import StalledThreads
 
 
 def refused(cluster, *command):

@@ -6,8 +6,8 @@ import re
 import subprocess
 import tempfile
 
-from harness import BINARY, Client, ReplyError, Server, check, check_equal, main
-from partners import PARTNERS, REDIS, VALKEY
+from fixtures.harness import BINARY, Client, ReplyError, Server, check, check_equal, main
+from fixtures.partners import PARTNERS, REDIS, VALKEY
 
 # Values other than the defaults, which the servers write to their files in their own way.
 CHANGED = {

@@ -5,10 +5,10 @@ import pathlib
 import tempfile
 
 from backup_test import Following, holdfast, newest_ms, now_ms
-from harness import Client, Server, check, check_equal, info, main, wait_for
+from fixtures.harness import Client, Server, check, check_equal, info, main, wait_for
+from fixtures.partners import PARTNERS, REDIS, VALKEY
+from fixtures.reference import Redis, redis_since
 from machine_test import machine
-from partners import PARTNERS, REDIS, VALKEY
-from reference import Redis, redis_since
 
 FUTURE_MS = 4_000_000_000_000
 MOST_DELIVERIES = 2 ** 63 - 1

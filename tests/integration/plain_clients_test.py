@@ -18,10 +18,10 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-import harness
-from cluster import Cluster
-from harness import Skipped, check, check_equal, wait_for
-from node_packages import NODE_DIRECTORY, install
+from fixtures import harness
+from fixtures.cluster import Cluster
+from fixtures.harness import Skipped, check, check_equal, wait_for
+from fixtures.node_packages import NODE_DIRECTORY, install
 
 ROUNDS = int(os.environ.get("HOLDFAST_ROUNDS", "1"))
 

@@ -6,8 +6,8 @@ HOLDFAST_THOROUGH=1 holds 20 elections instead of 4.
 import contextlib
 import os
 
-from cluster import Cluster, Relay
-from harness import BINARY, check, check_equal, free_ports, main, run, wait_for
+from fixtures.cluster import Cluster, Relay
+from fixtures.harness import BINARY, check, check_equal, free_ports, main, run, wait_for
 from replication_test import Group
 
 ELECTIONS = 20 if os.environ.get("HOLDFAST_THOROUGH") == "1" else 4

@@ -10,8 +10,8 @@ import re
 import shlex
 
 from differential_test import Chooser
-from harness import Client, Server, check, main, promise
-from reference import Redis, redis_since
+from fixtures.harness import Client, Server, check, main, promise
+from fixtures.reference import Redis, redis_since
 
 EVENTS = int(os.environ.get("HOLDFAST_DIFFERENTIAL_COMMANDS", "100000")) // 4
 SUBSCRIBING = {b"subscribe", b"unsubscribe", b"psubscribe", b"punsubscribe", b"ssubscribe",

@@ -3,7 +3,7 @@ import os
 import subprocess
 import tempfile
 
-from harness import Client, Server, check, check_equal, main, run
+from fixtures.harness import Client, Server, check, check_equal, main, run
 
 
 def cli(server, *args, **options):

@@ -10,7 +10,7 @@ import re
 import threading
 import time
 
-from harness import BINARY, ReplyError, check, check_equal, info, main, promise, run
+from fixtures.harness import BINARY, ReplyError, check, check_equal, info, main, promise, run
 from replication_test import Group, check_same_data, hand_over, replace_disk, wait_for, writers
 
 KEYS = int(os.environ.get("HOLDFAST_REPAIR_KEYS", "2000"))

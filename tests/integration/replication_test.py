@@ -14,10 +14,9 @@ import subprocess
 import tempfile
 import time
 
-import harness
-import load
-from harness import (BINARY, Client, Failed, ReplyError, Server, check, check_equal, free_ports,
-                     info, promise, wait_for)
+from fixtures import harness, load
+from fixtures.harness import (BINARY, Client, Failed, ReplyError, Server, check, check_equal,
+                              free_ports, info, promise, wait_for)
 
 FAILOVERS = int(os.environ.get("HOLDFAST_FAILOVERS", "5"))
 

@@ -9,8 +9,8 @@ import threading
 
 import pytest
 
-from cluster import STEADY, Cluster
-from harness import Server, check, check_equal, main, wait_for
+from fixtures.cluster import STEADY, Cluster
+from fixtures.harness import Server, check, check_equal, main, wait_for
 from replication_test import Group
 
 running = contextlib.ExitStack()

@@ -16,13 +16,13 @@ import tempfile
 import threading
 from unittest import mock
 
-from certificates import Authority
-from cluster import STEADY, Cluster
 from command_forms import CONTENTS, KEY, OTHER_PORT, TYPE_OF, cases_of
 from console_test import Page
-from harness import Client, Server, check, check_equal, info, main, wait_for
+from fixtures.certificates import Authority
+from fixtures.cluster import STEADY, Cluster
+from fixtures.harness import Client, Server, check, check_equal, info, main, wait_for
+from fixtures.machines import machine
 from http_test import served
-from machines import machine
 from replication_test import Group
 
 PASSWORD = "classified-password"
@@ -265,7 +265,7 @@ def test_a_group():
 
 
 def test_a_cluster():
-    with mock.patch("cluster.Client", administrator), \
+    with mock.patch("fixtures.cluster.Client", administrator), \
             Cluster(*OF_NODES, coordinators=1, storage=2, gateways=1, shards=2, replicas=1,
                     gateway_ports=True) as cluster:
         cluster.whole()

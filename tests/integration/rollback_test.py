@@ -15,11 +15,11 @@ import threading
 
 import redis
 
-from cluster import STEADY, Cluster
+from fixtures.cluster import STEADY, Cluster
+from fixtures.harness import (BINARY, ROOT, ReplyError, Server, Skipped, check, check_equal, info,
+                              main, promise, run, wait_for)
+from fixtures.node_packages import NODE_DIRECTORY, install
 from follow_test import FAMILIES
-from harness import (BINARY, ROOT, ReplyError, Server, Skipped, check, check_equal, info, main,
-                     promise, run, wait_for)
-from node_packages import NODE_DIRECTORY, install
 
 KILLS = int(os.environ.get("HOLDFAST_ROLLBACK_KILLS", "2"))
 ROLLBACK = "transaction.rollback=yes"

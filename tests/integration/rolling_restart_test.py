@@ -13,9 +13,8 @@ import subprocess
 import tempfile
 import time
 
-import harness
-import load
-from harness import BINARY, ROOT, Client, check, check_equal, free_ports, run, wait_for
+from fixtures import harness, load
+from fixtures.harness import BINARY, ROOT, Client, check, check_equal, free_ports, run, wait_for
 
 CLIENTS = 4
 # The script needs this version's program, even while the nodes run an older one.

@@ -1,5 +1,5 @@
 """A script that is killed fails and is undone, however it tries to catch the error."""
-from harness import ReplyError, Server, check, check_equal, main, wait_for
+from fixtures.harness import ReplyError, Server, check, check_equal, main, wait_for
 
 PARTS = """
 local function credit() return redis.call('incrby', 'bob', 30) end

@@ -2,8 +2,8 @@
 import re
 import time
 
-from harness import Client, Failed, Server, check, check_equal, main, promise
-from reference import Redis, check_same, in_our_words, redis_since
+from fixtures.harness import Client, Failed, Server, check, check_equal, main, promise
+from fixtures.reference import Redis, check_same, in_our_words, redis_since
 
 A, B = 0, 1
 

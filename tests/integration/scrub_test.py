@@ -4,7 +4,7 @@ import os
 import random
 import time
 
-from harness import Server, check, check_equal, main, promise
+from fixtures.harness import Server, check, check_equal, main, promise
 
 KEYS = 20000
 

@@ -12,11 +12,11 @@ import tempfile
 import threading
 import time
 
-from cluster import PATIENT
+from fixtures.cluster import PATIENT
+from fixtures.harness import (BINARY, ROOT, Client, Failed, ReplyError, Server, check, check_equal,
+                              main, run, wait_for)
+from fixtures.reference import Redis
 from follow_test import caught_up, follow, redis, refusal, replication
-from harness import (BINARY, ROOT, Client, Failed, ReplyError, Server, check, check_equal, main,
-                     run, wait_for)
-from reference import Redis
 from replication_test import Group
 
 SECONDS = int(os.environ.get("HOLDFAST_SENTINEL_SECONDS", "1"))

@@ -7,8 +7,8 @@ import subprocess
 import tempfile
 import time
 
-from harness import (BINARY, Client, Server, Skipped, check, check_equal, info, main, run,
-                     wait_for)
+from fixtures.harness import (BINARY, Client, Server, Skipped, check, check_equal, info, main, run,
+                              wait_for)
 
 
 def start_fails(text, *, sets=(), env=None, preexec=None):

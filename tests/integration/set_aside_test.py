@@ -3,8 +3,8 @@ order discards is set aside, named by `holdfast status`, and read by `holdfast r
 import os
 import shutil
 
+from fixtures.harness import BINARY, Server, check, check_equal, info, main, run, wait_for
 from full_disk_test import small_file_system
-from harness import BINARY, Server, check, check_equal, info, main, run, wait_for
 from strangers_test import KEYS, attempt, count, fill, small_cluster, status, swap_disks
 
 

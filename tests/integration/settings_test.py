@@ -7,9 +7,9 @@ import pathlib
 import re
 import tempfile
 
-from harness import (BINARY, Client, Failed, ReplyError, Server, check, check_equal, free_ports,
-                     main, run, wait_for)
-from reference import Redis, encoded, raw_reply
+from fixtures.harness import (BINARY, Client, Failed, ReplyError, Server, check, check_equal,
+                              free_ports, main, run, wait_for)
+from fixtures.reference import Redis, encoded, raw_reply
 
 
 def answer(client, *words):

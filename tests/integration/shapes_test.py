@@ -13,9 +13,9 @@ import time
 import redis
 from redis.cluster import RedisCluster
 
-from cluster import Cluster
-from harness import BINARY, Skipped, check, info, main, run, wait_for
-from node_packages import NODE_DIRECTORY, install
+from fixtures.cluster import Cluster
+from fixtures.harness import BINARY, Skipped, check, info, main, run, wait_for
+from fixtures.node_packages import NODE_DIRECTORY, install
 
 logging.getLogger("redis.cluster").disabled = True  # it tells of every MOVED
 CHANGES = int(os.environ.get("HOLDFAST_SHAPES", "2"))

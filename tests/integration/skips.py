@@ -2,7 +2,7 @@
 import fnmatch
 import os
 
-from harness import ROOT
+from fixtures.harness import ROOT
 
 
 def are_strict():

@@ -6,12 +6,12 @@ import signal
 import subprocess
 import tempfile
 
-from cluster import PATIENT, Cluster
+from fixtures.cluster import PATIENT, Cluster
+from fixtures.harness import (BINARY, Client, ReplyError, Server, check, check_equal, free_ports,
+                              info, main, run, wait_for)
+from fixtures.reference import Redis
 from follow_test import (caught_up, follow, master_that_sends, redis, refusal, refuses_writes,
                          replication)
-from harness import (BINARY, Client, ReplyError, Server, check, check_equal, free_ports, info, main,
-                     run, wait_for)
-from reference import Redis
 from replication_test import Group
 
 KEYS = 3000

@@ -3,8 +3,8 @@ addresses. Each keeps its data."""
 import shutil
 import subprocess
 
-from cluster import PATIENT, Cluster
-from harness import BINARY, ReplyError, check, check_equal, info, main, wait_for
+from fixtures.cluster import PATIENT, Cluster
+from fixtures.harness import BINARY, ReplyError, check, check_equal, info, main, wait_for
 
 KEYS = 200
 

@@ -4,7 +4,7 @@ import pathlib
 import random
 import threading
 
-from harness import ReplyError, Server, check, check_equal, info, main, wait_for
+from fixtures.harness import ReplyError, Server, check, check_equal, info, main, wait_for
 
 THREADS = "threads.network=2"
 

@@ -10,11 +10,12 @@ import time
 
 import redis
 
-import load
-from certificates import Authority
-from cluster import Cluster
-from harness import BINARY, Client, Server, check, check_equal, free_ports, main, run, wait_for
-from node_packages import node_at
+from fixtures import load
+from fixtures.certificates import Authority
+from fixtures.cluster import Cluster
+from fixtures.harness import (BINARY, Client, Server, check, check_equal, free_ports, main, run,
+                              wait_for)
+from fixtures.node_packages import node_at
 
 
 @contextlib.contextmanager

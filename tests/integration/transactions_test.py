@@ -1,7 +1,7 @@
 """Transactions: the same steps on redis-server and on Holdfast, over several connections, give the
 same bytes; effects of one EXEC survive a kill together."""
-from harness import Server, check_equal, main, promise
-from reference import check_same, redis_since
+from fixtures.harness import Server, check_equal, main, promise
+from fixtures.reference import check_same, redis_since
 
 A, B = 0, 1  # two clients
 

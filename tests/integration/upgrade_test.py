@@ -13,10 +13,10 @@ import subprocess
 import tempfile
 import time
 
-import load
-from harness import (BINARY, ROOT, Client, ReplyError, Skipped, check, check_equal, info, main,
-                     run, wait_for)
-from releases import SHAPES, Nodes, ServerOf
+from fixtures import load
+from fixtures.harness import (BINARY, ROOT, Client, ReplyError, Skipped, check, check_equal, info,
+                              main, run, wait_for)
+from fixtures.releases import SHAPES, Nodes, ServerOf
 from rolling_restart_test import LocalCluster, RestartedWriter, clients_of, restart_each
 from strangers_test import (KEYS, count, fill, hand_over_often, is_refused, small_cluster, status,
                             swap_disks)

@@ -12,7 +12,7 @@ import tempfile
 import threading
 import time
 
-from harness import Server, Skipped, check, check_equal, free_ports, main, run, wait_for
+from fixtures.harness import Server, Skipped, check, check_equal, free_ports, main, run, wait_for
 
 CHUNK = 64 << 10
 

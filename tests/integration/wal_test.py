@@ -8,7 +8,7 @@ import tempfile
 import threading
 import time
 
-from harness import ReplyError, Server, check, check_equal, main, run, wait_for
+from fixtures.harness import ReplyError, Server, check, check_equal, main, run, wait_for
 
 
 def append(client, name, *records, fence=None, sync=True):

@@ -6,7 +6,7 @@ import os
 import random
 import tempfile
 
-from harness import BINARY, Server, check_equal, main, run
+from fixtures.harness import BINARY, Server, check_equal, main, run
 
 ARM64 = os.path.abspath(os.environ["HOLDFAST_ARM64"])
 QEMU = ["qemu-aarch64", "-cpu", "cortex-a72"]

@@ -15,7 +15,8 @@ command -v ip >/dev/null || missing "ip is missing: apt-get install iproute2"
 [ "$(id -u)" = 0 ] || missing "namespaces need root: sudo env PATH=\"\$PATH\" $0"
 
 export PYTHONPATH=$here/../integration
-/usr/bin/python3 -c 'import node_packages, pathlib, sys
+/usr/bin/python3 -c 'import pathlib, sys
+from fixtures import node_packages
 sys.exit(node_packages.install(pathlib.Path(sys.argv[1])))' "$here/kubernetes"
 
 # Processes, addresses and mounts all end with the namespaces, before the directory is removed.

@@ -11,9 +11,9 @@ import subprocess
 import threading
 import time
 
-from certificates import Authority
 from control_plane import ControlPlane, is_ready
-from harness import ROOT, Client, ReplyError, check, check_equal, main, run, wait_for
+from fixtures.certificates import Authority
+from fixtures.harness import ROOT, Client, ReplyError, check, check_equal, main, run, wait_for
 from pods import CHART, Kube, expand, make_network, render
 
 LONGEST_PAUSE = 1.0

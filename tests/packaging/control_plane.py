@@ -11,7 +11,7 @@ import tempfile
 import threading
 import urllib.request
 
-from harness import Skipped, run, wait_for
+from fixtures.harness import Skipped, run, wait_for
 from pods import BRIDGE
 
 URL = "https://127.0.0.1:6443"

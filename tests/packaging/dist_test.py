@@ -12,7 +12,7 @@ import tempfile
 import threading
 import time
 
-from harness import ROOT, Client, check, check_equal, info, main, run, wait_for
+from fixtures.harness import ROOT, Client, check, check_equal, info, main, run, wait_for
 
 DIST = ROOT / "build/dist"
 ARCH = run("dpkg", "--print-architecture").strip()

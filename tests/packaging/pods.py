@@ -23,7 +23,7 @@ import threading
 import time
 
 import yaml
-from harness import BINARY, ROOT, check, run, wait_for
+from fixtures.harness import BINARY, ROOT, check, run, wait_for
 
 CHART = ROOT / "packaging/helm/holdfast"
 NAMESPACE = "shop"

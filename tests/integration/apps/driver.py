@@ -23,8 +23,8 @@ import sys
 import tempfile
 import time
 
-import node_packages
-from harness import Failed, Skipped, check, check_equal
+from fixtures import node_packages
+from fixtures.harness import Failed, Skipped, check, check_equal
 
 PROGRAMS = pathlib.Path(__file__).resolve().parent / "steady"
 APPLICATIONS = {

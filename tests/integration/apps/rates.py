@@ -8,8 +8,8 @@ import statistics
 import time
 
 from apps.driver import APPLICATIONS, Application, do_new_jobs, finish, need_packages
-from doors import ClusterDoors, GroupDoors, doors_of
-from harness import check_equal
+from fixtures.doors import ClusterDoors, GroupDoors, doors_of
+from fixtures.harness import check_equal
 
 
 def rate(application, jobs):

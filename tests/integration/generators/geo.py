@@ -1,7 +1,7 @@
 """Geo commands."""
 import re
 
-from reference import redis_since
+from fixtures.reference import redis_since
 
 UNORDERED = set()
 KEYS = ["g0", "g1", "g2"]

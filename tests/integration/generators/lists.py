@@ -1,5 +1,5 @@
 """Lists, and the commands that wait for them (with short times here: one client is compared)."""
-from reference import redis_since
+from fixtures.reference import redis_since
 
 UNORDERED = set()
 KEYS = [f"k{i}" for i in range(10)]

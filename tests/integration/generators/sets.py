@@ -1,5 +1,5 @@
 """Sets. What is drawn by chance is compared only where there is no choice."""
-from reference import redis_since
+from fixtures.reference import redis_since
 
 UNORDERED = {"SMEMBERS", "SINTER", "SUNION", "SDIFF", "SSCAN", "SPOP", "SRANDMEMBER"}
 KEYS = [f"k{i}" for i in range(8)]

@@ -1,5 +1,5 @@
 """SORT and SORT_RO over lists, sets and sorted sets, by and with what other keys say."""
-from reference import redis_since
+from fixtures.reference import redis_since
 
 UNORDERED = set()
 SETUP = [["RPUSH", "l", "3", "1", "2", "10", "x1"], ["SADD", "s", "5", "7", "1"],

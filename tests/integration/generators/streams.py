@@ -4,7 +4,7 @@ Ids are given, never "*", because two servers have two clocks; idle times are ei
 """
 import re
 
-from reference import redis_since
+from fixtures.reference import redis_since
 
 UNORDERED = set()
 KEYS = ["x0", "x1", "x2", "x3"]

@@ -1,7 +1,7 @@
 """Sorted sets. The keys l* have members of one score only: what a range of members is in others is
 not defined. Redis 7.0 shows seventeen digits of a score, we as many as it needs
 (docs/COMPATIBILITY.md)."""
-from reference import redis_since
+from fixtures.reference import redis_since
 
 UNORDERED = {"ZRANDMEMBER", "ZSCAN"}
 KEYS = ["z0", "z1", "z2", "z3", "b0", "b1"]
