@@ -6,41 +6,12 @@ the other one prints, and both must then decide alike about every command that t
 """
 import pathlib
 import re
-import subprocess
 import tempfile
-import time
 
-from fixtures.harness import (Client, Failed, ReplyError, Server, check, check_equal, free_ports,
-                              info, main, promise)
+from fixtures.harness import Failed, ReplyError, Server, check, check_equal, info, main, promise
+from fixtures.reference import Redis
 
 SECRET = "2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b"  # of "secret"
-
-
-class Redis:
-    def __init__(self, *options):
-        self.directory = tempfile.TemporaryDirectory(prefix="holdfast-acl-")
-        self.port, = free_ports(1)
-        self.process = subprocess.Popen(
-            ["redis-server", "--port", str(self.port), "--save", "", "--appendonly", "no",
-             "--dir", self.directory.name, *options], stdout=subprocess.DEVNULL)
-        for _ in range(100):
-            try:
-                Client(self.port).close()
-                return
-            except OSError:
-                time.sleep(0.05)
-        raise Failed("redis-server did not start")
-
-    def client(self):
-        return Client(self.port)
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.process.kill()
-        self.process.wait()
-        self.directory.cleanup()
 
 
 def words(text):

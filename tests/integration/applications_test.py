@@ -18,10 +18,10 @@ import redis
 from apps import driver
 from fixtures.children import children_of
 from fixtures.doors import ClusterDoors, doors_of
+from fixtures.group import Group
 from fixtures.harness import (ROOT, ReplyError, Server, Skipped, check, check_equal, info, main,
                               run, wait_for)
 from fixtures.node_packages import node, node_at
-from replication_test import Group
 
 APPLICATIONS = ROOT / "tests/integration/apps"
 ROUNDS = int(os.environ.get("HOLDFAST_ROUNDS", "0"))

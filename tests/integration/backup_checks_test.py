@@ -5,10 +5,10 @@ import re
 import subprocess
 import urllib.request
 
-from backup_test import Following, holdfast, newest_ms, now_ms
+from fixtures.backups import Following, holdfast, newest_ms, now_ms
 from fixtures.cluster import STEADY, Cluster
 from fixtures.harness import BINARY, Server, check, check_equal, free_ports, main, wait_for
-from moves_test import ordered
+from fixtures.moves import ordered
 
 KEYS = 300
 

@@ -7,12 +7,12 @@ import tempfile
 import threading
 import time
 
-from backup_test import Following, holdfast, newest_ms, now_ms
+from fixtures.backups import Following, holdfast, newest_ms, now_ms
+from fixtures.clocks import shifted_clock
 from fixtures.cluster import PATIENT, Cluster
+from fixtures.following import follow, replication
+from fixtures.group import Group
 from fixtures.harness import BINARY, Server, check, check_equal, free_ports, main, run, wait_for
-from follow_test import follow, replication
-from health_test import shifted_clock
-from replication_test import Group
 
 KEYS = ("b", "c", "a")  # one in each of three shards
 

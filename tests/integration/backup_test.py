@@ -8,49 +8,12 @@ import subprocess
 import tempfile
 import time
 
+from fixtures.backups import Following, holdfast, newest_ms, now_ms
 from fixtures.cluster import STEADY, Cluster, free_ports
+from fixtures.following import Writer, same_data
 from fixtures.harness import BINARY, Client, Server, check, check_equal, main, run, wait_for
 from fixtures.machines import SMALL, contents, fill, machine
 from fixtures.reference import Redis, redis_since
-from follow_test import Writer, same_data
-
-
-def holdfast(*words, status=0):
-    done = subprocess.run([BINARY, *map(str, words)], capture_output=True, text=True, timeout=120,
-                          check=False)
-    check_equal(done.returncode, status, done.stdout + done.stderr)
-    return done.stdout + done.stderr
-
-
-class Following:
-    """`holdfast backup --follow` in the background."""
-
-    def __init__(self, directory, port):
-        self.process = subprocess.Popen([BINARY, "backup", directory, "--follow", "--port",
-                                         str(port)], stdout=subprocess.PIPE,
-                                        stderr=subprocess.STDOUT, text=True)
-
-    def end(self, kill=False):
-        if kill:
-            self.process.kill()
-        else:
-            self.process.terminate()
-        return self.process.communicate(timeout=30)[0]
-
-
-def newest_ms(directory):
-    """What the newest point of the least recent shard says; 0: none."""
-    newest = {}
-    for points in sorted(pathlib.Path(directory).glob("shard-*/*/points")):
-        lines = points.read_text(encoding="ascii").splitlines()
-        if lines and (points.parent / "appendonly.aof.manifest").exists():
-            newest[points.parent.parent.name] = int(lines[-1].split()[3])
-    return min(newest.values(), default=0)
-
-
-def now_ms(client):
-    seconds, parts = client("TIME")
-    return int(seconds) * 1000 + int(parts) // 1000
 
 
 def test_to_any_moment_through_kills():

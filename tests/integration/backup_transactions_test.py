@@ -14,8 +14,8 @@ import tempfile
 import threading
 import time
 
-from backup_test import Following, holdfast, newest_ms
 from cross_shard_test import FAULTS, Bank, transaction
+from fixtures.backups import Following, holdfast, newest_ms
 from fixtures.cluster import STEADY, Cluster
 from fixtures.harness import BINARY, Server, check, check_equal, main, wait_for
 

@@ -4,7 +4,7 @@ import subprocess
 import tempfile
 
 from fixtures.harness import BINARY, Server, check, check_equal, free_ports, main
-from http_test import get
+from fixtures.http_port import get
 
 
 def checked(text, *sets):

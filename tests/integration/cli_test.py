@@ -11,7 +11,7 @@ from fixtures.certificates import Authority
 from fixtures.cluster import STEADY
 from fixtures.harness import (BINARY, Client, Server, check, check_equal, main, promise, run,
                               wait_for)
-from rolling_restart_test import LocalCluster
+from fixtures.local_cluster import LocalCluster
 
 
 def memory_server(*sets):

@@ -11,22 +11,11 @@ import statistics
 import time
 
 from fixtures import harness, load
-from fixtures.cluster import Cluster
+from fixtures.cluster import Cluster, writers
 from fixtures.harness import ReplyError, check, check_equal, info, promise, wait_for
 from fixtures.node_packages import node_at
 
 FAILOVERS = int(os.environ.get("HOLDFAST_FAILOVERS", "3"))
-
-
-@contextlib.contextmanager
-def writers(cluster, count=4):
-    told = load.Told()
-    ports = {name: cluster.ports[name] for name in cluster.storage()}
-    with load.running([load.Writer(ports, f"w{i}", told=told) for i in range(count)]) as threads:
-        yield threads
-    with cluster.client(cluster.primary(), timeout=20) as c:
-        for thread in threads:
-            thread.check(c)
 
 
 def outage(cluster, harm, heal, rounds, threads):

@@ -10,9 +10,9 @@ import shutil
 import pytest
 
 from fixtures.cluster import PATIENT, STEADY, Cluster
+from fixtures.group import Group
 from fixtures.harness import (BINARY, ROOT, Client, Failed, ReplyError, Server, check, check_equal,
                               main, run, wait_for)
-from replication_test import Group
 
 PAGE = (ROOT / "docs/COMMANDS.md").read_text()
 PARTS = ["- **Where:**", "- **Rights:**", "- **Reply:**", "- **Errors:**", "```console"]

@@ -3,10 +3,10 @@ import contextlib
 import struct
 
 from fixtures.cluster import PATIENT, Cluster
+from fixtures.following import refusal
 from fixtures.harness import (BINARY, Client, Server, check, check_equal, free_ports, main, run,
                               wait_for)
 from fixtures.reference import Redis
-from follow_test import refusal
 
 
 def compare(here, there, expect):

@@ -10,8 +10,8 @@ from fixtures.certificates import Authority
 from fixtures.cluster import PATIENT, Cluster
 from fixtures.harness import (BINARY, Client, Server, check, check_equal, free_ports, main, run,
                               wait_for)
+from fixtures.http_port import get, served
 from fixtures.machines import machine
-from http_test import get, served
 
 READER = "reader on >r-secret ~app:* +@read"
 PROXY = {"X-Forwarded-For": "192.0.2.7"}

@@ -7,8 +7,8 @@ import urllib.request
 from fixtures.browser import Browser
 from fixtures.cluster import Cluster
 from fixtures.harness import Client, Server, check, check_equal, free_ports, info, main, wait_for
+from fixtures.http_port import served
 from fixtures.machines import machine
-from http_test import served
 
 HTML = "<img src=x onerror=\"document.title='taken'\">"
 PRIMARY = "document.querySelector('#shards .leads')?.firstChild.data"

@@ -10,11 +10,10 @@ import random
 import struct
 import tempfile
 
-from backup_test import holdfast
+from fixtures.backups import holdfast
 from fixtures.doors import ClusterDoors, connect, doors_of
+from fixtures.following import follow, has_all, same_data
 from fixtures.harness import Server, Skipped, check, check_equal, info, main, promise, run, wait_for
-from follow_test import follow, same_data
-from followers_test import has_all
 
 WORDS = "red green blue fox foxes dog running runs quick lazy brown river stone".split()
 SCHEMA = ("ON JSON PREFIX 1 doc: SCHEMA $.text AS text TEXT $.tags[*] AS tag TAG $.n AS n NUMERIC "

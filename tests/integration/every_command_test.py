@@ -22,8 +22,8 @@ from unittest import mock
 from command_forms import ANSWER, KEY, OTHER_PORT, PAYLOAD, cases_of
 from fixtures import harness
 from fixtures.cluster import Cluster
+from fixtures.group import Group
 from fixtures.harness import Client, Server, check, check_equal, free_ports, info, main, wait_for
-from replication_test import Group
 
 LIST = pathlib.Path(__file__).with_name("gateway_differences.txt")
 # On a busy machine no command counts as slow, and no node as lost. A server that sets nothing

@@ -13,14 +13,14 @@ import redis
 from redis.crc import key_slot
 
 from fixtures.cluster import Cluster
+from fixtures.following import BLOCKS, FAMILIES, same_data
+from fixtures.group import Group
 from fixtures.harness import (Client, ReplyError, Server, Skipped, check, check_equal, free_ports,
                               main, wait_for)
+from fixtures.moves import HURRY, ended, ordered
 from fixtures.node_packages import NODE_DIRECTORY, install
 from fixtures.reference import Redis, key_digests
-from follow_test import BLOCKS, FAMILIES, same_data
 from generators import like_redis
-from moves_test import HURRY, ended, ordered
-from replication_test import Group
 
 KILLS = int(os.environ.get("HOLDFAST_FEED_KILLS", "3"))
 RETRY = (OSError, EOFError, ReplyError, redis.RedisError)

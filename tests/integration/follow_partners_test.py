@@ -1,11 +1,11 @@
 """Replication with the newest Redis and Valkey, in both directions, and `cut-over` from them."""
 import time
 
+from fixtures.following import (Writer, caught_up, follow, has_all, leads, refusal, refuses_writes,
+                                replication, same_data)
 from fixtures.harness import (BINARY, Client, ReplyError, Server, check, check_equal, main, run,
                               wait_for)
 from fixtures.partners import PARTNERS, REDIS, VALKEY
-from follow_test import Writer, caught_up, follow, refusal, refuses_writes, replication, same_data
-from followers_test import has_all, leads
 
 FAR_MS = 4_000_000_000_000
 OF_BOTH = """

@@ -3,94 +3,19 @@ clients move over: the same data, nothing lost, nothing done twice.
 
 HOLDFAST_FOLLOW_KILLS: how often it is killed meanwhile (3).
 """
-import contextlib
 import os
 import random
-import socket
-import subprocess
 import threading
 import time
 
+from fixtures.following import (Writer, caught_up, follow, master_that_sends, redis, refusal,
+                                refuses_writes, replication, same_data)
+from fixtures.group import Group
 from fixtures.harness import (BINARY, Client, ReplyError, Server, check, check_equal, free_ports,
                               info, main, promise, run, wait_for)
 from fixtures.reference import Redis
-from generators import like_redis
-from replication_test import Group
 
 KILLS = int(os.environ.get("HOLDFAST_FOLLOW_KILLS", "3"))
-FAMILIES = ("geo", "hashes", "hyperloglog", "lists", "sets", "streams", "zsets")
-BLOCKS = ("XREAD", "XREADGROUP", "BLPOP", "BRPOP", "BLMOVE", "BRPOPLPUSH", "BLMPOP", "BZMPOP",
-          "BZPOPMIN", "BZPOPMAX")
-
-
-def redis():
-    return Redis("--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0")
-
-
-def replication(client):
-    lines = client("INFO", "replication").decode().splitlines()
-    return dict(line.split(":", 1) for line in lines if ":" in line)
-
-
-def follow(server, to):
-    with server.client() as c:
-        check_equal(c("REPLICAOF", "127.0.0.1", to.port), "OK")
-
-
-def same_data(server, redis):
-    """Of two servers, or of the servers of two clients."""
-    said = run(BINARY, "compare", "--port", server.port, f"127.0.0.1:{redis.port}")
-    check("keys are equal" in said, said)
-
-
-def refusal(*command):
-    """What a command says that leaves all as it was."""
-    done = subprocess.run([BINARY, *map(str, command)], capture_output=True, text=True, timeout=60)
-    check_equal((done.returncode, done.stdout), (69, ""), done.stderr)
-    return done.stderr
-
-
-def refuses_writes(redis):
-    with Client(redis.port) as c:
-        return "NOREPLICAS" in c.error("SET", "k", "lost")
-
-
-def caught_up(server, theirs):
-    """Until it has all that the Redis has sent."""
-    def told():
-        with server.client() as c:
-            state = replication(c)
-        return (state["master_link_status"] == "up" and
-                int(state["slave_repl_offset"]) >= int(replication(theirs)["master_repl_offset"]))
-    wait_for("all that was written there", told, 60)
-
-
-class Writer(threading.Thread):
-    """Commands of every family, and counters, which show what was done twice."""
-
-    def __init__(self, port, seed):
-        super().__init__(daemon=True)
-        self.port, self.rng = port, random.Random(seed)
-        self.ending = threading.Event()
-        self.families = [like_redis(f) for f in FAMILIES]
-
-    def run(self):
-        with Client(self.port, timeout=60) as c:
-            while not self.ending.is_set():
-                batch = [self.rng.choice(self.families)(self.rng) for _ in range(20)]
-                batch = [b for b in batch if str(b[0]).upper() not in BLOCKS]
-                batch += [("INCR", "counter"), ("SET", f"t{self.rng.randrange(50)}", "x", "PX",
-                                                self.rng.randrange(1, 300)),
-                          ("PERSIST", f"t{self.rng.randrange(50)}"),
-                          ("INCR", f"t{self.rng.randrange(50)}"),
-                          ("SELECT", self.rng.randrange(3)), ("MULTI",), ("INCR", "a"),
-                          ("RPUSH", "list", "x"), ("EXEC",)]
-                c.pipeline(batch)
-                time.sleep(0.002)
-
-    def stop(self):
-        self.ending.set()
-        self.join(timeout=60)
 
 
 @promise
@@ -277,23 +202,6 @@ def test_compare_names_what_differs():
         check_equal(said.splitlines(), [
             'db0 "h": value', 'db0 "k": only here', 'db0 "large": value', 'db0 "list": only there',
             'db0 "s": expiry', 'db0 "z": value', 'db3 "x": groups', "7 of 8 keys differ"])
-
-
-@contextlib.contextmanager
-def master_that_sends(dump):
-    """The port of a master that answers PSYNC with this much of a dump, in one packet."""
-    def serve(listener):
-        conn, _ = listener.accept()
-        with conn, contextlib.suppress(OSError):
-            for answer in (b"+PONG\r\n", b"+OK\r\n", b"+OK\r\n", b"-ERR unknown\r\n",
-                           b"+FULLRESYNC x 1\r\n$EOF:" + 40 * b"m" + b"\r\n" + dump):
-                conn.recv(1000)
-                conn.sendall(answer)
-            conn.recv(1000)
-
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        threading.Thread(target=serve, args=(listener,), daemon=True).start()
-        yield listener.getsockname()[1]
 
 
 def test_keys_left_out_of_the_first_packet_are_counted():

@@ -10,22 +10,14 @@ import tempfile
 import threading
 import time
 
+from fixtures.following import (Writer, caught_up, follow, has_all, leads, redis, replication,
+                                same_data)
+from fixtures.group import Group
 from fixtures.harness import (BINARY, Client, ReplyError, Server, check, check_equal, free_ports,
                               main, promise, run, wait_for)
 from fixtures.reference import Redis
-from follow_test import Writer, caught_up, follow, redis, replication, same_data
-from replication_test import Group
 
 FAILOVERS = int(os.environ.get("HOLDFAST_FAILOVERS", "2"))
-
-
-def has_all(master, replica):
-    """Waits until the replica has all that was written here."""
-    def told():
-        state = replication(master)
-        return (f"offset={state['master_repl_offset']}," in state.get("slave0", "") and
-                replication(replica)["master_link_status"] == "up")
-    wait_for("all that was written here", told, 60)
 
 
 def groups(client):
@@ -154,11 +146,6 @@ class Counter(threading.Thread):
                 self.count = got
             now = time.monotonic()
             self.pause, last = max(self.pause, now - last), now
-
-
-def leads(client):
-    state = replication(client)
-    return state["role"] == "master" and state["master_failover_state"] == "no-failover"
 
 
 @promise

@@ -9,51 +9,15 @@ import itertools
 import os
 import pathlib
 import shutil
-import subprocess
-import tempfile
 import time
 
-from fixtures.harness import (BINARY, Failed, ReplyError, Server, Skipped, check, check_equal,
-                              free_ports, info, main, run, wait_for)
+from fixtures.file_systems import small_file_system
+from fixtures.harness import (BINARY, ReplyError, Server, Skipped, check, check_equal, free_ports,
+                              info, main, run, wait_for)
 
 BATCH = 16
 COMMANDS = ("SET", "APPEND")
 NOISE = os.urandom(1 << 20)
-
-
-@contextlib.contextmanager
-def small_file_system(megabytes, make=("mkfs.ext4", "-q", "-m", "0")):
-    """The mounted directory. Unmounted and deleted whatever happens."""
-    if os.geteuid() != 0:
-        raise Skipped("mounting a file system needs root")
-    directory = pathlib.Path(tempfile.mkdtemp(prefix="holdfast-disk-"))
-    image, mounted = directory / "image", directory / "mounted"
-    try:
-        mounted.mkdir()
-        with open(image, "wb") as file:
-            file.truncate(megabytes << 20)
-        run(*make, image)
-        done = subprocess.run(["mount", "-o", "loop", str(image), str(mounted)],
-                              capture_output=True, text=True)
-        if done.returncode != 0:
-            raise Skipped(f"a loop device cannot be mounted here: {done.stderr.strip()}")
-        try:
-            yield mounted
-        finally:
-            unmount(mounted)
-    finally:
-        shutil.rmtree(directory)
-
-
-# The kernel may hold a killed process's io_uring, and so its files, a moment longer than it.
-def unmount(mounted):
-    for _ in range(100):
-        done = subprocess.run(["umount", str(mounted)], capture_output=True, text=True)
-        if done.returncode == 0:
-            return
-        time.sleep(0.1)
-    run("umount", "--lazy", mounted)
-    raise Failed(f"still in use: {done.stderr}")
 
 
 def occupy(path):

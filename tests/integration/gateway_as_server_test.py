@@ -9,9 +9,9 @@ import random
 import differential_test
 import differential_types_test as types
 from fixtures.cluster import STEADY, Cluster
+from fixtures.group import Group
 from fixtures.harness import Client, Server, check, check_equal, free_ports, info, main, wait_for
 from fixtures.reference import Redis, raw_reply
-from replication_test import Group
 
 GATEWAY = "conf/cluster/gateway.yaml"
 COMMANDS = int(os.environ.get("HOLDFAST_DIFFERENTIAL_COMMANDS", "150"))  # of each family

@@ -14,10 +14,10 @@ import urllib.parse
 import urllib.request
 
 from fixtures.cluster import STEADY, Cluster
+from fixtures.group import Group
 from fixtures.harness import (ROOT, Client, Skipped, check, check_equal, free_ports, main, run,
                               wait_for)
 from fixtures.node_packages import NODE_DIRECTORY, install, node_at
-from replication_test import Group
 
 USER = ("ACL", "SETUSER", "app", "on", ">secret", "~app:*", "&app:*", "+@all", "-@admin")
 COMMANDER = NODE_DIRECTORY / "commander"

@@ -2,16 +2,12 @@
 Holdfast: plain clients, redis-cli and python3-redis use all of it, slots move under their feet, a
 master dies."""
 import contextlib
-import pathlib
-import shutil
 import socket
-import subprocess
-import tempfile
 import threading
 import time
 
-from fixtures.harness import (Client, Failed, ReplyError, Server, Skipped, check, check_equal,
-                              free_ports, info, main, run)
+from fixtures.harness import Client, Failed, ReplyError, Server, check, check_equal, info, main, run
+from fixtures.redis_cluster import RedisCluster
 
 try:
     import redis
@@ -19,71 +15,6 @@ except ImportError:
     redis = None
 
 GATEWAY = "conf/cluster/gateway.yaml"
-
-
-class RedisCluster:
-    """Three masters without replicas."""
-
-    def __init__(self, size=3):
-        if shutil.which("redis-server") is None:
-            raise Skipped("no redis-server")
-        self.directory = pathlib.Path(tempfile.mkdtemp(prefix="holdfast-gateway-"))
-        self.ports, self.processes = [], {}
-        for _ in range(size):
-            # 10000 above it the nodes talk: where the kernel gives no ports to connections, either.
-            self.start(next(port for port in free_ports(50) if port < 22000))
-        for port in self.ports:
-            self.wait(port)
-        run("redis-cli", "--cluster", "create", *[f"127.0.0.1:{p}" for p in self.ports],
-            "--cluster-yes")
-        deadline = time.monotonic() + 60
-        while any("cluster_state:ok" not in self.cli(p, "CLUSTER", "INFO") for p in self.ports):
-            check(time.monotonic() < deadline, "the cluster does not come up")
-            time.sleep(0.1)
-
-    def start(self, port):
-        home = self.directory / str(port)
-        home.mkdir(exist_ok=True)
-        self.processes[port] = subprocess.Popen(
-            ["redis-server", "--port", str(port), "--cluster-enabled", "yes", "--save", "",
-             "--appendonly", "yes", "--cluster-node-timeout", "2000", "--dir", str(home)],
-            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        if port not in self.ports:
-            self.ports.append(port)
-
-    def wait(self, port):
-        deadline = time.monotonic() + 30
-        while "PONG" not in self.cli(port, "PING"):
-            check(time.monotonic() < deadline, f"redis-server {port} does not start")
-            time.sleep(0.05)
-
-    @staticmethod
-    def cli(port, *args):
-        return subprocess.run(["redis-cli", "-p", str(port), *map(str, args)], capture_output=True,
-                              text=True, timeout=60).stdout
-
-    def id_of(self, port):
-        return self.cli(port, "CLUSTER", "MYID").strip()
-
-    def owner(self, slot):
-        for line in self.cli(self.ports[0], "CLUSTER", "NODES").splitlines():
-            words = line.split()
-            for part in words[8:]:
-                if part.startswith("["):
-                    continue
-                first, _, last = part.partition("-")
-                if int(first) <= slot <= int(last or first):
-                    return int(words[1].split("@")[0].rsplit(":", 1)[1])
-        raise Failed(f"nobody owns slot {slot}")
-
-    def seeds(self):
-        return "gateway.seeds=" + " ".join(f"127.0.0.1:{p}" for p in self.ports)
-
-    def close(self):
-        for process in self.processes.values():
-            process.kill()
-            process.wait()
-        shutil.rmtree(self.directory, ignore_errors=True)
 
 
 shared = None

@@ -1,52 +1,12 @@
 """A single server becomes a group of three while clients write, and a single server again; and a
 store that is one of several copies is not taken for the only one."""
 import contextlib
-import pathlib
-import shutil
-import tempfile
 
 from fixtures import load
 from fixtures.cluster import STEADY, Cluster
-from fixtures.harness import (BINARY, Client, Server, check, check_equal, free_ports, main, run,
-                              wait_for)
+from fixtures.growing import Nodes, attempt
+from fixtures.harness import BINARY, Client, Server, check, check_equal, main, run, wait_for
 from fixtures.machines import contents, fill
-
-
-class Nodes:
-    """Three places for servers, of which node 1 begins alone."""
-
-    def __init__(self):
-        self.directory = pathlib.Path(tempfile.mkdtemp(prefix="holdfast-growing-"))
-        ports = free_ports(6)
-        self.ports = {n: ports[2 + n] for n in (1, 2, 3)}
-        self.members = " ".join(f"{n}=127.0.0.1:{ports[n - 1]}/{self.ports[n]}" for n in self.ports)
-        self.servers = {}
-
-    def start(self, node, *sets):
-        self.servers[node] = Server(f"resp.port={self.ports[node]}", *sets,
-                                    directory=self.directory / str(node))
-
-    def start_member(self, node):
-        self.start(node, "cluster.replication=raft", f"cluster.members={self.members}",
-                   f"cluster.node={node}")
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, kind, *_):
-        for n, server in self.servers.items():
-            server.close()
-            if kind is not None:
-                print(f"-- node {n}:\n" + "".join(server.log().splitlines(True)[-25:]))
-        shutil.rmtree(self.directory, ignore_errors=True)
-
-    def ask(self, node, *command):
-        with Client(self.ports[node], timeout=5) as c:
-            c("HELLO", "3")
-            return c(*command)
-
-    def kinds(self, node=1):
-        return {m["node"]: m["kind"].decode() for m in self.ask(node, "SHARD", "INFO")["members"]}
 
 
 @contextlib.contextmanager
@@ -116,13 +76,6 @@ def test_a_single_server_becomes_a_group_and_a_single_server_again():
         nodes.start(primary)
         check_kept(nodes, threads, primary)
         check_equal(nodes.ask(primary, "GET", "since"), b"2")
-
-
-def attempt(nodes, *command, at=1):
-    """True when it is done; False when it cannot be yet."""
-    with Client(nodes.ports[at], timeout=5) as c:
-        c.send(*command)
-        return c.read() == "OK"
 
 
 def test_the_store_of_a_single_server_founds_a_group():

@@ -3,8 +3,8 @@ new members, and a new password."""
 import shutil
 import time
 
+from fixtures.group import Group
 from fixtures.harness import BINARY, Client, check, check_equal, info, main, run, wait_for
-from replication_test import Group
 
 SMALL = "engine.wal_bytes=4mb"
 

@@ -1,16 +1,14 @@
 """What `holdfast status` and NODE CAN-STOP say when a link is cut or a clock is wrong, and that
 healthy shards go on beside one that has no majority."""
 import contextlib
-import pathlib
-import struct
 import subprocess
-import tempfile
 import time
 
 from fixtures import harness
+from fixtures.clocks import shifted_clock
 from fixtures.cluster import PATIENT, Cluster
-from fixtures.harness import ROOT, Server, check, check_equal, run, wait_for
-from replication_test import Group
+from fixtures.group import Group
+from fixtures.harness import Server, check, check_equal, wait_for
 
 
 def status(port):
@@ -61,22 +59,6 @@ def test_a_cut_link_is_told_and_forbids_a_stop():
                 wanted.encode() in each for each in cluster.admin("VIEW", "LIST")["problems"]))
         cluster.relay("join", cluster.id(primary), 0)
         wait_until_well(cluster.ports["g1"])
-
-
-@contextlib.contextmanager
-def shifted_clock():
-    """An environment for a server, and a function that sets how many seconds its clock is ahead."""
-    with tempfile.TemporaryDirectory(prefix="holdfast-clock-") as directory:
-        library, file = pathlib.Path(directory) / "shift.so", pathlib.Path(directory) / "shift"
-        run("g++", "-std=c++20", "-shared", "-fPIC", "-o", library,
-            ROOT / "tests/programs/shift_clock.cc")
-        file.write_bytes(bytes(8))
-
-        def shift(seconds):
-            with file.open("r+b") as out:
-                out.write(struct.pack("q", seconds))
-        yield {"LD_PRELOAD": str(library), "HOLDFAST_CLOCK_SHIFT": str(file),
-               "ASAN_OPTIONS": "verify_asan_link_order=0"}, shift
 
 
 def set_expiring(client):

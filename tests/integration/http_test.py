@@ -9,33 +9,14 @@ import shutil
 import socket
 import subprocess
 import tempfile
-import urllib.error
-import urllib.request
 
 from fixtures.cluster import Cluster
 from fixtures.harness import ROOT, Server, Skipped, check, check_equal, free_ports, main, wait_for
+from fixtures.http_port import get, samples, served
 
 NAMES = pathlib.Path(__file__).with_name("exporter_names.txt")
 ALERTS = ROOT / "conf/alerts.yaml"
 HOST = b"\r\nHost: x\r\n\r\n"
-
-
-def get(port, path, **headers):
-    """Status and text."""
-    request = urllib.request.Request(f"http://127.0.0.1:{port}{path}", headers=headers)
-    try:
-        with urllib.request.urlopen(request, timeout=10) as answer:
-            return answer.status, answer.read().decode()
-    except urllib.error.HTTPError as error:
-        with error:
-            return error.code, error.read().decode()
-
-
-def samples(port):
-    """Name and labels to value."""
-    status, text = get(port, "/metrics")
-    check_equal(status, 200, text)
-    return dict(line.rsplit(" ", 1) for line in text.splitlines() if line[0] != "#")
 
 
 def names(port):
@@ -60,13 +41,6 @@ def promtool(*args, text=None):
         raise Skipped("no promtool: apt install prometheus")
     done = subprocess.run(["promtool", *args], input=text, capture_output=True, text=True)
     check(done.returncode == 0, f"promtool {args}: {done.stdout} {done.stderr}")
-
-
-@contextlib.contextmanager
-def served(*sets, **options):
-    port, = free_ports(1)
-    with Server(f"http.port={port}", *sets, **options) as server:
-        yield server, port
 
 
 def ready(nodes):

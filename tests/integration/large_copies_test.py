@@ -14,9 +14,9 @@ import time
 
 from fixtures import load
 from fixtures.cluster import PATIENT, Cluster
+from fixtures.group import Group, check_same_data, replace_disk, writers
 from fixtures.harness import BINARY, Client, check, check_equal, info, main, run, wait_for
-from moves_test import moves, ordered
-from replication_test import Group, check_same_data, replace_disk, writers
+from fixtures.moves import moves, ordered
 
 FULL_SIZE = os.environ.get("HOLDFAST_FULL_SIZE") == "1"
 SECONDS = 600 if FULL_SIZE else 120

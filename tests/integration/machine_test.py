@@ -16,10 +16,10 @@ from fixtures.certificates import Authority
 from fixtures.children import children_of, is_running, status_of
 from fixtures.harness import (BINARY, ROOT, Client, Failed, Server, check, check_equal, free_ports,
                               info, main, run, wait_for)
+from fixtures.http_port import get, samples
 from fixtures.machines import KEYS, SMALL, contents, fill, machine
 from fixtures.node_packages import node_at
 from fixtures.reference import Redis
-from http_test import get, samples
 
 
 def refusal(directory, processes, *sets):

@@ -4,14 +4,14 @@ import random
 import threading
 import time
 
+from fixtures.certificates import authority
 from fixtures.cluster import Cluster
+from fixtures.group import Group
 from fixtures.harness import (Client, ReplyError, Server, check, check_equal, free_ports, info,
                               main, run)
+from fixtures.redis_cluster import RedisCluster
 from fixtures.reference import Redis, digest, key_digests
-from gateway_test import RedisCluster
 from generators import like_redis
-from replication_test import Group
-from tls_test import authority
 
 FAMILIES = ("geo", "hashes", "hyperloglog", "lists", "sets", "streams", "zsets")
 BLOCKS = ("XREAD", "XREADGROUP", "BLPOP", "BRPOP", "BLMOVE", "BRPOPLPUSH", "BLMPOP", "BZMPOP",

@@ -14,40 +14,16 @@ import time
 
 from fixtures import load
 from fixtures.cluster import STEADY, Cluster
+from fixtures.growing import Nodes, attempt
 from fixtures.harness import (Client, Failed, ReplyError, Server, check, check_equal, free_ports,
                               main, wait_for)
-from growing_test import Nodes, attempt
+from fixtures.moves import HURRY, asked, ended, moves, ordered
 
-HURRY = "cluster.move_rate=8mb"
 KILLS = int(os.environ.get("HOLDFAST_MOVE_KILLS", "3"))
-
-
-def moves(cluster):
-    return cluster.admin("SHARD", "MOVES")
-
-
-def asked(cluster, *command):
-    """What an operator asks for, again while another decision is on its way."""
-    def attempt():
-        try:
-            return (cluster.admin(*command),)
-        except ReplyError as e:
-            if "another decision" not in str(e):
-                raise
-            return None
-    return wait_for(f"an answer to {command}", attempt)[0]
-
-
-def ordered(cluster, *order):
-    return asked(cluster, "SHARD", *order)
 
 
 def nodes(cluster):
     return {cluster.name_of(node["node"]): node for node in cluster.admin("NODE", "LIST")}
-
-
-def ended(cluster):
-    wait_for("all moves to end", lambda: not moves(cluster), 60)
 
 
 def slots_of(cluster):

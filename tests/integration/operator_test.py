@@ -6,8 +6,8 @@ import subprocess
 import threading
 import time
 
-from cluster_test import Cluster, writers
 from fixtures import harness
+from fixtures.cluster import Cluster, writers
 from fixtures.harness import Server, check, check_equal, wait_for
 from fixtures.stalled_threads import StalledThreads
 

@@ -4,11 +4,11 @@ import contextlib
 import pathlib
 import tempfile
 
-from backup_test import Following, holdfast, newest_ms, now_ms
+from fixtures.backups import Following, holdfast, newest_ms, now_ms
 from fixtures.harness import Client, Server, check, check_equal, info, main, wait_for
+from fixtures.machines import machine
 from fixtures.partners import PARTNERS, REDIS, VALKEY
 from fixtures.reference import Redis, redis_since
-from machine_test import machine
 
 FUTURE_MS = 4_000_000_000_000
 MOST_DELIVERIES = 2 ** 63 - 1

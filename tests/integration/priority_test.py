@@ -7,8 +7,8 @@ import contextlib
 import os
 
 from fixtures.cluster import Cluster, Relay
+from fixtures.group import Group
 from fixtures.harness import BINARY, check, check_equal, free_ports, main, run, wait_for
-from replication_test import Group
 
 ELECTIONS = 20 if os.environ.get("HOLDFAST_THOROUGH") == "1" else 4
 FAR = 3

@@ -10,8 +10,9 @@ import re
 import threading
 import time
 
-from fixtures.harness import BINARY, ReplyError, check, check_equal, info, main, promise, run
-from replication_test import Group, check_same_data, hand_over, replace_disk, wait_for, writers
+from fixtures.group import Group, check_same_data, hand_over, replace_disk, writers
+from fixtures.harness import (BINARY, ReplyError, check, check_equal, info, main, promise, run,
+                              wait_for)
 
 KEYS = int(os.environ.get("HOLDFAST_REPAIR_KEYS", "2000"))
 RETRIES = ("MOVED", "CLUSTERDOWN", "NOREPLICAS", "UNBLOCKED")

@@ -6,127 +6,17 @@ HOLDFAST_FAILOVERS: how often the primary is killed (5).
 import contextlib
 import json
 import os
-import pathlib
 import re
-import shutil
 import signal
 import subprocess
-import tempfile
 import time
 
 from fixtures import harness, load
-from fixtures.harness import (BINARY, Client, Failed, ReplyError, Server, check, check_equal,
-                              free_ports, info, promise, wait_for)
+from fixtures.group import Group, check_same_data, hand_over, replace_disk, writers
+from fixtures.harness import (BINARY, Client, ReplyError, check, check_equal, free_ports, info,
+                              promise, wait_for)
 
 FAILOVERS = int(os.environ.get("HOLDFAST_FAILOVERS", "5"))
-
-
-class Group:
-    """Servers 1..count, each with its place for the others and for clients."""
-
-    def __init__(self, *sets, count=3, gateway_ports=False):
-        self.directory = pathlib.Path(tempfile.mkdtemp(prefix="holdfast-group-"))
-        ports = free_ports(3 * count)
-        self.ports = {n: ports[count + n - 1] for n in range(1, count + 1)}
-        self.gateways = {n: ports[-n] for n in self.ports if gateway_ports}
-        members = " ".join(f"{n}=127.0.0.1:{ports[n - 1]}/{self.ports[n]}" for n in self.ports)
-        self.servers = {}
-        for n, port in self.ports.items():
-            self.servers[n] = Server(
-                "cluster.replication=raft", f"cluster.members={members}", f"cluster.node={n}",
-                f"resp.port={port}", *([f"gateway.port={ports[-n]}"] if gateway_ports else []),
-                *sets, directory=self.directory / str(n), wait=False)
-        for server in self.servers.values():
-            server.wait_ready()
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, kind, *_):
-        for server in self.servers.values():
-            with contextlib.suppress(OSError):
-                server.process.send_signal(signal.SIGCONT)
-            server.close()
-        if kind is not None:
-            for n, server in self.servers.items():
-                print(f"-- node {n} ({server.process.returncode}):\n"
-                      + "".join(server.log().splitlines(True)[-25:]))
-        shutil.rmtree(self.directory, ignore_errors=True)
-
-    def client(self, node, timeout=5):
-        return Client(self.ports[node], timeout=timeout)
-
-    def ask(self, node, *command):
-        with self.client(node) as c:
-            return c(*command)
-
-    def shard(self, node):
-        with self.client(node) as c:
-            c("HELLO", "3")
-            return c("SHARD", "INFO")
-
-    def alive(self):
-        return [n for n, s in self.servers.items() if s.process.poll() is None]
-
-    def find_primary(self):
-        """The node that serves, or 0."""
-        for n in self.alive():
-            try:
-                facts = self.shard(n)
-            except (OSError, ReplyError):
-                continue
-            if facts["role"] == b"primary" and facts["accepting"] == 1:
-                return n
-        return 0
-
-    def primary(self, seconds=20):
-        return wait_for("a primary", self.find_primary, seconds)
-
-    def member(self, primary, node):
-        """Of two stores on that node, the newer one."""
-        for member in reversed(self.shard(primary)["members"]):
-            if member["node"] == node:
-                return member
-        raise Failed(f"node {node} is no member")
-
-    def caught_up(self, primary, node):
-        member = self.member(primary, node)
-        return member["durable"] == self.shard(primary)["last"] and member
-
-    def kill(self, node):
-        self.servers[node].kill()
-
-    def start(self, node, wait=True):
-        self.servers[node].start(wait)
-
-    def wait_applied(self, node):
-        """Until the node has applied what its primary has committed."""
-        primary = self.primary()
-        commit = self.shard(primary)["commit"]
-        wait_for(f"node {node} has it all", lambda: self.shard(node)["commit"] >= commit)
-
-
-@contextlib.contextmanager
-def writers(group, count=4, **options):
-    told = load.Told()
-    made = [load.Writer(group.ports, f"w{i}", timeout=2, told=told, **options)
-            for i in range(count)]
-    with load.running(made) as threads:
-        yield threads
-
-
-def digest(group, node):
-    return group.ask(node, "DEBUG", "DIGEST")
-
-
-def check_same_data(group):
-    primary = group.primary()
-    for node in group.alive():
-        wait_for(f"node {node} has caught up", lambda n=node: group.caught_up(primary, n), 60)
-        group.wait_applied(node)
-    wanted = digest(group, primary)
-    for node in group.alive():
-        check_equal(digest(group, node), wanted, f"digest of node {node}")
 
 
 def test_a_group_forms_and_serves():
@@ -236,28 +126,6 @@ def test_a_primary_that_computes_goes_on_to_lead():
             check_equal(c("EVAL", compute, 1, "counter"), 1)
         check_equal(group.shard(primary)["epoch"], epoch)
         check_equal(group.find_primary(), primary)
-
-
-def replace_disk(group, primary, node):
-    old = group.member(primary, node)["store"]
-    group.kill(node)
-    shutil.rmtree(group.servers[node].directory / "data")
-    group.start(node)
-    wait_for("the new store comes", lambda: any(
-        m["node"] == node and m["store"] != old for m in group.shard(primary)["members"]))
-
-
-def hand_over(group, node):
-    """DEBUG DIGEST may have held the primary up for so long that another one was elected."""
-
-    def leads():
-        primary = group.find_primary()
-        if primary not in (0, node):
-            group.ask(primary, "SHARD", "HANDOVER", node)
-            time.sleep(0.5)
-        return primary == node
-
-    wait_for(f"node {node} leads", leads)
 
 
 def wiped_backup(engine):

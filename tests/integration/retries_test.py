@@ -10,8 +10,8 @@ import threading
 import pytest
 
 from fixtures.cluster import STEADY, Cluster
+from fixtures.group import Group
 from fixtures.harness import Server, check, check_equal, main, wait_for
-from replication_test import Group
 
 running = contextlib.ExitStack()
 

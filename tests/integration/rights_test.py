@@ -20,10 +20,10 @@ from command_forms import CONTENTS, KEY, OTHER_PORT, TYPE_OF, cases_of
 from console_test import Page
 from fixtures.certificates import Authority
 from fixtures.cluster import STEADY, Cluster
+from fixtures.group import Group
 from fixtures.harness import Client, Server, check, check_equal, info, main, wait_for
+from fixtures.http_port import served
 from fixtures.machines import machine
-from http_test import served
-from replication_test import Group
 
 PASSWORD = "classified-password"
 SETTINGS = [f"resp.password={PASSWORD}", "engine.wal_bytes=8mb"]
@@ -250,7 +250,7 @@ def test_a_single_server():
 
 
 def test_a_group():
-    with mock.patch("replication_test.Client", administrator), \
+    with mock.patch("fixtures.group.Client", administrator), \
             Group(*OF_NODES, gateway_ports=True) as group:
         primary, nodes = group.primary(90), list(group.ports.values())
         for node in group.ports.keys() - {primary}:

@@ -16,10 +16,10 @@ import threading
 import redis
 
 from fixtures.cluster import STEADY, Cluster
+from fixtures.following import FAMILIES
 from fixtures.harness import (BINARY, ROOT, ReplyError, Server, Skipped, check, check_equal, info,
                               main, promise, run, wait_for)
 from fixtures.node_packages import NODE_DIRECTORY, install
-from follow_test import FAMILIES
 
 KILLS = int(os.environ.get("HOLDFAST_ROLLBACK_KILLS", "2"))
 ROLLBACK = "transaction.rollback=yes"

@@ -5,98 +5,14 @@ printed.
 What a client sees of its own gateway's restart is the end of its connection, at a moment when
 everything it sent has been answered or was never read; it goes to the other gateway.
 """
-import contextlib
 import os
 import pathlib
-import shutil
 import subprocess
 import tempfile
-import time
 
 from fixtures import harness, load
-from fixtures.harness import BINARY, ROOT, Client, check, check_equal, free_ports, run, wait_for
-
-CLIENTS = 4
-# The script needs this version's program, even while the nodes run an older one.
-PATH = f"{pathlib.Path(BINARY).parent}:{os.environ['PATH']}"
-
-
-class LocalCluster:
-    """What scripts/cluster.sh starts: three coordinators, three storage nodes, two gateways, if
-    `words` do not say otherwise."""
-
-    def __init__(self, binary=BINARY, words=()):
-        self.binary = binary  # of the nodes that it starts from now on
-        self.directory = pathlib.Path(tempfile.mkdtemp(prefix="holdfast-rolling-"))
-        for _ in range(20):
-            self.base = 1000 * (free_ports(1)[0] // 1000)
-            try:
-                self.script("start", "--base-port", self.base, "--gateways", 2, "--shards", 2,
-                            "--set", "engine.wal_bytes=64mb", "--set", "memory.limit=1gb", *words)
-                return
-            except harness.Failed as error:  # some of its ports are taken
-                self.close()
-                last = error
-        raise last
-
-    def script(self, *words):
-        return run(ROOT / "scripts/cluster.sh", *words, "--dir", self.directory,
-                   env=os.environ | {"HOLDFAST": self.binary, "PATH": PATH})
-
-    def port(self, name):
-        return self.base + {"g": -1, "s": 10, "c": 20}[name[0]] + int(name[1:])
-
-    def names(self, kind):
-        return sorted(p.name for p in self.directory.iterdir() if p.name[0] == kind and p.is_dir())
-
-    def close(self):
-        with contextlib.suppress(harness.Failed, subprocess.TimeoutExpired):
-            self.script("stop")
-        for pid in self.directory.glob("*/pid"):
-            with contextlib.suppress(OSError, ValueError):
-                os.kill(int(pid.read_text()), 9)
-        shutil.rmtree(self.directory, ignore_errors=True)
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.close()
-
-
-class RestartedWriter(load.GatewayWriter):
-    """One whose gateway may go: it takes the next one, and counts that."""
-    changes = 0
-    gateways_restart = False
-
-    def failed(self, error):
-        if isinstance(error, harness.ReplyError) or not self.gateways_restart:
-            super().failed(error)
-            return
-        self.changes += 1
-        names = list(self.ports)
-        self.node = names[(names.index(self.node) + 1) % len(names)]
-
-
-def restart_each(cluster, threads, kinds="csg"):
-    """One node after the other; returns how long a client had to wait because of each."""
-    pauses = {}
-    for name in [name for kind in kinds for name in cluster.names(kind)]:
-        wait_for("all clients write", lambda: all(t.answered for t in threads))
-        for thread in threads:
-            thread.gateways_restart = name[0] == "g"
-        began = time.monotonic()
-        cluster.script("restart", name)
-        wait_for("all clients go on",
-                 lambda at=time.monotonic(): all(t.last_sent > at for t in threads))
-        pauses[name] = max(t.longest_pause(began) for t in threads)
-    return pauses
-
-
-def clients_of(cluster, writer=RestartedWriter):
-    ports = {name: cluster.port(name) for name in cluster.names("g")}
-    told = load.Told()
-    return [writer(ports, f"w{i}", told=told) for i in range(CLIENTS)]
+from fixtures.harness import BINARY, ROOT, Client, check, check_equal, wait_for
+from fixtures.local_cluster import CLIENTS, LocalCluster, clients_of, restart_each
 
 
 def test_every_process_restarts_under_load():

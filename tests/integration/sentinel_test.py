@@ -13,11 +13,11 @@ import threading
 import time
 
 from fixtures.cluster import PATIENT
+from fixtures.following import caught_up, follow, redis, refusal, replication
+from fixtures.group import Group
 from fixtures.harness import (BINARY, ROOT, Client, Failed, ReplyError, Server, check, check_equal,
                               main, run, wait_for)
 from fixtures.reference import Redis
-from follow_test import caught_up, follow, redis, refusal, replication
-from replication_test import Group
 
 SECONDS = int(os.environ.get("HOLDFAST_SENTINEL_SECONDS", "1"))
 

@@ -3,9 +3,9 @@ order discards is set aside, named by `holdfast status`, and read by `holdfast r
 import os
 import shutil
 
+from fixtures.file_systems import small_file_system
 from fixtures.harness import BINARY, Server, check, check_equal, info, main, run, wait_for
-from full_disk_test import small_file_system
-from strangers_test import KEYS, attempt, count, fill, small_cluster, status, swap_disks
+from fixtures.small_clusters import KEYS, attempt, count, fill, small_cluster, status, swap_disks
 
 
 def set_aside(cluster, name):

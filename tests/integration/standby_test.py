@@ -7,12 +7,12 @@ import subprocess
 import tempfile
 
 from fixtures.cluster import PATIENT, Cluster
+from fixtures.following import (caught_up, follow, master_that_sends, redis, refusal,
+                                refuses_writes, replication)
+from fixtures.group import Group
 from fixtures.harness import (BINARY, Client, ReplyError, Server, check, check_equal, free_ports,
                               info, main, run, wait_for)
 from fixtures.reference import Redis
-from follow_test import (caught_up, follow, master_that_sends, redis, refusal, refuses_writes,
-                         replication)
-from replication_test import Group
 
 KEYS = 3000
 

@@ -1,67 +1,14 @@
 """Nodes of one cluster meet the coordinators of another, which has the same cluster.id and the same
 addresses. Each keeps its data."""
 import shutil
-import subprocess
 
-from fixtures.cluster import PATIENT, Cluster
-from fixtures.harness import BINARY, ReplyError, check, check_equal, info, main, wait_for
-
-KEYS = 200
-
-
-def small_cluster(gateway_ports=True):
-    return Cluster(PATIENT, "engine.wal_bytes=8mb", coordinators=1, gateway_ports=gateway_ports)
-
-
-def fill(cluster, prefix):
-    with cluster.client(cluster.whole(), timeout=30) as c:
-        check_equal(c.pipeline([("SET", f"{prefix}{i}", i) for i in range(KEYS)]), ["OK"] * KEYS)
-
-
-def count(cluster, prefix, door="g@s1"):
-    with cluster.client(door, timeout=30) as c:
-        return sum(c.pipeline([("EXISTS", f"{prefix}{i}") for i in range(KEYS)]))
-
-
-def status(cluster, name):
-    done = subprocess.run([BINARY, "status", "--port", str(cluster.ports[name])],
-                          capture_output=True, text=True, timeout=60)
-    return done.returncode, done.stdout + done.stderr
-
-
-def attempt(cluster, *command):
-    """The reply of the coordinator, which may be an error."""
-    try:
-        return cluster.ask("c1", *command)
-    except ReplyError as error:
-        return str(error)
+from fixtures.harness import check, check_equal, main, wait_for
+from fixtures.small_clusters import (KEYS, attempt, count, fill, hand_over_often, is_refused,
+                                     small_cluster, status, swap_disks)
 
 
 def identity(cluster, name):
     return cluster.ask(name, "VIEW", "LIST").get("identity")
-
-
-def swap_disks(cluster, names, out, into=None):
-    """Restarts the nodes with the data.dirs that were called `into`, or with empty ones."""
-    for name in names:
-        cluster.servers[name].kill()
-    for name in names:
-        server = cluster.servers[name]
-        (server.directory / "data").rename(server.directory / out)
-        if into is not None:
-            (server.directory / into).rename(server.directory / "data")
-        server.start()
-
-
-def hand_over_often(cluster):
-    """Makes the cluster's history longer than that of one that has just begun."""
-    for name in ("s1", "s2", "s3", "s1"):
-        cluster.hand_over(name)
-
-
-def is_refused(cluster, name):
-    with cluster.client(name, timeout=10) as c:
-        return any("belongs to another cluster" in text for text in info(c).values())
 
 
 def test_an_old_node_keeps_its_data_and_the_new_cluster_too():

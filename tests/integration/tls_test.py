@@ -1,7 +1,6 @@
 """TLS as people use it: openssl, redis-cli, client libraries and the tools of holdfast at every
 port; mistakes, each with one clear line; certificates that are renewed, and a cluster that goes
 over from plain text, while clients work."""
-import contextlib
 import signal
 import ssl
 import subprocess
@@ -11,17 +10,11 @@ import time
 import redis
 
 from fixtures import load
-from fixtures.certificates import Authority
+from fixtures.certificates import Authority, authority
 from fixtures.cluster import Cluster
 from fixtures.harness import (BINARY, Client, Server, check, check_equal, free_ports, main, run,
                               wait_for)
 from fixtures.node_packages import node_at
-
-
-@contextlib.contextmanager
-def authority():
-    with tempfile.TemporaryDirectory(prefix="holdfast-tls-") as directory:
-        yield Authority(directory).sign("server").sign("client")
 
 
 def answer(*command, text="PING\r\nQUIT\r\n"):

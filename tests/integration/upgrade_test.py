@@ -16,10 +16,10 @@ import time
 from fixtures import load
 from fixtures.harness import (BINARY, ROOT, Client, ReplyError, Skipped, check, check_equal, info,
                               main, run, wait_for)
+from fixtures.local_cluster import LocalCluster, RestartedWriter, clients_of, restart_each
 from fixtures.releases import SHAPES, Nodes, ServerOf
-from rolling_restart_test import LocalCluster, RestartedWriter, clients_of, restart_each
-from strangers_test import (KEYS, count, fill, hand_over_often, is_refused, small_cluster, status,
-                            swap_disks)
+from fixtures.small_clusters import (KEYS, count, fill, hand_over_often, is_refused, small_cluster,
+                                     status, swap_disks)
 
 
 def old_binary():
