@@ -15,6 +15,7 @@ import threading
 import time
 
 from cross_shard_test import FAULTS, Bank, transaction
+from fixtures import chance
 from fixtures.backups import Following, holdfast, newest_ms
 from fixtures.cluster import STEADY, Cluster
 from fixtures.harness import BINARY, Server, check, check_equal, main, wait_for
@@ -36,10 +37,11 @@ def transfers(connect):
     closed, done = threading.Event(), [0] * TELLERS
 
     def teller(number):
+        rng = chance.generator(f"teller {number}")
         with connect() as c:
             while not closed.wait(0.1 if SECONDS else 0):
-                payer, payee = random.sample(ACCOUNTS, 2)
-                amount = random.randrange(1, 10**6)
+                payer, payee = rng.sample(ACCOUNTS, 2)
+                amount = rng.randrange(1, 10**6)
                 reply = transaction(c, ("DECRBY", payer, amount), ("INCRBY", payee, amount),
                                     ("RPUSH", f"paid:{number}", RECEIPT),
                                     ("RPUSH", f"got:{number}", RECEIPT))

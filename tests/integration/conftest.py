@@ -1,12 +1,16 @@
-"""Adds two rules to pytest: a test has a time limit, and a skip may have to be on a list."""
+"""Adds three rules to pytest: a test has a time limit, its random numbers follow from a seed, and
+a skip may have to be on a list."""
 import faulthandler
 import os
+import shlex
 import signal
 import sys
 
 import pytest
 
 import skips
+from fixtures import chance
+from fixtures.harness import ROOT
 
 LIMIT_SECONDS = float(os.environ.get("HOLDFAST_TEST_TIMEOUT", "0"))  # With 0 there is no limit.
 CLEANUP_SECONDS = 60
@@ -25,6 +29,15 @@ def time_limit():
     signal.setitimer(signal.ITIMER_REAL, 0)
 
 
+@pytest.fixture(autouse=True)
+def seeded_chance(request):
+    chance.begin(name_of(request.node))
+
+
+def name_of(item):
+    return f"{item.path.name}::{item.name}"
+
+
 def pytest_unconfigure():
     """A thread that a failed test left behind must not keep the process from ending."""
     signal.signal(signal.SIGALRM, signal.SIG_DFL)
@@ -34,8 +47,13 @@ def pytest_unconfigure():
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item):
     report = (yield).get_result()
+    if report.failed and hasattr(report.longrepr, "addsection"):
+        report.longrepr.addsection(
+            "to repeat it with the same random numbers",
+            f"HOLDFAST_TEST_SEED={chance.SEED} {sys.executable} -m pytest "
+            + shlex.quote(f"{os.path.relpath(item.path, ROOT)}::{item.name}"))
     if report.skipped and skips.are_strict():
         reason = report.longrepr[2].removeprefix("Skipped: ")
-        if not skips.allow(f"{item.path.name}::{item.name}", reason):
+        if not skips.allow(name_of(item), reason):
             report.outcome = "failed"
             report.longrepr = f"tests/skips.txt does not allow this skip: {reason}"

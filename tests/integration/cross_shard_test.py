@@ -12,6 +12,7 @@ import random
 import threading
 import time
 
+from fixtures import chance
 from fixtures.cluster import STEADY, Cluster
 from fixtures.doors import PATIENT
 from fixtures.harness import (BINARY, ReplyError, Server, check, check_equal, info, main, run,
@@ -111,7 +112,7 @@ def contents(c):
 
 
 def test_random_requests_get_the_answers_of_a_single_server():
-    draw = random.Random(REQUESTS)
+    draw = chance.numbered(REQUESTS)
     with Server() as server, server.client() as single, client() as gateway:
         for protocol in 2, 3:
             for c in single, gateway:
@@ -399,9 +400,10 @@ class Bank:
 
     def teller(self, pay):
         name = pay.__name__
+        rng = chance.generator(name)
         with self.cluster.client("g1", timeout=90) as c:
             while not self.closed.wait(0.01):
-                reply = pay(c, *random.sample(self.ACCOUNTS, 2), name)
+                reply = pay(c, *rng.sample(self.ACCOUNTS, 2), name)
                 if reply is not None:
                     check(isinstance(reply, list), f"{name}: {reply}")
                     self.done[name] = self.done.get(name, 0) + 1

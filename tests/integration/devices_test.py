@@ -10,6 +10,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+from fixtures import chance
 from fixtures.cluster import STEADY, Cluster
 from fixtures.harness import ReplyError, check, check_equal, free_ports, main, wait_for
 from shapes_test import Shape
@@ -277,7 +278,7 @@ def test_a_volume_through_failovers():
         front = Front(cluster)
         cluster.admin("VOLUME", "CREATE", "disk", size)
         shard = shard_of(cluster, "disk")
-        client, known, rng = Nbd(front.port, "disk"), bytearray(size), random.Random(4)
+        client, known, rng = Nbd(front.port, "disk"), bytearray(size), chance.numbered(4)
         done = threading.Event()
 
         def kill():

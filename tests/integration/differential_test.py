@@ -5,8 +5,8 @@ Keys, values, options and mistakes come from small sets, so that types, expiries
 HOLDFAST_DIFFERENTIAL_COMMANDS sets how many requests are compared (default 100,000 a protocol).
 """
 import os
-import random
 
+from fixtures import chance
 from fixtures.harness import Client, Server, check, main, promise
 from fixtures.reference import Redis, raw_reply, redis_since
 
@@ -43,7 +43,7 @@ def changed(command):
 
 class Chooser:
     def __init__(self, seed):
-        self.r = random.Random(seed)
+        self.r = chance.numbered(seed)
 
     def key(self):
         return self.r.choice(KEYS)

@@ -11,8 +11,8 @@ both first. HOLDFAST_DIFFERENTIAL_COMMANDS sets how many commands of a family ar
 import importlib
 import os
 import pathlib
-import random
 
+from fixtures import chance
 from fixtures.harness import Client, Server, check, main, promise
 from fixtures.reference import Redis, digest, in_our_words, raw_reply
 from generators import like_redis
@@ -76,7 +76,7 @@ def exec_differs(module, queued, wanted, got):
 
 def same(family, protocol, seed):
     module = importlib.import_module(f"generators.{family}")
-    generate, rng = like_redis(family), random.Random(seed)
+    generate, rng = like_redis(family), chance.numbered(seed)
     different = {}
     # An idle Redis notices timeouts only at its next tick, by default 100 ms away.
     with Redis("--enable-debug-command", "yes", "--hz", 500) as redis, \

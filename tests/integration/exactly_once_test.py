@@ -9,6 +9,7 @@ import random
 import threading
 import traceback
 
+from fixtures import chance
 from fixtures.doors import ClusterDoors, GroupDoors, connect, doors_of
 from fixtures.harness import check, check_equal, main, promise, wait_for
 
@@ -36,6 +37,7 @@ class Worker(threading.Thread):
     def __init__(self, name, port, tags):
         super().__init__(name=name, daemon=True)
         self.client, self.tags = connect(port), tags
+        self.rng = chance.generator(name)
         self.stop = threading.Event()
         self.rounds = 0
         self.failure = None
@@ -43,7 +45,7 @@ class Worker(threading.Thread):
     def run(self):
         try:
             while not self.stop.wait(0.002):
-                self.step(random.choice(self.tags))
+                self.step(self.rng.choice(self.tags))
                 self.rounds += 1
         except Exception:  # the test's own thread reports it
             self.failure = f"{self.name}: {traceback.format_exc()}"
@@ -59,12 +61,12 @@ class Counter(Worker):
 
     def step(self, tag):
         key, commands, replies = tag + self.name, [], []
-        for way in random.choices(self.ways, k=random.randint(1, 4)):
+        for way in self.rng.choices(self.ways, k=self.rng.randint(1, 4)):
             self.counts[key] += 1
             more_commands, more_replies = WAYS[way](key, self.counts[key])
             commands += more_commands
             replies += more_replies
-        if random.random() < 0.3:
+        if self.rng.random() < 0.3:
             commands.append(("GET", key))
             replies.append(b"%d" % self.counts[key])
         check_equal(self.client.pipeline(commands), replies, str(commands))

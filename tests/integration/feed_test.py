@@ -12,6 +12,7 @@ import time
 import redis
 from redis.crc import key_slot
 
+from fixtures import chance
 from fixtures.cluster import Cluster
 from fixtures.following import BLOCKS, FAMILIES, same_data
 from fixtures.group import Group
@@ -31,7 +32,7 @@ class Writer(threading.Thread):
 
     def __init__(self, ports):
         super().__init__(daemon=True)
-        self.ports, self.rng, self.ending = ports, random.Random(5), threading.Event()
+        self.ports, self.rng, self.ending = ports, chance.numbered(5), threading.Event()
         self.families = [like_redis(f) for f in FAMILIES]
         self.written = 0
 

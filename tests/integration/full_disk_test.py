@@ -8,6 +8,7 @@ import contextlib
 import itertools
 import os
 import pathlib
+import random
 import shutil
 import time
 
@@ -17,7 +18,7 @@ from fixtures.harness import (BINARY, ReplyError, Server, Skipped, check, check_
 
 BATCH = 16
 COMMANDS = ("SET", "APPEND")
-NOISE = os.urandom(1 << 20)
+NOISE = random.Random(1).randbytes(1 << 20)
 
 
 def occupy(path):

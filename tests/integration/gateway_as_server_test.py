@@ -4,10 +4,10 @@ import contextlib
 import functools
 import importlib
 import os
-import random
 
 import differential_test
 import differential_types_test as types
+from fixtures import chance
 from fixtures.cluster import STEADY, Cluster
 from fixtures.group import Group
 from fixtures.harness import Client, Server, check, check_equal, free_ports, info, main, wait_for
@@ -218,7 +218,7 @@ def same_answers(port, impossible=()):
     with Server(config="conf/memory.yaml") as server, server.client() as direct, Client(port) as c:
         for seed, family in enumerate([*types.FAMILIES, None]):
             module = family and importlib.import_module(f"generators.{family}")
-            rng, chooser = random.Random(seed), differential_test.Chooser(seed)
+            rng, chooser = chance.numbered(seed), differential_test.Chooser(seed)
             for each in (direct, c):
                 each.pipeline([("HELLO", 2 + seed % 2), ["FLUSHALL"],
                                *getattr(module, "SETUP", [])])

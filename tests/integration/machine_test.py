@@ -3,6 +3,7 @@ import contextlib
 import itertools
 import os
 import pathlib
+import random
 import shutil
 import signal
 import subprocess
@@ -223,7 +224,7 @@ def test_it_is_one_server_to_its_operator():
                  "memory.limit=400mb") as server, server.client() as client:
         client("AUTH", "word")
         fill(client)
-        client("SET", "large", os.urandom(3 << 20))
+        client("SET", "large", random.randbytes(3 << 20))
 
         def saved():
             path = server.directory / "dump.rdb"

@@ -4,6 +4,7 @@ import random
 import threading
 import time
 
+from fixtures import chance
 from fixtures.certificates import authority
 from fixtures.cluster import Cluster
 from fixtures.group import Group
@@ -129,11 +130,12 @@ def test_no_write_is_lost_meanwhile():
         ending, counted = threading.Event(), [0, 0]
 
         def count(me):
+            rng = chance.generator(f"counter{me}")
             with server.client() as c:
                 while not ending.is_set():
                     c("INCR", f"counter{me}")
                     counted[me] += 1
-                    time.sleep(random.uniform(0, 0.003))
+                    time.sleep(rng.uniform(0, 0.003))
 
         threads = [threading.Thread(target=count, args=(me,)) for me in range(2)]
         for thread in threads:

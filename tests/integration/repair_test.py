@@ -10,6 +10,7 @@ import re
 import threading
 import time
 
+from fixtures import chance
 from fixtures.group import Group, check_same_data, hand_over, replace_disk, writers
 from fixtures.harness import (BINARY, ReplyError, check, check_equal, info, main, promise, run,
                               wait_for)
@@ -31,7 +32,7 @@ class Reader(threading.Thread):
 
     def __init__(self, group, seed):
         super().__init__(daemon=True)
-        self.group, self.random = group, random.Random(seed)
+        self.group, self.random = group, chance.numbered(seed)
         self.reads, self.wrong = 0, []
         self.slowest = 0
         self.ending = threading.Event()

@@ -15,6 +15,7 @@ import threading
 
 import redis
 
+from fixtures import chance
 from fixtures.cluster import STEADY, Cluster
 from fixtures.following import FAMILIES
 from fixtures.harness import (BINARY, ROOT, ReplyError, Server, Skipped, check, check_equal, info,
@@ -50,7 +51,7 @@ def program(language):
 
 @promise
 def test_commands_of_all_families():
-    rng = random.Random(1)
+    rng = chance.numbered(1)
     families = [importlib.import_module(f"generators.{f}").commands for f in FAMILIES]
     small = [f"collections.{kind}_max_listpack_entries=3" for kind in ("hash", "set", "zset")]
     with Server(ROLLBACK, *small, "collections.list_max_listpack_size=3") as server:
@@ -200,7 +201,7 @@ def through_failovers(cluster, *steps):
 def test_transfers_through_a_gateway():
     accounts = [f"{{bank}}{i}" for i in range(5)]
     covered = "if tonumber(redis.call('get', KEYS[1])) < 0 then error('overdrawn') end"
-    rng, kept, undone = random.Random(2), [], []
+    rng, kept, undone = chance.numbered(2), [], []
 
     def transfer(r):
         (source, target), amount = rng.sample(accounts, 2), rng.randrange(150)

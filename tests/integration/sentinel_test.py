@@ -12,6 +12,7 @@ import tempfile
 import threading
 import time
 
+from fixtures import chance
 from fixtures.cluster import PATIENT
 from fixtures.following import caught_up, follow, redis, refusal, replication
 from fixtures.group import Group
@@ -61,12 +62,12 @@ def watched(master, password=""):
         yield sentinels
 
 
-def write(sentinel, written, ending):
+def write(sentinel, written, ending, rng):
     """Like a client library, it asks for the master again after any error."""
     while not ending.wait(0.01):
         with contextlib.suppress(OSError, ReplyError, Failed), Client(sentinel.master()) as c:
             while not ending.wait(0.01):
-                member = os.urandom(8)
+                member = rng.randbytes(8)
                 c("SADD", "written", member)
                 written.append((member, sentinel, c.port))
 
@@ -85,7 +86,8 @@ def test_the_sentinels_follow_a_cut_over():
             c("CONFIG", "SET", "replica-priority", 1)
         written, ending = [], threading.Event()
         with watched(old) as sentinels, concurrent.futures.ThreadPoolExecutor() as pool:
-            writers = [pool.submit(write, sentinel, written, ending) for sentinel in sentinels]
+            writers = [pool.submit(write, sentinel, written, ending, chance.generator("writer"))
+                       for sentinel in sentinels]
             try:
                 wait_for("writes", lambda: written)
                 print(run(BINARY, "cut-over", "--port", server.port))

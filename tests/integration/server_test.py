@@ -1,6 +1,7 @@
 """The server as an operator and a careless client meet it: start, stop, bad input, limits."""
 import os
 import pathlib
+import random
 import resource
 import socket
 import subprocess
@@ -172,7 +173,7 @@ def test_reader_that_stops_reading():
 
 def test_large_values_and_deep_pipelines():
     with Server() as server, server.client() as c:
-        value = os.urandom(8 << 20)
+        value = random.randbytes(8 << 20)
         check_equal(c("SET", "big", value), "OK")
         check(c("GET", "big") == value, "8 MiB value")
         replies = c.pipeline([("SET", f"k{i}", i) for i in range(10000)])

@@ -1,6 +1,7 @@
 """A shard has lost two of its three copies. It can go on from the third, and whatever an operator's
 order discards is set aside, named by `holdfast status`, and read by `holdfast rescue`."""
 import os
+import random
 import shutil
 
 from fixtures.file_systems import small_file_system
@@ -80,7 +81,7 @@ def give_up_a_shard(*survivor_sets):
     """The survivor restarts, and so has entries that it has not applied."""
     with small_cluster() as cluster:
         fill(cluster, "key")
-        values = {f"blob{i}": os.urandom(300_000) for i in range(4)}
+        values = {f"blob{i}": random.randbytes(300_000) for i in range(4)}
         with cluster.client("g@s1", timeout=30) as c:
             c.pipeline([("SET", key, value) for key, value in values.items()])
             c("RPUSH", "list", *[f"{i:0100}" for i in range(10_000)])

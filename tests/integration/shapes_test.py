@@ -1,7 +1,7 @@
 """A cluster whose shape changes in order, again and again: shards, copies, primaries and nodes. No
 client notices, no node starts anew, and nothing of what has gone stays in memory.
 
-HOLDFAST_SHAPES: how many changes (2). HOLDFAST_SHAPES_SEED: which ones.
+HOLDFAST_SHAPES: how many changes (2). HOLDFAST_SHAPES_SEED: which ones (HOLDFAST_TEST_SEED).
 """
 import logging
 import os
@@ -13,13 +13,14 @@ import time
 import redis
 from redis.cluster import RedisCluster
 
+from fixtures import chance
 from fixtures.cluster import Cluster
 from fixtures.harness import BINARY, Skipped, check, info, main, run, wait_for
 from fixtures.node_packages import NODE_DIRECTORY, install
 
 logging.getLogger("redis.cluster").disabled = True  # it tells of every MOVED
 CHANGES = int(os.environ.get("HOLDFAST_SHAPES", "2"))
-SEED = int(os.environ.get("HOLDFAST_SHAPES_SEED", "1"))
+SEED = int(os.environ.get("HOLDFAST_SHAPES_SEED", chance.SEED))
 NODES = 4
 
 

@@ -1,7 +1,7 @@
 """A server or group that follows another as its standby: it never trades its data for a part of a
 copy, it finds its source's group again, and it says what it lacks."""
 import contextlib
-import os
+import random
 import signal
 import subprocess
 import tempfile
@@ -266,7 +266,7 @@ def test_a_standby_that_lacks_data_declines_a_failover():
 def test_a_copy_ends_with_all_keys_at_one_moment():
     """The key b is in an early slot, so it is sent long before the copy ends."""
     with Server() as server, server.client(timeout=60) as c, server.client(timeout=60) as follower:
-        c.pipeline([("SET", f"k{i}", os.urandom(200_000)) for i in range(150)])
+        c.pipeline([("SET", f"k{i}", random.randbytes(200_000)) for i in range(150)])
         c("SET", "b", "first")
         follower("REPLCONF", "capa", "eof", "capa", "whole")
         follower("PSYNC", "?", "-1")

@@ -4,6 +4,7 @@ import pathlib
 import random
 import threading
 
+from fixtures import chance
 from fixtures.harness import ReplyError, Server, check, check_equal, info, main, wait_for
 
 THREADS = "threads.network=2"
@@ -26,10 +27,11 @@ def test_the_number_changes_under_load():
     counted = {f"key{i}": 0 for i in range(6)}
 
     def count(key):
+        rng = chance.generator(key)
         try:
             with server.client() as client:
                 while not ending.is_set():
-                    depth = random.choice([1, 1, 5, 300])
+                    depth = rng.choice([1, 1, 5, 300])
                     wanted = list(range(counted[key] + 1, counted[key] + depth + 1))
                     check_equal(client.pipeline([("INCR", key)] * depth), wanted, key)
                     counted[key] += depth

@@ -9,6 +9,7 @@ import contextlib
 import functools
 import itertools
 import os
+import random
 import subprocess
 import tempfile
 import time
@@ -243,7 +244,7 @@ def test_documents_wait_for_the_last_node_of_a_cluster():
 
 
 def test_a_queue_that_was_written_whole_is_cut_although_memory_is_full():
-    old, job = old_binary(), os.urandom(8000)
+    old, job = old_binary(), random.randbytes(8000)
     with ServerOf(old) as server:
         with server.client() as c:
             c.pipeline([("RPUSH", "jobs", job)] * 4000)

@@ -12,6 +12,7 @@ import tempfile
 import threading
 import time
 
+from fixtures import chance
 from fixtures.harness import Server, Skipped, check, check_equal, free_ports, main, run, wait_for
 
 CHUNK = 64 << 10
@@ -130,7 +131,7 @@ def test_what_was_answered_stays():
         c("VOLUME", "CREATE", "disk", size)
         known = bytearray(size)
         maybe = []  # written, and not answered
-        rng = random.Random(3)
+        rng = chance.numbered(3)
         for _ in range(5):
             client = Nbd(server.nbd, "disk")
             ends = time.monotonic() + rng.uniform(0.2, 0.5)

@@ -8,6 +8,7 @@ import tempfile
 import threading
 import time
 
+from fixtures import chance
 from fixtures.harness import ReplyError, Server, check, check_equal, main, run, wait_for
 
 
@@ -102,15 +103,16 @@ class Writer(threading.Thread):
         super().__init__()
         self.client = server.client()
         self.number = number
+        self.rng = chance.generator(f"writer {number}")
         self.answered = {}
 
     def run(self):
         sequence = 0
         try:
             while True:
-                size = random.choice((10, 200, 5000, 70000))
+                size = self.rng.choice((10, 200, 5000, 70000))
                 records = [f"{self.number}:{sequence + i}:".encode().ljust(size, b".")
-                           for i in range(random.randint(1, 3))]
+                           for i in range(self.rng.randint(1, 3))]
                 first = append(self.client, "log", *records)
                 self.answered.update((first + i, r) for i, r in enumerate(records))
                 sequence += len(records)

@@ -3,7 +3,6 @@ import contextlib
 import json
 import os
 import pathlib
-import random
 import resource
 import shutil
 import socket
@@ -12,6 +11,7 @@ import tempfile
 import threading
 import time
 
+from fixtures import chance
 from fixtures.harness import ROOT, Client, check, check_equal, info, main, run, wait_for
 
 DIST = ROOT / "build/dist"
@@ -198,7 +198,7 @@ def test_image_runs_the_demo():
 
 def test_image_holds_ten_times_its_memory():
     count, size, batch = 512_000, 4096, 250
-    noise = random.randbytes(count + size)
+    noise = chance.generator("noise").randbytes(count + size)
 
     def check_values(client, step):
         for first in range(0, count, step * batch):
