@@ -98,6 +98,8 @@ void ClusterCore::passed(int64_t now_ns) {
     node.heard_ns += slept_ns;
     if (node.lost_ns != 0) node.lost_ns += slept_ns;
   }
+  // The message that activates a view may not have left before the coordinator slept.
+  for (auto& [id, shard] : shards_) shard.since_ns += slept_ns;
 }
 
 void ClusterCore::report(const Member& from, const NodeReport& report, int64_t now_ns,
@@ -108,9 +110,13 @@ void ClusterCore::report(const Member& from, const NodeReport& report, int64_t n
     strangers_[from.node] = std::move(heard);
     return;
   }
-  nodes_[from.node] = std::move(heard);
+  Node& node = nodes_[from.node];
+  heard.reported_ns = node.reported_ns;
+  std::shift_right(heard.reported_ns.begin(), heard.reported_ns.end(), 1);
+  heard.reported_ns.front() = now_ns;
+  node = std::move(heard);
   if (!leading_) return;
-  note_node(from.node, nodes_[from.node]);
+  note_node(from.node, node);
   propose(actions);
 }
 
@@ -340,9 +346,14 @@ std::string ClusterCore::suspicion(const ClusterShard& shard, const Shard& state
   }
   const ReplicaReport* replica = replica_report(primary, shard.id);
   if (replica != nullptr && replica->stalled) return of_node(primary.node) + "'s device stalls";
-  // A report from before the view had time to settle says nothing against it.
+  // A report from before the view had time to settle says nothing against it. Time alone does not
+  // prove that the node has run: one whose thread was held may report before it reads what came
+  // meanwhile. So several reports must have arrived since the activation.
   const auto is_current = [&](const Member& member) {
-    return fresh(member) && nodes_.at(member.node).heard_ns - state.since_ns >= kSettleNs;
+    if (!fresh(member)) return false;
+    const auto& reported_ns = nodes_.at(member.node).reported_ns;
+    return reported_ns.back() >= state.since_ns &&
+           reported_ns.front() - state.since_ns >= kSettleNs;
   };
   if (!is_current(primary)) return {};
   if (replica == nullptr || replica->role != Role::kPrimary || replica->epoch != view.epoch) {

@@ -17,6 +17,7 @@
 // Time: as in replica_core.h. Threads: the owner's.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <deque>
 #include <map>
@@ -156,6 +157,8 @@ class ClusterCore {
     int64_t heard_ns = 0;
     int64_t lost_ns = 0;  // the connection broke then; 0: it did not since the last report
     uint64_t identity = 0;
+    // When its last reports arrived, newest first. Unlike `heard_ns`, nothing else moves these.
+    std::array<int64_t, 5> reported_ns = {};
   };
   struct Shard {
     std::unique_ptr<ViewChange> change;

@@ -182,6 +182,57 @@ TEST_CASE("cluster core: a new primary is not judged by a report from before its
   CHECK(world.record(1).allocated == 1);
 }
 
+TEST_CASE("cluster core: a new primary is not judged before it could tell that it leads") {
+  ClusterCore::Options options;
+  options.suspect_ns = 5000 * kMs;
+  World world(options);
+  for (const NodeId id : {11U, 12U, 13U}) world.add(id);
+  world.lead();
+  while (world.committed.shards.empty() || world.record(1).active.epoch == 0) world.run(10);
+  World::Node& primary = world.nodes[world.primary(1)];
+  World::Node as_candidate = primary;
+  as_candidate.replicas[1].role = Role::kCandidate;
+  world.report(as_candidate);
+  primary.up = false;
+  SUBCASE("it is busy, and only its beacon is heard") {
+    for (int i = 0; i < 8; ++i) {
+      world.core.busy(primary.member, world.now);
+      world.run(50);
+    }
+  }
+  SUBCASE("it was held, and reports before it reads of the activation") {
+    world.run(400);
+    for (int i = 0; i < 2; ++i) world.report(as_candidate);
+  }
+  SUBCASE("the coordinator slept, and has no newer report") { world.now += 400 * kMs; }
+  SUBCASE("the coordinator slept before the activation left, and finds many reports") {
+    world.now += 400 * kMs;
+    for (int i = 0; i < 8; ++i) world.report(as_candidate);
+  }
+  world.run(20);
+  primary.up = true;
+  world.run(1000);
+  CHECK(world.record(1).allocated == 1);
+}
+
+TEST_CASE("cluster core: a new primary that goes on reporting as a candidate is replaced") {
+  for (const int64_t period_ms : {50, 200}) {
+    CAPTURE(period_ms);
+    World world;
+    for (const NodeId id : {11U, 12U, 13U}) world.add(id);
+    world.lead();
+    while (world.committed.shards.empty() || world.record(1).active.epoch == 0) world.run(10);
+    World::Node& primary = world.nodes[world.primary(1)];
+    primary.up = false;
+    primary.replicas[1].role = Role::kCandidate;
+    for (int i = 0; i < 6; ++i) {
+      world.report(primary);
+      world.run(period_ms);
+    }
+    CHECK(world.record(1).allocated > 1);
+  }
+}
+
 TEST_CASE("cluster core: a primary that stalls, or does not lead, or is not heard, is replaced") {
   for (const int fault : {0, 1, 2}) {
     CAPTURE(fault);
