@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/reactor/beacon.h"
 #include "engine/disk/disk_engine.h"
 #include "replica/devices/volume_size.h"
 #include "replica/replica.h"
@@ -91,6 +92,7 @@ Status NodeDevices::host(const ClusterShard& shard) {
     if (Status dropped = drop(of_kind, device.name); !dropped.ok()) return dropped;
   }
   const bool first = shard.record.active.epoch == 0;  // nobody has acknowledged anything
+  const FileWork work;
   const Status made = of_kind.create(device.name, device.bytes, shard.id, first);
   if (made.ok()) agent_->add_device(of_kind.find_any(device.name)->shard());
   return made;
@@ -103,6 +105,7 @@ Status NodeDevices::drop(Devices& of_kind, const std::string& name) {
   shard.replica()->step(LeftOut{shard.epoch() + 1});
   agent_->drop(shard.id());
   outdated_.erase(shard.id());
+  const FileWork work;
   return of_kind.drop(name);
 }
 
@@ -125,6 +128,7 @@ void NodeDevices::look_at(const ClusterMap& map) {
       if (led && of_kind == volumes_.get() && shard->device.bytes > device.bytes()) {
         erase_behind_end(*volumes_->find(name), system_.reactor.clock().wall_ms());
       }
+      const FileWork work;
       status = of_kind->resize(name, shard->device.bytes);
     });
     for (const std::string& name : dropped) {

@@ -9,12 +9,24 @@
 #include "base/assert.h"
 
 namespace holdfast {
+namespace {
 
-bool BusyWatch::look(int64_t now_ns, uint64_t turns, int64_t processor_ns) {
+thread_local uint64_t file_works_begun = 0;
+thread_local std::atomic<uint64_t> present_file_work = 0;  // its number; 0: there is none
+
+}  // namespace
+
+FileWork::FileWork() { present_file_work = ++file_works_begun; }
+
+FileWork::~FileWork() { present_file_work = 0; }
+
+bool BusyWatch::look(int64_t now_ns, uint64_t turns, int64_t processor_ns, uint64_t file_work) {
   const int64_t passed_ns = now_ns - std::exchange(seen_ns_, now_ns);
   const int64_t given_ns = processor_ns - std::exchange(processor_ns_, processor_ns);
   const bool same_turn = std::exchange(turns_, turns) == turns;
-  if (!same_turn || given_ns * kLeastShare < passed_ns) {
+  if (std::exchange(file_work_, file_work) != file_work) file_work_since_ns_ = now_ns;
+  const bool may_wait = file_work != 0 && now_ns - file_work_since_ns_ < kFileWorkNs;
+  if (!same_turn || (!may_wait && given_ns * kLeastShare < passed_ns)) {
     since_ns_ = 0;
     return false;
   }
@@ -25,6 +37,7 @@ bool BusyWatch::look(int64_t now_ns, uint64_t turns, int64_t processor_ns) {
 Beacon::Beacon(Reactor& reactor, int64_t limit_ms, std::function<void()> say)
     : say_(std::move(say)),
       turns_(std::make_shared<std::atomic<uint64_t>>(0)),
+      file_work_(present_file_work),
       watch_(limit_ms * kNsPerMs) {
   HF_ASSERT(pthread_getcpuclockid(pthread_self(), &processor_time_) == 0);
   reactor.add_turn_end([turns = turns_] { turns->fetch_add(1, std::memory_order_relaxed); });
@@ -47,7 +60,7 @@ void Beacon::run() {
   while (
       !wake_.wait_for(lock, std::chrono::milliseconds(kPeriodMs), [this] { return stopping_; })) {
     const uint64_t turns = turns_->load(std::memory_order_relaxed);
-    if (watch_.look(clock.mono_ns(), turns, read_clock_ns(processor_time_))) say_();
+    if (watch_.look(clock.mono_ns(), turns, read_clock_ns(processor_time_), file_work_)) say_();
   }
 }
 

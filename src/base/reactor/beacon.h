@@ -3,7 +3,8 @@
 // A node is one thread. While that is at one long command it answers nobody, and to others it looks
 // as if it were gone; to replace it would only give the command to the next node. What must hold:
 // it is told of nobody who cannot go on. A thread that is stopped, or that waits for its device,
-// gets no processor time, and is as silent as before (I18).
+// gets no processor time, and is as silent as before (I18). The exception is a FileWork, for a
+// short time.
 #pragma once
 
 #include <atomic>
@@ -20,6 +21,17 @@
 
 namespace holdfast {
 
+// While a FileWork exists, its thread makes or removes files and is expected to wait for the
+// device. That takes many flushes, which together can outlast the failure timeout even on a healthy
+// device, so the beacon speaks for the thread although it gets no processor time.
+class FileWork {
+ public:
+  FileWork();
+  ~FileWork();
+  FileWork(const FileWork&) = delete;
+  FileWork& operator=(const FileWork&) = delete;
+};
+
 // What a thread does, as it looks from outside at regular instants.
 class BusyWatch {
  public:
@@ -27,17 +39,22 @@ class BusyWatch {
   explicit BusyWatch(int64_t limit_ns) : limit_ns_(limit_ns) {}
 
   // Whether it is at one task since the last look, and for no longer than the limit. `turns`: how
-  // many it has ended. `processor_ns`: the time that it was given.
-  bool look(int64_t now_ns, uint64_t turns, int64_t processor_ns);
+  // many it has ended. `processor_ns`: the time that it was given. `file_work`: the number of the
+  // FileWork that it is in, or 0.
+  bool look(int64_t now_ns, uint64_t turns, int64_t processor_ns, uint64_t file_work = 0);
 
  private:
   static constexpr int64_t kLeastShare = 10;  // one part in so many, on a busy machine
+  // A FileWork that takes longer may have met a stalled device, and I18 allows 2 s in all.
+  static constexpr int64_t kFileWorkNs = 1500 * kNsPerMs;
 
   const int64_t limit_ns_;
   int64_t seen_ns_ = 0;
   uint64_t turns_ = 0;
   int64_t processor_ns_ = 0;
   int64_t since_ns_ = 0;  // of the task; 0: there is none
+  uint64_t file_work_ = 0;
+  int64_t file_work_since_ns_ = 0;
 };
 
 class Beacon {
@@ -56,7 +73,8 @@ class Beacon {
 
   const std::function<void()> say_;
   const std::shared_ptr<std::atomic<uint64_t>> turns_;
-  clockid_t processor_time_{};  // of the reactor's thread
+  const std::atomic<uint64_t>& file_work_;  // of the reactor's thread
+  clockid_t processor_time_{};              // of the reactor's thread
   BusyWatch watch_;
   std::mutex mutex_;
   std::condition_variable wake_;

@@ -19,11 +19,12 @@ struct Watched {
   int64_t now_ns = 7000 * kMs;
   int64_t processor_ns = 900 * kMs;
   uint64_t turns = 5;
+  uint64_t file_work = 0;
 
   bool after_50_ms(int64_t percent) {
     now_ns += 50 * kMs;
     processor_ns += percent * kMs / 2;
-    return watch.look(now_ns, turns, processor_ns);
+    return watch.look(now_ns, turns, processor_ns, file_work);
   }
 };
 
@@ -59,6 +60,36 @@ TEST_CASE("beacon: a task is believed to go on for so long, and the next one aga
   ++thread.turns;
   CHECK_FALSE(thread.after_50_ms(100));
   CHECK(thread.after_50_ms(100));
+}
+
+TEST_CASE("beacon: a thread may wait for its device during the first 1.5 s of file work") {
+  Watched thread{BusyWatch(15'000 * kMs)};
+  ++thread.turns;
+  CHECK_FALSE(thread.after_50_ms(0));
+  for (const uint64_t work : {1, 2}) {
+    thread.file_work = work;
+    for (int i = 0; i < 30; ++i) CHECK(thread.after_50_ms(0));
+    for (int i = 0; i < 5; ++i) CHECK_FALSE(thread.after_50_ms(0));
+  }
+  thread.file_work = 3;
+  CHECK(thread.after_50_ms(0));
+  thread.file_work = 0;
+  CHECK_FALSE(thread.after_50_ms(0));
+}
+
+TEST_CASE("beacon: it speaks while the reactor's thread sleeps in file work" *
+          doctest::test_suite("slow")) {
+  LibeventReactor reactor;
+  std::atomic<int> said{0};
+  const Beacon beacon(reactor, 60'000, [&] { ++said; });
+  reactor.post([&] {
+    for (int i = 0; i < 400 && said < 2; ++i) {
+      const FileWork work;
+      std::this_thread::sleep_for(std::chrono::milliseconds(Beacon::kPeriodMs));
+    }
+  });
+  reactor.run_turn();
+  CHECK(said >= 2);
 }
 
 TEST_CASE("beacon: it speaks while the reactor's thread computes, not while that sleeps" *
