@@ -82,6 +82,9 @@ ReplicaOptions ClusterAgent::replica_options() const {
   replica.coordinated = true;
   replica.lease_reads = options_.cluster_lease_reads;
   replica.silent_ns = options_.cluster_failure_timeout_ms * ReplicaOptions::kMs;
+  // Coordinators replace a primary as soon as it reports a stall, so a slow disk must be given as
+  // much time as a silent node.
+  replica.disk_stall_ns = std::max(replica.disk_stall_ns, replica.silent_ns);
   return replica;
 }
 

@@ -131,6 +131,13 @@ TEST_CASE("cluster agent: a zone that others could not read is refused at the st
         "cluster.zone: 257 bytes; allowed: at most 256");
 }
 
+TEST_CASE("cluster agent: a slow disk is given at least the failure timeout") {
+  Agent a;
+  CHECK(a.agent->replica_options().disk_stall_ns == 500 * kNsPerMs);
+  a.options.cluster_failure_timeout_ms = 5000;
+  CHECK(a.agent->replica_options().disk_stall_ns == 5000 * kNsPerMs);
+}
+
 TEST_CASE("cluster agent: every coordinator hears reports, with what the node cannot reach") {
   Agent a;
   a.agent->suspect(12);
