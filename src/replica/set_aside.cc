@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/reactor/beacon.h"
 #include "base/text/parse_number.h"
 #include "engine/disk/disk_engine.h"
 #include "replica/replica.h"
@@ -78,6 +79,7 @@ class SetAside::Job {
   }
 
   void start() {
+    const FileWork work;
     kept_.since_s = owner_.reactor_.clock().wall_ms() / 1000;
     while (owner_.disk_.exists(owner_.path(kept_))) ++kept_.since_s;
     DiskEngineOptions options;
