@@ -10,10 +10,16 @@
 #include <cstdlib>
 #include <cstring>
 #include <new>
+#include <utility>
 
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/prefetch.h"
+
+#ifdef __SANITIZE_ADDRESS__
+#include <sanitizer/asan_interface.h>
+#include <sanitizer/lsan_interface.h>
+#endif
 
 namespace holdfast::slabs {
 namespace {
@@ -34,6 +40,25 @@ constexpr size_t block_size(size_t bytes) {
   return rounded(bytes, bytes <= 1024 ? 16 : 128);
 }
 
+#ifdef __SANITIZE_ADDRESS__
+constexpr bool kPoisons = true;
+void poison(const void* memory, size_t bytes) { __asan_poison_memory_region(memory, bytes); }
+void unpoison(const void* memory, size_t bytes) { __asan_unpoison_memory_region(memory, bytes); }
+// LeakSanitizer must not report a block of malloc() to which only a slab points.
+void search_for_pointers(const void* region) { __lsan_register_root_region(region, kRegionBytes); }
+#else
+constexpr bool kPoisons = false;
+void poison(const void*, size_t) {}
+void unpoison(const void*, size_t) {}
+void search_for_pointers(const void*) {}
+#endif
+
+// The distance between two blocks. AddressSanitizer needs each to begin at a multiple of 8, and it
+// sees an overflow only if a poisoned gap follows.
+constexpr size_t stride(size_t size) {
+  return kPoisons ? rounded(size + 8, size % 64 == 0 ? 64 : 8) : size;
+}
+
 struct Slab {
   Slab* prev;
   Slab* next;
@@ -52,7 +77,7 @@ struct Slab {
     const size_t offset = reinterpret_cast<uintptr_t>(this) % kRegionBytes;
     return reinterpret_cast<char*>(this) - offset + offset / sizeof(Slab) * kSlabBytes;
   }
-  bool full() const { return first_free == kNoBlock && untouched + size > kSlabBytes; }
+  bool full() const { return first_free == kNoBlock && untouched + stride(size) > kSlabBytes; }
 };
 static_assert(sizeof(Slab) * (kRegionBytes / kSlabBytes) <= kSlabBytes);
 
@@ -92,11 +117,13 @@ class Heap {
     char* block;
     if (slab.first_free != kNoBlock) {
       block = slab.memory() + slab.first_free;
+      unpoison(block, size);
       slab.first_free = load_fixed<uint16_t>(block);
       prefetch_line(slab.memory() + slab.first_free);
     } else {
       block = slab.memory() + slab.untouched;
-      slab.untouched += slab.size;
+      unpoison(block, size);
+      slab.untouched += static_cast<uint32_t>(stride(size));
     }
     ++slab.used;
     usage_.blocks += size;
@@ -105,13 +132,36 @@ class Heap {
   }
 
   void give(void* block) {
+    usage_.blocks -= Slab::of(block).size;
+    if (!kPoisons) return recycle(block);
+    *static_cast<volatile char*>(block) = 0;  // The sanitizer reports a second free here.
+    poison(block, Slab::of(block).size);
+    quarantine(block);
+  }
+
+  void purge() {
+    for (size_t i = 0; i < kQuarantined; ++i) quarantine(nullptr);
+    keep_empty(0);
+  }
+
+  const Usage& usage() const { return usage_; }
+
+ private:
+  // A block that was handed out again at once would hide a use after free.
+  void quarantine(void* block) {
+    if (void* oldest = std::exchange(quarantined_[oldest_], block)) recycle(oldest);
+    oldest_ = (oldest_ + 1) % kQuarantined;
+  }
+
+  void recycle(void* block) {
     Slab& slab = Slab::of(block);
     HF_ASSERT(slab.used > 0);
     SlabList& list = with_room_[slab.size / 2];
     if (slab.full()) list.add(slab);
+    unpoison(block, slab.size);
     store_fixed(static_cast<char*>(block), slab.first_free);
+    poison(block, slab.size);
     slab.first_free = static_cast<uint16_t>(reinterpret_cast<uintptr_t>(block) % kSlabBytes);
-    usage_.blocks -= slab.size;
     if (--slab.used > 0) return;
     empty_.add(list.remove(slab));
     usage_.active -= kSlabBytes;
@@ -127,9 +177,6 @@ class Heap {
     }
   }
 
-  const Usage& usage() const { return usage_; }
-
- private:
   Slab& open(size_t size) {
     Slab* slab = empty_.last;
     if (slab != nullptr) {
@@ -152,6 +199,7 @@ class Heap {
       *static_cast<volatile char*>(uncut_) = 0;
       ::madvise(uncut_, kHugePage, MADV_NOHUGEPAGE);
     }
+    poison(uncut_, kSlabBytes);
     uncut_ += kSlabBytes;
     return Slab::of(uncut_ - kSlabBytes);
   }
@@ -169,6 +217,7 @@ class Heap {
     const uintptr_t number = reinterpret_cast<uintptr_t>(region) / kRegionBytes;
     HF_ASSERT(number / 64 < std::size(region_bits));
     region_bits[number / 64] |= uint64_t{1} << number % 64;
+    search_for_pointers(region);
     uncut_ = region + kSlabBytes;
     region_end_ = region + kRegionBytes;
   }
@@ -178,20 +227,16 @@ class Heap {
   SlabList released_;  // the kernel has their pages back
   char* uncut_ = nullptr;
   char* region_end_ = nullptr;
+  static constexpr size_t kQuarantined = kPoisons ? 4096 : 1;
+  void* quarantined_[kQuarantined] = {};  // a ring of the blocks that were freed last
+  size_t oldest_ = 0;
   Usage usage_;
 };
 
 constinit Heap heap;
 constinit thread_local bool has_heap = false;
 
-#if defined(__has_feature)
-#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
-#define HF_SANITIZED
-#endif
-#endif
-#if !defined(HF_SANITIZED) && !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
 [[gnu::constructor]] void give_heap_to_first_thread() { has_heap = true; }
-#endif
 
 void* checked(void* block) {
   if (block == nullptr) throw std::bad_alloc();
@@ -234,6 +279,6 @@ bool suits(const void* block, size_t bytes) {
 
 Usage usage() { return heap.usage(); }
 
-void purge() { heap.keep_empty(0); }
+void purge() { heap.purge(); }
 
 }  // namespace holdfast::slabs

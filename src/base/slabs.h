@@ -2,8 +2,8 @@
 // because malloc() rounds each size up to 16 bytes, which is a fifth of a small key.
 //
 // A slab is 64 KiB of blocks of one size. Sizes step by 2 bytes up to 256, and by more up to 4 KiB.
-// Anything larger comes from malloc(). So does everything under a sanitizer, which must see each
-// block by itself.
+// Anything larger comes from malloc(). Under AddressSanitizer, all but the blocks that are handed
+// out is poisoned: there is a gap behind each block, and a freed one is not used again at once.
 //
 // Threads: only the process's first thread, which is a node's data thread, gets slabs and may free
 // their blocks. Any other may call these functions too, and gets malloc().

@@ -15,6 +15,11 @@
 #include "base/random.h"
 #include "base/segmented_array.h"
 
+// The tests are compiled once for all builds, so they ask at run time whether AddressSanitizer is
+// there. NOLINTNEXTLINE(bugprone-reserved-identifier,readability-identifier-naming): the
+// sanitizer's name
+extern "C" [[gnu::weak]] int __asan_address_is_poisoned(const volatile void* address);
+
 namespace holdfast::slabs_test {
 
 namespace {
@@ -27,10 +32,18 @@ struct Block {
   bool whole() const { return std::string_view(bytes, size).find_first_not_of(fill) > size; }
 };
 
+bool poisons() { return __asan_address_is_poisoned != nullptr; }
+
+// Under AddressSanitizer, freed blocks keep their slabs in use until they are purged.
+slabs::Usage purged_usage() {
+  slabs::purge();
+  return slabs::usage();
+}
+
 }  // namespace
 
 TEST_CASE("slabs: blocks of all sizes keep their bytes while others come, grow and go") {
-  const slabs::Usage before = slabs::usage();
+  const slabs::Usage before = purged_usage();
   SeededRandom random(1);
   const auto any_size = [&random] { return 1 + random.below(random.one_in(10) ? 6000 : 300); };
   std::vector<Block> blocks;
@@ -66,7 +79,27 @@ TEST_CASE("slabs: blocks of all sizes keep their bytes while others come, grow a
     slabs::free(block.bytes);
   }
   CHECK(slabs::usage().blocks == before.blocks);
-  CHECK(slabs::usage().active == before.active);
+  CHECK(purged_usage().active == before.active);
+}
+
+TEST_CASE("slabs: AddressSanitizer sees a use after free, and an overflow by one byte" *
+          doctest::skip(!poisons())) {
+  for (const size_t size : {8, 10, 62, 64, 256, 4096}) {
+    CAPTURE(size);
+    const uint64_t before = slabs::usage().blocks;
+    auto* freed = static_cast<char*>(slabs::allocate(size));
+    REQUIRE(slabs::usage().blocks == before + size);  // It did not come from malloc().
+    slabs::free(freed);
+    std::vector<char*> later(100);
+    for (char*& block : later) block = static_cast<char*>(slabs::allocate(size));
+    CHECK(__asan_address_is_poisoned(freed));
+    CHECK(__asan_address_is_poisoned(freed + size - 1));
+    for (char* block : later) {
+      CHECK_FALSE(__asan_address_is_poisoned(block + size - 1));
+      CHECK(__asan_address_is_poisoned(block + size));
+    }
+    for (char* block : later) slabs::free(block);
+  }
 }
 
 TEST_CASE("slabs: another thread gets blocks of malloc(), which any thread may free") {
@@ -78,8 +111,8 @@ TEST_CASE("slabs: another thread gets blocks of malloc(), which any thread may f
   slabs::free(block);
 }
 
-#ifdef HF_JEMALLOC  // the release build, which has no sanitizer
-TEST_CASE("slabs: small blocks take what they need, and the kernel gets their pages back") {
+TEST_CASE("slabs: small blocks take what they need, and the kernel gets their pages back" *
+          doctest::skip(poisons())) {
   constexpr size_t kBlocks = 1'500'000, kSize = 62;  // they fill more than one region
   const slabs::Usage before = slabs::usage();
   std::vector<char*> blocks(kBlocks);
@@ -110,7 +143,6 @@ TEST_CASE("slabs: small blocks take what they need, and the kernel gets their pa
   slabs::purge();
   CHECK(slabs::usage().resident == before.active);
 }
-#endif
 
 TEST_CASE("segmented array: it agrees with a vector, and has little room to spare") {
   SeededRandom random(2);

@@ -12,13 +12,13 @@ namespace holdfast::memory_test {
 
 namespace {
 
-[[maybe_unused]] long page_faults() {  // sanitizers bring an allocator of their own
+long page_faults() {
   rusage usage{};
   getrusage(RUSAGE_SELF, &usage);
   return usage.ru_minflt;
 }
 
-[[maybe_unused]] void use_buffers(size_t count, size_t bytes) {
+void use_buffers(size_t count, size_t bytes) {
   std::vector<void*> buffers;
   for (size_t i = 0; i < count; ++i) {
     buffers.push_back(std::malloc(bytes));
@@ -29,13 +29,13 @@ namespace {
 
 }  // namespace
 
-#ifdef HF_JEMALLOC
-TEST_CASE("memory: freed pages are used again, however large the free area that they are part of") {
+// Only the release build has jemalloc.
+TEST_CASE("memory: freed pages are used again, however large the free area that they are part of" *
+          doctest::skip(memory_allocator_name() == "libc")) {
   CHECK(memory_allocated() > 0);
   const long before = page_faults();
   for (int round = 0; round < 50; ++round) use_buffers(400, 16 << 10);
   CHECK(page_faults() - before < 10000);  // of 80,000 pages that were written
 }
-#endif
 
 }  // namespace holdfast::memory_test
