@@ -256,8 +256,8 @@ int run_campaign(int argc, char** argv, CampaignOptions options, const RunSeed& 
       single = true;
     }
   }
-  // These campaigns ask how many seeds it takes, or for one kind of seed.
-  if ((manner.stop || !wanted.empty()) && !single) seeds.clear();
+  // These campaigns ask how many seeds it takes, for one kind of seed, or for further seeds.
+  if ((manner.stop || !wanted.empty() || first != 1) && !single) seeds.clear();
   if (!single && !add_seeds(options, wanted, first, count, &seeds)) {
     std::fprintf(stderr, "no seed has a story with these words; see tests/sim/story.cc\n");
     return 2;

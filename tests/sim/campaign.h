@@ -9,7 +9,7 @@
 //
 // A seed fails when an oracle is broken, when two runs of it differ, or when it ends its process.
 // A campaign of 300 seeds or more, without --with, fails when a mark was never reached. Seeds that
-// failed once, one a line in the campaign's file, run first.
+// failed once, one a line in the campaign's file, run first, unless --first is given.
 #pragma once
 
 #include <cstdint>

@@ -18,9 +18,15 @@ TimerId SimReactor::run_after_ns(int64_t delay_ns, Task task) {
   return events_.add(now_ns_ + std::max(delay_ns, kMinStepNs), std::move(task));
 }
 
-SimReactor::HookId SimReactor::add_hook(Task hook) {
-  hooks_.emplace(next_hook_, std::make_shared<Task>(std::move(hook)));
+SimReactor::HookId SimReactor::add_hook(Task hook, const std::string& node) {
+  hooks_.emplace(next_hook_, Hook{std::make_shared<Task>(std::move(hook)),
+                                  node.empty() ? nullptr : &awake_in_[node]});
   return next_hook_++;
+}
+
+void SimReactor::set_running(const std::string& who) {
+  running_ = who;
+  awake_in_[who] = turn_;
 }
 
 void SimReactor::run() {
@@ -58,17 +64,20 @@ void SimReactor::turn() {
     (*task)();
     if (turn_window_ns_ == 0) break;
   }
-  ++turns_;
   run_hooks();
+  ++turn_;
 }
 
 // A hook may add and remove hooks, itself included.
 void SimReactor::run_hooks() {
-  HookId last = 0;
-  for (auto next = hooks_.begin(); next != hooks_.end(); next = hooks_.upper_bound(last)) {
-    last = next->first;
-    const auto hook = next->second;
-    (*hook)();
+  for (auto next = hooks_.begin(); next != hooks_.end();) {
+    if (next->second.awake_in != nullptr && *next->second.awake_in != turn_) {
+      ++next;
+      continue;
+    }
+    const auto [id, hook] = *next;
+    (*hook.task)();
+    next = hooks_.upper_bound(id);
   }
 }
 
@@ -132,11 +141,12 @@ void SimNodeReactor::pause_for(int64_t ns) {
 }
 
 void SimNodeReactor::add_turn_end(Task hook) {
-  hooks_.insert(shared_.add_hook([this, run = std::move(hook)] {
+  const auto unless_paused = [this, run = std::move(hook)] {
     if (paused()) return;
     shared_.set_running(name_);
     run();
-  }));
+  };
+  hooks_.insert(shared_.add_hook(unless_paused, name_));
 }
 
 void SimNodeReactor::run() {

@@ -9,7 +9,9 @@
 //  - events run in the order of (time, order of being added);
 //  - every event lies at least kMinStepNs after the one that added it, so a task that posts itself
 //    for ever cannot stop time;
-//  - hooks run after each turn; a turn is one event, and those that follow within the turn window.
+//  - hooks run after each turn; a turn is one event, and those that follow within the turn window;
+//  - the hooks of a node that has a name run only after a turn in which its code ran, as a real
+//    process sleeps through the events of others.
 //
 // Faults: a node's wall clock may be stepped either way (SimClock::step_wall), its machine may
 // appear to have slept (SimClock::sleep_through), which boot_ns() sees and mono_ns() does not, its
@@ -80,7 +82,8 @@ class SimReactor final : public Reactor {
   TimerId run_after_ns(int64_t delay_ns, Task task);
   TimerId next_timer_id() const { return events_.next_id(); }
   using HookId = uint64_t;
-  HookId add_hook(Task hook);
+  // With a `node`, the hook runs only after turns in which set_running() has named it.
+  HookId add_hook(Task hook, const std::string& node = {});
   void remove_hook(HookId hook) { hooks_.erase(hook); }
 
   // Events within `ns` after the first of a turn belong to that turn. 0: one event, one turn.
@@ -89,13 +92,17 @@ class SimReactor final : public Reactor {
   // Folds the present time and `what` into the hash. Each event folds itself in.
   void trace(std::string_view what);
   uint64_t trace_hash() const { return trace_hash_; }
-  uint64_t turns() const { return turns_; }
 
   // Whose code runs now, as far as that is known; empty: the simulation's own.
   const std::string& running() const { return running_; }
-  void set_running(const std::string& who) { running_ = who; }
+  void set_running(const std::string& who);
 
  private:
+  struct Hook {
+    std::shared_ptr<Task> task;
+    const uint64_t* awake_in;  // in `awake_in_`; null if the hook runs after every turn
+  };
+
   void turn();
   void run_hooks();
   void fold(uint64_t word);
@@ -103,11 +110,12 @@ class SimReactor final : public Reactor {
   int64_t now_ns_ = kMinStepNs;  // not 0: code may use 0 for "never"
   SimClock clock_{now_ns_};
   TimerQueue events_;
-  std::map<HookId, std::shared_ptr<Task>> hooks_;
+  std::map<HookId, Hook> hooks_;
+  std::map<std::string, uint64_t> awake_in_;  // the last turn in which each node's code ran
   HookId next_hook_ = 1;
   int64_t turn_window_ns_ = 0;
   bool stopping_ = false;
-  uint64_t turns_ = 0;
+  uint64_t turn_ = 1;  // the number of the present turn, or of the next
   uint64_t trace_hash_ = 0x243f6a8885a308d3;
   std::string running_;
 };

@@ -277,6 +277,20 @@ TEST_CASE("sim reactor: a node that stands still does what was due when it goes 
   CHECK(hooks == 2);
 }
 
+TEST_CASE("sim reactor: a node sleeps through the turns of others") {
+  SimReactor reactor;
+  SimNodeReactor first(reactor, "n1"), second(reactor, "n2");
+  std::string ends;
+  first.add_turn_end([&] { ends += '1'; });
+  second.add_turn_end([&] { ends += '2'; });
+  first.run_after(1, [] {});
+  reactor.run_after(2, [] {});
+  reactor.run_after(3, [&] { reactor.set_running("n2"); });  // as a socket's event does
+  second.run_after(4, [] {});
+  reactor.run();
+  CHECK(ends == "122");
+}
+
 TEST_CASE("sim reactor: a boot clock drifts, the others do not") {
   SimReactor reactor;
   SimNodeReactor node(reactor);
