@@ -14,6 +14,8 @@ import os
 import signal
 import time
 
+import pytest
+
 from fixtures import harness, load
 from fixtures.cluster import Cluster
 from fixtures.harness import Client, ReplyError, check, promise, wait_for
@@ -218,6 +220,7 @@ def one_round(cluster, kind, number, direct, through, table):
 
 
 @promise
+@pytest.mark.alone
 def test_failovers_of_every_kind():
     table = Table()
     kinds = KINDS or list(HARMS)

@@ -38,20 +38,20 @@ def fill(client, seed=1):
 
 
 def contents(*clients):
-    """{key: (digest, seconds to live, in tens)}, of all of them together."""
+    """{key: (digest, the moment at which it expires in ms, or -1)}, of all of them together."""
     found = {}
     for c in clients:
         digests = key_digests(c)
-        lives = c.pipeline([("TTL", k) for k in digests])
-        found |= {k: (digests[k], seconds // 10) for k, seconds in zip(digests, lives)}
+        moments = c.pipeline([("PEXPIRETIME", k) for k in digests])
+        found |= {k: (digests[k], moment) for k, moment in zip(digests, moments)}
     return found
 
 
 def same(got, wanted):
-    """A second may have passed, or two."""
+    """MIGRATE sends the time that a key has left, so each passage delays its end a little."""
     check_equal(got.keys() ^ wanted.keys(), set(), "keys")
     wrong = [k for k in wanted if got[k][0] != wanted[k][0] or
-             not wanted[k][1] - 2 <= got[k][1] <= wanted[k][1]]
+             not -1000 <= got[k][1] - wanted[k][1] <= 10_000]
     check(not wrong, f"{len(wrong)} keys differ: {[(k, got[k], wanted[k]) for k in wrong[:5]]}")
 
 

@@ -11,6 +11,8 @@ import signal
 import subprocess
 import time
 
+import pytest
+
 from fixtures import harness, load
 from fixtures.group import Group, check_same_data, hand_over, replace_disk, writers
 from fixtures.harness import (BINARY, Client, ReplyError, check, check_equal, free_ports, info,
@@ -115,6 +117,7 @@ def test_a_backup_that_was_away_catches_up_by_the_log():
         print(f"        {missed} entries missed, {sent} bytes sent")
 
 
+@pytest.mark.alone
 def test_a_primary_that_computes_goes_on_to_lead():
     compute = ("local function now() local t = redis.call('TIME') return t[1] + t[2] / 1000000 end "
                "local till = now() + 2 while now() < till do end "

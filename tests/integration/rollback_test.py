@@ -80,7 +80,8 @@ def test_while_a_checkpoint_runs():
             c.pipeline([("SET", i, rng.randbytes(300)) if i % 2 else
                         ("HSET", i, "f", rng.randbytes(300)) for i in range(first, first + 1000)])
 
-    with Server(ROLLBACK) as server, server.client() as c:
+    # DEBUG DIGEST reads the 20,000 cold values one by one.
+    with Server(ROLLBACK) as server, server.client(timeout=300) as c:
         fill(count)
         c("SAVE")
         check(c("DEBUG", "COOL") > count * 200, "the values are still in memory")
