@@ -100,10 +100,12 @@ def need_node_packages():
         raise Skipped(missing)
 
 
+@node_packages.recent_node()
 def test_langgraph(shape):
     node_packages.node_at(shape.port, "langgraph.mjs")
 
 
+@node_packages.recent_node()
 def test_langchain(shape):
     """It adds documents in a transaction, whose keys must share a slot in a cluster."""
     keys = "tagged" if isinstance(shape, ThreeShards) else "plain"
@@ -126,6 +128,7 @@ def test_redisvl(shape):
     python_at(shape.port, "redisvl_app.py")
 
 
+@node_packages.recent_node()
 def test_an_agent_resumes_from_its_last_acknowledged_step(shape):
     """The agent uses the primary's own gateway, because any other would hide the kill from it."""
     def tell(verb, port):
@@ -155,6 +158,7 @@ def test_an_agent_resumes_from_its_last_acknowledged_step(shape):
             agent.kill()
 
 
+@node_packages.recent_node()
 def test_the_agent_of_the_manual():
     need_node_packages()
     port, = free_ports(1)

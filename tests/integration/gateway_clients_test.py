@@ -1,8 +1,7 @@
 """Current client libraries log in as a named user at a group's gateway.port and at a gateway before
 three shards, and redis-commander shows a group's keys.
 
-HOLDFAST_REDIS_PY: a Python with another redis-py than Debian's, which is then tried too.
-HOLDFAST_COMMANDER=1: also install redis-commander, which takes long, and try it.
+HOLDFAST_REDIS_PY: a Python with another redis-py to try than Debian's; by default that of RedisVL.
 """
 import contextlib
 import functools
@@ -13,11 +12,14 @@ import tempfile
 import urllib.parse
 import urllib.request
 
+import pytest
+
 from fixtures.cluster import STEADY, Cluster
 from fixtures.group import Group
 from fixtures.harness import (ROOT, Client, Skipped, check, check_equal, free_ports, main, run,
                               wait_for)
 from fixtures.node_packages import NODE_DIRECTORY, install, node_at
+from fixtures.partners import REDISVL
 
 USER = ("ACL", "SETUSER", "app", "on", ">secret", "~app:*", "&app:*", "+@all", "-@admin")
 COMMANDER = NODE_DIRECTORY / "commander"
@@ -77,9 +79,7 @@ def test_redis_py_of_debian():
 
 
 def test_another_redis_py():
-    if "HOLDFAST_REDIS_PY" not in os.environ:
-        raise Skipped("HOLDFAST_REDIS_PY is not set")
-    redis_py(os.environ["HOLDFAST_REDIS_PY"])
+    redis_py(os.environ.get("HOLDFAST_REDIS_PY") or REDISVL.program("python"))
 
 
 @contextlib.contextmanager
@@ -106,9 +106,8 @@ def commander(redis_port):
             process.wait()
 
 
+@pytest.mark.release
 def test_redis_commander_shows_the_keys_of_a_group():
-    if not os.environ.get("HOLDFAST_COMMANDER"):
-        raise Skipped("HOLDFAST_COMMANDER is not set")
     if missing := install(COMMANDER):
         raise Skipped(missing)
     with Client(group_port()) as c:

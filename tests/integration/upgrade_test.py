@@ -14,6 +14,8 @@ import subprocess
 import tempfile
 import time
 
+import pytest
+
 from fixtures import load
 from fixtures.harness import (BINARY, ROOT, Client, ReplyError, Skipped, check, check_equal, info,
                               main, run, wait_for)
@@ -21,6 +23,8 @@ from fixtures.local_cluster import LocalCluster, RestartedWriter, clients_of, re
 from fixtures.releases import SHAPES, Nodes, ServerOf
 from fixtures.small_clusters import (KEYS, count, fill, hand_over_often, is_refused, small_cluster,
                                      status, swap_disks)
+
+pytestmark = pytest.mark.upgrade
 
 
 def old_binary():

@@ -1,20 +1,21 @@
 #!/usr/bin/env bash
 # Checks the Helm chart without a Kubernetes cluster: lints it, checks what it renders against the
-# API's types, and runs its pods in network namespaces. Needs root, helm, npm, redis-cli,
-# iproute2, python3-pytest and python3-yaml; one test also needs conda-forge's kubernetes-server and etcd.
+# API's types, and runs its pods in network namespaces. It needs root. Helm, and the control
+# plane that one test needs, come from conda-forge if micromamba is there, and otherwise from PATH.
 # Usage: tests/packaging/chart.sh [PART OF A TEST'S NAME]
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 
 missing() { echo "chart.sh: $*" >&2; exit 2; }
-command -v helm >/dev/null || missing "helm is not on PATH; see https://helm.sh/docs/intro/install," \
-  "or install conda-forge's package kubernetes-helm"
-command -v ip >/dev/null || missing "ip is missing: apt-get install iproute2"
-/usr/bin/python3 -c 'import pytest, yaml' 2>/dev/null ||
-  missing "apt-get install python3-pytest python3-yaml"
 [ "$(id -u)" = 0 ] || missing "namespaces need root: sudo env PATH=\"\$PATH\" $0"
+"$here/../../scripts/deps.sh" --test iproute2 nodejs npm python3-yaml
 
 export PYTHONPATH=$here/../integration
+if command -v micromamba >/dev/null; then
+  helm=$(/usr/bin/python3 -c 'from fixtures import partners; print(partners.KUBERNETES.program("helm"))')
+  PATH=$PATH:$(dirname "$helm")
+fi
+command -v helm >/dev/null || missing "install micromamba, or helm: https://helm.sh/docs/intro/install"
 /usr/bin/python3 -c 'import pathlib, sys
 from fixtures import node_packages
 sys.exit(node_packages.install(pathlib.Path(sys.argv[1])))' "$here/kubernetes"

@@ -1,5 +1,5 @@
-"""Adds three rules to pytest: a test has a time limit, its random numbers follow from a seed, and
-a skip may have to be on a list."""
+"""Adds some rules to pytest: a test has a time limit, its random numbers follow from a seed, a
+skip may have to be on a list, and a run in which no test has passed is a failure."""
 import faulthandler
 import os
 import shlex
@@ -8,8 +8,7 @@ import sys
 
 import pytest
 
-import skips
-from fixtures import chance
+from fixtures import chance, skips
 from fixtures.harness import ROOT
 
 LIMIT_SECONDS = float(os.environ.get("HOLDFAST_TEST_TIMEOUT", "0"))  # With 0 there is no limit.
@@ -38,8 +37,34 @@ def name_of(item):
     return f"{item.path.name}::{item.name}"
 
 
-def pytest_unconfigure():
-    """A thread that a failed test left behind must not keep the process from ending."""
+def pytest_addoption(parser):
+    parser.addoption("--alone", choices=("yes", "no"), help="select tests by the mark `alone`")
+
+
+def pytest_collection_modifyitems(config, items):
+    if wanted := config.option.alone:
+        items[:] = [item for item in items if ("alone" in item.keywords) == (wanted == "yes")]
+
+
+def counts_of(config):
+    """Gives the numbers of passed, failed and skipped tests, or None if this process tells none."""
+    if hasattr(config, "workerinput") or config.option.collectonly or config.option.help:
+        return None
+    reports = config.pluginmanager.get_plugin("terminalreporter").stats
+    return [sum(len(reports.get(kind, ())) for kind in kinds)
+            for kinds in (["passed"], ["failed", "error"], ["skipped"])]
+
+
+def pytest_sessionfinish(session):
+    counts = counts_of(session.config)
+    if counts and not counts[0] and session.exitstatus == pytest.ExitCode.OK:
+        session.exitstatus = pytest.ExitCode.NO_TESTS_COLLECTED
+
+
+def pytest_unconfigure(config):
+    if counts := counts_of(config):  # All runners of this project end with this line.
+        print("{} passed, {} failed, {} skipped".format(*counts))
+    # A thread that a failed test left behind must not keep the process from ending.
     signal.signal(signal.SIGALRM, signal.SIG_DFL)
     signal.alarm(CLEANUP_SECONDS)
 
