@@ -13,11 +13,17 @@ TRIPLET_amd64 := x86_64-linux-gnu
 TRIPLET_arm64 := aarch64-linux-gnu
 TRIPLET := $(or $(TRIPLET_$(ARCH)),$(error ARCH is amd64 or arm64, not "$(ARCH)"))
 B := build/$(if $(CROSS),$(ARCH)/)$(FLAVOR)
+# The tests are compiled once for all flavors that need not change the tests' own code.
+T := $(if $(filter release quick quick-asan mutant,$(FLAVOR)),$(dir $(B))plain,$(B))
 # The libraries of a static program: see scripts/sysroot.sh.
 SYSROOT := build/$(ARCH)/sysroot
 
 WARN := -Wall -Wextra -Wshadow -Wconversion -Wno-sign-conversion -Werror
 CXXFLAGS := -std=c++20 -g1 -fno-omit-frame-pointer $(WARN) -Isrc -I. -isystem $(if $(CROSS),$(SYSROOT))/usr/include/lua5.1 -MMD -MP -pthread
+# Without the name of this directory in the object files, ccache can give them to any clone.
+CXXFLAGS += -fdebug-prefix-map=$(CURDIR)=.
+CCACHE ?= $(shell command -v ccache)
+export CCACHE_SLOPPINESS := pch_defines,time_macros,include_file_mtime,include_file_ctime
 LDFLAGS := -pthread $(shell command -v mold >/dev/null 2>&1 && echo -fuse-ld=mold)
 # Lua as C++: its errors are exceptions, so destructors run. Its libraries are C and call it by name.
 # Some of cjson's calls go by src/script/lua_cjson.cc first.
@@ -41,20 +47,23 @@ LDFLAGS := $(STATIC_LDFLAGS)
 LIBS += $(STATIC_LIBS)
 endif
 
+# What a test calls is optimised, so the test itself need not be, but for the simulator's events. Fast asserts compile sooner.
+PLAIN := $(CXX) $(CXXFLAGS) -DDOCTEST_CONFIG_SUPER_FAST_ASSERTS -Og
+$(T)/tests/unit/%.o: PLAIN += -O0
+$(T)/tests/support/sim/%.o: PLAIN += -O2
+
 # Clang compiles without optimisation in half of gcc's time. Warnings are left to gcc, and the other
 # options let it use Debian's fmt.
-CLANG := clang++-22 -w -fclang-abi-compat=15 -DFMT_CONSTEVAL= -fpch-instantiate-templates
+CLANG := clang++-22 -w -fclang-abi-compat=15 -DFMT_CONSTEVAL= -fpch-instantiate-templates -Xclang -fno-pch-timestamp
 SANITIZE := -fsanitize=address,undefined -fno-sanitize-recover=all
 
 ifeq ($(FLAVOR),release)
 CXXFLAGS += -O2 $(if $(filter amd64,$(ARCH)),-march=x86-64-v2) -DHF_JEMALLOC
 LIBS += -ljemalloc
-# What a test calls is optimised, so the test itself need not be.
-$(B)/tests/unit/%.o: CXXFLAGS += -O0
-$(B)/tests/support/%.o $(B)/tests/sim/%.o $(B)/tests/crash/%.o: CXXFLAGS += -Og
 else ifeq ($(FLAVOR),quick)
 # The least processor time for a build: no optimisation, and the standard headers are read once.
-CXXFLAGS += -O0 -g0
+# With a section for each function, every call is left to the linker, which `make check` relies on.
+CXXFLAGS += -O0 -g0 -ffunction-sections
 PRECOMPILED := $(B)/standard.h
 else ifeq ($(FLAVOR),asan)
 # gcc sees uninitialised values in std::regex and std::function that are not there, but only here.
@@ -74,7 +83,7 @@ CXXFLAGS += -O0 -fsanitize=thread
 LDFLAGS += -fsanitize=thread
 PRECOMPILED := $(B)/standard.h
 else ifeq ($(FLAVOR),mutant)
-CXXFLAGS += -O2 -DHOLDFAST_MUTANTS
+CXXFLAGS += -O1 -DHOLDFAST_MUTANTS -Wno-maybe-uninitialized
 else ifeq ($(FLAVOR),fuzz)
 CXX := $(CLANG)
 CXXFLAGS += -O1 $(SANITIZE) -fsanitize=fuzzer-no-link
@@ -96,12 +105,14 @@ SIM_SRC := $(filter-out tests/sim/protocol_%.cc tests/sim/sim_replica.cc,$(wildc
 
 # A layer with all its folders is compiled as one unit, and so is each folder of tests: headers and
 # templates are then compiled once, which saves two thirds of the time. The commands are a unit of
-# their own, so that no unit keeps the others waiting. SPLIT=1 compiles each file by itself.
+# their own, so that no unit keeps the others waiting. SPLIT=1 compiles each file by itself, and
+# APART does so with the files that it names.
 COMMANDS := src/server/commands
-ALONE := $(if $(SPLIT),%,tests/support/command_fixture.cc)
+ALONE := $(if $(SPLIT),%,tests/support/command_fixture.cc $(APART))
 layer_of = src/$(word 2,$(subst /, ,$1))
 unit_of = $(if $(filter $(COMMANDS)/%,$1),$(COMMANDS),$(if $(filter src/%,$1),$(call layer_of,$1),$(patsubst %/,%,$(dir $1))))
-objects = $(sort $(foreach file,$1,$(B)/$(if $(filter $(ALONE),$(file)),$(file:.cc=.o),$(call unit_of,$(file))/all.o)))
+object_of = $(if $(filter src/%,$1),$(B),$(T))/$(if $(filter $(ALONE),$1),$(1:.cc=.o),$(call unit_of,$1)/all.o)
+objects = $(sort $(foreach file,$1,$(call object_of,$(file))))
 files_in = $(sort $(foreach file,$(filter-out $(ALONE),$(filter $1/%,$(LIB_SRC) $(TEST_SRC) $(SIM_SRC))),\
   $(if $(filter $1,$(call unit_of,$(file))),$(file))))
 MAIN_OBJ := $(B)/$(MAIN_SRC:.cc=.o)
@@ -133,19 +144,18 @@ $(B)/revision.o $(B)/dashboard_page.o $(B)/command_texts.o: | $(PREPARED)
 $(B)/standard.h: | $(PREPARED)
 	@mkdir -p $(@D)
 	@grep -rhE '^#include <([a-z_]+|fmt/format.h)>' src | sort -u >$@
-	@$(CXX) $(CXXFLAGS) -x c++-header -o $@.gch $@
+	@$(CCACHE) $(CXX) $(CXXFLAGS) -x c++-header -c -o $@.gch $@
 
 $(SYSROOT)/complete: scripts/sysroot.sh
 	@echo "fetch $(@D)"
 	@scripts/sysroot.sh $(ARCH) $(TRIPLET) $(@D)
 	@touch $@
 
-# Written anew only when it changes, so that a commit costs no more than one link.
+# $(call update,COMMAND): the target gets the command's output, and stays untouched if it has that already.
+update = @mkdir -p $(@D) && text=$$($1) && { [ "$$text" = "$$(cat $@ 2>/dev/null)" ] || printf '%s\n' "$$text" >$@; }
+# A commit costs no more than one link.
 $(B)/revision.cc: FORCE
-	@mkdir -p $(@D)
-	@printf '#include "base/version.h"\nstd::string_view holdfast::revision() { return "%s"; }\n' \
-	  "$$(scripts/revision.sh)" >$@.new
-	@if cmp -s $@.new $@; then rm $@.new; else mv $@.new $@; fi
+	$(call update,printf '\043include "base/version.h"\nstd::string_view holdfast::revision() { return "%s"; }\n' "$$(scripts/revision.sh)")
 # $(call embed,HEADER,FUNCTION): the function returns the text of the first prerequisite, in which
 # a line "/* include FILE */" gives way to that file.
 define embed
@@ -202,17 +212,17 @@ $(B)/holdfast-static: $(STATIC_INPUT) $(SYSROOT)/complete
 $(B)/holdfast-static.o: $(STATIC_INPUT) $(SYSROOT)/complete
 	@$(CXX) -r -Wl,-S -L$(SYSROOT)/usr/lib/$(TRIPLET) -static -o $@ $(STATIC_INPUT) $(LIBS) $(STATIC_LIBS)
 
-$(B)/unit_tests: $(LIB_OBJ) $(TEST_OBJ)
-	$(link)
+$(B)/unit_tests: $(REPLACING) $(LIB_OBJ) $(TEST_OBJ)
+	$(link) $(if $(REPLACING),-Xlinker --allow-multiple-definition)
 
 SIMULATED := $(call objects,$(wildcard tests/support/sim/*.cc))
 $(B)/sim: $(LIB_OBJ) $(SIMULATED) $(call objects,$(SIM_SRC) tests/support/command_fixture.cc $(wildcard tests/support/history/*.cc))
 	$(link)
 
-$(B)/sim_protocol: $(LIB_OBJ) $(patsubst %,$(B)/tests/sim/%.o,protocol_main protocol_world protocol_faults sim_replica campaign)
+$(B)/sim_protocol: $(LIB_OBJ) $(patsubst %,$(T)/tests/sim/%.o,protocol_main protocol_world protocol_faults sim_replica campaign)
 	$(link)
 
-$(B)/power_cut: $(LIB_OBJ) $(SIMULATED) $(B)/tests/crash/power_cut.o
+$(B)/power_cut: $(LIB_OBJ) $(SIMULATED) $(T)/tests/crash/power_cut.o
 	$(link)
 
 $(B)/fuzz_%: $(LIB_OBJ) $(SIMULATED) $(B)/tests/fuzz/fuzz_%.o
@@ -227,30 +237,44 @@ build/wal_bench: $(B)/wal_bench
 # Each file in tests/programs is a client that is linked with hiredis.
 build/tests/%: tests/programs/%.cc
 	@mkdir -p $(@D)
-	@$(CXX) -std=c++20 -I. -O1 -g $(WARN) -Wno-conversion -o $@ $< -lhiredis -levent -lssl -lcrypto
+	@$(CCACHE) $(CXX) -std=c++20 -I. -O1 -g1 -fdebug-prefix-map=$(CURDIR)=. $(WARN) -Wno-conversion -c -o $@.o $<
+	@$(CXX) -o $@ $@.o -lhiredis -levent -lssl -lcrypto
 
-# Make would delete the objects that only a pattern names.
-.PRECIOUS: $(B)/%.o
+# Make would delete the files that only a pattern names.
+.PRECIOUS: $(B)/%.o $(B)/%/all.cc $(T)/%/all.cc
 
-$(B)/%.o: %.cc | $(PREPARED) $(PRECOMPILED)
-	@mkdir -p $(@D)
-	@echo "c++ $<"
-	@$(CXX) $(CXXFLAGS) $(PRECOMPILED:%=-include %) -c -o $@ $<
-
-.SECONDEXPANSION:
-define compile_unit
+# $(call compile,COMMAND)
+define compile
 @mkdir -p $(@D)
-@echo "c++ $(@D:$(B)/%=%)"
-@printf '#include "%s"\n' $(call files_in,$*) | $(CXX) $(CXXFLAGS) $(PRECOMPILED:%=-include %) -c -o $@ -x c++ -
+@echo "c++ $(patsubst $(B)/%/all.cc,%,$(<:$(T)/%/all.cc=%))"
+@$1 -c -o $@ $<
 endef
-$(B)/%/all.o: $$(call files_in,$$*) | $(PREPARED) $(PRECOMPILED)
-	$(compile_unit)
-$(B)/training/%/all.o: $$(call files_in,$$*) | $(PREPARED)
-	$(compile_unit) -fprofile-generate
+FLAVORED = $(CCACHE) $(CXX) $(CXXFLAGS) $(PRECOMPILED:%=-include % -fpch-preprocess)
+list_unit = $(call update,printf '\043include "%s"\n' $(call files_in,$*))
+
+$(B)/%/all.cc: FORCE
+	$(list_unit)
+$(B)/%/all.o: $(B)/%/all.cc | $(PREPARED) $(PRECOMPILED)
+	$(call compile,$(FLAVORED))
+$(B)/%.o: %.cc | $(PREPARED) $(PRECOMPILED)
+	$(call compile,$(FLAVORED))
+
+ifneq ($(T),$(B))
+$(T)/%/all.cc: FORCE
+	$(list_unit)
+$(T)/%/all.o: $(T)/%/all.cc | $(PREPARED)
+	$(call compile,$(CCACHE) $(PLAIN))
+$(T)/%.o: %.cc | $(PREPARED)
+	$(call compile,$(CCACHE) $(PLAIN))
+endif
+
+$(B)/training/%/all.o: $(B)/%/all.cc | $(PREPARED)
+	$(call compile,$(CXX) $(CXXFLAGS) -fprofile-generate)
 # gcc finds the counts, and knows a private function in them, by the name of the training's output.
-$(B)/guided/%/all.o: $(B)/guided/counts
-	$(compile_unit) -dumpdir $(B)/training/$*/ -dumpbase all -fprofile-use -fprofile-partial-training -fprofile-correction \
-	  --param max-inline-insns-auto=150 -Wno-all -Wno-error -Werror=missing-profile
+GUIDED_FLAGS = -dumpdir $(B)/training/$*/ -dumpbase all -fprofile-use -fprofile-partial-training -fprofile-correction \
+  --param max-inline-insns-auto=150 -Wno-all -Wno-error -Werror=missing-profile
+$(B)/guided/%/all.o: $(B)/%/all.cc $(B)/guided/counts
+	$(call compile,$(CXX) $(CXXFLAGS) $(GUIDED_FLAGS))
 
 # --- tasks ---
 
@@ -274,15 +298,26 @@ test: ## unit tests, simulators, power cuts, and the promises of the README; nee
 	@scripts/deps.sh --test
 	@scripts/test.sh
 
-ci: test ## what a change must pass: also lint, clients, the manual and an upgrade
+ci: deps test ## what a change must pass: also lint, sanitizers, clients, the manual and an upgrade
 	@scripts/test.sh --ci
 
-test-all: test ## what a release must pass: all of `make ci`, and also sanitizers, the fuzz corpus and ARM64
-	@scripts/test.sh --rest
+test-all: deps ## what a release must pass: `make ci` and all the rest; it goes on where it stopped, or runs the steps in ONLY
+	@scripts/test.sh --all $(ONLY)
 
-check: tidy ## while you work: the layers, and the unit tests that are quick without optimisation
+# `make check` compiles the files that were edited last, and are not committed yet, by themselves. The
+# functions of such a file of src replace those in its layer's object, which may therefore stay old.
+# A file of tests must leave its unit instead, or its old tests would run too.
+EDITED = $(shell { git diff --name-only HEAD; git ls-files --others --exclude-standard; } 2>/dev/null | \
+  grep '\.cc$$' | xargs -r ls -t 2>/dev/null | head -n 8)
+EDITED_SRC = $(filter $(LIB_SRC),$(EDITED))
+EDITED_OBJ = $(EDITED_SRC:%.cc=build/quick/%.o)
+check: ## while you work: the unit tests that are quick without optimisation, and the house lint; TEST_ARGS="-tc=NAME": one test
 	@scripts/deps.sh --build doctest-dev
-	@$(MAKE) --no-print-directory FLAVOR=quick unit TEST_ARGS="-tse=slow $(TEST_ARGS)"
+	@$(MAKE) --no-print-directory -s -j$(JOBS) FLAVOR=quick build/quick/packages $(EDITED_OBJ)
+	@$(MAKE) --no-print-directory -s -j$(JOBS) FLAVOR=quick $(EDITED_SRC:%=--old-file=%) REPLACING="$(EDITED_OBJ)" \
+	  APART="$(filter tests/%,$(EDITED))" build/quick/unit_tests
+	@build/quick/unit_tests -tse=slow $(TEST_ARGS)
+	@$(MAKE) --no-print-directory tidy
 
 unit: ## unit tests of this flavor
 	@$(MAKE) --no-print-directory -j$(JOBS) $(B)/unit_tests
@@ -316,7 +351,7 @@ mutants: ## each forbidden mistake, made alone: a test must fail
 
 sim: ## whole nodes on simulated disks, network and clocks, SEEDS seeds (or the one SEED)
 	@$(MAKE) --no-print-directory -j$(JOBS) $(B)/sim
-	@$(B)/sim --seeds $(or $(SEEDS),300) $(if $(SEED),--seed $(SEED))
+	@$(B)/sim --seeds $(or $(SEEDS),300) $(if $(SEED),--seed $(SEED)) $(SIM_ARGS)
 
 sim-protocol: ## the replication protocol alone, SEEDS seeds (or the one SEED)
 	@$(MAKE) --no-print-directory -j$(JOBS) $(B)/sim_protocol
@@ -356,10 +391,7 @@ arm64-tools:
 	@$(MAKE) --no-print-directory ARCH=arm64 toolchain
 	@$(MAKE) --no-print-directory ARCH=arm64 build/arm64/sysroot/complete
 
-# A directory's tests are one object file, which is out of date when ONLY names other files.
 arm64-build: arm64-tools
-	@mkdir -p build/arm64/$(FLAVOR) && cd build/arm64/$(FLAVOR) && \
-	  { echo '$(ONLY)' | cmp -s - only || { rm -rf tests/unit unit_tests && echo '$(ONLY)' >only; }; }
 	@$(MAKE) --no-print-directory -j$(JOBS) ARCH=arm64 $(addprefix build/arm64/$(FLAVOR)/,holdfast-static unit_tests) \
 	  TEST_DIRS="$(addprefix tests/unit/,$(or $(ONLY),base engine json store replica search))"
 
@@ -470,4 +502,4 @@ docs-check: build ## run the commands of the README and the manual as they are w
 clean: ## remove what was built
 	@rm -rf build
 
--include $(shell find $(B) -name '*.d' 2>/dev/null)
+-include $(shell find $(sort $(B) $(T)) -name '*.d' 2>/dev/null)

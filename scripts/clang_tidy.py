@@ -3,7 +3,7 @@
 
 The files of a layer are checked as one, as they are compiled: most of the time goes into the
 headers that they share. What passed is not checked again until it, or a file that it includes,
-changes: build/lint/passed remembers.
+changes. A file in the user's cache remembers it, for all clones.
 """
 import concurrent.futures
 import hashlib
@@ -15,11 +15,13 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 WORK = ROOT / "build/lint"
+CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
+PASSED = CACHE / "holdfast/lint"
 # Debian 12 and 13 both have it. Debian 12's default, 14, is half as fast and refuses valid code.
 TOOL = "clang-tidy-22"
 # This clang refuses the way in which Debian 13's fmt checks format strings. gcc still checks them.
 FLAGS = ["-std=c++20", "-Isrc", "-I.", "-isystem", "/usr/include/lua5.1", "-DHF_JEMALLOC",
-         "-DFMT_CONSTEVAL="]
+         "-DFMT_CONSTEVAL=", "-DDOCTEST_CONFIG_SUPER_FAST_ASSERTS"]
 # Directories whose files are programs.
 ALONE = ("tests/bench", "tests/fuzz", "tests/programs")
 
@@ -72,12 +74,12 @@ def main() -> int:
     for path in sorted(sys.argv[1:]):
         units.setdefault(unit_of(path), []).append(path)
     WORK.mkdir(parents=True, exist_ok=True)
-    passed = WORK / "passed"
-    known = set(passed.read_text().split()) if passed.exists() else set()
+    PASSED.parent.mkdir(parents=True, exist_ok=True)
+    known = set(PASSED.read_text().split()) if PASSED.exists() else set()
     prints = {unit: fingerprint(paths) for unit, paths in units.items()}
     todo = [unit for unit in units if prints[unit] not in known]
     failed = 0
-    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool, passed.open("a") as log:
+    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool, PASSED.open("a") as log:
         for unit, problems in zip(todo, pool.map(lambda unit: check(unit, units[unit]), todo)):
             if problems:
                 print(problems)

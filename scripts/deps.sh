@@ -26,8 +26,9 @@ fi
 
 mapfile -t packages < <(sed -nE 's/^ ([a-z0-9.-]+-dev),?$/\1/p' "$(dirname "$0")/../debian/control")
 packages+=(g++ make)
-for_tests=(doctest-dev python3 python3-pytest python3-redis redis-server redis-tools)
+for_tests=(doctest-dev python3 python3-pytest python3-pytest-xdist python3-redis redis-server redis-tools)
 for_all_tests=(
+  ccache mold                                               # quicker builds
   git clang-format-22 clang-tidy-22 flake8 mypy shellcheck  # lint
   clang-22 libclang-rt-22-dev                               # sanitizers and fuzzing
   btrfs-progs e2fsprogs xfsprogs iproute2 mount openssl     # disks, networks and keys

@@ -3,14 +3,7 @@
 # the power-cut simulation to fail, which both must pass without one. Usage: mutants.sh [NAME...]
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
-jobs=$(nproc)
-make --no-print-directory -s -j"$jobs" build/release/power_cut build/release/unit_tests || exit 1
-rm -rf build/mutant && cp -r build/release build/mutant
-for source in $(grep -l base/mutant.h -r src --include='*.cc'); do
-  rm -f "build/mutant/$(cut -d/ -f1,2 <<<"$source")/all.o"
-done
-make --no-print-directory -s -j"$jobs" FLAVOR=mutant build/mutant/power_cut \
-  build/mutant/unit_tests >/dev/null || exit 1
+make --no-print-directory -s -j"$(nproc)" FLAVOR=mutant build/mutant/{power_cut,unit_tests} || exit 1
 unit() { HOLDFAST_MUTANT=$1 build/mutant/unit_tests -tc='disk engine*,parts:*' >/dev/null 2>&1; }
 power_cut() { HOLDFAST_MUTANT=$1 build/mutant/power_cut --states 20000 >/dev/null 2>&1; }
 mapfile -t names < <(sed -nE 's/^  k([A-Z][A-Za-z]+),.*[DV][0-9]+$/\1/p' src/base/mutant.h)
@@ -33,6 +26,5 @@ for i in "${!names[@]}"; do
     failed=$((failed + 1))
   fi
 done
-rm -rf build/mutant
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Builds a released version from git, once, and prints where its program is.
-# It ends with 77, which skips a test, if the clone is too shallow.
+# The program stays in the user's cache, for all clones. If this clone is too shallow, the script
+# ends with 77, which skips a test.
 # Usage: scripts/released_version.sh [COMMIT | --quick | --list]
 #   COMMIT   the first release, unless it is given
 #   --quick  the newest release, by Clang and without optimisation, in a third of the time
@@ -8,19 +9,23 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 releases=(a931763 0b24581 5bc569a 82fd054)
-commit=${1:-${releases[0]}} program=build/holdfast options=(-j"$(nproc)")
+commit=${1:-${releases[0]}} flavor=release options=()
 case $commit in
   --list) echo "${releases[@]}"; exit ;;
   --quick)
-    commit=${releases[-1]} program=build/quick/holdfast
+    commit=${releases[-1]} flavor=quick
     options=(FLAVOR=quick "CXX=$(sed -n 's/^CLANG := //p' Makefile)")
     ;;
 esac
-directory=$PWD/build/released/$commit
-if [ ! -x "$directory/$program" ]; then
+program=${XDG_CACHE_HOME:-$HOME/.cache}/holdfast/released/$commit-$flavor/holdfast
+# A program that no longer starts has lost its libraries to an upgrade of the system.
+if ! "$program" --version >/dev/null 2>&1; then
   git cat-file -e "$commit" || { echo "no commit $commit here: git fetch --unshallow" >&2; exit 77; }
-  mkdir -p "$directory"
+  directory=build/released/$commit
+  mkdir -p "$directory" "$(dirname "$program")"
   git archive "$commit" | tar -x -C "$directory"
-  make -C "$directory" --no-print-directory -s "${options[@]}" >&2
+  make -C "$directory" --no-print-directory -s -j"$(nproc)" "${options[@]}" >&2
+  cp "$directory/build/$flavor/holdfast" "$program.$$"
+  mv "$program.$$" "$program"
 fi
-realpath "$directory/$program"
+echo "$program"

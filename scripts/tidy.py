@@ -9,11 +9,12 @@ a folder of src with more than 50 files, and a layer that has no rank.
 Warns (does not fail): files over 600 lines.
 """
 import argparse
+import os
 import pathlib
 import re
 import sys
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 RANK = {"base": 0, "options": 1, "json": 1, "engine": 2, "store": 3, "replica": 4, "search": 4,
         "resp": 5, "script": 6, "server": 7, "coord": 8, "gateway": 8, "node": 9, "cli": 10}
@@ -52,7 +53,7 @@ MOST_METHODS = 50  # public ones of a class, overloads counted once
 MAX_FILES = 50  # in one folder of src, not counting its subfolders
 
 Say = Callable[[str, int, str], None]  # path, line, what is wrong with it
-LEFTOVER = re.compile(r"\b(TODO|FIXME|XXX|HACK)\b|//.*\(later\)")
+LEFTOVER = r"\b(TODO|FIXME|XXX|HACK)\b|//.*\(later\)"
 
 
 def layer_of(path: str) -> str | None:
@@ -60,33 +61,38 @@ def layer_of(path: str) -> str | None:
     return parts[1] if parts[0] == "src" and len(parts) > 2 else None
 
 
-def strip_comments_and_strings(line: str) -> str:
-    line = re.sub(r'"(\\.|[^"\\])*"', '""', line)
-    return re.sub(r"//.*", "", line)
+def strip_comments_and_strings(text: str) -> str:
+    text = re.sub(r'"(\\.|[^"\\\n])*"', '""', text)
+    return re.sub(r"//.*", "", text)
+
+
+def lines_with(pattern: str, text: str) -> Iterator[tuple[int, re.Match[str]]]:
+    """Gives each match with the number of its line. One search of a whole file is much quicker
+    than one for each line, and `make check` waits for this script."""
+    for found in re.finditer(pattern, text, re.MULTILINE):
+        yield text.count("\n", 0, found.start()) + 1, found
 
 
 def check_source(path: str, text: str, say: Say) -> None:
-    lines = text.splitlines()
-    if not lines or not lines[0].startswith("//"):
+    if not text.startswith("//"):
         say(path, 1, "the file does not open with what it is for")
-    layer = layer_of(path)
-    for number, line in enumerate(lines, 1):
+    for number, line in enumerate(text.splitlines(), 1):
         if len(line) > 100:
             say(path, number, f"{len(line)} columns; 100 are allowed")
-        if LEFTOVER.search(line):
-            say(path, number, "a leftover work note: finish it, or write it into docs/LIMITS.md")
-        if re.match(r"\s*#\s*if 0\b", line):
-            say(path, number, "code switched off: delete it")
-        included = re.match(r'#include "([a-z]+)/', line)
-        if layer and included and included.group(1) in RANK:
-            other = included.group(1)
-            if RANK[other] > RANK[layer] or (RANK[other] == RANK[layer] and other != layer):
-                say(path, number, f"layer {layer} may not include {other}/")
-        if layer and layer not in ("base", "engine") and path not in BANNED_EXEMPT:
-            code = strip_comments_and_strings(line)
-            for pattern, instead in BANNED.items():
-                if re.search(pattern, code):
-                    say(path, number, f"passes a seam by: use {instead}")
+    for number, _ in lines_with(LEFTOVER, text):
+        say(path, number, "a leftover work note: finish it, or write it into docs/LIMITS.md")
+    for number, _ in lines_with(r"# *if 0\b", text):
+        say(path, number, "code switched off: delete it")
+    layer = layer_of(path)
+    for number, included in lines_with(r'#include "([a-z]+)/', text):
+        other = included[1]
+        if layer and other in RANK and other != layer and RANK[other] >= RANK[layer]:
+            say(path, number, f"layer {layer} may not include {other}/")
+    if layer and layer not in ("base", "engine") and path not in BANNED_EXEMPT:
+        code = strip_comments_and_strings(text)
+        for pattern, instead in BANNED.items():
+            for number, _ in lines_with(pattern, code):
+                say(path, number, f"passes a seam by: use {instead}")
     if path.startswith("src/") and path.endswith(".h") and "#pragma once" not in text:
         say(path, 1, "no #pragma once")
 
@@ -175,6 +181,13 @@ def check_folders(root: pathlib.Path, say: Say) -> None:
             say(folder, 1, "not in a layer: see RANK in scripts/tidy.py")
 
 
+def files_of(root: pathlib.Path) -> Iterator[pathlib.Path]:
+    for folder, folders, names in os.walk(root):
+        ignored = ["node_modules"] + (["build", "data", ".git"] if folder == str(root) else [])
+        folders[:] = [name for name in folders if name not in ignored]
+        yield from (pathlib.Path(folder, name) for name in names)
+
+
 def run(root: pathlib.Path) -> tuple[list[str], list[str]]:
     problems: list[str] = []
     warnings: list[str] = []
@@ -182,11 +195,9 @@ def run(root: pathlib.Path) -> tuple[list[str], list[str]]:
     def say(path: str, number: int, what: str) -> None:
         problems.append(f"{path}:{number}: {what}")
 
-    for file in sorted(root.rglob("*")):
+    for file in sorted(files_of(root)):
         path = str(file.relative_to(root))
         top = path.split("/")[0]
-        if not file.is_file() or top in ("build", "data", ".git") or "node_modules" in path:
-            continue
         if file.suffix in (".cc", ".h") and top in ("src", "tests"):
             text = file.read_text()
             check_source(path, text, say)

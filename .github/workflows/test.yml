@@ -15,11 +15,11 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - {debian: 13, verb: test}
-          - {debian: 12, verb: test-all}
+          - {debian: 13, verb: test, minutes: 60}
+          - {debian: 12, verb: test-all, minutes: 300}
     name: make ${{ matrix.verb }} on Debian ${{ matrix.debian }}
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: ${{ matrix.minutes }}
     container:
       image: debian:${{ matrix.debian }}
       # Some tests mount file systems and make namespaces.
@@ -30,10 +30,16 @@ jobs:
         with:
           fetch-depth: 0  # The rolling upgrade builds a release from history.
       - run: git config --global --add safe.directory "$PWD"
-      # With micromamba, the tests install Redis 8.8 and Valkey 9.1.
+      # With micromamba, the tests install Redis 8.8, Valkey 9.1, Node.js 22 and Helm.
       - if: matrix.verb == 'test-all'
         uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - if: matrix.verb == 'test-all'
+        name: Fetch the JSONPath Compliance Test Suite
+        run: |
+          git clone https://github.com/jsonpath-standard/jsonpath-compliance-test-suite /opt/jsonpath
+          git -C /opt/jsonpath checkout 7be7c1f
+          echo JSONPATH_CTS=/opt/jsonpath/cts.json >>"$GITHUB_ENV"
       - run: make ${{ matrix.verb }}
