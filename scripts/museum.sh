@@ -40,7 +40,7 @@ room 200 build/mutant/sim --with cluster
 room 300 build/mutant/sim --with moves
 room 500 build/mutant/sim --with search
 room 600 build/mutant/sim --with transactions
-seeds=$((seeds < 300 ? seeds : 300)) # as many as `make test-all` runs
+seeds=$((seeds < 300 ? seeds : 300)) # as many as `make ci` runs
 room 400 build/mutant/sim
 room 700 build/mutant/sim
 exit $((missed > 0))
