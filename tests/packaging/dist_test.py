@@ -12,6 +12,7 @@ import threading
 import time
 
 from fixtures import chance
+from fixtures.children import children_of
 from fixtures.harness import ROOT, Client, check, check_equal, info, main, run, wait_for
 
 DIST = ROOT / "build/dist"
@@ -124,6 +125,24 @@ def test_apt_installs_from_the_signed_repository():
                 check((root / "etc/systemd/system/multi-user.target.wants/holdfast.service")
                       .is_symlink(), "the service is enabled")
                 run(*inside, "apt-get", "purge", "-y", "holdfast")
+
+
+def test_the_life_of_a_package():
+    with fresh_root("bookworm") as root:
+        shutil.copy(next(DIST.glob(f"holdfast_*_{ARCH}.deb")), root / "holdfast.deb")
+        shutil.copy(ROOT / "tests/packaging/life.sh", root)
+        boot = ["systemd-nspawn", "--boot", "--directory", root, "--private-network",
+                "--register=no", "--keep-unit", "--console=passive"]
+        with subprocess.Popen(boot) as machine:
+            try:
+                init = wait_for("its init", lambda: children_of(machine.pid).get("systemd"))
+                inside = ["nsenter", "--all", "--target", init]
+                wait_for("the end of the boot", lambda: run(
+                    *inside, "systemctl", "is-system-running", expect=None).strip()
+                    in ("running", "degraded"), 60)
+                run(*inside, "/life.sh", "/holdfast.deb", timeout=500)
+            finally:
+                machine.terminate()
 
 
 def test_tar_file_and_relink_kit():

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The life of a package on a machine of its own: installed, used, stopped by all that may happen,
 # upgraded, removed, purged. It ends the machine's holdfast with its data, so run it where there is none:
-# in a fresh Debian 12 with systemd, as root (docs/internals/HACKING.md says how to get one).
+# as root, in the fresh Debian 12 with systemd that dist_test.py boots for it.
 # Usage: tests/packaging/life.sh PACKAGE.deb
 set -euo pipefail
 package=$(realpath "$1")
@@ -24,8 +24,6 @@ wait_for() {  # wait_for WHAT WANTED COMMAND...
   is "$1" "$got" "$2"
 }
 
-apt-get update -qq
-apt-get install -y -qq redis-tools man-db lintian logrotate >/dev/null
 lintian --fail-on error "$package" || { echo "FAILED: lintian"; exit 1; }
 
 start=$(date +%s%N)

@@ -6,11 +6,13 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 [ "$(id -u)" -eq 0 ] || { echo "packages-test: chroot and podman need root; try sudo" >&2; exit 1; }
 scripts/deps.sh --build apt-utils gnupg iproute2 mmdebstrap podman python3 python3-pytest \
-  redis-tools runc skopeo
+  redis-tools runc skopeo systemd-container
 mkdir -p build/roots
-for release in bullseye trixie; do
+for release in bullseye bookworm trixie; do
   [ ! -e "build/roots/$release.tar" ] || continue
-  mmdebstrap --quiet --variant=apt --include=redis-tools,systemd,libnss-myhostname "$release" \
+  packages=redis-tools,systemd,libnss-myhostname
+  [ $release != bookworm ] || packages+=,systemd-sysv,dbus,procps,man-db,lintian,logrotate  # for life.sh
+  mmdebstrap --quiet --variant=apt --include=$packages "$release" \
     build/roots/new.tar "deb ${DEBIAN_MIRROR:-http://deb.debian.org}/debian $release main"
   mv build/roots/new.tar "build/roots/$release.tar"
 done
