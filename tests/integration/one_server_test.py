@@ -11,7 +11,7 @@ import threading
 import time
 
 from fixtures.cluster import Cluster
-from fixtures.doors import PATIENT, ClusterDoors, GroupDoors, connect, doors_of
+from fixtures.doors import PATIENT, SECRET, ClusterDoors, GroupDoors, connect, doors_of
 from fixtures.harness import (BINARY, Client, Server, check, check_equal, free_ports, info, main,
                               run, wait_for)
 
@@ -176,7 +176,8 @@ def test_a_group():
 
 
 def test_a_cluster():
-    with doors_of(ClusterDoors) as doors:
+    """Only a gateway that knows the secret is sure to keep a client whose password has changed."""
+    with doors_of(ClusterDoors, sets=[SECRET]) as doors:
         as_one_server(doors)
         with connect(doors.ports["own"]) as c:
             c("HELLO", 3)
@@ -209,10 +210,7 @@ def holds_everywhere(cluster, when):
 class LockedCluster(Cluster):
     """Its tools log in once there is a password."""
 
-    def ask(self, name, *command):
-        with self.client(name) as c:
-            c("HELLO", "3", "AUTH", "default", "secret")  # any password does while there is none
-            return c(*command)
+    HELLO = ("HELLO", "3", "AUTH", "default", "secret")  # any password does while there is none
 
 
 def test_users_and_settings_outlast_everything():

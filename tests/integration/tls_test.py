@@ -216,8 +216,8 @@ def test_a_cluster_goes_over_node_by_node():
                 writer.check(c)
         for name, port in cluster.ports.items():
             check_equal(redis_cli(port, *ca.flags()), "PONG", name)
-        check("all is well" in run(BINARY, "status", "--port", cluster.ports["s2"], *ca.flags()),
-              "status")
+        status = (BINARY, "status", "--port", cluster.ports["s2"], *ca.flags())
+        wait_for("all is well", lambda: "all is well" in run(*status))
         with Client(cluster.links["s1"]) as c:
             c.send_raw(b"x" * 100)
             check(c.at_end(), "a node took plain text")

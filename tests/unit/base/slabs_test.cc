@@ -15,9 +15,8 @@
 #include "base/random.h"
 #include "base/segmented_array.h"
 
-// The tests are compiled once for all builds, so they ask at run time whether AddressSanitizer is
-// there. NOLINTNEXTLINE(bugprone-reserved-identifier,readability-identifier-naming): the
-// sanitizer's name
+// The tests are compiled once for all builds, so they ask at run time for AddressSanitizer.
+// NOLINTNEXTLINE(bugprone-reserved-identifier,readability-identifier-naming): not our name
 extern "C" [[gnu::weak]] int __asan_address_is_poisoned(const volatile void* address);
 
 namespace holdfast::slabs_test {
