@@ -23,6 +23,9 @@ CXXFLAGS := -std=c++20 -g1 -fno-omit-frame-pointer $(WARN) -Isrc -I. -isystem $(
 # Without the name of this directory in the object files, ccache can give them to any clone.
 CXXFLAGS += -fdebug-prefix-map=$(CURDIR)=.
 CCACHE ?= $(shell command -v ccache)
+# ccache, the lint and old releases are kept in the user's cache, or here if that cannot be written.
+export XDG_CACHE_HOME := $(shell cache=$${XDG_CACHE_HOME:-$$HOME/.cache}; \
+  mkdir -p "$$cache" 2>/dev/null && [ -w "$$cache" ] && echo "$$cache" || echo "$(CURDIR)/build/cache")
 export CCACHE_SLOPPINESS := pch_defines,time_macros,include_file_mtime,include_file_ctime
 LDFLAGS := -pthread $(shell command -v mold >/dev/null 2>&1 && echo -fuse-ld=mold)
 # Lua as C++: its errors are exceptions, so destructors run. Its libraries are C and call it by name.
@@ -141,10 +144,13 @@ $(B)/packages:
 PREPARED := $(if $(CROSS),$(SYSROOT)/complete,$(B)/packages)
 $(B)/revision.o $(B)/dashboard_page.o $(B)/command_texts.o: | $(PREPARED)
 
+# Clang's result names the file that it was made of. That must not be a file of this clone, because
+# ccache gives the result to other clones too.
 $(B)/standard.h: | $(PREPARED)
 	@mkdir -p $(@D)
 	@grep -rhE '^#include <([a-z_]+|fmt/format.h)>' src | sort -u >$@
-	@$(CCACHE) $(CXX) $(CXXFLAGS) -x c++-header -c -o $@.gch $@
+	@$(CCACHE) $(CXX) $(filter-out -MMD -MP,$(CXXFLAGS)) $$(sed 's/.*<\(.*\)>/-include \1/' $@) \
+	  -x c++-header -c -o $@.gch /usr/include/stdc-predef.h
 
 $(SYSROOT)/complete: scripts/sysroot.sh
 	@echo "fetch $(@D)"
@@ -324,10 +330,11 @@ unit: ## unit tests of this flavor
 	@$(B)/unit_tests $(TEST_ARGS)
 
 integration: build ## real processes, redis-cli, hiredis, kill -9; ONLY selects files by a part of their names
+	@scripts/deps.sh --test
 	@tests/integration/run.sh $(ONLY)
 
 clients: build ## client libraries: python3-redis, ioredis, node-redis
-	@tests/integration/run.sh clients
+	@$(MAKE) --no-print-directory integration ONLY=clients
 
 crash: build ## turned bits (FLIPS), power cuts on the simulated disk (STATES), kill -9 under load (ROUNDS)
 	@$(MAKE) --no-print-directory -j$(JOBS) $(B)/power_cut $(B)/unit_tests
@@ -402,6 +409,7 @@ arm64-test: arm64-build ## under qemu: ARM64's unit tests of the layers up to re
 	@HOLDFAST_ARM64=build/arm64/$(FLAVOR)/holdfast-static PYTHONPATH=tests/integration /usr/bin/python3 tests/packaging/arm64_test.py
 
 asan: ## all unit and integration tests under AddressSanitizer and UBSan
+	@scripts/deps.sh --test
 	@$(MAKE) --no-print-directory FLAVOR=asan -j$(JOBS) build build/asan/unit_tests
 	@build/asan/unit_tests
 	@HOLDFAST=build/asan/holdfast tests/integration/run.sh

@@ -6,6 +6,7 @@ headers that they share. What passed is not checked again until it, or a file th
 changes. A file in the user's cache remembers it, for all clones.
 """
 import concurrent.futures
+import functools
 import hashlib
 import os
 import pathlib
@@ -50,9 +51,14 @@ def closure(paths: list[str]) -> list[str]:
     return sorted(found)
 
 
+@functools.cache
+def tool_version() -> bytes:
+    return subprocess.check_output([TOOL, "--version"])
+
+
 def fingerprint(paths: list[str]) -> str:
-    told = hashlib.sha256(repr((TOOL, FLAGS, paths)).encode())
-    for path in [".clang-tidy", *closure(paths)]:
+    told = hashlib.sha256(repr((tool_version(), paths)).encode())
+    for path in [".clang-tidy", "scripts/clang_tidy.py", *closure(paths)]:
         told.update((ROOT / path).read_bytes())
     return told.hexdigest()
 
@@ -66,7 +72,7 @@ def check(unit: str, paths: list[str]) -> str:
     checks = ["--checks=-performance-*"] if unit.startswith("tests/") else []
     done = subprocess.run([TOOL, "--quiet", *checks, str(source), "--", *FLAGS], cwd=ROOT,
                           text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-    return done.stdout + done.stderr if done.returncode else ""
+    return f"{done.stdout}{done.stderr}{unit}: status {done.returncode}" if done.returncode else ""
 
 
 def main() -> int:

@@ -17,7 +17,7 @@ seeds=${1:-10000}
 shift
 make --no-print-directory FLAVOR=mutant -j"$(nproc)" build/mutant/sim "build/mutant/$program" >/dev/null || exit 1
 
-missed=0
+caught=0 missed=0
 # room FIRST PROGRAM ARGUMENTS: the mistakes of src/base/mutant.h behind the one numbered FIRST.
 room() {
   local number=$1 found
@@ -28,6 +28,7 @@ room() {
     found=$(HOLDFAST_MUTANT=$number "$@" --seeds "$seeds" --until-failure 2>&1)
     if [[ $found =~ seed\ ([0-9]+):\ ([^$'\n']*) ]]; then
       printf '%-26s %-5s caught at seed %7d  %s\n' "$name" "$rule" "${BASH_REMATCH[1]}" "${BASH_REMATCH[2]}"
+      caught=$((caught + 1))
     else
       printf '%-26s %-5s NOT CAUGHT in %d seeds\n' "$name" "$rule" "$seeds"
       missed=$((missed + 1))
@@ -43,4 +44,5 @@ room 600 build/mutant/sim --with transactions
 seeds=$((seeds < 300 ? seeds : 300)) # as many as `make ci` runs
 room 400 build/mutant/sim
 room 700 build/mutant/sim
-exit $((missed > 0))
+echo "$caught passed, $missed failed"
+exit $((missed > 0 || caught == 0))

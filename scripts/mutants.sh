@@ -27,4 +27,4 @@ for i in "${!names[@]}"; do
   fi
 done
 echo "$passed passed, $failed failed"
-[ "$failed" -eq 0 ]
+[ "$failed" -eq 0 ] && [ "$passed" -gt 0 ]

@@ -4,26 +4,37 @@
 # A step leaves its output in build/test/NAME.log and its result in build/test/NAME.result, so that
 # it can run in the background, and so that a later run can go on behind it.
 logs=build/test
-mkdir -p $logs
-ran=$(mktemp)  # the names of this run's steps
-trap 'rm -f "$ran"' EXIT
-resume=''  # If it is set, a step that has passed with the same sources is not repeated.
-only=()    # If it has names, only these steps run.
-quiet=''   # If it is set, the output of steps goes only to their logs.
+mkdir -p $logs && exec 9>$logs/lock ||
+  { echo "test.sh: $logs cannot be written; after a run with sudo: sudo chown -R $USER build" >&2; exit 2; }
+flock -n 9 || { echo "test.sh: another run is using $logs" >&2; exit 2; }
+ran=$logs/steps  # the names of this run's steps
+: >$ran && : >$ran.offered || exit
+resume=''      # If it is set, a step that has passed with the same sources is not repeated.
+only=()        # If it has names, only these steps run.
+quiet=''       # If it is set, the output of steps goes only to their logs.
+background=''  # the process of `meanwhile`
+trap 'exit 130' INT TERM
+trap '[ -z "$background" ] || kill "$background"' EXIT
 
-sources=$(git ls-files -z --cached --others --exclude-standard 2>/dev/null | sort -zu |
-  xargs -0 sha256sum 2>/dev/null | sha256sum | cut -c1-16)
+# Without git, sources are never the same as before.
+hash_sources() {
+  git rev-parse --git-dir >/dev/null 2>&1 || { echo "unknown-$SRANDOM"; return; }
+  git ls-files -z --cached --others --exclude-standard | sort -zu | xargs -0 sha256sum 2>/dev/null |
+    sha256sum | cut -c1-16
+}
+sources=$(hash_sources)
 
 has_passed() {  # has_passed NAME
-  local tested failed
-  [ -e "$logs/$1.result" ] && read -r tested _ failed _ <"$logs/$1.result" &&
-    [ "$tested $failed" = "$sources 0" ]
+  local tested passed failed
+  [ -e "$logs/$1.result" ] && read -r tested passed failed _ <"$logs/$1.result" &&
+    [ "$tested $failed" = "$sources 0" ] && [ "$passed" -gt 0 ]
 }
 
 # Runners end with the line that `summarize` ends with. Without such a line, the step counts as
 # TESTS tests. A step that ends with 77 was skipped, which tests/skips.txt must allow.
 record() {  # record NAME TESTS STATUS
-  local passed failed skipped real user system
+  local passed failed skipped real user system tested=$sources
+  [ "$(hash_sources)" = "$sources" ] || tested=changed
   read -r real user system <"$logs/$1.time"
   read -r passed failed skipped < <(awk '/^[0-9]+ passed, [0-9]+ failed(, [0-9]+ skipped)?$/ {
     passed += $1; failed += $3; skipped += $5 } END { print passed + 0, failed + 0, skipped + 0 }' \
@@ -35,7 +46,7 @@ record() {  # record NAME TESTS STATUS
   elif [ $((passed + failed + skipped)) -eq 0 ]; then
     passed=$2
   fi
-  echo "$sources $passed $failed $skipped $real $((user + system))" >"$logs/$1.result"
+  echo "$tested $passed $failed $skipped $real $((user + system))" >"$logs/$1.result"
   echo "== $1: $([ "$failed" -eq 0 ] && echo "done" || echo FAILED) after $real s"
   return "$3"
 }
@@ -43,15 +54,16 @@ record() {  # record NAME TESTS STATUS
 run_step() {  # run_step TESTS NAME COMMAND...
   local TIMEFORMAT='%0R %0U %0S' name=$2
   echo "$name" >>"$ran"
-  rm -f "$logs/$name.result"
+  rm -f "$logs/$name.result" || exit
   [ -n "$quiet" ] || echo "== $name"
-  { time "${@:3}" 2>&1; } 2>"$logs/$name.time" </dev/null |
+  { time "${@:3}" 2>&1 9>&-; } 2>"$logs/$name.time" </dev/null |
     if [ -n "$quiet" ]; then cat >"$logs/$name.log"; else tee "$logs/$name.log"; fi
   record "$name" "$1" "${PIPESTATUS[0]}"
 }
 
 step() {  # step NAME COMMAND...
   if [ ${#only[@]} -gt 0 ]; then
+    echo "$1" >>"$ran.offered"
     [[ " ${only[*]} " != *" $1 "* ]] || run_step 1 "$@"
   elif [ -n "$resume" ] && has_passed "$1"; then
     echo "$1" >>"$ran"
@@ -79,13 +91,16 @@ meanwhile() {  # meanwhile FUNCTION
 
 finish() {
   wait "$background" || echo background >>"$ran"
+  background=''
 }
 
 # A failure is repeated at the end, because that is all that some viewers of logs show.
 summarize() {
   local name passed failed skipped real cpu all=(0 0 0) rows=()
   for name in "${only[@]}"; do
-    grep -qxF -- "$name" "$ran" || { echo "test.sh: no step '$name' has run" >&2; all[1]=1; }
+    grep -qxF -- "$name" "$ran" && continue
+    echo "test.sh: no step '$name' has run; the steps are: $(xargs <"$ran.offered")" >&2
+    all[1]=1
   done
   while read -r name; do
     # A step without a result was killed.

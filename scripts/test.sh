@@ -10,7 +10,8 @@
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 . scripts/steps.sh
-make=(make --no-print-directory -s)
+# These variables of the caller's would narrow a step, which would then count as passed.
+make=(make --no-print-directory -s ONLY= SEED= SEEDS= SIM_ARGS= TEST_ARGS=)
 jobs=$(nproc)
 integration=tests/integration/run.sh
 
@@ -25,13 +26,24 @@ for_everybody() {
   # These tests use the real disk, on which they would stall each other.
   step promises env HOLDFAST_TEST_JOBS=1 $integration -m promise
   finish
+  step unit unit_tests build/release/unit_tests
 }
 
 simulations() {
-  step unit build/release/unit_tests
   step sim build/release/sim --seeds 10
   step sim-protocol build/release/sim_protocol --seeds 300
   step power-cuts build/release/power_cut --states 3000
+}
+
+# Runs a program's tests on all processors, a hundred at a time. Some use the real clock, so they
+# must not wait in the background for processor time.
+unit_tests() {  # unit_tests PROGRAM [OPTION...]
+  local count
+  count=$("$@" --count | sed -n 's/.*passing the current filters: //p')
+  [ "${count:-0}" -gt 0 ] || { echo "$1 has no tests"; return 1; }
+  # shellcheck disable=SC2016  # The inner shell prints each run's output in one piece.
+  seq 1 100 "$count" | xargs -P "$jobs" -I FIRST sh -c \
+    'text=$("$@" --first=FIRST --last=$((FIRST + 99)) 2>&1); status=$?; echo "$text"; exit $status' sh "$@"
 }
 
 # --- what make ci adds ---
@@ -44,13 +56,13 @@ for_a_change() {
   step docs scripts/docs_check.sh
   step upgrade upgrade
   finish
+  step asan-unit asan_unit_tests
 }
 
 analyses() {
   step lint scripts/lint.sh
   step benches "${make[@]}" -j"$jobs" build/release/{wal,wire,table}_bench
   step more-seeds build/release/sim --first 11 --seeds 300 --once
-  step asan-unit "${make[@]}" asan-unit
   step asan-sim "${make[@]}" FLAVOR=quick-asan sim SIM_ARGS='--first 64 --once' SEEDS=10
   step fuzz-corpus "${make[@]}" fuzz-corpus
 }
@@ -58,12 +70,17 @@ analyses() {
 # Gives the command a temporary directory in memory, if it can. On a disk, the stores of several
 # tests would stall each other's flushes, and cause failovers that no test has asked for.
 in_memory() {  # in_memory COMMAND...
-  if [ "$(awk '/^MemAvailable/ { print $2 }' /proc/meminfo)" -lt $((jobs * 4 << 20)) ] ||
+  if [ "$(awk '/^MemAvailable/ { print $2 }' /proc/meminfo)" -lt $((jobs * 3 << 20)) ] ||
     ! unshare --mount true 2>/dev/null; then
-    "$@"
+    echo "without root and 3 GB of memory for each processor, the files run one by one on the disk"
+    HOLDFAST_TEST_JOBS=1 "$@"
     return
   fi
   TMPDIR=/dev/shm unshare --mount sh -c 'mount -t tmpfs tmpfs "$TMPDIR" && exec "$@"' sh "$@"
+}
+
+asan_unit_tests() {
+  "${make[@]}" asan-unit-build && unit_tests build/quick-asan/unit_tests -tse=slow
 }
 
 upgrade() {
@@ -80,6 +97,9 @@ for_a_release() {
   step new-protocol-seeds build/release/sim_protocol --first $seed --seeds 2000 --once
   step new-commands env HOLDFAST_TEST_SEED=$seed $integration differential
   step slow-installs $integration -m release
+  step all-forms in_memory env HOLDFAST_ALL_FORMS=1 $integration rights
+  step long-docs scripts/docs_check.sh --long README.md
+  step all-upgrades in_memory "${make[@]}" upgrade
   step tsan "${make[@]}" tsan-network
   [ "$(uname -m)" != x86_64 ] || step arm64 emulate_arm64  # On ARM64, the other steps cover it.
   step mutants "${make[@]}" mutants

@@ -81,7 +81,7 @@ def check_source(path: str, text: str, say: Say) -> None:
             say(path, number, f"{len(line)} columns; 100 are allowed")
     for number, _ in lines_with(LEFTOVER, text):
         say(path, number, "a leftover work note: finish it, or write it into docs/LIMITS.md")
-    for number, _ in lines_with(r"# *if 0\b", text):
+    for number, _ in lines_with(r"#[ \t]*if 0\b", text):
         say(path, number, "code switched off: delete it")
     layer = layer_of(path)
     for number, included in lines_with(r'#include "([a-z]+)/', text):

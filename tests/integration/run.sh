@@ -6,6 +6,7 @@
 # HOLDFAST_TEST_JOBS says otherwise. The tests of a file run in order, in one process. Those
 # with the mark `alone` run afterwards, one by one.
 set -uo pipefail
+trap 'exit 130' INT TERM
 cd "$(dirname "$0")/../.." || exit
 name=''
 [[ ${1:--} = -* ]] || { name=$1; shift; }
@@ -16,10 +17,10 @@ files=(tests/integration/*"$name"*_test.py)
   { echo "run.sh: pytest-xdist is missing: scripts/deps.sh --test" >&2; exit 2; }
 jobs=${HOLDFAST_TEST_JOBS:-$((2 * $(nproc)))}
 export HOLDFAST_TEST_TIMEOUT=${HOLDFAST_TEST_TIMEOUT:-600} PYTEST_DISABLE_PLUGIN_AUTOLOAD=1
-pytest=(/usr/bin/python3 -u -m pytest --capture=fd -rfEs "$@" "${files[@]}")
+pytest=(/usr/bin/python3 -u -m pytest --capture=fd -rfEs -m 'not release' "$@" "${files[@]}")
 
 # Do not add -v: Debian 12's xdist may then run tests outside the main thread, which gets the signals.
-"${pytest[@]}" --alone=no --durations=10 -p xdist.plugin --dist=loadfile \
+"${pytest[@]}" --alone=no --durations=10 -p xdist.plugin --dist=loadfile --max-worker-restart=0 \
   --numprocesses=$((jobs < ${#files[@]} ? jobs : ${#files[@]})) </dev/null
 together=$?
 "${pytest[@]}" --alone=yes </dev/null

@@ -2,7 +2,11 @@
 #define DOCTEST_CONFIG_IMPLEMENT
 #include <doctest/doctest.h>
 
+#include <cstdio>
+#include <string>
+
 #include "base/log.h"
+#include "base/slabs.h"
 
 namespace {
 
@@ -36,5 +40,10 @@ int main(int argc, char** argv) {
   context.setOption("reporters", "counting");
   context.applyCommandLine(argc, argv);
   const int status = context.run();
+  // LeakSanitizer does not know the blocks of slabs.
+  if (const uint64_t leaked = holdfast::slabs::usage().blocks; status == 0 && leaked != 0) {
+    std::printf("ERROR: %s bytes of slabs have leaked\n", std::to_string(leaked).c_str());
+    return 1;
+  }
   return nothing_ran ? 1 : status;
 }
