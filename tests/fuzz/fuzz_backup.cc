@@ -25,9 +25,11 @@ std::string written(std::string_view stream, size_t part) {
     stream.remove_prefix(std::min(stream.size(), part));
   }
   if (!writer.sync().ok()) std::abort();
-  const auto parts = find_backup(disk, "b");
-  if (writer.whole() != parts.ok()) std::abort();
   std::string text = disk.read_file("b/shard-0/1/appendonly.aof.1.incr.aof").value();
+  // A whole part is no backup yet if its log says that it lacks some of the slots.
+  const bool found = find_backup(disk, "b").ok();
+  const bool names_slots = text.find("#SLOTS:") != std::string::npos;
+  if (found ? !writer.whole() : writer.whole() && !names_slots) std::abort();
   return text + (status.ok() ? "" : status.message());
 }
 
