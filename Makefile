@@ -415,7 +415,7 @@ asan: ## all unit and integration tests under AddressSanitizer and UBSan
 	@HOLDFAST=build/asan/holdfast tests/integration/run.sh
 
 asan-unit-build:
-	@scripts/deps.sh --build clang-22 libclang-rt-22-dev doctest-dev
+	@scripts/deps.sh --build clang-22 libclang-rt-22-dev llvm-22 doctest-dev
 	@$(MAKE) --no-print-directory FLAVOR=quick-asan -j$(JOBS) build/quick-asan/unit_tests
 
 asan-unit: asan-unit-build ## the unit tests of `make check` under AddressSanitizer and UBSan
@@ -426,7 +426,7 @@ tsan: ## all unit tests under ThreadSanitizer
 	@TSAN_OPTIONS=suppressions=tests/support/tsan.supp build/tsan/unit_tests
 
 tsan-network-build:
-	@scripts/deps.sh clang-22 libclang-rt-22-dev
+	@scripts/deps.sh clang-22 libclang-rt-22-dev llvm-22
 	@$(MAKE) --no-print-directory FLAVOR=quick-tsan -j$(JOBS) build build/quick-tsan/unit_tests \
 	  TEST_DIRS="$(patsubst %,tests/unit/base/%_test.cc,reactor net tls_net threaded_net)"
 

@@ -30,7 +30,7 @@ for_tests=(doctest-dev python3 python3-pytest python3-pytest-xdist python3-redis
 for_all_tests=(
   ccache mold                                               # quicker builds
   git clang-format-22 clang-tidy-22 flake8 mypy shellcheck  # lint
-  clang-22 libclang-rt-22-dev                               # sanitizers and fuzzing
+  clang-22 libclang-rt-22-dev llvm-22                       # sanitizers and fuzzing
   btrfs-progs e2fsprogs xfsprogs iproute2 mount openssl     # disks, networks and keys
   libhiredis-dev nodejs npm chromium prometheus curl        # clients
   python3-rq python3-celery ruby-sidekiq libnbd-bin qemu-utils sqlite3 sudo  # applications

@@ -7,7 +7,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 flavor=fuzz
 [ "${1:-}" != --corpus ] || flavor=quick-asan
-scripts/deps.sh --build clang-22 libclang-rt-22-dev
+scripts/deps.sh --build clang-22 libclang-rt-22-dev llvm-22
 mapfile -t targets < <(basename -s .cc tests/fuzz/fuzz_*.cc)
 make --no-print-directory -j"$(nproc)" FLAVOR=$flavor "${targets[@]/#/build/$flavor/}"
 cd "build/$flavor"
