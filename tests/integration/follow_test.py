@@ -51,17 +51,18 @@ def test_its_place_is_taken_under_load():
     """Every counter's answers are 1, 2, 3, ... whichever server gave them."""
     with redis() as old, Server() as server:
         counts, errors, pauses = [0] * 8, [], []
-        ending = threading.Event()
+        ending, taken_over = threading.Event(), threading.Event()
 
         def count(me):
             port, pause, last = old.port, 0.0, time.monotonic()
             with Client(old.port) as there, server.client() as here:
                 while not ending.is_set():
-                    c = there if port == old.port else here
+                    c, early = there if port == old.port else here, not taken_over.is_set()
                     try:
                         got = c("INCR", f"counter{me}")
                     except ReplyError as e:
-                        if "NOREPLICAS" not in str(e):
+                        # Redis refuses writes a moment before this server accepts them.
+                        if not ("NOREPLICAS" in str(e) or early and "READONLY" in str(e)):
                             errors.append(str(e))
                         port = server.port
                         continue
@@ -82,6 +83,7 @@ def test_its_place_is_taken_under_load():
             theirs("CONFIG", "SET", "min-replicas-max-lag", 0)
         before = sum(counts)
         said = run(BINARY, "cut-over", "--port", server.port)
+        taken_over.set()
         check("accepts writes; writes were paused for" in said and "refuses writes" in said, said)
         wait_for("counting goes on", lambda: sum(counts) > before + 1000)
         ending.set()
