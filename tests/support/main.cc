@@ -22,14 +22,18 @@ class CountingReporter : public doctest::ConsoleReporter {
   void test_case_start(const doctest::TestCaseData& test) override {
     holdfast::set_log_level(holdfast::LogLevel::kOff);
     ConsoleReporter::test_case_start(test);
+    ++ran_;
   }
 
   void test_run_end(const doctest::TestRunStats& stats) override {
-    const unsigned ran = stats.numTestCasesPassingFilters, failed = stats.numTestCasesFailed;
-    nothing_ran = ran == 0;
+    const unsigned failed = stats.numTestCasesFailed;
+    nothing_ran = ran_ == 0;
     if (nothing_ran) s << "no test has such a name; --list-test-cases lists them\n";
-    s << ran - failed << " passed, " << failed << " failed, 0 skipped\n";
+    s << ran_ - failed << " passed, " << failed << " failed, 0 skipped\n";
   }
+
+ private:
+  unsigned ran_ = 0;  // doctest's own count includes the tests before --first and behind --last
 };
 REGISTER_REPORTER("counting", 0, CountingReporter);
 
