@@ -133,8 +133,8 @@ class RealFile final : public File {
 
   void will_read(uint64_t offset, size_t size) override {
     await_ahead();
-    if (size == 0) return;
     if (ahead_buffer_.size() != size) ahead_buffer_ = AlignedBuffer::uninitialized(size);
+    if (size == 0) return;
     ahead_offset_ = offset;
     // In two halves: a device is faster with more than one read to do.
     const std::span<char> all = ahead_buffer_.span();

@@ -35,20 +35,21 @@ Status DiskEngine::read_log(ShardId shard, Seq from, Seq to, const EntryVisitor&
   const auto found = logs_.find(shard);
   if (found == logs_.end() || !holds(found->second, from, to)) return not_kept();
   reader_->forget();
+  Status status;
   bool more = true;
   const std::deque<LoggedGroup>& groups = found->second.groups();
   for (auto at = found->second.at_or_above(from); at != groups.end(); ++at) {
     const LoggedGroup& group = *at;
-    if (group.first > to || !more) break;
-    const Status status = visit_group(
+    if (group.first > to || !more || !status.ok()) break;
+    status = visit_group(
         group,
         [&](Seq seq, std::string_view entry) {
           return seq < from || (seq <= std::min(to, group.last) && visit(seq, entry));
         },
         &more);
-    if (!status.ok()) return with_place(status);
   }
-  return {};
+  reader_->forget();
+  return status.ok() ? status : with_place(status);
 }
 
 Status DiskEngine::visit_group(const LoggedGroup& group, const EntryVisitor& visit, bool* more) {

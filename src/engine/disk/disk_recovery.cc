@@ -53,6 +53,7 @@ Result<std::vector<RecoveredShard>> DiskEngine::open() {
     spills_.clear();
     return status;
   }
+  reader_->forget();
   std::map<ShardId, RecoveredShard> shards;
   for (const auto& [shard, state] : store_.hard_states.shards) shards[shard].hard_state = state;
   for (const auto& [shard, meta] : metas_) shards[shard].checkpoint = meta;

@@ -10,10 +10,7 @@ constexpr uint64_t kWindowBlocks = (4 << 20) / kBlock;
 
 }  // namespace
 
-WalReader::WalReader(File& file, const WalIdentity& identity)
-    : file_(&file),
-      identity_(identity),
-      window_(AlignedBuffer::uninitialized(kWindowBlocks * kBlock)) {}
+WalReader::WalReader(File& file, const WalIdentity& identity) : file_(&file), identity_(identity) {}
 
 WalReader::WalReader(const WalIdentity& identity, uint64_t first, AlignedBuffer blocks)
     : identity_(identity),
@@ -22,6 +19,7 @@ WalReader::WalReader(const WalIdentity& identity, uint64_t first, AlignedBuffer 
       window_blocks_(window_.size() / kBlock) {}
 
 void WalReader::forget() {
+  window_ = {};
   window_blocks_ = 0;
   file_->will_read(0, 0);
 }
@@ -46,6 +44,7 @@ Status WalReader::fill_window(uint64_t number) {
     return std::min(kWindowBlocks, identity_.ring_blocks - first % identity_.ring_blocks);
   };
   const bool goes_on = window_blocks_ > 0 && number == window_first_ + window_blocks_;
+  if (window_.size() == 0) window_ = AlignedBuffer::uninitialized(kWindowBlocks * kBlock);
   window_first_ = number;
   window_blocks_ = size_at(number);
   const uint64_t offset = identity_.offset(number);

@@ -32,7 +32,7 @@ class WalReader {
 
   // The payload lives until the next call. kCorrupt when the record is not there.
   Status read(const WalPlace& place, WalRecord* record);
-  // What was read ahead may have been written since.
+  // Frees the megabytes that were read ahead, which may be written anew at any time.
   void forget();
 
  private:
