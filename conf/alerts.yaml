@@ -130,6 +130,16 @@ groups:
           description: >-
             The device is too slow for the load, or engine.wal_bytes or memory.limit is too small.
 
+      - alert: HoldfastMemoryAboveLimit
+        expr: >-
+          redis_memory_used_rss_bytes{job=~".*holdfast.*"}
+          > (holdfast_memory_max_rss_bytes > 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: the process holds much more memory than memory.limit"
+          description: "A container with that limit may be killed. MEMORY DOCTOR says what takes it."
+
       - alert: HoldfastClientsRefused
         expr: rate(redis_rejected_connections_total{job=~".*holdfast.*"}[5m]) > 0
         for: 5m

@@ -24,7 +24,7 @@ TOOLS = r"src/cli/(?!machine_data\.cc|main\.cc allow_files|status_command\.cc.* 
 NOT_MESSAGES = re.compile("|".join([
     # What goes only to the log, or to VIEW HISTORY.
     r" (log_(debug|info|warning|error|line)|warn\w*|note|advice_on_variables|assert_failed)\b",
-    r" (close|close_now|close_unknown|close_waiting_for|kClosedByClient|kLostChannels)\b",
+    r" (close(_now|_unknown|_waiting_for)?|evict|kClosedByClient|kLostChannels)\b",
     r" (start_anew_?|on_outdated|abort)\b",
     r"^src/coord/.* (say|wish|begin|change_view|record_text)\b",
     r"^src/replica/(repairs|shard_copy|snapshots/snapshot_(receiver|rows))\.",

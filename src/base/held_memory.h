@@ -1,5 +1,5 @@
-// HeldMemory: a large piece of memory that is needed for a moment, and is no data: as long as the
-// object is there, it counts. So what work takes while it is done evicts nothing (memory.limit).
+// HeldMemory: a piece of memory that is needed for a while, and is no data: as long as the object
+// is there, it counts. So what work takes while it is done evicts nothing (memory.limit).
 //
 // Threads: any.
 #pragma once
@@ -11,22 +11,31 @@ namespace holdfast {
 
 class HeldMemory {
  public:
-  explicit HeldMemory(uint64_t bytes) : bytes_(bytes) { all_bytes += bytes; }
-  ~HeldMemory() { all_bytes -= bytes_; }
+  enum Use : uint8_t {
+    kImage,    // of a large value, for a checkpoint or a copy
+    kMessage,  // that clients share
+    kUses,
+  };
+
+  explicit HeldMemory(uint64_t bytes, Use use = kImage) : bytes_(bytes), use_(use) {
+    all_bytes[use_] += bytes;
+  }
+  ~HeldMemory() { all_bytes[use_] -= bytes_; }
   HeldMemory(const HeldMemory&) = delete;
   HeldMemory& operator=(const HeldMemory&) = delete;
 
   // So much of it has been freed.
   void shrink(uint64_t bytes) {
     bytes_ -= bytes;
-    all_bytes -= bytes;
+    all_bytes[use_] -= bytes;
   }
 
-  static uint64_t total() { return all_bytes; }  // of the process
+  static uint64_t total(Use use) { return all_bytes[use]; }  // of the process
 
  private:
-  static inline std::atomic<uint64_t> all_bytes = 0;
+  static inline std::atomic<uint64_t> all_bytes[kUses] = {};
   uint64_t bytes_;
+  const Use use_;
 };
 
 }  // namespace holdfast

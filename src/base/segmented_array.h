@@ -1,4 +1,5 @@
-// SegmentedArray: a growable array whose elements never move, and which has little room to spare.
+// SegmentedArray: a growable array that grows without moving its elements, and has little room to
+// spare.
 //
 // The elements lie in segments, which a directory of pointers finds. The first eight segments have
 // 128 bytes each. From there on their size doubles after every four, up to 4 KiB. At 200 MB the
@@ -65,6 +66,13 @@ class SegmentedArray {
 
   // Asks the processor to fetch the element's place (for a later access).
   void prefetch(uint32_t i) const { prefetch_line(at(i)); }
+
+  // A pass of compaction (slabs.h) calls this for each element.
+  void compact(uint32_t i) {
+    const Place place = place_of(i);
+    if (i == 0) directory_ = slabs::compact(directory_);
+    if (place.offset == 0) directory_[place.segment] = slabs::compact(directory_[place.segment]);
+  }
 
   size_t memory() const {
     if (empty()) return 0;

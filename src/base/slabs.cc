@@ -10,6 +10,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <new>
+#include <optional>
 #include <utility>
 
 #include "base/assert.h"
@@ -29,16 +30,19 @@ constexpr size_t kRegionBytes = 64 << 20;
 constexpr size_t kHugePage = 2 << 20;
 // A small server gets no huge pages: the unused part of the last one would be much of its memory.
 constexpr uint64_t kHugeFrom = 16 << 20;
-constexpr size_t kKeptEmpty = 32;  // slabs, so that a queue that fills and drains needs no kernel
-constexpr size_t kLargest = 4096;
+constexpr size_t kKeptEmpty = 32;   // slabs, so that a queue that fills and drains needs no kernel
+constexpr size_t kLargest = 13056;  // five of them fill a slab
 constexpr uint16_t kNoBlock = UINT16_MAX;
 
 constexpr size_t rounded(size_t bytes, size_t step) { return (bytes + step - 1) & ~(step - 1); }
 
 constexpr size_t block_size(size_t bytes) {
   if (bytes <= 256) return rounded(std::max<size_t>(bytes, 8), 2);
-  return rounded(bytes, bytes <= 1024 ? 16 : 128);
+  if (bytes <= 4096) return rounded(bytes, bytes <= 1024 ? 16 : 128);
+  const size_t blocks = kSlabBytes / rounded(bytes, 128);
+  return kSlabBytes / blocks / 128 * 128;  // the largest size of which a slab holds as many
 }
+static_assert(block_size(kLargest) == kLargest);
 
 #ifdef __SANITIZE_ADDRESS__
 constexpr bool kPoisons = true;
@@ -65,6 +69,7 @@ struct Slab {
   uint16_t size;        // of its blocks
   uint16_t used;        // blocks that are handed out
   uint16_t first_free;  // an offset; each free block begins with that of the next
+  uint16_t spared;      // the pass that leaves its blocks alone, because it was full or new then
   uint32_t untouched;   // from this offset on, no block was ever handed out
 
   static Slab& of(const void* block) {
@@ -87,6 +92,12 @@ struct SlabList {
     slab.next = nullptr;
     (last == nullptr ? first : last->next) = &slab;
     last = &slab;
+  }
+  // REQUIRES: the list has more than one slab.
+  void add_second(Slab& slab) {
+    slab.prev = first;
+    slab.next = first->next;
+    slab.next->prev = slab.prev->next = &slab;
   }
   Slab& remove(Slab& slab) {
     (slab.prev == nullptr ? first : slab.prev->next) = slab.next;
@@ -146,6 +157,41 @@ class Heap {
 
   const Usage& usage() const { return usage_; }
 
+  void begin_pass() {
+    ++passes_;
+    ++pass_number_;
+  }
+  void end_pass() {
+    HF_ASSERT(passes_ > 0);
+    --passes_;
+  }
+  void begin_slice(bool eager) {
+    HF_ASSERT(passes_ > 0 && !slice_);
+    slice_.emplace();
+    eager_ = eager;
+  }
+  Slice end_slice() { return std::exchange(slice_, {}).value(); }
+
+  // Blocks go from the slabs with room to the first of these. So a pass fills the front of each
+  // list and empties the rest.
+  bool should_move(const void* block) {
+    HF_ASSERT(slice_.has_value());
+    const Slab& slab = Slab::of(block);
+    const bool moves = eager_ || (!slab.full() && slab.spared != pass_number_ &&
+                                  &slab != with_room_[slab.size / 2].first);
+    slice_->seen_bytes += slab.size;
+    ++(moves ? slice_->moved : slice_->left);
+    return moves;
+  }
+
+  void* move(void* block) {
+    const Slab& slab = Slab::of(block);
+    void* copy = std::memcpy(take(slab.size), block, slab.size);
+    if (slab.used == 1) slice_->freed_bytes += kSlabBytes;
+    give(block);
+    return copy;
+  }
+
  private:
   // A block that was handed out again at once would hide a use after free.
   void quarantine(void* block) {
@@ -157,7 +203,7 @@ class Heap {
     Slab& slab = Slab::of(block);
     HF_ASSERT(slab.used > 0);
     SlabList& list = with_room_[slab.size / 2];
-    if (slab.full()) list.add(slab);
+    if (slab.full()) relist(slab, list);
     unpoison(block, slab.size);
     store_fixed(static_cast<char*>(block), slab.first_free);
     poison(block, slab.size);
@@ -168,9 +214,18 @@ class Heap {
     keep_empty(kKeptEmpty);
   }
 
+  // During a pass, a slab that gets room is filled again before those that are being emptied.
+  void relist(Slab& slab, SlabList& list) const {
+    slab.spared = pass_number_;
+    passes_ > 0 && list.first != list.last ? list.add_second(slab) : list.add(slab);
+  }
+
   void keep_empty(size_t slabs) {
     while (usage_.resident - usage_.active > slabs * kSlabBytes) {
       Slab& slab = empty_.remove(*empty_.first);
+      // The second call alone would leave all of a huge page charged to the container until memory
+      // runs short. The first one splits the page.
+      ::madvise(slab.memory(), kSlabBytes, MADV_FREE);
       ::madvise(slab.memory(), kSlabBytes, MADV_DONTNEED);
       released_.add(slab);
       usage_.resident -= kSlabBytes;
@@ -186,7 +241,7 @@ class Heap {
       usage_.resident += kSlabBytes;
     }
     usage_.active += kSlabBytes;
-    *slab = {nullptr, nullptr, static_cast<uint16_t>(size), 0, kNoBlock, 0};
+    *slab = {nullptr, nullptr, static_cast<uint16_t>(size), 0, kNoBlock, pass_number_, 0};
     return *slab;
   }
 
@@ -231,6 +286,10 @@ class Heap {
   void* quarantined_[kQuarantined] = {};  // a ring of the blocks that were freed last
   size_t oldest_ = 0;
   Usage usage_;
+  int passes_ = 0;  // that run
+  uint16_t pass_number_ = 0;
+  std::optional<Slice> slice_;
+  bool eager_ = false;
 };
 
 constinit Heap heap;
@@ -276,6 +335,18 @@ bool suits(const void* block, size_t bytes) {
   const size_t size = size_of(block);
   return bytes <= size && bytes >= size - size / 8;
 }
+
+void begin_pass() { heap.begin_pass(); }
+
+void end_pass() { heap.end_pass(); }
+
+void begin_slice(bool eager) { heap.begin_slice(eager); }
+
+Slice end_slice() { return heap.end_slice(); }
+
+bool should_move(const void* block) { return in_slab(block) && heap.should_move(block); }
+
+void* move(void* block) { return heap.move(block); }
 
 Usage usage() { return heap.usage(); }
 

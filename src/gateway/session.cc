@@ -44,7 +44,7 @@ ClientFacts GatewaySession::facts() const {
   if (has_own_user()) facts.user = user_;
   if (in_multi) facts.queued = transaction_.count + std::ssize(transaction_.own);
   facts.queued_bytes = transaction_.bytes.size();
-  facts.memory = sizeof *this + buffer_memory();
+  facts.memory = sizeof *this + buffer_memory() + state_memory();
   return facts;
 }
 
@@ -130,6 +130,7 @@ size_t GatewaySession::run_requests(std::string_view input) {
       case RequestParser::Outcome::kCommand:
         break;
     }
+    if (in_flight_ == 0) request_bytes_ = 0;
     const bool ran = long_command_ != nullptr
                          ? go_on()
                          : execute(args, input.substr(used, at - used), at == input.size());
@@ -141,8 +142,14 @@ size_t GatewaySession::run_requests(std::string_view input) {
     if (has_begun()) forget_answers();
     if (ends_) close_when_answered();
     end_command(last_command);
-    used = at;
-    if (in_flight_ >= kMaxInFlight) wants_idle_ = true;
+    request_bytes_ += at - std::exchange(used, at);
+    const uint64_t on_its_way = in_flight_ == 0 ? 0 : request_bytes_ + in_flight_ * answer_bytes_;
+    if (in_flight_ >= kMaxInFlight || on_its_way >= kMaxAskedBytes) wants_idle_ = true;
+    if (output.unsent_bytes() >= ClientMemory::kBehindBytes) wait_for_itself();
+    if (clients().memory().slows_publishers() && last_command != nullptr &&
+        last_command->has(kPubSub) && last_command->has(kMayReplicate)) {
+      wait_for_subscribers();
+    }
   }
   parser_.reset();
   return used;
@@ -211,6 +218,9 @@ void GatewaySession::on_reply(NodeCall& call, std::string_view piece, bool done)
     kept_bytes_ += piece.size();
     of_this = call.reply.size();
   }
+  constexpr uint64_t kRecentAnswers = 16;
+  answer_bytes_ += piece.size() / kRecentAnswers;
+  if (done) answer_bytes_ -= answer_bytes_ / kRecentAnswers;
   // A node that refused CLIENT CACHING YES will not tell when this answer gets old.
   if (done && call.caching == Caching::kYes && !call.prelude_errors.empty()) forget_caches();
   if (done) settle(call);
@@ -340,7 +350,7 @@ void GatewaySession::push(std::string_view frame) {
     output.append(frame);
     flush_soon();
   }
-  check_answers(frame.size());
+  check_answers(frame.size(), true);
 }
 
 void GatewaySession::wake() {
@@ -407,9 +417,10 @@ void GatewaySession::lose_user() {
   close_when_answered();
 }
 
-void GatewaySession::check_answers(uint64_t of_this) {
+void GatewaySession::check_answers(uint64_t of_this, bool is_push) {
   const uint64_t all = output.unsent_bytes() + kept_bytes_ + pushes_.size();
-  check_piled_up(all - std::min(all, of_this));  // it may be merged into less, or sent
+  // This one is left out, because it may be merged into less, or sent.
+  check_piled_up(all - std::min(all, of_this), is_push ? of_this : 0);
 }
 
 void GatewaySession::check() {

@@ -219,8 +219,11 @@ class GatewaySession final : public FrontClient, public ReplySink {
 
   static constexpr size_t kMaxInFlight = 20'000;       // commands of one client
   static constexpr size_t kMaxStalledBytes = 1 << 20;  // read ahead while nothing may run
-  static constexpr int kMaxRedirects = 5;              // in a row, without a pause
-  static constexpr uint32_t kWrittenParts = 64;        // see written_parts_
+  // Requests are kept until they are answered, and answers come whether or not the client reads. So
+  // about this much of both may be on its way.
+  static constexpr uint64_t kMaxAskedBytes = 4 << 20;
+  static constexpr int kMaxRedirects = 5;        // in a row, without a pause
+  static constexpr uint32_t kWrittenParts = 64;  // see written_parts_
   static constexpr uint32_t kSlotsOfPart = kSlotCount / kWrittenParts;
   static constexpr uint16_t kMostLosses = 5;        // of a command that does not wait, see G4
   static constexpr uint16_t kMostScriptLosses = 2;  // of one that runs scripts
@@ -235,9 +238,12 @@ class GatewaySession final : public FrontClient, public ReplySink {
 
   // session.cc
   size_t process(std::string_view input) override;
+  size_t state_memory() const override {
+    return kept_bytes_ + pushes_.size() + transaction_.bytes.size() + transaction_.own_bytes;
+  }
   bool may_run() const override {
     return !closing() && !wants_idle_ && !throttled_ && !subscribing_ && !suspended_ &&
-           waiting_.empty() && !resume_pending();
+           waiting_.empty() && !resume_pending() && !waits_for_readers();
   }
   bool has_room() const override {
     return closing() || may_run() || query_buffer_bytes() < kMaxStalledBytes;
@@ -250,7 +256,7 @@ class GatewaySession final : public FrontClient, public ReplySink {
   void protocol_error();
   // `of_this`: bytes of the answer in the making, which do not count: one large one is not a client
   // that does not read.
-  void check_answers(uint64_t of_this);
+  void check_answers(uint64_t of_this, bool is_push = false);
   void wake();
   void append(NodeCall* call);
   void advance();
@@ -347,9 +353,11 @@ class GatewaySession final : public FrontClient, public ReplySink {
 
   Output aside_;  // an answer that is not next
   ReplyWriter aside_writer_{&aside_};
-  std::string pushes_;         // that wait for the end of the answer in the making
-  uint64_t kept_bytes_ = 0;    // of answers that came before their turn
-  uint64_t answer_start_ = 0;  // where the streamed one begins in the output
+  std::string pushes_;                // that wait for the end of the answer in the making
+  uint64_t kept_bytes_ = 0;           // of answers that came before their turn
+  uint64_t request_bytes_ = 0;        // since nothing was in flight
+  uint64_t answer_bytes_ = 64 << 10;  // of recent answers, on average; at first a cautious guess
+  uint64_t answer_start_ = 0;         // where the streamed one begins in the output
 
   NodeCall* first_ = nullptr;  // requests that were not answered to the client, in order
   NodeCall* last_ = nullptr;

@@ -320,7 +320,7 @@ void GatewaySession::push_behind_answers(std::string_view frame) {
   call.done = true;
   kept_bytes_ += frame.size();
   append(&call);
-  check_answers(frame.size());
+  check_answers(frame.size(), true);
 }
 
 }  // namespace holdfast

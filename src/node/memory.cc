@@ -21,10 +21,13 @@ extern "C" size_t __sanitizer_get_heap_size();
 // default it must not be more than 64 times as large, and the buffers of replies then got new pages
 // from the kernel each time, at five times the cost of the command.
 //
+// Free pages stay for 0.2 s instead of ten, because they count against a container's limit too.
+//
 // Extent hooks could get the heap's new pages in one go, and save 5 % of the time of a server that
 // takes in data. But with them jemalloc 5.3.0 waited for itself for ever in the unit tests.
 extern "C" {
-const char* malloc_conf = "background_thread:true,oversize_threshold:0,lg_extent_max_active_fit:16";
+const char* malloc_conf =
+    "background_thread:true,oversize_threshold:0,lg_extent_max_active_fit:16,dirty_decay_ms:200";
 }
 #endif
 
@@ -63,6 +66,14 @@ uint64_t statistic(const char* name) {
 uint64_t memory_allocated() {
   renew_statistics();
   return with_own({statistic("stats.allocated"), 0, 0}).allocated;
+}
+
+// A block of 16 KiB or more gets an extra page, so that it can begin at a random cache line.
+// jemalloc 5.3.0 cannot switch that off at run time.
+uint64_t memory_padding() {
+  constexpr uint64_t kPage = 4096;
+  return kPage * (statistic("stats.arenas.4096.large.nmalloc") -
+                  statistic("stats.arenas.4096.large.ndalloc"));
 }
 
 AllocatorUsage memory_usage() {
@@ -118,6 +129,8 @@ AllocatorUsage memory_usage() {
 #endif
 
 uint64_t memory_allocated() { return memory_usage().allocated; }
+
+uint64_t memory_padding() { return 0; }
 
 std::string memory_allocator_report() { return "Stats not supported for the current allocator"; }
 

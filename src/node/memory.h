@@ -11,6 +11,8 @@ namespace holdfast {
 uint64_t memory_allocated();          // bytes handed out now
 std::string memory_allocator_name();  // "jemalloc-5.3.0" or "libc"
 AllocatorUsage memory_usage();
+// What malloc() had added to its blocks at the last memory_allocated(), which leaves that out.
+uint64_t memory_padding();
 std::string memory_allocator_report();  // the allocator's own account, for people
 void memory_purge();                    // gives free pages back to the kernel
 // Call in a forked child: the allocator's thread, which returns free pages, did not come along.

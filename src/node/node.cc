@@ -21,12 +21,6 @@
 #include "server/metrics/server_metrics.h"
 
 namespace holdfast {
-namespace {
-
-constexpr uint64_t kLogShare = 64;  // of memory.limit: what each shard keeps of its log in memory
-constexpr uint64_t kLeastLogMemory = 1 << 20;
-
-}  // namespace
 
 Node::Node(NodeSystem system, Options& options)
     : system_(std::move(system)),
@@ -192,10 +186,6 @@ Status Node::load(const RecoveredShard& found, ShardOptions shard, HostedShard& 
   shard.random = &system_.random;
   shard.replica = role_->peering().replica_options();
   shard.hooks = role_->peering().replica_hooks();
-  if (const uint64_t limit = options_.memory_limit; limit > 0) {
-    shard.replica.memory_bytes =
-        std::clamp(limit / kLogShare, kLeastLogMemory, shard.replica.memory_bytes);
-  }
   hosted.shard = std::make_unique<Shard>(reactor_, hosted.engine ? *hosted.engine : *engine_,
                                          *hosted.keyspace, std::move(shard));
   hosted.shard->events().on_outdated = [this](std::string_view why) { start_anew(why); };
@@ -223,6 +213,9 @@ Status Node::make_server() {
     hooks.set_aside = &set_aside_;
     hooks.wal = &devices->wal();
     hooks.volumes = &devices->volumes();
+  }
+  if (Gateway* gateway = system_.gateway) {
+    hooks.gateway_buffers = [gateway] { return gateway->clients().memory().own_bytes(); };
   }
   hooks.shared = shared_.get();
   hooks.store_format = [this] {

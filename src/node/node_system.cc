@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/process.h"
+#include "base/slabs.h"
 #include "node/memory.h"
 
 namespace holdfast {
@@ -19,6 +20,8 @@ ServerHooks process_facts_hooks() {
   hooks.allocator_name = memory_allocator_name;
   hooks.allocator_stats = memory_allocator_report;
   hooks.allocator_usage = memory_usage;
+  hooks.malloc_padding = memory_padding;
+  hooks.slab_usage = slabs::usage;
   hooks.purge_memory = memory_purge;
   hooks.process_usage = process_usage;
   hooks.process = process_facts();

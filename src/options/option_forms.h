@@ -110,6 +110,25 @@ inline OptionKind memory_size(uint64_t Options::* field) {
   return size;
 }
 
+inline OptionKind memory_share(MemoryShare Options::* field) {
+  const auto print = [](const MemoryShare& share) {
+    return share.percent > 0 ? kAsNumber(share.percent) + "%" : kAsNumber(share.bytes);
+  };
+  const auto parse = [](std::string_view text) -> Result<MemoryShare> {
+    if (const Result<uint64_t> bytes = parse_bytes(text); bytes.ok()) {
+      return MemoryShare{.bytes = bytes.value()};
+    }
+    uint32_t percent = 0;
+    const bool is_one =
+        text.ends_with('%') &&
+        parse_number(trimmed(text.substr(0, text.size() - 1)), &percent) == std::errc();
+    if (is_one && percent <= 100) return MemoryShare{.percent = percent};
+    return refused(text, "is not a size or a percentage");
+  };
+  return kind(field, "size or percentage",
+              "a size (units k, kb, m, mb, g, gb, t, tb), or 0% to 100%", print, parse);
+}
+
 inline OptionKind yes_no(bool Options::* field) {
   const auto parse = [](std::string_view text) -> Result<bool> {
     const auto is = [text](std::string_view word) { return equals_ignoring_case(text, word); };

@@ -251,6 +251,14 @@ const OptionSpec kTable[] = {
      "other policies are for caches. allkeys-* may delete any key, volatile-* only keys with an "
      "expiry time. lru picks the least recently used, lrm the least recently modified, lfu the "
      "least frequently used, random any, and ttl those that expire soonest."},
+    {memory_share(&O::memory_clients), "memory.clients", "maxmemory-clients", "bytes", kRuntime,
+     "Memory for the buffers of all clients together; a percentage is a share of memory.limit. "
+     "Above it, the clients that take the most are disconnected. 0: they share a sixteenth of "
+     "memory.limit, at least 8 MiB, and only clients that have stopped reading are disconnected; "
+     "without memory.limit there is no bound."},
+    {yes_no(&O::memory_compaction), "memory.compaction", "activedefrag", "", kRuntime,
+     "Move keys and values together in the background, so that the memory between them goes back "
+     "to the system."},
     {integer(&O::lfu_log_factor, 0, kMaxInt), "memory.lfu_log_factor", "lfu-log-factor", "",
      kRuntime,
      "Under the lfu policies, each key has a usage counter from 0 to 255, which rises more slowly "

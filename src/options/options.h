@@ -53,6 +53,12 @@ struct OutputLimit {
   int64_t soft_seconds = 0;
   bool operator==(const OutputLimit&) const = default;
 };
+// A size, or a percentage of memory.limit. At most one of the two is not 0.
+struct MemoryShare {
+  uint64_t bytes = 0;
+  uint32_t percent = 0;
+  uint64_t of(uint64_t limit) const { return bytes + limit / 100 * percent; }
+};
 enum class ClientClass : uint8_t { kNormal, kReplica, kPubSub };
 inline constexpr int kClientClasses = 3;
 
@@ -107,6 +113,9 @@ struct Options {
   uint64_t checkpoint_log_bytes = 256ULL << 20;  // a checkpoint starts when this much was logged
   uint64_t memory_limit = 0;                     // 0: none
   EvictionPolicy memory_policy = EvictionPolicy::kNone;
+  MemoryShare memory_clients;  // 0: see resp/client_memory.h
+  bool memory_compaction = true;
+  bool compacts_eagerly = false;  // Only tests set it: all that can move does, again and again.
   uint32_t lfu_log_factor = 10;
   uint32_t lfu_decay_minutes = 1;
 

@@ -33,14 +33,13 @@ constexpr std::string_view kTlsRoles =
     "to other nodes, too, a node shows the certificate of tls.cert_file";
 constexpr std::string_view kThreads = "set threads.network instead";
 constexpr std::string_view kTables = "tables grow without a pause";
-constexpr std::string_view kAllocator = "the allocator does what can be done";
+constexpr std::string_view kAllocator = "compaction needs no tuning";
 constexpr std::string_view kTimers = "timers run when something is due";
 constexpr std::string_view kExpiry = "expired keys are found without a search";
 constexpr std::string_view kFreeing = "what takes long to free is freed bit by bit in any case";
 constexpr std::string_view kProcess = "how the process runs is up to who starts it";
 constexpr std::string_view kSystemLog = "the log goes to log.file or standard error";
-constexpr std::string_view kEviction = "all keys are gone through, none are sampled";
-constexpr std::string_view kClients = "each client has limits of its own";
+constexpr std::string_view kEviction = "eviction needs no tuning";
 constexpr std::string_view kAcl = "what a user may do is up to the ACL";
 constexpr std::string_view kCrash = "what a crash leaves behind is up to the system";
 constexpr std::string_view kEnd = "nothing is left to save at the end";
@@ -244,13 +243,11 @@ constexpr std::array kSettings = {
     // Memory.
     number("maxmemory-samples", "5", 1, kMaxInt, kEviction),
     number("maxmemory-eviction-tenacity", "10", 0, 100, kEviction),
-    Setting{"maxmemory-clients", Setting::kBytesOrPercent, "0", kClients},
     yes_no("lazyfree-lazy-eviction", false, kFreeing),
     yes_no("lazyfree-lazy-expire", false, kFreeing),
     yes_no("lazyfree-lazy-server-del", false, kFreeing),
     yes_no("lazyfree-lazy-user-del", false, kFreeing),
     yes_no("lazyfree-lazy-user-flush", false, kFreeing),
-    yes_no("activedefrag", false, kAllocator),
     bytes("active-defrag-ignore-bytes", "104857600", 1, kAllocator),
     number("active-defrag-threshold-lower", "10", 0, 1000, kAllocator),
     number("active-defrag-threshold-upper", "100", 0, 1000, kAllocator),
@@ -259,7 +256,7 @@ constexpr std::array kSettings = {
     number("active-defrag-max-scan-fields", "1000", 1, kMaxLong, kAllocator),
     number("active-defrag-cycle-us", "500", 0, 100000, kAllocator),
     yes_no("key-memory-histograms", false, kStatistics),
-    yes_no("jemalloc-bg-thread", true, kAllocator),
+    yes_no("jemalloc-bg-thread", true, "free pages always go back in the background"),
     yes_no("activerehashing", true, kTables),
     number("list-compress-depth", "0", 0, kMaxInt, "lists are kept as they are"),
 
@@ -357,13 +354,6 @@ Result<std::string> checked_numbers(const Setting& setting, std::string_view val
   return fmt::to_string(fmt::join(words, " "));
 }
 
-bool is_percentage(std::string_view value) {
-  int64_t percent = 0;
-  return value.ends_with('%') &&
-         parse_number(value.substr(0, value.size() - 1), &percent) == std::errc() && percent >= 0 &&
-         percent <= 100;
-}
-
 // The value as CONFIG GET tells it.
 Result<std::string> checked(const Setting& setting, std::string_view value) {
   const Result<uint64_t> size = parse_bytes(value);
@@ -380,10 +370,6 @@ Result<std::string> checked(const Setting& setting, std::string_view value) {
       return checked_range(setting, number);
     case Setting::kBytes:
       return size.ok() ? checked_range(setting, size.value()) : Status::invalid(kNotBytes);
-    case Setting::kBytesOrPercent:
-      if (size.ok()) return std::to_string(size.value());
-      if (is_percentage(value)) break;
-      return Status::invalid("argument must be a memory or percent value");
     case Setting::kNumbers:
       return checked_numbers(setting, value);
     case Setting::kText:
@@ -427,6 +413,15 @@ std::string redis_setting_text(std::string_view name, const Options& options) {
   return redis_setting_text(*find_redis_setting(name), options);
 }
 
+std::vector<std::string_view> ignored_settings(const Options& options) {
+  std::vector<std::string_view> names;
+  for (const auto& [name, value] : options.redis_settings) {
+    const RedisSetting& setting = *find_redis_setting(name);
+    if (!setting.why.empty() && value != setting.initial) names.push_back(setting.name);
+  }
+  return names;
+}
+
 Status keep_redis_setting(const RedisSetting& setting, Options& options, std::string_view value) {
   const Result<std::string> text = checked(setting, value);
   if (!text.ok()) return text.status();
@@ -446,6 +441,7 @@ std::string redis_refusal(const OptionSpec& option, std::string_view value) {
   Options scratch;
   const std::string refusal = option.set(scratch, value).message();
   if (option.type == "yes or no") return kNotYesNo;
+  if (option.type == "size or percentage") return "argument must be a memory or percent value";
   if (option.type == "choice") return kNotOneOf + option.allowed;
   if (option.type == "event classes") {
     return "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.";

@@ -11,6 +11,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "options/option_table.h"
 #include "options/options.h"
@@ -24,7 +25,6 @@ struct RedisSetting {
     kChoices,  // one or more, separated by blanks
     kInteger,
     kBytes,
-    kBytesOrPercent,
     kNumbers,  // separated by blanks
     kText,
   };
@@ -53,6 +53,8 @@ const RedisSetting* find_redis_setting(std::string_view name);
 // What CONFIG GET answers.
 std::string redis_setting_text(const RedisSetting& setting, const Options& options);
 std::string redis_setting_text(std::string_view name, const Options& options);  // there is one
+// The names of those that were changed from their defaults, and have no effect.
+std::vector<std::string_view> ignored_settings(const Options& options);
 // Checks and keeps the value. The message of a refusal is Redis's.
 Status keep_redis_setting(const RedisSetting& setting, Options& options, std::string_view value);
 

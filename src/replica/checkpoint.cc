@@ -102,6 +102,7 @@ void Checkpoint::begin() {
   // Everything up to here will be in the records; the map is taken at the same instant. It and the
   // drops of databases may be newer: then nothing is written before they are committed (S3).
   start_ = state_();
+  ++begun_count_;
   writing_ = std::move(tracked_);
   tracked_ = DirtyKeys(!writing_.odd());
   slice_newest_ = std::max(writing_.flushed_at(), keyspace_.catalog().changed_at());
@@ -178,8 +179,8 @@ void Checkpoint::write_when_committed() {
 
 // The key stays in the list meanwhile, so nothing is lost if it is erased or made anew.
 bool Checkpoint::prepare_large(const Large& large) {
-  const Object* object = keyspace_.find(large.db, keyspace_.key(large.key));
-  return object != nullptr && object->dirty_in(writing_.odd()) && parts_.prepare(*object);
+  Object* object = keyspace_.find(large.db, keyspace_.key(large.key));
+  return object != nullptr && object->dirty_in(writing_.odd()) && parts_.prepare(large.db, *object);
 }
 
 void Checkpoint::next_large(const Large& large, Take take) {
@@ -267,7 +268,7 @@ void Checkpoint::look(std::span<const RecordKey> records, std::span<Wish> wishes
 void Checkpoint::copied(size_t n, RecordRef ref) {
   PartStore& parts = keyspace_.parts();
   if (const PartStore::StoredHead* head = parts.head(looked_at_[n]->ref())) {
-    parts.set_head(ref, head->hold, head->size);
+    parts.set_head(ref, *head);
     parts.drop_head(looked_at_[n]->ref());
   }
   looked_at_[n]->set_ref(ref);
@@ -279,7 +280,7 @@ void Checkpoint::visit_part(Part& part, std::string_view image) {
   const PartsHome& home = *part.owner->home();
   const KeyRef key = keyspace_.key(home.key);
   const Object* object = keyspace_.find(home.db, key);
-  if (auto* changes = object == nullptr ? nullptr : changes_of(*object)) {
+  if (auto* changes = object == nullptr || has_pages(home.type) ? nullptr : changes_of(*object)) {
     changes->reset();
     if (!object->has_ref()) return;  // it is listed already
     return keyspace_.move_record(home.db, key, object->ref(), {}, committed_.last.seq, &writing_);
@@ -364,7 +365,7 @@ void Checkpoint::gather_batch() {
 bool Checkpoint::is_large(const Object& object) const {
   if (!object.is_collection()) return object.encoding() == Encoding::kLarge;
   return object.memory() >= keyspace_.limits().large_bytes ||
-         in_parts(object, keyspace_.parts(), keyspace_.limits());
+         in_parts(object, keyspace_.parts(), keyspace_.limits()) || parts_.wants_pages(object);
 }
 
 void Checkpoint::gather(Image image, std::string_view bytes, Take take) {

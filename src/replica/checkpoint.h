@@ -52,10 +52,13 @@ class Checkpoint : private RecordOwner {
   Seq finished_seq() const { return finished_seq_; }
   int64_t finished_wall_ms() const { return finished_wall_ms_; }
   uint64_t finished_count() const { return finished_count_; }
+  uint64_t begun_count() const { return begun_count_; }
   // Keys still to be written by the running one.
   uint64_t keys_left() const { return writing_.size(); }
   // Bytes of the images that are being made.
   size_t memory() const;
+  // Bytes of the lists of changed keys.
+  size_t list_memory() const { return tracked_.memory() + writing_.memory(); }
 
   // What a checkpoint of now would keep beside the records, and up to where it can cover the log.
   // Must be set.
@@ -201,7 +204,7 @@ class Checkpoint : private RecordOwner {
 
   Seq finished_seq_ = 0;
   int64_t finished_wall_ms_ = 0;
-  uint64_t finished_count_ = 0;
+  uint64_t begun_count_ = 0, finished_count_ = 0;
   Lifetime lifetime_;
 };
 

@@ -80,6 +80,18 @@ void ColdValues::fetch(DbId db, const KeyRef& key, const Object& object, Done do
                           const Result<std::string>& image) { fetched(db, name, ref, image); }));
 }
 
+void ColdValues::peek(DbId db, const Object& object, Peeked done) {
+  HF_ASSERT(object.cold());
+  ++stats_.fetched;
+  const auto was_read = [name = std::string(object.key()),
+                         done = std::move(done)](const Result<std::string>& image) {
+    const Result<RecordImage> record =
+        image.ok() ? decode_record(name, image.value()) : image.status();
+    done(record.ok() ? std::optional<std::string>(record.value().value) : std::nullopt);
+  };
+  engine_.fetch_record(shard_, place_of(db, keyspace_.key(object.key()), object), was_read);
+}
+
 void ColdValues::load_later(RecordRef ref) {
   if (std::exchange(loading_.at(ref).posted, true)) return;
   reactor_.post(lifetime_.guard([this, ref] { load_some(ref); }));
@@ -152,6 +164,8 @@ uint64_t ColdValues::cool(uint64_t bytes, int64_t budget_us, const Stays& stays)
     }
     if (reactor_.clock().mono_ns() >= deadline_ns) break;
   }
+  if (freed < bytes)
+    freed += keyspace_.parts().cool_recent(std::min(bytes - freed, 4 * kPagesPerLook));
   constexpr uint32_t kFreedPerLook = 1024;  // elements; the ends of turns free what is left
   while (freed > 0 && keyspace_.garbage().collect(kFreedPerLook)) {
     if (reactor_.clock().mono_ns() >= deadline_ns) break;

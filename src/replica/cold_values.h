@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <unordered_map>
 #include <unordered_set>
@@ -58,6 +59,10 @@ class ColdValues {
   // A value that `done` waits for is pinned: it stays in memory until the tasks that `done` posts
   // have run.
   void fetch(DbId db, const KeyRef& key, const Object& object, Done done);
+  // Reads a value that is not in parts, and leaves the object cold. `done` gets nothing if that
+  // fails.
+  using Peeked = std::function<void(std::optional<std::string> value)>;
+  void peek(DbId db, const Object& object, Peeked done);
   size_t fetching() const { return fetches_.size(); }
   // Forgets values until about `bytes` are freed, for at most `budget_us`; gives what was freed.
   // A value for which `stays` returns true is left alone. `stays` may be empty.

@@ -2,6 +2,10 @@
 #include "replica/eviction.h"
 
 #include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "base/prefetch.h"
 
 namespace holdfast {
 namespace {
@@ -26,9 +30,11 @@ uint64_t Eviction::evict(EvictionPolicy policy, Enough enough, int64_t now_ms, i
   if (exhausted()) fruitful_round_ = rounds_;  // there may be new keys
   uint64_t freed = 0;
   const uint64_t before = evicted_;
+  std::optional<uint64_t> sampled;  // in which round
   shard_.begin_command(now_ms);
   for (int steps = 1; freed < enough.bytes && evicted_ - before < enough.keys && !exhausted();
        ++steps) {
+    if (std::exchange(sampled, rounds_) != rounds_) find_cutoff(policy);
     step(policy);
     freed += erase_victims(evicting);
     if (steps % kStepsPerLook == 0 && reactor_.clock().mono_ns() >= deadline_ns) break;
@@ -37,48 +43,53 @@ uint64_t Eviction::evict(EvictionPolicy policy, Enough enough, int64_t now_ms, i
   return freed;
 }
 
+bool Eviction::may_go(DbId db, const Object& object, EvictionPolicy policy) const {
+  if (volatile_only(policy) && object.expire_at_ms() == 0) return false;
+  const Keyspace& keyspace = shard_.keyspace();
+  const Catalog& catalog = keyspace.catalog();
+  const bool moving = catalog.holdings().part.role != MovePart::kNone;
+  if (moving && keyspace.hides(db, slot_of(object.key()))) return false;
+  const KeyLocks& locks = shard_.locks();
+  if (!locks.empty() && locks.holder(db, keyspace.key(object.key()), true) != nullptr) return false;
+  return catalog.feeds().empty() || !is_feed(catalog.feeds(), db, object.key());
+}
+
+int64_t Eviction::worth(const Object& object, EvictionPolicy policy) const {
+  const UseClock& clock = shard_.keyspace().use_clock();
+  if (policy == EvictionPolicy::kVolatileTtl) return object.expire_at_ms();
+  if (counts_uses(policy)) return clock.frequency(object.access());
+  return by_use(policy) ? -int64_t{clock.idle_seconds(object.access())} : 0;
+}
+
+void Eviction::find_cutoff(EvictionPolicy policy) {
+  std::vector<int64_t> worths;
+  shard_.keyspace().sample(kSample, volatile_only(policy), random_,
+                           [&](DbId db, const Object& object) {
+                             if (may_go(db, object, policy))
+                               worths.push_back(worth(object, policy));
+                           });
+  std::ranges::sort(worths);
+  cutoff_ = worths.empty() ? INT64_MAX : worths[worths.size() / kShare];
+}
+
 // Moves the hand over the next keys and gathers those that have to go.
 void Eviction::step(EvictionPolicy policy) {
   victims_.clear();
-  Keyspace& keyspace = shard_.keyspace();
+  const Keyspace& keyspace = shard_.keyspace();
   if (volatile_only(policy) && keyspace.size_with_expiry(db_) == 0) {
     cursor_ = 0;
     return;
   }
-  const bool samples = policy == EvictionPolicy::kVolatileTtl || counts_uses(policy);
-  const size_t wanted = samples ? kSample : 1;
-  const bool moving = keyspace.catalog().holdings().part.role != MovePart::kNone;
-  do {
-    cursor_ = keyspace.scan(db_, cursor_, [&](Object* object) {
-      if (moving && keyspace.hides(db_, slot_of(object->key()))) return;
-      if (volatile_only(policy) && object->expire_at_ms() == 0) return;
-      const KeyLocks& locks = shard_.locks();
-      if (!locks.empty() && locks.holder(db_, keyspace.key(object->key()), true) != nullptr) return;
-      if (!keyspace.catalog().feeds().empty() &&
-          is_feed(keyspace.catalog().feeds(), db_, object->key()))
-        return;
-      if (by_use(policy) && object->used()) {
-        object->set_used(false);
-      } else {
-        victims_.push_back(object);
-      }
-    });
-  } while (cursor_ != 0 && victims_.size() < wanted && (samples || volatile_only(policy)));
-  if (policy == EvictionPolicy::kVolatileTtl) keep_first(&Object::expire_at_ms);
-  if (counts_uses(policy)) {
-    keep_first([&clock = keyspace.use_clock()](const Object* object) {
-      return clock.frequency(object->access());
-    });
-  }
-}
-
-template <typename Order>
-void Eviction::keep_first(const Order& order) {
-  if (victims_.empty()) return;
-  const size_t going = std::max<size_t>(1, victims_.size() / kShare);
-  std::ranges::partial_sort(victims_, victims_.begin() + static_cast<std::ptrdiff_t>(going), {},
-                            order);
-  victims_.resize(going);
+  cursor_ = keyspace.scan(db_, cursor_, [this](Object* object) {
+    prefetch_line(object);
+    victims_.push_back(object);
+  });
+  std::erase_if(victims_, [&](Object* object) {
+    const bool used = by_use(policy) && object->used();
+    if (used) object->set_used(false);
+    const int64_t its = worth(*object, policy);
+    return its > cutoff_ || (its == cutoff_ && used) || !may_go(db_, *object, policy);
+  });
 }
 
 uint64_t Eviction::erase_victims(const KeyVisitor& evicting) {

@@ -1,10 +1,12 @@
 // Eviction: erases keys of a data set that is a cache, by one of Redis's policies, so that memory
 // stays within its limit. An erase is a logged effect like any other.
 //
-// A hand goes through all keys. The policies of recent use (lru) erase what was not used since the
-// hand came by the last time: the clock algorithm (Corbato 1968), which needs one bit a key where
-// sampling needs a clock. random erases what the hand meets, in the order of hashes; of some tens
-// that it meets, ttl erases the soonest to expire, and lfu those used most seldom (UseClock).
+// The policy gives each key a *worth*: the time of its last use, how often it is used, or the time
+// at which it expires. A sample of all databases and slots shows below which worth the least eighth
+// of the keys lies. A hand goes through all keys, and erases those.
+//
+// Times of use are whole seconds. So among keys of equal worth, the lru policies spare those that
+// were used since the hand last came by: the clock algorithm (Corbato 1968).
 //
 // Threads: the reactor's.
 #pragma once
@@ -12,6 +14,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "base/random.h"
 #include "base/reactor/reactor.h"
 #include "options/options.h"
 #include "replica/expire_due.h"
@@ -39,12 +42,13 @@ class Eviction {
   bool exhausted() const { return rounds_ >= fruitful_round_ + 2; }
 
  private:
-  static constexpr size_t kSample = 32;
-  static constexpr size_t kShare = 4;  // of a sample: one in as many goes
+  static constexpr size_t kSample = 128;
+  static constexpr size_t kShare = 8;  // of the sample: one in as many may go
 
+  bool may_go(DbId db, const Object& object, EvictionPolicy policy) const;
+  int64_t worth(const Object& object, EvictionPolicy policy) const;
+  void find_cutoff(EvictionPolicy policy);
   void step(EvictionPolicy policy);
-  template <typename Order>
-  void keep_first(const Order& order);
   uint64_t erase_victims(const KeyVisitor& evicting);
 
   Reactor& reactor_;
@@ -54,7 +58,9 @@ class Eviction {
   uint64_t rounds_ = 0;
   uint64_t fruitful_round_ = 0;
   uint64_t evicted_ = 0;          // keys, since start
-  std::vector<Object*> victims_;  // of db_
+  int64_t cutoff_ = 0;            // No key that is worth more goes.
+  std::vector<Object*> victims_;  // of db_, within one step
+  SeededRandom random_{1};
 };
 
 }  // namespace holdfast

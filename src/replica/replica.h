@@ -32,6 +32,8 @@ class Replica final : public LogSource {
   bool started() const { return core_ != nullptr; }
   // Its shard has ended: nothing more is done, and none of its log stays in memory.
   void end();
+  // Keeps no more of the log in memory than this, as far as the rest can be read back.
+  void shrink_log(uint64_t bytes) { core_->shrink_log(bytes); }
   // REQUIRES: started().
   const ReplicaCore& core() const { return *core_; }
 

@@ -31,8 +31,10 @@ inline StoreFormat format_for_entries(const Bytes& entries) {
   return format;
 }
 
-// An image begins with its version and its type. Version 2 is that of values in parts.
+// An image begins with its version and its type. Version 2 is that of values in parts, and version
+// 3 that of a stream with a log of its pending entries.
 inline StoreFormat format_for_record(std::string_view image) {
+  if (image.starts_with(3)) return StoreFormat::kOf02;
   const bool is_old = image.size() < 2 ||
                       (image[0] == 1 && static_cast<ObjectType>(image[1]) < ObjectType::kDocument);
   return is_old ? StoreFormat::kAnyRelease : StoreFormat::kLastOf01;

@@ -44,6 +44,7 @@
 #include "replica/large_values.h"
 #include "replica/parts/parts_loader.h"
 #include "replica/replica_owner.h"
+#include "replica/shard_reader.h"
 #include "replica/transactions/key_locks.h"
 #include "replica/write_traces.h"
 #include "store/effects/effect.h"
@@ -338,7 +339,7 @@ class Shard final : private ReplicaOwner {
   bool undoable_ = false;
   bool moves_slots_ = false;  // the command is begin_move()'s
   std::string* tried_ = nullptr;
-  KeyLocks locks_{keyspace_.hash_seed()};
+  KeyLocks locks_{keyspace_.limits().hash_seed};
   KeptLog kept_log_{*this, options_.is_device};
   Brakes brakes_{reactor_.clock(), engine_, options_.checkpoint_log_bytes};
   Seq pending_first_ = 0;
@@ -357,5 +358,9 @@ Result<std::vector<RecoveredShard>> open_store(Engine& engine, ShardId id, bool 
 // The start of a shard that has its engine for itself, which is opened first. `whole` false: a new
 // store may take the place of one that had acknowledged something.
 Result<RecoveryReport> open_and_recover(Shard& shard, bool whole = true);
+
+inline ShardReader::Source to_read(Shard& shard) {
+  return {shard.keyspace(), shard.cold_values(), shard.checkpoint()};
+}
 
 }  // namespace holdfast

@@ -34,7 +34,9 @@ ShardCopy::ShardCopy(Reactor& reactor, Shard& from, Engine& to, Engine::Done don
       fingerprint_(fingerprint()),
       applied_(from.last_seq()),
       logged_(from.replica()->core().last().seq),
-      copied_(applied_) {
+      copied_(applied_),
+      reader_(to_read(from), ShardReader::all_databases(), to.info().parts,
+              [this] { arrived(&ShardCopy::copy_keys); }) {
   require_format(to_, from_.engine().info().format);
   from_.checkpoint().stop(lifetime_.guard([this] { next(&ShardCopy::copy_keys); }));
 }
@@ -61,126 +63,93 @@ RecordKey ShardCopy::key_of(const Row& row) const {
   return {row.db, from_.keyspace().key(row.key).slot, row.key};
 }
 
-// A scan visits each key once, because no table changes.
-void ShardCopy::list_keys() {
-  for (size_t calls = 0; db_ < kDbCount && listed_.size() < kSliceKeys && calls < kSliceKeys;
-       ++calls) {
-    const auto db = static_cast<DbId>(db_);
-    cursor_ = from_.keyspace().scan(db, cursor_, [&](const Object* object) {
-      listed_.push_back({db, std::string(object->key()), {}});
-    });
-    if (cursor_ == 0) ++db_;
-  }
+void ShardCopy::arrived(void (ShardCopy::*step)()) {
+  if (std::exchange(waits_, false)) next(step);
 }
 
 void ShardCopy::copy_keys() {
-  Keyspace& keyspace = from_.keyspace();
-  list_keys();
-  if (listed_.empty() && db_ == kDbCount) {
-    const CheckpointMeta meta{applied_, state_without_outcomes(keyspace.catalog(), applied_)};
+  if (reader_.at_end()) {
+    const CheckpointMeta meta{applied_,
+                              state_without_outcomes(from_.keyspace().catalog(), applied_)};
     return to_.finish_checkpoint(
         0, meta, lifetime_.guard([this](const Status& s) { next(&ShardCopy::copy_log, s); }));
   }
-  reads_ = 1;  // keeps a read that completes at once from writing the slice
-  for (size_t bytes = 0; !listed_.empty() && bytes < kSliceBytes && reads_ <= kMostReads;) {
-    Row& row = listed_.front();
-    const Object& object = *keyspace.find(row.db, keyspace.key(row.key));
-    if (to_.info().parts && in_parts(object, keyspace.parts(), keyspace.limits())) {
-      if (!slice_.empty() || reads_ > 1) break;
-      return begin_parts(*freeze(object, keyspace.parts(), keyspace.limits()), object.has_ref());
-    }
-    if (object.cold()) {
-      bytes += object.string_size();
-      read(row, object);
-    } else {
-      const bool has_parts = object.is_collection() || object.encoding() == Encoding::kLarge;
-      if (has_parts && object.memory() >= kSliceBytes) {
-        if (!slice_.empty() || reads_ > 1) break;
-        large_ = begin_record(object, &row.image);
-      }
-      if (large_ == nullptr) encode_record(object, &row.image);
-      // An object that has a record has forgotten when it was changed.
-      if (object.has_ref()) set_record_seq(&row.image, applied_);
-      if (large_ != nullptr) {
-        large_parts_ = {std::exchange(row.image, {})};
-        return copy_large();
-      }
-      bytes += row.key.size() + row.image.size();
-      slice_.push_back(std::move(row));
-    }
-    listed_.pop_front();
+  try {
+    reader_.read([this](DbId db, const Object& object) { return take(db, object); });
+  } catch (const ValueUnreadable& unreadable) {
+    log_error("a damaged record is not copied", {{"reason", unreadable.what()}});
+    reader_.skip();
   }
-  if (--reads_ == 0) write_slice();
+  waits_ = slice_.empty() && reader_.waits();
+  if (!waits_) write_slice();
 }
 
-void ShardCopy::read(const Row& row, const Object& object) {
-  RecordKey place = key_of(row);
-  place.ref = object.ref();
-  ++reads_;
-  const auto was_read = [this, row](const Result<std::string>& image) {
-    if (image.ok()) {
-      slice_.push_back({row.db, row.key, image.value()});
-    } else {
-      log_error("a damaged record is not copied", {{"reason", image.status().message()}});
-    }
-    if (--reads_ == 0) write_slice();
-  };
-  from_.engine().fetch_record(from_.id(), place, lifetime_.guard(was_read));
+// An object that has a record has forgotten when it was changed.
+ShardReader::Verdict ShardCopy::take(DbId db, const Object& object) {
+  const Keyspace& keyspace = from_.keyspace();
+  Row row{db, std::string(object.key()), {}};
+  if (to_.info().parts && in_parts(object, keyspace.parts(), keyspace.limits())) {
+    FrozenValue value = *freeze(object, keyspace.parts(), keyspace.limits());
+    if (object.has_ref()) value.head.mod_seq = applied_;
+    to_.use_parts();
+    records_.emplace(value, &last_number_, [this] { arrived(&ShardCopy::copy_parts); });
+    records_->take(&row.image);
+    in_work_ = std::move(row);
+    return ShardReader::Verdict::kLast;
+  }
+  const bool has_steps = object.is_collection() || object.encoding() == Encoding::kLarge;
+  if (has_steps && object.memory() >= kSliceBytes) large_ = begin_record(object, &row.image);
+  if (large_ == nullptr) encode_record(object, &row.image);
+  if (object.has_ref()) set_record_seq(&row.image, applied_);
+  if (large_ == nullptr) {
+    slice_.push_back(std::move(row));
+    return ShardReader::Verdict::kTaken;
+  }
+  large_->insist();  // The value may leave memory meanwhile.
+  large_parts_ = {std::exchange(row.image, {})};
+  in_work_ = std::move(row);
+  return ShardReader::Verdict::kLast;
 }
 
 void ShardCopy::write_slice() {
   std::vector<RecordWrite> writes;
   for (const Row& row : slice_) writes.push_back({key_of(row), false, row.image});
   to_.write_records(0, writes, lifetime_.guard([this](const Status& status, const auto&) {
-    next(records_ ? &ShardCopy::copy_parts : &ShardCopy::copy_keys, status);
+    next(records_ ? &ShardCopy::copy_parts
+         : large_ ? &ShardCopy::copy_large
+                  : &ShardCopy::copy_keys,
+         status);
   }));
   slice_.clear();
 }
 
 void ShardCopy::copy_large() {
-  if (large_->lost()) {  // the value has gone to the device, and is read from there
-    large_.reset();
-    return next(&ShardCopy::copy_keys);
-  }
   if (large_->append_some(kSliceBytes, &large_parts_.emplace_back())) {
     return next(&ShardCopy::copy_large);
   }
   large_.reset();
-  to_.write_large_record(0, key_of(listed_.front()), std::exchange(large_parts_, {}),
+  to_.write_large_record(0, key_of(in_work_), std::exchange(large_parts_, {}),
                          lifetime_.guard([this](const Status& status, const auto&) {
-                           listed_.pop_front();
                            next(&ShardCopy::copy_keys, status);
                          }));
 }
 
-void ShardCopy::begin_parts(FrozenValue value, bool has_ref) {
-  if (has_ref) value.head.mod_seq = applied_;
-  to_.use_parts();
-  records_.emplace(value, &last_number_, [this] {
-    if (std::exchange(waits_, false)) next(&ShardCopy::copy_parts);
-  });
-  records_->take(&head_);
-  copy_parts();
-}
-
-// Without its head, what was written of a damaged value is nobody's.
+// The head is written last. Without it, what was written of a damaged value is nobody's.
 void ShardCopy::copy_parts() {
-  const Row& row = listed_.front();
   try {
     for (size_t bytes = 0; bytes < kSliceBytes && !records_->at_end() && records_->ready();) {
       std::string image;
       records_->take(&image);
       bytes += image.size();
-      slice_.push_back({row.db, row.key, std::move(image)});
+      slice_.push_back({in_work_.db, in_work_.key, std::move(image)});
+    }
+    if (records_->at_end()) {
+      slice_.push_back(std::move(in_work_));
+      records_.reset();
     }
   } catch (const ValueUnreadable& unreadable) {
     log_error("a damaged record is not copied", {{"reason", unreadable.what()}});
-    head_.clear();
-  }
-  if (head_.empty() || records_->at_end()) {
-    if (!head_.empty()) slice_.push_back({row.db, row.key, std::exchange(head_, {})});
     records_.reset();
-    listed_.pop_front();
   }
   waits_ = slice_.empty() && records_;
   if (!waits_) write_slice();

@@ -4,13 +4,11 @@
 // applied, because nobody has told it that they are committed, become the target's log. Such a
 // store is for rescue_shard() to read. A record or an entry that is damaged is left out and logged.
 //
-// The shard takes no checkpoint meanwhile, because that would move records, and because a large
-// collection can have only one image in the making.
+// The shard takes no checkpoint meanwhile, because that would move records.
 //
 // Threads: the reactor's.
 #pragma once
 
-#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -36,9 +34,7 @@ class ShardCopy {
   ShardCopy& operator=(const ShardCopy&) = delete;
 
  private:
-  static constexpr size_t kSliceKeys = 1024;
   static constexpr size_t kSliceBytes = 256 << 10;
-  static constexpr size_t kMostReads = 32;  // of values that are on the device only, at a time
 
   struct Row {
     DbId db = 0;
@@ -48,11 +44,10 @@ class ShardCopy {
   void next(void (ShardCopy::*step)(), const Status& status = {});
   uint64_t fingerprint() const;
   void copy_keys();
-  void list_keys();
-  void read(const Row& row, const Object& object);
+  ShardReader::Verdict take(DbId db, const Object& object);
+  void arrived(void (ShardCopy::*step)());
   void write_slice();
   void copy_large();
-  void begin_parts(FrozenValue value, bool has_ref);
   void copy_parts();
   void copy_log();
   RecordKey key_of(const Row& row) const;
@@ -66,16 +61,13 @@ class ShardCopy {
   const Seq logged_;
   Seq copied_;  // of the log
 
-  int db_ = 0;
-  uint64_t cursor_ = 0;
-  std::deque<Row> listed_;  // without images
+  ShardReader reader_;
   std::vector<Row> slice_;
-  size_t reads_ = 0;
-  std::unique_ptr<CollectionImage> large_;  // of the first listed key
+  Row in_work_;  // a value that takes several turns; if it is in parts, with its head as the image
+  std::unique_ptr<CollectionImage> large_;  // of that, if it is written whole
   std::vector<std::string> large_parts_;
-  std::optional<ValueRecords> records_;  // of the first listed key, if it is in parts
-  std::string head_;                     // of those, which is written last
-  bool waits_ = false;                   // for the next of them
+  std::optional<ValueRecords> records_;  // of that, if it is in parts
+  bool waits_ = false;                   // for the device
   uint64_t last_number_ = 0;
   Lifetime lifetime_;
 };

@@ -394,8 +394,8 @@ Status Shard::start_replica(ReplicaState state, const Membership& newest) {
 // --- another state in place of this one ---
 
 void Shard::start_snapshots(Random& random) {
-  SnapshotHost host{reactor_, engine_,     keyspace_,  checkpoint_,   *replica_,
-                    random,   options_.id, committed_, options_.hooks};
+  SnapshotHost host{reactor_,  engine_, keyspace_,   cold_values_, checkpoint_,
+                    *replica_, random,  options_.id, committed_,   options_.hooks};
   host.catch_up = {options_.checkpoint_log_bytes, [this](bool pause) { slowed_ = pause; }};
   host.base = [this] { return snapshot_base(); };
   host.state = [this](const LogSummary& base) { return checkpoint_state(base); };
@@ -410,9 +410,6 @@ void Shard::start_snapshots(Random& random) {
     if (events_.on_outdated) events_.on_outdated(why);
   };
   host.store_failed = [this](const Status& status) { fail(status); };
-  host.damaged = [this](DbId db, const Object& object) {
-    repairs_->want(db, object.key(), object.ref(), {});
-  };
   snapshots_ = std::make_unique<Snapshots>(std::move(host));
 }
 

@@ -8,7 +8,7 @@
 
 namespace holdfast {
 
-Shards::Shards(Shard& only) : Shards(only.keyspace().hash_seed(), false) { add(only); }
+Shards::Shards(Shard& only) : Shards(only.keyspace().limits().hash_seed, false) { add(only); }
 
 Shard* Shards::find(ShardId id) const {
   const auto found = std::ranges::find(all_, id, [](const Shard* shard) { return shard->id(); });
@@ -47,7 +47,7 @@ Shard* Shards::first() const {
 }
 
 void Shards::add(Shard& shard) {
-  HF_ASSERT(shard.keyspace().hash_seed() == seed_);  // H2
+  HF_ASSERT(shard.keyspace().limits().hash_seed == seed_);  // H2
   HF_ASSERT(find(shard.id()) == nullptr && all_.size() < (in_cluster_ ? UINT16_MAX : 1));
   if (!in_cluster_) only_ = &shard;
   all_.push_back(&shard);

@@ -2,6 +2,7 @@
 #include "resp/client_conn.h"
 
 #include <cstring>
+#include <new>
 #include <utility>
 
 #include "base/log.h"
@@ -20,6 +21,7 @@ ClientConn::ClientConn(Clients& clients, uint64_t id, std::unique_ptr<Conn> conn
       id_(id),
       conn_(std::move(conn)),
       created_ms_(last_active_ms_) {
+  clients_.memory().add(id_, *this);
   conn_->set_handler(this);
 }
 
@@ -30,6 +32,59 @@ size_t ClientConn::query_buffer_capacity() const {
 size_t ClientConn::buffer_memory() const {
   const Conn::Queued queued = conn_->queued();
   return query_buffer_capacity() + output.allocated_bytes() + queued.input + queued.output;
+}
+
+// A client that is closed has nothing, because it is freed at the end of the turn.
+void ClientConn::count_memory() {
+  ClientMemory::Amount now;
+  const size_t borrowed = query_buffer_capacity() - buffer_.capacity();  // all clients' buffer
+  if (!closing_) now = {buffer_memory() - borrowed + state_memory(), output.shared_bytes()};
+  if (pushed_bytes_ > now.all / 2) now.flood = now.all - now.shared;
+  clients_.memory().count(&counted_, now);
+}
+
+void ClientConn::evict(std::string_view reason) {
+  ++clients_.stats.evicted;
+  log_warning("client closed: " + std::string(reason),
+              {{"client", id_}, {"address", conn_->peer().to_string()}, {"bytes", counted_.all}});
+  close_now(reason);
+  count_memory();
+}
+
+// --- waiting for readers ---
+
+uint64_t ClientConn::most_ahead() const {
+  return clients_.memory().crowded() ? ClientMemory::kBehindBytes : kAheadBytes;
+}
+
+bool ClientConn::runs_ahead(int64_t now_ms) {
+  if (!write_wanted_ || now_ms - read_ms_ <= kSilentMs) return false;
+  if (sends_first_) sent_ms_ = now_ms;
+  return clients_.memory().may_grow(id_, sends_first_, now_ms);
+}
+
+// A subscriber or a replica is behind with more than its own replies, and must be heard.
+void ClientConn::wait_for_itself() {
+  if (output.unsent_bytes() < most_ahead() || client_class() != ClientClass::kNormal) return;
+  if (runs_ahead(clients_.clock().wall_ms())) return;
+  waits_for_ = Readers::kItself;
+  flush_soon();
+}
+
+void ClientConn::wait_for_subscribers() {
+  if (carries_others() || waits_for_readers()) return;
+  waits_for_ = Readers::kSubscribers;
+  clients_.memory().wake_later(id_);
+}
+
+void ClientConn::end_wait() {
+  if (std::exchange(waits_for_, Readers::kNone) != Readers::kNone) resume_soon();
+}
+
+int64_t ClientConn::silent_ms(int64_t now_ms) {
+  if (!write_wanted_) return 0;
+  note_reading(now_ms);
+  return now_ms - std::max(read_ms_, sent_ms_);
 }
 
 // --- input ---
@@ -50,8 +105,18 @@ IoResult ClientConn::read_more(std::string_view* input) {
   // As the argument arrives, not on the client's word alone.
   const size_t most = std::clamp(had, kBuffer, size_t{1} << 20);
   const size_t room = wanted > had ? std::min(wanted - had, most) : kBuffer;
-  const IoResult result =
-      conn_->read(buffer_.room(room, clients_.options().resp_query_buffer_bytes), room);
+  // Address space for further arguments spares a copy, but `ulimit -v` may make it scarce.
+  constexpr size_t kArguments = 16;
+  const size_t reserved =
+      std::min(kArguments * std::max(had, wanted), clients_.options().resp_query_buffer_bytes);
+  char* place = nullptr;
+  try {
+    place = buffer_.room(room, reserved);
+  } catch (const std::bad_alloc&) {
+    evict("there is no memory for its request");
+    return {IoResult::kWouldBlock, 0};
+  }
+  const IoResult result = conn_->read(place, room);
   if (result.kind == IoResult::kDone) buffer_.added(result.bytes);
   *input = buffer_.view();
   return result;
@@ -73,6 +138,7 @@ void ClientConn::on_readable() {
     drop_input(input, closing() ? input.size() : used);
     if (parser_.bytes_wanted() > 0) buffer_.sum(parser_.bulk_at(), parser_.bulk_bytes());
     if (query_buffer_over_limit()) return;
+    if (buffer_.size() + counted_.all > 0 || bytes >= Output::kChunkBytes) count_memory();
     // A short read means that the socket is empty: do not ask again.
     if (result.bytes < Clients::kReadBufferBytes / 2 && parser_.bytes_wanted() == 0) break;
   }
@@ -89,7 +155,8 @@ void ClientConn::refuse_tls() {
 }
 
 void ClientConn::end_input() {
-  if ((answered() && sent_all()) || paused || waits_for_others()) return close_now(kClosedByClient);
+  if ((all_answered() && sent_all()) || paused || waits_for_others())
+    return close_now(kClosedByClient);
   input_ended_ = true;
   update_reading();
   flush_soon();
@@ -179,23 +246,30 @@ void ClientConn::flush() {
     if (result.kind == IoResult::kClosed) return close_now(kClosedByClient);
     full = result.kind == IoResult::kWouldBlock;
     if (full) break;
-    last_active_ms_ = clients_.clock().wall_ms();
+    last_active_ms_ = read_ms_ = clients_.clock().wall_ms();
     clients_.stats.output_bytes += result.bytes;
     output.consume(result.bytes);
     written += result.bytes;
     full = written >= kWrittenPerTurn && !output.empty();  // the rest has its turn
   }
+  if (output.empty()) pushed_bytes_ = 0;
+  if (counted_.all > 0 || !output.empty()) count_memory();
+  if (waits_for_ == Readers::kItself && output.unsent_bytes() < most_ahead() / 2) end_wait();
   const bool runs = input_bytes_ > 0;
-  const bool ends = close_after_reply_ || (input_ended_ && !runs && answered());
+  const bool ends = close_after_reply_ || (input_ended_ && !runs && all_answered());
   if (ends && sent_all()) return close_now("closed by the server");
   if (ends && output.empty()) full = true;  // the connection has a rest of it
   if (full != write_wanted_) {
     write_wanted_ = full;
+    sends_first_ = false;
+    read_ms_ = clients_.clock().wall_ms();
     conn_->want_write(full);
   }
 }
 
-void ClientConn::check_piled_up(uint64_t bytes) {
+void ClientConn::check_piled_up(uint64_t bytes, uint64_t pushed) {
+  if (bytes >= ClientMemory::kBehindBytes) pushed_bytes_ += pushed;
+  if (bytes + output.unsent_bytes() >= ClientMemory::kBehindBytes) note_backlog();
   const OutputLimit& limit =
       clients_.options().resp_output_limits[static_cast<size_t>(client_class())];
   if (write_wanted_) bytes += conn_->queued().output;  // otherwise it is on its way out
@@ -207,26 +281,40 @@ void ClientConn::check_piled_up(uint64_t bytes) {
   close_now("output limit");
 }
 
+// A turn may add much to the outputs before any is written, so they are counted as they grow.
+void ClientConn::note_backlog() {
+  if (output.allocated_bytes() > counted_.all) count_memory();
+  if (flooded() && may_be_evicted() && client_class() == ClientClass::kPubSub) {
+    clients_.memory().subscriber_lags();
+  }
+}
+
 // The kernel keeps megabytes of a reply, so a slow reader can go for a long time without a write.
 void ClientConn::note_reading(int64_t now_ms) {
   const uint64_t unsent = unsent_bytes();
   if (unsent == 0) return;
   const uint64_t delivered = output.position() - unsent - conn_->undelivered();
-  if (delivered != std::exchange(delivered_, delivered)) last_active_ms_ = now_ms;
+  if (delivered != std::exchange(delivered_, delivered)) last_active_ms_ = read_ms_ = now_ms;
 }
 
 // A client is not idle while it is the server that keeps it waiting.
 bool ClientConn::does_nothing() const {
-  return is_idle() && !output.held() && !resume_pending_ && (may_run() || closing());
+  return is_idle() && !output.held() && !resume_pending_ &&
+         (may_run() || closing() || waits_for_ == Readers::kItself);
 }
 
 void ClientConn::check_limits(int64_t now_ms) {
   const Options& options = clients_.options();
   const int64_t timeout_ms = options.resp_idle_timeout_s * 1000;
   if (input_ended_ || timeout_ms > 0) note_reading(now_ms);
-  const int64_t silent_ms = now_ms - last_active_ms_;
-  if (input_ended_ && silent_ms > kLingerMs) return close_now(kClosedByClient);
-  if (timeout_ms > 0 && silent_ms > timeout_ms && does_nothing()) return close_now("idle timeout");
+  if (waits_for_ == Readers::kItself) {
+    note_reading(now_ms);
+    if (write_wanted_ && now_ms - read_ms_ > kSilentMs && input_is_full()) sends_first_ = true;
+    if (runs_ahead(now_ms)) end_wait();
+  }
+  const int64_t idle_ms = now_ms - last_active_ms_;
+  if (input_ended_ && idle_ms > kLingerMs) return close_now(kClosedByClient);
+  if (timeout_ms > 0 && idle_ms > timeout_ms && does_nothing()) return close_now("idle timeout");
   const OutputLimit& limit = options.resp_output_limits[static_cast<size_t>(client_class())];
   if (limit.soft_bytes == 0 || unsent_bytes() <= limit.soft_bytes) {
     soft_limit_since_ms_ = 0;

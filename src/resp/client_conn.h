@@ -5,6 +5,9 @@
 // buffer of the client's own. Replies are written once at the end of the turn, as far as they may
 // leave (Output).
 //
+// The requests of a client that is far behind with reading wait. One that reads nothing may be
+// sending its whole pipeline first, and is served on as far as ClientMemory allows.
+//
 // Who sends no more (`printf ... | nc -N`) gets the answers to all that it sent. One that waits for
 // others, for messages or for the end of a pause is taken for gone, and the rest is dropped.
 //
@@ -42,9 +45,10 @@ struct ClientSettings {
   bool no_touch = false;
 };
 
-class ClientConn : public ConnHandler {
+class ClientConn : public ConnHandler, public ClientMemory::Client {
  public:
   ClientConn(Clients& clients, uint64_t id, std::unique_ptr<Conn> conn);
+  ~ClientConn() override { clients_.memory().remove(id_, counted_); }
 
   uint64_t id() const { return id_; }
   const Conn& conn() const { return *conn_; }
@@ -68,8 +72,17 @@ class ClientConn : public ConnHandler {
   uint64_t unsent_bytes() const { return output.unsent_bytes() + conn_->queued().output; }
   // Memory for input and output, including the bytes that wait between threads.
   size_t buffer_memory() const;
-  virtual ClientClass client_class() const = 0;
+  // Memory for what it has queued, watches or has subscribed to.
+  virtual size_t state_memory() const { return 0; }
   virtual ClientFacts facts() const = 0;
+
+  void count_memory() final;
+  uint64_t counted_memory() const final { return counted_.all; }
+  bool flooded() const final { return pushed_bytes_ > counted_.all / 2; }
+  int64_t silent_ms(int64_t now_ms) final;
+  bool may_be_evicted() const final { return !settings.no_evict; }
+  void evict(std::string_view reason) final;
+  void end_wait() final;
 
   // --- closing ---
   bool closing() const { return closing_ || close_after_reply_; }
@@ -104,6 +117,11 @@ class ClientConn : public ConnHandler {
   void check_output_limit(uint64_t before_reply) {
     check_piled_up(output.unsent_bytes() - (output.position() - before_reply));
   }
+  // The same after a message that is no reply.
+  void check_push_limit(uint64_t before_push) {
+    const uint64_t bytes = output.position() - before_push;
+    check_piled_up(output.unsent_bytes() - bytes, bytes);
+  }
 
   void on_readable() override;
   void on_writable() override { flush_soon(); }
@@ -128,7 +146,14 @@ class ClientConn : public ConnHandler {
   virtual bool is_idle() const = 0;
 
   bool resume_pending() const { return resume_pending_; }
-  void check_piled_up(uint64_t bytes);
+  // `pushed`: the size of a message that has come on top of those bytes.
+  void check_piled_up(uint64_t bytes, uint64_t pushed = 0);
+  // While this is true, no request may run.
+  bool waits_for_readers() const { return waits_for_ != Readers::kNone; }
+  // After a command that has left it behind with reading.
+  void wait_for_itself();
+  // After a command that has published, while ClientMemory::slows_publishers().
+  void wait_for_subscribers();
 
   RequestParser parser_;
   int64_t last_active_ms_;
@@ -142,11 +167,24 @@ class ClientConn : public ConnHandler {
   static constexpr uint64_t kWrittenPerTurn = 4 << 20;
   // Who sends no more may still read, or be gone: it is waited for as long.
   static constexpr int64_t kLingerMs = 10'000;
+  // So many replies may be unsent, and then so many requests unread, before the client has to wait.
+  static constexpr uint64_t kAheadBytes = 4 << 20;
+  static constexpr size_t kWaitingInputBytes = 1 << 20;
+  static constexpr int64_t kSilentMs = 500;
 
-  bool may_read() const { return !closing_ && !input_ended_ && !clients_.stopping() && has_room(); }
+  enum class Readers : uint8_t { kNone, kItself, kSubscribers };
+
+  bool input_is_full() const { return waits_for_readers() && buffer_.size() >= kWaitingInputBytes; }
+  bool may_read() const {
+    return !closing_ && !input_ended_ && !clients_.stopping() && !input_is_full() && has_room();
+  }
+  bool all_answered() const { return !waits_for_readers() && answered(); }
+  uint64_t most_ahead() const;
+  bool runs_ahead(int64_t now_ms);
   IoResult read_more(std::string_view* input);
   void refuse_tls();
   void end_input();
+  void note_backlog();
   void note_reading(int64_t now_ms);
   bool does_nothing() const;
   void drop_input(std::string_view input, size_t used);
@@ -166,7 +204,13 @@ class ClientConn : public ConnHandler {
   bool flush_pending_ = false;
   bool resume_pending_ = false;
   int64_t soft_limit_since_ms_ = 0;
-  uint64_t delivered_ = 0;  // bytes of replies that the client had taken at the last look
+  uint64_t delivered_ = 0;     // bytes of replies that the client had taken at the last look
+  int64_t read_ms_ = 0;        // when it last took some
+  int64_t sent_ms_ = 0;        // when it last had an excuse: it was still sending
+  uint64_t pushed_bytes_ = 0;  // since it fell behind
+  Readers waits_for_ = Readers::kNone;
+  bool sends_first_ = false;  // It does not read before all of its pipeline is sent.
+  ClientMemory::Amount counted_;
 };
 
 }  // namespace holdfast

@@ -19,6 +19,7 @@
 #include "base/seldom.h"
 #include "options/client_listeners.h"
 #include "options/options.h"
+#include "resp/client_memory.h"
 
 namespace holdfast {
 
@@ -32,6 +33,7 @@ struct ClientStats {
   Counter output_bytes = 0;
   Counter query_buffer_closed = 0;
   Counter output_buffer_closed = 0;
+  Counter evicted = 0;
 
   // Over the last second. sample() is called several times a second, with the commands so far.
   double ops_per_second = 0, input_kbps = 0, output_kbps = 0;
@@ -91,6 +93,7 @@ class Clients {
   }
   ClientConn* find(uint64_t id) const;  // null: it is gone
 
+  ClientMemory& memory() { return memory_; }
   const Options& options() const { return options_; }
   const CommandTable& commands() const { return owner_.commands; }
   bool is_user(std::string_view name) const { return owner_.is_user(name); }
@@ -123,6 +126,7 @@ class Clients {
   const Owner owner_;
   Listeners listeners_;
   uint64_t next_id_ = 1, id_step_ = 1;
+  ClientMemory memory_{reactor_, options_};
   std::map<uint64_t, std::unique_ptr<ClientConn>> all_;
   std::vector<uint64_t> to_resume_;
   bool stopping_ = false;

@@ -190,6 +190,11 @@ struct Command {
   const bool reads_values;
   // All that it needs of a collection is its length, which may be known without the value.
   const bool reads_length;
+  // It may go through all pages of a list or stream.
+  const bool walks_pages;
+  // It moves an element between lists. A full device allows that, so that workers can drain a
+  // queue.
+  const bool only_moves;
   std::vector<std::unique_ptr<Command>> subcommands;
 
   const Command* subcommand(std::string_view name) const;  // case-insensitive; null if none

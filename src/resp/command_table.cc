@@ -94,6 +94,10 @@ bool needs_value(const CommandSpec& spec, const KeySpec& key) {
   return (key.flags & (kKeyAccess | kKeyUpdate | kKeyInsert)) != 0;
 }
 
+bool is_one_of(std::string_view name, std::initializer_list<std::string_view> names) {
+  return std::ranges::find(names, name) != names.end();
+}
+
 }  // namespace
 
 Command::Command(const CommandSpec& s, const Command* container)
@@ -103,8 +107,11 @@ Command::Command(const CommandSpec& s, const Command* container)
       reads_values(s.name != "set" &&
                    std::any_of(s.keys.begin(), s.keys.end(),
                                [&s](const KeySpec& key) { return needs_value(s, key); })),
-      reads_length(s.name == "llen" || s.name == "hlen" || s.name == "scard" || s.name == "zcard" ||
-                   s.name == "xlen") {
+      reads_length(is_one_of(s.name, {"llen", "hlen", "scard", "zcard", "xlen"})),
+      walks_pages(
+          is_one_of(s.name, {"lrange", "lrem", "lpos", "linsert", "xrange", "xrevrange", "sort",
+                             "sort_ro", "dump", "copy", "move", "rename", "renamenx"})),
+      only_moves(is_one_of(s.name, {"lmove", "blmove", "rpoplpush", "brpoplpush"})) {
   for (const CommandSpec& sub : s.subcommands) {
     subcommands.push_back(std::make_unique<Command>(sub, this));
   }

@@ -60,6 +60,7 @@ void Front::apply_setting(std::string_view name) {
 }
 
 void Front::every_100ms(int64_t now_ms) {
+  clients_.memory().count_all();
   for (const auto& [id, client] : clients_.all()) client->check_limits(now_ms);
   if (pause_.until_ms != 0 && !paused(now_ms)) end_pause();
   clients_.stats.sample(clients_.clock().mono_ns(), stats_.commands_processed);
@@ -243,6 +244,7 @@ void Front::flush() {
 }
 
 void Front::free_closed() {
+  clients_.memory().turn_end();
   clients_.free_closed([this](ClientConn& closed) {
     auto& client = static_cast<FrontClient&>(closed);
     set_monitor(client, false);
@@ -319,7 +321,7 @@ void Front::show_to_monitors(const Call& call, int db, bool in_script) {
     const uint64_t start = monitor->output.position();
     monitor->reply.simple(line);
     monitor->flush_soon();
-    monitor->check_output_limit(start);
+    monitor->check_push_limit(start);
   }
 }
 

@@ -16,6 +16,8 @@ struct ServerStats {
   Counter keyspace_misses = 0;
   Counter expired_keys = 0;
   Counter evicted_keys = 0;
+  Counter blocks_moved = 0, blocks_left = 0;  // by compaction
+  int64_t longest_compaction_us = 0;          // of one turn
   Counter acl_denied_auth = 0;
   Counter acl_denied_command = 0;
   Counter acl_denied_key = 0;

@@ -15,6 +15,7 @@ namespace holdfast::search {
 namespace {
 
 constexpr size_t kKeysInStep = 32;
+constexpr size_t kKeptBytes = 64 << 10;  // of a buffer, for its next use
 constexpr size_t kMostFetches = 128;
 // The open segment is left alone until it has so many dead rows, or is full.
 constexpr size_t kLeastDead = 1024;
@@ -76,7 +77,6 @@ std::optional<Window> Index::next_window(RowPlace* place, size_t most) const {
 
 // A key that was noted many times is indexed once.
 void Index::catch_up() {
-  constexpr size_t kKeptBytes = 64 << 10;
   const RowPlace fresh = end();
   for (Reader in(noted_); !in.at_end();) {
     const KeyRef key = keyspace_.key(in.sized_bytes());
@@ -102,23 +102,23 @@ void Index::update(const KeyRef& key, bool needed) {
   }
   if (entry == nullptr) {
     entry = new_key(key.bytes);
-    keys_.insert(key, entry, keyspace_.hash_seed());
+    keys_.insert(key, entry, keyspace_.limits().hash_seed);
   }
   add_row(entry, key, *object);
 }
 
 void Index::add_row(IndexedKey* entry, const KeyRef& key, const Object& object) {
-  std::string fault;
-  for (size_t i = 0; i < values_.size() && fault.empty(); ++i) {
-    fault = read_values(definition_->fields[i], object, &values_[i]);
-  }
+  std::string fault = read_row(definition_->fields, object, values_);
   if (open_ == nullptr) {
     segments_.push_back(
-        std::make_shared<Segment>(definition_, next_number_++, keyspace_.hash_seed()));
+        std::make_shared<Segment>(definition_, next_number_++, keyspace_.limits().hash_seed));
     open_ = segments_.back().get();
   }
   open_->add(entry, key.slot, expiry_of(object),
              std::span(values_).first(fault.empty() ? values_.size() : 0));
+  for (FieldValues& values : values_) {
+    if (values.bytes > kKeptBytes) values = {};
+  }
   if (!fault.empty()) last_failure_ = {std::string(key.bytes), std::move(fault)};
   if (!open_->is_full(keyspace_.limits().segment_rows)) return;
   open_->close();
@@ -249,6 +249,14 @@ size_t Index::memory() const {
   size_t bytes = keys_.memory();
   for (const auto& segment : segments_) bytes += segment->memory();
   return bytes;
+}
+
+uint32_t Index::compact(uint32_t bucket) {
+  return keys_.compact(bucket, [](IndexedKey* old) {
+    IndexedKey* key = slabs::compact(old);
+    if (key != old) key->segment->moved(key);
+    return key;
+  });
 }
 
 // The table of keys is not used any more, so it may point to what is freed.

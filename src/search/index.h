@@ -84,6 +84,8 @@ class Index {
   const Failure& last_failure() const { return last_failure_; }
   size_t memory() const;
 
+  // As LinearTable::compact(), for the index's copies of the keys.
+  uint32_t compact(uint32_t bucket);
   // Frees a part of an index that is no longer used. False when nothing is left.
   bool free_some();
 

@@ -76,4 +76,12 @@ size_t Indexes::memory() const {
   return bytes;
 }
 
+bool Indexes::compact(Compacted* at) {
+  const auto next = by_name_.lower_bound(at->index);
+  if (next == by_name_.end()) return false;
+  at->bucket = next->second->compact(at->bucket);
+  if (at->bucket == 0) at->index = next->first + '\0';
+  return true;
+}
+
 }  // namespace holdfast::search

@@ -36,6 +36,13 @@ class Indexes final : private KeyWatcher {
   // Takes one short step of work that can wait. False: there is none to take now.
   bool work();
   size_t memory() const;
+  // How far a pass of compaction (slabs.h) has come.
+  struct Compacted {
+    std::string index;
+    uint32_t bucket = 0;
+  };
+  // Takes a short step. False: the pass is through.
+  bool compact(Compacted* at);
 
  private:
   void changed(DbId db, std::string_view key) override;

@@ -2,6 +2,7 @@
 #include "search/record.h"
 
 #include <cstring>
+#include <unordered_set>
 
 #include "json/select.h"
 #include "search/words.h"
@@ -11,6 +12,37 @@
 
 namespace holdfast::search {
 namespace {
+
+constexpr size_t kMostRowBytes = 16 << 20;
+constexpr size_t kMostRowTerms = 1 << 20, kMostDifferentTerms = 1 << 17;
+
+// Counts the words and tags of a row. Each function says false if there are too many.
+class TermCount {
+ public:
+  bool add(std::string_view term) {
+    different_.insert(std::hash<std::string_view>()(term));
+    return ++count_ <= kMostRowTerms && different_.size() <= kMostDifferentTerms;
+  }
+  bool add(const Field& field, const FieldValues& values) {
+    bool fits = true;
+    const auto add_one = [&](std::string_view term) { return fits = add(term); };
+    for (size_t i = 0; i < values.strings.size() && fits && !field.no_index; ++i) {
+      field.type == Field::kTag ? visit_tags(field, values.strings[i], add_one)
+                                : visit_words(values.strings[i], add_one);
+    }
+    return fits;
+  }
+
+ private:
+  size_t count_ = 0;
+  std::unordered_set<size_t> different_;
+};
+
+// Counts a value that is about to be kept. False: the row has no room for it.
+bool count_value(size_t bytes, FieldValues* values) {
+  values->bytes += sizeof(std::string) + bytes;
+  return values->bytes <= kMostRowBytes;
+}
 
 // "longitude,latitude", or the same with a space.
 bool add_place(std::string_view text, FieldValues* values) {
@@ -32,6 +64,7 @@ bool end_vector(const Field& field, size_t first, FieldValues* values) {
 
 // These return false if the value is not of the field's type.
 bool add_hash_value(const Field& field, std::string_view value, FieldValues* values) {
+  if (!count_value(value.size(), values)) return false;
   if (field.has_strings()) {
     values->strings.emplace_back(value);
     return true;
@@ -47,6 +80,7 @@ bool add_hash_value(const Field& field, std::string_view value, FieldValues* val
 }
 
 bool add_json_vector(const Field& field, const json::Value& array, FieldValues* values) {
+  if (!count_value(field.dimensions * sizeof(float), values)) return false;
   const size_t first = values->vectors.size();
   for (json::Children each(array); each.next();) {
     if (each.value().kind() != json::Kind::kNumber) return false;
@@ -75,7 +109,7 @@ bool add_json_value(const Field& field, const json::Value& value, FieldValues* v
       if (field.has_strings()) return add_hash_value(field, value.scalar(), values);
       if (field.type != Field::kNumeric || value.kind() != json::Kind::kNumber) return false;
       values->numbers.push_back(json::to_double(value.scalar()));
-      return true;
+      return count_value(0, values);
   }
 }
 
@@ -92,6 +126,7 @@ std::string wrong_value(const Field& field) {
 
 std::string read_values(const Field& field, const Object& object, FieldValues* values) {
   values->present = false;
+  values->bytes = 0;
   values->strings.clear();
   values->numbers.clear();
   values->vectors.clear();
@@ -111,6 +146,34 @@ std::string read_values(const Field& field, const Object& object, FieldValues* v
     }
   }
   return sound ? std::string() : wrong_value(field);
+}
+
+std::string read_row(std::span<const Field> fields, const Object& object,
+                     std::span<FieldValues> values) {
+  size_t bytes = 0;
+  for (size_t i = 0; i < fields.size(); ++i) {
+    std::string fault = read_values(fields[i], object, &values[i]);
+    bytes += values[i].bytes;
+    if (bytes > kMostRowBytes) return "it has more than 16 MiB to index";
+    if (!fault.empty()) return fault;
+  }
+  if (bytes <= kMostDifferentTerms) return {};  // Each term takes a byte.
+  TermCount terms;
+  for (size_t i = 0; i < fields.size(); ++i) {
+    if (terms.add(fields[i], values[i])) continue;
+    return "it has more than 1,048,576 words and tags, or 131,072 different ones";
+  }
+  return {};
+}
+
+void visit_tags(const Field& field, std::string_view value,
+                const std::function<bool(std::string_view tag)>& visit) {
+  for (size_t begin = 0, end = 0; begin <= value.size(); begin = end + 1) {
+    end = field.separator.empty() ? value.size() : value.find(field.separator[0], begin);
+    end = std::min(end, value.size());
+    const std::string_view tag = trimmed(value.substr(begin, end - begin));
+    if ((!tag.empty() || field.index_empty) && !visit(tag)) return;
+  }
 }
 
 std::optional<std::string> sort_text(const Field& field, const FieldValues& values) {

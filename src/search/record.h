@@ -3,7 +3,9 @@
 // All of these REQUIRE: the object is of the index's type, and in memory.
 #pragma once
 
+#include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -17,6 +19,7 @@ namespace holdfast::search {
 // A document may have several values for one field.
 struct FieldValues {
   bool present = false;
+  size_t bytes = 0;  // of all its values, also of those that were too many to be kept
   std::vector<std::string> strings;
   std::vector<double> numbers;  // of places: longitude and latitude, in turn
   std::vector<float> vectors;   // one after the other, prepared for distance()
@@ -24,6 +27,14 @@ struct FieldValues {
 
 // Returns why the object cannot be indexed; empty if it can.
 std::string read_values(const Field& field, const Object& object, FieldValues* values);
+// The same for all fields of a key, which together must be within the limits of one row. A row is
+// made in one step, and can take a hundred times the memory of its text.
+std::string read_row(std::span<const Field> fields, const Object& object,
+                     std::span<FieldValues> values);
+
+// Visits the tags in one value of the field, for as long as `visit` returns true.
+void visit_tags(const Field& field, std::string_view value,
+                const std::function<bool(std::string_view tag)>& visit);
 
 // What a field of tags or text is sorted by; nothing if it has no value.
 std::optional<std::string> sort_text(const Field& field, const FieldValues& values);

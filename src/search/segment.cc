@@ -91,36 +91,34 @@ Terms::Id Segment::insert_term(std::string_view text, FieldRows& to) {
 
 void Segment::add_tags(const Field& field, const FieldValues& values, Row row, FieldRows& to) {
   for (const std::string_view value : values.strings) {
-    for (size_t begin = 0, end = 0; begin <= value.size(); begin = end + 1) {
-      end = field.separator.empty() ? value.size() : value.find(field.separator[0], begin);
-      end = std::min(end, value.size());
-      const std::string_view tag = trimmed(value.substr(begin, end - begin));
-      if (tag.empty() && !field.index_empty) continue;
+    visit_tags(field, value, [&](std::string_view tag) {
       to.terms.rows(insert_term(field.case_sensitive ? tag : folded(tag), to)).push_back(row);
       bytes_ += sizeof row;
-    }
+      return true;
+    });
   }
 }
 
 // Returns the number of words.
 uint32_t Segment::add_text(const Field& field, const FieldValues& values, Row row, FieldRows& to) {
   uint32_t count = 0;
+  const auto add_word = [&](const std::string& word) {
+    if (definition_->is_stop_word(word) || is_stem_term(word)) return true;
+    const Terms::Id id = insert_term(word, to);
+    if (!field.no_stem && id == to.stems.size()) {
+      const Terms::Id stem = insert_term(stem_term(stem_of(word, definition_->language)), to);
+      to.stems.resize(to.terms.size(), stem);
+    }
+    to.terms.rows(id).push_back(row);
+    if (!field.no_stem) to.terms.rows(to.stems[id]).push_back(row);
+    to.words.add({&id, 1});
+    ++count;
+    return true;
+  };
   for (const std::string& value : values.strings) {
     if (&value != &values.strings.front()) to.words.add({&kNoWord, 1});
-    std::vector<std::string> words = words_of(value);
-    if (value.empty() && field.index_empty) words.emplace_back();
-    for (const std::string& word : words) {
-      if (definition_->is_stop_word(word) || is_stem_term(word)) continue;
-      const Terms::Id id = insert_term(word, to);
-      if (!field.no_stem && id == to.stems.size()) {
-        const Terms::Id stem = insert_term(stem_term(stem_of(word, definition_->language)), to);
-        to.stems.resize(to.terms.size(), stem);
-      }
-      to.terms.rows(id).push_back(row);
-      if (!field.no_stem) to.terms.rows(to.stems[id]).push_back(row);
-      to.words.add({&id, 1});
-      ++count;
-    }
+    if (value.empty() && field.index_empty) add_word({});
+    visit_words(value, add_word);
   }
   to.words.end_row();
   bytes_ += (count + 1) * (sizeof(Terms::Id) + 2 * sizeof row);

@@ -65,6 +65,8 @@ class Segment {
   void add(IndexedKey* key, SlotId slot, const Expiry& expiry, std::span<const FieldValues> values);
   // Gives the key back.
   void kill(Row row);
+  // Compaction (slabs.h) has put the key of a living row there.
+  void moved(IndexedKey* key) { keys_[key->row] = key; }
   bool is_full(size_t most_rows) const;
   // No more rows will come.
   void close();

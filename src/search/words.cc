@@ -78,14 +78,14 @@ std::string_view trimmed(std::string_view text) {
   return text;
 }
 
-std::vector<std::string> words_of(std::string_view text) {
-  std::vector<std::string> words;
+void visit_words(std::string_view text, const std::function<bool(std::string word)>& visit) {
   std::string word;
+  bool goes_on = true;
   const auto end_word = [&] {
-    if (!word.empty()) words.push_back(folded(word));
+    if (!word.empty()) goes_on = visit(folded(word));
     word.clear();
   };
-  for (bool escaped = false; !text.empty();) {
+  for (bool escaped = false; goes_on && !text.empty();) {
     const Character next = first_character(text);
     const bool escapes = !escaped && next.code == '\\';
     if (escaped || !separates(next.code)) {
@@ -97,6 +97,14 @@ std::vector<std::string> words_of(std::string_view text) {
     text.remove_prefix(next.bytes);
   }
   end_word();
+}
+
+std::vector<std::string> words_of(std::string_view text) {
+  std::vector<std::string> words;
+  visit_words(text, [&words](std::string word) {
+    words.push_back(std::move(word));
+    return true;
+  });
   return words;
 }
 

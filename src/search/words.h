@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -18,6 +19,8 @@ std::string_view trimmed(std::string_view text);
 // The folded words of a text. White space and all punctuation but _ separate them, unless a
 // backslash stands before it.
 std::vector<std::string> words_of(std::string_view text);
+// The same one at a time, for as long as `visit` returns true.
+void visit_words(std::string_view text, const std::function<bool(std::string word)>& visit);
 
 // Snowball has a stemmer for it. Names are in lower case.
 bool is_language(const std::string& language);

@@ -95,7 +95,7 @@ Object* CommandContext::find_read(DbId db, const KeyRef& key) {
   ++client.front.stats().keyspace_hits;
   if (ignores_reads(options_.memory_policy)) return object;
   object->set_used();
-  if (!client.settings.no_touch) keyspace_->note_use(*object);
+  if (!client.settings.no_touch) keyspace_->use_clock().note_use(*object);
   return object;
 }
 
@@ -150,6 +150,14 @@ void CommandContext::emit(const Effect& effect) {
   if (may_be_new && keyspace_->find(effect.db, effect.key) != nullptr) {
     notify(NotifyClass::kNew, "new", effect.db, effect.key);
   }
+}
+
+bool CommandContext::may_make_value(uint64_t bytes) {
+  const uint64_t limit = options().memory_limit;
+  if (limit == 0 || bytes < keyspace().limits().large_bytes || from_source()) return true;
+  if (bytes + executor.startup_memory() <= limit) return true;
+  fail("OOM this value would not fit into memory.limit; make it smaller, or raise the limit");
+  return false;
 }
 
 }  // namespace holdfast

@@ -177,6 +177,9 @@ class CommandContext : public Call {
   }
   // Empty, to put an edit's operands together. One at a time: it is the server's.
   std::string& operands();
+  // False, after an error reply, if a value of that size would fill all of memory.limit. A command
+  // asks before it makes a value far larger than its arguments.
+  bool may_make_value(uint64_t bytes);
   void write_range(const KeyRef& key, uint64_t offset, std::string_view bytes) {
     emit(Effect::write_range(db_, key, offset, bytes));
   }

@@ -123,7 +123,8 @@ std::string Session::refusal(const Command& command, std::span<const std::string
   std::string_view no_room;
   if (needs_memory && source == nullptr && server_.memory().out_of_memory()) {
     no_room = errors::kOutOfMemory;
-  } else if ((flags & kDenyOom) != 0 && shard != nullptr && shard->engine().out_of_space()) {
+  } else if ((flags & kDenyOom) != 0 && !command.only_moves && shard != nullptr &&
+             shard->engine().out_of_space()) {
     no_room = errors::kDeviceFull;
   }
   if (!no_room.empty() && !done_before(route, number)) return std::string(no_room);
@@ -308,7 +309,10 @@ void Session::finish_reply(const Command* ran, uint64_t start, const Dependency&
 void Session::settle_pushes() {
   front.deliveries().replied();
   front.tracking().after_reply(*this);
-  if (front.deliveries().pending()) front.deliveries().settle(depends_on);
+  if (front.deliveries().pending()) {
+    front.deliveries().settle(depends_on);
+    if (clients().memory().slows_publishers()) wait_for_subscribers();
+  }
   if (front.relay().pending()) front.relay().settle(depends_on);
 }
 

@@ -77,6 +77,7 @@ class Executor {
   const Rollback& rollback() const { return rollback_; }
   // What one reply or script may take of the memory that the process has left.
   uint64_t spare_memory() const;
+  uint64_t startup_memory() const { return hooks_.startup_memory; }
   CommandLogs& logs() { return logs_; }
   void trim_logs();  // to the lengths in the options
   LatencyMonitor& latency() { return latency_; }

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "replica/replica.h"
 #include "server/feed_trim.h"
 #include "store/parts/in_parts.h"
 
@@ -11,6 +12,7 @@ namespace holdfast {
 namespace {
 
 constexpr int64_t kWatchMs = 5;
+constexpr int64_t kUrgentWatchMs = 1;  // when commands wait for evictions
 constexpr int64_t kCoolBudgetUs = 1000;
 constexpr int64_t kUrgentBudgetUs = 3000;  // when commands wait
 constexpr int64_t kEvictBudgetUs = 2000;
@@ -23,6 +25,13 @@ constexpr int64_t kFutileMs = 5000;    // between checkpoints that such a value 
 constexpr int64_t kShareOutMs = 20;    // between requests to evict
 constexpr int64_t kPatienceMs = 1000;  // so long writes wait for other primaries to evict
 
+// What each shard keeps of its log in memory.
+uint64_t log_share(uint64_t limit, size_t shards) {
+  return std::max<uint64_t>(limit / 64 / shards, 1 << 20);
+}
+// Lists of changed keys that are this long make a checkpoint due. At the second mark, writers wait.
+uint64_t list_mark(uint64_t limit) { return std::max<uint64_t>(limit / 64, 1 << 20); }
+uint64_t list_limit(uint64_t limit) { return std::max<uint64_t>(limit / 24, 4 << 20); }
 // From here on values are forgotten, or shards asked to evict, so that commands seldom wait.
 uint64_t low_mark(uint64_t limit) { return limit - limit / 16; }
 // Keys are erased down to here.
@@ -86,7 +95,7 @@ void MemoryLimit::cut_into_pages(Shard& shard, DbId db, const KeyRef& key, const
 void MemoryLimit::watch() {
   relieve();
   if (options_.memory_limit == 0 || timer_ != 0) return;
-  timer_ = reactor_.run_after(kWatchMs, [this] {
+  timer_ = reactor_.run_after(over_ && frees_ && evicts() ? kUrgentWatchMs : kWatchMs, [this] {
     timer_ = 0;
     watch();
   });
@@ -237,23 +246,69 @@ uint64_t MemoryLimit::evict_owed() {
   return freed;
 }
 
+void MemoryLimit::set_compaction_behind(bool behind) {
+  slabs_behind_ = behind;
+  if (!behind) host_.looked();
+}
+
+void MemoryLimit::share_among_shards() {
+  const uint64_t limit = options_.memory_limit;
+  for (const auto& hosted : hosted_) {
+    Shard& shard = hosted->shard;
+    const uint64_t share = limit / hosted_.size();
+    shard.keyspace().parts().set_memory(limit, share,
+                                        options_.memory_policy == EvictionPolicy::kNone);
+    if (limit == 0 || shard.replica() == nullptr) continue;
+    shard.replica()->shrink_log(log_share(limit, hosted_.size()));
+    if (shard.keyspace().catalog().feeds().empty() || host_.follows()) continue;
+    if (!shard.accepts_writes() || shard.wants_pause()) continue;
+    // Each shard has a stream of each feed.
+    trim_feeds(shard, share, reactor_.clock().wall_ms());
+    front_.settle_pushes_of(shard);
+  }
+}
+
+// Each byte that is not committed is in memory several times.
+bool MemoryLimit::commits_lag(const Used& used) const {
+  const uint64_t limit = options_.memory_limit;
+  const auto bytes = [](Shard& shard) {
+    return shard.accepts_writes() ? shard.uncommitted_bytes() : 0;
+  };
+  return used.all > limit && shards_.sum(bytes) > std::max<uint64_t>(limit / 64, 2 << 20);
+}
+
+// A key stays listed after it was evicted, so in a cache only a checkpoint bounds the lists.
+// Returns whether writers are to wait for it, which they do not for one that cannot go on.
+bool MemoryLimit::shorten_lists(const Used& used) {
+  const uint64_t limit = options_.memory_limit;
+  if (used.all <= limit) return false;
+  const uint64_t lists = shards_.sum([](Shard& shard) { return shard.checkpoint().list_memory(); });
+  if (lists <= list_mark(limit)) return false;
+  bool waits = false;
+  const bool too_long = lists > list_limit(limit) && used.data + lists > limit + list_limit(limit);
+  for (const auto& hosted : hosted_) {
+    Shard& shard = hosted->shard;
+    Checkpoint& checkpoint = shard.checkpoint();
+    if (shard.failed() || checkpoint.list_memory() < lists / hosted_.size() / 2) continue;
+    if (!checkpoint.running() && shard.commit_seq() > checkpoint.finished_seq()) checkpoint.start();
+    const bool helps =
+        checkpoint.running() && shard.accepts_writes() && !shard.engine().out_of_space();
+    waits = waits || (too_long && helps);
+  }
+  return waits;
+}
+
 void MemoryLimit::relieve() {
   const uint64_t limit = options_.memory_limit;
-  uint64_t used = limit > 0 ? host_.used(low_mark(limit)) : 0;
+  share_among_shards();
+  const Used found = limit > 0 ? host_.used(low_mark(limit)) : Used();
+  work_behind_ = shorten_lists(found) || commits_lag(found);
+  uint64_t used = found.data + found.padding;
   const int64_t now_ns = reactor_.clock().mono_ns();
   if (holds_up_writes()) wanted_.at_ns = now_ns;  // a command that waits cannot ask again
   if (now_ns - wanted_.at_ns > kWantedMs * kNsPerMs) wanted_ = {};
   const uint64_t mark = evicts() ? limit : low_mark(limit);
   const auto serves = [](Shard& shard) { return shard.serves() && !shard.failed(); };
-  for (const auto& hosted : hosted_) {
-    Shard& shard = hosted->shard;
-    shard.keyspace().parts().set_memory(limit, limit / hosted_.size());
-    if (limit == 0 || shard.keyspace().catalog().feeds().empty() || host_.follows()) continue;
-    if (!shard.accepts_writes() || shard.wants_pause()) continue;
-    // Each shard has a stream of each feed.
-    trim_feeds(shard, limit / hosted_.size(), reactor_.clock().wall_ms());
-    front_.settle_pushes_of(shard);
-  }
   if (shares_out()) share_out(used);
   uint64_t freed = evict_owed();
   if (used <= limit || freed > 0) helped_ns_ = now_ns;
@@ -268,7 +323,9 @@ void MemoryLimit::relieve() {
   }
   used -= std::min(used, freed);
   over_ = limit > 0 && used > limit;
+  full_ = over_ && used - std::min(used, found.padding) > limit;
   frees_ = freed > 0;
+  host_.compact(used);
   host_.looked();
 }
 

@@ -2,6 +2,11 @@
 // stay on the device only, or, by memory.policy, keys are evicted. Commands that could need more
 // memory wait while some can be freed, and are refused when none can.
 //
+// Only data count against the limit. What else grows with the load has a share of its own, on top:
+// a checkpoint shortens the lists of changed keys, old entries of the log leave memory, and clients
+// (resp/client_memory.h) and slabs (compaction.h) look after themselves. Writers wait for any of
+// these that falls behind, but nothing is evicted or refused for them.
+//
 // The large value that was wanted last stays in memory for a while. If it does not fit, commands
 // are refused: to forget it would make room only until its next command, at the cost of writing and
 // reading all of it each time.
@@ -32,11 +37,19 @@ namespace holdfast {
 
 class MemoryLimit {
  public:
+  struct Used {
+    uint64_t all = 0;   // bytes that are allocated
+    uint64_t data = 0;  // those that count against the limit
+    // What malloc() adds to large blocks. Room is made for it if that is possible, but no command
+    // is refused for it.
+    uint64_t padding = 0;
+  };
   struct Host {
-    // Bytes that count against the limit. Up to `exact_above` the figure may be too high.
-    std::function<uint64_t(uint64_t exact_above)> used;
-    std::function<bool()> follows;  // another server decides which keys there are
-    std::function<void()> looked;   // commands that wait may be able to go on
+    // Up to `exact_above` the figure of the data may be too high.
+    std::function<Used(uint64_t exact_above)> used;
+    std::function<void(uint64_t data)> compact;  // Compaction::look()
+    std::function<bool()> follows;               // another server decides which keys there are
+    std::function<void()> looked;                // commands that wait may be able to go on
     std::function<void(Shard&, const Evict&)> ask_to_evict;  // its primary; empty: no cluster
   };
 
@@ -62,10 +75,13 @@ class MemoryLimit {
   void watch();
   // Has the shard evict those keys over the next few milliseconds, if it is served here.
   void asked_to_evict(const Shard& shard, const Evict& evict);
+  void set_compaction_behind(bool behind);
 
   // Commands that add data have to wait, or are refused.
-  bool holds_up_writes() const { return over_ && can_be_freed(); }
-  bool out_of_memory() const { return over_ && !can_be_freed(); }
+  bool holds_up_writes() const {
+    return (over_ && can_be_freed()) || work_behind_ || slabs_behind_;
+  }
+  bool out_of_memory() const { return full_ && !can_be_freed(); }
   // Memory is over its limit and shrinking: values that are to be read from the device wait.
   bool makes_room() const { return over_ && frees_; }
 
@@ -108,6 +124,9 @@ class MemoryLimit {
   void want_all(const Command& command, std::span<const std::string_view> args, int db);
   void cut_into_pages(Shard& shard, DbId db, const KeyRef& key, const Object& object);
   void relieve();
+  void share_among_shards();
+  bool commits_lag(const Used& used) const;
+  bool shorten_lists(const Used& used);
   uint64_t cool_values(uint64_t used);
   uint64_t cool_values(Hosted& hosted, uint64_t bytes, int64_t budget_us, bool* exhausted);
   uint64_t evict_keys(uint64_t used);
@@ -126,6 +145,8 @@ class MemoryLimit {
   std::vector<std::unique_ptr<Hosted>> hosted_;
   TimerId timer_ = 0;
   bool over_ = false;
+  bool full_ = false;  // It is over the limit even without Used::padding.
+  bool work_behind_ = false, slabs_behind_ = false;
   bool exhausted_ = false;     // and there is nothing that could be kept on the device only
   int64_t cool_again_ns_ = 0;  // if it is exhausted
   bool frees_ = false;         // the last look at it freed some

@@ -6,6 +6,7 @@
 #include "replica/devices/volume.h"
 #include "server/metrics/memory_report.h"
 #include "server/server.h"
+#include "store/parts/in_parts.h"
 
 namespace holdfast {
 namespace {
@@ -42,6 +43,9 @@ size_t Server::fetch_values(Session& session, const Command* command,
     if (shard == nullptr) continue;
     if (!waits && shard->cold_values().fetching() >= ColdValues::kMaxAhead) continue;
     const Object* object = shard->keyspace().find(db, key);
+    if (object != nullptr && waits && command->walks_pages) {
+      wanted += fetch_pages(session, shard->keyspace(), *object) ? 1 : 0;
+    }
     if (object == nullptr || !object->cold()) continue;
     if (command->reads_length && object->cold_size().length > 0) continue;
     if (waits) memory_.want(*object);
@@ -51,6 +55,15 @@ size_t Server::fetch_values(Session& session, const Command* command,
                                waits ? value_for(session) : std::function<void()>());
   }
   return wanted;
+}
+
+// A list or stream of moderate size comes back whole, like any other value. True: it has to.
+bool Server::fetch_pages(const Session& session, Keyspace& keyspace, const Object& object) {
+  const Parts* pages = pages_of(object, keyspace.limits());
+  if (pages == nullptr) return false;
+  const std::vector<Part*> cold = keyspace.parts().cold_pages_if_short(*pages);
+  if (!cold.empty() && !memory_.makes_room()) keyspace.parts().fetch_all(cold, value_for(session));
+  return !cold.empty();
 }
 
 std::function<void()> Server::value_for(const Session& session) {
@@ -74,15 +87,16 @@ size_t Server::fetch_blocks(const Session& session, const Command& command,
 }
 
 MemoryLimit::Host Server::memory_host() {
-  const auto used = [this](uint64_t exact_above) {
+  const auto used = [this](uint64_t exact_above) -> MemoryLimit::Used {
     const uint64_t all = hooks_.used_bytes();
-    if (all <= exact_above) return all;
+    const uint64_t padding = hooks_.malloc_padding ? hooks_.malloc_padding() : 0;
+    if (all + padding <= exact_above) return {all, all, padding};
     const WorkMemory work = work_memory(*this);
     const uint64_t most = options_.memory_limit / kVolumesShare;
     if (hooks_.volumes != nullptr && work.volumes > most) {
       cool_volumes(*hooks_.volumes, work.volumes - most);
     }
-    return all - std::min(all, work.work());
+    return {all, all - std::min(all, work.work()), padding};
   };
   const auto looked = [this] {
     std::erase_if(memory_waiters_, [this](uint64_t id) {
@@ -95,7 +109,8 @@ MemoryLimit::Host Server::memory_host() {
       return !waits;
     });
   };
-  return {used, [this] { return follows(); }, looked, hooks_.ask_to_evict};
+  return {used, [this](uint64_t data) { compaction_.look(data); }, [this] { return follows(); },
+          looked, hooks_.ask_to_evict};
 }
 
 }  // namespace holdfast

@@ -136,7 +136,9 @@ std::string ScriptRun::refusal(const Command& command,
   // A script that has begun to write is not stopped half way.
   if (command.has(kDenyOom) && !wrote && !allow_oom_) {
     if (out_of_memory_) return "-OOM command not allowed when used memory > 'maxmemory'.";
-    if (context.shard().engine().out_of_space()) return "-" + std::string(errors::kDeviceFull);
+    if (!command.only_moves && context.shard().engine().out_of_space()) {
+      return "-" + std::string(errors::kDeviceFull);
+    }
   }
   return {};
 }

@@ -264,6 +264,7 @@ void Server::every_100ms() {
       std::ranges::any_of(sessions(), [](const Session& one) { return one.source != nullptr; });
   stats().peak_memory = std::max(stats().peak_memory, hooks_.used_bytes());
   shards_.set_access_clock(static_cast<uint32_t>(now_ms / 1000));
+  if (options_.memory_limit == 0) compaction_.look(0);
   expire_slice();
 }
 

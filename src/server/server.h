@@ -29,6 +29,7 @@
 #include "resp/front.h"
 #include "script/scripting.h"
 #include "server/all_commands.h"
+#include "server/compaction.h"
 #include "server/executor.h"
 #include "server/feed_writer.h"
 #include "server/gateways/awaiters.h"
@@ -90,6 +91,7 @@ class Server {
   const Router& router() const { return router_; }
   Executor& executor() { return executor_; }
   MemoryLimit& memory() { return memory_; }
+  Compaction& compaction() { return compaction_; }
   Shards& shards() { return shards_; }
   const CommandTable& commands() const { return commands_; }
   ServerStats& stats() { return front_.stats(); }
@@ -197,6 +199,7 @@ class Server {
   void expire_slice();
   uint64_t expire_due(Shard& shard, int64_t budget_us, bool* more);
   MemoryLimit::Host memory_host();
+  bool fetch_pages(const Session& session, Keyspace& keyspace, const Object& object);
   std::function<void()> value_for(const Session& session);
   size_t fetch_blocks(const Session& session, const Command& command,
                       std::span<const std::string_view> args, bool waits);
@@ -232,6 +235,10 @@ class Server {
   GatewayHub hub_{front_};
   FeedWriter feeds_{shards_};
   Indexing indexing_{reactor_, [this] { return !memory_.makes_room(); }};
+  Compaction compaction_{
+      reactor_, options_,
+      shards_,  indexing_,
+      stats(),  {hooks_.slab_usage, [this](bool on) { memory_.set_compaction_behind(on); }}};
   std::set<uint64_t> lookers_;  // sessions
   WatchedKeys watched_keys_{shards_};
   std::unique_ptr<Followers> followers_;

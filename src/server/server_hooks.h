@@ -11,6 +11,7 @@
 #include "base/io/disk.h"
 #include "base/problem.h"
 #include "base/process.h"
+#include "base/slabs.h"
 #include "options/options.h"
 #include "replica/cluster_map.h"
 #include "replica/consensus/message.h"
@@ -50,7 +51,10 @@ struct ServerHooks {
   std::function<std::string()> allocator_name;     // "jemalloc-5.3.0"
   std::function<std::string()> allocator_stats;    // MEMORY MALLOC-STATS
   std::function<AllocatorUsage()> allocator_usage;
-  std::function<void()> purge_memory;  // MEMORY PURGE
+  std::function<slabs::Usage()> slab_usage;
+  std::function<uint64_t()> malloc_padding;   // as of the last call of memory_used
+  std::function<uint64_t()> gateway_buffers;  // of the clients of a gateway in this process
+  std::function<void()> purge_memory;         // MEMORY PURGE
   std::function<ProcessUsage()> process_usage;
   ProcessFacts process;
   std::function<StoreFormat()> store_format;  // 0 until the store is loaded

@@ -32,9 +32,11 @@ constexpr int kMostLooks = 10;
 constexpr uint32_t kMaySpan = kRunsQueue | kNoMandatoryKeys | kReachesOut;
 
 bool may_be_cold(const Shards& shards, const Route& route) {
-  if (route.shard != nullptr && !route.everywhere)
-    return route.shard->keyspace().cold().may_exist();
-  return shards.any([](Shard& shard) { return shard.keyspace().cold().may_exist(); });
+  const auto has_some = [](Shard& shard) {
+    return shard.keyspace().cold().may_exist() || shard.keyspace().parts().cold_count() > 0;
+  };
+  return route.shard != nullptr && !route.everywhere ? has_some(*route.shard)
+                                                     : shards.any(has_some);
 }
 
 }  // namespace
@@ -77,8 +79,9 @@ ClientFacts Session::facts() const {
   return facts;
 }
 
-size_t Session::memory() const {
-  return sizeof(*this) + buffer_memory() + (has_transaction() ? transaction_->memory() : 0) +
+size_t Session::state_memory() const {
+  return (follower != nullptr ? follower->memory() : 0) +
+         (has_transaction() ? transaction_->memory() : 0) +
          (key_wait_ != nullptr ? key_wait_->memory() : 0) +
          (subscribed() ? subscriptions->memory() : 0);
 }
@@ -310,7 +313,10 @@ size_t Session::run_requests(std::string_view input) {
         received_ns_ = read_ns;
         waits_since_ns_ = 0;
       }
-      if (output.unsent_bytes() >= kSendAtOnceBytes && !output.held()) send_now();
+      if (output.unsent_bytes() >= kSendAtOnceBytes) {
+        if (!output.held()) send_now();
+        wait_for_itself();
+      }
     }
     parser_.forget_inline();
     if (!may_run()) break;
@@ -364,7 +370,9 @@ BlockReason Session::reason_to_wait(size_t request, const Route& route, int64_t 
   }
   if (server_.waits_for_log(flags, route)) return BlockReason::kLog;
   server_.memory().want(*command, args_of(parsed), settings.db);
-  if ((flags & kDenyOom) != 0 && server_.memory().holds_up_writes()) return BlockReason::kMemory;
+  const bool may_add =
+      (flags & kDenyOom) != 0 || (flags & (kMayReplicate | kPubSub)) == kMayReplicate;
+  if (may_add && server_.memory().holds_up_writes()) return BlockReason::kMemory;
   if (!may_be_cold(server_.shards(), route) || std::exchange(values_arrived_, false)) {
     return BlockReason::kNone;
   }

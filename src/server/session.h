@@ -116,7 +116,9 @@ class Session final : public FrontClient, public CallOrigin {
   }
   Greeting greeting() const override;
   // Rough bytes that this session costs.
-  size_t memory() const;
+  size_t memory() const { return sizeof(*this) + buffer_memory() + state_memory(); }
+  size_t state_memory() const override;
+  bool carries_others() const override { return of_gateway() || source != nullptr; }
 
   // MULTI and WATCH. Made when it is first asked for: most sessions have none.
   bool has_transaction() const { return transaction_ != nullptr; }
@@ -191,7 +193,7 @@ class Session final : public FrontClient, public CallOrigin {
 
  private:
   size_t process(std::string_view input) override;
-  bool may_run() const override { return !closing() && !blocked(); }
+  bool may_run() const override { return !closing() && !blocked() && !waits_for_readers(); }
   bool has_room() const override;
   bool answered() const override { return !blocked() && !resume_pending(); }
   bool waits_for_others() const override { return waits_by_command() || subscribed() || monitor; }

@@ -49,24 +49,24 @@ std::string ColdObjects::read(DbId db, const Object& object) const {
   return std::move(value.value());
 }
 
+Object* ColdObjects::decode(const Object& cold, std::string_view value) const {
+  if (!cold.is_collection()) return Object::create_string(cold.key(), value, cold.expire_at_ms());
+  ObjectType type;
+  Collection collection;
+  if (!decode_collection(value, keyspace_.limits(), &type, &collection)) return nullptr;
+  if (type == cold.type()) {
+    return Object::create_collection(cold.key(), type, collection, cold.expire_at_ms());
+  }
+  destroy_collection(type, collection);
+  return nullptr;
+}
+
 // False, and nothing is changed, when the value cannot be decoded.
 bool ColdObjects::take_value(DbId db, const KeyRef& key, ObjectPlace* place,
                              std::string_view value) {
-  Object* warm;
-  if ((*place)->is_collection()) {
-    ObjectType type;
-    Collection collection;
-    if (!decode_collection(value, keyspace_.limits(), &type, &collection)) return false;
-    if (type != (*place)->type()) {
-      destroy_collection(type, collection);
-      return false;
-    }
-    warm = Object::create_collection(key.bytes, type, collection, (*place)->expire_at_ms());
-  } else {
-    warm = Object::create_string(key.bytes, value, (*place)->expire_at_ms());
-  }
-  take_object(db, key, place, warm);
-  return true;
+  Object* warm = decode(**place, value);
+  if (warm != nullptr) take_object(db, key, place, warm);
+  return warm != nullptr;
 }
 
 void ColdObjects::take_object(DbId db, const KeyRef& key, ObjectPlace* place, Object* warm) {

@@ -7,6 +7,7 @@
 #include "store/types/bloom.h"
 #include "store/types/document.h"
 #include "store/types/hash.h"
+#include "store/types/hash_forms.h"
 #include "store/types/intset.h"
 #include "store/types/list.h"
 #include "store/types/listpack.h"
@@ -34,6 +35,34 @@ void fit_collection(Collection* value) {
     value->data = slabs::reallocate(value->data, Listpack(value->data).total());
   } else if (value->encoding == Encoding::kIntset) {
     value->data = slabs::reallocate(value->data, Intset(value->data).bytes().size());
+  }
+}
+
+uint64_t compact_collection(ObjectType type, Collection* value, uint64_t place) {
+  void* const data = value->data;
+  const auto index = static_cast<uint32_t>(place);
+  switch (value->encoding) {
+    case Encoding::kHashtable:
+      return type == ObjectType::kHash ? static_cast<HashTable*>(data)->compact(index)
+                                       : static_cast<SetTable*>(data)->compact(index);
+    case Encoding::kSkiplist:
+      return static_cast<ZsetIndex*>(data)->compact(place);
+    case Encoding::kQuicklist:
+      return static_cast<Quicklist*>(data)->pages().compact(place == 0) ? 1 : 0;
+    case Encoding::kStream:
+      return static_cast<Stream*>(data)->pages().compact(place == 0) ? 1 : 0;
+    case Encoding::kListpackEx: {
+      char*& block = static_cast<ExpiringListpack*>(data)->block;
+      block = slabs::compact(block);
+      return 0;
+    }
+    case Encoding::kListpack:
+    case Encoding::kIntset:
+    case Encoding::kJsonText:
+      value->data = slabs::compact(data);
+      return 0;
+    default:
+      return 0;  // It has nothing in slabs.
   }
 }
 

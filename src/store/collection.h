@@ -20,6 +20,10 @@ void destroy_collection(ObjectType type, Collection value);
 // A collection that was just made gives back the room that it got while it grew.
 void fit_collection(Collection* value);
 
+// A short step of compaction (slabs.h), which begins at place 0. Returns the next place, or 0 at
+// the end. The value may change between two steps.
+uint64_t compact_collection(ObjectType type, Collection* value, uint64_t place);
+
 // A cache hint for finding `member` in a large hash, set or sorted set: first for its bucket, later
 // for its `entry`. Does nothing for other collections.
 void prefetch_member(ObjectType type, const Collection& value, std::string_view member, bool entry);

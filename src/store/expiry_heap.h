@@ -59,6 +59,14 @@ class BasicExpiryHeap {
   // Its allocation moved. REQUIRES: the index was carried over.
   void moved(T* member) { items_[Access::heap_index(member)].member = member; }
 
+  // A pass of compaction (slabs.h) calls this for each member, which may have moved.
+  void compact(T* member, bool has_moved) {
+    items_.compact(Access::heap_index(member));
+    if (has_moved) moved(member);
+  }
+  // Any member, for an index below size().
+  T* at(uint32_t index) const { return items_[index].member; }
+
   // Calls visit(member) for up to `limit` of those that expire at or before now, in any order. The
   // time it takes depends on how many are visited only.
   template <typename Visit>

@@ -9,6 +9,7 @@
 #include "base/prefetch.h"
 #include "store/parts/in_parts.h"
 #include "store/scan_cursor.h"
+#include "store/types/hash.h"
 
 namespace holdfast {
 namespace {
@@ -23,6 +24,15 @@ int next_used_slot(const uint64_t* used, int slot) {
     if (bits != 0) return slot + std::countr_zero(bits);
   }
   return kSlotCount;
+}
+
+// Returns the place for the next step, or 0 if the value needs none.
+uint64_t compact_value(Object& object, uint64_t place) {
+  if (!object.is_collection() || object.cold()) return 0;
+  Collection value = object.collection();
+  place = compact_collection(object.type(), &value, place);
+  if (value.data != object.collection().data) object.set_collection(value);
+  return place;
 }
 
 }  // namespace
@@ -160,6 +170,28 @@ Object* Keyspace::random_object(DbId db, Random& random) const {
   HF_ASSERT(false);  // the slots' sizes add up to the database's
 }
 
+void Keyspace::sample(uint64_t count, bool expiring, Random& random,
+                      const std::function<void(DbId, const Object&)>& visit) const {
+  const auto below = [&random](uint64_t end) { return random.below(end); };
+  uint64_t all = 0;
+  for (const Database& database : databases_)
+    all += expiring ? database.with_expiry : database.size;
+  const uint64_t stride = std::max<uint64_t>(all / count, 1);
+  uint64_t next = below(stride), passed = 0;
+  for (DbId db = 0; db < kDbCount; ++db) {
+    const Database& database = databases_[db];
+    if (database.size == 0) continue;
+    for (int s = 0; (s = next_used_slot(database.used.get(), s)) < kSlotCount; ++s) {
+      const KeySlot& slot = database.slots[s];
+      const uint32_t size = !expiring ? slot.table.size() : slot.heap ? slot.heap->size() : 0;
+      for (passed += size; next < passed; next += stride) {
+        visit(db, expiring ? *slot.heap->at(static_cast<uint32_t>(below(size)))
+                           : *slot.table.random_entry(below));
+      }
+    }
+  }
+}
+
 void Keyspace::note_change(DbId db, Object* object, Seq seq) {
   const RecordRef ref = object->take_ref();
   object->set_mod_seq(seq);
@@ -200,7 +232,7 @@ Object* Keyspace::put_string(DbId db, const KeyRef& key, std::string_view value,
   if (place == nullptr) {
     Object* object = Object::create_string(key.bytes, value, expire_at_ms);
     insert(db, key, object);
-    note_use(*object);
+    use_clock_.note_use(*object);
     note_change(db, object, seq);
     return object;
   }
@@ -213,7 +245,7 @@ Object* Keyspace::put_string(DbId db, const KeyRef& key, std::string_view value,
   } else {
     object = overwrite(db, key, place, Object::create_string(key.bytes, value, expire_at_ms));
   }
-  note_use(*object);
+  use_clock_.note_use(*object);
   note_change(db, object, seq);
   return object;
 }
@@ -273,7 +305,7 @@ Object* Keyspace::put_object(DbId db, const KeyRef& key, Object* object, Seq seq
     overwrite(db, key, place, object);
   }
   if (may_track_fields(*object)) track_fields(db, key.slot, object);
-  note_use(*object);
+  use_clock_.note_use(*object);
   note_change(db, object, seq);
   return object;
 }
@@ -303,7 +335,7 @@ Object* Keyspace::edit(DbId db, const KeyRef& key, EffectType type, std::string_
     return nullptr;
   }
   if (may_track_fields(*object)) track_fields(db, key.slot, object);
-  note_use(*object);
+  use_clock_.note_use(*object);
   note_change(db, object, seq);
   return object;
 }
@@ -323,7 +355,7 @@ void Keyspace::write_range(DbId db, const KeyRef& key, uint64_t offset, std::str
   }
   if ((*place)->encoding() == Encoding::kLarge) log_range(*(*place)->large(), offset, bytes);
   (*place)->write_range(offset, bytes);
-  note_use(**place);
+  use_clock_.note_use(**place);
   note_change(db, *place, seq);
 }
 
@@ -443,6 +475,39 @@ void Keyspace::map_databases(const DbMap& map, Seq seq) {
   }
   catalog_.db_map_ = map;
   catalog_.mapped_at_ = seq;
+}
+
+Object* Keyspace::compact_object(Object* old, KeySlot& slot, Compacted* at) {
+  Object* object = Object::into_compact(old);
+  if (object->expire_at_ms() != 0) slot.heap->compact(object, object != old);
+  if (may_track_fields(*object) && hash_place_in_keyspace(object->collection()) != UINT32_MAX) {
+    slot.hashes->compact(object, object != old);
+  }
+  const uint64_t place = compact_value(*object, 0);
+  if (place != 0) at->large.push_back({std::string(object->key()), place});
+  return object;
+}
+
+bool Keyspace::compact(Compacted* at) {
+  if (!at->large.empty()) {
+    Compacted::Large& large = at->large.front();
+    Object* object = find(static_cast<DbId>(at->db), key(large.key));
+    large.place = object == nullptr ? 0 : compact_value(*object, large.place);
+    if (large.place == 0) at->large.pop_front();
+    return true;
+  }
+  for (; at->db < kDbCount; ++at->db, at->slot = 0, at->bucket = 0) {
+    Database& database = databases_[at->db];
+    if (database.size == 0) continue;
+    at->slot = next_used_slot(database.used.get(), at->slot);
+    if (at->slot == kSlotCount) continue;
+    KeySlot& slot = database.slots[at->slot];
+    at->bucket = slot.table.compact(
+        at->bucket, [&](Object* object) { return compact_object(object, slot, at); });
+    if (at->bucket == 0) ++at->slot;
+    return true;
+  }
+  return false;
 }
 
 size_t Keyspace::table_memory(DbId db) const {

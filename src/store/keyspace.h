@@ -14,6 +14,10 @@
 //       the caller asked for; dropping a database hands its tables to the Garbage.
 //   K4  a value that is on the device only (Object::cold) is in memory again before anything
 //       changes it or writes a record of it.
+//   K5  objects, members, pages and tables move between turns, when slabs are compacted. So outside
+//       of the keyspace nobody keeps a pointer or a view into any of them beyond the task or
+//       command at hand. Who pauses keeps a key's name, a place of a scan, a Hold or a share of a
+//       LargeBlock.
 //
 // What concerns expiry is in keyspace_expiry.cc.
 //
@@ -22,9 +26,11 @@
 
 #include <array>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "base/random.h"
@@ -50,7 +56,6 @@ class Keyspace {
   Keyspace& operator=(const Keyspace&) = delete;
 
   KeyRef key(std::string_view bytes) const { return make_key(bytes, seed_); }
-  uint64_t hash_seed() const { return seed_; }
   DbId physical(int logical) const { return catalog_.db_map()[static_cast<size_t>(logical)]; }
   int logical(DbId physical) const;
   // The slot is on its way from or to another shard: only the move itself may change what is here
@@ -101,6 +106,9 @@ class Keyspace {
                      const std::function<void(Object*)>& visit) const;
   // Null when the database is empty, but for hidden slots.
   Object* random_object(DbId db, Random& random) const;
+  // Visits about `count` objects, evenly from all databases and slots; or only such as expire.
+  void sample(uint64_t count, bool expiring, Random& random,
+              const std::function<void(DbId, const Object&)>& visit) const;
   // An object of the database whose expiry is at or before now, or null. Hidden slots are left
   // alone, here and in next_hash_due(), and so are those that the caller `skips`.
   using Skips = std::function<bool(SlotId)>;
@@ -111,7 +119,6 @@ class Keyspace {
 
   // Of all objects.
   UseClock& use_clock() { return use_clock_; }
-  void note_use(Object& object) { object.set_access(use_clock_.used(object.access())); }
 
   // Makes room for `keys` that will follow, evenly over all slots. REQUIRES: the database is empty.
   void reserve(DbId db, uint64_t keys);
@@ -167,6 +174,19 @@ class Keyspace {
   void move_record(DbId db, const KeyRef& key, RecordRef ref, std::optional<std::string_view> value,
                    Seq committed, DirtyKeys* list);
 
+  // How far a pass of compaction (slabs.h) has come.
+  struct Compacted {
+    struct Large {
+      std::string key;
+      uint64_t place;
+    };
+    int db = 0, slot = 0;
+    uint32_t bucket = 0;
+    std::deque<Large> large;  // collections of that database that need more steps
+  };
+  // Takes a short step. False: the pass is through.
+  bool compact(Compacted* at);
+
   // Bytes of the tables and heaps (not of the objects).
   size_t table_memory(DbId db) const;
 
@@ -200,6 +220,7 @@ class Keyspace {
   Object* overwrite(DbId db, const KeyRef& key, ObjectPlace* place, Object* fresh);
   void unlink(DbId db, const KeyRef& key, ObjectPlace* place);
   void discard(Object* object);
+  Object* compact_object(Object* old, KeySlot& slot, Compacted* at);
   void note_change(DbId db, Object* object, Seq seq);
   void note_dirty(DbId db, std::string_view key, RecordRef ref) {
     if (dirty_ != nullptr) dirty_->add(db, key, ref);
@@ -237,7 +258,7 @@ class Keyspace {
   std::unique_ptr<Seq[]> emptied_at_;  // by slot; null: none ever was
 
   CollectionLimits limits_;
-  PartStore parts_;
+  PartStore parts_{limits_};
   ColdObjects cold_{*this};
   Garbage garbage_{*this};
 };

@@ -105,6 +105,12 @@ class LinearTable {
   class Iterator;
   Iterator begin() const { return Iterator(this); }
 
+  // A step of compaction (slabs.h): the bucket of that index may move, and each of its entries is
+  // replaced by compact_entry(Entry*). Returns the next index, or 0 at the end. The table may
+  // change between two steps, and a few entries are then missed.
+  template <typename Compact>
+  uint32_t compact(uint32_t index, Compact&& compact_entry);
+
   // Bytes of the buckets, not of the entries.
   size_t memory() const { return buckets_.memory() + overflow_ * sizeof(Bucket); }
 
@@ -411,6 +417,19 @@ uint32_t LinearTable<Entry, Traits>::drain(uint32_t limit, Take&& take) {
     if (head->taken == 0) buckets_.pop_back();
   }
   return taken;
+}
+
+template <typename Entry, typename Traits>
+template <typename Compact>
+uint32_t LinearTable<Entry, Traits>::compact(uint32_t index, Compact&& compact_entry) {
+  if (index >= buckets_.size()) return 0;
+  buckets_.compact(index);
+  for (Bucket* b = &buckets_[index]; b != nullptr; b = b->next()) {
+    for (const Entry* entry : b->entries()) prefetch_line(entry);
+    for (Place& place : b->entries()) place = compact_entry(place.get());
+    if (b->linked()) b->places[kPlaces - 1] = reinterpret_cast<Entry*>(slabs::compact(b->next()));
+  }
+  return index + 1 < buckets_.size() ? index + 1 : 0;
 }
 
 template <typename Entry, typename Traits>

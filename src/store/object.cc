@@ -1,11 +1,7 @@
 // See object.h.
 #include "store/object.h"
 
-#include <malloc.h>
-
 #include <algorithm>
-#include <cstdlib>
-#include <new>
 #include <utility>
 
 #include "base/slabs.h"
@@ -40,8 +36,7 @@ size_t payload_of(std::string_view value, std::optional<int64_t> number) {
 }
 
 RawString* allocate_raw(uint64_t capacity) {
-  auto* raw = static_cast<RawString*>(std::malloc(sizeof(RawString) + capacity));
-  if (raw == nullptr) throw std::bad_alloc();
+  auto* raw = static_cast<RawString*>(slabs::allocate(sizeof(RawString) + capacity));
   raw->size = 0;
   raw->capacity = capacity;
   return raw;
@@ -146,7 +141,7 @@ uint64_t counted_size(uint64_t memory, uint64_t length) {
 
 void Object::destroy(Object* object) {
   if (object->encoding() == Encoding::kRaw) {
-    std::free(object->raw());
+    slabs::free(object->raw());
   } else if (object->encoding() == Encoding::kLarge) {
     delete object->large();
   } else if (object->is_collection() && !object->cold()) {
@@ -312,21 +307,19 @@ void Object::write_range(uint64_t offset, std::string_view bytes) {
     auto block = LargeBlock::copy_of(value, end - string->size);
     const std::string_view copy(block->data(), value.size());
     set_pointer(new LargeString{std::move(block), copy});
-    std::free(string);
+    slabs::free(string);
     set_encoding(Encoding::kLarge);
     return write_large(offset, bytes);
   }
   if (end > string->capacity) {
     const uint64_t capacity = end + std::min(end, kMaxPreallocation);
-    auto* grown = static_cast<RawString*>(std::realloc(string, sizeof(RawString) + capacity));
-    if (grown == nullptr) throw std::bad_alloc();
-    string = grown;
+    string = static_cast<RawString*>(slabs::reallocate(string, sizeof(RawString) + capacity));
     string->capacity = capacity;
     set_pointer(string);
   }
   if (offset > string->size) std::memset(string->data + string->size, 0, offset - string->size);
   move_bytes(string->data + offset, bytes);
-  string->size = std::max(string->size, end);
+  if (end > string->size) string->size = end;
 }
 
 RecordRef Object::take_ref() {
@@ -385,6 +378,14 @@ Object* Object::into_shorter(Object* old, uint64_t size) {
   return object;
 }
 
+Object* Object::into_compact(Object* old) {
+  const size_t before = old->has_prefix() ? sizeof(Prefix) : 0;
+  auto* object =
+      reinterpret_cast<Object*>(static_cast<char*>(slabs::compact(old->block())) + before);
+  if (object->encoding() == Encoding::kRaw) object->set_pointer(slabs::compact(object->raw()));
+  return object;
+}
+
 Object* Object::without_value(const Object& old) {
   HF_ASSERT(old.has_ref() && !old.cold());
   const uint64_t known =
@@ -406,7 +407,7 @@ Object* Object::into_warm(Object* cold, Object* warm) {
 size_t Object::memory() const {
   size_t total = slabs::size_of(block());
   if (encoding() == Encoding::kRaw) {
-    total += malloc_usable_size(raw());
+    total += slabs::size_of(raw());
   } else if (encoding() == Encoding::kLarge) {
     total += sizeof(LargeString) + large()->value.size();
   } else if (is_collection() && !cold()) {

@@ -32,7 +32,7 @@
 namespace holdfast {
 
 // A value too long to embed, or grown in place by APPEND, SETRANGE, SETBIT.
-struct RawString {
+struct [[gnu::packed]] RawString {
   uint64_t size;
   uint64_t capacity;
   char data[];
@@ -149,6 +149,8 @@ class [[gnu::packed]] Object {
   static Object* into_prefixed(Object* object, int64_t expire_at_ms);
   // With the first `size` bytes of its value. REQUIRES: size > kMaxEmbedded.
   static Object* into_shorter(Object* object, uint64_t size);
+  // Where compaction (slabs.h) has left it, with the bytes of a string.
+  static Object* into_compact(Object* object);
   // Without its value. Unlike the others, this leaves `object` to the caller, as a large one takes
   // long to free. REQUIRES: has_ref(), !cold().
   static Object* without_value(const Object& object);

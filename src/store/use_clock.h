@@ -12,6 +12,8 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "store/object.h"
+
 namespace holdfast {
 
 class UseClock {
@@ -27,7 +29,8 @@ class UseClock {
 
   // What an object gets that is used now, having had `access`.
   uint32_t used(uint32_t access) { return counting_.on ? counted(access) : seconds_; }
-  // What one gets that was used so long ago, or has that counter.
+  void note_use(Object& object) { object.set_access(used(object.access())); }
+  // What an object gets that was used so long ago, or has that counter.
   uint32_t idle_for(uint32_t seconds) const { return seconds_ - std::min(seconds, seconds_); }
   uint32_t with_frequency(uint8_t counter) const { return kCounted | minutes() << 8 | counter; }
 

@@ -19,7 +19,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     Head head;
     PartNumbers numbers;
     // Effects are asserted, as in the log: only a checksum guards them.
-    const bool paged = !decode_head(image, &head, &numbers) || has_pages(head.type);
+    const bool paged =
+        !decode_head(image, &head, &numbers) || (has_pages(head.type) && !head.logged);
     if (!in.ok() || !paged || !loader.add({0, 0, "key", ++ref}, image).ok()) return 0;
   }
   const Object* object = loader.finish().ok() ? keyspace.find(0, keyspace.key("key")) : nullptr;

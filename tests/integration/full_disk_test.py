@@ -139,6 +139,19 @@ def test_full_device():
         check(" 0 problems" in run(BINARY, "verify", mounted / "data"), "verify")
 
 
+def test_workers_drain_a_queue_on_a_full_device():
+    with small_file_system(100) as mounted, \
+            Server("engine.wal_bytes=16mb", f"data.dir={mounted / 'data'}") as server, \
+            server.client() as client:
+        client("RPUSH", "jobs", "a", "b", "c", "d")
+        fill_until_refused(Keys(), client)
+        check(client.error("RPUSH", "jobs", "e").startswith("MISCONF "), "a push was taken")
+        check_equal([client("LMOVE", "jobs", "busy", "LEFT", "LEFT"),
+                     client("BLMOVE", "jobs", "busy", "LEFT", "LEFT", 0),
+                     client("RPOPLPUSH", "jobs", "busy"), client("BRPOPLPUSH", "jobs", "busy", 0)],
+                    [b"a", b"b", b"d", b"c"])
+
+
 def test_full_device_with_a_large_log():
     """What waits for a checkpoint when the device is full is more than the engine's 64 MiB."""
     with small_file_system(900) as mounted, \

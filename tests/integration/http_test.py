@@ -129,6 +129,8 @@ def test_names_of_redis_exporter():
 COORDINATOR = {'holdfast_info{role="coordinator"}': "1x30"}
 SHARD = {'holdfast_shard_serves{shard="1"}': "1x30"}
 BACKUP = 'holdfast_backup_age_seconds{shard="%d",kind="%s"}'
+RESIDENT = 'redis_memory_used_rss_bytes{job="holdfast"}'
+MOST_RESIDENT = 'holdfast_memory_max_rss_bytes{job="holdfast"}'
 ALARMS = {
     "HoldfastDown": {'up{job="holdfast"}': "0x30"},
     "HoldfastNotReady": {"holdfast_ready": "0x30"},
@@ -137,6 +139,7 @@ ALARMS = {
     "HoldfastDeviceFillsUp": {"holdfast_device_free_bytes": "9x30",
                               "holdfast_device_bytes": "100x30"},
     "HoldfastMemoryFull": {'holdfast_problem{name="memory"}': "1x30"},
+    "HoldfastMemoryAboveLimit": {RESIDENT: "201x30", MOST_RESIDENT: "200x30"},
     "HoldfastStoreDamaged": {'holdfast_problem{name="shard 2: records"}': "1x30"},
     "HoldfastDeviceStalls": {'holdfast_problem{name="stalled"}': "1x30"},
     "HoldfastCoordinatorDown": {'holdfast_problem{name="member node 2"}': "1x30", **COORDINATOR},
@@ -155,6 +158,7 @@ ALARMS = {
            "redis_cluster_slots_fail": "0x30", "redis_cluster_slots_assigned": "16384x30",
            "holdfast_device_free_bytes": "50x30", "holdfast_device_bytes": "100x30",
            "holdfast_writes_paused_total": "7x30",
+           RESIDENT: "201x30", MOST_RESIDENT: "0x30",  # It has no limit.
            BACKUP % (1, "single"): "3600+60x30", **SHARD,
            BACKUP % (2, "continuous"): "0x3",  # a shard that was merged into another
            **COORDINATOR},

@@ -36,6 +36,7 @@ Story::Story(uint64_t seed) {
   search = random.one_in(4);
   transactions = coordinated() && !trials && random.one_in(3);
   mixtures = shape != Shape::kSingle && random.one_in(10);
+  compacts = random.one_in(4);
   if (mixtures) {
     transactions = coordinated();
     parts = true;
@@ -62,6 +63,7 @@ std::string Story::words() const {
   if (weighs) text += " weighs";
   if (priorities) text += " priorities";
   if (search) text += " search";
+  if (compacts) text += " compacts";
   if (transactions) text += " transactions";
   if (mixtures) text += " mixtures";
   return text;

@@ -172,7 +172,8 @@ class RandomMessages {
                        number(),
                        number(),
                        {{text(20), number()}},
-                       {{number32(), number32()}}};
+                       {{number32(), number32()}},
+                       coin() ? std::optional(number()) : std::nullopt};
     }
     b.url = text(40);
     for (uint64_t* one : {&b.commands, &b.clients, &b.commit_median_us, &b.commit_p99_us,
@@ -300,7 +301,7 @@ class MessageText {
   }
   void show(const UsageFigures& b) {
     add(b.memory_limit, b.memory_counted, b.reads, b.writes, b.others, b.hits, b.misses, b.evicted,
-        b.expired);
+        b.expired, b.resident_bytes.value_or(1));
     for (const auto& [command, calls] : b.busiest) add(command, calls);
     for (const auto& [shard, ms] : b.backups) add(uint64_t{shard}, static_cast<uint64_t>(ms));
   }

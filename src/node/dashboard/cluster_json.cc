@@ -64,6 +64,7 @@ class ClusterWriter {
     const UsageFigures& usage = *told.more->usage;
     json_.field("memory_counted_bytes", usage.memory_counted);
     json_.field("memory_limit_bytes", usage.memory_limit);
+    if (usage.resident_bytes) json_.field("memory_resident_bytes", *usage.resident_bytes);
     json_.at("recent_calls").object([&] {
       for (const auto& [command, calls] : usage.busiest) json_.field(command, calls);
     });

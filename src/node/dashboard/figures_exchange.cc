@@ -69,6 +69,9 @@ void FiguresExchange::tell(PeerNet& net, NodeId node) const {
   Figures figures = told_.at(self_).figures;
   if (!link->has(kFeatureMoreFigures)) figures.more.reset();
   if (figures.more && !link->has(kFeatureUsage)) figures.more->usage.reset();
+  if (figures.more && figures.more->usage && !link->has(kFeature02)) {
+    figures.more->usage->resident_bytes.reset();
+  }
   net.send({0, 0, net.self(), {node, 0}, std::move(figures)});
 }
 

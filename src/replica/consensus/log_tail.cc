@@ -88,6 +88,13 @@ void LogTail::evict(Seq upto) {
   }
 }
 
+void LogTail::shrink(uint64_t bytes) {
+  while (footprint() > bytes && recent_.size() > 1 &&
+         recent_.front().last.seq <= std::min(on_device_, held_behind_)) {
+    evict(recent_.front().last.seq);
+  }
+}
+
 void LogTail::on_device(Seq upto) {
   HF_ASSERT(upto <= last().seq);
   on_device_ = std::max(on_device_, upto);

@@ -306,6 +306,7 @@ struct UsageFigures {
   uint64_t hits = 0, misses = 0, evicted = 0, expired = 0;     // keys
   std::vector<std::pair<std::string, uint64_t>> busiest = {};  // calls in about the last minute
   std::vector<std::pair<ShardId, int64_t>> backups = {};       // see Followers::backed_up_ms()
+  std::optional<uint64_t> resident_bytes = {};                 // only with kFeature02
 };
 // The part of Figures that is sent only to nodes that offered kFeatureMoreFigures.
 struct MoreFigures {

@@ -228,6 +228,7 @@ class ReplicaCore {
   const LogTail& tail() const { return tail_; }
   void forget_log() { tail_.keep(0); }  // as far as it is on the device
   void evict_log(Seq upto) { tail_.evict(upto); }
+  void shrink_log(uint64_t bytes) { tail_.shrink(bytes); }
   const LogPosition& committed() const { return committed_; }
   Seq durable() const { return durable_; }
   bool trusted() const { return trusted_; }

@@ -27,6 +27,19 @@ void add_to(EntryWriter& writer, const Effect& effect) {
   writer.add(effect);
 }
 
+// The keys of these slots in the order of a move: each database behind its slot.
+std::vector<ShardReader::Range> ranges_from(uint32_t first, SlotId last) {
+  std::vector<ShardReader::Range> ranges;
+  for (uint32_t slot = first; slot <= last; ++slot) {
+    const DbId db = mutant(Mutant::kMoveForgetsDatabase) ? DbId{0} : database_at(slot);
+    if (db == 0 && slot < last) continue;
+    ranges.push_back({0, {static_cast<SlotId>(first), static_cast<SlotId>(slot)}});
+    if (db != 0) ranges.push_back({db});
+    first = slot + 1;
+  }
+  return ranges;
+}
+
 }  // namespace
 
 uint64_t keys_of_slot(const Keyspace& keyspace, uint32_t slot) {
@@ -55,24 +68,30 @@ MoveSource::MoveSource(Reactor& reactor, Shard& shard, const Move& move, const P
       pause_ns_(std::move(pause_ns)),
       has_room_(std::move(has_room)),
       send_(std::move(send)),
-      share_(reactor.clock()),
-      next_(start_of(std::max<uint32_t>(pull.next, move.slots.first))) {
+      share_(reactor.clock()) {
   const ReplicaCore& core = shard_.replica()->core();
   const Result<LogPosition> kept = core.tail().position(pull.at.seq);
   begun_ = pull.at.seq != 0 && kept.ok() && kept.value() == pull.at;
   log_.emplace(shard_, begun_ ? pull.at : core.committed());
   log_->keep_behind(log_->at().seq);
+  const uint32_t first = begun_ ? std::max<uint32_t>(pull.next, slots_.first) : slots_.first;
+  reader_.emplace(to_read(shard_), ranges_from(first, slots_.last), false);
+  next_ = reader_->place();
   if (!begun_) {
     begin_anew();
-  } else if (next_.slot <= slots_.last) {
-    begin_at(next_.slot);
+  } else if (first <= slots_.last) {
+    begin_at(first);
     close_images();
   }
 }
 
+uint32_t MoveSource::next_slot() const {
+  if (next_.range == reader_->ranges().size()) return slots_.last + 1U;
+  return owning_slot(reader_->ranges()[next_.range].db, static_cast<SlotId>(next_.slot));
+}
+
 // What the target has of this slot and of those behind it is of no use.
 void MoveSource::begin_at(uint32_t slot) {
-  next_ = images_next_ = start_of(slot);
   const SlotRange rest{static_cast<SlotId>(slot), slots_.last};
   add(Effect::empty(slots_image(rest)));
   for (DbId db = 1; db < kDbCount && knows_databases_; ++db) {
@@ -123,7 +142,7 @@ void MoveSource::acknowledged(uint64_t chunks) {
 
 void MoveSource::work() {
   share_.begin();
-  while (!ended_ && !log_->waits() && fetching_ == 0 && sent_ - acknowledged_ < kWindow &&
+  while (!ended_ && !log_->waits() && sent_ - acknowledged_ < kWindow &&
          unacknowledged_bytes_ < kMostBytes && has_room_()) {
     if (rests() || !step()) return;
     if (share_.over()) return reactor_.post([] {});  // goes on in the next turn
@@ -150,8 +169,8 @@ bool MoveSource::rests() {
 
 // True when there may be more to do at once.
 bool MoveSource::step() {
-  if (images_.empty() && next_.slot <= slots_.last) gather();
-  if (fetching_ > 0 || ended_) return false;
+  if (images_.empty() && next_slot() <= slots_.last) gather();
+  if (ended_) return false;
   const Seq committed = shard_.commit_seq();
   const Seq upto = images_.empty() && !paging_ ? committed : std::min(committed, shows_);
   const bool read = read_log(upto);
@@ -167,7 +186,7 @@ bool MoveSource::step() {
     const Bytes images = std::move(images_.front());
     images_.pop_front();
     if (images_.empty()) {
-      next_ = images_next_;
+      next_ = reader_->place();
       begun_ = true;
     }
     send(images);
@@ -193,7 +212,7 @@ void MoveSource::send(Bytes effects) {
                .stream = stream_,
                .number = sent_++,
                .at = begun_ ? log_->at() : LogPosition{},
-               .next = next_.slot,
+               .next = next_slot(),
                .left = keys_left(),
                .given = ended_,
                .counts = ended_ ? count_by_slot(shard_.keyspace(), slots_) : 0,
@@ -205,7 +224,7 @@ void MoveSource::send(Bytes effects) {
 uint64_t MoveSource::keys_left() const {
   const Keyspace& keyspace = shard_.keyspace();
   uint64_t keys = 0;
-  for (uint32_t s = next_.slot; s <= slots_.last; ++s) keys += keys_of_slot(keyspace, s);
+  for (uint32_t s = next_slot(); s <= slots_.last; ++s) keys += keys_of_slot(keyspace, s);
   return keys;
 }
 
@@ -220,52 +239,26 @@ void MoveSource::gather() {
     if (paging_) gather_pages();
     if (paging_) return;
     shows_ = shard_.last_seq();
-    while (!large_.empty() && images_.empty()) gather_piece();
-    if (images_.empty()) gather_keys();
+    while (large_ && images_.empty()) gather_piece();
+    if (!images_.empty()) return;
+    reader_->read([this](DbId db, const Object& object) { return add_key(db, object); });
   } catch (const ValueUnreadable&) {  // the other members are asked for it
     unreadable_ns_ = now_ns;
-    if (writer_.open()) writer_.end();
-    (void)writer_.take();
   }
-}
-
-// The empty tables of a whole database are passed over, because it has 16,384 of them.
-MoveSource::Cursor MoveSource::next_table(const Cursor& at) const {
-  const DbId db = mutant(Mutant::kMoveForgetsDatabase) ? DbId{0} : database_at(at.slot);
-  for (uint32_t table = at.db == 0 ? 0 : at.table + 1; db != 0 && table < kSlotCount; ++table) {
-    const Cursor next{at.slot, db, static_cast<SlotId>(table), 0};
-    if (shard_.keyspace().size_of_slot(db, next.table) > 0) return next;
-  }
-  return start_of(at.slot + 1);
-}
-
-void MoveSource::gather_keys() {
-  const Cursor from = next_.place == kTableRead ? next_table(next_) : next_;
-  if (!fetch_values(from)) return;
-  const Keyspace& keyspace = shard_.keyspace();
-  Cursor& at = images_next_ = from;
-  uint32_t looked = 0;
-  std::deque<Large> large;  // not of use if a value cannot be read
-  while (at.slot <= slots_.last && writer_.size() < chunk_bytes_ && looked < kSlotsPerTurn &&
-         large.empty()) {
-    at.place = keyspace.scan_slot(at.db, at.table, at.place, [&](const Object* object) {
-      if (is_large(*object)) {
-        large.push_back({std::string(object->key())});
-      } else {
-        add_image(at.db, *object);
-      }
-    });
-    if (at.place != 0) continue;
-    if (!large.empty()) {
-      at.place = kTableRead;
-      break;
-    }
-    if (at.db == 0) ++looked;
-    at = next_table(at);
-  }
-  large_ = std::move(large);
   close_images();
-  if (images_.empty()) next_ = at;  // there was nothing
+  if (images_.empty()) next_ = reader_->place();  // there was nothing
+}
+
+// A value that the reader has fetched goes whole, or it would have to be read again.
+ShardReader::Verdict MoveSource::add_key(DbId db, const Object& object) {
+  Keyspace& keyspace = shard_.keyspace();
+  if (is_large(object) && keyspace.find(db, keyspace.key(object.key())) == &object) {
+    large_ = {db, std::string(object.key())};
+  } else {
+    add_image(db, object);
+  }
+  const bool full = large_ || ended_ || writer_.size() >= chunk_bytes_;
+  return full ? ShardReader::Verdict::kLast : ShardReader::Verdict::kTaken;
 }
 
 bool MoveSource::is_large(const Object& object) const {
@@ -274,14 +267,13 @@ bool MoveSource::is_large(const Object& object) const {
          (has_pieces(object) && object.memory() > kChunks * chunk_bytes_);
 }
 
-// What went to the device meanwhile is sent as a whole.
+// What went to the device meanwhile is read on the spot.
 void MoveSource::gather_piece() {
-  images_next_ = next_;
-  const DbId db = next_.db;
   Keyspace& keyspace = shard_.keyspace();
-  Large& large = large_.front();
+  Large& large = *large_;
+  const DbId db = large.db;
   const KeyRef key = keyspace.key(large.key);
-  const Object* object = keyspace.find(db, key);
+  const Object* object = keyspace.find_value(db, key);
   if (Parts* pages = object == nullptr ? nullptr : pages_of(*object, keyspace.limits())) {
     return begin_pages(db, key, *object, *pages);
   }
@@ -295,7 +287,7 @@ void MoveSource::gather_piece() {
     if (object != nullptr) add_image(db, *object);
     large.place = 0;
   }
-  if (large.place == 0) large_.pop_front();
+  if (large.place == 0) large_.reset();
   close_images();
 }
 
@@ -322,17 +314,16 @@ void MoveSource::begin_pages(DbId db, const KeyRef& key, const Object& object, P
 // The log is read on meanwhile, because other shards may need its room. It rests while the changes
 // that were held back are sent, so that they come to an end.
 void MoveSource::gather_pages() {
-  images_next_ = next_;
   Paging& paging = *paging_;
   paging.begun = true;
   if (!paging.read) {
     shows_ = shard_.commit_seq();
-    return add_page(shard_.keyspace().key(large_.front().key));
+    return add_page(shard_.keyspace().key(large_->key));
   }
   close_held();
   if (paging.held.empty()) {
     paging_.reset();
-    return large_.pop_front();
+    return large_.reset();
   }
   paging.brake->advance(0);
   images_.push_back(std::move(paging.held.front()));
@@ -341,7 +332,7 @@ void MoveSource::gather_pages() {
 
 // The rest of a value whose database was flushed is not needed: the log will say so.
 void MoveSource::add_page(const KeyRef& key) {
-  const DbId db = next_.db;
+  const DbId db = large_->db;
   PartReader& reader = paging_->reader;
   if (reader.at_end() || reader.hold().lost()) {
     if (!paging_->ids.empty()) add(Effect::edit(EffectType::kStreamSetIds, db, key, paging_->ids));
@@ -372,41 +363,12 @@ void MoveSource::close_held() {
   paging_->held.push_back(paging_->writer.take());
 }
 
-// Those of the next keys that are on the device only; false: they are waited for. Whose value has
-// gone there again by then is read on the spot.
-bool MoveSource::fetch_values(Cursor at) {
-  Keyspace& keyspace = shard_.keyspace();
-  if (!keyspace.cold().may_exist() || std::exchange(fetched_, false)) return true;
-  uint32_t looked = 0;
-  size_t bytes = 0;
-  std::vector<std::pair<DbId, const Object*>> cold;
-  while (at.slot <= slots_.last && bytes < chunk_bytes_ && looked < kSlotsPerTurn) {
-    at.place = keyspace.scan_slot(at.db, at.table, at.place, [&](const Object* object) {
-      bytes += object->cold() ? object->cold_size().bytes : object->memory();
-      if (object->cold()) cold.emplace_back(at.db, object);
-    });
-    if (at.place != 0) continue;
-    if (at.db == 0) ++looked;
-    at = next_table(at);
-  }
-  for (const auto& [db, object] : cold) {
-    ++fetching_;
-    shard_.cold_values().fetch(db, keyspace.key(object->key()), *object, lifetime_.guard([this] {
-      if (--fetching_ > 0) return;
-      fetched_ = true;
-    }));
-  }
-  return fetching_ == 0;
-}
-
 void MoveSource::add_image(DbId db, const Object& object) {
   const Keyspace& keyspace = shard_.keyspace();
   const KeyRef key = keyspace.key(object.key());
   IntScratch scratch;
   std::string value;
-  if (object.cold()) {
-    value = keyspace.cold().read(db, object);
-  } else if (object.type() == ObjectType::kList) {
+  if (object.type() == ObjectType::kList) {
     value.reserve(object.memory());
     encode_list_record(object.collection(), &value);  // encode() would take seconds to compress it
   } else if (object.is_collection()) {
@@ -419,8 +381,7 @@ void MoveSource::add_image(DbId db, const Object& object) {
     return;
   }
   if (object.type() == ObjectType::kString) {
-    const std::string_view text = object.cold() ? value : object.string(scratch);
-    add(Effect::put_string(db, key, text, object.expire_at_ms()));
+    add(Effect::put_string(db, key, object.string(scratch), object.expire_at_ms()));
   } else {
     add(Effect::put_value(db, key, value, object.expire_at_ms()));
   }
@@ -444,22 +405,24 @@ bool MoveSource::read_log(Seq upto) {
 }
 
 bool MoveSource::was_read(DbId db, const KeyRef& key) const {
-  const Cursor at{owning_slot(db, key.slot), db, key.slot, SlotTable::position_of(key.hash)};
-  if (!slots_.has(static_cast<SlotId>(at.slot))) return false;
-  if (mutant(Mutant::kMoveForgetsDatabase) && db != 0) return false;
-  return mutant(Mutant::kSkipSlotInMaking) ? at.slot < next_.slot : at < next_;
+  const SlotId slot = owning_slot(db, key.slot);
+  if (!slots_.has(slot) || (mutant(Mutant::kMoveForgetsDatabase) && db != 0)) return false;
+  if (slot != next_slot() || mutant(Mutant::kSkipSlotInMaking)) return slot < next_slot();
+  // Within a slot, its own keys come before those of its database.
+  const DbId being_read = reader_->ranges()[next_.range].db;
+  return db != being_read ? db == 0 : ShardReader::is_before(next_.range, key, next_);
 }
 
 void MoveSource::take(const Effect& effect) {
   if (paging_ && paging_->begun) {
-    const std::string& name = large_.front().key;
-    if (has_key(effect.type) && effect.db == next_.db && effect.key.bytes == name) {
+    const std::string& name = large_->key;
+    if (has_key(effect.type) && effect.db == large_->db && effect.key.bytes == name) {
       return hold_back(effect);
     }
     // The pages that follow would bring the key back.
-    const std::optional<SlotRange> gone = emptied_slots(effect, next_.db);
-    if (gone && gone->has(next_.table)) {
-      hold_back(Effect::erase(next_.db, shard_.keyspace().key(name)));
+    const std::optional<SlotRange> gone = emptied_slots(effect, large_->db);
+    if (gone && gone->has(slot_of(name))) {
+      hold_back(Effect::erase(large_->db, shard_.keyspace().key(name)));
     }
   }
   if (has_key(effect.type)) {

@@ -8,7 +8,7 @@
 //
 // A database other than 0 counts as the rest of the slot that it belongs to (database_slot).
 //
-// Large hashes, sets and sorted sets follow the other keys of their bucket in pieces
+// Large hashes, sets and sorted sets follow the keys before them in pieces
 // (collection_pieces.h), each as it is when it is read. A large list or stream goes page by page as
 // it was at one moment; its later changes are held back in memory until the last page, and writers
 // are slowed so that those stay few.
@@ -65,35 +65,23 @@ class MoveSource {
   static constexpr uint64_t kWindow = 32;
   // On their way, too, but for one large value.
   static constexpr uint64_t kMostBytes = 4 << 20;
-  static constexpr uint32_t kSlotsPerTurn = 256;  // looked at, empty ones too
   static constexpr int64_t kQuietNs = 200'000'000;
-  static constexpr uint64_t kTableRead = UINT64_MAX;
 
-  // A place in the order in which keys are read.
-  struct Cursor {
-    uint32_t slot = 0;
-    DbId db = 0;
-    SlotId table = 0;    // of that database; in database 0 it is the slot's own
-    uint64_t place = 0;  // in the table; kTableRead: behind all its keys
-    auto operator<=>(const Cursor&) const = default;
-  };
-  static Cursor start_of(uint32_t slot) { return {slot, 0, static_cast<SlotId>(slot), 0}; }
-  Cursor next_table(const Cursor& at) const;
-
-  bool copied() const { return next_.slot > slots_.last && images_.empty(); }
+  // The first slot that the target does not have whole.
+  uint32_t next_slot() const;
+  bool copied() const { return next_slot() > slots_.last && images_.empty(); }
   bool rests();
   bool step();
   void begin_anew();
   void begin_at(uint32_t slot);
   void gather();
-  void gather_keys();
+  ShardReader::Verdict add_key(DbId db, const Object& object);
   void gather_piece();
   void begin_pages(DbId db, const KeyRef& key, const Object& object, Parts& pages);
   void gather_pages();
   void add_page(const KeyRef& key);
   void hold_back(const Effect& effect);
   void close_held();
-  bool fetch_values(Cursor at);
   bool is_large(const Object& object) const;
   void add_image(DbId db, const Object& object);
   bool read_log(Seq upto);
@@ -118,17 +106,18 @@ class MoveSource {
   TimeShare share_;
 
   std::optional<LogReader> log_;
-  Cursor next_;               // The keys before it are copied.
-  std::deque<Bytes> images_;  // These follow when the log was read up to shows_,
-  Seq shows_ = 0;             //
-  Cursor images_next_;        // and then next_ becomes this.
+  std::optional<ShardReader> reader_;
+  ShardReader::Place next_;   // The keys before it are copied.
+  std::deque<Bytes> images_;  // These follow when the log was read up to shows_, and then next_
+  Seq shows_ = 0;             // becomes the reader's place.
 
   struct Large {
+    DbId db;
     std::string key;
     uint64_t place = 0;  // of the next piece
   };
-  std::deque<Large> large_;  // keys of the table of `next_` that are still to be sent
-  struct Paging {            // the first of them, as of one entry
+  std::optional<Large> large_;  // the key before next_, while it is still being sent
+  struct Paging {               // its pages, as of one entry
     Paging(ObjectType its_type, Parts& pages) : type(its_type), reader(Hold(pages), {}) {}
 
     ObjectType type;
@@ -146,9 +135,7 @@ class MoveSource {
 
   std::string text_;
   EntryWriter writer_{&text_};
-  size_t fetching_ = 0;  // values of the next keys
-  bool fetched_ = false;
-  int64_t unreadable_ns_ = 0;  // when one of them was found to be
+  int64_t unreadable_ns_ = 0;  // when a value was found to be
   // False until the target has what belongs to no slot: it has to begin anew till then.
   bool begun_ = false;
 

@@ -6,6 +6,7 @@
 #include "base/mutant.h"
 #include "base/slabs.h"
 #include "store/effects/effect.h"
+#include "store/parts/in_parts.h"
 
 namespace holdfast {
 
@@ -30,6 +31,11 @@ Status PartsLoader::add_head(const RecordKey& record, std::string_view image) {
   keyspace_.parts().adopt(*value->parts, record.db, head.type, record.key);
   if (keeps_bytes_ || has_pages(head.type) || head.mod_seq > covered_) {
     value->builder.emplace(head.type, head.size, *value->parts, keyspace_.limits(), at_start_);
+  }
+  if (head.logged) {
+    value->log = std::make_shared<Parts>();
+    keyspace_.parts().adopt(*value->log, record.db, kPendingLog, record.key);
+    value->builder->expect_log(*value->log);
   }
   return go_on(std::move(value));
 }
@@ -70,7 +76,8 @@ Status PartsLoader::go_on(std::unique_ptr<Value> value) {
 
 // `bytes`: those of the part, if they are at hand.
 bool PartsLoader::take(Value& value, Loose loose, std::string_view bytes) {
-  if (loose.db != value.record.db || loose.type != value.head.type ||
+  const bool of_log = value.log != nullptr && loose.type == kPendingLog;
+  if (loose.db != value.record.db || (loose.type != value.head.type && !of_log) ||
       loose.key_hash != keyspace_.key(value.record.key).hash) {
     return false;
   }
@@ -78,7 +85,7 @@ bool PartsLoader::take(Value& value, Loose loose, std::string_view bytes) {
     ++value.run;
     value.offset = 0;
   }
-  Part& part = *value.parts->insert(loose.part.release(), nullptr);
+  Part& part = *(of_log ? value.log : value.parts)->insert(loose.part.release(), nullptr);
   std::unique_ptr<char, void (*)(void*)> spent(nullptr, slabs::free);
   if (!has_pages(loose.type)) spent.reset(std::exchange(part.data, nullptr));
   keyspace_.parts().set_record(part, loose.ref);
@@ -86,7 +93,7 @@ bool PartsLoader::take(Value& value, Loose loose, std::string_view bytes) {
   if (has_pages(loose.type)) return value.builder->add_page(part);
   if (spent != nullptr) bytes = {spent.get(), part.size};
   try {
-    return value.builder->add_changes(bytes.empty() ? value.parts->read(part) : bytes);
+    return value.builder->add_changes(bytes.empty() ? part.owner->read(part) : bytes);
   } catch (const ValueUnreadable&) {
     return false;
   }
@@ -109,7 +116,10 @@ Status PartsLoader::complete(Value& value) {
   } else {
     return undecodable(name);
   }
-  keyspace_.parts().set_head(ref, Hold(*value.parts), head.size);
+  PartStore::StoredHead stored{Hold(*value.parts), head.size};
+  if (value.log != nullptr) stored.log.emplace(*value.log);
+  stored.groups_bytes = groups_memory(*object, keyspace_.limits());
+  keyspace_.parts().set_head(ref, stored);
   loaded_(db, ref, *object);
   return {};
 }

@@ -61,6 +61,7 @@ class PartsLoader {
     size_t run = 0;  // the next number is `offset` into this run
     uint64_t offset = 0;
     std::shared_ptr<Parts> parts = std::make_shared<Parts>();
+    std::shared_ptr<Parts> log;           // if head.logged
     std::optional<ValueBuilder> builder;  // none: the value stays on the device
   };
 

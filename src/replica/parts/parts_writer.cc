@@ -5,18 +5,66 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "store/types/quicklist.h"
 
 namespace holdfast {
 
+bool PartsWriter::has_many_pending(const Object& object) const {
+  constexpr uint64_t kShareOfLarge = 16;  // 1,024 pending entries
+  return object.type() == ObjectType::kStream && engine_.info().allows(StoreFormat::kOf02) &&
+         logged_memory(object) >= keyspace_.limits().large_bytes / kShareOfLarge;
+}
+
 // A string that was set whole has the record that the log made of it, which costs nothing.
-bool PartsWriter::prepare(const Object& object) {
+bool PartsWriter::wants_log(const Object& object) const {
+  if (changes_of(object) == nullptr || !engine_.info().parts) return false;
+  if (!object.is_collection()) return object.large()->edited || *changes_of(object) != nullptr;
+  const CollectionLimits& limits = keyspace_.limits();
+  if (object.type() != ObjectType::kStream) return object.memory() >= limits.large_bytes;
+  return has_many_pending(object) && pages_of(object, limits) != nullptr;
+}
+
+// A value that leaves memory whole is read and written whole for each push or pop.
+bool PartsWriter::wants_pages(const Object& object) const {
+  constexpr uint64_t kShareOfLarge = 64;  // 16 KiB
+  const Parts* pages = any_pages_of(object);
+  if (pages == nullptr || !engine_.info().parts) return false;
+  const CollectionLimits& limits = keyspace_.limits();
+  const PartStore& store = keyspace_.parts();
+  if (!store.cools())
+    return has_many_pending(object) && logged_memory(object) >= limits.large_bytes;
+  return (pages->bytes() >= limits.large_bytes / kShareOfLarge || has_many_pending(object)) &&
+         store.has_room_for_labels(groups_memory(object, limits));
+}
+
+// The groups of a stream in parts stay in memory. If those of short streams take too much of it,
+// these become whole again, so that they can leave it.
+void PartsWriter::prepare_pages(DbId db, Object& object) {
+  constexpr uint64_t kWorthBytes = 2 << 10;
+  const CollectionLimits& limits = keyspace_.limits();
+  Parts* pages = wants_pages(object) ? any_pages_of(object) : pages_of(object, limits);
+  if (pages == nullptr) return;
+  const bool first = pages->home() == nullptr;
+  if (!first && keyspace_.parts().is_overfull() && groups_memory(object, limits) > kWorthBytes) {
+    try {
+      return keyspace_.garbage().add(leave_parts(object, limits));
+    } catch (const ValueUnreadable&) {
+      return;  // The read has reported the damage, and the other pages are still of use.
+    }
+  }
+  keyspace_.parts().adopt(*pages, db, object.type(), object.key());
+  if (object.type() == ObjectType::kList) {
+    static_cast<Quicklist*>(object.collection().data)->shape_pages(first);
+  }
+}
+
+bool PartsWriter::prepare(DbId db, Object& object) {
+  const CollectionLimits& limits = keyspace_.limits();
+  if (engine_.info().parts) prepare_pages(db, object);
   std::unique_ptr<ChangeLog>* changes = changes_of(object);
   if (changes == nullptr) return false;
-  const CollectionLimits& limits = keyspace_.limits();
-  const size_t memory = object.memory();
-  const bool large = object.is_collection() ? memory >= limits.large_bytes
-                                            : object.large()->edited || *changes != nullptr;
-  if (!large || !engine_.info().parts) {
+  const size_t memory = logged_memory(object);
+  if (!wants_log(object)) {
     changes->reset();
     return false;
   }
@@ -35,21 +83,27 @@ bool PartsWriter::begin(DbId db, const Object& object) {
   std::optional<FrozenValue> value = freeze(object, keyspace_.parts(), keyspace_.limits());
   if (!value) return false;
   value_.emplace(std::move(*value));
-  if (auto* changes = changes_of(object)) (*changes)->written();
+  groups_bytes_ = groups_memory(object, keyspace_.limits());
+  if (auto* changes = changes_of(object); changes != nullptr && *changes != nullptr) {
+    (*changes)->written();
+  }
+  if (value_->log) keyspace_.parts().adopt(value_->log->parts(), db, kPendingLog, object.key());
   keyspace_.parts().adopt(value_->hold.parts(), db, object.type(), object.key());
   engine_.use_parts();
-  next_ = value_->hold.first();
+  hold_ = &value_->hold;
+  next_ = hold_->first();
   numbers_ = {};
   return true;
 }
 
 bool PartsWriter::write_some(std::string* head) {
+  while (next_ == nullptr && (hold_ = value_->after(*hold_)) != nullptr) next_ = hold_->first();
   if (next_ == nullptr) {
     encode_head(value_->head, numbers_, head);  // V2
     return false;
   }
   for (size_t seen = 0; next_ != nullptr && seen < kSliceParts && bytes_.size() < kSliceBytes;
-       ++seen, next_ = value_->hold.next(*next_)) {
+       ++seen, next_ = hold_->next(*next_)) {
     if (next_->ref == 0) {
       next_->number = keyspace_.parts().new_number();
       add(*next_);
@@ -61,7 +115,7 @@ bool PartsWriter::write_some(std::string* head) {
 }
 
 void PartsWriter::end(RecordRef ref) {
-  keyspace_.parts().set_head(ref, value_->hold, value_->head.size);
+  keyspace_.parts().set_head(ref, {value_->hold, value_->head.size, value_->log, groups_bytes_});
   value_.reset();
 }
 

@@ -27,8 +27,10 @@ class PartsWriter {
   PartsWriter(Engine& engine, Keyspace& keyspace, ShardId shard, Engine::Done done)
       : engine_(engine), keyspace_(keyspace), shard_(shard), done_(std::move(done)) {}
 
-  // A step towards a change log that is worth writing. False: the object has one, or needs none.
-  bool prepare(const Object& object);
+  // Whether a list or stream is worth keeping in parts, even if it is not large.
+  bool wants_pages(const Object& object) const;
+  // A step towards parts that are worth writing. False: the object has them, or needs none.
+  bool prepare(DbId db, Object& object);
 
   // Takes the value as it is now. False: it is to be written whole.
   bool begin(DbId db, const Object& object);
@@ -58,6 +60,9 @@ class PartsWriter {
     Part* part;
   };
 
+  bool has_many_pending(const Object& object) const;
+  bool wants_log(const Object& object) const;
+  void prepare_pages(DbId db, Object& object);
   void add(Part& part);
   void write_slice();
 
@@ -68,6 +73,8 @@ class PartsWriter {
   size_t base_bytes_ = 0;
 
   std::optional<FrozenValue> value_;
+  uint64_t groups_bytes_ = 0;   // of that value
+  const Hold* hold_ = nullptr;  // one of its holds; null: all are written
   Part* next_ = nullptr;
   PartNumbers numbers_;  // of the parts before it
 

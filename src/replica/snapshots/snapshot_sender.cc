@@ -11,11 +11,6 @@
 #include "store/effects/effect.h"
 
 namespace holdfast {
-namespace {
-
-constexpr uint32_t kAllTables = uint32_t{kDbCount} * kSlotCount;
-
-}  // namespace
 
 SnapshotSender::SnapshotSender(const SnapshotHost& host, CatchUps& catch_ups, const Member& to,
                                std::function<void(bool)> ended)
@@ -38,8 +33,10 @@ std::function<void()> SnapshotSender::later(void (SnapshotSender::*task)()) {
 
 // The link may still be full of an earlier snapshot. Then watch() tries again.
 void SnapshotSender::begin() {
-  if (begun_ || !has_room()) return;
-  begun_ = true;
+  if (reader_ || !has_room()) return;
+  sends_parts_ = host_.links.share_parts(to_, host_.engine.info().parts);
+  reader_.emplace(ShardReader::Source{host_.keyspace, host_.cold_values, host_.checkpoint},
+                  ShardReader::all_databases(), sends_parts_, later(&SnapshotSender::gather_later));
   const LogSummary base = host_.base();
   base_ = base.last.seq;
   checkpoints_ = host_.checkpoint.finished_count() - (host_.checkpoint.running() ? 1 : 0);
@@ -106,7 +103,7 @@ void SnapshotSender::acknowledged(const SnapshotOk& ok) {
 }
 
 void SnapshotSender::pump() {
-  if (ended_ || !begun_) return;
+  if (ended_ || !reader_) return;
   while (!chunks_.empty() && unacknowledged_.size() < kWindow &&
          std::reduce(unacknowledged_.begin(), unacknowledged_.end()) < kWindowBytes && has_room()) {
     unacknowledged_.push_back(chunks_.front().size());
@@ -115,7 +112,7 @@ void SnapshotSender::pump() {
   }
   if (!chunks_.empty()) return;
   if (!gathered_) {
-    if (reading_bytes_ == 0 && !waits_) gather_later();
+    if (!reader_->waits() && !waits_) gather_later();
   } else if (!end_sent_ && host_.committed.last.seq >= shown_ && has_room()) {
     send_end();
   }
@@ -129,17 +126,15 @@ void SnapshotSender::gather_later() {
 
 void SnapshotSender::gather() {
   gathering_ = waits_ = false;
-  for (uint32_t step = 0; step < kBucketsPerTurn && next_slot_ < kAllTables; ++step) {
-    if (!chunks_.empty() || put_off_.size() >= kMostPutOff || records_) break;
-    gather_bucket(step == 0);
-  }
   try {
-    read_put_off();
+    if (chunks_.empty() && !records_) {
+      reader_->read([this](DbId db, const Object& object) { return take(db, object); });
+    }
     add_parts();
   } catch (const ValueUnreadable& unreadable) {
     return give_up(unreadable.what());
   }
-  if (next_slot_ == kAllTables && put_off_.empty() && reading_bytes_ == 0 && !records_) {
+  if (reader_->at_end() && !records_ && !gathered_) {
     gathered_ = true;
     close_chunk();
     shown_ = host_.applied();  // the absence of a key may rest on the newest entry too
@@ -147,69 +142,26 @@ void SnapshotSender::gather() {
   pump();
 }
 
-// `resumes`: commands have run since the last bucket. If the table has shrunk meanwhile, this
-// bucket also has keys that were visited before.
-void SnapshotSender::gather_bucket(bool resumes) {
+// A base that a checkpoint is making is worth waiting for.
+ShardReader::Verdict SnapshotSender::take(DbId db, const Object& object) {
+  using enum ShardReader::Verdict;
   const Keyspace& keyspace = host_.keyspace;
-  const auto db = static_cast<DbId>(next_slot_ / kSlotCount);
-  if (keyspace.size(db) == 0) {
-    next_slot_ = (uint32_t{db} + 1) * kSlotCount;
-    place_ = 0;
-    return;
+  if (sends_parts_ && in_parts(object, keyspace.parts(), keyspace.limits())) {
+    FrozenValue value = *freeze(object, keyspace.parts(), keyspace.limits());
+    if (object.has_ref() && !records_are_old()) value.head.mod_seq = host_.committed.last.seq;
+    records_.emplace(value, &last_number_, later(&SnapshotSender::gather_later));
+    records_of_ = {db, std::string(object.key())};
+    return kLast;
   }
-  const auto slot = static_cast<SlotId>(next_slot_ % kSlotCount);
-  place_ = keyspace.scan_slot(db, slot, place_, [&](const Object* object) {
-    if (resumes && SlotTable::position_of(keyspace.key(object->key()).hash) < place_) return;
-    if (!chunks_.empty() || is_put_off(*object)) {
-      put_off_.emplace_back(db, object->key());
-    } else {
-      add_row(db, *object);
-    }
-  });
-  if (place_ == 0) ++next_slot_;
-}
-
-bool SnapshotSender::is_put_off(const Object& object) const {
-  const auto* changes = changes_of(object);
-  return object.cold() || (changes != nullptr && *changes != nullptr) ||
-         pages_of(object, host_.keyspace.limits()) != nullptr;
-}
-
-// As they are now: what became of a key since it was visited is in the log too.
-void SnapshotSender::read_put_off() {
-  Keyspace& keyspace = host_.keyspace;
-  while (!put_off_.empty() && chunks_.empty() && reading_bytes_ < kReadBytes && !ended_ &&
-         !records_ && !waits_) {
-    const auto [db, key] = std::move(put_off_.front());
-    put_off_.pop_front();
-    const Object* object = keyspace.find(db, keyspace.key(key));
-    if (object == nullptr || read_in_parts(db, *object)) continue;
-    if (object->cold() && !in_parts(*object, keyspace.parts(), keyspace.limits())) {
-      read(db, key, *object);
-    } else {
-      add_row(db, *keyspace.find_value(db, keyspace.key(key)));
-    }
-  }
-}
-
-// False: the value has to go whole. A base that a checkpoint is making is worth waiting for.
-bool SnapshotSender::read_in_parts(DbId db, const Object& object) {
-  if (!host_.links.share_parts(to_, host_.engine.info().parts)) return false;
-  std::optional<FrozenValue> value =
-      freeze(object, host_.keyspace.parts(), host_.keyspace.limits());
-  if (!value) {
+  const auto* changes = sends_parts_ ? changes_of(object) : nullptr;
+  waits_ = changes != nullptr && *changes != nullptr && host_.checkpoint.running();
+  if (waits_) {
     constexpr int64_t kAgainMs = 10;
-    const auto* changes = changes_of(object);
-    waits_ = changes != nullptr && *changes != nullptr && host_.checkpoint.running();
-    if (!waits_) return false;
-    put_off_.emplace_front(db, object.key());
     host_.reactor.run_after(kAgainMs, later(&SnapshotSender::gather_later));
-    return true;
+    return kLater;
   }
-  if (object.has_ref() && !records_are_old()) value->head.mod_seq = host_.committed.last.seq;
-  records_.emplace(*value, &last_number_, later(&SnapshotSender::gather_later));
-  records_of_ = {db, std::string(object.key())};
-  return true;
+  add_row(db, object);
+  return chunks_.empty() && !ended_ ? kTaken : kLast;
 }
 
 void SnapshotSender::add_parts() {
@@ -222,38 +174,6 @@ void SnapshotSender::add_parts() {
     add_image(records_of_.first, records_of_.second);
     if (records_ && records_->at_end()) records_.reset();
   }
-}
-
-void SnapshotSender::read(DbId db, const std::string& key, const Object& object) {
-  const uint64_t size = object.string_size();
-  const RecordKey place{db, host_.keyspace.key(key).slot, key, object.ref(),
-                        size == 0 ? 0 : kRecordImageHead + size};
-  const size_t cost = object.cold_size().bytes + kReadLeast;
-  reading_bytes_ += cost;
-  host_.engine.fetch_record(
-      host_.shard, place,
-      lifetime_.guard([this, db, key, ref = object.ref(), cost](Result<std::string> image) {
-        if (ended_) return;
-        reading_bytes_ -= cost;
-        was_read(db, key, ref, std::move(image));
-      }));
-}
-
-// An object without this very ref has changed, or was moved: it is looked at again.
-void SnapshotSender::was_read(DbId db, const std::string& key, RecordRef ref,
-                              Result<std::string> image) {
-  const Object* object = host_.keyspace.find(db, host_.keyspace.key(key));
-  if (object != nullptr && (!object->cold() || object->ref() != ref)) {
-    put_off_.emplace_front(db, key);
-  } else if (object != nullptr && image.ok()) {
-    image_ = std::move(image.value());
-    if (!records_are_old()) set_record_seq(&image_, host_.committed.last.seq);
-    add_image(db, key);
-  } else if (object != nullptr) {
-    host_.damaged(db, *object);
-    return give_up(image.status().message());
-  }
-  gather_later();
 }
 
 // Whoever has a record has forgotten when it was changed. It was before the base, unless a

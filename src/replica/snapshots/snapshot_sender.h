@@ -9,8 +9,7 @@
 // If nothing more is committed before its end, it may be this very member that is missing for that.
 // Then the sender's replica starts anew from its store, and shows what is committed only.
 //
-// Bounds: slots are walked by cursor, a chunk a turn, and no key is read twice. Values that are on
-// the device only are read kReadBytes at a time. A chunk has about kChunkBytes, or one larger
+// Bounds: a chunk is read in a turn (ShardReader). It has about kChunkBytes, or one larger
 // record: a value in parts goes as its head and then part by part, if the member keeps it so too.
 // kWindow chunks are on their way, or kWindowBytes, and nothing is sent while the link has
 // no room for it. A member that says nothing for kMostSilent seconds is given up.
@@ -28,6 +27,7 @@
 #include <utility>
 
 #include "base/lifetime.h"
+#include "replica/shard_reader.h"
 #include "replica/snapshots/snapshot_rows.h"
 #include "replica/snapshots/snapshots.h"
 #include "store/parts/in_parts.h"
@@ -57,10 +57,6 @@ class SnapshotSender {
   static constexpr size_t kChunkBytes = 256 << 10;
   static constexpr uint64_t kWindow = 8;
   static constexpr size_t kWindowBytes = 32 << 20;
-  static constexpr size_t kReadBytes = 256 << 10;
-  static constexpr size_t kReadLeast = 4 << 10;      // what a small value costs
-  static constexpr uint32_t kBucketsPerTurn = 2048;  // an empty slot counts as one
-  static constexpr size_t kMostPutOff = 256;
   static constexpr int64_t kLookMs = 1000;
   static constexpr int kMostSilent = 10;  // looks in a row that found nothing heard
   static constexpr int kMostStill = 5;    // looks in a row that found nothing more committed
@@ -72,15 +68,10 @@ class SnapshotSender {
   void tell_progress();
   void gather_later();
   void gather();
-  void gather_bucket(bool resumes);
+  ShardReader::Verdict take(DbId db, const Object& object);
   void add_row(DbId db, const Object& object);
   void add_image(DbId db, std::string_view key);
-  bool is_put_off(const Object& object) const;
-  void read_put_off();
-  bool read_in_parts(DbId db, const Object& object);
   void add_parts();
-  void read(DbId db, const std::string& key, const Object& object);
-  void was_read(DbId db, const std::string& key, RecordRef ref, Result<std::string> image);
   bool records_are_old() const;
   void close_chunk();
   void add_chunk(Bytes rows);
@@ -96,17 +87,14 @@ class SnapshotSender {
   const uint64_t id_;
   Seq base_;
   const int64_t created_ns_;
-  bool begun_ = false;
   int silent_ = 0;
   Seq committed_ = 0;  // when it was last looked
   int still_ = 0;
   uint64_t checkpoints_ = 0;  // finished when this began; none was running then
 
-  uint32_t next_slot_ = 0;  // of all databases, one behind the other
-  uint64_t place_ = 0;      // in that slot: the keys before it were visited
-  bool gathering_ = false;  // a turn of it is asked for
-  std::deque<std::pair<DbId, std::string>> put_off_;  // keys that were visited, and not read
-  size_t reading_bytes_ = 0;
+  bool sends_parts_ = false;
+  std::optional<ShardReader> reader_;    // once it has begun
+  bool gathering_ = false;               // a turn of it is asked for
   std::optional<ValueRecords> records_;  // of a value in parts, which has this key:
   std::pair<DbId, std::string> records_of_;
   uint64_t last_number_ = 0;

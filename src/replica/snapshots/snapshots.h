@@ -17,6 +17,7 @@
 #include "replica/brakes.h"
 #include "replica/catch_ups.h"
 #include "replica/checkpoint.h"
+#include "replica/cold_values.h"
 #include "replica/replica.h"
 #include "store/keyspace.h"
 #include "store/log_position.h"
@@ -28,6 +29,7 @@ struct SnapshotHost {
   Reactor& reactor;
   Engine& engine;
   Keyspace& keyspace;
+  ColdValues& cold_values;
   Checkpoint& checkpoint;
   Replica& replica;
   Random& random;
@@ -49,8 +51,6 @@ struct SnapshotHost {
   // The store is to be read anew; nothing is called afterwards.
   std::function<void(std::string_view why)> start_anew = {};
   std::function<void(const Status&)> store_failed = {};
-  // The record of an object whose value is nowhere else cannot be read.
-  std::function<void(DbId db, const Object& object)> damaged = {};
 };
 
 class SnapshotSender;

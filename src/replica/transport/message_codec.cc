@@ -261,6 +261,8 @@ void fields(Fields& io, UsageFigures& m) {
     io.number(calls);
   }
   for (auto& [shard, ms] : io.list(m.backups, NodeReport::kMaxReplicas)) io.numbers(shard, ms);
+  if (!io.goes_on(m.resident_bytes.has_value())) return;
+  io.number(m.resident_bytes ? *m.resident_bytes : m.resident_bytes.emplace());
 }
 
 void figures_bulk(Fields& io, Figures& m) {

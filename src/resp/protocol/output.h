@@ -117,6 +117,7 @@ class Output {
 
   size_t chunk_count() const { return chunks_.size(); }
   size_t allocated_bytes() const { return allocated_; }
+  size_t shared_bytes() const { return allocated_ - owned_; }  // of those
 
  private:
   struct Chunk {

@@ -1,6 +1,9 @@
 // See push.h.
 #include "resp/protocol/push.h"
 
+#include <utility>
+
+#include "base/held_memory.h"
 #include "store/object.h"
 
 namespace holdfast {
@@ -13,6 +16,20 @@ void append_number(char kind, uint64_t number, std::string* out) {
 }
 
 }  // namespace
+
+// A long message is counted here, once, and not by each client that has still to read it.
+Bytes Push::share(std::string message) {
+  if (message.size() < Output::kWorthSharing) {
+    return std::make_shared<const std::string>(std::move(message));
+  }
+  struct Counted {
+    explicit Counted(std::string its_text) : text(std::move(its_text)) {}
+    const std::string text;
+    const HeldMemory held{text.capacity(), HeldMemory::kMessage};
+  };
+  const auto counted = std::make_shared<const Counted>(std::move(message));
+  return {counted, counted->text};
+}
 
 void append_push_header(int protocol, uint64_t count, std::string* out) {
   append_number(protocol == 3 ? '>' : '*', count, out);

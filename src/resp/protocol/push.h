@@ -27,11 +27,13 @@ class Push {
 
   const Bytes& bytes(int protocol) {
     Bytes& encoded = protocol == 3 ? resp3_ : resp2_;
-    if (encoded == nullptr) encoded = std::make_shared<const std::string>(encode_(protocol));
+    if (encoded == nullptr) encoded = share(encode_(protocol));
     return encoded;
   }
 
  private:
+  static Bytes share(std::string message);
+
   Encode encode_;
   Bytes resp2_;
   Bytes resp3_;

@@ -30,7 +30,7 @@ void Deliveries::append(ClientConn& to, const Bytes& bytes) {
   }
   to.output.append_shared(bytes);
   to.flush_soon();
-  to.check_output_limit(from);
+  to.check_push_limit(from);
 }
 
 void Deliveries::push_behind_reply() {

@@ -74,7 +74,7 @@ void Tracking::disable(FrontClient& client) {
   if (on_use) on_use(false);
   places_.clear();
   keys_.clear();
-  items_ = 0;
+  items_ = name_bytes_ = 0;
 }
 
 void Tracking::leave_broadcasts(FrontClient& client) {
@@ -110,6 +110,7 @@ void Tracking::remember(FrontClient& client, const Command& command,
     auto place = places_.find(name);
     if (place == places_.end()) {
       keys_.push_back({std::string(name), {}});
+      name_bytes_ += name.size();
       place = places_.emplace(keys_.back().name, std::prev(keys_.end())).first;
     }
     if (place->second->clients.insert(client.id())) ++items_;
@@ -117,10 +118,20 @@ void Tracking::remember(FrontClient& client, const Command& command,
   trim();
 }
 
+uint64_t Tracking::memory() const {
+  constexpr uint64_t kBytesOfKey = 144, kBytesOfItem = 16;
+  return keys_.size() * kBytesOfKey + items_ * kBytesOfItem + name_bytes_;
+}
+
+uint64_t Tracking::share() const {
+  const uint64_t limit = all_.options().memory_limit;
+  return limit == 0 ? UINT64_MAX : std::max<uint64_t>(limit / 16, 4 << 20);
+}
+
 void Tracking::trim() {
   const uint64_t limit = all_.options().tracking_table_max_keys;
   if (limit == 0) return;
-  for (size_t left = kTrimmedAtOnce; keys_.size() > limit; --left) {
+  for (size_t left = kTrimmedAtOnce; keys_.size() > limit || memory() > share(); --left) {
     if (left == 0) return reactor_.post([] {});  // broadcast() goes on in the next turn
     invalidate(keys_.begin(), 0);
   }
@@ -153,6 +164,7 @@ void Tracking::invalidate(std::list<Key>::iterator key, uint64_t by) {
     }
   });
   items_ -= key->clients.size();
+  name_bytes_ -= key->name.size();
   places_.erase(places_.find(key->name));
   keys_.erase(key);
 }
@@ -169,7 +181,7 @@ void Tracking::flushed() {
   }
   places_.clear();
   keys_.clear();
-  items_ = 0;
+  items_ = name_bytes_ = 0;
 }
 
 void Tracking::tell_caller(FrontClient& client) {

@@ -14,6 +14,7 @@
 // Threads: the reactor's only.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <list>
@@ -98,6 +99,8 @@ class Tracking final : public ChangeListener {
   uint64_t key_count() const { return keys_.size(); }
   uint64_t item_count() const { return items_; }  // pairs of key and client
   uint64_t prefix_count() const;
+  // Of the table, as far as that is within its share of memory.limit. The rest counts as data.
+  uint64_t work_memory() const { return std::min(memory(), share()); }
 
  private:
   struct Key {
@@ -112,6 +115,8 @@ class Tracking final : public ChangeListener {
   };
   using Broadcasts = NameTable<std::string, Broadcast>;
 
+  uint64_t memory() const;
+  uint64_t share() const;
   void leave_broadcasts(FrontClient& client);
   void note_broadcast(std::string_view key, uint64_t by);
   void send_broadcast(Broadcast& broadcast);
@@ -129,6 +134,7 @@ class Tracking final : public ChangeListener {
   Deliveries& deliveries_;
   uint64_t clients_ = 0;
   uint64_t items_ = 0;
+  uint64_t name_bytes_ = 0;
   uint64_t writer_ = 0;  // see next_change_is_by()
   std::list<Key> keys_;  // in the order in which they were first remembered
   NameTable<std::string_view, std::list<Key>::iterator> places_;

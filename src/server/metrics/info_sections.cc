@@ -1,9 +1,12 @@
 // See info_sections.h.
 #include "server/metrics/info_sections.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "base/version.h"
+#include "options/redis_settings.h"
 #include "resp/client_conn.h"
 #include "resp/modules.h"
 #include "server/all_commands.h"
@@ -83,7 +86,11 @@ void server_section(const InfoProcess& process, MetricSheet& t) {
   t.gauge("configured_hz", "", 10, kNoRate);
   t.gauge("lru_clock", "", now_us / 1000000 & 0xffffff, "Low 24 bits of the Unix time in seconds.");
   t.line("executable", process.facts.executable);
-  if (clients != nullptr) t.line("config_file", clients->options().config_file);
+  if (clients != nullptr) {
+    t.line("config_file", clients->options().config_file);
+    t.line("ignored_settings",
+           fmt::to_string(fmt::join(ignored_settings(clients->options()), ",")));
+  }
   const size_t threads = clients == nullptr ? 0 : clients->network_threads();
   t.gauge("io_threads_active", "redis_io_threads_active", threads > 0 ? 1 : 0,
           "1 if network threads are in use.");
@@ -161,7 +168,8 @@ void stats_section(const ServerStats& stats, const InfoStats& more, MetricSheet&
   t.counter("expired_keys", "redis_expired_keys_total", stats.expired_keys, "Keys that expired.");
   t.counter("evicted_keys", "redis_evicted_keys_total", stats.evicted_keys,
             "Keys deleted because memory was short.");
-  t.zero("evicted_clients", "redis_evicted_clients_total", kCounter);
+  t.counter("evicted_clients", "redis_evicted_clients_total", clients.evicted,
+            "Clients disconnected because all clients together took too much memory.");
   t.zero("total_eviction_exceeded_time", "", kCounter);
   t.zero("current_eviction_exceeded_time");
   t.counter("keyspace_hits", "redis_keyspace_hits_total", stats.keyspace_hits,
@@ -177,8 +185,10 @@ void stats_section(const ServerStats& stats, const InfoStats& more, MetricSheet&
   t.gauge("migrate_cached_sockets", "redis_migrate_cached_sockets_total", more.kept_targets,
           "Connections kept open for the next MIGRATE.");
   t.zero("slave_expires_tracked_keys", "redis_slave_expires_tracked_keys");
-  t.zero("active_defrag_hits", "redis_defrag_hits", kCounter);
-  t.zero("active_defrag_misses", "redis_defrag_misses", kCounter);
+  t.counter("active_defrag_hits", "redis_defrag_hits", stats.blocks_moved,
+            "Blocks of memory that compaction has moved.");
+  t.counter("active_defrag_misses", "redis_defrag_misses", stats.blocks_left,
+            "Blocks of memory that compaction has looked at and left in place.");
   t.zero("active_defrag_key_hits", "redis_defrag_key_hits", kCounter);
   t.zero("active_defrag_key_misses", "redis_defrag_key_misses", kCounter);
   t.gauge("tracking_total_keys", "redis_tracking_total_keys", more.tracked_keys,

@@ -161,10 +161,14 @@ void memory_section(const FigureSource& s, MetricSheet& t) {
   script_figures(s, t);
   t.bytes("maxmemory", "redis_memory_max_bytes", memory.limit,
           "The setting memory.limit; 0 means no limit.");
+  t.gauge("maxmemory_rss", "holdfast_memory_max_rss_bytes",
+          memory.limit == 0 ? 0 : most_resident(memory.limit),
+          "What used_memory_rss should stay below under memory.limit; 0 without a limit.");
   t.line("maxmemory_policy", find_option("memory.policy")->get(s.options));
   fragmentation_figures(memory, t);
-  t.gauge("mem_not_counted_for_evict", "redis_mem_not_counted_for_eviction_bytes", memory.work(),
-          "Memory that does not count toward memory.limit: logs, checkpoints, devices, Lua.");
+  t.gauge(
+      "mem_not_counted_for_evict", "redis_mem_not_counted_for_eviction_bytes", memory.work(),
+      "Memory that does not count toward memory.limit: clients, logs, checkpoints, devices, Lua.");
   t.gauge("mem_replication_backlog", "redis_mem_replication_backlog_bytes", memory.logs, kLogs);
   t.gauge("mem_total_replication_buffers", "redis_mem_total_replication_buffers_bytes", memory.logs,
           kLogs);
@@ -172,7 +176,8 @@ void memory_section(const FigureSource& s, MetricSheet& t) {
   t.gauge("mem_clients_normal", "redis_mem_clients_normal", memory.clients,
           "Memory for the buffers and state of clients.");
   t.gauge("mem_checkpoints", "holdfast_checkpoint_memory_bytes", memory.checkpoints,
-          "Memory for images of large values on their way to the device.");
+          "Memory for lists of changed keys, and for images of large values on their way to the "
+          "device.");
   t.gauge("mem_devices", "holdfast_devices_memory_bytes", memory.devices + memory.volumes,
           "Memory for WAL devices and volumes.");
   t.gauge("mem_feeds", "holdfast_feeds_memory_bytes", memory.feeds,
@@ -183,7 +188,12 @@ void memory_section(const FigureSource& s, MetricSheet& t) {
   t.gauge("mem_aof_buffer", "redis_mem_aof_buffer_bytes", uncommitted_bytes(s.shards),
           kUncommitted);
   t.line("mem_allocator", s.hooks.allocator_name ? s.hooks.allocator_name() : "libc");
-  t.zero("active_defrag_running", "redis_active_defrag_running");
+  t.gauge("active_defrag_running", "redis_active_defrag_running",
+          s.server != nullptr && s.server->compaction().running() ? 1 : 0,
+          "1 while a pass of compaction runs.");
+  t.gauge("active_defrag_longest_us", "",
+          s.server == nullptr ? 0 : s.server->stats().longest_compaction_us,
+          "The longest that compaction has kept clients waiting at a time.");
   t.gauge("lazyfree_pending_objects", "redis_lazyfree_pending_objects",
           s.shards.sum([](Shard& shard) { return shard.keyspace().garbage().count(); }),
           "Objects that are deleted and not yet freed.");

@@ -27,20 +27,29 @@ double MemoryReport::fragmentation() const { return ratio(process_resident, used
 
 WorkMemory work_memory(Server& server) {
   WorkMemory work;
-  work.checkpoints = HeldMemory::total();
-  // A copy of what is not committed is on its way to the device. A little always is.
-  constexpr uint64_t kAlways = 4 << 20;
-  const uint64_t uncommitted = uncommitted_bytes(server.shards());
-  if (uncommitted > kAlways) work.checkpoints += uncommitted;
+  const ServerHooks& hooks = server.hooks();
+  // A server always needs a little for each of the next three, which counts as data.
+  constexpr uint64_t kAlwaysUncommitted = 4 << 20, kAlways = 256 << 10;
+  const auto unless_little = [](uint64_t bytes, uint64_t little) {
+    return bytes > little ? bytes : 0;
+  };
+  const uint64_t lists = server.shards().sum([](Shard& s) { return s.checkpoint().list_memory(); });
+  const uint64_t buffers = server.front().clients().memory().own_bytes() +
+                           HeldMemory::total(HeldMemory::kMessage) +
+                           server.front().tracking().work_memory() +
+                           (hooks.gateway_buffers ? hooks.gateway_buffers() : 0);
+  work.buffers = unless_little(buffers, kAlways);
+  // A copy of what is not committed is on its way to the device.
+  work.checkpoints = HeldMemory::total(HeldMemory::kImage) + unless_little(lists, kAlways) +
+                     unless_little(uncommitted_bytes(server.shards()), kAlwaysUncommitted);
   for (Shard* shard : server.shards().all()) {
-    work.logs += shard->replica()->core().tail().memory();
+    work.logs += shard->replica()->core().tail().footprint();
     work.checkpoints += shard->checkpoint().memory();
     const Functions* functions = server.scripting().known_functions(shard->keyspace());
     if (functions != nullptr) work.scripts += functions->lua_bytes();
   }
   if (server.scripting().known_scripts() != nullptr)
     work.scripts += server.scripting().known_scripts()->lua_bytes();
-  const ServerHooks& hooks = server.hooks();
   const auto add = [&work](const std::string&, const Device& device) {
     const Shard& shard = device.shard();
     work.devices += shard.replica()->core().tail().memory() + shard.checkpoint().memory();
@@ -64,6 +73,7 @@ MemoryReport memory_report(Server& server) {
   report.used = server.hooks().used_bytes();
   report.peak = std::max(report.used, server.stats().peak_memory);
   report.limit = server.options().memory_limit;
+  report.full = server.memory().out_of_memory();
   report.startup = hooks.startup_memory;
   if (hooks.process_usage) report.process_resident = hooks.process_usage().resident_bytes;
   if (hooks.allocator_usage) report.allocator = hooks.allocator_usage();
@@ -93,27 +103,21 @@ std::string memory_advice(const MemoryReport& report) {
   constexpr uint64_t kTooSmallToJudge = 5 << 20;  // below this, ratios are noise
   constexpr double kMuchMore = 1.5;
   std::string advice;
-  const uint64_t data = report.used - std::min(report.used, report.work());
-  if (report.limit > 0 && data > report.limit) {
+  if (report.full) {
     advice +=
         "Memory is over memory.limit (maxmemory): commands that add data are refused. Delete "
         "keys, or raise the limit.\n";
-  } else if (report.limit > 0 && data > report.limit / 10 * 9) {
-    advice +=
-        "Memory is above 90 % of memory.limit (maxmemory). At the limit, commands that add data "
-        "are refused.\n";
   }
-  if (report.used > kTooSmallToJudge) {
-    if (ratio(report.peak, report.used) > kMuchMore) {
-      advice +=
-          "Much more memory was used before (used_memory_peak). The process may still hold some of "
-          "it; MEMORY PURGE gives it back.\n";
-    }
-    if (report.fragmentation() > kMuchMore) {
-      advice +=
-          "The process holds much more memory than is allocated in it (mem_fragmentation_ratio). "
-          "MEMORY PURGE may help, a restart does.\n";
-    }
+  constexpr uint64_t kOfProcess = 50 << 20;  // its code, and what the allocators keep at hand
+  if (report.limit > 0 && report.process_resident > most_resident(report.limit)) {
+    advice +=
+        "The process holds much more memory than memory.limit (used_memory_rss). In INFO memory, "
+        "mem_not_counted_for_evict and the fields behind it say what for.\n";
+  } else if (report.process_resident > kOfProcess &&
+             ratio(report.process_resident - kOfProcess, report.used) > kMuchMore) {
+    advice +=
+        "The process holds much more memory than is allocated in it (mem_fragmentation_ratio). "
+        "MEMORY PURGE may help, a restart does.\n";
   }
   if (report.clients > kTooSmallToJudge && report.clients > report.used / 2) {
     advice += "Most memory is buffers of clients. See CLIENT LIST, fields tot-mem and omem.\n";

@@ -22,14 +22,19 @@ struct DatabaseMemory {
 // What the server works with, beside the data: memory.limit is not about it. Each part has a bound
 // of its own, and gives back what it does not need.
 struct WorkMemory {
-  uint64_t logs = 0;         // newest entries, which other members may want
-  uint64_t checkpoints = 0;  // large images and groups on their way to the device
-  uint64_t devices = 0;      // newest records of WAL devices, and
-  uint64_t volumes = 0;      // what volumes remember
-  uint64_t scripts = 0;      // of Lua
+  uint64_t logs = 0;  // newest entries, which other members may want
+  uint64_t checkpoints =
+      0;  // lists of changed keys; large images and groups on their way to the device
+  uint64_t buffers = 0;  // of clients
+  uint64_t devices = 0;  // newest records of WAL devices, and
+  uint64_t volumes = 0;  // what volumes remember
+  uint64_t scripts = 0;  // of Lua
 
-  uint64_t work() const { return logs + checkpoints + devices + volumes + scripts; }
+  uint64_t work() const { return logs + checkpoints + buffers + devices + volumes + scripts; }
 };
+
+// What SIZING promises of a process's resident memory, under that limit.
+inline uint64_t most_resident(uint64_t limit) { return limit + limit / 5 + (50 << 20); }
 
 // Cheap: it is asked for all the time while there is a limit.
 WorkMemory work_memory(Server& server);
@@ -38,6 +43,7 @@ struct MemoryReport : WorkMemory {
   uint64_t used = 0;  // allocated
   uint64_t peak = 0;
   uint64_t limit = 0;    // 0: none
+  bool full = false;     // It is reached, and nothing can be freed.
   uint64_t startup = 0;  // before any data was loaded
   uint64_t clients = 0;
   uint64_t feeds = 0;    // their streams, which are data
@@ -49,7 +55,7 @@ struct MemoryReport : WorkMemory {
   std::vector<DatabaseMemory> databases;  // that hold keys
 
   // All that is not keys and values.
-  uint64_t overhead() const { return startup + clients + work() + tables; }
+  uint64_t overhead() const { return startup + clients + work() - buffers + tables; }
   uint64_t dataset() const { return used > overhead() ? used - overhead() : 0; }
   double dataset_percent() const;
   double peak_percent() const;

@@ -97,6 +97,8 @@ UsageFigures ServerFigures::take_usage() {
   const uint64_t used = server_.hooks().used_bytes();
   usage.memory_limit = server_.options().memory_limit;
   usage.memory_counted = used - std::min(used, work_memory(server_).work());
+  if (const auto& process = server_.hooks().process_usage)
+    usage.resident_bytes = process().resident_bytes;
   for (const Shard* shard : server_.shards().all()) {
     const int64_t ms = server_.followers().backed_up_ms(shard->id());
     if (ms != 0) usage.backups.emplace_back(shard->id(), ms);

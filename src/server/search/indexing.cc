@@ -1,6 +1,10 @@
 // See indexing.h.
 #include "server/search/indexing.h"
 
+#include <algorithm>
+
+#include "base/assert.h"
+
 namespace holdfast {
 
 void Indexing::add(Shard& shard) {
@@ -21,6 +25,12 @@ search::Index* Indexing::find(const Shard& shard, std::string_view name) {
     if (hosted == &shard) return indexes->find(name);
   }
   return nullptr;
+}
+
+search::Indexes& Indexing::of(const Shard& shard) {
+  const auto found = std::ranges::find(hosted_, &shard, [](const auto& one) { return one.first; });
+  HF_ASSERT(found != hosted_.end());
+  return *found->second;
 }
 
 size_t Indexing::memory() const {

@@ -31,6 +31,7 @@ class Indexing {
 
   // Null if the shard has none of that name. It lives until the end of the command.
   search::Index* find(const Shard& shard, std::string_view name);
+  search::Indexes& of(const Shard& shard);  // REQUIRES: it was added.
   size_t memory() const;
 
   void turn_end() {

@@ -188,9 +188,9 @@ bool CommittedCommands::warn_of_expiry(std::string* out) {
 
 // What is on its way from or to another shard is nobody's business, either.
 bool CommittedCommands::has(const Effect& effect, Seq seq) const {
-  const SlotId slot = effect.type == EffectType::kFlushDb ? SlotId{0} : effect.key.slot;
-  if (effect.type != EffectType::kFlushDb && shard_.keyspace().hides(effect.db, slot)) return true;
-  return copy_ != nullptr && copy_->shows(shard_, effect.db, slot, seq);
+  if (effect.type != EffectType::kFlushDb && shard_.keyspace().hides(effect.db, effect.key.slot))
+    return true;
+  return copy_ != nullptr && copy_->shows(shard_, effect, seq);
 }
 
 int CommittedCommands::logical(DbId physical) const {

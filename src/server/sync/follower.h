@@ -91,6 +91,7 @@ class Follower {
   Seq confirmed_seq() const { return up_to_date() ? logs_.front()->at() : confirmed_seq_; }
   int64_t heard_ns() const { return heard_ns_; }
   bool copies() const { return state_ != State::kStreams; }
+  size_t memory() const { return gathered_.size() + unconfirmed_bytes_; }
   // Bytes of log since the copy began.
   uint64_t log_grown() const;
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "replica/shard.h"
 #include "resp/protocol/append_command.h"
 #include "server/sync/effect_commands.h"
@@ -50,7 +51,7 @@ void put_about(std::string_view name, std::string_view value, std::string* out) 
 }
 
 RdbExport::RdbExport(std::vector<Shard*> shards, std::string_view sections, RdbDialect dialect)
-    : shards_(std::move(shards)), dialect_(dialect) {
+    : shards_(std::move(shards)), dialect_(dialect), db_(shards_.empty() ? kDbCount : 0) {
   part_ = dialect == RdbDialect::kValkey9 ? "VALKEY0" + std::to_string(kRdbVersionOfValkey9)
                                           : "REDIS00" + std::to_string(kRdbVersionWritten);
   part_ += sections;
@@ -67,15 +68,9 @@ bool RdbExport::take(std::string* out) {
   look_for_changes();
   waits_ = false;
   while (part_.size() < kPartBytes && !spoilt_) {
-    if (!large_.empty()) {
-      if (!put_some_large()) break;
-    } else if (db_ < kDbCount) {
-      next_slot();
-    } else {
-      break;
-    }
+    if (!(large_ ? put_some_large() : db_ < kDbCount && read_some())) break;
   }
-  const bool ends = db_ == kDbCount && large_.empty();
+  const bool ends = db_ == kDbCount && !large_;
   if (ends) brakes_.clear();
   if (ends) part_.push_back(kEnd);
   crc_ = crc64(part_, crc_);
@@ -85,61 +80,70 @@ bool RdbExport::take(std::string* out) {
   return !ends;
 }
 
-void RdbExport::next_slot() {
-  const bool empty = slot_ == 0 && std::ranges::all_of(shards_, [this](Shard* shard) {
-                       return shard->keyspace().size(shard->keyspace().physical(db_)) == 0;
-                     });
-  for (Shard* shard : shards_) {
-    const DbId physical = shard->keyspace().physical(db_);
-    read_[{shard, physical}].push_back(shard->last_seq());
-    if (!empty) put_slot(*shard, db_, static_cast<SlotId>(slot_));
+// All shards begin at the same moment, because the log of each has a flush of the whole database.
+void RdbExport::begin_database() {
+  shard_ = 0;
+  for (Shard* shard : shards_)
+    marks_[{shard, shard->keyspace().physical(db_)}] = {{{}, shard->last_seq()}};
+}
+
+// False: the turn should end.
+bool RdbExport::read_some() {
+  if (!reader_) begin_database();
+  if (reader_ && reader_->at_end()) ++shard_;
+  Shard& shard = *shards_[shard_];
+  const DbId db = shard.keyspace().physical(db_);
+  if (!reader_ || reader_->at_end())
+    reader_.emplace(to_read(shard), std::vector<ShardReader::Range>{{db}}, true);
+  reader_->read([&](DbId, const Object& object) { return put(shard, db, object); });
+  waits_ = reader_->waits();
+  std::vector<Mark>& marks = marks_.at({&shard, db});
+  if (marks.back().seq == shard.last_seq()) {
+    marks.back().end = reader_->place();
+  } else if (marks.back().end != reader_->place()) {
+    marks.push_back({reader_->place(), shard.last_seq()});
   }
-  if (empty || ++slot_ == kSlotCount) {
-    slot_ = 0;
+  if (!reader_->at_end()) return large_.has_value();
+  if (shard_ + 1 == shards_.size()) {
+    reader_.reset();
     ++db_;
   }
+  return true;
 }
 
 void RdbExport::look_for_changes() {
   for (size_t i = 0; i < shards_.size(); ++i) {
     const Keyspace& keyspace = shards_[i]->keyspace();
     spoilt_ = spoilt_ || keyspace.catalog().mapped_at() != mapped_at_[i];
-    if (spoilt_ || slot_ == 0) continue;
-    const DbId physical = keyspace.physical(db_);
-    spoilt_ = keyspace.replaced_at(physical) > read_[{shards_[i], physical}].front();
+    if (spoilt_ || !reader_) continue;
+    const DbId db = keyspace.physical(db_);
+    spoilt_ = keyspace.replaced_at(db) > marks_.at({shards_[i], db}).front().seq;
   }
 }
 
-bool RdbExport::shows(const Shard& shard, DbId db, SlotId slot, Seq seq) const {
-  const Read& read = read_.at({&shard, db});
-  return seq <= (read.size() == 1 ? read.front() : read[slot]);
+bool RdbExport::shows(const Shard& shard, const Effect& effect, Seq seq) const {
+  const std::vector<Mark>& marks = marks_.at({&shard, effect.db});
+  if (effect.type == EffectType::kFlushDb) return seq <= marks.front().seq;
+  const auto mark = std::ranges::partition_point(
+      marks, [&](const Mark& one) { return !ShardReader::is_before(0, effect.key, one.end); });
+  HF_ASSERT(mark != marks.end());
+  return seq <= mark->seq;
 }
 
-void RdbExport::put_slot(Shard& shard, int db, SlotId slot) {
-  Keyspace& keyspace = shard.keyspace();
-  const DbId physical = keyspace.physical(db);
-  if (keyspace.hides(physical, slot)) return;  // it is on its way from or to another shard
-  std::vector<std::string> on_device;
-  visit_slot(keyspace, physical, slot, [&](const Object& object) {
-    if (modules_ != nullptr &&
-        modules_->need(object.type()) == FollowerModules::Support::kMissing) {
-      return;
-    }
-    if (std::exchange(named_db_, db) != db) {
-      part_.push_back(kDatabase);
-      put_rdb_length(static_cast<uint64_t>(db), &part_);
-    }
-    if (put_later(shard, object)) return;
-    if (object.cold()) {
-      on_device.emplace_back(object.key());
-    } else {
-      put_key(object);
-    }
-  });
-  for (const std::string& key : on_device) {
-    const Object* object = keyspace.find_value(physical, keyspace.key(key));
-    if (object != nullptr && !put_later(shard, *object)) put_key(*object);
+ShardReader::Verdict RdbExport::put(Shard& shard, DbId db, const Object& object) {
+  using enum ShardReader::Verdict;
+  // A hidden key is on its way from or to another shard.
+  if (shard.keyspace().hides(db, slot_of(object.key()))) return kTaken;
+  if (modules_ != nullptr && modules_->need(object.type()) == FollowerModules::Support::kMissing) {
+    return kTaken;
   }
+  if (std::exchange(named_db_, db_) != db_) {
+    part_.push_back(kDatabase);
+    put_rdb_length(static_cast<uint64_t>(db_), &part_);
+  }
+  if (put_later(shard, object)) return kLast;
+  put_key(object);
+  return part_.size() < kPartBytes ? kTaken : kLast;
 }
 
 void RdbExport::put_key(const Object& object) {
@@ -155,15 +159,15 @@ void RdbExport::put_key(const Object& object) {
 bool RdbExport::put_later(Shard& shard, const Object& object) {
   std::unique_ptr<RdbLargeDump> value = RdbLargeDump::of(object, shard.keyspace(), dialect_);
   if (value == nullptr) return false;
-  large_.push_back({std::move(value), head_of(object, producers_of(object)),
-                    std::string(object.key()), brakes_[&shard]});
+  large_ = Large{std::move(value), head_of(object, producers_of(object)), std::string(object.key()),
+                 brakes_[&shard]};
   return true;
 }
 
 // False: the turn should end.
 bool RdbExport::put_some_large() {
   using Step = RdbLargeDump::Step;
-  Large& large = large_.front();
+  Large& large = *large_;
   std::string bytes;
   const Step step = large.value->step(&bytes);
   waits_ = step == Step::kWaits;
@@ -179,7 +183,7 @@ bool RdbExport::put_some_large() {
     put_named(large.head, large.key, bytes, &part_);
   }
   if (large.brake != nullptr && !bytes.empty()) large.brake->advance(bytes.size());
-  if (step == Step::kEnd) large_.pop_front();
+  if (step == Step::kEnd) large_.reset();
   return !bytes.empty();
 }
 

@@ -1,22 +1,23 @@
 // RdbExport: all that a server has, as an RDB file, made while it goes on serving.
 //
-// Slots are read one by one, each in one go: every key is as it was at some moment since the
+// Keys are read a few at a time (ShardReader): every key is as it was at some moment since the
 // beginning, but not all at the same one. It is known which (shows()), so who then gets the log has
 // just what is here. Nothing may leave before all that was written up to then is committed.
 //
-// A large value is held at that moment, and follows its slot in steps (RdbLargeDump).
+// A large value is held at that moment, and is written in steps (RdbLargeDump).
 //
 // Threads: the reactor's.
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "replica/shard_reader.h"
 #include "replica/shards.h"
 #include "store/rdb/rdb_large_dump.h"
 #include "store/rdb/rdb_value.h"
@@ -44,15 +45,20 @@ class RdbExport {
   bool waits() const { return waits_; }
   // A database was flushed or swapped when a part of it was read: the file is of no use.
   bool spoilt() const { return spoilt_; }
-  // That entry's effect on the slot is in the file. REQUIRES: take() has come to its end.
-  bool shows(const Shard& shard, DbId db, SlotId slot, Seq seq) const;
+  // That entry's effect on a key or a whole database is in the file. REQUIRES: take() has come to
+  // its end.
+  bool shows(const Shard& shard, const Effect& effect, Seq seq) const;
   // Commands that give fields of hashes the expiries that the file has no room for.
   const std::string& expiries() const { return expiries_; }
 
  private:
   static constexpr size_t kPartBytes = 32 << 10;
-  // The newest entry when each slot was read; of an empty database the first stands for all.
-  using Read = std::vector<Seq>;
+  // The keys from the mark before up to `end` were read when `seq` was the newest entry. The first
+  // mark is of the moment at which the database was begun.
+  struct Mark {
+    ShardReader::Place end;
+    Seq seq;
+  };
 
   struct Large {
     std::unique_ptr<RdbLargeDump> value;
@@ -63,8 +69,9 @@ class RdbExport {
     uint64_t silent_steps = 0;
   };
 
-  void next_slot();
-  void put_slot(Shard& shard, int db, SlotId slot);
+  void begin_database();
+  bool read_some();
+  ShardReader::Verdict put(Shard& shard, DbId db, const Object& object);
   void put_key(const Object& object);
   bool put_later(Shard& shard, const Object& object);
   bool put_some_large();
@@ -73,17 +80,19 @@ class RdbExport {
 
   const std::vector<Shard*> shards_;
   const RdbDialect dialect_;
-  std::map<std::pair<const Shard*, DbId>, Read> read_;
+  std::map<std::pair<const Shard*, DbId>, std::vector<Mark>> marks_;
   std::vector<Seq> mapped_at_;  // by shard
   std::map<const Shard*, std::shared_ptr<Brake>> brakes_;
-  std::deque<Large> large_;  // of the slot that was read last
+  std::optional<ShardReader> reader_;  // of db_ in the shard at shard_; nothing: db_ is not begun
+  size_t shard_ = 0;
+  std::optional<Large> large_;  // the key that was read last
   FollowerModules* modules_ = nullptr;
   bool waits_ = false;
   bool spoilt_ = false;
   std::string part_, expiries_;
   uint64_t crc_ = 0;
-  int db_ = 0, named_db_ = -1, expiring_db_ = -1;
-  uint32_t slot_ = 0;
+  int db_;
+  int named_db_ = -1, expiring_db_ = -1;
 };
 
 }  // namespace holdfast

@@ -17,7 +17,7 @@ namespace holdfast {
 namespace {
 
 constexpr uint8_t kRecordVersion = 1;
-constexpr uint8_t kMaxRecordVersion = 2;  // store/parts/part_records.h reads version 2.
+constexpr uint8_t kMaxRecordVersion = 3;  // store/parts/part_records.h reads versions 2 and 3.
 
 bool has_value(EffectType type) {
   return type != EffectType::kErase && type != EffectType::kSetExpiry &&

@@ -10,21 +10,22 @@
 #include "store/types/quicklist.h"
 #include "store/types/set.h"
 #include "store/types/stream/stream.h"
+#include "store/types/stream/stream_effects.h"
 #include "store/types/zset.h"
 
 namespace holdfast {
 namespace {
 
-Parts* any_pages_of(const Object& object) {
-  if (object.encoding() == Encoding::kStream) return &Stream::of(object).pages();
-  if (object.encoding() != Encoding::kQuicklist) return nullptr;
-  return &static_cast<const Quicklist*>(object.collection().data)->pages();
+Parts* parts_of(const Object& object, const CollectionLimits& limits) {
+  if (has_pages(object.type())) return pages_of(object, limits);
+  const std::unique_ptr<ChangeLog>* changes = changes_of(object);
+  if (changes == nullptr) return nullptr;
+  return *changes != nullptr && (*changes)->whole() ? &(*changes)->parts() : nullptr;
 }
 
-Parts* parts_of(const Object& object, const CollectionLimits& limits) {
-  const std::unique_ptr<ChangeLog>* changes = changes_of(object);
-  if (changes == nullptr) return pages_of(object, limits);
-  return *changes != nullptr && (*changes)->whole() ? &(*changes)->parts() : nullptr;
+size_t logged_memory_of(ObjectType type, const Collection& value) {
+  return type == ObjectType::kStream ? static_cast<Stream*>(value.data)->pending_memory()
+                                     : collection_type(type).memory(value);
 }
 
 bool append_range(ChangeLog& changes, uint64_t offset, std::string_view bytes, bool grew) {
@@ -34,6 +35,12 @@ bool append_range(ChangeLog& changes, uint64_t offset, std::string_view bytes, b
 }
 
 }  // namespace
+
+Parts* any_pages_of(const Object& object) {
+  if (object.encoding() == Encoding::kStream) return &Stream::of(object).pages();
+  if (object.encoding() != Encoding::kQuicklist) return nullptr;
+  return &static_cast<const Quicklist*>(object.collection().data)->pages();
+}
 
 Parts* pages_of(const Object& object, const CollectionLimits& limits) {
   Parts* pages = any_pages_of(object);
@@ -47,6 +54,7 @@ void expect_room_for(const Object& object) {
 
 std::unique_ptr<ChangeLog>* changes_of(ObjectType type, const Collection& value) {
   if (value.encoding == Encoding::kSkiplist) return &static_cast<ZsetIndex*>(value.data)->changes;
+  if (value.encoding == Encoding::kStream) return &static_cast<Stream*>(value.data)->changes;
   if (value.encoding != Encoding::kHashtable) return nullptr;
   return type == ObjectType::kHash ? &static_cast<HashTable*>(value.data)->changes
                                    : &static_cast<SetTable*>(value.data)->changes;
@@ -58,19 +66,50 @@ std::unique_ptr<ChangeLog>* changes_of(const Object& object) {
   return changes_of(object.type(), object.collection());
 }
 
+size_t logged_memory(const Object& object) {
+  return object.type() == ObjectType::kStream ? Stream::of(object).pending_memory()
+                                              : object.memory();
+}
+
+uint64_t groups_memory(const Object& object, const CollectionLimits& limits) {
+  constexpr uint64_t kBytesOfConsumer = 160;
+  if (object.encoding() != Encoding::kStream) return 0;
+  const Stream& stream = Stream::of(object);
+  if (stream.pages().bytes() >= limits.large_bytes) return 0;
+  uint64_t bytes = stream.pending_memory();
+  for (const auto& [name, group] : stream.groups()) {
+    bytes += (1 + group.consumers.size()) * kBytesOfConsumer;
+  }
+  return bytes;
+}
+
+Object* leave_parts(Object& object, const CollectionLimits& limits) {
+  const Collection old = object.collection();
+  std::string encoded;
+  collection_type(object.type()).encode(old, &encoded);
+  ObjectType type;
+  Collection whole;
+  const bool decoded = decode_collection(encoded, limits, &type, &whole);
+  HF_ASSERT(decoded && type == object.type());
+  object.set_collection(whole);
+  return Object::create_collection(object.key(), type, old, 0);
+}
+
 void edit_collection(EffectType type, std::string_view operands, const CollectionLimits& limits,
                      Collection* value) {
   const CollectionType& functions = collection_type(edited_type(type));
   std::unique_ptr<ChangeLog>* changes = changes_of(edited_type(type), *value);
-  const bool logs = changes != nullptr && *changes != nullptr;
+  const bool logs = changes != nullptr && *changes != nullptr &&
+                    (edited_type(type) != ObjectType::kStream || edits_group(type));
   const uint64_t before = logs ? functions.size(*value) : 0;
   Reader in(operands);
   functions.apply(type, in, limits, value);
   HF_ASSERT(in.ok() && in.at_end());
   if (!logs) return;
   HF_ASSERT(changes == changes_of(edited_type(type), *value));  // a table stays a table
-  const bool began = (*changes)->append(type, operands, functions.size(*value) > before);
-  if (began && (*changes)->outgrew(functions.memory(*value))) changes->reset();
+  const bool began =
+      (*changes)->append(type, operands, functions.size(*value) > before || adds_pending(type));
+  if (began && (*changes)->outgrew(logged_memory_of(edited_type(type), *value))) changes->reset();
 }
 
 void log_range(LargeString& string, uint64_t offset, std::string_view bytes) {
@@ -83,6 +122,9 @@ void log_range(LargeString& string, uint64_t offset, std::string_view bytes) {
 void extend_base(const Object& object) {
   ChangeLog& changes = **changes_of(object);
   changes.extend_base([&](uint64_t place, size_t bytes) -> uint64_t {
+    if (object.type() == ObjectType::kStream) {
+      return static_cast<Stream*>(object.collection().data)->extend_base(place == 0, bytes) ? 1 : 0;
+    }
     if (object.is_collection()) {
       return read_piece(object, place, bytes, [&](EffectType type, std::string_view operands) {
         changes.append(type, operands, true);
@@ -109,16 +151,22 @@ std::optional<FrozenValue> freeze(const Object& object, const PartStore& store,
   }
   head.size = object.is_collection() ? collection_type(object.type()).size(object.collection())
                                      : object.string_size();
-  if (object.type() == ObjectType::kStream) head.state = stream_state(Stream::of(object));
-  return FrozenValue{std::move(head), Hold(*parts_of(object, limits))};
+  FrozenValue value{std::move(head), Hold(*parts_of(object, limits))};
+  if (object.type() != ObjectType::kStream) return value;
+  const Stream& stream = Stream::of(object);
+  value.head.logged = stream.changes != nullptr && stream.changes->whole();
+  value.head.state = value.head.logged ? logged_stream_state(stream) : stream_state(stream);
+  if (value.head.logged) value.log.emplace(stream.changes->parts());
+  return value;
 }
 
 ValueRecords::ValueRecords(const FrozenValue& value, uint64_t* last_number,
                            std::function<void()> arrived)
-    : type_(value.head.type), number_(*last_number), reader_(value.hold, std::move(arrived)) {
+    : type_(value.head.type), number_(*last_number), reader_(value.hold, arrived) {
+  if (value.log) log_.emplace(*value.log, std::move(arrived));
+  *last_number += value.hold.count() + (value.log ? value.log->count() : 0);
   PartNumbers numbers;
-  numbers.add(number_ + 1, value.hold.count());
-  *last_number += value.hold.count();
+  numbers.add(number_ + 1, *last_number - number_);
   encode_head(value.head, numbers, &head_);
 }
 
@@ -127,10 +175,11 @@ void ValueRecords::take(std::string* out) {
     out->append(std::exchange(head_, {}));
     return;
   }
-  const PartReader::Taken part = reader_.take();
+  const bool of_log = reader_.at_end();
+  const PartReader::Taken part = (of_log ? *log_ : reader_).take();
   PartLabel label = part.label;
   label.number = ++number_;
-  encode_part(type_, label, part.bytes, out);
+  encode_part(of_log ? kPendingLog : type_, label, part.bytes, out);
 }
 
 }  // namespace holdfast

@@ -16,6 +16,8 @@
 
 namespace holdfast {
 
+// The pages of any list or stream that has some; else null.
+Parts* any_pages_of(const Object& object);
 // The pages of a list or stream, if it is large or some have records; else null.
 Parts* pages_of(const Object& object, const CollectionLimits& limits);
 // Throws ValueTooLarge if the whole value cannot be in memory at once.
@@ -24,6 +26,14 @@ void expect_room_for(const Object& object);
 // Where the value keeps its log, which may be null. Null if it is not of a kind that can have one.
 std::unique_ptr<ChangeLog>* changes_of(ObjectType type, const Collection& value);
 std::unique_ptr<ChangeLog>* changes_of(const Object& object);
+// The memory of what its log stands for: the whole value, or the pending entries of a stream.
+size_t logged_memory(const Object& object);
+// Of a stream that is not large, roughly the memory of its groups; else 0. They would leave memory
+// with the stream if that were not in parts.
+uint64_t groups_memory(const Object& object, const CollectionLimits& limits);
+// Gives a list or stream new pages, which have no records. Returns an object with the old ones, to
+// be freed. Throws ValueUnreadable.
+Object* leave_parts(Object& object, const CollectionLimits& limits);
 // Applies the effect as CollectionType::apply does, and adds it to the collection's log.
 void edit_collection(EffectType type, std::string_view operands, const CollectionLimits& limits,
                      Collection* value);
@@ -36,6 +46,10 @@ void extend_base(const Object& object);
 struct FrozenValue {
   Head head;
   Hold hold;
+  std::optional<Hold> log = {};  // if head.logged
+
+  // The hold whose parts follow those of `done` in the head; null at the end.
+  const Hold* after(const Hold& done) const { return &done == &hold && log ? &*log : nullptr; }
 };
 // Nothing: the object is not in parts, or its base is still being made. Takes no time, but for the
 // groups of a stream.
@@ -50,17 +64,17 @@ class ValueRecords {
   // The parts get the numbers behind *last_number, which is moved on. `arrived` is PartReader's.
   ValueRecords(const FrozenValue& value, uint64_t* last_number, std::function<void()> arrived);
 
-  bool at_end() const { return head_.empty() && reader_.at_end(); }
-  bool ready() { return !head_.empty() || reader_.ready(); }
+  bool at_end() const { return head_.empty() && reader_.at_end() && (!log_ || log_->at_end()); }
+  bool ready() { return !head_.empty() || (reader_.at_end() ? *log_ : reader_).ready(); }
   // Appends the next image. Throws ValueUnreadable. REQUIRES: !at_end().
   void take(std::string* out);
-  const PartReader& reader() const { return reader_; }
 
  private:
   const ObjectType type_;
   uint64_t number_;
   std::string head_;  // until it is taken
   PartReader reader_;
+  std::optional<PartReader> log_;
 };
 
 }  // namespace holdfast

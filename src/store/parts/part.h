@@ -28,6 +28,10 @@ inline bool has_pages(ObjectType type) {
   return type == ObjectType::kList || type == ObjectType::kStream;
 }
 
+// A stream's log of pending entries has parts of this type, because they hold effects as a hash's
+// do.
+inline constexpr ObjectType kPendingLog = ObjectType::kHash;
+
 // What is known of a part while its bytes are on the device only.
 struct PartLabel {
   uint64_t number = 0;  // by which a head names its record; unique in a shard's store
@@ -76,7 +80,7 @@ struct Part : PartLink, PartLabel {
   uint32_t room = 0;                 // bytes of its memory in front of `data`
   bool moving = false;               // its record is being written anew
   bool fetching = false;
-  bool wanted = false;      // it was read, or is about to be
+  enum Kept : uint8_t { kNo, kWanted, kRecent } kept = kNo;  // in which list of its PartStore
   bool read_ahead = false;  // the parts that follow it were asked for
 
   std::string_view bytes() const { return {data, size}; }

@@ -10,10 +10,11 @@ namespace holdfast {
 namespace {
 
 constexpr char kPartsVersion = 2;   // of records
+constexpr char kLoggedVersion = 3;  // of a head with Head::logged
 constexpr uint8_t kPartBit = 0x80;  // in the byte of the type
 
 bool begins_as(std::string_view image, bool part) {
-  return image.size() > 1 && image[0] == kPartsVersion &&
+  return image.size() > 1 && (image[0] == kPartsVersion || (image[0] == kLoggedVersion && !part)) &&
          ((static_cast<uint8_t>(image[1]) & kPartBit) != 0) == part;
 }
 
@@ -37,7 +38,7 @@ bool is_head(std::string_view image) { return begins_as(image, false); }
 bool is_part(std::string_view image) { return begins_as(image, true); }
 
 void encode_head(const Head& head, const PartNumbers& numbers, std::string* out) {
-  put_fixed(*out, kPartsVersion);
+  put_fixed(*out, head.logged ? kLoggedVersion : kPartsVersion);
   put_fixed(*out, head.type);
   put_fixed(*out, head.mod_seq);
   put_varint(*out, static_cast<uint64_t>(head.expire_at_ms));
@@ -61,7 +62,9 @@ bool decode_head(std::string_view image, Head* head, PartNumbers* numbers) {
     numbers->add(first, in.varint());
   }
   head->state = in.bytes(in.left());
-  return is_head(image) && in.ok() && head->type <= ObjectType::kStream;
+  head->logged = image.starts_with(kLoggedVersion);
+  return is_head(image) && in.ok() &&
+         (head->logged ? head->type == ObjectType::kStream : head->type <= ObjectType::kStream);
 }
 
 void encode_part(ObjectType type, const PartLabel& label, std::string_view bytes,

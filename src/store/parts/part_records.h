@@ -16,8 +16,9 @@ struct Head {
   ObjectType type = ObjectType::kString;
   Seq mod_seq = 0;
   int64_t expire_at_ms = 0;
-  uint64_t size = 0;  // elements, or bytes of a string
-  std::string state;  // of a stream: all but its entries
+  uint64_t size = 0;    // elements, or bytes of a string
+  std::string state;    // of a stream: all but its entries
+  bool logged = false;  // The stream's pending entries are not in `state`, but in its last parts.
 };
 
 // Numbers of parts, in the value's order. A checkpoint numbers what it writes one after the other,

@@ -47,9 +47,16 @@ PartStore::~PartStore() {
   for (DbId db = 0; db < kDbCount; ++db) forget(db);
 }
 
-void PartStore::set_memory(uint64_t limit, uint64_t share) {
+void PartStore::set_memory(uint64_t limit, uint64_t share, bool cools) {
   limit_ = limit;
+  share_ = share;
+  cools_ = cools && limit > 0;
   most_wanted_ = std::min(share / 8, 8 * kAheadBytes);
+}
+
+uint64_t PartStore::staying() const {
+  constexpr uint64_t kBytesOfLabel = 240;  // with the page's place in its value, and in by_ref_
+  return count() * kBytesOfLabel + groups_bytes_;
 }
 
 // --- records ---
@@ -69,10 +76,14 @@ void PartStore::set_record(Part& part, RecordRef ref) {
   part.ref = ref;
   part.moving = part.fetching = false;
   unlist(part);
-  if (part.data != nullptr) {
-    part.go_before(is_page(part) && part.died == Part::kAlive ? written_ : spent_);
-  } else if (is_page(part)) {
-    ++cold_count_;
+  if (part.data == nullptr) {
+    if (is_page(part)) ++cold_count_;
+  } else if (!is_page(part) || part.died != Part::kAlive) {
+    part.go_before(spent_);
+  } else if (is_short(*part.owner) && part.size <= 2 * part.owner->end_page_bytes()) {
+    want(part);
+  } else {
+    part.go_before(written_);
   }
 }
 
@@ -86,9 +97,14 @@ Part* PartStore::find(RecordRef ref) const {
   return found == by_ref_.end() ? nullptr : found->second;
 }
 
-void PartStore::set_head(RecordRef ref, const Hold& hold, uint64_t size) {
-  const bool fresh = heads_.emplace(ref, StoredHead{hold, size}).second;
+void PartStore::set_head(RecordRef ref, const StoredHead& head) {
+  const bool fresh = heads_.emplace(ref, head).second;
   HF_ASSERT(fresh);
+  groups_bytes_ += head.groups_bytes;
+}
+
+void PartStore::drop_head(RecordRef ref) {
+  if (const auto dropped = heads_.extract(ref)) groups_bytes_ -= dropped.mapped().groups_bytes;
 }
 
 const PartStore::StoredHead* PartStore::head(RecordRef ref) const {
@@ -98,7 +114,11 @@ const PartStore::StoredHead* PartStore::head(RecordRef ref) const {
 
 void PartStore::forget(DbId db) {
   const auto is_its = [db](const Parts& parts) { return parts.home_->db == db; };
-  std::erase_if(heads_, [&](const auto& head) { return is_its(head.second.hold.parts()); });
+  std::erase_if(heads_, [&](const auto& head) {
+    const bool goes = is_its(head.second.hold.parts());
+    if (goes) groups_bytes_ -= head.second.groups_bytes;
+    return goes;
+  });
   std::erase_if(adopted_, [&](Parts* parts) {
     if (!is_its(*parts)) return false;
     for (Part* part = parts->first_; part != nullptr; part = part->next) {
@@ -140,15 +160,18 @@ bool PartStore::readable(const Part& part) const {
 }
 
 void PartStore::unlist(Part& part) {
-  if (std::exchange(part.wanted, false)) wanted_bytes_ -= part.size;
+  if (part.kept != Part::kNo)
+    (part.kept == Part::kWanted ? wanted_bytes_ : recent_bytes_) -= part.size;
+  part.kept = Part::kNo;
   part.leave();
 }
 
 void PartStore::want(Part& part) {
   unlist(part);
-  part.wanted = true;
-  wanted_bytes_ += part.size;
-  part.go_before(wanted_);
+  const bool recent = cools_ && is_short(*part.owner);
+  part.kept = recent ? Part::kRecent : Part::kWanted;
+  (recent ? recent_bytes_ : wanted_bytes_) += part.size;
+  part.go_before(recent ? recent_ : wanted_);
 }
 
 uint64_t PartStore::forget_bytes(Part& part) {
@@ -214,29 +237,75 @@ void PartStore::fetch(const Part& part, std::function<void(Result<std::string>)>
 
 // A page that is gone or moved by the time it is read is not found. An error is not believed before
 // load() has seen it.
+void PartStore::fetch_page(Part& page, std::function<void()> done) {
+  ++fetches_;
+  page.fetching = true;
+  device_.fetch(record_of(page), lifetime_.guard([this, ref = page.ref, done = std::move(done)](
+                                                     const Result<std::string>& image) {
+    --fetches_;
+    Part* found = find(ref);
+    const bool awaited = found != nullptr && std::exchange(found->fetching, false);
+    if (awaited && image.ok() && found->died == Part::kAlive) warm(*found, image.value());
+    if (done) done();
+  }));
+}
+
+std::vector<Part*> PartStore::cold_pages_if_short(const Parts& pages) const {
+  std::vector<Part*> cold;
+  if (cold_count_ == 0 || !is_short(pages)) return cold;
+  // A value that was large a moment ago may still have very many dead pages.
+  if (pages.dead_.size() > kMostFetches) return cold;
+  for (Part* page = pages.first_; page != nullptr; page = page->next) {
+    if (page->data == nullptr && page->died == Part::kAlive && readable(*page))
+      cold.push_back(page);
+  }
+  return cold;
+}
+
+void PartStore::fetch_all(const std::vector<Part*>& pages, std::function<void()> done) {
+  HF_ASSERT(!pages.empty());
+  const auto one_done = [left = std::make_shared<size_t>(pages.size()), done = std::move(done)] {
+    if (--*left == 0) done();
+  };
+  for (Part* page : pages) fetch_page(*page, one_done);
+}
+
+// Queues share what may be read ahead. How many are being consumed shows in the number of pages
+// that all of them enter, while this one enters one.
+uint64_t PartStore::window_of(Parts& pages) {
+  const uint64_t all = adopted_.size();
+  const uint64_t since = std::min(++entered_ - pages.entered_at_, all);
+  pages.consumers_ = pages.entered_at_ == 0 ? all : (pages.consumers_ + since) / 2;
+  pages.entered_at_ = entered_;
+  if (most_wanted_ == 0) return kAheadBytes;
+  return most_wanted_ / std::max<uint64_t>(8, 2 * pages.consumers_);
+}
+
 void PartStore::read_ahead(Part& from, bool forward) {
   if (cold_count_ == 0) return;
   from.read_ahead = true;
-  const uint64_t window = most_wanted_ == 0 ? kAheadBytes : most_wanted_ / 8;
+  const uint64_t window = window_of(*from.owner) + from.size;
+  // A page that is larger than the window is read too, unless other queues need the room.
+  const bool alone = from.owner->consumers_ <= 4;
   uint64_t bytes = 0;
-  for (Part* part = &from; part != nullptr && bytes <= window + from.size;
+  for (Part* part = &from; part != nullptr && bytes + (alone ? 0 : part->size) <= window;
        part = forward ? part->next : part->prev) {
     bytes += part->size;
     if (part->died != Part::kAlive || part->fetching) continue;
     if (part->data != nullptr) {
       if (readable(*part)) want(*part);
     } else if (fetches_ < kMostFetches) {
-      ++fetches_;
-      part->fetching = true;
-      device_.fetch(record_of(*part),
-                    lifetime_.guard([this, ref = part->ref](const Result<std::string>& image) {
-                      --fetches_;
-                      Part* page = find(ref);
-                      if (page == nullptr || !std::exchange(page->fetching, false)) return;
-                      if (image.ok() && page->died == Part::kAlive) warm(*page, image.value());
-                    }));
+      fetch_page(*part, {});
     }
   }
+}
+
+uint64_t PartStore::cool_recent(uint64_t bytes, uint64_t kept_bytes) {
+  uint64_t freed = 0;
+  while (freed < bytes && recent_bytes_ > kept_bytes && readable(*oldest(recent_))) {
+    freed += forget_bytes(*oldest(recent_));
+  }
+  return freed;
 }
 
 uint64_t PartStore::cool(uint64_t bytes, bool unread) {
@@ -248,7 +317,7 @@ uint64_t PartStore::cool(uint64_t bytes, bool unread) {
   while (freed < bytes && wanted_bytes_ > most_wanted_ && readable(*oldest(wanted_))) {
     freed += forget_bytes(*oldest(wanted_));
   }
-  return freed;
+  return freed + cool_recent(bytes - std::min(bytes, freed), share_ / 2);
 }
 
 bool PartStore::has_garbage() const {

@@ -22,10 +22,12 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "base/lifetime.h"
 #include "base/status.h"
 #include "engine/engine.h"
+#include "options/collection_limits.h"
 #include "store/parts/parts.h"
 
 namespace holdfast {
@@ -41,14 +43,17 @@ class PartStore {
   // A head's record, with all that is needed to read its value.
   struct StoredHead {
     Hold hold;
-    uint64_t size;  // Head::size
+    uint64_t size;                 // Head::size
+    std::optional<Hold> log = {};  // of a stream's pending entries
+    uint64_t groups_bytes = 0;     // see groups_memory() in in_parts.h
   };
   struct Released {
     DbId db;
     RecordRef ref;
   };
 
-  PartStore() = default;
+  // The limits outlive the store.
+  explicit PartStore(const CollectionLimits& limits) : limits_(limits) {}
   ~PartStore();
   PartStore(const PartStore&) = delete;
   PartStore& operator=(const PartStore&) = delete;
@@ -56,7 +61,16 @@ class PartStore {
   // Without a device no part may leave memory.
   void set_device(Device device) { device_ = std::move(device); }
   // `limit` is memory.limit, and `share` the part of it that falls to this keyspace. 0: none.
-  void set_memory(uint64_t limit, uint64_t share);
+  // `cools`: at the limit, values leave memory and keys stay.
+  void set_memory(uint64_t limit, uint64_t share, bool cools = true);
+  bool cools() const { return cools_; }
+  // Pages leave memory, and what stays of their values does not take too much of it yet, even with
+  // `more` bytes.
+  bool has_room_for_labels(uint64_t more = 0) const {
+    return cools_ && staying() + more < share_ / 4;
+  }
+  // What stays has grown far beyond that.
+  bool is_overfull() const { return cools_ && staying() > share_ / 3; }
   uint64_t limit() const { return limit_; }
   bool has_room(uint64_t bytes) const { return limit_ == 0 || bytes <= limit_; }
 
@@ -97,10 +111,10 @@ class PartStore {
   // Null: the record is not that of a part.
   Part* find(RecordRef ref) const;
   // The parts of the hold keep their records until the head's is dropped.
-  void set_head(RecordRef ref, const Hold& hold, uint64_t size);
+  void set_head(RecordRef ref, const StoredHead& head);
   // Null: the record is not that of a head.
   const StoredHead* head(RecordRef ref) const;
-  void drop_head(RecordRef ref) { heads_.erase(ref); }
+  void drop_head(RecordRef ref);
   // The engine has dropped all records of the database.
   void forget(DbId db);
 
@@ -122,9 +136,15 @@ class PartStore {
   // Calls `done` with the part's bytes, or with an error that Parts::read() has yet to confirm.
   // REQUIRES: the part is on the device only.
   void fetch(const Part& part, std::function<void(Result<std::string>)> done) const;
+  // The pages that are on the device only, unless the value is large.
+  std::vector<Part*> cold_pages_if_short(const Parts& pages) const;
+  // Has them read back, and calls `done` in a later turn, also if some could not be read.
+  void fetch_all(const std::vector<Part*>& pages, std::function<void()> done);
   // Forgets pages until about `bytes` are freed, and gives what was freed. `unread`: nothing is
   // read before the next checkpoint has finished, so V4 can wait.
   uint64_t cool(uint64_t bytes, bool unread = false);
+  // The same of the pages that cool() spares because they may be as much in use as any other value.
+  uint64_t cool_recent(uint64_t bytes, uint64_t kept_bytes = 0);
   // Frees up to `limit` parts that nothing needs; true while there are more.
   bool collect(uint64_t limit);
   bool has_garbage() const;
@@ -144,12 +164,18 @@ class PartStore {
   void read_ahead(Part& from, bool forward);
   bool readable(const Part& part) const;
   void take_bytes(Part& part, std::string_view bytes);
+  bool is_short(const Parts& pages) const { return pages.bytes() < limits_.large_bytes; }
+  uint64_t staying() const;
+  uint64_t window_of(Parts& pages);
+  void fetch_page(Part& page, std::function<void()> done);
   void want(Part& part);
   void unlist(Part& part);
   uint64_t forget_bytes(Part& part);
 
+  const CollectionLimits& limits_;
   Device device_;
-  uint64_t limit_ = 0;
+  uint64_t limit_ = 0, share_ = 0;
+  bool cools_ = false;
   uint64_t most_wanted_ = 0;        // bytes of wanted pages that stay, however short memory is
   std::optional<uint64_t> loaded_;  // bytes, under a LoadLimit
   uint64_t last_number_ = 0;
@@ -164,9 +190,12 @@ class PartStore {
 
   // Parts that have both a record and their bytes are in one of these lists, the oldest first.
   PartLink written_;  // pages, which are the first to go when memory is short
-  PartLink wanted_;   // pages that were read, or are about to be
+  PartLink wanted_;   // pages of large values that were read, or are about to be
+  PartLink recent_;   // the same of other values, and the pages at their ends
   PartLink spent_;    // other parts: their value is in memory in another form
-  uint64_t wanted_bytes_ = 0;
+  uint64_t wanted_bytes_ = 0, recent_bytes_ = 0;
+  uint64_t groups_bytes_ = 0;  // of all heads
+  uint64_t entered_ = 0;       // pages that consumers have come to
   uint64_t cold_count_ = 0;
   size_t fetches_ = 0;
   Lifetime lifetime_;

@@ -49,6 +49,7 @@ Part* Parts::replace(Part* part) {
   static_cast<PartLabel&>(*copy) = *part;
   copy->number = 0;
   copy->room = part->room;
+  copy->read_ahead = part->read_ahead;
   copy->data = allocate_part(size_t{part->room} + part->size) + part->room;
   std::memcpy(copy->data, part->data, part->size);
   insert(copy, part);
@@ -71,6 +72,7 @@ void Parts::drop(Part* part) {
 }
 
 void Parts::discard(Part* part) {
+  if (to_compact_ == part) to_compact_ = part->next;
   (part->prev == nullptr ? first_ : part->prev->next) = part->next;
   (part->next == nullptr ? last_ : part->next->prev) = part->prev;
   if (part->ref != 0 && store() != nullptr) store()->release(*part);
@@ -95,6 +97,24 @@ void Parts::let_go(std::shared_ptr<Parts> parts) {
   if (PartStore* store = parts->store()) return store->sweep_soon(std::move(parts));
   uint64_t all = UINT64_MAX;
   parts->sweep(&all);
+}
+
+size_t Parts::full_page_bytes() const {
+  return store() != nullptr && store()->cools_ ? store()->limits_.part_bytes : 0;
+}
+
+bool Parts::has_room_for_labels() const {
+  return store() != nullptr && store()->has_room_for_labels();
+}
+
+bool Parts::compact(bool from_first) {
+  constexpr int kPartsInStep = 16;
+  if (from_first) to_compact_ = first_;
+  for (int i = 0; i < kPartsInStep && to_compact_ != nullptr; ++i) {
+    Part& part = *std::exchange(to_compact_, to_compact_->next);
+    if (part.data != nullptr) part.data = slabs::compact(part.memory()) + part.room;
+  }
+  return to_compact_ != nullptr;
 }
 
 void Parts::load_cold(Part& part) const { store_with(store()).load(part); }

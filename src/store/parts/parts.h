@@ -39,6 +39,12 @@ class Parts : public std::enable_shared_from_this<Parts> {
   uint64_t bytes() const { return bytes_; }
   // Null until a part is to be written.
   const PartsHome* home() const { return home_.get(); }
+  // The size of a full page, and that of a short one at an end of a queue. Both are 0 unless pages
+  // leave memory: then no push or pop should cost a full one.
+  size_t full_page_bytes() const;
+  size_t end_page_bytes() const { return full_page_bytes() / 14; }
+  // See PartStore::has_room_for_labels().
+  bool has_room_for_labels() const;
 
   // --- changing: by the value that owns these ---
   // Puts a part, which is taken over, before another; null: behind all.
@@ -60,6 +66,10 @@ class Parts : public std::enable_shared_from_this<Parts> {
   void drop(Part* part);
   // The value is gone. What is left of it is freed in steps.
   static void let_go(std::shared_ptr<Parts> parts);
+
+  // A step of compaction (slabs.h), from the first part or where the last step ended. False: that
+  // was the last one.
+  bool compact(bool from_first);
 
   // --- reading: these throw ValueUnreadable ---
   // Brings the part into memory, and waits for that.
@@ -87,13 +97,15 @@ class Parts : public std::enable_shared_from_this<Parts> {
 
   Part* first_ = nullptr;
   Part* last_ = nullptr;
+  Part* to_compact_ = nullptr;
   uint64_t count_ = 0, bytes_ = 0;
   uint64_t version_ = 1;
   uint64_t changed_ = 0;  // the version of the newest change
   uint64_t newest_held_ = 0;
   std::vector<uint64_t> held_;  // versions
   std::vector<Part*> dead_;
-  size_t swept_ = 0;  // so many of dead_ are known to be seen
+  uint64_t entered_at_ = 0, consumers_ = 0;  // see PartStore::window_of()
+  size_t swept_ = 0;                         // so many of dead_ are known to be seen
   std::unique_ptr<PartsHome> home_;
 };
 

@@ -11,13 +11,14 @@
 #include "store/types/quicklist.h"
 #include "store/types/set_table.h"
 #include "store/types/stream/stream.h"
+#include "store/types/stream/stream_effects.h"
 #include "store/types/zset_index.h"
 
 namespace holdfast {
 
 ValueBuilder::ValueBuilder(ObjectType type, uint64_t size, Parts& parts,
                            const CollectionLimits& limits, bool at_once)
-    : type_(type), size_(size), parts_(parts), limits_(limits) {
+    : type_(type), size_(size), log_(has_pages(type) ? nullptr : &parts), limits_(limits) {
   switch (type) {
     case ObjectType::kString:
       text_ = LargeBlock::copy_of("", size);
@@ -80,6 +81,7 @@ bool ValueBuilder::apply(EffectType type, std::string_view operands) {
   Reader in(operands);
   if (text_ == nullptr) {
     if (!edits_collection(type) || edited_type(type) != type_) return false;
+    if (type_ == ObjectType::kStream && !edits_group(type)) return false;
     collection_type(type_).apply(type, in, limits_, &value_);
     return in.ok() && in.at_end();
   }
@@ -101,14 +103,15 @@ bool ValueBuilder::add_changes(std::string_view bytes) {
     const std::string_view operands = in.sized_bytes();
     const uint64_t before = size_now();
     if (!in.ok() || !apply(type, operands)) return false;
-    if (size_now() <= before) stale_bytes_ += operands.size();
+    if (size_now() <= before && !adds_pending(type)) stale_bytes_ += operands.size();
   }
   return true;
 }
 
 bool ValueBuilder::finish(std::string_view state) {
   if (type_ == ObjectType::kStream) {
-    return take_stream_state(state, static_cast<Stream*>(value_.data)) && size_now() == size_;
+    return take_stream_state(state, log_ != nullptr, static_cast<Stream*>(value_.data)) &&
+           size_now() == size_;
   }
   if (type_ == ObjectType::kZset && orders_) static_cast<ZsetIndex*>(value_.data)->order_now();
   return state.empty() && size_ > 0 && size_now() == size_;
@@ -120,8 +123,8 @@ Object* ValueBuilder::take(std::string_view key, int64_t expire_at_ms, bool goes
           ? Object::create_string(key, {text_->data(), size_}, expire_at_ms)
           : Object::create_collection(key, type_, std::exchange(value_, {}), expire_at_ms);
   std::unique_ptr<ChangeLog>* changes = changes_of(*object);
-  if (changes != nullptr && goes_on) {
-    *changes = std::make_unique<ChangeLog>(limits_.part_bytes, parts_, stale_bytes_);
+  if (changes != nullptr && log_ != nullptr && goes_on) {
+    *changes = std::make_unique<ChangeLog>(limits_.part_bytes, *log_, stale_bytes_);
   }
   return object;
 }

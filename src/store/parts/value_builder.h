@@ -32,7 +32,9 @@ class ValueBuilder {
   // Each of these says false if what it is given cannot be a part of such a value.
   // The next page of a list or stream, which need not be in memory.
   bool add_page(Part& page);
-  // The next part of any other type.
+  // The stream's head is `logged`: add_changes() will be given these parts, behind its pages.
+  void expect_log(Parts& log) { log_ = &log; }
+  // The next part of any other type, or of that log.
   bool add_changes(std::string_view bytes);
   // `state`: as the head has it.
   bool finish(std::string_view state);
@@ -47,7 +49,7 @@ class ValueBuilder {
 
   const ObjectType type_;
   const uint64_t size_;
-  Parts& parts_;
+  Parts* log_;  // null: it is a list, or a stream without one
   const CollectionLimits limits_;
   Collection value_;
   std::shared_ptr<LargeBlock> text_;  // of a string

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/held_memory.h"
 #include "base/large_block.h"
 #include "store/collection.h"
 #include "store/collection_pieces.h"
@@ -171,6 +172,7 @@ class ColdDump final : public RdbLargeDump {
   Keyspace& keyspace_;
   PartReader reader_;
   std::optional<ValueBuilder> builder_;
+  const HeldMemory held_{reader_.hold().bytes()};  // The value takes at least so much.
   Object* object_ = nullptr;
   std::unique_ptr<RdbLargeDump> dump_;
 };

@@ -155,6 +155,14 @@ bool HashTable::erase(std::string_view field) {
   return true;
 }
 
+uint32_t HashTable::compact(uint32_t index) {
+  return table_.compact(index, [this](HashEntry* old) {
+    HashEntry* entry = slabs::compact(old);
+    if (entry->expires()) heap_->compact(entry, entry != old);
+    return entry;
+  });
+}
+
 size_t HashTable::memory() const {
   return sizeof(HashTable) + table_.memory() + entry_bytes_ +
          (heap_ == nullptr ? 0 : sizeof(FieldHeap) + heap_->memory());

@@ -69,6 +69,7 @@ class HashTable : public MemberTable<HashEntry, &HashEntry::field> {
     heap_.reset();
     return MemberTable::drain(limit);
   }
+  uint32_t compact(uint32_t index);
   size_t memory() const;
 
   // Where the keyspace keeps this hash among those whose fields expire.

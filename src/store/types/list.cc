@@ -140,7 +140,7 @@ bool list_creates(EffectType type) { return type == EffectType::kListPush; }
 void list_apply(EffectType type, Reader& operands, const CollectionLimits& limits,
                 Collection* list) {
   const ChunkLimit limit =
-      ChunkLimit::of(limits, is_list_pack(*list) ? 0 : chain_of(*list).pages().bytes());
+      ChunkLimit::of(limits, is_list_pack(*list) ? nullptr : &chain_of(*list).pages());
   switch (type) {
     case EffectType::kListPush:
       return push(operands, limit, list);
@@ -166,12 +166,7 @@ void list_load_pages(EffectType type, Reader& in, const Collection& list) {
     return;
   }
   const bool front = in.fixed<ListSide>() == ListSide::kFront;
-  if (type == EffectType::kListPush) {
-    // Only so that a slow producer does not make a page of each element.
-    const Quicklist::Chunk& end = *(front ? chain.first() : chain.last());
-    if (!end.plain()) chain.pages().load(*end.page);
-    return;
-  }
+  if (type == EffectType::kListPush) return chain.load_end(front);
   const uint64_t count = in.varint();
   if (type == EffectType::kListRemove) return chain.load_equal(front, count, in.sized_bytes());
   if (count >= chain.size()) return;

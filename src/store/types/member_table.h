@@ -61,6 +61,9 @@ class MemberTable {
     return table_.drain(limit, [this](Entry* entry) { destroy(entry); });
   }
 
+  // As LinearTable::compact(), for entries to which only the table points.
+  uint32_t compact(uint32_t index) { return table_.compact(index, slabs::compact<Entry>); }
+
   std::unique_ptr<ChangeLog> changes;  // null: the next checkpoint writes all entries
 
  protected:

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <functional>
 #include <utility>
 
 #include "base/assert.h"
@@ -13,6 +14,7 @@ namespace {
 constexpr size_t kChunkBytes[] = {4096, 8192, 16384, 32768, 65536};  // of -1, -2, ...
 // With a limit on elements, this many bytes end a chunk all the same.
 constexpr size_t kSafeBytes = 8192;
+constexpr uint64_t kPageElements = 4096;          // as many as a search of a default chunk may pass
 constexpr size_t kQuicklistElementOverhead = 11;  // at most: head and length behind it
 
 bool has_room(const Quicklist::Chunk* chunk, size_t element, const ChunkLimit& limit) {
@@ -42,14 +44,15 @@ void append_element(Listpack* pack, const Listpack::Element& element) {
 
 }  // namespace
 
-ChunkLimit ChunkLimit::of(const CollectionLimits& limits, uint64_t list_bytes) {
-  constexpr uint64_t kPageElements = 4096;  // as many as a search of a default chunk may pass
+ChunkLimit ChunkLimit::of(const CollectionLimits& limits, const Parts* pages) {
   const int64_t size = limits.list_max_listpack_size;
   const ChunkLimit limit =
       size >= 0 ? ChunkLimit{kSafeBytes, static_cast<uint64_t>(std::max<int64_t>(size, 1))}
                 : ChunkLimit{kChunkBytes[std::min<int64_t>(-(size + 1), 4)], UINT64_MAX};
-  const bool paged = list_bytes >= limits.large_bytes && limits.part_bytes > limit.bytes;
-  return paged ? ChunkLimit{limits.part_bytes, kPageElements} : limit;
+  const bool paged =
+      pages != nullptr && (pages->bytes() >= limits.large_bytes || pages->home() != nullptr);
+  return paged && limits.part_bytes > limit.bytes ? ChunkLimit{limits.part_bytes, kPageElements}
+                                                  : limit;
 }
 
 Quicklist::~Quicklist() {
@@ -194,7 +197,14 @@ bool Quicklist::put_into_room(std::string_view element) {
 void Quicklist::push(bool front, std::string_view element, const ChunkLimit& limit) {
   Chunk* end = front ? first_ : last_;
   const bool large = is_large(element, limit);
-  if (large || !has_room(end, element.size(), limit)) {
+  if (!popped_) taken_at_front_ = !front;
+  if (is_sealed(end)) {
+    const std::vector<Chunk*> run = crumbs(front);
+    if (!run.empty() && std::ranges::none_of(run, &Chunk::cold)) {
+      front ? join(run.front(), run.back()) : join(run.back(), run.front());
+    }
+    new_chunk(front ? first_ : nullptr, element, large);
+  } else if (large || !has_room(end, element.size(), limit)) {
     fit_memory(end);
     Chunk* chunk = new_chunk(front ? first_ : nullptr, element, large);
     if (is_long() && !large) give_memory(chunk, front, limit);
@@ -213,6 +223,8 @@ void Quicklist::pop_into_room(uint32_t count) {
 
 void Quicklist::pop(bool front, uint64_t count) {
   HF_ASSERT(count <= size_);
+  taken_at_front_ = front;
+  popped_ = true;
   while (count > 0) {
     Chunk* end = front ? first_ : last_;
     if (end->count <= count) {
@@ -308,6 +320,106 @@ void Quicklist::merge_small(Chunk* chunk, const ChunkLimit& limit) {
   }
   edited(chunk, pack, chunk->count + next->count);
   drop(next);
+}
+
+// --- pages that leave memory ---
+
+bool Quicklist::is_sealed(const Chunk* end) const {
+  if (end == nullptr || end->page->ref == 0) return false;
+  const size_t least = pages_->end_page_bytes();
+  return least > 0 && end->bytes() >= least;
+}
+
+// The short chunks at that end, from the outside in, if they are worth joining. Those of a short
+// list are not, because they would soon be cut up again.
+std::vector<Quicklist::Chunk*> Quicklist::crumbs(bool front) const {
+  const size_t full = pages_->full_page_bytes();
+  std::vector<Chunk*> run;
+  uint64_t bytes = 0, count = 0;
+  for (Chunk* chunk = front ? first_ : last_; chunk != nullptr;
+       chunk = front ? chunk->next : chunk->prev) {
+    if (chunk->plain() || chunk->bytes() >= full / 2 || bytes + chunk->bytes() > full) break;
+    if (count + chunk->count > kPageElements) break;
+    run.push_back(chunk);
+    bytes += chunk->bytes();
+    count += chunk->count;
+  }
+  const bool fills = bytes >= full / 4 * 3 || count >= kPageElements / 4 * 3;
+  if (!fills || run.size() < 2 || pages_->bytes() < bytes + full) run.clear();
+  return run;
+}
+
+// A short page is read only so that a slow producer does not make a page of each element.
+void Quicklist::load_end(bool front) const {
+  const Chunk* end = front ? first_ : last_;
+  if (is_sealed(end)) {
+    for (const Chunk* chunk : crumbs(front)) pages_->load(*chunk->page);
+  } else if (!end->plain()) {
+    pages_->load(*end->page);
+  }
+}
+
+// Puts one chunk in the place of these and all between them.
+Quicklist::Chunk* Quicklist::join(Chunk* first, Chunk* last) {
+  Chunk* const behind = last->next;
+  size_t bytes = 0;
+  for (const Chunk* chunk = first; chunk != behind; chunk = chunk->next) bytes += chunk->bytes();
+  Listpack all(Listpack::create(bytes));
+  for (Chunk* chunk = first; chunk != behind; drop(std::exchange(chunk, chunk->next))) {
+    HF_ASSERT(!chunk->plain() && !chunk->cold());
+    const Listpack pack = chunk->pack();
+    for (Listpack::Pos at = pack.first(); at != pack.end(); at = pack.next(at)) {
+      append_element(&all, pack.get(at));
+    }
+  }
+  return add_chunk(behind, all.block());
+}
+
+void Quicklist::join_all() {
+  const ChunkLimit limit{pages_->full_page_bytes(), kPageElements};
+  for (Chunk* first = first_; first != nullptr; first = first->next) {
+    Chunk* last = first;
+    uint64_t bytes = first->bytes(), count = first->count;
+    while (!first->plain() && last->next != nullptr && !last->next->plain() &&
+           limit.allows(bytes + last->next->bytes(), count + last->next->count)) {
+      last = last->next;
+      bytes += last->bytes();
+      count += last->count;
+    }
+    if (last != first) first = join(first, last);
+  }
+}
+
+// The pieces grow towards the inside, where they are not needed so soon.
+void Quicklist::cut_up(Chunk* end) {
+  const Listpack pack = end->pack();
+  std::vector<size_t> sizes;
+  for (Listpack::Pos at = pack.first(); at != pack.end(); at = pack.next(at)) {
+    sizes.push_back(pack.next(at) - at);
+  }
+  if (!taken_at_front_) std::ranges::reverse(sizes);
+  std::vector<uint32_t> cuts;
+  size_t passed = 0, piece = 0;
+  for (uint32_t i = 1; i < end->count; ++i) {
+    piece += sizes[i - 1];
+    if (piece + sizes[i] <= std::max(pages_->end_page_bytes(), passed / 3)) continue;
+    cuts.push_back(taken_at_front_ ? i : end->count - i);
+    passed += std::exchange(piece, 0);
+  }
+  std::ranges::sort(cuts, std::greater());
+  for (const uint32_t offset : cuts) split(end, offset);
+  fit_memory(end);
+}
+
+// A list that is large when it is first written has full pages already.
+void Quicklist::shape_pages(bool first) {
+  constexpr uint64_t kMostJoinedPages = 32;
+  const size_t full = pages_->full_page_bytes();
+  if (full == 0) return;
+  if (first && pages_->bytes() < kMostJoinedPages * full) join_all();
+  Chunk* end = taken_at_front_ ? first_ : last_;
+  const bool is_new = !end->cold() && !pages_->frozen(*end->page);
+  if (is_new && !end->plain() && end->bytes() > 2 * pages_->end_page_bytes()) cut_up(end);
 }
 
 uint64_t remove_from_pack(Listpack* pack, bool front, uint64_t count, std::string_view element) {

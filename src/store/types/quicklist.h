@@ -14,6 +14,11 @@
 // The bytes of a chunk are a page (parts.h), which may be on the device only. Who changes the list
 // has loaded the chunks in which the change begins or ends; all others are left as they are.
 //
+// Where pages leave memory, a queue keeps those at its ends short, because the device reads and
+// writes whole pages. A push leaves a written page alone and begins another, and such *crumbs* are
+// joined when they would fill a page. The page at the consumers' end is cut up before it is
+// written.
+//
 // Views into a chunk live until the next change.
 #pragma once
 
@@ -21,6 +26,7 @@
 #include <memory>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "options/collection_limits.h"
 #include "store/parts/parts.h"
@@ -33,8 +39,8 @@ struct ChunkLimit {
   size_t bytes;
   uint64_t count;
 
-  // In a list of so many bytes. The chunks of a large one are as large as parts.
-  static ChunkLimit of(const CollectionLimits& limits, uint64_t list_bytes = 0);
+  // In a list of these pages. Its chunks are as large as parts if it is large or kept in parts.
+  static ChunkLimit of(const CollectionLimits& limits, const Parts* pages = nullptr);
   bool allows(size_t total, uint64_t elements) const { return total <= bytes && elements <= count; }
 };
 
@@ -89,6 +95,10 @@ class Quicklist {
   void insert(uint64_t index, std::string_view element, const ChunkLimit& limit);
   // Removes up to `count` elements equal to this one, from the front or from the back.
   void remove(bool front, uint64_t count, std::string_view element);
+  // Loads the chunks that push() will change. Throws ValueUnreadable.
+  void load_end(bool front) const;
+  // Called before a checkpoint writes the pages. `first`: none was written yet.
+  void shape_pages(bool first);
   // Loads the chunks that remove() will change. Throws ValueUnreadable.
   void load_equal(bool front, uint64_t count, std::string_view element) const;
   // Frees up to `limit` chunks from the front; gives how many.
@@ -110,7 +120,12 @@ class Quicklist {
   // The chunk is that listpack now, of so many elements.
   void edited(Chunk* chunk, const Listpack& pack, uint64_t count);
   void put(Chunk* chunk, Listpack::Pos at, std::string_view element);
-  bool is_long() const { return chunks_ >= kLongChunks; }
+  bool is_long() const { return chunks_ >= kLongChunks || pages_->home() != nullptr; }
+  bool is_sealed(const Chunk* end) const;
+  std::vector<Chunk*> crumbs(bool front) const;
+  Chunk* join(Chunk* first, Chunk* last);
+  void join_all();
+  void cut_up(Chunk* end);
   void give_memory(Chunk* chunk, bool front, const ChunkLimit& limit);
   void fit_memory(Chunk* chunk);
   bool put_into_room(std::string_view element);
@@ -124,6 +139,8 @@ class Quicklist {
   uint64_t size_ = 0;
   uint64_t chunks_ = 0;
   std::shared_ptr<Parts> pages_;
+  // Where elements are taken. Before the first pop, that is the end at which none are pushed.
+  bool taken_at_front_ = true, popped_ = false;
 };
 
 // Removes up to `count` elements equal to this one from a listpack; gives how many.

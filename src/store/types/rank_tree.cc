@@ -384,6 +384,30 @@ bool RankTree::drop_leaf() {
   return true;
 }
 
+uint64_t RankTree::compact(uint64_t rank,
+                           const std::function<ScoredMember*(ScoredMember*)>& compact_member) {
+  HF_ASSERT(rank < size_);
+  Path path;
+  void** link = &root_;
+  uint64_t within = rank;
+  for (int level = 0; level < height_; ++level) {
+    if (within == 0) *link = slabs::compact(*link);
+    auto* inner = path.node[level] = static_cast<Inner*>(*link);
+    uint32_t& i = path.index[level] = 0;
+    for (; within >= inner->counts[i]; ++i) within -= inner->counts[i];
+    link = &inner->children[i];
+  }
+  auto* leaf = static_cast<Leaf*>(*link = slabs::compact(*link));
+  if (leaf->prev != nullptr) leaf->prev->next = leaf;
+  if (leaf->next != nullptr) leaf->next->prev = leaf;
+  for (uint32_t i = 0; i < leaf->used; ++i) prefetch_line(leaf->entries[i]);
+  for (uint32_t i = 0; i < leaf->used; ++i) leaf->entries[i] = compact_member(leaf->entries[i]);
+  for (int level = height_ - 1; level >= 0; --level) {
+    refresh(path.node[level], path.index[level], level);  // R1
+  }
+  return rank - within + leaf->used;
+}
+
 size_t RankTree::memory() const {
   return leaves_ * sizeof(Leaf) + inners_ * size_t{1024};  // as the allocator rounds it
 }

@@ -14,7 +14,9 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <string_view>
+
 #include "base/prefetch.h"
 #include "base/short_pointer.h"
 
@@ -88,6 +90,12 @@ class RankTree {
   // For a tree that is being thrown away piece by piece, its members perhaps freed already: frees
   // one leaf. False when none is left. REQUIRES: nothing else is called from now on.
   bool drop_leaf();
+
+  // A step of compaction (slabs.h): the leaf with that rank and the nodes above it may move, and
+  // `compact_member` says where each of its members is now. Returns the rank behind the leaf.
+  // REQUIRES: rank < size().
+  uint64_t compact(uint64_t rank,
+                   const std::function<ScoredMember*(ScoredMember*)>& compact_member);
 
   size_t memory() const;
   // Whether all invariants hold; for tests.

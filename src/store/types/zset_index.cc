@@ -2,6 +2,7 @@
 #include "store/types/zset_index.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 #include <vector>
 
@@ -67,6 +68,23 @@ bool ZsetIndex::drain(uint32_t limit, uint32_t* freed) {
   uint64_t leaves = emptied ? UINT64_MAX : *freed / kMembersPerLeaf + 1;
   while (leaves > 0 && order_.drop_leaf()) --leaves;
   return emptied;
+}
+
+// The tree comes first, by rank, and moves the members. The table's buckets follow.
+uint64_t ZsetIndex::compact(uint64_t place) {
+  constexpr uint64_t kInTable = uint64_t{1} << 32;
+  HF_ASSERT(ordered_);
+  if (place >= kInTable) {
+    const uint32_t next = table_.compact(static_cast<uint32_t>(place), std::identity());
+    return next == 0 ? 0 : kInTable + next;
+  }
+  if (place >= order_.size()) return kInTable;
+  return order_.compact(place, [this](ScoredMember* entry) {
+    if (!slabs::should_move(entry)) return entry;
+    Place* in_table = table_.find(MemberRef(entry->member(), seed_));
+    *in_table = static_cast<ScoredMember*>(slabs::move(entry));
+    return in_table->get();
+  });
 }
 
 size_t ZsetIndex::memory() const {

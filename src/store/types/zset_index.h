@@ -28,6 +28,9 @@ class ZsetIndex : public MemberTable<ScoredMember, &ScoredMember::member> {
   // Frees up to `limit` members; true when none are left. REQUIRES: nothing but this and the
   // destructor is called from now on.
   bool drain(uint32_t limit, uint32_t* freed);
+  // A step of compaction (slabs.h), which begins at place 0. Returns the next place, or 0 at the
+  // end.
+  uint64_t compact(uint64_t place);
   size_t memory() const;
 
  private:

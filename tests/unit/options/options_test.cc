@@ -117,6 +117,8 @@ TEST_CASE("options: a value other than the default round-trips") {
       {"checkpoint.log_bytes", "1024"},
       {"memory.limit", "1"},
       {"memory.policy", "allkeys-lru"},
+      {"memory.clients", "5%"},
+      {"memory.compaction", "no"},
       {"memory.lfu_log_factor", "1"},
       {"memory.lfu_decay_minutes", "0"},
       {"threads.network", "4"},
@@ -418,6 +420,19 @@ TEST_CASE("options: Redis's words for refusals") {
         "Error in hard, soft or soft_seconds setting in buffer limit configuration.");
 }
 
+TEST_CASE("options: maxmemory-clients is a size, or a share of the limit") {
+  Options options;
+  const OptionSpec& option = *find_option("memory.clients");
+  REQUIRE(option.set(options, "5%").ok());
+  CHECK(options.memory_clients.of(2000) == 100);
+  REQUIRE(option.set(options, "1kb").ok());
+  CHECK(options.memory_clients.of(2000) == 1024);
+  for (const char* wrong : {"5%%", "101%", "-1%", "%"}) {
+    CHECK(!option.set(options, wrong).ok());
+    CHECK(redis_refusal(option, wrong) == "argument must be a memory or percent value");
+  }
+}
+
 TEST_CASE("options: Redis's settings that have no effect are checked and kept") {
   Options options;
   const auto set = [&options](std::string_view name, std::string_view value) {
@@ -433,8 +448,6 @@ TEST_CASE("options: Redis's settings that have no effect are checked and kept") 
   CHECK(set("active-expire-effort", "11") == "ERR argument must be between 1 and 10 inclusive");
   CHECK(set("repl-backlog-size", "1mb") == "1048576");
   CHECK(set("repl-backlog-size", "1q") == "ERR argument must be a memory value");
-  CHECK(set("maxmemory-clients", "5%") == "5%");
-  CHECK(set("maxmemory-clients", "5%%") == "ERR argument must be a memory or percent value");
   CHECK(set("repl-diskless-load", "SwapDB") == "swapdb");
   CHECK(set("repl-diskless-load", "q") ==
         "ERR argument(s) must be one of the following: disabled, on-empty-db, swapdb, flushdb, "

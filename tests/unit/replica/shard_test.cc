@@ -422,7 +422,7 @@ TEST_CASE("shard: listeners are told in a fixed order, and before() only of effe
   REQUIRE(open_and_recover(r.shard).ok());
   std::string told;
   Listener feeds("feeds", &told), watch("watch", &told), caches("caches", &told);
-  Shards shards(r.keyspace.hash_seed(), false);
+  Shards shards(r.keyspace.limits().hash_seed, false);
   shards.listen(ChangeListener::kClientCaches, &caches);  // also of a shard that comes later
   shards.add(r.shard);
   shards.listen(ChangeListener::kWatchedKeys, &watch);

@@ -111,17 +111,15 @@ TEST_CASE("memory advice") {
     return memory_advice(report).find(what) != std::string::npos;
   };
   report.used = report.peak = 100 << 20;
-  report.limit = 105 << 20;
-  CHECK(advises("above 90 %"));
-  report.limit = 99 << 20;
+  report.limit = 100 << 20;  // A cache, or a server with cold values, is at its limit all the time.
+  CHECK(advises("No memory problem"));
+  report.full = true;
   CHECK(advises("over memory.limit"));
+  report.process_resident = 171 << 20;
+  CHECK(advises("much more memory than memory.limit"));
   report.limit = 0;
-  report.process_resident = 200 << 20;
+  report.process_resident = 201 << 20;
   CHECK(advises("mem_fragmentation_ratio"));
-  report.process_resident = 100 << 20;
-  report.peak = 200 << 20;
-  CHECK(advises("used_memory_peak"));
-  report.peak = report.used;
   report.clients = 60 << 20;
   CHECK(advises("CLIENT LIST"));
 }

@@ -92,6 +92,7 @@ function nodes(told) {
     ['Commit p99', 'n', (node) => micros(node.commit_p99_us)],
     ['Clients', 'n', (node) => count(node.clients)],
     ['Memory', 'n', memory],
+    ['Resident', 'n', (node) => bytes(node.memory_resident_bytes)],
     ['Disk', 'n', (node) => bytes(node.disk_bytes || null)],
     ['Free', 'n', (node) => bytes(node.disk_free_bytes)],
   ].filter(Boolean);
@@ -157,6 +158,8 @@ function sums(told) {
     tile('Memory', [bytes(used), ' ', el('small', {}, limit ? `of ${bytes(limit)}` : 'no limit'), limit > 0 &&
       el('progress', {class: used > limit ? 'bad' : '', value: used, max: limit, 'aria-hidden': true})],
     {class: 'broad'}),
+    told.nodes.some((node) => node.memory_resident_bytes) &&
+      tile('Resident', bytes(sum(told.nodes, (node) => node.memory_resident_bytes))),
     tile('Disk', bytes(sum(told.nodes, (node) => node.disk_bytes))),
     tile(isOneServer(told) ? 'Free on disk' : 'Least free disk', bytes(free[0])),
     tile('Last backup', backup ? `${seconds(Math.max(0, told.time_ms - backup) / 1000)} ago`

@@ -47,6 +47,7 @@ void setbit_command(CommandContext& c) {
   IntScratch scratch;
   std::string_view value;
   if (!read_value(c, c.find_write(key), &scratch, &value)) return;
+  if (offset >> 3 > value.size() && !c.may_make_value(offset >> 3)) return;
   const bool old = bit_at(value, offset), wanted = c.args[3] == "1";
   if (old != wanted || offset >> 3 >= value.size()) {
     const auto mask = static_cast<char>(1 << (7 - (offset & 7)));
@@ -290,6 +291,7 @@ void bitfield_command(CommandContext& c) {
   // As in Redis the string is made long enough first, also for writes that then fail to fit.
   const uint64_t size = object == nullptr ? 0 : object->string_size();
   const bool grows = needed > size;
+  if (grows && !c.may_make_value(needed)) return;
   if (grows) c.write_range(key, needed - 1, std::string_view("\0", 1));
   run_field_ops(c, key, ops, grows);
 }

@@ -73,7 +73,7 @@ bool parse_time(CommandContext& c, int64_t base_ms, int64_t unit_ms, int64_t* at
 }
 
 void touch(CommandContext& c, Object* object) {
-  if (!c.client.settings.no_touch) c.keyspace().note_use(*object);
+  if (!c.client.settings.no_touch) c.keyspace().use_clock().note_use(*object);
 }
 
 void key_expire(CommandContext& c, int64_t base_ms, int64_t unit_ms) {

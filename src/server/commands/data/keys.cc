@@ -89,7 +89,7 @@ void touch_command(CommandContext& c) {
   for (size_t i = 1; i < c.argc(); ++i) {
     Object* object = c.find_read(c.key(i));
     if (object == nullptr) continue;
-    c.keyspace().note_use(*object);  // even under CLIENT NO-TOUCH
+    c.keyspace().use_clock().note_use(*object);  // even under CLIENT NO-TOUCH
     ++touched;
   }
   c.reply.integer(touched);

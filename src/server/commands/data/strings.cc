@@ -47,7 +47,7 @@ void setrange_command(CommandContext& c) {
   const uint64_t size = string ? string.object->string_size() : 0;
   if (c.args[3].empty()) return c.reply.integer(static_cast<int64_t>(size));
   const uint64_t end = offset + c.args[3].size();
-  if (!check_size(c, end)) return;
+  if (!check_size(c, end) || (offset > size && !c.may_make_value(end))) return;
   c.write_range(string.key, offset, c.args[3]);
   c.notify_string("setrange", string.key);
   c.reply.integer(static_cast<int64_t>(std::max(size, end)));

@@ -66,7 +66,7 @@ bool create_bloom(CommandContext& c, const KeyRef& key, const BloomOptions& opti
   const std::optional<BloomShape> shape =
       BloomShape::first(options.capacity, options.error, expansion);
   if (!shape) return refuse(c, kBloomTooLarge);
-  if (!may_make_documents(c)) return false;
+  if (!may_make_documents(c) || !c.may_make_value(shape->bytes)) return false;
   add_bloom_layer(c, key, *shape);
   return true;
 }
@@ -99,6 +99,7 @@ bool add_bloom_item(CommandContext& c, const KeyRef& key, std::string_view item)
         filter.layers() == BloomFilter::kMaxLayers) {
       return refuse(c, kBloomTooLarge);
     }
+    if (!c.may_make_value(filter.bytes() + next->bytes)) return false;
     add_bloom_layer(c, key, *next);
   }
   c.edit(EffectType::kBloomAdd, key, item);

@@ -62,7 +62,10 @@ void Stream::load_pages(EffectType type, Reader& operands) const {
   StreamIdReader ids(operands);
   if (type == EffectType::kStreamAdd) {
     // Only so that a slow producer does not make a page of each entry.
-    if (const auto tail = blocks_.last()) pages_->load(*tail.value());
+    const auto tail = blocks_.last();
+    const bool sealed =
+        tail && pages_->has_room_for_labels() && tail.value()->size >= pages_->end_page_bytes();
+    if (tail && !sealed) pages_->load(*tail.value());
   } else if (type == EffectType::kStreamTrim) {
     const StreamId up_to = ids.take();
     auto at = blocks_.at_or_before(up_to);
@@ -86,7 +89,8 @@ void Stream::load_pages(EffectType type, Reader& operands) const {
 void Stream::add(const StreamId& id, const StreamPairs& pairs, const CollectionLimits& limits) {
   if (id <= last_id_) return;
   const auto tail = blocks_.last();
-  const bool large = bytes() >= limits.large_bytes;
+  const bool large = bytes() >= limits.large_bytes ||
+                     (pages_->full_page_bytes() > 0 && !pages_->has_room_for_labels());
   bool full = true;
   if (tail && tail.value()->data != nullptr) {
     const StreamBlock block(tail.value()->data, tail.id());

@@ -15,6 +15,9 @@
 //   no
 //       consumer has other ids.
 //
+// Many pending entries are kept on the device as a log of the effects on groups (change_log.h), so
+// that a checkpoint writes only those that have changed.
+//
 // What reads entries throws ValueUnreadable. A stream without entries is a value like any other.
 // Threads: the keyspace's.
 #pragma once
@@ -31,6 +34,7 @@
 #include "options/collection_limits.h"
 #include "store/collection_type.h"
 #include "store/object.h"
+#include "store/parts/change_log.h"
 #include "store/parts/parts.h"
 #include "store/types/stream/id_tree.h"
 #include "store/types/stream/stream_block.h"
@@ -175,6 +179,12 @@ class Stream {
   void note_edit(EffectType type, Reader& operands, std::string& note) const;
   void revert_edit(EffectType type, Reader& note);
 
+  // --- the log of pending entries (stream_log.cc) ---
+  std::unique_ptr<ChangeLog> changes;  // null: the head has them
+  size_t pending_memory() const;       // roughly
+  // Appends about `bytes` of the base, from its beginning if `first`. False: that was its end.
+  bool extend_base(bool first, size_t bytes);
+
   // Takes over a block that is StreamBlock::valid(); false when it does not fit behind the others.
   bool append_block(const StreamId& id, char* data);
   // Puts the last of pages() behind the others; false when it does not fit there.
@@ -187,7 +197,14 @@ class Stream {
 
   friend class StreamIterator;
   friend void encode_stream(const Stream& stream, bool dumped, std::string* out);
-  friend bool take_stream_state(std::string_view state, Stream* stream);
+  friend bool take_stream_state(std::string_view state, bool logged, Stream* stream);
+
+  // How far the base has come: the groups that are left, the last of them from `id` on.
+  struct Base {
+    std::vector<std::string> groups;
+    StreamId id;
+  };
+  void revert_group(Reader& note);
 
   // Takes over a block, wherever it belongs.
   void insert_block(const StreamId& id, char* data);
@@ -207,7 +224,15 @@ class Stream {
   StreamGroups groups_;
   std::unique_ptr<StreamGroup> producers_;
   std::shared_ptr<Parts> pages_;
+  std::unique_ptr<Base> base_;
 };
+
+// These append to a stream's log the effect that makes or drops a group, that drops a consumer, or
+// that makes an entry pending as it is in the group, or not pending.
+void log_group(ChangeLog& log, std::string_view group, bool exists);
+void log_no_consumer(ChangeLog& log, std::string_view group, std::string_view consumer);
+void log_pending(ChangeLog& log, std::string_view name, const StreamGroup& group,
+                 const StreamId& id);
 
 // Goes over the live entries of a range, from its low end or from its high one. Any change of the
 // stream ends its life.
@@ -254,8 +279,11 @@ std::string stream_head(uint64_t pages, bool dumped = false);
 void put_stream_page(const PartLabel& label, std::string_view block, std::string* out);
 void dump_stream_page(const PartLabel& label, std::string_view block, std::string* out);
 std::string stream_state(const Stream& stream, bool dumped = false);
-// Completes a stream that has its pages; false if the bytes are not its stream_state().
-bool take_stream_state(std::string_view state, Stream* stream);
+// The same without the pending entries, for a stream whose log has them.
+std::string logged_stream_state(const Stream& stream);
+// Completes a stream that has its pages, and if it is `logged` the effects of its log. False if the
+// bytes are not its state.
+bool take_stream_state(std::string_view state, bool logged, Stream* stream);
 // As encode() gives the stream, but with its groups only: entries can be added from the first id
 // on.
 std::string encode_groups(const Stream& stream);

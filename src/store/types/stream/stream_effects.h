@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "base/codec.h"
+#include "store/effects/effect_type.h"
 #include "store/types/stream/stream_id.h"
 
 namespace holdfast {
@@ -44,6 +45,13 @@ class StreamIdReader {
 
 inline void put_stream_id(std::string& out, const StreamId& id) { StreamIdWriter(out).put(id); }
 inline StreamId take_stream_id(Reader& in) { return StreamIdReader(in).take(); }
+
+inline bool edits_group(EffectType type) {
+  return type >= EffectType::kStreamGroupCreate && type <= EffectType::kStreamAck;
+}
+inline bool adds_pending(EffectType type) {
+  return type == EffectType::kStreamRead || type == EffectType::kStreamClaim;
+}
 
 // A number that may be -1.
 inline void put_count_or_none(std::string& out, int64_t value) {

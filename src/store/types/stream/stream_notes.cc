@@ -70,38 +70,30 @@ void note_group(EffectType type, Reader& in, const StreamGroup& group, std::stri
   }
 }
 
-void revert_item(Reader& note, StreamGroup& group) {
-  switch (note.fixed<Item>()) {
-    case Item::kConsumer: {
-      StreamConsumer& consumer = Stream::make_consumer(group, note.sized_bytes())->second;
-      consumer.seen_ms = note.fixed<int64_t>();
-      consumer.active_ms = note.fixed<int64_t>();
-      return;
-    }
-    case Item::kNoConsumer:
-      return Stream::drop_consumer(group, note.sized_bytes());
-    case Item::kPending: {
-      const StreamId id = take_stream_id(note);
-      auto* consumer = Stream::make_consumer(group, note.sized_bytes());
-      const auto delivered_ms = note.fixed<int64_t>();
-      return Stream::assign(group, *consumer, id, delivered_ms, note.varint());
-    }
-    case Item::kNotPending:
-      return Stream::acknowledge(group, take_stream_id(note));
+// `log` is the stream's, or null.
+void revert_item(Reader& note, std::string_view name, StreamGroup& group, ChangeLog* log) {
+  const auto item = note.fixed<Item>();
+  if (item == Item::kConsumer) {
+    StreamConsumer& consumer = Stream::make_consumer(group, note.sized_bytes())->second;
+    consumer.seen_ms = note.fixed<int64_t>();
+    consumer.active_ms = note.fixed<int64_t>();
+    return;
   }
+  if (item == Item::kNoConsumer) {
+    const std::string_view consumer = note.sized_bytes();
+    if (log != nullptr) log_no_consumer(*log, name, consumer);
+    return Stream::drop_consumer(group, consumer);
+  }
+  const StreamId id = take_stream_id(note);
+  if (item == Item::kPending) {
+    auto* consumer = Stream::make_consumer(group, note.sized_bytes());
+    const auto delivered_ms = note.fixed<int64_t>();
+    Stream::assign(group, *consumer, id, delivered_ms, note.varint());
+  } else {
+    Stream::acknowledge(group, id);
+  }
+  if (log != nullptr) log_pending(*log, name, group, id);
 }
-
-void revert_group(Reader& note, Stream& stream) {
-  const std::string_view name = note.sized_bytes();
-  if (note.at_end()) return stream.drop_group(name);
-  StreamGroup& group = *stream.make_group(name);
-  group.last_id = take_stream_id(note);
-  const int64_t entries_read = take_count_or_none(note);
-  while (!note.at_end()) revert_item(note, group);
-  group.entries_read = entries_read;  // last: assign() counts in the group of producers
-}
-
-bool edits_group(EffectType type) { return type >= EffectType::kStreamGroupCreate; }
 
 }  // namespace
 
@@ -136,8 +128,19 @@ void Stream::note_edit(EffectType type, Reader& operands, std::string& note) con
   }
 }
 
+void Stream::revert_group(Reader& note) {
+  const std::string_view name = note.sized_bytes();
+  if (changes != nullptr) log_group(*changes, name, !note.at_end());
+  if (note.at_end()) return drop_group(name);
+  StreamGroup& group = *make_group(name);
+  group.last_id = take_stream_id(note);
+  const int64_t entries_read = take_count_or_none(note);
+  while (!note.at_end()) revert_item(note, name, group, changes.get());
+  group.entries_read = entries_read;  // last: assign() counts in the group of producers
+}
+
 void Stream::revert_edit(EffectType type, Reader& note) {
-  if (edits_group(type)) return revert_group(note, *this);
+  if (edits_group(type)) return revert_group(note);
   const StreamId last = take_stream_id(note), max_deleted = take_stream_id(note);
   if (type == EffectType::kStreamAdd && last_id_ != last) cut_newest();
   set_ids(last, note.varint(), max_deleted);

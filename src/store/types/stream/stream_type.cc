@@ -43,40 +43,53 @@ void put_length_id(const StreamId& id, std::string* out) {
   put_rdb_length(id.seq, out);
 }
 
-void put_consumer(const StreamConsumers::value_type& consumer, uint8_t rdb_type, std::string* out) {
+// `logged`, here and below: the stream's log has the pending entries, so they are left out.
+void put_consumer(const StreamConsumers::value_type& consumer, uint8_t rdb_type, bool logged,
+                  std::string* out) {
   const StreamConsumer& state = consumer.second;
   put_rdb_string(consumer.first, out);
   put_fixed(*out, state.seen_ms);
   if (rdb_type >= kRdbWithActive) put_fixed(*out, state.active_ms);
-  put_rdb_length(state.pending.size(), out);
-  for (auto at = state.pending.first(); at; at.next()) put_raw_id(at.id(), out);
+  put_rdb_length(logged ? 0 : state.pending.size(), out);
+  for (auto at = state.pending.first(); at && !logged; at.next()) put_raw_id(at.id(), out);
 }
 
-void put_group(std::string_view name, const StreamGroup& group, uint8_t rdb_type,
+void put_group(std::string_view name, const StreamGroup& group, uint8_t rdb_type, bool logged,
                std::string* out) {
   put_rdb_string(name, out);
   put_length_id(group.last_id, out);
   if (rdb_type >= kRdbWithAdded) put_rdb_length(static_cast<uint64_t>(group.entries_read), out);
-  put_rdb_length(group.pending.size(), out);
-  for (auto at = group.pending.first(); at; at.next()) {
+  put_rdb_length(logged ? 0 : group.pending.size(), out);
+  for (auto at = group.pending.first(); at && !logged; at.next()) {
     put_raw_id(at.id(), out);
     put_fixed(*out, at.value().delivered_ms);
     put_rdb_length(at.value().deliveries, out);
   }
   put_rdb_length(group.consumers.size(), out);
-  for (const auto& consumer : group.consumers) put_consumer(consumer, rdb_type, out);
+  for (const auto& consumer : group.consumers) put_consumer(consumer, rdb_type, logged, out);
 }
 
-void put_groups(const Stream& stream, uint8_t rdb_type, std::string* out) {
+void put_groups(const Stream& stream, uint8_t rdb_type, bool logged, std::string* out) {
   const StreamGroup* producers = rdb_type >= kRdbWithActive ? stream.producers() : nullptr;
   put_rdb_length(stream.groups().size() + (producers != nullptr ? 1 : 0), out);
-  for (const auto& [name, group] : stream.groups()) put_group(name, group, rdb_type, out);
-  if (producers != nullptr) put_group(kStreamProducers, *producers, rdb_type, out);
+  for (const auto& [name, group] : stream.groups()) put_group(name, group, rdb_type, logged, out);
+  if (producers != nullptr) put_group(kStreamProducers, *producers, rdb_type, logged, out);
 }
 
 void put_block_id(const StreamId& id, std::string* out) {
   put_rdb_length(kRawIdBytes, out);
   put_raw_id(id, out);
+}
+
+std::string state_of(const Stream& stream, uint8_t rdb_type, bool logged) {
+  std::string out;
+  put_rdb_length(stream.length(), &out);
+  for (const StreamId& id : {stream.last_id(), stream.first_id(), stream.max_deleted_id()}) {
+    put_length_id(id, &out);
+  }
+  put_rdb_length(stream.entries_added(), &out);
+  put_groups(stream, rdb_type, logged, &out);
+  return out;
 }
 
 uint8_t rdb_type_of(bool dumped) { return dumped ? kRdbWithAdded : kRdbWithActive; }
@@ -100,20 +113,17 @@ void dump_stream_page(const PartLabel& label, std::string_view block, std::strin
 }
 
 std::string stream_state(const Stream& stream, bool dumped) {
-  std::string out;
-  put_rdb_length(stream.length(), &out);
-  for (const StreamId& id : {stream.last_id(), stream.first_id(), stream.max_deleted_id()}) {
-    put_length_id(id, &out);
-  }
-  put_rdb_length(stream.entries_added(), &out);
-  put_groups(stream, rdb_type_of(dumped), &out);
-  return out;
+  return state_of(stream, rdb_type_of(dumped), false);
+}
+
+std::string logged_stream_state(const Stream& stream) {
+  return state_of(stream, kRdbWithActive, true);
 }
 
 std::string encode_groups(const Stream& stream) {
   std::string out = stream_head(0) + stream_state(Stream());
   out.pop_back();  // which says that there are no groups
-  put_groups(stream, kRdbWithActive, &out);
+  put_groups(stream, kRdbWithActive, false, &out);
   return out;
 }
 
@@ -130,7 +140,7 @@ void encode_stream(const Stream& stream, bool dumped, std::string* out) {
 std::string dump_producers(const Stream& stream) {
   std::string out;
   if (stream.producers() != nullptr) {
-    put_group(kStreamProducers, *stream.producers(), kRdbWithActive, &out);
+    put_group(kStreamProducers, *stream.producers(), kRdbWithActive, false, &out);
   }
   return out;
 }
@@ -178,10 +188,11 @@ bool take_block(Reader& in, Stream* stream) {
   return false;
 }
 
-bool take_consumer(Reader& in, uint8_t rdb_type, StreamGroup* group) {
+// A log has made some of the groups and consumers already.
+bool take_consumer(Reader& in, uint8_t rdb_type, bool logged, StreamGroup* group) {
   std::string name;
   if (!take_rdb_string(in, kMaxNameBytes, &name)) return false;
-  if (group->consumer(name) != nullptr) return false;
+  if (!logged && group->consumer(name) != nullptr) return false;
   auto* consumer = Stream::make_consumer(*group, name);
   consumer->second.seen_ms = take_time(in);
   consumer->second.active_ms =
@@ -210,10 +221,10 @@ bool take_pending(Reader& in, StreamGroup* group, uint64_t count) {
   return true;
 }
 
-bool take_group(Reader& in, uint8_t rdb_type, Stream* stream) {
+bool take_group(Reader& in, uint8_t rdb_type, bool logged, Stream* stream) {
   std::string name;
   if (!take_rdb_string(in, kMaxNameBytes, &name)) return false;
-  if (stream->find_group(name) != nullptr) return false;
+  if (!logged && stream->find_group(name) != nullptr) return false;
   StreamGroup* group = stream->make_group(name);
   if (!take_length_id(in, &group->last_id)) return false;
   uint64_t read = 0;
@@ -227,7 +238,7 @@ bool take_group(Reader& in, uint8_t rdb_type, Stream* stream) {
   if (!take_rdb_length(in, &consumers)) return false;
   uint64_t owned = 0;
   for (; consumers > 0; --consumers) {
-    if (!take_consumer(in, rdb_type, group)) return false;
+    if (!take_consumer(in, rdb_type, logged, group)) return false;
   }
   for (const auto& consumer : group->consumers) owned += consumer.second.pending.size();
   return owned == group->pending.size();  // X3
@@ -239,7 +250,7 @@ bool producers_follow(Reader ahead) {
 }
 
 // All that follows the blocks. *first is what it says of the first id.
-bool take_state(Reader& in, uint8_t rdb_type, Stream* stream, StreamId* first) {
+bool take_state(Reader& in, uint8_t rdb_type, bool logged, Stream* stream, StreamId* first) {
   uint64_t count = 0, length = 0;
   StreamId last, max_deleted;
   if (!take_rdb_length(in, &length) || length != stream->length()) return false;
@@ -252,9 +263,9 @@ bool take_state(Reader& in, uint8_t rdb_type, Stream* stream, StreamId* first) {
   stream->set_ids(last, added, max_deleted);
   if (!take_rdb_length(in, &count)) return false;
   for (; count > 0; --count) {
-    if (!take_group(in, rdb_type, stream)) return false;
+    if (!take_group(in, rdb_type, logged, stream)) return false;
   }
-  if (producers_follow(in) && !take_group(in, kRdbWithActive, stream)) return false;
+  if (producers_follow(in) && !take_group(in, kRdbWithActive, logged, stream)) return false;
   return in.ok();
 }
 
@@ -267,7 +278,7 @@ bool stream_decode(uint8_t rdb_type, Reader& in, const CollectionLimits& /*limit
     if (!take_block(in, stream.get())) return false;
   }
   StreamId first;  // the blocks say it too
-  if (!take_state(in, rdb_type, stream.get(), &first)) return false;
+  if (!take_state(in, rdb_type, false, stream.get(), &first)) return false;
   *out = {Encoding::kStream, stream.release()};
   return true;
 }
@@ -416,9 +427,10 @@ void stream_load_pages(EffectType type, Reader& operands, const Collection& valu
 
 }  // namespace
 
-bool take_stream_state(std::string_view state, Stream* stream) {
+bool take_stream_state(std::string_view state, bool logged, Stream* stream) {
   Reader in(state);
-  if (!take_state(in, kRdbWithActive, stream, &stream->first_id_) || !in.at_end()) return false;
+  if (!take_state(in, kRdbWithActive, logged, stream, &stream->first_id_) || !in.at_end())
+    return false;
   const auto first = stream->blocks_.first();
   return !first || (first.id() <= stream->first_id_ && stream->first_id_ <= first.value()->last);
 }

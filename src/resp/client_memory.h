@@ -1,0 +1,127 @@
+// ClientMemory: what the clients of a server or gateway take together, and what is done when that
+// is too much. Keys are never evicted for it.
+//
+// If memory.clients is set, the largest clients are closed as soon as all exceed it, as in Redis.
+//
+// Otherwise they have a share of memory.limit, which the largest client does not count against.
+// When the others exceed it, memory is *crowded*:
+//   - each client's requests run only a little ahead of its reading (ClientConn);
+//   - clients that send their whole pipeline before they read take turns;
+//   - clients that have stopped reading are closed, the largest first.
+//
+// A client is *flooded* if most of its backlog is messages that it did not ask for one by one. To
+// stop its requests does not help. So when such clients have twice the share, publishers are
+// slowed, and the more they have, the sooner one counts as having stopped.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <string_view>
+#include <vector>
+
+#include "base/held_memory.h"
+#include "base/lifetime.h"
+#include "base/reactor/reactor.h"
+#include "options/options.h"
+
+namespace holdfast {
+
+class ClientMemory {
+ public:
+  // A client with fewer unsent bytes is not behind.
+  static constexpr uint64_t kBehindBytes = 64 << 10;
+
+  struct Amount {
+    uint64_t all = 0;
+    uint64_t shared = 0;  // of those: large values and messages, which others may hold too
+    uint64_t flood = 0;   // if the client is flooded: all that is not shared
+  };
+  class Client {
+   public:
+    virtual void count_memory() = 0;  // calls count()
+    virtual uint64_t counted_memory() const = 0;
+    virtual bool flooded() const = 0;
+    virtual ClientClass client_class() const = 0;
+    // It is a gateway or a source, whose requests are those of many clients.
+    virtual bool carries_others() const { return false; }
+    // For how long it has not read any of the replies that wait for it.
+    virtual int64_t silent_ms(int64_t now_ms) = 0;
+    virtual bool may_be_evicted() const = 0;
+    virtual void evict(std::string_view reason) = 0;
+    // Ends a wait for readers.
+    virtual void end_wait() = 0;
+
+   protected:
+    ~Client() = default;
+  };
+
+  // All references outlive the object.
+  ClientMemory(Reactor& reactor, const Options& options) : reactor_(reactor), options_(options) {}
+
+  void add(uint64_t id, Client& client) { clients_.emplace(id, &client); }
+  void remove(uint64_t id, Amount counted) {
+    count(&counted, {});
+    clients_.erase(id);
+  }
+  // A client that had `*counted` has `now`.
+  void count(Amount* counted, const Amount& now) {
+    sum_.all += now.all - counted->all;
+    sum_.shared += now.shared - counted->shared;
+    sum_.flood += now.flood - counted->flood;
+    largest_ = std::max(largest_, now.all - now.shared - now.flood);
+    *counted = now;
+  }
+  void count_all();
+  // What only the clients hold, each with its connection.
+  uint64_t own_bytes() const;
+
+  bool crowded() const { return sum_.all - sum_.shared + messages() > limit() + largest_; }
+  // Whether the replies of a client that does not read may pile up further. `sends_on`: it cannot
+  // begin to read before the server has taken more of its requests.
+  bool may_grow(uint64_t client, bool sends_on, int64_t now_ms);
+
+  // A flooded subscriber was sent more.
+  void subscriber_lags() { slows_publishers_ = slows_publishers_ || floods(2); }
+  bool slows_publishers() const { return slows_publishers_; }
+  // Its end_wait() is called when the flood has ebbed, or after a short while.
+  void wake_later(uint64_t client) { waiting_.push_back(client); }
+
+  // Behind the writes of each turn.
+  void turn_end() {
+    if (sum_.all > limit() || slows_publishers_ || !waiting_.empty()) relieve();
+  }
+
+ private:
+  static constexpr uint64_t kShareOfLimit = 16, kLeastBytes = 8 << 20;
+
+  bool strict() const { return options_.memory_clients.of(options_.memory_limit) > 0; }
+  uint64_t limit() const {
+    if (strict()) return options_.memory_clients.of(options_.memory_limit);
+    const uint64_t limit = options_.memory_limit;
+    return limit == 0 ? INT64_MAX : std::max(limit / kShareOfLimit, kLeastBytes);
+  }
+  static uint64_t messages() { return HeldMemory::total(HeldMemory::kMessage); }
+  bool floods(uint64_t shares) const { return (sum_.flood + messages()) / shares > limit(); }
+  int64_t patience_ms(const Client& client) const;
+  void relieve();
+  std::vector<Client*> largest_first() const;
+  void close_largest(const std::vector<Client*>& large);
+  void close_silent(const std::vector<Client*>& large);
+
+  Reactor& reactor_;
+  const Options& options_;
+  std::map<uint64_t, Client*> clients_;
+  Amount sum_;
+  uint64_t largest_ = 0;  // since count_all()
+  uint64_t sender_ = 0;   // whose turn it is to send its whole pipeline
+  int64_t sent_ms_ = 0;   // when it last used that turn
+  bool slows_publishers_ = false;
+  bool rests_ = false;  // between two looks at all clients
+  std::vector<uint64_t> waiting_;
+  Lifetime lifetime_;
+};
+
+}  // namespace holdfast

@@ -1,0 +1,103 @@
+// See compaction.h.
+#include "server/compaction.h"
+
+#include <algorithm>
+
+#include "base/assert.h"
+
+namespace holdfast {
+namespace {
+
+constexpr int64_t kSliceNs = 1'000'000;
+constexpr int64_t kRestMs = 3;
+constexpr int kStepsInSlice = 4096;  // Time stands still within the turn of a simulation.
+constexpr int kEagerSteps = 32;
+constexpr int64_t kEagerRestMs = 25;
+constexpr uint64_t kLeastUnused = 2 << 20;
+// Eviction leaves room for a 64th of the limit at a time, which new keys of the same sizes fill.
+constexpr uint64_t kUnusedShareOfLimit = 32;
+constexpr uint64_t kUnusedShareOfData = 8;
+constexpr uint64_t kGrowthShare = 24;  // of the limit: what the slabs may gain during a pass
+
+uint64_t unused_in(const slabs::Usage& usage) { return usage.active - usage.blocks; }
+
+}  // namespace
+
+void Compaction::look(uint64_t used) {
+  used_ = used;
+  if (running_) return keep_pace();
+  const slabs::Usage now = usage();
+  stuck_bytes_ = std::min(stuck_bytes_, unused_in(now));
+  const uint64_t share = options_.memory_limit > 0 ? options_.memory_limit / kUnusedShareOfLimit
+                                                   : now.blocks / kUnusedShareOfData;
+  const bool due = unused_in(now) > stuck_bytes_ + std::max(share, kLeastUnused);
+  if ((due && options_.memory_compaction) || options_.compacts_eagerly) start();
+}
+
+void Compaction::start() {
+  HF_ASSERT(!running_ && walks_.empty());
+  running_ = true;
+  for (const Shard* shard : shards_.all()) walks_.push_back({shard->id()});
+  at_start_ = usage();
+  seen_bytes_ = freed_bytes_ = 0;
+  slabs::begin_pass();
+  reactor_.post(lifetime_.guard([this] { slice(); }));
+}
+
+void Compaction::slice() {
+  const int64_t start_ns = reactor_.clock().mono_ns();
+  const int most_steps = options_.compacts_eagerly ? kEagerSteps : kStepsInSlice;
+  slabs::begin_slice(options_.compacts_eagerly);
+  int64_t took_ns = 0;
+  for (int steps = 0; steps < most_steps && took_ns < kSliceNs && step(); ++steps) {
+    took_ns = reactor_.clock().mono_ns() - start_ns;
+  }
+  const slabs::Slice done = slabs::end_slice();
+  seen_bytes_ += done.seen_bytes;
+  freed_bytes_ += done.freed_bytes;
+  stats_.blocks_moved += done.moved;
+  stats_.blocks_left += done.left;
+  stats_.longest_compaction_us = std::max(stats_.longest_compaction_us, took_ns / 1000);
+  if (walks_.empty()) return end();
+  keep_pace();
+  const auto next = lifetime_.guard([this] { slice(); });
+  if (behind_) return reactor_.post(next);
+  reactor_.run_after(options_.compacts_eagerly ? kEagerRestMs : kRestMs, next);
+}
+
+// False: the pass is through.
+bool Compaction::step() {
+  if (walks_.empty()) return false;
+  Walk& walk = walks_.back();
+  Shard* shard = shards_.find(walk.shard);
+  const bool more = shard != nullptr && (shard->keyspace().compact(&walk.keys) ||
+                                         indexing_.of(*shard).compact(&walk.indexes));
+  if (!more) walks_.pop_back();
+  return true;
+}
+
+void Compaction::keep_pace() {
+  constexpr double kAtOnce = 0.25;  // of the growth
+  const uint64_t limit = options_.memory_limit;
+  const slabs::Usage now = usage();
+  const double progress = double(seen_bytes_) / double(std::max<uint64_t>(at_start_.blocks, 1));
+  const double growth = double(limit) / kGrowthShare * (kAtOnce + (1 - kAtOnce) * progress);
+  const bool was_behind = behind_;
+  behind_ = running_ && limit > 0 && used_ + unused_in(now) > limit &&
+            double(now.active) > double(at_start_.active) + growth;
+  if (behind_ != was_behind) host_.behind(behind_);
+}
+
+void Compaction::end() {
+  HF_ASSERT(running_);
+  running_ = false;
+  slabs::end_pass();
+  stuck_bytes_ = unused_in(at_start_) - std::min(unused_in(at_start_), freed_bytes_);
+  keep_pace();
+}
+
+Compaction::~Compaction() {
+  if (running_) slabs::end_pass();
+}
+
+}  // namespace holdfast

@@ -1,0 +1,303 @@
+"""memory.limit bounds what the process holds, and whatever grows beside the data pays for itself:
+no key is evicted for clients, lists of changed keys, copies or indexes."""
+import contextlib
+import pathlib
+import random
+import resource
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from fixtures.backups import holdfast
+from fixtures.file_systems import small_file_system
+from fixtures.harness import Client, Server, check, check_equal, info, main, run, wait_for
+
+MB = 1 << 20
+NOISE = random.Random(1).randbytes(6 * MB)
+
+
+def cache(limit_mb, *sets, policy="allkeys-lru", **options):
+    return Server(f"memory.limit={limit_mb}mb", f"memory.policy={policy}", *sets, **options)
+
+
+def gateway_of(server, *sets):
+    return Server("mode=gateway", f"gateway.seeds=127.0.0.1:{server.port}", *sets)
+
+
+def of_process(server, file, field):
+    text = pathlib.Path(f"/proc/{server.process.pid}/{file}").read_text()
+    return int(text.partition(f"\n{field}:")[2].split()[0])
+
+
+def check_peak(server, limit_mb):
+    peak_mb = of_process(server, "status", "VmHWM") / 1024
+    check(peak_mb <= 1.2 * limit_mb + 50, f"{peak_mb:.0f} MB were resident under {limit_mb} MB")
+
+
+def send(client, commands, at_once=500):
+    commands = list(commands)
+    for start in range(0, len(commands), at_once):
+        replies = client.pipeline(commands[start:start + at_once])
+        check_equal([r for r in replies if isinstance(r, Exception)][:1], [], "errors")
+
+
+def test_a_cache_of_small_keys_never_runs_out_of_memory():
+    with cache(32) as server, server.client() as c:
+        run("redis-benchmark", "-p", server.port, "-c", 4, "-P", 200, "-n", 1_200_000, "-r",
+            2_000_000_000, "-q", "set", "rate" + 3 * ":__rand_int__", 1, "ex", 3600)
+        check_equal(info(c).get("errorstat_OOM"), None, "refusals")
+        check(c("DBSIZE") > 215_000, f"only {c('DBSIZE')} keys")
+        check_peak(server, 32)
+
+
+def drift(client, limit_mb):
+    """New keys have other sizes than the old ones, of which every fiftieth stays in use."""
+    used = []
+    for size in (300, 400, 520, 680, 880):
+        for first in range(0, limit_mb * MB // size, 2000):
+            keys = [f"{size}:{i}" for i in range(first, first + 2000)]
+            client("MSET", *(word for key in keys for word in (key, NOISE[:size])))
+            used += keys[::50]
+            if first % 10_000 == 0:
+                client("TOUCH", *used)
+
+
+def test_memory_goes_back_when_sizes_drift():
+    with cache(64, config="conf/memory.yaml") as server, server.client() as c:
+        drift(c, 64)
+        check(int(info(c)["active_defrag_hits"]) > 0, "nothing was moved")
+        check_peak(server, 64)
+        check_equal(c("MEMORY", "DOCTOR"), b"No memory problem found.\n")
+        c("CONFIG", "SET", "activedefrag", "no", "active-defrag-cycle-max", 50)
+        drift(c, 64)
+        fields = info(c)
+        check(int(fields["used_memory_rss"]) > int(fields["maxmemory_rss"]), "it is still on")
+        check(b"much more memory than memory.limit" in c("MEMORY", "DOCTOR"), "no advice")
+        check_equal(fields["ignored_settings"], "active-defrag-cycle-max")
+
+
+def test_the_padding_of_large_values_counts():
+    with cache(512, config="conf/memory.yaml") as server, server.client() as c:
+        send(c, (("SET", i, NOISE[:15_000]) for i in range(50_000)), 100)
+        check_peak(server, 512)
+
+
+def flood(stack, port):
+    """Twenty subscribers read nothing of 20 MB of messages. Another one must get them all."""
+    stalled = [stack.enter_context(Client(port)) for _ in range(21)]
+    for one in stalled:
+        one("SUBSCRIBE", "news")
+    reader, publisher = stalled.pop(), stack.enter_context(Client(port))
+    for i in range(200):
+        send(publisher, [("PUBLISH", "news", NOISE[i:i + 10_000])] * 10)
+        check([reader.read()[2] for _ in range(10)] == [NOISE[i:i + 10_000]] * 10, "messages")
+    wait_for("closed subscribers", lambda: int(info(publisher)["evicted_clients"]) >= 10)
+
+
+def test_subscribers_that_stop_reading_go_and_the_keys_stay():
+    for sets in ([], ["memory.clients=16mb"]):
+        with contextlib.ExitStack() as stack:
+            server = stack.enter_context(cache(128, *sets))
+            c = stack.enter_context(server.client())
+            send(c, (("SET", i, NOISE[i:i + 1000]) for i in range(60_000)))
+            flood(stack, server.port)
+            check_equal(c("DBSIZE"), 60_000, "keys")
+            check_peak(server, 128)
+
+
+def test_a_gateway_closes_subscribers_that_stop_reading():
+    with Server() as server, gateway_of(server, "memory.clients=16mb") as gateway, \
+            contextlib.ExitStack() as stack:
+        flood(stack, gateway.port)
+        check_peak(gateway, 32)
+
+
+def test_a_client_that_reads_slower_than_it_asks_is_served():
+    value, reads = NOISE[:300_000], 3000
+    with cache(32) as server, gateway_of(server) as gateway:
+        for door in (server, gateway):
+            with door.client() as c:
+                c("SET", "k", value)
+                c.send_raw(Client.encode("GET", "k") * reads)
+                check(all(c.read() == value for _ in range(reads)), "replies")
+            check_peak(door, 32)
+
+
+def test_a_client_may_send_its_whole_pipeline_before_it_reads():
+    with cache(32) as server, gateway_of(server) as gateway:
+        for door in (server, gateway):
+            with door.client() as c:
+                replies = c.pipeline([("ECHO", NOISE[:10_000])] * 6000)
+                check(replies == [NOISE[:10_000]] * 6000, "replies")
+
+
+def test_clients_that_send_their_pipelines_first_take_turns():
+    def echo(client):
+        return client.pipeline([("ECHO", NOISE[:10_000])] * 2500) == [NOISE[:10_000]] * 2500
+
+    with cache(64) as server, contextlib.ExitStack() as stack, ThreadPoolExecutor(6) as threads:
+        clients = [stack.enter_context(server.client()) for _ in range(9)]
+        for idle in clients[6:]:
+            idle.pipeline([("MULTI",)] + [("SET", "k", NOISE[:MB])] * 30)
+        check_equal(list(threads.map(echo, clients[:6])), [True] * 6)
+
+
+def test_a_message_counts_once_however_many_have_yet_to_read_it():
+    with cache(256) as server, server.client() as c, contextlib.ExitStack() as stack:
+        subscribers = [stack.enter_context(server.client()) for _ in range(20)]
+        for one in subscribers:
+            one("SUBSCRIBE", "news")
+        for _ in range(3):
+            c("PUBLISH", "news", NOISE[:4 * MB])
+        time.sleep(2.5)  # It is longer than a flooded subscriber may be silent.
+        check(all(one.read()[2] == NOISE[:4 * MB] for one in subscribers * 3), "messages")
+
+
+def test_a_monitor_that_stops_reading_goes():
+    with cache(32) as server, server.client() as c, server.client() as monitor:
+        monitor("MONITOR")
+        for _ in range(100):
+            send(c, [("SET", "k", "x" * 10_000)] * 100)
+            time.sleep(0.005)
+        check_equal(info(c)["evicted_clients"], "1")
+        check_peak(server, 32)
+
+
+def test_tracked_keys_evict_none():
+    with cache(32) as server, server.client() as c, server.client() as tracker:
+        send(c, (("SET", i, NOISE[:1000]) for i in range(20_000)))
+        tracker("CLIENT", "TRACKING", "ON", "REDIRECT", c("CLIENT", "ID"))
+        for first in range(0, 300_000, 1000):
+            tracker("MGET", *(f"absent:{i}" for i in range(first, first + 1000)))
+        check_equal(c("DBSIZE"), 20_000)
+
+
+def test_victims_are_compared_across_databases_and_slots():
+    for policy in ("allkeys-lfu", "volatile-ttl"):
+        for database, tag in ((1, ""), (0, "{hot}")):
+            with cache(16, policy=policy, config="conf/memory.yaml") as server, \
+                    server.client() as hot, server.client() as churn:
+                hot("SELECT", database)
+                keys = [f"{tag}session:{i}" for i in range(1000)]
+                send(hot, (("SET", key, NOISE[:200], "EX", 90_000) for key in keys))
+                for first in range(0, 100_000, 2000):
+                    hot("MGET", *keys)
+                    send(churn, (("SET", i, NOISE[:1000], "EX", 600)
+                                 for i in range(first, first + 2000)))
+                check_equal(hot("EXISTS", *keys), 1000, f"{policy}, database {database}")
+
+
+def test_a_backup_of_one_hash_tag_keeps_to_the_limit():
+    with Server("memory.limit=32mb") as server, server.client() as c:
+        send(c, (("SET", f"{{q}}:{i}", NOISE[i:i + 100_000]) for i in range(2000)), 10)
+        wait_for("a checkpoint", lambda: c("SAVE"))
+        holdfast("backup", server.directory / "backup", "--port", server.port)
+        check_peak(server, 32)
+        check_equal(c("MEMORY", "DOCTOR"), b"No memory problem found.\n")
+
+
+def traffic(server, client):
+    """Bytes to and from the disk so far, after a checkpoint. A tmpfs does not count them."""
+    wait_for("a checkpoint", lambda: client("SAVE"))
+    return sum(of_process(server, "io", way) for way in ("read_bytes", "write_bytes"))
+
+
+def traffic_of_queues(queues, jobs, limit_mb, directory, steps=20_000):
+    """Bytes that go to and from the disk for a push, and for a pop, of 1 KB at a random queue."""
+    chance = random.Random(2)
+    with Server(f"memory.limit={limit_mb}mb", directory=directory) as server, server.client() as c:
+        for first in range(0, jobs, 50):
+            send(c, (("RPUSH", queue, *(NOISE[i:i + 1000] for i in range(at, at + 50_000, 1000)))
+                     for queue in range(queues) for at in [(queue + first) % 100 * 50_000]), 20)
+        means = []
+        for command, job in (("RPUSH", [NOISE[:1000]]), ("LPOP", [])):
+            before = traffic(server, c)
+            send(c, ((command, chance.randrange(queues), *job) for _ in range(steps)), 20)
+            means.append((traffic(server, c) - before) // steps)
+        return means
+
+
+def test_many_queues_cost_what_changes():
+    with small_file_system(600) as mounted:
+        means = traffic_of_queues(400, 300, 48, mounted, steps=8000)
+        check(1000 < means[0] <= 16_000 and means[1] <= 16_000, f"{means} bytes a push and a pop")
+
+
+def test_pending_entries_cost_what_changes():
+    with small_file_system(200) as mounted, Server(directory=mounted) as server:
+        with server.client() as c:
+            c("XGROUP", "CREATE", "jobs", "g", 0, "MKSTREAM")
+            send(c, (("XADD", "jobs", i + 1, "job", i) for i in range(200_000)))
+            for consumer in range(50):
+                c("XREADGROUP", "GROUP", "g", consumer, "COUNT", 4000, "STREAMS", "jobs", ">")
+        for life in range(2):
+            with server.client() as c:
+                before = traffic(server, c)
+                c("XACK", "jobs", "g", 7 + life)
+                c("XCLAIM", "jobs", "g", "other", 0, 2000 + life)
+                c("XGROUP", "DELCONSUMER", "jobs", "g", 20 + life)
+                cost = traffic(server, c) - before
+                check(0 < cost < 300_000, f"a checkpoint of {cost} bytes")
+                digest = c("DEBUG", "DIGEST"), c("XPENDING", "jobs", "g")
+            server.kill()
+            server.start()
+            with server.client() as c:
+                check_equal((c("DEBUG", "DIGEST"), c("XPENDING", "jobs", "g")), digest)
+
+
+def test_short_streams_with_pending_entries_leave_memory():
+    add = "for i = 1, 300 do redis.call('XADD', KEYS[1], i, 'job', ARGV[1]) end"
+    streams = range(2500)
+    with Server("memory.limit=32mb") as server:
+        with server.client() as c:
+            send(c, (("EVAL", add, 1, stream, NOISE[:100]) for stream in streams), 20)
+            for stream in streams:
+                c("XGROUP", "CREATE", stream, "g", 0)
+                c("EVAL", "redis.call('XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', KEYS[1], '>')",
+                  1, stream)
+            check_equal(c("SET", "k", 1), "OK")
+        check_peak(server, 32)
+        server.kill()
+        server.start()
+        with server.client() as c:
+            check_equal({c("XPENDING", stream, "g")[0] for stream in streams}, {300})
+
+
+def test_a_key_with_too_many_words_is_not_indexed():
+    text = b" ".join(b"w%x" % i for i in range(1_500_000))
+    with Server("memory.limit=64mb") as server:
+        with server.client() as c:
+            c("HSET", "large", "t", text)
+            c("HSET", "small", "t", "w1")
+            c("FT.CREATE", "words", "SCHEMA", "t", "TEXT")
+        for _ in range(2):
+            with server.client() as c:
+                wait_for("the index", lambda: c("FT.SEARCH", "words", "w1", "NOCONTENT")
+                         == [1, b"small"])
+                check("131,072 different" in str(c("FT.INFO", "words")), "FT.INFO does not say why")
+            check_peak(server, 64)
+            server.kill()
+            server.start()
+
+
+def test_a_value_that_could_never_fit_is_refused():
+    with Server("memory.limit=64mb") as server, server.client() as c:
+        for command in (("BF.RESERVE", "k", 0.01, 60_000_000), ("SETBIT", "k", 800 * MB, 1),
+                        ("SETRANGE", "k", 100 * MB, "x"),
+                        ("BITFIELD", "k", "SET", "u8", 800 * MB, 1)):
+            check(c.error(*command).startswith("OOM this value"), command)
+        check_equal((c("EXISTS", "k"), c("SET", "k", 1)), (0, "OK"))
+
+
+def test_large_requests_need_little_address_space():
+    with Server() as server, contextlib.ExitStack() as stack, ThreadPoolExecutor(8) as threads:
+        most = (of_process(server, "status", "VmSize") << 10) + 2000 * MB
+        resource.prlimit(server.process.pid, resource.RLIMIT_AS, (most, most))
+        clients = [stack.enter_context(server.client()) for _ in range(8)]
+        request = Client.encode("SET", "k", NOISE[:5 * MB])
+        for part in (request[:4 * MB], request[4 * MB:]):
+            list(threads.map(Client.send_raw, clients, [part] * 8))
+        check_equal([c.read() for c in clients], ["OK"] * 8)
+
+
+if __name__ == "__main__":
+    main(globals())
