@@ -123,7 +123,7 @@ LIB_OBJ := $(call objects,$(LIB_SRC)) $(B)/dashboard_page.o $(B)/command_texts.o
 TEST_OBJ := $(call objects,$(TEST_SRC))
 
 .PHONY: all build build-all help deps run demo cluster test ci test-all check unit integration clients crash failover moves upgrade \
-	mutants sim sim-protocol museum fuzz fuzz-corpus coverage compile-commands guided bench wal-bench lint tidy format reference \
+	mutants sim sim-protocol museum fuzz fuzz-corpus coverage compile-commands guided bench soak wal-bench lint tidy format reference \
 	dashboard-picture asan asan-unit asan-unit-build tsan tsan-network tsan-network-build arm64-tools arm64-build arm64-test docs-check clean \
 	install static static-program toolchain deb packages apt-repository image packages-test chart-test
 
@@ -387,6 +387,9 @@ guided: ## build/release/guided/holdfast: the faster build of the packages, whic
 
 bench: guided build/tests/load build/tests/queue_load ## side by side with Redis 8.8 and Valkey 9.1, as ratios; BENCH_ARGS="--section NAME": one part
 	@HOLDFAST=$(B)/guided/holdfast scripts/bench.py $(BENCH_ARGS)
+
+soak: build ## half an hour as a cache, beside Redis; SOAK_ARGS="--minutes N --limit-mb N"
+	@scripts/soak.py $(SOAK_ARGS)
 
 wal-bench: ## the log alone, beside the device and fio
 	@scripts/deps.sh fio

@@ -100,11 +100,12 @@ for_a_release() {
   step all-forms in_memory env HOLDFAST_ALL_FORMS=1 $integration rights
   step long-docs scripts/docs_check.sh --long README.md
   step all-upgrades in_memory "${make[@]}" upgrade
+  step soak "${make[@]}" soak SOAK_ARGS="--minutes 3 --seed $seed"
   step tsan "${make[@]}" tsan-network
   [ "$(uname -m)" != x86_64 ] || step arm64 emulate_arm64  # On ARM64, the other steps cover it.
   step mutants "${make[@]}" mutants
   step museum "${make[@]}" museum
-  step chart "${make[@]}" chart-test
+  step chart in_memory "${make[@]}" chart-test
   step packages "${make[@]}" packages-test
 }
 

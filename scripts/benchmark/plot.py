@@ -1,4 +1,4 @@
-"""A plot of milliseconds (logarithmic) over seconds, as SVG."""
+"""A plot over seconds, as SVG. Milliseconds get a logarithmic scale, other units a linear one."""
 import math
 import pathlib
 from html import escape
@@ -6,23 +6,34 @@ from html import escape
 WIDTH, HEIGHT = 1000, 460
 LEFT, RIGHT, TOP, BOTTOM = 70, 20, 84, 44
 
-Point = tuple[float, float]  # s, ms
+Point = tuple[float, float]  # seconds, value
 # Label, colour, dash of its marks, points, seconds of vertical marks.
 Series = tuple[str, str, str, list[Point], list[float]]
 
 
-def save_plot(file: pathlib.Path, title: str, series: list[Series]) -> None:
+def ticks(values: list[float], logarithmic: bool) -> list[tuple[float, bool]]:
+    """The values that get a line, from the bottom up, and whether each has a label."""
+    if not logarithmic:
+        step = 10 ** math.floor(math.log10(max(*values, 10) / 2))
+        return [(n * step, n % 2 == 0) for n in range(int(max(values) / step) + 2)]
+    low = math.floor(math.log10(max(min(values), 0.001)))
+    high = max(math.ceil(math.log10(max(values))), low + 1)
+    return [(n * 10.0 ** decade, n == 1) for decade in range(low, high + 1)
+            for n in range(1, 10 if decade < high else 2)]
+
+
+def save_plot(file: pathlib.Path, title: str, series: list[Series], unit: str = "ms") -> None:
     """The first series is drawn above the others."""
     points = [point for *_, some, _ in series for point in some]
     seconds = max(at for at, _ in points) or 1
-    low = math.floor(math.log10(max(min(ms for _, ms in points), 0.001)))
-    high = max(math.ceil(math.log10(max(ms for _, ms in points))), low + 1)
+    grid = ticks([value for _, value in points], unit == "ms")
+    low, high = grid[0][0], grid[-1][0]
 
     def x(at: float) -> float:
         return LEFT + (WIDTH - LEFT - RIGHT) * at / seconds
 
-    def y(ms: float) -> float:
-        share = (math.log10(max(ms, 10 ** low)) - low) / (high - low)
+    def y(value: float) -> float:
+        share = math.log(max(value, low) / low, high / low) if low else value / high
         return HEIGHT - BOTTOM - (HEIGHT - TOP - BOTTOM) * share
 
     def line(x1: float, y1: float, x2: float, y2: float, colour: str, more: str = "") -> str:
@@ -36,21 +47,19 @@ def save_plot(file: pathlib.Path, title: str, series: list[Series]) -> None:
            'font-family="sans-serif" font-size="12">',
            f'<rect width="{WIDTH}" height="{HEIGHT}" fill="white"/>',
            text(LEFT, 20, title, 'font-size="14"')]
-    for decade in range(low, high + 1):
-        for step in range(1, 10 if decade < high else 2):
-            at = y(step * 10 ** decade)
-            out.append(line(LEFT, at, WIDTH - RIGHT, at, "#bbb" if step == 1 else "#eee"))
-        out.append(text(LEFT - 6, y(10 ** decade) + 4, f"{10.0 ** decade:g} ms",
-                        'text-anchor="end"'))
-    every = next(e for e in (1, 2, 5, 10, 20, 60, 600) if seconds / e <= 24 or e == 600)
+    for value, labelled in grid:
+        out.append(line(LEFT, y(value), WIDTH - RIGHT, y(value), "#bbb" if labelled else "#eee"))
+        if labelled:
+            out.append(text(LEFT - 6, y(value) + 4, f"{value:g} {unit}", 'text-anchor="end"'))
+    every = next(e for e in (1, 2, 5, 10, 20, 60, 120, 600) if seconds / e <= 24 or e == 600)
     for at in range(0, int(seconds) + 1, every):
         out.append(line(x(at), HEIGHT - BOTTOM, x(at), HEIGHT - BOTTOM + 5, "#888"))
         out.append(text(x(at), HEIGHT - BOTTOM + 18, f"{at} s", 'text-anchor="middle"'))
     for number, (label, colour, dash, some, ended) in reversed(list(enumerate(series))):
-        for at in ended:
-            out.append(line(x(at), TOP, x(at), HEIGHT - BOTTOM, colour,
+        for end in ended:
+            out.append(line(x(end), TOP, x(end), HEIGHT - BOTTOM, colour,
                             f'stroke-dasharray="{dash or "none"}" stroke-opacity="0.45"'))
-        path = " ".join(f"{x(at):.1f},{y(ms):.1f}" for at, ms in some)
+        path = " ".join(f"{x(at):.1f},{y(value):.1f}" for at, value in some)
         out.append(f'<polyline points="{path}" fill="none" stroke="{colour}" stroke-width="1.2"/>')
         out.append(f'<rect x="{LEFT}" y="{32 + 20 * number}" width="14" height="10" '
                    f'fill="{colour}"/>')

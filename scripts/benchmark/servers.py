@@ -78,9 +78,10 @@ class Rival:
         """SETs served so far."""
         return self.info("cmdstat_set:calls")
 
-    def resident_bytes(self) -> int:
+    def resident_bytes(self, field: str = "VmRSS") -> int:
+        """With "VmHWM", the most that there have been."""
         text = pathlib.Path(f"/proc/{self.process.pid}/status").read_text()
-        return int(text.partition("VmRSS:")[2].split()[0]) * 1024
+        return int(text.partition(f"{field}:")[2].split()[0]) * 1024
 
     def processor_s(self) -> float:
         """Processor time of the process and its children, which is where Redis rewrites its AOF."""
