@@ -318,8 +318,8 @@ def test_a_node_that_lost_its_disk_gets_everything_again():
         name = next(n for n in cluster.storage() if n != primary)
         cluster.servers[name].kill()
         shutil.rmtree(cluster.directory / name / "data")
-        cluster.servers[name].start()
         epoch = cluster.epoch()
+        cluster.servers[name].start()
         wait_for("another view", lambda: cluster.epoch() > epoch)
         wait_for("the log", lambda: cluster.replica(name)["commit"] >= 200)
 
