@@ -53,7 +53,10 @@ TEST_CASE("compaction: a keyspace that moves between all commands ends as one th
 TEST_CASE("compaction: slabs with a few survivors are emptied, with or without a limit") {
   ServerHooks hooks;
   hooks.slab_usage = slabs::usage;
-  const auto unused = [] { return slabs::usage().active - slabs::usage().blocks; };
+  const auto unused = [] {
+    slabs::purge();  // Under AddressSanitizer, freed blocks keep their slabs in use until then.
+    return slabs::usage().active - slabs::usage().blocks;
+  };
   const char* const kinds[] = {"'SET', i, text", "'HSET', 'all', i, text",
                                "'SADD', 'all', text .. i", "'ZADD', 'all', i, text .. i"};
   const char* const removals[] = {"'DEL', i", "'HDEL', 'all', i", "'SREM', 'all', text .. i",
