@@ -117,7 +117,7 @@ class ClientConn : public ConnHandler, public ClientMemory::Client {
   void check_output_limit(uint64_t before_reply) {
     check_piled_up(output.unsent_bytes() - (output.position() - before_reply));
   }
-  // The same after a message that is no reply.
+  // Closes on the hard output limit after a message that is no reply was appended.
   void check_push_limit(uint64_t before_push) {
     const uint64_t bytes = output.position() - before_push;
     check_piled_up(output.unsent_bytes() - bytes, bytes);

@@ -45,9 +45,9 @@ class ClientMemory {
     virtual uint64_t counted_memory() const = 0;
     virtual bool flooded() const = 0;
     virtual ClientClass client_class() const = 0;
-    // It is a gateway or a source, whose requests are those of many clients.
+    // The client is a gateway or a source, whose requests are those of many clients.
     virtual bool carries_others() const { return false; }
-    // For how long it has not read any of the replies that wait for it.
+    // For how long the client has not read any of the replies that wait for it.
     virtual int64_t silent_ms(int64_t now_ms) = 0;
     virtual bool may_be_evicted() const = 0;
     virtual void evict(std::string_view reason) = 0;
@@ -86,7 +86,7 @@ class ClientMemory {
   // A flooded subscriber was sent more.
   void subscriber_lags() { slows_publishers_ = slows_publishers_ || floods(2); }
   bool slows_publishers() const { return slows_publishers_; }
-  // Its end_wait() is called when the flood has ebbed, or after a short while.
+  // That client's end_wait() is called when the flood has ebbed, or after a short while.
   void wake_later(uint64_t client) { waiting_.push_back(client); }
 
   // Behind the writes of each turn.

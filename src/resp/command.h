@@ -190,10 +190,10 @@ struct Command {
   const bool reads_values;
   // All that it needs of a collection is its length, which may be known without the value.
   const bool reads_length;
-  // It may go through all pages of a list or stream.
+  // The command may go through all pages of a list or stream.
   const bool walks_pages;
-  // It moves an element between lists. A full device allows that, so that workers can drain a
-  // queue.
+  // The command moves an element between lists. A full device allows that, so that workers can
+  // drain a queue.
   const bool only_moves;
   std::vector<std::unique_ptr<Command>> subcommands;
 

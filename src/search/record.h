@@ -27,8 +27,8 @@ struct FieldValues {
 
 // Returns why the object cannot be indexed; empty if it can.
 std::string read_values(const Field& field, const Object& object, FieldValues* values);
-// The same for all fields of a key, which together must be within the limits of one row. A row is
-// made in one step, and can take a hundred times the memory of its text.
+// Reads all fields of a key, and returns why it cannot be indexed; empty if it can. A row has
+// limits because it is made in one step, and can take a hundred times the memory of its text.
 std::string read_row(std::span<const Field> fields, const Object& object,
                      std::span<FieldValues> values);
 

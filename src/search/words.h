@@ -19,7 +19,7 @@ std::string_view trimmed(std::string_view text);
 // The folded words of a text. White space and all punctuation but _ separate them, unless a
 // backslash stands before it.
 std::vector<std::string> words_of(std::string_view text);
-// The same one at a time, for as long as `visit` returns true.
+// Visits the words of the text one at a time, for as long as `visit` returns true.
 void visit_words(std::string_view text, const std::function<bool(std::string word)>& visit);
 
 // Snowball has a stemmer for it. Names are in lower case.

@@ -75,7 +75,7 @@ class LogTail {
   }
   // Drops entries up to there from memory if they are on the device; a limited number per call.
   void evict(Seq upto);
-  // Likewise the oldest entries, but not the newest, while footprint() is above `bytes`.
+  // Drops the oldest entries from memory while footprint() is above `bytes`. The newest stays.
   void shrink(uint64_t bytes);
   // Everything so far is replaced by a state that contains the log up to this.
   void reset(const LogSummary& log);

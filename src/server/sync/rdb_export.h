@@ -45,8 +45,8 @@ class RdbExport {
   bool waits() const { return waits_; }
   // A database was flushed or swapped when a part of it was read: the file is of no use.
   bool spoilt() const { return spoilt_; }
-  // That entry's effect on a key or a whole database is in the file. REQUIRES: take() has come to
-  // its end.
+  // Whether the file has that effect of the entry `seq`, on a key or a whole database.
+  // REQUIRES: take() has come to its end.
   bool shows(const Shard& shard, const Effect& effect, Seq seq) const;
   // Commands that give fields of hashes the expiries that the file has no room for.
   const std::string& expiries() const { return expiries_; }

@@ -143,7 +143,7 @@ class PartStore {
   // Forgets pages until about `bytes` are freed, and gives what was freed. `unread`: nothing is
   // read before the next checkpoint has finished, so V4 can wait.
   uint64_t cool(uint64_t bytes, bool unread = false);
-  // The same of the pages that cool() spares because they may be as much in use as any other value.
+  // Forgets the pages that cool() spares because they may be as much in use as any other value.
   uint64_t cool_recent(uint64_t bytes, uint64_t kept_bytes = 0);
   // Frees up to `limit` parts that nothing needs; true while there are more.
   bool collect(uint64_t limit);
