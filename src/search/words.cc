@@ -5,12 +5,13 @@
 #include <utf8proc.h>
 
 #include <algorithm>
+#include <array>
 #include <cctype>
-#include <cstdlib>
 #include <map>
 #include <memory>
 #include <new>
 #include <numeric>
+#include <optional>
 
 namespace holdfast::search {
 namespace {
@@ -56,15 +57,39 @@ std::u32string characters_of(std::string_view text) {
   return all;
 }
 
+// What utf8proc_map() gives for CASEFOLD and COMPOSE. That function orders a run of combining
+// marks by swapping neighbours, which takes minutes for a megabyte. Nothing if it is not UTF-8.
+std::optional<std::string> folded_unicode(std::string_view text) {
+  constexpr auto kOptions = static_cast<utf8proc_option_t>(UTF8PROC_CASEFOLD | UTF8PROC_COMPOSE);
+  std::vector<utf8proc_int32_t> codes;
+  codes.reserve(text.size() + 1);
+  while (!text.empty()) {
+    const Character next = first_character(text);
+    if (next.code < 0) return std::nullopt;
+    std::array<utf8proc_int32_t, 32> parts;
+    const auto count = utf8proc_decompose_char(next.code, parts.data(), parts.size(), kOptions,
+                                               /*last_boundclass=*/nullptr);
+    if (count < 0 || count > std::ssize(parts)) return std::nullopt;
+    codes.insert(codes.end(), parts.begin(), parts.begin() + count);
+    text.remove_prefix(next.bytes);
+  }
+  const auto rank = [](utf8proc_int32_t c) { return utf8proc_get_property(c)->combining_class; };
+  for (auto run = codes.begin(); run != codes.end();) {
+    const auto end = std::ranges::find(run, codes.end(), 0, rank);
+    if (end - run > 1) std::ranges::stable_sort(run, end, {}, rank);
+    run = end == codes.end() ? end : end + 1;
+  }
+  codes.push_back(0);  // The text is written over the codes, and ends with a zero.
+  const auto bytes = utf8proc_reencode(codes.data(), std::ssize(codes) - 1, kOptions);
+  if (bytes < 0) return std::nullopt;
+  return std::string(reinterpret_cast<const char*>(codes.data()), static_cast<size_t>(bytes));
+}
+
 }  // namespace
 
 std::string folded(std::string_view text) {
   if (std::ranges::any_of(text, [](char c) { return c < 0; })) {
-    uint8_t* mapped = nullptr;
-    const auto options = static_cast<utf8proc_option_t>(UTF8PROC_CASEFOLD | UTF8PROC_COMPOSE);
-    const auto size = utf8proc_map(as_unsigned(text), std::ssize(text), &mapped, options);
-    const std::unique_ptr<uint8_t, void (*)(void*)> owned(mapped, std::free);
-    if (size >= 0) return {reinterpret_cast<const char*>(mapped), static_cast<size_t>(size)};
+    if (std::optional<std::string> unicode = folded_unicode(text)) return std::move(*unicode);
   }
   std::string lower(text);
   for (char& c : lower) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c | 0x20) : c;

@@ -1,11 +1,13 @@
 // The FT commands on one server.
 #include <doctest/doctest.h>
+#include <utf8proc.h>
 
 #include <map>
 #include <sstream>
 #include <string>
 #include <vector>
 
+#include "search/words.h"
 #include "tests/support/command_fixture.h"
 #include "tests/support/flat_reply.h"
 
@@ -321,6 +323,25 @@ TEST_CASE("search: aggregations") {
   CHECK(f.aggregate("APPLY 1+2*3^2-1e+1==9&&!('a'>'b') AS x LIMIT 0 1") == "[4 [x 1]]");
   CHECK(f.aggregate("GROUPBY 0 SORTBY 1 @n") == "-Property `n` not loaded nor in pipeline");
   CHECK(f.aggregate("APPLY upper(@n) AS x") == "-ERR an expression cannot be read at `upper(@n)`");
+}
+
+TEST_CASE("search: text is folded as utf8proc_map() does it") {
+  const std::vector<std::string> pieces = {"a",      "E",      " ",      "ß",      "É",
+                                           "İ",      "ǅ",      "ᾷ",      "ﬃ",      "각",
+                                           "\u0301", "\u0316", "\u0327", "\u0344", "\u0345",
+                                           "\u0f73", "\u1100", "\u1161", "\u11a8", "\U0001d160"};
+  constexpr auto kOptions = static_cast<utf8proc_option_t>(UTF8PROC_CASEFOLD | UTF8PROC_COMPOSE);
+  SeededRandom random(1);
+  for (int round = 0; round < 3000; ++round) {
+    std::string text;
+    for (uint64_t i = random.below(12); i > 0; --i) text += pieces[random.below(pieces.size())];
+    uint8_t* mapped = nullptr;
+    const auto size = utf8proc_map(reinterpret_cast<const uint8_t*>(text.data()), std::ssize(text),
+                                   &mapped, kOptions);
+    const std::unique_ptr<uint8_t, void (*)(void*)> owned(mapped, std::free);
+    REQUIRE(size >= 0);
+    REQUIRE(search::folded(text) == std::string(mapped, mapped + size));
+  }
 }
 
 }  // namespace holdfast::search_test
