@@ -12,8 +12,7 @@ namespace {
 
 using Visit = std::function<void(const Value&, const Place&)>;
 
-// Work is counted in children that were looked at, each of which stands for some bytes of text.
-constexpr int64_t kLeastWork = 1 << 22, kWorkPerByte = 4;
+constexpr int64_t kWorkPerByte = 4;
 constexpr size_t kBytesPerWork = 16;
 constexpr int64_t kWorkOfRun = 128;
 
@@ -165,10 +164,21 @@ class Selection {
 
 }  // namespace
 
-bool select(const Path& path, const Value& root, const Visit& visit) {
-  int64_t work = kLeastWork + kWorkPerByte * static_cast<int64_t>(root.bytes());
-  Selection(root, &work, visit).walk(path.segments, root);
-  return work > 0;
+int64_t* Budget::for_path(const Value& root) {
+  constexpr int64_t kPassesOfPath = 4, kLeastOfPath = 8 * kWorkOfRun;
+  const auto bytes = static_cast<int64_t>(root.bytes());
+  const bool is_new =
+      first_ == nullptr || (root.address() != first_ && others_.insert(root.address()).second);
+  if (first_ == nullptr) first_ = root.address();
+  left_ = std::max<int64_t>(left_, 0) + kLeastOfPath +
+          (is_new ? kWorkPerByte * bytes : kPassesOfPath * bytes / int64_t{kBytesPerWork});
+  return &left_;
+}
+
+bool select(const Path& path, const Value& root, Budget& budget, const Visit& visit) {
+  int64_t* work = budget.for_path(root);
+  Selection(root, work, visit).walk(path.segments, root);
+  return *work > 0;
 }
 
 }  // namespace holdfast::json

@@ -33,6 +33,10 @@ class Value {
   // The text of any value; that of a tree is put into `scratch`.
   std::string_view text(std::string* scratch) const;
   void append_to(std::string* out) const;
+  // The same for every Value of one place in one document, as long as that does not change.
+  const void* address() const {
+    return tree_ == nullptr ? static_cast<const void*>(text_.data()) : tree_;
+  }
   size_t bytes() const { return tree_ == nullptr ? text_.size() : tree_->bytes(); }
 
   // The number of children. REQUIRES: is_container().

@@ -124,7 +124,8 @@ std::string wrong_value(const Field& field) {
 
 }  // namespace
 
-std::string read_values(const Field& field, const Object& object, FieldValues* values) {
+std::string read_values(const Field& field, const Object& object, json::Budget& budget,
+                        FieldValues* values) {
   values->present = false;
   values->bytes = 0;
   values->strings.clear();
@@ -141,7 +142,7 @@ std::string read_values(const Field& field, const Object& object, FieldValues* v
       values->present = true;
       sound = sound && add_json_value(field, value, values);
     };
-    if (!json::select(field.path, document_root(object.collection()), std::ref(add))) {
+    if (!json::select(field.path, document_root(object.collection()), budget, std::ref(add))) {
       return "the path of the field " + shown(field.name) + " takes too long";
     }
   }
@@ -151,8 +152,9 @@ std::string read_values(const Field& field, const Object& object, FieldValues* v
 std::string read_row(std::span<const Field> fields, const Object& object,
                      std::span<FieldValues> values) {
   size_t bytes = 0;
+  json::Budget budget;
   for (size_t i = 0; i < fields.size(); ++i) {
-    std::string fault = read_values(fields[i], object, &values[i]);
+    std::string fault = read_values(fields[i], object, budget, &values[i]);
     bytes += values[i].bytes;
     if (bytes > kMostRowBytes) return "it has more than 16 MiB to index";
     if (!fault.empty()) return fault;
@@ -183,7 +185,8 @@ std::optional<std::string> sort_text(const Field& field, const FieldValues& valu
   return (field.unfolded ? text : folded(text)).substr(0, kSortedBytes);
 }
 
-void add_content(const Object& object, const Returned& field, Content* content) {
+void add_content(const Object& object, const Returned& field, json::Budget& budget,
+                 Content* content) {
   if (object.type() == ObjectType::kHash) {
     IntScratch scratch;
     const auto value = hash_get(object.collection(), field.identifier, scratch);
@@ -192,7 +195,7 @@ void add_content(const Object& object, const Returned& field, Content* content) 
   }
   if (!field.path) return;
   std::optional<json::Value> first;
-  (void)json::select(*field.path, document_root(object.collection()),
+  (void)json::select(*field.path, document_root(object.collection()), budget,
                      [&first](const json::Value& value, const json::Place&) {
                        if (!first) first = value;
                      });

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "json/select.h"
 #include "search/definition.h"
 #include "store/object.h"
 
@@ -26,7 +27,8 @@ struct FieldValues {
 };
 
 // Returns why the object cannot be indexed; empty if it can.
-std::string read_values(const Field& field, const Object& object, FieldValues* values);
+std::string read_values(const Field& field, const Object& object, json::Budget& budget,
+                        FieldValues* values);
 // Reads all fields of a key, and returns why it cannot be indexed; empty if it can. A row has
 // limits because it is made in one step, and can take a hundred times the memory of its text.
 std::string read_row(std::span<const Field> fields, const Object& object,
@@ -46,7 +48,8 @@ struct Returned {
 };
 using Content = std::vector<std::pair<std::string, std::string>>;  // names and values
 
-void add_content(const Object& object, const Returned& field, Content* content);
+void add_content(const Object& object, const Returned& field, json::Budget& budget,
+                 Content* content);
 // All fields of a hash, or a document as "$".
 void add_whole_content(const Object& object, Content* content);
 

@@ -161,7 +161,8 @@ void Search::search_window(const Source& source, const Window& window,
     if (!sorts_by_values()) continue;
     const Field& field = definition_->fields[*sort_field_];
     FieldValues values;
-    read_values(field, value_of(*part.index, part.segment->key(rows[i])->name()), &values);
+    json::Budget budget;
+    read_values(field, value_of(*part.index, part.segment->key(rows[i])->name()), budget, &values);
     if (auto text = sort_text(field, values)) part.texts[rows[i]] = std::move(*text);
   }
   choose_best(part);
@@ -286,11 +287,12 @@ Content Search::content_of(const Candidate& candidate, uint64_t most_bytes) {
       std::ranges::count(request_.returned, *distance, &Returned::identifier) > 0;
   if (distance != nullptr && request_.with_distance && !names_distance) add_distance(*distance);
   if (request_.whole_content) add_whole_content(*object, &content);
+  json::Budget budget;
   for (const Returned& field : request_.returned) {
     if (distance != nullptr && field.identifier == *distance) {
       add_distance(field.name);
     } else {
-      add_content(*object, field, &content);
+      add_content(*object, field, budget, &content);
     }
     count_bytes();
   }

@@ -20,11 +20,13 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     text = R"({"a":[1,{"b":"é"},[]],"b":2.5})";
   const json::Value root(text);
   int matches = 0;
-  (void)json::select(path.value(), root, [&](const json::Value& value, const json::Place& place) {
-    if (++matches > 100) return;
-    const Result<json::Path> again = json::Path::parse(json::path_of(place));
-    if (!again.ok() || !again.value().is_singular() || !json::equal(*root.at(place), value))
-      std::abort();
-  });
+  json::Budget budget;
+  (void)json::select(
+      path.value(), root, budget, [&](const json::Value& value, const json::Place& place) {
+        if (++matches > 100) return;
+        const Result<json::Path> again = json::Path::parse(json::path_of(place));
+        if (!again.ok() || !again.value().is_singular() || !json::equal(*root.at(place), value))
+          std::abort();
+      });
   return 0;
 }

@@ -224,4 +224,17 @@ TEST_CASE("json commands: trees, rollback and followers all agree with plain tex
   }
 }
 
+TEST_CASE("json: all paths of a command share one budget of work") {
+  CommandFixture f;
+  std::string nested = "1";
+  for (int i = 0; i < 100; ++i) nested = "[" + nested + "]";
+  REQUIRE(f.run({"JSON.SET", "k", "$", nested}) == "+OK\r\n");
+  std::vector<std::string> mget = {"JSON.MGET", "k", "$..*..*..x"};
+  CHECK(f.run(mget) == "*1\r\n$2\r\n[]\r\n");
+  mget.insert(mget.begin() + 1, 100, "k");
+  CHECK(f.run(mget).starts_with("-ERR this path takes too long"));
+  mget.back() = "$..x";
+  CHECK(f.run(mget).starts_with("*101\r\n"));
+}
+
 }  // namespace holdfast::json_test

@@ -22,11 +22,6 @@ constexpr char kJsonPathTooSlow[] =
 constexpr std::string_view kJsonKindNames[] = {"null",   "boolean", "number",
                                                "string", "array",   "object"};
 
-void select_or_refuse(const json::Path& path, const json::Value& root,
-                      const std::function<void(const json::Value&, const json::Place&)>& visit) {
-  if (!json::select(path, root, visit)) throw JsonRefusal{kJsonPathTooSlow};
-}
-
 }  // namespace
 
 void JsonWork::add(size_t bytes) {
@@ -38,10 +33,18 @@ void JsonWork::add(const json::Place& place) {
   for (const json::Step& step : place) add(sizeof(step) + step.name.size());
 }
 
-JsonPath::JsonPath(const CommandContext& c, size_t i) : text_(i < c.argc() ? c.args[i] : ".") {
+JsonPath::JsonPath(const CommandContext& c, size_t i, json::Budget* shared)
+    : text_(i < c.argc() ? c.args[i] : "."), shared_(shared) {
   Result<json::Path> path = json::Path::parse(text_);
   if (!path.ok()) throw JsonRefusal{"ERR " + path.status().message()};
   path_ = std::move(path.value());
+}
+
+void JsonPath::select(
+    const json::Value& root,
+    const std::function<void(const json::Value&, const json::Place&)>& visit) const {
+  json::Budget& budget = shared_ != nullptr ? *shared_ : own_;
+  if (!json::select(path_, root, budget, visit)) throw JsonRefusal{kJsonPathTooSlow};
 }
 
 bool JsonPath::append_matches(const json::Value& root, bool as_legacy, std::string* out) const {
@@ -55,7 +58,7 @@ bool JsonPath::append_matches(const json::Value& root, bool as_legacy, std::stri
     if (count > 1) out->push_back(',');
     value.append_to(out);
   };
-  select_or_refuse(path_, root, std::ref(append));
+  select(root, std::ref(append));
   if (!as_legacy) out->push_back(']');
   return count > 0 || !as_legacy;
 }
@@ -63,7 +66,7 @@ bool JsonPath::append_matches(const json::Value& root, bool as_legacy, std::stri
 std::vector<JsonMatch> JsonPath::matches(const json::Value& root) const {
   std::vector<JsonMatch> all;
   JsonWork work;
-  select_or_refuse(path_, root, [&](const json::Value& value, const json::Place& place) {
+  select(root, [&](const json::Value& value, const json::Place& place) {
     if (all.size() == kMaxJsonMatches) {
       throw JsonRefusal{"ERR this path has more than 100,000 matches: use it on a part at a time"};
     }

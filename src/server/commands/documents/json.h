@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "json/path.h"
+#include "json/select.h"
 #include "json/value.h"
 #include "server/commands/data/values.h"
 #include "server/commands/rows.h"
@@ -54,8 +55,9 @@ struct JsonMatch {
 // A path in a call. All of these throw JsonRefusal.
 class JsonPath {
  public:
-  // Argument `i`, or the legacy root if the call has none there.
-  JsonPath(const CommandContext& c, size_t i);
+  // Argument `i`, or the legacy root if the call has none there. The paths of a call that has
+  // several share a budget, which outlives them.
+  JsonPath(const CommandContext& c, size_t i, json::Budget* shared = nullptr);
 
   const json::Path& parsed() const { return path_; }
   bool legacy() const { return path_.legacy; }
@@ -65,8 +67,13 @@ class JsonPath {
   JsonRefusal missing() const;
 
  private:
+  void select(const json::Value& root,
+              const std::function<void(const json::Value&, const json::Place&)>& visit) const;
+
   std::string_view text_;
   json::Path path_;
+  json::Budget* shared_;
+  mutable json::Budget own_;
 };
 
 // Argument `i` in normal form.
