@@ -2,110 +2,151 @@
 #include "replica/transactions/key_locks.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/assert.h"
 
 namespace holdfast {
 namespace {
 
-using Claims = std::vector<KeyLocks::Claim>;
+constexpr KeyLocks::Rank kLast{INT64_MAX, UINT64_MAX};
 
-auto claim_of(auto& claims, const KeyLocks::Owner& owner) {
-  return std::ranges::find(claims, &owner, &KeyLocks::Claim::owner);
+KeyLocks::Rank in_line(const KeyLocks::Owner& owner) { return {owner.came_ns, owner.number}; }
+KeyLocks::Rank as_holder(const KeyLocks::Owner& owner) { return {owner.since_ns, owner.number}; }
+
+bool begins_before(const KeyLocks::Line& line, const KeyLocks::Rank& rank) {
+  return !line.empty() && line.begin()->first < rank;
 }
 
-// Whether another owner holds the key in a conflicting way, or asked for it so before this one.
-bool is_contested(const Claims& claims, const KeyLocks::Owner& owner, bool exclusive) {
-  bool earlier = true;
-  for (const KeyLocks::Claim& claim : claims) {
-    if (claim.owner == &owner) {
-      earlier = false;
-    } else if ((exclusive || claim.exclusive) && (earlier || claim.owner->holds)) {
-      return true;
-    }
-  }
-  return false;
-}
-
-const KeyLocks::Owner* older(const KeyLocks::Owner* found, const KeyLocks::Owner* other) {
-  return found == nullptr || other->since_ns < found->since_ns ? other : found;
+// Whether the key is held in a conflicting way, or somebody has asked for it so before that rank.
+bool is_contested(const KeyLocks::Queue& queue, const KeyLocks::Rank& rank, bool exclusive) {
+  if (queue.exclusive || begins_before(queue.writers, rank)) return true;
+  return exclusive && (!queue.holders.empty() || begins_before(queue.readers, rank));
 }
 
 }  // namespace
 
+// A key may be named several times, and is exclusive if it is so once.
 void KeyLocks::claim(Owner& owner, const LockedKey& key) {
   const KeyRef ref = make_key(key.name, seed_);
-  auto& queue = queues_.entry(key.db, ref);
-  if (const auto own = claim_of(queue.second, owner); own != queue.second.end()) {
-    own->exclusive = own->exclusive || key.exclusive;
-    return;
+  auto& entry = queues_.entry(key.db, ref);
+  Queue& queue = entry.second;
+  bool was_exclusive = false, is_new = true;
+  if (owner.holds) {
+    is_new = queue.holders.emplace(as_holder(owner), &owner).second;
+    was_exclusive = std::exchange(queue.exclusive, queue.exclusive || key.exclusive);
+  } else {
+    was_exclusive = queue.writers.contains(in_line(owner));
+    is_new = queue.readers.erase(in_line(owner)) == 0 && !was_exclusive;
+    (was_exclusive || key.exclusive ? queue.writers : queue.readers)[in_line(owner)] = &owner;
   }
-  const SlotId slot = owning_slot(key.db, ref.slot);
-  const auto later = std::ranges::find_if(queue.second, [&owner](const Claim& claim) {
-    return !owner.holds && !claim.owner->holds && claim.owner->came_ns > owner.came_ns;
-  });
-  queue.second.insert(later, {&owner, key.exclusive});
-  owner.keys.emplace_back(&queue, slot);
-  ++claims_by_slot_[slot];
+  if (is_new) {
+    owner.keys.push_back({&entry, owning_slot(key.db, ref.slot), key.exclusive});
+    ++claims_by_slot_[owner.keys.back().slot];
+  } else if (key.exclusive && !was_exclusive) {
+    std::ranges::find(std::views::reverse(owner.keys), &entry, &Claim::key)->exclusive = true;
+  }
 }
 
 void KeyLocks::enqueue(Owner& owner, std::span<const LockedKey> keys) {
   HF_ASSERT(owner.keys.empty() && !owner.holds);
   claims_by_slot_.resize(kSlotCount);
-  owners_.push_back(&owner);
+  ++owners_;
+  owner.number = ++last_number_;
   for (const LockedKey& key : keys) claim(owner, key);
 }
 
 bool KeyLocks::grant(Owner& owner, int64_t now_ns) {
-  for (const auto& [queue, slot] : owner.keys) {
-    const bool exclusive = claim_of(queue->second, owner)->exclusive;
-    if (holds_back(slot) || is_contested(queue->second, owner, exclusive)) return false;
+  for (const Claim& claim : owner.keys) {
+    if (is_contested(claim.key->second, in_line(owner), claim.exclusive)) return false;
+    if (!holds_back(claim.slot)) continue;
+    candidates_[in_line(owner)] = &owner;
+    return false;
   }
-  owner.holds = true;
-  owner.since_ns = owner.progress_ns = now_ns;
+  restore(owner, now_ns);
   return true;
 }
 
+void KeyLocks::restore(Owner& owner, int64_t now_ns) {
+  HF_ASSERT(!owner.holds && owner.number != 0);
+  owner.holds = true;
+  owner.since_ns = owner.progress_ns = now_ns;
+  candidates_.erase(in_line(owner));
+  holders_[as_holder(owner)] = &owner;
+  for (const Claim& claim : owner.keys) {
+    Queue& queue = claim.key->second;
+    (claim.exclusive ? queue.writers : queue.readers).erase(in_line(owner));
+    queue.holders[as_holder(owner)] = &owner;
+    queue.exclusive = queue.exclusive || claim.exclusive;
+  }
+}
+
+std::vector<AttemptId> KeyLocks::take_candidates() {
+  std::vector<AttemptId> taken;
+  for (const auto& [rank, owner] : std::exchange(candidates_, {})) taken.push_back(owner->attempt);
+  return taken;
+}
+
+// Who waits for a key that the owner reads already, waits for this owner anyway.
 bool KeyLocks::extend(Owner& owner, std::span<const LockedKey> keys) {
   HF_ASSERT(owner.holds);
   for (const LockedKey& key : keys) {
-    const auto queue = queues_.find_key(key.db, make_key(key.name, seed_));
-    if (queue == queues_.end()) continue;
-    const auto own = claim_of(queue->second, owner);
-    if (own != queue->second.end() && (own->exclusive || !key.exclusive)) continue;
-    if (is_contested(queue->second, owner, key.exclusive)) return false;
+    const auto found = queues_.find_key(key.db, make_key(key.name, seed_));
+    if (found == queues_.end()) continue;
+    const Queue& queue = found->second;
+    if (queue.holders.contains(as_holder(owner)) ? key.exclusive && queue.holders.size() > 1
+                                                 : is_contested(queue, kLast, key.exclusive)) {
+      return false;
+    }
   }
   for (const LockedKey& key : keys) claim(owner, key);
   return true;
 }
 
 void KeyLocks::release(Owner& owner) {
-  for (const auto& [queue, slot] : owner.keys) {
-    --claims_by_slot_[slot];
-    queue->second.erase(claim_of(queue->second, owner));
-    if (queue->second.empty()) queues_.erase(queues_.find(queue->first));
+  if (owner.number == 0) return;
+  for (const Claim& claim : owner.keys) {
+    --claims_by_slot_[claim.slot];
+    Queue& queue = claim.key->second;
+    const bool held = queue.holders.erase(as_holder(owner)) > 0;
+    if (queue.holders.empty()) queue.exclusive = false;
+    if (!held) (claim.exclusive ? queue.writers : queue.readers).erase(in_line(owner));
+    if (queue.holders.empty() && queue.readers.empty() && queue.writers.empty()) {
+      queues_.erase(queues_.find(claim.key->first));
+    } else if (held ? queue.holders.empty() : !queue.exclusive) {
+      note_candidates(queue);
+    }
   }
+  holders_.erase(as_holder(owner));
+  candidates_.erase(in_line(owner));
+  --owners_;
   owner.keys.clear();
   owner.holds = false;
-  std::erase(owners_, &owner);
+  owner.number = 0;
 }
 
+// The first writer, and the readers before it.
+void KeyLocks::note_candidates(const Queue& queue) {
+  const Rank writer = queue.writers.empty() ? kLast : queue.writers.begin()->first;
+  candidates_.insert(queue.readers.begin(), queue.readers.lower_bound(writer));
+  if (!queue.writers.empty()) candidates_.insert(*queue.writers.begin());
+}
+
+// A holder that has stalled soon is the oldest.
 bool KeyLocks::waits_in_vain(const Owner& owner, int64_t now_ns) {
-  return std::ranges::any_of(owner.keys, [&](const auto& key) {
-    const Claims& claims = key.first->second;
-    const bool exclusive = claim_of(claims, owner)->exclusive;
-    return std::ranges::any_of(claims, [&](const Claim& claim) {
-      return (exclusive || claim.exclusive) && claim.owner->stalled(now_ns);
-    });
+  return std::ranges::any_of(owner.keys, [&](const Claim& claim) {
+    const Queue& queue = claim.key->second;
+    return (claim.exclusive || queue.exclusive) && !queue.holders.empty() &&
+           queue.holders.begin()->second->stalled(now_ns);
   });
 }
 
 std::vector<LockedKey> KeyLocks::keys_of(const Owner& owner) {
   std::vector<LockedKey> keys;
   keys.reserve(owner.keys.size());
-  for (const auto& [queue, slot] : owner.keys) {
-    keys.push_back({static_cast<DbId>(queue->first.db), queue->first.bytes,
-                    claim_of(queue->second, owner)->exclusive});
+  for (const Claim& claim : owner.keys) {
+    const RegisteredKey& key = claim.key->first;
+    keys.push_back({static_cast<DbId>(key.db), key.bytes, claim.exclusive});
   }
   return keys;
 }
@@ -113,22 +154,20 @@ std::vector<LockedKey> KeyLocks::keys_of(const Owner& owner) {
 const KeyLocks::Owner* KeyLocks::holder(DbId db, const KeyRef& key, bool writes) const {
   if (empty() || claims_by_slot_[owning_slot(db, key.slot)] == 0) return nullptr;
   const auto queue = queues_.find(RegisteredKeyView{key.hash, db, key.bytes});
-  if (queue == queues_.end()) return nullptr;
-  const Owner* found = nullptr;
-  for (const Claim& claim : queue->second) {
-    if (claim.owner->holds && (writes || claim.exclusive)) found = older(found, claim.owner);
+  if (queue == queues_.end() || !(writes || queue->second.exclusive)) return nullptr;
+  for (const auto& [rank, owner] : queue->second.holders) {
+    if (owner->holds) return owner;  // One that is being settled is not in its own way.
   }
-  return found;
+  return nullptr;
 }
 
 const KeyLocks::Owner* KeyLocks::holder(const SlotRange& slots) const {
   if (empty() || (slots.first == slots.last && claims_by_slot_[slots.first] == 0)) return nullptr;
-  const auto is_inside = [&slots](const auto& key) { return slots.has(key.second); };
-  const Owner* found = nullptr;
-  for (const Owner* owner : owners_) {
-    if (owner->holds && std::ranges::any_of(owner->keys, is_inside)) found = older(found, owner);
+  const auto is_inside = [&slots](const Claim& claim) { return slots.has(claim.slot); };
+  for (const Owner* owner : holders()) {
+    if (owner->holds && std::ranges::any_of(owner->keys, is_inside)) return owner;
   }
-  return found;
+  return nullptr;
 }
 
 void KeyLocks::hold_back(const SlotRange& slots) {

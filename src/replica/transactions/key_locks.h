@@ -6,11 +6,15 @@
 // The queues are in the order in which the requests came to their homes. If a request went to the
 // end of the queue at each shard, it would keep its keys at the others for all that time.
 //
+// Nothing here looks at all who wait, so a lock costs the same however many they are.
+//
 // Threads: the reactor's only.
 #pragma once
 
 #include <cstdint>
 #include <functional>
+#include <map>
+#include <ranges>
 #include <span>
 #include <string_view>
 #include <vector>
@@ -34,11 +38,19 @@ class KeyLocks {
   static constexpr int64_t kStalledNs = 1'000'000'000;
 
   struct Owner;
+  using Rank = std::pair<int64_t, uint64_t>;  // a time, and the owner's number
+  using Line = std::map<Rank, Owner*>;
+  struct Queue {
+    Line holders;            // by since_ns
+    bool exclusive = false;  // of the holders, which are then one
+    Line readers, writers;   // that wait, by came_ns
+  };
+  using Queues = KeyRegistry<Queue>;
   struct Claim {
-    Owner* owner;
+    Queues::value_type* key;
+    SlotId slot;
     bool exclusive;
   };
-  using Queues = KeyRegistry<std::vector<Claim>>;
   struct Owner {
     AttemptId attempt;
     bool holds = false;  // its keys; until then it waits for them
@@ -46,7 +58,8 @@ class KeyLocks {
     int64_t came_ns = 0;      // when its request came to the home
     int64_t since_ns = 0;     // when it got its first keys
     int64_t progress_ns = 0;  // when it pledged; before that, when its home was last heard
-    std::vector<std::pair<Queues::value_type*, SlotId>> keys = {};
+    std::vector<Claim> keys = {};
+    uint64_t number = 0;  // given by enqueue()
 
     bool overdue(int64_t now_ns) const { return holds && now_ns - since_ns > kOverdueNs; }
     bool stalled(int64_t now_ns) const { return holds && now_ns - progress_ns > kStalledNs; }
@@ -54,16 +67,20 @@ class KeyLocks {
 
   explicit KeyLocks(uint64_t hash_seed) : seed_(hash_seed) {}
 
-  bool empty() const { return owners_.empty(); }
+  bool empty() const { return owners_ == 0; }
   bool idle() const { return empty() && !holding_; }
   size_t size() const { return queues_.size(); }
-  const std::vector<Owner*>& owners() const { return owners_; }
+  auto holders() const { return std::views::values(holders_); }  // oldest first
 
   // --- for transactions ---
   // REQUIRES: the owner has no keys.
   void enqueue(Owner& owner, std::span<const LockedKey> keys);
   // Gives the owner the keys that it waits for, if it is its turn. True: it holds them.
   bool grant(Owner& owner, int64_t now_ns);
+  // The same whoever else has them: the owner had them under another primary.
+  void restore(Owner& owner, int64_t now_ns);
+  // The owners whose turn may have come since the last call, oldest first.
+  std::vector<AttemptId> take_candidates();
   // Gives it further keys, or none of them if one is taken or wanted. REQUIRES: owner.holds.
   bool extend(Owner& owner, std::span<const LockedKey> keys);
   void release(Owner& owner);
@@ -85,10 +102,13 @@ class KeyLocks {
 
  private:
   void claim(Owner& owner, const LockedKey& key);
+  void note_candidates(const Queue& queue);
 
   const uint64_t seed_;
   Queues queues_;
-  std::vector<Owner*> owners_;
+  size_t owners_ = 0;
+  uint64_t last_number_ = 0;
+  Line holders_, candidates_;
   std::vector<uint32_t> claims_by_slot_;  // empty until the first claim
   SlotSet held_back_, ending_;
   bool holding_ = false;  // any slot

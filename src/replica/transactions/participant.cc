@@ -43,8 +43,8 @@ void Participant::start() {
     branch.vetted = is_vetted(record);
     branch.work.effects = std::move(record.effects);
     shard_.locks().enqueue(branch, record.keys);
-    branch.holds = branch.pledged = true;  // T4
-    branch.since_ns = branch.progress_ns = now_ns();
+    shard_.locks().restore(branch, now_ns());  // T4
+    branch.pledged = true;
     branch.asked_ns = now_ns() - kAskNs;
   }
 }
@@ -137,11 +137,7 @@ void Participant::grant_soon() {
   reactor_.post(lifetime_.guard([this] {
     grants_soon_ = false;
     shard_.locks().end_look();
-    std::vector<AttemptId> waiting;
-    for (const KeyLocks::Owner* owner : shard_.locks().owners()) {
-      if (!owner->holds) waiting.push_back(owner->attempt);
-    }
-    for (const AttemptId& attempt : waiting) {
+    for (const AttemptId& attempt : shard_.locks().take_candidates()) {
       Branch& branch = branches_.at(attempt);
       if (!shard_.locks().grant(branch, now_ns())) continue;
       if (serves_all(KeyLocks::keys_of(branch))) {
@@ -205,7 +201,7 @@ void Participant::confirm(Branch& branch) {
 void Participant::emit_settled(const Branch& branch, const Effect& effect) {
   if (mutant(Mutant::kRefuseSettlement)) return shard_.emit(effect);
   {
-    const PartStore::NoLimit no_limit(shard_.keyspace().parts());
+    const PartStore::OtherLimit no_limit(shard_.keyspace().parts(), 0);
     if (branch.vetted) return shard_.emit(effect);
     load_pages(effect, shard_.keyspace());
   }

@@ -17,7 +17,7 @@ std::string lock_problem(const KeyLocks::Owner& owner) {
   constexpr size_t kShownKeys = 3, kShownBytes = 64;
   std::string text = "transaction " + owner.attempt.text() + " keeps ";
   for (size_t i = 0; i < std::min(kShownKeys, owner.keys.size()); ++i) {
-    text += (i == 0 ? "" : ", ") + quoted(owner.keys[i].first->first.bytes, kShownBytes);
+    text += (i == 0 ? "" : ", ") + quoted(owner.keys[i].key->first.bytes, kShownBytes);
   }
   if (owner.keys.size() > kShownKeys) {
     text += " and " + std::to_string(owner.keys.size() - kShownKeys) + " more";
@@ -174,8 +174,7 @@ CrossShard::Figures CrossShard::figures() const {
     all.conflicts += sides->home.conflicts();
     all.decisions += sides->home.decisions();
     all.locked_keys += shard->locks().size();
-    for (const KeyLocks::Owner* owner : shard->locks().owners()) {
-      if (!owner->holds) continue;
+    for (const KeyLocks::Owner* owner : shard->locks().holders()) {
       all.pledges += owner->pledged ? 1 : 0;
       all.oldest_lock_ms = std::max(all.oldest_lock_ms, (now_ns - owner->since_ns) / kNsPerMs);
     }
@@ -190,7 +189,7 @@ std::vector<Problem> CrossShard::problems() const {
   for (const Shard* shard : shards_.all()) {
     const std::string of = "shard " + std::to_string(shard->id()) + ": ";
     size_t count = 0;
-    for (const KeyLocks::Owner* owner : shard->locks().owners()) {
+    for (const KeyLocks::Owner* owner : shard->locks().holders()) {
       if (!owner->pledged || now_ns - owner->since_ns < kLongWaitNs) continue;
       if (++count > kMostOfShard) continue;
       found.push_back({of + "transaction " + owner->attempt.text(), of + lock_problem(*owner)});

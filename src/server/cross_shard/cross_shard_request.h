@@ -41,6 +41,7 @@ class CrossShardRequest {
   // Replies, or returns why the script cannot go on.
   std::string call(CommandContext& script, const Command& command,
                    std::span<const std::string_view> args, ReplyWriter& reply);
+  void fail(std::string_view error) { attempt_.fail(error); }
   bool stopped() const { return stuck_ || attempt_.state() != Attempt::State::kRunning; }
   int32_t random_seed() const { return static_cast<int32_t>(random_seed_ + done_); }
 

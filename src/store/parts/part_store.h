@@ -86,13 +86,14 @@ class PartStore {
    private:
     PartStore& store_;
   };
-  // While one of these lives, memory.limit refuses nothing, even under a LoadLimit.
-  class NoLimit {
+  // While one of these lives, `limit` takes the place of memory.limit; 0 refuses nothing.
+  class OtherLimit {
    public:
-    explicit NoLimit(PartStore& store) : store_(store), limit_(std::exchange(store.limit_, 0)) {}
-    ~NoLimit() { store_.limit_ = limit_; }
-    NoLimit(const NoLimit&) = delete;
-    NoLimit& operator=(const NoLimit&) = delete;
+    OtherLimit(PartStore& store, uint64_t limit)
+        : store_(store), limit_(std::exchange(store.limit_, limit)) {}
+    ~OtherLimit() { store_.limit_ = limit_; }
+    OtherLimit(const OtherLimit&) = delete;
+    OtherLimit& operator=(const OtherLimit&) = delete;
 
    private:
     PartStore& store_;

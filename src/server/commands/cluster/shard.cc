@@ -87,9 +87,9 @@ void reply_member(CommandContext& c, const ReplicaCore& core, const Member& memb
 
 uint64_t count_cross_shard_writers(const KeyLocks& locks) {
   const auto writes = [](const KeyLocks::Owner* owner) {
-    return owner->holds && std::ranges::any_of(KeyLocks::keys_of(*owner), &LockedKey::exclusive);
+    return std::ranges::any_of(KeyLocks::keys_of(*owner), &LockedKey::exclusive);
   };
-  return static_cast<uint64_t>(std::ranges::count_if(locks.owners(), writes));
+  return static_cast<uint64_t>(std::ranges::count_if(locks.holders(), writes));
 }
 
 // SHARD INFO [id]
