@@ -11,6 +11,7 @@
 namespace holdfast {
 namespace {
 
+thread_local std::atomic<uint64_t> long_tasks_begun = 0;
 thread_local uint64_t file_works_begun = 0;
 thread_local std::atomic<uint64_t> present_file_work = 0;  // its number; 0: there is none
 
@@ -20,16 +21,20 @@ FileWork::FileWork() { present_file_work = ++file_works_begun; }
 
 FileWork::~FileWork() { present_file_work = 0; }
 
-bool BusyWatch::look(int64_t now_ns, uint64_t turns, int64_t processor_ns, uint64_t file_work) {
+void begin_long_task() {
+  long_tasks_begun.store(long_tasks_begun.load(std::memory_order_relaxed) + 1,
+                         std::memory_order_relaxed);
+}
+
+bool BusyWatch::look(int64_t now_ns, uint64_t turns, int64_t processor_ns, uint64_t file_work,
+                     uint64_t long_tasks) {
   const int64_t passed_ns = now_ns - std::exchange(seen_ns_, now_ns);
   const int64_t given_ns = processor_ns - std::exchange(processor_ns_, processor_ns);
   const bool same_turn = std::exchange(turns_, turns) == turns;
   if (std::exchange(file_work_, file_work) != file_work) file_work_since_ns_ = now_ns;
   const bool may_wait = file_work != 0 && now_ns - file_work_since_ns_ < kFileWorkNs;
-  if (!same_turn || (!may_wait && given_ns * kLeastShare < passed_ns)) {
-    since_ns_ = 0;
-    return false;
-  }
+  if (std::exchange(long_tasks_, long_tasks) != long_tasks || !same_turn) since_ns_ = 0;
+  if (!same_turn || (!may_wait && given_ns == 0)) return false;
   if (since_ns_ == 0) since_ns_ = now_ns - passed_ns;
   return now_ns - since_ns_ <= limit_ns_;
 }
@@ -37,6 +42,7 @@ bool BusyWatch::look(int64_t now_ns, uint64_t turns, int64_t processor_ns, uint6
 Beacon::Beacon(Reactor& reactor, int64_t limit_ms, std::function<void()> say)
     : say_(std::move(say)),
       turns_(std::make_shared<std::atomic<uint64_t>>(0)),
+      long_tasks_(long_tasks_begun),
       file_work_(present_file_work),
       watch_(limit_ms * kNsPerMs) {
   HF_ASSERT(pthread_getcpuclockid(pthread_self(), &processor_time_) == 0);
@@ -60,7 +66,8 @@ void Beacon::run() {
   while (
       !wake_.wait_for(lock, std::chrono::milliseconds(kPeriodMs), [this] { return stopping_; })) {
     const uint64_t turns = turns_->load(std::memory_order_relaxed);
-    if (watch_.look(clock.mono_ns(), turns, read_clock_ns(processor_time_), file_work_)) say_();
+    const int64_t processor_ns = read_clock_ns(processor_time_);
+    if (watch_.look(clock.mono_ns(), turns, processor_ns, file_work_, long_tasks_)) say_();
   }
 }
 

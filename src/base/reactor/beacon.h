@@ -2,9 +2,9 @@
 //
 // A node is one thread. While that is at one long command it answers nobody, and to others it looks
 // as if it were gone; to replace it would only give the command to the next node. What must hold:
-// it is told of nobody who cannot go on. A thread that is stopped, or that waits for its device,
-// gets no processor time, and is as silent as before (I18). The exception is a FileWork, for a
-// short time.
+// it is told of nobody who cannot go on. A thread that is stopped, or whose device has stalled,
+// gets no processor time at all, and is as silent as before (I18). The exception is a FileWork, for
+// a short time. A thread that reads one page after another gets some between the reads.
 #pragma once
 
 #include <atomic>
@@ -32,6 +32,10 @@ class FileWork {
   FileWork& operator=(const FileWork&) = delete;
 };
 
+// The calling thread begins a task that watches its own time, or has given one up. The beacon's
+// limit counts from now.
+void begin_long_task();
+
 // What a thread does, as it looks from outside at regular instants.
 class BusyWatch {
  public:
@@ -40,17 +44,17 @@ class BusyWatch {
 
   // Whether it is at one task since the last look, and for no longer than the limit. `turns`: how
   // many it has ended. `processor_ns`: the time that it was given. `file_work`: the number of the
-  // FileWork that it is in, or 0.
-  bool look(int64_t now_ns, uint64_t turns, int64_t processor_ns, uint64_t file_work = 0);
+  // FileWork that it is in, or 0. `long_tasks`: how often it has called begin_long_task().
+  bool look(int64_t now_ns, uint64_t turns, int64_t processor_ns, uint64_t file_work = 0,
+            uint64_t long_tasks = 0);
 
  private:
-  static constexpr int64_t kLeastShare = 10;  // one part in so many, on a busy machine
   // A FileWork that takes longer may have met a stalled device, and I18 allows 2 s in all.
   static constexpr int64_t kFileWorkNs = 1500 * kNsPerMs;
 
   const int64_t limit_ns_;
   int64_t seen_ns_ = 0;
-  uint64_t turns_ = 0;
+  uint64_t turns_ = 0, long_tasks_ = 0;
   int64_t processor_ns_ = 0;
   int64_t since_ns_ = 0;  // of the task; 0: there is none
   uint64_t file_work_ = 0;
@@ -73,8 +77,9 @@ class Beacon {
 
   const std::function<void()> say_;
   const std::shared_ptr<std::atomic<uint64_t>> turns_;
-  const std::atomic<uint64_t>& file_work_;  // of the reactor's thread
-  clockid_t processor_time_{};              // of the reactor's thread
+  const std::atomic<uint64_t>& long_tasks_;  // of the reactor's thread
+  const std::atomic<uint64_t>& file_work_;   // of the reactor's thread
+  clockid_t processor_time_{};               // of the reactor's thread
   BusyWatch watch_;
   std::mutex mutex_;
   std::condition_variable wake_;

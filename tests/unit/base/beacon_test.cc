@@ -19,12 +19,12 @@ struct Watched {
   int64_t now_ns = 7000 * kMs;
   int64_t processor_ns = 900 * kMs;
   uint64_t turns = 5;
-  uint64_t file_work = 0;
+  uint64_t file_work = 0, long_tasks = 0;
 
   bool after_50_ms(int64_t percent) {
     now_ns += 50 * kMs;
     processor_ns += percent * kMs / 2;
-    return watch.look(now_ns, turns, processor_ns, file_work);
+    return watch.look(now_ns, turns, processor_ns, file_work, long_tasks);
   }
 };
 
@@ -45,7 +45,8 @@ TEST_CASE("beacon: a thread is busy that gets the processor and ends no turn") {
   CHECK_FALSE(busy.after_50_ms(100));
   for (int i = 0; i < 5; ++i) CHECK(busy.after_50_ms(100));
   CHECK(busy.after_50_ms(15));       // it shares the processor
-  CHECK_FALSE(busy.after_50_ms(2));  // it waits for something
+  CHECK(busy.after_50_ms(1));        // It reads one page after another.
+  CHECK_FALSE(busy.after_50_ms(0));  // Its device has stalled.
   CHECK(busy.after_50_ms(100));
   ++busy.turns;
   CHECK_FALSE(busy.after_50_ms(100));
@@ -60,6 +61,16 @@ TEST_CASE("beacon: a task is believed to go on for so long, and the next one aga
   ++thread.turns;
   CHECK_FALSE(thread.after_50_ms(100));
   CHECK(thread.after_50_ms(100));
+}
+
+TEST_CASE("beacon: the limit counts anew for a long task within the same turn") {
+  Watched thread;
+  ++thread.turns;
+  CHECK_FALSE(thread.after_50_ms(100));
+  for (int i = 0; i < 15; ++i) CHECK(thread.after_50_ms(100));
+  ++thread.long_tasks;
+  for (int i = 0; i < 20; ++i) CHECK(thread.after_50_ms(100));
+  CHECK_FALSE(thread.after_50_ms(100));
 }
 
 TEST_CASE("beacon: a thread may wait for its device during the first 1.5 s of file work") {
