@@ -24,7 +24,7 @@ TOOLS = r"src/cli/(?!machine_data\.cc|main\.cc allow_files|status_command\.cc.* 
 NOT_MESSAGES = re.compile("|".join([
     # What goes only to the log, or to VIEW HISTORY.
     r" (log_(debug|info|warning|error|line)|warn\w*|note|advice_on_variables|assert_failed)\b",
-    r" (close(_now|_unknown|_waiting_for)?|evict|kClosedByClient|kLostChannels)\b",
+    r" (close(_now|_unknown|_waiting_for)?|evict|kClosedByClient|kLostChannels|kUnknown)\b",
     r" (start_anew_?|on_outdated|abort)\b",
     r"^src/coord/.* (say|wish|begin|change_view|record_text)\b",
     r"^src/replica/(repairs|shard_copy|snapshots/snapshot_(receiver|rows))\.",
@@ -47,6 +47,7 @@ NOT_MESSAGES = re.compile("|".join([
     r"^src/store/parts/parts\.cc store_with\b",
     r" (guard_stores kText|tell_invalid|static_assert|socket_method|ports_of)\b",
     r" is_refusal_of_redis\b",
+    r"^src/engine/.* fetch_(records|segment)\b",
     r"^src/(engine|replica)/.* (clean|start_scrub|check_anchors|fetch|position) .*(not_found|done)",
 ]))
 # Complexities, syntax and values.

@@ -271,6 +271,14 @@ class Engine {
     return visit_records(shard, visit);
   }
 
+  // The same in steps of about 1 MiB, beside everything else. `place` is empty at first, and lives
+  // until `done`, which may run inside the call. kNotFound: all were visited before this step.
+  // REQUIRES: nothing of the shard was written since its last checkpoint was finished.
+  virtual void fetch_records(ShardId shard, std::string* place, const RecordVisitor& visit,
+                             const Done& done);
+  // That checkpoint; an empty one if there is none.
+  virtual Result<CheckpointMeta> last_checkpoint(ShardId shard) = 0;
+
   // Moves the live records of a place that is mostly dead, of the last finished checkpoint, so that
   // the place becomes free. Damaged ones, there or found by a scrub, are visited. Does not wait:
   // the owner, which lives until `done`, is called when they are read. kNotFound when there is none
@@ -340,6 +348,12 @@ inline void Engine::write_large_record(ShardId shard, const RecordKey& key,
 
 inline void Engine::fetch_record(ShardId shard, const RecordKey& key, const RecordRead& done) {
   done(read_record(shard, key));
+}
+
+inline void Engine::fetch_records(ShardId shard, std::string* place, const RecordVisitor& visit,
+                                  const Done& done) {
+  const bool first = std::exchange(*place, "end").empty();
+  done(first ? visit_records(shard, visit) : Status::not_found("no more records"));
 }
 
 inline void Engine::clean(ShardId, RecordOwner&, const Done& done) {

@@ -40,6 +40,9 @@ class MemEngine : public Engine {
   void finish_checkpoint(ShardId shard, const CheckpointMeta& meta, Done done) override;
   Result<std::string> read_record(ShardId shard, const RecordKey& key) override;
   Status visit_records(ShardId shard, const RecordVisitor& visit) override;
+  Result<CheckpointMeta> last_checkpoint(ShardId shard) override {
+    return shards_[shard].checkpoint;
+  }
   uint64_t log_bytes() const override { return stats_.log_bytes; }
   uint64_t log_bytes_of(ShardId shard) const override;
   Seq first_logged(ShardId shard) const override;

@@ -79,6 +79,13 @@ class RenamedEngine final : public Engine {
                           const DamageVisitor& damaged) override {
     return engine_.visit_records_of(there_, visit, damaged);
   }
+  void fetch_records(ShardId, std::string* place, const RecordVisitor& visit,
+                     const Done& done) override {
+    engine_.fetch_records(there_, place, visit, done);
+  }
+  Result<CheckpointMeta> last_checkpoint(ShardId) override {
+    return engine_.last_checkpoint(there_);
+  }
   void clean(ShardId, RecordOwner& owner, const Done& done) override {
     engine_.clean(there_, owner, done);
   }

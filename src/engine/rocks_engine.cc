@@ -50,7 +50,6 @@ Result<std::vector<RecoveredShard>> RocksEngine::open() {
   std::vector<RecoveredShard> found;
   for (auto& [id, state] : shards_) {
     found.push_back({id, state.hard_state, state.checkpoint, state.log.first(), state.log.last()});
-    state.checkpoint.state.clear();
   }
   writer_ = std::make_unique<RocksWriter>(*store_.db, reactor_, options_.durability);
   return found;
@@ -244,8 +243,8 @@ void RocksEngine::finish_checkpoint(ShardId id, const CheckpointMeta& meta, Done
   put_fixed(content, meta.seq);
   content.append(meta.state);
   put_state(kCheckpointKind, id, std::move(content),
-            [this, id, seq = meta.seq, done = std::move(done)](const Status& status) {
-              if (status.ok()) shard(id).checkpoint.seq = seq;
+            [this, id, meta, done = std::move(done)](const Status& status) {
+              if (status.ok()) shard(id).checkpoint = meta;
               done(status);
             });
 }
@@ -300,27 +299,32 @@ Result<std::string> RocksEngine::read_record(ShardId id, const RecordKey& record
 }
 
 Status RocksEngine::visit_records(ShardId id, const RecordVisitor& visit) {
-  bool more = true;
-  const RecordVisitor counted = [&](const RecordKey& key, std::string_view image) {
-    return more = visit(key, image);
-  };
-  Status status;
-  for (int db = 0; db < kDbCount && more && status.ok(); ++db) {
-    status = visit_database(id, static_cast<DbId>(db), counted);
-  }
-  return status;
+  std::string place;
+  return visit_from(id, &place, visit);
 }
 
-Status RocksEngine::visit_database(ShardId id, DbId db, const RecordVisitor& visit) {
-  const std::string prefix = record_prefix(id, db);
+void RocksEngine::fetch_records(ShardId id, std::string* place, const RecordVisitor& visit,
+                                const Done& done) {
+  constexpr uint64_t kStepBytes = 1 << 20, kBytesOfRecord = 128;
+  uint64_t bytes = 0;
+  const Status status = visit_from(id, place, [&](const RecordKey& key, std::string_view image) {
+    bytes += kBytesOfRecord + image.size();
+    return visit(key, image) && bytes < kStepBytes;
+  });
+  done(status.ok() && bytes == 0 ? Status::not_found("no more records") : status);
+}
+
+// `place` is the lowest key that has not been visited, before the call and after it.
+Status RocksEngine::visit_from(ShardId id, std::string* place, const RecordVisitor& visit) {
+  if (place->empty()) *place = record_prefix(id, 0);
   rocksdb::ReadOptions how;
   how.fill_cache = false;
   how.readahead_size = 2 << 20;
-  const std::string end = after_prefix(prefix);
+  const std::string end = after_prefix(record_prefix(id, kDbCount - 1));
   const rocksdb::Slice upper = slice(end);
   how.iterate_upper_bound = &upper;
   std::unique_ptr<rocksdb::Iterator> at(store_.db->NewIterator(how, store_.records));
-  for (at->Seek(prefix); at->Valid(); at->Next()) {
+  for (at->Seek(*place); at->Valid(); at->Next()) {
     const std::string_view key = at->key().ToStringView();
     std::string_view content;
     if (key.size() < kRecordHeadBytes || !unseal(key, at->value().ToStringView(), &content)) {
@@ -329,8 +333,11 @@ Status RocksEngine::visit_database(ShardId id, DbId db, const RecordVisitor& vis
     const RecordKey record{load_big_endian<DbId>(key.substr(sizeof(ShardId))),
                            load_big_endian<SlotId>(key.substr(sizeof(ShardId) + sizeof(DbId))),
                            key.substr(kRecordHeadBytes)};
-    if (!visit(record, content)) return {};
+    if (visit(record, content)) continue;
+    place->assign(key).push_back('\0');
+    return {};
   }
+  *place = end;
   return at->status().ok() ? Status() : from_rocks("read the records", at->status());
 }
 

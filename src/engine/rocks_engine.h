@@ -65,6 +65,9 @@ class RocksEngine final : public Engine {
   void finish_checkpoint(ShardId shard, const CheckpointMeta& meta, Done done) override;
   Result<std::string> read_record(ShardId shard, const RecordKey& key) override;
   Status visit_records(ShardId shard, const RecordVisitor& visit) override;
+  void fetch_records(ShardId shard, std::string* place, const RecordVisitor& visit,
+                     const Done& done) override;
+  Result<CheckpointMeta> last_checkpoint(ShardId id) override { return shard(id).checkpoint; }
   uint64_t log_bytes() const override;
   uint64_t log_bytes_of(ShardId shard) const override;
   Seq first_logged(ShardId shard) const override;
@@ -76,8 +79,8 @@ class RocksEngine final : public Engine {
 
  private:
   struct ShardState {
-    HardState hard_state;       // as found at open
-    CheckpointMeta checkpoint;  // its state is kept until open() has told it
+    HardState hard_state;  // as found at open
+    CheckpointMeta checkpoint;
     RocksShardLog log;
   };
 
@@ -86,7 +89,7 @@ class RocksEngine final : public Engine {
   Status load_state();
   Status load_state_value(std::string_view key, std::string_view value);
   Status load_log();
-  Status visit_database(ShardId shard, DbId db, const RecordVisitor& visit);
+  Status visit_from(ShardId shard, std::string* place, const RecordVisitor& visit);
   void put_state(std::string_view kind, ShardId shard, std::string content, Done done);
   void submit_group(ShardId shard, const RocksShardLog::GroupPtr& group, bool truncates, Done done);
 

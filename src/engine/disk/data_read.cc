@@ -56,6 +56,29 @@ Status DataStore::visit_segment(const Segment& segment, const Extent& next,
   return read.ok() ? result : read;
 }
 
+const Segment* DataStore::next_segment(ShardId shard, uint64_t block) const {
+  for (auto at = segments_.all().lower_bound(block); at != segments_.all().end(); ++at) {
+    if (at->second.shard == shard && at->second.live > 0) return &at->second;
+  }
+  return nullptr;
+}
+
+void DataStore::fetch_segment(const Segment& segment, Engine::RecordVisitor visit, Done done) {
+  HF_ASSERT(on_device(segment));
+  const auto was_read = [this, visit = std::move(visit), done = std::move(done)](
+                            const Segment* same, Status status, AlignedBuffer blocks) {
+    if (same == nullptr) return done(Status::stale("a segment was dropped while it was read"));
+    if (!status.ok()) return done(status);
+    check_records(*same, blocks.span(), [&](uint64_t at, const Status& found, const Record& one) {
+      status = found;
+      return found.ok() &&
+             visit({one.header.db, one.header.slot, one.key, make_ref(at)}, one.image);
+    });
+    done(status);
+  };
+  read_blocks(segment, segment.extent, was_read);
+}
+
 void DataStore::read_blocks(const Segment& segment, const Extent& part, BlocksRead done) {
   writer_->read(part.offset(), part.bytes(),
                 [this, first = segment.extent.block, id = segment.id, done = std::move(done)](

@@ -90,6 +90,10 @@ class DataStore {
   Status visit(ShardId shard, const Engine::RecordVisitor& visit,
                const Engine::DamageVisitor& damaged = {});
   Result<std::string> read(ShardId shard, const RecordKey& key);
+  // The shard's first segment with live records from that block on, or null.
+  const Segment* next_segment(ShardId shard, uint64_t block) const;
+  // Visits those records without waiting. REQUIRES: the segment is on the device, and stays.
+  void fetch_segment(const Segment& segment, Engine::RecordVisitor visit, Done done);
   // As Engine::fetch_record. REQUIRES: the record's segment is on the device.
   void fetch(ShardId shard, const RecordKey& key, Engine::RecordRead done);
   // As Engine::clean (data_clean.cc).

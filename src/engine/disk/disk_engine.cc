@@ -63,6 +63,7 @@ void DiskEngine::close() {
   store_ = DiskStore();
   logs_.clear();
   metas_.clear();
+  large_group_.reset();
   spills_.clear();
   queue_.clear();
   to_finish_.clear();
@@ -99,6 +100,7 @@ void DiskEngine::look_around() {
   const bool stands = std::exchange(kept_from_, kept_from) == kept_from;
   full_looks_ = stands && wants_pause() ? full_looks_ + 1 : 0;
   carry_failure_ = {};
+  if (large_group_ != nullptr && !std::exchange(large_group_->used, false)) large_group_.reset();
   make_room_soon();
   const bool removed = store_.wal->removed() || store_.data->removed();
   if (removed == removed_) return;
@@ -615,6 +617,18 @@ Status DiskEngine::visit_records(ShardId shard, const RecordVisitor& visit) {
 Status DiskEngine::visit_records_of(ShardId shard, const RecordVisitor& visit,
                                     const DamageVisitor& damaged) {
   return with_place(data_->visit(shard, visit, damaged));
+}
+
+// The place is the block at which the search for the next segment begins.
+void DiskEngine::fetch_records(ShardId shard, std::string* place, const RecordVisitor& visit,
+                               const Done& done) {
+  const uint64_t from = place->empty() ? 0 : load_fixed<uint64_t>(place->data());
+  const Segment* segment = data_->next_segment(shard, from);
+  if (segment == nullptr) return done(Status::not_found("no more records"));
+  place->clear();
+  put_fixed<uint64_t>(*place, segment->extent.block + 1);
+  data_->fetch_segment(*segment, visit,
+                       [this, done](const Status& status) { done(with_place(status)); });
 }
 
 void DiskEngine::clean(ShardId shard, RecordOwner& owner, const Done& done) {

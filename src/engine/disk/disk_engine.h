@@ -115,6 +115,11 @@ class DiskEngine final : public Engine {
   Status visit_records(ShardId shard, const RecordVisitor& visit) override;
   Status visit_records_of(ShardId shard, const RecordVisitor& visit,
                           const DamageVisitor& damaged) override;
+  void fetch_records(ShardId shard, std::string* place, const RecordVisitor& visit,
+                     const Done& done) override;
+  Result<CheckpointMeta> last_checkpoint(ShardId shard) override {
+    return metas_.contains(shard) ? metas_.at(shard) : CheckpointMeta();
+  }
   void clean(ShardId shard, RecordOwner& owner, const Done& done) override;
   uint64_t log_bytes() const override;
   uint64_t log_bytes_of(ShardId shard) const override;
@@ -146,6 +151,14 @@ class DiskEngine final : public Engine {
     bool ready = true;
   };
   struct Carry;
+  // A group that was read from the device, and the entry of it that was last asked for.
+  struct ReadGroup {
+    disk::WalPlace at;
+    std::string bytes;
+    Seq seq;
+    size_t offset = 0;  // of that entry
+    bool used = true;   // since the last look_around()
+  };
   struct LogFetch {
     ShardId shard;
     Seq from, to;
@@ -184,7 +197,8 @@ class DiskEngine final : public Engine {
                       disk::LoggedGroup* group);
   const disk::LoggedRecord* logged_record(ShardId shard, const RecordKey& key, Seq seq,
                                           bool on_device) const;
-  Status visit_group(const disk::LoggedGroup& group, const EntryVisitor& visit, bool* more);
+  Status visit_group(const disk::LoggedGroup& group, Seq from, const EntryVisitor& visit);
+  Result<std::string> read_group(const disk::LoggedGroup& group);
   const disk::LoggedGroup* still_logged(const LogFetch& fetch) const;
   void fetch_again(const LogFetch& fetch);
   void take_fetched(const LogFetch& fetch, disk::WalReader* reader);
@@ -243,6 +257,7 @@ class DiskEngine final : public Engine {
   std::map<ShardId, disk::ShardLog> logs_;
   disk::ShardMetas metas_;
   std::map<ShardId, std::pair<Seq, Status>> gaps_;  // while the log is scanned: see recovered()
+  std::shared_ptr<ReadGroup> large_group_;          // the last one that was read; null: none lately
   std::deque<Spill> spills_;
   std::deque<std::unique_ptr<Append>> queue_;
   bool saving_ = false;  // hard states are being written

@@ -41,39 +41,54 @@ Status DiskEngine::read_log(ShardId shard, Seq from, Seq to, const EntryVisitor&
   for (auto at = found->second.at_or_above(from); at != groups.end(); ++at) {
     const LoggedGroup& group = *at;
     if (group.first > to || !more || !status.ok()) break;
-    status = visit_group(
-        group,
-        [&](Seq seq, std::string_view entry) {
-          return seq < from || (seq <= std::min(to, group.last) && visit(seq, entry));
-        },
-        &more);
+    status = visit_group(group, from, [&](Seq seq, std::string_view entry) {
+      return seq <= group.last && (more = seq <= to && visit(seq, entry));
+    });
   }
   reader_->forget();
   return status.ok() ? status : with_place(status);
 }
 
-Status DiskEngine::visit_group(const LoggedGroup& group, const EntryVisitor& visit, bool* more) {
-  const EntryVisitor counted = [&](Seq seq, std::string_view entry) {
-    if (seq > group.last) return false;
-    return *more = visit(seq, entry);
-  };
+// A large group stays in memory for a second, because its reader may come back for each piece of
+// it. Earlier releases wrote groups of any size.
+Status DiskEngine::visit_group(const LoggedGroup& group, Seq from, const EntryVisitor& visit) {
+  constexpr uint64_t kLargeBytes = 1 << 20;
   if (!group.placed()) {
-    return split_group(group.first, group.written_last, *group.in_memory.together(), counted);
+    return split_group(group.first, group.written_last, *group.in_memory.together(),
+                       [&](Seq seq, auto entry) { return seq < from || visit(seq, entry); });
   }
+  std::shared_ptr<ReadGroup> read = large_group_;
+  if (read == nullptr || read->at.batch.block != group.at.batch.block ||
+      read->at.offset != group.at.offset) {
+    Result<std::string> bytes = read_group(group);
+    if (!bytes.ok()) return bytes.status();
+    read = std::make_shared<ReadGroup>(ReadGroup{group.at, std::move(bytes.value()), group.first});
+    if (read->bytes.size() > kLargeBytes) large_group_ = read;
+  }
+  read->used = true;
+  if (from < read->seq) {
+    read->seq = group.first;
+    read->offset = 0;
+  }
+  const std::string_view all = read->bytes;
+  return split_group(read->seq, group.written_last, all.substr(read->offset),
+                     [&](Seq seq, std::string_view entry) {
+                       if (seq == from) {
+                         read->seq = seq;
+                         read->offset = static_cast<size_t>(entry.data() - all.data());
+                       }
+                       return seq < from || visit(seq, entry);
+                     });
+}
+
+Result<std::string> DiskEngine::read_group(const LoggedGroup& group) {
   WalRecord record;
   if (Status status = reader_->read(group.at, &record); !status.ok()) return status;
-  if (record.type == WalRecordType::kGroup) {
-    return split_group(group.first, group.written_last, record.payload, counted);
-  }
+  if (record.type == WalRecordType::kGroup) return std::string(record.payload);
+  if (record.type != WalRecordType::kSpilled) return data_->read_logged(record.payload);
   SpilledGroup where;
-  if (record.type == WalRecordType::kSpilled && !decode_spilled(record.payload, &where)) {
-    return Status::corrupt("the place of a large group cannot be decoded");
-  }
-  const Result<std::string> bytes = record.type == WalRecordType::kSpilled
-                                        ? data_->read_spilled(where)
-                                        : data_->read_logged(record.payload);
-  if (!bytes.ok()) return bytes.status();
-  return split_group(group.first, group.written_last, bytes.value(), counted);
+  if (decode_spilled(record.payload, &where)) return data_->read_spilled(where);
+  return Status::corrupt("the place of a large group cannot be decoded");
 }
 
 // --- not waiting ---

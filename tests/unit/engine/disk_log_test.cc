@@ -168,4 +168,30 @@ TEST_CASE("disk log: a damaged block is told, and not what lies before it") {
   CHECK(store.fetched().status().code() != Code::kNotFound);
 }
 
+TEST_CASE("disk log: a huge group is read once, however many pieces of it are asked for") {
+  constexpr Seq kEntries = 60;
+  SimDisk disk(1);
+  SimReactor reactor;
+  SeededRandom random(1);
+  DiskEngine engine(reactor, disk, random, "store", {.wal_bytes = 8 << 20});
+  REQUIRE(engine.open().ok());
+  std::string bytes;
+  for (Seq seq = 1; seq <= kEntries; ++seq) bytes += make_entry(noise(seq, 40'000));
+  engine.append(kShard, group_of(1, kEntries, bytes), [](const Status& s) { CHECK(s.ok()); });
+  reactor.run_for(100);
+  const auto read = [&](Seq wanted) {
+    std::string found;
+    const auto keep = [&](Seq, std::string_view entry) { return !found.append(entry).empty(); };
+    REQUIRE(engine.read_log(kShard, wanted, wanted, keep).ok());
+    CHECK((found == make_entry(noise(wanted, 40'000))));
+  };
+  const uint64_t unread = disk.waited_reads();
+  read(1);
+  const uint64_t once = disk.waited_reads();
+  CHECK(once > unread);
+  for (Seq seq = 2; seq <= kEntries; ++seq) read(seq);
+  read(7);
+  CHECK(disk.waited_reads() == once);
+}
+
 }  // namespace holdfast::disk_log_test

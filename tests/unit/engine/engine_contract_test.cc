@@ -249,6 +249,36 @@ TEST_CASE_TEMPLATE("engine: a checkpoint's slices, its meta and iteration", F, E
   }
 }
 
+TEST_CASE_TEMPLATE("engine: records are fetched in steps, each once", F, ENGINES) {
+  F f;
+  CHECK(f.engine().last_checkpoint(kShard).value().state.empty());
+  REQUIRE(f.append(make_group(1, 9)).ok());
+  const std::string image(30'000, 'i');
+  for (int i = 0; i < 100; ++i) {
+    const std::string key = std::to_string(i);
+    REQUIRE(f.write({{{0, 1, key}, false, image}}, i % 10 == 0 ? kShard + 1 : kShard).ok());
+  }
+  REQUIRE(f.write({{{0, 1, "1"}, true, ""}, {{0, 1, "2"}, false, "newer"}}).ok());
+  REQUIRE(f.finish({9, "state"}).ok());
+  CHECK(f.engine().last_checkpoint(kShard).value().seq == 9);
+  CHECK(f.engine().last_checkpoint(kShard).value().state == "state");
+  Records fetched;
+  const auto visit = [&](const RecordKey& key, std::string_view bytes) {
+    fetched.emplace_back(name_of(key), bytes);
+    return true;
+  };
+  std::string place;
+  Status status;
+  while (status.ok()) {
+    status =
+        f.wait([&](const auto& done) { f.engine().fetch_records(kShard, &place, visit, done); });
+  }
+  CHECK(status.code() == Code::kNotFound);
+  std::ranges::sort(fetched);
+  CHECK(fetched.size() == 89);
+  CHECK((fetched == f.records(0)));
+}
+
 TEST_CASE_TEMPLATE("engine: write_records copies its bytes before it returns", F, ENGINES) {
   F f;
   std::string key = "key", image = "image";
