@@ -25,6 +25,11 @@ ClientConn::ClientConn(Clients& clients, uint64_t id, std::unique_ptr<Conn> conn
   conn_->set_handler(this);
 }
 
+ClientConn::~ClientConn() {
+  clients_.memory().remove(id_, counted_);
+  clients_.intake().release(*this);
+}
+
 size_t ClientConn::query_buffer_capacity() const {
   return input_bytes_ > buffer_.size() ? Clients::kReadBufferBytes : buffer_.capacity();
 }
@@ -39,7 +44,7 @@ void ClientConn::count_memory() {
   ClientMemory::Amount now;
   const size_t borrowed = query_buffer_capacity() - buffer_.capacity();  // all clients' buffer
   if (!closing_) now = {buffer_memory() - borrowed + state_memory(), output.shared_bytes()};
-  if (pushed_bytes_ > now.all / 2) now.flood = now.all - now.shared;
+  if (is_flood(now.all)) now.flood = now.all - now.shared;
   clients_.memory().count(&counted_, now);
 }
 
@@ -122,6 +127,21 @@ IoResult ClientConn::read_more(std::string_view* input) {
   return result;
 }
 
+Intake::Sender::Input ClientConn::input() const {
+  // Waiting for other clients, or for this one to read, may never end.
+  const bool is_blocked = !may_run() && !closing() && !waits_for_others() && !waits_for_readers();
+  return {closing_ ? 0 : buffer_.size(), is_blocked || !has_room(), may_run()};
+}
+
+// After `used` bytes of the input have run. Whoever carries other clients' requests must not wait.
+void ClientConn::claim_room(size_t used) {
+  if (has_claim() && (used > 0 || buffer_.empty())) clients_.intake().release(*this);
+  if (buffer_.empty() || !may_run() || carries_others()) return;
+  const uint64_t needed = parser_.bytes_wanted();
+  if (std::max<uint64_t>(buffer_.size(), needed) <= Intake::kFreeBytes) return;
+  clients_.intake().claim(*this, buffer_.size(), needed);
+}
+
 void ClientConn::on_readable() {
   size_t bytes = 0;
   for (size_t reads = 0; reads < kReadsPerTurn && bytes < kReadPerTurn && may_read(); ++reads) {
@@ -136,6 +156,7 @@ void ClientConn::on_readable() {
     if (!may_run()) input_waits();
     const size_t used = may_run() ? process(input) : 0;
     drop_input(input, closing() ? input.size() : used);
+    if (has_claim() || !buffer_.empty()) claim_room(used);
     if (parser_.bytes_wanted() > 0) buffer_.sum(parser_.bulk_at(), parser_.bulk_bytes());
     if (query_buffer_over_limit()) return;
     if (buffer_.size() + counted_.all > 0 || bytes >= Output::kChunkBytes) count_memory();
@@ -195,6 +216,7 @@ void ClientConn::process_buffered() {
     input_bytes_ = buffer_.size();
     const size_t used = process(buffer_.view());
     drop_input(buffer_.view(), closing() ? buffer_.size() : used);
+    claim_room(used);
   }
   if (input_ended_) {  // what has just run may have begun to wait for others
     send_now();
@@ -299,7 +321,7 @@ void ClientConn::note_reading(int64_t now_ms) {
 
 // A client is not idle while it is the server that keeps it waiting.
 bool ClientConn::does_nothing() const {
-  return is_idle() && !output.held() && !resume_pending_ &&
+  return is_idle() && !output.held() && !resume_pending_ && !waits_for_intake() &&
          (may_run() || closing() || waits_for_ == Readers::kItself);
 }
 

@@ -45,10 +45,10 @@ struct ClientSettings {
   bool no_touch = false;
 };
 
-class ClientConn : public ConnHandler, public ClientMemory::Client {
+class ClientConn : public ConnHandler, public ClientMemory::Client, public Intake::Sender {
  public:
   ClientConn(Clients& clients, uint64_t id, std::unique_ptr<Conn> conn);
-  ~ClientConn() override { clients_.memory().remove(id_, counted_); }
+  ~ClientConn() override;
 
   uint64_t id() const { return id_; }
   const Conn& conn() const { return *conn_; }
@@ -78,11 +78,12 @@ class ClientConn : public ConnHandler, public ClientMemory::Client {
 
   void count_memory() final;
   uint64_t counted_memory() const final { return counted_.all; }
-  bool flooded() const final { return pushed_bytes_ > counted_.all / 2; }
+  bool flooded() const final { return is_flood(counted_.all); }
   int64_t silent_ms(int64_t now_ms) final;
   bool may_be_evicted() const final { return !settings.no_evict; }
   void evict(std::string_view reason) final;
   void end_wait() final;
+  Input input() const final;
 
   // --- closing ---
   bool closing() const { return closing_ || close_after_reply_; }
@@ -96,7 +97,7 @@ class ClientConn : public ConnHandler, public ClientMemory::Client {
 
   // --- reading, writing ---
   // Called whenever it could have changed whether there is room for more input.
-  void update_reading() { conn_->want_read(may_read()); }
+  void update_reading() final { conn_->want_read(may_read()); }
   bool reads() const { return may_read() && may_run(); }
   // Runs what is buffered later in this turn or in the next.
   void resume_soon();
@@ -176,12 +177,15 @@ class ClientConn : public ConnHandler, public ClientMemory::Client {
 
   bool input_is_full() const { return waits_for_readers() && buffer_.size() >= kWaitingInputBytes; }
   bool may_read() const {
-    return !closing_ && !input_ended_ && !clients_.stopping() && !input_is_full() && has_room();
+    return !closing_ && !input_ended_ && !clients_.stopping() && !input_is_full() &&
+           !waits_for_intake() && has_room();
   }
+  bool is_flood(uint64_t backlog) const { return pushed_bytes_ > backlog / 2; }
   bool all_answered() const { return !waits_for_readers() && answered(); }
   uint64_t most_ahead() const;
   bool runs_ahead(int64_t now_ms);
   IoResult read_more(std::string_view* input);
+  void claim_room(size_t used);
   void refuse_tls();
   void end_input();
   void note_backlog();

@@ -20,6 +20,7 @@
 #include "options/client_listeners.h"
 #include "options/options.h"
 #include "resp/client_memory.h"
+#include "resp/intake.h"
 
 namespace holdfast {
 
@@ -94,6 +95,7 @@ class Clients {
   ClientConn* find(uint64_t id) const;  // null: it is gone
 
   ClientMemory& memory() { return memory_; }
+  Intake& intake() { return intake_; }
   const Options& options() const { return options_; }
   const CommandTable& commands() const { return owner_.commands; }
   bool is_user(std::string_view name) const { return owner_.is_user(name); }
@@ -126,6 +128,7 @@ class Clients {
   const Owner owner_;
   Listeners listeners_;
   uint64_t next_id_ = 1, id_step_ = 1;
+  Intake intake_{reactor_.clock(), options_};
   ClientMemory memory_{reactor_, options_};
   std::map<uint64_t, std::unique_ptr<ClientConn>> all_;
   std::vector<uint64_t> to_resume_;

@@ -245,6 +245,7 @@ void Front::flush() {
 
 void Front::free_closed() {
   clients_.memory().turn_end();
+  clients_.intake().turn_end();
   clients_.free_closed([this](ClientConn& closed) {
     auto& client = static_cast<FrontClient&>(closed);
     set_monitor(client, false);
