@@ -44,5 +44,6 @@ room 600 build/mutant/sim --with transactions
 seeds=$((seeds < 300 ? seeds : 300)) # as many as `make ci` runs
 room 400 build/mutant/sim
 room 700 build/mutant/sim
+room 800 build/mutant/sim
 echo "$caught passed, $missed failed"
 exit $((missed > 0 || caught == 0))

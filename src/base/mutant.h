@@ -146,6 +146,12 @@ enum class Mutant {
   kWatchPastPledge,     // T1
   kRereadBehindWrite,   // G2
   kOvertakeScript,      // G2
+  // Faults by which overload once took nodes down.
+  kOfOverload = 800,
+  kAdmitAll,         // C32
+  kRestartDeposed,   // C33
+  kKeepUncommitted,  // C3
+  kSearchOnTheSpot,  // C32
 };
 
 #ifdef HOLDFAST_MUTANTS

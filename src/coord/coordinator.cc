@@ -87,6 +87,7 @@ void Coordinator::look_at_group() {
 }
 
 void Coordinator::follow() {
+  if (shard_.replica()->is_absent()) return;
   Keyspace& keyspace = shard_.keyspace();
   const Object* object = keyspace.find(kDb, keyspace.key(kMapKey));
   const Seq changed = object == nullptr ? followed_ : object->mod_seq();

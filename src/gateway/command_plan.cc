@@ -70,12 +70,14 @@ constexpr CommandPlan kOnIndexOfPrimary{
 constexpr CommandPlan kScans{
     .route = CommandRoute::kScan, .merge = Merge::kScan, .writes = false, .in_multi = false};
 // A busy node would not read it behind what makes it busy, so it has a connection of its own.
-constexpr CommandPlan kKills{.route = CommandRoute::kAll,
-                             .merge = Merge::kAnyOk,
-                             .waits = true,
-                             .urgent = true,
-                             .writes = false,
-                             .in_multi = false};
+constexpr CommandPlan urgent(Merge merge) {
+  return {.route = CommandRoute::kAll,
+          .merge = merge,
+          .waits = true,
+          .urgent = true,
+          .writes = false,
+          .in_multi = false};
+}
 constexpr CommandPlan kSaves{.route = CommandRoute::kAll,
                              .merge = Merge::kOk,
                              .alone = true,
@@ -112,8 +114,8 @@ constexpr Row kRows[] = {
     {"save", kSaves},
     {"scan", kScans},
     {"info", own(here::info)},
-    {"script|kill", kKills},
-    {"function|kill", kKills},
+    {"script|kill", urgent(Merge::kAnyOk)},
+    {"function|kill", urgent(Merge::kAnyOk)},
     {"script|load", own(here::script_load, true)},
     {"script|exists", own(here::script_exists, true)},
     {"script|show", own(here::script_show, true)},
@@ -125,7 +127,7 @@ constexpr Row kRows[] = {
     {"function|restore", every_slot(Merge::kOk, true)},
     {"function|list", kAnyNode},
     {"function|dump", kAnyNode},
-    {"function|stats", kAnyNode},
+    {"function|stats", urgent(Merge::kLongest)},
     {"feed|create", every_slot(Merge::kOk, true)},
     {"feed|drop", every_slot(Merge::kSum, true)},
     {"feed|list", every_slot(Merge::kUnion, false)},
@@ -273,6 +275,7 @@ CommandPlan plan_by_row(const Command& command) {
   plan.key = one ? static_cast<uint8_t>(first.first) : 0;
   plan.writes = !command.has(kReadonly);
   plan.waits = command.has(kBlocking);
+  plan.searches = is_one_of(command, {"lrem", "lpos", "linsert"});
   return plan;
 }
 

@@ -47,6 +47,7 @@ enum class Merge : uint8_t {
   kAnyOk,     // the first answer that is no error, else the first error
   kFirst,     // the first answer, if there is no error
   kShortest,  // the shortest answer: "no" rather than "yes", and none rather than either
+  kLongest,   // the longest answer: that of a node at which a function runs
   kGather,    // elements in the order of the keys
   kConcat,    // arrays, one behind the other
   kUnion,     // the same, each element once
@@ -66,6 +67,7 @@ struct CommandPlan {
   uint8_t tail = 0;         // kSplit: arguments after the last key, which each part gets
   bool alone = false;       // nothing else of the session may be on its way
   bool waits = false;       // it may wait for others (BLPOP): on a connection of its own
+  bool searches = false;    // it may take long, so it goes that way too, unless it is pipelined
   bool urgent = false;      // a node that is busy or paused has to get it
   bool writes = true;       // sending it twice may do it twice
   bool in_multi = true;     // a node can run it in a transaction; otherwise see mixed_exec.h

@@ -209,6 +209,8 @@ std::string merge_answers(Merge merge, std::span<const std::string_view> parts,
           std::ranges::max(parts, {}, [](auto part) { return number_of(part.substr(1)); }));
     case Merge::kShortest:
       return std::string(std::ranges::min(parts, {}, &std::string_view::size));
+    case Merge::kLongest:
+      return std::string(std::ranges::max(parts, {}, &std::string_view::size));
     case Merge::kLeast:
       return least(parts);
     case Merge::kGather:

@@ -246,7 +246,8 @@ class GatewaySession final : public FrontClient, public ReplySink {
            waiting_.empty() && !resume_pending() && !waits_for_readers();
   }
   bool has_room() const override {
-    return closing() || may_run() || query_buffer_bytes() < kMaxStalledBytes;
+    if (closing() || may_run()) return true;
+    return query_buffer_bytes() < (throttled_ ? Clients::kReadBufferBytes : kMaxStalledBytes);
   }
   bool answered() const override { return first_ == nullptr && idle() && may_run(); }
   bool is_idle() const override {
@@ -348,8 +349,9 @@ class GatewaySession final : public FrontClient, public ReplySink {
 
   std::string encoded_;  // a request that cannot go on as it came
   std::string_view raw_;
-  bool traced_ = false;  // it begins with TRACE
-  bool blocks_ = false;  // it may wait for others
+  bool traced_ = false;        // it begins with TRACE
+  bool last_at_hand_ = false;  // no input follows it yet
+  bool blocks_ = false;        // it may wait for others
 
   Output aside_;  // an answer that is not next
   ReplyWriter aside_writer_{&aside_};

@@ -167,6 +167,15 @@ Status Node::recover() {
   return {};
 }
 
+void Node::tell_progress() {
+  constexpr int64_t kEveryMs = 5000;
+  const int64_t now_ms = reactor_.clock().wall_ms();
+  if (now_ms - std::max(loading_->since_ms, loading_->told_ms) < kEveryMs) return;
+  loading_->told_ms = now_ms;
+  log_info("still loading", {{"loaded_mb", loading_->loaded_bytes >> 20},
+                             {"total_mb", loading_->total_bytes >> 20}});
+}
+
 Status Node::load(const RecoveredShard& found, ShardOptions shard, HostedShard& hosted) {
   hosted.keyspace = std::make_unique<Keyspace>(shards().hash_seed());
   hosted.keyspace->set_limits(options_.collections);
@@ -181,6 +190,7 @@ Status Node::load(const RecoveredShard& found, ShardOptions shard, HostedShard& 
   shard.loading = [this](uint64_t bytes) {
     if (!loading_) return;
     loading_->loaded_bytes += bytes;
+    tell_progress();
     if (system_.turn) system_.turn(false);
   };
   shard.random = &system_.random;

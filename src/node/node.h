@@ -75,6 +75,7 @@ class Node {
   bool take_notice(const Message& message);
   PeerNet* net() { return role_->peering().net(); }
   Status recover();
+  void tell_progress();
   Status load(const RecoveredShard& found, ShardOptions shard, HostedShard& hosted);
   Status make_server();
   std::unique_ptr<Conn> connect_own_gateway(const std::string& address);

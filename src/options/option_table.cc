@@ -344,8 +344,9 @@ const OptionSpec kTable[] = {
     {integer(&O::cluster_busy_timeout_ms, 0, 3600000), "cluster.busy_timeout_ms", "", "ms",
      kAtStart,
      "A node that is running one long command or script cannot answer, but reports to the other "
-     "nodes that it is busy, so that they do not replace it. After this time it stops reporting, "
-     "and counts as silent. 0: it never reports."},
+     "nodes that it is busy, so that they do not replace it. After this time a script is ended and "
+     "undone. With any other command the node stops reporting, and counts as silent. 0: it never "
+     "reports, and ends no script."},
     {yes_no(&O::cluster_lease_reads), "cluster.lease_reads", "", "", kAtStart,
      "yes: a primary answers reads on its own while it holds a lease, which is the other copies' "
      "promise not to replace it for the next 200 ms. This relies on clocks that keep running. no: "

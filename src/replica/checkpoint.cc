@@ -12,6 +12,11 @@
 #include "store/effects/effect.h"
 
 namespace holdfast {
+namespace {
+
+constexpr char kStopped[] = "a snapshot is being installed, or the shard is being reloaded";
+
+}  // namespace
 
 Checkpoint::Checkpoint(Reactor& reactor, Engine& engine, Keyspace& keyspace, ShardId shard,
                        const LogSummary& committed)
@@ -31,6 +36,7 @@ void Checkpoint::later(void (Checkpoint::*step)()) {
 
 void Checkpoint::begin_tracking(Seq seq) {
   HF_ASSERT(!running_);
+  halted_ = false;
   finished_seq_ = seq;
   finished_wall_ms_ = reactor_.clock().wall_ms();
   tracked_ = writing_ = DirtyKeys();
@@ -54,7 +60,7 @@ void Checkpoint::abandon() {
   running_ = false;
   forget_slice();
   reactor_.post([waiters = std::move(waiters_)] {
-    for (const Done& done : waiters) done(Status::unavailable("a snapshot is being installed"));
+    for (const Done& done : waiters) done(Status::unavailable(kStopped));
   });
   waiters_.clear();
 }
@@ -80,7 +86,7 @@ size_t Checkpoint::memory() const {
 void Checkpoint::start(Done done) {
   if (stopped_ && !running_) {
     if (done) {
-      reactor_.post([done] { done(Status::unavailable("a snapshot is being installed")); });
+      reactor_.post([done] { done(Status::unavailable(kStopped)); });
     }
     return;
   }

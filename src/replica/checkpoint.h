@@ -81,7 +81,7 @@ class Checkpoint : private RecordOwner {
   // when none runs; one that waits for commits is given up.
   void stop(const std::function<void()>& done);
   void go_on() { stopped_ = false; }
-  // The keyspace has half of an entry: no further image is taken, ever.
+  // The keyspace is wrong: no further image is taken before begin_tracking().
   void halt() { stopped_ = halted_ = true; }
 
   // Called for a record that cannot be read, of an object whose value is nowhere else.

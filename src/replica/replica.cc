@@ -110,6 +110,7 @@ void Replica::handle(const Event& event) {
 }
 
 void Replica::receive(const Message& message) {
+  if (absent_) return;
   const MessageBody& body = message.body;
   const bool snapshot =
       std::holds_alternative<SnapshotBegin>(body) || std::holds_alternative<SnapshotChunk>(body) ||
@@ -206,7 +207,7 @@ void Replica::append(const AppendLog& append) {
 
 void Replica::perform(Action& action) {
   if (auto* send = std::get_if<Send>(&action)) {
-    hooks_.send(send->message);
+    if (!absent_) hooks_.send(send->message);
   } else if (const auto* log = std::get_if<AppendLog>(&action)) {
     append(*log);
   } else if (const auto* cut = std::get_if<TruncateLog>(&action)) {

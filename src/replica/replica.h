@@ -37,6 +37,11 @@ class Replica final : public LogSource {
   // REQUIRES: started().
   const ReplicaCore& core() const { return *core_; }
 
+  // While it is absent, a replica neither hears nor says anything, as if its node were down. Its
+  // keyspace is being made anew (reload.h), and may not be read.
+  void set_absent(bool absent) { absent_ = absent; }
+  bool is_absent() const { return absent_; }
+
   void receive(const Message& message);
   void send(MessageBody body, const Member& to);
   // An event that comes while actions are done (an engine may complete at once) waits for its turn.
@@ -87,6 +92,7 @@ class Replica final : public LogSource {
   int64_t lease_end_ns_ = ReplicaCore::kNever;  // the core's, asked for once an event
   Seq logged_ = 0;                              // given to the engine
   bool failed_ = false;
+  bool absent_ = false;
   Lifetime lifetime_;
 };
 

@@ -8,10 +8,10 @@
 #include "base/log.h"
 #include "base/mutant.h"
 #include "base/probe_room.h"
+#include "replica/reload.h"
 #include "replica/repairs.h"
 #include "replica/replica.h"
 #include "replica/snapshots/snapshots.h"
-#include "store/effects/entry_replay.h"
 
 namespace holdfast {
 namespace {
@@ -125,9 +125,8 @@ void Shard::emit(const Effect& effect) {
   // An older version would leave the database behind when its slot moves.
   if (effect.db != 0 && options_.shares_store) writer_.require(kEntryVersionShared);
   emitted_ = true;
-  if (undoable_) {
-    undo_.save(effect, last_.seq);
-  } else {
+  if (undo_.is_begun()) save_for_undo(effect);
+  if (!undo_.is_begun()) {
     for (size_t i = first; i < listeners_end_; ++i) {
       if (listeners_[i] != nullptr) listeners_[i]->before(*this, effect);
     }
@@ -144,6 +143,17 @@ void Shard::emit(const Effect& effect) {
   }();
   for (size_t i = listeners_end_; i > first; --i) {
     if (listeners_[i - 1] != nullptr) listeners_[i - 1]->after(*this, effect, emptied);
+  }
+}
+
+void Shard::save_for_undo(const Effect& effect) {
+  constexpr uint64_t kCheapBytes = 16 << 20;
+  if (!undo_if_cheap_) return undo_.save(effect, last_.seq);
+  try {
+    const PartStore::OtherLimit limit(keyspace_.parts(), kCheapBytes);
+    undo_.save(effect, last_.seq);
+  } catch (const std::exception&) {
+    keep_effects();
   }
 }
 
@@ -165,6 +175,7 @@ void Shard::try_effect(const Effect& effect) {
 
 void Shard::begin_entry(EntryKind kind) {
   ++last_.seq;  // S1
+  if (kind == EntryKind::kEffects) last_effects_ = last_.seq;
   if (pending_.empty()) pending_first_ = last_.seq;
   log_clock_ms_ = std::max(log_clock_ms_, now_ms_);
   writer_.begin({.kind = kind,
@@ -184,9 +195,7 @@ Seq Shard::append(std::string_view bytes, int64_t now_ms) {
 }
 
 void Shard::keep_effects() {
-  undoable_ = false;
-  if (!emitted_) return;
-  for (size_t i = first_listener(); i < listeners_end_; ++i) {
+  for (size_t i = first_listener(); emitted_ && i < listeners_end_; ++i) {
     if (ChangeListener* listener = listeners_[i]) {  // which may leave its place meanwhile
       undo_.visit([&](const Effect& effect) { listener->before(*this, effect); });
     }
@@ -196,9 +205,8 @@ void Shard::keep_effects() {
 
 // The entry stays, empty: the reply and the table of erases wait for its seq. A trial has none.
 void Shard::undo_effects() {
-  undoable_ = false;
   if (std::exchange(tried_, nullptr) != nullptr) return undo_.take_back(last_.seq);  // T2
-  if (!emitted_) return;
+  if (!emitted_) return undo_.keep();
   undo_.take_back();
   if (mutant(Mutant::kLogUndoneEffects)) return;
   writer_.drop_effects();  // S5
@@ -320,28 +328,43 @@ void Shard::committed(const LogPosition& upto) {
 
 // --- what the replica decides ---
 
-// Entries that are committed, and not this primary's own.
-Status Shard::apply_upto(Seq seq) {
-  EntryReplay entries(keyspace_, committed_);
-  Status status;
-  while (status.ok() && entries.log().last.seq < seq) {
-    constexpr uint64_t kBytes = 1 << 20;
-    const Result<LogSlice> slice =
-        replica_->core().tail().slice(entries.log().last.seq + 1, kBytes);
-    if (!slice.ok()) return slice.status();
-    const Bytes entries_read = slice.value().entries.together();
-    visit_entries(*entries_read, [&](const EntryHeader& header, std::string_view entry) {
-      if (header.seq > seq) return false;
-      status = entries.add(entry);
-      return status.ok();
-    });
+// Whatever an earlier one had under way is dropped.
+void Shard::start_applier() {
+  applier_ = std::make_unique<LogApplier>(
+      LogApplier::Host{reactor_, engine_, keyspace_, options_.id, replica_->core(),
+                       [this] { on_committed(replica_->core().committed()); },
+                       [this](const Status& status) { on_log_damaged(status); }});
+}
+
+bool Shard::applies() const {
+  return reload_ != nullptr || (!deposed_ && last_.seq < replica_->core().committed().seq &&
+                                !failed() && !snapshots_->installing() && !repairs_->holds_up());
+}
+
+// Takes a step through entries that are committed, and not this primary's own. True: all are
+// applied.
+bool Shard::apply_upto(Seq seq) {
+  Status applied;
+  try {
+    applied = applier_->step(&committed_, seq);
+  } catch (const ValueUnreadable&) {
+    // The same entries are applied again when the value is there, over what they did already.
+    repairs_->hold_up(true);
+    set_whole(false);
+    return false;
   }
-  if (status.ok()) status = entries.flush();
-  if (!status.ok()) return status;
-  log_clock_ms_ = std::max(log_clock_ms_, entries.log_clock_ms());
-  committed_ = entries.log();
-  last_ = committed_.last;
-  return {};
+  if (!applied.ok()) {
+    if (!deposed_) fail(applied);
+    return false;
+  }
+  log_clock_ms_ = std::max(log_clock_ms_, applier_->log_clock_ms());
+  const Seq before = std::exchange(last_, committed_.last).seq;
+  if (last_.seq == seq) return true;
+  if (last_.seq > before) {
+    committed(last_);
+    repairs_->applied();
+  }
+  return false;
 }
 
 // It has no effects: there is nothing to apply.
@@ -351,6 +374,7 @@ void Shard::after_own_entry() {
 
 std::vector<LogGroup::Large> Shard::on_received(std::string_view entries) {
   if (failed() || deposed_ || snapshots_->installing()) return {};
+  applier_->received(entries.size());
   LargeValues large;
   visit_entries(entries, [&](const EntryHeader& header, std::string_view entry) {
     if (!keyspace_.cold().may_exist() && header.length < LogGroup::kLarge) return true;
@@ -377,26 +401,12 @@ void Shard::fetch_ahead(const Effect& effect) {
 
 void Shard::on_committed(const LogPosition& upto) {
   if (failed() || deposed_ || snapshots_->installing() || repairs_->holds_up()) return;
-  if (last_.seq < upto.seq) {
-    Status applied;
-    try {
-      applied = apply_upto(upto.seq);
-    } catch (const ValueUnreadable&) {
-      // The same entries are applied again when the value is there, over what they did already.
-      repairs_->hold_up(true);
-      set_whole(false);
-      return;
-    }
-    if (!applied.ok()) {
-      if (!deposed_) fail(applied);
-      return;
-    }
-  }
+  if (last_.seq < upto.seq && !apply_upto(upto.seq)) return;
   committed(upto);
   set_whole(true);
   repairs_->applied();
-  if (serves_ || !replica_->core().ready()) return;
-  HF_ASSERT(last_ == replica_->core().last());
+  // A change of members may have been logged while the entries before it were applied.
+  if (serves_ || !replica_->core().ready() || last_ != replica_->core().last()) return;
   epoch_ = replica_->core().epoch();
   serves_ = true;
   checkpoint_.set_all_committed(false);
@@ -418,14 +428,16 @@ void Shard::on_role(Role role) {
   if (!serves_ || role == Role::kPrimary) return;
   if (role == Role::kPoisoned && !has_others()) return;  // fail() tells clients more
   serves_ = false;
-  if (last_.seq > committed_.last.seq) {
-    deposed_ = true;
-    // Whose store failed is told of that, a moment later.
-    if (role != Role::kPoisoned && events_.on_outdated) {
-      events_.on_outdated("deposed with effects that are not committed");
-    }
-  }
+  const bool is_wrong = last_effects_ > committed_.last.seq;
+  // A shard whose store has failed is told of that a moment later.
+  const bool goes_on = role != Role::kPoisoned && events_.on_outdated;
+  if (is_wrong || (!goes_on && last_.seq > committed_.last.seq)) deposed_ = true;
   if (events_.on_serving) events_.on_serving(false);
+  if (!goes_on) return;
+  if (is_wrong && mutant(Mutant::kRestartDeposed)) return events_.on_outdated("deposed");
+  drop_uncommitted();
+  if (is_wrong && !mutant(Mutant::kKeepUncommitted)) reload();
+  deposed_ = reload_ != nullptr;
 }
 
 void Shard::on_send_snapshot(const Member& to) { snapshots_->send_to(to); }
@@ -553,6 +565,8 @@ void Shard::end() {
   replica_->step(LogHeld{});
   replica_->end();
   snapshots_.reset();
+  reload_.reset();
+  start_applier();
   repairs_->forget();
   checkpoint_.begin_tracking(0);  // forgets what it had listed
   keyspace_.clear();

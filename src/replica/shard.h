@@ -7,7 +7,7 @@
 // moves commit_seq and calls on_commit. Replies wait for that, not writes.
 //
 // A follower applies what is committed and nothing else. A primary applies its own effects before
-// they are: one that is deposed with such effects has to start anew, from its checkpoint and log.
+// they are: one that is deposed with such effects is reloaded from its checkpoint and log.
 //
 // Invariants:
 //   S1  seqs have no gap; an entry is applied before it is submitted and submitted once.
@@ -53,6 +53,8 @@
 
 namespace holdfast {
 
+class LogApplier;
+class Reload;
 class Repairs;
 class Replica;
 struct ReplicaState;
@@ -98,8 +100,8 @@ struct ShardEvents {
   std::function<void(const Status&)> on_failure;
   // In a group: the shard serves from now on, or does no more; its clients have to know.
   std::function<void(bool serves)> on_serving;
-  // The shard's memory disagrees with its store: it was deposed with uncommitted effects, or it
-  // lacks something that the store has. Nothing may be read or applied any more.
+  // The shard needs a new start of its store, which is damaged or has half of a snapshot. Nothing
+  // may be read or applied any more. Empty: the shard is about to end, and is not reloaded either.
   std::function<void(std::string_view why)> on_outdated;
 };
 
@@ -135,6 +137,8 @@ class Shard final : private ReplicaOwner {
   // It follows, and its keyspace is what the log had made of it at some commit, not older than what
   // was committed when it started: it may be shown to who does not ask for the newest.
   bool shows_committed();
+  // The keyspace is going to change even if nothing more is committed.
+  bool applies() const;
   // The connection to a member is gone.
   void disconnected(const Member& member);
   // This node has no copy any more: nothing of it stays in memory. Whoever refers to the shard
@@ -149,10 +153,6 @@ class Shard final : private ReplicaOwner {
   void confirm_read(std::function<void(bool ok)> done);
   // Commands that write may run.
   bool accepts_writes() const;
-  // The same, and nobody else can have taken any since; without leases that is not known for sure.
-  bool has_newest() const {
-    return accepts_writes() && (lease_valid() || !options_.replica.lease_reads);
-  }
 
   // --- one command at a time ---
   // `now_ms`: wall clock of the command, for the entry's log clock. `run`: commands with the same
@@ -183,9 +183,11 @@ class Shard final : private ReplicaOwner {
   // REQUIRES: begin_command() without a `run`, and nothing was emitted since.
   // With `tried`, the command is a *trial*: its effects go there (append_effect) instead of to the
   // log and the listeners, and must be undone.
-  void begin_undoable(std::string* tried = nullptr) {
+  // With `if_cheap`, the effects are kept as soon as one would be costly to undo.
+  void begin_undoable(std::string* tried = nullptr, bool if_cheap = false) {
     HF_ASSERT(!writer_.open());
-    undoable_ = true;
+    undo_.begin();
+    undo_if_cheap_ = if_cheap;
     tried_ = tried;
   }
   void keep_effects();
@@ -256,12 +258,16 @@ class Shard final : private ReplicaOwner {
   Status check_single(const RecoveredShard& recovered) const;
   Status start_replica(ReplicaState state, const Membership& newest);
   void start_snapshots(Random& random);
+  void start_applier();
+  void reload();
+  void drop_uncommitted();
   void forget_state();
   void take_state(const LogSummary& log, const Membership& members);
   Status read_positions(const RecoveredShard& recovered, LogSummary* log, Membership* newest);
   Status drop_replaced_log(const RecoveredShard& recovered);
   Status join_emptied(RecoveredShard recovered);
   void try_effect(const Effect& effect);
+  void save_for_undo(const Effect& effect);
   void end_entry();
   void free_memory();
   std::string checkpoint_state(const LogSummary& log) const;
@@ -275,7 +281,7 @@ class Shard final : private ReplicaOwner {
   bool has_others() const;
   void fetch_ahead(const Effect& effect);
   void committed(const LogPosition& upto);
-  Status apply_upto(Seq seq);
+  bool apply_upto(Seq seq);
   void before_own_entry() override { submit(); }
   void after_own_entry() override;
   std::vector<LogGroup::Large> on_received(std::string_view entries) override;
@@ -311,14 +317,17 @@ class Shard final : private ReplicaOwner {
   std::map<uint64_t, std::function<void(bool)>> reads_;  // that wait for an answer
   std::unique_ptr<Snapshots> snapshots_;
   std::unique_ptr<Repairs> repairs_;
+  std::unique_ptr<LogApplier> applier_;
+  std::unique_ptr<Reload> reload_;
   bool exact_ = false;                  // see exact()
   std::vector<MissingRecord> missing_;  // found damaged at start
   bool serves_ = false;
-  bool deposed_ = false;
-  bool slowed_ = false;  // by CatchUps
+  bool deposed_ = false;  // The keyspace is wrong, or the shard has ended.
+  bool slowed_ = false;   // by CatchUps
 
   Epoch epoch_ = 1;
-  LogPosition last_;  // applied
+  LogPosition last_;      // applied
+  Seq last_effects_ = 0;  // the newest entry with effects that this replica has made
   LogSummary committed_;
   LogPosition releasable_;  // the checkpoint before the newest
   LogPosition checkpointed_;
@@ -336,7 +345,7 @@ class Shard final : private ReplicaOwner {
   EntryWriter writer_{&pending_};  // open between commands, too, while others may share the entry
   uint64_t run_ = 0;               // as given to begin_command()
   bool emitted_ = false;
-  bool undoable_ = false;
+  bool undo_if_cheap_ = false;
   bool moves_slots_ = false;  // the command is begin_move()'s
   std::string* tried_ = nullptr;
   KeyLocks locks_{keyspace_.limits().hash_seed};

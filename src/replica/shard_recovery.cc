@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "replica/consensus/elected_core.h"
 #include "replica/record_loader.h"
+#include "replica/reload.h"
 #include "replica/repairs.h"
 #include "replica/replica.h"
 #include "replica/required_format.h"
@@ -100,8 +101,7 @@ void Shard::forget_all() {
   keyspace_.clear();
   while (keyspace_.garbage().collect(1 << 20)) {
   }
-  keyspace_.map_databases(plain_db_map(), 0);
-  keyspace_.hold({}, 0);
+  forget_layout(keyspace_);
   committed_ = {};
   members_ = {};
   missing_.clear();
@@ -388,10 +388,51 @@ Status Shard::start_replica(ReplicaState state, const Membership& newest) {
   serves_ = replica_->core().ready();
   checkpoint_.set_all_committed(!serves_);  // see take_state()
   start_repairs();
+  start_applier();
   return {};
 }
 
 // --- another state in place of this one ---
+
+// What is in the log may still be committed, and is then applied like any other primary's entries.
+void Shard::drop_uncommitted() {
+  if (last_.seq == committed_.last.seq) return;
+  if (writer_.open()) end_entry();
+  writer_.take();
+  large_values_.take();
+  submitted_.clear();
+  uncommitted_bytes_ = last_effects_ = 0;
+  traces_.forget_writes();
+  last_ = committed_.last;
+}
+
+void Shard::reload() {
+  log_warning("deposed with writes that are not committed: the shard is reloaded from its store",
+              {{"shard", uint64_t{options_.id}}});
+  replica_->set_absent(true);
+  repairs_->forget();
+  const auto done = [this, began_ns = reactor_.clock().mono_ns()](const Status& status) {
+    reload_.reset();
+    if (!status.ok()) {
+      log_error("the shard cannot be reloaded", {{"reason", status.message()}});
+      if (events_.on_outdated) events_.on_outdated("a shard could not be reloaded");
+      return;
+    }
+    log_info("reloaded", {{"shard", uint64_t{options_.id}},
+                          {"ms", (reactor_.clock().mono_ns() - began_ns) / kNsPerMs}});
+    deposed_ = false;
+    checkpoint_.go_on();
+    replica_->set_absent(false);
+    on_committed(replica_->core().committed());
+  };
+  const auto memory_is_short = [this] {
+    return options_.memory_is_short && options_.memory_is_short(0);
+  };
+  reload_ =
+      std::make_unique<Reload>(Reload::Host{reactor_, engine_, keyspace_, checkpoint_, options_.id,
+                                            replica_->core(), memory_is_short, done},
+                               committed_.last);
+}
 
 void Shard::start_snapshots(Random& random) {
   SnapshotHost host{reactor_,  engine_, keyspace_,   cold_values_, checkpoint_,
@@ -414,6 +455,7 @@ void Shard::start_snapshots(Random& random) {
 }
 
 void Shard::forget_state() {
+  start_applier();
   keyspace_.clear();
   repairs_->forget();
   exact_ = false;

@@ -55,6 +55,13 @@ void WriteTraces::note_times(const GroupTrace& group) {
   steps_.committed.record(between(group.logged_ns, group.committed_ns));
 }
 
+void WriteTraces::forget_writes() {
+  writes_.clear();
+  groups_.clear();
+  undone_.clear();
+  oldest_ = slowest_ = 0;
+}
+
 const WriteTrace* WriteTraces::write(Seq seq) const {
   const auto at = [this](size_t i) { return &writes_[(oldest_ + i) % writes_.size()]; };
   size_t begin = 0, end = writes_.size();  // the ring in order: what is sought lies between

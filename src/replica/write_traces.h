@@ -106,6 +106,8 @@ class WriteTraces {
   void flushed(Seq upto, int64_t now_ns);
   void copied(NodeId backup, Seq upto, int64_t now_ns);
   void committed(Seq upto, int64_t now_ns, int64_t wall_ms);
+  // Other entries are going to get the numbers of some.
+  void forget_writes();
 
   // Nanoseconds from the arrival of each group's slowest write to its commit, since the start.
   const Histogram& commit_ns() const { return commit_ns_; }

@@ -135,9 +135,7 @@ void LuaMachine::run(const ScriptCall& call, bool eval, std::string_view name) {
   reset_environment(lua_);
   const std::optional<int32_t> seed = call.host.random_seed();
   if (seed) seed_random(lua_, *seed);
-  if (limits_.options.script_busy_ms > 0 || seed) {
-    lua_sethook(lua_, hook, LUA_MASKCOUNT, kHookInstructions);
-  }
+  lua_sethook(lua_, hook, LUA_MASKCOUNT, kHookInstructions);
   lua_pushcfunction(lua_, describe_error);
   lua_insert(lua_, -2);
   const int error_function = lua_gettop(lua_) - 1;

@@ -17,6 +17,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <span>
 #include <string_view>
@@ -52,6 +53,8 @@ class CallOrigin {
   KeyWait* key_wait() const { return key_wait_.get(); }  // null: it does not wait for keys
   // The call that runs is to run again in the next turn, or `after_ms` later.
   virtual void repeat_call(int64_t after_ms) = 0;
+  // Returns what makes that happen sooner, if the client is still there.
+  virtual std::function<void()> waker() = 0;
 
   std::unique_ptr<CallProgress> progress;  // of that call
   // Not null: the calls were carried out by another server (redis_source.h).
@@ -68,6 +71,7 @@ class CallOrigin {
   // The script or transaction that runs.
   struct Nesting {
     int64_t came_ns = 0;          // when its request was read
+    int64_t ends_ns = 0;          // when its scripts are ended; 0: never
     const Shard* home = nullptr;  // if set, it may use no other, because its number is kept there
     bool changed = false;         // one of its commands has written or published
     bool turned_away = false;     // before that, the node refused one of them for the moment
@@ -111,6 +115,8 @@ class CommandContext : public Call {
   void bind_all(Shard& shard);
   // False inside of a transaction or a script: a command that would wait answers at once then.
   bool may_block() const { return outer_ == nullptr; }
+  // It may run again in a later turn: see repeat().
+  bool may_pause() const { return may_block() && !from_source(); }
   // A followed server has carried it out (redis_source.h): it is to be done whatever the limits are
   // here, and nothing has expired before that server says so, however late it comes.
   bool from_source() const { return origin.source != nullptr; }
@@ -123,7 +129,7 @@ class CommandContext : public Call {
   void block_on(std::span<const std::string_view> keys, int64_t timeout_ms,
                 const AwaitedKeys& awaited, std::span<const std::string_view> args_then = {});
   // The command has more to do than others should wait for. What it has replied is dropped, and it
-  // runs again from the beginning, with `origin.progress`. REQUIRES: may_block().
+  // runs again from the beginning, with `origin.progress`. REQUIRES: may_pause().
   void repeat(std::unique_ptr<CallProgress> progress, int64_t after_ms) {
     waits_ = true;
     origin.progress = std::move(progress);

@@ -141,7 +141,6 @@ std::string Session::refusal(const Command& command, std::span<const std::string
 }
 
 void Session::refuse(const Command* command, std::string_view reason) {
-  progress = nullptr;
   RedisSource& followed = server_.source();
   // BUSY, NOREPLICAS and their like pass: then the same command can be carried out.
   if (followed.is_stream(source.get()) && !reason.starts_with("ERR ")) return followed.go_back();
@@ -197,21 +196,26 @@ void Session::execute(const ParsedRequest& request, std::span<const std::string_
   if (number.given() && looks_up && answer_again(context, route, number)) return;
   if (number.given() && called->has(kBlocking) && !take_over_wait(number)) return;
   const bool scripted = called->has(kNoMandatoryKeys);
-  if (scripted || called->has(kRunsQueue)) {
+  const bool nests = scripted || called->has(kRunsQueue);
+  if (nests) {
     nesting = {.came_ns = received_ns_, .home = route.keyless ? route.shard : nullptr};
+    if (source == nullptr && (effective_flags(*called) & kNoMandatoryKeys) != 0) {
+      nesting.ends_ns = executor.end_of_scripts(*clock_ns);
+    }
   }
   if (route.spans) {
     run_over_shards(context, route, number, request.traced, std::move(under_way));
     *clock_ns = server_.clock().mono_ns();
     return;
   }
-  const bool undoable = rolls_back(*this, *called, server_.options());
+  const bool strict = nests && rolls_back(*this, *called, server_.options());
+  const bool undoable = strict || (nests && nesting.ends_ns != 0);
   const bool alone = request.traced || called != request.command || undoable;
   executor.begin(context, route, alone ? 0 : run);
   CallTimes times{received_ns_, *clock_ns};
   const uint64_t errors_before = reply.error_count();
   if (undoable) {
-    executor.run_undoable(context, route, clock_ns);
+    executor.run_undoable(context, route, clock_ns, !strict);
   } else {
     executor.run(context, clock_ns);
   }

@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "base/reactor/beacon.h"
+#include "replica/replica.h"
 #include "resp/protocol/refusals.h"
 #include "server/cross_shard/obstacles.h"
 #include "server/sync/redis_source.h"
@@ -83,16 +85,28 @@ void Executor::run(CommandContext& context, int64_t* clock_ns) {
   if (front_.monitored() && shown && !runs_again) context.show_to_monitors();
 }
 
-void Executor::run_undoable(CommandContext& context, const Route& route, int64_t* clock_ns) {
+int64_t Executor::end_of_scripts(int64_t now_ns) const {
+  const auto can_be_replaced = [](const Shard& shard) {
+    return shard.serves() && shard.replica()->core().members().size() > 1;
+  };
+  if (options_.cluster_busy_timeout_ms == 0 || !shards_.any(can_be_replaced)) return 0;
+  begin_long_task();
+  return now_ns + options_.cluster_busy_timeout_ms * kNsPerMs;
+}
+
+void Executor::run_undoable(CommandContext& context, const Route& route, int64_t* clock_ns,
+                            bool precaution) {
   constexpr uint64_t kLeastUndoBytes = 16 << 20;
   const uint64_t memory = options_.memory_limit > 0 ? options_.memory_limit : usable_memory();
   const uint64_t most_bytes = std::clamp(memory / 4, kLeastUndoBytes, hooks_.memory_for_one());
   Shard* const own = route.everywhere ? nullptr : &context.shard();
-  rollback_.begin(route.everywhere ? std::span(shards_.all()) : std::span(&own, 1), most_bytes);
+  const auto shards = route.everywhere ? std::span(shards_.all()) : std::span(&own, 1);
+  rollback_.begin(shards, precaution ? hooks_.memory_for_one() : most_bytes, precaution);
   const int db = context.client.settings.db;
   const Counter expired_keys = stats_.expired_keys;
   const ReplyWriter::Mark start = context.reply.mark();
   run(context, clock_ns);
+  if (!rollback_.active()) return rollback_.keep();
   if (const std::string cut = take_cut_short(); !cut.empty() && !context.reply.error_at(start)) {
     context.reply.output().rewind(start.position);  // A script has caught the error.
     context.reply.error(cut);
@@ -161,7 +175,7 @@ void Executor::run_nested(CommandContext& outer, ReplyWriter& reply, const Comma
   } else if (source_.follows()) {
     reason = source_.refusal(outer.origin.source.get(), command, command.spec.flags);
   }
-  if (rollback_.active() && reason.empty()) reason = rollback_.refusal(command);
+  if (rollback_.begun() && reason.empty()) reason = rollback_.admit(command);
   if (!reason.empty()) {
     ++stats_.calls.of(command).rejected;
     if (invites_retry(reason) && (nesting.changed || outer.origin.is_trial) && !mistaken) {

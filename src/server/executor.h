@@ -56,8 +56,13 @@ class Executor {
   void begin(const CommandContext& context, const Route& route, uint64_t run);
   // `clock_ns`: monotonic time of the call's start, set to its end.
   void run(CommandContext& context, int64_t* clock_ns);
-  // If the reply is an error, nothing has changed.
-  void run_undoable(CommandContext& context, const Route& route, int64_t* clock_ns);
+  // If the reply is an error, nothing has changed. With `precaution`, that holds only if a script
+  // was ended for its time.
+  void run_undoable(CommandContext& context, const Route& route, int64_t* clock_ns,
+                    bool precaution);
+  // When scripts that begin now are ended, because the node's primaries would be replaced if they
+  // went on; 0: never.
+  int64_t end_of_scripts(int64_t now_ns) const;
   // Notes what the call wrote, for its reply and for its trace, and gives it; of several shards the
   // last.
   CommitPoint end(CommandContext& context, const Route& route, const CallTimes& times);
@@ -74,7 +79,7 @@ class Executor {
   const Options& options() const { return options_; }
   Random& random() const { return random_; }
   Shards& shards() const { return shards_; }
-  const Rollback& rollback() const { return rollback_; }
+  Rollback& rollback() { return rollback_; }
   // What one reply or script may take of the memory that the process has left.
   uint64_t spare_memory() const;
   uint64_t startup_memory() const { return hooks_.startup_memory; }

@@ -246,11 +246,6 @@ uint64_t MemoryLimit::evict_owed() {
   return freed;
 }
 
-void MemoryLimit::set_compaction_behind(bool behind) {
-  slabs_behind_ = behind;
-  if (!behind) host_.looked();
-}
-
 void MemoryLimit::share_among_shards() {
   const uint64_t limit = options_.memory_limit;
   for (const auto& hosted : hosted_) {
@@ -326,7 +321,6 @@ void MemoryLimit::relieve() {
   full_ = over_ && used - std::min(used, found.padding) > limit;
   frees_ = freed > 0;
   host_.compact(used);
-  host_.looked();
 }
 
 }  // namespace holdfast

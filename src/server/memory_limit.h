@@ -49,7 +49,6 @@ class MemoryLimit {
     std::function<Used(uint64_t exact_above)> used;
     std::function<void(uint64_t data)> compact;  // Compaction::look()
     std::function<bool()> follows;               // another server decides which keys there are
-    std::function<void()> looked;                // commands that wait may be able to go on
     std::function<void(Shard&, const Evict&)> ask_to_evict;  // its primary; empty: no cluster
   };
 
@@ -75,7 +74,7 @@ class MemoryLimit {
   void watch();
   // Has the shard evict those keys over the next few milliseconds, if it is served here.
   void asked_to_evict(const Shard& shard, const Evict& evict);
-  void set_compaction_behind(bool behind);
+  void set_compaction_behind(bool behind) { slabs_behind_ = behind; }
 
   // Commands that add data have to wait, or are refused.
   bool holds_up_writes() const {

@@ -98,19 +98,8 @@ MemoryLimit::Host Server::memory_host() {
     }
     return {all, all - std::min(all, work.work()), padding};
   };
-  const auto looked = [this] {
-    std::erase_if(memory_waiters_, [this](uint64_t id) {
-      Session* waiter = session(id);
-      const BlockReason reason = waiter == nullptr ? BlockReason::kNone : waiter->block_reason();
-      if (reason != BlockReason::kMemory && reason != BlockReason::kRoom) return true;
-      const bool waits =
-          reason == BlockReason::kMemory ? memory_.holds_up_writes() : memory_.makes_room();
-      if (!waits) waiter->unblock();
-      return !waits;
-    });
-  };
   return {used, [this](uint64_t data) { compaction_.look(data); }, [this] { return follows(); },
-          looked, hooks_.ask_to_evict};
+          hooks_.ask_to_evict};
 }
 
 }  // namespace holdfast

@@ -34,13 +34,26 @@ std::string undone_because(size_t number, const Command& command, std::string_vi
          command.full_name + "): " + std::string(error);
 }
 
-void Rollback::begin(std::span<Shard* const> shards, uint64_t most_bytes) {
-  HF_ASSERT(!active_);
-  active_ = true;
+void Rollback::begin(std::span<Shard* const> shards, uint64_t most_bytes, bool as_precaution) {
+  HF_ASSERT(!begun());
+  state_ = as_precaution ? State::kPrecaution : State::kActive;
   shards_ = shards;
   most_bytes_ = most_bytes;
-  for (Shard* shard : shards_) shard->begin_undoable();
+  for (Shard* shard : shards_) shard->begin_undoable(nullptr, as_precaution);
   pubsub_.hold();
+}
+
+bool Rollback::insist() {
+  const auto can_undo = [](const Shard* shard) { return shard->undo().is_begun(); };
+  if (begun() && std::ranges::all_of(shards_, can_undo)) state_ = State::kActive;
+  return active();
+}
+
+std::string Rollback::admit(const Command& command) {
+  std::string reason = refusal(command);
+  if (reason.empty() || active()) return reason;
+  keep();
+  return {};
 }
 
 std::string Rollback::refusal(const Command& command) const {
@@ -57,13 +70,14 @@ std::string Rollback::refusal(const Command& command) const {
 }
 
 void Rollback::keep() {
-  active_ = false;
+  if (std::exchange(state_, State::kNone) == State::kNone) return;
   for (Shard* shard : shards_) shard->keep_effects();
   pubsub_.release();
 }
 
 std::vector<Rollback::Key> Rollback::undo(std::string_view error) {
-  active_ = false;
+  HF_ASSERT(active());
+  state_ = State::kNone;
   std::vector<Key> keys;
   for (Shard* shard : shards_) {
     UndoneWrite trace{shard->last_seq(), shard->now_ms(),

@@ -4,6 +4,9 @@
 // answers with an error, undo() leaves no trace of it in the data, the log or any subscriber's
 // output. Commands whose work could not be undone are refused meanwhile.
 //
+// A script that may have to be ended for its time is begun *as a precaution*: it behaves as without
+// rollback, and is kept as soon as it does what could not be undone.
+//
 // Threads: the reactor's only.
 #pragma once
 
@@ -31,12 +34,16 @@ class Rollback {
 
   // `shards`: all that the command may write to, each at the start of an entry of its own; the span
   // lives until the end. Writes are refused once it takes `most_bytes` to undo the earlier ones.
-  void begin(std::span<Shard* const> shards, uint64_t most_bytes);
-  bool active() const { return active_; }
-  // Why the command may not run as a part of the active one; empty if it may.
-  std::string refusal(const Command& command) const;
+  void begin(std::span<Shard* const> shards, uint64_t most_bytes, bool as_precaution);
+  // Makes a precaution an active rollback. False: there is none, or something was kept already.
+  bool insist();
+  bool active() const { return state_ == State::kActive; }
+  bool begun() const { return state_ != State::kNone; }
+  // Why the command may not run as a part of the one that is begun; empty if it may.
+  std::string admit(const Command& command);
 
-  // One of these two ends it. undo() gives the keys that had changed.
+  // One of these two ends it; keep() does nothing if it has ended. undo() gives the keys that had
+  // changed.
   struct Key {
     Shard* shard;
     DbId db;
@@ -46,11 +53,15 @@ class Rollback {
   std::vector<Key> undo(std::string_view error);
 
  private:
+  enum class State : uint8_t { kNone, kPrecaution, kActive };
+
+  std::string refusal(const Command& command) const;
+
   PubSub& pubsub_;
   Relay& relay_;
   std::span<Shard* const> shards_;
   uint64_t most_bytes_ = 0;
-  bool active_ = false;
+  State state_ = State::kNone;
 };
 
 }  // namespace holdfast

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/reactor/beacon.h"
 #include "server/cross_shard/cross_shard_request.h"
 #include "server/cross_shard/obstacles.h"
 #include "server/server.h"
@@ -87,7 +88,30 @@ std::optional<int32_t> ScriptRun::random_seed() const {
   return request == nullptr ? std::nullopt : std::optional(request->random_seed());
 }
 
+bool ScriptRun::is_overdue() const {
+  const int64_t ends_ns = context.origin.nesting.ends_ns;
+  return ends_ns != 0 && server_.clock().mono_ns() >= ends_ns;
+}
+
+std::string_view ScriptRun::end_for_time() {
+  constexpr std::string_view kUndone =
+      "ERR the script ran for longer than cluster.busy_timeout_ms, so it was ended and has changed "
+      "nothing: give it less to do at a time";
+  constexpr std::string_view kKept =
+      "ERR the script ran for longer than cluster.busy_timeout_ms, so it was ended; its writes "
+      "remain, because one of them cannot be undone";
+  if (ended_.empty()) {
+    begin_long_task();  // Undoing takes time too.
+    CrossShardRequest* request = context.origin.cross_shard;
+    if (request != nullptr) request->fail(kUndone);
+    ended_ = request != nullptr || context.executor.rollback().insist() ? kUndone : kKept;
+    log_warning("a script is ended, because it would cause a failover", {{"script", name}});
+  }
+  return ended_.substr(std::string_view("ERR ").size());
+}
+
 std::string_view ScriptRun::interrupt() {
+  if (is_overdue()) return end_for_time();
   if (stopped()) return errors::kScriptRunsAgain;
   if (server_.options().script_busy_ms == 0) return {};
   if (!busy_) {
@@ -188,6 +212,7 @@ bool ScriptRun::reaches_out(const Command& command, std::span<const std::string_
 }
 
 std::string ScriptRun::call(std::span<const std::string_view> args, ReplyWriter& reply) {
+  if (is_overdue()) return std::string(end_for_time());
   if (stopped()) return std::string(errors::kScriptRunsAgain);
   const Command* command = find_command(args);
   std::string reason =

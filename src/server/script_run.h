@@ -4,7 +4,8 @@
 // nested commands, so all effects are one entry of the log and recovery runs no script.
 //
 // A script that runs longer than script.busy_ms serves other clients between its instructions: they
-// get BUSY for all but what may end it.
+// get BUSY for all but what may end it. One that would outlast cluster.busy_timeout_ms, and so
+// cause a failover, is ended and undone.
 //
 // Threads: the reactor's only.
 #pragma once
@@ -54,12 +55,15 @@ class ScriptRun final : public ScriptHost {
   bool reaches_out(const Command& command, std::span<const std::string_view> args, bool refused,
                    bool had_slot);
   bool stopped() const;
+  bool is_overdue() const;
+  std::string_view end_for_time();
 
   Server& server_;
   const int db_;  // of the caller: a SELECT holds until the script ends
   const bool read_only_, allow_oom_;
   const bool any_slot_;       // of its shard, in a cluster
   const bool out_of_memory_;  // when it began
+  std::string_view ended_;    // why; empty: it has not been ended for its time
   bool busy_ = false;         // over its time: others are served and refused
 };
 

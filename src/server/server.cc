@@ -135,6 +135,7 @@ Server::~Server() {
 }
 
 void Server::turn_end() {
+  admission_.admit();
   for (Shard* shard : shards_.all()) shard->submit();
   for (Devices* devices : hooks_.devices()) {
     if (devices != nullptr) devices->submit();
@@ -153,7 +154,7 @@ void Server::turn_end() {
   if (!to_confirm_.empty()) confirm_reads();
   front_.flush();
   front_.free_closed();
-  look_at_logs();
+  admission_.turn_end();
   indexing_.turn_end();
   bool garbage = false;
   for (Shard* shard : shards_.all()) {
@@ -207,33 +208,16 @@ void Server::serve_ready_keys() {
   }
 }
 
-// What is going to be refused for want of room need not wait. What a script does is known only when
-// it has run.
-bool Server::waits_for_log(uint32_t flags, const Route& route) const {
-  if (behind_.empty() || !may_write(flags)) return false;
-  const auto holds_up = [&](Shard& shard) {
-    return std::ranges::find(behind_, &shard) != behind_.end() &&
-           ((flags & kDenyOom) == 0 || !shard.engine().out_of_space());
+Admission::Host Server::admission_host() {
+  const auto run = [this](uint64_t id, Admission::Wait wait) {
+    if (Session* waiter = session(id)) waiter->admit(wait);
   };
-  if (route.shard != nullptr) return holds_up(*route.shard);
-  return route.slot == Route::kNoSlot && shards_.any(holds_up);
-}
-
-// Of shards that are not served (any more) all that waits is refused, or sent elsewhere.
-void Server::look_at_logs() {
-  std::vector<Shard*> behind;
-  for (Shard* shard : shards_.all()) {
-    if (shard->serves() && shard->wants_pause()) behind.push_back(shard);
-  }
-  for (const Devices* devices : hooks_.devices()) {
-    if (devices != nullptr) devices->add_busy(&behind);
-  }
-  if (behind == behind_) return;
-  if (behind_.empty()) ++stats().writes_paused;
-  behind_ = std::move(behind);
-  for (Session& session : sessions()) {
-    if (session.block_reason() == BlockReason::kLog) session.unblock();  // it looks again
-  }
+  const auto add_busy = [this](std::vector<Shard*>* busy) {
+    for (const Devices* devices : hooks_.devices()) {
+      if (devices != nullptr) devices->add_busy(busy);
+    }
+  };
+  return {run, add_busy};
 }
 
 // What was not committed is unknown to everyone: a reply of either kind would be a guess, so the

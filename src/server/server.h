@@ -6,8 +6,8 @@
 // replies that may leave are written, then closed sessions are freed. In this order, a commit that
 // completes at once frees its replies in the same turn.
 //
-// Bounds: maxclients; output, query buffer and pre-auth limits per session; commands that write
-// wait while a shard wants_pause(): too much is logged and not committed, or the log has no room.
+// Bounds: maxclients; output, query buffer and pre-auth limits per session; the length of a turn
+// and what is not committed (admission.h).
 // Threads: the reactor's only.
 #pragma once
 
@@ -28,6 +28,7 @@
 #include "replica/shards.h"
 #include "resp/front.h"
 #include "script/scripting.h"
+#include "server/admission.h"
 #include "server/all_commands.h"
 #include "server/compaction.h"
 #include "server/executor.h"
@@ -45,7 +46,7 @@ namespace holdfast {
 
 // How far a store is loaded.
 struct Loading {
-  int64_t since_ms = 0;  // wall clock
+  int64_t since_ms = 0, told_ms = 0;  // wall clock
   uint64_t total_bytes = 0;
   uint64_t loaded_bytes = 0;
 };
@@ -91,6 +92,7 @@ class Server {
   const Router& router() const { return router_; }
   Executor& executor() { return executor_; }
   MemoryLimit& memory() { return memory_; }
+  Admission& admission() { return admission_; }
   Compaction& compaction() { return compaction_; }
   Shards& shards() { return shards_; }
   const CommandTable& commands() const { return commands_; }
@@ -147,10 +149,8 @@ class Server {
   // counted.
   size_t fetch_values(Session& session, const Command* command,
                       std::span<const std::string_view> args, bool waits);
-  // The session is blocked for memory, and is unblocked when there is some.
-  void wait_for_memory(const Session& session) { memory_waiters_.insert(session.id()); }
-  // True when the command writes, and the log has to come nearer first.
-  bool waits_for_log(uint32_t flags, const Route& route) const;
+  // Returns what calls Session::value_arrived(), if the session is still there.
+  std::function<void()> value_for(const Session& session);
 
   // --- in a group (serving.cc) ---
   // True when the command has to wait: this primary cannot be sure that it still is one.
@@ -200,10 +200,9 @@ class Server {
   uint64_t expire_due(Shard& shard, int64_t budget_us, bool* more);
   MemoryLimit::Host memory_host();
   bool fetch_pages(const Session& session, Keyspace& keyspace, const Object& object);
-  std::function<void()> value_for(const Session& session);
   size_t fetch_blocks(const Session& session, const Command& command,
                       std::span<const std::string_view> args, bool waits);
-  void look_at_logs();
+  Admission::Host admission_host();
   // Lets the sessions go on whose keys have been given what they wait for. Called when an entry is
   // complete, never between two parts of one.
   void serve_ready_keys();
@@ -221,8 +220,8 @@ class Server {
   AclUser source_user_{"source", front_.access().acl().commands(), true};  // who may do everything
   std::unique_ptr<RedisSource> source_;
   Executor executor_{clock(), random_, options_, shards_, router_, front_, hooks_, *source_};
-  std::set<uint64_t> memory_waiters_;  // sessions
   MemoryLimit memory_{reactor_, options_, shards_, front_, stats(), latency(), memory_host()};
+  Admission admission_{reactor_, options_, shards_, memory_, stats(), admission_host()};
   Scripting scripting_{{reactor_.clock(), options_, hooks_.memory_for_one(),
                         [this] { return executor_.spare_memory(); }}};
   const int64_t start_wall_ms_;
@@ -256,7 +255,6 @@ class Server {
     std::vector<uint64_t> sessions;  // that want to read it
   };
   std::vector<Unconfirmed> to_confirm_;  // of this turn
-  std::vector<Shard*> behind_;           // as of the last turn's end: what writes to them waits
   size_t expires_next_ = 0;              // the shard, by its place, that goes first
   bool active_expire_ = true;
   bool expire_slice_pending_ = false;

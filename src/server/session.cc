@@ -31,6 +31,10 @@ constexpr int kMostLooks = 10;
 // With these flags, a command may use several shards although the keys that it names do not.
 constexpr uint32_t kMaySpan = kRunsQueue | kNoMandatoryKeys | kReachesOut;
 
+// By Admission::Wait.
+constexpr BlockReason kAdmitted[] = {BlockReason::kTurn, BlockReason::kLog, BlockReason::kMemory,
+                                     BlockReason::kRoom};
+
 bool may_be_cold(const Shards& shards, const Route& route) {
   const auto has_some = [](Shard& shard) {
     return shard.keyspace().cold().may_exist() || shard.keyspace().parts().cold_count() > 0;
@@ -93,8 +97,13 @@ bool Session::is_idle() const {
 
 // What waits for room must not take more of it: the rest stays with the client.
 bool Session::has_room() const {
-  return block_reason_ != BlockReason::kMemory && block_reason_ != BlockReason::kRoom &&
-         block_reason_ != BlockReason::kLog;
+  return !blocked() || std::ranges::find(kAdmitted, block_reason_) == std::end(kAdmitted);
+}
+
+Seq Session::rests_on(const Shard& shard) const {
+  const bool spoiled =
+      has_transaction() && transaction_->spoiled() && transaction_->spoiled_by().shard == &shard;
+  return std::max(depends_on.of(&shard), spoiled ? transaction_->spoiled_by().seq : 0);
 }
 
 inline std::span<const std::string_view> Session::args_of(const ParsedRequest& parsed) const {
@@ -235,21 +244,24 @@ void Session::prefetch(int pass, std::string_view input) {
 
 // Runs all complete requests of `input`; returns how many bytes they took.
 size_t Session::process(std::string_view input) {
-  const size_t used = run_requests(input);
+  int64_t clock_ns = server_.clock().mono_ns();
+  const int64_t read_ns = clock_ns;
+  const size_t used = run_requests(input, &clock_ns);
+  server_.admission().spent(clock_ns - read_ns);
   if (used < input.size()) input_waits();
   confirmed_bytes_ -= std::min(confirmed_bytes_, used);
   if (confirmed_bytes_ == 0) confirmed_.clear();
   return used;
 }
 
-size_t Session::run_requests(std::string_view input) {
+// `clock_ns`: when the input was read; set to the end of the last command.
+size_t Session::run_requests(std::string_view input, int64_t* clock_ns) {
   auto& batch = server_.batch().requests;
   size_t used = 0;
-  int64_t clock_ns = server_.clock().mono_ns();
   const int64_t now_ms = server_.clock().wall_ms();
   server_.shards().set_access_clock(static_cast<uint32_t>(now_ms / 1000));
   last_active_ms_ = now_ms;
-  const int64_t read_ns = clock_ns;
+  const int64_t read_ns = *clock_ns;
   const auto all_ran = [this] {
     refused_slots_.clear();
     moves_awaited_ = 0;
@@ -281,34 +293,25 @@ size_t Session::run_requests(std::string_view input) {
           (route.crosses_slots || (parsed.command->spec.flags & kMaySpan) != 0)) {
         route = widen(route, *parsed.command, request_args);
       }
-      const BlockReason reason = reason_to_wait(i, route, now_ms);
+      const bool yields = server_.admission().turn_is_over(id(), *clock_ns - read_ns) &&
+                          server_.scripting().running == nullptr;
+      const BlockReason reason = yields ? BlockReason::kTurn : reason_to_wait(i, route, now_ms);
       if (reason != BlockReason::kNone) {  // the request stays in the buffer
-        if (reason == BlockReason::kPause) cross_shard_request_.reset();  // Its locks can go.
-        waits_since_ns_ = received_ns_;
-        if (reason == BlockReason::kMove) {
-          block(reason, kMoveMs, [this](ReplyWriter&) { ++moves_awaited_; });
-        } else if (reason == BlockReason::kLock) {
-          block(reason, kMoveMs);
-          server_.wait_for_locks(*this);
-        } else {
-          block(reason);
-        }
-        if (reason == BlockReason::kMemory || reason == BlockReason::kRoom) {
-          server_.wait_for_memory(*this);
-        }
+        wait_for(reason);
         break;
       }
       if (source != nullptr) {
         source->note_request(parsed.command, parsed.end - used);
         parsed.same_command = used > 0;  // Commands that came together share entries.
       }
-      execute(parsed, request_args, route, now_ms, &clock_ns);
+      execute(parsed, request_args, route, now_ms, clock_ns);
       if (block_reason_ == BlockReason::kRepeat ||
           block_reason_ == BlockReason::kShards) {  // It stays, too.
         waits_since_ns_ = received_ns_;
         break;
       }
       used = parsed.end;
+      if (progress != nullptr) progress = nullptr;
       if (waits_since_ns_ != 0) {
         received_ns_ = read_ns;
         waits_since_ns_ = 0;
@@ -334,6 +337,27 @@ size_t Session::run_requests(std::string_view input) {
   // Requests behind the one that stopped us are parsed again later.
   parser_.reset();
   return used;
+}
+
+void Session::wait_for(BlockReason reason) {
+  if (reason == BlockReason::kPause) cross_shard_request_.reset();  // Its locks can go.
+  waits_since_ns_ = received_ns_;
+  if (reason == BlockReason::kMove) {
+    return block(reason, kMoveMs, [this](ReplyWriter&) { ++moves_awaited_; });
+  }
+  block(reason, reason == BlockReason::kLock ? kMoveMs : 0);
+  if (reason == BlockReason::kLock) server_.wait_for_locks(*this);
+  if (const auto* wait = std::ranges::find(kAdmitted, reason); wait != std::end(kAdmitted)) {
+    server_.admission().enter(id(), received_ns_, static_cast<Admission::Wait>(wait - kAdmitted),
+                              reason == BlockReason::kLog ? full_log_ : nullptr);
+  }
+}
+
+// Reading stays switched off while the requests run, because the session may well be blocked again.
+void Session::admit(Admission::Wait wait) {
+  if (block_reason_ != kAdmitted[static_cast<size_t>(wait)]) return;
+  end_waiting();
+  process_buffered();
 }
 
 // Waiting for values again for the same request could go on for ever where memory is very short:
@@ -368,7 +392,10 @@ BlockReason Session::reason_to_wait(size_t request, const Route& route, int64_t 
       route.shard->locks().holds_back(static_cast<SlotId>(route.slot))) {
     return BlockReason::kLock;  // T9
   }
-  if (server_.waits_for_log(flags, route)) return BlockReason::kLog;
+  if (may_write(flags)) {
+    full_log_ = server_.admission().full_log(id(), route, (flags & kDenyOom) != 0);
+    if (full_log_ != nullptr) return BlockReason::kLog;
+  }
   server_.memory().want(*command, args_of(parsed), settings.db);
   const bool may_add =
       (flags & kDenyOom) != 0 || (flags & (kMayReplicate | kPubSub)) == kMayReplicate;
@@ -406,7 +433,10 @@ void Session::read_confirmed(const Shard& shard, size_t bytes) {
   confirmed_bytes_ = confirmed_bytes_ == 0 ? bytes : std::min(confirmed_bytes_, bytes);
 }
 
+std::function<void()> Session::waker() { return server_.value_for(*this); }
+
 void Session::value_arrived() {
+  if (block_reason_ == BlockReason::kRepeat) return unblock();
   if (block_reason_ != BlockReason::kValues || --values_awaited_ > 0) return;
   values_arrived_ = true;
   unblock();
@@ -488,15 +518,19 @@ bool Session::end_block(std::string_view error) {
 }
 
 void Session::unblock() {
+  end_waiting();
+  update_reading();
+  resume_soon();
+}
+
+void Session::end_waiting() {
   if (blocked_slot_ && query_buffer_bytes() > 0) slot_refused(*blocked_slot_);
   blocked_slot_.reset();
   server_.reactor().cancel(block_timer_);
   block_timer_ = 0;
   block_reason_ = BlockReason::kNone;
-  update_reading();
   on_block_timeout_ = nullptr;
   forget_key_wait();
-  resume_soon();
 }
 
 void Session::close_now(std::string_view reason) {

@@ -21,6 +21,7 @@
 #include "resp/command.h"
 #include "resp/commit_point.h"
 #include "resp/front_client.h"
+#include "server/admission.h"
 #include "server/cross_shard/obstacles.h"
 #include "server/executor.h"
 #include "server/refused_writes.h"
@@ -42,7 +43,7 @@ class Server;
 // of the cluster. kTrace: the commit of what is traced. kMove: whose the slot is from now on, or
 // who leads. kDevice: records of a WAL device. kAwait: see awaiters.h. kRepeat: the next turn of a
 // long command. kLock: keys that a cross-shard transaction has locked. kShards: the other shards of
-// its own.
+// its own. kTurn: the next turn, because this one has been long enough.
 enum class BlockReason : uint8_t {
   kNone,
   kWait,
@@ -62,7 +63,8 @@ enum class BlockReason : uint8_t {
   kAwait,
   kRepeat,
   kLock,
-  kShards
+  kShards,
+  kTurn
 };
 
 // One request of a batch, its arguments being in Batch::args.
@@ -166,6 +168,11 @@ class Session final : public FrontClient, public CallOrigin {
   void wait_for_keys(std::unique_ptr<KeyWait> wait, std::span<const std::string_view> keys,
                      int64_t timeout_ms) override;
   void repeat_call(int64_t after_ms) override;
+  std::function<void()> waker() override;
+  // Runs its requests now, if it is blocked for that.
+  void admit(Admission::Wait wait);
+  // The newest entry of the shard that anything of this session has seen.
+  Seq rests_on(const Shard& shard) const;
   // Runs the command that waits for keys again, with an entry of its own.
   void run_again(int64_t now_ms);
 
@@ -185,7 +192,7 @@ class Session final : public FrontClient, public CallOrigin {
   bool is_confirmed(const Shard& shard, size_t end) const {
     return end <= confirmed_bytes_ && std::ranges::find(confirmed_, &shard) != confirmed_.end();
   }
-  // One of the values that the next request waits for has been read.
+  // One of the values that the next request waits for has been read, or a paused call may go on.
   void value_arrived();
 
   void close_now(std::string_view reason) override;
@@ -202,8 +209,10 @@ class Session final : public FrontClient, public CallOrigin {
   }
   bool is_idle() const override;
   // session.cc
-  size_t run_requests(std::string_view input);
+  size_t run_requests(std::string_view input, int64_t* clock_ns);
   BlockReason reason_to_wait(size_t request, const Route& route, int64_t now_ms);
+  void wait_for(BlockReason reason);
+  void end_waiting();
   size_t fetch_values(size_t request);
   std::span<const std::string_view> args_of(const ParsedRequest& parsed) const;
   bool parse_batch(std::string_view input, size_t* offset);
@@ -271,6 +280,7 @@ class Session final : public FrontClient, public CallOrigin {
   int64_t waits_since_ns_ = 0;           // the first request of the buffer; 0: it does not wait
   std::vector<const Shard*> confirmed_;  // see read_confirmed()
   size_t confirmed_bytes_ = 0;           // of the buffer
+  Shard* full_log_ = nullptr;            // that the next request waits for
   size_t values_awaited_ = 0;
   bool values_arrived_ = false;  // the next request runs in any case
   int moves_awaited_ = 0;        // looks at who serves the next request, in vain

@@ -173,10 +173,10 @@ bool Session::take_over_wait(const WriteTag& number) {
 
 void Session::remember_outcome(CommandContext& context, const Route& route, const WriteTag& number,
                                uint64_t reply_start) {
-  if (in_multi) {  // it was MULTI
+  if (in_multi || block_reason_ == BlockReason::kRepeat) {  // It was MULTI, or it runs again.
     tag = number;
   } else if (tag_guards_) {
-    if (block_reason_ == BlockReason::kRepeat) tag = number;
+    return;
   } else if (key_wait_ != nullptr && context.waits()) {
     server_.blocked_keys().set_number(*this, *key_wait_, number);
   } else if (route.shard != nullptr) {

@@ -429,6 +429,12 @@ void Keyspace::clear() {
   ++catalog_.indexes_version_;
 }
 
+void forget_layout(Keyspace& keyspace) {
+  keyspace.map_databases(plain_db_map(), 0);
+  keyspace.hold({}, 0);
+  keyspace.catalog().set_shared("", 0);
+}
+
 void Keyspace::empty_slots(DbId db, const SlotRange& slots, Seq seq) {
   if (emptied_at_ == nullptr) emptied_at_ = std::make_unique<Seq[]>(kSlotCount);
   std::fill(&emptied_at_[slots.first], &emptied_at_[slots.last] + 1, seq);

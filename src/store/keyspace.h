@@ -269,4 +269,7 @@ void visit_slot(const Keyspace& keyspace, DbId db, SlotId slot,
 // Whether any database but 0 has keys.
 bool has_other_databases(const Keyspace& keyspace);
 
+// Forgets what clear() leaves, so that the keyspace is like that of a new store.
+void forget_layout(Keyspace& keyspace);
+
 }  // namespace holdfast

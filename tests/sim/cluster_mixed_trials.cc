@@ -37,7 +37,8 @@ Request mset_of(const std::vector<std::string>& keys) {
 void ClusterWorld::try_mixtures() {
   call(*probe_gateway(), Workload::load_library());
   std::vector trials = {&ClusterWorld::try_odd_scripts, &ClusterWorld::try_pipelines,
-                        &ClusterWorld::try_unused_watch, &ClusterWorld::try_full_memory};
+                        &ClusterWorld::try_unused_watch, &ClusterWorld::try_full_memory,
+                        &ClusterWorld::try_long_search};
   std::ranges::rotate(trials, trials.begin() + up_to(std::ssize(trials) - 1));
   decisions_late_ms_ = 20 + up_to(10);
   for (const auto trial : trials) (this->*trial)();

@@ -2,7 +2,7 @@
 // its process, which is src/node/ with a simulated NodeSystem.
 //
 // A process ends by kill (what the system has, stays), by power loss (the disk keeps what it must),
-// or by itself after a failed write. A server that was deposed with uncommitted effects starts anew
+// or by itself after a failed write. A server that has found its store damaged starts anew
 // within its process, whose gateway (gateway.port) keeps its clients meanwhile.
 #pragma once
 

@@ -36,6 +36,7 @@ void ClusterWorld::run_trials() {
   if (story_.shape == Story::Shape::kCluster && !story_.moves && hard == 0) try_strangers();
   if (has_gateway && coordinated() && hard != 0) try_stuck_shard();
   if (has_gateway && story_.small_queues) try_large_values();
+  if (!story_.weighs) try_burst();
   try_cut_link();
   if (has_gateway && story_.weighs) try_balance();
   orders_.reset();

@@ -55,6 +55,7 @@ void ClusterWorld::logged(std::string_view message, std::initializer_list<LogFie
       if (node->host() == reactor_.running()) note_primaries(*node);
     }
   }
+  if (message == "reloaded") mark("deposed with uncommitted effects");
   if (message == "log truncated") mark("suffixes truncated");
   if (message == "a snapshot was installed") mark("snapshots installed");
   if (message == "a snapshot was not finished") mark("snapshots given up");
@@ -175,11 +176,9 @@ void ClusterWorld::ended(ClusterNode& node, ExitCode code, const std::string& wh
   note(node.host() + " ends: " + why);
   if (code == ExitCode::kIoError) mark("failed logs");
   if (code == ExitCode::kOk) mark("stopped in order");
-  if (code == ExitCode::kAgain) {
-    mark(why.starts_with("deposed") ? "deposed with uncommitted effects"
-                                    : "started anew otherwise");
-  }
-  reactor_.run_after_ns(0, [this, &node, code, life = node.life()] {
+  if (code == ExitCode::kAgain) mark("started anew");
+  reactor_.run_after_ns(0, [this, &node, code, why, life = node.life()] {
+    if (why.starts_with("deposed")) throw Violation("C33: " + node.host() + " ends: " + why);
     if (!node.running() || node.life() != life) return;
     if (code == ExitCode::kIoError) {
       node.lose_power();  // which makes the file usable again

@@ -46,6 +46,7 @@
 //   C25 in the end no member has a better priority than its primary
 //   C26 each search equals a full scan at a moment between its request and its reply (searcher.h)
 //   C27 in the end no node has a lock, a pledge or a decision of a cross-shard transaction
+//   C33 a deposed primary does not restart its node
 // Of the trials:
 //   C16 commands on whole databases cover every shard, or fail
 //   C17 through a gateway, one change of the primary is only a pause: each write is done once and
@@ -59,6 +60,8 @@
 //   C29 a script runs once and to its end, whatever it calls and whichever error it returns
 //   C30 a write that was acknowledged before EXEC spoils a WATCH of its key
 //   C31 however short memory is, a transaction does what its reply says, and frees its keys
+//   C32 without a fault or an order no epoch changes, however much is asked at once, and a long
+//       search does not make a node wait for its device
 // A broken oracle throws Violation.
 #pragma once
 
@@ -242,6 +245,11 @@ class ClusterWorld {
   void limit_memory(uint64_t bytes, bool exceeded);
   void try_pipelines();
   void lose_replies(const Probe& client);
+
+  // --- trials of overload: cluster_overload_trials.cc ---
+  void try_burst();
+  void try_long_search();
+  std::vector<Epoch> epochs();
 
   // --- oracles: cluster_oracles.cc ---
   void look();

@@ -13,6 +13,15 @@ void LeftCopies::take(HostedShard copy, Epoch epoch, uint64_t revision, bool may
   Shard& shard = *copy.shard;
   left_.push_back(std::move(copy));
   on_device_.insert(shard.id());
+  fence(shard, epoch, revision, may_be_last);
+}
+
+void LeftCopies::fence(Shard& shard, Epoch epoch, uint64_t revision, bool may_be_last) {
+  if (shard.replica()->is_absent()) {
+    const auto again = [=, this, &shard] { fence(shard, epoch, revision, may_be_last); };
+    reactor_.run_after(kPollMs, lifetime_.guard(again));
+    return;
+  }
   if (!may_be_last) return leave(shard, epoch, revision);
   // LeftOut would drop the end of the log, so the copy is only fenced until it is set aside.
   const Member self = shard.replica()->core().self();
@@ -22,7 +31,7 @@ void LeftCopies::take(HostedShard copy, Epoch epoch, uint64_t revision, bool may
 
 void LeftCopies::set_aside(Shard& shard, Epoch epoch, uint64_t revision) {
   const auto again = [this, &shard, epoch, revision] { set_aside(shard, epoch, revision); };
-  if (!shard.replica()->core().log_idle()) {
+  if (!shard.replica()->core().log_idle() || shard.applies()) {
     reactor_.run_after(kPollMs, lifetime_.guard(again));
     return;
   }

@@ -55,6 +55,7 @@ class LeftCopies {
  private:
   static constexpr int64_t kPollMs = 20;
 
+  void fence(Shard& shard, Epoch epoch, uint64_t revision, bool may_be_last);
   void set_aside(Shard& shard, Epoch epoch, uint64_t revision);
   void leave(Shard& shard, Epoch epoch, uint64_t revision);
   void free(Shard& shard, uint64_t revision);

@@ -53,7 +53,7 @@ void CoordinatedCore::fence(const Message& message) {
   }
 }
 
-// A primary that is fenced with uncommitted entries has to restart its node, so it puts the fence
+// A primary that is fenced with uncommitted entries has to reload its shard, so it puts the fence
 // off until they are committed. That is safe: to everybody else the fence is just a late message.
 bool CoordinatedCore::commits_first(const Message& fence) {
   if (fence.epoch == epoch() || !serving() || committed() == last()) return false;

@@ -73,7 +73,7 @@ void LogTail::append(const LogSlice& slice) {
 void LogTail::trim() {
   const size_t least = memory_bytes_ > 0 ? 1 : 0;  // the newest may be wanted, whatever its size
   while (recent_bytes_ > memory_bytes_ && recent_.size() > least &&
-         recent_.front().last.seq <= std::min(on_device_, held_behind_)) {
+         recent_.front().last.seq <= may_leave()) {
     recent_bytes_ -= recent_.front().entries.size();
     recent_.pop_front();
   }
@@ -81,7 +81,7 @@ void LogTail::trim() {
 
 void LogTail::evict(Seq upto) {
   constexpr int kMostSlices = 1024;
-  upto = std::min({upto, on_device_, held_behind_});
+  upto = std::min(upto, may_leave());
   for (int i = 0; i < kMostSlices && !recent_.empty() && recent_.front().last.seq <= upto; ++i) {
     recent_bytes_ -= recent_.front().entries.size();
     recent_.pop_front();
@@ -89,8 +89,7 @@ void LogTail::evict(Seq upto) {
 }
 
 void LogTail::shrink(uint64_t bytes) {
-  while (footprint() > bytes && recent_.size() > 1 &&
-         recent_.front().last.seq <= std::min(on_device_, held_behind_)) {
+  while (footprint() > bytes && recent_.size() > 1 && recent_.front().last.seq <= may_leave()) {
     evict(recent_.front().last.seq);
   }
 }

@@ -2,9 +2,11 @@
 // through LogSource, and the position of each.
 //
 // Invariants: entries are in order without a gap, each chained to the one before; what is in memory
-// is a suffix of the log, with all that is not on the device yet.
+// is a suffix of the log, with all that is not on the device yet, and all that was appended and is
+// not committed.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <optional>
@@ -61,6 +63,11 @@ class LogTail {
   void truncate(Seq last_kept);
   // Entries up to there are on the device, and can be read back. Never decreases but by truncate().
   void on_device(Seq upto);
+  // Entries up to there are committed. `applied`: nobody is about to read them.
+  void committed(Seq upto, bool applied) {
+    committed_ = upto;
+    if (applied) trim();
+  }
   // What lies before that entry may not be kept any more.
   void release(const LogPosition& base);
   // From now on so much of what is on the device, too, is kept in memory.
@@ -105,6 +112,7 @@ class LogTail {
   // As position(), as far as that needs no reading.
   std::optional<LogPosition> known(Seq seq) const;
   LogSlice with_following(LogSlice first, uint64_t max_bytes) const;
+  Seq may_leave() const { return std::min({on_device_, committed_, held_behind_}); }
   void trim();
 
   LogSource& source_;
@@ -112,6 +120,7 @@ class LogTail {
   LogPosition base_;
   LogSummary log_;
   Seq on_device_;
+  Seq committed_ = 0;
   Seq held_behind_ = kNothingHeld;
   std::deque<LogSlice> recent_;
   uint64_t recent_bytes_ = 0;

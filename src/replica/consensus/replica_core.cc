@@ -244,6 +244,11 @@ void ReplicaCore::written(uint64_t write) {
   durable_ = std::max(durable_, log_writes_.front().last);
   log_write_bytes_ -= log_writes_.front().bytes;
   log_writes_.pop_front();
+  // A device that works off a backlog has not stalled, so the next write's time counts from now.
+  if (!log_writes_.empty()) {
+    Outstanding& next = log_writes_.front();
+    next.since_ns = std::max(next.since_ns, now_);
+  }
   tail_.on_device(durable_);
   if (leading()) {
     advance_commit();
@@ -268,6 +273,7 @@ void ReplicaCore::commit_to(Seq seq) {
   const Result<LogPosition> position = tail_.position(seq);
   if (!position.ok()) return;  // the entry is damaged on the device
   committed_ = position.value();
+  tail_.committed(seq, ready());
   act(Committed{committed_});
 }
 

@@ -225,8 +225,13 @@ class ReplicaCore {
   const HardState& promised() const { return promised_; }
   const Member& leader() const { return leader_; }  // of the epoch, as far as it is known
   const LogPosition& last() const { return tail_.last(); }
+  const ReplicaOptions& options() const { return options_; }
   const LogTail& tail() const { return tail_; }
-  void forget_log() { tail_.keep(0); }  // as far as it is on the device
+  // Drops from memory all that is on the device.
+  void forget_log() {
+    tail_.committed(last().seq, false);
+    tail_.keep(0);
+  }
   void evict_log(Seq upto) { tail_.evict(upto); }
   void shrink_log(uint64_t bytes) { tail_.shrink(bytes); }
   const LogPosition& committed() const { return committed_; }
@@ -234,6 +239,7 @@ class ReplicaCore {
   bool trusted() const { return trusted_; }
   bool whole() const { return whole_; }
   bool log_idle() const { return log_writes_.empty(); }  // no write of it is on its way
+  uint64_t unwritten_bytes() const { return log_write_bytes_; }
   // The newest commit index that the epoch's leader has told this replica; 0: none yet.
   Seq leader_commit() const { return leader_commit_; }
   const std::vector<Member>& members() const { return members_; }
@@ -328,7 +334,6 @@ class ReplicaCore {
 
   // --- both ways ---
   int64_t now() const { return now_; }
-  const ReplicaOptions& options() const { return options_; }
   Random& random() { return random_; }
   template <typename Action>
   void act(Action action) {

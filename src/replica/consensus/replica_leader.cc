@@ -391,7 +391,7 @@ void ReplicaCore::answer_reads() {
   if (ask && confirmed == round_ && !disk_stalled(now_)) beat();
 }
 
-// A leader that is deposed with uncommitted entries has to restart its node.
+// A leader that is deposed with uncommitted entries has to reload its shard.
 void ReplicaCore::check_handover() {
   if (!handover_ || committed_ != last()) return;
   const auto peer = peers_.find(handover_->to);

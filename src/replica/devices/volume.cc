@@ -159,7 +159,7 @@ void Volume::turn_end() {
   constexpr int64_t kBudgetUs = 1000;
   shard_.submit();
   const Seq last = shard_.last_seq();
-  remembered_ += (last - std::exchange(seen_, last)) * kChunk;
+  remembered_ += (last - std::min(last, std::exchange(seen_, last))) * kChunk;
   if (remembered_ < kMostMemory) return;
   const uint64_t freed = shard_.cold_values().cool(kMostMemory / 2, kBudgetUs);
   remembered_ -= std::min(remembered_, freed);

@@ -47,6 +47,14 @@ std::vector<Published> Relay::take_pending() {
   return taken;
 }
 
+void Relay::drop_waiting_for(const Shard& shard) {
+  dropped_ += std::erase_if(waiting_, [&](const Waiting& one) {
+    const bool waits = one.depends_on.of(&shard) > shard.commit_seq();
+    if (waits) bytes_ -= one.message.text->size();
+    return waits;
+  });
+}
+
 void Relay::send_committed() {
   HF_ASSERT(!pending());
   std::erase_if(waiting_, [this](const Waiting& one) {

@@ -37,6 +37,8 @@ class Relay {
   // What was added since the last call waits for `depends_on`, or leaves at once.
   void settle(const Dependency& depends_on);
   std::vector<Published> take_pending();
+  // The shard has stopped serving, so other entries may get the numbers that messages wait for.
+  void drop_waiting_for(const Shard& shard);
   // Once a turn, when nothing is pending.
   void send_committed();
 

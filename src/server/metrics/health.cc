@@ -54,6 +54,8 @@ class Finder {
     if (core.disk_stalled(now_ns_)) add("stalled", "the device does not complete what is written");
     if (!core.trusted()) add("log", "the end of the log was lost: it comes from the other members");
     if (!core.whole()) add("records", "records are damaged: they come from the other members");
+    if (shard.replica()->is_absent())
+      add("reloads", "it was deposed, and is being reloaded from its store");
     look_at_snapshots(shard);
     if (one_of_several || core.alone()) return;
     const size_t voters = core.membership().voters.size();

@@ -48,6 +48,8 @@ constexpr Remedy kRemedies[] = {
      "or damaged a write."},
     {"records", "records are damaged: they come",
      "Keep the other members running until the repair is done. Check this node's disk with dmesg."},
+    {"reloads", "is being reloaded from its store",
+     "Keep the other members running until this one has loaded its copy again."},
     {"", "a single value of",
      "Raise memory.limit with CONFIG SET, or shorten or delete the large value, which "
      "redis-cli --bigkeys finds. For a list or stream in a store of an earlier release, set "

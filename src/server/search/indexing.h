@@ -7,6 +7,7 @@
 #pragma once
 
 #include <functional>
+#include <list>
 #include <memory>
 #include <string_view>
 #include <utility>
@@ -33,6 +34,9 @@ class Indexing {
   search::Index* find(const Shard& shard, std::string_view name);
   search::Indexes& of(const Shard& shard);  // REQUIRES: it was added.
   size_t memory() const;
+
+  // The calls that have paused with more to compute, oldest first, each as what wakes it.
+  std::list<std::function<void()>> paused_calls;
 
   void turn_end() {
     for (const auto& [shard, indexes] : hosted_) {

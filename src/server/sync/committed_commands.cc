@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/text/quoted.h"
 #include "replica/consensus/log_tail.h"
+#include "replica/replica.h"
 #include "replica/transactions/steps.h"
 #include "store/effects/entry_text.h"
 #include "store/slot_set.h"
@@ -66,8 +67,10 @@ void CommittedCommands::set_copy(std::shared_ptr<const RdbExport> copy) {
 }
 
 void CommittedCommands::note_place(int64_t now_ms, std::string* out) const {
-  if (wanted_.notes && at_end() && whole_ && shard_.has_newest())
-    put_note("#UPTO:", log_.at(), std::max(now_ms, shard_.log_clock_ms()), out);
+  if (!wanted_.notes || !at_end() || !whole_ || !shard_.accepts_writes()) return;
+  // Another primary may have taken writes. Without leases, that can never be ruled out.
+  if (!shard_.lease_valid() && shard_.replica()->core().options().lease_reads) return;
+  put_note("#UPTO:", log_.at(), std::max(now_ms, shard_.log_clock_ms()), out);
 }
 
 std::string_view CommittedCommands::lost() const {

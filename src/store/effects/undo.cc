@@ -130,6 +130,7 @@ void Undo::clear() {
   if (steps_.capacity() * sizeof(Step) > kKeptBytes) steps_.shrink_to_fit();
   if (notes_.capacity() > kKeptBytes) notes_.shrink_to_fit();
   copied_bytes_ = 0;
+  begun_ = false;
   feeds_.reset();
 }
 

@@ -33,6 +33,8 @@ class Undo {
   Undo(const Undo&) = delete;
   Undo& operator=(const Undo&) = delete;
 
+  void begin() { begun_ = true; }
+  bool is_begun() const { return begun_; }
   // To be called right before the effect is applied as part of entry `seq`. If it throws
   // std::bad_alloc, nothing has changed. REQUIRES: the effect has a key or sets the feeds; a value
   // that it edits is in memory.
@@ -72,6 +74,7 @@ class Undo {
   std::vector<Step> steps_;
   std::string notes_;
   size_t copied_bytes_ = 0;
+  bool begun_ = false;
   DirtyKeys::Mark listed_;      // before the first step
   std::optional<Feeds> feeds_;  // as they were, if they changed
 };

@@ -76,6 +76,7 @@ struct Part : PartLink, PartLabel {
   Parts* owner = nullptr;
   uint64_t born = 0, died = kAlive;  // versions of the owner
   RecordRef ref = 0;                 // 0: it has no record yet
+  uint64_t lacks = 0;                // the number of a search that found nothing in it
   char* data = nullptr;              // null: it is on the device only
   uint32_t room = 0;                 // bytes of its memory in front of `data`
   bool moving = false;               // its record is being written anew

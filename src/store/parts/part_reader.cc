@@ -9,7 +9,7 @@ namespace holdfast {
 
 bool PartReader::ready() {
   while (unasked_ != nullptr && asked_bytes_ < kAheadBytes && asked_.size() < kAheadParts) {
-    Part& part = *std::exchange(unasked_, hold_.next(*unasked_));
+    Part& part = *std::exchange(unasked_, hold_.next(*unasked_, forward_));
     const auto asked = asked_.emplace_back(std::make_shared<Asked>(Asked{&part}));
     asked_bytes_ += part.size;
     if (part.data != nullptr || hold_.lost()) continue;

@@ -18,13 +18,18 @@ namespace holdfast {
 class PartReader {
  public:
   // `arrived` is called when ready() may have become true; it may destroy the reader.
-  PartReader(const Hold& hold, std::function<void()> arrived)
-      : hold_(hold), arrived_(std::move(arrived)), unasked_(hold_.first()) {}
+  PartReader(const Hold& hold, std::function<void()> arrived, bool forward = true)
+      : hold_(hold),
+        arrived_(std::move(arrived)),
+        forward_(forward),
+        unasked_(hold_.first(forward)) {}
 
   const Hold& hold() const { return hold_; }
   bool at_end() const { return unasked_ == nullptr && asked_.empty(); }
   // Whether take() can answer at once. Asks the device for the next parts. REQUIRES: !at_end().
   bool ready();
+  // The part that take() gives next. REQUIRES: ready() was called.
+  Part& next() const { return *asked_.front()->part; }
   struct Taken {
     const PartLabel& label;
     std::string_view bytes;  // valid until the next call, or the next change of the keyspace
@@ -45,6 +50,7 @@ class PartReader {
 
   const Hold hold_;
   const std::function<void()> arrived_;
+  const bool forward_;
   Part* unasked_;
   std::deque<std::shared_ptr<Asked>> asked_;
   uint64_t asked_bytes_ = 0, bytes_taken_ = 0;

@@ -125,6 +125,10 @@ void Parts::read_ahead(Part& from, bool forward) const {
   if (!from.read_ahead && store() != nullptr) store()->read_ahead(from, forward);
 }
 
+void Parts::keep(Part& part, std::string_view bytes) const {
+  if (part.data == nullptr) store_with(store()).take_bytes(part, bytes);
+}
+
 void Parts::expect_room(uint64_t bytes) const {
   if (store() != nullptr && !store()->has_room(bytes)) throw ValueTooLarge();
 }
@@ -151,8 +155,10 @@ Hold::~Hold() {
   Parts::let_go(std::move(parts_));
 }
 
-Part* Hold::visible(Part* from) const {
-  while (from != nullptr && (from->born > version_ || from->died <= version_)) from = from->next;
+Part* Hold::visible(Part* from, bool forward) const {
+  while (from != nullptr && (from->born > version_ || from->died <= version_)) {
+    from = forward ? from->next : from->prev;
+  }
   return from;
 }
 

@@ -80,8 +80,21 @@ class Parts : public std::enable_shared_from_this<Parts> {
   std::string read(const Part& part) const;
   // A consumer has come to this part: those that follow it are fetched.
   void read_ahead(Part& from, bool forward) const;
+  // Keeps bytes that were read of the part, if it is not in memory.
+  void keep(Part& part, std::string_view bytes) const;
   // Throws ValueTooLarge if so many of its bytes cannot be in memory at once.
   void expect_room(uint64_t bytes) const;
+
+  // What a ListSearch has looked for. Pages that lack it have its number.
+  struct Sought {
+    std::string_view element;
+    uint64_t number;
+  };
+  const Sought* sought = nullptr;
+  // The number of the pages that are known to lack the element; one that no page has if none is.
+  uint64_t lacking(std::string_view element) const {
+    return sought != nullptr && sought->element == element ? sought->number : UINT64_MAX;
+  }
 
  private:
   friend class Hold;
@@ -128,11 +141,17 @@ class Hold {
   // The database was flushed, so what is on the device only cannot be read any more.
   bool lost() const { return parts_->home_ != nullptr && parts_->store() == nullptr; }
   // Null at the end.
-  Part* first() const { return visible(parts_->first_); }
-  Part* next(const Part& part) const { return visible(part.next); }
+  Part* first(bool forward = true) const {
+    return visible(forward ? parts_->first_ : parts_->last_, forward);
+  }
+  Part* next(const Part& part, bool forward = true) const {
+    return visible(forward ? part.next : part.prev, forward);
+  }
+  // No hold of these parts has the same, but a copy of this one.
+  uint64_t version() const { return version_; }
 
  private:
-  Part* visible(Part* from) const;
+  Part* visible(Part* from, bool forward) const;
 
   std::shared_ptr<Parts> parts_;
   const uint64_t version_, count_, bytes_;

@@ -342,18 +342,32 @@ ListCursor::ListCursor(const Collection& list, int64_t index, bool forward) : fo
   if (plain_size_ == 0) at_ = Listpack(data_).seek(place.offset);
 }
 
+// False: that was the last element of its chunk.
+bool ListCursor::step_within() {
+  if (plain_size_ != 0) return false;
+  const Listpack pack(data_);
+  if (!forward_ && at_ == pack.first()) return false;
+  at_ = forward_ ? pack.next(at_) : pack.prev(at_);
+  return at_ != pack.end();
+}
+
 void ListCursor::step() {
-  if (plain_size_ == 0) {
-    const Listpack pack(data_);
-    if (forward_) {
-      at_ = pack.next(at_);
-      if (at_ != pack.end()) return;
-    } else if (at_ != pack.first()) {
-      at_ = pack.prev(at_);
-      return;
+  if (!step_within()) enter(following(chunk_));
+}
+
+uint64_t ListCursor::find(std::string_view element, uint64_t most) {
+  const uint64_t lacking = chunk_ == nullptr ? 0 : chunk_->page->owner->lacking(element);
+  uint64_t passed = 0;
+  while (valid() && passed < most && !equals(element)) {
+    ++passed;
+    if (step_within()) continue;
+    const Quicklist::Chunk* next = following(chunk_);
+    for (; next != nullptr && next->page->lacks == lacking; next = following(next)) {
+      passed += next->count;
     }
+    enter(passed < most ? next : nullptr);
   }
-  enter(chunk_ == nullptr ? nullptr : forward_ ? chunk_->next : chunk_->prev);
+  return std::min(passed, most);
 }
 
 void ListCursor::enter(const Quicklist::Chunk* chunk) {

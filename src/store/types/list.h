@@ -46,12 +46,19 @@ class ListCursor {
     return Listpack(data_).get(at_);
   }
   void step();
+  // Goes on to the next equal element, which may be this one, but passes at most `most` others.
+  // Returns how many it has passed. If it finds none, that is `most`, or valid() is false.
+  uint64_t find(std::string_view element, uint64_t most = UINT64_MAX);
   bool equals(std::string_view text) const {
     return plain_size_ != 0 ? std::string_view(data_, plain_size_) == text
                             : Listpack(data_).equals(at_, text);
   }
 
  private:
+  bool step_within();
+  const Quicklist::Chunk* following(const Quicklist::Chunk* chunk) const {
+    return chunk == nullptr ? nullptr : forward_ ? chunk->next : chunk->prev;
+  }
   void enter(const Quicklist::Chunk* chunk);
 
   const Quicklist::Chunk* chunk_ = nullptr;  // null in a listpack

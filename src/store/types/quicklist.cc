@@ -22,14 +22,6 @@ bool has_room(const Quicklist::Chunk* chunk, size_t element, const ChunkLimit& l
          limit.allows(chunk->bytes() + element + kQuicklistElementOverhead, chunk->count + 1ULL);
 }
 
-uint64_t count_equal(const Listpack& pack, std::string_view element) {
-  uint64_t equal = 0;
-  for (auto at = pack.find(pack.first(), element); at != pack.end(); ++equal) {
-    at = pack.find(pack.next(at), element);
-  }
-  return equal;
-}
-
 bool is_large(std::string_view element, const ChunkLimit& limit) {
   return element.size() > limit.bytes;
 }
@@ -43,6 +35,18 @@ void append_element(Listpack* pack, const Listpack::Element& element) {
 }
 
 }  // namespace
+
+uint64_t count_equal(const PartLabel& page, std::string_view bytes, std::string_view element,
+                     uint64_t most) {
+  if (page.count == 0) return bytes == element ? 1 : 0;
+  const Listpack pack(const_cast<char*>(bytes.data()));
+  uint64_t equal = 0;
+  for (auto at = pack.first(); equal < most && (at = pack.find(at, element)) != pack.end();
+       ++equal) {
+    at = pack.next(at);
+  }
+  return equal;
+}
 
 ChunkLimit ChunkLimit::of(const CollectionLimits& limits, const Parts* pages) {
   const int64_t size = limits.list_max_listpack_size;
@@ -450,26 +454,28 @@ uint64_t remove_from_pack(Listpack* pack, bool front, uint64_t count, std::strin
 
 void Quicklist::load_equal(bool front, uint64_t count, std::string_view element) const {
   PageWalk walk;
+  const uint64_t lacking = pages_->lacking(element);
   for (Chunk* chunk = front ? first_ : last_; chunk != nullptr && count > 0;
        chunk = front ? chunk->next : chunk->prev) {
-    if (chunk->plain() && chunk->bytes() != element.size()) continue;
-    char* data = walk.enter(*chunk->page);
-    const uint64_t equal = chunk->plain() ? std::string_view(data, chunk->bytes()) == element
-                                          : count_equal(Listpack(data), element);
-    if (equal > 0) pages_->load(*chunk->page);
-    count -= std::min(count, equal);
+    Part& page = *chunk->page;
+    if (page.lacks == lacking || (chunk->plain() && page.size != element.size())) continue;
+    const uint64_t equal = count_equal(page, {walk.enter(page), page.size}, element, count);
+    if (equal > 0) pages_->load(page);
+    count -= equal;
   }
 }
 
 void Quicklist::remove(bool front, uint64_t count, std::string_view element) {
   Chunk* next = nullptr;
+  const uint64_t lacking = pages_->lacking(element);
   for (Chunk* chunk = front ? first_ : last_; chunk != nullptr && count > 0; chunk = next) {
     next = front ? chunk->next : chunk->prev;
-    if (chunk->cold()) continue;  // load_equal() found none there
+    const Part& page = *chunk->page;
+    if (page.lacks == lacking || chunk->cold()) continue;  // load_equal() found none there
     uint64_t removed = 0;
     if (chunk->plain()) {
-      removed = chunk->page->bytes() == element ? 1 : 0;
-    } else if (!pages_->frozen(*chunk->page) || count_equal(chunk->pack(), element) > 0) {
+      removed = page.bytes() == element ? 1 : 0;
+    } else if (!pages_->frozen(page) || count_equal(page, page.bytes(), element, 1) > 0) {
       Listpack pack = edit(chunk);
       removed = remove_from_pack(&pack, front, count, element);
       edited(chunk, pack, chunk->count - removed);

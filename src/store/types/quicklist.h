@@ -143,6 +143,9 @@ class Quicklist {
   bool taken_at_front_ = true, popped_ = false;
 };
 
+// How often the element is among the bytes of a page, up to `most`.
+uint64_t count_equal(const PartLabel& page, std::string_view bytes, std::string_view element,
+                     uint64_t most);
 // Removes up to `count` elements equal to this one from a listpack; gives how many.
 uint64_t remove_from_pack(Listpack* pack, bool front, uint64_t count, std::string_view element);
 

@@ -23,6 +23,7 @@
 //  - set_delay(): asynchronous writes and reads take so long at most, and a read shows what is
 //    there when it begins or when it completes; stall_until(): no write completes before that time;
 //    hold_reads(): no asynchronous read of at least so many bytes does;
+//  - set_speed(): a file takes so many bytes of asynchronous writes a second, one after another;
 //  - misdirect_next_write(): the next write to a file goes to another place in it and says ok.
 //
 // Directories themselves are durable at once (see make_directory). Threads: any (one lock), but
@@ -89,6 +90,7 @@ class SimDisk final : public Disk {
   void leave_room(uint64_t bytes);
   void keep_holes() { keeps_holes_ = true; }
   void set_delay(int64_t max_ms) { delays_ = static_cast<uint64_t>(max_ms) + 1; }
+  void set_speed(uint64_t bytes) { speed_ = bytes; }  // 0: any
   void stall_until(int64_t mono_ns) { stalled_until_ns_ = mono_ns; }
   void hold_reads(uint64_t bytes) { held_reads_ = bytes; }
   void misdirect_next_write(const std::string& path);
@@ -148,6 +150,7 @@ class SimDisk final : public Disk {
   std::optional<uint64_t> changes_left_;
   bool powered_ = true;
   uint64_t delays_ = 4;  // of asynchronous calls: 0 to 3 ms
+  uint64_t speed_ = 0;
   int64_t stalled_until_ns_ = 0;
   uint64_t held_reads_ = UINT64_MAX;  // bytes, at least
 };

@@ -24,8 +24,14 @@ void SimWriter::write(uint64_t offset, AlignedBuffer data, Done done) {
   Write& write = writes_[number];
   write.status = disk_.begin_write(*inode_, offset, data.span(), generation_, &write.change);
   write.done = std::move(done);
-  write.timer = reactor_.run_after(static_cast<int64_t>(disk_.random_.below(disk_.delays_)),
-                                   [this, number] { complete_in_time(number); });
+  auto delay_ms = static_cast<int64_t>(disk_.random_.below(disk_.delays_));
+  if (disk_.speed_ > 0) {
+    const int64_t now_ns = reactor_.clock().mono_ns();
+    const auto needed_ns = static_cast<int64_t>(data.span().size() * kNsPerSecond / disk_.speed_);
+    busy_until_ns_ = std::max(busy_until_ns_, now_ns) + needed_ns;
+    delay_ms += (busy_until_ns_ - now_ns) / kNsPerMs;
+  }
+  write.timer = reactor_.run_after(delay_ms, [this, number] { complete_in_time(number); });
 }
 
 void SimWriter::complete_in_time(uint64_t number) {

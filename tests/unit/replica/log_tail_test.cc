@@ -18,8 +18,10 @@ struct Tail {
     if (!durable) return;
     log.append(slice);
     tail.on_device(slice.last.seq);
+    if (commits) tail.committed(slice.last.seq, true);
   }
 
+  bool commits = true;
   MemoryLog log;
   LogTail tail;
 };
@@ -83,6 +85,18 @@ TEST_CASE("log tail: entries stay in memory until they are on the device") {
   CHECK(t.tail.slice(1, 1 << 20).ok());
   CHECK(t.tail.position(2).value().seq == 2);
   CHECK(t.log.reads == 0);
+}
+
+TEST_CASE("log tail: entries stay in memory until they are committed") {
+  Tail t(1);
+  t.commits = false;
+  for (int i = 0; i < 3; ++i) t.append(1, 2);
+  t.tail.shrink(0);
+  t.tail.evict(6);
+  CHECK(t.tail.in_memory(1));
+  t.tail.committed(4, true);
+  CHECK_FALSE(t.tail.in_memory(4));
+  CHECK(t.tail.in_memory(5));
 }
 
 TEST_CASE("log tail: truncation cuts within an append, and forgets epochs") {

@@ -7,6 +7,7 @@
 #include "server/commands/data/values.h"
 #include "server/commands/families.h"
 #include "store/types/list.h"
+#include "store/types/list_search.h"
 
 namespace holdfast {
 namespace {
@@ -56,19 +57,40 @@ void rpush_command(CommandContext& c) { push(c, ListSide::kBack, false); }
 void lpushx_command(CommandContext& c) { push(c, ListSide::kFront, true); }
 void rpushx_command(CommandContext& c) { push(c, ListSide::kBack, true); }
 
+// A long list is searched ahead, while other clients go on. True: the command has paused for that,
+// and runs again.
+bool pauses_for_search(CommandContext& c, const Collection& list,
+                       const ListSearch::Wanted& wanted) {
+  constexpr int64_t kLookMs = 100;  // in case the device does not answer
+  struct Progress : CallProgress {
+    std::unique_ptr<ListSearch> search;
+  };
+  if (!c.may_pause() || list.encoding != Encoding::kQuicklist) return false;
+  std::unique_ptr<CallProgress>& progress = c.origin.progress;
+  std::unique_ptr<ListSearch> first;
+  auto& search = progress == nullptr ? first : static_cast<Progress&>(*progress).search;
+  const ListSearch::State state =
+      ListSearch::step(&search, list, wanted, c.keyspace().limits(), c.origin.waker());
+  if (first != nullptr) {
+    auto made = std::make_unique<Progress>();
+    made->search = std::move(first);
+    progress = std::move(made);
+  }
+  if (state == ListSearch::State::kDone) return false;
+  c.repeat(std::move(progress), state == ListSearch::State::kWaits ? kLookMs : 0);
+  return true;
+}
+
 // How many elements come before the first equal one from that side; the size when there is none.
 uint64_t index_of(const Collection& list, std::string_view element, bool forward = true) {
-  uint64_t index = 0;
-  ListCursor at(list, forward ? 0 : -1, forward);
-  for (; at.valid() && !at.equals(element); at.step()) ++index;
-  return index;
+  return ListCursor(list, forward ? 0 : -1, forward).find(element);
 }
 
 void linsert_command(CommandContext& c) {
   const bool before = c.is(2, "before");
   if (!before && !c.is(2, "after")) return c.fail();
   const Lookup list = find_to_change(c, 1, ObjectType::kList, IfAbsent::kZero);
-  if (list.answered) return;
+  if (list.answered || pauses_for_search(c, list.collection(), {c.args[3]})) return;
   const uint64_t size = list.size();
   const uint64_t pivot = index_of(list.collection(), c.args[3]);
   if (pivot == size) return c.reply.integer(-1);
@@ -143,11 +165,13 @@ void lrem_command(CommandContext& c) {
   const Lookup list = find_to_change(c, 1, ObjectType::kList, IfAbsent::kZero);
   if (list.answered) return;
   const uint64_t size = list.size();
-  // An entry is written only if there is something to remove; how much shows afterwards.
-  if (index_of(list.collection(), c.args[3], wanted >= 0) == size) return c.reply.integer(0);
   const ListSide side = wanted < 0 ? ListSide::kBack : ListSide::kFront;
   const auto number = static_cast<uint64_t>(wanted);
   const uint64_t count = wanted == 0 ? size : wanted < 0 ? 0 - number : number;
+  const uint64_t matches = wanted == 0 ? UINT64_MAX : count;
+  if (pauses_for_search(c, list.collection(), {c.args[3], wanted >= 0, matches})) return;
+  // An entry is written only if there is something to remove; how much shows afterwards.
+  if (index_of(list.collection(), c.args[3], wanted >= 0) == size) return c.reply.integer(0);
   std::string& operands = c.operands();
   put_list_remove(operands, side, count, c.args[3]);
   c.edit(EffectType::kListRemove, list.key, operands);
@@ -157,14 +181,14 @@ void lrem_command(CommandContext& c) {
   if (left == 0) c.notify_generic("del", list.key);
 }
 
-struct ListSearch {
+struct Positions {
   int64_t rank = 1;
   bool counted = false;  // an array is wanted
   uint64_t count = 1;    // 0: all
   uint64_t most = 0;     // elements to look at; 0: all
 };
 
-bool parse_search(CommandContext& c, ListSearch* search) {
+bool parse_search(CommandContext& c, Positions* search) {
   for (size_t i = 3; i < c.argc(); i += 2) {
     if (i + 1 == c.argc()) return refuse(c);
     if (c.is(i, "rank")) {
@@ -188,7 +212,7 @@ bool parse_search(CommandContext& c, ListSearch* search) {
 }
 
 // Indexes of the equal elements that were asked for.
-std::vector<uint64_t> find_all(const Collection& list, const ListSearch& search,
+std::vector<uint64_t> find_all(const Collection& list, const Positions& search,
                                std::string_view element) {
   std::vector<uint64_t> found;
   const bool forward = search.rank > 0;
@@ -197,9 +221,10 @@ std::vector<uint64_t> find_all(const Collection& list, const ListSearch& search,
   const uint64_t wanted = search.count == 0 ? size : search.count;
   int64_t skip = std::abs(search.rank) - 1;
   uint64_t seen = 0;
-  for (ListCursor at(list, forward ? 0 : -1, forward); at.valid() && seen < most; at.step()) {
-    ++seen;
-    if (!at.equals(element) || skip-- > 0) continue;
+  for (ListCursor at(list, forward ? 0 : -1, forward);; at.step()) {
+    seen += at.find(element, most - seen) + 1;
+    if (!at.valid() || seen > most) break;
+    if (skip-- > 0) continue;
     found.push_back(forward ? seen - 1 : size - seen);
     if (found.size() == wanted) break;
   }
@@ -207,10 +232,15 @@ std::vector<uint64_t> find_all(const Collection& list, const ListSearch& search,
 }
 
 void lpos_command(CommandContext& c) {
-  ListSearch search;
+  Positions search;
   if (!parse_search(c, &search)) return;
   const Object* object = c.find_read(c.key(1));
   if (!c.expect_type(object, ObjectType::kList)) return;
+  const auto skipped = static_cast<uint64_t>(std::abs(search.rank) - 1);
+  const ListSearch::Wanted wanted{c.args[2], search.rank > 0,
+                                  search.count == 0 ? UINT64_MAX : skipped + search.count,
+                                  search.most == 0 ? UINT64_MAX : search.most};
+  if (object != nullptr && pauses_for_search(c, object->collection(), wanted)) return;
   std::vector<uint64_t> found;
   if (object != nullptr) found = find_all(object->collection(), search, c.args[2]);
   if (search.counted) {

@@ -44,7 +44,13 @@ bool may_use_index(CommandContext& c, const search::Definition& index, uint16_t 
   return true;
 }
 
-// Only this class leaves progress in a session.
+PlaceInLine::~PlaceInLine() {
+  const bool was_first = is_first();
+  line_.erase(place_);
+  if (was_first && !line_.empty()) line_.front()();
+}
+
+// The progress in a session is that of the request at hand.
 IndexCall::IndexCall(CommandContext& c, int64_t timeout_ms)
     : c_(c),
       clock_(c.server.clock()),
@@ -101,13 +107,22 @@ bool IndexCall::pauses() {
   const int64_t took_ns = clock_.mono_ns() - began_ns_;
   const bool over = took_ns == 0 ? ++steps_ > progress_->pauses + 1 : took_ns >= kIndexSliceNs;
   if (!over || !may_pause()) return false;
-  pause(took_ns == 0);
+  std::optional<PlaceInLine>& place = progress_->place;
+  if (!place) place.emplace(c_.server.indexing().paused_calls, c_.origin.waker());
+  const int64_t left_ms = timeout_ms_ - (clock_.mono_ns() - progress_->began_ns) / kNsPerMs;
+  const int64_t rest_ms = 8 * kIndexSliceNs * (place->length() - 1) / kNsPerMs;
+  pause(!place->is_first() ? std::min(rest_ms, left_ms + 1) : took_ns == 0 ? 1 : 0);
   return true;
 }
 
-void IndexCall::pause(bool for_device) {
+void IndexCall::pause_for_device() {
+  progress_->place.reset();
+  pause(1);
+}
+
+void IndexCall::pause(int64_t ms) {
   ++progress_->pauses;
-  c_.repeat(std::move(progress_), for_device ? 1 : 0);
+  c_.repeat(std::move(progress_), ms);
 }
 
 // --- the indexes ---
@@ -119,7 +134,7 @@ bool IndexCall::complete(search::Index& index) {
     if (index.complete()) break;
     if (!index.work() && may_pause()) {
       check_time();
-      pause(true);
+      pause_for_device();
       return false;
     }
     if (pauses()) return false;

@@ -4,10 +4,14 @@
 // buffer, goes through all checks again in a later turn, and finds its progress in the session. So
 // the reply rests on a lease and on slots that were valid in its own turn. Within a transaction or
 // a script, a call cannot pause and runs in one piece.
+//
+// Paused calls go on in order. If all shared the time, a burst would make all of them late. The
+// others get an eighth of it together, so that a short call still passes a long one.
 #pragma once
 
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -20,7 +24,27 @@
 
 namespace holdfast {
 
+// A place among Indexing::paused_calls. The next call is woken when the first one leaves.
+class PlaceInLine {
+ public:
+  using Line = std::list<std::function<void()>>;
+
+  PlaceInLine(Line& line, std::function<void()> wake)
+      : line_(line), place_(line.insert(line.end(), std::move(wake))) {}
+  ~PlaceInLine();
+  PlaceInLine(const PlaceInLine&) = delete;
+  PlaceInLine& operator=(const PlaceInLine&) = delete;
+
+  bool is_first() const { return place_ == line_.begin(); }
+  int64_t length() const { return std::ssize(line_); }
+
+ private:
+  Line& line_;
+  const Line::iterator place_;
+};
+
 struct IndexProgress : CallProgress {
+  std::optional<PlaceInLine> place;
   int64_t began_ns = 0;
   uint32_t pauses = 0;
   std::optional<search::Search> search;
@@ -54,14 +78,15 @@ class IndexCall {
   bool bring_up_to_date();
   // To be called after each step. True: the call has paused. Throws TimedOut.
   bool pauses();
-  // `for_device`: there is nothing to do until a value has been read.
-  void pause(bool for_device);
-  bool may_pause() const { return c_.may_block() && !c_.from_source(); }
+  // There is nothing to do until a value has been read.
+  void pause_for_device();
+  bool may_pause() const { return c_.may_pause(); }
   void check_time() const;
   // The reply shows all keys of the index.
   void observe();
 
  private:
+  void pause(int64_t ms);
   bool complete(search::Index& index);
   size_t erase_due(const search::Source& source);
 

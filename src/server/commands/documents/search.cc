@@ -177,7 +177,7 @@ bool read_page(CommandContext& c, IndexCall& call) {
     search.look_ahead(ColdValues::kMaxAhead, std::ref(fetch));
     if (fetching != nullptr && *fetching > 0) {
       call.check_time();
-      call.pause(true);
+      call.pause_for_device();
       return false;
     }
     search.read_next(most_bytes);

@@ -1,0 +1,105 @@
+// See log_applier.h.
+#include "replica/log_applier.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "base/assert.h"
+#include "store/parts/in_parts.h"
+#include "store/types/list.h"
+
+namespace holdfast {
+
+// The simulator makes large values short, and so meets many steps.
+uint64_t LogApplier::step_bytes() const { return host_.keyspace.limits().large_bytes; }
+
+Status LogApplier::step(LogSummary* applied, Seq upto) {
+  HF_ASSERT(upto <= host_.core.committed().seq);
+  const uint64_t budget = step_bytes() + std::exchange(received_, 0);
+  EntryReplay replay(host_.keyspace, *applied);
+  Status status;
+  uint64_t bytes = 0;
+  bool waits = false;
+  while (status.ok() && !waits && bytes < budget && replay.log().last.seq < upto) {
+    const Result<Bytes> entries = entries_from(replay.log().last.seq + 1, upto);
+    if (!entries.ok()) return entries.status();
+    waits = entries.value() == nullptr;
+    if (waits) break;
+    size_t used = 0;
+    visit_entries(*entries.value(), [&](const EntryHeader& header, std::string_view entry) {
+      if (header.seq > upto || bytes + used >= budget) return false;
+      waits = !has_searched(entry, replay, &status);
+      if (waits) return false;
+      status = replay.add(entry);
+      if (search_ != nullptr && status.ok()) status = replay.flush();
+      search_.reset();
+      used += entry.size();
+      return status.ok();
+    });
+    bytes += used;
+    if (fetched_ == nullptr) continue;
+    fetched_ = used == fetched_.size() ? nullptr : fetched_.cut(used, fetched_.size() - used);
+  }
+  if (status.ok()) status = replay.flush();
+  if (!status.ok()) return status;
+  log_clock_ms_ = std::max(log_clock_ms_, replay.log_clock_ms());
+  *applied = replay.log();
+  if (!waits && applied->last.seq < upto) go_on_soon();
+  return {};
+}
+
+// Null: they are being read. What was read for another place in the log is dropped.
+Result<Bytes> LogApplier::entries_from(Seq next, Seq upto) {
+  if (fetched_ != nullptr && peek_entry_header(*fetched_).seq == next) return fetched_;
+  fetched_ = nullptr;
+  if (host_.core.tail().in_memory(next)) {
+    return host_.core.tail().slice(next, step_bytes()).value().entries.together();
+  }
+  if (!fetch_failure_.ok()) {
+    if (fetch_failure_.code() != Code::kNotFound) host_.log_damaged(fetch_failure_);
+    return fetch_failure_;
+  }
+  if (std::exchange(fetching_, true)) return Bytes();
+  const auto fetched = [this](Result<std::string> entries) {
+    fetching_ = false;
+    fetch_failure_ = entries.status();
+    if (entries.ok()) fetched_ = std::make_shared<const std::string>(std::move(entries.value()));
+    go_on_soon();
+  };
+  constexpr uint64_t kFetchBytes = 1 << 20;
+  const Seq on_device = std::min(upto, host_.core.durable());
+  host_.engine.fetch_log(host_.shard, next, on_device, kFetchBytes, lifetime_.guard(fetched));
+  return Bytes();
+}
+
+// Whether the entry can be applied without a long search. Of several, the first is made ahead.
+bool LogApplier::has_searched(std::string_view entry, EntryReplay& replay, Status* status) {
+  Keyspace& keyspace = host_.keyspace;
+  if (keyspace.parts().count() == 0) return true;
+  std::optional<Effect> removal;
+  const Status read = read_checked_effects(entry, keyspace, [&removal](const Effect& effect) {
+    if (effect.type == EffectType::kListRemove && !removal) removal = effect;
+  });
+  if (!read.ok() || !removal) return true;
+  *status = replay.flush();
+  if (!status->ok()) return false;
+  const Object* list = keyspace.find(removal->db, removal->key);
+  if (list == nullptr || list->type() != ObjectType::kList || list->cold()) return true;
+  const ListSearch::Wanted wanted = read_list_remove(removal->value);
+  const auto arrived = lifetime_.guard([this] { go_on_soon(); });
+  const ListSearch::State state =
+      ListSearch::step(&search_, list->collection(), wanted, keyspace.limits(), arrived);
+  if (state == ListSearch::State::kGoesOn) go_on_soon();
+  return state == ListSearch::State::kDone;
+}
+
+void LogApplier::go_on_soon() {
+  if (std::exchange(posted_, true)) return;
+  host_.reactor.post(lifetime_.guard([this] {
+    posted_ = false;
+    host_.go_on();
+  }));
+}
+
+}  // namespace holdfast

@@ -1,0 +1,112 @@
+// See admission.h.
+#include "server/admission.h"
+
+#include <algorithm>
+
+#include "base/assert.h"
+#include "base/mutant.h"
+#include "replica/replica.h"
+
+namespace holdfast {
+
+bool Admission::is_paused(const Shard& shard) const {
+  return std::ranges::find(paused_, &shard) != paused_.end();
+}
+
+// A shard that is not served refuses what comes, or sends it elsewhere.
+bool Admission::is_full(const Shard& shard) const {
+  if (!shard.serves() || mutant(Mutant::kAdmitAll)) return false;
+  const uint64_t gathered = shard.gathered_bytes();
+  const uint64_t sent =
+      std::max(shard.uncommitted_bytes(), shard.replica()->core().unwritten_bytes());
+  return gathered >= backlog_bytes_ / 8 || sent + gathered >= share_bytes_;
+}
+
+// A command without keys waits its turn at one shard only. It would hardly find all of them with
+// room at the same moment.
+Shard* Admission::find_full_log(uint64_t client, const Route& route, bool grows) const {
+  const auto holds_up = [&](Shard* shard) {
+    if (grows && shard->engine().out_of_space()) return false;
+    if (is_paused(*shard)) return true;
+    if (client == admitted_) return route.shard != nullptr && is_full(*shard);
+    return is_full(*shard) || std::ranges::find(lines_, shard, &Line::shard) != lines_.end();
+  };
+  if (route.shard != nullptr) return holds_up(route.shard) ? route.shard : nullptr;
+  if (route.slot != Route::kNoSlot) return nullptr;
+  const auto found = std::ranges::find_if(shards_.all(), holds_up);
+  return found == shards_.all().end() ? nullptr : *found;
+}
+
+void Admission::enter(uint64_t client, int64_t since_ns, Wait wait, Shard* shard) {
+  HF_ASSERT((wait == Wait::kLog) == (shard != nullptr));
+  auto line = std::ranges::find_if(
+      lines_, [&](const Line& each) { return each.wait == wait && each.shard == shard; });
+  if (line == lines_.end()) line = lines_.insert(line, {wait, shard});
+  line->clients.emplace(since_ns, client);
+  has_full_ = has_full_ || wait == Wait::kLog;
+  turns_awaited_ = turns_awaited_ || wait == Wait::kTurn;
+}
+
+// Writers stay in their shard's line while memory is short, or all would move to the next line.
+bool Admission::is_open(const Line& line) const {
+  if (line.wait == Wait::kTurn) return true;
+  if (line.wait == Wait::kRoom) return !memory_.makes_room();
+  if (line.wait == Wait::kLog && !line.shard->serves()) return true;
+  return !memory_.holds_up_writes() &&
+         (line.wait == Wait::kMemory || !(is_paused(*line.shard) || is_full(*line.shard)));
+}
+
+void Admission::run_first(Line& line) {
+  const Wait wait = line.wait;
+  const uint64_t client = line.clients.extract(line.clients.begin()).value().second;
+  if (line.clients.empty()) {
+    turns_awaited_ = turns_awaited_ && wait != Wait::kTurn;
+    lines_.erase(lines_.begin() + (&line - lines_.data()));
+  }
+  const uint64_t outer = std::exchange(admitted_, client);
+  host_.run(client, wait);
+  admitted_ = outer;
+}
+
+void Admission::admit() {
+  if (lines_.empty()) return;
+  look();
+  spent_ns_ = 0;
+  while (spent_ns_ <= kTurnNs) {
+    Line* oldest = nullptr;
+    for (Line& line : lines_) {
+      if (!is_open(line)) continue;
+      if (oldest == nullptr || *line.clients.begin() < *oldest->clients.begin()) oldest = &line;
+    }
+    if (oldest == nullptr) return;
+    run_first(*oldest);
+  }
+}
+
+void Admission::admit_while_busy() {
+  while (turns_awaited_) run_first(*std::ranges::find(lines_, Wait::kTurn, &Line::wait));
+}
+
+void Admission::turn_end() {
+  spent_ns_ = 0;
+  look();
+  const auto opens = [this](const Line& line) { return is_open(line); };
+  if (std::ranges::any_of(lines_, opens)) reactor_.post([] {});
+}
+
+// The shards of a node share its device.
+void Admission::look() {
+  paused_.clear();
+  uint64_t served = 0;
+  for (Shard* shard : shards_.all()) {
+    served += shard->serves() ? 1 : 0;
+    if (shard->serves() && shard->wants_pause()) paused_.push_back(shard);
+  }
+  host_.add_busy(&paused_);
+  share_bytes_ = backlog_bytes_ / std::clamp<uint64_t>(served, 2, 16);
+  if (!std::exchange(was_paused_, !paused_.empty()) && was_paused_) ++stats_.writes_paused;
+  has_full_ = was_paused_ || shards_.any([this](const Shard& shard) { return is_full(shard); }) ||
+              std::ranges::find(lines_, Wait::kLog, &Line::wait) != lines_.end();
+}
+
+}  // namespace holdfast

@@ -1,0 +1,103 @@
+// Admission: the order in which clients go on when there is more to do than the server can take.
+//
+// Overload has to end in the clients' sockets, before it makes a node look dead:
+//   A1  a turn runs commands for about kTurnNs, and then lets timers and other nodes be heard.
+//   A2  clients stop writing to a shard when this turn's group has an eighth of the node's
+//       backlog, or when the shard's share of that waits for the majority or the own device. The
+//       backlog is 32 MB, or an eighth of a smaller log.
+//   A3  whoever waits for one of these, or for memory, goes on in the order of the requests. Only
+//       as many are woken as can run, so a wait costs the same however many there are.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <functional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "base/reactor/reactor.h"
+#include "replica/shards.h"
+#include "server/memory_limit.h"
+#include "server/route.h"
+
+namespace holdfast {
+
+class Admission {
+ public:
+  // kLog: of one shard. kMemory: for writes. kRoom: for values that are to be read.
+  enum class Wait : uint8_t { kTurn, kLog, kMemory, kRoom };
+  struct Host {
+    // Runs the client's requests now, if it still waits for that.
+    std::function<void(uint64_t client, Wait wait)> run;
+    // Adds the shards of devices that can take no more.
+    std::function<void(std::vector<Shard*>*)> add_busy;
+  };
+
+  // All references outlive the object.
+  Admission(Reactor& reactor, const Options& options, Shards& shards, const MemoryLimit& memory,
+            ServerStats& stats, Host host)
+      : reactor_(reactor),
+        shards_(shards),
+        memory_(memory),
+        stats_(stats),
+        host_(std::move(host)),
+        backlog_bytes_(std::min<uint64_t>(32 << 20, options.engine_wal_bytes / 8)) {}
+
+  // Whether the client's next request has to wait for another turn. `spent_ns`: on those before it.
+  bool turn_is_over(uint64_t client, int64_t spent_ns) const {
+    return spent_ns_ + spent_ns > kTurnNs || (turns_awaited_ && client != admitted_);
+  }
+  void spent(int64_t ns) { spent_ns_ += ns; }
+  // The shard for whose log a command that may write has to wait, or null. `grows`: it is refused
+  // if the device is full, and then need not wait.
+  Shard* full_log(uint64_t client, const Route& route, bool grows) const {
+    const bool gathers_much =
+        route.shard != nullptr && route.shard->gathered_bytes() > backlog_bytes_ / kLooks;
+    return has_full_ || gathers_much ? find_full_log(client, route, grows) : nullptr;
+  }
+  // The client is blocked, with a request that was read at `since_ns`.
+  void enter(uint64_t client, int64_t since_ns, Wait wait, Shard* shard = nullptr);
+
+  // Before the entries of the turn are submitted, and after that.
+  void admit();
+  void turn_end();
+  // Within a long script, all who wait for a turn are told that the server is busy.
+  void admit_while_busy();
+
+ private:
+  static constexpr int64_t kTurnNs = 25'000'000;
+  static constexpr uint64_t kLooks = 512;  // A turn may add one part in so many without a look.
+
+  struct Line {
+    Wait wait;
+    Shard* shard;
+    std::set<std::pair<int64_t, uint64_t>> clients = {};  // by the age of their requests
+  };
+
+  Shard* find_full_log(uint64_t client, const Route& route, bool grows) const;
+  bool is_paused(const Shard& shard) const;
+  bool is_full(const Shard& shard) const;
+  bool is_open(const Line& line) const;
+  void run_first(Line& line);
+  void look();
+
+  Reactor& reactor_;
+  Shards& shards_;
+  const MemoryLimit& memory_;
+  ServerStats& stats_;
+  const Host host_;
+  const uint64_t backlog_bytes_;
+  std::vector<Line> lines_;     // None is empty.
+  std::vector<Shard*> paused_;  // as of the last look(), like the next two
+  uint64_t share_bytes_ = backlog_bytes_ / 2;
+  bool has_full_ = false;  // Some shard is paused or full, or has a line.
+  bool was_paused_ = false;
+  bool turns_awaited_ = false;
+  uint64_t admitted_ = 0;  // the client that is being run
+  int64_t spent_ns_ = 0;
+};
+
+}  // namespace holdfast

@@ -1,0 +1,237 @@
+"""No request and no burst takes a node down: overload makes clients wait, and changes no epoch."""
+import contextlib
+import pathlib
+import random
+import resource
+import select
+import signal
+import struct
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from fixtures.cluster import PATIENT, STEADY, Cluster
+from fixtures.group import Group, check_same_data
+from fixtures.harness import Client, Server, check, check_equal, info, main, run, wait_for
+
+MB = 1 << 20
+NOISE = random.Random(1).randbytes(4 * MB)
+ENDLESS = "while true do end"
+
+
+def epochs(cluster):
+    return [view["epoch"] for view in cluster.admin("VIEW", "LIST")["views"]]
+
+
+def peak_mb(server):
+    text = pathlib.Path(f"/proc/{server.process.pid}/status").read_text()
+    return int(text.partition("VmHWM:")[2].split()[0]) // 1024
+
+
+@contextlib.contextmanager
+def many_clients(port, count):
+    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    with contextlib.ExitStack() as stack:
+        yield [stack.enter_context(Client(port, timeout=120)) for _ in range(count)]
+
+
+def write_at_once(port, count, value):
+    with many_clients(port, count) as clients, ThreadPoolExecutor(count) as pool:
+        replies = pool.map(lambda i: clients[i]("SET", i % 10, value), range(count))
+        check_equal(set(replies), {"OK"})
+
+
+@pytest.mark.alone
+def test_a_burst_of_large_writes_deposes_nobody():
+    with Group("engine.wal_bytes=256mb") as group:
+        primary = group.primary()
+        epoch = group.shard(primary)["epoch"]
+        run("redis-benchmark", "-p", group.ports[primary], "-t", "set", "-c", 200, "-n", 200,
+            "-d", MB, "-r", 100, "-q")
+        check_equal(group.shard(primary)["epoch"], epoch, "the epoch")
+        check_same_data(group)
+
+
+def test_large_requests_wait_in_their_sockets():
+    """Without a majority, requests wait for the log at first, and soon for the lease."""
+    with Group("memory.limit=128mb", STEADY) as group, ThreadPoolExecutor(1) as pool:
+        primary = group.primary(60)
+        others = [server for node, server in group.servers.items() if node != primary]
+        for late_s in 0, 0.5:
+            for server in others:
+                server.process.send_signal(signal.SIGSTOP)
+            time.sleep(late_s)
+            writes = pool.submit(write_at_once, group.ports[primary], 120, NOISE[:2 * MB])
+            time.sleep(1.5)
+            for server in others:
+                server.process.send_signal(signal.SIGCONT)
+            writes.result()
+        most_mb = peak_mb(group.servers[primary])
+        check(most_mb <= 1.2 * 128 + 50, f"{most_mb} MB were resident")
+
+
+def test_a_client_that_stops_within_a_large_request_holds_up_nobody():
+    with Server("memory.limit=64mb") as server, many_clients(server.port, 6) as clients:
+        for stalled in clients[1:]:
+            stalled.send_raw(Client.encode("SET", "stalled", NOISE)[:20_000])
+        check_equal(clients[0]("SET", "whole", NOISE), "OK")
+        clients[1].send_raw(Client.encode("SET", "stalled", NOISE)[20_000:])
+        check_equal(clients[1].read(), "OK")
+
+
+def key_in(cluster, view):
+    first, last = map(int, view["slots"].split(b"-"))
+    return next(i for i in range(1000) if first <= cluster.ask("s1", "CLUSTER", "KEYSLOT", i) <= last)
+
+
+def test_a_deposed_primary_touches_no_other_shard():
+    with Cluster(PATIENT, coordinators=1, storage=4, shards=2, relay=True) as cluster:
+        cluster.healthy()
+        lost, kept = cluster.view(1), cluster.view(2)
+        nodes = [{member["node"] for member in view["members"]} for view in (lost, kept)]
+        node = min(nodes[0] & nodes[1])
+        name = cluster.name_of(node)
+        for shard in 1, 2:
+            cluster.hand_over(name, shard)
+        cluster.healthy()
+        key, other_key, epoch = key_in(cluster, lost), key_in(cluster, kept), cluster.epoch(2)
+        with cluster.client(name, timeout=30) as writer, cluster.client(name, timeout=30) as other:
+            writer("SET", key, "committed")
+            for peer in nodes[0] - {node}:
+                cluster.relay("part", node, peer)
+            writer.send("SET", key, "lost")
+            wait_for("the reload", lambda: other("INCR", other_key) and
+                     "reloaded shard=1" in cluster.servers[name].log())
+            check(writer.at_end(), "the writer was told an outcome")
+            check(other("INCR", other_key) > 1, "the other shard's count")
+        check_equal(cluster.epoch(2), epoch, "the other shard's epoch")
+        check(cluster.primary(1) != name, "the primary was not replaced")
+        for peer in nodes[0] - {node}:
+            cluster.relay("join", node, peer)
+        cluster.hand_over(name, 1)
+        check_equal(cluster.ask(name, "GET", key), b"committed")
+
+
+def test_a_search_in_a_backlog_holds_up_only_its_caller():
+    jobs = 100_000
+    with Cluster(PATIENT, "memory.limit=32mb", coordinators=1, gateways=1) as cluster:
+        cluster.healthy()
+        with cluster.client("g1", timeout=60) as c, cluster.client("g1", timeout=60) as other:
+            for first in range(0, jobs, 500):
+                c("RPUSH", "q", *(NOISE[i:i + 1000] for i in range(first, first + 500)))
+            before = epochs(cluster)
+            old = NOISE[jobs - 100:][:1000]
+            for search, wanted in [(("LPOS", "q", old), jobs - 100),
+                                   (("LINSERT", "q", "AFTER", old, "new"), jobs + 1),
+                                   (("LREM", "q", 0, old), 1)]:
+                c.send(*search)
+                passed = 0
+                while not select.select([c.socket], [], [], 0)[0]:
+                    other("GET", "other")
+                    passed += 1
+                check_equal(c.read(), wanted, search[0])
+                check(passed > 10, f"only {passed} commands have passed {search[0]}")
+            check_equal(c("LINDEX", "q", jobs - 100), b"new")
+        check_equal(epochs(cluster), before, "epochs")
+
+
+def test_an_endless_script_is_ended_and_leaves_nothing():
+    with Cluster(PATIENT, "cluster.busy_timeout_ms=1000", coordinators=1, gateways=1,
+                 shards=3) as cluster, cluster.client("g1", timeout=30) as c:
+        cluster.healthy()
+        before = epochs(cluster)
+        c("RPUSH", "{a}list", "kept")
+        count = "redis.call('incr', KEYS[1]) "
+        for script, *keys in [
+                (count + "redis.call('lpop', KEYS[2]) " + ENDLESS, "a", "{a}list"),
+                (count + "redis.call('incr', KEYS[2]) " + ENDLESS, "a", "b"),
+                ("while true do pcall(redis.call, 'incr', KEYS[1]) end", "a"),
+                ("while true do pcall(function() " + ENDLESS + " end) end",)]:
+            check("has changed nothing" in c.error("EVAL", script, len(keys), *keys), script)
+        check_equal([c("EXISTS", "a", "b"), c("LRANGE", "{a}list", 0, -1)], [0, [b"kept"]])
+        check_equal(epochs(cluster), before, "epochs")
+        logs = "".join(cluster.servers[name].log() for name in cluster.storage())
+        check_equal(logs.count("a script is ended"), 4, "scripts that ran")
+
+
+def test_a_script_that_fails_by_itself_keeps_its_writes_as_in_redis():
+    with Group(PATIENT) as group, group.client(group.primary()) as c:
+        c.error("EVAL", "redis.call('incr', KEYS[1]) error('no')", 1, "a")
+        c("EVAL", "redis.call('incr', KEYS[1]) redis.call('swapdb', 0, 1)", 1, "a")
+        c("SELECT", 1)
+        check_equal(c("GET", "a"), b"2")
+        check_same_data(group)
+
+
+def test_a_script_is_found_and_killed_wherever_it_runs():
+    library = "#!lua name=l\nredis.register_function('spin', function() " + ENDLESS + " end)"
+    with Cluster(PATIENT, "script.busy_ms=100", coordinators=1, gateways=1, shards=3) as cluster:
+        cluster.healthy()
+        with cluster.client("g1", timeout=30) as c, cluster.client("g1", timeout=30) as other:
+            c("FUNCTION", "LOAD", library)
+            for key in "abc":
+                c.send("FCALL", "spin", 1, key)
+                wait_for("the function in FUNCTION STATS", lambda: other("FUNCTION", "STATS")[1], 5)
+                check_equal(other("FUNCTION", "KILL"), "OK")
+                check("killed" in str(c.read()), "the function's reply")
+
+
+def test_a_megabyte_of_combining_marks_is_indexed_and_found():
+    text = "word a" + "\u0301" * 250_000 + "\u0316" * 250_000
+    with Server() as server, server.client(timeout=20) as c:
+        c("FT.CREATE", "i", "SCHEMA", "t", "TEXT")
+        c("HSET", "k", "t", text)
+        check_equal(c("FT.SEARCH", "i", "word", "NOCONTENT"), [1, b"k"])
+
+
+def processor_s(cluster):
+    total = 0
+    for name in cluster.storage():
+        with cluster.client(name, timeout=20) as c:
+            total += sum(float(info(c)[f"used_cpu_{kind}"]) for kind in ("user", "sys"))
+    return total
+
+
+def test_a_lock_costs_the_same_however_many_wait_for_it():
+    def cost(count, rounds):
+        with many_clients(cluster.ports["g1"], count) as clients:
+            before = processor_s(cluster)
+            for _ in range(rounds):
+                for client in clients:
+                    client.send("MSET", "a", 1, "b", 1)
+                check_equal({client.read() for client in clients}, {"OK"})
+            return 1000 * (processor_s(cluster) - before) / count / rounds
+
+    with Cluster(STEADY, "gateway.retry_ms=100000", coordinators=1, gateways=1,
+                 shards=3) as cluster:
+        cluster.healthy()
+        few, many = cost(50, 10), cost(3000, 1)
+        check(many < 3 * few, f"each of 3,000 took {many:.1f} ms of processor, of 50 {few:.1f}")
+
+
+def test_searches_are_admitted_in_order():
+    """The time that all are given is enough for about a fifth of them."""
+    chance = random.Random(1)
+    vectors = [struct.pack("256f", *(chance.random() for _ in range(256))) for _ in range(100)]
+    search = ("FT.SEARCH", "i", "*=>[KNN 1 @v $v]", "PARAMS", 2, "v", vectors[0], "NOCONTENT",
+              "DIALECT", 2, "TIMEOUT")
+    with Server(config="conf/memory.yaml") as server, many_clients(server.port, 100) as clients:
+        c = clients[0]
+        c("FT.CREATE", "i", "SCHEMA", "v", "VECTOR", "FLAT", 6, "TYPE", "FLOAT32", "DIM", 256,
+          "DISTANCE_METRIC", "L2")
+        for first in range(0, 100_000, 100):
+            c.pipeline([("HSET", first + i, "v", vector) for i, vector in enumerate(vectors)])
+        c(*search, 60_000)
+        began = time.monotonic()
+        for _ in range(20):
+            c(*search, 60_000)
+        timeout_ms = int((time.monotonic() - began) * 1000)
+        for client in clients:
+            client.send(*search, timeout_ms)
+        answered = [isinstance(client.read(), list) for client in clients]
+        check(any(answered), f"none was answered within {timeout_ms} ms")
+
+
+if __name__ == "__main__":
+    main(globals())
