@@ -87,7 +87,7 @@ std::optional<Master> master_of(Server& server) {
   const ReplicaCore& core = replica->core();
   const Address at = client_address(server, core.leader().node);
   const bool up = core.role() == Role::kBackup && is_linked(server, core.leader());
-  return Master{at.host, at.port, up ? "connected" : "connect", core.committed().seq};
+  return Master{at.host, at.port, up ? "connected" : "connect", shard->commit_seq()};
 }
 
 int64_t copies_with(Server& server, const CommitPoint& written, bool synced) {

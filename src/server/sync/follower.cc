@@ -81,14 +81,21 @@ RdbDialect Follower::dialect() const {
   return terms.valkey_9 ? RdbDialect::kValkey9 : RdbDialect::kRedis70;
 }
 
-// What follows it is the log behind what is committed now; the databases have to be mapped as they
-// are then.
+// What follows it is the log behind what is committed and applied now; the databases have to be
+// mapped as they are then.
 bool Follower::begin_copy(ClientConn& client) {
   const bool mapped = std::ranges::all_of(shards_, [](Shard* shard) {
     return shard->keyspace().catalog().mapped_at() <= shard->commit_seq();
   });
   if (!mapped) return false;
-  for (Shard* shard : shards_) follow_log(*shard, shard->replica()->core().committed());
+  std::vector<LogPosition> applied;
+  for (Shard* shard : shards_) {
+    const Result<LogPosition> position =
+        shard->replica()->core().tail().position(shard->commit_seq());
+    if (!position.ok()) return false;
+    applied.push_back(position.value());
+  }
+  for (size_t i = 0; i < shards_.size(); ++i) follow_log(*shards_[i], applied[i]);
   log_bytes_ = log_bytes();
   std::vector<std::string_view> codes;
   for (const auto& [name, code] : shards_.front()->keyspace().catalog().libraries()) {

@@ -248,7 +248,7 @@ void reply_epoch(CommandContext& c, const Shard& shard) {
   facts.number("promised", core.epoch());
   facts.number("leader", core.leader().node);
   facts.number("lease", replica->lease_valid() ? 1 : 0);
-  facts.number("commit", core.committed().seq);
+  facts.number("commit", shard.commit_seq());
 }
 
 // Of each replica on this node.

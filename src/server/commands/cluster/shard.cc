@@ -111,7 +111,7 @@ void shard_info(CommandContext& c) {
   // The core gets the entries of this turn only at its end, but their locks are gone already.
   facts.number("last", std::max(core->last().seq, c.shard().last_seq()));
   facts.number("durable", core->durable());
-  facts.number("commit", core->committed().seq);
+  facts.number("commit", c.shard().commit_seq());
   facts.number("lease", c.shard().replica()->lease_valid() ? 1 : 0);
   facts.number("trusted", core->trusted() ? 1 : 0);
   facts.number("whole", core->whole() ? 1 : 0);
