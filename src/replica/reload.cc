@@ -47,7 +47,7 @@ void Reload::forget_old() {
 void Reload::free_old() {
   Keyspace& keyspace = host_.keyspace;
   if (keyspace.garbage().collect(kKeysPerTurn)) return next(&Reload::free_old);
-  if (meta_.state.empty()) forget_layout(keyspace);
+  forget_layout(keyspace);
   Membership members;
   bool whole = false;
   const Status status = load_checkpoint_state(meta_.state, &applied_, &members, keyspace, &whole);
@@ -89,6 +89,9 @@ void Reload::apply_some() {
   }
   if (status.ok() && applied_.last.seq < upto_.seq) return;
   HF_ASSERT(!status.ok() || applied_.last == upto_);
+  // The numbers of the dropped entries may not be committed for a long time.
+  const Catalog& catalog = host_.keyspace.catalog();
+  HF_ASSERT(!status.ok() || std::max(catalog.changed_at(), catalog.shaped_at()) <= upto_.seq);
   next(nullptr, status);
 }
 

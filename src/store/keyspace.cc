@@ -427,6 +427,7 @@ void Keyspace::clear() {
   catalog_.feeds_.clear();
   catalog_.indexes_.clear();
   ++catalog_.indexes_version_;
+  catalog_.transactions_at_ = catalog_.feeds_at_ = catalog_.indexes_at_ = 0;
 }
 
 void forget_layout(Keyspace& keyspace) {

@@ -11,6 +11,8 @@ DiskGroup::Node& depose(DiskGroup& group, bool checkpoints) {
   DiskGroup::Node& old = group.primary();
   group.change = [&old](Message* m) { return m->from.node != old.id && m->to.node != old.id; };
   group.put("lost", "never committed");
+  old.replica->command(Effect::put_index(library_image("lost", "words")));
+  old.replica->command(Effect::put_transaction(library_image("lost", "record")));
   group.step(20);
   if (checkpoints) old.shard().checkpoint().start({});
   for (int ms = 0; ms < 5000 && !old.shard().replica()->is_absent(); ++ms) group.reactor.run_for(1);
@@ -38,6 +40,7 @@ TEST_CASE("reload: the keyspace becomes that of the last commit, and the shard g
     REQUIRE(group.until([&] { return !old.shard().replica()->is_absent(); }));
     if (!old.cold) CHECK(old.disk.waited_reads() == waited_reads);
     CHECK(contents(old.keyspace()) == committed);
+    CHECK(old.keyspace().catalog().changed_at() <= old.shard().commit_seq());
 
     REQUIRE(&group.primary() != &old);
     group.change = {};
