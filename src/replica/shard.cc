@@ -146,11 +146,13 @@ void Shard::emit(const Effect& effect) {
   }
 }
 
+// Edits of lists and streams on the device are costly once the whole undo would have so much.
 void Shard::save_for_undo(const Effect& effect) {
   constexpr uint64_t kCheapBytes = 16 << 20;
   if (!undo_if_cheap_) return undo_.save(effect, last_.seq);
   try {
-    const PartStore::OtherLimit limit(keyspace_.parts(), kCheapBytes);
+    const PartStore::OtherLimit limit(keyspace_.parts(),
+                                      kCheapBytes - std::min(undo_.bytes(), kCheapBytes - 1));
     undo_.save(effect, last_.seq);
   } catch (const std::exception&) {
     keep_effects();

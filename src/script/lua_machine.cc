@@ -49,7 +49,7 @@ class ReplyTaken {
   const uint64_t start_;
 };
 
-constexpr int kHookInstructions = 100'000;
+constexpr int kHookInstructions = 1000;  // Each may be a slow call of a library.
 constexpr int kRunsPerCollection = 50;
 constexpr size_t kNumberBytes = kMaxDoubleText;
 

@@ -101,7 +101,7 @@ void Executor::run_undoable(CommandContext& context, const Route& route, int64_t
   const uint64_t most_bytes = std::clamp(memory / 4, kLeastUndoBytes, hooks_.memory_for_one());
   Shard* const own = route.everywhere ? nullptr : &context.shard();
   const auto shards = route.everywhere ? std::span(shards_.all()) : std::span(&own, 1);
-  rollback_.begin(shards, precaution ? hooks_.memory_for_one() : most_bytes, precaution);
+  rollback_.begin(shards, most_bytes, precaution);
   const int db = context.client.settings.db;
   const Counter expired_keys = stats_.expired_keys;
   const ReplyWriter::Mark start = context.reply.mark();

@@ -112,6 +112,7 @@ std::string_view ScriptRun::end_for_time() {
 
 std::string_view ScriptRun::interrupt() {
   if (is_overdue()) return end_for_time();
+  if (context.origin.nesting.ends_ns != 0) begin_long_task();  // The next look may come late.
   if (stopped()) return errors::kScriptRunsAgain;
   if (server_.options().script_busy_ms == 0) return {};
   if (!busy_) {
