@@ -26,7 +26,7 @@ bool Admission::is_full(const Shard& shard) const {
 // room at the same moment.
 Shard* Admission::find_full_log(uint64_t client, const Route& route, bool grows) const {
   const auto holds_up = [&](Shard* shard) {
-    if (grows && shard->engine().out_of_space()) return false;
+    if (!shard->serves() || (grows && shard->engine().out_of_space())) return false;
     if (is_paused(*shard)) return true;
     if (client == admitted_) return route.shard != nullptr && is_full(*shard);
     return is_full(*shard) || std::ranges::find(lines_, shard, &Line::shard) != lines_.end();
@@ -44,7 +44,7 @@ void Admission::enter(uint64_t client, int64_t since_ns, Wait wait, Shard* shard
   if (line == lines_.end()) line = lines_.insert(line, {wait, shard});
   line->clients.emplace(since_ns, client);
   has_full_ = has_full_ || wait == Wait::kLog;
-  turns_awaited_ = turns_awaited_ || wait == Wait::kTurn;
+  awaited_[static_cast<size_t>(wait)] = true;
 }
 
 // Writers stay in their shard's line while memory is short, or all would move to the next line.
@@ -60,7 +60,7 @@ void Admission::run_first(Line& line) {
   const Wait wait = line.wait;
   const uint64_t client = line.clients.extract(line.clients.begin()).value().second;
   if (line.clients.empty()) {
-    turns_awaited_ = turns_awaited_ && wait != Wait::kTurn;
+    awaited_[static_cast<size_t>(wait)] = false;
     lines_.erase(lines_.begin() + (&line - lines_.data()));
   }
   const uint64_t outer = std::exchange(admitted_, client);
@@ -69,6 +69,7 @@ void Admission::run_first(Line& line) {
 }
 
 void Admission::admit() {
+  constexpr int64_t kLeastNs = 1000;  // The turn ends even if clients only go back into line.
   if (lines_.empty()) return;
   look();
   spent_ns_ = 0;
@@ -80,11 +81,12 @@ void Admission::admit() {
     }
     if (oldest == nullptr) return;
     run_first(*oldest);
+    spent_ns_ += kLeastNs;
   }
 }
 
 void Admission::admit_while_busy() {
-  while (turns_awaited_) run_first(*std::ranges::find(lines_, Wait::kTurn, &Line::wait));
+  while (is_awaited(Wait::kTurn)) run_first(*std::ranges::find(lines_, Wait::kTurn, &Line::wait));
 }
 
 void Admission::turn_end() {

@@ -12,6 +12,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <set>
@@ -48,7 +49,7 @@ class Admission {
 
   // Whether the client's next request has to wait for another turn. `spent_ns`: on those before it.
   bool turn_is_over(uint64_t client, int64_t spent_ns) const {
-    return spent_ns_ + spent_ns > kTurnNs || (turns_awaited_ && client != admitted_);
+    return spent_ns_ + spent_ns > kTurnNs || (is_awaited(Wait::kTurn) && client != admitted_);
   }
   void spent(int64_t ns) { spent_ns_ += ns; }
   // The shard for whose log a command that may write has to wait, or null. `grows`: it is refused
@@ -57,6 +58,10 @@ class Admission {
     const bool gathers_much =
         route.shard != nullptr && route.shard->gathered_bytes() > backlog_bytes_ / kLooks;
     return has_full_ || gathers_much ? find_full_log(client, route, grows) : nullptr;
+  }
+  // Whether a command that may add data has to wait.
+  bool lacks_memory(uint64_t client) const {
+    return memory_.holds_up_writes() || (is_awaited(Wait::kMemory) && client != admitted_);
   }
   // The client is blocked, with a request that was read at `since_ns`.
   void enter(uint64_t client, int64_t since_ns, Wait wait, Shard* shard = nullptr);
@@ -77,6 +82,7 @@ class Admission {
     std::set<std::pair<int64_t, uint64_t>> clients = {};  // by the age of their requests
   };
 
+  bool is_awaited(Wait wait) const { return awaited_[static_cast<size_t>(wait)]; }
   Shard* find_full_log(uint64_t client, const Route& route, bool grows) const;
   bool is_paused(const Shard& shard) const;
   bool is_full(const Shard& shard) const;
@@ -95,8 +101,8 @@ class Admission {
   uint64_t share_bytes_ = backlog_bytes_ / 2;
   bool has_full_ = false;  // Some shard is paused or full, or has a line.
   bool was_paused_ = false;
-  bool turns_awaited_ = false;
-  uint64_t admitted_ = 0;  // the client that is being run
+  std::array<bool, 4> awaited_ = {};  // There is a line for that Wait, other than kLog.
+  uint64_t admitted_ = 0;             // the client that is being run
   int64_t spent_ns_ = 0;
 };
 

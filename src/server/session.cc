@@ -294,7 +294,7 @@ size_t Session::run_requests(std::string_view input, int64_t* clock_ns) {
         route = widen(route, *parsed.command, request_args);
       }
       const bool yields = server_.admission().turn_is_over(id(), *clock_ns - read_ns) &&
-                          server_.scripting().running == nullptr;
+                          server_.scripting().running == nullptr && source == nullptr;
       const BlockReason reason = yields ? BlockReason::kTurn : reason_to_wait(i, route, now_ms);
       if (reason != BlockReason::kNone) {  // the request stays in the buffer
         wait_for(reason);
@@ -399,7 +399,7 @@ BlockReason Session::reason_to_wait(size_t request, const Route& route, int64_t 
   server_.memory().want(*command, args_of(parsed), settings.db);
   const bool may_add =
       (flags & kDenyOom) != 0 || (flags & (kMayReplicate | kPubSub)) == kMayReplicate;
-  if (may_add && server_.memory().holds_up_writes()) return BlockReason::kMemory;
+  if (may_add && server_.admission().lacks_memory(id())) return BlockReason::kMemory;
   if (!may_be_cold(server_.shards(), route) || std::exchange(values_arrived_, false)) {
     return BlockReason::kNone;
   }
