@@ -127,19 +127,12 @@ IoResult ClientConn::read_more(std::string_view* input) {
   return result;
 }
 
-Intake::Sender::Input ClientConn::input() const {
-  // Waiting for other clients, or for this one to read, may never end.
-  const bool is_blocked = !may_run() && !closing() && !waits_for_others() && !waits_for_readers();
-  return {closing_ ? 0 : buffer_.size(), is_blocked || !has_room(), may_run()};
-}
-
 // After `used` bytes of the input have run. Whoever carries other clients' requests must not wait.
 void ClientConn::claim_room(size_t used) {
   if (has_claim() && (used > 0 || buffer_.empty())) clients_.intake().release(*this);
   if (buffer_.empty() || !may_run() || carries_others()) return;
-  const uint64_t needed = parser_.bytes_wanted();
-  if (std::max<uint64_t>(buffer_.size(), needed) <= Intake::kFreeBytes) return;
-  clients_.intake().claim(*this, buffer_.size(), needed);
+  if (std::max(buffer_.size(), parser_.bytes_wanted()) <= Intake::kFreeBytes) return;
+  clients_.intake().claim(*this, buffer_.size());
 }
 
 void ClientConn::on_readable() {

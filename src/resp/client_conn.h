@@ -83,7 +83,7 @@ class ClientConn : public ConnHandler, public ClientMemory::Client, public Intak
   bool may_be_evicted() const final { return !settings.no_evict; }
   void evict(std::string_view reason) final;
   void end_wait() final;
-  Input input() const final;
+  bool is_awaited() const final { return may_run() && !resume_pending_; }
 
   // --- closing ---
   bool closing() const { return closing_ || close_after_reply_; }

@@ -14,15 +14,17 @@ uint64_t Intake::budget() const {
   return limit == 0 ? kMost : std::clamp(limit / kShareOfLimit, kLeast, kMost);
 }
 
-// A request of many short arguments does not say how large it is, so its claim doubles.
-void Intake::claim(Sender& sender, uint64_t bytes, uint64_t needed) {
+bool Intake::fits(const Sender& sender) const {
+  return granted_bytes_ - sender.granted_ + sender.wanted_ <= budget();
+}
+
+void Intake::claim(Sender& sender, uint64_t bytes) {
   sender.heard_ns_ = clock_.mono_ns();
-  if (std::max(bytes, needed) <= sender.wanted_) return;
+  if (bytes < sender.wanted_) return;
   if (sender.ticket_ == 0) sender.ticket_ = ++last_ticket_;
-  sender.wanted_ = std::max(needed + kFreeBytes / 16, 2 * bytes);
-  if (waiting_.empty() && granted_bytes_ - sender.granted_ + sender.wanted_ <= budget()) {
-    return grant(sender);
-  }
+  sender.wanted_ = 2 * bytes;
+  const bool is_next = waiting_.empty() || sender.ticket_ < waiting_.begin()->first;
+  if (&sender == exempt_ || (is_next && fits(sender))) return grant(sender);
   waiting_[sender.ticket_] = &sender;
 }
 
@@ -30,11 +32,18 @@ void Intake::grant(Sender& sender) {
   HF_ASSERT(sender.waits_for_intake());
   granted_bytes_ += sender.wanted_ - sender.granted_;
   sender.granted_ = sender.wanted_;
-  sender.granted_ns_ = sender.heard_ns_ = clock_.mono_ns();
+  sender.heard_ns_ = clock_.mono_ns();
   granted_[sender.ticket_] = &sender;
+  waiting_.erase(sender.ticket_);
+}
+
+void Intake::let_in(Sender& sender) {
+  grant(sender);
+  sender.update_reading();
 }
 
 void Intake::release(Sender& sender) {
+  if (exempt_ == &sender) exempt_ = nullptr;
   granted_.erase(sender.ticket_);
   waiting_.erase(sender.ticket_);
   granted_bytes_ -= sender.granted_;
@@ -42,27 +51,33 @@ void Intake::release(Sender& sender) {
 }
 
 void Intake::grant_in_order() {
-  constexpr int64_t kFreshNs = kNsPerSecond, kSilentNs = 10 * kNsPerSecond;
+  while (!waiting_.empty() && fits(*waiting_.begin()->second)) let_in(*waiting_.begin()->second);
+  if (waiting_.empty()) return;
   const int64_t now_ns = clock_.mono_ns();
-  uint64_t taken = 0;
-  bool ends_soon = false;
+  choose_exempt(now_ns);
+  if (now_ns - looked_ns_ >= kNsPerSecond) close_silent(now_ns);
+}
+
+void Intake::choose_exempt(int64_t now_ns) {
+  constexpr int64_t kShortSilenceNs = 50 * kNsPerMs;
+  const bool is_late = now_ns - exempt_since_ns_ >= kNsPerSecond;
+  if (exempt_ != nullptr && !is_late &&
+      !(exempt_->is_awaited() && now_ns - exempt_->heard_ns_ >= kShortSilenceNs)) {
+    return;
+  }
+  exempt_was_newest_ = exempt_ != nullptr && !exempt_was_newest_;
+  exempt_ = exempt_was_newest_ ? waiting_.rbegin()->second : waiting_.begin()->second;
+  exempt_since_ns_ = now_ns;
+  let_in(*exempt_);
+}
+
+void Intake::close_silent(int64_t now_ns) {
+  constexpr int64_t kSilentNs = 10 * kNsPerSecond;
+  looked_ns_ = now_ns;
   std::vector<Sender*> silent;
   for (const auto& [ticket, sender] : granted_) {
-    const Sender::Input input = sender->input();
-    const bool reads = input.is_awaited && !sender->waits_for_intake();
-    const bool fresh = reads && now_ns - sender->granted_ns_ < kFreshNs;
-    taken += fresh ? sender->granted_ : input.bytes;
-    ends_soon = ends_soon || fresh || input.is_held_up;
+    const bool reads = sender->is_awaited() && !sender->waits_for_intake();
     if (reads && now_ns - sender->heard_ns_ > kSilentNs) silent.push_back(sender);
-  }
-  while (!waiting_.empty()) {
-    Sender& next = *waiting_.begin()->second;
-    taken += next.wanted_ - next.granted_;
-    if (taken > budget() && ends_soon) break;
-    ends_soon = true;
-    waiting_.erase(waiting_.begin());
-    grant(next);
-    next.update_reading();
   }
   for (Sender* sender : silent) {
     sender->evict("it has stopped in the middle of a large request, and others wait for its room");

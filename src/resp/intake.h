@@ -1,13 +1,16 @@
 // Intake: lets only so many large requests arrive at a time.
 //
 // A request has to be in memory whole before it can run, so 2,000 clients with 8 MB each would take
-// 16 GB. A client therefore claims room for a request of more than kFreeBytes before more of it is
-// read, and gives the room back when the request has run. Those that find none wait in order, with
-// their bytes in the kernel's buffers and at the sender.
+// 16 GB. A client with a request of more than kFreeBytes therefore claims room, step by step, for
+// as much again as it has sent. What it only announces costs nobody anything. Those that find no
+// room wait in order, with their bytes in the kernel's buffers and at the sender.
 //
-// A slow sender must not hold up the others. After a second, its claim counts only as far as its
-// bytes have come. If no claim is about to end, the oldest that waits is granted, however large it
-// is. While others wait, a client that has sent nothing of its request for 10 s is closed.
+// All room may be taken by halves of requests, so one client at a time is *exempt*, and may send
+// all of its request. It must not hold up the others, whether it is slow or the server cannot run
+// it. So another becomes exempt after a second, or after a short silence; that is the newest and
+// the oldest by turns, because the old ones may all be stuck for the same reason.
+//
+// While others wait, a client that has sent nothing of its request for 10 s is closed.
 //
 // Threads: the reactor's only.
 #pragma once
@@ -27,12 +30,8 @@ class Intake {
 
   class Sender {
    public:
-    struct Input {
-      uint64_t bytes;
-      bool is_held_up;  // The server cannot run it yet.
-      bool is_awaited;  // The server waits for the rest of it.
-    };
-    virtual Input input() const = 0;
+    // The server waits for the rest of its request, and for nothing else.
+    virtual bool is_awaited() const = 0;
     virtual void update_reading() = 0;
     virtual void evict(std::string_view reason) = 0;
 
@@ -46,14 +45,14 @@ class Intake {
     friend class Intake;  // The claim is kept here, so that it needs no lookup.
     uint64_t ticket_ = 0;
     uint64_t wanted_ = 0, granted_ = 0;  // bytes
-    int64_t granted_ns_ = 0, heard_ns_ = 0;
+    int64_t heard_ns_ = 0;
   };
 
   // Both outlive the object.
   Intake(Clock& clock, const Options& options) : clock_(clock), options_(options) {}
 
-  // The sender has `bytes` of a request, which is known to have at least `needed`.
-  void claim(Sender& sender, uint64_t bytes, uint64_t needed);
+  // The sender has so many bytes of a large request.
+  void claim(Sender& sender, uint64_t bytes);
   void release(Sender& sender);
   void turn_end() {
     if (!waiting_.empty()) grant_in_order();
@@ -61,14 +60,21 @@ class Intake {
 
  private:
   uint64_t budget() const;
+  bool fits(const Sender& sender) const;
   void grant(Sender& sender);
   void grant_in_order();
+  void let_in(Sender& sender);
+  void choose_exempt(int64_t now_ns);
+  void close_silent(int64_t now_ns);
 
   Clock& clock_;
   const Options& options_;
   std::map<uint64_t, Sender*> granted_, waiting_;  // by ticket; who wants more is in both
   uint64_t granted_bytes_ = 0;
   uint64_t last_ticket_ = 0;
+  Sender* exempt_ = nullptr;
+  int64_t exempt_since_ns_ = 0, looked_ns_ = 0;
+  bool exempt_was_newest_ = false;
 };
 
 }  // namespace holdfast

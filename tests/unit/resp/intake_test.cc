@@ -10,22 +10,22 @@
 namespace holdfast::intake_test {
 namespace {
 
-constexpr uint64_t kMb = 1 << 20, kFirstBytes = 16 << 10;
+constexpr uint64_t kMb = 1 << 20;
 
 struct Sender final : Intake::Sender {
-  Input input() const override { return {bytes, is_held_up, !is_held_up}; }
+  bool is_awaited() const override { return !is_complete; }
   void update_reading() override {}
   void evict(std::string_view) override { evicted = true; }
 
-  uint64_t bytes = kFirstBytes;
-  bool is_held_up = false, evicted = false;
+  bool is_complete = false, evicted = false;
 };
 
 // The budget is 8 MB.
 struct Fixture {
   Fixture() { options.memory_limit = 64 * kMb; }
 
-  void begin(size_t sender, uint64_t needed) { intake.claim(senders[sender], kFirstBytes, needed); }
+  void has_sent(size_t sender, uint64_t bytes) { intake.claim(senders[sender], bytes); }
+  void has_run(size_t sender) { intake.release(senders[sender]); }
   // A letter for each sender: r if it reads, w if it waits.
   std::string after(int64_t ms) {
     reactor.run_for(ms);
@@ -40,53 +40,47 @@ struct Fixture {
   SimReactor reactor;
   Options options;
   Intake intake{reactor.clock(), options};
-  std::array<Sender, 4> senders;
+  std::array<Sender, 5> senders;
 };
 
 }  // namespace
 
-TEST_CASE("intake: requests that find no room are let in in order") {
+TEST_CASE("intake: requests that find no room are let in in order, and one is exempt") {
   Fixture f;
-  f.begin(0, 5 * kMb);
-  f.begin(1, 5 * kMb);
-  f.begin(2, kMb);
-  f.begin(3, 5 * kMb);
-  CHECK(f.after(1) == "rwww");
-  f.intake.release(f.senders[0]);
-  CHECK(f.after(1) == "-rrw");
-  f.intake.release(f.senders[1]);
-  CHECK(f.after(1) == "--rr");
+  for (size_t i = 0; i < 4; ++i) f.has_sent(i, 3 * kMb);
+  f.has_sent(4, kMb / 8);
+  CHECK(f.after(1) == "rrwww");
+  f.has_sent(1, 100 * kMb);
+  f.has_sent(0, 6 * kMb);
+  CHECK(f.after(1) == "wrwww");
+  f.has_run(1);
+  CHECK(f.after(1) == "r-www");
+  f.has_run(0);
+  CHECK(f.after(1) == "--rrw");
+  f.has_run(3);
+  CHECK(f.after(1) == "--r-r");
 }
 
-TEST_CASE("intake: a request that is larger than the budget comes alone") {
+TEST_CASE("intake: a silent sender holds up others briefly, and is closed if they wait") {
   Fixture f;
-  f.begin(0, kMb);
-  f.begin(1, 100 * kMb);
-  f.begin(2, kMb);
-  CHECK(f.after(1) == "rww-");
-  f.intake.release(f.senders[0]);
-  CHECK(f.after(1) == "-rw-");
+  for (size_t i = 0; i < 4; ++i) f.has_sent(i, 4 * kMb);
+  CHECK(f.after(1) == "rrww-");
+  CHECK(f.after(60) == "rrwr-");
+  CHECK(f.after(60) == "rrrr-");
+  CHECK(f.after(60'000) == "rrrr-");
+  f.has_sent(3, 4 * kMb + 1);
+  f.has_sent(4, kMb);
+  CHECK(f.after(1) == "xxxrr");
 }
 
-TEST_CASE("intake: a slow sender holds up nobody, and a silent one is closed if others wait") {
+TEST_CASE("intake: requests that cannot run stay, and the newest passes them after a second") {
   Fixture f;
-  f.begin(0, 7 * kMb);
-  f.begin(1, 7 * kMb);
-  CHECK(f.after(900) == "rw--");
-  CHECK(f.after(200) == "rr--");
-  f.intake.release(f.senders[1]);
-  CHECK(f.after(60'000) == "r---");
-  f.begin(2, 7 * kMb);
-  CHECK(f.after(1) == "x-r-");
-}
-
-TEST_CASE("intake: requests that wait to be run keep their room, however long that takes") {
-  Fixture f;
-  f.begin(0, 7 * kMb);
-  f.senders[0].bytes = 7 * kMb;
-  f.senders[0].is_held_up = true;
-  f.begin(1, 7 * kMb);
-  CHECK(f.after(60'000) == "rw--");
+  for (size_t i = 0; i < 5; ++i) f.has_sent(i, 4 * kMb);
+  for (Sender& sender : f.senders) sender.is_complete = true;
+  CHECK(f.after(1) == "rrwww");
+  CHECK(f.after(900) == "rrwww");
+  CHECK(f.after(200) == "rrwwr");
+  CHECK(f.after(60'000) == "rrrwr");
 }
 
 }  // namespace holdfast::intake_test
