@@ -67,7 +67,7 @@ struct CommandPlan {
   uint8_t tail = 0;         // kSplit: arguments after the last key, which each part gets
   bool alone = false;       // nothing else of the session may be on its way
   bool waits = false;       // it may wait for others (BLPOP): on a connection of its own
-  bool searches = false;    // it may take long, so it goes that way too, unless it is pipelined
+  bool searches = false;    // It may take long, so it avoids the usual connection if it can.
   bool urgent = false;      // a node that is busy or paused has to get it
   bool writes = true;       // sending it twice may do it twice
   bool in_multi = true;     // a node can run it in a transaction; otherwise see mixed_exec.h

@@ -199,30 +199,47 @@ void Gateway::every_100ms() {
 namespace {
 
 // This is kept out of Gateway::shared(), which runs twice for each command.
-[[gnu::noinline]] void make_shared_backends(BackendContext& context, GatewayNode& node,
-                                            int protocol, int database) {
+[[gnu::noinline]] void make_links(BackendContext& context, GatewayNode& node, int protocol,
+                                  int database, bool for_searches) {
+  constexpr int kForSearches = 8;
+  GatewayNode::Links& links = for_searches ? node.for_searches : node.shared;
   const auto index = static_cast<size_t>(database);
-  if (index >= node.shared.size()) node.shared.resize(index + 1);
+  if (index >= links.size()) links.resize(index + 1);
   BackendOptions options;
   options.protocol = protocol;
   options.database = database;
-  for (int i = 0; i < context.options.gateway_connections; ++i) {
-    node.shared[index][protocol == 3 ? 1 : 0].push_back(
+  options.may_be_silent = for_searches;
+  for (int i = 0; i < (for_searches ? kForSearches : context.options.gateway_connections); ++i) {
+    links[index][protocol == 3 ? 1 : 0].push_back(
         std::make_unique<Backend>(context, node.address, options));
   }
+}
+
+auto& links_to(BackendContext& context, GatewayNode& node, int protocol, int database,
+               bool for_searches) {
+  GatewayNode::Links& links = for_searches ? node.for_searches : node.shared;
+  const auto index = static_cast<size_t>(database);
+  const size_t kind = protocol == 3 ? 1 : 0;
+  if (index >= links.size() || links[index][kind].empty()) {
+    make_links(context, node, protocol, database, for_searches);
+  }
+  return links[index][kind];
 }
 
 }  // namespace
 
 Backend& Gateway::shared(GatewayNode& node, int protocol, int database, uint64_t session) {
-  const auto index = static_cast<size_t>(database);
-  const size_t kind = protocol == 3 ? 1 : 0;
-  if (index >= node.shared.size() || node.shared[index][kind].empty()) {
-    make_shared_backends(context_, node, protocol, database);
-  }
-  const auto& backends = node.shared[index][kind];
+  const auto& backends = links_to(context_, node, protocol, database, false);
   return backends.size() == 1 ? *backends[0]
                               : *backends[(session >> kGatewayBits) % backends.size()];
+}
+
+// A connection that has not answered for a moment may be busy with a long search.
+Backend& Gateway::for_search(GatewayNode& node, int protocol, int database, int64_t now_ns) {
+  const auto burden = [now_ns](const auto& link) {
+    return std::pair(link->silent_for(5 * kNsPerMs, now_ns), link->unanswered());
+  };
+  return **std::ranges::min_element(links_to(context_, node, protocol, database, true), {}, burden);
 }
 
 Backend& Gateway::own_link(GatewayNode& node) {

@@ -131,6 +131,8 @@ class Gateway {
 
   // The connection for the session's commands to that node.
   Backend& shared(GatewayNode& node, int protocol, int database, uint64_t session);
+  // One of a few other shared connections, for a command that may take long.
+  Backend& for_search(GatewayNode& node, int protocol, int database, int64_t now_ns);
   // The connection for what the gateway asks of that node by itself.
   Backend& own_link(GatewayNode& node);
   // A slot of Topology::hub().

@@ -105,6 +105,7 @@ struct NodeCallState {
   bool lost = false;        // it was sent, and its answer did not come: it may have been done
   bool overtaken = false;   // a later command on its keys was carried out before it
   bool own_link = false;    // it goes over the session's own connection
+  bool searches = false;    // It goes over Gateway::for_search().
   bool of_gateway = false;  // it is the gateway's own question, not the client's user's
   bool watched = false;     // EXEC of a transaction that depends on what was watched
   bool skipped = false;     // such an EXEC was answered here, and not carried out

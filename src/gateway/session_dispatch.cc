@@ -315,12 +315,12 @@ bool GatewaySession::to_slot(SlotId slot, bool keyed, const CommandPlan& plan, C
   Topology& topology = gateway_.topology();
   GatewayNode* const of_device =
       plan.route == CommandRoute::kDevice ? node_of_device(topology, args[plan.key]) : nullptr;
-  // Other clients must not wait behind it on a shared connection.
-  const bool apart = waits || (plan.searches && last_at_hand_ && idle());
-  if (!apart && !has_room(of_device != nullptr ? of_device : topology.owner(slot))) return false;
+  const bool searches = plan.searches && last_at_hand_ && idle();
+  if (!waits && !has_room(of_device != nullptr ? of_device : topology.owner(slot))) return false;
   NodeCall& call = take_call();
   if (of_device != nullptr) call.hint = of_device->address;
-  call.own_link = apart;
+  call.own_link = waits;
+  call.searches = searches;
   // What is remembered of a write is its own answer, not what a trace makes of it.
   if (keyed && !traced_) give_number(call, plan);
   if (last_command->has(kNoMandatoryKeys)) {
@@ -328,7 +328,7 @@ bool GatewaySession::to_slot(SlotId slot, bool keyed, const CommandPlan& plan, C
     call.unmarked = !gateway_.nodes_are_holdfast();
   }
   forward(call, slot, raw_, plan);
-  if (apart) wants_idle_ = true;
+  if (waits || searches) wants_idle_ = true;
   return true;
 }
 

@@ -19,6 +19,10 @@ bool carries_commands(LinkUse use) {
   return use == LinkUse::kCommands || use == LinkUse::kBesideWatch || use == LinkUse::kOutcome;
 }
 
+bool has_clients_protocol(LinkUse use) {
+  return carries_commands(use) || use == LinkUse::kItself || use == LinkUse::kUrgent;
+}
+
 }  // namespace
 
 BackendOptions GatewaySession::link_options(int protocol) const {
@@ -39,8 +43,7 @@ Backend* GatewaySession::own_link(GatewayNode& node, LinkUse use) {
   for (const OwnLink& link : own_links_) {
     if (link.node == &node && link.use == use) return link.backend.get();
   }
-  BackendOptions options =
-      link_options(carries_commands(use) || use == LinkUse::kItself ? protocol() : 2);
+  BackendOptions options = link_options(has_clients_protocol(use) ? protocol() : 2);
   options.on_push = [this](std::string_view frame) {
     if (frame.starts_with('+') && monitor) push_behind_answers(frame);
     if (frame.starts_with('>') && tracking != nullptr) invalidate(frame);
@@ -95,8 +98,7 @@ void GatewaySession::drop_own_links() {
 // The connections stay, with what they watch and track.
 void GatewaySession::protocol_changed() {
   for (const OwnLink& link : own_links_) {
-    const bool as_client = carries_commands(link.use) || link.use == LinkUse::kItself;
-    if (as_client) link.backend->change_protocol(protocol());
+    if (has_clients_protocol(link.use)) link.backend->change_protocol(protocol());
   }
 }
 

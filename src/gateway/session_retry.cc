@@ -150,9 +150,9 @@ bool GatewaySession::try_send(NodeCall& call, std::string_view bytes, std::strin
     return false;
   }
   const bool own = call.own_link || own_mode();
-  Backend& backend = own && !call.of_gateway
-                         ? *own_link(*node, call.use)
-                         : gateway_.shared(*node, protocol(), settings.db, id());
+  Backend& backend = own && !call.of_gateway ? *own_link(*node, call.use)
+                     : call.searches ? gateway_.for_search(*node, protocol(), settings.db, now_ns_)
+                                     : gateway_.shared(*node, protocol(), settings.db, id());
   if (!backend.may_send(now_ns_)) {
     if (call.to_coordinator) topology.try_coordinator({});
     *why = "CLUSTERDOWN node " + node->address + ": it cannot be reached";

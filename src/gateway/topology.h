@@ -38,7 +38,8 @@ struct GatewayNode {
   bool coordinates = false;  // it is no storage node, but is sent operators' commands
   SlotId first_slot = 0;     // of those that it serves
   int64_t retired_ns = 0;    // since when it serves none, with commands on its connections
-  std::vector<std::array<std::vector<std::unique_ptr<Backend>>, 2>> shared;  // [database][RESP3]
+  using Links = std::vector<std::array<std::vector<std::unique_ptr<Backend>>, 2>>;
+  Links shared, for_searches;    // [database][RESP3]
   std::unique_ptr<Backend> own;  // see Gateway::own_link
 };
 
