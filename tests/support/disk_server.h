@@ -41,6 +41,7 @@ class DiskServer {
     return std::make_unique<TestClient>(reactor_, std::move(conn.value()));
   }
   SimReactor& reactor() { return reactor_; }
+  SimDisk& disk() { return disk_; }
   Keyspace& keyspace() { return keyspace_; }
   Shard& shard() { return shard_; }
   Server& server() { return server_; }

@@ -40,11 +40,12 @@ ListSearch::State ListSearch::step(std::unique_ptr<ListSearch>* search, const Co
     if (!is_long || ends_nearby(chain, wanted, step_bytes)) return State::kDone;
     *search = std::make_unique<ListSearch>(chain.pages(), wanted, arrived);
   }
-  return (*search)->go_on(step_bytes);
+  return (*search)->go_on(chain, step_bytes);
 }
 
 ListSearch::ListSearch(Parts& pages, const Wanted& wanted, std::function<void()> arrived)
     : element_(wanted.element),
+      forward_(wanted.forward),
       matches_(wanted.matches),
       most_(wanted.most),
       reader_(Hold(pages), std::move(arrived), wanted.forward) {}
@@ -53,16 +54,15 @@ ListSearch::~ListSearch() {
   if (pages().sought == &sought_) pages().sought = nullptr;
 }
 
-// The pages are marked last, because another search may mark them too.
-ListSearch::State ListSearch::go_on(uint64_t bytes) {
+ListSearch::State ListSearch::go_on(const Quicklist& list, uint64_t bytes) {
   const uint64_t until = reader_.bytes_taken() + bytes;
-  while (!reader_.at_end() && !has_enough()) {
+  while (!reader_.at_end() && !has_enough(list)) {
     if (reader_.bytes_taken() >= until) return State::kGoesOn;
     if (!reader_.ready()) return State::kWaits;
     Part& page = reader_.next();
     const std::string_view found = reader_.take().bytes;
-    if (page.died != Part::kAlive) continue;
-    seen_ += std::max<uint32_t>(page.count, 1);
+    const bool is_alive = page.died == Part::kAlive;
+    if (is_alive) seen_ += std::max<uint32_t>(page.count, 1);
     const uint64_t equal = count_equal(page, found, element_, matches_);
     if (equal == 0) {
       without_.push_back(&page);
@@ -70,22 +70,44 @@ ListSearch::State ListSearch::go_on(uint64_t bytes) {
     }
     with_.emplace_back(&page, equal);
     found_ += equal;
-    pages().keep(page, found);
+    if (is_alive) pages().keep(page, found);
   }
-  for (Part* page : without_) page->lacks = sought_.number;
-  pages().sought = &sought_;
+  mark();
   return State::kDone;
 }
 
-// A match counts only while its page is in the list: a consumer may have taken it.
-bool ListSearch::has_enough() {
-  if (found_ >= matches_) {
-    std::erase_if(with_, [this](const auto& page) {
-      if (page.first->died != Part::kAlive) found_ -= page.second;
-      return page.first->died != Part::kAlive;
-    });
+// The marks hold for this turn only, because another search may mark the same pages.
+void ListSearch::mark() {
+  for (Part* page : without_) page->lacks = sought_.number;
+  pages().sought = &sought_;
+}
+
+// If the page of a match has left the list, a consumer has taken it, or an edit has copied it.
+bool ListSearch::has_enough(const Quicklist& list) {
+  if (found_ < matches_) return seen_ >= most_;
+  std::erase_if(with_, [this](const auto& page) {
+    if (page.first->died != Part::kAlive) found_ -= page.second;
+    return page.first->died != Part::kAlive;
+  });
+  if (found_ >= matches_ || seen_ >= most_) return true;
+  mark();
+  return is_found_in(list);
+}
+
+// Whether the list, as it is now, has the matches before any page that is still to be read.
+bool ListSearch::is_found_in(const Quicklist& list) const {
+  uint64_t found = 0;
+  for (const Quicklist::Chunk* chunk = forward_ ? list.first() : list.last();
+       chunk != nullptr && found < matches_; chunk = forward_ ? chunk->next : chunk->prev) {
+    const Part& page = *chunk->page;
+    if (page.lacks == sought_.number) continue;
+    if (!chunk->cold()) {
+      found += count_equal(page, page.bytes(), element_, matches_);
+    } else if (page.born <= sought_.number) {
+      return false;
+    }
   }
-  return found_ >= matches_ || seen_ >= most_;
+  return found >= matches_;
 }
 
 ListSearch::Wanted read_list_remove(std::string_view operands) {

@@ -22,6 +22,8 @@
 
 namespace holdfast {
 
+class Quicklist;
+
 class ListSearch {
  public:
   struct Wanted {
@@ -49,10 +51,13 @@ class ListSearch {
 
  private:
   Parts& pages() const { return reader_.hold().parts(); }
-  State go_on(uint64_t bytes);
-  bool has_enough();
+  State go_on(const Quicklist& list, uint64_t bytes);
+  void mark();
+  bool has_enough(const Quicklist& list);
+  bool is_found_in(const Quicklist& list) const;
 
   const std::string element_;
+  const bool forward_;
   const uint64_t matches_, most_;
   PartReader reader_;
   const Parts::Sought sought_{element_, reader_.hold().version()};

@@ -68,7 +68,8 @@ class SimDisk final : public Disk {
   std::unique_ptr<SimDisk> fork(uint64_t seed) const;
   // Writes, flushes and changes of names so far.
   uint64_t changes() const { return changes_; }
-  // Reads so far whose caller waited for them.
+  // Reads so far, and those whose caller waited for them.
+  uint64_t reads() const { return reads_; }
   uint64_t waited_reads() const { return waited_reads_; }
   // reserve() was refused for want of room so often.
   uint64_t refused_reserves() const { return refused_reserves_; }
@@ -145,7 +146,7 @@ class SimDisk final : public Disk {
   uint64_t fail_sync_in_ = 0;  // 0: never
   bool sync_lies_ = false;
   uint64_t changes_ = 0;
-  std::atomic<uint64_t> waited_reads_ = 0;
+  std::atomic<uint64_t> reads_ = 0, waited_reads_ = 0;
   std::atomic<uint64_t> refused_reserves_ = 0;
   std::optional<uint64_t> changes_left_;
   bool powered_ = true;

@@ -1,0 +1,58 @@
+// LREM in a list whose pages are on the device, while other clients change that list.
+#include <doctest/doctest.h>
+
+#include "tests/support/disk_server.h"
+
+namespace holdfast::list_search_test {
+namespace {
+
+constexpr int kJobs = 4000;
+
+std::string job(int number) { return std::to_string(number) + std::string(100, 'j'); }
+
+struct Backlog : DiskServer {
+  Backlog() {
+    CollectionLimits limits;
+    limits.large_bytes = limits.part_bytes = 1024;
+    limits.list_max_listpack_size = 8;
+    keyspace().set_limits(limits);
+    std::vector<std::string> push = {"RPUSH", "q"};
+    for (int i = 0; i < kJobs; ++i) push.push_back(job(i));
+    run(push);
+    save();
+    keyspace().parts().cool(UINT64_MAX, true);
+    REQUIRE(keyspace().parts().cold_count() > 300);
+  }
+};
+
+}  // namespace
+
+TEST_CASE("list search: two removals from one page both end at that page") {
+  Backlog backlog;
+  const auto first = backlog.connect(), second = backlog.connect();
+  backlog.disk().set_delay(0);
+  const uint64_t waited_reads = backlog.disk().waited_reads();
+  first->send({"LREM", "q", "1", job(101)});
+  second->send({"LREM", "q", "1", job(102)});
+  const uint64_t reads = backlog.disk().reads();
+  CHECK(first->received(1000) == ":1\r\n");
+  CHECK(second->received() == ":1\r\n");
+  CHECK(backlog.disk().reads() - reads < 400);  // Each has read 128 pages ahead.
+  CHECK(backlog.disk().waited_reads() - waited_reads < 5);
+}
+
+TEST_CASE("list search: it goes on to the next match if a consumer takes the first") {
+  Backlog backlog;
+  REQUIRE(backlog.run({"LSET", "q", "3000", job(200)}) == "+OK\r\n");
+  const auto searcher = backlog.connect();
+  backlog.disk().hold_reads(1);
+  searcher->send({"LPOS", "q", job(200)});
+  CHECK(searcher->received().empty());
+  backlog.disk().hold_reads(UINT64_MAX);
+  REQUIRE(backlog.run({"LTRIM", "q", "500", "-1"}) == "+OK\r\n");
+  const uint64_t waited_reads = backlog.disk().waited_reads();
+  CHECK(searcher->received(5000) == ":2500\r\n");
+  CHECK(backlog.disk().waited_reads() - waited_reads < 5);
+}
+
+}  // namespace holdfast::list_search_test
