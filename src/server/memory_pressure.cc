@@ -32,7 +32,9 @@ size_t Server::fetch_values(Session& session, const Command* command,
   if (command != nullptr && command->has(kOnVolume)) {
     return fetch_blocks(session, *command, args, waits);
   }
-  if (command == nullptr || !command->reads_values) return 0;
+  if (command == nullptr) return 0;
+  const bool of_collections = !command->reads_values && command->full_name == "object|encoding";
+  if (!command->reads_values && !of_collections) return 0;
   std::vector<FoundKey> keys;
   if (!command->arity_ok(args.size()) || !find_keys(command->spec, args, &keys)) return 0;
   const DbId db = shards_.physical(session.settings.db);
@@ -47,6 +49,7 @@ size_t Server::fetch_values(Session& session, const Command* command,
       wanted += fetch_pages(session, shard->keyspace(), *object) ? 1 : 0;
     }
     if (object == nullptr || !object->cold()) continue;
+    if (of_collections && !object->is_collection()) continue;
     if (command->reads_length && object->cold_size().length > 0) continue;
     if (waits) memory_.want(*object);
     ++wanted;
