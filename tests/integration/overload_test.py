@@ -71,13 +71,26 @@ def test_large_requests_wait_in_their_sockets():
         check(most_mb <= 1.2 * 128 + 50, f"{most_mb} MB were resident")
 
 
-def test_a_client_that_stops_within_a_large_request_holds_up_nobody():
-    with Server("memory.limit=64mb") as server, many_clients(server.port, 6) as clients:
+def test_clients_that_stop_within_a_large_request_hold_up_nobody():
+    with Server("memory.limit=64mb") as server, many_clients(server.port, 201) as clients:
+        request = Client.encode("SET", "stalled", 2 * NOISE)
         for stalled in clients[1:]:
-            stalled.send_raw(Client.encode("SET", "stalled", NOISE)[:20_000])
+            stalled.send_raw(request[:100_000])
+        clients[0].socket.settimeout(8)
         check_equal(clients[0]("SET", "whole", NOISE), "OK")
-        clients[1].send_raw(Client.encode("SET", "stalled", NOISE)[20_000:])
+        clients[1].send_raw(request[100_000:])
         check_equal(clients[1].read(), "OK")
+
+
+def test_paused_writes_are_not_closed_and_let_large_reads_pass():
+    with Server("memory.limit=128mb") as server, server.client() as c, \
+            ThreadPoolExecutor(1) as pool:
+        c("CLIENT", "PAUSE", 11_000, "WRITE")
+        writes = pool.submit(write_at_once, server.port, 40, NOISE[:MB])
+        time.sleep(1)
+        check_equal(c("EXISTS", *range(30_000)), 0)
+        check_equal(c("DBSIZE"), 0, "keys, before the pause has ended")
+        writes.result()
 
 
 def key_in(cluster, view):
@@ -118,8 +131,7 @@ def test_a_search_in_a_backlog_holds_up_only_its_caller():
     with Cluster(PATIENT, "memory.limit=32mb", coordinators=1, gateways=1) as cluster:
         cluster.healthy()
         with cluster.client("g1", timeout=60) as c, cluster.client("g1", timeout=60) as other:
-            for first in range(0, jobs, 500):
-                c("RPUSH", "q", *(NOISE[i:i + 1000] for i in range(first, first + 500)))
+            push_jobs(c, jobs)
             before = epochs(cluster)
             old = NOISE[jobs - 100:][:1000]
             for search, wanted in [(("LPOS", "q", old), jobs - 100),
@@ -136,6 +148,53 @@ def test_a_search_in_a_backlog_holds_up_only_its_caller():
         check_equal(epochs(cluster), before, "epochs")
 
 
+def push_jobs(client, count):
+    for first in range(0, count, 500):
+        client("RPUSH", "q", *(NOISE[i:i + 1000] for i in range(first, first + 500)))
+
+
+def test_searches_through_a_gateway_share_connections():
+    with Server() as server, Server("mode=gateway", f"gateway.seeds=127.0.0.1:{server.port}") \
+            as gateway, many_clients(gateway.port, 100) as clients, server.client() as c:
+        for client in clients:
+            client.send("LREM", "q", 1, "job")
+        check_equal({client.read() for client in clients}, {0})
+        check(int(info(c)["connected_clients"]) < 20, "each client has a connection to the node")
+
+
+def test_a_copy_from_a_replica_has_what_it_has_yet_to_apply():
+    with Group(PATIENT, "memory.limit=32mb") as group, Server() as follower:
+        primary = group.primary()
+        replica = primary % 3 + 1
+        with group.client(primary, timeout=60) as c, follower.client() as copy:
+            push_jobs(c, 60_000)
+            group.wait_applied(replica)
+            # A replica refuses copies until it has once been seen to be up to date.
+            with group.client(replica) as first:
+                check(first("PSYNC", "?", -1).startswith("FULLRESYNC"), "the first copy")
+            group.servers[replica].process.send_signal(signal.SIGSTOP)
+            c.pipeline([("LREM", "q", 0, NOISE[i:i + 1000]) for i in range(20)] + [("SET", "k", 1)])
+            commit = group.shard(primary)["commit"]
+            group.servers[replica].process.send_signal(signal.SIGCONT)
+            wait_for("the entries", lambda: group.shard(replica)["durable"] >= commit)
+            copy("REPLICAOF", "127.0.0.1", group.ports[replica])
+            wait_for("the link", lambda: info(copy)["master_link_status"] == "up", 60)
+            c("SET", "last", 1)
+            wait_for("the last write", lambda: copy("GET", "last"), 60)
+            check_equal([copy("GET", "k"), copy("LLEN", "q")], [b"1", 60_000 - 20])
+
+
+def test_a_script_that_trims_a_backlog_does_not_read_it():
+    with Group(PATIENT, "memory.limit=32mb") as group:
+        primary = group.primary()
+        with group.client(primary, timeout=60) as c:
+            push_jobs(c, 100_000)
+            c("EVAL", "for i = 1, 19 do redis.call('ltrim', KEYS[1], 5000, -1) end", 1, "q")
+            check_equal(c("LLEN", "q"), 5000)
+        most_mb = peak_mb(group.servers[primary])
+        check(most_mb <= 120, f"{most_mb} MB were resident")
+
+
 def test_an_endless_script_is_ended_and_leaves_nothing():
     with Cluster(PATIENT, "cluster.busy_timeout_ms=1000", coordinators=1, gateways=1,
                  shards=3) as cluster, cluster.client("g1", timeout=30) as c:
@@ -146,13 +205,14 @@ def test_an_endless_script_is_ended_and_leaves_nothing():
         for script, *keys in [
                 (count + "redis.call('lpop', KEYS[2]) " + ENDLESS, "a", "{a}list"),
                 (count + "redis.call('incr', KEYS[2]) " + ENDLESS, "a", "b"),
+                (count + "local s = ('x'):rep(1e6) while true do redis.sha1hex(s) end", "a"),
                 ("while true do pcall(redis.call, 'incr', KEYS[1]) end", "a"),
                 ("while true do pcall(function() " + ENDLESS + " end) end",)]:
             check("has changed nothing" in c.error("EVAL", script, len(keys), *keys), script)
         check_equal([c("EXISTS", "a", "b"), c("LRANGE", "{a}list", 0, -1)], [0, [b"kept"]])
         check_equal(epochs(cluster), before, "epochs")
         logs = "".join(cluster.servers[name].log() for name in cluster.storage())
-        check_equal(logs.count("a script is ended"), 4, "scripts that ran")
+        check_equal(logs.count("a script is ended"), 5, "scripts that ran")
 
 
 def test_a_script_that_fails_by_itself_keeps_its_writes_as_in_redis():
