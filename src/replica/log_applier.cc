@@ -16,7 +16,7 @@ uint64_t LogApplier::step_bytes() const { return host_.keyspace.limits().large_b
 
 Status LogApplier::step(LogSummary* applied, Seq upto) {
   HF_ASSERT(upto <= host_.core.committed().seq);
-  const uint64_t budget = step_bytes() + std::exchange(received_, 0);
+  const uint64_t budget = step_bytes() + received_;
   EntryReplay replay(host_.keyspace, *applied);
   Status status;
   uint64_t bytes = 0;
@@ -45,6 +45,7 @@ Status LogApplier::step(LogSummary* applied, Seq upto) {
   if (!status.ok()) return status;
   log_clock_ms_ = std::max(log_clock_ms_, replay.log_clock_ms());
   *applied = replay.log();
+  received_ = applied->last == host_.core.last() ? 0 : received_ - std::min(received_, bytes);
   if (!waits && applied->last.seq < upto) go_on_soon();
   return {};
 }
@@ -67,7 +68,7 @@ Result<Bytes> LogApplier::entries_from(Seq next, Seq upto) {
     if (entries.ok()) fetched_ = std::make_shared<const std::string>(std::move(entries.value()));
     go_on_soon();
   };
-  constexpr uint64_t kFetchBytes = 1 << 20;
+  constexpr uint64_t kFetchBytes = 8 << 20;  // A busy device may take long for any read.
   const Seq on_device = std::min(upto, host_.core.durable());
   host_.engine.fetch_log(host_.shard, next, on_device, kFetchBytes, lifetime_.guard(fetched));
   return Bytes();

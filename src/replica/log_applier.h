@@ -1,7 +1,7 @@
 // LogApplier: applies committed entries to a keyspace that has not made them itself.
 //
 // However much is to be applied, a turn stays short. A step takes 1 MiB, and as much again as has
-// come from the primary since the last one, so a backlog never grows for want of steps. Entries
+// come from the primary and is not applied, so a backlog never grows for want of steps. Entries
 // that have left memory, and the pages that LREM has to search, are read in the background.
 //
 // Threads: the reactor's only.

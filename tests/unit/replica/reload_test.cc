@@ -1,4 +1,5 @@
-// A primary that is deposed with uncommitted writes sets its keyspace right without a new start.
+// A primary that is deposed with uncommitted writes sets its keyspace right without a new start,
+// and applies the log in steps as a follower does.
 #include <doctest/doctest.h>
 
 #include "tests/support/disk_group.h"
@@ -67,6 +68,27 @@ TEST_CASE("reload: a damaged record is left to a new start, which repairs it") {
   group.change = {};
   group.check_same();
   CHECK(group.value(old, "rotten") == "value");
+}
+
+// Otherwise entries would leave its memory, and it would fall behind for good on a busy device.
+TEST_CASE("log applier: a follower applies at once what it has received, however it is committed") {
+  DiskGroup group(1);
+  DiskGroup::Node& follower = group.backup();
+  CollectionLimits limits = follower.keyspace().limits();
+  limits.large_bytes = 1000;
+  follower.keyspace().set_limits(limits);
+  int late = 0;
+  group.change = [&](Message*) {
+    late += follower.shard().applies() ? 1 : 0;
+    return true;
+  };
+  for (int turn = 0; turn < 100; ++turn) {
+    for (int i = 0; i < 10; ++i) group.put("key", std::string(900, 'v'));
+    group.primary().shard().submit();
+    group.reactor.run_for(1);
+  }
+  group.check_same();
+  CHECK(late == 0);
 }
 
 }  // namespace holdfast::reload_test
