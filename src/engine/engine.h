@@ -176,6 +176,14 @@ enum class Salvage : uint8_t {
   kEmpty,   // everything but its identity and its hard states
 };
 
+// What all shards of an engine have given to its log. Their replicas keep this, because a write
+// that waits behind those of other shards has not stalled.
+struct LogBacklog {
+  uint64_t bytes = 0;       // not written yet
+  int64_t progress_ns = 0;  // when a write was last completed
+  uint64_t bytes_then = 0;
+};
+
 class Engine {
  public:
   using Done = std::function<void(Status)>;
@@ -185,6 +193,8 @@ class Engine {
   using RecordVisitor = std::function<bool(const RecordKey& key, std::string_view image)>;
 
   virtual ~Engine() = default;
+
+  LogBacklog backlog;
 
   virtual EngineInfo info() const = 0;
 

@@ -20,14 +20,13 @@ std::vector<Epoch> ClusterWorld::epochs() {
   return found;
 }
 
-// Clients write at once what the devices need seconds for.
+// Clients write at once what the devices need seconds for, to all shards, which share them.
 void ClusterWorld::try_burst() {
   constexpr uint64_t kValueBytes = 4000, kClients = 24;
-  const std::string key = "{burst}";
-  ClusterNode& leads = *primary(shard_of(key));
-  const uint64_t log_bytes = leads.options().engine_wal_bytes;
+  const std::vector<std::string> keys = key_of_each_shard("burst");
+  const uint64_t log_bytes = primary(shard_of(keys[0]))->options().engine_wal_bytes;
   if (log_bytes > 512 << 10) return;  // To fill a larger one takes a simulation long.
-  note("a trial sends a burst of writes to " + leads.host());
+  note("a trial sends a burst of writes");
   const std::vector<Epoch> before = epochs();
   for (const auto& node : keepers()) node->disk().set_speed(log_bytes / 3);
   std::string value(kValueBytes, 0);
@@ -35,16 +34,16 @@ void ClusterWorld::try_burst() {
   const uint64_t writes = log_bytes * 3 / 4 / kValueBytes / kClients;
   std::vector<std::unique_ptr<Probe>> clients;
   while (clients.size() < kClients) {
-    clients.push_back(probe(leads.host()));
+    clients.push_back(probe(primary(shard_of(keys[clients.size() % keys.size()]))->host()));
     call(*clients.back(), {"PING"});
   }
   for (uint64_t i = 0; i < writes; ++i) {
-    for (const auto& client : clients) client->send({"SET", key, value});
+    for (size_t c = 0; c < kClients; ++c) clients[c]->send({"SET", keys[c % keys.size()], value});
   }
   for (uint64_t i = 0; i < writes; ++i) {
     for (const auto& client : clients) expect(*client, "C32: a burst", kPatienceMs);
   }
-  call(*clients.front(), {"DEL", key});
+  for (size_t c = 0; c < keys.size(); ++c) call(*clients[c], {"DEL", keys[c]});
   for (const auto& node : keepers()) node->disk().set_speed(0);
   settle("a burst");
   if (epochs() != before) throw Violation("C32: an epoch changes in a burst of writes");

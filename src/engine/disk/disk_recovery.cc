@@ -101,6 +101,8 @@ Status DiskEngine::load() {
   const CheckpointPointer older = store_.older ? store_.older->checkpoint : CheckpointPointer{};
   data_ = std::make_unique<DataStore>(reactor_, *store_.data, store_.superblock.uuid,
                                       options_.grow_bytes);
+  // The log's large values go to this file, behind whatever checkpoints write.
+  data_->on_written = [this] { backlog.progress_ns = reactor_.clock().boot_ns(); };
   if (salvage_ && salvage_->second == Salvage::kEmpty) return with_place(load_empty());
   Status status = data_->load(store_.superblock.checkpoint, older, &metas_);
   if (status.ok()) status = load_log();

@@ -263,7 +263,8 @@ void ReplicaCore::append_local(const LogSlice& slice) {
   const uint64_t write = next_write_++;
   const uint64_t bytes = slice.entries.size();
   log_write_bytes_ += bytes;
-  const auto needs_ns = static_cast<int64_t>(log_write_bytes_) * ReplicaOptions::kDiskNsPerByte;
+  const uint64_t ahead = std::max(log_write_bytes_, device_bytes_ + bytes);
+  const auto needs_ns = static_cast<int64_t>(ahead) * ReplicaOptions::kDiskNsPerByte;
   log_writes_.push_back({write, now_ + needs_ns, slice.last.seq, bytes});
   act(AppendLog{write, slice});
 }
