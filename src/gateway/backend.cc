@@ -317,7 +317,7 @@ void Backend::on_readable() {
     since_ns_ = context_.reactor.clock().mono_ns();
     suspected_ = false;
     if (!take({buffer, result.bytes}, since_ns_)) return close("what came is no answer");
-    if (was_full && unanswered_bytes() < context_.queue_limit / 2) {
+    if (was_full && !full(2)) {
       was_full = false;
       context_.on_relief(*this);
     }

@@ -140,7 +140,11 @@ class Backend final : public ConnHandler, private ReplySink {
     return first_ == nullptr ? 0 : queue_.appended() - answered_;
   }
   size_t unanswered() const { return unanswered_; }
-  bool full() const { return unanswered_bytes() > context_.queue_limit; }
+  // `part`: 2 asks whether it is half full.
+  bool full(uint64_t part = 1) const {
+    constexpr size_t kMostCommands = 50'000;  // Whoever comes next waits for all of them.
+    return unanswered_bytes() > context_.queue_limit / part || unanswered_ > kMostCommands / part;
+  }
   bool was_full = false;  // somebody waits for relief
   bool connected() const { return state_ == State::kReady; }
   bool closed() const { return state_ == State::kClosed; }

@@ -284,7 +284,9 @@ bool GatewaySession::has_room(GatewayNode* node) {
   if (node == nullptr) return true;
   Backend& backend =
       own_mode() ? *own_link(*node) : gateway_.shared(*node, protocol(), settings.db, id());
-  if (!backend.full()) return true;
+  // One short command always goes, so that a client is not stuck behind all who send floods.
+  constexpr size_t kShortBytes = 1024;
+  if (!backend.full() || (idle() && raw_.size() <= kShortBytes)) return true;
   throttled_ = true;
   gateway_.throttle(*this, backend);
   return false;

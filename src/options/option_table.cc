@@ -408,8 +408,8 @@ const OptionSpec kTable[] = {
      "yes: in a cluster, a script or function keeps its place in a pipeline only for the keys that "
      "it declares, which is faster. no: it keeps its place for all keys."},
     {byte_size(&O::gateway_queue_bytes, 64 << 10), "gateway.queue_bytes", "", "bytes", kAtStart,
-     "When more than this waits on one connection to a node, the gateway stops reading from the "
-     "clients that use that connection."},
+     "When more than this, or more than 50,000 commands, wait on one connection to a node, the "
+     "gateway stops reading from the clients that use it. Each may still send one short command."},
 
     {yes_no(&O::transaction_rollback), "transaction.rollback", "transaction-rollback", "", kRuntime,
      "yes: a transaction or script that fails is rolled back. no: its earlier writes remain, as in "
