@@ -385,7 +385,7 @@ guided: ## build/release/guided/holdfast: the faster build of the packages, whic
 	@scripts/deps.sh --build $(TRAINING_PACKAGES)
 	@$(MAKE) --no-print-directory -j$(JOBS) $(B)/guided/holdfast
 
-bench: guided build/tests/load build/tests/queue_load ## side by side with Redis 8.8 and Valkey 9.1, as ratios; BENCH_ARGS="--section NAME": one part
+bench: guided build/tests/load build/tests/queue_load build/tests/flood ## side by side with Redis 8.8 and Valkey 9.1, as ratios; BENCH_ARGS="--section NAME": one part
 	@HOLDFAST=$(B)/guided/holdfast scripts/bench.py $(BENCH_ARGS)
 
 soak: build ## half an hour as a cache, beside Redis; SOAK_ARGS="--minutes N --limit-mb N"

@@ -29,6 +29,8 @@ few       durable SETs of 1 to 16 clients, one at a time, beside Redis with appe
 documents JSON documents beside strings and Kvrocks, indexes at two sizes, and vectors
 queues    a queue that is larger than memory, and other large values, beside Redis and Kvrocks; not
           by default, because it needs 30 GB of disk
+overload  a group and three shards under 2 and 10 times the writes that they can serve, and LREM
+          in a backlog; not by default, because it takes a quarter of an hour
 rollback  processor time of a transaction with transaction.rollback and without; not by default
 against   this build beside another one, --against PROGRAM: processor time a command, and memory;
           not by default
@@ -66,6 +68,7 @@ from benchmark.instructions import instructions
 from benchmark.large import large
 from benchmark.latency import latency
 from benchmark.memory import memory
+from benchmark.overload import overload
 from benchmark.queues import add_queue_options, queues
 from benchmark.replicated import replicated
 from benchmark.restart import restart
@@ -80,8 +83,8 @@ from benchmark.wal import wal
 
 SECTIONS = {s.__name__: s for s in (volatile, durable, suite, threads, gateway, spanning,
                                     replicated, restart, latency, memory, large, scrape, tls,
-                                    copies, wal, few, documents, queues, rollback, against,
-                                    instructions)}
+                                    copies, wal, few, documents, queues, overload, rollback,
+                                    against, instructions)}
 RUNS = {"large": 3, "few": 9, "queues": 1, "rollback": 11, "against": 11}  # of the others: 5
 
 
@@ -136,7 +139,7 @@ def parse() -> argparse.Namespace:
     if options.against and not options.section:
         options.section = ["against"]
     elif not options.section:
-        options.section = ["volatile", "durable", "suite"] if options.only else list(SECTIONS)[:-4]
+        options.section = ["volatile", "durable", "suite"] if options.only else list(SECTIONS)[:-5]
         if options.skip_memory and not options.only:
             options.section.remove("memory")
     return options
