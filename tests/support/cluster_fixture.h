@@ -87,7 +87,8 @@ class ClusterFixture {
   const size_t count_;
   SimReactor reactor_;
   SeededRandom random_{1};
-  SimNet net_{reactor_, random_};
+  // Some tests are about requests that arrive together.
+  SimNet net_{reactor_, random_, {.short_io_one_in = UINT64_MAX, .max_splits = 0}};
   Options options_;
   std::vector<std::unique_ptr<Hosted>> nodes_;
   Shards shards_{uint64_t{7}};

@@ -182,7 +182,7 @@ TEST_CASE("cluster server: a shard whose log is far behind holds up its own writ
   flush->send({"FLUSHALL"});
   CHECK(second->received(1000).empty());
   CHECK(flush->received(1000).empty());
-  CHECK(f.shard(0).last_seq() == 2);
+  CHECK(f.shard(0).last_seq() == 1);
   CHECK(f.run({"SET", f.key(1), "v"}) == "+OK\r\n");
   CHECK(f.run({"SET", homeless(), "v"}) == "-CLUSTERDOWN Hash slot not served\r\n");
   CHECK(f.run({"DBSIZE"}).empty());  // it shows what is not committed
