@@ -95,7 +95,8 @@ def test_paused_writes_are_not_closed_and_let_large_reads_pass():
 
 def key_in(cluster, view):
     first, last = map(int, view["slots"].split(b"-"))
-    return next(i for i in range(1000) if first <= cluster.ask("s1", "CLUSTER", "KEYSLOT", i) <= last)
+    return next(key for key in range(1000)
+                if first <= cluster.ask("s1", "CLUSTER", "KEYSLOT", key) <= last)
 
 
 def test_a_deposed_primary_touches_no_other_shard():
