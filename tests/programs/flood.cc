@@ -98,7 +98,7 @@ class Flood {
     } while (++client.sent < due && !is_long && client.head.size() < kBatchBytes);
   }
 
-  std::mt19937_64 random_{1};
+  std::mt19937_64 random_{std::random_device{}()};
   std::string value_;  // with its line end
   const uint64_t keys_;
 };
