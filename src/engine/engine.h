@@ -281,12 +281,12 @@ class Engine {
     return visit_records(shard, visit);
   }
 
-  // The same in steps of about 1 MiB, beside everything else. `place` is empty at first, and lives
-  // until `done`, which may run inside the call. kNotFound: all were visited before this step.
+  // Visits about 1 MiB of the shard's records in the background. `place` is empty at first, and
+  // lives until `done`, which may run inside the call. kNotFound: all were visited before.
   // REQUIRES: nothing of the shard was written since its last checkpoint was finished.
   virtual void fetch_records(ShardId shard, std::string* place, const RecordVisitor& visit,
                              const Done& done);
-  // That checkpoint; an empty one if there is none.
+  // The shard's last finished checkpoint, or an empty one if there is none.
   virtual Result<CheckpointMeta> last_checkpoint(ShardId shard) = 0;
 
   // Moves the live records of a place that is mostly dead, of the last finished checkpoint, so that

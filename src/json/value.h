@@ -33,7 +33,7 @@ class Value {
   // The text of any value; that of a tree is put into `scratch`.
   std::string_view text(std::string* scratch) const;
   void append_to(std::string* out) const;
-  // The same for every Value of one place in one document, as long as that does not change.
+  // Identifies the place of this value in its document, as long as the document does not change.
   const void* address() const {
     return tree_ == nullptr ? static_cast<const void*>(text_.data()) : tree_;
   }

@@ -86,7 +86,7 @@ class ClientMemory {
   // A flooded subscriber was sent more.
   void subscriber_lags() { slows_publishers_ = slows_publishers_ || floods(2); }
   bool slows_publishers() const { return slows_publishers_; }
-  // That client's end_wait() is called when the flood has ebbed, or after a short while.
+  // Has the client's end_wait() called when the flood has ebbed, or after a short while.
   void wake_later(uint64_t client) { waiting_.push_back(client); }
 
   // Behind the writes of each turn.

@@ -115,7 +115,7 @@ class CommandContext : public Call {
   void bind_all(Shard& shard);
   // False inside of a transaction or a script: a command that would wait answers at once then.
   bool may_block() const { return outer_ == nullptr; }
-  // It may run again in a later turn: see repeat().
+  // Whether the command may run again in a later turn: see repeat().
   bool may_pause() const { return may_block() && !from_source(); }
   // A followed server has carried it out (redis_source.h): it is to be done whatever the limits are
   // here, and nothing has expired before that server says so, however late it comes.

@@ -77,7 +77,7 @@ class KeyLocks {
   void enqueue(Owner& owner, std::span<const LockedKey> keys);
   // Gives the owner the keys that it waits for, if it is its turn. True: it holds them.
   bool grant(Owner& owner, int64_t now_ns);
-  // The same whoever else has them: the owner had them under another primary.
+  // Gives the owner its keys without a wait, because it held them under another primary.
   void restore(Owner& owner, int64_t now_ns);
   // The owners whose turn may have come since the last call, oldest first.
   std::vector<AttemptId> take_candidates();
