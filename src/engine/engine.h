@@ -176,14 +176,6 @@ enum class Salvage : uint8_t {
   kEmpty,   // everything but its identity and its hard states
 };
 
-// What all shards of an engine have given to its log. Their replicas keep this, because a write
-// that waits behind those of other shards has not stalled.
-struct LogBacklog {
-  uint64_t bytes = 0;       // not written yet
-  int64_t progress_ns = 0;  // when a write was last completed
-  uint64_t bytes_then = 0;
-};
-
 class Engine {
  public:
   using Done = std::function<void(Status)>;
@@ -194,9 +186,10 @@ class Engine {
 
   virtual ~Engine() = default;
 
-  LogBacklog backlog;
-
   virtual EngineInfo info() const = 0;
+  // When the device last completed a write of any shard, by Clock::boot_ns(); 0 if that is not
+  // known. A write that waits behind others has not stalled.
+  virtual int64_t last_write_ns() const { return 0; }
 
   // Opens or creates the store; called once, before anything else.
   virtual Result<std::vector<RecoveredShard>> open() = 0;

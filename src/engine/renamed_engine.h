@@ -17,6 +17,7 @@ class RenamedEngine final : public Engine {
   RenamedEngine(Engine& engine, ShardId there) : engine_(engine), there_(there) {}
 
   EngineInfo info() const override { return engine_.info(); }
+  int64_t last_write_ns() const override { return engine_.last_write_ns(); }
   Result<std::vector<RecoveredShard>> open() override { return engine_.open(); }
   uint64_t identity() const override { return engine_.identity(); }
   Result<std::vector<RecoveredShard>> salvage(ShardId, Salvage how) override {

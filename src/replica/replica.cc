@@ -98,9 +98,7 @@ void Replica::step(const Event& event) {
 
 void Replica::handle(const Event& event) {
   ReplicaCore::Actions actions;
-  const LogBacklog& backlog = engine_.backlog;
-  const auto needs_ns = static_cast<int64_t>(backlog.bytes_then) * ReplicaOptions::kDiskNsPerByte;
-  core_->share_device(backlog.bytes, backlog.progress_ns + needs_ns);
+  core_->device_wrote(engine_.last_write_ns());
   core_->step(event, now_ns(), &actions);
   lease_end_ns_ = core_->lease_end_ns();
   if (std::holds_alternative<SnapshotInstalled>(event)) logged_ = core_->last().seq;
@@ -205,16 +203,7 @@ void Replica::append(const AppendLog& append) {
   logged_ = group.last;
   if (!engine_.info().allows(kNewestFormat))
     require_format(engine_, format_for_entries(group.bytes));
-  const uint64_t bytes = group.bytes.size();
-  engine_.backlog.bytes += bytes;
-  auto done = [&backlog = engine_.backlog, &clock = reactor_.clock(), bytes,
-               written = when_written(append.write, append.slice.last.seq)](const Status& status) {
-    backlog.bytes -= bytes;
-    backlog.bytes_then = backlog.bytes;
-    backlog.progress_ns = clock.boot_ns();
-    written(status);
-  };
-  engine_.append(shard_, std::move(group), std::move(done));
+  engine_.append(shard_, std::move(group), when_written(append.write, append.slice.last.seq));
 }
 
 void Replica::perform(Action& action) {

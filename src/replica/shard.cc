@@ -110,6 +110,7 @@ void Shard::emit(const Effect& effect) {
     const PartStore::LoadLimit limit(keyspace_.parts());  // a replica will have no choice
     load_pages(effect, keyspace_);
   }
+  keyspace_.parts().defer_reads(false);  // The command cannot begin again any more.
   if (tried_ != nullptr) [[unlikely]]
     return try_effect(effect);
   if (has_key(effect.type)) {

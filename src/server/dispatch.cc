@@ -216,6 +216,8 @@ void Session::execute(const ParsedRequest& request, std::span<const std::string_
   const uint64_t errors_before = reply.error_count();
   if (undoable) {
     executor.run_undoable(context, route, clock_ns, !strict);
+  } else if (!route.everywhere && context.keyspace().parts().cold_count() > 0 && !nests) {
+    run_or_await_pages(context, clock_ns);
   } else {
     executor.run(context, clock_ns);
   }
@@ -251,6 +253,30 @@ void Session::execute(const ParsedRequest& request, std::span<const std::string_
   }
   settle_pushes();
   if (server_.after_command()) *clock_ns = server_.clock().mono_ns();
+}
+
+// A command that meets a cold page before it has changed anything is run again when the page has
+// come. Each wait brings four times as many pages as the last. A command that needs still more, or
+// whose pages do not stay in memory, reads the rest on the spot.
+void Session::run_or_await_pages(CommandContext& context, int64_t* clock_ns) {
+  constexpr int kMostWaits = 5;
+  constexpr int64_t kLookMs = 1000;  // Nobody wakes the session if the shard goes.
+  PartStore& parts = context.keyspace().parts();
+  const uint64_t start = output.position();
+  const auto hits = front.stats().keyspace_hits, misses = front.stats().keyspace_misses;
+  parts.defer_reads(page_waits_ < kMostWaits && context.may_pause());
+  try {
+    server_.executor().run(context, clock_ns);
+  } catch (const PageIsCold& cold) {
+    HF_ASSERT(!context.shard().has_emitted());
+    output.rewind(start);
+    front.stats().keyspace_hits = hits;
+    front.stats().keyspace_misses = misses;
+    context.repeat(std::move(progress), kLookMs);
+    const size_t neighbours = (size_t{1} << 2 * page_waits_++) - 1;
+    parts.fetch_all(parts.cold_pages_around(*cold.page, neighbours), waker());
+  }
+  parts.defer_reads(false);
 }
 
 // `request`: as the last call has left it, if there was one.

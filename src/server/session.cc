@@ -314,6 +314,7 @@ size_t Session::run_requests(std::string_view input, int64_t* clock_ns) {
       if (progress != nullptr) progress = nullptr;
       if (waits_since_ns_ != 0) {
         received_ns_ = read_ns;
+        page_waits_ = 0;
         waits_since_ns_ = 0;
       }
       if (output.unsent_bytes() >= kSendAtOnceBytes) {

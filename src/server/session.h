@@ -228,6 +228,7 @@ class Session final : public FrontClient, public CallOrigin {
   // `clock_ns`: monotonic time of the call's start, set to its end.
   void execute(const ParsedRequest& request, std::span<const std::string_view> args,
                const Route& route, int64_t now_ms, int64_t* clock_ns);
+  void run_or_await_pages(CommandContext& context, int64_t* clock_ns);
   bool is_paused(const Command& command, std::span<const std::string_view> args);
   std::string refusal(const Command& command, std::span<const std::string_view> args,
                       const Route& route, const WriteTag& number);
@@ -283,6 +284,7 @@ class Session final : public FrontClient, public CallOrigin {
   Shard* full_log_ = nullptr;            // that the next request waits for
   size_t values_awaited_ = 0;
   bool values_arrived_ = false;  // the next request runs in any case
+  uint8_t page_waits_ = 0;       // of the next request
   int moves_awaited_ = 0;        // looks at who serves the next request, in vain
 };
 

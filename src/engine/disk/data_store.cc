@@ -511,7 +511,6 @@ void DataStore::write_for_log(const Extent& extent, AlignedBuffer data, Done don
 }
 
 void DataStore::written(const Status& status) {
-  if (on_written) on_written();
   if (!status.ok() && failure_.ok()) {
     failure_ = status;
     post([this] { retry_space(); });  // what waits is told

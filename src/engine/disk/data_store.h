@@ -64,8 +64,6 @@ class DataStore {
   DataStore(const DataStore&) = delete;
   DataStore& operator=(const DataStore&) = delete;
 
-  std::function<void()> on_written;  // after each write of the file; may be empty
-
   // --- at open, in this order ---
   // Loads the checkpoint `current`; what only `older` names stays taken until the next one ends.
   Status load(const CheckpointPointer& current, const CheckpointPointer& older, ShardMetas* metas);

@@ -80,6 +80,7 @@ class DiskEngine final : public Engine {
             store_.hard_states.generation == 1,
             format_};
   }
+  int64_t last_write_ns() const override { return last_write_ns_; }
   Result<std::vector<RecoveredShard>> open() override;
   Result<std::vector<RecoveredShard>> salvage(ShardId shard, Salvage how) override;
   Status cut_log(ShardId shard, Seq last_kept) override;
@@ -245,6 +246,7 @@ class DiskEngine final : public Engine {
   std::optional<std::pair<ShardId, Salvage>> salvage_;  // while it opens so
   disk::DiskStore store_;
   StoreFormat format_ = StoreFormat::kAnyRelease;  // the highest that any superblock has
+  int64_t last_write_ns_ = 0;
   std::unique_ptr<BlockWriter> wal_writer_;
   std::unique_ptr<BlockWriter> data_writer_;
   std::unique_ptr<disk::WalReader> reader_;

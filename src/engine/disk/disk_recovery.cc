@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/io/timed_writer.h"
 #include "base/log.h"
 #include "base/mutant.h"
 #include "engine/disk/disk_engine.h"
@@ -101,8 +102,6 @@ Status DiskEngine::load() {
   const CheckpointPointer older = store_.older ? store_.older->checkpoint : CheckpointPointer{};
   data_ = std::make_unique<DataStore>(reactor_, *store_.data, store_.superblock.uuid,
                                       options_.grow_bytes);
-  // The log's large values go to this file, behind whatever checkpoints write.
-  data_->on_written = [this] { backlog.progress_ns = reactor_.clock().boot_ns(); };
   if (salvage_ && salvage_->second == Salvage::kEmpty) return with_place(load_empty());
   Status status = data_->load(store_.superblock.checkpoint, older, &metas_);
   if (status.ok()) status = load_log();
@@ -355,8 +354,9 @@ Status DiskEngine::start_writing(const WalScan& scan) {
   if (!wal.ok()) return wal.status();
   Result<std::unique_ptr<BlockWriter>> data = store_.data->open_writer(reactor_);
   if (!data.ok()) return data.status();
-  wal_writer_ = std::move(wal.value());
-  data_writer_ = std::move(data.value());
+  Clock& clock = reactor_.clock();
+  wal_writer_ = std::make_unique<TimedWriter>(std::move(wal.value()), clock, &last_write_ns_);
+  data_writer_ = std::make_unique<TimedWriter>(std::move(data.value()), clock, &last_write_ns_);
   const uint64_t generation = store_.hard_states.generation;
   data_->start(*data_writer_, generation);
   data_->owes(log_bytes());

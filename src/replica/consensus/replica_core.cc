@@ -128,6 +128,7 @@ void ReplicaCore::step(const Event& event, int64_t now_ns, Actions* actions) {
 void ReplicaCore::slept(int64_t ns) {
   leader_heard_ns_ += ns;
   for (auto& [id, peer] : peers_) peer.heard_ns += ns;
+  device_wrote_ns_ = std::min(device_wrote_ns_, now_) + ns;
   for (Outstanding& each : log_writes_) each.since_ns += ns;
   for (auto& [write, save] : saves_) save.second += ns;
 }
@@ -244,11 +245,7 @@ void ReplicaCore::written(uint64_t write) {
   durable_ = std::max(durable_, log_writes_.front().last);
   log_write_bytes_ -= log_writes_.front().bytes;
   log_writes_.pop_front();
-  // A device that works off a backlog has not stalled, so the next write's time counts from now.
-  if (!log_writes_.empty()) {
-    Outstanding& next = log_writes_.front();
-    next.since_ns = std::max(next.since_ns, now_);
-  }
+  device_wrote(now_);
   tail_.on_device(durable_);
   if (leading()) {
     advance_commit();
@@ -263,8 +260,7 @@ void ReplicaCore::append_local(const LogSlice& slice) {
   const uint64_t write = next_write_++;
   const uint64_t bytes = slice.entries.size();
   log_write_bytes_ += bytes;
-  const uint64_t ahead = std::max(log_write_bytes_, device_bytes_ + bytes);
-  const auto needs_ns = static_cast<int64_t>(ahead) * ReplicaOptions::kDiskNsPerByte;
+  const auto needs_ns = static_cast<int64_t>(log_write_bytes_) * ReplicaOptions::kDiskNsPerByte;
   log_writes_.push_back({write, now_ + needs_ns, slice.last.seq, bytes});
   act(AppendLog{write, slice});
 }
@@ -293,7 +289,7 @@ int64_t ReplicaCore::disk_stalls_ns() const {
   int64_t oldest = INT64_MAX;
   if (!log_writes_.empty()) oldest = log_writes_.front().since_ns;
   if (!saves_.empty()) oldest = std::min(oldest, saves_.begin()->second.second);
-  return oldest == INT64_MAX ? oldest : oldest + options_.disk_stall_ns;
+  return oldest == INT64_MAX ? oldest : std::max(oldest, device_wrote_ns_) + options_.disk_stall_ns;
 }
 
 int64_t ReplicaCore::lease_left_ns() const {

@@ -240,12 +240,8 @@ class ReplicaCore {
   bool whole() const { return whole_; }
   bool log_idle() const { return log_writes_.empty(); }  // no write of it is on its way
   uint64_t unwritten_bytes() const { return log_write_bytes_; }
-  // The device has so many bytes of all shards to write, and was not late before `due_ns`.
-  void share_device(uint64_t bytes, int64_t due_ns) {
-    device_bytes_ = bytes;
-    if (log_writes_.empty()) return;
-    log_writes_.front().since_ns = std::max(log_writes_.front().since_ns, due_ns);
-  }
+  // The device completed a write at that time, perhaps of another shard, so it had not stalled.
+  void device_wrote(int64_t at_ns) { device_wrote_ns_ = std::max(device_wrote_ns_, at_ns); }
   // The newest commit index that the epoch's leader has told this replica; 0: none yet.
   Seq leader_commit() const { return leader_commit_; }
   const std::vector<Member>& members() const { return members_; }
@@ -465,7 +461,7 @@ class ReplicaCore {
   uint64_t next_write_ = 1;
   std::deque<Outstanding> log_writes_;
   uint64_t log_write_bytes_ = 0;  // of all of them
-  uint64_t device_bytes_ = 0;
+  int64_t device_wrote_ns_ = kNever;
   std::map<uint64_t, std::pair<HardState, int64_t>> saves_;
   std::vector<Message> deferred_;  // wait for the newest promise
 

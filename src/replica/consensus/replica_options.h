@@ -13,7 +13,7 @@ namespace holdfast {
 struct ReplicaOptions {
   static constexpr int64_t kMs = 1'000'000;
   static constexpr int64_t kDrift = 1000;        // one part in so many
-  static constexpr int64_t kDiskNsPerByte = 25;  // 40 MB/s: what a log must do to look alive
+  static constexpr int64_t kDiskNsPerByte = 10;  // 100 MB/s: what a log must do to look alive
 
   ShardId shard = 0;
   Member self;

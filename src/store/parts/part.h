@@ -88,6 +88,11 @@ struct Part : PartLink, PartLabel {
   char* memory() const { return data - room; }  // from slabs::allocate()
 };
 
+// Thrown in place of a read that would hold up the thread; see PartStore::defer_reads().
+struct PageIsCold {
+  const Part* page;
+};
+
 // From slabs::allocate().
 char* copy_bytes(std::string_view bytes);
 

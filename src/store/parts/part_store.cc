@@ -221,6 +221,7 @@ void PartStore::load(Part& part) {
 
 std::string PartStore::read(const Part& part) const {
   if (!device_.on_device(part.ref)) throw ValueUnreadable("a snapshot is being installed");  // V4
+  if (defers_reads_ && is_page(part) && part.died == Part::kAlive) throw PageIsCold{&part};
   Result<std::string> bytes = bytes_read(device_.read(record_of(part)), home_of(part).type, part);
   if (bytes.ok()) return std::move(bytes.value());
   device_.damaged(home_of(part).key, bytes.status());
@@ -258,6 +259,23 @@ std::vector<Part*> PartStore::cold_pages_if_short(const Parts& pages) const {
   for (Part* page = pages.first_; page != nullptr; page = page->next) {
     if (page->data == nullptr && page->died == Part::kAlive && readable(*page))
       cold.push_back(page);
+  }
+  return cold;
+}
+
+// A walk has the pages behind it in memory, so only those ahead of it are cold.
+std::vector<Part*> PartStore::cold_pages_around(const Part& page, size_t most) const {
+  std::vector<Part*> cold = {find(page.ref)};
+  uint64_t bytes = page.size;
+  for (const auto side : {&Part::next, &Part::prev}) {
+    Part* part = page.*side;
+    for (size_t i = 0; i < most && part != nullptr; ++i, part = part->*side) {
+      if (part->died != Part::kAlive) continue;
+      if (part->data != nullptr || !readable(*part)) break;
+      bytes += part->size;
+      if (most_wanted_ != 0 && bytes > most_wanted_ / 2) return cold;
+      cold.push_back(part);
+    }
   }
   return cold;
 }

@@ -139,6 +139,11 @@ class PartStore {
   void fetch(const Part& part, std::function<void(Result<std::string>)> done) const;
   // The pages that are on the device only, unless the value is large.
   std::vector<Part*> cold_pages_if_short(const Parts& pages) const;
+  // While this is on, a page that could be fetched in the background is not read: PageIsCold is
+  // thrown instead.
+  void defer_reads(bool on) { defers_reads_ = on; }
+  // The page and up to `most` cold ones on each side of it, as far as they can stay in memory.
+  std::vector<Part*> cold_pages_around(const Part& page, size_t most) const;
   // Has them read back, and calls `done` in a later turn, also if some could not be read.
   void fetch_all(const std::vector<Part*>& pages, std::function<void()> done);
   // Forgets pages until about `bytes` are freed, and gives what was freed. `unread`: nothing is
@@ -185,6 +190,7 @@ class PartStore {
   std::map<RecordRef, StoredHead> heads_;
   std::deque<Released> released_;
   bool withholds_ = false;
+  bool defers_reads_ = false;
   uint64_t bytes_ = 0;  // of by_ref_
   uint64_t dead_bytes_ = 0;
   std::deque<std::shared_ptr<Parts>> to_sweep_;

@@ -322,8 +322,8 @@ TEST_CASE("replica core: a disk that writes hundreds of megabytes is busy, not s
   f.hold_log = true;
   f.step(Proposed{entries_behind(f.core->last(), f.core->epoch(), 1, EntryKind::kCommand,
                                  std::string(50 << 20, 'v'))});
-  f.propose();                                     // behind it
-  for (int i = 0; i < 17; ++i) f.tick(100 * kMs);  // 40 MB/s, and half a second
+  f.propose();  // behind it
+  for (int i = 0; i < 9; ++i) f.tick(100 * kMs);
   CHECK_FALSE(f.core->disk_stalled(f.now));
   for (int i = 0; i < 2; ++i) f.tick(100 * kMs);
   CHECK(f.core->disk_stalled(f.now));
@@ -336,7 +336,7 @@ TEST_CASE("replica core: a write that waits behind those of other shards has not
   f.hold_log = true;
   f.propose();
   for (int i = 0; i < 20; ++i) {
-    f.core->share_device(0, f.now);
+    f.core->device_wrote(f.now);
     f.tick(100 * kMs);
     CHECK_FALSE(f.core->disk_stalled(f.now));
   }
