@@ -43,11 +43,11 @@ BANNED_EXEMPT = {"src/resp/protocol/resp_client.cc": "a blocking client, not par
 # The largest circle of modules (a .cc with its .h) that include each other, per layer: it may only
 # shrink, and its number here with it.
 CIRCLES = {"base": 2, "options": 2, "engine": 2, "store": 3, "replica": 3, "resp": 2, "script": 2,
-           "server": 2, "coord": 1, "gateway": 3, "node": 2, "cli": 1, "json": 1,
+           "server": 2, "coord": 1, "gateway": 2, "node": 2, "cli": 1, "json": 1,
            "search": 1}
 # Asserts in release builds, per layer: there may only be more.
 ASSERTS = {"base": 46, "options": 0, "engine": 44, "store": 64, "replica": 59, "resp": 8,
-           "script": 3, "server": 18, "coord": 5, "gateway": 2, "node": 0, "cli": 0, "json": 1,
+           "script": 3, "server": 18, "coord": 5, "gateway": 25, "node": 0, "cli": 0, "json": 1,
            "search": 1}
 MOST_METHODS = 50  # public ones of a class, overloads counted once
 MAX_FILES = 50  # in one folder of src, not counting its subfolders

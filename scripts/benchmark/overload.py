@@ -19,11 +19,11 @@ from benchmark.gateway import Node, local_cluster
 from benchmark.jobs import Queue, jobs_in
 from benchmark.probes import Pinger, forget_peak, peak_bytes
 from benchmark.replicated import Group
-from benchmark.servers import ROOT, Rival, encoded, fail, settle
+from benchmark.servers import ROOT, Load, Rival, encoded, fail, fill, settle
 
 SECONDS = 4
 LIMIT_MB = 1280
-# By the size of a value: its bytes, the keys, and how many requests of a client give the peak rate.
+# By the size of a value: its bytes, the keys, and how many requests a client sends at a time.
 SIZES = {"100 B": (100, 100_000, 32), "100 KB": (100_000, 600, 2), "8 MB": (8_000_000, 8, 1)}
 TAGS = ["{a}", "{b}", "{c}"]  # They belong to three different shards.
 
@@ -67,7 +67,7 @@ def shards(options: argparse.Namespace, directory: pathlib.Path) -> Iterator[Sha
 def flood(door: Door, size: str, clients: int, rate: float = 0) -> tuple[float, int]:
     """Returns the OKs a second, and how many requests failed. Without a rate, clients wait."""
     size_bytes, keys, window = SIZES[size]
-    numbers = [SECONDS, clients, size_bytes, keys, rate, 0 if rate else window]
+    numbers = [SECONDS, clients, size_bytes, keys, rate, window]
     done = subprocess.run([ROOT / "build/tests/flood", *map(str, numbers),
                            *(f"{port}:{prefix}" for port, prefix in door)],
                           capture_output=True, text=True)
@@ -127,6 +127,28 @@ def backlog(options: argparse.Namespace, directory: pathlib.Path) -> None:
               f"{others.busy_ms:.0f} ms; {shape.epochs() - before} new epochs")
 
 
+def deposed(options: argparse.Namespace, directory: pathlib.Path) -> None:
+    """The node that leads ten shards loses one of them, with writes that are not committed."""
+    with local_cluster(options, directory, shards=10) as base:
+        gateway, node = Node("gateway", base), Node("s1", base + 11)
+        log = directory / "cluster-10/s1/log"
+        while node.cli("EPOCH").count("\nprimary\n") < 10:
+            for shard in range(1, 11):
+                gateway.cli("SHARD", "HANDOVER", str(shard), "11")
+            time.sleep(1)
+        fill(node, 5_000_000)
+        waits = []
+        for shard in range(1, 6):
+            with Load(gateway, ["-P", "16"], 100_000):
+                with Pinger(node.port, node.info("process_id")) as others:
+                    gateway.cli("SHARD", "FAILOVER", str(shard))
+                    time.sleep(5)
+            if f"reloaded shard={shard}" in log.read_text():
+                waits.append(f"{others.wait_ms:.0f} ({others.busy_ms:.0f})")
+        print("\nOne of ten shards with 5 million keys is deposed and reloaded. The longest wait at "
+              f"its node in ms, and in brackets the longest work: {', '.join(waits) or 'no reload'}")
+
+
 def overload(options: argparse.Namespace, directory: pathlib.Path) -> None:
     print(f"\noverload: SETs are offered for {SECONDS} s at a multiple of the peak rate. The "
           "columns are the rate as a share of\nthat peak, failed requests, the most resident MB of "
@@ -151,3 +173,5 @@ def overload(options: argparse.Namespace, directory: pathlib.Path) -> None:
         shutil.rmtree(place)
     if "backlog" in (options.only or ["backlog"]):
         backlog(options, directory)
+    if "deposed" in (options.only or ["deposed"]):
+        deposed(options, directory)

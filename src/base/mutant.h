@@ -152,6 +152,8 @@ enum class Mutant {
   kRestartDeposed,   // C33
   kKeepUncommitted,  // C3
   kSearchOnTheSpot,  // C32
+  kMissMessages,     // C34
+  kNoFence,          // C34
 };
 
 #ifdef HOLDFAST_MUTANTS

@@ -19,6 +19,7 @@
 #include "cli/tools.h"
 #include "cli/value_comparison.h"
 #include "node/info_reply.h"
+#include "resp/protocol/refusals.h"
 #include "store/key.h"
 
 namespace holdfast {
@@ -54,12 +55,13 @@ Result<std::vector<std::string>> find_redirections(RespClient& server) {
     if (!answer.ok()) return answer.status();
     const std::string& text = answer.value().text;
     if (!answer.value().error()) continue;
-    if (!text.starts_with("MOVED ")) return Status::unavailable("TYPE: " + text);
+    const std::optional<Redirect> moved = parse_redirect(text);
+    if (!moved || moved->asks) return Status::unavailable("TYPE: " + text);
     if (!info_field(about.value().text, "holdfast_version").empty()) {
       return Status::unavailable(
           "a node has only a part of the keys; to compare a cluster, give the port of a gateway");
     }
-    std::fill(owners.begin() + first, owners.begin() + last + 1, text.substr(text.rfind(' ') + 1));
+    std::fill(owners.begin() + first, owners.begin() + last + 1, moved->address.to_string());
   }
   if (covered == int64_t{kSlotCount}) return owners;
   return Status::unavailable(

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <sstream>
 
+#include "resp/protocol/refusals.h"
 #include "server/gateways/shared_keeper.h"
 
 namespace holdfast {
@@ -92,8 +93,7 @@ Result<std::vector<std::string>> put_shared(
   size_t decides = 0;
   for (const auto& [what, words] : changes) {
     Result<RespValue> answer = primaries[decides]->ask(words);
-    while (answer.ok() && answer.value().text.starts_with("MOVED") &&
-           decides + 1 < primaries.size()) {
+    while (answer.ok() && parse_redirect(answer.value().text) && decides + 1 < primaries.size()) {
       answer = primaries[++decides]->ask(words);
     }
     if (!answer.ok()) return answer.status();

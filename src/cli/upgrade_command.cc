@@ -9,7 +9,9 @@
 #include "base/net/net.h"
 #include "base/store_format.h"
 #include "base/text/json_writer.h"
+#include "cli/shard_finder.h"
 #include "cli/tool_output.h"
+#include "resp/protocol/refusals.h"
 
 namespace holdfast {
 namespace {
@@ -46,27 +48,17 @@ WayBack way_back(const std::vector<NodeRelease>& nodes) {
 }
 
 // A storage node or an older gateway cannot pass the order on, so a cluster's leader is looked for.
-Result<RespValue> order_finish(ServerChoice server) {
-  constexpr int kPatienceSeconds = 30, kMaxRedirections = 3;
-  constexpr std::string_view kMoved = "MOVED 0 ";
-  const auto order = [&](RespClient& client) {
-    client.wait_up_to(kPatienceSeconds);
-    return client.ask({"SHARD", "UPGRADE", "FINISH"});
+Result<RespValue> order_finish(const ServerChoice& server) {
+  const auto order = [](const Result<std::unique_ptr<RespClient>>& at) -> Result<RespValue> {
+    constexpr int kPatienceSeconds = 30;
+    if (!at.ok()) return at.status();
+    at.value()->wait_up_to(kPatienceSeconds);
+    return at.value()->ask({"SHARD", "UPGRADE", "FINISH"});
   };
-  if (auto leader = connect_to_leader(server); leader.ok()) return order(*leader.value());
-  const Result<Credentials> credentials = server.credentials();
-  if (!credentials.ok()) return credentials.status();
-  for (int redirections = 0;; ++redirections) {
-    RespClient client(credentials.value());
-    if (Status status = client.connect(server.host, server.port); !status.ok()) return status;
-    Result<RespValue> reply = order(client);
-    if (!reply.ok() || !reply.value().text.starts_with(kMoved) || redirections == kMaxRedirections)
-      return reply;
-    const Result<Address> primary = Address::parse(reply.value().text.substr(kMoved.size()));
-    if (!primary.ok()) return primary.status();
-    server.host = primary.value().host;
-    server.port = primary.value().port;
-  }
+  if (const auto leader = connect_to_leader(server); leader.ok()) return order(leader);
+  const Result<RespValue> reply = order(connect_to(server));
+  const bool is_elsewhere = reply.ok() && parse_redirect(reply.value().text);
+  return is_elsewhere ? order(connect_to(at_primary(server))) : reply;
 }
 
 }  // namespace

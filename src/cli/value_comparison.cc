@@ -10,6 +10,7 @@
 #include "json/parse.h"
 #include "json/value.h"
 #include "resp/protocol/append_command.h"
+#include "resp/protocol/refusals.h"
 #include "store/rdb/rdb_module.h"
 #include "store/types/bloom.h"
 #include "store/types/stream/stream_tag.h"
@@ -113,7 +114,7 @@ Result<ValueComparison::Answers> ValueComparison::ask(RespClient& server,
     if (!answer.ok()) return answer.status();
     if (answer.value().error() && !has_changed(answer.value())) {
       const std::string& error = answer.value().text;
-      const bool moves = error.starts_with("MOVED") || error.starts_with("ASK");
+      const bool moves = parse_redirect(error).has_value();
       return Status::unavailable(questions[i].front() + ": " + error +
                                  (moves ? "; compare again when no slots are moving" : ""));
     }
@@ -134,7 +135,7 @@ Status ValueComparison::ask_both(const std::vector<Words>& questions, Answers* a
 Result<bool> ValueComparison::knows(RespClient& server, const Words& question) {
   const Result<RespValue> answer = server.ask(question);
   if (!answer.ok()) return answer.status();
-  if (!answer.value().error() || answer.value().text.starts_with("MOVED")) return true;
+  if (!answer.value().error() || parse_redirect(answer.value().text)) return true;
   if (answer.value().text.starts_with("ERR unknown command")) return false;
   return Status::unavailable(question.front() + ": " + answer.value().text);
 }

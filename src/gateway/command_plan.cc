@@ -2,25 +2,14 @@
 #include "gateway/command_plan.h"
 
 #include <algorithm>
+#include <map>
+
+#include "base/assert.h"
+#include "gateway/commands/families.h"
 
 namespace holdfast {
 namespace {
 
-struct Row {
-  std::string_view name;  // as Command::full_name
-  CommandPlan plan;
-};
-
-using Here = void (*)(GatewaySession&, CommandArgs);
-
-// `handler` null: the one that servers have.
-constexpr CommandPlan own(Here handler, bool alone = false) {
-  return {.route = CommandRoute::kHere, .alone = alone, .in_multi = false, .here = handler};
-}
-// Inside MULTI the node that runs the transaction answers it.
-constexpr CommandPlan own_or_queued(Here handler, bool alone = false) {
-  return {.route = CommandRoute::kHere, .alone = alone, .writes = false, .here = handler};
-}
 constexpr CommandPlan split(Merge merge, bool writes, uint8_t step = 1, uint8_t tail = 0) {
   return {.route = CommandRoute::kSplit,
           .merge = merge,
@@ -51,17 +40,9 @@ constexpr CommandPlan flushes() {
   plan.repeatable = true;
   return plan;
 }
-constexpr CommandPlan on_index(Here handler, bool writes) {
-  CommandPlan plan = own(handler, true);
-  plan.every_slot = true;
-  plan.writes = writes;
-  return plan;
-}
 constexpr CommandPlan kAnyNode{.route = CommandRoute::kAny, .writes = false};
 // Inside MULTI it keeps its order with the changes of users, which the gateway runs.
 constexpr CommandPlan kReadsShared{.route = CommandRoute::kAny, .writes = false, .in_multi = false};
-constexpr CommandPlan kOperates = own(here::operate, true);
-constexpr CommandPlan kShares = own(here::share, true);
 // It is about the one node that has all data, if there is such a node.
 constexpr CommandPlan kOfPrimary{.route = CommandRoute::kAny, .alone = true, .waits = true};
 // It may take long, and may be sent twice: see search_commands.cc.
@@ -84,9 +65,9 @@ constexpr CommandPlan kSaves{.route = CommandRoute::kAll,
                              .waits = true,
                              .writes = false};
 
-constexpr Row kRows[] = {
-    {"mget", split(Merge::kGather, false)},
-    {"mset", split(Merge::kOk, true, 2)},
+constexpr PlanRow kRows[] = {
+    {"mget", with(split(Merge::kGather, false), &CommandPlan::joins)},
+    {"mset", with(split(Merge::kOk, true, 2), &CommandPlan::joins)},
     {"del", split(Merge::kSum, true)},
     {"unlink", split(Merge::kSum, true)},
     {"exists", split(Merge::kSum, false)},
@@ -94,13 +75,6 @@ constexpr Row kRows[] = {
     {"json.mget", split(Merge::kGather, false, 1, 1)},
     {"json.mset", split(Merge::kOk, true, 3)},
 
-    {"ft.create", on_index(here::index_create, true)},
-    {"ft._createifnx", on_index(here::index_create, true)},
-    {"ft.dropindex", on_index(here::index_drop, true)},
-    {"ft._dropindexifx", on_index(here::index_drop, true)},
-    {"ft.info", on_index(here::index_info, false)},
-    {"ft.search", on_index(here::index_search, false)},
-    {"ft.aggregate", on_index(here::index_aggregate, false)},
     {"ft._list", every_slot(Merge::kUnion, false)},
 
     {"dbsize", every_slot(Merge::kSum, false)},
@@ -113,13 +87,8 @@ constexpr Row kRows[] = {
     {"bgrewriteaof", all(Merge::kFirst, true)},
     {"save", kSaves},
     {"scan", kScans},
-    {"info", own(here::info)},
     {"script|kill", urgent(Merge::kAnyOk)},
     {"function|kill", urgent(Merge::kAnyOk)},
-    {"script|load", own(here::script_load, true)},
-    {"script|exists", own(here::script_exists, true)},
-    {"script|show", own(here::script_show, true)},
-    {"script|flush", own(here::script_flush, true)},
     {"script|debug", kAnyNode},
     {"function|load", every_slot(Merge::kFirst, true)},
     {"function|delete", every_slot(Merge::kOk, true)},
@@ -131,7 +100,7 @@ constexpr Row kRows[] = {
     {"feed|create", every_slot(Merge::kOk, true)},
     {"feed|drop", every_slot(Merge::kSum, true)},
     {"feed|list", every_slot(Merge::kUnion, false)},
-    {"publish", {.route = CommandRoute::kAny}},
+    {"publish", {.route = CommandRoute::kAny, .publishes = true}},
     {"spublish", {.route = CommandRoute::kChannel, .key = 1}},
     {"pubsub|channels", all(Merge::kUnion, false)},
     {"pubsub|shardchannels", all(Merge::kUnion, false)},
@@ -140,12 +109,7 @@ constexpr Row kRows[] = {
     {"pubsub|numpat", all(Merge::kMost, false)},  // a gateway subscribes to a pattern everywhere
 
     {"wal|list", kAnyNode},
-    {"wal|create", kOperates},
-    {"wal|drop", kOperates},
     {"volume|list", kAnyNode},
-    {"volume|create", kOperates},
-    {"volume|resize", kOperates},
-    {"volume|drop", kOperates},
 
     {"pfselftest", kAnyNode},
     {"lolwut", kAnyNode},
@@ -156,19 +120,10 @@ constexpr Row kRows[] = {
     {"acl|dryrun", kReadsShared},
     {"acl|users", all(Merge::kUnion, false)},
     {"acl|list", all(Merge::kUnion, false)},
-    {"acl|log", own(here::acl_log, true)},
-    {"acl|setuser", kShares},
-    {"acl|deluser", kShares},
-    {"acl|load", kShares},
-    {"acl|save", own(here::save_shared, true)},
-    {"share|acl", kShares},
-    {"share|config", kShares},
-    {"share|drop", kShares},
     {"share|list", kAnyNode},
     {"module|load", kAnyNode},
     {"module|loadex", kAnyNode},
     {"module|unload", kAnyNode},
-    {"shutdown", own(here::shutdown, true)},
     {"memory|stats", all(Merge::kFigures, false)},
     {"memory|doctor", all(Merge::kTexts, false)},
     {"memory|malloc-stats", all(Merge::kTexts, false)},
@@ -190,46 +145,7 @@ constexpr Row kRows[] = {
     {"latency|reset", all(Merge::kSum, false)},
     {"latency|doctor", all(Merge::kTexts, false)},
     {"latency|graph", all(Merge::kTexts, false)},
-
-    {"quit", own(nullptr, true)},
-    {"reset", own(nullptr, true)},
-    {"select", own(here::select, true)},
-    {"auth", own(nullptr, true)},
-    {"hello", own(here::hello, true)},
-    {"readonly", own(here::nothing)},
-    {"readwrite", own(here::nothing)},
-    {"role", own(here::role)},
-    {"client|tracking", own(here::client_tracking, true)},
-    {"client|list", own(here::client_list, true)},
-    {"client|kill", own(here::client_kill, true)},
-    {"client|unblock", own(here::client_unblock, true)},
-    {"config|get", own(here::config_get)},
-    {"config|set", own(here::config_set, true)},
-    {"config|rewrite", own(here::save_shared, true)},
-    {"config|resetstat", own(here::config_resetstat)},
-    {"client|pause", own(here::pause, true)},
-    {"client|unpause", own(here::unpause, true)},
-    {"monitor", own_or_queued(here::monitor, true)},
-    {"cluster|info", own(here::cluster_info)},
-    {"cluster|slots", own(here::cluster_slots)},
-    {"cluster|shards", own(here::cluster_shards)},
-    {"cluster|nodes", own(here::cluster_nodes)},
-    {"cluster|keyslot", own(here::cluster_keyslot)},
-    {"cluster|myid", own(here::cluster_myid)},
-    {"cluster|countkeysinslot", own(here::cluster_of_slot)},
-    {"cluster|getkeysinslot", own(here::cluster_of_slot)},
-    {"exec", {.route = CommandRoute::kExec}},
-    {"discard", own(nullptr, true)},
-    {"watch", own(here::watch, true)},
-    {"unwatch", own_or_queued(here::unwatch, true)},
-    {"subscribe", own(here::subscribe, true)},
-    {"psubscribe", own(here::subscribe, true)},
-    {"ssubscribe", own_or_queued(here::subscribe, true)},
-    {"unsubscribe", own(here::unsubscribe, true)},
-    {"punsubscribe", own(here::unsubscribe, true)},
-    {"sunsubscribe", own(here::unsubscribe, true)},
-    {"wait", own_or_queued(here::wait, true)},
-    {"waitaof", own_or_queued(here::wait, true)},
+    {"migrate", {.route = CommandRoute::kKeys, .waits = true, .one_slot = true}},
 };
 
 // A subcommand goes by the name of its container.
@@ -249,7 +165,7 @@ CommandPlan plan_by_row(const Command& command) {
     plan.in_multi = !command.full_name.starts_with("client|") && spec.name != "whoami";
     return plan;
   }
-  if (is_one_of(command, {"shard", "node", "view", "coordinator"})) return kOperates;
+  if (is_one_of(command, {"shard", "node", "view", "coordinator"})) return operator_plan(command);
   if (is_one_of(command, {"await"})) return plan;
   if (is_one_of(command, {"engine"})) {
     plan = kSaves;
@@ -275,7 +191,10 @@ CommandPlan plan_by_row(const Command& command) {
   plan.key = one ? static_cast<uint8_t>(first.first) : 0;
   plan.writes = !command.has(kReadonly);
   plan.waits = command.has(kBlocking);
-  plan.searches = is_one_of(command, {"lrem", "lpos", "linsert"});
+  if (is_one_of(command, {"eval", "eval_ro"})) plan.script = ScriptUse::kText;
+  if (is_one_of(command, {"evalsha", "evalsha_ro"})) plan.script = ScriptUse::kBySha;
+  if (is_one_of(command, {"fcall", "fcall_ro"})) plan.script = ScriptUse::kFunction;
+  plan_pop(command, plan);
   return plan;
 }
 
@@ -290,7 +209,7 @@ CommandPlan for_one_database(const Command& command, const CommandPlan& plan) {
 
 CommandPlan for_one_server(const Command& command, CommandPlan plan) {
   if (command.spec.handler.on_client != nullptr) return plan;
-  if (is_one_of(command, {"cluster", "asking"})) return own_or_queued(here::no_cluster);
+  if (is_one_of(command, {"cluster", "asking"})) return no_cluster_plan();
   if (is_one_of(command,
                 {"engine", "oplog", "epoch", "debug", "replicaof", "slaveof", "failover"})) {
     return kOfPrimary;
@@ -298,29 +217,53 @@ CommandPlan for_one_server(const Command& command, CommandPlan plan) {
   if (plan.route == CommandRoute::kHere && plan.every_slot) return kOnIndexOfPrimary;
   if (plan.urgent) plan.in_multi = true;
   const bool merged = plan.merge != Merge::kNone && !plan.waits;
-  return merged || (plan.here == here::operate && is_one_of(command, {"wal", "volume"}))
+  return merged || (plan.route == CommandRoute::kHere && is_one_of(command, {"wal", "volume"}))
              ? unmerged(plan)
              : plan;
+}
+
+// Sets what follows from the rest.
+void complete(const Command& command, CommandPlan& plan) {
+  const bool is_here = plan.route == CommandRoute::kHere;
+  plan.describes_cluster = is_one_of(command, {"cluster", "asking"});
+  plan.needs_shape = plan.needs_shape || (!is_here && plan.route != CommandRoute::kExec) ||
+                     plan.every_slot || plan.describes_cluster;
+  plan.needs_map = plan.needs_map || plan.route == CommandRoute::kKeys ||
+                   plan.route == CommandRoute::kSplit ||
+                   (plan.route == CommandRoute::kOneKey && command.has(kReachesOut));
+  // Paused nodes would not answer whether a user may end the pause. They check it when they get it.
+  plan.needs_permission = is_here && !plan.urgent &&
+                          (plan.needs_permission || command.has(kAdmin) || command.has(kPubSub) ||
+                           (command.spec.categories & kCatDangerous) != 0);
+  plan.is_unusual = command.has(kBlocking) || command.has(kPubSub) || plan.describes_cluster ||
+                    plan.here != nullptr;
 }
 
 }  // namespace
 
 CommandPlans::CommandPlans(const CommandTable& commands) : plans_(commands.id_count()) {
-  for (const auto& command : commands.commands()) {
-    plan(*command);
-    for (const auto& sub : command->subcommands) plan(*sub);
+  std::map<std::string_view, CommandPlan> rows;
+  for (const std::span<const PlanRow> family :
+       {std::span<const PlanRow>(kRows), client_plans(), cluster_plans(), connection_plans(),
+        info_plans(), script_plans(), search_plans(), sentinel_plans(), shared_plans(),
+        subscription_plans(), transaction_plans(), whole_copy_plans()}) {
+    for (const auto& [name, plan] : family) {
+      HF_ASSERT(commands.find_full(name) != nullptr && rows.emplace(name, plan).second);
+    }
   }
-}
-
-void CommandPlans::plan(const Command& command) {
-  const auto* row = std::find_if(std::begin(kRows), std::end(kRows),
-                                 [&](const Row& r) { return r.name == command.full_name; });
-  CommandPlan& plan = plans_[command.id][kSpread];
-  plan = row != std::end(kRows) ? row->plan : plan_by_row(command);
-  if (!command.subcommands.empty() && plan.route == CommandRoute::kRefused)
-    plan.route = CommandRoute::kContainer;
-  plans_[command.id][kOneDatabase] = for_one_database(command, plan);
-  plans_[command.id][kOneServer] = for_one_server(command, plan);
+  const auto add = [&](const Command& command) {
+    const auto row = rows.find(command.full_name);
+    CommandPlan plan = row != rows.end() ? row->second : plan_by_row(command);
+    if (!command.subcommands.empty() && plan.route == CommandRoute::kRefused) {
+      plan.route = CommandRoute::kContainer;
+    }
+    plans_[command.id] = {plan, for_one_database(command, plan), for_one_server(command, plan)};
+    for (CommandPlan& each : plans_[command.id]) complete(command, each);
+  };
+  for (const auto& command : commands.commands()) {
+    add(*command);
+    for (const auto& sub : command->subcommands) add(*sub);
+  }
 }
 
 }  // namespace holdfast

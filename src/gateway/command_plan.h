@@ -2,9 +2,9 @@
 // answers of several nodes become one.
 //
 // Most follows from the command's row: keys decide, and what needs nothing but its caller the
-// gateway answers itself. What else has no keys is named in one list (command_plan.cc); what is not
-// named there is refused, so that a new command is never answered by a node that happens to be
-// asked.
+// gateway answers itself. Any other command has a row in a file of commands/, or in
+// command_plan.cc if it needs no handler. One that has none is refused, so that a new command is
+// never answered by a node that happens to be asked.
 #pragma once
 
 #include <array>
@@ -14,11 +14,13 @@
 #include <string_view>
 #include <vector>
 
+#include "gateway/steps.h"
 #include "resp/command_table.h"
 
 namespace holdfast {
 
 class GatewaySession;
+struct ClientRequest;
 using CommandArgs = std::span<const std::string_view>;
 
 enum class CommandRoute : uint8_t {
@@ -53,28 +55,50 @@ enum class Merge : uint8_t {
   kUnion,     // the same, each element once
   kRandom,    // one of those that are not null
   kScan,      // the cursor of the next step
-  kInfo,      // the gateway's own text with totals
   kFigures,   // maps of numbers, name by name
   kTexts,     // each node's text under its address
   kByNode,    // a map from each node's address to its answer, or the status that all have answered
 };
 
+// How the first argument of a command names a script. SCRIPT LOAD has its text in the second.
+enum class ScriptUse : uint8_t { kNone, kText, kBySha, kFunction, kLoads };
+
 struct CommandPlan {
+  using Handler = Async<> (*)(GatewaySession&, ClientRequest&);
+
   CommandRoute route = CommandRoute::kRefused;
   Merge merge = Merge::kNone;
   uint8_t key = 0;          // kOneKey, kChannel, kDevice: the argument; kSplit: the first key
   uint8_t step = 1;         // kSplit: arguments a key has
   uint8_t tail = 0;         // kSplit: arguments after the last key, which each part gets
   bool alone = false;       // nothing else of the session may be on its way
-  bool waits = false;       // it may wait for others (BLPOP): on a connection of its own
-  bool searches = false;    // It may take long, so it avoids the usual connection if it can.
+  bool waits = false;       // It may take long, so it goes apart from other clients' commands.
   bool urgent = false;      // a node that is busy or paused has to get it
   bool writes = true;       // sending it twice may do it twice
-  bool in_multi = true;     // a node can run it in a transaction; otherwise see mixed_exec.h
+  bool in_multi = true;     // a node can run it in a transaction; otherwise it runs after it
   bool every_slot = false;  // kAll: each slot is to be asked for once, wherever it is then
   bool repeatable = false;  // kAll: all primaries may be asked again if they change meanwhile
-  // kHere; null: the command's own handler needs neither data nor a node.
-  void (*here)(GatewaySession&, CommandArgs) = nullptr;
+  bool one_slot = false;    // Its keys must have one slot, even where requests may span shards.
+  bool joins = false;       // kSplit: several of them can go as one, with all their arguments.
+  bool publishes = false;   // It is PUBLISH.
+  bool selects = false;     // It is SELECT.
+  bool sets_state = false;  // The commands behind it depend on it.
+  bool changes_tracking = false;
+  bool describes_cluster = false;
+  bool reads_map = false;  // see NodeCall
+  ScriptUse script = ScriptUse::kNone;
+  // What becomes of it depends on whether one server or a cluster is behind the gateway, and on
+  // whether that lets requests span shards.
+  bool needs_shape = false, needs_map = false;
+  bool needs_permission = false;  // A node has to say whether a user that only it knows may run it.
+  bool is_unusual = false;        // It needs more checks than a GET. CommandPlans sets this.
+  // Runs the command outside of MULTI, in several steps if need be. With kHere and none, the
+  // handler that servers have is run.
+  Handler here = nullptr;
+  // Whether `here` is needed for this request. Null: it always is.
+  bool (*applies)(GatewaySession&, const ClientRequest&) = nullptr;
+  // Whether the request only looks for a gateway, and so needs no login under sentinel.open.
+  bool (*discovers)(CommandArgs) = nullptr;
 
   bool goes_by_keys() const {
     return route == CommandRoute::kOneKey || route == CommandRoute::kKeys;
@@ -91,54 +115,7 @@ class CommandPlans {
 
  private:
   enum Scope : uint8_t { kSpread, kOneDatabase, kOneServer, kScopes };
-  void plan(const Command& command);
   std::vector<std::array<CommandPlan, kScopes>> plans_;  // by Command::id
 };
-
-// Handlers of what is answered here (own_commands.cc, cluster_commands.cc, ...).
-namespace here {
-void select(GatewaySession& session, CommandArgs args);
-void hello(GatewaySession& session, CommandArgs args);
-void nothing(GatewaySession& session, CommandArgs args);
-void config_set(GatewaySession& session, CommandArgs args);
-void role(GatewaySession& session, CommandArgs args);
-void client_tracking(GatewaySession& session, CommandArgs args);
-void pause(GatewaySession& session, CommandArgs args);
-void unpause(GatewaySession& session, CommandArgs args);
-void monitor(GatewaySession& session, CommandArgs args);
-void no_cluster(GatewaySession& session, CommandArgs args);
-void config_resetstat(GatewaySession& session, CommandArgs args);
-void cluster_info(GatewaySession& session, CommandArgs args);
-void cluster_slots(GatewaySession& session, CommandArgs args);
-void cluster_shards(GatewaySession& session, CommandArgs args);
-void cluster_nodes(GatewaySession& session, CommandArgs args);
-void cluster_keyslot(GatewaySession& session, CommandArgs args);
-void cluster_myid(GatewaySession& session, CommandArgs args);
-void cluster_of_slot(GatewaySession& session, CommandArgs args);
-void watch(GatewaySession& session, CommandArgs args);
-void unwatch(GatewaySession& session, CommandArgs args);
-void subscribe(GatewaySession& session, CommandArgs args);
-void unsubscribe(GatewaySession& session, CommandArgs args);
-void wait(GatewaySession& session, CommandArgs args);
-void info(GatewaySession& session, CommandArgs args);
-void operate(GatewaySession& session, CommandArgs args);
-void shutdown(GatewaySession& session, CommandArgs args);
-void share(GatewaySession& session, CommandArgs args);
-void save_shared(GatewaySession& session, CommandArgs args);
-void config_get(GatewaySession& session, CommandArgs args);
-void acl_log(GatewaySession& session, CommandArgs args);
-void client_list(GatewaySession& session, CommandArgs args);
-void client_kill(GatewaySession& session, CommandArgs args);
-void client_unblock(GatewaySession& session, CommandArgs args);
-void script_load(GatewaySession& session, CommandArgs args);
-void script_exists(GatewaySession& session, CommandArgs args);
-void script_show(GatewaySession& session, CommandArgs args);
-void script_flush(GatewaySession& session, CommandArgs args);
-void index_create(GatewaySession& session, CommandArgs args);
-void index_drop(GatewaySession& session, CommandArgs args);
-void index_info(GatewaySession& session, CommandArgs args);
-void index_search(GatewaySession& session, CommandArgs args);
-void index_aggregate(GatewaySession& session, CommandArgs args);
-}  // namespace here
 
 }  // namespace holdfast

@@ -137,10 +137,10 @@ void add_figures(std::string_view other, std::span<const std::string_view> names
   }
 }
 
-// `answers`: those of the nodes to INFO, in the order of Gateway::slots_of_all().
+// `answers`: those of the nodes to INFO, in the order of Topology::slots_of_all().
 Totals totals_of(Gateway& gateway, std::span<const std::string_view> answers) {
   Totals totals;
-  const std::vector<SlotId> slots = gateway.slots_of_all();
+  const std::vector<SlotId> slots = gateway.topology().slots_of_all();
   for (size_t i = 0; i < answers.size(); ++i) {
     const GatewayNode* owner = i < slots.size() ? gateway.topology().owner(slots[i]) : nullptr;
     const std::string node = owner == nullptr ? "a node" : "node " + owner->address;
@@ -186,6 +186,8 @@ void gateway_section(const GatewayFigures& own, const GatewayStats& stats, Metri
             "MOVED replies from nodes.");
   t.counter("gateway_asked", "holdfast_gateway_asked_total", stats.asked,
             "ASK replies from nodes.");
+  t.counter("gateway_sent_apart", "holdfast_gateway_sent_apart_total", stats.sent_apart,
+            "Commands sent again on another connection, because they had to wait at their node.");
   t.counter("gateway_given_up", "holdfast_gateway_given_up_total", stats.given_up,
             "Commands that failed because no node took them in time.");
   t.counter("gateway_unknown_outcomes", "holdfast_gateway_unknown_outcomes_total", stats.unknown,
@@ -252,29 +254,29 @@ MetricSheet metrics_reference() {
 
 void Gateway::add_own_section(MetricSheet& t, size_t answering) {
   if (!t.section("Gateway")) return;
-  GatewayFigures own{topology_.map().revision, map_is_told_, topology_.complete(), answering,
-                     retrying_.size()};
-  for (const GatewayNode* node : topology_.primaries()) {
+  GatewayFigures own{nodes_.topology.map().revision, nodes_.map_is_told(),
+                     nodes_.topology.complete(), answering, retrying_.size()};
+  for (const GatewayNode* node : nodes_.topology.primaries()) {
     NodeLinks& links = own.nodes.emplace_back(NodeLinks{node->address});
-    for (const Backend* backend : context_.backends) {
+    for (const Backend* backend : nodes_.context.backends) {
       if (backend->address() != node->address || !backend->connected()) continue;
       ++links.connections;
       links.unanswered += backend->unanswered();
       links.unanswered_bytes += backend->unanswered_bytes();
     }
   }
-  gateway_section(own, context_.stats, t);
+  gateway_section(own, nodes_.context.stats, t);
 }
 
 // In INFO a gateway poses as a server that has the data of all nodes. /metrics leaves that out,
 // because the nodes are scraped themselves.
 void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> answers) {
   const bool poses = t.is_info();
+  const bool is_cluster = !nodes_.topology.unsharded && !options_.gateway_standalone;
   const uint64_t own_memory = hooks_.memory_used ? hooks_.memory_used() : 0;
   Totals totals = totals_of(*this, answers);
   if (t.section("Server")) {
-    server_section(
-        {&clients(), hooks_.process, run_id_, start_wall_ms_, !topology_.unsharded, "gateway"}, t);
+    server_section({&clients(), hooks_.process, run_id_, start_wall_ms_, is_cluster, "gateway"}, t);
   }
   if (poses && t.section("Health")) {
     const std::string why = why_not_ready();
@@ -283,7 +285,7 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
     for (const Problem& problem : own_problems(hooks_)) totals.problems.push_back(problem);
     const auto hidden = password_hidden_by_shared(options_, front_.access().shared());
     if (hidden && options_.mode == Mode::kGateway) totals.problems.push_back(*hidden);
-    if (has_own_password && nodes_are_holdfast() &&
+    if (has_own_password && nodes_.are_holdfast() &&
         options_.resp_password != options_.gateway_password &&
         !front_.access().shared().users.contains("default")) {
       totals.problems.push_back({"password", "the new password holds only at this gateway"});
@@ -313,16 +315,16 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
     for (const auto& [name, value] : totals.persistence) t.line(name, value);
   }
   if (t.section("Stats")) {
-    stats_section(front_.stats(), {.clients = clients().stats, .errors = calls().error_replies()},
-                  t);
+    stats_section(front_.stats(),
+                  {.clients = clients().stats, .errors = front_.stats().calls.error_replies()}, t);
   }
   if (poses && t.section("Replication")) {
     t.line("role", "master");
     t.line("connected_slaves", 0);
   }
-  usage_sections(hooks_.process_usage, calls(), t);
+  usage_sections(hooks_.process_usage, front_.stats().calls, t);
   add_own_section(t, totals.nodes);
-  if (t.section("Cluster")) t.line("cluster_enabled", !topology_.unsharded);
+  if (t.section("Cluster")) t.line("cluster_enabled", is_cluster);
   if (!t.section("Keyspace")) return;
   for (const auto& [db, sum] : totals.keyspace) {
     database_row(db, sum[0], sum[1], sum[1] == 0 ? 0 : sum[2] / sum[1], t);
@@ -356,31 +358,4 @@ void Gateway::add_metrics(MetricSheet& t) {
                 t);
 }
 
-namespace here {
-
-// Nodes are asked only for what comes from them, and a node that is down is left out.
-void info(GatewaySession& session, CommandArgs args) {
-  const std::vector<std::string> sections(args.begin() + 1, args.end());
-  const MetricSheet asked(MetricSheet::Form::kInfo, {args.begin() + 1, args.end()});
-  const auto wants = [&asked](std::initializer_list<std::string_view> titles) {
-    return std::ranges::any_of(titles, [&](std::string_view title) { return asked.wants(title); });
-  };
-  OtherGateways::Answers of_gateways;
-  if (wants({"Clients", "Stats"})) {
-    const OtherGateways::Answers* told = session.ask_gateways({"info"});
-    if (told == nullptr) return;
-    of_gateways = *told;
-  }
-  if (!wants({"Health", "Memory", "Persistence", "Stats", "Keyspace", "Gateway"})) {
-    const std::string text = session.gateway().info_text(sections, {}, of_gateways);
-    return session.answer([&](ReplyWriter& reply) { reply.verbatim("txt", text); });
-  }
-  static constexpr CommandPlan kPlan{
-      .route = CommandRoute::kAll, .merge = Merge::kInfo, .writes = false};
-  Fanout& fanout = session.forward_to_all("*1\r\n$4\r\nINFO\r\n", kPlan, true);
-  fanout.words = sections;
-  fanout.of_gateways = std::move(of_gateways);
-}
-
-}  // namespace here
 }  // namespace holdfast

@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "base/lifetime.h"
-#include "gateway/backend.h"
+#include "gateway/nodes/backend.h"
 #include "resp/shared_state.h"
 
 namespace holdfast {
@@ -48,6 +48,9 @@ class OtherGateways {
   // False if a question would certainly get no answers.
   bool may_exist() const;
   uint64_t number() const { return number_; }
+  const std::set<uint64_t>& members() const { return members_; }  // as the hub last said
+  // This gateway's host on its way to the hub; empty if it is not known.
+  std::string local_host() const { return link_ == nullptr ? std::string() : link_->local_host(); }
   // `done` is called in a later turn.
   void ask(CommandArgs question, std::function<void(Answers)> done);
   // To one gateway, which does not answer.

@@ -407,9 +407,24 @@ const OptionSpec kTable[] = {
     {yes_no(&O::gateway_declared_keys), "gateway.declared_keys", "", "", kRuntime,
      "yes: in a cluster, a script or function keeps its place in a pipeline only for the keys that "
      "it declares, which is faster. no: it keeps its place for all keys."},
+    {yes_no(&O::gateway_ordered), "gateway.ordered", "", "", kRuntime,
+     "yes: in a cluster, all commands of a pipeline take effect in order, which costs a round trip "
+     "each time the slot changes. no: only those on the same key do."},
+    {yes_no(&O::gateway_standalone), "gateway.standalone", "", "", kRuntime,
+     "yes: a cluster's gateway appears as a plain server, so that clients which look for a cluster "
+     "stay with it. no: INFO and CLUSTER describe the nodes."},
     {byte_size(&O::gateway_queue_bytes, 64 << 10), "gateway.queue_bytes", "", "bytes", kAtStart,
      "When more than this, or more than 50,000 commands, wait on one connection to a node, the "
      "gateway stops reading from the clients that use it. Each may still send one short command."},
+
+    {any_text(&O::sentinel_name), "sentinel.name", "", "", kAtStart,
+     "The name of the master for clients that use gateways as Sentinels."},
+    {endpoint(&O::sentinel_announce), "sentinel.announce", "", "", kAtStart,
+     "The HOST:PORT at which such clients reach this gateway. Empty: its port, with the address "
+     "that it is bound to, or by which the nodes know it."},
+    {yes_no(&O::sentinel_open), "sentinel.open", "", "", kAtStart,
+     "yes: a client may ask for the addresses of the gateways without logging in, as many that are "
+     "set up for Sentinel do. Everything else still needs a login."},
 
     {yes_no(&O::transaction_rollback), "transaction.rollback", "transaction-rollback", "", kRuntime,
      "yes: a transaction or script that fails is rolled back. no: its earlier writes remain, as in "

@@ -191,7 +191,12 @@ struct Options {
   int64_t gateway_retry_ms = 10000;
   bool gateway_split = false;
   bool gateway_declared_keys = false;
+  bool gateway_ordered = false;
+  bool gateway_standalone = false;
   uint64_t gateway_queue_bytes = 64ULL << 20;  // that wait on one connection
+  std::string sentinel_name = "mymaster";
+  std::string sentinel_announce;
+  bool sentinel_open = false;
 
   const std::string& dashboard_password() const {
     return http_shares_password && http_password.empty() ? resp_password : http_password;

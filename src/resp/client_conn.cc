@@ -169,6 +169,7 @@ void ClientConn::refuse_tls() {
 }
 
 void ClientConn::end_input() {
+  input_ends();
   if ((all_answered() && sent_all()) || paused || waits_for_others())
     return close_now(kClosedByClient);
   input_ended_ = true;

@@ -60,6 +60,7 @@ class ClientConn : public ConnHandler, public ClientMemory::Client, public Intak
   std::string library_name, library_version;  // CLIENT SETINFO
   bool follows_redirects = false;             // CLIENT CAPA
   bool paused = false;                        // its next request waits for the end of CLIENT PAUSE
+  bool listens_everywhere = false;            // GATEWAY LISTEN: other nodes tell it themselves
   const Command* last_command = nullptr;
 
   int64_t created_ms() const { return created_ms_; }
@@ -123,6 +124,8 @@ class ClientConn : public ConnHandler, public ClientMemory::Client, public Intak
     const uint64_t bytes = output.position() - before_push;
     check_piled_up(output.unsent_bytes() - bytes, bytes);
   }
+  // The same for `bytes` that wait anywhere. `pushed`: the size of a message on top of them.
+  void check_piled_up(uint64_t bytes, uint64_t pushed = 0);
 
   void on_readable() override;
   void on_writable() override { flush_soon(); }
@@ -137,6 +140,8 @@ class ClientConn : public ConnHandler, public ClientMemory::Client, public Intak
   virtual bool may_run() const = 0;
   // Input has come while that is not so.
   virtual void input_waits() {}
+  // The client sends no more. It is closed next if it waits for others.
+  virtual void input_ends() {}
   // More may be kept of what it sends while that cannot run.
   virtual bool has_room() const = 0;
   // All that it sent and that can run has been run and answered.
@@ -147,8 +152,7 @@ class ClientConn : public ConnHandler, public ClientMemory::Client, public Intak
   virtual bool is_idle() const = 0;
 
   bool resume_pending() const { return resume_pending_; }
-  // `pushed`: the size of a message that has come on top of those bytes.
-  void check_piled_up(uint64_t bytes, uint64_t pushed = 0);
+  bool input_ended() const { return input_ended_; }
   // While this is true, no request may run.
   bool waits_for_readers() const { return waits_for_ != Readers::kNone; }
   // After a command that has left it behind with reading.

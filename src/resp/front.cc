@@ -274,7 +274,7 @@ uint64_t Front::publish(std::string_view channel, std::string_view message) {
 void Front::published_elsewhere(const Published& message) {
   HF_ASSERT(!deliveries_.pending());  // whatever pushes settles what it pushed
   ++stats_.messages_from_nodes;
-  pubsub_.publish(message.channel(), message.message());
+  pubsub_.publish(message.channel(), message.message(), true);
   deliveries_.settle({});  // it was committed there
 }
 

@@ -86,6 +86,8 @@ class FrontClient : public ClientConn {
   virtual void lose_user() { close_now("its user was deleted or changed"); }
   // Whether invalidations can be redirected to the client with that id.
   virtual bool can_redirect_to(uint64_t other) const { return clients().find(other) != nullptr; }
+  // Whether HELLO is answered without a login.
+  virtual bool greets_strangers() const { return false; }
   struct Greeting {
     std::string_view mode = "standalone", role = "master";
   };

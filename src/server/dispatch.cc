@@ -104,7 +104,8 @@ std::string Session::refusal(const Command& command, std::span<const std::string
   if (!reason.empty()) return reason;
   const bool may_be_elsewhere = route.shard == nullptr || !route.shard->replica()->core().alone() ||
                                 route.crosses_slots || route.spans || refuses_slot(route.slot);
-  if (may_be_elsewhere && !(in_multi && !command.has(kRunsQueue) && may_span_shards())) {
+  if (may_be_elsewhere && !is_listening(&command) &&
+      !(in_multi && !command.has(kRunsQueue) && may_span_shards())) {
     reason = not_served(command, args, route, number);
     if (!reason.empty()) return reason;
   }

@@ -239,6 +239,7 @@ void Server::every_100ms() {
   executor_.every_100ms(now_ms);
   release_gateways();
   hub_.look();
+  subscriber_links_.look();
   const auto upgrades = [](Shard& shard) {
     return !shard.engine().info().allows(StoreFormat::kOf02);
   };

@@ -35,6 +35,7 @@
 #include "server/feed_writer.h"
 #include "server/gateways/awaiters.h"
 #include "server/gateways/gateway_hub.h"
+#include "server/gateways/subscriber_links.h"
 #include "server/memory_limit.h"
 #include "server/router.h"
 #include "server/search/indexing.h"
@@ -124,6 +125,7 @@ class Server {
   BlockedKeys& blocked_keys() { return blocked_keys_; }
   Awaiters& awaiters() { return awaiters_; }
   GatewayHub& hub() { return hub_; }
+  SubscriberLinks& subscriber_links() { return subscriber_links_; }
   Migrations& migrations() { return *migrations_; }
   // Calls Session::look() at the end of each turn, until that is true.
   void look_each_turn(const Session& session) { lookers_.insert(session.id()); }
@@ -181,6 +183,7 @@ class Server {
   void serving_changed(Shard& shard, bool serves);
   void slots_changed();
   void release_gateways();
+  SubscriberLinks::Source as_source() const;
   void offer_shared();
   void forget_tracked_keys();
   // following.cc
@@ -232,6 +235,7 @@ class Server {
   BlockedKeys blocked_keys_{shards_};  // outlives the sessions
   Awaiters awaiters_{reactor_, shards_, [this](uint64_t id) { session(id)->end_block({}); }};
   GatewayHub hub_{front_};
+  SubscriberLinks subscriber_links_{front_.clients(), [this] { return as_source(); }};
   FeedWriter feeds_{shards_};
   Indexing indexing_{reactor_, [this] { return !memory_.makes_room(); }};
   Compaction compaction_{

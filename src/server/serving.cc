@@ -94,11 +94,28 @@ void Server::release_gateways() {
 
 // --- changes ---
 
+SubscriberLinks::Source Server::as_source() const {
+  SubscriberLinks::Source source{
+      run_id_, shards_.any([](const Shard& one) { return one.serves(); }), {}};
+  const auto add = [&](NodeId node, const std::string& address) {
+    if (node != options_.cluster_node && !address.empty()) source.others.push_back(address);
+  };
+  if (hooks_.cluster_map) {
+    for (const NodeRecord& node : hooks_.cluster_map()->nodes) add(node.id, node.resp_address);
+  } else if (hooks_.client_address) {
+    for (const GroupMember& member : options_.cluster_members) {
+      add(member.node, hooks_.client_address(member.node));
+    }
+  }
+  return source;
+}
+
 void Server::serving_changed(Shard& shard, bool serves) {
   if (cross_shard_ != nullptr) cross_shard_->serving_changed(shard);
   source_->look();
   followers_->serving_changed(shard, serves, shards_.in_cluster());
   awaiters_.look_at_all();
+  subscriber_links_.tell_all();
   if (serves) return;
   // What they asked for may still be committed, or not: no answer would be true.
   constexpr std::string_view kUnknown = "the outcome is not known: no longer primary";
@@ -140,6 +157,7 @@ void Server::slots_changed() {
     return true;
   });
   if (front_.tracking().watches()) forget_tracked_keys();
+  subscriber_links_.tell_all();
   awaiters_.look_at_all();
   for (Session& session : sessions()) {
     if (session.block_reason() == BlockReason::kMove) session.unblock();  // it looks again

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "resp/protocol/errors.h"
+#include "resp/protocol/refusals.h"
 #include "server/cross_shard/cross_shard_request.h"
 #include "server/server.h"
 #include "server/sync/follower.h"
@@ -34,6 +35,23 @@ constexpr uint32_t kMaySpan = kRunsQueue | kNoMandatoryKeys | kReachesOut;
 // By Admission::Wait.
 constexpr BlockReason kAdmitted[] = {BlockReason::kTurn, BlockReason::kLog, BlockReason::kMemory,
                                      BlockReason::kRoom};
+
+// TAG and its like have no reply, and belong to the command behind them.
+bool is_prefix(const Command* named, std::span<const std::string_view> args) {
+  const Command* command = named == nullptr ? nullptr : named->called(args);
+  return command != nullptr && command->has(kSkipMonitor) && command->has(kSkipSlowlog) &&
+         command->has(kNoAuth);
+}
+
+bool is_queued(const Session& session, const Command* command) {
+  return session.in_multi && (command == nullptr || !command->has(kRunsQueue));
+}
+
+// The command waits for something of its own, and others could go on meanwhile.
+bool is_own_wait(BlockReason reason) {
+  return reason == BlockReason::kValues || reason == BlockReason::kRoom ||
+         reason == BlockReason::kLock || reason == BlockReason::kRepeat;
+}
 
 bool may_be_cold(const Shards& shards, const Route& route) {
   const auto has_some = [](Shard& shard) {
@@ -293,21 +311,31 @@ size_t Session::run_requests(std::string_view input, int64_t* clock_ns) {
           (route.crosses_slots || (parsed.command->spec.flags & kMaySpan) != 0)) {
         route = widen(route, *parsed.command, request_args);
       }
+      if (is_listening(parsed.command) && server_.shards().in_cluster()) {
+        route = {.everywhere = true};
+      }
       const bool yields = server_.admission().turn_is_over(id(), *clock_ns - read_ns) &&
                           server_.scripting().running == nullptr && source == nullptr;
-      const BlockReason reason = yields ? BlockReason::kTurn : reason_to_wait(i, route, now_ms);
-      if (reason != BlockReason::kNone) {  // the request stays in the buffer
+      // A transaction is turned away at its EXEC, or the rest of it would run outside of it.
+      const bool may_leave = shared_link != nullptr && !is_queued(*this, parsed.command);
+      const bool leaves = may_leave && (shared_link->turns_away() || route.spans) &&
+                          !is_prefix(parsed.command, request_args);
+      BlockReason reason = BlockReason::kNone;
+      if (!leaves) reason = yields ? BlockReason::kTurn : reason_to_wait(i, route, now_ms);
+      if (reason == BlockReason::kNone && !leaves) {
+        if (source != nullptr) {
+          source->note_request(parsed.command, parsed.end - used);
+          parsed.same_command = used > 0;  // Commands that came together share entries.
+        }
+        execute(parsed, request_args, route, now_ms, clock_ns);
+        if (block_reason_ == BlockReason::kRepeat || block_reason_ == BlockReason::kShards) {
+          reason = block_reason_;
+        }
+      }
+      if (leaves || (may_leave && is_own_wait(reason))) {
+        turn_away();
+      } else if (reason != BlockReason::kNone) {  // The request stays in the buffer.
         wait_for(reason);
-        break;
-      }
-      if (source != nullptr) {
-        source->note_request(parsed.command, parsed.end - used);
-        parsed.same_command = used > 0;  // Commands that came together share entries.
-      }
-      execute(parsed, request_args, route, now_ms, clock_ns);
-      if (block_reason_ == BlockReason::kRepeat ||
-          block_reason_ == BlockReason::kShards) {  // It stays, too.
-        waits_since_ns_ = received_ns_;
         break;
       }
       used = parsed.end;
@@ -343,6 +371,7 @@ size_t Session::run_requests(std::string_view input, int64_t* clock_ns) {
 void Session::wait_for(BlockReason reason) {
   if (reason == BlockReason::kPause) cross_shard_request_.reset();  // Its locks can go.
   waits_since_ns_ = received_ns_;
+  if (blocked()) return;  // The command has begun, and has said itself what it waits for.
   if (reason == BlockReason::kMove) {
     return block(reason, kMoveMs, [this](ReplyWriter&) { ++moves_awaited_; });
   }
@@ -352,6 +381,26 @@ void Session::wait_for(BlockReason reason) {
     server_.admission().enter(id(), received_ns_, static_cast<Admission::Wait>(wait - kAdmitted),
                               reason == BlockReason::kLog ? full_log_ : nullptr);
   }
+}
+
+// The command has not run, and does not count as refused.
+void Session::turn_away() {
+  if (blocked()) end_waiting();
+  update_reading();
+  if (in_multi) discard_transaction();
+  tag = {};
+  within = nullptr;
+  reaches_out_ = false;
+  page_waits_ = 0;
+  reply.error(kSendApart);
+  flush_soon();
+  if (!shared_link->turn_away()) close_now("it resumes none of its clients");
+}
+
+void Session::input_waits() {
+  if (block_reason_ == BlockReason::kAwait) end_block({});
+  const bool pops = block_reason_ == BlockReason::kKeys && key_wait_->migration == nullptr;
+  if (pops && withdraws_waits) end_block(kWithdrawn);
 }
 
 // Reading stays switched off while the requests run, because the session may well be blocked again.
@@ -370,7 +419,7 @@ BlockReason Session::reason_to_wait(size_t request, const Route& route, int64_t 
     command = command->called(args_of(parsed));
   }
   locked_out_ = false;
-  if (command == nullptr) return BlockReason::kNone;
+  if (command == nullptr || is_listening(command)) return BlockReason::kNone;
   const uint32_t flags = effective_flags(*command);
   if (front.paused(now_ms) && is_paused(*command, args_of(parsed))) return BlockReason::kPause;
   if (of_gateway() && !server_.router().refusal_if_stranded(flags, *command, route).empty()) {

@@ -24,6 +24,7 @@
 #include "server/admission.h"
 #include "server/cross_shard/obstacles.h"
 #include "server/executor.h"
+#include "server/gateways/shared_link.h"
 #include "server/refused_writes.h"
 #include "server/route.h"
 #include "server/transaction.h"
@@ -101,6 +102,8 @@ class Session final : public FrontClient, public CallOrigin {
   void take_tag(std::span<const std::string_view> args);
   // Of the next command on all keys (WITHIN); null: it is about all slots that are served here.
   std::unique_ptr<const std::vector<SlotRange>> within;
+  std::unique_ptr<SharedLink> shared_link;  // null: its commands may wait
+  bool withdraws_waits = false;             // GATEWAY FEATURES: further input ends a wait for keys
   Dependency depends_on;  // the newest changes that any command of this session wrote or saw
 
   ClientClass client_class() const override {
@@ -204,14 +207,17 @@ class Session final : public FrontClient, public CallOrigin {
   bool has_room() const override;
   bool answered() const override { return !blocked() && !resume_pending(); }
   bool waits_for_others() const override { return waits_by_command() || subscribed() || monitor; }
-  void input_waits() override {
-    if (block_reason_ == BlockReason::kAwait) end_block({});
-  }
+  void input_waits() override;
   bool is_idle() const override;
   // session.cc
   size_t run_requests(std::string_view input, int64_t* clock_ns);
   BlockReason reason_to_wait(size_t request, const Route& route, int64_t now_ms);
   void wait_for(BlockReason reason);
+  void turn_away();
+  // A client that listens everywhere may subscribe to any shard channel here.
+  bool is_listening(const Command* command) const {
+    return listens_everywhere && command != nullptr && command->has(kWhileSubscribed);
+  }
   void end_waiting();
   size_t fetch_values(size_t request);
   std::span<const std::string_view> args_of(const ParsedRequest& parsed) const;

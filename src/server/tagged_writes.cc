@@ -28,7 +28,7 @@ bool acts_for_others(const FrontClient& client) {
   return client.front.access().check(client, command, kWords).allowed();
 }
 
-// A gateway sends this under its own login, in place of a lost EXEC (GatewaySession::ask_outcome).
+// A gateway sends this under its own login, in place of a lost EXEC (Delivery::ask_outcome).
 bool asks_for_outcome(const CommandContext& c) {
   return c.argc() == 3 && c.args[2] == "never" && c.command.spec.name == "expire";
 }
@@ -76,7 +76,7 @@ void remember(Shard& shard, WriteTag tag, const Output& output, uint64_t reply_s
   if (shard.failed() || !(changed || shard.accepts_writes())) return;
   const uint64_t size = output.position() - reply_start;
   std::string reply;
-  Remembered remembered{tag, size <= Remembered::kMaxReplyBytes, {}};
+  Remembered remembered{tag, size <= Remembered::most_reply_bytes(tag), {}};
   if (remembered.has_reply) {
     output.copy_from(reply_start, &reply);
     remembered.reply = reply;

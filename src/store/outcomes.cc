@@ -2,7 +2,9 @@
 #include "store/outcomes.h"
 
 #include <algorithm>
+#include <utility>
 
+#include "base/assert.h"
 #include "base/codec.h"
 
 namespace holdfast {
@@ -43,7 +45,8 @@ bool Remembered::decode(std::string_view bytes, Remembered* into) {
   into->reply = in.bytes(in.left());
   return in.ok() && into->tag.given() && open <= into->tag.number &&
          flags <= (kOutcomeHasReply | kOutcomeHasUser) &&
-         (into->has_reply || into->reply.empty()) && into->reply.size() <= kMaxReplyBytes;
+         (into->has_reply || into->reply.empty()) &&
+         into->reply.size() <= most_reply_bytes(into->tag);
 }
 
 Outcomes::Outcome Outcomes::outcome_of(const Client& client, uint64_t number) {
@@ -104,17 +107,34 @@ void Outcomes::note(const Remembered& remembered, Seq seq) {
   while (place != client.done.begin() && std::prev(place)->number >= tag.number) --place;
   const bool known = place != client.done.end() && place->number == tag.number;
   if (!known && tag.number >= client.first) {
-    client.done.insert(place,
-                       {tag.number, seq, remembered.has_reply, std::string(remembered.reply)});
-    bytes_ += kDoneBytes + remembered.reply.size();
+    Done done{tag.number, seq, remembered.has_reply, std::string(remembered.reply)};
+    if (done.reply.size() > Remembered::kMaxReplyBytes) {
+      done.long_place = ++last_long_place_;
+      long_.emplace(done.long_place, std::pair(key, tag.number));
+      long_bytes_ += done.reply.size();
+    }
+    bytes_ += done.short_bytes();
+    client.done.insert(place, std::move(done));
+  }
+  while (long_bytes_ > kMaxLongBytes) {  // O5
+    const auto [whose, number] = long_.begin()->second;
+    drop_long_reply(*std::ranges::lower_bound(by_key_.at(whose)->done, number, {}, &Done::number));
   }
   if (bytes_ >= kMaxBytes && bytes_ / kOutcomesStepBytes > steps) keep_within_bounds();
+}
+
+void Outcomes::drop_long_reply(Done& done) {
+  HF_ASSERT(long_.erase(std::exchange(done.long_place, 0)) == 1);
+  long_bytes_ -= done.reply.size();
+  done.has_reply = false;
+  std::string().swap(done.reply);
 }
 
 void Outcomes::forget_below(Client& client, uint64_t first) {
   client.first = std::max(client.first, first);
   while (!client.done.empty() && client.done.front().number < client.first) {
-    bytes_ -= kDoneBytes + client.done.front().reply.size();
+    if (client.done.front().long_place != 0) drop_long_reply(client.done.front());
+    bytes_ -= client.done.front().short_bytes();
     client.done.pop_front();
   }
 }
@@ -132,7 +152,7 @@ void Outcomes::keep_within_bounds() {
   for (const Client& client : clients_) {
     size_t& bytes = of_users[client.key.user];
     bytes += kClientBytes;
-    for (const Done& done : client.done) bytes += kDoneBytes + done.reply.size();
+    for (const Done& done : client.done) bytes += done.short_bytes();
   }
   auto oldest = clients_.begin();
   while (bytes_ > kTargetBytes && std::next(oldest) != clients_.end()) {

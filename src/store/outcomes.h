@@ -12,6 +12,9 @@
 // O3  It is bounded: kMaxBytes, then the client goes that wrote longest ago. What a server
 //     follows (WriteTag::kFollower) is kept.
 // O4  Each user has numbers of its own: what one user has stored never affects another's write.
+// O5  Long replies have a bound of their own, kMaxLongBytes. Beyond it the oldest of them is
+// dropped,
+//     but never the fact that its write was done.
 //
 // Threads: the keyspace's.
 #pragma once
@@ -20,6 +23,7 @@
 #include <cstdint>
 #include <deque>
 #include <list>
+#include <map>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -49,8 +53,14 @@ struct WriteTag {
 
 // The value of an effect of type kRemember.
 struct Remembered {
-  // A longer reply is not kept, only that the write was done.
+  // A longer reply is not kept, only that the write was done. Older versions know only the first
+  // bound, so the second holds only for an outcome that has a user.
   static constexpr size_t kMaxReplyBytes = 4096;
+  static constexpr size_t kMaxLongReplyBytes = (1 << 20) + 4096;  // 1 MiB, with what frames it
+
+  static size_t most_reply_bytes(const WriteTag& tag) {
+    return tag.user == WriteTag::kNoUser ? kMaxReplyBytes : kMaxLongReplyBytes;
+  }
 
   WriteTag tag;
   bool has_reply = false;
@@ -64,6 +74,7 @@ struct Remembered {
 class Outcomes {
  public:
   static constexpr size_t kMaxBytes = 16 << 20;
+  static constexpr size_t kMaxLongBytes = 8 << 20;
 
   enum class Found : uint8_t {
     kNothing,    // it was not done
@@ -94,7 +105,7 @@ class Outcomes {
   // The entry of the newest change.
   Seq newest() const { return newest_; }
   size_t clients() const { return clients_.size(); }
-  size_t bytes() const { return bytes_; }
+  size_t bytes() const { return bytes_ + long_bytes_; }
 
   // In a checkpoint: effects' values, of the client first that wrote longest ago.
   template <typename Visit>
@@ -115,6 +126,9 @@ class Outcomes {
     Seq seq;
     bool has_reply;
     std::string reply;
+    uint64_t long_place = 0;  // in long_; 0: the reply is short
+
+    size_t short_bytes() const { return kDoneBytes + (long_place == 0 ? reply.size() : 0); }
   };
   struct Client {
     Key key;
@@ -129,10 +143,13 @@ class Outcomes {
   bool is_kept(const Key& key) const;
   void forget_below(Client& client, uint64_t first);
   void keep_within_bounds();
+  void drop_long_reply(Done& done);
 
   Clients clients_;  // the one that wrote last is the last
   std::unordered_map<Key, Clients::iterator, HashKey> by_key_;
-  size_t bytes_ = 0;
+  std::map<uint64_t, std::pair<Key, uint64_t>> long_;  // the clients and numbers, oldest first
+  uint64_t last_long_place_ = 0;
+  size_t bytes_ = 0, long_bytes_ = 0;
   Seq newest_ = 0;
 };
 

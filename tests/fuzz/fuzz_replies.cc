@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
-#include "gateway/merge.h"
-#include "gateway/refusal.h"
+#include "gateway/nodes/refusal.h"
+#include "gateway/session/merge.h"
 #include "resp/protocol/reply_framer.h"
 
 namespace {

@@ -211,14 +211,24 @@ def move_ranges(cluster):
     wait_for("the moves", lambda: not cluster.admin("SHARD", "MOVES"), 120)
 
 
+@contextlib.contextmanager
+def losing_broadcasts(application):
+    """Socket.IO stores nothing, so it may lose messages if, and only if, a connection is closed."""
+    excused = set(application.excused)
+    application.put_at_risk()
+    yield
+    application.at_risk = False
+    if "error closed" not in application.errors:
+        application.excused = excused
+    application.errors.clear()
+
+
 def all_at_once_on_a_cluster(databases):
     """One node leads all shards, so that each fault hits every database. No gateway in use dies."""
     driver.need_packages()
     with doors_of(ClusterDoors) as doors, at_work([*doors.ports.values()], databases) as everyone:
         cluster = doors.cluster
-        # Socket.IO stores nothing, and subscribers may miss messages when a node is killed.
         broadcasts = next(each for each in everyone if each.name == "socket.io")
-        broadcasts.put_at_risk()
         for _ in range(1 + ROUNDS):
             for name in "s3", "s1", "s2", "s3", "s2":  # The first only gathers the primaries.
                 meanwhile(everyone, hand_all_over, cluster, name)
@@ -226,11 +236,11 @@ def all_at_once_on_a_cluster(databases):
             meanwhile(everyone, move_databases, cluster, [db for db in databases if db != 0])
             for name in "s1", "s2":
                 meanwhile(everyone, hand_all_over, cluster, name)
-                meanwhile(everyone, kill_node, doors, name)
-        broadcasts.at_risk = False
+                check_equal(broadcasts.errors, [], "errors of socket.io")
+                with losing_broadcasts(broadcasts):
+                    meanwhile(everyone, kill_node, doors, name)
     for each in everyone:
-        if each is not broadcasts:  # A PUBLISH whose outcome is unknown closes its connection.
-            check_equal(each.errors, [], f"errors of {each.name}")
+        check_equal(each.errors, [], f"errors of {each.name}")
 
 
 def test_all_at_once_on_a_cluster():

@@ -26,6 +26,7 @@ VARYING = {
         pending_records batches_in_flight""",
     "EPOCH": "role leader lease commit",
     "NODE": "primaries role last commit accepting hears_leader",
+    "SENTINEL": "name port runid",
     "SHARD INFO": "first last durable commit next bytes_in bytes_out messages_out",
     "SHARD MOVES": "number waits_for",
     "SLOWLOG TRACES": "received started applied logged flushed committed",
@@ -35,7 +36,8 @@ VARYING = {
     "WHY": "received started applied logged flushed committed",
 }
 # The replies of these commands vary as a whole. The rest of an example uses the real one.
-VARYING_REPLIES = ("SHARD MOVE ", "SHARD MERGE ", "WAL OPEN", "VOLUME OPEN", "DEBUG COOL")
+VARYING_REPLIES = ("SHARD MOVE ", "SHARD MERGE ", "WAL OPEN", "VOLUME OPEN", "DEBUG COOL",
+                   "SENTINEL GET-MASTER", "SENTINEL MYID")
 
 
 def split_at(mark, text):

@@ -286,7 +286,7 @@ def failing_forms(runs, answers):
     """The forms that the server never carries out, each with its error, and all forms."""
     forms, good = {}, set()
     for run, answer in zip(runs, answers):
-        if run.case.kind == "form":
+        if run.case.kind == "form" and not run.case.name.startswith("sentinel|"):  # of gateways
             form = (run.case.name, run.case.keyed, *run.case.words)
             forms.setdefault(form, answer)
             if not re.match(r"(\+OK (\+QUEUED \*\[)?)?-" if run.in_multi else "-", answer):

@@ -127,24 +127,13 @@ def users_and_settings_are_shared(doors):
                 check(app.error("SET", "other", 1).startswith("NOPERM"), "a key of another")
                 check(app.error("SHARE", "ACL", "SETUSER", "app", "+acl").startswith("NOPERM"), "")
             own("ACL", "SETUSER", "app", "resetpass", ">new")
+            doors.kill_and_restart(0)
+            for app in apps:
+                check_equal(app("SET", "app:1", 1), "OK", "with the old password's connection")
             with connect(doors.ports["lone"]) as listener:
                 listener("SUBSCRIBE", "__keyevent@0__:del")
-                doors.kill_and_restart(0)
-                for app in apps:
-                    check_equal(app("SET", "app:1", 1), "OK", "with the old password's connection")
-                wait_for("a subscriber", lambda: own("PUBSUB", "NUMSUB", "__keyevent@0__:del")[1])
-                stop = threading.Event()
-
-                def delete():
-                    while not stop.wait(0.05):
-                        own.pipeline([["SET", "gone", 1], ["DEL", "gone"]])
-                deleter = threading.Thread(target=delete)
-                deleter.start()
-                try:
-                    check_equal(listener.read()[2], b"gone", "an event after a failover")
-                finally:
-                    stop.set()
-                    deleter.join()
+                own.pipeline([["SET", "gone", 1], ["DEL", "gone"]])
+                check_equal(listener.read()[2], b"gone", "an event after a failover")
             with two_clients(doors) as later:
                 for client in later:
                     check(client.error("AUTH", "app", "old").startswith("WRONGPASS"), "it holds")

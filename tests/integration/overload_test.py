@@ -154,6 +154,17 @@ def push_jobs(client, count):
         client("RPUSH", "q", *(NOISE[i:i + 1000] for i in range(first, first + 500)))
 
 
+def test_a_read_in_the_middle_of_a_backlog_does_not_stop_the_node():
+    with Server("memory.limit=32mb") as server, server.client() as c:
+        push_jobs(c, 100_000)
+        wait_for("memory within the limit", lambda: int(info(c)["used_memory"]) <= 32 * MB)
+        before = info(c)["cold_values_waited_for"]
+        check_equal(c("LINDEX", "q", 30_000), NOISE[30_000:31_000])
+        check_equal(len(c("LRANGE", "q", 50_000, 51_000)), 1001)
+        check_equal(c("LSET", "q", 70_000, "new"), "OK")
+        check_equal(info(c)["cold_values_waited_for"], before, "reads that the node waited for")
+
+
 def test_searches_through_a_gateway_share_connections():
     with Server() as server, Server("mode=gateway", f"gateway.seeds=127.0.0.1:{server.port}") \
             as gateway, many_clients(gateway.port, 100) as clients, server.client() as c:

@@ -4,7 +4,8 @@
 //   flood SECONDS CLIENTS BYTES KEYS RATE WINDOW PORT:PREFIX...
 //
 // The clients take the ports in turn, and begin their keys with the port's prefix. RATE is that of
-// all together. A client has at most WINDOW requests unanswered. 0 means no bound for either.
+// all together, and a client sends WINDOW requests at a time. With a RATE of 0, it has that many
+// unanswered.
 //
 // Prints how many OKs came in a second after the first one, how many errors, how many connections
 // were closed, and the first error.
@@ -150,9 +151,9 @@ int main(int argc, char** argv) {
     if (passed < 1) early_oks = flood.oks;
     double place = 0;
     for (Client& client : clients) {
-      const double offered = (passed * rate + place++) / static_cast<double>(clients.size());
-      const uint64_t due = rate == 0 ? UINT64_MAX : static_cast<uint64_t>(offered);
-      flood.send(client, window == 0 ? due : std::min(due, client.answered + window));
+      const double windows = passed * rate / static_cast<double>(window) + place++;
+      const uint64_t due = static_cast<uint64_t>(windows) / clients.size() * window;
+      flood.send(client, rate == 0 ? client.answered + window : due);
     }
     // With a rate, requests leave in batches, so that sending leaves the server its processor.
     if (rate > 0) usleep(5000);

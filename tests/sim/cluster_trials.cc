@@ -30,7 +30,7 @@ void ClusterWorld::run_trials() {
     try_blocked_clients();
     try_whole_database();
     try_messages();
-    try_messages();
+    try_subscriber();
   }
   const uint64_t hard = random_.below(4);
   if (story_.shape == Story::Shape::kCluster && !story_.moves && hard == 0) try_strangers();
@@ -125,21 +125,27 @@ void ClusterWorld::move_away(SlotId slot) {
 }
 
 // Begins one change after which another process serves `slot`. The gateway of `spared` stays up.
-void ClusterWorld::change_primary(SlotId slot, const Probe& spared) {
+// Returns true if the change is planned, so that the slot is served until its successor is ready.
+bool ClusterWorld::change_primary(SlotId slot, const Probe& spared) {
   const ShardId shard = shard_of(slot);
   ClusterNode& leads = *primary(shard);
   const std::vector<Member> members = members_of(shard);
   const bool may_end = !spared.door().starts_with(leads.host() + ":");
   const uint64_t how = random_.below(4);
-  if (how == 0 && story_.moves) return move_away(slot);
-  if (how == 1 && may_end) return stop_in_order(leads);
-  if ((how == 2 || members.size() < 2) && may_end) return kill(leads);
-  for (const Member& member : members) {
-    if (member.node == leads.number()) continue;
-    const std::string to = std::to_string(member.node);
-    return order(coordinated() ? Request{"SHARD", "HANDOVER", std::to_string(shard), to}
-                               : Request{"SHARD", "HANDOVER", to});
+  if (how == 0 && story_.moves) {
+    move_away(slot);
+  } else if (how == 1 && may_end) {
+    stop_in_order(leads);
+    return false;
+  } else if ((how == 2 || members.size() < 2) && may_end) {
+    kill(leads);
+    return false;
+  } else if (members.size() >= 2) {
+    const std::string to = std::to_string(members[members[0].node == leads.number() ? 1 : 0].node);
+    order(coordinated() ? Request{"SHARD", "HANDOVER", std::to_string(shard), to}
+                        : Request{"SHARD", "HANDOVER", to});
   }
+  return true;
 }
 
 // Returns the database that the client is in afterwards: 0, or that of the story.
@@ -308,6 +314,53 @@ void ClusterWorld::try_messages() {
     throw Violation("C18: message " + got + " comes in place of " + std::to_string(i));
   }
   mark("trials: messages");
+}
+
+// C34. A script publishes at the node of its key, so the source of the messages changes with the
+// primary. What the old one sends to the subscriber's gateway may be held up on the way.
+void ClusterWorld::try_subscriber() {
+  const std::string name = "{subscribed}";
+  const auto subscriber = probe_gateway();
+  auto publisher = probe_gateway();
+  note("a trial listens at " + subscriber->door() + " to " + publisher->door());
+  const uint64_t way = random_.below(3);
+  call(*subscriber, {way == 0 ? "SSUBSCRIBE" : "SUBSCRIBE", name});
+  const std::string source = primary(shard_of(name))->host();
+  const std::string gateway = subscriber->door().substr(0, subscriber->door().find(':'));
+  std::vector<std::string> sent;  // and acknowledged
+  int number = 0;
+  const auto publish = [&] {
+    const std::string message = std::to_string(++number);
+    if (publisher->closed()) publisher = probe(subscriber->door());
+    publisher->send(way == 2 ? Request{"EVAL", "return redis.call('publish', KEYS[1], ARGV[1])",
+                                       "1", name, message}
+                             : Request{way == 0 ? "SPUBLISH" : "PUBLISH", name, message});
+    const std::optional<Reply> reply = publisher->next(2 * kPauseMs);
+    if (reply && !reply->error()) sent.push_back(message);
+    reactor_.run_for(up_to(10));
+  };
+  if (gateway != source && random_.one_in(2)) cut_for({{source, gateway}}, up_to(60));
+  publish();
+  const bool is_planned = change_primary(slot_of(name), *subscriber);
+  for (int i = 0; i < 40; ++i) publish();
+  settle("a change of the primary");
+  publish();
+  size_t heard = 0;
+  int last = 0;
+  while (const std::optional<Reply> pushed = subscriber->next(500)) {
+    const std::string& message = pushed->elements.back().text;
+    if (std::stoi(message) <= last) throw Violation("C34: message " + message + " comes late");
+    last = std::stoi(message);
+    if (heard < sent.size() && message == sent[heard]) ++heard;
+  }
+  if (heard < sent.size() && (!subscriber->closed() || std::stoi(sent[heard]) < last)) {
+    throw Violation("C34: " + subscriber->door() + " misses message " + sent[heard]);
+  }
+  if (is_planned && subscriber->closed()) {
+    throw Violation("C34: a planned change closes a subscriber at " + subscriber->door());
+  }
+  mark(subscriber->closed() ? "trials: subscribers that were closed"
+                            : "trials: subscribers that stayed");
 }
 
 }  // namespace holdfast

@@ -62,6 +62,7 @@
 //   C31 however short memory is, a transaction does what its reply says, and frees its keys
 //   C32 without a fault or an order no epoch changes, however much is asked at once, and a long
 //       search does not make a node wait for its device
+//   C34 a subscriber gets every message, in order, or is closed, which no planned change causes
 // A broken oracle throws Violation.
 #pragma once
 
@@ -220,13 +221,14 @@ class ClusterWorld {
   void order(const Request& request);
   void make_primary(ShardId shard, NodeId node);
   void move_away(SlotId slot);
-  void change_primary(SlotId slot, const Probe& spared);
+  bool change_primary(SlotId slot, const Probe& spared);
   int select_any(Probe& client);
   void expect_password(const std::string& accepted, const std::string& refused);
   void try_counting();
   void try_blocked_clients();
   void try_whole_database();
   void try_messages();
+  void try_subscriber();
   void try_large_values();
   void try_stuck_shard();
   void try_healthy_shard(ShardId healthy, ShardId stuck, const std::vector<NodeId>& lost);

@@ -80,6 +80,8 @@ const std::vector<std::string> kMarks = {
     "trials: exact counts",
     "trials: flushes",
     "trials: messages",
+    "trials: subscribers that stayed",
+    "trials: subscribers that were closed",
     "trials: moves of large values",
     "trials: shards without a majority",
     "trials: strangers",

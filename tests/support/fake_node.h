@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "gateway/backend.h"
+#include "gateway/nodes/backend.h"
 #include "resp/protocol/append_command.h"
 #include "resp/protocol/parser.h"
 #include "store/key.h"

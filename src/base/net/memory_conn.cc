@@ -11,7 +11,8 @@ namespace {
 
 class MemoryConn final : public Conn {
  public:
-  MemoryConn(Reactor& reactor, Address name) : reactor_(reactor), name_(std::move(name)) {}
+  MemoryConn(Reactor& reactor, Address peer, Address local)
+      : reactor_(reactor), peer_(std::move(peer)), local_(std::move(local)) {}
   ~MemoryConn() override {
     if (other_ == nullptr) return;
     other_->other_ = nullptr;
@@ -65,8 +66,8 @@ class MemoryConn final : public Conn {
   size_t undelivered() const override {
     return other_ == nullptr ? 0 : other_->input_.size() - other_->consumed_;
   }
-  const Address& peer() const override { return name_; }
-  const Address& local() const override { return name_; }
+  const Address& peer() const override { return peer_; }
+  const Address& local() const override { return local_; }
   int fd() const override { return -1; }
 
  private:
@@ -97,7 +98,7 @@ class MemoryConn final : public Conn {
   }
 
   Reactor& reactor_;
-  const Address name_;
+  const Address peer_, local_;
   MemoryConn* other_ = nullptr;  // null: it was closed
   ConnHandler* handler_ = nullptr;
   std::string input_;
@@ -111,9 +112,10 @@ class MemoryConn final : public Conn {
 }  // namespace
 
 std::pair<std::unique_ptr<Conn>, std::unique_ptr<Conn>> connect_in_memory(Reactor& reactor,
-                                                                          const Address& name) {
-  auto dials = std::make_unique<MemoryConn>(reactor, name);
-  auto accepts = std::make_unique<MemoryConn>(reactor, name);
+                                                                          const Address& peer,
+                                                                          const Address& local) {
+  auto dials = std::make_unique<MemoryConn>(reactor, local, peer);
+  auto accepts = std::make_unique<MemoryConn>(reactor, peer, local);
   dials->dial(*accepts);
   return {std::move(dials), std::move(accepts)};
 }

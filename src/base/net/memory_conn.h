@@ -11,8 +11,12 @@
 namespace holdfast {
 
 // The first end is the one that dialled: its handler gets one on_writable(), as after
-// Net::connect(). Both have `name` as their address. The reactor outlives them.
+// Net::connect(). The addresses are those of the second end. The reactor outlives both.
 std::pair<std::unique_ptr<Conn>, std::unique_ptr<Conn>> connect_in_memory(Reactor& reactor,
-                                                                          const Address& name);
+                                                                          const Address& peer,
+                                                                          const Address& local);
+inline auto connect_in_memory(Reactor& reactor, const Address& of_both) {
+  return connect_in_memory(reactor, of_both, of_both);
+}
 
 }  // namespace holdfast

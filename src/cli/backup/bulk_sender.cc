@@ -12,6 +12,7 @@
 #include "node/info_reply.h"
 #include "resp/front_client.h"
 #include "resp/protocol/append_command.h"
+#include "resp/protocol/refusals.h"
 #include "store/key.h"
 
 namespace holdfast {
@@ -22,12 +23,6 @@ constexpr size_t kBatchCommands = 4096;  // whose answers fit into any socket's 
 constexpr int kPatienceS = 60;           // a server may have to wait for its device
 constexpr int kPauseMs = 100;
 constexpr int kMostPauses = kPatienceS * 1000 / kPauseMs;
-
-// Of a cluster that changes, or of a server that starts.
-bool asks_for_patience(std::string_view error) {
-  return error.starts_with("TRYAGAIN") || error.starts_with("CLUSTERDOWN") ||
-         error.starts_with("LOADING");
-}
 
 // What a server has said to one command, or to a transaction.
 struct RunOutcome {
@@ -154,10 +149,10 @@ Result<RespValue> BulkSender::run(uint64_t db, std::string_view key,
     if (!outcome.ok()) return outcome.status();
     const RespValue& answer = outcome.value().answer;
     if (!outcome.value().refused || keeps_order_ || tries == kMostPauses) return answer;
-    if (answer.text.starts_with("MOVED ")) {
-      if (const Result<Node*> node = redirect(answer.text, key); !node.ok()) return node.status();
-    } else if (!asks_for_patience(answer.text) && !answer.text.starts_with("ASK ")) {
-      return answer;
+    const std::optional<Redirect> to = parse_redirect(answer.text);
+    if (!to && !is_passing(answer.text)) return answer;
+    if (to && !to->asks) {
+      if (const Result<Node*> node = redirect(to->address, key); !node.ok()) return node.status();
     }
     if (tries > 0) ::poll(nullptr, 0, kPauseMs);
   }
@@ -210,12 +205,12 @@ Status BulkSender::take_answer(Node& node, std::string_view bytes, std::string_v
   if (!answer.ok()) return answer.status();
   if (answer.value().error() && !keeps_order_) {
     const std::string_view error = answer.value().text;
-    if (error.starts_with("MOVED ")) {
-      const Result<Node*> owner = redirect(error, key);
+    if (const std::optional<Redirect> to = parse_redirect(error); to && !to->asks) {
+      const Result<Node*> owner = redirect(to->address, key);
       if (owner.ok()) put(owner.value()->made, bytes, key);
       return owner.status();
     }
-    if (asks_for_patience(error) && pauses_ < kMostPauses) {
+    if (is_passing(error) && pauses_ < kMostPauses) {
       wants_pause_ = true;
       put(node.made, bytes, key);
       return {};
@@ -226,10 +221,8 @@ Status BulkSender::take_answer(Node& node, std::string_view bytes, std::string_v
 }
 
 // "MOVED SLOT HOST:PORT"
-Result<BulkSender::Node*> BulkSender::redirect(std::string_view moved, std::string_view key) {
-  const Result<Address> address = Address::parse(moved.substr(moved.rfind(' ') + 1));
-  if (!address.ok()) return address.status();
-  const Result<Node*> node = node_at(address.value().host, address.value().port);
+Result<BulkSender::Node*> BulkSender::redirect(const Address& to, std::string_view key) {
+  const Result<Node*> node = node_at(to.host, to.port);
   if (node.ok()) owner_of(key) = node.value();
   return node;
 }

@@ -68,7 +68,7 @@ class BulkSender {
   Status select_at(Node& node) const;
   Node*& owner_of(std::string_view key);
   Node& node_of(std::string_view key);
-  Result<Node*> redirect(std::string_view moved, std::string_view key);
+  Result<Node*> redirect(const Address& to, std::string_view key);
   Result<std::vector<Node*>> all_primaries();
   Status send(Node& node);
   Status take_answers(Node& node, const Batch& batch);

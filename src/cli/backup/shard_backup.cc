@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/clock.h"
+#include "resp/protocol/refusals.h"
 #include "store/effects/entry_text.h"
 
 namespace holdfast {
@@ -16,12 +17,6 @@ namespace {
 constexpr int kAgainMs = 500;
 constexpr int64_t kGivesUpNs = 60 * kNsPerSecond;
 constexpr int kMostCopies = 5;
-
-// Of one refused for now.
-bool is_for_now(std::string_view error) {
-  return error.starts_with("NOMASTERLINK") || error.starts_with("LOADING") ||
-         error.starts_with("MOVED") || error.starts_with("CLUSTERDOWN");
-}
 
 // Whatever happened to the connection, another one may do.
 Status later(const Status& of_connection) { return Status::unavailable(of_connection.message()); }
@@ -142,7 +137,8 @@ Status ShardBackup::greet(RespClient& client) {
     if (!answer.ok()) return later(answer.status());
     const std::string& text = answer.value().text;
     if (answer.value().error()) {
-      return is_for_now(text) ? Status::unavailable(text) : Status::invalid(text);
+      const bool may_pass = invites_retry(text) || text.starts_with("NOMASTERLINK");
+      return may_pass ? Status::unavailable(text) : Status::invalid(text);
     }
     if (text.starts_with("CONTINUE")) return {};
     if (text.starts_with("FULLRESYNC")) {

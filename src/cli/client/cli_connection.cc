@@ -4,6 +4,7 @@
 #include "options/option_lists.h"
 #include "resp/command_table.h"
 #include "resp/protocol/append_command.h"
+#include "resp/protocol/refusals.h"
 #include "resp/protocol/reply_framer.h"
 
 namespace holdfast {
@@ -34,14 +35,12 @@ Result<RespValue> CliConnection::ask(const std::vector<std::string>& words) {
   if (!connected() && lower_case(words[0]) == "auth") note_state(words, {});
   Result<RespValue> reply = exchange(words);
   for (int i = 0; i < kMaxRedirections && reply.ok() && reply.value().error(); ++i) {
-    const std::vector<std::string_view> told = kinds::split_words(reply.value().text);
-    if (in_multi_ || watching_ || told.size() != 3) break;
-    const Result<Address> to = Address::parse(told[2]);
-    if ((told[0] != "MOVED" && told[0] != "ASK") || !to.ok()) break;
+    const std::optional<Redirect> to = parse_redirect(reply.value().text);
+    if (in_multi_ || watching_ || !to || to->address.port == 0) break;
     disconnect();
-    const Address before = std::exchange(settings_.address, to.value());
-    if (hooks_.on_redirect) hooks_.on_redirect(std::string(told[1]));
-    const Status arrived = told[0] == "ASK" ? exchange({"ASKING"}).status() : connect();
+    const Address before = std::exchange(settings_.address, to->address);
+    if (hooks_.on_redirect) hooks_.on_redirect(std::to_string(to->slot));
+    const Status arrived = to->asks ? exchange({"ASKING"}).status() : connect();
     if (!arrived.ok()) {
       settings_.address = before;  // which may know of another primary by the next command
       return arrived;

@@ -135,12 +135,14 @@ bool Wal::gathers() {
 }
 
 // Issues what waits, while a write may be in flight and the ring has room.
+// Only a completed write shows that the device works, so a batch is a small part of the ring.
 void Wal::issue() {
+  const uint64_t most = std::min(kBatchBytes, identity_.ring_blocks / 16 * kWalPayload);
   while (!pending_.empty() && may_issue() && failure_.ok()) {
     const uint64_t room = std::min(free_blocks(), allowed_ - next_.block) * kWalPayload;
     uint64_t bytes = 0;
     size_t count = 0;
-    for (; count < pending_.size() && bytes < kBatchBytes; ++count) {
+    for (; count < pending_.size() && bytes < most; ++count) {
       const uint64_t more = kWalRecordHeader + pending_[count].bytes().size();
       if (bytes + more > room || (count > 0 && pending_[count].begins_batch)) break;
       bytes += more;

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "gateway/gateway.h"
-#include "gateway/map_poller.h"
+#include "gateway/nodes/map_poller.h"
 #include "node/config/config.h"
 #include "replica/replica.h"
 

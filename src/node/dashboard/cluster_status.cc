@@ -11,6 +11,7 @@
 #include "node/info_reply.h"
 #include "options/option_table.h"
 #include "options/options.h"
+#include "resp/protocol/refusals.h"
 
 namespace holdfast {
 namespace {
@@ -68,11 +69,6 @@ bool ask_copies(RespClient& server, ClusterStatus* cluster) {
   return true;
 }
 
-std::string_view moved_to(const RespValue& reply) {
-  const std::string_view text = reply.text;
-  return reply.error() && text.starts_with("MOVED 0 ") ? text.substr(8) : std::string_view();
-}
-
 std::string painted(const std::string& text, bool bad, bool colours) {
   if (!colours) return text;
   return (bad ? "\033[31m" : "\033[32m") + text + "\033[0m";
@@ -113,11 +109,9 @@ std::vector<Address> coordinators_of(RespClient& server) {
 Result<ClusterStatus> ask_one(RespClient& server, bool* copies_known) {
   Result<RespValue> views = server.ask({"VIEW", "LIST"});
   if (!views.ok()) return views.status();
-  if (const std::string_view leader = moved_to(views.value()); !leader.empty()) {
-    const Result<Address> address = Address::parse(leader);
-    if (!address.ok()) return address.status();
+  if (const std::optional<Redirect> leader = parse_redirect(views.value().text)) {
     RespClient other(server.credentials());
-    const Status connected = other.connect(address.value().host, address.value().port);
+    const Status connected = other.connect(leader->address);
     if (!connected.ok()) return connected;
     return ask_one(other, copies_known);
   }
@@ -279,9 +273,8 @@ Result<std::unique_ptr<RespClient>> connect_to_leader(const ServerChoice& server
       why = answer.value().text;
     }
     if (i > 0) continue;
-    if (const std::string_view leader = answer.ok() ? moved_to(answer.value()) : "";
-        !leader.empty()) {
-      if (const Result<Address> at = Address::parse(leader); at.ok()) to_ask.push_back(at.value());
+    if (const auto leader = parse_redirect(answer.ok() ? answer.value().text : "")) {
+      to_ask.push_back(leader->address);
     }
     for (const Address& each : coordinators_of(*client)) to_ask.push_back(each);
   }

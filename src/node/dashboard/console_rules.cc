@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "base/text/plain_text.h"
-#include "gateway/waits.h"
+#include "gateway/session/waits.h"
 #include "resp/command_table.h"
 #include "resp/protocol/parser.h"
 #include "server/all_commands.h"

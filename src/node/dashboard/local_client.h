@@ -5,6 +5,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <string>
 
 #include "base/lifetime.h"
@@ -15,14 +16,14 @@
 
 namespace holdfast {
 
-class LocalClient {
+class LocalClient final : private ConnHandler {
  public:
   // `reply` is empty if the connection has ended. `cut`: only its beginning was kept.
   using Done = std::function<void(const std::string& reply, bool cut)>;
 
   // The reactor outlives it. The addresses are those that CLIENT LIST and ACL LOG show.
   LocalClient(Reactor& reactor, Clients& clients, const Address& peer, const Address& local);
-  ~LocalClient();
+  ~LocalClient() override;
   LocalClient(const LocalClient&) = delete;
   LocalClient& operator=(const LocalClient&) = delete;
 
@@ -33,17 +34,15 @@ class LocalClient {
   void ask(std::string command, size_t max_bytes, Done done);
 
  private:
-  class Pipe;
-
-  void wake();
+  void on_readable() override;
+  void on_writable() override;
   void take(std::string_view bytes);
   void finish();
 
   Reactor& reactor_;
-  Pipe* pipe_ = nullptr;  // which client_ owns; null: both are gone
-  ClientConn* client_ = nullptr;
-  std::string unread_;
-  bool wakes_ = false;
+  std::unique_ptr<Conn> conn_;
+  ClientConn* client_ = nullptr;  // It lives as long as the other end of conn_.
+  std::string unsent_;
   Done done_;
   ReplyFramer framer_;
   std::string reply_;

@@ -9,8 +9,11 @@
 
 #include <algorithm>
 #include <initializer_list>
+#include <optional>
 #include <string_view>
 
+#include "base/net/net.h"
+#include "base/types.h"
 #include "resp/protocol/errors.h"
 
 namespace holdfast {
@@ -21,11 +24,23 @@ inline bool has_error_code(std::string_view error, std::initializer_list<std::st
   return std::ranges::find(codes, error.substr(0, error.find_first_of(" \r"))) != codes.end();
 }
 
+// MOVED, or with `asks` ASK. The address has no port if the node does not know where to go.
+struct Redirect {
+  bool asks = false;
+  SlotId slot = 0;
+  Address address = {};
+};
+std::optional<Redirect> parse_redirect(std::string_view error);
+
+// A cluster is changing, or a server is starting, so the error passes without anybody's help.
+inline bool is_passing(std::string_view error) {
+  return has_error_code(error, {"TRYAGAIN", "CLUSTERDOWN", "LOADING"});
+}
+
 // Gateways and cluster clients send a command again after such an error.
 inline bool invites_retry(std::string_view error) {
-  return has_error_code(error, {"MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN", "NOREPLICAS", "LOADING",
-                                "READONLY", "MASTERDOWN"}) ||
-         error.starts_with("UNBLOCKED force");
+  return is_passing(error) || error.starts_with("UNBLOCKED force") ||
+         has_error_code(error, {"MOVED", "ASK", "NOREPLICAS", "READONLY", "MASTERDOWN"});
 }
 
 // A node gives these errors before it looks up a write's number. So they do not show whether an
@@ -43,6 +58,11 @@ inline bool addresses_gateway(std::string_view error) {
   return invites_retry(error) || has_error_code(error, {"RAN", "UNKNOWN", "EXECABORT"}) ||
          error.starts_with(kUnknownPrefix);
 }
+
+// The command would hold up the others on a connection that a gateway's clients share.
+inline constexpr std::string_view kSendApart = "TRYAGAIN Send this command on another connection";
+// A gateway's command had to wait for keys, and its client has left.
+inline constexpr std::string_view kWithdrawn = "UNBLOCKED the gateway has withdrawn the command";
 
 inline constexpr std::string_view kReadLost =
     "ERR the reply to this read was lost with a node, and it cannot be repeated, because a later "

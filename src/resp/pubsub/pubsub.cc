@@ -1,6 +1,8 @@
 // See pubsub.h.
 #include "resp/pubsub/pubsub.h"
 
+#include <algorithm>
+
 #include "base/codec.h"
 #include "resp/client_conn.h"
 #include "store/glob.h"
@@ -66,7 +68,8 @@ void PubSub::leave(Own& own) {
   }
 }
 
-uint64_t PubSub::send(std::string_view word, const Channel& to, std::string_view message) {
+uint64_t PubSub::send(std::string_view word, const Channel& to, std::string_view message,
+                      bool relayed) {
   Push push([&](int protocol) {
     std::string bytes;
     bytes.reserve(word.size() + to.name.size() + message.size() + 64);
@@ -76,12 +79,13 @@ uint64_t PubSub::send(std::string_view word, const Channel& to, std::string_view
     append_bulk(message, &bytes);
     return bytes;
   });
-  return deliver(to, push);
+  return deliver(to, push, relayed);
 }
 
-uint64_t PubSub::deliver(const Channel& to, Push& push) {
+uint64_t PubSub::deliver(const Channel& to, Push& push, bool relayed) {
   uint64_t sent = 0;
   for (const Subscriptions* one : to.subscribers) {
+    if (relayed && one->client.listens_everywhere) continue;
     if (holds_ ? !one->client.closing() : deliveries_.push(one->client, push)) ++sent;
   }
   return sent;
@@ -113,11 +117,11 @@ void PubSub::publish_held(std::string_view held) {
   }
 }
 
-uint64_t PubSub::publish(std::string_view channel, std::string_view message) {
+uint64_t PubSub::publish(std::string_view channel, std::string_view message, bool relayed) {
   uint64_t sent = 0;
   const Table& channels = table(SubscriptionKind::kChannel);
   const auto found = channels.find(channel);
-  if (found != channels.end()) sent += send("message", found->second, message);
+  if (found != channels.end()) sent += send("message", found->second, message, relayed);
   for (const auto& [pattern, subscribed] : table(SubscriptionKind::kPattern)) {
     if (!glob_match(pattern, channel)) continue;
     Push push([&, &pattern = pattern](int protocol) {
@@ -130,7 +134,7 @@ uint64_t PubSub::publish(std::string_view channel, std::string_view message) {
       append_bulk(message, &bytes);
       return bytes;
     });
-    sent += deliver(subscribed, push);
+    sent += deliver(subscribed, push, relayed);
   }
   if (holds_ && sent > 0) hold_back(SubscriptionKind::kChannel, channel, message);
   return sent;
@@ -141,7 +145,7 @@ uint64_t PubSub::publish_to_shard_channel(std::string_view channel, std::string_
   const auto found = channels.find(channel);
   if (found == channels.end()) return 0;
   if (holds_) hold_back(SubscriptionKind::kShard, channel, message);
-  return send("smessage", found->second, message);
+  return send("smessage", found->second, message, false);
 }
 
 void PubSub::publish_event(NotifyMask classes, int logical_db, std::string_view event,
@@ -161,9 +165,11 @@ void PubSub::publish_event(NotifyMask classes, int logical_db, std::string_view 
   }
 }
 
-size_t PubSub::subscribers(SubscriptionKind kind, std::string_view name) const {
+size_t PubSub::subscribers(SubscriptionKind kind, std::string_view name, bool all) const {
   const auto found = channels(kind).find(name);
-  return found == channels(kind).end() ? 0 : found->second.subscribers.size();
+  if (found == channels(kind).end()) return 0;
+  const auto counts = [all](const auto* one) { return all || !one->client.listens_everywhere; };
+  return static_cast<size_t>(std::ranges::count_if(found->second.subscribers, counts));
 }
 
 }  // namespace holdfast

@@ -91,7 +91,8 @@ class PubSub {
   void leave(Own& own);
 
   // Sends the message to all who listen to the channel; gives how many deliveries that were.
-  uint64_t publish(std::string_view channel, std::string_view message);
+  // A message that another node has `relayed` skips those who listen everywhere.
+  uint64_t publish(std::string_view channel, std::string_view message, bool relayed = false);
   uint64_t publish_to_shard_channel(std::string_view channel, std::string_view message);
   // Publishes a keyspace event on the channels that `classes` ask for.
   void publish_event(NotifyMask classes, int logical_db, std::string_view event,
@@ -106,12 +107,13 @@ class PubSub {
   size_t held_bytes() const { return held_.size(); }
 
   const Table& channels(SubscriptionKind kind) const { return tables_[static_cast<size_t>(kind)]; }
-  size_t subscribers(SubscriptionKind kind, std::string_view name) const;
+  // `all`: with those who listen everywhere.
+  size_t subscribers(SubscriptionKind kind, std::string_view name, bool all = true) const;
 
  private:
   Table& table(SubscriptionKind kind) { return tables_[static_cast<size_t>(kind)]; }
-  uint64_t send(std::string_view word, const Channel& to, std::string_view message);
-  uint64_t deliver(const Channel& to, Push& push);
+  uint64_t send(std::string_view word, const Channel& to, std::string_view message, bool relayed);
+  uint64_t deliver(const Channel& to, Push& push, bool relayed);
   void hold_back(SubscriptionKind kind, std::string_view channel, std::string_view message);
   void remove(SubscriptionKind kind, const Subscriptions::Place& place);
 

@@ -91,7 +91,9 @@ void hello(Call& c) {
     }
   }
   if (!login.empty() && !c.client.log_in(c, login[0], login[1])) return;
-  if (c.client.front.access().needs_auth(c.client)) return c.fail(errors::kHelloNeedsAuth);
+  if (c.client.front.access().needs_auth(c.client) && !c.client.greets_strangers()) {
+    return c.fail(errors::kHelloNeedsAuth);
+  }
   if (name) c.client.settings.name = *name;
   c.reply.set_protocol(static_cast<int>(protocol));
   const auto [mode, role] = c.client.greeting();

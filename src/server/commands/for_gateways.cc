@@ -1,8 +1,9 @@
-// Commands that only gateways send: GATEWAY, by which they reach each other, and AWAIT.
+// Commands that only gateways send, GATEWAY and AWAIT, and the one that only they answer, SENTINEL.
 #include <algorithm>
 #include <string>
 #include <vector>
 
+#include "base/text/parse_number.h"
 #include "server/commands/config.h"
 #include "server/commands/families.h"
 #include "server/server.h"
@@ -28,6 +29,58 @@ void gateway_send(CommandContext& c) {
   if (!c.server.hub().send(c.client, static_cast<uint64_t>(to), c.args[3])) {
     c.fail("ERR GATEWAY SEND is for gateways that have joined");
   }
+}
+
+bool lacks_login(CommandContext& c) {
+  const bool lacks = c.client.front.access().needs_auth(c.client);
+  if (lacks) c.fail(errors::kNoAuth);
+  return lacks;
+}
+
+void gateway_features(CommandContext& c) {
+  if (lacks_login(c)) return;
+  session_of(c).withdraws_waits = true;
+  c.reply.integer(1);
+}
+
+// FOR and RESUME have no reply, so a mistake closes the connection.
+void gateway_for(CommandContext& c) {
+  uint64_t client = 0;
+  if (parse_number(c.args[2], &client) != std::errc() || c.client.in_multi) {
+    return c.client.close_now("a client that is none");
+  }
+  if (c.client.front.access().needs_auth(c.client)) return;  // Its next command is told so.
+  std::unique_ptr<SharedLink>& link = session_of(c).shared_link;
+  if (link == nullptr) link = std::make_unique<SharedLink>();
+  if (c.is(1, "for")) {
+    link->enter(client);
+  } else {
+    link->resume(client);
+  }
+}
+
+void gateway_listen(CommandContext& c) {
+  if (lacks_login(c)) return;
+  if (!c.reply.resp3()) return c.fail("ERR GATEWAY LISTEN is for gateways, and needs RESP3");
+  c.server.subscriber_links().add(c.client);
+  c.reply.ok();
+}
+
+void gateway_fence(CommandContext& c) {
+  if (lacks_login(c)) return;
+  c.server.subscriber_links().tell_all();
+  c.reply.ok();
+}
+
+void gateway_ready(CommandContext& c) {
+  const auto commits = [](const Shard& shard) { return shard.serves() && shard.accepts_writes(); };
+  if (lacks_login(c)) return;
+  if (!c.server.shards().any(commits)) return c.fail(errors::kNotServed);
+  c.reply.ok();
+}
+
+void ask_a_gateway(CommandContext& c) {
+  c.fail("ERR SENTINEL is answered by gateways: connect to a gateway.port, or to a lone gateway");
 }
 
 // AWAIT <LOOK | WAIT> key condition [key condition ...]
@@ -57,8 +110,25 @@ void await_keys(CommandContext& c) {
 
 constexpr uint32_t kBetweenGateways =
     kAdmin | kNoScript | kNoMulti | kStale | kAllowBusy | kSkipMonitor | kSkipSlowlog;
+// A gateway sends these under any user's login, so they need no right.
+constexpr uint32_t kOfLink = (kBetweenGateways & ~kAdmin) | kNoAuth | kLoading | kFast;
 
 constexpr CommandSpec kGatewaySubcommands[] = {
+    kClusterRows.row("features", 2, kOfLink, {}, gateway_features, "0.2.0", "O(1)",
+                     "Says that the node knows the subcommands for a gateway's connections."),
+    kClusterRows.row("for", 3, kOfLink, {}, gateway_for, "0.2.0", "O(1)",
+                     "Says whose commands follow on a shared connection. It has no reply.",
+                     "client"),
+    kClusterRows.row("resume", 3, kOfLink, {}, gateway_for, "0.2.0", "O(1)",
+                     "Lets a client's commands run again on a shared connection. It has no reply.",
+                     "client"),
+    kClusterRows.row("listen", 2, kOfLink, {}, gateway_listen, "0.2.0", "O(1)",
+                     "Makes this connection hear only the messages that are published here."),
+    kClusterRows.row("fence", 2, kOfLink, {}, gateway_fence, "0.2.0",
+                     "O(N) where N is the number of listeners",
+                     "Tells those who listen that a publisher has come over from another node."),
+    kClusterRows.row("ready", 2, kOfLink, {}, gateway_ready, "0.2.0", "O(1)",
+                     "Says whether the node leads a shard that can commit."),
     kClusterRows.row("join", 4, kBetweenGateways, {}, gateway_join, "0.5.0", "O(1)",
                      "Makes this connection the one by which a gateway hears of the others.",
                      "number proof"),
@@ -67,7 +137,31 @@ constexpr CommandSpec kGatewaySubcommands[] = {
     kClusterRows.help("0.5.0"),
 };
 
+constexpr CommandRows kSentinelRows{"sentinel", kCatConnection};
+constexpr uint32_t kDiscovers = kNoScript | kNoMulti | kLoading | kStale | kFast;
+
+constexpr CommandSpec sentinel_row(std::string_view name, bool of_master,
+                                   std::string_view summary) {
+  return kSentinelRows.row(name, of_master ? 3 : 2, kDiscovers, {}, ask_a_gateway, "0.2.0",
+                           "O(N) where N is the number of gateways", summary,
+                           of_master ? "master-name" : "");
+}
+
+constexpr CommandSpec kSentinelSubcommands[] = {
+    sentinel_row("get-master-addr-by-name", true, "Returns the address of a healthy gateway."),
+    sentinel_row("master", true, "Describes that gateway."),
+    sentinel_row("masters", false, "Describes that gateway, in a list of one."),
+    sentinel_row("sentinels", true, "Lists the other gateways."),
+    sentinel_row("replicas", true, "Returns an empty list."),
+    sentinel_row("slaves", true, "Returns an empty list."),
+    sentinel_row("ckquorum", true, "Fails unless this gateway reaches a majority."),
+    sentinel_row("myid", false, "Returns the ID of this gateway."),
+    kSentinelRows.help("0.2.0"),
+};
+
 constexpr CommandSpec kCommandsForGateways[] = {
+    kSentinelRows.container("sentinel", kSentinelSubcommands, "0.2.0",
+                            "A container for the commands by which clients find a gateway."),
     kClusterRows.container("gateway", kGatewaySubcommands, "0.5.0",
                            "A container for commands that gateways send."),
     kClusterRows.row(

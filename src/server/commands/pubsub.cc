@@ -77,11 +77,15 @@ void reply_channels(CommandContext& c, SubscriptionKind kind) {
   for (const std::string_view name : names) c.reply.bulk(name);
 }
 
+// A gateway adds up what the primaries say, so only one of them counts who listens at all.
 void reply_subscribers(CommandContext& c, SubscriptionKind kind) {
+  const Shards& shards = c.server.shards();
+  const bool all = !shards.in_cluster() || shards.serving(0) != nullptr;
   c.reply.array((c.argc() - 2) * 2);
   for (size_t i = 2; i < c.argc(); ++i) {
     c.reply.bulk(c.args[i]);
-    c.reply.integer(static_cast<int64_t>(c.server.front().pubsub().subscribers(kind, c.args[i])));
+    c.reply.integer(
+        static_cast<int64_t>(c.server.front().pubsub().subscribers(kind, c.args[i], all)));
   }
 }
 

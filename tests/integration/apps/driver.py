@@ -1,8 +1,9 @@
 """Keeps applications at work, and counts what becomes of their jobs.
 
-An application finds its server in REDIS_URL and leaves every other setting alone. Its first program
-adds a job for each number on standard input. A job takes HOLDFAST_JOB_SECONDS. All its programs
-append lines to the file HOLDFAST_EVENTS, so that no count depends on the store under test:
+An application finds its server in REDIS_URL, or asks the ports in HOLDFAST_SENTINELS, and leaves
+every other setting alone. Its first program adds a job for each number on standard input. A job
+takes HOLDFAST_JOB_SECONDS. All its programs append lines to the file HOLDFAST_EVENTS, so that no
+count depends on the store under test:
 
   added JOB          the library has accepted the job
   refused JOB WHY    the library has raised an error instead
@@ -53,13 +54,14 @@ def need_packages():
 class Application:
     """The processes of one application, and the fate of its jobs, which are numbered from 0."""
 
-    def __init__(self, name, port, db, job_seconds):
+    def __init__(self, name, port, db, job_seconds, sentinels=()):
         self.name, self.db = name, db
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="holdfast-application-"))
         self.events = open(self.directory / "events", "a+")
         self.output = open(self.directory / "output", "a+", errors="replace")
         self.env = os.environ | {"REDIS_URL": f"redis://127.0.0.1:{port}/{db}",
                                  "RQ_REDIS_URL": f"redis://127.0.0.1:{port}/{db}",
+                                 "HOLDFAST_SENTINELS": " ".join(map(str, sentinels)),
                                  "HOLDFAST_EVENTS": self.events.name,
                                  "HOLDFAST_JOB_SECONDS": str(job_seconds)}
         self.given, self.newest_done, self.unread = 0, -1, ""

@@ -7,6 +7,8 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 
 const url = process.env.REDIS_URL;
+const ports = process.env.HOLDFAST_SENTINELS.match(/\d+/g);
+const sentinels = ports?.map((port) => ({ host: "127.0.0.1", port: Number(port) }));
 const jobMs = 1000 * process.env.HOLDFAST_JOB_SECONDS;
 
 function note(...words) {
@@ -29,7 +31,7 @@ const applications = {
   // A job is a flow whose children are in another queue than their parent.
   async bullmq() {
     const { FlowProducer, Worker } = await import("bullmq");
-    const options = { connection: { url } };
+    const options = { connection: sentinels ? { sentinels, name: "mymaster" } : { url } };
     const assemble = async (parent) => {
       const parts = Object.values(await parent.getChildrenValues()).sort().join();
       if (parts !== `${parent.data}a,${parent.data}b`) note("wrong", parent.data, parts);
@@ -80,7 +82,8 @@ const applications = {
     const { createAdapter } = await import("@socket.io/redis-adapter");
     const { Server } = await import("socket.io");
     const { io } = await import("socket.io-client");
-    const adapter = () => createAdapter(watched(new Redis(url)), watched(new Redis(url)));
+    const connect = () => watched(new Redis(url)).on("close", () => note("error", "closed"));
+    const adapter = () => createAdapter(connect(), connect());
     const http = createServer().listen(0, "127.0.0.1");
     await once(http, "listening");
     const sender = new Server({ adapter: adapter() });

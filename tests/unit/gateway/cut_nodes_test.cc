@@ -1,5 +1,5 @@
 // CutNodes: which silent nodes are given up.
-#include "gateway/cut_nodes.h"
+#include "gateway/nodes/cut_nodes.h"
 
 #include <doctest/doctest.h>
 
@@ -14,7 +14,7 @@ TEST_CASE("cut nodes: a silent node is given up when a new connection does not r
   BackendContext context(sim.reactor, sim.net, options);
   context.silence_ns = 1'000'000'000;
   context.on_trouble = [](const std::string&) {};
-  context.on_relief = [](Backend&) {};
+  context.on_relief = [](const std::vector<uint64_t>&) {};
   sim.reactor.add_turn_end([&context] {
     for (Backend* backend : std::exchange(context.unflushed, {})) backend->flush();
   });

@@ -9,7 +9,7 @@
 #include <set>
 
 #include "gateway/gateway.h"
-#include "gateway/map_poller.h"
+#include "gateway/nodes/map_poller.h"
 #include "resp/protocol/reply_framer.h"
 #include "tests/support/fake_node.h"
 

@@ -1,5 +1,5 @@
 // The answers of several nodes, and the one that they become.
-#include "gateway/merge.h"
+#include "gateway/session/merge.h"
 
 #include <doctest/doctest.h>
 

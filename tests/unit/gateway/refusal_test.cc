@@ -1,5 +1,5 @@
 // Errors that mean that nothing was done, and those that are the client's to see.
-#include "gateway/refusal.h"
+#include "gateway/nodes/refusal.h"
 
 #include <doctest/doctest.h>
 

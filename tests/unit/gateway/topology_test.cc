@@ -1,10 +1,10 @@
 // Maps, what nodes say of single slots, and CLUSTER SLOTS.
-#include "gateway/topology.h"
+#include "gateway/nodes/topology.h"
 
 #include <doctest/doctest.h>
 
 #include "gateway/gateway.h"
-#include "gateway/map_poller.h"
+#include "gateway/nodes/map_poller.h"
 #include "tests/support/worlds.h"
 
 namespace holdfast::topology_test {

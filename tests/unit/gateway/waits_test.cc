@@ -1,9 +1,9 @@
 // Commands that wait, through a gateway.
-#include "gateway/waits.h"
+#include "gateway/session/waits.h"
 
 #include <doctest/doctest.h>
 
-#include "gateway/backend.h"
+#include "gateway/nodes/backend.h"
 #include "resp/protocol/append_command.h"
 #include "server/all_commands.h"
 

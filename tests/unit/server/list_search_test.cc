@@ -44,6 +44,7 @@ TEST_CASE("list search: two removals from one page both end at that page") {
 TEST_CASE("list search: it goes on to the next match if a consumer takes the first") {
   Backlog backlog;
   REQUIRE(backlog.run({"LSET", "q", "3000", job(200)}) == "+OK\r\n");
+  backlog.run({"LINDEX", "q", "500"});  // The trim will not have to wait for this page.
   const auto searcher = backlog.connect();
   backlog.disk().hold_reads(1);
   searcher->send({"LPOS", "q", job(200)});

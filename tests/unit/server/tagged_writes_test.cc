@@ -135,8 +135,8 @@ TEST_CASE("tag: a long answer is forgotten, the write is not") {
   ClusterFixture f(1);
   const std::string key = f.key(0);
   auto c = f.connect();
-  CHECK(f.run({"SET", key, std::string(5000, 'x')}) == "+OK\r\n");
-  CHECK(numbered(*c, 1, 1, 1, {"GETDEL", key}).starts_with("$5000\r\n"));
+  CHECK(f.run({"SET", key, std::string(1'100'000, 'x')}) == "+OK\r\n");
+  CHECK(numbered(*c, 1, 1, 1, {"GETDEL", key}).starts_with("$1100000\r\n"));
   CHECK(f.run({"SET", key, "new"}) == "+OK\r\n");
   CHECK(numbered(*c, 1, 1, 1, {"GETDEL", key}).starts_with("-UNKNOWN "));
   CHECK(numbered(*c, 1, 3, 3, {"APPEND", key, "er"}) == ":5\r\n");

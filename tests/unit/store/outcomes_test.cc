@@ -38,6 +38,31 @@ TEST_CASE("outcomes: golden bytes") {
   CHECK(!Remembered::decode(Remembered{tag(1, 0, 0), true, ""}.encode(), &back));
 }
 
+TEST_CASE("outcomes: the oldest long replies are dropped, but not their writes (O5)") {
+  Outcomes outcomes;
+  const std::string reply(1 << 20, 'x');
+  const auto of_user = [](uint64_t session, uint64_t number) {
+    WriteTag made = tag(session, number, number);
+    made.user = 7;
+    return made;
+  };
+  for (uint64_t session = 1; session <= 100; ++session) {
+    note(outcomes, of_user(session, 1), reply, session);
+  }
+  CHECK(outcomes.bytes() < Outcomes::kMaxLongBytes + (1 << 20));
+  for (uint64_t session = 1; session <= 100; ++session) {
+    const auto outcome = outcomes.find(of_user(session, 1));
+    CHECK(outcome.found != Outcomes::Found::kNothing);
+    CHECK((outcome.reply == reply) == (session > 92));
+    note(outcomes, of_user(session, 2), ":1\r\n", 100 + session);
+  }
+  CHECK(outcomes.bytes() < 1 << 20);
+  // Older versions refuse a long reply, and they know no outcome that has a user.
+  Remembered back;
+  CHECK(Remembered::decode(Remembered{of_user(1, 1), true, reply}.encode(), &back));
+  CHECK(!Remembered::decode(Remembered{tag(1, 1, 1), true, reply}.encode(), &back));
+}
+
 TEST_CASE("outcomes: a write is known until its client has the answer (O1, O2)") {
   Outcomes outcomes;
   CHECK(outcomes.find(tag(1, 1, 1)).found == Outcomes::Found::kNothing);

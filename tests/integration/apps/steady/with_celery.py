@@ -1,12 +1,18 @@
 """Adds jobs for `celery -A with_celery worker`, and waits for their results."""
 import concurrent.futures
+import os
 import sys
 
 import celery
 
 import events
 
-app = celery.Celery("with_celery", broker=events.URL, backend=events.URL)
+SENTINELS = ";".join(f"sentinel://127.0.0.1:{port}/{events.URL.rpartition('/')[2]}"
+                     for port in os.environ["HOLDFAST_SENTINELS"].split())
+app = celery.Celery("with_celery", broker=SENTINELS or events.URL, backend=SENTINELS or events.URL)
+if SENTINELS:
+    app.conf.broker_transport_options = {"master_name": "mymaster"}
+    app.conf.result_backend_transport_options = {"master_name": "mymaster"}
 work = app.task(events.work)
 
 

@@ -1,6 +1,11 @@
 # Adds jobs for `sidekiq -r ./with_sidekiq.rb`, in the way that ../driver.py expects.
 require "sidekiq"
 
+sentinels = ENV["HOLDFAST_SENTINELS"].split.map { |port| { host: "127.0.0.1", port: port.to_i } }
+unless sentinels.empty?
+  Sidekiq.redis = { url: "redis://mymaster/#{ENV["REDIS_URL"].split("/").last}", sentinels: sentinels }
+end
+
 def note(*words)
   File.write(ENV["HOLDFAST_EVENTS"], "#{words.join(" ")}\n", mode: "a")
 end

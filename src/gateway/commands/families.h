@@ -1,0 +1,68 @@
+// The commands that a gateway runs itself, a file for each family. Each file ends with the rows
+// that say which handler a command has. docs/internals/FORWARDING.md shows how to add one.
+#pragma once
+
+#include <span>
+#include <string_view>
+
+#include "gateway/command_plan.h"
+
+namespace holdfast {
+
+struct PlanRow {
+  std::string_view name;  // as Command::full_name
+  CommandPlan plan;       // replaces the one that follows from the command's keys and flags
+};
+
+// The handler runs at once, while earlier requests of the client may be on their way. Inside MULTI,
+// it runs after the node's commands.
+constexpr CommandPlan runs_here(CommandPlan::Handler handler) {
+  return {.route = CommandRoute::kHere, .in_multi = false, .here = handler};
+}
+// The same, but only when all earlier requests have been answered.
+constexpr CommandPlan runs_alone(CommandPlan::Handler handler) {
+  CommandPlan plan = runs_here(handler);
+  plan.alone = true;
+  return plan;
+}
+// Inside MULTI, the node that runs the transaction answers it.
+constexpr CommandPlan or_queued(CommandPlan plan) {
+  plan.in_multi = true;
+  plan.writes = false;
+  return plan;
+}
+// Under sentinel.open it needs no login.
+constexpr CommandPlan for_discovery(CommandPlan plan) {
+  plan.discovers = [](CommandArgs) { return true; };
+  return plan;
+}
+template <typename... Flags>
+constexpr CommandPlan with(CommandPlan plan, Flags... flags) {
+  ((plan.*flags = true), ...);
+  return plan;
+}
+
+std::span<const PlanRow> client_plans();
+std::span<const PlanRow> cluster_plans();
+std::span<const PlanRow> connection_plans();
+std::span<const PlanRow> info_plans();
+std::span<const PlanRow> script_plans();
+std::span<const PlanRow> search_plans();
+std::span<const PlanRow> sentinel_plans();
+std::span<const PlanRow> shared_plans();
+std::span<const PlanRow> subscription_plans();
+std::span<const PlanRow> transaction_plans();
+std::span<const PlanRow> whole_copy_plans();
+
+// For commands that have too many subcommands for a row each.
+CommandPlan operator_plan(const Command& command);
+CommandPlan no_cluster_plan();
+// Adds a handler to the plan of a pop, or of a read of streams.
+void plan_pop(const Command& command, CommandPlan& plan);
+
+// Notes the script that the request names, so that its node gets it. False: it is not known here.
+bool note_script(GatewaySession& session, ClientRequest& request);
+// Asks the nodes and the other gateways for a script that is not known here, and notes it.
+Async<> find_script(GatewaySession& session, ClientRequest& request, std::string_view sha);
+
+}  // namespace holdfast

@@ -1,0 +1,49 @@
+// INFO and ROLE, in which a gateway poses as one server. gateway_info.cc has the text.
+#include <algorithm>
+
+#include "gateway/commands/families.h"
+#include "gateway/gateway.h"
+#include "gateway/session/merge.h"
+
+namespace holdfast {
+namespace {
+
+// Nodes are asked only for what comes from them, and a node that is down is left out.
+Async<> gateway_info(GatewaySession& session, ClientRequest& request) {
+  const std::vector<std::string> sections(request.args.begin() + 1, request.args.end());
+  const MetricSheet asked(MetricSheet::Form::kInfo, {sections.begin(), sections.end()});
+  const auto wants = [&asked](std::initializer_list<std::string_view> titles) {
+    return std::ranges::any_of(titles, [&](std::string_view title) { return asked.wants(title); });
+  };
+  const bool of_others = wants({"Clients", "Stats"});
+  const bool of_nodes = wants({"Health", "Memory", "Persistence", "Stats", "Keyspace", "Gateway"});
+  const std::vector<std::string> question = {"info"};
+  OtherGateways::Answers others;
+  if (of_others) others = co_await session.ask_gateways(question);
+  const auto reply = [&session, sections, others](std::span<const std::string_view> answers) {
+    return text_reply(session.gateway.info_text(sections, answers, others), session.protocol());
+  };
+  if (!of_nodes) co_return session.replies.as_told(reply({}));
+  session.forwarder.send_to_all(encode_command({"INFO"}), {.writes = false}, nullptr, true).merge =
+      reply;
+}
+
+Async<> gateway_role(GatewaySession& session, ClientRequest&) {
+  co_return session.replies.answer([](ReplyWriter& reply) {
+    reply.array(3);
+    reply.bulk("master");
+    reply.integer(0);
+    reply.array(0);
+  });
+}
+
+constexpr PlanRow kInfoPlans[] = {
+    {"info", runs_here(gateway_info)},
+    {"role", runs_here(gateway_role)},
+};
+
+}  // namespace
+
+std::span<const PlanRow> info_plans() { return kInfoPlans; }
+
+}  // namespace holdfast

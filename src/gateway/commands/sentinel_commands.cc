@@ -1,0 +1,105 @@
+// SENTINEL: the questions that client libraries ask a Redis Sentinel. sentinel.h says which gateway
+// is named, and why.
+#include "gateway/commands/families.h"
+#include "gateway/gateway.h"
+
+namespace holdfast {
+namespace {
+
+using Fields = std::vector<std::pair<std::string_view, std::string>>;
+
+// A gateway that knows no address of its own is reached where the client has reached it.
+Address shown_address(const GatewaySession& session, const Address& address) {
+  const bool is_known = !address.host.empty() && !listens_everywhere(address.host);
+  return is_known ? address : Address::tcp(session.conn().local().host, address.port);
+}
+
+Fields fields_of(const GatewaySession& session, const Sentinel::Peer& peer, std::string_view name,
+                 std::string_view flags) {
+  const Address address = shown_address(session, peer.address);
+  return {{"name", std::string(name)},
+          {"ip", address.host},
+          {"port", std::to_string(address.port)},
+          {"runid", peer.run_id},
+          {"flags", std::string(flags)}};
+}
+
+void reply_fields(ReplyWriter& reply, const Fields& fields) {
+  reply.map(fields.size());
+  for (const auto& [name, value] : fields) {
+    reply.bulk(name);
+    reply.bulk(value);
+  }
+}
+
+void reply_master(GatewaySession& session, ReplyWriter& reply) {
+  const Sentinel& sentinel = session.gateway.sentinel();
+  Fields fields =
+      fields_of(session, sentinel.named(), session.nodes.options().sentinel_name, "master");
+  fields.insert(fields.end(), {{"role-reported", "master"},
+                               {"num-slaves", "0"},
+                               {"num-other-sentinels", std::to_string(sentinel.others().size())},
+                               {"quorum", "1"}});
+  reply_fields(reply, fields);
+}
+
+void reply_masters(GatewaySession& session, ReplyWriter& reply) {
+  reply.array(1);
+  reply_master(session, reply);
+}
+
+void reply_address(GatewaySession& session, ReplyWriter& reply) {
+  const Address address = shown_address(session, session.gateway.sentinel().named().address);
+  reply.array(2);
+  reply.bulk(address.host);
+  reply.bulk(std::to_string(address.port));
+}
+
+void reply_sentinels(GatewaySession& session, ReplyWriter& reply) {
+  const std::vector<Sentinel::Peer> others = session.gateway.sentinel().others();
+  reply.array(others.size());
+  for (const Sentinel::Peer& other : others) {
+    reply_fields(reply, fields_of(session, other, other.run_id, "sentinel"));
+  }
+}
+
+void reply_replicas(GatewaySession&, ReplyWriter& reply) { reply.array(0); }
+
+void reply_quorum(GatewaySession& session, ReplyWriter& reply) {
+  if (session.gateway.sentinel().is_healthy())
+    return reply.simple("OK this gateway reaches a majority");
+  reply.error("NOQUORUM This gateway reaches no majority: use another, and see 'holdfast status'");
+}
+
+void reply_id(GatewaySession& session, ReplyWriter& reply) { reply.bulk(session.gateway.run_id()); }
+
+template <void (*Reply)(GatewaySession&, ReplyWriter&)>
+Async<> sentinel(GatewaySession& session, ClientRequest& request) {
+  const std::string& name = session.nodes.options().sentinel_name;
+  if (request.args.size() > 2 && request.args[2] != name) {
+    if (Reply == reply_address) co_return session.replies.as_told(null_array(session.protocol()));
+    co_return session.replies.error("ERR No such master with that name");
+  }
+  Sentinel& sentinel = session.gateway.sentinel();
+  sentinel.activate();
+  co_await session.steps.until([&sentinel] { return sentinel.is_settled(); });
+  session.replies.answer([&session](ReplyWriter& reply) { Reply(session, reply); });
+  session.front.stats().calls.ran(*request.command, 0);
+}
+
+constexpr PlanRow kSentinelPlans[] = {
+    {"sentinel|get-master-addr-by-name", for_discovery(runs_here(sentinel<reply_address>))},
+    {"sentinel|master", for_discovery(runs_here(sentinel<reply_master>))},
+    {"sentinel|masters", for_discovery(runs_here(sentinel<reply_masters>))},
+    {"sentinel|sentinels", for_discovery(runs_here(sentinel<reply_sentinels>))},
+    {"sentinel|replicas", for_discovery(runs_here(sentinel<reply_replicas>))},
+    {"sentinel|slaves", for_discovery(runs_here(sentinel<reply_replicas>))},
+    {"sentinel|ckquorum", for_discovery(runs_here(sentinel<reply_quorum>))},
+    {"sentinel|myid", for_discovery(runs_here(sentinel<reply_id>))},
+};
+
+}  // namespace
+
+std::span<const PlanRow> sentinel_plans() { return kSentinelPlans; }
+
+}  // namespace holdfast

@@ -1,0 +1,84 @@
+// SUBSCRIBE and its kin. The Subscriber listens at the nodes, except to the channels of a Sentinel,
+// on which the gateway itself publishes.
+#include <algorithm>
+#include <iterator>
+
+#include "gateway/commands/families.h"
+#include "gateway/gateway.h"
+#include "resp/protocol/errors.h"
+
+namespace holdfast {
+namespace {
+
+bool names_only_sentinel_channels(CommandArgs args) {
+  return std::ranges::all_of(args.subspan(1), Sentinel::has_channel);
+}
+
+// False: a node that matters has not confirmed the subscriptions in time.
+Async<bool> listen_at_nodes(GatewaySession& session, SubscriptionKind kind, CommandArgs names) {
+  Nodes& nodes = session.nodes;
+  const int64_t until_ns = nodes.clock().mono_ns() + nodes.options().gateway_retry_ms * kNsPerMs;
+  const auto has_hub = [&nodes] { return nodes.topology.hub() != nullptr; };
+  if (session.subscriber == nullptr) {
+    co_await session.steps.until([&] { return has_hub() || nodes.clock().mono_ns() >= until_ns; });
+    if (!has_hub()) co_return false;
+    session.subscriber =
+        std::make_unique<Subscriber>(session, nodes, session.replies, session.links);
+  }
+  Subscriber& subscriber = *session.subscriber;
+  subscriber.ask(kind, names);
+  session.gateway.begin_subscribing(session);
+  co_await session.steps.until([&subscriber] { return subscriber.has_answer(); });
+  session.gateway.end_subscribing(session);
+  const bool is_ready = subscriber.accept();
+  if (subscriber.is_empty()) session.subscriber.reset();
+  co_return is_ready;
+}
+
+Async<> subscribe(GatewaySession& session, ClientRequest& request) {
+  const SubscriptionKind kind = subscription_kind(request.command->spec.name);
+  const Topology& topology = session.nodes.topology;
+  std::vector<std::string_view> names;
+  for (const std::string_view name : request.args.subspan(1)) {
+    if (kind == SubscriptionKind::kShard && !topology.spans_shards() &&
+        topology.slot_for(0, name) != topology.slot_for(0, request.args[1])) {
+      co_return session.replies.error(errors::kCrossSlot);
+    }
+    if (kind != SubscriptionKind::kChannel || !Sentinel::has_channel(name)) names.push_back(name);
+  }
+  if (names.size() + 1 < request.args.size()) session.gateway.sentinel().activate();
+  if (!names.empty()) {
+    const bool listens = co_await listen_at_nodes(session, kind, names);
+    if (!listens) {
+      co_return session.replies.error("CLUSTERDOWN The node of a channel cannot be reached");
+    }
+  }
+  session.run_here(request);
+}
+
+Async<> unsubscribe(GatewaySession& session, ClientRequest& request) {
+  session.run_here(request);
+  if (session.subscriber == nullptr) co_return;
+  session.subscriber->drop(subscription_kind(request.command->spec.name), request.args.subspan(1));
+  if (session.subscriber->is_empty()) session.subscriber.reset();
+}
+
+constexpr CommandPlan of_sentinel(CommandPlan plan) {
+  plan.discovers = names_only_sentinel_channels;
+  return plan;
+}
+
+constexpr PlanRow kSubscriptionPlans[] = {
+    {"subscribe", of_sentinel(runs_alone(subscribe))},
+    {"psubscribe", runs_alone(subscribe)},
+    {"ssubscribe", or_queued(runs_alone(subscribe))},
+    {"unsubscribe", of_sentinel(runs_alone(unsubscribe))},
+    {"punsubscribe", runs_alone(unsubscribe)},
+    {"sunsubscribe", runs_alone(unsubscribe)},
+};
+
+}  // namespace
+
+std::span<const PlanRow> subscription_plans() { return kSubscriptionPlans; }
+
+}  // namespace holdfast

@@ -1,0 +1,69 @@
+// See link_pool.h.
+#include "gateway/nodes/link_pool.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace holdfast {
+
+LinkPool::LinkPool(BackendContext& context, std::string address, int protocol, int database)
+    : context_(context), address_(std::move(address)) {
+  options_.protocol = protocol;
+  options_.database = database;
+  options_.may_be_silent = true;
+}
+
+Backend& LinkPool::choose(bool blocks) {
+  constexpr int64_t kSlowNs = 5 * kNsPerMs;
+  std::erase_if(working_, [](auto* link) { return link->unanswered() == 0 || link->is_blocked(); });
+  if (!blocks && working_.size() >= kMostWorking) {
+    const auto burden = [now_ns = context_.reactor.clock().mono_ns()](const Backend* link) {
+      return std::pair(link->silent_for(kSlowNs, now_ns), link->unanswered());
+    };
+    return **std::ranges::min_element(working_, {}, burden);
+  }
+  for (; !idle_.empty() && idle_.back()->backend->unanswered() > 0; idle_.pop_back()) {
+    idle_.back()->listed = false;
+  }
+  if (idle_.empty()) add_link();
+  Backend& chosen = *idle_.back()->backend;
+  if (!blocks) working_.push_back(&chosen);
+  return chosen;
+}
+
+void LinkPool::add_link() {
+  auto link = std::make_unique<Link>();
+  BackendOptions options = options_;
+  options.on_idle = [this, self = link.get()] { became_idle(*self); };
+  link->backend = std::make_unique<Backend>(context_, address_, std::move(options));
+  became_idle(*link);
+  const Backend* key = link->backend.get();
+  links_.emplace(key, std::move(link));
+}
+
+void LinkPool::became_idle(Link& link) {
+  link.idle_since_ns = context_.reactor.clock().mono_ns();
+  if (!std::exchange(link.listed, true)) idle_.push_back(&link);
+}
+
+void LinkPool::drop(const Backend& backend) {
+  const auto found = links_.find(&backend);
+  if (found == links_.end()) return;
+  if (found->second->listed) std::erase(idle_, found->second.get());
+  std::erase(working_, &backend);
+  links_.erase(found);
+}
+
+void LinkPool::close_idle(int64_t now_ns) {
+  const auto kept = std::ranges::stable_partition(idle_, [now_ns](const Link* link) {
+    return link->backend->unanswered() > 0 || now_ns - link->idle_since_ns < kIdleNs;
+  });
+  const std::vector<Link*> old(kept.begin(), kept.end());
+  idle_.erase(kept.begin(), kept.end());
+  for (Link* link : old) {
+    link->listed = false;
+    drop(*link->backend);
+  }
+}
+
+}  // namespace holdfast

@@ -1,0 +1,52 @@
+// LinkPool: the connections to one node for commands that may take long.
+//
+// A command gets a connection that is idle, or a new one. One that may wait for other clients, such
+// as BLPOP, always has its connection to itself. The others end without help, so beyond
+// kMostWorking they queue behind each other. A connection that has been idle for kIdleNs is closed.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "gateway/nodes/backend.h"
+
+namespace holdfast {
+
+class LinkPool {
+ public:
+  static constexpr size_t kMostWorking = 32;
+  static constexpr int64_t kIdleNs = 5 * kNsPerSecond;
+
+  // The context outlives the pool.
+  LinkPool(BackendContext& context, std::string address, int protocol, int database);
+
+  // The connection is taken only once a command has been sent over it. `blocks`: see NodeCall.
+  Backend& choose(bool blocks);
+  // Closes the connection if it is one of these. Not within one of its callbacks.
+  void drop(const Backend& backend);
+  void close_idle(int64_t now_ns);
+
+ private:
+  struct Link {
+    std::unique_ptr<Backend> backend;
+    int64_t idle_since_ns = 0;
+    bool listed = false;  // in idle_
+  };
+
+  void add_link();
+  void became_idle(Link& link);
+
+  BackendContext& context_;
+  const std::string address_;
+  BackendOptions options_;
+  std::map<const Backend*, std::unique_ptr<Link>> links_;
+  std::vector<Link*> idle_;        // the newest last; some may have been taken since
+  std::vector<Backend*> working_;  // some may have finished since
+};
+
+}  // namespace holdfast

@@ -1,0 +1,183 @@
+// NodeCall: one command on its way to a storage node and back, and NodeCallPool, which keeps calls
+// that are over for the next ones.
+//
+// A call belongs to its sink. It is linked into two lists at once: its session's, in the order of
+// the client's requests, and its backend's, in the order of the requests on that connection.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "base/types.h"
+#include "gateway/command_plan.h"
+#include "gateway/known_scripts.h"
+#include "gateway/nodes/refusal.h"
+#include "gateway/nodes/wire_chunks.h"
+#include "resp/command.h"
+
+namespace holdfast {
+
+class Backend;
+struct NodeCall;
+
+// Whom the answers are for. A sink that goes leaves its calls with sink == nullptr; the backend
+// then drops what comes.
+class ReplySink {
+ public:
+  virtual ~ReplySink() = default;
+  // A piece of the answer, in order. `done`: the last one; the call is the sink's again.
+  virtual void on_reply(NodeCall& call, std::string_view piece, bool done) = 0;
+  // It was certainly not carried out; the call is the sink's again. `line`: the error without "-"
+  // and line end.
+  virtual void on_refused(NodeCall& call, const NodeRefusal& refusal, std::string_view line) = 0;
+  // The connection broke after it was sent: nobody knows. The call is the sink's again.
+  virtual void on_lost(NodeCall& call) = 0;
+};
+
+// A request that went to several nodes: its parts, and how their answers become one. Each part is a
+// call of its own, behind which the request waits.
+struct Fanout {
+  NodeCall* whole = nullptr;
+  size_t left = 0;  // parts without an answer
+  std::vector<NodeCall*> parts;
+  // Makes the reply of the answers, if the plan does not say how.
+  std::function<std::string(std::span<const std::string_view> answers)> merge;
+  std::vector<uint32_t> order;  // Merge::kGather: the part of each key, in the order of the keys
+  CommandPlan plan;
+  // The rest is for a request that every primary gets, and that may need further parts.
+  std::string request;
+  uint64_t generation = 0;  // of the topology, when the first parts were sent
+  bool within = false;      // each part names its slots (WITHIN)
+  size_t not_seen = 0;      // the slots that earlier parts missed have been asked for again
+};
+
+// What a connection of a session's own is for. A session has at most one of each kind to a node.
+enum class LinkUse : uint8_t {
+  kAny,  // The call needs none, unless its client has a user, a watch or tracking.
+  kCommands,
+  kLogin,   // tries a password, so it logs in as nobody
+  kUrgent,  // see CommandPlan::urgent; a busy node would refuse a SELECT in its greeting
+  kMonitor,
+  kItself,   // the gateway acts for itself, after it has checked the client's rights
+  kOutcome,  // The gateway asks in its own name what became of an EXEC, in the client's database.
+};
+
+// What CLIENT CACHING has said about the next command.
+enum class Caching : uint8_t { kUnsaid, kYes, kNo };
+
+// Plain fields of a call: set back all at once.
+struct NodeCallState {
+  ReplySink* sink = nullptr;
+  Fanout* part_of = nullptr;  // null: it is a request of its own
+  const Command* command = nullptr;
+  Backend* backend = nullptr;  // that has it; null: none
+  NodeCall* next_of_session = nullptr;
+  NodeCall* next_of_backend = nullptr;
+  std::string* result = nullptr;  // where the reply goes, if that is not to the client
+  uint64_t owner = 0;             // the client, if it may have other calls on a shared connection
+  uint64_t end = 0;               // position behind its last byte among those of the backend
+  int64_t started_ns = 0;         // when the client's request was read
+  int64_t sent_ns = 0;            // when it was sent last
+  int64_t answered_ns = 0;        // when its whole answer was there
+  int64_t refused_ns = 0;         // when it was refused first; 0: never
+  uint64_t sequence = 0;          // in the order of the client's requests
+  uint64_t number = 0;            // of this write, by which its node knows it again; 0: it has none
+  uint64_t next_number = 0;       // that the session's next write would have had when this was made
+  uint64_t before = 0;    // of a repeated read: the number of a later write that it must not see
+  uint32_t preludes = 0;  // answers before the one that counts: of MULTI and what it queues
+  uint32_t preludes_left = 0;
+  uint32_t preludes_owed = 0;  // the client still waits for the answers to so many, the last ones
+  int selects = -1;            // SELECT: the database that its connection is in if it succeeds
+  LinkUse use = LinkUse::kAny;
+  Caching caching = Caching::kUnsaid;
+  uint16_t attempts = 0;
+  uint16_t times_lost = 0;  // connections that ended with it on them, and maybe because of it
+  SlotId slot = 0;
+  RefusalKind refused = RefusalKind::kNone;  // why it waits
+  bool done = false;                         // its answer is complete
+  bool read_only = false;                    // it may be sent twice
+  bool silent = false;                       // CLIENT REPLY: nobody is told
+  bool streamed = false;                     // some of its answer has gone to the client already
+  bool lost = false;        // it was sent, and its answer did not come: it may have been done
+  bool overtaken = false;   // a later command on its keys was carried out before it
+  bool apart = false;       // It may take long, so it avoids the shared connections.
+  bool blocks = false;      // It may wait for others, so nothing is sent behind it.
+  bool withdrawn = false;   // Its client sends no more, so its node must not let it wait.
+  bool watches = false;     // It is a WATCH.
+  bool publishes = false;   // It is a PUBLISH.
+  bool of_gateway = false;  // it is the gateway's own question, not the client's user's
+  bool watched = false;     // EXEC of a transaction that depends on what was watched
+  bool skipped = false;     // such an EXEC was answered here, and not carried out
+  bool failed = false;      // the answer is an error
+  bool fails_fast = false;  // it is not worth waiting for
+  bool runs_scripts = false;
+  bool ran = false;       // its node has marked its error with kRan
+  bool unmarked = false;  // it is a script, and goes to a server that marks no errors
+  bool to_coordinator = false;
+  bool reads_map = false;       // Any node can answer it in place of a coordinator.
+  bool prefix_unknown = false;  // its node does not know the TAG, BEFORE or WITHIN in front of it
+  bool asks_outcome = false;    // see Delivery::ask_outcome
+};
+
+struct NodeCall : NodeCallState {
+  WireBytes bytes;
+  std::string reply;                                  // kept until its turn comes
+  std::string why;                                    // it waits for a retry
+  std::string hint;                                   // where MOVED or ASK said that it should go
+  std::unique_ptr<Fanout> fanout;                     // null: it has no parts
+  std::vector<std::shared_ptr<KnownScript>> scripts;  // that its node must have
+  // Preludes that were answered with an error, by their distance from the answer that counts.
+  std::vector<std::pair<uint32_t, std::string>> prelude_errors;
+
+  // As new, with the buffers that it has.
+  void recycle();
+};
+
+class NodeCallPool {
+ public:
+  NodeCall* take();
+  void give_back(NodeCall* call);
+
+ private:
+  static constexpr size_t kMostKept = 4096;
+  std::vector<std::unique_ptr<NodeCall>> free_;
+};
+
+inline void NodeCall::recycle() {
+  constexpr size_t kKeep = 512;
+  static_cast<NodeCallState&>(*this) = {};
+  bytes.reset();
+  if (!hint.empty()) hint.clear();
+  if (prelude_errors.capacity() > 0) prelude_errors = decltype(prelude_errors)();
+  if (fanout != nullptr) fanout.reset();
+  scripts.clear();
+  if (reply.capacity() > kKeep) {
+    std::string().swap(reply);
+  } else {
+    reply.clear();
+  }
+}
+
+inline NodeCall* NodeCallPool::take() {
+  if (free_.empty()) return new NodeCall();
+  NodeCall* call = free_.back().release();
+  free_.pop_back();
+  return call;
+}
+
+inline void NodeCallPool::give_back(NodeCall* call) {
+  if (free_.size() >= kMostKept) {
+    delete call;
+    return;
+  }
+  call->recycle();
+  free_.emplace_back(call);
+}
+
+}  // namespace holdfast

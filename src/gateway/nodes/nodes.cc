@@ -1,0 +1,196 @@
+// See nodes.h.
+#include "gateway/nodes/nodes.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+
+namespace holdfast {
+namespace {
+
+template <typename Visit>
+void visit_pools(const GatewayNode& node, const Visit& visit) {
+  for (const auto& of_database : node.links) {
+    for (const GatewayNode::Links& links : of_database) {
+      if (links.pool != nullptr) visit(*links.pool);
+    }
+  }
+}
+
+}  // namespace
+
+Nodes::Nodes(Reactor& reactor, Net& net, const Options& options, std::string name, Hooks hooks)
+    : context(reactor, net, options),
+      tag_name(std::move(name)),
+      hooks_(std::move(hooks)),
+      poller_(context, options.gateway_seeds,
+              [this](MapPoller::Learned map) { learned(std::move(map)); }),
+      ticked_ns_(clock().mono_ns()) {
+  topology.unsharded = options.mode != Mode::kGateway && options.cluster_coordinators.empty();
+  topology.coordinators = options.cluster_coordinators;
+  context.holdfast = options.gateway_seeds.empty();
+  context.queue_limit = options.gateway_queue_bytes;
+  context.silence_ns = std::max<int64_t>(1000, options.cluster_failure_timeout_ms) * kNsPerMs;
+  context.on_trouble = [this](const std::string& address) { trouble(address); };
+}
+
+void Nodes::flush() {
+  // By index: what is written can fail, and so put something in here again.
+  for (size_t i = 0; i < context.unflushed.size(); ++i) context.unflushed[i]->flush();
+  context.unflushed.clear();
+}
+
+void Nodes::every_100ms() {
+  const int64_t now_ns = clock().mono_ns();
+  // A check may close one, whose owner may make another.
+  const std::vector<Backend*> backends(context.backends.begin(), context.backends.end());
+  const int64_t late_ns = now_ns - std::exchange(ticked_ns_, now_ns) - kTickNs;
+  for (Backend* backend : backends) {
+    if (late_ns > kTickNs) backend->stood_still(late_ns, now_ns);
+    backend->check(now_ns);
+  }
+  retire_nodes(now_ns);
+  for (const auto& [address, node] : topology.nodes()) {
+    visit_pools(*node, [now_ns](LinkPool& pool) { pool.close_idle(now_ns); });
+  }
+  // Coordinators tell of nodes that compute; else nobody knows a cut from a long command.
+  if (map_is_told_ && !topology.unsharded) cut_nodes_.look(now_ns);
+}
+
+std::string Nodes::why_not_ready() {
+  if (topology.primaries().empty()) return "it does not know yet which nodes there are";
+  if (!topology.complete()) return "some slots have no primary";
+  for (GatewayNode* node : topology.primaries()) {
+    const bool reached = std::ranges::any_of(context.backends, [node](const Backend* backend) {
+      return backend->connected() && backend->address() == node->address;
+    });
+    if (reached) continue;
+    shared(*node, 2, 0, 0).open(clock().mono_ns());
+    return "it is not connected to " + node->address;
+  }
+  return {};
+}
+
+// --- connections ---
+
+GatewayNode::Links& Nodes::make_links(GatewayNode& node, int protocol, int database) {
+  const auto index = static_cast<size_t>(database);
+  if (index >= node.links.size()) node.links.resize(index + 1);
+  GatewayNode::Links& made = node.links[index][protocol == 3 ? 1 : 0];
+  BackendOptions how;
+  how.protocol = protocol;
+  how.database = database;
+  how.shared = true;
+  for (int i = 0; i < options().gateway_connections; ++i) {
+    made.shared.push_back(std::make_unique<Backend>(context, node.address, how));
+  }
+  made.pool = std::make_unique<LinkPool>(context, node.address, protocol, database);
+  return made;
+}
+
+Backend& Nodes::own_link(GatewayNode& node) {
+  if (node.own == nullptr) {
+    BackendOptions how;
+    how.login = BackendOptions::Login::kItself;
+    node.own = std::make_unique<Backend>(context, node.address, std::move(how));
+  }
+  return *node.own;
+}
+
+void Nodes::drop_pooled(const Backend& backend) {
+  visit_pools(topology.node(backend.address()), [&backend](LinkPool& pool) { pool.drop(backend); });
+}
+
+// A node that serves nothing any more answers what it has; what it never answers is given up. With
+// numbered writes little is lost when a node is given up that would have answered.
+void Nodes::retire_nodes(int64_t now_ns) {
+  const int64_t patience_ns = map_is_told_ ? 100 * kNsPerMs : kNsPerSecond;
+  for (const auto& [address, node] : topology.nodes()) {
+    if (node->primary || node->leads || node->coordinates) continue;
+    if (node->retired_ns == 0) node->retired_ns = now_ns;
+    if (now_ns - node->retired_ns < patience_ns) continue;
+    const std::vector<Backend*> backends(context.backends.begin(), context.backends.end());
+    for (Backend* backend : backends) {
+      if (backend->address() == address && backend->silent_for(patience_ns, now_ns)) {
+        backend->close("it is silent, and serves no slot any more");
+      }
+    }
+  }
+}
+
+void Nodes::trouble(const std::string& address) {
+  refresh_map();
+  if (topology.hub() != nullptr && topology.hub()->address == address) hooks_.on_doubt();
+  if (!hooks_.on_suspect) return;
+  int64_t& last = last_report_ns_[address];
+  const int64_t now_ns = clock().mono_ns();
+  if (last != 0 && now_ns - last < kTickNs) return;
+  last = now_ns;
+  const ClusterMap& map = topology.map();
+  for (const ClusterShard& shard : map.shards) {
+    const NodeRecord* primary = map.node(shard.primary().node);
+    if (primary == nullptr || primary->resp_address != address) continue;
+    ++context.stats.suspects;
+    log_info("a primary is suspected", {{"shard", uint64_t{shard.id}}, {"node", address}});
+    hooks_.on_suspect(shard.id, primary->id);
+  }
+}
+
+void Nodes::is_busy(const std::string& address) {
+  for (Backend* backend : context.backends) {
+    if (backend->address() == address) backend->is_busy(clock().mono_ns());
+  }
+}
+
+// --- who serves what ---
+
+void Nodes::set_map(ClusterMap map, bool unsharded) {
+  if (!map_is_told_) {
+    map_is_told_ = context.holdfast = true;
+    poller_.stop();
+    topology.forget_revision();
+  }
+  const uint64_t before = topology.generation();
+  topology.unsharded = unsharded;
+  const uint64_t revision = map.revision;
+  if (!topology.set_map(std::move(map))) return;
+  log_debug("a map came", {{"revision", revision}});
+  map_came(before);
+}
+
+void Nodes::learned(MapPoller::Learned learned) {
+  if (map_is_told_) return;
+  hooks_.on_doubt();  // The hub is this gateway's only source of shared users.
+  const uint64_t before = topology.generation();
+  topology.unsharded = learned.unsharded;
+  context.holdfast = learned.holdfast;
+  learned.map.revision = ++learned_revision_;
+  topology.set_map(std::move(learned.map));
+  map_came(before);
+}
+
+void Nodes::map_came(uint64_t generation_before) {
+  if (topology.generation() == generation_before) return;
+  log_info("slots are served by others now",
+           {{"nodes", topology.primaries().size()}, {"all_slots", topology.complete()}});
+  hooks_.on_change();
+  hooks_.on_map();
+}
+
+void Nodes::moved(SlotId slot, std::string_view address) {
+  // A member of a group is told of each new primary just once. A late redirect must not undo that.
+  if (map_is_told_ && topology.unsharded) return;
+  if (!address.empty()) {
+    const uint64_t before = topology.generation();
+    topology.learn(topology.moved_with(slot), topology.node(address));
+    if (topology.generation() != before) hooks_.on_change();
+  }
+  refresh_map();
+}
+
+void Nodes::refresh_map() {
+  if (!map_is_told_) poller_.poll_now();
+}
+
+}  // namespace holdfast

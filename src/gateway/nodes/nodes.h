@@ -1,0 +1,109 @@
+// Nodes: the storage nodes as a gateway knows them, and the connections that its clients share.
+//
+// Who serves what comes from set_map(), which is the coordinators' word, or from the seeds
+// (gateway.seeds), which are asked until the first such map comes.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "gateway/nodes/backend.h"
+#include "gateway/nodes/cut_nodes.h"
+#include "gateway/nodes/map_poller.h"
+#include "gateway/nodes/topology.h"
+
+namespace holdfast {
+
+// A client's id has the number of its gateway in these low bits, so no other gateway gives it out.
+inline constexpr int kGatewayBits = 20;
+
+class Nodes {
+ public:
+  struct Hooks {
+    // The primary of a shard cannot be reached, broke its connection, or does not answer.
+    std::function<void(ShardId, NodeId)> on_suspect;
+    std::function<void()> on_change;  // Topology::generation() has changed.
+    std::function<void()> on_map;     // That change came with a whole map.
+    std::function<void()> on_doubt;   // The hub may have restarted unseen.
+  };
+
+  // All references outlive the object. `name` is what the gateway is called in TAG.
+  Nodes(Reactor& reactor, Net& net, const Options& options, std::string name, Hooks hooks);
+
+  BackendContext context;
+  Topology topology;
+  const std::string tag_name;
+  GatewayNode* published_at = nullptr;  // where the last PUBLISH of any client went
+  std::vector<FoundKey> found_keys;     // a buffer that one command at a time uses
+
+  Clock& clock() const { return context.reactor.clock(); }
+  const Options& options() const { return context.options; }
+
+  void start() { poller_.start(); }
+  void every_100ms();
+  // Writes what was sent in this turn.
+  void flush();
+
+  // The newest revision holds. The seeds are not asked any more. `unsharded`: see Topology.
+  void set_map(ClusterMap map, bool unsharded);
+  void moved(SlotId slot, std::string_view address);
+  void refresh_map();
+  // The node at that address computes: it is not silent for being gone.
+  void is_busy(const std::string& address);
+
+  bool map_is_told() const { return map_is_told_; }
+  // Seeds may be other servers. A gateway without seeds knows its nodes to be Holdfast even before
+  // its first map.
+  bool are_holdfast() const { return context.holdfast; }
+  // False until the first map shows whether there is one server or a cluster behind this gateway.
+  bool knows_shape() const {
+    return map_is_told_ || learned_revision_ > 0 ||
+           (options().gateway_seeds.empty() && !topology.unsharded);
+  }
+  // Why commands cannot be carried out; empty if they can. Connects to nodes, if it has not yet.
+  std::string why_not_ready();
+
+  // The connection for that client's usual commands to the node.
+  Backend& shared(GatewayNode& node, int protocol, int database, uint64_t client) {
+    const auto& all = links(node, protocol, database).shared;
+    return all.size() == 1 ? *all[0] : *all[(client >> kGatewayBits) % all.size()];
+  }
+  LinkPool& pool(GatewayNode& node, int protocol, int database) {
+    return *links(node, protocol, database).pool;
+  }
+  // The connection for what the gateway asks of that node by itself.
+  Backend& own_link(GatewayNode& node);
+  // A client has left while its command waits on that connection, which is closed if it is a
+  // pool's.
+  void drop_pooled(const Backend& backend);
+
+ private:
+  static constexpr int64_t kTickNs = 100 * kNsPerMs;
+
+  GatewayNode::Links& links(GatewayNode& node, int protocol, int database) {
+    const auto index = static_cast<size_t>(database);
+    const size_t kind = protocol == 3 ? 1 : 0;
+    const bool made = index < node.links.size() && node.links[index][kind].pool != nullptr;
+    return made ? node.links[index][kind] : make_links(node, protocol, database);
+  }
+  GatewayNode::Links& make_links(GatewayNode& node, int protocol, int database);
+  void learned(MapPoller::Learned learned);
+  void map_came(uint64_t generation_before);
+  void trouble(const std::string& address);
+  void retire_nodes(int64_t now_ns);
+
+  const Hooks hooks_;
+  MapPoller poller_;
+  CutNodes cut_nodes_{context};
+  bool map_is_told_ = false;
+  uint64_t learned_revision_ = 0;
+  int64_t ticked_ns_;
+  std::map<std::string, int64_t> last_report_ns_;  // of a node that made trouble
+};
+
+}  // namespace holdfast

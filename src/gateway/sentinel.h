@@ -1,0 +1,89 @@
+// Sentinel: which gateway is named to the clients that use gateways as Redis Sentinels.
+//
+// All gateways name the same one, because some libraries ask several and drop their connections
+// when the answers differ. It is the one that has been healthy the longest, so a client has to
+// change only when its gateway fails. No election is needed: any gateway is right for any client,
+// so two that disagree for a moment do no harm.
+//
+// A gateway is *healthy* while at least half of the primaries have told it lately that they can
+// commit. Gateways tell each other so through the hub, each in a *beat*. One whose beats stop is
+// given up, but only by a gateway that hears its own. So a gateway that is cut off keeps what it
+// last knew, and names the one that the others are going to choose.
+//
+// Nothing of this runs until some gateway is asked.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/lifetime.h"
+#include "gateway/nodes/nodes.h"
+#include "gateway/other_gateways.h"
+
+namespace holdfast {
+
+class Sentinel {
+ public:
+  struct Peer {
+    Address address;  // for clients
+    std::string run_id;
+    int64_t healthy_since_ms = 0;  // by its wall clock; 0: it is not healthy
+    int64_t heard_ns = 0;
+  };
+  struct Hooks {
+    std::function<Address()> own_address;  // without a port if it has none
+    std::function<void()> on_settled;
+    std::function<void(const Address& from, const Address& to)> on_switch;
+    std::function<void()> on_cut_off;  // This gateway is not healthy any more, and names another.
+  };
+  static constexpr std::string_view kSwitchChannel = "+switch-master";
+
+  // Both outlive the object.
+  Sentinel(Nodes& nodes, OtherGateways& others, std::string run_id, Hooks hooks);
+
+  // Libraries subscribe to it at a Sentinel.
+  static bool has_channel(std::string_view name);
+
+  void activate();
+  // It knows enough to answer.
+  bool is_settled() const { return settled_; }
+  bool is_healthy() const { return self_.healthy_since_ms != 0; }
+  const Peer& named() const { return named_; }
+  std::vector<Peer> others() const;
+  // A beat has come.
+  void heard(CommandArgs words);
+
+ private:
+  static constexpr int64_t kBeatMs = 250;
+  // A failover does not make a gateway unhealthy.
+  static constexpr int64_t kUnhealthyNs = 2 * kNsPerSecond;
+  static constexpr int64_t kGoneNs = 1250 * kNsPerMs;
+  static constexpr int64_t kSettlesNs = kNsPerSecond;
+
+  void beat();
+  void tell_all();
+  void probe();
+  void look();
+  void choose();
+
+  Nodes& nodes_;
+  OtherGateways& others_;
+  const Hooks hooks_;
+  Peer self_, named_;
+  std::map<uint64_t, Peer> peers_;                  // by their numbers
+  std::map<const GatewayNode*, int64_t> ready_ns_;  // when each primary last said that it was
+  const int64_t started_ms_;
+  int64_t activated_ns_ = 0;  // 0: it is not active
+  int64_t reached_ns_ = 0;    // when half of the primaries last were ready; 0: never
+  int64_t echo_ns_ = 0, echoes_since_ns_ = 0;  // of its own beats: the last, and the first in a row
+  bool settled_ = false;
+  Lifetime lifetime_;
+};
+
+}  // namespace holdfast

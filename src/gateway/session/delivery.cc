@@ -1,0 +1,512 @@
+// See delivery.h.
+#include "gateway/session/delivery.h"
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "base/mutant.h"
+#include "gateway/session/overtaking.h"
+#include "gateway/session/waits.h"
+#include "resp/protocol/errors.h"
+
+namespace holdfast {
+namespace {
+
+// Nodes have a copy of the map, so `status` and `backup` need not wait for lost coordinators.
+bool node_answers_instead(const NodeCall& call, int64_t now_ns) {
+  return call.reads_map && now_ns - call.started_ns > 300 * kNsPerMs;
+}
+
+// What the client gets for the first piece of EXEC's answer. The answers to queued commands that
+// were held back come first. If the node refused a command that is answered already, EXEC says why.
+std::string begin_exec_answer(NodeCall& call, std::string_view piece, int protocol) {
+  std::string text, outcome(piece);
+  if (call.asks_outcome && error_in(piece) == errors::kNotInteger) {
+    outcome = null_array(protocol);
+    call.failed = false;
+  }
+  std::map<uint32_t, std::string_view> refused;
+  if (piece.starts_with("-EXECABORT Transaction discarded")) {
+    for (const auto& [distance, error] : call.prelude_errors) {
+      if (classify_refusal(error).kind == RefusalKind::kNone) refused[distance] = error;
+    }
+  }
+  if (!refused.empty() && refused.rbegin()->first > call.preludes_owed) {
+    outcome =
+        "-EXECABORT Transaction discarded because of: " + std::string(refused.rbegin()->second) +
+        "\r\n";
+  }
+  for (uint32_t distance = call.preludes_owed; distance > 0; --distance) {
+    const auto error = refused.find(distance);
+    text += error == refused.end() ? "+QUEUED\r\n" : "-" + std::string(error->second) + "\r\n";
+  }
+  return text + outcome;
+}
+
+}  // namespace
+
+// --- whether the next command may go ---
+
+bool Delivery::wait_for_unnamed() {
+  overlaps_ = true;
+  return is_alone();
+}
+
+// Only the commands of one slot are sure to run in order (G2).
+bool Delivery::keeps_slot(int slot, bool roams) {
+  if ((slot < 0 || slot != slot_in_flight_) && !is_alone()) return false;
+  roams_ = roams_ || roams;
+  return true;
+}
+
+bool Delivery::has_room(GatewayNode* node, size_t bytes) {
+  if (node == nullptr) return true;
+  Backend& backend = links_.are_needed() ? links_.to(*node)
+                                         : nodes_.shared(*node, client_.reply.protocol(),
+                                                         client_.settings.db, client_.id());
+  // One short command always goes, so that a client is not stuck behind all who send floods.
+  constexpr size_t kShortBytes = 1024;
+  if (!backend.full() || (idle() && bytes <= kShortBytes)) return true;
+  throttled_ = true;
+  ++nodes_.context.stats.throttled;
+  backend.throttled.push_back(client_.id());
+  return false;
+}
+
+// Requests are kept until they are answered, and answers come whether or not the client reads.
+void Delivery::count_request(uint64_t bytes) {
+  constexpr size_t kMostInFlight = 20'000;
+  constexpr uint64_t kMostBytes = 4 << 20;
+  request_bytes_ += bytes;
+  const uint64_t on_its_way = request_bytes_ + in_flight_ * answer_bytes_;
+  if (in_flight_ >= kMostInFlight || on_its_way >= kMostBytes) run_alone();
+}
+
+// --- sending ---
+
+NodeCall& Delivery::take_call() {
+  NodeCall& call = *nodes_.context.calls.take();
+  call.sink = this;
+  call.sequence = next_sequence_++;
+  call.started_ns = call.sent_ns = now_ns_;
+  call.silent = !client_.wants_reply();
+  call.command = client_.last_command;
+  if (const ClientTracking* tracking = client_.tracking.get(); tracking && tracking->caching) {
+    call.caching = tracking->opt_in ? Caching::kYes : Caching::kNo;
+  }
+  call.next_number = next_number_;
+  return call;
+}
+
+void Delivery::number_write(NodeCall& call) {
+  // TAG and CLIENT CACHING both have to stand right before the command. Without a NO the client
+  // only gets a needless invalidation, but without a YES it would miss one.
+  if (call.caching != Caching::kYes && nodes_.are_holdfast()) call.number = next_number_++;
+}
+
+// A released node would not remember such a script at all. Nor can a node that leads all shards,
+// because there it may write to several.
+void Delivery::number_at(SlotId home, NodeCall& call) {
+  const Topology& topology = nodes_.topology;
+  size_t ranges = 0;  // In a map from seeds, only its ranges show that a node has several shards.
+  for (const ClusterShard& shard : topology.map().shards) ranges += shard.slots.size();
+  if (!topology.map().allows(StoreFormat::kOf02)) return;
+  if (ranges > 1 && topology.slots_of_all().size() == 1) return;
+  next_number_ += (home - next_number_) % kSlotCount;
+  number_write(call);
+}
+
+// What goes to the node in front of it; empty without a number. Until the next one is asked for.
+std::string_view Delivery::tag_of(const NodeCall& call) {
+  if (call.number == 0) return {};
+  // What the client has been answered, or will be before anything that is on its way, is not asked
+  // for again.
+  const uint64_t first = replies_.first()->next_number;
+  if (tag_.empty()) {
+    tag_ = encode_command({"TAG", nodes_.tag_name, std::to_string(client_.id())});
+    tag_[1] = '5';  // the last two words are each write's own
+    tag_head_bytes_ = static_cast<uint8_t>(tag_.size());
+  }
+  tag_.resize(tag_head_bytes_);
+  for (const uint64_t word : {call.number, std::min(first, call.number)}) {
+    char digits[24];
+    char* const end = std::to_chars(digits, digits + sizeof digits, word).ptr;
+    const auto size = static_cast<size_t>(end - digits);
+    tag_.append(size < 10 ? "$" : "$1");
+    tag_.push_back(static_cast<char>('0' + size % 10));
+    tag_.append("\r\n").append(digits, size).append("\r\n");
+  }
+  return tag_;
+}
+
+inline Backend& Delivery::link_for(const NodeCall& call, GatewayNode& node) {
+  if (call.use != LinkUse::kAny) return links_.to(node, call.use);
+  if (links_.are_needed() && !call.of_gateway) return links_.to(node);
+  const int protocol = client_.reply.protocol(), database = client_.settings.db;
+  if (!call.apart && !detours_) return nodes_.shared(node, protocol, database, client_.id());
+  LinkPool& pool = nodes_.pool(node, protocol, database);
+  if (!detours_ || call.blocks) return pool.choose(call.blocks);
+  Backend*& detour = detour_[&node];
+  if (detour == nullptr) detour = &pool.choose(false);
+  return *detour;
+}
+
+// Subscribers must not get this message before those that were published at another node.
+void Delivery::fence(Backend& backend, GatewayNode& node) {
+  const GatewayNode* of_client = std::exchange(published_at_, &node);
+  const GatewayNode* of_any = std::exchange(nodes_.published_at, &node);
+  const auto differs = [&node](const GatewayNode* last) { return last && last != &node; };
+  if ((differs(of_client) || differs(of_any)) && nodes_.are_holdfast()) {
+    backend.ask(encode_command({"GATEWAY", "FENCE"}), {});
+  }
+}
+
+// False: it cannot go now, and call.why says so. `bytes` may not be the call's own.
+bool Delivery::try_send(NodeCall& call, std::string_view bytes) {
+  Topology& topology = nodes_.topology;
+  if (call.to_coordinator) {
+    call.to_coordinator = !node_answers_instead(call, now_ns_);
+    call.hint = call.to_coordinator ? topology.coordinator() : std::string();
+  }
+  GatewayNode* node = call.hint.empty() ? topology.owner(call.slot) : &topology.node(call.hint);
+  if (call.to_coordinator) node->coordinates = true;
+  if (node == nullptr) {
+    call.why = errors::kNotServed;
+    return false;
+  }
+  Backend& backend = link_for(call, *node);
+  if (!backend.may_send(now_ns_)) {
+    if (call.to_coordinator) topology.try_coordinator({});
+    call.why = "CLUSTERDOWN node " + node->address + ": it cannot be reached";
+    return false;
+  }
+  call.hint.clear();
+  if (call.publishes) fence(backend, *node);
+  call.owner = is_named_ ? client_.id() : 0;
+  if (call.before != 0) [[unlikely]] {
+    const uint64_t first = std::min(replies_.first()->next_number, call.before);
+    backend.send(call, bytes, call.refused == RefusalKind::kAsk,
+                 encode_command({"BEFORE", nodes_.tag_name, std::to_string(client_.id()),
+                                 std::to_string(call.before), std::to_string(first)}));
+  } else {
+    backend.send(call, bytes, call.refused == RefusalKind::kAsk, tag_of(call));
+  }
+  if (!is_named_ && backend.turns_away()) sent_unnamed_ = true;
+  last_sent_ = &backend;
+  call.sent_ns = now_ns_;
+  ++in_flight_;
+  return true;
+}
+
+void Delivery::send(NodeCall& call, std::string_view bytes) {
+  slot_in_flight_ = idle() || slot_in_flight_ == call.slot ? call.slot : -1;
+  if (try_send(call, bytes)) return;
+  if (call.watched) return answer_unwatched(call);
+  call.bytes = keep_bytes(bytes);
+  wait_for_retry(call, RefusalKind::kLater, std::string(call.why));
+  nodes_.refresh_map();
+  land();
+}
+
+// --- answers ---
+
+void Delivery::on_reply(NodeCall& call, std::string_view piece, bool done) {
+  if (done) {
+    HF_ASSERT(in_flight_ > 0);
+    --in_flight_;
+  }
+  if (client_.closing()) return;
+  if (done && call.failed) [[unlikely]] {
+    const std::string_view error = error_in(piece);
+    if (call.lost && !call.ran && error.starts_with("UNKNOWN ")) {
+      return close_unknown("its node does not remember the answer");
+    }
+    if (call.withdrawn && error == kWithdrawn) return client_.close_after_reply();
+    if (!call.asks_outcome && call.result == nullptr) {
+      client_.front.stats().calls.count_error(error_code(error));
+    }
+  }
+  std::string of_exec;
+  if ((call.preludes > 0 || call.asks_outcome) && !call.streamed && call.reply.empty()) {
+    of_exec = begin_exec_answer(call, piece, client_.reply.protocol());
+    piece = of_exec;
+  }
+  const uint64_t of_this = replies_.take_piece(call, piece);
+  constexpr uint64_t kRecentAnswers = 16;
+  answer_bytes_ += piece.size() / kRecentAnswers;
+  if (done) {
+    answer_bytes_ -= answer_bytes_ / kRecentAnswers;
+    // A node that refused CLIENT CACHING YES will not tell when this answer gets old.
+    if (call.caching == Caching::kYes && !call.prelude_errors.empty()) links_.forget_caches();
+    settle(call);
+    land();
+  }
+  replies_.check_limit(of_this);
+}
+
+void Delivery::record(const NodeCall& call) {
+  if (call.command == nullptr || call.part_of != nullptr) return;
+  CallStats& calls = client_.front.stats().calls;
+  const int64_t took_ns = std::max<int64_t>(0, call.answered_ns - call.started_ns);
+  calls.ran(*call.command, static_cast<uint64_t>(took_ns));
+  if (call.failed) ++calls.of(*call.command).failed;
+}
+
+void Delivery::settle(NodeCall& call) {
+  if (!waiting_.empty()) {
+    if (read_too_early(call)) return;
+    note_overtaking(call);
+  }
+  record(call);
+  call.bytes.reset();
+  Fanout* const fanout = call.part_of;
+  replies_.finish(call);
+  if (fanout != nullptr && --fanout->left == 0) owner_.on_all_parts(*fanout);
+}
+
+void Delivery::land() {
+  if (in_flight_ > 0 || client_.closing()) return;
+  if (waiting_.empty()) links_.unwatch_if_due();
+  const bool held = waiting_.empty() && std::exchange(alone_, false);
+  if (held) client_.resume_soon();
+  owner_.on_landed();
+}
+
+// The reply is the gateway's own, and goes the way of a node's.
+void Delivery::answer_instead(NodeCall& call, const std::string& reply) {
+  replies_.forget(call);
+  call.failed = reply.starts_with('-');
+  ++in_flight_;
+  on_reply(call, reply, true);
+}
+
+// EXEC was not carried out, and what was watched is forgotten with the connection: as if a watched
+// key had been changed.
+void Delivery::answer_unwatched(NodeCall& call) {
+  links_.unwatch_later();  // The node of its WATCH may have seen no EXEC.
+  call.skipped = true;
+  answer_instead(call, null_array(client_.reply.protocol()));
+}
+
+// --- refusals and losses ---
+
+void Delivery::wait_for_retry(NodeCall& call, RefusalKind kind, std::string_view why) {
+  HF_ASSERT(call.backend == nullptr && !call.done);
+  // A node that had a command that waits for so long had taken it: no connecting takes as long.
+  constexpr int64_t kTakenNs = 2 * kNsPerSecond;
+  const int64_t now_ns = nodes_.clock().mono_ns();
+  const bool waited = call.apart && now_ns - call.sent_ns > kTakenNs;
+  if (kind == RefusalKind::kApart) {
+    call.refused_ns = 0;
+  } else if (call.refused_ns == 0 || waited) {
+    call.refused_ns = now_ns;
+  }
+  replies_.forget(call);
+  call.refused = kind;
+  call.withdrawn = false;
+  call.why = why;
+  waiting_.push_back(&call);
+  client_.update_reading();
+}
+
+void Delivery::on_refused(NodeCall& call, const NodeRefusal& refusal, std::string_view line) {
+  HF_ASSERT(!call.ran);  // G5
+  --in_flight_;
+  if (client_.closing()) return;
+  if (call.watched) return answer_unwatched(call);
+  GatewayStats& stats = nodes_.context.stats;
+  wait_for_retry(call, refusal.kind, line);
+  call.hint = refusal.address;
+  if (call.to_coordinator) {
+    nodes_.topology.try_coordinator(refusal.address);
+  } else if (refusal.kind == RefusalKind::kMoved) {
+    ++stats.moved;
+    links_.watch.lost = links_.watch.is_on();  // EXEC may go to another node than WATCH does.
+    nodes_.moved(refusal.slot, refusal.address);
+  } else if (refusal.kind == RefusalKind::kAsk) {
+    ++stats.asked;
+  } else if (refusal.kind == RefusalKind::kApart) {
+    ++stats.sent_apart;
+  } else {
+    nodes_.refresh_map();
+  }
+  land();
+}
+
+void Delivery::on_lost(NodeCall& call) {
+  --in_flight_;
+  if (client_.closing()) return;
+  if (call.streamed) return client_.close_now("the connection to a node broke within an answer");
+  if (call.watched && call.read_only) return answer_unwatched(call);
+  const bool may_be_repeated = call.read_only || call.number != 0;  // G3
+  if (call.runs_scripts && call.times_lost >= (may_be_repeated ? kMostScriptLosses : 1)) {
+    return end_lost_script(call);
+  }
+  if (!may_be_repeated || (call.times_lost >= kMostLosses && !call.apart)) {
+    return close_unknown("the connection to its node broke");
+  }
+  if (call.watched) ask_outcome(call);
+  call.lost = !call.read_only;
+  wait_for_retry(call, RefusalKind::kLater, "CLUSTERDOWN the connection to the node broke");
+  call.hint.clear();
+  land();
+}
+
+// An EXEC that depends on WATCH cannot be sent again, because the watch ended with its connection.
+// A write that always fails goes in its place, under the same number. If the transaction was
+// carried out, the node gives its remembered answer. If not, the node remembers the failure, so a
+// late copy cannot run, and the client is answered as if a watched key had changed.
+void Delivery::ask_outcome(NodeCall& call) {
+  call.bytes = keep_bytes(encode_command({"EXPIRE", watched_key, "never"}));
+  call.preludes = 0;
+  call.watched = call.runs_scripts = false;
+  call.asks_outcome = true;
+  // Only an administrator is told another user's reply, and a shared "default" may be none.
+  call.of_gateway = client_.front.access().shared().key.empty();
+  call.apart = call.apart || !call.of_gateway;
+  call.use = call.of_gateway ? LinkUse::kAny : LinkUse::kOutcome;
+}
+
+void Delivery::end_lost_script(NodeCall& call) {
+  log_warning("a script is not sent again: the nodes that had it ended, or were replaced",
+              {{"client", client_.id()},
+               {"address", client_.conn().peer().to_string()},
+               {"command", call.command == nullptr ? "" : call.command->full_name},
+               {"nodes", call.times_lost}});
+  answer_instead(call,
+                 "-ERR " + std::to_string(call.times_lost) +
+                     " node(s) that had this script ended, or were replaced, before they "
+                     "answered: it is not sent again, and may have been carried out or not\r\n");
+}
+
+void Delivery::close_unknown(std::string_view reason) {
+  ++nodes_.context.stats.unknown;
+  log_info("client closed: nobody knows whether its command was carried out",
+           {{"client", client_.id()},
+            {"address", client_.conn().peer().to_string()},
+            {"command", client_.last_command == nullptr ? "" : client_.last_command->full_name},
+            {"reason", reason}});
+  client_.close_after_reply();
+}
+
+// A node that has refused a command may still serve the next. True: `done` is a read that has
+// overtaken a command on its keys, so its answer is dropped and it waits behind that command.
+bool Delivery::read_too_early(NodeCall& done) {
+  if (!done.read_only || done.failed || done.watched) return false;
+  const bool overtook = std::ranges::any_of(waiting_, [&done](const NodeCall* call) {
+    return call->sequence < done.sequence && share_a_key(*call, done);
+  });
+  if (!overtook) return false;
+  done.refused_ns = 0;  // its own time for retries begins when the other's is over
+  wait_for_retry(done, RefusalKind::kLater,
+                 "TRYAGAIN An earlier command is still to be carried out");
+  return true;
+}
+
+// `done` was carried out although something that was sent before it is still to be.
+void Delivery::note_overtaking(const NodeCall& done) {
+  if (done.skipped) return;
+  for (NodeCall* call : waiting_) {
+    if (call->sequence > done.sequence || call->overtaken) continue;
+    if (call->read_only && done.read_only) continue;
+    call->overtaken = share_a_key(*call, done);
+  }
+}
+
+// --- retries ---
+
+bool Delivery::may_retry_at_once() const {
+  constexpr int kMostRedirects = 5;  // in a row, without a pause
+  return std::ranges::all_of(waiting_, [](const NodeCall* call) {
+    const bool redirected =
+        call->refused == RefusalKind::kMoved || call->refused == RefusalKind::kAsk;
+    return (redirected && call->attempts < kMostRedirects) ||
+           call->refused == RefusalKind::kApart || call->overtaken || call->fails_fast;
+  });
+}
+
+void Delivery::give_up(NodeCall& call) {
+  ++nodes_.context.stats.given_up;
+  // A redirect is nothing to a client that has no other place to go.
+  if (call.refused != RefusalKind::kLater) {
+    call.why = "TRYAGAIN The slot moved while this command was on its way";
+  }
+  if (call.before != 0 && call.overtaken) call.why = kReadLost;
+  answer_instead(call, "-" + call.why + "\r\n");
+}
+
+// False: it still has to wait.
+bool Delivery::resend(NodeCall& call, int64_t now_ns) {
+  const bool turned_away = call.refused == RefusalKind::kApart;
+  const int64_t limit_ns = nodes_.options().gateway_retry_ms * kNsPerMs;
+  const bool is_late = !turned_away && (call.fails_fast || now_ns - call.refused_ns > limit_ns);
+  if (call.overtaken || is_late) {
+    if (call.lost) {
+      close_unknown("nobody could be asked in time");
+    } else {
+      give_up(call);
+    }
+    return true;
+  }
+  // A WATCH whose transaction is over would spoil the next one on its connection.
+  if (call.watches && !links_.watch.is_on()) links_.unwatch_later();
+  ++call.attempts;
+  if (!turned_away) ++nodes_.context.stats.retries;
+  WireBytes bytes = std::move(call.bytes);
+  std::string why = call.why, shorter;
+  if (call.blocks && call.command != nullptr) {
+    shorter = with_time_left(*call.command, bytes.view(), (now_ns - call.sent_ns) / kNsPerMs);
+  }
+  if (try_send(call, shorter.empty() ? bytes.view() : shorter)) return true;
+  call.bytes = std::move(bytes);
+  if (turned_away) {
+    call.refused_ns = now_ns;
+  } else {
+    call.why = std::move(why);  // The node's own reason says more.
+  }
+  call.refused = RefusalKind::kLater;
+  call.hint.clear();
+  return false;
+}
+
+void Delivery::retry(int64_t now_ns) {
+  HF_ASSERT(waits_for_retry());  // G2
+  now_ns_ = now_ns;
+  std::vector<NodeCall*> calls = std::exchange(waiting_, {});
+  std::ranges::sort(calls, {}, &NodeCall::sequence);
+  if (!mutant(Mutant::kRereadBehindWrite)) guard_reads(calls);
+  detours_ = std::ranges::count(calls, RefusalKind::kApart, &NodeCall::refused) > 0;
+  is_named_ = is_named_ || calls.size() > 1;
+  // Of one slot, all go to one connection, or those behind wait.
+  const std::string nowhere = "-";
+  std::map<SlotId, std::string> sent;
+  std::vector<NodeCall*> kept;
+  for (NodeCall* call : calls) {
+    const SlotId slot = call->slot;
+    const auto before = sent.find(slot);
+    const GatewayNode* owner = nodes_.topology.owner(slot);
+    const std::string to = !call->hint.empty() ? call->hint
+                           : owner != nullptr  ? owner->address
+                                               : "";
+    const bool behind = before != sent.end() && before->second != to;
+    last_sent_ = nullptr;
+    if (behind || !resend(*call, now_ns)) {
+      kept.push_back(call);
+      sent[slot] = nowhere;
+    } else if (last_sent_ != nullptr) {
+      sent[slot] = last_sent_->address();
+    }
+    if (client_.closing()) break;
+  }
+  detours_ = false;
+  detour_.clear();
+  waiting_.insert(waiting_.end(), kept.begin(), kept.end());
+  if (!waiting_.empty()) return;
+  alone_ = true;  // Some may have gone to other nodes than new ones would.
+  land();
+}
+
+}  // namespace holdfast

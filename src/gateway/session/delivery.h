@@ -1,0 +1,158 @@
+// Delivery: sends the calls of one client to the nodes, and again if they are refused or lost.
+//
+// G2 Commands of one client on one key are carried out in the order in which the client sent them,
+//    also when some are refused and sent again: nothing new is sent while one waits to be sent
+//    again, it is sent again only when all others have been answered, and a command that a later
+//    write on its keys has overtaken meanwhile is answered with its refusal. A read that has
+//    overtaken a write is sent again behind it, and a repeated read fails if it would see a later
+//    write. A script that may use undeclared keys is in flight only with commands of its own slot.
+// G3 A command that changes something is sent again only if it was certainly not carried out, or if
+//    it has a number, by which the nodes know it again and do it once. If neither is so and nobody
+//    knows, the client's connection is closed, which is how clients learn of it.
+// G4 What may have ended the nodes that it was sent to is not sent on and on (kMostLosses). A
+//    script is answered with an error that says so: if its connection were closed, many clients
+//    would connect and send it again.
+// G5 A command that has run is never taken for refused, whatever its reply (refusals.h).
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "gateway/nodes/nodes.h"
+#include "gateway/session/own_links.h"
+#include "gateway/session/reply_queue.h"
+
+namespace holdfast {
+
+class Delivery final : public ReplySink {
+ public:
+  class Owner {
+   public:
+    virtual void on_all_parts(Fanout& fanout) = 0;  // have been answered
+    // Nothing is in flight. Either all is answered, or some calls wait for retry().
+    virtual void on_landed() = 0;
+
+   protected:
+    ~Owner() = default;
+  };
+
+  // All outlive the delivery.
+  Delivery(FrontClient& client, Nodes& nodes, ReplyQueue& replies, OwnLinks& links, Owner& owner)
+      : client_(client), nodes_(nodes), replies_(replies), links_(links), owner_(owner) {}
+
+  // --- whether the next command may go. If one of these says no, holds() until it may. ---
+  bool idle() const { return in_flight_ == 0 && waiting_.empty(); }
+  bool holds() const { return alone_ || throttled_ || !waiting_.empty(); }
+  // For any command. `last`: no input follows it yet.
+  bool takes_more(bool last) {
+    if (idle()) return begin_burst(last);
+    return !sent_unnamed_ || wait_for_unnamed();
+  }
+  bool is_alone() {
+    run_alone();
+    return !alone_;
+  }
+  // `slot` is -1 for several. `roams`: the command may use the keys of any slot.
+  bool keeps_order(int slot, bool roams) { return !(roams || roams_) || keeps_slot(slot, roams); }
+  bool has_room(GatewayNode* node, size_t bytes);
+  bool is_throttled() const { return throttled_; }
+  void relieve() {
+    throttled_ = false;
+    client_.resume_soon();
+  }
+  // Nothing more is sent until all is answered.
+  void run_alone() { alone_ = !idle(); }
+  // A request of so many bytes has run. Requests and replies may take only so much memory.
+  void count_request(uint64_t bytes);
+
+  // --- sending ---
+  void set_time(int64_t now_ns) { now_ns_ = now_ns; }  // when the input at hand was read
+  NodeCall& take_call();
+  // Gives a write the number by which the shard of its keys knows it again.
+  void number_write(NodeCall& call);
+  // The same for a script without keys, whose number names the slot `home`.
+  void number_at(SlotId home, NodeCall& call);
+  void number_watch(NodeCall& call) { call.number = next_number_++; }
+  void send(NodeCall& call, std::string_view bytes);
+  std::string watched_key;  // The EXEC in flight depends on a watch, which began with this key.
+
+  // --- retries ---
+  bool waits_for_retry() const { return in_flight_ == 0 && !waiting_.empty(); }
+  // All that waits has been redirected, or needs no pause for another reason.
+  bool may_retry_at_once() const;
+  void retry(int64_t now_ns);
+
+  // Counts a call that has its whole answer.
+  void record(const NodeCall& call);
+
+ private:
+  static constexpr uint16_t kMostLosses = 5;        // of a command that does not wait, see G4
+  static constexpr uint16_t kMostScriptLosses = 2;  // of one that runs scripts
+
+  void on_reply(NodeCall& call, std::string_view piece, bool done) override;
+  void on_refused(NodeCall& call, const NodeRefusal& refusal, std::string_view line) override;
+  void on_lost(NodeCall& call) override;
+
+  bool begin_burst(bool last) {
+    request_bytes_ = 0;
+    sent_unnamed_ = roams_ = false;
+    is_named_ = overlaps_ || !last;
+    return true;
+  }
+  bool wait_for_unnamed();
+  bool keeps_slot(int slot, bool roams);
+  Backend& link_for(const NodeCall& call, GatewayNode& node);
+  bool try_send(NodeCall& call, std::string_view bytes);
+  void fence(Backend& backend, GatewayNode& node);
+  std::string_view tag_of(const NodeCall& call);
+  void settle(NodeCall& call);
+  void land();
+  void wait_for_retry(NodeCall& call, RefusalKind kind, std::string_view why);
+  bool resend(NodeCall& call, int64_t now_ns);
+  void give_up(NodeCall& call);
+  void answer_instead(NodeCall& call, const std::string& reply);
+  void answer_unwatched(NodeCall& call);
+  void ask_outcome(NodeCall& call);
+  void end_lost_script(NodeCall& call);
+  void close_unknown(std::string_view reason);
+  bool read_too_early(NodeCall& done);
+  void note_overtaking(const NodeCall& done);
+
+  FrontClient& client_;
+  Nodes& nodes_;
+  ReplyQueue& replies_;
+  OwnLinks& links_;
+  Owner& owner_;
+  int64_t now_ns_ = 0;
+
+  size_t in_flight_ = 0;              // calls at backends
+  std::vector<NodeCall*> waiting_;    // refused or lost ones
+  bool alone_ = false;                // The next command waits until all is answered.
+  bool throttled_ = false;            // It waits for room on a connection.
+  uint64_t request_bytes_ = 0;        // since nothing was in flight
+  uint64_t answer_bytes_ = 64 << 10;  // of recent answers, on average; at first a cautious guess
+
+  uint64_t next_sequence_ = 1;
+  uint64_t next_number_ = 1;
+  std::string tag_;             // of the last write; see tag_of()
+  uint8_t tag_head_bytes_ = 0;  // of its part that never changes
+
+  int slot_in_flight_ = -1;  // of all calls since it was last idle; -1: they have several
+  bool roams_ = false;       // One of these calls may use keys that it has not declared.
+  // A node can turn a pipeline away in order only if it is told whose commands those are. That
+  // costs a command, so a client is not named while it sends one request at a time.
+  bool is_named_ = false, sent_unnamed_ = false;
+  bool overlaps_ = false;  // It has sent a request behind an unnamed one.
+  // Within retry(): the calls were turned away, and take one pooled connection to each node.
+  bool detours_ = false;
+  std::map<const GatewayNode*, Backend*> detour_;
+  const Backend* last_sent_ = nullptr;
+  const GatewayNode* published_at_ = nullptr;
+};
+
+}  // namespace holdfast

@@ -1,0 +1,347 @@
+// See forwarder.h.
+#include "gateway/session/forwarder.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "base/assert.h"
+#include "gateway/session/merge.h"
+#include "resp/protocol/append_command.h"
+#include "resp/protocol/errors.h"
+#include "server/commands/data/collection_scan.h"
+#include "store/key.h"
+#include "store/scan_cursor.h"
+
+namespace holdfast {
+namespace {
+
+// Null if the map does not say where that device is.
+GatewayNode* node_of_device(Topology& topology, std::string_view name) {
+  const std::string address(topology.address_of_device(name));
+  return address.empty() ? nullptr : &topology.node(address);
+}
+
+// Makes one command of several MGETs or MSETs. `counts` gets the arguments of each.
+std::string as_one_command(std::string_view requests, std::vector<uint32_t>* counts) {
+  RequestParser parser;
+  std::vector<std::string_view> all, args;
+  for (size_t at = 0; at < requests.size(); args.clear()) {
+    HF_ASSERT(parser.parse(requests, &at, &args, {SendQueue::kMaxBytes, true}) ==
+              RequestParser::Outcome::kCommand);
+    all.insert(all.end(), args.begin() + (all.empty() ? 0 : 1), args.end());
+    counts->push_back(static_cast<uint32_t>(args.size() - 1));
+  }
+  std::string one;
+  append_command(&one, all);
+  return one;
+}
+
+// Takes the reply to `count` gathered commands apart. `sizes`: those of their arrays, if they went
+// as one command.
+std::string scatter(std::string_view of_all, uint32_t count, const std::vector<uint32_t>& sizes) {
+  std::string replies;
+  if (!of_all.starts_with('*')) {
+    for (size_t i = 0; i < count; ++i) replies += without_execabort(of_all);
+    return replies;
+  }
+  ReplyCursor cursor(of_all.substr(of_all.find('\n') + 1));
+  for (const uint32_t size : sizes) {
+    replies += "*" + std::to_string(size) + "\r\n";
+    for (uint32_t i = 0; i < size; ++i) replies += cursor.next_whole();
+  }
+  return replies.append(cursor.rest());
+}
+
+}  // namespace
+
+bool Forwarder::refuse(const ClientRequest& request, std::string_view reason) {
+  client_.refuse(request.command, reason);
+  return true;
+}
+
+bool Forwarder::forward(const ClientRequest& request) {
+  const Topology& topology = nodes_.topology;
+  const CommandPlan& plan = *request.plan;
+  const int db = client_.settings.db;
+  if (request.command->has(kReachesOut) && topology.spans_shards() &&
+      uses_unnamed_keys(*request.command, request.args, db)) {
+    return to_home(topology.slot_for(db, request.args[1]), request);
+  }
+  if (plan.route == CommandRoute::kOneKey) {
+    return to_slot(topology.slot_for(db, request.args[plan.key]), true, request);
+  }
+  switch (plan.route) {
+    case CommandRoute::kChannel:
+    case CommandRoute::kDevice:
+      return to_slot(slot_of(request.args[plan.key]), false, request);
+    case CommandRoute::kKeys:
+      return by_keys(request);
+    case CommandRoute::kSplit:
+      return split(request);
+    case CommandRoute::kAny:
+      return to_slot(topology.any_slot(), false, request);
+    case CommandRoute::kScan:
+      return delivery_.keeps_order(-1, false) && scan(request);
+    default:
+      HF_ASSERT(plan.route == CommandRoute::kAll);
+      if (!delivery_.keeps_order(-1, false)) return false;
+      send_to_all(request.raw, plan, &request);
+      return true;
+  }
+}
+
+bool Forwarder::can_trace(const ClientRequest& request) const {
+  const CommandPlan& plan = *request.plan;
+  if (client_.in_multi || plan.waits) return false;
+  if (plan.route != CommandRoute::kSplit) return plan.goes_by_keys();
+  return !splits(plan) || !slots_of(client_.settings.db, *request.command, request.args).several;
+}
+
+Forwarder::Slots Forwarder::slots_of(int db, const Command& command, CommandArgs args) const {
+  if (nodes_.topology.is_whole(db)) return {nodes_.topology.slot_for(db, {})};
+  std::vector<FoundKey>& keys = nodes_.found_keys;
+  keys.clear();
+  Slots slots;
+  if (!find_keys(command.spec, args, &keys)) return slots;
+  for (const FoundKey& key : keys) {
+    const int slot = slot_of(args[key.index]);
+    if (slots.first >= 0 && slot != slots.first) return {slots.first, true};
+    slots.first = slot;
+  }
+  return slots;
+}
+
+// --- to one node ---
+
+bool Forwarder::by_keys(const ClientRequest& request) {
+  const Topology& topology = nodes_.topology;
+  const auto [first, several] = slots_of(client_.settings.db, *request.command, request.args);
+  const SlotId home = first < 0 ? topology.any_slot() : static_cast<SlotId>(first);
+  if (!several) return to_slot(home, first >= 0, request);
+  const bool spans = topology.spans_shards() && !request.plan->one_slot && !request.blocks;
+  return spans ? to_home(home, request) : refuse(request, errors::kCrossSlot);
+}
+
+bool Forwarder::to_slot(SlotId slot, bool keyed, const ClientRequest& request) {
+  const CommandPlan& plan = *request.plan;
+  if (!delivery_.keeps_order(slot, request.roams || nodes_.options().gateway_ordered)) return false;
+  const bool waits = plan.waits && (request.blocks || !request.command->has(kBlocking));
+  Topology& topology = nodes_.topology;
+  GatewayNode* const of_device = plan.route == CommandRoute::kDevice
+                                     ? node_of_device(topology, request.args[plan.key])
+                                     : nullptr;
+  GatewayNode* const node = of_device != nullptr ? of_device : topology.owner(slot);
+  if (!(waits ? delivery_.is_alone() : delivery_.has_room(node, request.raw.size()))) return false;
+  NodeCall& call = delivery_.take_call();
+  if (of_device != nullptr) call.hint = of_device->address;
+  call.apart = waits;
+  call.blocks = request.blocks;
+  call.publishes = plan.publishes;
+  // What is remembered of a write is its own answer, not what a trace makes of it.
+  const bool numbered = plan.writes && !request.traced;
+  if (keyed && numbered) delivery_.number_write(call);
+  if (request.command->has(kNoMandatoryKeys)) {
+    if (!keyed && numbered) delivery_.number_at(slot, call);
+    call.scripts = request.scripts;
+    call.runs_scripts = true;
+    call.unmarked = !nodes_.are_holdfast();
+  }
+  send(call, slot, request.raw, plan.writes);
+  if (waits) delivery_.run_alone();
+  return true;
+}
+
+// A request over several shards takes several round trips, for which other clients must not wait.
+// It runs alone, because the client's other commands may go to any of those shards.
+bool Forwarder::to_home(SlotId slot, const ClientRequest& request) {
+  if (!delivery_.is_alone()) return false;
+  const bool writes = request.plan->writes;
+  NodeCall& call = delivery_.take_call();
+  call.apart = true;
+  call.caching = Caching::kUnsaid;
+  call.scripts = request.scripts;
+  call.runs_scripts = request.command->has(kNoMandatoryKeys);
+  if (writes && !request.traced) delivery_.number_write(call);
+  send(call, slot, request.raw, writes);
+  if (writes) wrote_everywhere();
+  delivery_.run_alone();
+  return true;
+}
+
+void Forwarder::send(NodeCall& call, SlotId slot, std::string_view bytes, bool writes) {
+  call.slot = slot;
+  call.read_only = !writes;
+  if (writes) note_written(slot);
+  replies_.append(call);
+  delivery_.send(call, bytes);
+}
+
+void Forwarder::send_to(SlotId slot, const ClientRequest& request) {
+  NodeCall& call = delivery_.take_call();
+  call.caching = Caching::kUnsaid;
+  send(call, slot, request.raw, false);
+}
+
+// --- to several nodes ---
+
+Fanout& Forwarder::send_to_all(std::string_view bytes, const CommandPlan& plan,
+                               const ClientRequest* of, bool fails_fast) {
+  Fanout& fanout = fanouts_.begin(plan);
+  fanout.request = bytes;
+  if (of != nullptr) fanout.whole->scripts = of->scripts;
+  if (plan.writes) wrote_everywhere();
+  fanouts_.ask_all(fanout, fails_fast);
+  // What comes behind it must not overtake the parts that are added later.
+  if (plan.every_slot || plan.repeatable) delivery_.run_alone();
+  return fanout;
+}
+
+void Forwarder::send_to_written(const ClientRequest& request) {
+  const Topology& topology = nodes_.topology;
+  std::vector<SlotRange> written;
+  for (uint32_t first = 0; first < kSlotCount; first += kSlotsOfPart) {
+    if ((written_parts_ >> first / kSlotsOfPart & 1) == 0) continue;
+    written.push_back({static_cast<SlotId>(first), static_cast<SlotId>(first + kSlotsOfPart - 1)});
+  }
+  if (written.empty()) written.push_back({topology.any_slot(), topology.any_slot()});
+  Fanout& fanout = fanouts_.begin({.merge = Merge::kLeast, .waits = true, .writes = false});
+  fanout.whole->blocks = true;
+  fanout.request = request.raw;
+  if (nodes_.are_holdfast()) {
+    fanouts_.ask_within(fanout, written);
+    return delivery_.run_alone();
+  }
+  // A Redis counts who has what was there when the connection's last command ran.
+  std::map<const GatewayNode*, SlotId> nodes;
+  for (const SlotRange& range : written) {
+    for (uint32_t slot = range.first; slot <= range.last; ++slot) {
+      nodes.emplace(topology.owner(static_cast<SlotId>(slot)), slot);
+    }
+  }
+  for (const auto& [node, slot] : nodes) fanouts_.add_part(fanout, slot).preludes = 1;
+  const std::string bytes = encode_command({"DBSIZE"}) + fanout.request;
+  for (NodeCall* part : fanout.parts) delivery_.send(*part, bytes);
+  delivery_.run_alone();
+}
+
+// The nodes track only the keys that a client reads over its own connection to each of them.
+bool Forwarder::splits(const CommandPlan& plan) const {
+  return !nodes_.topology.spans_shards() || nodes_.options().gateway_split ||
+         (!plan.writes && client_.tracking != nullptr);
+}
+
+bool Forwarder::split(const ClientRequest& request) {
+  const CommandPlan& plan = *request.plan;
+  const CommandArgs args = request.args;
+  const size_t end = args.size() - plan.tail;
+  if ((end - plan.key) % plan.step != 0) {
+    return refuse(request, errors::wrong_arity(request.command->full_name));
+  }
+  if (!splits(plan)) return gather(request);
+  struct KeysOfSlot {
+    SlotId slot;
+    std::vector<std::string_view> words;
+  };
+  std::vector<KeysOfSlot> parts;
+  std::vector<uint32_t> order;
+  std::map<SlotId, uint32_t> part_of;
+  for (size_t i = plan.key; i < end; i += plan.step) {
+    const SlotId slot = slot_of(args[i]);
+    const auto [at, is_new] = part_of.emplace(slot, static_cast<uint32_t>(parts.size()));
+    if (is_new) parts.push_back({slot, {args[0]}});
+    std::ranges::copy(args.subspan(i, plan.step), std::back_inserter(parts[at->second].words));
+    order.push_back(at->second);
+  }
+  if (parts.size() == 1) return to_slot(parts[0].slot, true, request);
+  if (!delivery_.keeps_order(-1, nodes_.options().gateway_ordered)) return false;
+  for (const KeysOfSlot& part : parts) {
+    if (!delivery_.has_room(nodes_.topology.owner(part.slot), request.raw.size())) return false;
+  }
+  Fanout& fanout = fanouts_.begin(plan);
+  fanout.order = std::move(order);
+  for (const KeysOfSlot& part : parts) {
+    NodeCall& call = fanouts_.add_part(fanout, part.slot);
+    if (plan.writes) delivery_.number_write(call);
+    if (plan.writes) note_written(part.slot);
+  }
+  std::string bytes;
+  for (size_t i = 0; i < parts.size(); ++i) {
+    std::ranges::copy(args.last(plan.tail), std::back_inserter(parts[i].words));
+    bytes.clear();
+    append_command(&bytes, parts[i].words);
+    delivery_.send(*fanout.parts[i], bytes);
+  }
+  return true;
+}
+
+bool Forwarder::scan(const ClientRequest& request) {
+  uint64_t cursor = 0, of_node = 0;
+  SlotId slot = 0;
+  if (!parse_cursor(request.args[1], &cursor)) return refuse(request, errors::kInvalidCursor);
+  split_cursor(cursor, &of_node, &slot);
+  const bool by_slots = nodes_.are_holdfast();
+  if (cursor == 0) slot = by_slots ? SlotId{0} : nodes_.topology.slots_of_all().front();
+  if (by_slots && (cursor == 0 || ScanCursor::names_slot(cursor))) {
+    of_node = (cursor == 0 ? ScanCursor::at_slot(0) : cursor) | ScanCursor::kInOrder;
+  }
+  const std::string digits = std::to_string(of_node);
+  std::vector<std::string_view> words(request.args.begin(), request.args.end());
+  words[1] = digits;
+  std::string bytes;
+  append_command(&bytes, words);
+  delivery_.send(fanouts_.add_part(fanouts_.begin(*request.plan), slot), bytes);
+  return true;
+}
+
+// --- gathering ---
+
+// Whatever could refuse one of the commands but not the others keeps it out.
+bool Forwarder::may_gather(const Command* command, const CommandPlan& plan,
+                           CommandArgs args) const {
+  constexpr size_t kMostCommands = 128, kMostBytes = 64 << 10;
+  const bool well_formed = plan.step == 1 || (plan.step == 2 && args.size() % 2 == 1);
+  return plan.route == CommandRoute::kSplit && command->arity_ok(args.size()) && well_formed &&
+         !links_.are_needed() && client_.user->unrestricted() && client_.wants_reply() &&
+         gathered_.count < kMostCommands && gathered_.bytes.size() < kMostBytes &&
+         (gathered_.count == 0 || command == client_.last_command);
+}
+
+bool Forwarder::gather(const ClientRequest& request) {
+  const auto [first, several] = slots_of(0, *request.command, request.args);
+  const auto slot = static_cast<SlotId>(first);
+  if (!several && !has_gathered()) return to_slot(slot, true, request);
+  if (request.traced || !may_gather(request.command, *request.plan, request.args)) {
+    return to_home(slot, request);
+  }
+  if (!delivery_.is_alone()) return false;
+  if (!has_gathered()) gathered_ = {{}, 0, slot, request.plan->writes, request.plan->joins};
+  gathered_.bytes += request.raw;
+  ++gathered_.count;
+  return true;
+}
+
+void Forwarder::send_gathered() {
+  const Gathered all = std::exchange(gathered_, {});
+  const CommandPlan plan{.waits = true, .writes = all.writes};
+  if (all.count == 1) {
+    to_home(all.slot, {.command = client_.last_command, .plan = &plan, .raw = all.bytes});
+    return;
+  }
+  Fanout& fanout = fanouts_.begin(plan);
+  NodeCall& part = fanouts_.add_part(fanout, all.slot);
+  const std::string request =
+      all.joins ? as_one_command(all.bytes, &fanout.order)
+                : encode_command({"MULTI"}) + all.bytes + encode_command({"EXEC"});
+  part.preludes = all.joins ? 0 : all.count + 1;
+  fanout.merge = [this, &fanout, count = all.count](std::span<const std::string_view> answers) {
+    for (size_t i = 1; i < count; ++i) delivery_.record(*fanout.whole);
+    return scatter(answers[0], count, fanout.order);
+  };
+  if (all.writes) delivery_.number_write(part);
+  if (all.writes) wrote_everywhere();
+  delivery_.send(part, request);
+  delivery_.run_alone();
+}
+
+}  // namespace holdfast

@@ -1,0 +1,160 @@
+// See own_links.h.
+#include "gateway/session/own_links.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/assert.h"
+#include "resp/front.h"
+#include "resp/protocol/append_command.h"
+
+namespace holdfast {
+namespace {
+
+bool carries_commands(LinkUse use) { return use == LinkUse::kCommands || use == LinkUse::kOutcome; }
+
+bool has_clients_protocol(LinkUse use) {
+  return carries_commands(use) || use == LinkUse::kItself || use == LinkUse::kUrgent;
+}
+
+}  // namespace
+
+bool OwnLinks::has_nodes_user() const {
+  return client_.user == &client_.front.access().unrestricted_user();
+}
+
+BackendOptions OwnLinks::options(int protocol) const {
+  BackendOptions how;
+  how.protocol = protocol;
+  if (has_user()) {
+    how.user = user_;
+    how.password = password_;
+    how.login = BackendOptions::Login::kClient;
+  }
+  how.may_be_silent = true;
+  how.answers_refusal = !has_user() || has_nodes_user();  // A node may not have a shared user yet.
+  return how;
+}
+
+Backend& OwnLinks::to(GatewayNode& node, LinkUse use) {
+  HF_ASSERT(use != LinkUse::kAny);
+  for (const Link& link : links_) {
+    if (link.node == &node && link.use == use) return *link.backend;
+  }
+  BackendOptions how = options(has_clients_protocol(use) ? client_.reply.protocol() : 2);
+  how.on_push = [this](std::string_view frame) { owner_.on_push(frame); };
+  how.on_ready = how.on_break = [this] { owner_.on_link_settled(); };
+  if (use == LinkUse::kLogin) {
+    how.password.clear();
+    how.login = BackendOptions::Login::kNone;
+  } else if (use == LinkUse::kItself) {
+    how.login = BackendOptions::Login::kItself;
+    how.answers_refusal = true;
+  } else if (use == LinkUse::kOutcome) {
+    how.login = BackendOptions::Login::kItself;
+    how.database = client_.settings.db;
+  } else if (use == LinkUse::kMonitor) {
+    how.setup = encode_command({"MONITOR"});
+  } else if (use == LinkUse::kCommands) {  // G6
+    how.database = client_.settings.db;
+    how.setup = tracking_command();
+    how.on_ready = [this] {
+      if (!confirming) forget_caches();  // Until now the node could not tell.
+      owner_.on_link_settled();
+    };
+    how.on_break = [this] {
+      watch.lost = watch.is_on();
+      forget_caches();
+      owner_.on_link_settled();
+    };
+  }
+  links_.push_back(
+      {&node, use, std::make_unique<Backend>(nodes_.context, node.address, std::move(how))});
+  return *links_.back().backend;
+}
+
+void OwnLinks::drop_if(const std::function<bool(const Link&)>& which) {
+  for (Link& link : links_) {
+    if (which(link)) dropped_.push_back(std::move(link.backend));
+  }
+  if (std::erase_if(links_, [](const Link& link) { return link.backend == nullptr; }) == 0) return;
+  nodes_.context.reactor.post(lifetime_.guard([this] { dropped_.clear(); }));
+}
+
+void OwnLinks::drop(LinkUse use) {
+  drop_if([use](const Link& link) { return link.use == use; });
+}
+
+void OwnLinks::drop_all() {
+  watch.lost = watch.is_on();
+  if (!links_.empty()) forget_caches();
+  drop_if([](const Link&) { return true; });
+}
+
+bool OwnLinks::are_settled() const {
+  return std::ranges::all_of(
+      links_, [](const Link& link) { return link.backend->connected() || link.backend->closed(); });
+}
+
+void OwnLinks::set_user(std::string_view user, std::string_view password) {
+  if (user != user_ || password != password_) drop_all();
+  user_ = user;
+  password_ = password;
+}
+
+void OwnLinks::enter_database(int database) {
+  client_.settings.db = database;
+  const size_t before = links_.size();
+  drop_if([database](const Link& link) {
+    return carries_commands(link.use) && link.backend->database() != database;
+  });
+  if (links_.size() != before) forget_caches();
+}
+
+// The connections stay, with what they watch and track.
+void OwnLinks::protocol_changed() {
+  for (const Link& link : links_) {
+    if (has_clients_protocol(link.use)) link.backend->change_protocol(client_.reply.protocol());
+  }
+}
+
+void OwnLinks::unwatch_everywhere() {
+  unwatches_ = false;
+  for (const Link& link : links_) {
+    if (link.use != LinkUse::kCommands || link.backend->closed()) continue;
+    link.backend->ask(encode_command({"UNWATCH"}), {});
+  }
+}
+
+std::string OwnLinks::tracking_command() const {
+  const ClientTracking* tracking = client_.tracking.get();
+  if (tracking == nullptr) return {};
+  std::vector<std::string_view> words = {"CLIENT", "TRACKING", "ON"};
+  if (tracking->broadcast) words.emplace_back("BCAST");
+  if (tracking->opt_in) words.emplace_back("OPTIN");
+  if (tracking->opt_out) words.emplace_back("OPTOUT");
+  if (tracking->no_loop) words.emplace_back("NOLOOP");
+  if (tracking->redirect != 0) words.emplace_back("PUSH");
+  for (const std::string& prefix : tracking->prefixes) {
+    if (prefix.empty()) break;  // it comes first, and covers all keys
+    words.insert(words.end(), {"PREFIX", prefix});
+  }
+  std::string command;
+  append_command(&command, words);
+  return command;
+}
+
+void OwnLinks::listen_everywhere() {
+  if (client_.closing() || (client_.tracking == nullptr && !client_.monitor)) return;
+  const int64_t now_ns = nodes_.clock().mono_ns();
+  for (GatewayNode* node : nodes_.topology.primaries()) {
+    if (client_.tracking != nullptr) to(*node).open(now_ns);
+    if (client_.monitor) to(*node, LinkUse::kMonitor).open(now_ns);
+  }
+}
+
+void OwnLinks::forget_caches() {
+  if (client_.tracking != nullptr) owner_.on_push(kForgetAll);
+}
+
+}  // namespace holdfast

@@ -1,0 +1,340 @@
+// GatewaySession: what becomes of one request: the checks, and then the way that its plan says.
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/lifetime.h"
+#include "gateway/commands/families.h"
+#include "gateway/gateway.h"
+#include "gateway/session/waits.h"
+#include "resp/call.h"
+#include "resp/protocol/append_command.h"
+#include "resp/protocol/errors.h"
+#include "resp/redact.h"
+
+namespace holdfast {
+
+// --- the checks ---
+
+void GatewaySession::refuse(const Command* command, std::string_view reason) {
+  last_command = command;
+  replies.error(front.note_refusal(*this, command, reason));
+}
+
+// Clients do not expect MULTI or SELECT to fail for want of a node. The commands that follow must
+// not run outside of their transaction or in another database, so the connection ends.
+void GatewaySession::refuse_as_told(const ClientRequest& request, std::string_view error) {
+  refuse(request.command, error);
+  if (request.plan->sets_state && invites_retry(error)) close_after_reply();
+}
+
+GatewaySession::Verdict GatewaySession::hold() {
+  held_ = true;
+  gateway.release_later(*this);
+  return Verdict::kLater;
+}
+
+// `request` has only `raw` and `last` so far.
+inline GatewaySession::Verdict GatewaySession::admit(CommandArgs words, ClientRequest& request) {
+  const Topology& topology = nodes.topology;
+  const Command* command = gateway.commands().find(words[0]);
+  if (forwarder.has_gathered() &&
+      (command == nullptr || !forwarder.may_gather(command, gateway.plans().of(*command), words))) {
+    forwarder.send_gathered();
+    return Verdict::kLater;
+  }
+  request.args = words;
+  if (command != nullptr && command->has(kTraces) && command->traces_another(words)) {
+    request.traced = true;  // It goes the way of what is traced.
+    request.args = words.subspan(1);
+    command = gateway.commands().find(request.args[0]);
+  }
+  command = request.command = Front::called(*this, command, request.args);
+  if (command == nullptr) return Verdict::kAnswered;
+  request.queued = queues(*command);
+  request.plan = &gateway.plans().of(*command, topology.unsharded, transaction.database());
+  if (const std::string reason = front.refusal(*this, *command, request.args);
+      !reason.empty() && !(reason == errors::kNoAuth && is_open_to_strangers(request))) {
+    refuse(command, reason);
+    return Verdict::kAnswered;
+  }
+  if (request.plan->is_unusual || request.traced || !gateway.is_ready() ||
+      front.paused(last_active_ms_)) {
+    if (const Verdict verdict = admit_unusual(request); verdict != Verdict::kGoes) return verdict;
+  }
+  const bool moved = generation_ != topology.generation();
+  if (!delivery.takes_more(request.last)) return Verdict::kLater;
+  if (((request.plan->alone && !request.queued) || moved) && !delivery.is_alone())
+    return Verdict::kLater;
+  if (moved) {
+    generation_ = topology.generation();
+    if (links.watch.is_on()) links.drop_all();  // EXEC may go to another node than WATCH did.
+  }
+  const std::string_view raw = request.raw;
+  if (raw[0] != '*' || raw[1] <= '0' || raw[1] > '9') {
+    encoded_.clear();
+    append_command(&encoded_, words);
+    request.raw = encoded_;
+  }
+  last_command = command;
+  blocks_ = request.blocks;
+  return Verdict::kGoes;
+}
+
+GatewaySession::Verdict GatewaySession::admit_unusual(ClientRequest& request) {
+  const Command& command = *request.command;
+  const auto refused = [&](std::string_view reason) {
+    refuse(&command, reason);
+    return Verdict::kAnswered;
+  };
+  if (front.paused(last_active_ms_)) {
+    const bool writes = command.has(kWrite) || command.has(kMayReplicate) ||
+                        (command.has(kRunsQueue) && transaction.queue().writes);
+    held_ = front.pauses(*this, command, request.args, writes);
+    if (held_) return Verdict::kLater;
+  }
+  if (const Verdict verdict = await_map(request); verdict != Verdict::kGoes) return verdict;
+  if (request.plan->describes_cluster && nodes.options().gateway_standalone) {
+    request.plan = &gateway.plans().of(command, true);
+  }
+  if (request.traced && request.queued) return refused(errors::kTraceInMulti);
+  if (request.traced && !forwarder.can_trace(request)) {
+    return refused("ERR TRACE takes commands on keys that do not block, outside of transactions");
+  }
+  if (request.queued) return Verdict::kGoes;
+  // A client may publish without waiting for the reply to its SUBSCRIBE on another connection.
+  const bool publishes = command.has(kPubSub) && command.has(kMayReplicate);
+  if (publishes && gateway.is_about_to_hear(request.args[1])) return hold();
+  if (request.plan->here != nullptr && request.plan->route == CommandRoute::kHere &&
+      !delivery.keeps_order(-1, false)) {
+    return Verdict::kLater;
+  }
+  request.blocks = command.has(kBlocking) && may_wait(command, request.args);
+  return Verdict::kGoes;
+}
+
+// A command waits for the first map as it would for a node, until gateway.retry_ms is over.
+GatewaySession::Verdict GatewaySession::await_map(const ClientRequest& request) {
+  const CommandPlan& plan = *request.plan;
+  const bool needs_map = plan.needs_map || (request.queued && plan.goes_by_keys());
+  if ((plan.needs_shape && !nodes.knows_shape()) ||
+      (needs_map && nodes.topology.map().shards.empty())) {
+    const int64_t now_ns = nodes.clock().mono_ns();
+    if (mapless_since_ns_ == 0) mapless_since_ns_ = now_ns;
+    if (now_ns - mapless_since_ns_ <= nodes.options().gateway_retry_ms * kNsPerMs) return hold();
+    mapless_since_ns_ = 0;
+    ++nodes.context.stats.given_up;
+    refuse_as_told(request, errors::kNotServed);
+    return Verdict::kAnswered;
+  }
+  return plan.needs_shape && !gateway.knows_users() ? hold() : Verdict::kGoes;
+}
+
+bool GatewaySession::is_open_to_strangers(const ClientRequest& request) {
+  const auto& discovers = request.plan->discovers;
+  return nodes.options().sentinel_open && discovers != nullptr && discovers(request.args);
+}
+
+// A client that waits for each QUEUED is told of a missing right now, others together with EXEC.
+inline bool GatewaySession::needs_permission(const ClientRequest& request) const {
+  return links.has_user() && links.has_nodes_user() &&
+         (request.queued ? request.last : request.plan->needs_permission);
+}
+
+// --- running ---
+
+inline bool GatewaySession::has_handler(const ClientRequest& request) {
+  const CommandPlan& plan = *request.plan;
+  return plan.here != nullptr && !request.queued &&
+         (plan.applies == nullptr || plan.applies(*this, request));
+}
+
+// False: it has not ended, and stays in the buffer. `last`: no more input is at hand.
+bool GatewaySession::execute(CommandArgs words, std::string_view raw, bool last) {
+  ClientRequest request{.raw = raw, .last = last};
+  const Verdict verdict = admit(words, request);
+  if (verdict != Verdict::kGoes) return verdict == Verdict::kAnswered;
+  const bool lacks_script =
+      request.plan->script != ScriptUse::kNone && !note_script(*this, request);
+  if (lacks_script || has_handler(request) || needs_permission(request)) {
+    return steps.begin(run_in_steps(std::move(request)));
+  }
+  if (!hand_on(request)) return false;
+  ++front.stats().commands_processed;
+  return true;
+}
+
+Async<> GatewaySession::run_in_steps(ClientRequest request) {
+  const std::string raw(request.raw);  // The client's buffer may move.
+  std::vector<std::string_view> words;
+  size_t parsed = 0;
+  RequestParser().parse(raw, &parsed, &words, {SendQueue::kMaxBytes, true});
+  HF_ASSERT(parsed == raw.size());
+  request.raw = raw;
+  request.args = CommandArgs(words).subspan(request.traced ? 1 : 0);
+  if (needs_permission(request)) {
+    const bool may = co_await permitted(request);
+    if (!may) co_return;
+  }
+  if (request.plan->script == ScriptUse::kBySha && request.scripts.empty()) {
+    co_await find_script(*this, request, request.args[1]);
+    note_script(*this, request);
+  }
+  if (has_handler(request)) {
+    co_await request.plan->here(*this, request);
+  } else {
+    co_await forward(request);
+  }
+  ++front.stats().commands_processed;
+}
+
+Async<> GatewaySession::run(const std::vector<std::string>& words) {
+  const std::vector<std::string_view> args(words.begin(), words.end());
+  std::string raw;
+  append_command(&raw, args);
+  for (;;) {
+    ClientRequest request{.raw = raw, .last = true};
+    const Verdict verdict = admit(args, request);
+    if (verdict == Verdict::kGoes) co_await run_in_steps(request);
+    if (verdict != Verdict::kLater) co_return;
+    co_await steps.until([this] { return is_free(); });
+  }
+}
+
+Async<> GatewaySession::forward(ClientRequest& request) {
+  while (!hand_on(request)) co_await steps.until([this] { return is_free(); });
+}
+
+// False: it cannot go yet.
+bool GatewaySession::hand_on(ClientRequest& request) {
+  const CommandRoute route = request.plan->route;
+  if (route == CommandRoute::kRefused || route == CommandRoute::kContainer) {
+    refuse(request.command, "ERR '" + request.command->full_name +
+                                "' is not possible through a gateway: ask a node");
+  } else if (request.queued) {
+    transaction.add(request);
+  } else if (route == CommandRoute::kHere) {
+    run_here(request);
+  } else if (route != CommandRoute::kExec) {
+    return forwarder.forward(request);
+  } else if (transaction.may_execute()) {
+    transaction.execute(nullptr);
+  } else {
+    return false;
+  }
+  return true;
+}
+
+void GatewaySession::run_here(const ClientRequest& request) {
+  const Command& command = *request.command;
+  CallStats& calls = front.stats().calls;
+  const auto run = [&](ReplyWriter& to) {
+    const uint64_t errors_before = to.error_count();
+    Call call(*this, command, request.args, to, nodes.clock().wall_ms());
+    command.spec.handler.on_client(call);
+    if (to.error_count() == errors_before) return;
+    ++calls.of(command).failed;
+    calls.count_error(to.last_error_code());
+  };
+  replies.answer(run, &command);
+  if (!login || !login->verdict.empty()) calls.ran(command, 0);
+}
+
+bool GatewaySession::apply_here(const ClientRequest& request) {
+  Output aside;
+  ReplyWriter writer(&aside);
+  Call call(*this, *request.command, request.args, writer, nodes.clock().wall_ms());
+  request.command->spec.handler.on_client(call);
+  std::string said;
+  aside.copy_to(&said);
+  if (said.starts_with('-')) replies.as_told(said);
+  return !said.starts_with('-');
+}
+
+// --- questions ---
+
+Async<> GatewaySession::all_answered() {
+  delivery.run_alone();
+  co_await steps.until([this] { return delivery.idle(); });
+}
+
+Async<std::string> GatewaySession::ask(std::string question, Question how) {
+  std::string answer;
+  NodeCall& call = delivery.take_call();
+  call.command = nullptr;
+  call.caching = Caching::kUnsaid;
+  call.silent = true;
+  call.result = &answer;
+  call.use = how.use;
+  call.of_gateway = how.of_gateway;
+  call.apart = how.apart || how.use != LinkUse::kAny;
+  call.fails_fast = how.fails_fast;
+  call.selects = how.selects;
+  call.preludes = how.preludes;
+  if (how.writes) delivery.number_write(call);
+  forwarder.send(call, how.slot.value_or(nodes.topology.any_slot()), question, how.writes);
+  co_await all_answered();
+  co_return answer;
+}
+
+Async<std::string> GatewaySession::ask_primaries(std::string question, CommandPlan plan) {
+  std::string answer;
+  NodeCall& whole = *forwarder.send_to_all(question, plan).whole;
+  whole.silent = true;
+  whole.result = &answer;
+  co_await all_answered();
+  co_return answer;
+}
+
+Async<OtherGateways::Answers> GatewaySession::ask_gateways(std::vector<std::string> question) {
+  if (!gateway.others().may_exist()) co_return OtherGateways::Answers();
+  std::optional<OtherGateways::Answers> answers;
+  const Lifetime waiting;
+  const std::vector<std::string_view> words(question.begin(), question.end());
+  gateway.others().ask(words, waiting.guard([this, &answers](OtherGateways::Answers told) {
+    answers = std::move(told);
+    resume_soon();
+  }));
+  co_await steps.until([&answers] { return answers.has_value(); });
+  co_return std::move(*answers);
+}
+
+// A client of the user "default" has only the rights that the gateway's own login has at the nodes.
+// So unless that user is shared, the question goes over a connection with that login.
+Async<std::string> GatewaySession::denial(ClientRequest& request, bool fails_fast) {
+  const std::string& own_login = nodes.options().gateway_user;
+  const SharedState& shared = front.access().shared();
+  const bool checked_here = links.has_user()
+                                ? !links.has_nodes_user()
+                                : own_login.empty() && shared.users.contains("default");
+  if (checked_here || request.permitted) co_return std::string();
+  const std::string& name = links.has_user() ? links.user() : own_login;
+  std::vector<std::string_view> words = {"ACL", "DRYRUN", name};
+  if (name.empty()) words.back() = "default";
+  // Passwords decide on no right, and the node's slow log would show them.
+  std::ranges::copy(redact(request.args), std::back_inserter(words));
+  std::string question;
+  append_command(&question, words);
+  Question how = as_gateway();
+  how.fails_fast = fails_fast;
+  const std::string verdict = co_await ask(std::move(question), how);
+  ReplyElement said;
+  request.permitted = ReplyCursor(verdict).next(&said) && said.kind == '+';
+  if (request.permitted) co_return std::string();
+  co_return (said.is_error() ? "" : "NOPERM ") + std::string(said.text);
+}
+
+Async<bool> GatewaySession::permitted(ClientRequest& request) {
+  const std::string denied = co_await denial(request, false);
+  if (!denied.empty()) refuse_as_told(request, denied);
+  co_return denied.empty();
+}
+
+// The login for the user "default" may be of no use while there are other users.
+Question GatewaySession::as_gateway() const {
+  if (links.has_user() && !front.access().shared().key.empty()) return {.use = LinkUse::kItself};
+  return {.of_gateway = true};
+}
+
+}  // namespace holdfast

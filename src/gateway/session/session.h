@@ -1,0 +1,171 @@
+// GatewaySession: one client of a gateway. It reads the client's requests, checks them, and hands
+// each to the part that has to do with it. Each part has its own state and its own rule:
+//
+//   ReplyQueue         the order of replies (G1)
+//   Delivery           sending, and sending again (G2 to G5)
+//   OwnLinks           the client's user, watch and tracking, and their connections (G6)
+//   Fanouts            requests to several nodes (G7)
+//   Forwarder          which node gets a request
+//   QueuedTransaction  MULTI and EXEC (G8)
+//   Subscriber         subscriptions (G9)
+//
+// A request that cannot go yet stays in the client's buffer, and is read again later. One that
+// takes several steps runs as a coroutine (steps.h), and no other runs until it has ended.
+//
+// Threads: the reactor's. Owned by the Gateway; closing is deferred to the end of the turn.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "gateway/other_gateways.h"
+#include "gateway/session/queued_transaction.h"
+#include "gateway/session/subscriber.h"
+#include "gateway/steps.h"
+
+namespace holdfast {
+
+class Gateway;
+class WholeCopy;
+
+// How a question goes to a node. NodeCall explains the fields that it has too.
+struct Question {
+  std::optional<SlotId> slot = {};  // of the node that is asked; by default it is the hub
+  LinkUse use = LinkUse::kAny;
+  bool of_gateway = false;
+  bool writes = false;
+  bool apart = false;
+  bool fails_fast = false;
+  int selects = -1;
+  uint32_t preludes = 0;
+};
+
+class GatewaySession final : public FrontClient, private Delivery::Owner, private OwnLinks::Owner {
+ public:
+  GatewaySession(Gateway& its_gateway, uint64_t id, std::unique_ptr<Conn> conn);
+  ~GatewaySession() override;
+
+  Gateway& gateway;
+  Nodes& nodes;
+  OwnLinks links{*this, nodes, *this};
+  ReplyQueue replies{*this, nodes};
+  Delivery delivery{*this, nodes, replies, links, *this};
+  Fanouts fanouts;
+  Forwarder forwarder{*this, nodes, replies, links, delivery, fanouts};
+  QueuedTransaction transaction{*this, nodes, replies, links, delivery, fanouts, forwarder};
+  std::unique_ptr<Subscriber> subscriber;  // null while it has no subscription at the nodes
+  Steps steps;
+
+  // --- for handlers ---
+  using FrontClient::input_ended;
+  int protocol() const { return reply.protocol(); }
+  // Runs the handler that servers have for the command, which needs no data.
+  void run_here(const ClientRequest& request);
+  // Runs it for its effect alone. False: it has failed, and its error is the reply.
+  bool apply_here(const ClientRequest& request);
+  // Runs a command as if the client had sent it now.
+  Async<> run(const std::vector<std::string>& words);
+  // Hands the request to its part, as soon as it can go.
+  Async<> forward(ClientRequest& request);
+  Async<> all_answered();
+  // These give the whole reply of a node, the merged replies of all primaries, and the answers of
+  // the other gateways.
+  Async<std::string> ask(std::string question, Question how);
+  Async<std::string> ask_primaries(std::string question, CommandPlan plan);
+  Async<OtherGateways::Answers> ask_gateways(std::vector<std::string> question);
+  // For a question in the gateway's own name, whatever the client's user may do.
+  Question as_gateway() const;
+  // Why the nodes do not let this client run the command; empty if they do.
+  Async<std::string> denial(ClientRequest& request, bool fails_fast);
+  // True if they do. Otherwise the command has been refused.
+  Async<bool> permitted(ClientRequest& request);
+  void refuse_as_told(const ClientRequest& request, std::string_view error);
+
+  // A login that only a node can check; see log_in().
+  struct Login {
+    std::string user, password;
+    std::string verdict = {};  // the node's reply; empty until it has come
+  };
+  std::optional<Login> login;
+  // The user "default" has to pass the nodes' check too, and its commands go with its own password
+  // instead of the gateway's login.
+  bool default_is_named = false;
+  uint64_t redirects_to = 0;              // a client of another gateway that is known to exist
+  bool hears_other_gateways = false;      // It may be sent invalidations from there.
+  std::set<uint64_t> named_scripts;       // the serials of all that it has named
+  std::shared_ptr<WholeCopy> whole_copy;  // null before REPLCONF or SYNC
+
+  // --- for the gateway ---
+  ClientFacts facts() const override;
+  bool is_blocked() const { return blocks_ && (steps.is_waiting() || !delivery.idle()); }
+  bool waits_for_others() const override;
+  // CLIENT UNBLOCK. `done` is told in a later turn whether the client was waiting.
+  void unblock(bool with_error, const std::function<void(bool)>& done);
+  // Sends an invalidation, given in RESP3, that another client has redirected to this one.
+  void tell_invalid(std::string_view frame);
+  // What its next request has waited for may have come.
+  void release();
+  void every_100ms();
+  void topology_changed();
+  void hub_changed();
+  void users_changed();
+  void close_when_answered();
+  bool in_retry_list = false;
+
+  void refuse(const Command* command, std::string_view reason) override;
+  bool log_in(Call& call, std::string_view name, std::string_view password) override;
+  void discard_transaction() override { transaction.discard(); }
+  void reset() override;
+  void pause_ended() override { release(); }
+  Greeting greeting() const override { return {}; }
+  bool greets_strangers() const override { return nodes.options().sentinel_open; }
+  void lose_user() override;
+  bool can_redirect_to(uint64_t other) const override;
+
+ private:
+  enum class Verdict : uint8_t { kGoes, kLater, kAnswered };
+
+  // session.cc
+  size_t process(std::string_view input) override;
+  size_t state_memory() const override;
+  bool may_run() const override { return is_free() && !resume_pending() && steps.may_go_on(); }
+  bool is_free() const { return !closing() && !held_ && !delivery.holds() && !waits_for_readers(); }
+  bool has_room() const override;
+  bool answered() const override { return replies.first() == nullptr && may_run(); }
+  bool is_idle() const override;
+  void input_ends() override;
+  void on_all_parts(Fanout& fanout) override { fanouts.on_all_parts(fanout); }
+  void on_landed() override;
+  void on_push(std::string_view frame) override;
+  void on_link_settled() override;
+  size_t run_requests(std::string_view input);
+  void end_request(size_t bytes);
+  void close_if_due();
+  // requests.cc
+  bool execute(CommandArgs words, std::string_view raw, bool last);
+  Verdict admit(CommandArgs words, ClientRequest& request);
+  Verdict admit_unusual(ClientRequest& request);
+  Verdict await_map(const ClientRequest& request);
+  Verdict hold();
+  bool is_open_to_strangers(const ClientRequest& request);
+  bool needs_permission(const ClientRequest& request) const;
+  bool has_handler(const ClientRequest& request);
+  Async<> run_in_steps(ClientRequest request);
+  bool hand_on(ClientRequest& request);
+
+  std::string encoded_;           // a request that cannot go on as it came
+  size_t steps_bytes_ = 0;        // of the request in the buffer that runs in steps
+  uint64_t generation_ = 0;       // of the topology, when something was sent last
+  int64_t mapless_since_ns_ = 0;  // The next request has waited for a map; 0: it has not.
+  bool held_ = false;             // It waits for release().
+  bool blocks_ = false;           // The last request may wait for others.
+  bool ends_ = false;             // see close_when_answered()
+};
+
+}  // namespace holdfast

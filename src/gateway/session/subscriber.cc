@@ -1,0 +1,361 @@
+// See subscriber.h.
+#include "gateway/session/subscriber.h"
+
+#include <algorithm>
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "base/mutant.h"
+#include "base/text/parse_number.h"
+#include "options/notify_class.h"
+#include "store/glob.h"
+#include "store/key.h"
+
+namespace holdfast {
+namespace {
+
+constexpr std::string_view kOn[] = {"subscribe", "psubscribe", "ssubscribe"};
+constexpr std::string_view kOff[] = {"unsubscribe", "punsubscribe", "sunsubscribe"};
+
+constexpr int64_t kAgainMs = 20;
+// So long, SUBSCRIBE waits for a node that serves nothing, and PUBLISH for a SUBSCRIBE.
+constexpr int64_t kMomentNs = 200 * kNsPerMs;
+constexpr size_t kMostHeldBytes = 32 << 20;
+
+bool relays(const Nodes& nodes) {
+  const Topology& topology = nodes.topology;
+  return !topology.unsharded &&
+         !(nodes.are_holdfast() && topology.map().allows(StoreFormat::kOf02));
+}
+
+}  // namespace
+
+Subscriber::Subscriber(FrontClient& client, Nodes& nodes, ReplyQueue& replies,
+                       const OwnLinks& links)
+    : client_(client),
+      nodes_(nodes),
+      replies_(replies),
+      own_links_(links),
+      relay_(relays(nodes) ? nodes.topology.hub() : nullptr) {
+  HF_ASSERT(nodes.topology.hub() != nullptr);
+}
+
+// --- subscriptions ---
+
+bool Subscriber::belongs(const Name& name, const Link& link) const {
+  if (relay_ == nullptr || name.first == Kind::kPattern) return true;
+  if (name.first == Kind::kShard) return link.node == nodes_.topology.owner(slot_of(name.second));
+  return link.node == relay_ || is_event_channel(name.second);
+}
+
+// Whether messages may come from that node now.
+bool Subscriber::matters(const Link& link) const {
+  if (link.state == Link::State::kTwin) return false;
+  if (!link.run_id.empty()) return link.serves;
+  const GatewayNode& node = *link.node;
+  // Seeds do not say which nodes are down.
+  const bool is_down = node.down || (!nodes_.map_is_told() && node.unreachable_ns != 0 &&
+                                     &node != nodes_.topology.hub());
+  return &node == relay_ || (node.primary && !is_down && !link.has_resigned);
+}
+
+void Subscriber::ask(Kind kind, CommandArgs names) {
+  HF_ASSERT(asked_.empty());
+  asked_ns_ = nodes_.clock().mono_ns();
+  for (const std::string_view name : names) asked_.emplace(kind, name);
+  look();
+  for (const auto& [number, link] : links_) {
+    for (const Name& name : asked_) place(*link, name);
+  }
+  look_soon();
+}
+
+bool Subscriber::is_ready() const {
+  const bool is_patient = nodes_.clock().mono_ns() - asked_ns_ < kMomentNs;
+  bool has_source = false;
+  for (const auto& [number, link] : links_) {
+    const bool is_open = link->has_all();
+    const bool is_needed = std::ranges::any_of(
+        asked_, [&, at = link.get()](const Name& name) { return belongs(name, *at); });
+    has_source = has_source || (is_open && is_needed && matters(*link));
+    if (is_open || !is_needed || link->state == Link::State::kTwin) continue;
+    if (matters(*link) ||
+        (is_patient && !link->backend->closed() && link->node->unreachable_ns == 0))
+      return false;
+  }
+  return has_source;
+}
+
+bool Subscriber::is_late() const {
+  return nodes_.clock().mono_ns() - asked_ns_ >= nodes_.options().gateway_retry_ms * kNsPerMs;
+}
+
+bool Subscriber::is_about_to_hear(std::string_view channel) const {
+  if (nodes_.clock().mono_ns() - asked_ns_ >= kMomentNs) return false;
+  return std::ranges::any_of(asked_, [channel](const Name& name) {
+    return name.first == Kind::kPattern ? glob_match(name.second, channel) : name.second == channel;
+  });
+}
+
+bool Subscriber::accept() {
+  const bool ready = is_ready();
+  for (const Name& name : std::exchange(asked_, {})) {
+    if (ready) names_.insert(name);
+    if (!names_.contains(name)) unplace(name);
+  }
+  for (const auto& [number, link] : links_) update(*link);
+  return ready;
+}
+
+void Subscriber::drop(Kind kind, CommandArgs names) {
+  std::vector<Name> dropped;
+  for (const std::string_view name : names) dropped.emplace_back(kind, name);
+  if (names.empty()) {
+    std::ranges::copy_if(names_, std::back_inserter(dropped),
+                         [kind](const Name& name) { return name.first == kind; });
+  }
+  for (const Name& name : dropped) {
+    if (names_.erase(name) > 0) unplace(name);
+  }
+}
+
+void Subscriber::place(Link& link, const Name& name) {
+  if (link.state != Link::State::kOpen || !belongs(name, link)) return;
+  if (!link.placed.emplace(name, link.sent + 1).second) return;
+  ++link.sent;
+  link.backend->send_plain(encode_command({kOn[static_cast<size_t>(name.first)], name.second}));
+}
+
+void Subscriber::unplace(const Name& name) {
+  for (const auto& [number, link] : links_) {
+    if (link->placed.erase(name) == 0) continue;
+    link->backend->send_plain(encode_command({kOff[static_cast<size_t>(name.first)], name.second}));
+  }
+}
+
+// Finds out whether the link is deaf, and closes the client if that matters (G9).
+void Subscriber::update(Link& link) {
+  const auto is_lacking = [&](const Name& name) {
+    const auto placed = link.placed.find(name);
+    return placed == link.placed.end() ? belongs(name, link) : placed->second > link.confirmed;
+  };
+  const bool is_deaf = !link.has_all() && link.state != Link::State::kTwin &&
+                       std::ranges::any_of(names_, is_lacking);
+  if (is_deaf && link.deaf_since_ns == 0) link.deaf_since_ns = nodes_.clock().mono_ns();
+  const bool was_deaf = link.deaf_since_ns != 0 && link.state != Link::State::kTwin;
+  if (was_deaf && (matters(link) || link.served_until_ns > link.deaf_since_ns)) close(link);
+  if (!is_deaf) link.deaf_since_ns = 0;
+}
+
+void Subscriber::close(const Link& link) {
+  if (client_.closing() || mutant(Mutant::kMissMessages)) return;
+  log_info("a subscriber is closed: it may have missed messages",
+           {{"client", client_.id()}, {"node", link.node->address}});
+  client_.close_after_reply();
+}
+
+// --- links ---
+
+void Subscriber::look() {
+  if (client_.closing()) return;
+  Topology& topology = nodes_.topology;
+  const int64_t now_ns = nodes_.clock().mono_ns();
+  for (GatewayNode* node : topology.primaries()) add_link(*node);
+  if (relay_ != nullptr) {
+    add_link(*relay_);
+    for (const NodeRecord& node : topology.map().nodes) {
+      if (!node.resp_address.empty()) add_link(topology.node(node.resp_address));
+    }
+  }
+  const bool moved = std::exchange(generation_, topology.generation()) != topology.generation();
+  for (const auto& [number, link] : links_) {
+    if (!link->node->primary) link->has_resigned = false;
+    const bool is_named = told_.contains(number) || link->node->id != 0 || matters(*link);
+    if (link->state == Link::State::kDown && is_named) connect(*link, now_ns);
+    if (moved && relay_ != nullptr) place_all(*link);  // A shard channel may belong elsewhere.
+    update(*link);
+  }
+  const int64_t patience_ns = std::max(nodes_.options().gateway_retry_ms * kNsPerMs, kNsPerSecond);
+  if (!fences_.empty() && now_ns - fences_.begin()->second.since_ns > patience_ns) {
+    client_.close_after_reply();
+  }
+  if (asked_.empty()) return;
+  look_soon();
+  if (has_answer()) client_.resume_soon();
+}
+
+void Subscriber::look_soon() {
+  if (std::exchange(looks_soon_, true)) return;
+  nodes_.context.reactor.run_after(kAgainMs, lifetime_.guard([this] {
+    looks_soon_ = false;
+    look();
+  }));
+}
+
+void Subscriber::add_link(GatewayNode& node) {
+  std::unique_ptr<Link>& link = links_[node.number];
+  if (link != nullptr) return;
+  link = std::make_unique<Link>();
+  link->node = &node;
+  BackendOptions options = own_links_.options(3);
+  options.quiet = options.optional = true;
+  options.on_push = [this, &at = *link](std::string_view frame) { on_push(at, frame); };
+  options.on_ready = [this, &at = *link] { on_ready(at); };
+  options.on_break = [this, &at = *link] { on_break(at); };
+  link->backend = std::make_unique<Backend>(nodes_.context, node.address, std::move(options));
+}
+
+// While a node is down, one subscriber at a time finds out whether it is back.
+void Subscriber::connect(Link& link, int64_t now_ns) {
+  int64_t& tried_ns = link.node->unreachable_ns;
+  if (!link.backend->closed()) return;
+  look_soon();
+  if (tried_ns != 0 && now_ns - tried_ns < kAgainMs * kNsPerMs) return;
+  if (tried_ns != 0) tried_ns = now_ns;
+  link.backend->open(now_ns);
+}
+
+void Subscriber::on_ready(Link& link) {
+  link.node->unreachable_ns = 0;
+  link.state = Link::State::kGreeting;
+  if (relay_ != nullptr || !link.backend->has_features()) return open(link);
+  link.backend->ask(encode_command({"GATEWAY", "LISTEN"}), {});  // on_source() goes on.
+}
+
+// A node may be known under two addresses, and is listened to only once.
+void Subscriber::open(Link& link) {
+  const bool is_twin = std::ranges::any_of(links_, [&link](const auto& each) {
+    return each.second->state == Link::State::kOpen && !link.run_id.empty() &&
+           each.second->run_id == link.run_id;
+  });
+  link.state = is_twin ? Link::State::kTwin : Link::State::kOpen;
+  place_all(link);
+}
+
+void Subscriber::place_all(Link& link) {
+  for (const std::set<Name>* names : {&names_, &asked_}) {
+    for (const Name& name : *names) place(link, name);
+  }
+}
+
+void Subscriber::on_break(Link& link) {
+  const bool mattered = link.state == Link::State::kOpen && matters(link);
+  const auto is_the_clients = [this](const auto& placed) { return names_.contains(placed.first); };
+  if (mattered && std::ranges::any_of(link.placed, is_the_clients)) close(link);
+  if (link.state == Link::State::kDown) link.node->unreachable_ns = nodes_.clock().mono_ns();
+  if (!link.run_id.empty()) link.has_resigned = !link.serves;
+  const bool was_original = link.state == Link::State::kOpen;
+  const std::string run_id = std::exchange(link.run_id, {});
+  link.state = Link::State::kDown;
+  link.placed.clear();
+  link.sent = link.confirmed = 0;
+  for (const auto& [number, twin] : links_) {
+    if (was_original && twin->state == Link::State::kTwin && twin->run_id == run_id) open(*twin);
+  }
+  update(link);
+  look_soon();
+}
+
+// --- messages ---
+
+void Subscriber::on_push(Link& link, std::string_view frame) {
+  ReplyCursor cursor(frame);
+  ReplyElement header, type, name;
+  if (!cursor.next(&header) || !cursor.next(&type)) return;
+  if (type.text == "source") return on_source(link, cursor);
+  if (!cursor.next(&name)) return;
+  if (type.text.ends_with("message")) {
+    ReplyElement channel = name;
+    if (type.text == "pmessage" && !cursor.next(&channel)) return;
+    const bool is_relayed = type.text != "smessage" && !is_event_channel(channel.text);
+    if (relay_ != nullptr && is_relayed && link.node != relay_) return;
+    if (link.fence == 0) return deliver(frame);
+    fences_.at(link.fence).held.emplace_back(frame);
+    held_bytes_ += frame.size();
+    if (held_bytes_ > kMostHeldBytes) close(link);
+    return;
+  }
+  if (type.text == "sunsubscribe") {  // A Redis says so by itself when the slot has left it.
+    const auto placed = link.placed.find({Kind::kShard, std::string(name.text)});
+    if (placed != link.placed.end() && placed->second <= link.confirmed) close(link);
+  } else if (std::ranges::count(kOn, type.text) > 0 && ++link.confirmed == link.sent) {
+    update(link);
+    if (!asked_.empty() && is_ready()) client_.resume_soon();
+  }
+}
+
+void Subscriber::on_source(Link& link, ReplyCursor& cursor) {
+  ReplyElement run_id, idle, address;
+  int64_t idle_ms = 0;
+  if (!cursor.next(&run_id) || !cursor.next(&idle) ||
+      parse_number(idle.text, &idle_ms) != std::errc()) {
+    return;
+  }
+  const bool served = std::exchange(link.serves, idle_ms == 0);
+  link.run_id = run_id.text;
+  link.has_resigned = false;
+  if (idle_ms >= 0) link.served_until_ns = nodes_.clock().mono_ns() - idle_ms * kNsPerMs;
+  told_ = {link.node->number};
+  while (cursor.next(&address)) {
+    const Result<Address> parsed = Address::parse(address.text);
+    if (!parsed.ok()) continue;
+    GatewayNode& node = nodes_.topology.node(parsed.value().to_string());
+    told_.insert(node.number);
+    add_link(node);
+  }
+  if (link.state == Link::State::kGreeting) {
+    open(link);
+  } else if (link.state == Link::State::kOpen) {
+    set_fence(link);
+    if (served != link.serves) nodes_.refresh_map();
+  }
+  look();
+}
+
+// Any node answers this question, whatever its state and version, and a broken link needs no
+// answer.
+void Subscriber::set_fence(Link& link) {
+  if (mutant(Mutant::kNoFence)) return;
+  const uint64_t number = link.fence = ++last_fence_;
+  fences_[number].since_ns = nodes_.clock().mono_ns();
+  for (const auto& [at, other] : links_) {
+    if (other.get() == &link || other->state != Link::State::kOpen) continue;
+    ++fences_[number].unanswered;
+    other->backend->ask(encode_command({"GATEWAY", "FEATURES"}),
+                        [this, number, &asked = *other](std::string_view reply) {
+                          if (reply.empty() && matters(asked)) close(asked);
+                          --fences_.at(number).unanswered;
+                          pass_fences();
+                        });
+  }
+  pass_fences();
+}
+
+void Subscriber::pass_fences() {
+  while (!fences_.empty() && fences_.begin()->second.unanswered == 0) {
+    const auto passed = fences_.extract(fences_.begin());
+    for (const std::string& frame : passed.mapped().held) {
+      held_bytes_ -= frame.size();
+      deliver(frame);
+    }
+    for (const auto& [number, link] : links_) {
+      if (link->fence == passed.key()) link->fence = 0;
+    }
+  }
+}
+
+// A message may come before the client has been told of its subscription, or may have outlived it.
+void Subscriber::deliver(std::string_view frame) {
+  ReplyCursor cursor(frame);
+  ReplyElement header, type, name;
+  if (!cursor.next(&header) || !cursor.next(&type) || !cursor.next(&name)) return;
+  const Kind kind = type.text == "message"    ? Kind::kChannel
+                    : type.text == "pmessage" ? Kind::kPattern
+                                              : Kind::kShard;
+  if (!client_.subscribed() || !client_.subscriptions->of(kind).contains(name.text)) return;
+  std::string bytes(frame);
+  if (!client_.reply.resp3()) bytes[0] = '*';
+  replies_.push(bytes);
+}
+
+}  // namespace holdfast

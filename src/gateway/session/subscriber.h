@@ -1,0 +1,129 @@
+// Subscriber: carries the subscriptions of one client to the nodes, on connections of its own.
+//
+// G9 The client gets every message, in order, or its connection is closed.
+//
+// A message comes from the node where it was published, and any node may become a primary. So the
+// subscriber listens at all of them (subscriber_links.h), and a handover loses nothing.
+//
+//  - A link is *deaf* while it lacks a subscription that the client has. If its node serves slots
+//    meanwhile, messages may be missing, and the client is closed.
+//  - When a node says that the source of messages may have changed, what it sends next is held
+//    until all other nodes have answered a question. Their earlier messages have come by then.
+//
+// Redis and older versions do not tell when they serve, so the map is believed instead. In a
+// cluster of such nodes, every message of PUBLISH is taken from one node, to which the others
+// *relay* it.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "base/lifetime.h"
+#include "gateway/nodes/nodes.h"
+#include "gateway/session/own_links.h"
+#include "gateway/session/reply_queue.h"
+#include "resp/pubsub/pubsub.h"
+
+namespace holdfast {
+
+class Subscriber {
+ public:
+  using Kind = SubscriptionKind;
+
+  // All outlive the subscriber. REQUIRES: the gateway knows a primary.
+  Subscriber(FrontClient& client, Nodes& nodes, ReplyQueue& replies, const OwnLinks& links);
+
+  // Subscribes at the nodes. The client is woken when has_answer().
+  void ask(Kind kind, CommandArgs names);
+  bool has_answer() const { return is_ready() || is_late(); }
+  // Every node that matters has confirmed what was asked for.
+  bool is_ready() const;
+  // Whether that could be a subscription to the channel, and has only just been asked for.
+  bool is_about_to_hear(std::string_view channel) const;
+  // True if the client has what it asked for from now on. Otherwise it never will.
+  bool accept();
+  // Without names, all of that kind are dropped.
+  void drop(Kind kind, CommandArgs names);
+  bool is_empty() const { return names_.empty() && asked_.empty(); }
+  size_t memory() const { return held_bytes_; }
+
+  // Called regularly, and when the map has changed.
+  void look();
+
+ private:
+  using Name = std::pair<Kind, std::string>;
+  struct Link {
+    enum class State : uint8_t { kDown, kGreeting, kOpen, kTwin };
+
+    GatewayNode* node = nullptr;
+    std::unique_ptr<Backend> backend;
+    State state = State::kDown;
+    std::map<Name, uint64_t> placed;  // with the number of each, which are confirmed in order
+    uint64_t sent = 0, confirmed = 0;
+    int64_t deaf_since_ns = 0;  // 0: it is not deaf
+    // What the node has told on this connection; an empty ID if it has not.
+    std::string run_id;
+    bool serves = false;
+    int64_t served_until_ns = 0;
+    bool has_resigned = false;  // It said so before it left, and the map may not know yet.
+    uint64_t fence = 0;         // The last that it has set, until that is passed.
+
+    bool has_all() const { return state == State::kOpen && confirmed == sent; }
+  };
+
+  bool belongs(const Name& name, const Link& link) const;
+  bool matters(const Link& link) const;
+  void add_link(GatewayNode& node);
+  void connect(Link& link, int64_t now_ns);
+  void on_ready(Link& link);
+  void open(Link& link);
+  void on_break(Link& link);
+  void place(Link& link, const Name& name);
+  void place_all(Link& link);
+  void unplace(const Name& name);
+  void update(Link& link);
+  void on_push(Link& link, std::string_view frame);
+  void on_source(Link& link, ReplyCursor& cursor);
+  void set_fence(Link& link);
+  void pass_fences();
+  void deliver(std::string_view frame);
+  bool is_late() const;
+  void close(const Link& link);
+  void look_soon();
+
+  FrontClient& client_;
+  Nodes& nodes_;
+  ReplyQueue& replies_;
+  const OwnLinks& own_links_;
+  GatewayNode* const relay_;  // null: the nodes do not relay for this subscriber
+  std::map<uint16_t, std::unique_ptr<Link>> links_;  // by GatewayNode::number
+  std::set<uint16_t> told_;                          // the nodes that the last news has named
+
+  uint64_t generation_ = 0;  // of the topology, at the last look
+
+  std::set<Name> names_;  // that the client has
+  std::set<Name> asked_;  // that it is waiting for
+  int64_t asked_ns_ = 0;
+
+  struct Fence {
+    size_t unanswered = 0;
+    int64_t since_ns = 0;
+    std::deque<std::string> held;
+  };
+  std::map<uint64_t, Fence> fences_;
+  uint64_t last_fence_ = 0;
+  size_t held_bytes_ = 0;
+  bool looks_soon_ = false;
+  Lifetime lifetime_;
+};
+
+}  // namespace holdfast

@@ -1,0 +1,44 @@
+// See subscriber_links.h.
+#include "server/gateways/subscriber_links.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "resp/client_conn.h"
+
+namespace holdfast {
+
+void SubscriberLinks::add(ClientConn& client) {
+  look();
+  if (!std::exchange(client.listens_everywhere, true)) ids_.push_back(client.id());
+  tell(client);
+}
+
+void SubscriberLinks::look() {
+  std::erase_if(ids_, [this](uint64_t id) { return clients_.find(id) == nullptr; });
+  if (source_() != told_) tell_all();
+}
+
+void SubscriberLinks::tell_all() {
+  if (told_.serves) served_until_ns_ = clients_.clock().mono_ns();
+  told_ = source_();
+  for (const uint64_t id : ids_) {
+    ClientConn* client = clients_.find(id);
+    if (client != nullptr && !client->closing()) tell(*client);
+  }
+}
+
+void SubscriberLinks::tell(ClientConn& client) const {
+  int64_t idle_ms = told_.serves ? 0 : -1;
+  if (!told_.serves && served_until_ns_) {
+    idle_ms = std::max<int64_t>(1, (clients_.clock().mono_ns() - *served_until_ns_) / kNsPerMs);
+  }
+  client.reply.push(3 + told_.others.size());
+  client.reply.bulk("source");
+  client.reply.bulk(told_.run_id);
+  client.reply.integer(idle_ms);
+  for (const std::string& address : told_.others) client.reply.bulk(address);
+  client.flush_soon();
+}
+
+}  // namespace holdfast

@@ -1,0 +1,54 @@
+// SubscriberLinks: the connections by which a gateway's subscribers listen at every node (GATEWAY
+// LISTEN).
+//
+// Such a subscriber has to know which node may publish, and when the source of its messages may
+// have changed. So it gets this RESP3 push, in order with the messages, at first and at each
+// change:
+//
+//   source RUN_ID IDLE_MS ADDRESS...
+//
+// IDLE_MS is 0 while the node serves slots, the time since it last did, or -1 if it never has. The
+// addresses are those of the other nodes. gateway/session/subscriber.h says what is made of that.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "resp/clients.h"
+
+namespace holdfast {
+
+class SubscriberLinks {
+ public:
+  struct Source {
+    std::string run_id;
+    bool serves = false;
+    std::vector<std::string> others;
+    bool operator==(const Source&) const = default;
+  };
+
+  // The clients outlive the object.
+  SubscriberLinks(Clients& clients, std::function<Source()> source)
+      : clients_(clients), source_(std::move(source)) {}
+
+  void add(ClientConn& client);
+  void tell_all();
+  // Called regularly: tells all if something has changed unannounced.
+  void look();
+
+ private:
+  void tell(ClientConn& client) const;
+
+  Clients& clients_;
+  const std::function<Source()> source_;
+  Source told_;
+  std::optional<int64_t> served_until_ns_;
+  std::vector<uint64_t> ids_;
+};
+
+}  // namespace holdfast

@@ -1,0 +1,117 @@
+"""Gateways answer as Sentinels, so that clients outlive the machine of their gateway."""
+import contextlib
+import signal
+import time
+
+import pytest
+import redis.sentinel
+from apps import driver
+from fixtures.certificates import authority
+from fixtures.cluster import Cluster
+from fixtures.group import Group
+from fixtures.harness import Client, ReplyError, Server, check, check_equal, main, wait_for
+
+ADDRESS = ("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
+
+
+@contextlib.contextmanager
+def group(*sets):
+    """Gives the servers by the ports of their gateways."""
+    with Group(*sets, gateway_ports=True) as made:
+        yield {port: made.servers[n] for n, port in made.gateways.items()}
+
+
+@contextlib.contextmanager
+def cluster():
+    with Cluster(coordinators=1, shards=3, gateway_ports=True) as made:
+        made.whole()
+        made.healthy()
+        yield {made.ports[f"g@{name}"]: made.servers[name] for name in made.storage()}
+
+
+def ask(port, *command):
+    with Client(port) as c:
+        return c(*command)
+
+
+def named_by_all(ports):
+    def agreed():
+        named = {int(ask(port, *ADDRESS)[1]) for port in ports}
+        return len(named) == 1 and named <= set(ports) and named.pop()
+    return wait_for("one answer", agreed)
+
+
+@pytest.mark.parametrize("shape", [group, cluster])
+def test_a_change_is_announced(shape):
+    with shape() as servers:
+        named = named_by_all(servers)
+        others = [port for port in servers if port != named]
+        sentinel = redis.Redis(port=others[0])
+        wait_for("the other Sentinels", lambda: {named, others[1]} == {
+            each["port"] for each in sentinel.sentinel_sentinels("mymaster")})
+        check_equal(sentinel.sentinel_masters()["mymaster"]["port"], named)
+        check_equal(ask(named, *ADDRESS[:2], "another"), None)
+        with Client(others[0]) as listener:
+            listener("SUBSCRIBE", "+switch-master")
+            servers[named].kill()
+            check_equal(listener.read()[-1].decode(),
+                        f"mymaster 127.0.0.1 {named} 127.0.0.1 {named_by_all(others)}")
+
+
+@pytest.mark.parametrize("shape", [group, cluster])
+def test_applications_outlive_their_gateway(shape):
+    driver.need_packages()
+    with shape() as servers, contextlib.ExitStack() as stack:
+        named = named_by_all(servers)
+        everyone = [stack.enter_context(driver.Application(name, 0, db, 0.01, sentinels=servers))
+                    for db, name in enumerate(("bullmq", "celery", "sidekiq"))]
+        driver.do_new_jobs(everyone, "the first jobs")
+        for each in everyone:
+            each.put_at_risk()
+        servers[named].kill()
+        killed = time.monotonic()
+        driver.do_new_jobs(everyone, "jobs after the kill")
+        print(f"        all work again after {time.monotonic() - killed:.1f} s")
+
+
+def test_the_check_for_load_balancers_fails_without_a_majority():
+    def is_healthy():
+        with contextlib.suppress(ReplyError):
+            return ask(left, "SENTINEL", "CKQUORUM", "mymaster").startswith("OK")
+        return False
+
+    with group() as servers:
+        left, *others = servers
+        wait_for("a majority", is_healthy)
+        for port in others:
+            servers[port].process.send_signal(signal.SIGSTOP)
+        wait_for("the check to fail", lambda: not is_healthy())
+        for port in others:
+            servers[port].process.send_signal(signal.SIGCONT)
+        wait_for("the majority to be back", is_healthy)
+
+
+@pytest.mark.parametrize("is_open", ["yes", "no"])
+def test_discovery_without_a_login(is_open):
+    with group("resp.password=secret", f"sentinel.open={is_open}") as servers:
+        sentinels = redis.sentinel.Sentinel(
+            [("127.0.0.1", port) for port in servers], password="secret",
+            sentinel_kwargs={} if is_open == "yes" else {"password": "secret"})
+        check(sentinels.master_for("mymaster").set("k", 1), "SET")
+        with Client(next(iter(servers))) as stranger:
+            refused = [("GET", "k"), ("INFO",), ("SUBSCRIBE", "+switch-master", "news"),
+                       ("PSUBSCRIBE", "*"), ("PUBLISH", "+switch-master", "x"), ("CLIENT", "LIST")]
+            for command in refused + [ADDRESS] * (is_open == "no"):
+                check(stranger.error(*command).startswith("NOAUTH"), str(command))
+
+
+def test_a_name_of_its_own_and_tls():
+    with authority() as ca, Server() as server, Server(
+            "mode=gateway", f"gateway.seeds=127.0.0.1:{server.port}", "sentinel.name=shop",
+            *ca.options()) as gateway, Client(gateway.port, tls=ca.context()) as c:
+        check_equal(c(*ADDRESS[:2], "shop"), [b"127.0.0.1", b"%d" % gateway.port])
+        check_equal(c.error("SENTINEL", "MASTER", "mymaster"), "ERR No such master with that name")
+
+
+if __name__ == "__main__":
+    main(globals())

@@ -1,0 +1,176 @@
+"""The clients of a gateway share its connections to the nodes, and are none the worse for it."""
+import contextlib
+import random
+import select
+import signal
+import socket
+
+import pytest
+from fixtures.cluster import STEADY, Cluster
+from fixtures.doors import connect, tag_in
+from fixtures.harness import Server, check, check_equal, info, main, wait_for
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with Cluster(STEADY, "resp.max_clients=200", coordinators=1, gateways=2, shards=3,
+                 replicas=1) as made:
+        made.whole()
+        made.tags = [tag_in(made.view(shard)) for shard in (1, 2, 3)]
+        yield made
+
+
+@contextlib.contextmanager
+def clients(cluster, count, gateway="g1"):
+    with contextlib.ExitStack() as stack:
+        yield [stack.enter_context(connect(cluster.ports[gateway])) for _ in range(count)]
+
+
+@contextlib.contextmanager
+def stopped(cluster, shard):
+    process = cluster.servers[cluster.primary(shard)].process
+    process.send_signal(signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        process.send_signal(signal.SIGCONT)
+
+
+@contextlib.contextmanager
+def setting(client, name):
+    client("CONFIG", "SET", name, "yes")
+    yield
+    client("CONFIG", "SET", name, "no")
+
+
+def has_reply(client, seconds=0):
+    return bool(select.select([client.socket], [], [], seconds)[0])
+
+
+def test_a_cold_value_holds_up_only_its_caller():
+    noise = random.Random(1).randbytes(1 << 20)
+    with Server("memory.limit=64mb") as server, server.client() as node, \
+            Server("mode=gateway", f"gateway.seeds=127.0.0.1:{server.port}") as gateway, \
+            gateway.client() as c, gateway.client() as other:
+        for first in range(0, 150_000, 1000):
+            c("HSET", "hash", *(word for n in range(first, first + 1000) for word in (n, n)))
+        for n in range(200):
+            c("SET", n, noise)
+        wait_for("memory within the limit", lambda: int(info(node)["used_memory"]) <= 64 << 20)
+        c.send("HEXISTS", "hash", 7)
+        passed = 0
+        while not has_reply(c):
+            other("GET", "other")
+            passed += 1
+        check_equal(c.read(), 1)
+        check(passed > 5, f"only {passed} commands have passed")
+
+
+def test_a_locked_key_holds_up_only_its_caller_and_its_pipeline(cluster):
+    first, second, _ = cluster.tags
+    with clients(cluster, 3) as (writer, reader, other):
+        writer("MSET", first, "old", second, "old")
+        with stopped(cluster, 2):
+            writer.send("MSET", first, "new", second, "new")
+
+            def is_locked():
+                reader.send_raw(reader.encode("APPEND", first, "") + reader.encode("GET", first))
+                if not has_reply(reader, 0.3):
+                    return True
+                check_equal([reader.read(), reader.read()], [3, b"old"])
+                return False
+
+            wait_for("the lock", is_locked)
+            check_equal(other("SET", first + "other", 1), "OK")
+            check(not has_reply(reader), "the key was not locked")
+        check_equal([writer.read(), reader.read(), reader.read()], ["OK", 3, b"new"])
+
+
+def test_connections_are_pooled(cluster):
+    with clients(cluster, 150) as some, clients(cluster, 150, "g2") as more:
+        for client in some + more:
+            client.send("MGET", *(tag + "none" for tag in cluster.tags))
+        for client in some + more:
+            check_equal(client.read(), [None] * 3)
+
+
+def test_an_option_keeps_the_order_of_a_whole_pipeline(cluster):
+    job, queue, _ = (tag + "ordered" for tag in cluster.tags)
+    with clients(cluster, 2) as (producer, worker), setting(worker, "gateway.ordered"):
+        with stopped(cluster, 1):
+            producer.send_raw(producer.encode("SET", job, 1) + producer.encode("RPUSH", queue, job))
+            check_equal(worker("BLPOP", queue, 0.3), None, "a job without its body")
+        check_equal([producer.read(), producer.read()], ["OK", 1])
+
+
+def test_a_gateway_can_appear_as_a_plain_server(cluster):
+    with clients(cluster, 1) as (c,):
+        check_equal(info(c)["redis_mode"], "cluster")
+        with setting(c, "gateway.standalone"):
+            check_equal([info(c)["redis_mode"], info(c)["cluster_enabled"]], ["standalone", "0"])
+            check_equal(c.error("CLUSTER", "SLOTS"),
+                        "ERR This instance has cluster support disabled")
+            check_equal(c("MGET", "a", "b"), [None, None])
+
+
+def test_a_pop_over_shards_needs_only_its_own_right(cluster):
+    keys = [tag + "popped" for tag in cluster.tags]
+    with clients(cluster, 2) as (admin, worker):
+        admin("ACL", "SETUSER", "worker", "on", ">secret", "~*", "+brpop")
+        worker("AUTH", "worker", "secret")
+        worker.send("BRPOP", *keys, 0)
+        check(not has_reply(worker, 0.2), "it does not wait")
+        admin("RPUSH", keys[1], "job")
+        check_equal(worker.read(), [keys[1].encode(), b"job"])
+
+
+@pytest.mark.parametrize("slots", [1, 3])
+def test_a_client_that_sends_no_more_gets_what_needs_no_wait(cluster, slots):
+    keys = [tag + "last" for tag in cluster.tags][:slots]
+    with clients(cluster, 3) as (c, served, waiting):
+        c("RPUSH", keys[-1], "job")
+        for client in served, waiting:
+            client.send("BLPOP", *keys, 0)
+            client.socket.shutdown(socket.SHUT_WR)
+            if client is served:
+                check_equal(client.read(), [keys[-1].encode(), b"job"])
+            check(client.at_end(), "the connection is open")
+        check_equal([c("RPUSH", keys[-1], "next"), c("LPOP", keys[-1])], [1, b"next"])
+
+
+def test_a_client_that_leaves_during_a_failover_takes_no_job():
+    """Celery's worker leaves so, when its subscription is closed."""
+    with Cluster(coordinators=1, gateways=1, shards=3) as cluster:
+        cluster.healthy()
+        keys = [tag_in(cluster.view(shard)) for shard in (1, 2)]
+        with clients(cluster, 2) as (c, worker):
+            c("RPUSH", keys[0], "job")
+            cluster.servers[cluster.primary(1)].kill()
+            worker.send("BRPOP", *keys, 0)
+            worker.close()
+            check_equal([c("LLEN", keys[0]) for _ in range(100)], [1] * 100)
+
+
+def test_a_timeout_out_of_range_is_refused_as_by_a_server(cluster):
+    with clients(cluster, 1) as (c,):
+        check_equal(c.error("BZPOPMAX", "z3", "z0", "1e30"), c.error("BZPOPMAX", "z3", "1e30"))
+
+
+@pytest.mark.parametrize("size", [5000, 1 << 20])
+def test_a_large_job_is_not_lost_with_its_reply(size):
+    job = random.Random(1).randbytes(size)
+    with Cluster(coordinators=1, gateways=1, relay=True) as cluster:
+        cluster.whole()
+        name = cluster.healthy()
+        with connect(cluster.ports["g1"]) as worker, cluster.servers[name].client() as node:
+            worker.send("BLPOP", "jobs", 0)
+            wait_for("the worker", lambda: info(node)["blocked_clients"] == "1")
+            cluster.relay("part", cluster.id(name), 0)
+            node("RPUSH", "jobs", job)
+            check_equal(node("LLEN", "jobs"), 0)
+            cluster.servers[name].kill()
+            check(worker.read() == [b"jobs", job], "another reply")
+
+
+if __name__ == "__main__":
+    main(globals())

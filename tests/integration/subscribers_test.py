@@ -1,0 +1,123 @@
+"""A subscriber at a gateway gets every message, in order, or its connection is closed."""
+import contextlib
+import threading
+
+import pytest
+from fixtures.doors import ClusterDoors, GroupDoors, connect, doors_of
+from fixtures.harness import check, check_equal, main, wait_for
+
+
+@pytest.fixture(scope="module", params=[GroupDoors, ClusterDoors])
+def doors(request):
+    with doors_of(request.param) as made:
+        yield made
+
+
+class Listener(threading.Thread):
+    """Collects messages until its connection is closed."""
+
+    def __init__(self, port, *subscription):
+        super().__init__(daemon=True)
+        self.client, self.heard, self.closed = connect(port), [], False
+        self.client(*subscription)
+        self.start()
+
+    def run(self):
+        with contextlib.suppress(OSError, ValueError):
+            while True:
+                self.heard.append(self.client.read()[-1])
+        self.closed = True
+
+
+@contextlib.contextmanager
+def sending(port, command):
+    """Sends command(0), command(1) and so on. Gives the numbers that have been acknowledged."""
+    acknowledged, stop = [], threading.Event()
+
+    def send():
+        client, number = connect(port), 0
+        while not stop.wait(0.001):
+            try:
+                client(*command(number))
+                acknowledged.append(number)
+            except OSError:
+                client = connect(port)
+            number += 1
+
+    sender = threading.Thread(target=send, daemon=True)
+    sender.start()
+    try:
+        yield acknowledged
+    finally:
+        stop.set()
+        sender.join()
+
+
+def goes_on(numbers):
+    before = len(numbers)
+    wait_for("more messages", lambda: len(numbers) > before + 20, 60)
+
+
+@pytest.mark.parametrize("kind", ["channel", "pattern", "shard channel", "keyspace event"])
+def test_handovers_lose_and_close_nothing(doors, kind):
+    name = doors.tags[0] + kind
+    subscription, command = {
+        "channel": (("SUBSCRIBE", name), lambda n: ("PUBLISH", name, n)),
+        "pattern": (("PSUBSCRIBE", "*pattern"), lambda n: ("PUBLISH", name, n)),
+        "shard channel": (("SSUBSCRIBE", name), lambda n: ("SPUBLISH", name, n)),
+        "keyspace event": (("SUBSCRIBE", "__keyevent@0__:set"), lambda n: ("SET", f"{name} {n}", 1))
+    }[kind]
+    with connect(doors.ports["lone"]) as c:
+        c("CONFIG", "SET", "notify-keyspace-events", "E$")
+    listeners = [Listener(port, *subscription) for port in doors.ports.values()]
+    with sending(doors.ports["own"], command) as sent:
+        for turn in 0, 1, 2, 0:
+            goes_on(sent)
+            doors.hand_over(turn)
+        goes_on(sent)
+    check_equal(sent, list(range(len(sent))), "what was acknowledged")
+    for each in listeners:
+        wait_for("the last message", lambda: each.closed or len(each.heard) >= len(sent))
+        check(not each.closed, "a subscriber was closed")
+        check([int(message.split()[-1]) for message in each.heard] == sent, "messages differ")
+
+
+def test_a_kill_loses_nothing_on_an_open_connection(doors):
+    for turn in range(2):
+        listeners = [Listener(port, "SUBSCRIBE", "news") for port in doors.ports.values()]
+        with sending(doors.ports["own"], lambda n: ("PUBLISH", "news", n)) as sent:
+            goes_on(sent)
+            doors.kill_and_restart(turn)
+            goes_on(sent)
+        for each in listeners:
+            wait_for("the last message", lambda: each.closed or b"%d" % sent[-1] in each.heard)
+            heard = [int(message) for message in each.heard]
+            check(heard == sorted(set(heard)), "messages are out of order")
+            check_equal({n for n in sent if n < heard[-1]} - set(heard), set(), "missed messages")
+
+
+def test_a_publisher_need_not_wait_for_the_reply_to_subscribe(doors):
+    """go-redis does not."""
+    for port in doors.ports.values():
+        with connect(port) as publisher:
+            for n in range(30):
+                with connect(port) as subscriber:
+                    subscriber("PING")
+                    subscriber.send("SUBSCRIBE", f"reply:{n}")
+                    check_equal(publisher("PUBLISH", f"reply:{n}", n), 1, "receivers")
+                    check_equal([subscriber.read()[0], subscriber.read()[0]],
+                                [b"subscribe", b"message"])
+
+
+def test_a_subscriber_counts_once_wherever_the_message_is_published(doors):
+    with connect(doors.ports["lone"]) as c, connect(doors.ports["own"]) as subscriber:
+        subscriber("SUBSCRIBE", "counted")
+        for tag in doors.tags:
+            check_equal(c("EVAL", "return redis.call('publish', 'counted', KEYS[1])", 1, tag), 1)
+            check_equal(subscriber.read()[-1], tag.encode())
+        check_equal(c("PUBSUB", "NUMSUB", "counted"), [b"counted", 1])
+        check_equal(subscriber("PING"), [b"pong", b""], "what follows the messages")
+
+
+if __name__ == "__main__":
+    main(globals())
