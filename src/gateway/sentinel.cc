@@ -44,6 +44,7 @@ void Sentinel::beat() {
   self_.address = hooks_.own_address();
   probe();
   look();
+  ask_successor();
   tell_all();
 }
 
@@ -69,6 +70,21 @@ void Sentinel::probe() {
       look();
     }));
   }
+}
+
+// The successor gets two beats in which to notice an outage that hits all gateways.
+void Sentinel::ask_successor() {
+  if (is_healthy()) successor_.reset();
+  const int64_t unhealthy_ns = nodes_.clock().mono_ns() - reached_ns_ - kUnhealthyNs;
+  if (successor_ == nullptr || has_let_go_ || successor_->unanswered() > 0 ||
+      unhealthy_ns < 2 * kBeatMs * kNsPerMs) {
+    return;
+  }
+  successor_->ask(encode_command({"SENTINEL", "CKQUORUM", nodes_.options().sentinel_name}),
+                  lifetime_.guard([this](std::string_view reply) {
+                    has_let_go_ = !is_healthy() && !reply.starts_with('-');
+                    if (has_let_go_) hooks_.on_cut_off();
+                  }));
 }
 
 void Sentinel::heard(CommandArgs words) {
@@ -113,8 +129,13 @@ void Sentinel::look() {
     return echo_ns_ - std::max(peer.second.heard_ns, echoes_since_ns_) > kGoneNs;
   });
   if (settled_) {
+    const bool was_named = named_.run_id == self_.run_id;
     choose();
-    if (was_healthy && !healthy && named_.run_id != self_.run_id) hooks_.on_cut_off();
+    if (healthy || !was_named || named_.run_id == self_.run_id) return;
+    BackendOptions options;
+    options.quiet = options.optional = options.may_be_silent = true;
+    successor_ = std::make_unique<Backend>(nodes_.context, named_.address.to_string(), options);
+    has_let_go_ = false;
     return;
   }
   const auto is_heard = [this](uint64_t member) { return peers_.contains(member); };

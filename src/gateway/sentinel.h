@@ -10,6 +10,9 @@
 // given up, but only by a gateway that hears its own. So a gateway that is cut off keeps what it
 // last knew, and names the one that the others are going to choose.
 //
+// A client may stay with a gateway for as long as its connection lasts. So the gateway that was
+// named lets its clients go when it is cut off, but not when the next one is no better off.
+//
 // Nothing of this runs until some gateway is asked.
 //
 // Threads: the reactor's only.
@@ -18,6 +21,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -40,7 +44,7 @@ class Sentinel {
     std::function<Address()> own_address;  // without a port if it has none
     std::function<void()> on_settled;
     std::function<void(const Address& from, const Address& to)> on_switch;
-    std::function<void()> on_cut_off;  // This gateway is not healthy any more, and names another.
+    std::function<void()> on_cut_off;
   };
   static constexpr std::string_view kSwitchChannel = "+switch-master";
 
@@ -69,6 +73,7 @@ class Sentinel {
   void beat();
   void tell_all();
   void probe();
+  void ask_successor();
   void look();
   void choose();
 
@@ -83,6 +88,8 @@ class Sentinel {
   int64_t reached_ns_ = 0;    // when half of the primaries last were ready; 0: never
   int64_t echo_ns_ = 0, echoes_since_ns_ = 0;  // of its own beats: the last, and the first in a row
   bool settled_ = false;
+  std::unique_ptr<Backend> successor_;  // null unless it has lost its place by being unhealthy
+  bool has_let_go_ = false;
   Lifetime lifetime_;
 };
 

@@ -7,7 +7,7 @@ import pytest
 import redis.sentinel
 from apps import driver
 from fixtures.certificates import authority
-from fixtures.cluster import Cluster
+from fixtures.cluster import STEADY, Cluster
 from fixtures.group import Group
 from fixtures.harness import Client, ReplyError, Server, check, check_equal, main, wait_for
 
@@ -89,6 +89,21 @@ def test_the_check_for_load_balancers_fails_without_a_majority():
         for port in others:
             servers[port].process.send_signal(signal.SIGCONT)
         wait_for("the majority to be back", is_healthy)
+
+
+def test_an_outage_that_hits_all_gateways_is_only_a_pause():
+    with Cluster(STEADY, coordinators=1, storage=1, replicas=1, gateways=3) as made, \
+            contextlib.ExitStack() as stack:
+        made.whole()
+        ports = [made.ports[name] for name in made.gateways()]
+        named_by_all(ports)
+        clients = [stack.enter_context(Client(port)) for port in ports]
+        made.servers["s1"].process.send_signal(signal.SIGSTOP)
+        for client in clients:
+            client.send("INCR", "n")
+        time.sleep(3.5)
+        made.servers["s1"].process.send_signal(signal.SIGCONT)
+        check_equal(sorted(client.read() for client in clients), [1, 2, 3])
 
 
 @pytest.mark.parametrize("is_open", ["yes", "no"])

@@ -122,6 +122,22 @@ def test_a_pop_over_shards_needs_only_its_own_right(cluster):
         check(not has_reply(worker, 0.2), "it does not wait")
         admin("RPUSH", keys[1], "job")
         check_equal(worker.read(), [keys[1].encode(), b"job"])
+        worker.send("BRPOP", *keys, 0)
+        check(not has_reply(worker, 0.2), "it does not wait")
+        admin("ACL", "SETUSER", "worker", "resetkeys")
+        admin("RPUSH", keys[1], "secret")
+        check_equal([str(worker.read())[:6], admin("LPOP", keys[1])], ["NOPERM", b"secret"])
+
+
+def test_a_named_users_read_over_shards_is_tracked(cluster):
+    keys = [tag + "stream" for tag in cluster.tags[:2]]
+    with clients(cluster, 2) as (admin, reader):
+        admin("ACL", "SETUSER", "reader", "on", ">secret", "~*", "+@all")
+        admin("XADD", keys[0], "*", "a", 1)
+        reader.pipeline([("HELLO", 3, "AUTH", "reader", "secret"), ("CLIENT", "TRACKING", "ON"),
+                         ("XREAD", "BLOCK", 10, "STREAMS", *keys, 0, 0)])
+        admin("XADD", keys[0], "*", "a", 2)
+        check_equal(reader.read(), [b"invalidate", [keys[0].encode()]])
 
 
 @pytest.mark.parametrize("slots", [1, 3])

@@ -109,6 +109,27 @@ def test_a_publisher_need_not_wait_for_the_reply_to_subscribe(doors):
                                 [b"subscribe", b"message"])
 
 
+def test_a_message_that_was_counted_arrives(doors):
+    with connect(doors.ports["own"]) as publisher:
+        for n in range(20):
+            with connect(doors.ports["lone"]) as subscriber:
+                subscriber.send("SUBSCRIBE", f"early:{n}")
+                while publisher("PUBLISH", f"early:{n}", "first") == 0:
+                    pass
+                check_equal(subscriber.read()[0], b"subscribe")
+                publisher("PUBLISH", f"early:{n}", "second")
+                check_equal(subscriber.read()[-1], b"first")
+
+
+def test_the_messages_of_transactions_keep_their_order(doors):
+    with connect(doors.ports["lone"]) as c, connect(doors.ports["own"]) as subscriber:
+        subscriber("SUBSCRIBE", "ordered")
+        for n in range(600):
+            c.pipeline([("MULTI",), ("SET", doors.tags[n % len(doors.tags)], n),
+                        ("PUBLISH", "ordered", n), ("EXEC",)])
+        check([int(subscriber.read()[-1]) for _ in range(600)] == list(range(600)), "the order")
+
+
 def test_a_subscriber_counts_once_wherever_the_message_is_published(doors):
     with connect(doors.ports["lone"]) as c, connect(doors.ports["own"]) as subscriber:
         subscriber("SUBSCRIBE", "counted")

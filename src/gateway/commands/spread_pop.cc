@@ -39,7 +39,7 @@ Async<std::string> fix_ids(GatewaySession& session, const ClientRequest& request
 
 class SpreadPop {
  public:
-  SpreadPop(GatewaySession& session, const Command& command, CommandArgs args);
+  SpreadPop(GatewaySession& session, ClientRequest& request);
   ~SpreadPop() {
     session_.nodes.context.reactor.cancel(timer_);
     end_waits();
@@ -65,6 +65,7 @@ class SpreadPop {
   void answer();
 
   GatewaySession& session_;
+  ClientRequest& request_;
   const Command& command_;
   const bool of_streams_;
   std::vector<std::string_view> before_, behind_;  // the words around the keys
@@ -85,10 +86,13 @@ class SpreadPop {
 
 // The first round tries keys without a look wherever a node may have something to say: of a wrong
 // argument, or of a stream's history.
-SpreadPop::SpreadPop(GatewaySession& session, const Command& command, CommandArgs args)
+SpreadPop::SpreadPop(GatewaySession& session, ClientRequest& request)
     : session_(session),
-      command_(command),
-      of_streams_((command.spec.categories & kCatStream) != 0) {
+      request_(request),
+      command_(*request.command),
+      of_streams_((command_.spec.categories & kCatStream) != 0) {
+  const Command& command = command_;
+  const CommandArgs args = request.args;
   std::vector<FoundKey> found;
   find_keys(command.spec, args, &found);
   if (moves_element(command)) found.resize(1);  // The destination is not waited for.
@@ -143,10 +147,11 @@ Async<> SpreadPop::rest(int64_t ms) {
   co_await session_.steps.until([this] { return has_news_; });
 }
 
-// The client's rights have been checked, and it needs none for the commands that are sent for it.
+// The client needs no right to the commands that are sent for it, unless they have to be tracked.
 // The EXEC that is sent would end a watch on its own connection.
 Question SpreadPop::how_to_ask(SlotId slot) const {
-  const bool own_will_do = !session_.links.has_user() && !session_.links.watch.is_on();
+  const OwnLinks& links = session_.links;
+  const bool own_will_do = (!links.has_user() || session_.tracking) && !links.watch.is_on();
   Question how = own_will_do ? Question() : session_.as_gateway();
   how.slot = slot;
   return how;
@@ -218,8 +223,18 @@ void SpreadPop::end_waits() {
   for (Backend* link : std::exchange(awaiting_, {})) link->ask(encode_command({"HELLO"}), {});
 }
 
-// The command goes in a transaction, where none waits.
+// The command goes in a transaction, where none waits. Rights may have changed during a wait.
 Async<> SpreadPop::pop(const Key& key) {
+  if (has_waited_ && found_.empty()) {
+    std::string denied = session_.front.refusal(session_, command_, request_.args);
+    request_.permitted = false;
+    if (denied.empty() && session_.links.has_user())
+      denied = co_await session_.denial(request_, false);
+    if (!denied.empty()) {
+      error_ = "-" + denied + "\r\n";
+      co_return;
+    }
+  }
   std::vector<std::string_view> words = before_;
   words.push_back(key.name);
   if (of_streams_) words.push_back(key.id);
@@ -288,14 +303,14 @@ Async<> pop_in_steps(GatewaySession& session, ClientRequest& request) {
   const std::string refusal = co_await fix_ids(session, request, words);
   if (!refusal.empty()) co_return session.refuse(request.command, refusal);
   const std::vector<std::string_view> args(words.begin(), words.end());
+  request.args = args;
   if (spread) {
-    SpreadPop pop(session, *request.command, args);
+    SpreadPop pop(session, request);
     co_await pop.run();
     co_return;
   }
   std::string raw;
   append_command(&raw, args);
-  request.args = args;
   request.raw = raw;
   co_await session.forward(request);
 }

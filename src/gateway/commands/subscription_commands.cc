@@ -47,13 +47,14 @@ Async<> subscribe(GatewaySession& session, ClientRequest& request) {
     if (kind != SubscriptionKind::kChannel || !Sentinel::has_channel(name)) names.push_back(name);
   }
   if (names.size() + 1 < request.args.size()) session.gateway.sentinel().activate();
-  if (!names.empty()) {
-    const bool listens = co_await listen_at_nodes(session, kind, names);
-    if (!listens) {
-      co_return session.replies.error("CLUSTERDOWN The node of a channel cannot be reached");
-    }
+  bool listens = true;
+  if (!names.empty()) listens = co_await listen_at_nodes(session, kind, names);
+  if (listens) {
+    session.run_here(request);
+  } else {
+    session.replies.error("CLUSTERDOWN The node of a channel cannot be reached");
   }
-  session.run_here(request);
+  if (session.subscriber != nullptr) session.subscriber->deliver_early();
 }
 
 Async<> unsubscribe(GatewaySession& session, ClientRequest& request) {

@@ -192,7 +192,9 @@ void Backend::send(NodeCall& call, std::string_view bytes, bool asking, std::str
 
 void Backend::name_owner(uint64_t owner) {
   owner_ = owner;
-  queue_.append(encode_command({"GATEWAY", "FOR", std::to_string(owner)}));
+  constexpr std::string_view kFor = "*3\r\n$7\r\nGATEWAY\r\n$3\r\nFOR\r\n";
+  char command[kFor.size() + kNumberWordBytes];
+  queue_.append({command, put_number_word(std::ranges::copy(kFor, command).out, owner)});
 }
 
 void Backend::send_plain(std::string_view bytes) {

@@ -2,6 +2,7 @@
 #include "gateway/nodes/wire_chunks.h"
 
 #include <algorithm>
+#include <charconv>
 #include <cstdlib>
 #include <cstring>
 #include <new>
@@ -74,6 +75,15 @@ void SendQueue::clear() {
   chunks_.clear();
   first_offset_ = 0;
   sent_ = appended_;
+}
+
+char* put_number_word(char* out, uint64_t number) {
+  char digits[20];
+  char* const end = std::to_chars(digits, digits + sizeof digits, number).ptr;
+  *out++ = '$';
+  out = std::to_chars(out, out + 2, end - digits).ptr;
+  out = std::copy(digits, end, std::copy_n("\r\n", 2, out));
+  return std::copy_n("\r\n", 2, out);
 }
 
 }  // namespace holdfast

@@ -92,4 +92,8 @@ class SendQueue {
   uint64_t sent_ = 0;
 };
 
+// Writes a number as a word of a command, and returns the end. It takes at most kNumberWordBytes.
+inline constexpr size_t kNumberWordBytes = 32;
+char* put_number_word(char* out, uint64_t number);
+
 }  // namespace holdfast

@@ -2,7 +2,6 @@
 #include "gateway/session/delivery.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "base/assert.h"
@@ -63,13 +62,13 @@ bool Delivery::keeps_slot(int slot, bool roams) {
 }
 
 bool Delivery::has_room(GatewayNode* node, size_t bytes) {
-  if (node == nullptr) return true;
+  // One short command always goes, so that a client is not stuck behind all who send floods.
+  constexpr size_t kShortBytes = 1024;
+  if (node == nullptr || (idle() && bytes <= kShortBytes)) return true;
   Backend& backend = links_.are_needed() ? links_.to(*node)
                                          : nodes_.shared(*node, client_.reply.protocol(),
                                                          client_.settings.db, client_.id());
-  // One short command always goes, so that a client is not stuck behind all who send floods.
-  constexpr size_t kShortBytes = 1024;
-  if (!backend.full() || (idle() && bytes <= kShortBytes)) return true;
+  if (!backend.full()) return true;
   throttled_ = true;
   ++nodes_.context.stats.throttled;
   backend.throttled.push_back(client_.id());
@@ -128,18 +127,11 @@ std::string_view Delivery::tag_of(const NodeCall& call) {
   if (tag_.empty()) {
     tag_ = encode_command({"TAG", nodes_.tag_name, std::to_string(client_.id())});
     tag_[1] = '5';  // the last two words are each write's own
-    tag_head_bytes_ = static_cast<uint8_t>(tag_.size());
+    tag_.append(2 * kNumberWordBytes, ' ');
   }
-  tag_.resize(tag_head_bytes_);
-  for (const uint64_t word : {call.number, std::min(first, call.number)}) {
-    char digits[24];
-    char* const end = std::to_chars(digits, digits + sizeof digits, word).ptr;
-    const auto size = static_cast<size_t>(end - digits);
-    tag_.append(size < 10 ? "$" : "$1");
-    tag_.push_back(static_cast<char>('0' + size % 10));
-    tag_.append("\r\n").append(digits, size).append("\r\n");
-  }
-  return tag_;
+  char* const words = tag_.data() + tag_.size() - 2 * kNumberWordBytes;
+  return {tag_.data(),
+          put_number_word(put_number_word(words, call.number), std::min(first, call.number))};
 }
 
 inline Backend& Delivery::link_for(const NodeCall& call, GatewayNode& node) {
@@ -244,7 +236,9 @@ void Delivery::on_reply(NodeCall& call, std::string_view piece, bool done) {
     settle(call);
     land();
   }
-  replies_.check_limit(of_this);
+  // A burst of small replies is checked once, at its end.
+  const uint64_t kept = client_.output.unsent_bytes() + replies_.memory();
+  if (in_flight_ == 0 || kept >= ClientMemory::kBehindBytes) replies_.check_limit(of_this);
 }
 
 void Delivery::record(const NodeCall& call) {
@@ -255,7 +249,7 @@ void Delivery::record(const NodeCall& call) {
   if (call.failed) ++calls.of(*call.command).failed;
 }
 
-void Delivery::settle(NodeCall& call) {
+inline void Delivery::settle(NodeCall& call) {
   if (!waiting_.empty()) {
     if (read_too_early(call)) return;
     note_overtaking(call);
@@ -330,6 +324,7 @@ void Delivery::on_refused(NodeCall& call, const NodeRefusal& refusal, std::strin
     ++stats.asked;
   } else if (refusal.kind == RefusalKind::kApart) {
     ++stats.sent_apart;
+    call.turned_away = true;
   } else {
     nodes_.refresh_map();
   }
@@ -478,7 +473,7 @@ void Delivery::retry(int64_t now_ns) {
   std::vector<NodeCall*> calls = std::exchange(waiting_, {});
   std::ranges::sort(calls, {}, &NodeCall::sequence);
   if (!mutant(Mutant::kRereadBehindWrite)) guard_reads(calls);
-  detours_ = std::ranges::count(calls, RefusalKind::kApart, &NodeCall::refused) > 0;
+  detours_ = std::ranges::any_of(calls, &NodeCall::turned_away);
   is_named_ = is_named_ || calls.size() > 1;
   // Of one slot, all go to one connection, or those behind wait.
   const std::string nowhere = "-";

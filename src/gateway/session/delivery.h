@@ -139,8 +139,7 @@ class Delivery final : public ReplySink {
 
   uint64_t next_sequence_ = 1;
   uint64_t next_number_ = 1;
-  std::string tag_;             // of the last write; see tag_of()
-  uint8_t tag_head_bytes_ = 0;  // of its part that never changes
+  std::string tag_;  // see tag_of()
 
   int slot_in_flight_ = -1;  // of all calls since it was last idle; -1: they have several
   bool roams_ = false;       // One of these calls may use keys that it has not declared.

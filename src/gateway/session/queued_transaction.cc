@@ -125,6 +125,7 @@ void QueuedTransaction::add(ClientRequest& request) {
   queue_.bytes.append(request.raw);
   queue_.writes = queue_.writes || (plan.writes && !plan.selects);
   queue_.runs_scripts = queue_.runs_scripts || command.has(kNoMandatoryKeys);
+  queue_.publishes = queue_.publishes || plan.publishes;
   queue_.roams = queue_.roams || request.roams;
   ++queue_.count;
   replies_.owe_queued();
@@ -208,6 +209,7 @@ void QueuedTransaction::send(const Queue& queue, bool spans, std::string* result
   call.preludes_owed = replies_.take_owed();
   call.watched = watch.is_on();
   call.runs_scripts = queue.runs_scripts;
+  call.publishes = queue.publishes;
   call.apart = spans;
   if (spans) call.caching = Caching::kUnsaid;
   call.result = result;

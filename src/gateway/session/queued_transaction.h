@@ -23,7 +23,7 @@ class QueuedTransaction {
     uint32_t count = 0;
     int slot = -1;       // of their first key; -1: none yet
     bool spans = false;  // They may use other slots too.
-    bool writes = false, runs_scripts = false;
+    bool writes = false, runs_scripts = false, publishes = false;
     bool roams = false;  // A script may use keys that it has not declared.
     std::vector<std::shared_ptr<KnownScript>> scripts;
     int selected = -1;  // the database of the last SELECT; -1: there was none

@@ -91,7 +91,7 @@ size_t GatewaySession::run_requests(std::string_view input) {
   return used;
 }
 
-void GatewaySession::end_request(size_t bytes) {
+inline void GatewaySession::end_request(size_t bytes) {
   if (ends_) close_when_answered();
   end_command(last_command);
   delivery.count_request(bytes);

@@ -344,6 +344,14 @@ void Subscriber::pass_fences() {
   }
 }
 
+void Subscriber::deliver_early() {
+  HF_ASSERT(asked_.empty());
+  for (const std::string& frame : std::exchange(early_, {})) {
+    held_bytes_ -= frame.size();
+    deliver(frame);
+  }
+}
+
 // A message may come before the client has been told of its subscription, or may have outlived it.
 void Subscriber::deliver(std::string_view frame) {
   ReplyCursor cursor(frame);
@@ -352,6 +360,11 @@ void Subscriber::deliver(std::string_view frame) {
   const Kind kind = type.text == "message"    ? Kind::kChannel
                     : type.text == "pmessage" ? Kind::kPattern
                                               : Kind::kShard;
+  if (!early_.empty() || (!asked_.empty() && asked_.contains({kind, std::string(name.text)}))) {
+    held_bytes_ += early_.emplace_back(frame).size();
+    if (held_bytes_ > kMostHeldBytes) client_.close_after_reply();
+    return;
+  }
   if (!client_.subscribed() || !client_.subscriptions->of(kind).contains(name.text)) return;
   std::string bytes(frame);
   if (!client_.reply.resp3()) bytes[0] = '*';

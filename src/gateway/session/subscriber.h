@@ -51,6 +51,8 @@ class Subscriber {
   bool is_about_to_hear(std::string_view channel) const;
   // True if the client has what it asked for from now on. Otherwise it never will.
   bool accept();
+  // Delivers the messages that have come before the client was told of its subscription.
+  void deliver_early();
   // Without names, all of that kind are dropped.
   void drop(Kind kind, CommandArgs names);
   bool is_empty() const { return names_.empty() && asked_.empty(); }
@@ -113,6 +115,7 @@ class Subscriber {
   std::set<Name> names_;  // that the client has
   std::set<Name> asked_;  // that it is waiting for
   int64_t asked_ns_ = 0;
+  std::vector<std::string> early_;  // messages that wait for the answer to that
 
   struct Fence {
     size_t unanswered = 0;
