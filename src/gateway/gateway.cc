@@ -122,12 +122,10 @@ Sentinel::Hooks Gateway::sentinel_hooks() {
               },
           .on_switch = announce,
           .on_cut_off =
-              [this, listens] {
-                log_warning(
-                    "this gateway reaches no majority: its clients are closed, so that they find "
-                    "another");
+              [this, listens](bool again) {
                 for (GatewaySession& session : sessions()) {
-                  if (!listens(session)) session.close_after_reply();
+                  if (again ? !session.delivery.idle() : !listens(session))
+                    session.close_after_reply();
                 }
               }};
 }

@@ -42,9 +42,21 @@ void Sentinel::activate() {
 void Sentinel::beat() {
   nodes_.context.reactor.run_after(kBeatMs, lifetime_.guard([this] { beat(); }));
   self_.address = hooks_.own_address();
+  // While this process has stood still, nobody else was silent.
+  const int64_t now_ns = nodes_.clock().mono_ns();
+  const int64_t late_ns = now_ns - std::exchange(beat_ns_, now_ns);
+  if (is_healthy() && late_ns > 2 * kBeatMs * kNsPerMs) {
+    reached_ns_ = std::min(reached_ns_ + late_ns, now_ns);
+  }
   probe();
   look();
-  ask_successor();
+  ask_peers();
+  const bool was_cut_off = cut_off_ns_ != 0;
+  if (!is_healthy() && !was_cut_off) look_at_answers();
+  // Another gateway may send clients here until it has found out too.
+  if (was_named_ && cut_off_ns_ != 0 && now_ns - cut_off_ns_ < kUnhealthyNs) {
+    hooks_.on_cut_off(was_cut_off);
+  }
   tell_all();
 }
 
@@ -72,19 +84,45 @@ void Sentinel::probe() {
   }
 }
 
-// The successor gets two beats in which to notice an outage that hits all gateways.
-void Sentinel::ask_successor() {
-  if (is_healthy()) successor_.reset();
-  const int64_t unhealthy_ns = nodes_.clock().mono_ns() - reached_ns_ - kUnhealthyNs;
-  if (successor_ == nullptr || has_let_go_ || successor_->unanswered() > 0 ||
-      unhealthy_ns < 2 * kBeatMs * kNsPerMs) {
+// The questions begin early, because it takes a second to find that a peer is out of reach. A peer
+// gets two more beats than this gateway in which to notice an outage that hits both.
+void Sentinel::ask_peers() {
+  const int64_t silent_ns = nodes_.clock().mono_ns() - reached_ns_;
+  if (silent_ns < 3 * kBeatMs * kNsPerMs) {
+    asked_.clear();
+    if (std::exchange(cut_off_ns_, 0) != 0) was_named_ = false;
     return;
   }
-  successor_->ask(encode_command({"SENTINEL", "CKQUORUM", nodes_.options().sentinel_name}),
-                  lifetime_.guard([this](std::string_view reply) {
-                    has_let_go_ = !is_healthy() && !reply.starts_with('-');
-                    if (has_let_go_) hooks_.on_cut_off();
-                  }));
+  const bool is_late = silent_ns >= kUnhealthyNs + 2 * kBeatMs * kNsPerMs;
+  for (const auto& [number, peer] : peers_) {
+    if (cut_off_ns_ != 0 || peer.address.port == 0) continue;
+    Asked& asked = asked_[number];
+    if (asked.link == nullptr) {
+      BackendOptions options;
+      options.quiet = options.optional = options.may_be_silent = true;
+      asked.link = std::make_unique<Backend>(nodes_.context, peer.address.to_string(), options);
+    }
+    if (asked.link->unanswered() > 0) continue;
+    asked.link->ask(encode_command({"SENTINEL", "CKQUORUM", nodes_.options().sentinel_name}),
+                    [&asked, is_late](std::string_view reply) {
+                      asked.is_healthy = is_late && reply.starts_with('+');
+                      asked.is_out_of_reach = !asked.link->was_reached();
+                    });
+  }
+}
+
+void Sentinel::look_at_answers() {
+  std::vector<const Peer*> healthy, out_of_reach;
+  for (const auto& [number, asked] : asked_) {
+    const auto peer = peers_.find(number);
+    if (peer != peers_.end() && asked.is_healthy) healthy.push_back(&peer->second);
+    if (peer != peers_.end() && asked.is_out_of_reach) out_of_reach.push_back(&peer->second);
+  }
+  if (healthy.empty() && 2 * out_of_reach.size() <= peers_.size()) return;
+  log_warning("this gateway is cut off: clients that ask a Sentinel are to use another");
+  cut_off_ns_ = nodes_.clock().mono_ns();
+  self_.healthy_since_ms = 0;
+  choose(healthy.empty() ? out_of_reach : healthy);
 }
 
 void Sentinel::heard(CommandArgs words) {
@@ -118,46 +156,42 @@ void Sentinel::look() {
   std::ranges::sort(ready, std::greater<>());
   if (!ready.empty()) reached_ns_ = std::max(reached_ns_, ready[(ready.size() - 1) / 2]);
 
-  const bool was_healthy = is_healthy();
-  const bool healthy = reached_ns_ != 0 && now_ns - reached_ns_ < kUnhealthyNs;
+  is_healthy_ = reached_ns_ != 0 && now_ns - reached_ns_ < kUnhealthyNs;
   // Which gateway is the oldest must not depend on which was asked first.
-  if (healthy != was_healthy) {
-    self_.healthy_since_ms = !healthy ? 0 : settled_ ? nodes_.clock().wall_ms() : started_ms_;
+  if (is_healthy_ && self_.healthy_since_ms == 0) {
+    self_.healthy_since_ms = settled_ ? nodes_.clock().wall_ms() : started_ms_;
     tell_all();
   }
-  std::erase_if(peers_, [this](const auto& peer) {
-    return echo_ns_ - std::max(peer.second.heard_ns, echoes_since_ns_) > kGoneNs;
-  });
-  if (settled_) {
-    const bool was_named = named_.run_id == self_.run_id;
-    choose();
-    if (healthy || !was_named || named_.run_id == self_.run_id) return;
-    BackendOptions options;
-    options.quiet = options.optional = options.may_be_silent = true;
-    successor_ = std::make_unique<Backend>(nodes_.context, named_.address.to_string(), options);
-    has_let_go_ = false;
-    return;
+  const auto missed_ns = [this](const Peer& peer) {
+    return echo_ns_ - std::max(peer.heard_ns, echoes_since_ns_);
+  };
+  std::erase_if(peers_, [&](const auto& each) { return missed_ns(each.second) > kForgottenNs; });
+  std::vector<const Peer*> all = {&self_};
+  for (auto& [number, peer] : peers_) {
+    peer.is_gone = peer.is_gone || missed_ns(peer) > kGoneNs;
+    if (!peer.is_gone) all.push_back(&peer);
   }
+  if (settled_ && is_healthy_) choose(all);
+  if (settled_) return;
   const auto is_heard = [this](uint64_t member) { return peers_.contains(member); };
   const bool knows_all =
-      healthy && others_.settled() && std::ranges::all_of(others_.members(), is_heard);
+      is_healthy_ && others_.settled() && std::ranges::all_of(others_.members(), is_heard);
   if (!knows_all && now_ns - activated_ns_ < kSettlesNs) return;
   named_ = self_;
-  choose();
+  choose(all);
   settled_ = true;
   hooks_.on_settled();
 }
 
 // If none is healthy, the last choice stays.
-void Sentinel::choose() {
+void Sentinel::choose(const std::vector<const Peer*>& among) {
+  const auto age = [](const Peer* of) { return std::tie(of->healthy_since_ms, of->run_id); };
   const Peer* best = nullptr;
-  const auto consider = [&best](const Peer& peer) {
-    if (peer.healthy_since_ms == 0 || peer.address.port == 0) return;
-    const auto age = [](const Peer& of) { return std::tie(of.healthy_since_ms, of.run_id); };
-    if (best == nullptr || age(peer) < age(*best)) best = &peer;
-  };
-  consider(self_);
-  for (const auto& [number, peer] : peers_) consider(peer);
+  for (const Peer* peer : among) {
+    const bool may_be_named = peer->healthy_since_ms != 0 && peer->address.port != 0;
+    if (may_be_named && (best == nullptr || age(peer) < age(best))) best = peer;
+  }
+  was_named_ = was_named_ || best == &self_;
   if (best == nullptr) return;
   const Address before = std::exchange(named_, *best).address;
   if (!settled_ || before.to_string() == named_.address.to_string()) return;
@@ -170,7 +204,8 @@ void Sentinel::choose() {
 std::vector<Sentinel::Peer> Sentinel::others() const {
   std::map<std::string, Peer> by_address;
   for (const auto& [number, peer] : peers_) {
-    if (peer.address.port != 0) by_address.emplace(peer.address.to_string(), peer);
+    if (peer.address.port == 0 || peer.is_gone) continue;
+    by_address.emplace(peer.address.to_string(), peer);
   }
   by_address.erase(self_.address.to_string());
   std::vector<Peer> all;

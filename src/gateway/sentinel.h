@@ -6,12 +6,13 @@
 // so two that disagree for a moment do no harm.
 //
 // A gateway is *healthy* while at least half of the primaries have told it lately that they can
-// commit. Gateways tell each other so through the hub, each in a *beat*. One whose beats stop is
-// given up, but only by a gateway that hears its own. So a gateway that is cut off keeps what it
-// last knew, and names the one that the others are going to choose.
+// commit. Gateways tell each other so through the hub, each in a *beat*. One whose
+// beats stop is given up, but only by a gateway that hears its own.
 //
-// A client may stay with a gateway for as long as its connection lasts. So the gateway that was
-// named lets its clients go when it is cut off, but not when the next one is no better off.
+// A gateway that is not healthy hears no beats, so it asks the others directly. It is *cut off* if
+// one of them is healthy, or half of all cannot be reached. Then it names the one that those are
+// going to choose, and closes the clients that may have been sent to it. Otherwise the outage hits
+// all gateways alike, and its clients do best to wait.
 //
 // Nothing of this runs until some gateway is asked.
 //
@@ -37,14 +38,16 @@ class Sentinel {
   struct Peer {
     Address address;  // for clients
     std::string run_id;
-    int64_t healthy_since_ms = 0;  // by its wall clock; 0: it is not healthy
+    int64_t healthy_since_ms = 0;  // by its wall clock; 0: it is cut off, or was never healthy
     int64_t heard_ns = 0;
+    bool is_gone = false;
   };
   struct Hooks {
     std::function<Address()> own_address;  // without a port if it has none
     std::function<void()> on_settled;
     std::function<void(const Address& from, const Address& to)> on_switch;
-    std::function<void()> on_cut_off;
+    // Clients are to leave. It is called `again` for those that have come since.
+    std::function<void(bool again)> on_cut_off;
   };
   static constexpr std::string_view kSwitchChannel = "+switch-master";
 
@@ -57,7 +60,7 @@ class Sentinel {
   void activate();
   // It knows enough to answer.
   bool is_settled() const { return settled_; }
-  bool is_healthy() const { return self_.healthy_since_ms != 0; }
+  bool is_healthy() const { return is_healthy_; }
   const Peer& named() const { return named_; }
   std::vector<Peer> others() const;
   // A beat has come.
@@ -68,14 +71,17 @@ class Sentinel {
   // A failover does not make a gateway unhealthy.
   static constexpr int64_t kUnhealthyNs = 2 * kNsPerSecond;
   static constexpr int64_t kGoneNs = 1250 * kNsPerMs;
+  // A peer that is gone is still asked for so long: it may be on the majority's side of a cut.
+  static constexpr int64_t kForgottenNs = 10 * kNsPerSecond;
   static constexpr int64_t kSettlesNs = kNsPerSecond;
 
   void beat();
   void tell_all();
   void probe();
-  void ask_successor();
+  void ask_peers();
+  void look_at_answers();
   void look();
-  void choose();
+  void choose(const std::vector<const Peer*>& among);
 
   Nodes& nodes_;
   OtherGateways& others_;
@@ -88,8 +94,15 @@ class Sentinel {
   int64_t reached_ns_ = 0;    // when half of the primaries last were ready; 0: never
   int64_t echo_ns_ = 0, echoes_since_ns_ = 0;  // of its own beats: the last, and the first in a row
   bool settled_ = false;
-  std::unique_ptr<Backend> successor_;  // null unless it has lost its place by being unhealthy
-  bool has_let_go_ = false;
+  bool is_healthy_ = false, was_named_ = false;
+  int64_t beat_ns_ = 0;  // of the last
+
+  struct Asked {
+    std::unique_ptr<Backend> link;
+    bool is_healthy = false, is_out_of_reach = false;
+  };
+  std::map<uint64_t, Asked> asked_;  // the peers, while no majority answers
+  int64_t cut_off_ns_ = 0;           // when it found that it is; 0: it is not
   Lifetime lifetime_;
 };
 

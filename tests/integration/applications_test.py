@@ -212,15 +212,18 @@ def move_ranges(cluster):
 
 
 @contextlib.contextmanager
-def losing_broadcasts(application):
-    """Socket.IO stores nothing, so it may lose messages if, and only if, a connection is closed."""
+def excused_if_closed(application):
+    """When their subscriptions are closed, Socket.IO misses messages, and a worker of Celery drops
+    a job that it has taken, as it does at a Redis. On an open connection nothing may be lost."""
+    check_equal(application.errors, [], f"errors of {application.name}")
     excused = set(application.excused)
     application.put_at_risk()
     yield
     application.at_risk = False
-    if "error closed" not in application.errors:
+    if "error closed" in application.errors:
+        application.errors.clear()
+    else:
         application.excused = excused
-    application.errors.clear()
 
 
 def all_at_once_on_a_cluster(databases):
@@ -228,7 +231,8 @@ def all_at_once_on_a_cluster(databases):
     driver.need_packages()
     with doors_of(ClusterDoors) as doors, at_work([*doors.ports.values()], databases) as everyone:
         cluster = doors.cluster
-        broadcasts = next(each for each in everyone if each.name == "socket.io")
+        broadcasts, celery = (next(each for each in everyone if each.name == name)
+                              for name in ("socket.io", "celery"))
         for _ in range(1 + ROUNDS):
             for name in "s3", "s1", "s2", "s3", "s2":  # The first only gathers the primaries.
                 meanwhile(everyone, hand_all_over, cluster, name)
@@ -236,8 +240,7 @@ def all_at_once_on_a_cluster(databases):
             meanwhile(everyone, move_databases, cluster, [db for db in databases if db != 0])
             for name in "s1", "s2":
                 meanwhile(everyone, hand_all_over, cluster, name)
-                check_equal(broadcasts.errors, [], "errors of socket.io")
-                with losing_broadcasts(broadcasts):
+                with excused_if_closed(broadcasts), excused_if_closed(celery):
                     meanwhile(everyone, kill_node, doors, name)
     for each in everyone:
         check_equal(each.errors, [], f"errors of {each.name}")

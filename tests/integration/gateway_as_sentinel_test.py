@@ -106,6 +106,24 @@ def test_an_outage_that_hits_all_gateways_is_only_a_pause():
         check_equal(sorted(client.read() for client in clients), [1, 2, 3])
 
 
+def test_a_slow_script_changes_nothing():
+    slow = "local t = redis.call('time')[1] repeat until redis.call('time')[1] - t > 3 return 1"
+    with group() as servers, contextlib.ExitStack() as stack:
+        named = named_by_all(servers)
+        clients = {port: stack.enter_context(Client(port)) for port in servers}
+        check_equal(clients[named]("EVAL", slow, 0), 1)
+        check_equal([int(client(*ADDRESS)[1]) for client in clients.values()], [named] * 3)
+
+
+def test_a_gateway_that_is_left_alone_sends_its_clients_away():
+    with group() as servers, Client(named_by_all(servers)) as c:
+        wait_for("the others", lambda: len(c("SENTINEL", "SENTINELS", "mymaster")) == 2)
+        for port in servers.keys() - {c.port}:
+            servers[port].kill()
+        check(c.at_end(), "the client was sent something")
+        check(int(ask(c.port, *ADDRESS)[1]) != c.port, "it still names itself")
+
+
 @pytest.mark.parametrize("is_open", ["yes", "no"])
 def test_discovery_without_a_login(is_open):
     with group("resp.password=secret", f"sentinel.open={is_open}") as servers:

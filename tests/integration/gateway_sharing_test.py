@@ -140,6 +140,18 @@ def test_a_named_users_read_over_shards_is_tracked(cluster):
         check_equal(reader.read(), [b"invalidate", [keys[0].encode()]])
 
 
+@pytest.mark.parametrize("more", [[], [("INCR", "{b}n")]])
+def test_a_read_of_several_slots_is_cached_on_request(cluster, more):
+    """rueidis asks so. Both keys are on one shard."""
+    with clients(cluster, 2) as (writer, reader):
+        reader.pipeline([("HELLO", 3), ("CLIENT", "TRACKING", "ON", "OPTIN"),
+                         ("CLIENT", "CACHING", "YES"), ("MULTI",), ("MGET", "b", "f"), *more,
+                         ("EXEC",)])
+        writer("SET", "b", 1)
+        reader.socket.settimeout(10)
+        check_equal(reader.read()[0], b"invalidate")
+
+
 @pytest.mark.parametrize("slots", [1, 3])
 def test_a_client_that_sends_no_more_gets_what_needs_no_wait(cluster, slots):
     keys = [tag + "last" for tag in cluster.tags][:slots]

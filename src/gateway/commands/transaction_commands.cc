@@ -68,7 +68,8 @@ Async<> watch_keys(GatewaySession& session, ClientRequest& request) {
   co_return session.transaction.watch(request.args.subspan(1));
 }
 
-Async<> unwatch_keys(GatewaySession& session, ClientRequest&) {
+Async<> unwatch_keys(GatewaySession& session, ClientRequest& request) {
+  session.front.stats().calls.ran(*request.command, 0);
   session.transaction.unwatch();
   co_return session.replies.ok();
 }

@@ -58,6 +58,7 @@ void Backend::connect() {
   since_ns_ = context_.reactor.clock().mono_ns();
   Result<std::unique_ptr<Conn>> conn = connect_to(context_, address_);
   state_ = State::kConnecting;
+  greeting_sent_ = 0;
   if (!conn.ok()) {
     // Never inside send(): the caller has not linked the call yet.
     since_ns_ -= 2 * kConnectNs;
@@ -245,7 +246,6 @@ void Backend::on_writable() {
 
 void Backend::write_greeting() {
   greeting_.clear();
-  greeting_sent_ = 0;
   greetings_.clear();
   const auto add = [this](std::initializer_list<std::string_view> words,
                           Greeting kind = Greeting::kRequired) {

@@ -159,6 +159,8 @@ class Backend final : public ConnHandler, private ReplySink {
   // The node turns away what would wait on this connection.
   bool turns_away() const { return has_features_ && options_.shared; }
   bool connected() const { return state_ == State::kReady; }
+  // The last attempt to connect has got as far as the other machine's listener.
+  bool was_reached() const { return greeting_sent_ > 0; }
   bool closed() const { return state_ == State::kClosed; }
   // A command is there, and nothing has come back for so long.
   bool silent_for(int64_t ns, int64_t now_ns) const {

@@ -68,8 +68,8 @@ enum class LinkUse : uint8_t {
   kOutcome,  // The gateway asks in its own name what became of an EXEC, in the client's database.
 };
 
-// What CLIENT CACHING has said about the next command.
-enum class Caching : uint8_t { kUnsaid, kYes, kNo };
+// What CLIENT CACHING has said about the next command. kLost is a YES that the node is not told.
+enum class Caching : uint8_t { kUnsaid, kYes, kNo, kLost };
 
 // Plain fields of a call: set back all at once.
 struct NodeCallState {

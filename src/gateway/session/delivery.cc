@@ -231,8 +231,11 @@ void Delivery::on_reply(NodeCall& call, std::string_view piece, bool done) {
   answer_bytes_ += piece.size() / kRecentAnswers;
   if (done) {
     answer_bytes_ -= answer_bytes_ / kRecentAnswers;
-    // A node that refused CLIENT CACHING YES will not tell when this answer gets old.
-    if (call.caching == Caching::kYes && !call.prelude_errors.empty()) links_.forget_caches();
+    // A node that has not taken CLIENT CACHING YES will not tell when this answer gets old.
+    if (call.caching == Caching::kLost ||
+        (call.caching == Caching::kYes && !call.prelude_errors.empty())) {
+      links_.forget_caches();
+    }
     settle(call);
     land();
   }

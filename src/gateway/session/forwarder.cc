@@ -159,7 +159,7 @@ bool Forwarder::to_home(SlotId slot, const ClientRequest& request) {
   const bool writes = request.plan->writes;
   NodeCall& call = delivery_.take_call();
   call.apart = true;
-  call.caching = Caching::kUnsaid;
+  if (writes && call.caching == Caching::kYes) call.caching = Caching::kLost;  // It needs a number.
   call.scripts = request.scripts;
   call.runs_scripts = request.command->has(kNoMandatoryKeys);
   if (writes && !request.traced) delivery_.number_write(call);

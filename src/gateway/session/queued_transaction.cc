@@ -211,7 +211,6 @@ void QueuedTransaction::send(const Queue& queue, bool spans, std::string* result
   call.runs_scripts = queue.runs_scripts;
   call.publishes = queue.publishes;
   call.apart = spans;
-  if (spans) call.caching = Caching::kUnsaid;
   call.result = result;
   call.silent = call.silent || result != nullptr;
   const bool has_keys = queue.slot >= 0 || checks_watch;
@@ -219,6 +218,7 @@ void QueuedTransaction::send(const Queue& queue, bool spans, std::string* result
                                         : watch.is_on() ? watch.slot
                                                         : nodes_.topology.any_slot());
   const bool writes = queue.writes || checks_watch;  // Its number names the watcher.
+  if (writes && spans && call.caching == Caching::kYes) call.caching = Caching::kLost;
   if (writes && has_keys) delivery_.number_write(call);
   if (writes && !has_keys && queue.runs_scripts) delivery_.number_at(slot, call);
   if (watch.is_on()) delivery_.watched_key = watch.keys[0];

@@ -1,5 +1,6 @@
 """Adds jobs for `celery -A with_celery worker`, and waits for their results."""
 import concurrent.futures
+import logging
 import os
 import sys
 
@@ -16,8 +17,17 @@ if SENTINELS:
 work = app.task(events.work)
 
 
+def note_closing(record):
+    if "Connection to broker lost" in record.getMessage():
+        events.note("error", "closed")
+    return True
+
+
+logging.getLogger("celery.worker.consumer.consumer").addFilter(note_closing)
+
+
 def call(job):
-    """Without a timeout, get() would wait for ever for a message that a failover has dropped."""
+    """Without a timeout, get() would wait for ever for a job that a worker has dropped."""
     result = work.delay(job)
     try:
         if result.get(timeout=5) != job:
