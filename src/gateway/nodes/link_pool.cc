@@ -32,13 +32,12 @@ Backend& LinkPool::choose(bool blocks) {
 }
 
 void LinkPool::add_link() {
-  auto link = std::make_unique<Link>();
+  const auto link = links_.emplace(links_.end());
   BackendOptions options = options_;
-  options.on_idle = [this, self = link.get()] { became_idle(*self); };
+  options.on_idle = [this, link] { became_idle(*link); };
   link->backend = std::make_unique<Backend>(context_, address_, std::move(options));
   became_idle(*link);
-  const Backend* key = link->backend.get();
-  links_.emplace(key, std::move(link));
+  places_.emplace(link->backend.get(), link);
 }
 
 void LinkPool::became_idle(Link& link) {
@@ -47,11 +46,11 @@ void LinkPool::became_idle(Link& link) {
 }
 
 void LinkPool::drop(const Backend& backend) {
-  const auto found = links_.find(&backend);
-  if (found == links_.end()) return;
-  if (found->second->listed) std::erase(idle_, found->second.get());
+  const auto found = places_.find(&backend);
+  if (found == places_.end()) return;
+  if (found->second->listed) std::erase(idle_, &*found->second);
   std::erase(working_, &backend);
-  links_.erase(found);
+  links_.erase(places_.extract(found).mapped());
 }
 
 void LinkPool::close_idle(int64_t now_ns) {

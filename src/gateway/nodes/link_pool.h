@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <list>
 #include <map>
 #include <memory>
 #include <string>
@@ -44,7 +45,8 @@ class LinkPool {
   BackendContext& context_;
   const std::string address_;
   BackendOptions options_;
-  std::map<const Backend*, std::unique_ptr<Link>> links_;
+  std::list<Link> links_;  // They close in this order, which the simulator must be able to repeat.
+  std::map<const Backend*, std::list<Link>::iterator> places_;
   std::vector<Link*> idle_;        // the newest last; some may have been taken since
   std::vector<Backend*> working_;  // some may have finished since
 };

@@ -57,11 +57,11 @@ void WalDevice::turn_end() {
     if (shard_.in_group() && !std::exchange(counts_parts_, true)) begin_parts();
     const Seq first = shard_.kept_log().trimmed_to() + 1;
     if (first > std::max<Seq>(told, 1) && shard_.accepts_writes() && has_reserve()) {
-      set(kFirst, first, shard_.log_clock_ms());
+      trim_seq_ = set(kFirst, first, shard_.log_clock_ms());
     }
   } else {
     parts_.clear();
-    parts_bytes_ = 0;
+    parts_bytes_ = trim_seq_ = 0;
     counts_parts_ = false;
   }
   submit();
@@ -159,7 +159,8 @@ Result<Seq> WalDevice::trim(Seq first, int64_t now_ms) {
   shard_.begin_command(now_ms);
   shard_.emit(Effect::put_string(0, keyspace_.key(kFirst), std::to_string(first), 0));
   marks.emit_complete(first, complete);
-  return shard_.end_command();
+  trim_seq_ = shard_.end_command();
+  return trim_seq_;
 }
 
 bool WalDevice::free_room() {

@@ -56,6 +56,11 @@ class WalDevice final : public Device {
   // Records below `first` go. REQUIRES: those are committed. Where there is no room for an entry it
   // gives 0, and it is so when nothing of that frees_room() any more.
   Result<Seq> trim(Seq first, int64_t now_ms);
+  // No copy that may become the primary would show a record below `first`.
+  bool is_trimmed_for_good(Seq first) {
+    return !shard_.in_group() ||
+           (std::max<Seq>(number(kFirst), 1) >= first && trim_seq_ <= shard_.commit_seq());
+  }
 
   // What begins with that record.
   std::unique_ptr<LogReader> reader(Seq from);
@@ -88,6 +93,7 @@ class WalDevice final : public Device {
   std::deque<std::unique_ptr<LogReader>> readers_;
   std::deque<Part> parts_;  // that are kept, while this copy serves
   uint64_t parts_bytes_ = 0;
+  Seq trim_seq_ = 0;  // the newest entry in which this copy has set kFirst, while it serves
   bool counts_parts_ = false;
 };
 

@@ -247,13 +247,18 @@ void trim(CommandContext& c) {
     if (!trimmed.ok()) return c.fail("ERR " + trimmed.status().message());
     if (trimmed.value() != 0) c.observe(device->shard(), trimmed.value());
   }
-  if (!device->frees_room()) return c.reply.ok();
-  // Who goes on behind the answer finds the room.
-  const auto look = [devices = c.server.hooks().wal, device,
+  if (!device->frees_room() && device->is_trimmed_for_good(first)) return c.reply.ok();
+  // Who goes on behind the answer finds the room. A full device tells its copies only then.
+  const auto look = [devices = c.server.hooks().wal, device, first,
                      name = std::string(c.args[2])](ReplyWriter& reply) {
     const bool there = devices->find(name) == device && !device->shard().failed();
     if (there && device->frees_room()) return false;
-    reply.ok();
+    if (there && device->is_trimmed_for_good(first)) {
+      reply.ok();
+      return true;
+    }
+    if (there && device->shard().serves() && device->has_reserve()) return false;
+    reply.error("ERR the other copies of the device have not been told: trim again, or trim more");
     return true;
   };
   session_of(c).wait_until(BlockReason::kDevice, look, 0,
