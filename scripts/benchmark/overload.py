@@ -145,8 +145,9 @@ def deposed(options: argparse.Namespace, directory: pathlib.Path) -> None:
                     time.sleep(5)
             if f"reloaded shard={shard}" in log.read_text():
                 waits.append(f"{others.wait_ms:.0f} ({others.busy_ms:.0f})")
-        print("\nOne of ten shards with 5 million keys is deposed and reloaded. The longest wait at "
-              f"its node in ms, and in brackets the longest work: {', '.join(waits) or 'no reload'}")
+        print("\nOne of ten shards with 5 million keys is deposed and reloaded. The longest wait "
+              "at its node in ms,\nand in brackets the longest work: "
+              f"{', '.join(waits) or 'no reload'}")
 
 
 def overload(options: argparse.Namespace, directory: pathlib.Path) -> None:

@@ -152,7 +152,8 @@ void Delivery::fence(Backend& backend, GatewayNode& node) {
   const GatewayNode* of_any = std::exchange(nodes_.published_at, &node);
   const auto differs = [&node](const GatewayNode* last) { return last && last != &node; };
   if ((differs(of_client) || differs(of_any)) && nodes_.are_holdfast()) {
-    backend.ask(encode_command({"GATEWAY", "FENCE"}), {});
+    const std::string now_us = std::to_string(nodes_.clock().wall_us());
+    backend.ask(encode_command({"GATEWAY", "FENCE", now_us}), {});
   }
 }
 
@@ -217,6 +218,11 @@ void Delivery::on_reply(NodeCall& call, std::string_view piece, bool done) {
       return close_unknown("its node does not remember the answer");
     }
     if (call.withdrawn && error == kWithdrawn) return client_.close_after_reply();
+    // A user that only the nodes know has been deleted or changed, and a server would close.
+    if (error.starts_with("WRONGPASS") && links_.has_nodes_user() && call.use != LinkUse::kLogin &&
+        !call.runs_scripts) {
+      owner_.on_login_refused();
+    }
     if (!call.asks_outcome && call.result == nullptr) {
       client_.front.stats().calls.count_error(error_code(error));
     }

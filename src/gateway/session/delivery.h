@@ -36,6 +36,7 @@ class Delivery final : public ReplySink {
     virtual void on_all_parts(Fanout& fanout) = 0;  // have been answered
     // Nothing is in flight. Either all is answered, or some calls wait for retry().
     virtual void on_landed() = 0;
+    virtual void on_login_refused() = 0;  // by a node, which had accepted it before
 
    protected:
     ~Owner() = default;

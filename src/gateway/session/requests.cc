@@ -327,8 +327,9 @@ Async<std::string> GatewaySession::denial(ClientRequest& request, bool fails_fas
 
 Async<bool> GatewaySession::permitted(ClientRequest& request) {
   const std::string denied = co_await denial(request, false);
-  if (!denied.empty()) refuse_as_told(request, denied);
-  co_return denied.empty();
+  const bool is_permitted = denied.empty();
+  if (!is_permitted) refuse_as_told(request, denied);
+  co_return is_permitted;
 }
 
 // The login for the user "default" may be of no use while there are other users.

@@ -269,8 +269,8 @@ void Subscriber::on_push(Link& link, std::string_view frame) {
     if (type.text == "pmessage" && !cursor.next(&channel)) return;
     const bool is_relayed = type.text != "smessage" && !is_event_channel(channel.text);
     if (relay_ != nullptr && is_relayed && link.node != relay_) return;
-    if (link.fence == 0) return deliver(frame);
-    fences_.at(link.fence).held.emplace_back(frame);
+    if (!link.fence) return deliver(frame);
+    fences_.at(*link.fence).held.emplace_back(frame);
     held_bytes_ += frame.size();
     if (held_bytes_ > kMostHeldBytes) close(link);
     return;
@@ -285,9 +285,10 @@ void Subscriber::on_push(Link& link, std::string_view frame) {
 }
 
 void Subscriber::on_source(Link& link, ReplyCursor& cursor) {
-  ReplyElement run_id, idle, address;
-  int64_t idle_ms = 0;
-  if (!cursor.next(&run_id) || !cursor.next(&idle) ||
+  ReplyElement run_id, idle, time, address;
+  int64_t idle_ms = 0, time_us = 0;
+  if (!cursor.next(&run_id) || !cursor.next(&idle) || !cursor.next(&time) ||
+      parse_number(time.text, &time_us) != std::errc() ||
       parse_number(idle.text, &idle_ms) != std::errc()) {
     return;
   }
@@ -306,7 +307,7 @@ void Subscriber::on_source(Link& link, ReplyCursor& cursor) {
   if (link.state == Link::State::kGreeting) {
     open(link);
   } else if (link.state == Link::State::kOpen) {
-    set_fence(link);
+    set_fence(link, time_us);
     if (served != link.serves) nodes_.refresh_map();
   }
   look();
@@ -314,9 +315,10 @@ void Subscriber::on_source(Link& link, ReplyCursor& cursor) {
 
 // Any node answers this question, whatever its state and version, and a broken link needs no
 // answer.
-void Subscriber::set_fence(Link& link) {
+void Subscriber::set_fence(Link& link, int64_t time_us) {
   if (mutant(Mutant::kNoFence)) return;
-  const uint64_t number = link.fence = ++last_fence_;
+  const FenceId number{std::max(time_us, link.fence ? link.fence->first : 0), ++last_fence_};
+  link.fence = number;
   fences_[number].since_ns = nodes_.clock().mono_ns();
   for (const auto& [at, other] : links_) {
     if (other.get() == &link || other->state != Link::State::kOpen) continue;
@@ -339,7 +341,7 @@ void Subscriber::pass_fences() {
       deliver(frame);
     }
     for (const auto& [number, link] : links_) {
-      if (link->fence == passed.key()) link->fence = 0;
+      if (link->fence == passed.key()) link->fence.reset();
     }
   }
 }

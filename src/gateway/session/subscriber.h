@@ -9,6 +9,7 @@
 //    meanwhile, messages may be missing, and the client is closed.
 //  - When a node says that the source of messages may have changed, what it sends next is held
 //    until all other nodes have answered a question. Their earlier messages have come by then.
+//    Such *fences* of several nodes may arrive in any order, so they pass in that of their times.
 //
 // Redis and older versions do not tell when they serve, so the map is believed instead. In a
 // cluster of such nodes, every message of PUBLISH is taken from one node, to which the others
@@ -21,6 +22,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -63,6 +65,7 @@ class Subscriber {
 
  private:
   using Name = std::pair<Kind, std::string>;
+  using FenceId = std::pair<int64_t, uint64_t>;  // its time, and its number
   struct Link {
     enum class State : uint8_t { kDown, kGreeting, kOpen, kTwin };
 
@@ -76,8 +79,8 @@ class Subscriber {
     std::string run_id;
     bool serves = false;
     int64_t served_until_ns = 0;
-    bool has_resigned = false;  // It said so before it left, and the map may not know yet.
-    uint64_t fence = 0;         // The last that it has set, until that is passed.
+    bool has_resigned = false;     // It said so before it left, and the map may not know yet.
+    std::optional<FenceId> fence;  // The last that it has set, until that is passed.
 
     bool has_all() const { return state == State::kOpen && confirmed == sent; }
   };
@@ -95,7 +98,7 @@ class Subscriber {
   void update(Link& link);
   void on_push(Link& link, std::string_view frame);
   void on_source(Link& link, ReplyCursor& cursor);
-  void set_fence(Link& link);
+  void set_fence(Link& link, int64_t time_us);
   void pass_fences();
   void deliver(std::string_view frame);
   bool is_late() const;
@@ -122,7 +125,7 @@ class Subscriber {
     int64_t since_ns = 0;
     std::deque<std::string> held;
   };
-  std::map<uint64_t, Fence> fences_;
+  std::map<FenceId, Fence> fences_;
   uint64_t last_fence_ = 0;
   size_t held_bytes_ = 0;
   bool looks_soon_ = false;

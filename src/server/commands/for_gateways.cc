@@ -67,8 +67,9 @@ void gateway_listen(CommandContext& c) {
 }
 
 void gateway_fence(CommandContext& c) {
-  if (lacks_login(c)) return;
-  c.server.subscriber_links().tell_all();
+  int64_t time_us = 0;
+  if (lacks_login(c) || !c.integer_between(2, 0, INT64_MAX, &time_us)) return;
+  c.server.subscriber_links().tell_all(time_us);
   c.reply.ok();
 }
 
@@ -124,9 +125,9 @@ constexpr CommandSpec kGatewaySubcommands[] = {
                      "client"),
     kClusterRows.row("listen", 2, kOfLink, {}, gateway_listen, "0.2.0", "O(1)",
                      "Makes this connection hear only the messages that are published here."),
-    kClusterRows.row("fence", 2, kOfLink, {}, gateway_fence, "0.2.0",
-                     "O(N) where N is the number of listeners",
-                     "Tells those who listen that a publisher has come over from another node."),
+    kClusterRows.row(
+        "fence", 3, kOfLink, {}, gateway_fence, "0.2.0", "O(N) where N is the number of listeners",
+        "Tells those who listen that a publisher has come over from another node.", "microseconds"),
     kClusterRows.row("ready", 2, kOfLink, {}, gateway_ready, "0.2.0", "O(1)",
                      "Says whether the node leads a shard that can commit."),
     kClusterRows.row("join", 4, kBetweenGateways, {}, gateway_join, "0.5.0", "O(1)",

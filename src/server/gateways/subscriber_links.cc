@@ -11,7 +11,7 @@ namespace holdfast {
 void SubscriberLinks::add(ClientConn& client) {
   look();
   if (!std::exchange(client.listens_everywhere, true)) ids_.push_back(client.id());
-  tell(client);
+  tell(client, 0);
 }
 
 void SubscriberLinks::look() {
@@ -19,24 +19,25 @@ void SubscriberLinks::look() {
   if (source_() != told_) tell_all();
 }
 
-void SubscriberLinks::tell_all() {
+void SubscriberLinks::tell_all(int64_t time_us) {
   if (told_.serves) served_until_ns_ = clients_.clock().mono_ns();
   told_ = source_();
   for (const uint64_t id : ids_) {
     ClientConn* client = clients_.find(id);
-    if (client != nullptr && !client->closing()) tell(*client);
+    if (client != nullptr && !client->closing()) tell(*client, time_us);
   }
 }
 
-void SubscriberLinks::tell(ClientConn& client) const {
+void SubscriberLinks::tell(ClientConn& client, int64_t time_us) const {
   int64_t idle_ms = told_.serves ? 0 : -1;
   if (!told_.serves && served_until_ns_) {
     idle_ms = std::max<int64_t>(1, (clients_.clock().mono_ns() - *served_until_ns_) / kNsPerMs);
   }
-  client.reply.push(3 + told_.others.size());
+  client.reply.push(4 + told_.others.size());
   client.reply.bulk("source");
   client.reply.bulk(told_.run_id);
   client.reply.integer(idle_ms);
+  client.reply.integer(time_us);
   for (const std::string& address : told_.others) client.reply.bulk(address);
   client.flush_soon();
 }

@@ -5,10 +5,11 @@
 // have changed. So it gets this RESP3 push, in order with the messages, at first and at each
 // change:
 //
-//   source RUN_ID IDLE_MS ADDRESS...
+//   source RUN_ID IDLE_MS TIME_US ADDRESS...
 //
-// IDLE_MS is 0 while the node serves slots, the time since it last did, or -1 if it never has. The
-// addresses are those of the other nodes. gateway/session/subscriber.h says what is made of that.
+// IDLE_MS is 0 while the node serves slots, the time since it last did, or -1 if it never has.
+// TIME_US is the time of the change by the wall clock. The addresses are those of the other nodes.
+// gateway/session/subscriber.h says what is made of that.
 //
 // Threads: the reactor's only.
 #pragma once
@@ -37,12 +38,13 @@ class SubscriberLinks {
       : clients_(clients), source_(std::move(source)) {}
 
   void add(ClientConn& client);
-  void tell_all();
+  void tell_all() { tell_all(clients_.clock().wall_us()); }
+  void tell_all(int64_t time_us);
   // Called regularly: tells all if something has changed unannounced.
   void look();
 
  private:
-  void tell(ClientConn& client) const;
+  void tell(ClientConn& client, int64_t time_us) const;
 
   Clients& clients_;
   const std::function<Source()> source_;
