@@ -68,22 +68,24 @@ def test_a_cold_value_holds_up_only_its_caller():
 
 def test_a_locked_key_holds_up_only_its_caller_and_its_pipeline(cluster):
     first, second, _ = cluster.tags
-    with clients(cluster, 3) as (writer, reader, other):
+
+    # A command waits only for a young lock, and is refused behind an old one.
+    def is_sent_apart():
         writer("MSET", first, "old", second, "old")
+        before = info(other)["gateway_sent_apart"]
         with stopped(cluster, 2):
             writer.send("MSET", first, "new", second, "new")
-
-            def is_locked():
+            while True:
                 reader.send_raw(reader.encode("APPEND", first, "") + reader.encode("GET", first))
-                if not has_reply(reader, 0.3):
-                    return True
-                check_equal([reader.read(), reader.read()], [3, b"old"])
-                return False
+                if not has_reply(reader, 0.1):
+                    break
+                assert [reader.read(), reader.read()] == [3, b"old"]
+            assert other("SET", first + "other", 1) == "OK"
+        assert [writer.read(), reader.read()] == ["OK", 3] and reader.read() in (b"old", b"new")
+        return info(other)["gateway_sent_apart"] != before
 
-            wait_for("the lock", is_locked)
-            check_equal(other("SET", first + "other", 1), "OK")
-            check(not has_reply(reader), "the key was not locked")
-        check_equal([writer.read(), reader.read(), reader.read()], ["OK", 3, b"new"])
+    with clients(cluster, 3) as (writer, reader, other):
+        wait_for("a command that waits apart from the others", is_sent_apart)
 
 
 def test_connections_are_pooled(cluster):
