@@ -4,15 +4,13 @@ mode: standalone
 
 resp:
   bind: [127.0.0.1]  # for clients on other hosts, add this host's address and set a password
-  port: 6379
+  port: 6380
   # password: ""
 
 data:
-  dir: /dev/shm/holdfast-test-cv9m7867/data  # relative to the working directory
+  dir: ./data  # relative to the working directory
 
 engine:
   type: disk
-  wal_bytes: 67108864
 
 durability: always  # a write is on disk before it is acknowledged
-log.file: /dev/shm/holdfast-test-cv9m7867/log
