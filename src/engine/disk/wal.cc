@@ -137,7 +137,8 @@ bool Wal::gathers() {
 // Issues what waits, while a write may be in flight and the ring has room.
 // Only a completed write shows that the device works, so a batch is a small part of the ring.
 void Wal::issue() {
-  const uint64_t most = std::min(kBatchBytes, identity_.ring_blocks / 16 * kWalPayload);
+  uint64_t most = std::min(kBatchBytes, identity_.ring_blocks / 16 * kWalPayload);
+  if (mutant(Mutant::kAdmitAll)) most = kBatchBytes;
   while (!pending_.empty() && may_issue() && failure_.ok()) {
     const uint64_t room = std::min(free_blocks(), allowed_ - next_.block) * kWalPayload;
     uint64_t bytes = 0;
