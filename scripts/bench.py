@@ -29,8 +29,8 @@ few       durable SETs of 1 to 16 clients, one at a time, beside Redis with appe
 documents JSON documents beside strings and Kvrocks, indexes at two sizes, and vectors
 queues    a queue that is larger than memory, and other large values, beside Redis and Kvrocks; not
           by default, because it needs 30 GB of disk
-overload  a group and three shards under 2 and 10 times the writes that they can serve, LREM in a
-          backlog, and a deposed shard among ten; not by default: it takes a quarter of an hour
+overload  a group and three shards under 2 and 10 times the writes that they can serve, and LREM
+          in a backlog; not by default, because it takes a quarter of an hour
 rollback  processor time of a transaction with transaction.rollback and without; not by default
 against   this build beside another one, --against PROGRAM: processor time a command, and memory;
           not by default

@@ -19,7 +19,7 @@ from benchmark.gateway import Node, local_cluster
 from benchmark.jobs import Queue, jobs_in
 from benchmark.probes import Pinger, forget_peak, peak_bytes
 from benchmark.replicated import Group
-from benchmark.servers import ROOT, Load, Rival, encoded, fail, fill, settle
+from benchmark.servers import ROOT, Rival, encoded, fail, settle
 
 SECONDS = 4
 LIMIT_MB = 1280
@@ -127,29 +127,6 @@ def backlog(options: argparse.Namespace, directory: pathlib.Path) -> None:
               f"{others.busy_ms:.0f} ms; {shape.epochs() - before} new epochs")
 
 
-def deposed(options: argparse.Namespace, directory: pathlib.Path) -> None:
-    """The node that leads ten shards loses one of them, with writes that are not committed."""
-    with local_cluster(options, directory, shards=10) as base:
-        gateway, node = Node("gateway", base), Node("s1", base + 11)
-        log = directory / "cluster-10/s1/log"
-        while node.cli("EPOCH").count("\nprimary\n") < 10:
-            for shard in range(1, 11):
-                gateway.cli("SHARD", "HANDOVER", str(shard), "11")
-            time.sleep(1)
-        fill(node, 5_000_000)
-        waits = []
-        for shard in range(1, 6):
-            with Load(gateway, ["-P", "16"], 100_000):
-                with Pinger(node.port, node.info("process_id")) as others:
-                    gateway.cli("SHARD", "FAILOVER", str(shard))
-                    time.sleep(5)
-            if f"reloaded shard={shard}" in log.read_text():
-                waits.append(f"{others.wait_ms:.0f} ({others.busy_ms:.0f})")
-        print("\nOne of ten shards with 5 million keys is deposed and reloaded. The longest wait "
-              "at its node in ms,\nand in brackets the longest work: "
-              f"{', '.join(waits) or 'no reload'}")
-
-
 def overload(options: argparse.Namespace, directory: pathlib.Path) -> None:
     print(f"\noverload: SETs are offered for {SECONDS} s at a multiple of the peak rate. The "
           "columns are the rate as a share of\nthat peak, failed requests, the most resident MB of "
@@ -174,5 +151,3 @@ def overload(options: argparse.Namespace, directory: pathlib.Path) -> None:
         shutil.rmtree(place)
     if "backlog" in (options.only or ["backlog"]):
         backlog(options, directory)
-    if "deposed" in (options.only or ["deposed"]):
-        deposed(options, directory)
