@@ -58,7 +58,7 @@ class Sentinel {
   static bool has_channel(std::string_view name);
 
   void activate();
-  // It knows enough to answer.
+  // This gateway knows enough of the others to answer a client.
   bool is_settled() const { return settled_; }
   bool is_healthy() const { return is_healthy_; }
   const Peer& named() const { return named_; }

@@ -90,7 +90,7 @@ class Steps {
 
   bool is_waiting() const { return static_cast<bool>(waiter_); }
   bool may_go_on() const { return !waiter_ || is_ready_(); }
-  // These two return true if the command has ended.
+  // begin() and go_on() return true if the command has ended.
   bool begin(Async<> command) {
     HF_ASSERT(!command_);
     command_.emplace(std::move(command));

@@ -124,7 +124,7 @@ class ClientConn : public ConnHandler, public ClientMemory::Client, public Intak
     const uint64_t bytes = output.position() - before_push;
     check_piled_up(output.unsent_bytes() - bytes, bytes);
   }
-  // The same for `bytes` that wait anywhere. `pushed`: the size of a message on top of them.
+  // Closes a client for which too many `bytes` wait. `pushed` is the size of a further message.
   void check_piled_up(uint64_t bytes, uint64_t pushed = 0);
 
   void on_readable() override;

@@ -19,7 +19,7 @@ struct PlanRow {
 constexpr CommandPlan runs_here(CommandPlan::Handler handler) {
   return {.route = CommandRoute::kHere, .in_multi = false, .here = handler};
 }
-// The same, but only when all earlier requests have been answered.
+// The handler runs only when all earlier requests have been answered.
 constexpr CommandPlan runs_alone(CommandPlan::Handler handler) {
   CommandPlan plan = runs_here(handler);
   plan.alone = true;

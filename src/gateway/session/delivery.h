@@ -76,7 +76,7 @@ class Delivery final : public ReplySink {
   NodeCall& take_call();
   // Gives a write the number by which the shard of its keys knows it again.
   void number_write(NodeCall& call);
-  // The same for a script without keys, whose number names the slot `home`.
+  // Gives a script without keys a number that names the slot `home`.
   void number_at(SlotId home, NodeCall& call);
   void number_watch(NodeCall& call) { call.number = next_number_++; }
   void send(NodeCall& call, std::string_view bytes);

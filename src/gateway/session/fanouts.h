@@ -24,7 +24,7 @@ class Fanouts {
   // Takes the place of the current command's reply. Its parts are to be added, and then sent.
   Fanout& begin(const CommandPlan& plan);
   NodeCall& add_part(Fanout& fanout, SlotId slot);
-  // These send Fanout::request to every primary, or to those that have the slots.
+  // ask_all() sends Fanout::request to every primary, and ask_within() to those of the slots.
   void ask_all(Fanout& fanout, bool fails_fast = false);
   void ask_within(Fanout& fanout, const std::vector<SlotRange>& slots);
   void on_all_parts(Fanout& fanout);

@@ -1,6 +1,6 @@
 // Forwarder: turns the requests of one client into calls, as their plans say.
 //
-// Its methods that return a bool return false if the request cannot go yet. Nothing has been sent
+// forward() and the methods below it return false if a request cannot go yet. Nothing has been sent
 // then, and Delivery::holds() until it is worth another try.
 //
 // Threads: the reactor's only.
@@ -37,7 +37,7 @@ class Forwarder {
   };
   Slots slots_of(int db, const Command& command, CommandArgs args) const;
 
-  // These send at once. The reply is the client's, unless the call has a `result`.
+  // The send methods never wait. The reply is the client's, unless the call has a `result`.
   void send(NodeCall& call, SlotId slot, std::string_view bytes, bool writes);
   void send_to(SlotId slot, const ClientRequest& request);  // as a read
   Fanout& send_to_all(std::string_view bytes, const CommandPlan& plan,

@@ -1,4 +1,4 @@
-// Which calls of one client must not overtake each other (G2 in delivery.h).
+// Overtaking: the rules for which calls of one client must keep their order (G2 in delivery.h).
 #pragma once
 
 #include <vector>

@@ -74,8 +74,8 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   // Hands the request to its part, as soon as it can go.
   Async<> forward(ClientRequest& request);
   Async<> all_answered();
-  // These give the whole reply of a node, the merged replies of all primaries, and the answers of
-  // the other gateways.
+  // ask() gives the whole reply of a node, ask_primaries() the merged replies of all primaries, and
+  // ask_gateways() the answers of the other gateways.
   Async<std::string> ask(std::string question, Question how);
   Async<std::string> ask_primaries(std::string question, CommandPlan plan);
   Async<OtherGateways::Answers> ask_gateways(std::vector<std::string> question);
