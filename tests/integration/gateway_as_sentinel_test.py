@@ -53,6 +53,8 @@ def test_a_change_is_announced(shape):
         check_equal(ask(named, *ADDRESS[:2], "another"), None)
         with Client(others[0]) as listener:
             listener("SUBSCRIBE", "+switch-master")
+            ask(others[1], "PUBLISH", "+switch-master", "from a client")
+            check_equal(listener.read()[-1], b"from a client")
             servers[named].kill()
             check_equal(listener.read()[-1].decode(),
                         f"mymaster 127.0.0.1 {named} 127.0.0.1 {named_by_all(others)}")

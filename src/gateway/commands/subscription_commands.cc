@@ -1,7 +1,6 @@
-// SUBSCRIBE and its kin. The Subscriber listens at the nodes, except to the channels of a Sentinel,
-// on which the gateway itself publishes.
+// SUBSCRIBE and its kin. The Subscriber listens at the nodes. A client that has not logged in gets
+// only what the gateway itself announces as a Sentinel.
 #include <algorithm>
-#include <iterator>
 
 #include "gateway/commands/families.h"
 #include "gateway/gateway.h"
@@ -38,17 +37,18 @@ Async<bool> listen_at_nodes(GatewaySession& session, SubscriptionKind kind, Comm
 Async<> subscribe(GatewaySession& session, ClientRequest& request) {
   const SubscriptionKind kind = subscription_kind(request.command->spec.name);
   const Topology& topology = session.nodes.topology;
-  std::vector<std::string_view> names;
-  for (const std::string_view name : request.args.subspan(1)) {
+  const CommandArgs names = request.args.subspan(1);
+  for (const std::string_view name : names) {
     if (kind == SubscriptionKind::kShard && !topology.spans_shards() &&
-        topology.slot_for(0, name) != topology.slot_for(0, request.args[1])) {
+        topology.slot_for(0, name) != topology.slot_for(0, names[0])) {
       co_return session.replies.error(errors::kCrossSlot);
     }
-    if (kind != SubscriptionKind::kChannel || !Sentinel::has_channel(name)) names.push_back(name);
   }
-  if (names.size() + 1 < request.args.size()) session.gateway.sentinel().activate();
+  if (std::ranges::any_of(names, Sentinel::has_channel)) session.gateway.sentinel().activate();
   bool listens = true;
-  if (!names.empty()) listens = co_await listen_at_nodes(session, kind, names);
+  if (!session.front.access().needs_auth(session)) {
+    listens = co_await listen_at_nodes(session, kind, names);
+  }
   if (listens) {
     session.run_here(request);
   } else {

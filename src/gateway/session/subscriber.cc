@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/mutant.h"
 #include "base/text/parse_number.h"
+#include "gateway/sentinel.h"
 #include "options/notify_class.h"
 #include "store/glob.h"
 #include "store/key.h"
@@ -42,6 +43,13 @@ Subscriber::Subscriber(FrontClient& client, Nodes& nodes, ReplyQueue& replies,
 
 // --- subscriptions ---
 
+bool Subscriber::is_of_sentinel() const {
+  const auto has = [](const Name& name) {
+    return name.first == Kind::kChannel && Sentinel::has_channel(name.second);
+  };
+  return std::ranges::all_of(names_, has) && std::ranges::all_of(asked_, has);
+}
+
 bool Subscriber::belongs(const Name& name, const Link& link) const {
   if (relay_ == nullptr || name.first == Kind::kPattern) return true;
   if (name.first == Kind::kShard) return link.node == nodes_.topology.owner(slot_of(name.second));
@@ -72,6 +80,7 @@ void Subscriber::ask(Kind kind, CommandArgs names) {
 
 bool Subscriber::is_ready() const {
   const bool is_patient = nodes_.clock().mono_ns() - asked_ns_ < kMomentNs;
+  if (!is_patient && is_of_sentinel()) return true;
   bool has_source = false;
   for (const auto& [number, link] : links_) {
     const bool is_open = link->has_all();
@@ -148,7 +157,7 @@ void Subscriber::update(Link& link) {
 }
 
 void Subscriber::close(const Link& link) {
-  if (client_.closing() || mutant(Mutant::kMissMessages)) return;
+  if (client_.closing() || is_of_sentinel() || mutant(Mutant::kMissMessages)) return;
   log_info("a subscriber is closed: it may have missed messages",
            {{"client", client_.id()}, {"node", link.node->address}});
   client_.close_after_reply();
@@ -272,7 +281,7 @@ void Subscriber::on_push(Link& link, std::string_view frame) {
     if (!link.fence) return deliver(frame);
     fences_.at(*link.fence).held.emplace_back(frame);
     held_bytes_ += frame.size();
-    if (held_bytes_ > kMostHeldBytes) close(link);
+    if (held_bytes_ > kMostHeldBytes) client_.close_after_reply();
     return;
   }
   if (type.text == "sunsubscribe") {  // A Redis says so by itself when the slot has left it.
@@ -316,7 +325,7 @@ void Subscriber::on_source(Link& link, ReplyCursor& cursor) {
 // Any node answers this question, whatever its state and version, and a broken link needs no
 // answer.
 void Subscriber::set_fence(Link& link, int64_t time_us) {
-  if (mutant(Mutant::kNoFence)) return;
+  if (is_of_sentinel() || mutant(Mutant::kNoFence)) return;
   const FenceId number{std::max(time_us, link.fence ? link.fence->first : 0), ++last_fence_};
   link.fence = number;
   fences_[number].since_ns = nodes_.clock().mono_ns();

@@ -11,6 +11,9 @@
 //    until all other nodes have answered a question. Their earlier messages have come by then.
 //    Such *fences* of several nodes may arrive in any order, so they pass in that of their times.
 //
+// G9 does not cover a client that has only the channels of a Sentinel. It must stay connected when
+// a node fails, because that is when the gateway has something to announce.
+//
 // Redis and older versions do not tell when they serve, so the map is believed instead. In a
 // cluster of such nodes, every message of PUBLISH is taken from one node, to which the others
 // *relay* it.
@@ -85,6 +88,7 @@ class Subscriber {
     bool has_all() const { return state == State::kOpen && confirmed == sent; }
   };
 
+  bool is_of_sentinel() const;
   bool belongs(const Name& name, const Link& link) const;
   bool matters(const Link& link) const;
   void add_link(GatewayNode& node);
