@@ -2,10 +2,12 @@
 three shards with three durable copies each."""
 import argparse
 import pathlib
+import socket
 import statistics
+import time
 
 from benchmark.gateway import Node, local_cluster, start_gateway
-from benchmark.servers import Rival, benchmark
+from benchmark.servers import Rival, benchmark, encoded, fail
 from benchmark.speed import table_head, table_row, wanted
 
 Load = tuple[Rival, str]  # who is asked, and the arguments of tests/programs/load.cc
@@ -31,13 +33,46 @@ def cases(atomic: Rival, split: Rival) -> list[tuple[str, Load, Load, float]]:
         ("MSET : SET, c=1", (atomic, f"-c 1 {mset}"), one_set, 0.001),
         ("LMOVE : SET, c=1", (atomic, "-c 1 LMOVE {b}long {c}other LEFT RIGHT"), one_set, 0.001),
         ("MSET : one slot", *and_on_one_slot(mset), 0.01),
-        ("hot MSET : one slot", *and_on_one_slot("MSET {b}hot 1 {c}hot 1"), 0.001),
+        ("hot MULTI : one slot", *and_on_one_slot("-t multi MSET {b}hot 1 {c}hot 1"), 0.01),
+        ("MULTI c=1 P=500 : one slot", *and_on_one_slot(f"-c 1 -P 500 -t multi {mset}"), 0.03),
         ("EVAL : one slot", *and_on_one_slot(f"EVAL {SCRIPT} 2 {B}n {C}n"), 0.01),
-        ("hot EVAL : one slot", *and_on_one_slot(f"EVAL {SCRIPT} 2 {{b}}n {{c}}n"), 0.001),
+        ("hot EVAL : one slot", *and_on_one_slot(f"EVAL {SCRIPT} 2 {{b}}n {{c}}n"), 0.005),
         ("MGET P=16 : split", *both(f"-P 16 MGET {A} {B} {C}"), 0.1),
         ("MGET P=1 : split", *both(f"MGET {A} {B} {C}"), 0.02),
         ("MSET P=16 : split", *both(f"-P 16 {mset}"), 0.05),
     ]
+
+
+def seconds_for(gateway: Rival, request: bytes) -> float:
+    with socket.create_connection(("127.0.0.1", gateway.port), timeout=600) as server:
+        began = time.monotonic()
+        server.sendall(request + encoded(b"ECHO", b"the end"))
+        reply = bytearray()
+        while not reply.endswith(b"the end\r\n"):
+            reply += server.recv(1 << 16) or fail("the gateway has closed the connection")
+        if b"-" in reply:
+            fail(f"a long request has failed: {bytes(reply[-200:])!r}")
+        return time.monotonic() - began
+
+
+def long_requests(gateway: Rival, runs: int) -> None:
+    """Each step goes to the same keys, which is the worst case."""
+    def script(steps: int) -> bytes:
+        pushes = b"for i = 1, %d do redis.call('rpush', KEYS[2], i) end" % steps
+        return encoded(b"EVAL", pushes, b"2", b"{b}none", b"{c}pushed")
+
+    def moves(steps: int) -> bytes:
+        move = encoded(b"LMOVE", b"{c}pushed", b"{b}moved", b"LEFT", b"RIGHT")
+        return encoded(b"MULTI") + move * steps + encoded(b"EXEC")
+
+    times = []
+    for _ in range(runs):
+        times.append([seconds_for(gateway, request(steps))
+                      for steps in (1000, 10_000) for request in (script, moves)])
+        gateway.cli("DEL", "{b}moved")
+    medians = [statistics.median(each) for each in zip(*times)]
+    for name, few, many in zip(("calls of a script", "LMOVEs in MULTI"), medians, medians[2:]):
+        print(f"{name}: 1,000 take {few:.2f} s and 10,000 {many:.2f} s, {many / few:.1f} times that")
 
 
 def spanning(options: argparse.Namespace, directory: pathlib.Path) -> None:
@@ -57,5 +92,7 @@ def spanning(options: argparse.Namespace, directory: pathlib.Path) -> None:
             rates, p99s = ([statistics.median(run[side][figure] for run in runs) for side in (0, 1)]
                            for figure in (0, 1))
             table_row(name, rates, p99s)
+        if "long" in (options.only or ["long"]):
+            long_requests(atomic, options.runs)
         for gateway in atomic, split:
             gateway.stop()

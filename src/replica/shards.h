@@ -93,12 +93,13 @@ class Shards {
     return only_ != nullptr ? only_->keyspace().physical(db) : static_cast<DbId>(db);
   }
 
-  // --- all that is served here ---
+  // --- all that is served here, or only by the shard that is given ---
   // As Keyspace::scan: goes through the slots of one shard after another.
-  uint64_t scan(DbId db, uint64_t cursor, const std::function<void(Object*)>& visit) const;
-  uint64_t size(DbId db) const;
+  uint64_t scan(DbId db, uint64_t cursor, const std::function<void(Object*)>& visit,
+                Shard* only = nullptr) const;
+  uint64_t size(DbId db, Shard* only = nullptr) const;
   // Null when there is no key.
-  Object* random_object(DbId db, Random& random) const;
+  Object* random_object(DbId db, Random& random, Shard* only = nullptr) const;
 
   // --- all that is here ---
   template <typename Number>

@@ -180,7 +180,7 @@ Functions::Functions(const ScriptLimits& limits, const Keyspace& keyspace)
 }
 
 void Functions::make_machine() {
-  machine_ = std::make_unique<LuaMachine>(limits_);
+  machine_ = std::make_shared<LuaMachine>(limits_);
   machine_->lock();
   lua_State* lua = machine_->lua();
   lua_newtable(lua);
@@ -310,7 +310,7 @@ void Functions::sync() {
 
 void Functions::run(const Function& function, const ScriptCall& call) {
   lua_rawgeti(machine_->lua(), LUA_REGISTRYINDEX, function.function);
-  machine_->run(call, false, function.name);
+  machine_->run(call, false);
 }
 
 }  // namespace holdfast

@@ -75,7 +75,7 @@ class Functions {
 
   const ScriptLimits& limits_;
   const Keyspace& keyspace_;
-  std::unique_ptr<LuaMachine> machine_;
+  std::shared_ptr<LuaMachine> machine_;
   std::map<std::string, Library> libraries_;
   struct Place {
     const Library* library;

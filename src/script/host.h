@@ -33,13 +33,16 @@ class ScriptHost {
   virtual std::optional<bool> permits(std::span<const std::string_view> args) const = 0;
   // Called now and then while the script computes. Returns the error to end it with, or nothing.
   virtual std::string_view interrupt() = 0;
-  // For math.random, if the script may be run again and must then do the same.
-  virtual std::optional<int32_t> random_seed() const { return {}; }
+  // Whether call() may suspend the script, so that others run before it returns.
+  virtual bool suspends() const { return false; }
+  // Such a script has a generator of its own for math.random, which begins with this.
+  virtual uint64_t random_seed() const { return 0; }
 };
 
 // One run of a script or function.
 struct ScriptCall {
   ScriptHost& host;
+  std::string_view name;  // for errors
   std::span<const std::string_view> keys, args;
   ReplyWriter& reply;
 };

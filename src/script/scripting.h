@@ -2,6 +2,7 @@
 // of each shard. Each is made when it is first used.
 #pragma once
 
+#include <list>
 #include <map>
 #include <memory>
 
@@ -31,7 +32,9 @@ class Scripting {
   }
   void forget(const Keyspace& of) { functions_.erase(&of); }
 
-  ScriptRun* running = nullptr;  // set by the run itself
+  // The runs themselves keep these up to date.
+  ScriptRun* running = nullptr;
+  std::list<ScriptRun*> over_shards;  // suspended or running, the oldest first
 
  private:
   const ScriptLimits limits_;

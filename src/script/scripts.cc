@@ -9,8 +9,8 @@
 namespace holdfast {
 namespace {
 
-std::unique_ptr<LuaMachine> make_machine(const ScriptLimits& limits) {
-  auto machine = std::make_unique<LuaMachine>(limits);
+std::shared_ptr<LuaMachine> make_machine(const ScriptLimits& limits) {
+  auto machine = std::make_shared<LuaMachine>(limits);
   RedisLibrary::add_eval_functions(*machine);
   machine->lock();
   return machine;
@@ -101,7 +101,7 @@ void Scripts::flush() {
 
 void Scripts::run(const Script& script, const ScriptCall& call) {
   lua_rawgeti(machine_->lua(), LUA_REGISTRYINDEX, script.function);
-  machine_->run(call, true, script.sha);
+  machine_->run(call, true);
 }
 
 }  // namespace holdfast

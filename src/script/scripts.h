@@ -60,7 +60,7 @@ class Scripts {
   };
 
   const ScriptLimits& limits_;
-  std::unique_ptr<LuaMachine> machine_;
+  std::shared_ptr<LuaMachine> machine_;
   std::unordered_map<Sha1, Script, Hash> scripts_;
   size_t script_bytes_ = 0;
 };

@@ -62,8 +62,7 @@ class CallOrigin {
   // Not null: the call is part of a run of this request, and must touch no data itself.
   CrossShardRequest* cross_shard = nullptr;
   bool replays = false;  // It has been run before, and shown to monitors then.
-  // A script that reaches for another slot before it has changed anything may begin anew as such a
-  // request.
+  // A script that reaches for another slot may begin anew as such a request.
   virtual bool may_span_shards() const { return false; }
   bool is_trial = false;  // The call is tried for such a request, which has locked its keys.
   std::vector<LockedKey>* looked_for = nullptr;  // If set, it gets every key that is asked for.
@@ -135,7 +134,7 @@ class CommandContext : public Call {
     origin.progress = std::move(progress);
     origin.repeat_call(after_ms);
   }
-  // The script has changed nothing, and is to begin anew as a cross-shard request.
+  // The script, and any transaction around it, is to be undone and to begin anew over shards.
   void reach_out() { waits_ = reaches_out_ = true; }
   bool reaches_out() const { return reaches_out_; }
   // The command is part of such a request, and is lent whichever keys of other shards it looks for.
@@ -224,6 +223,7 @@ class CommandContext : public Call {
   // The nested command has run; `errors`: how many error replies it gave.
   void take_from_nested(const CommandContext& nested, uint64_t errors) {
     observe(nested.observed());
+    if (nested.reaches_out_) reach_out();
     if (&nested.reply == &reply) nested_errors_ += errors;
   }
   uint64_t nested_errors() const { return nested_errors_; }

@@ -1,7 +1,12 @@
-// Session: which requests use several shards, and which have to wait for their locks.
+// Session: which requests use several shards, how they end, and which have to wait for their locks.
+#include <algorithm>
+#include <set>
+#include <tuple>
 #include <utility>
 
 #include "server/commands/scripting.h"
+#include "server/cross_shard/cross_shard.h"
+#include "server/cross_shard/cross_shard_request.h"
 #include "server/script_run.h"
 #include "server/server.h"
 
@@ -59,11 +64,8 @@ Route Session::widen(Route route, const Command& named, std::span<const std::str
   visit_commands(queue, *command, args, settings.db, [&](const Command& each, auto words, int db) {
     if (route.spans || !each.arity_ok(words.size())) return;
     if (each.has(kNoMandatoryKeys)) {
-      // In a transaction, a script cannot start over if its key is at another shard of this node.
-      const bool may_leave = queue != nullptr && route.keyless && shards.served().size() > 1;
-      route.spans =
-          crosses || may_leave ||
-          (script_flags(server_, route.shard, each, words) & kScriptAllowCrossShardKeys) != 0;
+      route.spans = crosses || (script_flags(server_, route.shard, each, words) &
+                                kScriptAllowCrossShardKeys) != 0;
     } else if (uses_unnamed_keys(each, words, db)) {
       route.spans = true;
     } else if (crosses) {
@@ -116,6 +118,101 @@ bool Session::waits_for_locks(const Command& command, const ParsedRequest& reque
   locked_out_ = of_gateway() ? overdue : overdue && now_ns - received_ns_ > kPatienceNs;
   if (!overdue) found.shard->locks().hold_back(found.slots);
   return !locked_out_;
+}
+
+// `request`: as the last call has left it, if there was one.
+void Session::run_over_shards(CommandContext& context, const Route& route, const WriteTag& number,
+                              bool traced, bool rolls_back,
+                              std::unique_ptr<CrossShardRequest> request) {
+  const Command& command = context.command;
+  const bool starts_over = request != nullptr && request->starts_over();
+  if (request == nullptr || starts_over || &request->home() != route.shard) {
+    const auto wake = [this] {
+      if (block_reason_ == BlockReason::kShards) unblock();
+    };
+    const bool shares = !starts_over && !traced && !tag_guards_ && tracking == nullptr;
+    CrossShard& all = *server_.cross_shard();
+    request = nullptr;
+    request =
+        std::make_unique<CrossShardRequest>(all.home(*route.shard), shares ? &all.line() : nullptr,
+                                            context, queue_of(command), rolls_back, wake);
+  }
+  if (request->waits()) {
+    cross_shard_request_ = std::move(request);
+    tag = number;
+    return block(BlockReason::kShards);
+  }
+  const uint64_t start = output.position();
+  Executor& executor = server_.executor();
+  executor.begin(context, route, 0);
+  const bool decided = decide_group(request->group(), number);
+  if (decided) take_decision(*request, number);
+  const int64_t now_ns = server_.clock().mono_ns();
+  const CallTimes times{received_ns_, now_ns, now_ns};
+  const CommitPoint wrote = executor.end(context, route, times);
+  if (decided) {
+    if (tracking != nullptr) front.tracking().forget_all_of_caller();  // No shard knows its reads.
+    context.observe(request->context().observed());
+    depends_on.add(context.observed());
+  }
+  if (decided && traced) {
+    trace_reply(context, wrote, times, start, request->id());
+    end_command(&command);
+  } else if (decided) {
+    if (command.has(kNoMandatoryKeys)) mark_as_run(start, false);
+    finish_reply(&command, start, context.observed());
+  } else {
+    refused_writes_->note(number, route.slot, received_ns_);
+    refuse(&command, request->error());
+  }
+  settle_pushes();
+  server_.after_command();
+}
+
+// Emits the decision, and answers all requests of the group but the first, which is this session's.
+// The others were checked when they came, so only their slots and numbers need another look (T7).
+bool Session::decide_group(RequestGroup& group, const WriteTag& number) {
+  const std::vector others(group.requests().begin() + 1, group.requests().end());
+  std::set numbers = {std::tuple(number.gateway, number.session, number.number)};
+  const auto may_share = [&](CrossShardRequest* other) {
+    CommandContext& context = other->context();
+    const Session& session = session_of(context);
+    const WriteTag& its = session.tag;
+    const bool is_new =
+        !its.given() ||
+        (numbers.emplace(its.gateway, its.session, its.number).second &&
+         context.keyspace().catalog().outcomes().find(its).found == Outcomes::Found::kNothing);
+    return is_new && !session.closing() &&
+           server_.shards().serving(static_cast<SlotId>(context.slot())) == &context.shard();
+  };
+  if (!std::ranges::all_of(others, may_share)) group.attempt().fail(kShardChanges);
+  if (!group.decide()) return false;
+  for (CrossShardRequest* other : others) session_of(other->context()).end_shared_request();
+  return true;
+}
+
+void Session::take_decision(CrossShardRequest& request, const WriteTag& number) {
+  CommandContext& context = request.context();
+  const uint64_t start = output.position();
+  request.write_reply();
+  if (in_multi) discard_transaction();
+  if (number.given()) remember_outcome(context, {&context.shard(), context.slot()}, number, start);
+  server_.executor().count_over_shards(context);
+}
+
+// The request must not meet the checks of execute() again, because a refusal would say that it has
+// not run.
+void Session::end_shared_request() {
+  const std::unique_ptr<CrossShardRequest> request = std::move(cross_shard_request_);
+  CommandContext& context = request->context();
+  const uint64_t start = output.position();
+  take_decision(*request, std::exchange(tag, {}));
+  context.observe(context.shard().last_seq());
+  depends_on.add(context.observed());
+  if (context.command.has(kNoMandatoryKeys)) mark_as_run(start, false);
+  finish_reply(&context.command, start, context.observed());
+  is_answered_ = true;
+  if (blocked()) unblock();
 }
 
 }  // namespace holdfast

@@ -12,7 +12,6 @@
 #include "resp/protocol/refusals.h"
 #include "server/commands/scripting.h"
 #include "server/copies.h"
-#include "server/cross_shard/cross_shard.h"
 #include "server/cross_shard/cross_shard_request.h"
 #include "server/script_run.h"
 #include "server/server.h"
@@ -197,20 +196,20 @@ void Session::execute(const ParsedRequest& request, std::span<const std::string_
   if (number.given() && looks_up && answer_again(context, route, number)) return;
   if (number.given() && called->has(kBlocking) && !take_over_wait(number)) return;
   const bool scripted = called->has(kNoMandatoryKeys);
+  const bool has_script = (effective_flags(*called) & kNoMandatoryKeys) != 0;
   const bool nests = scripted || called->has(kRunsQueue);
   if (nests) {
     nesting = {.came_ns = received_ns_, .home = route.keyless ? route.shard : nullptr};
-    if (source == nullptr && (effective_flags(*called) & kNoMandatoryKeys) != 0) {
-      nesting.ends_ns = executor.end_of_scripts(*clock_ns);
-    }
+    if (source == nullptr && has_script) nesting.ends_ns = executor.end_of_scripts(*clock_ns);
   }
+  const bool strict = nests && rolls_back(*this, *called, server_.options());
   if (route.spans) {
-    run_over_shards(context, route, number, request.traced, std::move(under_way));
+    run_over_shards(context, route, number, request.traced, strict, std::move(under_way));
     *clock_ns = server_.clock().mono_ns();
     return;
   }
-  const bool strict = nests && rolls_back(*this, *called, server_.options());
-  const bool undoable = strict || (nests && nesting.ends_ns != 0);
+  const bool undoable =
+      strict || (nests && has_script && (nesting.ends_ns != 0 || may_span_shards()));
   const bool alone = request.traced || called != request.command || undoable;
   executor.begin(context, route, alone ? 0 : run);
   CallTimes times{received_ns_, *clock_ns};
@@ -278,52 +277,6 @@ void Session::run_or_await_pages(CommandContext& context, int64_t* clock_ns) {
     parts.fetch_all(parts.cold_pages_around(*cold.page, neighbours), waker());
   }
   parts.defer_reads(false);
-}
-
-// `request`: as the last call has left it, if there was one.
-void Session::run_over_shards(CommandContext& context, const Route& route, const WriteTag& number,
-                              bool traced, std::unique_ptr<CrossShardRequest> request) {
-  const Command& command = context.command;
-  if (request == nullptr || &request->home() != route.shard) {
-    const auto wake = [this] {
-      if (block_reason_ == BlockReason::kShards) unblock();
-    };
-    request = std::make_unique<CrossShardRequest>(
-        server_.cross_shard()->home(*route.shard), context, queue_of(command),
-        rolls_back(*this, command, server_.options()), wake);
-  }
-  const CrossShardRequest::Outcome outcome = request->step(context);
-  if (outcome == CrossShardRequest::Outcome::kWaits) {
-    cross_shard_request_ = std::move(request);
-    tag = number;
-    return block(BlockReason::kShards);
-  }
-  const uint64_t start = output.position();
-  Executor& executor = server_.executor();
-  executor.begin(context, route, 0);
-  const bool decided = outcome == CrossShardRequest::Outcome::kPledged && request->decide(context);
-  if (decided && in_multi) discard_transaction();
-  if (decided && number.given()) remember_outcome(context, route, number, start);
-  const int64_t now_ns = server_.clock().mono_ns();
-  const CallTimes times{received_ns_, now_ns, now_ns};
-  const CommitPoint wrote = executor.end(context, route, times);
-  if (decided) {
-    executor.count_over_shards(context);
-    if (tracking != nullptr) front.tracking().forget_all_of_caller();  // No shard knows its reads.
-    depends_on.add(context.observed());
-  }
-  if (decided && traced) {
-    trace_reply(context, wrote, times, start, request->id());
-    end_command(&command);
-  } else if (decided) {
-    if (command.has(kNoMandatoryKeys)) mark_as_run(start, false);
-    finish_reply(&command, start, context.observed());
-  } else {
-    refused_writes_->note(number, route.slot, received_ns_);
-    refuse(&command, request->error());
-  }
-  settle_pushes();
-  server_.after_command();
 }
 
 // The reply from `start` on waits until all that it shows is committed, or is dropped.

@@ -107,16 +107,24 @@ void Executor::run_undoable(CommandContext& context, const Route& route, int64_t
   const ReplyWriter::Mark start = context.reply.mark();
   run(context, clock_ns);
   if (!rollback_.active()) return rollback_.keep();
-  if (const std::string cut = take_cut_short(); !cut.empty() && !context.reply.error_at(start)) {
+  const std::string cut = take_cut_short();
+  const auto undo = [&](std::string_view error) {
+    context.client.settings.db = db;
+    stats_.expired_keys = expired_keys;
+    return rollback_.undo(error);
+  };
+  if (context.reaches_out()) {
+    undo({});
+    return;
+  }
+  if (!cut.empty() && !context.reply.error_at(start)) {
     context.reply.output().rewind(start.position);  // A script has caught the error.
     context.reply.error(cut);
   }
   const std::optional<std::string> error = context.reply.error_at(start);
   if (!error) return rollback_.keep();
 
-  const std::vector<Rollback::Key> keys = rollback_.undo(*error);
-  context.client.settings.db = db;
-  stats_.expired_keys = expired_keys;
+  const std::vector<Rollback::Key> keys = undo(*error);
   if (keys.empty()) return;
   ++(context.command.has(kRunsQueue) ? stats_.undone_transactions : stats_.undone_scripts);
   // The error may tell that a key has expired. That must stay true on a node with a slower clock.
@@ -162,7 +170,7 @@ void Executor::run_nested(CommandContext& outer, ReplyWriter& reply, const Comma
   if (command.has(kWrite) && outer.has_shard() &&
       outer.shard().entry_bytes() > Shard::kMaxEntryBytes) {
     reason = errors::kEntryFull;
-  } else if (shards_.in_cluster() &&
+  } else if (shards_.in_cluster() && !(outer.origin.is_trial && command.on_all_keys()) &&
              router_.route_of_keys(outer.client.settings.db, command, args).slot ==
                  Route::kNoSlot &&
              !router_.may_look_everywhere(command)) {

@@ -57,7 +57,7 @@ class Executor {
   // `clock_ns`: monotonic time of the call's start, set to its end.
   void run(CommandContext& context, int64_t* clock_ns);
   // If the reply is an error, nothing has changed. With `precaution`, that holds only if a script
-  // was ended for its time.
+  // was ended for its time, or has reached for another shard.
   void run_undoable(CommandContext& context, const Route& route, int64_t* clock_ns,
                     bool precaution);
   // When scripts that begin now are ended, because the node's primaries would be replaced if they

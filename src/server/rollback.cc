@@ -88,7 +88,7 @@ std::vector<Rollback::Key> Rollback::undo(std::string_view error) {
       trace.keys.emplace_back(effect.db, effect.key.hash);
     });
     shard->undo_effects();
-    if (!trace.keys.empty()) shard->traces().undid(std::move(trace));
+    if (!trace.keys.empty() && !error.empty()) shard->traces().undid(std::move(trace));
   }
   pubsub_.take_held();
   relay_.take_pending();

@@ -4,8 +4,9 @@
 // answers with an error, undo() leaves no trace of it in the data, the log or any subscriber's
 // output. Commands whose work could not be undone are refused meanwhile.
 //
-// A script that may have to be ended for its time is begun *as a precaution*: it behaves as without
-// rollback, and is kept as soon as it does what could not be undone.
+// A script that may have to be ended for its time, or to start over at several shards, is begun *as
+// a precaution*: it behaves as without rollback, and is kept as soon as it does what could not be
+// undone.
 //
 // Threads: the reactor's only.
 #pragma once
@@ -43,7 +44,7 @@ class Rollback {
   std::string admit(const Command& command);
 
   // One of these two ends it; keep() does nothing if it has ended. undo() gives the keys that had
-  // changed.
+  // changed; without an error, it leaves no trace for WHY.
   struct Key {
     Shard* shard;
     DbId db;

@@ -1,6 +1,8 @@
 // See script_run.h.
 #include "server/script_run.h"
 
+#include <algorithm>
+
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/reactor/beacon.h"
@@ -50,6 +52,14 @@ bool ScriptRun::may_use_all_keys(const FrontClient& client, const Shards& shards
   return true;
 }
 
+ScriptRun* ScriptRun::busy(Server& server) {
+  const Scripting& all = server.scripting();
+  if (all.running != nullptr) return all.running;
+  const int64_t since_ns = server.clock().mono_ns() - server.options().script_busy_ms * kNsPerMs;
+  const auto found = std::ranges::find(all.over_shards, false, &ScriptRun::stopped);
+  return found != all.over_shards.end() && (*found)->start_ns <= since_ns ? *found : nullptr;
+}
+
 ScriptRun::ScriptRun(CommandContext& c, uint32_t flags, bool read_only_command, bool of_eval,
                      std::string_view its_name)
     : context(c),
@@ -57,16 +67,26 @@ ScriptRun::ScriptRun(CommandContext& c, uint32_t flags, bool read_only_command, 
       eval(of_eval),
       start_ns(c.server.clock().mono_ns()),
       server_(c.server),
+      request_(c.origin.cross_shard),
+      ends_ns_(c.origin.nesting.ends_ns),
       db_(c.client.settings.db),
       read_only_(read_only_command || (flags & kScriptNoWrites) != 0),
       allow_oom_((flags & kScriptAllowOom) != 0),
       any_slot_((flags & kScriptAllowCrossSlotKeys) != 0),
       out_of_memory_(c.server.memory().out_of_memory()) {
   HF_ASSERT(server_.scripting().running == nullptr);
+  if (suspends()) {
+    name = kept_name_ = its_name;
+    const int64_t most_ms = server_.options().cluster_busy_timeout_ms;
+    ends_ns_ = most_ms == 0 ? 0 : start_ns + most_ms * kNsPerMs;
+    std::list<ScriptRun*>& all = server_.scripting().over_shards;
+    place_ = all.insert(all.end(), this);
+  }
   server_.scripting().running = this;
 }
 
 ScriptRun::~ScriptRun() {
+  if (suspends()) server_.scripting().over_shards.erase(place_);
   context.client.settings.db = db_;
   server_.scripting().running = nullptr;
 }
@@ -78,19 +98,35 @@ std::string_view ScriptRun::busy_error() const {
                  "NOSAVE.";
 }
 
-bool ScriptRun::stopped() const {
-  const CrossShardRequest* request = context.origin.cross_shard;
-  return context.reaches_out() || (request != nullptr && request->stopped());
+void ScriptRun::answer(std::string_view user_name, const Command& command,
+                       std::span<const std::string_view> args, ReplyWriter& reply) {
+  HF_ASSERT(command.has(kAllowBusy));
+  const AclUser* user = server_.front().access().acl().find(user_name);
+  if (user == nullptr) return reply.error(busy_error());
+  if (const AclDecision access = user->check(command, args); !access.allowed()) {
+    return reply.error("NOPERM " + acl_denial_text(access, *user, command, args, false));
+  }
+  CommandContext nested(context, reply, command, args, false);
+  command.spec.handler.run(nested);
 }
 
-std::optional<int32_t> ScriptRun::random_seed() const {
-  const CrossShardRequest* request = context.origin.cross_shard;
-  return request == nullptr ? std::nullopt : std::optional(request->random_seed());
+std::string_view ScriptRun::killed_error() const {
+  return eval ? "Error running script: Script killed by user with SCRIPT KILL..."
+              : "Error running function: Script killed by user with FUNCTION KILL";
+}
+
+void ScriptRun::kill() {
+  log_warning("script killed", {{"script", name}});
+  killed_ = true;
+  if (suspends()) request_->fail("ERR " + std::string(killed_error()));
+}
+
+bool ScriptRun::stopped() const {
+  return suspends() ? request_->stops_script() : context.reaches_out();
 }
 
 bool ScriptRun::is_overdue() const {
-  const int64_t ends_ns = context.origin.nesting.ends_ns;
-  return ends_ns != 0 && server_.clock().mono_ns() >= ends_ns;
+  return ends_ns_ != 0 && server_.clock().mono_ns() >= ends_ns_;
 }
 
 std::string_view ScriptRun::end_for_time() {
@@ -102,31 +138,28 @@ std::string_view ScriptRun::end_for_time() {
       "remain, because one of them cannot be undone";
   if (ended_.empty()) {
     begin_long_task();  // Undoing takes time too.
-    CrossShardRequest* request = context.origin.cross_shard;
-    if (request != nullptr) request->fail(kUndone);
-    ended_ = request != nullptr || context.executor.rollback().insist() ? kUndone : kKept;
-    log_warning("a script is ended, because it would cause a failover", {{"script", name}});
+    if (suspends()) request_->fail(kUndone);
+    ended_ = suspends() || context.executor.rollback().insist() ? kUndone : kKept;
+    log_warning("a script is ended, because it has outlasted cluster.busy_timeout_ms",
+                {{"script", name}});
   }
   return ended_.substr(std::string_view("ERR ").size());
 }
 
 std::string_view ScriptRun::interrupt() {
-  if (is_overdue()) return end_for_time();
-  if (context.origin.nesting.ends_ns != 0) begin_long_task();  // The next look may come late.
   if (stopped()) return errors::kScriptRunsAgain;
+  if (is_overdue()) return end_for_time();
+  if (ends_ns_ != 0) begin_long_task();  // The next look may come late.
   if (server_.options().script_busy_ms == 0) return {};
   if (!busy_) {
-    const int64_t took_ms = (server_.clock().mono_ns() - start_ns) / 1'000'000;
+    const int64_t took_ms = (server_.clock().mono_ns() - runs_since_ns_) / kNsPerMs;
     if (took_ms < server_.options().script_busy_ms) return {};
     log_warning("a script runs for long; other clients get BUSY until it ends",
                 {{"script", name}, {"ms", took_ms}});
     busy_ = true;
   }
   server_.serve_while_busy(session_of(context));
-  if (!killed) return {};
-  log_warning("script killed", {{"script", name}});
-  return eval ? "Error running script: Script killed by user with SCRIPT KILL..."
-              : "Error running function: Script killed by user with FUNCTION KILL";
+  return killed_ ? killed_error() : "";
 }
 
 const Command* ScriptRun::find_command(std::span<const std::string_view> args) const {
@@ -174,14 +207,15 @@ std::string ScriptRun::refusal_of_keys(const Command& command,
   const bool on_all_shards = command.on_all_keys() && route.slot == Route::kNoSlot;
   if (on_all_shards && !may_use_all_keys(context.client, server_.shards())) {
     return "'" + command.full_name +
-           "' is not possible inside a script through a gateway, because the keys are on several "
-           "nodes: send it as a command of its own";
+           "' is not possible in this script, because the keys are on several nodes: send it as "
+           "a command of its own";
   }
   if (route.slot == Route::kNoSlot) return {};
   const auto advised = [this](std::string text) {
     if (!context.origin.may_span_shards()) return text;
     return text +
-           ": declare the key, or begin the script with '#!lua flags=allow-cross-shard-keys'";
+           ", and it has done too much to start over: declare the key, or begin the script with "
+           "'#!lua flags=allow-cross-shard-keys'";
   };
   constexpr const char* kOtherSlot =
       "Script attempted to access keys that do not hash to the same slot";
@@ -199,29 +233,34 @@ std::string ScriptRun::refusal_of_keys(const Command& command,
   return {};
 }
 
-// Nothing has to be undone for a script that has only read so far. `refused`: by refusal_of_keys().
-// `had_slot`: before that; a script without keys has not waited for the slot that it has just
-// chosen.
+// Whether the script has to start over as a request over shards, and can. `refused`: by
+// refusal_of_keys(). `had_slot`: before that; a script without keys has not waited for the slot
+// that it has just chosen.
 bool ScriptRun::reaches_out(const Command& command, std::span<const std::string_view> args,
                             bool refused, bool had_slot) {
   const auto slot = static_cast<SlotId>(context.slot());
   const bool held_up =
       !had_slot && context.slot() != Route::kNoSlot && find_obstacle(context.shard(), {slot, slot});
-  return (refused || held_up || uses_unnamed_keys(command, args, context.client.settings.db)) &&
-         !context.origin.nesting.changed && context.outer() == nullptr && !command.on_all_keys() &&
-         context.origin.may_span_shards();
+  if (!refused && !held_up && !uses_unnamed_keys(command, args, context.client.settings.db)) {
+    return false;
+  }
+  if (!context.origin.may_span_shards() || !can_run_over_shards(server_, command)) return false;
+  return context.executor.rollback().insist() ||
+         (!context.origin.nesting.changed && context.outer() == nullptr);
 }
 
 std::string ScriptRun::call(std::span<const std::string_view> args, ReplyWriter& reply) {
-  if (is_overdue()) return std::string(end_for_time());
   if (stopped()) return std::string(errors::kScriptRunsAgain);
+  if (is_overdue()) return std::string(end_for_time());
   const Command* command = find_command(args);
   std::string reason =
       command == nullptr ? "Unknown Redis command called from script" : refusal(*command, args);
-  if (CrossShardRequest* request = context.origin.cross_shard;
-      request != nullptr && reason.empty()) {
+  if (suspends() && reason.empty()) {
     if (command->has(kWrite)) wrote = true;
-    return request->call(context, *command, args, reply);
+    reason = request_->call(context, *command, args, reply);
+    runs_since_ns_ = server_.clock().mono_ns();
+    busy_ = false;
+    return reason;
   }
   if (reason.empty() && server_.shards().in_cluster()) {
     const bool had_slot = context.slot() != Route::kNoSlot;

@@ -7,8 +7,14 @@
 // get BUSY for all but what may end it. One that would outlast cluster.busy_timeout_ms, and so
 // cause a failover, is ended and undone.
 //
+// A script over several shards is suspended in each call (cross_shard/suspended_script.h). Nobody
+// gets BUSY for that, but it has locks, so the same time ends it.
+//
 // Threads: the reactor's only.
 #pragma once
+
+#include <list>
+#include <string>
 
 #include "replica/shards.h"
 #include "script/host.h"
@@ -23,6 +29,8 @@ class ScriptRun final : public ScriptHost {
   // Whether this client's scripts may call KEYS and its like in a cluster's database 0. A gateway's
   // clients expect all keys, which few nodes have.
   static bool may_use_all_keys(const FrontClient& client, const Shards& shards);
+  // The script that runs, or else one over shards that has outlasted script.busy_ms; or null.
+  static ScriptRun* busy(Server& server);
 
   ScriptRun(CommandContext& c, uint32_t flags, bool read_only_command, bool of_eval,
             std::string_view its_name);
@@ -33,17 +41,21 @@ class ScriptRun final : public ScriptHost {
   std::string call(std::span<const std::string_view> args, ReplyWriter& reply) override;
   std::optional<bool> permits(std::span<const std::string_view> args) const override;
   std::string_view interrupt() override;
-  std::optional<int32_t> random_seed() const override;
+  bool suspends() const override { return request_ != nullptr; }
+  uint64_t random_seed() const override { return context.random().next(); }
+  void kill();
 
   // What other clients are answered meanwhile.
   std::string_view busy_error() const;
+  // Answers SCRIPT KILL or its like for a client of the node's own gateway.
+  void answer(std::string_view user_name, const Command& command,
+              std::span<const std::string_view> args, ReplyWriter& reply);
 
   CommandContext& context;
-  const std::string_view name;  // a script's SHA1, a function's name
-  const bool eval;              // SCRIPT KILL ends it, not FUNCTION KILL
+  std::string_view name;  // a script's SHA1, a function's name
+  const bool eval;        // SCRIPT KILL ends it, not FUNCTION KILL
   const int64_t start_ns;
   bool wrote = false;
-  bool killed = false;
 
  private:
   const Command* find_command(std::span<const std::string_view> args) const;
@@ -57,14 +69,21 @@ class ScriptRun final : public ScriptHost {
   bool stopped() const;
   bool is_overdue() const;
   std::string_view end_for_time();
+  std::string_view killed_error() const;
 
   Server& server_;
-  const int db_;  // of the caller: a SELECT holds until the script ends
+  CrossShardRequest* const request_;       // null: the script is at one shard
+  std::string kept_name_;                  // The script may be flushed while it is suspended.
+  std::list<ScriptRun*>::iterator place_;  // in Scripting::over_shards
+  int64_t ends_ns_;                        // 0: never
+  int64_t runs_since_ns_ = start_ns;       // without being suspended
+  const int db_;                           // of the caller: a SELECT holds until the script ends
   const bool read_only_, allow_oom_;
   const bool any_slot_;       // of its shard, in a cluster
   const bool out_of_memory_;  // when it began
   std::string_view ended_;    // why; empty: it has not been ended for its time
-  bool busy_ = false;         // over its time: others are served and refused
+  bool killed_ = false;
+  bool busy_ = false;  // over its time: others are served and refused
 };
 
 }  // namespace holdfast

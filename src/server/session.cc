@@ -284,6 +284,12 @@ size_t Session::run_requests(std::string_view input, int64_t* clock_ns) {
     refused_slots_.clear();
     moves_awaited_ = 0;
   };
+  if (is_answered_ && may_run()) [[unlikely]] {
+    std::vector<std::string_view> words;
+    RequestParser().parse(input, &used, &words, {input.size(), true});
+    is_answered_ = false;
+    waits_since_ns_ = 0;
+  }
   received_ns_ = waits_since_ns_ != 0 ? waits_since_ns_ : read_ns;
   while (may_run()) {
     size_t parsed_to = used;

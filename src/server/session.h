@@ -35,6 +35,7 @@ namespace holdfast {
 
 class CrossShardRequest;
 class Follower;
+class RequestGroup;
 class Server;
 
 // kSave: a checkpoint or the end of the server. kValues: values that are on the device only.
@@ -250,7 +251,10 @@ class Session final : public FrontClient, public CallOrigin {
                     const Route& route);
   bool waits_for_locks(const Command& command, const ParsedRequest& request, const Route& route);
   void run_over_shards(CommandContext& context, const Route& route, const WriteTag& number,
-                       bool traced, std::unique_ptr<CrossShardRequest> request);
+                       bool traced, bool rolls_back, std::unique_ptr<CrossShardRequest> request);
+  bool decide_group(RequestGroup& group, const WriteTag& number);
+  void take_decision(CrossShardRequest& request, const WriteTag& number);
+  void end_shared_request();
   // traced_commands.cc
   std::string trace_refusal(const Command& command, const Route& route);
   void trace_reply(CommandContext& context, const CommitPoint& wrote, const CallTimes& times,
@@ -268,7 +272,8 @@ class Session final : public FrontClient, public CallOrigin {
   std::unique_ptr<Transaction> transaction_;
   std::unique_ptr<CrossShardRequest> cross_shard_request_;  // of the first request in the buffer
   AttemptId traced_lock_;     // the last that this request, if it is traced, has waited for
-  bool reaches_out_ = false;  // that request is a script that has to become one
+  bool reaches_out_ = false;  // that request has a script, and has to become one
+  bool is_answered_ = false;  // That request was decided with another, and only has to be dropped.
   bool tag_guards_ = false;   // `tag` came by BEFORE: it names a write that must not have run
   bool locked_out_ = false;   // that request is refused, because a lock has lasted too long
   KeyRef expected_key_;       // of the next request, for prefetch(); its bytes may be gone

@@ -147,7 +147,7 @@ class Keyspace {
   void hold(Holdings holdings, Seq seq);
   void map_databases(const DbMap& map, Seq seq);
 
-  // --- taking changes back: called by store/effects/undo.cc only ---
+  // --- taking changes back: called by Undo, and for the drafts of trials ---
   // Gives the key another object, or none, and returns the one that it had, or null. This does not
   // count as a change (K1). Afterwards no read of the key waits for an entry behind `last`.
   Object* exchange(DbId db, const KeyRef& key, Object* object, Seq last = UINT64_MAX) noexcept;

@@ -253,6 +253,19 @@ def test_all_at_once_on_a_cluster():
         all_at_once_on_a_cluster(range(1, 9))
 
 
+def test_bullmq_with_many_delayed_jobs_in_database_0():
+    """ROUNDS makes them 10,000."""
+    jobs = 10_000 if ROUNDS else 1200
+    with doors_of(ClusterDoors) as doors, concurrent.futures.ThreadPoolExecutor() as pool:
+        port = doors.ports["lone"]
+        done = pool.submit(node_at, port, "bullmq_delayed.mjs", jobs)
+        wait_for("the first jobs", lambda: done.done() or doors.cluster.ask(
+            "g1", "ZCARD", "bull:delayed:completed") > 0, 300)
+        kill_node(doors, doors.cluster.primary(1))
+        move_ranges(doors.cluster)
+        done.result()
+
+
 def kill_process(server, name):
     pid = children_of(server.process.pid)[name]
     os.kill(pid, signal.SIGKILL)

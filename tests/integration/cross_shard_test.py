@@ -288,14 +288,55 @@ def test_pipelines_of_like_commands_work_when_memory_is_full():
                     [[b"2", b"3"], [b"3", None, b"2"], 1, 1, [b"c", b"job"]])
 
 
+def test_requests_that_wait_for_the_same_keys_share_their_commits():
+    """Some of them fail, which must not harm the others."""
+    def work(n):
+        with three_shards().client("g1", 60) as c:
+            counts = []
+            for turn in range(30):
+                if n == 0 and turn % 10 == 0:
+                    check("no such key" in c.error("RENAME", "{a}none", "b"), "RENAME")
+                counts.append(c("EVAL", both, 2, "a", "b") if n % 2
+                              else transaction(c, ("INCR", "a"), ("INCR", "b")))
+            return counts
+
+    both = "return {redis.call('incr', KEYS[1]), redis.call('incr', KEYS[2])}"
+    client().close()
+    before = figure(three_shards(), "shared_requests")
+    with concurrent.futures.ThreadPoolExecutor(20) as pool:
+        counts = sorted(itertools.chain(*pool.map(work, range(20))))
+    check_equal(counts, [[n, n] for n in range(1, 601)])
+    check(figure(three_shards(), "shared_requests") > before, "no request has shared a commit")
+    nothing_is_left(three_shards())
+
+
+def test_the_transactions_of_a_pipeline_are_gathered():
+    def pipeline(*bodies):
+        return [command for body in bodies for command in [("MULTI",), *body, ("EXEC",)]]
+
+    plain = [[("INCR", "a"), ("RPUSH", "b", n), ("MGET", "a", "c")] for n in range(200)]
+    odd = [[("INCR", "b"), ("INCR", "c")], [], [("INCR", "a"), ("NOSUCH",)], [("PING",)],
+           [("ATOMIC",), ("INCR", "a"), ("INCR", "b")], [("GET",), ("INCR", "c")]]
+    with client() as c, Server() as server, server.client() as single:
+        before = figure(three_shards(), "requests")
+        check_equal(c.pipeline(pipeline(*plain)), single.pipeline(pipeline(*plain)))
+        check(figure(three_shards(), "requests") - before < 50, "each has gone by itself")
+        try:
+            for rollback, body in itertools.product(("no", "yes"), odd):
+                commands = [("CONFIG", "SET", "transaction-rollback", rollback),
+                            *pipeline(*plain[:3], body, *plain[:3], body)]
+                check_equal(str(c.pipeline(commands)), str(single.pipeline(commands)))
+        finally:
+            c("CONFIG", "SET", "transaction-rollback", "no")
+
+
 def test_scripts_with_undeclared_keys():
     with client() as c:
         late = "redis.call('set', KEYS[1], 1) return redis.call('incr', 'b')"
-        check("allow-cross-shard-keys" in c.error("EVAL", late, 1, "a"), "the error names the flag")
-        check_equal(c("EVAL", OVER_SHARDS + late, 1, "a"), 1)
+        check_equal([c("EVAL", late, 1, "a"), c("EVAL", OVER_SHARDS + late, 1, "a")], [1, 2])
         drawn = c("EVAL", "local n = math.random(1e9) redis.call('set', KEYS[1], n) "
                   "pcall(redis.call, 'set', KEYS[2], n) return n", 2, "a", "b")
-        check_equal(c("MGET", "a", "b"), [b"%d" % drawn] * 2, "each run draws the same number")
+        check_equal(c("MGET", "a", "b"), [b"%d" % drawn] * 2)
         c("FUNCTION", "LOAD", "REPLACE", "#!lua name=bank\nredis.register_function('pay', "
           "function(keys) redis.call('decr', keys[1]) return redis.call('incr', keys[2]) end)")
         check_equal(c("FCALL", "pay", 2, "c", "d"), 1)
@@ -312,8 +353,8 @@ def test_a_script_that_runs_again_costs_no_collection_of_garbage():
 
 def test_past_a_limit_nothing_happens():
     with client() as c:
-        endless = "while true do pcall(redis.call, 'incr', KEYS[2]) end"
-        check("at most 1000" in c.error("EVAL", endless, 2, "a", "b"), "calls")
+        endless = "while true do pcall(redis.call, 'set', KEYS[2], string.rep('x', 1e6)) end"
+        check("64 MiB" in c.error("EVAL", endless, 2, "a", "b"), "writes")
         c("SETRANGE", "c", 65 << 20, "x")
         check("64 MiB" in c.error("RENAME", "c", "a"), "bytes")
         check_equal([c("EXISTS", "a", "b"), c("DEL", "c")], [0, 1])

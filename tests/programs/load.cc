@@ -8,7 +8,8 @@
 //        [--wait REPLICAS]     each batch ends with WAIT, whose answer has to be at least that
 //        [--waitaof REPLICAS]  the same with WAITAOF, for the server's own file, too
 //        [--tls]               over TLS, whatever the server's certificate
-//   load [OPTION]... WORD...   sends this command instead of a test; see kRandom
+//   load [OPTION]... WORD...   sends this command instead of a test; see kRandom. With -t multi, it
+//                              is sent between MULTI and EXEC.
 //
 // Prints a line of CSV under a head: requests per second, percentiles of the time that a batch
 // takes in milliseconds, and the share of one processor that this program used.
@@ -95,12 +96,18 @@ std::string encoded(const Words& words) {
 
 // One request of the test. That of "multi" is a transaction of three writes, with five answers.
 std::string request_of(const Options& options) {
-  if (!options.words.empty()) return encoded(options.words);
   if (options.test == "ping_inline") return "PING\r\n";
-  if (options.test != "multi") return encoded(command(options, options.test));
-  std::string writes;
-  for (const char* name : {"set", "incr", "hset"}) writes += encoded(command(options, name));
-  return encoded({"MULTI"}) + writes + encoded({"EXEC"});
+  std::string body = options.words.empty() ? "" : encoded(options.words);
+  if (options.test != "multi") return body.empty() ? encoded(command(options, options.test)) : body;
+  for (const char* name : {"set", "incr", "hset"}) {
+    if (options.words.empty()) body += encoded(command(options, name));
+  }
+  return encoded({"MULTI"}) + body + encoded({"EXEC"});
+}
+
+int answers_of(const Options& options) {
+  if (options.test != "multi") return 1;
+  return options.words.empty() ? 5 : 3;
 }
 
 // Counts whole answers in a stream that comes in pieces.
@@ -192,7 +199,7 @@ class Client {
         batch_[place + digit] = static_cast<char>('0' + number % 10);
       }
     }
-    awaited_ = options.pipeline * (options.test == "multi" ? 5 : 1) + (options.wait > 0);
+    awaited_ = options.pipeline * answers_of(options) + (options.wait > 0);
     sent_ = Clock::now();
     for (std::string_view left = batch_; !left.empty();) {
       const ssize_t wrote = ssl_ == nullptr

@@ -21,6 +21,8 @@ constexpr std::string_view kRunsCommands = R"(
       local words = {}
       for word in command:gmatch('%S+') do words[#words + 1] = word end
       replies[i] = redis.call(unpack(words))
+      -- So many calls on a key make its shard keep a draft of it.
+      for _ = 1, #command % 7 == 0 and 25 or 0 do redis.call('type', words[2]) end
     end
     return replies)";
 
@@ -169,11 +171,11 @@ Asked Workload::run_as_multi(uint32_t client, const Plan& plan) {
   return asked;
 }
 
-// The script declares all its keys, one of them, or none.
+// The script declares all its keys, one of them, or none. It may say that it will use others.
 Asked Workload::run_as_script(uint32_t client, const Plan& plan) {
   const size_t declared = random_.one_in(2) ? plan.keys.size() : random_.below(2);
   const std::string head =
-      declared < plan.keys.size() ? "#!lua flags=allow-cross-shard-keys\n" : "";
+      declared < plan.keys.size() && client % 3 == 0 ? "#!lua flags=allow-cross-shard-keys\n" : "";
   Request call = {"EVAL", head + std::string(kRunsCommands), std::to_string(declared)};
   std::copy_n(plan.keys.begin(), declared, std::back_inserter(call));
   for (const Request& command : plan.commands) {

@@ -11,8 +11,9 @@
 namespace holdfast {
 namespace {
 
+// Only a change of rights between two runs of a transaction makes their calls differ.
 constexpr std::string_view kOtherCalls =
-    "ERR a script over several shards is run repeatedly, and must make the same calls each time";
+    "TRYAGAIN The rights of the user have changed while this transaction was under way";
 
 std::string shard_is_silent(ShardId shard) {
   return "TRYAGAIN Shard " + std::to_string(shard) +
@@ -130,7 +131,6 @@ Attempt::Attempt(Home& home, std::vector<LockedKey> declared, std::function<void
     : home_(home), wake_(std::move(wake)) {
   std::ranges::move(declared, std::inserter(wanted_, wanted_.end()));
   begin();
-  go_on();
 }
 
 Attempt::~Attempt() { end(); }
@@ -140,7 +140,7 @@ void Attempt::begin() {
   home_.attempts_.emplace(id_, this);
   shards_.clear();
   calls_.clear();
-  place_ = sent_ = 0;
+  place_ = mark_ = sent_ = 0;
 }
 
 // An attempt that ends undecided is never decided, so its branches may be dropped (T5).
@@ -181,6 +181,34 @@ const CallResult* Attempt::call(ShardId at, ShardCall call) {
   if (recorded.at == at && recorded.call == call) return &recorded.result;
   fail(kOtherCalls);
   return nullptr;
+}
+
+bool Attempt::take_over(const Attempt& other) {
+  constexpr size_t kMostKeys = 64;  // More make a request too long for the others to wait for.
+  HF_ASSERT(other.state_ == State::kWaiting && other.calls_.empty());
+  const auto is_wanted = [this](const LockedKey& key) {
+    const auto found = wanted_.lower_bound({key.db, key.name});
+    return found != wanted_.end() && found->db == key.db && found->name == key.name;
+  };
+  if (&other.home_ != &home_ || other.wanted_.size() > kMostKeys ||
+      std::ranges::none_of(other.wanted_, is_wanted)) {
+    return false;
+  }
+  wanted_.insert(other.wanted_.begin(), other.wanted_.end());
+  return true;
+}
+
+void Attempt::want_called_keys() {
+  for (const Recorded& recorded : calls_) {
+    wanted_.insert(recorded.call.keys.begin(), recorded.call.keys.end());
+  }
+}
+
+void Attempt::forget_calls() {
+  HF_ASSERT(knows_all() && calls_.size() == sent_);
+  want_called_keys();
+  calls_.clear();
+  place_ = mark_ = sent_ = 0;
 }
 
 void Attempt::send(ShardId to, ShardStep::Body body) {
@@ -240,9 +268,7 @@ void Attempt::go_on() {
 
 // The next attempt first waits for all keys that are known by now.
 void Attempt::begin_anew() {
-  for (const Recorded& recorded : calls_) {
-    wanted_.insert(recorded.call.keys.begin(), recorded.call.keys.end());
-  }
+  want_called_keys();
   ++conflicts_;
   ++home_.conflicts_;
   end();
@@ -254,6 +280,7 @@ void Attempt::begin_anew() {
     // Readers that all want to erase an expired key would otherwise refuse each other for ever.
     if (conflicts_ > 1) step.keys.back().exclusive = true;
   }
+  wake_();
   go_on();
 }
 

@@ -80,13 +80,13 @@ class Attempt {
  public:
   enum class State : uint8_t {
     kRunning,  // The owner runs the request, and then calls end_run().
-    kWaiting,  // The owner is woken when the state has changed.
+    kWaiting,  // The owner is woken when the state or the id has changed.
     kPledged,  // The owner calls decide().
     kFailed,   // Nothing has happened, and error() says why.
   };
 
-  // `declared`: keys that it waits for after a conflict, although no call has named them yet.
-  // REQUIRES: the home's shard serves.
+  // It begins as kRunning. `declared`: keys that it waits for after a conflict, although no call
+  // has named them yet. REQUIRES: the home's shard serves.
   Attempt(Home& home, std::vector<LockedKey> declared, std::function<void()> wake);
   ~Attempt();
   Attempt(const Attempt&) = delete;
@@ -102,13 +102,18 @@ class Attempt {
   ShardId shard_of(SlotId slot);  // the same throughout the attempt
   // The result, if the call was made at this place of an earlier run; otherwise null.
   const CallResult* call(ShardId at, ShardCall call);
-  // A run may begin at any place that an earlier one has reached with all results known.
-  size_t place() const { return place_; }
-  void seek(size_t place) { place_ = place; }
+  // Later runs begin at this place, to which rewind() goes back. REQUIRES: knows_all().
+  void mark() { mark_ = place_; }
+  void rewind() { place_ = mark_; }
   bool knows_all() const { return place_ <= sent_; }  // results of the calls so far
+  // No run will make the calls so far again, so places count from 0. REQUIRES: knows_all().
+  void forget_calls();
   // `keeps`: whether the effects are to happen, if this was the last run.
   void end_run(bool keeps);
   void fail(std::string_view error);
+  // If the other waits at the same home for a key that this one has waited for, this one wants the
+  // other's keys too from now on. The owner must then end the other.
+  bool take_over(const Attempt& other);
 
   // Emits the effects of the home's own branch, and the decision. False: the attempt has failed.
   // REQUIRES: a command is begun on the home's shard, and has emitted nothing.
@@ -138,6 +143,7 @@ class Attempt {
   void go_on();
   void pledge();
   void take(Branch& branch, Tried& step);
+  void want_called_keys();
   void begin_anew();
   void receive(ShardStep& step);
   void tick();
@@ -146,14 +152,14 @@ class Attempt {
   const std::function<void()> wake_;
   const int64_t came_ns_ = home_.clock_.mono_ns();
   AttemptId id_;
-  State state_ = State::kWaiting;
+  State state_ = State::kRunning;
   std::string error_;
   std::set<LockedKey> wanted_;      // after a conflict, before the first run
   std::map<ShardId, Try> to_lock_;  // those of them that are not asked for yet
   std::unordered_map<SlotId, ShardId> shards_;
   std::map<ShardId, Branch> branches_;
   std::deque<Recorded> calls_;
-  size_t place_ = 0, sent_ = 0;  // in calls_
+  size_t place_ = 0, mark_ = 0, sent_ = 0;  // in calls_
   uint32_t conflicts_ = 0;
   bool pledging_ = false;
 };

@@ -34,7 +34,7 @@ void KeyLocks::claim(Owner& owner, const LockedKey& key) {
   bool was_exclusive = false, is_new = true;
   if (owner.holds) {
     is_new = queue.holders.emplace(as_holder(owner), &owner).second;
-    was_exclusive = std::exchange(queue.exclusive, queue.exclusive || key.exclusive);
+    queue.exclusive = queue.exclusive || key.exclusive;
   } else {
     was_exclusive = queue.writers.contains(in_line(owner));
     is_new = queue.readers.erase(in_line(owner)) == 0 && !was_exclusive;
@@ -43,7 +43,7 @@ void KeyLocks::claim(Owner& owner, const LockedKey& key) {
   if (is_new) {
     owner.keys.push_back({&entry, owning_slot(key.db, ref.slot), key.exclusive});
     ++claims_by_slot_[owner.keys.back().slot];
-  } else if (key.exclusive && !was_exclusive) {
+  } else if (key.exclusive && !was_exclusive && !owner.holds) {
     std::ranges::find(std::views::reverse(owner.keys), &entry, &Claim::key)->exclusive = true;
   }
 }
@@ -146,7 +146,8 @@ std::vector<LockedKey> KeyLocks::keys_of(const Owner& owner) {
   keys.reserve(owner.keys.size());
   for (const Claim& claim : owner.keys) {
     const RegisteredKey& key = claim.key->first;
-    keys.push_back({static_cast<DbId>(key.db), key.bytes, claim.exclusive});
+    const bool exclusive = owner.holds ? claim.key->second.exclusive : claim.exclusive;
+    keys.push_back({static_cast<DbId>(key.db), key.bytes, exclusive});
   }
   return keys;
 }
@@ -166,6 +167,13 @@ const KeyLocks::Owner* KeyLocks::holder(const SlotRange& slots) const {
   const auto is_inside = [&slots](const Claim& claim) { return slots.has(claim.slot); };
   for (const Owner* owner : holders()) {
     if (owner->holds && std::ranges::any_of(owner->keys, is_inside)) return owner;
+  }
+  return nullptr;
+}
+
+const KeyLocks::Owner* KeyLocks::pledged_by(int64_t time_ns) const {
+  for (const Owner* owner : holders()) {
+    if (owner->pledged && owner->since_ns <= time_ns) return owner;
   }
   return nullptr;
 }

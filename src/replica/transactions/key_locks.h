@@ -49,7 +49,7 @@ class KeyLocks {
   struct Claim {
     Queues::value_type* key;
     SlotId slot;
-    bool exclusive;
+    bool exclusive;  // while its owner waits; then the queue says so
   };
   struct Owner {
     AttemptId attempt;
@@ -91,6 +91,8 @@ class KeyLocks {
   // --- for everything else ---
   // The oldest owner that keeps a command from reading or writing the key; null if there is none.
   const Owner* holder(DbId db, const KeyRef& key, bool writes) const;
+  // The oldest owner that has pledged, of those that had their first keys by then.
+  const Owner* pledged_by(int64_t time_ns) const;
   // The oldest owner of any key in these slots. A database other than 0 counts as its one slot.
   const Owner* holder(const SlotRange& slots) const;
   // No new owner gets keys in these slots until whoever waits for them has had another look.

@@ -14,9 +14,6 @@
 namespace holdfast {
 namespace {
 
-constexpr std::string_view kNotHere =
-    "TRYAGAIN A shard of this transaction is changing its primary or its slots";
-
 // A pledge says that it keeps T10 by naming its last key twice. Older programs never do that, and
 // they can read such a pledge, whereas they would fail on a further field.
 PledgeRecord vetted_pledge(std::vector<LockedKey> keys, const std::string& effects) {
@@ -52,6 +49,7 @@ void Participant::start() {
 void Participant::stop() {
   for (auto& [attempt, branch] : branches_) shard_.locks().release(branch);
   branches_.clear();
+  behind_pledges_.clear();
   // Nobody waits here any more, so no slot is held back.
   shard_.locks().begin_look();
   shard_.locks().end_look();
@@ -83,13 +81,13 @@ void Participant::take(NodeId from, const AttemptId& attempt, Try& step) {
   } else if (!branch.holds || branch.pledged || step.round != branch.round) {
     return;  // The step has come twice.
   }
-  branch.progress_ns = branch.asked_ns = now_ns();
+  branch.progress_ns = branch.asked_ns = branch.calls_ns = now_ns();
   branch.calls = std::move(step.calls);
   for (const ShardCall& call : branch.calls) {
     step.keys.insert(step.keys.end(), call.keys.begin(), call.keys.end());
   }
   if ((is_new && step.round != 0) || !serves_all(step.keys)) {
-    return refuse(branch, Tried::kRefused, kNotHere);
+    return refuse(branch, Tried::kRefused, kShardChanges);
   }
   KeyLocks& locks = shard_.locks();
   if (is_new) locks.enqueue(branch, step.keys);
@@ -98,8 +96,24 @@ void Participant::take(NodeId from, const AttemptId& attempt, Try& step) {
   if (KeyLocks::waits_in_vain(branch, now_ns())) refuse(branch, Tried::kRefused, kKeyLocked);
 }
 
+// An earlier pledge may have been acknowledged, so a read of all keys has to see it. That wait
+// cannot deadlock, because whoever has pledged waits for no lock.
+bool Participant::waits_for_pledges(Branch& branch) {
+  behind_pledges_.erase(branch.attempt);
+  if (std::ranges::count(branch.calls, ShardCall::kReadAll, &ShardCall::kind) == 0) return false;
+  const KeyLocks::Owner* earlier = shard_.locks().pledged_by(branch.calls_ns);
+  if (earlier == nullptr) return false;
+  if (earlier->stalled(now_ns())) {
+    refuse(branch, Tried::kRefused, kKeyLocked);
+  } else {
+    behind_pledges_.insert(branch.attempt);
+  }
+  return true;
+}
+
 // A command that only reads still erases a key that has expired, and then needs it exclusively.
 void Participant::run(Branch& branch) {
+  if (waits_for_pledges(branch)) return;
   Tried tried{.round = branch.round, .branch = branch.serial};
   if (branch.round == 0) branch.work.now_ms = reactor_.clock().wall_ms();
   const size_t before = branch.work.effects.size();
@@ -125,6 +139,7 @@ void Participant::refuse(Branch& branch, Tried::Outcome outcome, std::string_vie
 
 void Participant::erase(Branch& branch) {
   shard_.locks().release(branch);
+  behind_pledges_.erase(branch.attempt);
   branches_.erase(AttemptId(branch.attempt));
   grant_soon();
 }
@@ -137,13 +152,15 @@ void Participant::grant_soon() {
   reactor_.post(lifetime_.guard([this] {
     grants_soon_ = false;
     shard_.locks().end_look();
-    for (const AttemptId& attempt : shard_.locks().take_candidates()) {
+    std::vector<AttemptId> next = shard_.locks().take_candidates();
+    next.insert(next.begin(), behind_pledges_.begin(), behind_pledges_.end());
+    for (const AttemptId& attempt : next) {
       Branch& branch = branches_.at(attempt);
-      if (!shard_.locks().grant(branch, now_ns())) continue;
+      if (!branch.holds && !shard_.locks().grant(branch, now_ns())) continue;
       if (serves_all(KeyLocks::keys_of(branch))) {
         run(branch);
       } else {
-        refuse(branch, Tried::kRefused, kNotHere);
+        refuse(branch, Tried::kRefused, kShardChanges);
       }
     }
   }));
@@ -272,7 +289,7 @@ void Participant::tick() {
     Branch& branch = next++->second;
     const bool forsaken = now - branch.progress_ns > kPatienceNs;
     if (!branch.pledged && (forsaken || !shard_.accepts_writes())) {
-      refuse(branch, Tried::kRefused, kNotHere);
+      refuse(branch, Tried::kRefused, kShardChanges);
     } else if (!branch.holds && KeyLocks::waits_in_vain(branch, now)) {
       refuse(branch, Tried::kRefused, kKeyLocked);
     } else if (!shard_.accepts_writes()) {
@@ -286,7 +303,8 @@ void Participant::tick() {
       end_pledge(branch, false);
     } else if (now - branch.asked_ns >= kAskNs) {
       branch.asked_ns = now;
-      const bool busy = !branch.holds || branch.pledge_seq > shard_.commit_seq();
+      const bool busy = !branch.holds || branch.pledge_seq > shard_.commit_seq() ||
+                        behind_pledges_.contains(branch.attempt);
       sender_.links().send(0, step_of(branch.attempt, Ask{busy}));
     }
   }

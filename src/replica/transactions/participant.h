@@ -15,6 +15,7 @@
 
 #include <functional>
 #include <map>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -22,14 +23,19 @@
 #include "base/lifetime.h"
 #include "replica/consensus/published.h"
 #include "replica/shard.h"
+#include "replica/transactions/drafts.h"
 #include "replica/transactions/step_sender.h"
 
 namespace holdfast {
+
+inline constexpr std::string_view kShardChanges =
+    "TRYAGAIN A shard of this transaction is changing its primary or its slots";
 
 // What a branch has done so far. None of it has happened until the branch is settled.
 struct BranchWork {
   int64_t now_ms = 0;  // for all its commands
   std::string effects = {};
+  Drafts drafts = {};
   Seq seen = 0;  // the newest entry that its replies show
   // The messages for this node's subscribers, as PubSub holds them, and for the other nodes. They
   // are not logged, so a failover loses them.
@@ -81,6 +87,7 @@ class Participant {
     NodeId leader = 0;             // of the attempt
     uint32_t round = 0;            // that comes next
     std::vector<ShardCall> calls;  // of this round
+    int64_t calls_ns = 0;          // when they came
     BranchWork work;
     Seq pledge_seq = 0;
     int64_t asked_ns = 0;
@@ -91,6 +98,7 @@ class Participant {
   void take(NodeId from, const AttemptId& attempt, const Pledge& step);
   void take(NodeId from, const AttemptId& attempt, const Decided& step);
   bool serves_all(std::span<const LockedKey> keys) const;
+  bool waits_for_pledges(Branch& branch);
   void run(Branch& branch);
   void refuse(Branch& branch, Tried::Outcome outcome, std::string_view error = {});
   void confirm(Branch& branch);
@@ -108,6 +116,7 @@ class Participant {
   StepSender& sender_;
   const Hooks hooks_;
   std::map<AttemptId, Branch> branches_;
+  std::set<AttemptId> behind_pledges_;  // whose calls read all keys, and have to wait
   uint64_t last_serial_ = 0;
   bool grants_soon_ = false;
   Lifetime lifetime_;

@@ -30,7 +30,7 @@ void step_fields(Fields& io, std::vector<Item>& items) {
 }
 
 void step_fields(Fields& io, ShardCall& call) {
-  io.fixed(call.kind, ShardCall::kCheckWatch);
+  io.fixed(call.kind, ShardCall::kReadAll);
   io.fixed(call.db, DbId{kDbCount - 1});
   io.flags({&call.resp3, &call.in_script});
   step_fields(io, call.keys);

@@ -46,6 +46,9 @@ struct ShardCall {
     kLend,         // The result has the effects that make copies of `keys`.
     kApply,        // `effects` change `keys`.
     kCheckWatch,   // The reply is 1 if the client named in `words` still watches all `keys`.
+    // The command in `words` reads all keys of the shard, which must have the slots that `effects`
+    // names: all of them for KEYS, and that of the cursor for SCAN. Needs StoreFormat::kOf02.
+    kReadAll,
   };
   Kind kind = kRun;
   DbId db = 0;

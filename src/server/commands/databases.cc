@@ -31,6 +31,14 @@ bool expired_key(const CommandContext& c, const Object& object) {
   return object.expire_at_ms() != 0 && object.expire_at_ms() <= c.now_ms;
 }
 
+// A branch of a transaction over shards speaks only for its own shard.
+Shard* only_shard(const CommandContext& c) { return c.origin.is_trial ? &c.shard() : nullptr; }
+
+uint64_t scan_keys(const CommandContext& c, uint64_t cursor,
+                   const std::function<void(Object*)>& visit) {
+  return c.server.shards().scan(c.db(), cursor, visit, only_shard(c));
+}
+
 void reply_keys(CommandContext& c, const std::vector<std::string_view>& keys) {
   c.reply.array(keys.size());
   for (const std::string_view key : keys) c.reply.bulk(key);
@@ -41,7 +49,7 @@ void dbsize_command(CommandContext& c) {
   const std::optional<Within> within = begin_within(c);
   if (!within) return;
   c.observe_database(c.db());
-  uint64_t keys = c.within == nullptr ? shards.size(c.db()) : 0;
+  uint64_t keys = c.within == nullptr ? shards.size(c.db(), only_shard(c)) : 0;
   for (const SlotId slot : within->slots) {
     keys += shards.serving(slot)->keyspace().size_of_slot(c.db(), slot);
   }
@@ -62,7 +70,7 @@ void keys_command(CommandContext& c) {
   };
   uint64_t cursor = 0;
   while (c.within == nullptr) {
-    cursor = shards.scan(c.db(), cursor, [&visit](Object* object) { visit(*object); });
+    cursor = scan_keys(c, cursor, [&visit](Object* object) { visit(*object); });
     if (cursor == 0) break;
   }
   for (const SlotId slot : within->slots) {
@@ -97,7 +105,7 @@ void scan_command(CommandContext& c) {
   uint64_t cursor = options.cursor;
   for (uint64_t calls = 0; calls <= options.most_buckets() && cursor != ScanCursor::kEnd; ++calls) {
     const uint64_t before = cursor;
-    cursor = c.server.shards().scan(c.db(), cursor, [&](Object* object) {
+    cursor = scan_keys(c, cursor, [&](Object* object) {
       ++seen;
       if ((types & type_bit(object->type())) == 0 || expired_key(c, *object)) return;
       if (options.wants(object->key())) keys.push_back(object->key());
@@ -116,7 +124,7 @@ const Object* first_live(const CommandContext& c) {
   const Object* found = nullptr;
   uint64_t cursor = 0;
   do {
-    cursor = c.server.shards().scan(c.db(), cursor, [&](Object* object) {
+    cursor = scan_keys(c, cursor, [&](Object* object) {
       if (found == nullptr && !expired_key(c, *object)) found = object;
     });
   } while (cursor != 0 && found == nullptr);
@@ -126,9 +134,12 @@ const Object* first_live(const CommandContext& c) {
 void randomkey_command(CommandContext& c) {
   if (!begin_within(c)) return;
   c.observe_database(c.db());
-  const Object* object = c.server.shards().random_object(c.db(), c.random());
+  const auto draw = [&c] {
+    return c.server.shards().random_object(c.db(), c.random(), only_shard(c));
+  };
+  const Object* object = draw();
   for (int i = 0; i < kRandomTries && object != nullptr && expired_key(c, *object); ++i) {
-    object = c.server.shards().random_object(c.db(), c.random());
+    object = draw();
   }
   if (object != nullptr && expired_key(c, *object)) object = first_live(c);
   if (object == nullptr) return c.reply.null();

@@ -39,7 +39,7 @@ void call(CommandContext& c, bool read_only) {
   if (!script_arguments(c, &keys, &args, "ERR Bad number of keys provided")) return;
   if (!ScriptRun::admit(c, function->flags, read_only)) return;
   ScriptRun run(c, function->flags, read_only, false, function->name);
-  functions.run(*function, {run, keys, args, c.reply});
+  functions.run(*function, {run, run.name, keys, args, c.reply});
 }
 
 void fcall(CommandContext& c) { call(c, false); }
@@ -197,7 +197,7 @@ void function_list(CommandContext& c) {
 }
 
 void stats(CommandContext& c) {
-  const ScriptRun* running = c.server.scripting().running;
+  const ScriptRun* running = ScriptRun::busy(c.server);
   const bool function = running != nullptr && !running->eval;
   c.reply.map(2);
   c.reply.bulk("running_script");
@@ -213,7 +213,7 @@ void stats(CommandContext& c) {
   } else {
     c.reply.null();
   }
-  if (running == nullptr) functions_of(c);
+  if (c.server.scripting().running == nullptr) functions_of(c);
   c.reply.bulk("engines");
   c.reply.map(1);
   c.reply.bulk("LUA");

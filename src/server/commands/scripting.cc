@@ -30,16 +30,16 @@ bool script_arguments(CommandContext& c, std::span<const std::string_view>* keys
 }
 
 void kill_script(CommandContext& c, bool eval) {
-  ScriptRun* running = c.server.scripting().running;
+  ScriptRun* running = ScriptRun::busy(c.server);
   if (running == nullptr) return c.fail("NOTBUSY No scripts in execution right now.");
-  if (running->wrote && !c.executor.rollback().active()) {
+  if (running->wrote && !running->suspends() && !c.executor.rollback().active()) {
     return c.fail(
         "UNKILLABLE Sorry the script already executed write commands against the dataset. You can "
         "either wait the script termination or kill the server in a hard way using the SHUTDOWN "
         "NOSAVE command.");
   }
   if (running->eval != eval) return c.fail(running->busy_error());
-  running->killed = true;
+  running->kill();
   c.reply.ok();
 }
 
@@ -51,7 +51,7 @@ void run_script(CommandContext& c, const Script& script, bool read_only,
                 std::span<const std::string_view> keys, std::span<const std::string_view> args) {
   if (!ScriptRun::admit(c, script.flags, read_only)) return;
   ScriptRun run(c, script.flags, read_only, true, script.sha);
-  c.server.scripting().scripts().run(script, {run, keys, args, c.reply});
+  c.server.scripting().scripts().run(script, {run, run.name, keys, args, c.reply});
 }
 
 void eval_text(CommandContext& c, bool read_only) {

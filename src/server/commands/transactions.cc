@@ -69,7 +69,8 @@ void exec_command(CommandContext& c) {
     c.client.discard_transaction();
     return c.reply.null_array();
   }
-  c.server.watched_keys().unwatch_all(transaction);
+  // A transaction that starts over needs its watches again.
+  if (!c.origin.may_span_shards()) c.server.watched_keys().unwatch_all(transaction);
   const uint64_t start = c.reply.output().position();
   c.reply.array(transaction.commands().size());
   size_t number = 0;
@@ -77,6 +78,7 @@ void exec_command(CommandContext& c) {
     ++number;
     const ReplyWriter::Mark mark = c.reply.mark();
     run_queued(c, *queued.command, transaction.args(queued));
+    if (c.reaches_out()) return;
     if (!c.executor.rollback().active()) continue;
     if (const std::optional<std::string> error = c.reply.error_at(mark)) {
       c.reply.output().rewind(start);

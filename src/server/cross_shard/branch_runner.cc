@@ -10,7 +10,9 @@
 
 #include "base/assert.h"
 #include "base/mutant.h"
-#include "store/collection_type.h"
+#include "resp/protocol/reply_framer.h"
+#include "server/commands/data/collection_scan.h"
+#include "store/scan_cursor.h"
 
 namespace holdfast {
 namespace {
@@ -25,6 +27,18 @@ void add_names(const ShardCall& call, KeyNames* names) {
   for (const LockedKey& key : call.keys) names->emplace(key.db, key.name);
 }
 
+bool has_command(const ShardCall& call) {
+  return call.kind <= ShardCall::kRunWithLent || call.kind == ShardCall::kReadAll;
+}
+
+// SCAN needs only the slot of its cursor.
+bool has_slots_of(const ShardCall& call, Shard& shard, const Shards& shards) {
+  std::vector<SlotRange> slots;
+  if (!parse_slots(call.effects, &slots) || slots.empty()) return false;
+  if (call.db != 0 || call.words[0] == "scan") return shards.serving(slots[0].first) == &shard;
+  return call.effects == slots_text(ranges_of(shards.slots_of(shard)));
+}
+
 void emit_all(Shard& shard, std::string_view effects) {
   visit_effects(effects, shard.keyspace(), [&shard](const Effect& effect) { shard.emit(effect); });
 }
@@ -36,15 +50,9 @@ void lend(CommandContext& c, const LockedKey& locked, std::string* effects) {
     return append_effect(Effect::erase(locked.db, key), effects);
   }
   const Object& object = *c.keyspace().find_value(locked.db, key);
-  if (effects->size() + object.memory() > BranchRunner::kMaxBytes) throw std::length_error("lend");
-  IntScratch scratch;
-  std::string encoded;
-  if (object.is_collection()) collection_type(object.type()).encode(object.collection(), &encoded);
-  append_effect(
-      object.is_collection()
-          ? Effect::put_value(locked.db, key, encoded, object.expire_at_ms())
-          : Effect::put_string(locked.db, key, object.string(scratch), object.expire_at_ms()),
-      effects);
+  if (effects->size() + bytes_of_value(object) > Drafts::kMaxBytes) throw std::length_error("lend");
+  std::string scratch;
+  append_effect(copying_effect(locked.db, key, object, &scratch), effects);
 }
 
 // A feed writes to its stream whether that is locked or not, so most effects could go wrong later.
@@ -63,7 +71,7 @@ bool changes_feed(Keyspace& keyspace, std::string_view effects) {
 }  // namespace
 
 const Command* BranchRunner::command_of(const ShardCall& call) const {
-  if (call.kind != ShardCall::kRun && call.kind != ShardCall::kRunWithLent) return nullptr;
+  if (!has_command(call)) return nullptr;
   const Command* command = host_.client.clients().commands().find(call.words[0]);
   if (command == nullptr || command->subcommands.empty() || call.words.size() < 2) return command;
   return command->subcommand(call.words[1]);
@@ -72,8 +80,11 @@ const Command* BranchRunner::command_of(const ShardCall& call) const {
 // A settlement cannot be refused, so everything that could hold a write up is checked here.
 std::string BranchRunner::refusal(Shard& shard, const ShardCall& call) const {
   const Command* command = command_of(call);
-  if (command == nullptr && call.kind <= ShardCall::kRunWithLent) {
+  if (command == nullptr && has_command(call)) {
     return "ERR a shard of this transaction does not know one of its commands: upgrade all nodes";
+  }
+  if (call.kind == ShardCall::kReadAll && !has_slots_of(call, shard, host_.executor.shards())) {
+    return std::string(kShardChanges);
   }
   const bool applies = call.kind == ShardCall::kApply;
   if (!applies && (command == nullptr || !command->has(kWrite))) return {};
@@ -124,17 +135,13 @@ std::string BranchRunner::run(Shard& shard, std::span<const ShardCall> calls, Br
   return error;
 }
 
-// Of earlier rounds, only the effects on the keys of these calls have to be there again.
 std::string BranchRunner::try_calls(Shard& shard, std::span<const ShardCall> calls,
                                     BranchWork& work, std::vector<CallResult>* results) {
   Front& front = host_.client.front;
   const size_t before = work.effects.size();
-  if (before > 0) {
-    KeyNames used;
-    for (const ShardCall& call : calls) add_names(call, &used);
-    visit_effects(work.effects, shard.keyspace(), [&](const Effect& effect) {
-      if (used.contains({effect.db, effect.key.bytes})) shard.emit(effect);
-    });
+  work.drafts.begin_trial(shard, work.effects);
+  for (const ShardCall& call : calls) {
+    for (const LockedKey& key : call.keys) work.drafts.restore(shard, key.db, key.name);
   }
   for (const ShardCall& call : calls) {
     front.pubsub().hold();
@@ -147,10 +154,12 @@ std::string BranchRunner::try_calls(Shard& shard, std::span<const ShardCall> cal
       work.messages += messages;
       std::ranges::move(relayed, std::back_inserter(work.relayed));
     }
-    if (work.effects.size() + results->back().effects.size() > kMaxBytes) {
+    if (work.effects.size() + results->back().effects.size() > Drafts::kMaxBytes) {
       return std::string(kTooLargeForShards);
     }
   }
+  const auto is_kept = [](const CallResult& result) { return result.missing.empty(); };
+  if (std::ranges::all_of(*results, is_kept)) work.drafts.end_trial(shard, work.effects);
   if (!changes_feed(shard.keyspace(), std::string_view(work.effects).substr(before))) return {};
   return "ERR a request over several shards may change the stream of a feed only with XACK";
 }
@@ -185,6 +194,9 @@ CallResult BranchRunner::try_call(Shard& shard, const ShardCall& call, BranchWor
         outer.expire(key.db, ref);  // The answer waits for the key's last change.
       }
       break;
+    case ShardCall::kReadAll:
+      read_all(outer, call, work.drafts, &result);
+      break;
     default:
       run_command(outer, call, &result);
   }
@@ -207,6 +219,29 @@ CallResult BranchRunner::try_call(Shard& shard, const ShardCall& call, BranchWor
     append_effect(effect, is_own ? &work.effects : &result.effects);
   });
   return result;
+}
+
+// Which slots a SCAN passes is known only afterwards. If the branch has written to one of them, the
+// SCAN runs again with those keys restored.
+void BranchRunner::read_all(CommandContext& outer, const ShardCall& call, Drafts& drafts,
+                            CallResult* result) {
+  const auto slot_at = [](std::string_view digits, SlotId otherwise) {
+    uint64_t cursor = 0;
+    return parse_cursor(digits, &cursor) && cursor != 0 ? ScanCursor::slot_of(cursor) : otherwise;
+  };
+  const bool scans = call.words[0] == "scan";
+  SlotRange passed = kAllSlots;
+  if (!scans) drafts.restore_slots(outer.shard(), call.db, passed);
+  do {
+    result->reply.clear();
+    run_command(outer, call, result);
+    ReplyCursor reply(result->reply);
+    ReplyElement head, next;
+    if (scans && reply.next(&head) && reply.next(&next)) {
+      passed = {slot_at(call.words[1], kAllSlots.first), slot_at(next.text, kAllSlots.last)};
+    }
+  } while (drafts.restore_slots(outer.shard(), call.db, passed));
+  tried_.clear();
 }
 
 void BranchRunner::run_command(CommandContext& outer, const ShardCall& call,

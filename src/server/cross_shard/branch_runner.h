@@ -18,9 +18,6 @@ namespace holdfast {
 
 class BranchRunner {
  public:
-  // The most that a transaction may write at one shard, and the most that one shard may lend.
-  static constexpr size_t kMaxBytes = 64 << 20;
-
   struct Host {
     Server& server;
     Executor& executor;
@@ -44,6 +41,7 @@ class BranchRunner {
   std::string try_calls(Shard& shard, std::span<const ShardCall> calls, BranchWork& work,
                         std::vector<CallResult>* results);
   CallResult try_call(Shard& shard, const ShardCall& call, BranchWork& work);
+  void read_all(CommandContext& outer, const ShardCall& call, Drafts& drafts, CallResult* result);
   void run_command(CommandContext& outer, const ShardCall& call, CallResult* result) const;
   const Command* command_of(const ShardCall& call) const;
 

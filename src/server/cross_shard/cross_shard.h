@@ -14,6 +14,7 @@
 #include "base/problem.h"
 #include "replica/transactions/home.h"
 #include "server/cross_shard/branch_runner.h"
+#include "server/cross_shard/request_group.h"
 #include "server/server_hooks.h"
 
 namespace holdfast {
@@ -34,6 +35,7 @@ class CrossShard {
              const BranchRunner::Host& runner, Hooks hooks);
 
   Home& home(const Shard& shard) { return sides_.at(&shard)->home; }
+  RequestGroup::Line& line() { return line_; }
   void serving_changed(Shard& shard);
   void committed(const Shard& shard);
   void receive(NodeId from, std::string_view step);
@@ -69,6 +71,7 @@ class CrossShard {
   const ClusterLinks links_;
   std::map<const Shard*, std::unique_ptr<Sides>> sides_;
   std::vector<ShardStep> own_steps_;  // on their way to a shard of this node
+  RequestGroup::Line line_;
   bool ticks_ = false;
 };
 

@@ -6,11 +6,13 @@
 #include <new>
 #include <utility>
 
+#include "base/assert.h"
 #include "resp/acl/acl_user.h"
 #include "resp/front.h"
 #include "server/cross_shard/obstacles.h"
 #include "server/cross_shard/shard_calls.h"
 #include "server/rollback.h"
+#include "server/server.h"
 
 namespace holdfast {
 namespace {
@@ -33,7 +35,7 @@ std::vector<LockedKey> declared_keys(const CommandContext& c, const Transaction*
 // Why the command cannot be a part of a transaction over several shards; empty if it can.
 std::string refusal_over_shards(const CommandContext& c, const Command& command,
                                 std::span<const std::string_view> args) {
-  if (command.on_all_keys() || !can_be_undone(command) || command.full_name == "migrate") {
+  if (!can_run_over_shards(c.server, command)) {
     return "ERR '" + command.full_name +
            "' is not possible in a transaction or script over several shards: send it separately";
   }
@@ -45,61 +47,110 @@ std::string refusal_over_shards(const CommandContext& c, const Command& command,
   return {};
 }
 
+std::string run_at_home(CommandContext& c, const Command& command,
+                        std::span<const std::string_view> args, int protocol) {
+  Output output;
+  ReplyWriter writer(&output);
+  writer.set_protocol(protocol);
+  CommandContext nested(c, writer, command, args, false);
+  command.spec.handler.run(nested);
+  c.observe(nested.observed());
+  std::string reply;
+  output.copy_to(&reply);
+  return reply;
+}
+
 std::string error_text(const std::string& reply) { return reply.substr(1, reply.size() - 3); }
 
 }  // namespace
 
-CrossShardRequest::CrossShardRequest(Home& home, const CommandContext& c, const Transaction* queue,
-                                     bool rolls_back, std::function<void()> wake)
-    : queue_(queue),
+// Older versions do not know the call that reads all keys of a shard.
+bool can_run_over_shards(Server& server, const Command& command) {
+  if (!command.on_all_keys()) return can_be_undone(command) && command.full_name != "migrate";
+  return command.has(kReadonly) && server.hooks().cluster_map()->allows(StoreFormat::kOf02);
+}
+
+// WATCH and rollback often drop the effects, which would make a whole group start over.
+CrossShardRequest::CrossShardRequest(Home& home, RequestGroup::Line* line, const CommandContext& c,
+                                     const Transaction* queue, bool rolls_back,
+                                     std::function<void()> wake)
+    : words_(c.args.begin(), c.args.end()),
+      context_({c.client, c.command, args_, c.reply, c.now_ms}, c.origin, c.server, c.executor,
+               {.shard = &c.shard(), .slot = c.slot()}),
+      queue_(queue),
       rolls_back_(rolls_back),
       first_db_(c.client.settings.db),
-      random_seed_(c.random().next()),
-      attempt_(home, declared_keys(c, queue), std::move(wake)),
-      db_(first_db_) {}
+      wake_(std::move(wake)),
+      db_(first_db_) {
+  const bool watches = queue != nullptr && (queue->checks_watch() || !queue->watches.empty());
+  if (watches || rolls_back) line = nullptr;
+  group_ = std::make_shared<RequestGroup>(home, line, *this, declared_keys(c, queue));
+  group_->go_on();
+}
 
-CrossShardRequest::Outcome CrossShardRequest::step(CommandContext& c) {
-  if (attempt_.state() == Attempt::State::kRunning) {
-    if (std::exchange(done_in_, attempt_.id()) != attempt_.id()) {
-      done_ = done_calls_ = 0;
-      db_ = first_db_;
-      reply_.clear();
-    }
-    stuck_ = false;
-    attempt_.seek(done_calls_);
-    c.client.settings.db = db_;
-    c.origin.cross_shard = this;
-    try {
-      attempt_.end_run(run(c));
-    } catch (const std::bad_alloc&) {
-      attempt_.fail(errors::kTooMuchMemory);
-    }
-    c.origin.cross_shard = nullptr;
-    c.origin.replays = false;
-    c.client.settings.db = first_db_;
+CrossShardRequest::~CrossShardRequest() {
+  end_script();
+  group_->remove(*this);
+}
+
+bool CrossShardRequest::waits() const {
+  return attempt().state() == Attempt::State::kWaiting ||
+         (!has_failed() && group_->requests()[0] != this);
+}
+
+void CrossShardRequest::write_reply() {
+  HF_ASSERT(script_ == nullptr);
+  context_.client.settings.db = db_;
+  context_.reply.output().append(reply_);
+}
+
+void CrossShardRequest::fail(std::string_view error) {
+  is_to_blame_ = !has_failed();
+  attempt().fail(error);
+}
+
+void CrossShardRequest::end_script() {
+  abandons_script_ = true;
+  script_.reset();
+  abandons_script_ = false;
+}
+
+void CrossShardRequest::begin_anew() {
+  end_script();
+  done_ = 0;
+  db_ = first_db_;
+  reply_.clear();
+}
+
+// A round does not go through the session, which would parse and check the whole request again.
+CrossShardRequest::Progress CrossShardRequest::run() {
+  stuck_ = false;
+  context_.client.settings.db = db_;
+  context_.origin.cross_shard = this;
+  bool keeps = false;
+  try {
+    keeps = queue_ != nullptr ? run_queue() : run_alone();
+  } catch (const std::bad_alloc&) {
+    fail(errors::kTooMuchMemory);
   }
-  if (attempt_.state() == Attempt::State::kWaiting) return Outcome::kWaits;
-  return attempt_.state() == Attempt::State::kPledged ? Outcome::kPledged : Outcome::kFailed;
+  context_.origin.cross_shard = nullptr;
+  context_.origin.replays = false;
+  context_.client.settings.db = first_db_;
+  if (stuck_ || has_failed()) return Progress::kStuck;
+  return keeps ? Progress::kKeeps : Progress::kDrops;
 }
 
-bool CrossShardRequest::decide(CommandContext& c) {
-  if (!attempt_.decide()) return false;
-  c.client.settings.db = db_;
-  c.reply.output().append(reply_);
-  return true;
-}
-
-// Returns whether the effects are to be kept, if this is the last run.
-bool CrossShardRequest::run(CommandContext& c) {
-  if (queue_ != nullptr) return run_queue(c);
-  reply_ = run_one(c, c.command, c.args, c.reply.protocol(), false).value_or("");
-  return !reply_.starts_with('-') || (!rolls_back_ && c.command.has(kNoMandatoryKeys));
+// Like run_queue(), this returns whether the effects are to be kept.
+bool CrossShardRequest::run_alone() {
+  const Command& command = context_.command;
+  reply_ = run_one(context_, command, args_, context_.reply.protocol()).value_or("");
+  return !reply_.starts_with('-') || (!rolls_back_ && command.has(kNoMandatoryKeys));
 }
 
 // The watched keys are locked and checked like any that the transaction reads (T1). A gateway names
 // them only if it expects several shards; otherwise they are all watched on this connection.
 // False also while the answers are outstanding.
-bool CrossShardRequest::watch_is_broken(const CommandContext& c) {
+bool CrossShardRequest::watch_is_broken() {
   std::map<int, std::vector<std::string_view>> keys_by_db;
   if (queue_->checks_watch()) {
     const auto args = queue_->args(queue_->commands()[0]);
@@ -110,13 +161,14 @@ bool CrossShardRequest::watch_is_broken(const CommandContext& c) {
     }
   }
   for (const auto& [db, keys] : keys_by_db) {
-    ShardCalls calls(attempt_, c.client.clients().commands(), {.db = static_cast<DbId>(db)});
+    ShardCalls calls(attempt(), context_.server.commands(), {.db = static_cast<DbId>(db)});
     if (calls.check_watch(queue_->watcher, keys) == false) return true;
   }
   return false;
 }
 
-bool CrossShardRequest::run_queue(CommandContext& c) {
+bool CrossShardRequest::run_queue() {
+  CommandContext& c = context_;
   const std::vector<Transaction::Queued>& queued = queue_->commands();
   const size_t first = queue_->checks_watch() ? 1 : 0;
   const auto give_up = [this](std::string reply) {
@@ -124,29 +176,31 @@ bool CrossShardRequest::run_queue(CommandContext& c) {
     db_ = first_db_;
     return false;
   };
-  if (done_ == 0) {
-    if (watch_is_broken(c)) return give_up(c.reply.resp3() ? "_\r\n" : "*-1\r\n");
+  if (done_ == 0 && script_ == nullptr) {
+    if (watch_is_broken()) return give_up(c.reply.resp3() ? "_\r\n" : "*-1\r\n");
     reply_ = "*" + std::to_string(queued.size() - first) + "\r\n";
   }
-  for (size_t i = done_; i < queued.size() && !stopped(); ++i) {
+  for (size_t i = done_; i < queued.size() && !stuck_ && !stops_script(); ++i) {
     const Command& command = *queued[i].command;
     const auto args = queue_->args(queued[i]);
     Reply reply;
     if (i < first) {
       reply = "";
+    } else if (script_ != nullptr) {
+      reply = run_script(command, args);
     } else if (const std::string denied = denial_at_exec(c.client, command, args);
                !denied.empty()) {
       reply = "-" + denied + "\r\n";
     } else {
-      reply = run_one(c, command, args, c.reply.protocol(), false);
+      reply = run_one(c, command, args, c.reply.protocol());
     }
-    if (!reply || i != done_ || !attempt_.knows_all()) continue;
+    if (!reply || i != done_ || !attempt().knows_all()) continue;
     if (rolls_back_ && reply->starts_with('-')) {
       return give_up("-" + undone_because(i + 1 - first, command, error_text(*reply)) + "\r\n");
     }
     reply_ += *reply;
     ++done_;
-    done_calls_ = attempt_.place();
+    attempt().mark();
     db_ = c.client.settings.db;
   }
   return true;
@@ -154,59 +208,59 @@ bool CrossShardRequest::run_queue(CommandContext& c) {
 
 CrossShardRequest::Reply CrossShardRequest::run_one(CommandContext& c, const Command& command,
                                                     std::span<const std::string_view> args,
-                                                    int protocol, bool in_script) {
+                                                    int protocol) {
   const std::string& name = command.full_name;
   if (name == "unwatch" || name == "atomic") return "+OK\r\n";
-  if (name == "select" || name == "ssubscribe" || command.has(kNoMandatoryKeys)) {
-    return run_here(c, command, args, protocol);
-  }
+  if (command.has(kNoMandatoryKeys)) return run_script(command, args);
+  if (name == "select" || name == "ssubscribe") return run_at_home(c, command, args, protocol);
   if (const std::string reason = refusal_over_shards(c, command, args); !reason.empty()) {
     return "-" + reason + "\r\n";
   }
-  ShardCalls calls(attempt_, c.client.clients().commands(),
+  ShardCalls calls(attempt(), c.server.commands(),
                    {.db = static_cast<DbId>(c.client.settings.db),
                     .resp3 = protocol == 3,
-                    .in_script = in_script});
-  Reply reply = calls.run(command, args);
+                    .in_script = &c != &context_});
+  Reply reply = command.on_all_keys() ? calls.read_all_keys(command, args, c.random())
+                                      : calls.run(command, args);
   stuck_ = stuck_ || calls.stuck();
   return reply;
 }
 
-// A script begins only when all before it is known, so that it always has the same random numbers.
-CrossShardRequest::Reply CrossShardRequest::run_here(CommandContext& c, const Command& command,
-                                                     std::span<const std::string_view> args,
-                                                     int protocol) {
-  if (command.has(kNoMandatoryKeys)) {
-    script_calls_ = 0;
-    stuck_ = !attempt_.knows_all();
+// A script begins only when all before it is known, because it must begin only once.
+CrossShardRequest::Reply CrossShardRequest::run_script(const Command& command,
+                                                       std::span<const std::string_view> args) {
+  constexpr size_t kMostScripts = 1024;  // of a node
+  if (script_ == nullptr) {
+    if (context_.server.scripting().over_shards.size() >= kMostScripts) {
+      fail("TRYAGAIN Too many scripts over several shards are under way at this node");
+    }
+    stuck_ = !attempt().knows_all() || stops_script();
     if (stuck_) return {};
-    c.origin.replays = done_ < scripts_shown_;
+    attempt().forget_calls();
+    context_.origin.replays = done_ < scripts_shown_;
     scripts_shown_ = std::max(scripts_shown_, done_ + 1);
+    script_ = std::make_unique<SuspendedScript>(context_, command, args, context_.reply.protocol());
   }
-  Output output;
-  ReplyWriter writer(&output);
-  writer.set_protocol(protocol);
-  CommandContext nested(c, writer, command, args, false);
-  command.spec.handler.run(nested);
-  c.observe(nested.observed());
-  if (stopped()) return {};
-  std::string reply;
-  output.copy_to(&reply);
-  return reply;
+  stuck_ = !script_->resume();
+  if (stuck_) return {};
+  return std::exchange(script_, nullptr)->reply();
 }
 
+// Each command of the script is run like a request of its own, once for each of its rounds.
 std::string CrossShardRequest::call(CommandContext& script, const Command& command,
                                     std::span<const std::string_view> args, ReplyWriter& reply) {
-  if (++script_calls_ > kMaxScriptCalls) {
-    attempt_.fail(
-        "ERR a script over several shards may call at most 1000 commands: give its keys a common "
-        "hash tag, or use a database other than 0");
+  SuspendedScript& own = *script_;
+  while (!stops_script()) {
+    const Reply answer = run_one(script, command, args, reply.protocol());
+    if (stops_script()) break;
+    if (answer && attempt().knows_all()) {
+      attempt().forget_calls();
+      reply.output().append(*answer);
+      return {};
+    }
+    own.suspend();
   }
-  const Reply answer = stopped() ? Reply() : run_one(script, command, args, reply.protocol(), true);
-  stuck_ = stuck_ || !answer;
-  if (stopped()) return std::string(errors::kScriptRunsAgain);
-  reply.output().append(*answer);
-  return {};
+  return std::string(errors::kScriptRunsAgain);
 }
 
 }  // namespace holdfast

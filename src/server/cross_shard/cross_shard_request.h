@@ -1,75 +1,99 @@
 // CrossShardRequest: a command, script or EXEC that uses several shards, at its home.
 //
-// The request stays in its client's buffer, and is run once for each round of its Attempt. Such a
-// run touches no data: each command on keys becomes calls, whose results are recorded or yet to
-// come. So a transaction needs one round, but a script needs one for each command that it calls.
+// The request is run once for each round of its Attempt. Such a run touches no data: each command
+// on keys becomes calls, whose results are recorded or yet to come. A run begins at the first
+// command whose reply is not known, and a script goes on from the call in which it was suspended.
 //
 // Threads: the reactor's only. Owned by its session.
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "replica/transactions/home.h"
 #include "server/context.h"
+#include "server/cross_shard/request_group.h"
+#include "server/cross_shard/suspended_script.h"
 #include "server/transaction.h"
 
 namespace holdfast {
 
+// Whether a transaction or script over several shards may have this command.
+bool can_run_over_shards(Server& server, const Command& command);
+
 class CrossShardRequest {
  public:
-  static constexpr size_t kMaxScriptCalls = 1000;
+  // `queue`: of EXEC, else null. `line`: null if the request must not share its attempt. `wake` is
+  // called when the request waits no longer.
+  CrossShardRequest(Home& home, RequestGroup::Line* line, const CommandContext& c,
+                    const Transaction* queue, bool rolls_back, std::function<void()> wake);
+  ~CrossShardRequest();
+  CrossShardRequest(const CrossShardRequest&) = delete;
+  CrossShardRequest& operator=(const CrossShardRequest&) = delete;
 
-  // `queue`: of EXEC, else null. `wake` is called when step() has something to do.
-  CrossShardRequest(Home& home, const CommandContext& c, const Transaction* queue, bool rolls_back,
-                    std::function<void()> wake);
+  // --- for its session ---
+  CommandContext& context() { return context_; }
+  RequestGroup& group() const { return *group_; }
+  const Shard& home() const { return attempt().home().shard(); }
+  const AttemptId& id() const { return attempt().id(); }
+  // If not, it has failed, or it is the first of a group that can be decided.
+  bool waits() const;
+  bool starts_over() const { return has_failed() && group_->is_shared() && !is_to_blame_; }  // T11
+  const std::string& error() const { return attempt().error(); }
+  void write_reply();  // REQUIRES: its group is decided.
 
-  const Shard& home() const { return attempt_.home().shard(); }
-  const AttemptId& id() const { return attempt_.id(); }
-  enum class Outcome : uint8_t { kWaits, kPledged, kFailed };
-  // Takes the request as far as it can go now.
-  Outcome step(CommandContext& c);
-  const std::string& error() const { return attempt_.error(); }
-  // Emits the decision and writes the reply. False: it has failed after all. REQUIRES: kPledged,
-  // and the home's shard has begun a command.
-  bool decide(CommandContext& c);
+  // --- for its group ---
+  enum class Progress : uint8_t {
+    kStuck,  // Nothing behind it may run before the next round.
+    kKeeps,
+    kDrops,  // If all its calls are known, its effects must not happen.
+  };
+  Progress run();
+  void begin_anew();
+  void join(std::shared_ptr<RequestGroup> group) { group_ = std::move(group); }
+  void wake() const { wake_(); }
 
-  // --- for the script that is running ---
+  // --- for its script ---
   // Replies, or returns why the script cannot go on.
   std::string call(CommandContext& script, const Command& command,
                    std::span<const std::string_view> args, ReplyWriter& reply);
-  void fail(std::string_view error) { attempt_.fail(error); }
-  bool stopped() const { return stuck_ || attempt_.state() != Attempt::State::kRunning; }
-  int32_t random_seed() const { return static_cast<int32_t>(random_seed_ + done_); }
+  void fail(std::string_view error);
+  bool stops_script() const { return abandons_script_ || has_failed(); }
 
  private:
   using Reply = std::optional<std::string>;
 
-  bool run(CommandContext& c);
-  bool run_queue(CommandContext& c);
-  bool watch_is_broken(const CommandContext& c);
+  Attempt& attempt() const { return group_->attempt(); }
+  bool has_failed() const { return attempt().state() == Attempt::State::kFailed; }
+  bool run_alone();
+  bool run_queue();
+  bool watch_is_broken();
   Reply run_one(CommandContext& c, const Command& command, std::span<const std::string_view> args,
-                int protocol, bool in_script);
-  Reply run_here(CommandContext& c, const Command& command, std::span<const std::string_view> args,
-                 int protocol);
+                int protocol);
+  Reply run_script(const Command& command, std::span<const std::string_view> args);
+  void end_script();
 
+  const std::vector<std::string> words_;  // The client's buffer may move.
+  const std::vector<std::string_view> args_{words_.begin(), words_.end()};
+  CommandContext context_;
   const Transaction* const queue_;
   const bool rolls_back_;
   const int first_db_;
-  const uint64_t random_seed_;
-  Attempt attempt_;
+  const std::function<void()> wake_;
+  std::shared_ptr<RequestGroup> group_;
   std::string reply_;  // of EXEC: those of the commands that are done
 
   // Where the next run of EXEC begins: behind the commands whose replies are all known.
-  AttemptId done_in_;
-  size_t done_ = 0, done_calls_ = 0;
+  size_t done_ = 0;
   int db_;
 
+  std::unique_ptr<SuspendedScript> script_;
+  bool abandons_script_ = false;
+  bool is_to_blame_ = false;  // for the failure of its attempt
   size_t scripts_shown_ = 0;  // to monitors, counted by their places in the queue
-  size_t script_calls_ = 0;   // in this run
   bool stuck_ = false;        // in this run
 };
 

@@ -10,9 +10,7 @@ namespace holdfast {
 Obstacle obstacle_to_all_keys(const Shards& shards, bool writes, int64_t came_ns) {
   for (Shard* shard : shards.all()) {
     if (const Obstacle any = writes ? find_obstacle(*shard, kAllSlots) : Obstacle()) return any;
-    for (const KeyLocks::Owner* owner : shard->locks().holders()) {
-      if (owner->pledged && owner->since_ns <= came_ns) return {owner, shard};
-    }
+    if (const auto* owner = shard->locks().pledged_by(came_ns)) return {owner, shard};
   }
   return {};
 }

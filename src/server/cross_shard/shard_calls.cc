@@ -9,7 +9,9 @@
 #include "resp/long_double.h"
 #include "resp/protocol/errors.h"
 #include "resp/protocol/reply_framer.h"
+#include "server/commands/data/collection_scan.h"
 #include "server/cross_shard/obstacles.h"
+#include "store/scan_cursor.h"
 #include "store/types/stream/stream_id.h"
 
 namespace holdfast {
@@ -117,7 +119,74 @@ ShardCalls::Reply ShardCalls::run(const Command& command, Words args) {
   const auto destination =
       std::ranges::find_if(found, [](const FoundKey& key) { return (key.flags & kKeyOW) != 0; });
   if (destination != found.end()) at = shard_at(*destination);
+  const bool copies_whole = is_any_of(command, {"rename", "renamenx", "copy"});
+  if (spans && !copies_whole) at = shard_with_most(keys, at);
+  if (stuck_) return {};
   return borrow(args, {keys.begin(), keys.end()}, at);
+}
+
+ShardId ShardCalls::shard_with_most(const std::vector<LockedKey>& keys, ShardId preferred) {
+  constexpr int64_t kCheapBytes = 64 << 10;
+  std::map<ShardId, int64_t> bytes = {{preferred, kCheapBytes}};
+  for (const LockedKey& key : keys) {
+    const std::string_view words[] = {"memory", "usage", key.name};
+    const CallResult* usage = call(shard_of(key), ShardCall::kRun, {key}, words);
+    int64_t of_key = 0;
+    if (need(usage) && parse_number(first_of(usage->reply).text, &of_key) == std::errc()) {
+      bytes[shard_of(key)] += of_key;
+    }
+  }
+  return std::ranges::max_element(bytes, {}, [](const auto& each) { return each.second; })->first;
+}
+
+ShardCalls::Reply ShardCalls::read_all_keys(const Command& command, Words args, Random& random) {
+  std::vector<std::string_view> words(args.begin(), args.end());
+  words[0] = command.spec.name;
+  if (words[0] == "scan") return scan(words);
+  std::map<ShardId, std::vector<SlotRange>> slots;
+  for (SlotId slot = 0; slot < kSlotCount; ++slot) {
+    if (how_.db == 0 || slot == database_slot(how_.db))
+      add_slot(&slots[attempt_.shard_of(slot)], slot);
+  }
+  std::vector<std::string_view> replies;
+  for (const auto& [shard, ranges] : slots) {
+    const CallResult* result = call(shard, ShardCall::kReadAll, {}, words, slots_text(ranges));
+    if (result != nullptr) replies.push_back(result->reply);
+  }
+  if (replies.size() < slots.size()) return {};
+  int64_t count = 0;
+  std::string keys;
+  for (const std::string_view reply : replies) {
+    if (reply.starts_with('-')) return std::string(reply);
+    ReplyCursor cursor(reply);
+    ReplyElement head;
+    cursor.next(&head);
+    if (int64_t here = 0; parse_number(head.text, &here) == std::errc()) count += here;
+    keys += cursor.rest();
+  }
+  if (words[0] == "dbsize") return integer_reply(count);
+  if (words[0] == "keys") return "*" + std::to_string(count) + "\r\n" + keys;
+  const std::string_view none = replies[0];
+  std::erase_if(replies, [](std::string_view reply) { return first_of(reply).null; });
+  return std::string(replies.empty() ? none : replies[random.below(replies.size())]);
+}
+
+// The cursor names a slot, so the scan meets a slot wherever that is by then.
+ShardCalls::Reply ShardCalls::scan(std::vector<std::string_view> words) {
+  uint64_t cursor = 0;
+  if (!parse_cursor(words[1], &cursor)) return error_reply(errors::kInvalidCursor);
+  const SlotId slot = owning_slot(how_.db, ScanCursor::slot_of(cursor));
+  if (how_.db == 0) cursor = (cursor == 0 ? ScanCursor::at_slot(0) : cursor) | ScanCursor::kInOrder;
+  const std::string digits = std::to_string(cursor);
+  words[1] = digits;
+  const CallResult* result =
+      call(attempt_.shard_of(slot), ShardCall::kReadAll, {}, words, slots_text({{slot, slot}}));
+  if (result == nullptr) return {};
+  ReplyCursor reply(result->reply);
+  ReplyElement head, next;
+  const bool ends =
+      reply.next(&head) && reply.next(&next) && next.text == std::to_string(ScanCursor::kEnd);
+  return ends ? "*2\r\n$1\r\n0\r\n" + std::string(reply.rest()) : result->reply;
 }
 
 // An empty reply: the command is none of these, or its arguments are unusual.

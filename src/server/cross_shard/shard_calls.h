@@ -3,8 +3,8 @@
 //
 // A command whose keys are on one shard goes there as it is. Common ones over several shards become
 // a few ordinary commands, so that their cost does not depend on the size of the values. Any other
-// runs at its destination, which borrows copies of the other keys and hands back what it did to
-// them.
+// runs at the shard with most of its data, which borrows copies of the other keys and hands back
+// what it did to them.
 //
 // Threads: the reactor's only.
 #pragma once
@@ -17,6 +17,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/random.h"
 #include "replica/transactions/home.h"
 #include "resp/command_table.h"
 
@@ -33,6 +34,8 @@ class ShardCalls {
       : attempt_(attempt), commands_(commands), how_(std::move(how)) {}
 
   Reply run(const Command& command, Words args);
+  // For KEYS, SCAN, DBSIZE and RANDOMKEY.
+  Reply read_all_keys(const Command& command, Words args, Random& random);
   // Whether the client of that name still watches the keys.
   std::optional<bool> check_watch(std::string_view watcher, Words keys);
   // The command's further calls depend on a result that has not come. Calls of later commands would
@@ -59,6 +62,8 @@ class ShardCalls {
   Reply move_member(Words args);
   Reply pop_first(const Command& command, Words args, const std::vector<FoundKey>& found);
   Reply read_streams(Words args, const std::vector<FoundKey>& found);
+  Reply scan(std::vector<std::string_view> words);
+  ShardId shard_with_most(const std::vector<LockedKey>& keys, ShardId preferred);
   Reply borrow(Words args, std::set<LockedKey> keys, ShardId at);
 
   Attempt& attempt_;

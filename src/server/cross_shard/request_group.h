@@ -1,0 +1,58 @@
+// RequestGroup: the cross-shard requests that share one Attempt, and so its two commits.
+//
+// Each request begins in a group of its own. A group that has had to wait for its locks takes in
+// the others that wait for any of the same keys. Its requests run one after another, as if they
+// were one transaction, and the session of the first has them all decided in one entry.
+//
+// T11 No request fails for another's sake. If a shared attempt fails, each request starts over
+// alone.
+//
+// Threads: the reactor's only. Owned by its requests.
+#pragma once
+
+#include <list>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "replica/transactions/home.h"
+
+namespace holdfast {
+
+class CrossShardRequest;
+
+class RequestGroup : public std::enable_shared_from_this<RequestGroup> {
+ public:
+  // The groups of a node that wait for locks and may be taken in, the oldest first.
+  using Line = std::list<RequestGroup*>;
+
+  // `line`: null if the request shares with no other. It outlives the group, and so does the home.
+  RequestGroup(Home& home, Line* line, CrossShardRequest& first, std::vector<LockedKey> declared);
+  ~RequestGroup() { leave_line(); }
+  RequestGroup(const RequestGroup&) = delete;
+  RequestGroup& operator=(const RequestGroup&) = delete;
+
+  Attempt& attempt() { return attempt_; }
+  const std::vector<CrossShardRequest*>& requests() const { return requests_; }
+  bool is_shared() const { return is_shared_; }
+
+  // Takes the requests as far as they can go now.
+  void go_on();
+  bool decide();
+  void remove(CrossShardRequest& request);
+
+ private:
+  void leave_line();
+  void take_in_waiting();
+  bool run();
+
+  Line* const line_;
+  std::optional<Line::iterator> place_;
+  Attempt attempt_;
+  AttemptId begun_ = attempt_.id();  // for which the requests have been run
+  std::vector<CrossShardRequest*> requests_;
+  size_t done_ = 0;  // of those; their replies are known
+  bool is_shared_ = false, is_decided_ = false;
+};
+
+}  // namespace holdfast

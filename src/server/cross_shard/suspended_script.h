@@ -1,0 +1,49 @@
+// SuspendedScript: an EVAL or FCALL over several shards, from its beginning to its reply.
+//
+// It runs on a fiber, because Lua 5.1 cannot yield across pcall. While it is suspended, the server
+// looks as if no script ran.
+//
+// Threads: the reactor's only. Owned by its CrossShardRequest.
+#pragma once
+
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "base/fiber.h"
+#include "server/context.h"
+
+namespace holdfast {
+
+class ScriptRun;
+
+class SuspendedScript {
+ public:
+  // `outer` and the arguments outlive the object. Throws std::bad_alloc.
+  SuspendedScript(CommandContext& outer, const Command& command,
+                  std::span<const std::string_view> args, int protocol);
+  // Lets the script end. REQUIRES: it has been told to stop, so it is not suspended again.
+  ~SuspendedScript();
+  SuspendedScript(const SuspendedScript&) = delete;
+  SuspendedScript& operator=(const SuspendedScript&) = delete;
+
+  // Runs the script until it is suspended or has ended. True: it has ended.
+  bool resume();
+  std::string reply() const;
+
+  // --- for the script ---
+  void suspend() { fiber_.suspend(); }
+
+ private:
+  void exchange();
+
+  Output output_;
+  ReplyWriter writer_{&output_};
+  CommandContext context_;
+  // These belong to the script while it is suspended, and otherwise to whoever has resumed it.
+  ScriptRun* running_ = nullptr;
+  int db_;
+  Fiber fiber_{[this] { context_.command.spec.handler.run(context_); }};
+};
+
+}  // namespace holdfast

@@ -1,0 +1,208 @@
+"""Scripts over several shards, on a cluster and on a server of several processes. A single server
+says what is right."""
+import contextlib
+import itertools
+import json
+
+import pytest
+from fixtures import chance
+from fixtures.cluster import STEADY, Cluster
+from fixtures.harness import Server, check, check_equal, main, wait_for
+
+ENDLESS = "while true do pcall(redis.call, 'incr', KEYS[2]) end"
+# This script runs the commands in its first argument, and returns their replies.
+RUNS = """local replies = {}
+for i, words in ipairs(cjson.decode(ARGV[1])) do
+  local reply = redis.pcall(unpack(words))
+  if words[1] == 'keys' or words[1] == 'smembers' then table.sort(reply) end
+  replies[i] = type(reply) == 'table' and reply.err or reply
+end
+return replies"""
+
+
+@pytest.fixture(scope="module", params=["cluster", "processes"])
+def connect(request):
+    """The keys b, c and a are in three different shards."""
+    if request.param == "processes":
+        with Server("machine.processes=3", "engine.wal_bytes=64mb") as server:
+            yield lambda: server.client(timeout=60)
+    else:
+        with Cluster(STEADY, coordinators=1, gateways=1, shards=3) as cluster:
+            cluster.healthy()
+            yield lambda: cluster.client("g1", timeout=60)
+
+
+@pytest.fixture
+def c(connect):
+    with connect() as client:
+        client("FLUSHALL")
+        yield client
+
+
+@contextlib.contextmanager
+def setting(c, name, value):
+    before = c("CONFIG", "GET", name)[1]
+    c("CONFIG", "SET", name, value)
+    try:
+        yield
+    finally:
+        c("CONFIG", "SET", name, before)
+
+
+def test_ten_thousand_calls(c):
+    pushes = "for i = 1, 10000 do redis.call('rpush', KEYS[2], i) end"
+    c("EVAL", pushes, 2, "a", "b")
+    moves = ("while redis.call('lmove', KEYS[2], KEYS[1], 'left', 'right') do end "
+             "return {redis.call('llen', KEYS[1]), redis.call('exists', KEYS[2])}")
+    c("LTRIM", "b", 0, 2999)
+    check_equal(c("EVAL", moves, 2, "a", "b"), [3000, 0])
+    check_equal(c("LRANGE", "a", 0, -1), [b"%d" % n for n in range(1, 3001)])
+
+
+def test_a_function_runs_once(c):
+    c("FUNCTION", "LOAD", "REPLACE", "#!lua name=l\nlocal runs = 0\nredis.register_function('f', "
+      "function(keys) runs = runs + 1 redis.call('incr', keys[1]) redis.call('incr', keys[2]) "
+      "return runs end)")
+    check_equal([c("FCALL", "f", 2, "a", "b") for _ in range(3)], [1, 2, 3])
+
+
+def test_a_script_is_suspended_below_any_function_of_lua(c):
+    script = """redis.setresp(3)
+    math.randomseed(7)
+    local function count(key) return redis.call('incr', key) end
+    local numbers = {2, 1}
+    table.sort(numbers, function(x, y) count('b') return x < y end)
+    return {select(2, pcall(count, 'c')), (string.gsub('a b', '%a', count)),
+            coroutine.wrap(count)('c'), setmetatable({}, {__index = function(_, k) return count(k)
+            end}).a, math.random(1000), redis.call('get', 'none') == nil, KEYS[2], ARGV[1]}"""
+    with Server() as server, server.client() as single:
+        check_equal(c("EVAL", script, 2, "a", "b", "x"), single("EVAL", script, 2, "a", "b", "x"))
+
+
+def test_suspended_scripts_keep_their_keys_and_arguments(connect, c):
+    script = ("for i = 1, 200 do redis.call('append', KEYS[i % 2 + 1], ARGV[1]) end "
+              "return {redis.call('get', KEYS[2]), math.random(1e9)}")
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(connect()) for _ in range(10)]
+        for n, client in enumerate(clients):
+            client.send("EVAL", script, 2, f"{{a}}{n}", f"{{b}}{n}", n)
+        check_equal(c("EVAL", "return ARGV[1]", 1, "a", "mine"), b"mine")
+        c("SCRIPT", "FLUSH")
+        replies = [client.read() for client in clients]
+    check_equal([text for text, _ in replies], [b"%d" % n * 100 for n in range(10)])
+    check_equal(len({drawn for _, drawn in replies}), 10, "different random numbers")
+
+
+@pytest.mark.parametrize("declared", [[], ["q"]])
+def test_a_script_that_has_written_needs_no_flag(connect, c, declared):
+    script = ("local job = redis.call('lpop', 'q') redis.call('publish', 'news', job) "
+              "redis.call('spublish', 'b', job) return redis.call('set', job, 'x')")
+    call = ("EVAL", script, len(declared), *declared)
+    c("RPUSH", "q", "a", "b", "c", "d")
+    with connect() as listener:
+        listener("SUBSCRIBE", "news")
+        check_equal(c(*call), "OK")
+        check_equal(c.pipeline([("MULTI",), ("INCR", "{q}n"), call, call, ("EXEC",)])[-1],
+                    [1, "OK", "OK"])
+        check_equal([listener.read()[2] for _ in range(3)], [b"a", b"b", b"c"])
+        c("PUBLISH", "news", "end")
+        check_equal(listener.read()[2], b"end")
+    check_equal([c("LRANGE", "q", 0, -1), c("EXISTS", "a", "b", "c")], [[b"d"], 3])
+
+
+def test_a_transaction_that_starts_over_keeps_its_watch(connect, c):
+    commands = [("MULTI",), ("INCR", "a"), ("EVAL", "return redis.call('incr', 'b')", 0), ("EXEC",)]
+    c("WATCH", "a")
+    check_equal(c.pipeline(commands)[-1], [1, 1])
+    c("WATCH", "a")
+    with connect() as other:
+        other("INCR", "a")
+    check_equal([c.pipeline(commands)[-1], c("MGET", "a", "b")], [None, [b"2", b"1"]])
+
+
+def test_past_the_limits_of_undo_a_script_fails_only_if_it_leaves(c):
+    script = ("for i = 1, 20 do redis.call('setrange', KEYS[1], 0, string.rep('x', 1e6)) end "
+              "return redis.call('incr', ARGV[1])")
+    c("SETRANGE", "a", 1_000_000, "x")
+    with setting(c, "maxmemory", "64mb"):
+        check_equal(c("EVAL", script, 1, "a", "{a}n"), 1)
+        check("too much to start over" in c.error("EVAL", script, 1, "a", "b"), "its error")
+
+
+def test_a_script_flushes_by_keys_and_by_scan(c):
+    by_keys = "for _, key in ipairs(redis.call('keys', ARGV[1])) do redis.call('del', key) end"
+    by_scan = """local cursor = '0'
+    repeat
+      local page = redis.call('scan', cursor, 'match', ARGV[1])
+      cursor = page[1]
+      for _, key in ipairs(page[2]) do redis.call('unlink', key) end
+    until cursor == '0'"""
+    for script, db in itertools.product((by_keys, by_scan), (0, 1)):
+        c("SELECT", db)
+        c("MSET", "kept", 1, *itertools.chain(*((f"c:{n}", 1) for n in range(2000))))
+        made = "redis.call('mset', 'c:new', 1, 'c:other', 1) "
+        counted = " return {redis.call('dbsize'), redis.call('randomkey')}"
+        check_equal(c("EVAL", made + script + counted, 0, "c:*"), [1, b"kept"])
+        check_equal(c("KEYS", "*"), [b"kept"])
+
+
+def random_words(draw):
+    def key(kind):
+        return f"{{{draw.choice('abc')}}}{kind}"
+
+    n = str(draw.randrange(300))
+    return draw.choice([
+        ["rpush", key("list"), n], ["lpop", key("list")], ["lrem", key("list"), "1", n],
+        ["lmove", key("list"), key("list"), "right", "left"], ["lrange", key("list"), "-3", "-1"],
+        ["hincrby", key("hash"), n, "1"], ["hdel", key("hash"), n], ["hlen", key("hash")],
+        ["zadd", key("zset"), n, n], ["zpopmin", key("zset")], ["sadd", key("set"), n],
+        ["sinterstore", key("small"), key("set"), key("set")], ["smembers", key("small")],
+        ["append", key("text"), n], ["strlen", key("text")], ["expire", key("hash"), "1000"],
+        ["xadd", key("stream"), "maxlen", "250", "1-*", "n", n], ["xlen", key("stream")],
+        draw.choice([["del", key(draw.choice(["list", "hash", "text"]))], ["keys", "*"], ["dbsize"],
+                     ["rename", key("zset"), key("zset")], ["sort", key("list"), "by", "w*",
+                                                            "limit", "0", "0"]])])
+
+
+def test_long_random_scripts_do_what_they_do_on_a_single_server(c):
+    """A script calls each key often enough for its shard to keep a draft of it."""
+    draw = chance.generator("script")
+    with Server() as server, server.client() as single:
+        for _ in range(3):
+            commands = json.dumps([random_words(draw) for _ in range(3000)])
+            ours, theirs = (each("EVAL", RUNS, 2, "a", "b", commands) for each in (c, single))
+            for words, our, their in zip(json.loads(commands), ours, theirs, strict=True):
+                check_equal(our, their, str(words))
+        for tag in "abc":
+            for read in [("LRANGE", "list", 0, -1), ("ZRANGE", "zset", 0, -1), ("GET", "text"),
+                         ("XRANGE", "stream", "-", "+"), ("HLEN", "hash")]:
+                words = (read[0], f"{{{tag}}}{read[1]}", *read[2:])
+                check_equal(c(*words), single(*words), str(words))
+
+
+def test_an_endless_script_is_killed_and_leaves_nothing(connect, c):
+    with setting(c, "busy-reply-threshold", 50), connect() as other:
+        c.send("EVAL", ENDLESS, 2, "a", "b")
+        wait_for("SCRIPT KILL", lambda: other.pipeline([("SCRIPT", "KILL")]) == ["OK"])
+        check("killed" in str(c.read()), "the script's reply")
+    check_equal(c("EXISTS", "a", "b"), 0)
+
+
+def test_an_endless_script_is_ended_although_no_failover_is_due():
+    with Server("machine.processes=2", "engine.wal_bytes=16mb",
+                "cluster.busy_timeout_ms=1000") as server, server.client() as c:
+        check("has changed nothing" in c.error("EVAL", ENDLESS, 2, "a", "b"), "its error")
+        check_equal(c("EXISTS", "a", "b"), 0)
+
+
+def test_a_command_runs_where_its_largest_value_is(c):
+    """The large set is more than a shard may lend."""
+    c("SADD", "b", "x" * 1_000_000 + "1", "none")
+    c("EVAL", "for i = 1, 70 do redis.call('sadd', KEYS[1], ARGV[1] .. i) end", 1, "a",
+      "x" * 1_000_000)
+    check_equal([c("SINTERCARD", 2, "b", "a"), c("SINTERSTORE", "c", "b", "a")], [1, 1])
+    check_equal(c("SMEMBERS", "c"), [b"x" * 1_000_000 + b"1"])
+
+
+if __name__ == "__main__":
+    main(globals())
