@@ -50,15 +50,6 @@ constexpr CommandPlan kOnIndexOfPrimary{
     .route = CommandRoute::kAny, .alone = true, .waits = true, .writes = false};
 constexpr CommandPlan kScans{
     .route = CommandRoute::kScan, .merge = Merge::kScan, .writes = false, .in_multi = false};
-// A busy node would not read it behind what makes it busy, so it has a connection of its own.
-constexpr CommandPlan urgent(Merge merge) {
-  return {.route = CommandRoute::kAll,
-          .merge = merge,
-          .waits = true,
-          .urgent = true,
-          .writes = false,
-          .in_multi = false};
-}
 constexpr CommandPlan kSaves{.route = CommandRoute::kAll,
                              .merge = Merge::kOk,
                              .alone = true,
@@ -87,8 +78,6 @@ constexpr PlanRow kRows[] = {
     {"bgrewriteaof", all(Merge::kFirst, true)},
     {"save", kSaves},
     {"scan", kScans},
-    {"script|kill", urgent(Merge::kAnyOk)},
-    {"function|kill", urgent(Merge::kAnyOk)},
     {"script|debug", kAnyNode},
     {"function|load", every_slot(Merge::kFirst, true)},
     {"function|delete", every_slot(Merge::kOk, true)},
@@ -96,7 +85,6 @@ constexpr PlanRow kRows[] = {
     {"function|restore", every_slot(Merge::kOk, true)},
     {"function|list", kAnyNode},
     {"function|dump", kAnyNode},
-    {"function|stats", urgent(Merge::kLongest)},
     {"feed|create", every_slot(Merge::kOk, true)},
     {"feed|drop", every_slot(Merge::kSum, true)},
     {"feed|list", every_slot(Merge::kUnion, false)},

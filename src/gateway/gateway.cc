@@ -174,6 +174,16 @@ std::string Gateway::why_not_ready() {
   return clients().stopping() ? "it stops" : nodes_.why_not_ready();
 }
 
+void Gateway::serve_while_busy(const BusyNode& node) {
+  busy_node = &node;
+  clients().accept_waiting();
+  for (GatewaySession& session : sessions()) {
+    if (!session.closing()) session.on_readable();
+  }
+  front_.flush();
+  busy_node = nullptr;
+}
+
 // The same revision comes a second time if only that has the key.
 void Gateway::adopt(const SharedState& state, bool catching_up) {
   const SharedState& known = front_.access().shared();

@@ -76,6 +76,12 @@ class Gateway {
     nodes_.set_map(std::move(map), unsharded);
   }
   void is_busy(const std::string& address) { nodes_.is_busy(address); }
+  // The node around this gateway is in a long script, so the reactor does not turn. Clients are
+  // read from within that script, and those that ask about it get the node's answer. The others
+  // wait.
+  using BusyNode =
+      std::function<void(std::string_view user, const Command&, CommandArgs, ReplyWriter&)>;
+  void serve_while_busy(const BusyNode& node);
   // Takes over users and settings, unless it has newer ones; see SharedKeeper::Hooks.
   void adopt(const SharedState& state, bool catching_up);
 
@@ -108,10 +114,11 @@ class Gateway {
            others_.settled();
   }
   // No command has to wait for a map or for the users.
-  bool is_ready() const { return is_ready_; }
-  bool has_own_settings = false;  // that CONFIG SET has changed
-  bool has_own_password = false;  // CONFIG SET has changed resp.password.
-  int highest_database = 0;       // that a node has let the gateway's own user select
+  bool is_ready() const { return is_ready_ && busy_node == nullptr; }
+  const BusyNode* busy_node = nullptr;  // only within serve_while_busy()
+  bool has_own_settings = false;        // that CONFIG SET has changed
+  bool has_own_password = false;        // CONFIG SET has changed resp.password.
+  int highest_database = 0;             // that a node has let the gateway's own user select
 
   void retry_later(GatewaySession& session);
   // When a map, the users or a subscription has come, and within 100 ms in any case.

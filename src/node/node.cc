@@ -19,6 +19,7 @@
 #include "options/option_table.h"
 #include "replica/replica.h"
 #include "server/metrics/server_metrics.h"
+#include "server/script_run.h"
 
 namespace holdfast {
 
@@ -226,6 +227,9 @@ Status Node::make_server() {
   }
   if (Gateway* gateway = system_.gateway) {
     hooks.gateway_buffers = [gateway] { return gateway->clients().memory().own_bytes(); };
+    hooks.while_busy = [this, gateway] {
+      gateway->serve_while_busy(std::bind_front(&ScriptRun::answer, server_->scripting().running));
+    };
   }
   hooks.shared = shared_.get();
   hooks.store_format = [this] {

@@ -54,6 +54,7 @@ struct ServerHooks {
   std::function<slabs::Usage()> slab_usage;
   std::function<uint64_t()> malloc_padding;   // as of the last call of memory_used
   std::function<uint64_t()> gateway_buffers;  // of the clients of a gateway in this process
+  std::function<void()> while_busy;           // looks after those clients from within a script
   std::function<void()> purge_memory;         // MEMORY PURGE
   std::function<ProcessUsage()> process_usage;
   ProcessFacts process;

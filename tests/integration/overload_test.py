@@ -249,6 +249,20 @@ def test_a_script_is_found_and_killed_wherever_it_runs():
                 check("killed" in str(c.read()), "the function's reply")
 
 
+def test_a_script_is_killed_through_the_gateway_of_its_own_node():
+    library = "#!lua name=l\nredis.register_function('spin', function() " + ENDLESS + " end)"
+    with Server("machine.processes=2", "engine.wal_bytes=16mb", "script.busy_ms=100") as server:
+        with contextlib.ExitStack() as stack:
+            # Some of so many clients are at the process that is busy.
+            c, *others = (stack.enter_context(server.client(timeout=10)) for _ in range(16))
+            c("FUNCTION", "LOAD", library)
+            for other in others:
+                c.send("FCALL", "spin", 1, "a")
+                wait_for("the function in FUNCTION STATS", lambda o=other: o("FUNCTION", "STATS")[1])
+                check_equal(other("FUNCTION", "KILL"), "OK")
+                check("killed" in str(c.read()), "the function's reply")
+
+
 def test_a_megabyte_of_combining_marks_is_indexed_and_found():
     text = "word a" + "\u0301" * 250_000 + "\u0316" * 250_000
     with Server() as server, server.client(timeout=20) as c:

@@ -53,16 +53,41 @@ Async<> script_flush(GatewaySession& session, ClientRequest& request) {
   session.replies.as_told(flushed);
 }
 
+Async<> ask_busy_node(GatewaySession& session, ClientRequest& request) {
+  const std::string& name =
+      session.links.has_user() ? session.links.user() : session.nodes.options().gateway_user;
+  session.replies.answer([&](ReplyWriter& reply) {
+    (*session.gateway.busy_node)(name.empty() ? std::string_view("default") : name,
+                                 *request.command, request.args, reply);
+  });
+  co_return;
+}
+
+// A busy node would not read such a command behind what makes it busy, so it has a connection of
+// its own. A gateway within that node asks it directly.
+constexpr CommandPlan urgent(Merge merge) {
+  return {.route = CommandRoute::kAll,
+          .merge = merge,
+          .waits = true,
+          .urgent = true,
+          .writes = false,
+          .in_multi = false,
+          .here = ask_busy_node,
+          .applies = [](GatewaySession& session, const ClientRequest&) {
+            return session.gateway.busy_node != nullptr;
+          }};
+}
+
 constexpr CommandPlan loads(CommandPlan plan) {
   plan.script = ScriptUse::kLoads;
   return plan;
 }
 
 constexpr PlanRow kScriptPlans[] = {
-    {"script|load", loads(runs_alone(script_load))},
-    {"script|exists", runs_alone(script_exists)},
-    {"script|show", runs_alone(script_show)},
-    {"script|flush", runs_alone(script_flush)},
+    {"script|load", loads(runs_alone(script_load))}, {"script|exists", runs_alone(script_exists)},
+    {"script|show", runs_alone(script_show)},        {"script|flush", runs_alone(script_flush)},
+    {"script|kill", urgent(Merge::kAnyOk)},          {"function|kill", urgent(Merge::kAnyOk)},
+    {"function|stats", urgent(Merge::kLongest)},
 };
 
 }  // namespace

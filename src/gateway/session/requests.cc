@@ -94,6 +94,8 @@ GatewaySession::Verdict GatewaySession::admit_unusual(ClientRequest& request) {
     held_ = front.pauses(*this, command, request.args, writes);
     if (held_) return Verdict::kLater;
   }
+  const bool needs_turn = request.plan->route != CommandRoute::kHere && !request.plan->urgent;
+  if (gateway.busy_node != nullptr && needs_turn) return hold();
   if (const Verdict verdict = await_map(request); verdict != Verdict::kGoes) return verdict;
   if (request.plan->describes_cluster && nodes.options().gateway_standalone) {
     request.plan = &gateway.plans().of(command, true);
