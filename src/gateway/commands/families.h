@@ -60,6 +60,10 @@ CommandPlan no_cluster_plan();
 // Adds a handler to the plan of a pop, or of a read of streams.
 void plan_pop(const Command& command, CommandPlan& plan);
 
+// EXEC of a transaction over several shards, together with those that follow it in a pipeline.
+bool may_gather_exec(GatewaySession& session, const ClientRequest& request);
+Async<> gathered_exec(GatewaySession& session, ClientRequest& request);
+
 // Notes the script that the request names, so that its node gets it. False: it is not known here.
 bool note_script(GatewaySession& session, ClientRequest& request);
 // Asks the nodes and the other gateways for a script that is not known here, and notes it.

@@ -16,7 +16,7 @@ bool sets_replies(const QueuedTransaction::Queue& queue, const char* mode) {
 }
 
 // The node has nothing to do, or not all.
-bool is_mixed(GatewaySession& session, const ClientRequest&) {
+bool is_mixed(const GatewaySession& session) {
   return session.transaction.queue().is_mixed() || session.transaction.queue().count == 0;
 }
 
@@ -24,7 +24,7 @@ bool is_mixed(GatewaySession& session, const ClientRequest&) {
 // connection (HELLO, CLIENT SETNAME) or about all nodes (INFO, DBSIZE). The commands on keys run
 // first, as one transaction at their node. If they were not refused, the gateway then runs the
 // others one by one, and puts all replies into one array in the queue's order.
-Async<> mixed_exec(GatewaySession& session, ClientRequest&) {
+Async<> mixed_exec(GatewaySession& session) {
   co_await session.all_answered();
   while (!session.transaction.may_execute()) {
     co_await session.steps.until([&session] { return !session.delivery.holds(); });
@@ -64,6 +64,14 @@ Async<> mixed_exec(GatewaySession& session, ClientRequest&) {
   session.replies.hold_pushes(false);
 }
 
+bool needs_steps(GatewaySession& session, const ClientRequest& request) {
+  return is_mixed(session) || may_gather_exec(session, request);
+}
+
+Async<> exec_in_steps(GatewaySession& session, ClientRequest& request) {
+  return is_mixed(session) ? mixed_exec(session) : gathered_exec(session, request);
+}
+
 Async<> watch_keys(GatewaySession& session, ClientRequest& request) {
   co_return session.transaction.watch(request.args.subspan(1));
 }
@@ -81,7 +89,7 @@ Async<> wait_for_copies(GatewaySession& session, ClientRequest& request) {
 constexpr PlanRow kTransactionPlans[] = {
     {"multi",
      with(or_queued(runs_here(nullptr)), &CommandPlan::sets_state, &CommandPlan::needs_permission)},
-    {"exec", {.route = CommandRoute::kExec, .here = mixed_exec, .applies = is_mixed}},
+    {"exec", {.route = CommandRoute::kExec, .here = exec_in_steps, .applies = needs_steps}},
     {"discard", runs_alone(nullptr)},
     {"watch", with(runs_alone(watch_keys), &CommandPlan::needs_shape, &CommandPlan::needs_map)},
     {"unwatch", or_queued(runs_alone(unwatch_keys))},

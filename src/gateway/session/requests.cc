@@ -152,9 +152,9 @@ inline bool GatewaySession::has_handler(const ClientRequest& request) {
          (plan.applies == nullptr || plan.applies(*this, request));
 }
 
-// False: it has not ended, and stays in the buffer. `last`: no more input is at hand.
-bool GatewaySession::execute(CommandArgs words, std::string_view raw, bool last) {
-  ClientRequest request{.raw = raw, .last = last};
+// False: it has not ended, and stays in the buffer.
+bool GatewaySession::execute(CommandArgs words, std::string_view raw) {
+  ClientRequest request{.raw = raw, .last = input_behind_.empty()};
   const Verdict verdict = admit(words, request);
   if (verdict != Verdict::kGoes) return verdict == Verdict::kAnswered;
   const bool lacks_script =

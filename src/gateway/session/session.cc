@@ -60,6 +60,7 @@ size_t GatewaySession::run_requests(std::string_view input) {
   parser_.forget_inline();
   size_t used = 0;
   if (steps.is_waiting()) {
+    input_behind_ = {};
     if (!steps.go_on()) return 0;
     used = steps_bytes_;
     end_request(used);
@@ -79,7 +80,8 @@ size_t GatewaySession::run_requests(std::string_view input) {
       close_after_reply();
       return input.size();
     }
-    const bool ended = execute(args, input.substr(used, at - used), at == input.size());
+    input_behind_ = {input.data() + at, input.size() - at};
+    const bool ended = execute(args, input.substr(used, at - used));
     if (input[used] != '*') parser_.forget_inline();
     if (!ended) {
       steps_bytes_ = at - used;

@@ -74,6 +74,10 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   // Hands the request to its part, as soon as it can go.
   Async<> forward(ClientRequest& request);
   Async<> all_answered();
+  // The input behind the request, until the handler first waits. After it has waited, the handler
+  // may say that it has answered so many bytes of that too.
+  std::string_view input_behind() const { return input_behind_; }
+  void take_input(size_t bytes) { steps_bytes_ += bytes; }
   // ask() gives the whole reply of a node, ask_primaries() the merged replies of all primaries, and
   // ask_gateways() the answers of the other gateways.
   Async<std::string> ask(std::string question, Question how);
@@ -96,7 +100,8 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   // The user "default" has to pass the nodes' check too, and its commands go with its own password
   // instead of the gateway's login.
   bool default_is_named = false;
-  uint64_t redirects_to = 0;              // a client of another gateway that is known to exist
+  uint64_t redirects_to = 0;  // a client of another gateway that is known to exist
+  size_t ungathered = 0;      // so many transactions go alone; see commands/gathered_exec.cc
   bool hears_other_gateways = false;      // It may be sent invalidations from there.
   std::set<uint64_t> named_scripts;       // the serials of all that it has named
   std::shared_ptr<WholeCopy> whole_copy;  // null before REPLCONF or SYNC
@@ -149,7 +154,7 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   void end_request(size_t bytes);
   void close_if_due();
   // requests.cc
-  bool execute(CommandArgs words, std::string_view raw, bool last);
+  bool execute(CommandArgs words, std::string_view raw);
   Verdict admit(CommandArgs words, ClientRequest& request);
   Verdict admit_unusual(ClientRequest& request);
   Verdict await_map(const ClientRequest& request);
@@ -160,7 +165,8 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   Async<> run_in_steps(ClientRequest request);
   bool hand_on(ClientRequest& request);
 
-  std::string encoded_;           // a request that cannot go on as it came
+  std::string encoded_;  // a request that cannot go on as it came
+  std::string_view input_behind_;
   size_t steps_bytes_ = 0;        // of the request in the buffer that runs in steps
   uint64_t generation_ = 0;       // of the topology, when something was sent last
   int64_t mapless_since_ns_ = 0;  // The next request has waited for a map; 0: it has not.
