@@ -10,6 +10,7 @@
 
 #include "base/lifetime.h"
 #include "base/net/http_parser.h"
+#include "base/net/write_rest.h"
 
 namespace holdfast {
 namespace {
@@ -151,14 +152,8 @@ class HttpServer::Connection final : public ConnHandler {
 
   void send() {
     conn_->want_read(false);
-    while (sent_ < output_.size()) {
-      const iovec rest{output_.data() + sent_, output_.size() - sent_};
-      const IoResult put = conn_->writev({&rest, 1});
-      if (put.kind == IoResult::kClosed) return end();
-      if (put.kind == IoResult::kWouldBlock) return conn_->want_write(true);
-      sent_ += put.bytes;
-    }
-    if (conn_->unsent()) return conn_->want_write(true);
+    if (!write_rest(*conn_, output_, &sent_)) return end();
+    if (sent_ < output_.size() || conn_->unsent()) return conn_->want_write(true);
     output_.clear();
     sent_ = 0;
     // A connection that is closed with bytes unread is reset, and its client may not see why: who

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "base/assert.h"
+#include "base/net/write_rest.h"
 
 namespace holdfast {
 
@@ -70,13 +71,9 @@ void RemoteSocket::write(std::string_view bytes, const Bytes* bytes_owner) {
 // Returns how many of the bytes are dealt with. A broken connection swallows all.
 size_t RemoteSocket::write_some(std::string_view bytes) {
   size_t done = 0;
-  while (done < bytes.size() && !broken_) {
-    const iovec part{const_cast<char*>(bytes.data()) + done, bytes.size() - done};  // only read
-    const IoResult put = conn_->writev({&part, 1});
-    if (put.kind == IoResult::kWouldBlock) break;
-    done += put.bytes;
-    broken_ = put.kind == IoResult::kClosed;
-    if (broken_) to_data_.send(Mailbox::Kind::kOutputBroken, *this);
+  if (!broken_ && !write_rest(*conn_, bytes, &done)) {
+    broken_ = true;
+    to_data_.send(Mailbox::Kind::kOutputBroken, *this);
   }
   if (broken_) done = bytes.size();
   written_ += done;

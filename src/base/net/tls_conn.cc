@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/net/write_rest.h"
 
 namespace holdfast {
 namespace {
@@ -111,13 +112,7 @@ void TlsConn::send() {
   if (!output_.empty()) output_.append(std::exchange(sealed, {}));
   std::string& from = output_.empty() ? sealed : output_;
   size_t sent = 0;
-  while (sent < from.size() && !output_broken_) {
-    const iovec part{from.data() + sent, from.size() - sent};
-    const IoResult put = inner_->writev({&part, 1});
-    output_broken_ = put.kind == IoResult::kClosed;
-    if (put.kind != IoResult::kDone) break;
-    sent += put.bytes;
-  }
+  if (!output_broken_) output_broken_ = !write_rest(*inner_, from, &sent);
   output_ = output_broken_ ? std::string() : from.substr(sent);
   sealed.clear();
   if (!output_.empty()) reactor_->post(lifetime_.guard([this] { wait_for_room(); }));

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/net/write_rest.h"
 #include "resp/front_client.h"
 #include "resp/protocol/append_command.h"
 
@@ -275,14 +276,9 @@ void Backend::write_greeting() {
 }
 
 void Backend::send_greeting() {
-  bool full = false;
-  while (!full && greeting_sent_ < greeting_.size()) {
-    const iovec part{greeting_.data() + greeting_sent_, greeting_.size() - greeting_sent_};
-    const IoResult result = conn_->writev(std::span(&part, 1));
-    if (result.kind == IoResult::kClosed) return close("the node closed the connection");
-    full = result.kind == IoResult::kWouldBlock;
-    if (!full) greeting_sent_ += result.bytes;
-  }
+  if (!write_rest(*conn_, greeting_, &greeting_sent_))
+    return close("the node closed the connection");
+  const bool full = greeting_sent_ < greeting_.size();
   if (full != write_wanted_) {
     write_wanted_ = full;
     conn_->want_write(full);

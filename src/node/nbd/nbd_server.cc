@@ -1,13 +1,12 @@
 // See nbd_server.h.
 #include "node/nbd/nbd_server.h"
 
-#include <sys/uio.h>
-
 #include <algorithm>
 #include <optional>
 #include <utility>
 
 #include "base/log.h"
+#include "base/net/write_rest.h"
 #include "node/bind_each.h"
 #include "replica/devices/volume.h"
 
@@ -135,13 +134,8 @@ class NbdServer::Connection final : public ConnHandler {
   }
 
   void send() {
-    while (sent_ < output_.size()) {
-      const iovec rest{output_.data() + sent_, output_.size() - sent_};
-      const IoResult put = conn_->writev({&rest, 1});
-      if (put.kind == IoResult::kClosed) return end();
-      if (put.kind == IoResult::kWouldBlock) return conn_->want_write(true);
-      sent_ += put.bytes;
-    }
+    if (!write_rest(*conn_, output_, &sent_)) return end();
+    if (sent_ < output_.size()) return conn_->want_write(true);
     output_.clear();
     sent_ = 0;
     conn_->want_write(conn_->unsent());

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/net/write_rest.h"
 #include "base/text/parse_number.h"
 #include "base/text/quoted.h"
 #include "base/types.h"
@@ -99,12 +100,9 @@ void SourceConn::ask() {
 }
 
 void SourceConn::on_writable() {
-  while (!to_send_.empty()) {
-    const iovec part{to_send_.data(), to_send_.size()};
-    const IoResult sent = conn_->writev({&part, 1});
-    if (sent.kind != IoResult::kDone) break;
-    to_send_.erase(0, sent.bytes);
-  }
+  size_t sent = 0;
+  write_rest(*conn_, to_send_, &sent);  // The next read reports a closed connection.
+  to_send_.erase(0, sent);
   conn_->want_write(wants_write_ || !to_send_.empty());
   if (to_send_.empty() && wants_write_) handler_->on_writable();
 }
