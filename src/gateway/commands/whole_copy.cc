@@ -8,13 +8,14 @@
 #include "gateway/gateway.h"
 #include "resp/protocol/append_command.h"
 #include "resp/protocol/errors.h"
+#include "resp/protocol/resp_conn.h"
 #include "store/rdb/rdb_value.h"
 #include "store/rdb/rdb_walk.h"
 
 namespace holdfast {
 
 // Owned by its session, which runs nothing else once the copy has begun.
-class WholeCopy final : public ConnHandler {
+class WholeCopy {
  public:
   explicit WholeCopy(GatewaySession& session) : session_(session), gateway_(session.gateway) {}
 
@@ -31,8 +32,8 @@ class WholeCopy final : public ConnHandler {
 
   Layout layout() const;
   void next_shard();
-  void on_writable() override;
-  void on_readable() override;
+  void take_input();
+  void read_when_sent();
   bool take_replies();
   bool take_beginning();
   void take_keys();
@@ -45,8 +46,7 @@ class WholeCopy final : public ConnHandler {
   bool reads_to_mark_ = false, copy_only_ = false, functions_only_ = false;
   Layout layout_;     // at the beginning; empty before it
   size_t shard_ = 0;  // in layout_
-  std::unique_ptr<Conn> conn_;
-  std::string request_, input_;
+  std::unique_ptr<RespConn> conn_;
   Stage stage_ = Stage::kReplies;
   std::string mark_;       // ends the whole file; empty until its first byte is sent
   std::string node_mark_;  // ends the file of this shard
@@ -113,61 +113,49 @@ void WholeCopy::next_shard() {
   if (!address.ok()) return fail("shard " + std::to_string(shard) + " is not served");
   auto conn = gateway_.context().net.connect(address.value());
   if (!conn.ok()) return fail(conn.status().message());
-  conn_ = std::move(conn.value());
-  conn_->set_handler(this);
-  conn_->want_write(true);
+  conn_ = std::make_unique<RespConn>(std::move(conn.value()), gateway_.context().reactor.clock(),
+                                     [this] { take_input(); });
   stage_ = Stage::kReplies;
-  input_.clear();
 
   // The client's right was checked, so the gateway logs in as itself.
   const Options& options = gateway_.options();
+  std::string request;
   if (const std::string& key = gateway_.front().access().shared().key; !key.empty()) {
-    append_command(&request_, {"AUTH", kGatewayName, key});
+    append_command(&request, auth_command(kGatewayName, key));
   } else if (!options.gateway_user.empty()) {
-    append_command(&request_, {"AUTH", options.gateway_user, options.gateway_password});
+    append_command(&request, auth_command(options.gateway_user, options.gateway_password));
   } else if (!options.resp_password.empty()) {
-    append_command(&request_, {"AUTH", options.resp_password});
+    append_command(&request, auth_command({}, options.resp_password));
   }
-  append_command(&request_,
+  append_command(&request,
                  {"REPLCONF", "capa", "eof", "rdb-only", "1", "shard", std::to_string(shard)});
-  if (functions_only_) append_command(&request_, {"REPLCONF", "rdb-filter-only", "functions"});
-  append_command(&request_, {"SYNC"});
+  if (functions_only_) append_command(&request, {"REPLCONF", "rdb-filter-only", "functions"});
+  append_command(&request, {"SYNC"});
+  conn_->send(std::move(request));
 }
 
-void WholeCopy::on_writable() {
-  if (!request_.empty()) {
-    const iovec part{request_.data(), request_.size()};
-    const IoResult written = conn_->writev({&part, 1});
-    if (written.kind == IoResult::kClosed) return fail("a process cannot be reached");
-    if (written.kind == IoResult::kDone) request_.erase(0, written.bytes);
-  }
-  conn_->want_write(!request_.empty());
-}
-
-void WholeCopy::on_readable() {
+void WholeCopy::take_input() {
   if (session_.closing()) return conn_.reset();
-  if (session_.unsent_bytes() > kMostUnsent) {
-    conn_->want_read(false);
-    return gateway_.run_after(kAgainMs, lifetime_.guard([this] {
-      if (conn_ != nullptr) conn_->want_read(true);
-    }));
-  }
-  char* buffer = gateway_.context().read_buffer.get();
-  const IoResult read = conn_->read(buffer, BackendContext::kReadBufferBytes);
-  if (read.kind == IoResult::kClosed) return fail("a process has broken off its part");
-  if (read.kind != IoResult::kDone) return;
-  input_.append(buffer, read.bytes);
   if (take_replies() && take_beginning()) take_keys();
+  if (conn_ == nullptr || !conn_->closed()) return read_when_sent();
+  fail(conn_->connected() ? "a process has broken off its part" : "a process cannot be reached");
+}
+
+// A shard's file is read no faster than the client takes it.
+void WholeCopy::read_when_sent() {
+  if (conn_ == nullptr) return;
+  const bool reads = session_.unsent_bytes() <= kMostUnsent;
+  conn_->want_read(reads);
+  if (!reads) gateway_.run_after(kAgainMs, lifetime_.guard([this] { read_when_sent(); }));
 }
 
 // True when the shard's file has begun.
 bool WholeCopy::take_replies() {
   constexpr std::string_view kBegins = "$EOF:";
   while (stage_ == Stage::kReplies) {
-    const size_t end = input_.find("\r\n");
-    if (end == std::string::npos) return false;
-    const std::string line = input_.substr(0, end);
-    input_.erase(0, end + 2);
+    const std::optional<std::string> taken = conn_->take_line();
+    if (!taken) return false;
+    const std::string& line = *taken;
     if (line.starts_with('+')) continue;
     if (!line.starts_with(kBegins) || line.size() != kBegins.size() + kMarkBytes) {
       fail("a process has answered " + line);
@@ -189,35 +177,35 @@ bool WholeCopy::take_beginning() {
   constexpr size_t kHeaderBytes = 9;
   constexpr char kLibrary = '\xf5';
   if (stage_ == Stage::kHeader) {
-    if (input_.size() < kHeaderBytes) return false;
+    if (conn_->input().size() < kHeaderBytes) return false;
     pass(kHeaderBytes, shard_ == 0);
     stage_ = Stage::kFunctions;
   }
-  while (stage_ == Stage::kFunctions && input_.starts_with(kLibrary)) {
-    RdbWalk in(input_);
+  while (stage_ == Stage::kFunctions && conn_->input().starts_with(kLibrary)) {
+    RdbWalk in(conn_->input());
     in.bytes(1);
     in.strings(1);
     if (!in.ok()) return false;
     pass(in.at(), shard_ == 0);
   }
-  if (!input_.empty()) stage_ = Stage::kKeys;
+  if (!conn_->input().empty()) stage_ = Stage::kKeys;
   return stage_ == Stage::kKeys;
 }
 
 // The last bytes are held back, because they may be the file's end, its checksum and the mark.
 void WholeCopy::take_keys() {
   constexpr size_t kEndBytes = 1 + sizeof(uint64_t) + kMarkBytes;
-  if (input_.size() < kEndBytes) return;
-  pass(input_.size() - kEndBytes, true);
-  if (!input_.ends_with(node_mark_)) return;
+  if (conn_->input().size() < kEndBytes) return;
+  pass(conn_->input().size() - kEndBytes, true);
+  if (!conn_->input().ends_with(node_mark_)) return;
   conn_.reset();
   ++shard_;
   next_shard();
 }
 
 void WholeCopy::pass(size_t bytes, bool wanted) {
-  if (wanted) send(std::string_view(input_).substr(0, bytes));
-  input_.erase(0, bytes);
+  const std::string_view taken = conn_->take(bytes);
+  if (wanted) send(taken);
 }
 
 void WholeCopy::send(std::string_view bytes) {

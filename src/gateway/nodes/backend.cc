@@ -248,7 +248,7 @@ void Backend::on_writable() {
 void Backend::write_greeting() {
   greeting_.clear();
   greetings_.clear();
-  const auto add = [this](std::initializer_list<std::string_view> words,
+  const auto add = [this](const std::vector<std::string_view>& words,
                           Greeting kind = Greeting::kRequired) {
     append_command(&greeting_, words);
     greetings_.insert(greetings_.begin(), kind);
@@ -264,8 +264,7 @@ void Backend::write_greeting() {
   } else if (options_.protocol == 3) {
     add({"HELLO", "3", "SETNAME", kGatewayName});
   } else {
-    if (logs_in && user.empty()) add({"AUTH", password});
-    if (logs_in && !user.empty()) add({"AUTH", user, password});
+    if (logs_in) add(auth_command(user, password));
     // This fails before a login, and before Redis 6.
     add({"HELLO", "2", "SETNAME", kGatewayName}, Greeting::kOptional);
   }

@@ -14,8 +14,7 @@ LocalClient::LocalClient(Reactor& reactor, Clients& clients, const Address& peer
                          const Address& local)
     : reactor_(reactor) {
   auto [ours, theirs] = connect_in_memory(reactor, peer, local);
-  conn_ = std::move(ours);
-  conn_->set_handler(this);
+  conn_ = std::make_unique<RespConn>(std::move(ours), reactor.clock(), [this] { take_input(); });
   client_ = &clients.adopt(std::move(theirs));
   ++clients.stats.connections_received;
 }
@@ -29,25 +28,15 @@ ClientConn* LocalClient::client() const {
 }
 
 void LocalClient::ask(std::string command, size_t max_bytes, Done done) {
-  unsent_ = std::move(command);
   max_bytes_ = max_bytes;
   cut_ = false;
   done_ = std::move(done);
-  on_writable();
+  conn_->send(std::move(command));
 }
 
-void LocalClient::on_writable() {
-  const iovec rest{unsent_.data(), unsent_.size()};
-  unsent_.erase(0, conn_->writev({&rest, 1}).bytes);
-  conn_->want_write(!unsent_.empty() && !conn_->peer_closed());
-}
-
-void LocalClient::on_readable() {
-  char bytes[16 << 10];
-  IoResult got = conn_->read(bytes, sizeof bytes);
-  for (; got.bytes > 0; got = conn_->read(bytes, sizeof bytes)) take({bytes, got.bytes});
-  if (!conn_->peer_closed()) return;
-  conn_->want_read(false);
+void LocalClient::take_input() {
+  take(conn_->take(conn_->input().size()));
+  if (!conn_->closed()) return;
   reply_.clear();
   finish();
 }

@@ -13,17 +13,18 @@
 #include "base/reactor/reactor.h"
 #include "resp/clients.h"
 #include "resp/protocol/reply_framer.h"
+#include "resp/protocol/resp_conn.h"
 
 namespace holdfast {
 
-class LocalClient final : private ConnHandler {
+class LocalClient {
  public:
   // `reply` is empty if the connection has ended. `cut`: only its beginning was kept.
   using Done = std::function<void(const std::string& reply, bool cut)>;
 
   // The reactor outlives it. The addresses are those that CLIENT LIST and ACL LOG show.
   LocalClient(Reactor& reactor, Clients& clients, const Address& peer, const Address& local);
-  ~LocalClient() override;
+  ~LocalClient();
   LocalClient(const LocalClient&) = delete;
   LocalClient& operator=(const LocalClient&) = delete;
 
@@ -34,15 +35,13 @@ class LocalClient final : private ConnHandler {
   void ask(std::string command, size_t max_bytes, Done done);
 
  private:
-  void on_readable() override;
-  void on_writable() override;
+  void take_input();
   void take(std::string_view bytes);
   void finish();
 
   Reactor& reactor_;
-  std::unique_ptr<Conn> conn_;
+  std::unique_ptr<RespConn> conn_;
   ClientConn* client_ = nullptr;  // It lives as long as the other end of conn_.
-  std::string unsent_;
   Done done_;
   ReplyFramer framer_;
   std::string reply_;

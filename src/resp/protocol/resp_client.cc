@@ -152,8 +152,8 @@ Status RespClient::connect(const Address& address) {
   }
   const std::string &user = credentials_.user, &password = credentials_.password;
   if (user.empty() && password.empty()) return {};
-  const Result<RespValue> authenticated =
-      user.empty() ? ask({"AUTH", password}) : ask({"AUTH", user, password});
+  const std::vector<std::string_view> words = auth_command(user, password);
+  const Result<RespValue> authenticated = ask(std::vector<std::string>(words.begin(), words.end()));
   if (!authenticated.ok()) return authenticated.status();
   return authenticated.value().error() ? Status::unavailable(authenticated.value().text) : Status();
 }

@@ -20,17 +20,14 @@ void FollowerModules::ask(Net& net, Clock& clock, const Target& follower) {
   clock_ = &clock;
   deadline_ns_ = clock.mono_ns() + kAnswerNs;
   answered_ = 0;
-  conn_ = nullptr;
-  Result<std::unique_ptr<Conn>> conn = net.connect(Address::tcp(follower.host, follower.port));
-  if (!conn.ok()) return;
-  conn_ = std::make_unique<TargetConn>(follower, std::move(conn.value()), clock);
-  conn_->send(std::move(commands));
+  conn_ = follower.connect(net, clock);
+  if (conn_ != nullptr) conn_->send(std::move(commands));
 }
 
 bool FollowerModules::poll() {
   if (conn_ == nullptr) return false;
   while (answered_ < modules_.size()) {
-    const std::optional<std::string> answer = conn_->take_answer();
+    const std::optional<std::string> answer = conn_->take_line();
     if (!answer) break;
     if (std::exchange(logs_in_, false)) continue;
     Support& support = modules_[answered_++].support;

@@ -13,7 +13,7 @@
 #include <string>
 #include <string_view>
 
-#include "server/sync/target_conn.h"
+#include "resp/protocol/resp_conn.h"
 #include "store/object.h"
 
 namespace holdfast {
@@ -43,7 +43,7 @@ class FollowerModules {
   std::array<Module, 2> modules_{{{ObjectType::kDocument, "JSON.SET", "JSON documents"},
                                   {ObjectType::kBloom, "BF.ADD", "Bloom filters"}}};
   Clock* clock_ = nullptr;  // null: the follower was never asked
-  std::unique_ptr<TargetConn> conn_;
+  std::unique_ptr<RespConn> conn_;
   int64_t deadline_ns_ = 0;
   bool logs_in_ = false;  // The next answer is that to AUTH.
   size_t answered_ = 0;

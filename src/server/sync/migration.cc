@@ -11,13 +11,13 @@
 namespace holdfast {
 
 Migration::Migration(const MigrationHost& host, Shard& shard, int db, MigrationTerms how,
-                     const std::vector<std::string_view>& names, std::unique_ptr<TargetConn> conn)
+                     const std::vector<std::string_view>& names, MigrationLink link)
     : terms(std::move(how)),
       host_(host),
       shard_(shard),
       db_(db),
       keys_(names.size()),
-      conn_(std::move(conn)) {
+      conn_(std::move(link.conn)) {
   for (size_t i = 0; i < names.size(); ++i) {
     keys_[i].name = names[i];
     to_encode_.push_back(&keys_[i]);
@@ -25,7 +25,7 @@ Migration::Migration(const MigrationHost& host, Shard& shard, int db, MigrationT
   if (conn_ == nullptr) {
     end_with("IOERR error or timeout connecting to the client");
   } else {
-    greet();
+    greet(link.db);
   }
 }
 
@@ -34,18 +34,10 @@ Migration::~Migration() {
 }
 
 // A connection that was kept knows who asks.
-void Migration::greet() {
-  std::string text;
-  const auto& [host, port, user, password] = terms.target;
-  if (!conn_->connected() && !password.empty()) {
-    ++greetings_;
-    if (user.empty()) {
-      append_command(&text, {"AUTH", password});
-    } else {
-      append_command(&text, {"AUTH", user, password});
-    }
-  }
-  if (conn_->db != terms.db) {
+void Migration::greet(int64_t selected_db) {
+  std::string text = conn_->connected() ? "" : terms.target.login();
+  if (!text.empty()) ++greetings_;
+  if (selected_db != terms.db) {
     ++greetings_;
     append_command(&text, {"SELECT", std::to_string(terms.db)});
   }
@@ -54,7 +46,7 @@ void Migration::greet() {
 
 void Migration::turn() {
   while (!over_) {
-    const std::optional<std::string> answer = conn_->take_answer();
+    const std::optional<std::string> answer = conn_->take_line();
     if (!answer) break;
     hear(*answer);
   }
@@ -71,7 +63,7 @@ void Migration::hear(std::string_view answer) {
   };
   if (greetings_ > 0) {
     if (refuses) return end_with(refusal());
-    if (--greetings_ == 0) conn_->db = terms.db;
+    --greetings_;
     return;
   }
   // Whoever says anything else is no such server.
@@ -159,33 +151,25 @@ void Migration::end_with(std::string error) {
 
 void Migrations::begin(uint64_t session, KeyWait& wait, int db, MigrationTerms terms,
                        const std::vector<std::string_view>& names) {
-  auto conn = connect(terms.target);
+  MigrationLink link = connect(terms.target);
   wait.migration =
-      std::make_shared<Migration>(host_, wait.shard, db, std::move(terms), names, std::move(conn));
+      std::make_shared<Migration>(host_, wait.shard, db, std::move(terms), names, std::move(link));
   running_.emplace_back(session, wait.migration);
 }
 
-std::unique_ptr<TargetConn> Migrations::connect(const Target& target) {
+MigrationLink Migrations::connect(const Target& target) {
   const auto found = std::ranges::find_if(
-      kept_, [&target](const auto& conn) { return conn->target == target && !conn->closed(); });
-  if (found != kept_.end()) {
-    auto conn = std::move(*found);
-    kept_.erase(found);
-    return conn;
-  }
-  Result<std::unique_ptr<Conn>> made = host_.net.connect(Address::tcp(target.host, target.port));
-  if (!made.ok()) return nullptr;
-  return std::make_unique<TargetConn>(target, std::move(made.value()), host_.reactor.clock());
-}
-
-void Migrations::keep(std::unique_ptr<TargetConn> conn) {
-  if (conn != nullptr && kept_.size() < kMostKept) kept_.push_back(std::move(conn));
+      kept_, [&target](const auto& link) { return link.target == target && !link.conn->closed(); });
+  if (found == kept_.end()) return {target, target.connect(host_.net, host_.reactor.clock())};
+  MigrationLink link = std::move(*found);
+  kept_.erase(found);
+  return link;
 }
 
 void Migrations::turn() {
-  std::erase_if(kept_, [this](const auto& conn) {
-    return conn->closed() || conn->has_answers() ||
-           host_.reactor.clock().mono_ns() - conn->active_ns() > kKeptNs;
+  std::erase_if(kept_, [this](const auto& link) {
+    return link.conn->closed() || !link.conn->input().empty() ||
+           host_.reactor.clock().mono_ns() - link.conn->active_ns() > kKeptNs;
   });
   bool another = false;
   std::erase_if(running_, [this, &another](const Running& which) {
@@ -194,7 +178,8 @@ void Migrations::turn() {
     migration->turn();
     another = another || migration->wants_turn();
     if (!migration->over()) return false;
-    keep(migration->take_conn());
+    MigrationLink link = migration->take_link();
+    if (link.conn != nullptr && kept_.size() < kMostKept) kept_.push_back(std::move(link));
     host_.reactor.post(lifetime_.guard([this, which] { tell(which); }));
     return true;
   });

@@ -24,8 +24,8 @@
 #include "base/reactor/reactor.h"
 #include "replica/shard.h"
 #include "resp/commit_point.h"
+#include "resp/protocol/resp_conn.h"
 #include "server/blocked_keys.h"
-#include "server/sync/target_conn.h"
 #include "server/transaction.h"
 #include "server/watched_keys.h"
 
@@ -48,6 +48,13 @@ struct MigrationTerms {
   bool replaces = false;   // those that are there
 };
 
+// A connection that one migration leaves to the next.
+struct MigrationLink {
+  Target target;
+  std::unique_ptr<RespConn> conn;  // null: there is none
+  int64_t db = 0;                  // that it has selected
+};
+
 class Migration {
  public:
   struct Key {
@@ -59,10 +66,9 @@ class Migration {
     Transaction watch;           // spoiled when it is changed here
   };
 
-  // The shard, and the bytes of the names, outlive it. `db`: where they are. Null `conn`: there is
-  // none.
+  // The shard, and the bytes of the names, outlive it. `db`: where they are.
   Migration(const MigrationHost& host, Shard& shard, int db, MigrationTerms terms,
-            const std::vector<std::string_view>& names, std::unique_ptr<TargetConn> conn);
+            const std::vector<std::string_view>& names, MigrationLink link);
   ~Migration();
   Migration(const Migration&) = delete;
   Migration& operator=(const Migration&) = delete;
@@ -77,13 +83,13 @@ class Migration {
   // Once it is over.
   const std::vector<Key>& keys() const { return keys_; }
   const std::string& error() const { return error_; }  // the reply; empty: there was none
-  std::unique_ptr<TargetConn> take_conn() { return std::move(conn_); }  // null: it is of no use
+  MigrationLink take_link() { return {terms.target, std::move(conn_), terms.db}; }
 
  private:
   static constexpr size_t kPartBytes = 1 << 20;
 
   bool sends() const { return part_.empty() && conn_->sent_all(); }
-  void greet();
+  void greet(int64_t selected_db);
   void hear(std::string_view answer);
   void encode_part();
   void encode(Key& key);
@@ -94,7 +100,7 @@ class Migration {
   Shard& shard_;
   const int db_;           // as clients number it
   std::vector<Key> keys_;  // whose places are known to who watches them
-  std::unique_ptr<TargetConn> conn_;
+  std::unique_ptr<RespConn> conn_;
   size_t greetings_ = 0;  // that are not answered
   std::deque<Key*> to_encode_, unanswered_;
   std::string part_;          // encoded, not sent
@@ -123,13 +129,12 @@ class Migrations {
 
   using Running = std::pair<uint64_t, std::weak_ptr<Migration>>;  // whose session's
 
-  std::unique_ptr<TargetConn> connect(const Target& target);
-  void keep(std::unique_ptr<TargetConn> conn);
+  MigrationLink connect(const Target& target);
   void tell(const Running& which);
 
   const MigrationHost host_;
   std::vector<Running> running_;
-  std::vector<std::unique_ptr<TargetConn>> kept_;
+  std::vector<MigrationLink> kept_;
   Lifetime lifetime_;
 };
 

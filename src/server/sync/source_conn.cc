@@ -56,10 +56,8 @@ SourceConn::SourceConn(std::unique_ptr<Conn> conn, SourceTerms terms,
       stream_(std::move(stream)),
       own_port_(std::to_string(terms_.own_port)),
       next_offset_(std::to_string(stream_->at.offset + 1)) {
-  const std::string &user = terms_.user, &password = terms_.password;
   questions_ = {{"PING"}};
-  if (!password.empty() && user.empty()) questions_.push_back({"AUTH", password});
-  if (!password.empty() && !user.empty()) questions_.push_back({"AUTH", user, password});
+  if (!terms_.password.empty()) questions_.push_back(auth_command(terms_.user, terms_.password));
   questions_.push_back({"REPLCONF", "listening-port", own_port_});
   if (!terms_.own_host.empty()) {
     questions_.back().insert(questions_.back().end(), {"ip-address", terms_.own_host});

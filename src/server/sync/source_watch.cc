@@ -13,8 +13,8 @@ SourceWatch::SourceWatch(Net& net, Clock& clock, Target target)
 }
 
 void SourceWatch::read(const std::optional<Position>& at) {
-  while (conn_ != nullptr && conn_->has_answers()) {
-    const std::optional<std::string> line = conn_->take_answer();
+  while (conn_ != nullptr) {
+    const std::optional<std::string> line = conn_->take_line();
     if (!line) break;
     take_line(*line, at);
   }
@@ -34,9 +34,8 @@ void SourceWatch::tick(const std::optional<Position>& at) {
 void SourceWatch::ask() {
   std::string commands;
   if (conn_ == nullptr) {
-    Result<std::unique_ptr<Conn>> conn = net_.connect(Address::tcp(target_.host, target_.port));
-    if (!conn.ok()) return;
-    conn_ = std::make_unique<TargetConn>(target_, std::move(conn.value()), clock_);
+    conn_ = target_.connect(net_, clock_);
+    if (conn_ == nullptr) return;
     fields_.clear();
     may_ask_ = true;
     commands = target_.login();

@@ -18,7 +18,7 @@
 
 #include "base/clock.h"
 #include "base/net/net.h"
-#include "server/sync/target_conn.h"
+#include "resp/protocol/resp_conn.h"
 
 namespace holdfast {
 
@@ -63,7 +63,7 @@ class SourceWatch {
   Net& net_;
   Clock& clock_;
   const Target target_;
-  std::unique_ptr<TargetConn> conn_;
+  std::unique_ptr<RespConn> conn_;
   std::map<std::string, std::string> fields_;  // of the answer that is being read
 
   bool waits_ = false;       // for an answer
