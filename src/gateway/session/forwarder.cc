@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "gateway/session/merge.h"
 #include "resp/protocol/append_command.h"
+#include "resp/protocol/cut_by_keys.h"
 #include "resp/protocol/errors.h"
 #include "server/commands/data/collection_scan.h"
 #include "store/key.h"
@@ -239,35 +240,22 @@ bool Forwarder::split(const ClientRequest& request) {
     return refuse(request, errors::wrong_arity(request.command->full_name));
   }
   if (!splits(plan)) return gather(request);
-  struct KeysOfSlot {
-    SlotId slot;
-    std::vector<std::string_view> words;
-  };
-  std::vector<KeysOfSlot> parts;
-  std::vector<uint32_t> order;
-  std::map<SlotId, uint32_t> part_of;
-  for (size_t i = plan.key; i < end; i += plan.step) {
-    const SlotId slot = slot_of(args[i]);
-    const auto [at, is_new] = part_of.emplace(slot, static_cast<uint32_t>(parts.size()));
-    if (is_new) parts.push_back({slot, {args[0]}});
-    std::ranges::copy(args.subspan(i, plan.step), std::back_inserter(parts[at->second].words));
-    order.push_back(at->second);
-  }
-  if (parts.size() == 1) return to_slot(parts[0].slot, true, request);
+  auto cut = cut_by_keys<SlotId>(args, plan.step, plan.tail, [](auto key) { return slot_of(key); });
+  const auto& parts = cut.parts;
+  if (parts.size() == 1) return to_slot(parts[0].place, true, request);
   if (!delivery_.keeps_order(-1, nodes_.options().gateway_ordered)) return false;
-  for (const KeysOfSlot& part : parts) {
-    if (!delivery_.has_room(nodes_.topology.owner(part.slot), request.raw.size())) return false;
+  for (const auto& part : parts) {
+    if (!delivery_.has_room(nodes_.topology.owner(part.place), request.raw.size())) return false;
   }
   Fanout& fanout = fanouts_.begin(plan);
-  fanout.order = std::move(order);
-  for (const KeysOfSlot& part : parts) {
-    NodeCall& call = fanouts_.add_part(fanout, part.slot);
+  fanout.order = std::move(cut.order);
+  for (const auto& part : parts) {
+    NodeCall& call = fanouts_.add_part(fanout, part.place);
     if (plan.writes) delivery_.number_write(call);
-    if (plan.writes) note_written(part.slot);
+    if (plan.writes) note_written(part.place);
   }
   std::string bytes;
   for (size_t i = 0; i < parts.size(); ++i) {
-    std::ranges::copy(args.last(plan.tail), std::back_inserter(parts[i].words));
     bytes.clear();
     append_command(&bytes, parts[i].words);
     delivery_.send(*fanout.parts[i], bytes);

@@ -7,6 +7,7 @@
 #include "base/text/parse_number.h"
 #include "base/text/plain_text.h"
 #include "resp/long_double.h"
+#include "resp/protocol/cut_by_keys.h"
 #include "resp/protocol/errors.h"
 #include "resp/protocol/reply_framer.h"
 #include "server/commands/data/collection_scan.h"
@@ -229,21 +230,14 @@ ShardCalls::Reply ShardCalls::over_shards(const Command& command, Words args,
 }
 
 ShardCalls::Reply ShardCalls::cut(const Cut& how, Words args) {
-  const size_t end = args.size() - how.tail;
-  std::map<ShardId, std::vector<std::string_view>> parts;
-  std::vector<ShardId> order;
-  for (size_t i = 1; i < end; i += how.step) {
-    order.push_back(attempt_.shard_of(owning_slot(how_.db, slot_of(args[i]))));
-    std::vector<std::string_view>& words = parts[order.back()];
-    if (words.empty()) words.push_back(args[0]);
-    std::ranges::copy(args.subspan(i, how.step), std::back_inserter(words));
-  }
+  const auto all = cut_by_keys<ShardId>(args, how.step, how.tail, [this](std::string_view key) {
+    return attempt_.shard_of(owning_slot(how_.db, slot_of(key)));
+  });
   std::map<ShardId, std::string> replies;
-  for (auto& [shard, words] : parts) {
-    std::ranges::copy(args.subspan(end), std::back_inserter(words));
-    if (Reply reply = ask(words)) replies[shard] = std::move(*reply);
+  for (const auto& [shard, part] : all.part_of) {
+    if (Reply reply = ask(all.parts[part].words)) replies[shard] = std::move(*reply);
   }
-  if (replies.size() < parts.size()) return {};
+  if (replies.size() < all.parts.size()) return {};
   int64_t sum = 0;
   std::map<ShardId, ReplyCursor> cursors;
   for (const auto& [shard, reply] : replies) {
@@ -253,9 +247,9 @@ ShardCalls::Reply ShardCalls::cut(const Cut& how, Words args) {
     if (int64_t count = 0; parse_number(head.text, &count) == std::errc()) sum += count;
   }
   if (how.join != Cut::kInOrder) return how.join == Cut::kSum ? integer_reply(sum) : "+OK\r\n";
-  std::string all = "*" + std::to_string(order.size()) + "\r\n";
-  for (const ShardId shard : order) all += cursors.at(shard).next_whole();
-  return all;
+  std::string joined = "*" + std::to_string(all.order.size()) + "\r\n";
+  for (const uint32_t part : all.order) joined += cursors.at(all.parts[part].place).next_whole();
+  return joined;
 }
 
 ShardCalls::Reply ShardCalls::set_if_none_exists(Words args) {
