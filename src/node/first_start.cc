@@ -11,8 +11,8 @@
 
 #include "base/io/real_disk.h"
 #include "base/net/libevent_net.h"
+#include "base/net/listening.h"
 #include "base/reactor/libevent_reactor.h"
-#include "node/bind_each.h"
 
 namespace holdfast {
 namespace {
@@ -34,10 +34,12 @@ std::array<PortOption, 5> ports_of(const Options& o) {
 bool is_taken(const std::vector<std::string>& hosts, uint16_t port) {
   LibeventReactor reactor;
   LibeventNet net(reactor);
-  const Status status = bind_each(hosts, port, "", [&net](const Address& address) {
-    return net.listen(address, {}, [](std::unique_ptr<Conn>) {}).status();
-  });
-  return status.code() == Code::kExists;
+  // Each host is tried by itself, because two that overlap would make every port look taken.
+  for (const std::string& host : hosts) {
+    const Status status = Listening().add(net, {host}, port, {}, [](std::unique_ptr<Conn>) {});
+    if (!status.ok()) return status.code() == Code::kExists;
+  }
+  return false;
 }
 
 // The first port above `after` that neither another process nor this server uses; 0: none.

@@ -13,28 +13,19 @@ namespace {
 constexpr std::string_view kTlsOnly =
     "-ERR Only TLS is taken at this port: connect with it, as 'redis-cli --tls' does\r\n";
 
-struct Wanted {
-  Address address;
-  bool optional;  // "-::1": it may be that this machine has no such address
+struct ClientPort {
+  uint16_t port;
   bool tls_only;
 };
 
 // First the port that others are told of: the one for plain text, if there is one.
-std::vector<Wanted> wanted_by(const Options& options) {
+std::vector<ClientPort> client_ports(const Options& options) {
   const uint16_t tls_port = options.tls.port;
   const bool only_tls_port = !options.resp_plain && tls_port != 0;
-  std::vector<Wanted> all;
-  const auto add = [&](uint16_t port, bool tls_only) {
-    for (const std::string& host : options.resp_bind) {
-      const bool optional = host.starts_with('-');
-      all.push_back({Address::tcp(host.substr(optional ? 1 : 0), port), optional, tls_only});
-    }
-  };
-  if (!only_tls_port) add(options.resp_port, !options.resp_plain);
-  if (tls_port != 0 && (only_tls_port || tls_port != options.resp_port)) add(tls_port, true);
-  if (!options.resp_unix_socket.empty()) {
-    all.push_back({Address::unix_socket(options.resp_unix_socket), false, false});
-  }
+  std::vector<ClientPort> all;
+  if (!only_tls_port) all.push_back({options.resp_port, !options.resp_plain});
+  if (tls_port != 0 && (only_tls_port || tls_port != options.resp_port))
+    all.push_back({tls_port, true});
   return all;
 }
 
@@ -55,13 +46,12 @@ Address link_address(const Options& options) {
 
 Status check_ports_differ(const Options& options) {
   std::vector<std::pair<std::string, Address>> all;
-  for (const Wanted& each : wanted_by(options)) {
-    all.emplace_back(each.address.port == options.resp_port ? "resp.port" : "tls.port",
-                     each.address);
-  }
   const auto add = [&](const char* name, const std::vector<std::string>& hosts, uint16_t port) {
     for (const std::string& host : hosts) all.emplace_back(name, Address::tcp(host, port));
   };
+  for (const ClientPort& each : client_ports(options)) {
+    add(each.port == options.resp_port ? "resp.port" : "tls.port", options.resp_bind, each.port);
+  }
   all.emplace_back(options.mode == Mode::kStorage       ? "cluster.listen"
                    : options.mode == Mode::kCoordinator ? "cluster.coordinators"
                                                         : "cluster.members",
@@ -83,28 +73,25 @@ Status check_ports_differ(const Options& options) {
   return {};
 }
 
-Result<Listeners> listen_for_clients(Net& net, const Options& options,
+Result<Listening> listen_for_clients(Net& net, const Options& options,
                                      const Net::OnAccept& on_accept) {
-  Listeners listeners;
-  for (auto& [address, optional, tls_only] : wanted_by(options)) {
-    // "Any port" means one port for all addresses.
-    if (!address.is_unix() && address.port == 0 && !listeners.empty()) {
-      address.port = listeners[0]->address().port;
-    }
-    ListenOptions how{options.resp_backlog, options.resp_unix_socket_mode};
-    how.for_clients = true;
-    if (tls_only) how.tls_only = kTlsOnly;
-    auto listener = net.listen(address, how, on_accept);
-    if (listener.ok()) {
-      listeners.push_back(std::move(listener.value()));
-    } else if (!optional || listener.status().code() == Code::kExists) {
-      return listener.status();
-    }
+  Listening listening;
+  ListenOptions how{options.resp_backlog, options.resp_unix_socket_mode};
+  how.for_clients = true;
+  Status status;
+  for (const auto& [port, tls_only] : client_ports(options)) {
+    ListenOptions at_port = how;
+    if (tls_only) at_port.tls_only = kTlsOnly;
+    if (status.ok()) status = listening.add(net, options.resp_bind, port, at_port, on_accept);
   }
-  if (listeners.empty()) {
+  if (status.ok() && !options.resp_unix_socket.empty()) {
+    status = listening.add(net, Address::unix_socket(options.resp_unix_socket), how, on_accept);
+  }
+  if (!status.ok()) return status;
+  if (listening.addresses().empty()) {
     return Status::unavailable("resp.bind: this machine has none of these addresses");
   }
-  return listeners;
+  return listening;
 }
 
 Status can_listen_for_nodes(Net& net, const Options& options) {

@@ -1,18 +1,13 @@
 // Where clients reach a process: resp.bind at resp.port, and resp.unix_socket.
 #pragma once
 
-#include <memory>
-#include <vector>
-
-#include "base/net/net.h"
+#include "base/net/listening.h"
 #include "options/options.h"
 
 namespace holdfast {
 
-using Listeners = std::vector<std::unique_ptr<Listener>>;
-
 // All of them, or why one that must be there is not.
-Result<Listeners> listen_for_clients(Net& net, const Options& options,
+Result<Listening> listen_for_clients(Net& net, const Options& options,
                                      const Net::OnAccept& on_accept);
 // Fails if this process could not listen where other nodes are to reach it, if anywhere. To be
 // asked before anything is made or loaded.

@@ -31,43 +31,31 @@ Clients::~Clients() {
 }
 
 void Clients::clear() {
-  listeners_.clear();
+  listening_ = {};
   all_.clear();
 }
 
 Status Clients::listen(const Options& where) {
-  Result<Listeners> made = listen_for_clients(
+  Result<Listening> made = listen_for_clients(
       net_, where, [this](std::unique_ptr<Conn> conn) { accept(std::move(conn)); });
   if (!made.ok()) return made.status();
-  listeners_ = std::move(made.value());
+  listening_ = std::move(made.value());
   return {};
 }
 
 // "Any port" stays the one that it was.
 Status Clients::listen_again() {
   Options wanted = options_;
-  for (const auto& listener : listeners_) {
-    if (wanted.resp_port == 0 && !listener->address().is_unix()) {
-      wanted.resp_port = listener->address().port;
-    }
+  for (const Address& address : addresses()) {
+    if (wanted.resp_port == 0 && !address.is_unix()) wanted.resp_port = address.port;
   }
-  listeners_.clear();
+  listening_ = {};
   return listen(wanted);
-}
-
-std::vector<Address> Clients::addresses() const {
-  std::vector<Address> all;
-  for (const auto& listener : listeners_) all.push_back(listener->address());
-  return all;
-}
-
-void Clients::accept_waiting() {
-  for (const auto& listener : listeners_) listener->accept_waiting();
 }
 
 void Clients::stop() {
   stopping_ = true;
-  listeners_.clear();
+  listening_ = {};
   for (const auto& [id, client] : all_) client->update_reading();
 }
 

@@ -69,14 +69,14 @@ class Clients {
   // nowhere.
   Status listen_again();
   // Where it listens, ports resolved.
-  std::vector<Address> addresses() const;
+  std::vector<Address> addresses() const { return listening_.addresses(); }
   // The ids of clients are `first`, `first + step` and so on. REQUIRES: there was none yet.
   void number_from(uint64_t first, uint64_t step) {
     next_id_ = first;
     id_step_ = step;
   }
   // Accepts who waits, now and not in the next turn.
-  void accept_waiting();
+  void accept_waiting() { listening_.accept_waiting(); }
   // One that did not come by itself.
   ClientConn& adopt(std::unique_ptr<Conn> conn);
   // Accepts and reads nothing more; what is answered still leaves.
@@ -126,7 +126,7 @@ class Clients {
   Net& net_;
   const Options& options_;
   const Owner owner_;
-  Listeners listeners_;
+  Listening listening_;
   uint64_t next_id_ = 1, id_step_ = 1;
   Intake intake_{reactor_.clock(), options_};
   ClientMemory memory_{reactor_, options_};

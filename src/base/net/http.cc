@@ -187,22 +187,8 @@ void HttpServer::on(std::string path, Answer answer, HttpAccess access) {
   paths_[std::move(path)] = {std::move(answer), access};
 }
 
-Status HttpServer::listen(const std::vector<Address>& addresses) {
-  for (Address address : addresses) {
-    // "Any port" means one port for all addresses.
-    if (!listeners_.empty()) address.port = listeners_[0]->address().port;
-    auto listener =
-        net_.listen(address, {}, [this](std::unique_ptr<Conn> conn) { accept(std::move(conn)); });
-    if (!listener.ok()) return listener.status();
-    listeners_.push_back(std::move(listener.value()));
-  }
-  return {};
-}
-
-std::vector<Address> HttpServer::addresses() const {
-  std::vector<Address> all;
-  for (const auto& listener : listeners_) all.push_back(listener->address());
-  return all;
+Status HttpServer::listen(const std::vector<std::string>& hosts, uint16_t port) {
+  return listening_.add(net_, hosts, port, {}, [this](auto conn) { accept(std::move(conn)); });
 }
 
 void HttpServer::accept(std::unique_ptr<Conn> conn) {

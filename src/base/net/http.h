@@ -18,6 +18,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/net/listening.h"
 #include "base/net/net.h"
 #include "base/reactor/reactor.h"
 #include "base/status.h"
@@ -70,9 +71,8 @@ class HttpServer {
   void on(std::string path, Answer answer, HttpAccess access = HttpAccess::kPassword);
   // The path takes only POST, and asks for the password. Its answers are never shared.
   void on_post(std::string path, Action action) { actions_[std::move(path)] = std::move(action); }
-  // On all of them, or the reason why not.
-  Status listen(const std::vector<Address>& addresses);
-  std::vector<Address> addresses() const;  // ports resolved
+  Status listen(const std::vector<std::string>& hosts, uint16_t port);  // see Listening::add()
+  std::vector<Address> addresses() const { return listening_.addresses(); }
 
  private:
   class Connection;
@@ -96,7 +96,7 @@ class HttpServer {
   const std::function<std::string()> password_;
   std::map<std::string, Path, std::less<>> paths_;
   std::map<std::string, Action, std::less<>> actions_;
-  std::vector<std::unique_ptr<Listener>> listeners_;
+  Listening listening_;
   std::vector<std::unique_ptr<Connection>> connections_;  // the newest last
   TimerId timer_ = 0;
 };

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/log.h"
-#include "node/bind_each.h"
 #include "node/first_start.h"
 #include "node/machine/machine_node.h"
 
@@ -31,10 +30,8 @@ Result<std::unique_ptr<HttpServer>> open_http(const NodeSystem& system, const Op
     if (whole != nullptr) page = whole->figures->whole_metrics(page, whole->common.resp_port);
     return HttpAnswer{.type = MetricSheet::kHttpType, .body = std::move(page)};
   });
-  const Status bound =
-      bind_each(options.http_bind, options.http_port, "http.port",
-                [&server](const Address& address) { return server->listen({address}); });
-  if (!bound.ok()) return bound;
+  const Status bound = server->listen(options.http_bind, options.http_port);
+  if (!bound.ok()) return Status(bound.code(), "http.port: " + bound.message());
   if (server->addresses().empty()) {
     return Status::unavailable("http.bind: this machine has none of these addresses");
   }

@@ -39,7 +39,7 @@ Result<Address> probe_ports(const Options& options) {
   LibeventNet net(reactor);
   const auto listeners = listen_for_clients(net, options, [](std::unique_ptr<Conn>) {});
   if (!listeners.ok()) return listeners.status();
-  return listeners.value().front()->address();
+  return listeners.value().addresses().front();
 }
 
 // Some file systems cannot hold sockets, such as FAT and the shared folders of virtual machines.

@@ -7,7 +7,6 @@
 
 #include "base/log.h"
 #include "base/net/write_rest.h"
-#include "node/bind_each.h"
 #include "replica/devices/volume.h"
 
 namespace holdfast {
@@ -160,18 +159,8 @@ NbdServer::NbdServer(Reactor& reactor, Net& net, std::unique_ptr<NbdVolumes> vol
 
 NbdServer::~NbdServer() = default;
 
-Status NbdServer::listen(const Address& address) {
-  auto listener =
-      net_.listen(address, {}, [this](std::unique_ptr<Conn> conn) { accept(std::move(conn)); });
-  if (!listener.ok()) return listener.status();
-  listeners_.push_back(std::move(listener.value()));
-  return {};
-}
-
-std::vector<Address> NbdServer::addresses() const {
-  std::vector<Address> all;
-  for (const auto& listener : listeners_) all.push_back(listener->address());
-  return all;
+Status NbdServer::listen(const std::vector<std::string>& hosts, uint16_t port) {
+  return listening_.add(net_, hosts, port, {}, [this](auto conn) { accept(std::move(conn)); });
 }
 
 void NbdServer::accept(std::unique_ptr<Conn> conn) {
@@ -211,10 +200,8 @@ Result<std::unique_ptr<NbdServer>> open_nbd(const NodeSystem& system, const Opti
         "serves volumes; allowed: 0");
   }
   auto server = std::make_unique<NbdServer>(system.reactor, system.net, std::move(volumes));
-  const Status bound =
-      bind_each(options.nbd_bind, options.nbd_port, "nbd.port",
-                [&server](const Address& address) { return server->listen(address); });
-  if (!bound.ok()) return bound;
+  const Status bound = server->listen(options.nbd_bind, options.nbd_port);
+  if (!bound.ok()) return Status(bound.code(), "nbd.port: " + bound.message());
   for (const Address& address : server->addresses()) {
     log_info("listening", {{"nbd", address.to_string()}});
     if (address.is_loopback()) continue;

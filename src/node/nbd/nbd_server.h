@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/lifetime.h"
+#include "base/net/listening.h"
 #include "base/net/net.h"
 #include "base/reactor/reactor.h"
 #include "base/status.h"
@@ -30,8 +31,8 @@ class NbdServer {
   NbdServer(Reactor& reactor, Net& net, std::unique_ptr<NbdVolumes> volumes);
   ~NbdServer();
 
-  Status listen(const Address& address);
-  std::vector<Address> addresses() const;  // ports resolved
+  Status listen(const std::vector<std::string>& hosts, uint16_t port);  // see Listening::add()
+  std::vector<Address> addresses() const { return listening_.addresses(); }
 
  private:
   class Connection;
@@ -43,7 +44,7 @@ class NbdServer {
   Reactor& reactor_;
   Net& net_;
   const std::unique_ptr<NbdVolumes> volumes_;
-  std::vector<std::unique_ptr<Listener>> listeners_;
+  Listening listening_;
   std::vector<std::unique_ptr<Connection>> connections_;  // those that ended go at a turn's end
   Lifetime lifetime_;
 };

@@ -30,7 +30,7 @@ struct Site {
     });
     server.on("/large",
               [](const HttpRequest&) { return HttpAnswer{.body = pattern_bytes(1 << 20)}; });
-    REQUIRE(server.listen({Address::tcp("127.0.0.1", 0)}).ok());
+    REQUIRE(server.listen({"127.0.0.1"}, 0).ok());
   }
   std::unique_ptr<Peer> client() { return connect_to(world.net, server.addresses()[0]); }
   // What comes until the connection is closed, or for a while.

@@ -39,7 +39,7 @@ class World {
                       bytes, ShardOptions{.single = true});
                 }),
         server_(reactor, net_, local_volumes(reactor, random_, volumes)) {
-    REQUIRE(server_.listen(Address::tcp("127.0.0.1", 10809)).ok());
+    REQUIRE(server_.listen({"127.0.0.1"}, 10809).ok());
     REQUIRE(volumes.open().ok());
     REQUIRE(volumes.create("disk", kMiB).ok());
   }
