@@ -43,9 +43,8 @@ std::optional<GroupStatus> ask_group_status(RespClient& member) {
   const Result<RespValue> own = member.ask_ok({"SHARD", "INFO"});
   if (!own.ok() || own.value().field("members").elements.empty()) return std::nullopt;
   const GroupStatus seen = group_of(own.value());
-  const RespValue* leader = listed_member(own.value(), seen.primary);
-  if (leader == nullptr) return seen;
-  const Result<Address> address = Address::parse(leader->field("address").text);
+  if (seen.primary == 0) return seen;
+  const Result<Address> address = listed_primary(own.value());
   RespClient other(member.credentials());
   const bool is_self = seen.primary == own.value().field("node").number;
   if (!is_self && !(address.ok() && other.connect(address.value()).ok())) return seen;

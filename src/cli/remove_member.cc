@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/net/net.h"
+#include "cli/shard_finder.h"
 #include "node/dashboard/cluster_status.h"
 
 namespace holdfast {
@@ -40,10 +41,8 @@ class MemberRemoval {
   std::string name() const { return "node " + std::to_string(node_); }
 
   Status go_to_primary(const RespValue& info) {
-    if (const RespValue* primary = listed_member(info, info.field("leader").number)) {
-      const Result<Address> address = Address::parse(primary->field("address").text);
-      if (address.ok()) server_ = address.value();
-    }
+    if (const Result<Address> primary = listed_primary(info); primary.ok())
+      server_ = primary.value();
     return Status::unavailable("the group has no primary");
   }
 
@@ -79,10 +78,9 @@ class MemberRemoval {
 }  // namespace
 
 bool is_in_group(const ServerChoice& server) {
-  const Result<Credentials> credentials = server.credentials();
-  if (!credentials.ok()) return false;
-  RespClient client(credentials.value());
-  if (!client.connect(server.host, server.port).ok()) return false;
+  const auto connected = connect_to(server);
+  if (!connected.ok()) return false;
+  RespClient& client = *connected.value();
   const Result<RespValue> setting = client.ask_ok({"CONFIG", "GET", "cluster.replication"});
   return setting.ok() && setting.value().field("cluster.replication").text == "raft" &&
          ask_cluster(client).status().code() == Code::kNotFound;

@@ -5,6 +5,7 @@
 #include <map>
 
 #include "base/text/parse_number.h"
+#include "node/dashboard/cluster_status.h"
 #include "node/info_reply.h"
 #include "options/option_lists.h"
 
@@ -84,11 +85,8 @@ Result<std::vector<ShardFinder::Found>> ShardFinder::ask(const Address& server) 
   }
   // An older cluster's gateway names the nodes, and any of them knows the shards.
   if (map.value().text.find("through a gateway") != std::string::npos) {
-    const Result<RespValue> slots = client.ask({"CLUSTER", "SLOTS"});
-    if (!slots.ok()) return slots.status();
-    for (const RespValue& range : slots.value().elements) {
-      const std::vector<RespValue>& node = range.elements.at(2).elements;
-      auto behind = ask(Address::tcp(node.at(0).text, static_cast<uint16_t>(node.at(1).number)));
+    for (const Address& node : nodes_of_slots(client, SlotNodes::kPrimaries)) {
+      auto behind = ask(node);
       if (behind.ok()) return behind;
     }
   }

@@ -12,6 +12,7 @@
 #include "base/text/escape.h"
 #include "base/text/json_writer.h"
 #include "cli/group_status.h"
+#include "cli/shard_finder.h"
 #include "cli/upgrade_command.h"
 #include "node/dashboard/cluster_status.h"
 #include "node/exit_codes.h"
@@ -136,17 +137,14 @@ std::string info_json(std::string_view info, bool typed) {
 }
 
 int run_status(const StatusCommand& command) {
-  const Result<Credentials> credentials = command.server.credentials();
-  RespClient client(credentials.ok() ? credentials.value() : Credentials());
-  Status status = credentials.status();
-  if (status.ok()) status = client.connect(command.server.host, command.server.port);
-  Result<RespValue> info = status.ok() ? Status::unavailable("") : status;
-  if (status.ok()) info = client.ask({"INFO"});
+  const auto connected = connect_to(command.server);
+  Result<RespValue> info = connected.ok() ? connected.value()->ask({"INFO"}) : connected.status();
   if (info.ok() && info.value().error()) info = Status::unavailable(info.value().text);
   if (!info.ok()) {
     std::fprintf(stderr, "holdfast: status: %s\n", info.status().message().c_str());
     return static_cast<int>(ExitCode::kUnavailable);
   }
+  RespClient& client = *connected.value();
   const Result<ClusterStatus> cluster = ask_cluster(client);
   std::vector<std::string> problems =
       cluster.ok() ? cluster.value().problems : info_problems(info.value().text);

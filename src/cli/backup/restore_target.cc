@@ -10,6 +10,7 @@
 #include "base/text/parse_number.h"
 #include "base/text/plain_text.h"
 #include "cli/shard_finder.h"
+#include "node/dashboard/cluster_status.h"
 #include "node/info_reply.h"
 #include "resp/protocol/parser.h"
 #include "store/collection.h"
@@ -48,13 +49,8 @@ Result<std::vector<Address>> primaries_of_target(const ServerChoice& server,
   }
   if (!shards.status().message().starts_with("NOPERM")) return shards.status();
   const auto client = connect_to(server);
-  const Result<RespValue> slots =
-      client.ok() ? client.value()->ask({"CLUSTER", "SLOTS"}) : client.status();
-  if (!slots.ok() || slots.value().elements.empty()) return shards.status();
-  for (const RespValue& range : slots.value().elements) {
-    const std::vector<RespValue>& node = range.elements.at(2).elements;
-    all.push_back(Address::tcp(node.at(0).text, static_cast<uint16_t>(node.at(1).number)));
-  }
+  if (client.ok()) all = nodes_of_slots(*client.value(), SlotNodes::kPrimaries);
+  if (all.empty()) return shards.status();
   return all;
 }
 

@@ -159,25 +159,23 @@ void ask_health(const std::string& who, const Result<Address>& at, const Credent
   }
 }
 
-// A gateway knows where the nodes are, and they know more.
-std::vector<Address> nodes_behind(RespClient& gateway) {
+}  // namespace
+
+std::vector<Address> nodes_of_slots(RespClient& server, SlotNodes which) {
+  constexpr size_t kPrimary = 2;  // The first and the last slot stand before the nodes.
   std::vector<Address> nodes;
-  const Result<RespValue> slots = gateway.ask({"CLUSTER", "SLOTS"});
+  const Result<RespValue> slots = server.ask({"CLUSTER", "SLOTS"});
   if (!slots.ok()) return nodes;
   for (const RespValue& range : slots.value().elements) {
-    for (size_t i = 2; i < range.elements.size(); ++i) {
+    for (size_t i = kPrimary; i < range.elements.size(); ++i) {
       const std::vector<RespValue>& node = range.elements[i].elements;
-      if (node.size() < 2) continue;
+      if (node.size() < 2 || (which == SlotNodes::kPrimaries && i > kPrimary)) continue;
       const Address at = Address::tcp(node[0].text, static_cast<uint16_t>(node[1].number));
-      const bool known =
-          std::ranges::find(nodes, at.to_string(), &Address::to_string) != nodes.end();
-      if (!known) nodes.push_back(at);
+      if (std::ranges::count(nodes, at.to_string(), &Address::to_string) == 0) nodes.push_back(at);
     }
   }
   return nodes;
 }
-
-}  // namespace
 
 NodeRelease NodeRelease::from_info(std::string who, std::string_view info) {
   const auto field = [info](std::string_view name) { return std::string(info_field(info, name)); };
@@ -218,7 +216,8 @@ Result<ClusterStatus> ask_cluster(RespClient& server) {
     ask_each(coordinators, &copies_known);
     if (!cluster.ok()) cluster = ask_one(server, nullptr);
   }
-  if (!cluster.ok()) ask_each(nodes_behind(server), nullptr);
+  // A gateway knows where the nodes are, and they know more.
+  if (!cluster.ok()) ask_each(nodes_of_slots(server, SlotNodes::kAll), nullptr);
   if (!cluster.ok()) return cluster;
   std::vector<std::string>& problems = cluster.value().problems;
   std::vector<std::string>& notes = cluster.value().notes;
@@ -240,6 +239,11 @@ const RespValue* listed_member(const RespValue& shard_info, int64_t node) {
     if (member.field("node").number == node) return &member;
   }
   return nullptr;
+}
+
+Result<Address> listed_primary(const RespValue& shard_info) {
+  const RespValue* primary = listed_member(shard_info, shard_info.field("leader").number);
+  return Address::parse(primary == nullptr ? "" : primary->field("address").text);
 }
 
 void ask_group(RespClient& server, std::vector<std::string>* problems,
