@@ -18,6 +18,7 @@
 #include "node/exit_codes.h"
 #include "node/info_reply.h"
 #include "resp/protocol/resp_client.h"
+#include "server/metrics/info_sections.h"
 #include "server/metrics/remedies.h"
 
 namespace holdfast {
@@ -63,10 +64,10 @@ bool has_several_processes(RespClient& server) {
   return told.ok() && told.value().elements.size() == 2 && told.value().elements[1].text != "1";
 }
 
-std::string with_remedies(const std::vector<std::string>& problems, bool colours) {
+std::string with_remedies(const std::vector<Problem>& problems, bool colours) {
   constexpr size_t kColumns = 100;
   std::string out = problems.empty() ? format_problems({}, colours) : "";
-  for (const std::string& problem : problems) {
+  for (const Problem& problem : problems) {
     out += format_problems({problem}, colours);
     std::string line = "  ->";
     std::istringstream words{std::string(remedy_for(problem))};
@@ -146,7 +147,7 @@ int run_status(const StatusCommand& command) {
   }
   RespClient& client = *connected.value();
   const Result<ClusterStatus> cluster = ask_cluster(client);
-  std::vector<std::string> problems =
+  std::vector<Problem> problems =
       cluster.ok() ? cluster.value().problems : info_problems(info.value().text);
   const std::string& text = info.value().text;
   std::vector<std::string> notes;
@@ -171,15 +172,17 @@ int run_status(const StatusCommand& command) {
     // A learner that has all data is no problem to itself or its primary, but has no vote yet.
     for (size_t i = 0; group && problems.empty() && i < group->members.size(); ++i) {
       if (group->members[i].role != "learner") continue;
-      problems.push_back("node " + std::to_string(group->members[i].node) +
-                         " of this group is still catching up: stop no other member");
+      const std::string node = "node " + std::to_string(group->members[i].node);
+      problems.push_back(
+          {"behind " + node, node + " of this group is still catching up: stop no other member"});
     }
   } else if (!cluster.ok()) {
-    problems.push_back("the cluster does not say how it is: " + cluster.status().message());
+    problems.push_back(
+        {"silent", "the cluster does not say how it is: " + cluster.status().message()});
   } else {
     // The cluster does not ask a gateway, nor a node that it refuses or takes for down.
-    for (const std::string& own : info_problems(text)) {
-      const auto tells = [&own](const std::string& each) { return each.ends_with(own); };
+    for (const Problem& own : info_problems(text)) {
+      const auto tells = [&own](const Problem& each) { return each.text.ends_with(own.text); };
       if (std::ranges::none_of(problems, tells)) problems.push_back(own);
     }
   }
@@ -192,10 +195,13 @@ int run_status(const StatusCommand& command) {
       listed.list(texts, [&listed](const std::string& each) { listed.value(each); });
       return listed.take();
     };
+    std::vector<std::string> told, remedies;
+    for (const Problem& problem : problems) {
+      told.push_back(problem.text);
+      remedies.emplace_back(remedy_for(problem));
+    }
     std::string out = "{\"server\":" + info_json(text, false) +
-                      ",\"info\":" + info_json(text, true) + ",\"problems\":" + list(problems);
-    std::vector<std::string> remedies;
-    for (const std::string& problem : problems) remedies.emplace_back(remedy_for(problem));
+                      ",\"info\":" + info_json(text, true) + ",\"problems\":" + list(told);
     if (!remedies.empty()) out += ",\"remedies\":" + list(remedies);
     out += ",\"upgrade\":" + releases_json(releases);
     if (group) out += ",\"group\":" + group_json(*group);

@@ -87,9 +87,9 @@ void add_node(const std::string& node, std::string_view text, Totals* totals) {
   }
   for (const auto& [name, value] : info_fields(text)) {
     if (name.starts_with("db")) add_keyspace(name.substr(2), value, totals);
-    if (name.starts_with("problem") && name != "problems") {
-      totals->problems.push_back({"", node + ": " + std::string(value)});
-    }
+  }
+  for (const Problem& problem : info_problems(text)) {
+    totals->problems.push_back({problem.name, node + ": " + problem.text});
   }
 }
 
@@ -148,7 +148,7 @@ Totals totals_of(Gateway& gateway, std::span<const std::string_view> answers) {
     if (ReplyCursor(answers[i]).next(&element) && element.is_string()) {
       add_node(node, element.text, &totals);
     } else {
-      totals.problems.push_back({"", node + " does not say how it is"});
+      totals.problems.push_back({"silent", node + " does not say how it is"});
     }
   }
   return totals;
@@ -281,7 +281,7 @@ void Gateway::add_sections(MetricSheet& t, std::span<const std::string_view> ans
   if (poses && t.section("Health")) {
     const std::string why = why_not_ready();
     t.line("readiness", why.empty() ? "ready" : "not ready: " + why);
-    if (!why.empty()) totals.problems.push_back({"", "commands of clients wait: " + why});
+    if (!why.empty()) totals.problems.push_back({"not-ready", "commands of clients wait: " + why});
     for (const Problem& problem : own_problems(hooks_)) totals.problems.push_back(problem);
     const auto hidden = password_hidden_by_shared(options_, front_.access().shared());
     if (hidden && options_.mode == Mode::kGateway) totals.problems.push_back(*hidden);

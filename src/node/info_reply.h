@@ -26,9 +26,4 @@ inline std::vector<std::string> info_list(std::string_view info, const std::stri
   return values;
 }
 
-// What is wrong, as its section "Health" has it.
-inline std::vector<std::string> info_problems(std::string_view info) {
-  return info_list(info, "problem");
-}
-
 }  // namespace holdfast

@@ -17,7 +17,9 @@ class ClusterWriter {
       json_.field("revision", cluster.revision);
       json_.at("nodes").list(cluster.nodes, [this](const Node& each) { node(each, true); });
       json_.at("shards").list(cluster.shards, [this](const Shard& each) { shard(each); });
-      json_.at("problems").list(cluster.problems, [this](const auto& each) { json_.value(each); });
+      json_.at("problems").list(cluster.problems, [this](const auto& each) {
+        json_.value(each.text);
+      });
       if (!cluster.more) return;
       json_.at("remedies").list(cluster.problems, [this](const auto& each) {
         json_.value(remedy_for(each));

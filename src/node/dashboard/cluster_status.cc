@@ -12,6 +12,7 @@
 #include "options/option_table.h"
 #include "options/options.h"
 #include "resp/protocol/refusals.h"
+#include "server/metrics/info_sections.h"
 
 namespace holdfast {
 namespace {
@@ -120,7 +121,7 @@ Result<ClusterStatus> ask_one(RespClient& server, bool* copies_known) {
   if (!nodes.ok()) return nodes.status();
   ClusterStatus cluster;
   for (const RespValue& problem : views.value().field("problems").elements) {
-    cluster.problems.push_back(problem.text);
+    cluster.problems.push_back({"", problem.text});  // ask_health() learns its name.
   }
   cluster.revision = views.value().field("revision").number;
   for (const RespValue& node : nodes.value().elements) cluster.nodes.push_back(node_of(node));
@@ -135,7 +136,7 @@ Result<ClusterStatus> ask_one(RespClient& server, bool* copies_known) {
 
 // Adds the problems and notes of the server at that address. A failure to report is a problem too.
 void ask_health(const std::string& who, const Result<Address>& at, const Credentials& credentials,
-                std::vector<std::string>* problems, std::vector<std::string>* notes,
+                std::vector<Problem>* problems, std::vector<std::string>* notes,
                 std::vector<NodeRelease>* releases) {
   RespClient client(credentials);
   Status status = at.status();
@@ -143,16 +144,17 @@ void ask_health(const std::string& who, const Result<Address>& at, const Credent
   Result<RespValue> info =
       status.ok() ? client.ask({"INFO", "health", "server", "persistence"}) : status;
   if (info.ok() && info.value().error()) info = Status::unavailable(info.value().text);
-  const auto known = [problems](const std::string& problem) {
-    return std::ranges::find(*problems, problem) != problems->end();
-  };
-  const auto add = [&](const std::string& problem) {
-    if (!known(problem)) problems->push_back(problem);
-  };
-  if (!info.ok()) return add(who + " does not say how it is: " + info.status().message());
+  if (!info.ok())
+    return add_problem(problems,
+                       {"silent", who + " does not say how it is: " + info.status().message()});
   releases->push_back(NodeRelease::from_info(who, info.value().text));
-  for (const std::string& problem : info_problems(info.value().text)) {
-    if (!known(problem)) add(fmt::format("{}: {}", who, problem));  // several may see it
+  for (const auto& [name, text] : info_problems(info.value().text)) {
+    const auto known = std::ranges::find(*problems, text, &Problem::text);  // Several may see it.
+    if (known == problems->end()) {
+      add_problem(problems, {name, fmt::format("{}: {}", who, text)});
+    } else if (known->name.empty()) {
+      known->name = name;
+    }
   }
   for (const std::string& note : info_list(info.value().text, "note")) {
     notes->push_back(fmt::format("{}: {}", who, note));
@@ -160,6 +162,11 @@ void ask_health(const std::string& who, const Result<Address>& at, const Credent
 }
 
 }  // namespace
+
+void add_problem(std::vector<Problem>* problems, Problem problem) {
+  if (std::ranges::count(*problems, problem.text, &Problem::text) == 0)
+    problems->push_back(std::move(problem));
+}
 
 std::vector<Address> nodes_of_slots(RespClient& server, SlotNodes which) {
   constexpr size_t kPrimary = 2;  // The first and the last slot stand before the nodes.
@@ -219,9 +226,10 @@ Result<ClusterStatus> ask_cluster(RespClient& server) {
   // A gateway knows where the nodes are, and they know more.
   if (!cluster.ok()) ask_each(nodes_of_slots(server, SlotNodes::kAll), nullptr);
   if (!cluster.ok()) return cluster;
-  std::vector<std::string>& problems = cluster.value().problems;
+  std::vector<Problem>& problems = cluster.value().problems;
   std::vector<std::string>& notes = cluster.value().notes;
-  if (!copies_known) problems.emplace_back("no coordinator tells how the copies are");
+  if (!copies_known)
+    add_problem(&problems, {"copies-unknown", "no coordinator tells how the copies are"});
   for (const Address& each : coordinators) {
     ask_health("coordinator " + each.to_string(), each, server.credentials(), &problems, &notes,
                &cluster.value().releases);
@@ -246,8 +254,8 @@ Result<Address> listed_primary(const RespValue& shard_info) {
   return Address::parse(primary == nullptr ? "" : primary->field("address").text);
 }
 
-void ask_group(RespClient& server, std::vector<std::string>* problems,
-               std::vector<std::string>* notes, std::vector<NodeRelease>* releases) {
+void ask_group(RespClient& server, std::vector<Problem>* problems, std::vector<std::string>* notes,
+               std::vector<NodeRelease>* releases) {
   // With cluster.first_nodes, cluster.members may list nodes that have yet to be started.
   const Result<RespValue> first = server.ask_ok({"CONFIG", "GET", "cluster.first_nodes"});
   const Result<RespValue> shard = server.ask_ok({"SHARD", "INFO"});
@@ -310,9 +318,9 @@ std::string format_cluster(const ClusterStatus& cluster, bool colours) {
   return out;
 }
 
-std::string format_problems(const std::vector<std::string>& problems, bool colours) {
+std::string format_problems(const std::vector<Problem>& problems, bool colours) {
   std::string out;
-  for (const std::string& problem : problems) out += painted(problem, true, colours) + "\n";
+  for (const Problem& problem : problems) out += painted(problem.text, true, colours) + "\n";
   return problems.empty() ? painted("all is well", false, colours) + "\n" : out;
 }
 

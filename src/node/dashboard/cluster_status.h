@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "base/problem.h"
 #include "base/status.h"
 #include "node/dashboard/figures_exchange.h"
 #include "resp/protocol/resp_client.h"
@@ -68,11 +69,14 @@ struct ClusterStatus {
   int64_t revision = 0;
   std::vector<Node> nodes;
   std::vector<Shard> shards;
-  std::vector<std::string> problems;  // empty: all is well
+  std::vector<Problem> problems;  // empty: all is well
   std::optional<More> more = {};
   std::vector<std::string> notes = {};     // worth knowing, though nothing is wrong
   std::vector<NodeRelease> releases = {};  // of the nodes that answered
 };
+
+// Adds the problem, unless its text is there already.
+void add_problem(std::vector<Problem>* problems, Problem problem);
 
 // Goes to the leading coordinator if this server is not it: no other knows how the copies are.
 // kNotFound: the server is of no cluster with coordinators. Another error: nobody can tell.
@@ -85,8 +89,8 @@ Result<Address> listed_primary(const RespValue& shard_info);
 enum class SlotNodes : uint8_t { kPrimaries, kAll };
 std::vector<Address> nodes_of_slots(RespClient& server, SlotNodes which);
 // Adds what the members of a group without coordinators say of themselves.
-void ask_group(RespClient& server, std::vector<std::string>* problems,
-               std::vector<std::string>* notes, std::vector<NodeRelease>* releases);
+void ask_group(RespClient& server, std::vector<Problem>* problems, std::vector<std::string>* notes,
+               std::vector<NodeRelease>* releases);
 
 // What the leading coordinator has to say about uneven shards and hot slots.
 std::vector<std::string> balance_notes(RespClient& coordinator);
@@ -94,7 +98,7 @@ std::vector<std::string> balance_notes(RespClient& coordinator);
 Result<std::unique_ptr<RespClient>> connect_to_leader(const ServerChoice& server);
 
 std::string format_cluster(const ClusterStatus& cluster, bool colours);
-std::string format_problems(const std::vector<std::string>& problems, bool colours);
+std::string format_problems(const std::vector<Problem>& problems, bool colours);
 std::string cluster_json(const ClusterStatus& cluster);
 
 }  // namespace holdfast

@@ -25,14 +25,14 @@ class Teller {
     more_.told_by = server_.options().cluster_node;
     more_.wall_ms = server_.clock().wall_ms();
     more_.load = figures_.load();
-    for (const Problem& problem : find_problems(server_)) add_problem(problem.text);
+    for (const Problem& problem : find_problems(server_)) add_problem(&status_.problems, problem);
     if (admin_ != nullptr) {
       tell_cluster(admin_->map());
     } else if (server_.options().mode == Mode::kStorage && server_.hooks().cluster_map) {
       tell_cluster(*server_.hooks().cluster_map());
     } else if (server_.loading() != nullptr || server_.options().mode == Mode::kCoordinator) {
       more_.kind = "server";
-      add_problem("it starts: its store is being loaded");
+      add_problem(&status_.problems, {"loading", "it starts: its store is being loaded"});
     } else {
       tell_group();
     }
@@ -230,13 +230,8 @@ class Teller {
     if (node->id == server_.options().cluster_node) return;  // they are told already
     const std::string of =
         who.empty() ? "" : std::string(who) + " " + std::to_string(node->id) + ": ";
-    for (const std::string& problem : told->problems) add_problem(of + problem);
-  }
-
-  void add_problem(std::string text) {
-    if (std::ranges::find(status_.problems, text) == status_.problems.end()) {
-      status_.problems.push_back(std::move(text));
-    }
+    for (const std::string& problem : told->problems)
+      add_problem(&status_.problems, {"", of + problem});
   }
 
   const ShardFigures* shard_figures(NodeId node, ShardId shard) const {

@@ -107,8 +107,22 @@ void server_section(const InfoProcess& process, MetricSheet& t) {
 void problem_figures(const std::vector<Problem>& problems, MetricSheet& t) {
   t.gauge("problems", "holdfast_problems", problems.size(),
           "Problems that need an operator; INFO health and holdfast status describe them.");
-  for (size_t i = 0; i < problems.size(); ++i)
-    t.line("problem" + std::to_string(i), problems[i].text);
+  for (size_t i = 0; i < problems.size(); ++i) {
+    const std::string field = "problem" + std::to_string(i);
+    t.line(field, problems[i].text);
+    // Older gateways take every field that begins with "problem" for one.
+    if (!problems[i].name.empty()) t.line("name_of_" + field, problems[i].name);
+  }
+}
+
+std::vector<Problem> info_problems(std::string_view info) {
+  std::vector<Problem> problems;
+  for (const auto& [field, value] : info_fields(info)) {
+    if (field.starts_with("problem") && field != "problems")
+      problems.push_back({"", std::string(value)});
+    if (field.starts_with("name_of_problem") && !problems.empty()) problems.back().name = value;
+  }
+  return problems;
 }
 
 void InfoClients::add(const ClientConn& client) {

@@ -27,6 +27,8 @@ struct InfoProcess {
 };
 void server_section(const InfoProcess& process, MetricSheet& t);
 void problem_figures(const std::vector<Problem>& problems, MetricSheet& t);
+// Reads those figures in the INFO text of another process. Older releases tell no names.
+std::vector<Problem> info_problems(std::string_view info);
 
 struct InfoClients {
   uint64_t limit = 0, connected = 0, blocked = 0, with_timeout = 0, tracking = 0, listening = 0;

@@ -1,6 +1,7 @@
 // See remedies.h.
 #include "server/metrics/remedies.h"
 
+#include <algorithm>
 #include <string>
 
 #include "store/glob.h"
@@ -9,14 +10,16 @@ namespace holdfast {
 namespace {
 
 struct Remedy {
-  std::string_view name;   // a pattern for Problem::name, without digits and without its shard
+  // Patterns for Problem::name, without digits and without its shard, with | between them.
+  std::string_view names;
   std::string_view words;  // a part of Problem::text
   std::string_view advice;
 };
 
-// The first row that fits counts, so a text that can quote another one stands before it.
+// The first row that fits counts, so a text that can quote another one stands before it. Of the
+// rows of one name, the last also stands for causes that are unknown.
 constexpr Remedy kRemedies[] = {
-    {"", "does not say how it is",
+    {"silent", "does not say how it is",
      "Start that server, or check the network and the password. Its own problems are unknown until "
      "it answers."},
 
@@ -50,7 +53,7 @@ constexpr Remedy kRemedies[] = {
      "Keep the other members running until the repair is done. Check this node's disk with dmesg."},
     {"reloads", "is being reloaded from its store",
      "Keep the other members running until this one has loaded its copy again."},
-    {"", "a single value of",
+    {"memory", "a single value of",
      "Raise memory.limit with CONFIG SET, or shorten or delete the large value, which "
      "redis-cli --bigkeys finds. For a list or stream in a store of an earlier release, set "
      "engine.upgrade_format."},
@@ -64,12 +67,12 @@ constexpr Remedy kRemedies[] = {
      "Replace the files of tls.cert_file and tls.key_file. The server loads them within a minute."},
     {"clock*", "the clock of this machine",
      "Compare the machine's clock with the true time, set it right, and run NTP on every node."},
-    {"", "its store is being loaded", "Wait. INFO persistence shows the progress."},
+    {"loading", "its store is being loaded", "Wait. INFO persistence shows the progress."},
 
-    {"", "this node has no data",
+    {"no-primary", "this node has no data",
      "Start all members of a new group. In an existing group, wait for the primary's copy; if "
      "there is no primary, see docs/RECOVERY.md, \"A majority\"."},
-    {"", "the coordinators have no leader",
+    {"no-primary", "the coordinators have no leader",
      "Start the coordinators that are down, or check the network between them. Data is served "
      "meanwhile, but stop no storage node."},
     {"no-primary", "there is no primary",
@@ -78,15 +81,15 @@ constexpr Remedy kRemedies[] = {
     {"no-quorum", "most of the members do not answer",
      "Start the members that are down, or check their disks and the network. Writes resume when a "
      "majority answers."},
-    {"behind node ", "is still catching up",
+    {"behind node |the copy on node ", "is still catching up",
      "Wait before you stop another node. If the copy does not catch up, its disk or its network is "
      "too slow for the rate of writes."},
+    {"member node |the copy on node ", "has another store",
+     "The node has come back without its data. If its data.dir was empty, wait for the new copy; "
+     "otherwise restart it with the right data.dir, or with an empty one."},
     {"member node ", "of this group is not reached",
      "Start that node, or check the network and cluster.secret. If its disk is lost, start it with "
      "an empty data.dir."},
-    {"", "has another store",
-     "The node has come back without its data. If its data.dir was empty, wait for the new copy; "
-     "otherwise restart it with the right data.dir, or with an empty one."},
     {"snapshot node ", " was given up ",
      "The primary tries again by itself. If it keeps failing, check the free disk space of both "
      "nodes and the network between them."},
@@ -94,7 +97,7 @@ constexpr Remedy kRemedies[] = {
     {"lost", " and cannot go on. Bring the others back",
      "Start the nodes that are named. Give the command in the message only if their disks are gone "
      "for good (docs/RECOVERY.md, \"A majority\")."},
-    {"", "storage nodes report",
+    {"waits", "storage nodes report",
      "Start the remaining storage nodes. If they run, compare their cluster.coordinators and "
      "cluster.secret with those of the coordinators."},
     {"waits", "the cluster waits: ",
@@ -111,7 +114,7 @@ constexpr Remedy kRemedies[] = {
     {"coordinators", "no coordinator is reached",
      "Start the coordinators, or check the network, cluster.coordinators and cluster.secret. Data "
      "is served meanwhile, but stop no storage node."},
-    {"", "no coordinator tells how the copies are",
+    {"copies-unknown", "no coordinator tells how the copies are",
      "Start a majority of the coordinators, and check that their operators' ports can be reached "
      "with this password."},
     {"shard ", "has no active view",
@@ -120,17 +123,17 @@ constexpr Remedy kRemedies[] = {
     {"copies", "copies are there",
      "Start or add a storage node that has no copy of this shard, or ask for fewer copies with "
      "SHARD COPIES."},
-    {"", "cannot be written: its device",
+    {"the copy on node ", "cannot be written: its device",
      "Free space on that node's disk, or replace the disk (docs/RECOVERY.md, \"A disk\")."},
-    {"", "is cut off from its primary",
+    {"the copy on node ", "is cut off from its primary",
      "Check the network between the two nodes, in both directions. Stop no other node meanwhile."},
-    {"", ": the copy on node ",
+    {"the copy on node ", ": the copy on node ",
      "Stop no other node until this copy is in order. If that takes more than a minute, read that "
      "node's messages and check its disk."},
-    {"", " does not hear node ",
+    {"node  does not hear *", " does not hear node ",
      "Check that each of the two nodes reaches the other's cluster.listen address. Stop no other "
      "node meanwhile."},
-    {"", " gets no answer from node ",
+    {"the gateway of *", " gets no answer from node ",
      "Check that the gateway's machine reaches that address, which is the node's resp.port or its "
      "cluster.announce."},
     {"stranger", "belongs to another cluster",
@@ -139,7 +142,7 @@ constexpr Remedy kRemedies[] = {
     {"stranger node ", "copies that this cluster did not give it",
      "Stop that node and check its data.dir and cluster.coordinators. Empty its data.dir only if "
      "the data is not needed."},
-    {"", "commands of clients wait: ",
+    {"not-ready", "commands of clients wait: ",
      "Start the nodes that are down, or check that the gateway reaches them and has their "
      "password."},
     {"password", "holds only at this gateway",
@@ -153,7 +156,7 @@ constexpr Remedy kRemedies[] = {
      "Check that the node is up to date, connected and able to write to its data.dir. Until then, "
      "it may go by older users and settings."},
 
-    {"", "is not complete yet",
+    {"source", "is not complete yet",
      "Wait for the copy before you move clients here. If the message gives a reason, check the "
      "source's address and password."},
     {"source", "which this server follows",
@@ -177,16 +180,27 @@ std::string bare_problem_name(std::string_view name) {
   return bare.starts_with(kShard) ? bare.substr(kShard.size()) : bare;
 }
 
+bool has_name(const Remedy& remedy, std::string_view bare) {
+  const std::string_view names = remedy.names;
+  for (size_t at = 0, end = 0; at < names.size(); at = end + 1) {
+    end = std::min(names.find('|', at), names.size());
+    if (glob_match(names.substr(at, end - at), bare)) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
-std::string_view remedy_for(std::string_view problem) {
+std::string_view remedy_for(const Problem& problem) {
+  const std::string bare = bare_problem_name(problem.name);
+  const bool known = std::ranges::any_of(kRemedies, [&](auto& row) { return has_name(row, bare); });
+  std::string_view last;
   for (const Remedy& remedy : kRemedies) {
-    if (problem.find(remedy.words) != std::string_view::npos) return remedy.advice;
+    if (known && !has_name(remedy, bare)) continue;
+    if (problem.text.find(remedy.words) != std::string::npos) return remedy.advice;
+    last = remedy.advice;
   }
-  const std::string bare = bare_problem_name(problem);
-  for (const Remedy& remedy : kRemedies) {
-    if (!remedy.name.empty() && glob_match(remedy.name, bare)) return remedy.advice;
-  }
+  if (known) return last;
   return "Read the messages of the server that reports this, and look the text up in "
          "docs/ERRORS.md.";
 }

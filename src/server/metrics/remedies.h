@@ -4,11 +4,13 @@
 
 #include <string_view>
 
+#include "base/problem.h"
+
 namespace holdfast {
 
-// One or two sentences, and general advice for a problem that is unknown. `problem` is the name
-// or the text of a Problem. Only texts travel in INFO health, VIEW LIST and between nodes, so
-// they are recognized too, with any prefix such as "node 2: ", and also those of older versions.
-std::string_view remedy_for(std::string_view problem);
+// One or two sentences, and general advice for a problem that is unknown. The name decides, and the
+// text only chooses among the causes of one name. Older releases tell no names, and neither do the
+// figures that nodes exchange, so a problem without a name is recognized by its text.
+std::string_view remedy_for(const Problem& problem);
 
 }  // namespace holdfast

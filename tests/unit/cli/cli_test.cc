@@ -270,7 +270,7 @@ TEST_CASE("status: a cluster, for people and for programs") {
   cluster.revision = 12;
   cluster.nodes = {{11, "up", "h:1", 1, 1, 30}, {12, "down", "h:2", 0, 1, -1}};
   cluster.shards = {{1, "0-16383", "active", 3, 11, 2, {{11, 0}, {12, -1, true}}}};
-  cluster.problems = {"node 12 (h:2) is down"};
+  cluster.problems = {{"node 12", "node 12 (h:2) is down"}};
   CHECK(format_cluster(cluster, false) ==
         "cluster   revision 12\n"
         "\n"

@@ -207,16 +207,19 @@ TEST_CASE("gateway: all messages go through one primary that is up") {
 TEST_CASE("gateway: INFO tells what its nodes say is wrong, and who says nothing") {
   World w;
   w.a.set_script([](const std::vector<std::string>&) {
-    return std::string("$31\r\nproblems:1\r\nproblem0:it burns\r\n\r\n");
+    return std::string(
+        "$74\r\nproblems:2\r\nproblem0:it burns\r\nproblem1:it "
+        "rains\r\nname_of_problem1:water\r\n\r\n");
   });
   w.b.set_script([](const std::vector<std::string>&) { return std::string("-NOPERM no\r\n"); });
   auto client = w.client();
   client->send("INFO health\r\n");
   CHECK(w.sim.run_until([&] { return client->received.ends_with("\r\n\r\n"); }));
-  CHECK(
-      client->received.ends_with("# Health\r\nreadiness:ready\r\nproblems:2\r\n"
-                                 "problem0:node 127.0.0.1:7001: it burns\r\n"
-                                 "problem1:node 127.0.0.1:7002 does not say how it is\r\n\r\n"));
+  CHECK(client->received.ends_with(
+      "# Health\r\nreadiness:ready\r\nproblems:3\r\n"
+      "problem0:node 127.0.0.1:7001: it burns\r\n"
+      "problem1:node 127.0.0.1:7001: it rains\r\nname_of_problem1:water\r\n"
+      "problem2:node 127.0.0.1:7002 does not say how it is\r\nname_of_problem2:silent\r\n\r\n"));
 }
 
 TEST_CASE("gateway: WAIT asks the nodes that have what its client wrote, and no others") {

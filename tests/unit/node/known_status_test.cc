@@ -90,8 +90,9 @@ TEST_CASE("known status: a cluster, before and after its nodes have told figures
   CHECK(status.shards[0].keys == 41);
   REQUIRE(status.more->gateways.size() == 1);
   CHECK(status.more->gateways[0].address == "h:21");
-  CHECK(status.problems ==
-        std::vector<std::string>{"node 11: the device is full", "gateway 21: no node is reached"});
+  REQUIRE(status.problems.size() == 2);
+  CHECK(status.problems[0].text == "node 11: the device is full");
+  CHECK(status.problems[1].text == "gateway 21: no node is reached");
   CHECK(status.more->slow.front().first == 21);  // the newest
   CHECK(status.more->decisions.size() == 1);
 }

@@ -6,6 +6,9 @@
 namespace holdfast {
 namespace {
 
+std::string_view by_name(std::string_view name) { return remedy_for({std::string(name), ""}); }
+std::string_view by_text(std::string_view text) { return remedy_for({"", std::string(text)}); }
+
 TEST_CASE("remedies: a problem's name and its text give the same advice") {
   const std::pair<std::string_view, std::string_view> problems[] = {
       {"device-full", "node 2: the device of /d is full: commands that add data are refused"},
@@ -20,15 +23,43 @@ TEST_CASE("remedies: a problem's name and its text give the same advice") {
   };
   for (const auto& problem : problems) {
     CAPTURE(problem.first);
-    CHECK(remedy_for(problem.first) == remedy_for(problem.second));
-    CHECK(remedy_for(problem.first) != remedy_for("something new"));
+    CHECK(by_name(problem.first) == by_text(problem.second));
+    CHECK(by_name(problem.first) != by_text("something new"));
+  }
+}
+
+TEST_CASE("remedies: a key that a problem quotes does not choose the advice") {
+  const std::string text = "memory.limit is reached: a single value of 1M (key \"not locked\")";
+  CHECK(remedy_for({"memory", text}) == by_text("a single value of"));
+}
+
+TEST_CASE("remedies: a name changes nothing about the advice for a plain text") {
+  const Problem problems[] = {
+      {"no-primary", "this node has no data"},
+      {"no-primary", "the coordinators have no leader"},
+      {"member node 3", "node 3 of this group has another store: its copy is lost"},
+      {"shard 1: the copy on node 2",
+       "shard 1: the copy on node 2 is lost: the node has another store now"},
+      {"shard 1: the copy on node 2", "shard 1: the copy on node 2 is still catching up"},
+      {"shard 1: the copy on node 2", "shard 1: the copy on node 2 is cut off from its primary"},
+      {"shard 1: the copy on node 2", "shard 1: the copy on node 2 is not reported"},
+      {"node 1 does not hear node 2",
+       "node 1 does not hear node 2: check the network between them"},
+      {"waits", "the cluster waits: 1 of 3 storage nodes report"},
+      {"source", "the copy of h:1 is not complete yet"},
+      {"of a later release", "there is no primary"},
+  };
+  for (const Problem& problem : problems) {
+    CAPTURE(problem.text);
+    CHECK(remedy_for(problem) == by_text(problem.text));
+    CHECK(remedy_for(problem) != by_text(""));
   }
 }
 
 TEST_CASE("remedies: an unknown problem gets general advice, whatever its prefix") {
-  CHECK(remedy_for("").ends_with("docs/ERRORS.md."));
-  CHECK(remedy_for("node 3: something new") == remedy_for(""));
-  CHECK(remedy_for("shard 3: something new") == remedy_for(""));
+  CHECK(by_text("").ends_with("docs/ERRORS.md."));
+  CHECK(by_text("node 3: something new") == by_text(""));
+  CHECK(by_text("shard 3: something new") == by_text(""));
 }
 
 }  // namespace
