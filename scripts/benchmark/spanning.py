@@ -72,7 +72,7 @@ def long_requests(gateway: Rival, runs: int) -> None:
         gateway.cli("DEL", "{b}moved")
     medians = [statistics.median(each) for each in zip(*times)]
     for name, few, many in zip(("calls of a script", "LMOVEs in MULTI"), medians, medians[2:]):
-        print(f"{name}: 1,000 take {few:.2f} s and 10,000 {many:.2f} s, {many / few:.1f} times that")
+        print(f"{name}: 1,000 take {few:.2f} s, and 10,000 take {many / few:.1f} times as long")
 
 
 def spanning(options: argparse.Namespace, directory: pathlib.Path) -> None:

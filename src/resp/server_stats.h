@@ -28,6 +28,7 @@ struct ServerStats {
   Counter undone_transactions = 0;  // that had written
   Counter undone_scripts = 0;
   Counter cross_shard_requests = 0;
+  Counter cross_shard_shared_requests = 0;
   Counter peak_memory = 0;
 };
 

@@ -132,10 +132,11 @@ void Session::run_over_shards(CommandContext& context, const Route& route, const
     };
     const bool shares = !starts_over && !traced && !tag_guards_ && tracking == nullptr;
     CrossShard& all = *server_.cross_shard();
+    const CrossShardRequest::Host host{all.home(*route.shard), shares ? &all.line() : nullptr,
+                                       server_.scripting(), server_.hooks()};
     request = nullptr;
     request =
-        std::make_unique<CrossShardRequest>(all.home(*route.shard), shares ? &all.line() : nullptr,
-                                            context, queue_of(command), rolls_back, wake);
+        std::make_unique<CrossShardRequest>(host, context, queue_of(command), rolls_back, wake);
   }
   if (request->waits()) {
     cross_shard_request_ = std::move(request);
@@ -172,7 +173,10 @@ void Session::run_over_shards(CommandContext& context, const Route& route, const
 // Emits the decision, and answers all requests of the group but the first, which is this session's.
 // The others were checked when they came, so only their slots and numbers need another look (T7).
 bool Session::decide_group(RequestGroup& group, const WriteTag& number) {
-  const std::vector others(group.requests().begin() + 1, group.requests().end());
+  std::vector<CrossShardRequest*> others;
+  for (RequestGroup::Request* other : std::span(group.requests()).subspan(1)) {
+    others.push_back(static_cast<CrossShardRequest*>(other));
+  }
   std::set numbers = {std::tuple(number.gateway, number.session, number.number)};
   const auto may_share = [&](CrossShardRequest* other) {
     CommandContext& context = other->context();
@@ -211,6 +215,7 @@ void Session::end_shared_request() {
   depends_on.add(context.observed());
   if (context.command.has(kNoMandatoryKeys)) mark_as_run(start, false);
   finish_reply(&context.command, start, context.observed());
+  ++front.stats().cross_shard_shared_requests;
   is_answered_ = true;
   if (blocked()) unblock();
 }

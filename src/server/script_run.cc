@@ -244,7 +244,8 @@ bool ScriptRun::reaches_out(const Command& command, std::span<const std::string_
   if (!refused && !held_up && !uses_unnamed_keys(command, args, context.client.settings.db)) {
     return false;
   }
-  if (!context.origin.may_span_shards() || !can_run_over_shards(server_, command)) return false;
+  if (!context.origin.may_span_shards() || !can_run_over_shards(command, server_.hooks()))
+    return false;
   return context.executor.rollback().insist() ||
          (!context.origin.nesting.changed && context.outer() == nullptr);
 }

@@ -307,6 +307,8 @@ def test_requests_that_wait_for_the_same_keys_share_their_commits():
         counts = sorted(itertools.chain(*pool.map(work, range(20))))
     check_equal(counts, [[n, n] for n in range(1, 601)])
     check(figure(three_shards(), "shared_requests") > before, "no request has shared a commit")
+    status = run(BINARY, "status", "--port", three_shards().ports["g1"])
+    check('queue for "a": give their keys a common hash tag' in status, status)
     nothing_is_left(three_shards())
 
 

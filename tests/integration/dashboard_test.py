@@ -78,6 +78,23 @@ def test_what_users_write_stays_text():
         quiet(browser)
 
 
+def test_the_keys_that_transactions_queue_for_are_named():
+    with Browser() as browser, Cluster(shards=3, gateways=1, http=True) as cluster:
+        cluster.healthy()
+        clients = [cluster.client("g1") for _ in range(20)]
+        for _ in range(30):
+            for c in clients:
+                c.send("MSET", HTML, 1, "a", 1, "b", 1)
+            check_equal([c.read() for c in clients], ["OK"] * len(clients))
+        for c in clients:
+            c.close()
+        browser.open(url(cluster, "c1"))
+        sees(browser, "#notes", '<img src=x onerror=')
+        sees(browser, "#notes", "give their keys a common hash tag")
+        check_equal(browser.value("document.title"), "All is well: Holdfast", "title")
+        quiet(browser)
+
+
 def text(of):
     return f"document.querySelector({json.dumps(of)})?.textContent"
 

@@ -258,7 +258,7 @@ def test_a_script_is_killed_through_the_gateway_of_its_own_node():
             c("FUNCTION", "LOAD", library)
             for other in others:
                 c.send("FCALL", "spin", 1, "a")
-                wait_for("the function in FUNCTION STATS", lambda o=other: o("FUNCTION", "STATS")[1])
+                wait_for("FUNCTION STATS to show it", lambda o=other: o("FUNCTION", "STATS")[1])
                 check_equal(other("FUNCTION", "KILL"), "OK")
                 check("killed" in str(c.read()), "the function's reply")
 

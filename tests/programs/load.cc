@@ -316,7 +316,8 @@ Options parse(int argc, char** argv) {
     if (flag == 'd') options.bytes = value;
   }
   if (optind == argc) return options;
-  if (!options.test.empty()) fail(std::string("unexpected: ") + argv[optind]);
+  if (!options.test.empty() && options.test != "multi")
+    fail(std::string("unexpected: ") + argv[optind]);
   options.words.assign(argv + optind, argv + argc);
   return options;
 }

@@ -55,6 +55,7 @@ const std::vector<std::string> kMarks = {
     "over shards: MULTI",
     "over shards: WATCH",
     "over shards: scripts",
+    "over shards: shared commits",
     "over shards: spoiled watches",
     "scripts that return a refusal",
     "trials: conflicts",

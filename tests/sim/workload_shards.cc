@@ -23,6 +23,9 @@ constexpr std::string_view kRunsCommands = R"(
       replies[i] = redis.call(unpack(words))
       -- So many calls on a key make its shard keep a draft of it.
       for _ = 1, #command % 7 == 0 and 25 or 0 do redis.call('type', words[2]) end
+      -- KEYS is refused until the upgrade is finished.
+      local found = #command % 7 == 1 and redis.pcall('keys', words[2])
+      assert(not found or found.err or #found == redis.call('exists', words[2]), 'KEYS is wrong')
     end
     return replies)";
 
@@ -112,6 +115,8 @@ Asked Workload::ask_over_shards(uint32_t client) {
     case 6:
     case 7:
       return run_as_script(client, draw_plan());
+    case 8:
+      return run_two_multis(client);
     default:
       return run_as_multi(client, draw_plan());
   }
@@ -169,6 +174,18 @@ Asked Workload::run_as_multi(uint32_t client, const Plan& plan) {
   asked.requests.push_back({"EXEC"});
   if (random_.one_in(6)) make_fail(&asked, lists_[0].second);
   return asked;
+}
+
+// A gateway gathers them, if they reach it together.
+Asked Workload::run_two_multis(uint32_t client) {
+  Asked both = run_as_multi(client, draw_plan());
+  const Asked second = run_as_multi(client, draw_plan());
+  both.answered = [first = both, second](std::span<const Reply> got) {
+    first.answered(got.first(first.requests.size()));
+    second.answered(got.last(second.requests.size()));
+  };
+  both.requests.insert(both.requests.end(), second.requests.begin(), second.requests.end());
+  return both;
 }
 
 // The script declares all its keys, one of them, or none. It may say that it will use others.

@@ -301,7 +301,7 @@ class MessageText {
   }
   void show(const UsageFigures& b) {
     add(b.memory_limit, b.memory_counted, b.reads, b.writes, b.others, b.hits, b.misses, b.evicted,
-        b.expired, b.resident_bytes.value_or(1));
+        b.expired, b.resident_bytes.value_or(1), b.note);
     for (const auto& [command, calls] : b.busiest) add(command, calls);
     for (const auto& [shard, ms] : b.backups) add(uint64_t{shard}, static_cast<uint64_t>(ms));
   }

@@ -67,6 +67,7 @@ class ClusterWriter {
     json_.field("memory_counted_bytes", usage.memory_counted);
     json_.field("memory_limit_bytes", usage.memory_limit);
     if (usage.resident_bytes) json_.field("memory_resident_bytes", *usage.resident_bytes);
+    if (!usage.note.empty()) json_.field("note", usage.note);
     json_.at("recent_calls").object([&] {
       for (const auto& [command, calls] : usage.busiest) json_.field(command, calls);
     });

@@ -92,7 +92,14 @@ void Participant::take(NodeId from, const AttemptId& attempt, Try& step) {
   KeyLocks& locks = shard_.locks();
   if (is_new) locks.enqueue(branch, step.keys);
   if (is_new ? locks.grant(branch, now_ns()) : locks.extend(branch, step.keys)) return run(branch);
-  if (!step.waits) return refuse(branch, Tried::kLocked);
+  if (!step.waits) {
+    for (const LockedKey& key : step.keys) {
+      const KeyLocks::Owner* holder =
+          locks.holder(key.db, shard_.keyspace().key(key.name), key.exclusive);
+      if (holder != nullptr && holder != &branch) hooks_.found_locked(key);
+    }
+    return refuse(branch, Tried::kLocked);
+  }
   if (KeyLocks::waits_in_vain(branch, now_ns())) refuse(branch, Tried::kRefused, kKeyLocked);
 }
 

@@ -56,6 +56,7 @@ class Participant {
     std::function<void(BranchWork&)> settled;
     // Commands that wait for locks should look again, in a task that this posts.
     std::function<void()> wake;
+    std::function<void(const LockedKey&)> found_locked;
   };
 
   // All references outlive the participant.

@@ -38,7 +38,11 @@ CrossShard::Sides::Sides(CrossShard& all, Shard& shard)
                },
            .serves = [&all, &shard](SlotId slot) { return all.shards_.serving(slot) == &shard; },
            .settled = [&all](BranchWork& work) { all.runner_.publish(work); },
-           .wake = all.hooks_.wake}),
+           .wake = all.hooks_.wake,
+           .found_locked =
+               [&all](const LockedKey& key) {
+                 all.queued_keys_.count(key.name, all.reactor_.clock().mono_ns());
+               }}),
       home(all.reactor_.clock(), shard, sender, participant) {}
 
 CrossShard::CrossShard(Reactor& reactor, Shards& shards, const ServerHooks& node,

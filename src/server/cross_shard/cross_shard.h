@@ -14,6 +14,7 @@
 #include "base/problem.h"
 #include "replica/transactions/home.h"
 #include "server/cross_shard/branch_runner.h"
+#include "server/cross_shard/queued_keys.h"
 #include "server/cross_shard/request_group.h"
 #include "server/server_hooks.h"
 
@@ -45,6 +46,7 @@ class CrossShard {
   Figures figures() const;
   // The transactions that have been waiting for long.
   std::vector<Problem> problems() const;
+  std::string note() const { return queued_keys_.note(reactor_.clock().mono_ns()); }
 
  private:
   struct Sides {
@@ -72,6 +74,7 @@ class CrossShard {
   std::map<const Shard*, std::unique_ptr<Sides>> sides_;
   std::vector<ShardStep> own_steps_;  // on their way to a shard of this node
   RequestGroup::Line line_;
+  QueuedKeys queued_keys_;
   bool ticks_ = false;
 };
 

@@ -12,7 +12,6 @@
 #include "server/cross_shard/obstacles.h"
 #include "server/cross_shard/shard_calls.h"
 #include "server/rollback.h"
-#include "server/server.h"
 
 namespace holdfast {
 namespace {
@@ -33,9 +32,9 @@ std::vector<LockedKey> declared_keys(const CommandContext& c, const Transaction*
 }
 
 // Why the command cannot be a part of a transaction over several shards; empty if it can.
-std::string refusal_over_shards(const CommandContext& c, const Command& command,
-                                std::span<const std::string_view> args) {
-  if (!can_run_over_shards(c.server, command)) {
+std::string refusal_over_shards(const CommandContext& c, const ServerHooks& node,
+                                const Command& command, std::span<const std::string_view> args) {
+  if (!can_run_over_shards(command, node)) {
     return "ERR '" + command.full_name +
            "' is not possible in a transaction or script over several shards: send it separately";
   }
@@ -65,16 +64,17 @@ std::string error_text(const std::string& reply) { return reply.substr(1, reply.
 }  // namespace
 
 // Older versions do not know the call that reads all keys of a shard.
-bool can_run_over_shards(Server& server, const Command& command) {
+bool can_run_over_shards(const Command& command, const ServerHooks& node) {
   if (!command.on_all_keys()) return can_be_undone(command) && command.full_name != "migrate";
-  return command.has(kReadonly) && server.hooks().cluster_map()->allows(StoreFormat::kOf02);
+  return command.has(kReadonly) && node.cluster_map()->allows(StoreFormat::kOf02);
 }
 
 // WATCH and rollback often drop the effects, which would make a whole group start over.
-CrossShardRequest::CrossShardRequest(Home& home, RequestGroup::Line* line, const CommandContext& c,
+CrossShardRequest::CrossShardRequest(const Host& host, const CommandContext& c,
                                      const Transaction* queue, bool rolls_back,
                                      std::function<void()> wake)
-    : words_(c.args.begin(), c.args.end()),
+    : host_(host),
+      words_(c.args.begin(), c.args.end()),
       context_({c.client, c.command, args_, c.reply, c.now_ms}, c.origin, c.server, c.executor,
                {.shard = &c.shard(), .slot = c.slot()}),
       queue_(queue),
@@ -83,8 +83,8 @@ CrossShardRequest::CrossShardRequest(Home& home, RequestGroup::Line* line, const
       wake_(std::move(wake)),
       db_(first_db_) {
   const bool watches = queue != nullptr && (queue->checks_watch() || !queue->watches.empty());
-  if (watches || rolls_back) line = nullptr;
-  group_ = std::make_shared<RequestGroup>(home, line, *this, declared_keys(c, queue));
+  RequestGroup::Line* const line = watches || rolls_back ? nullptr : host.line;
+  group_ = std::make_shared<RequestGroup>(host.home, line, *this, declared_keys(c, queue));
   group_->go_on();
 }
 
@@ -161,7 +161,8 @@ bool CrossShardRequest::watch_is_broken() {
     }
   }
   for (const auto& [db, keys] : keys_by_db) {
-    ShardCalls calls(attempt(), context_.server.commands(), {.db = static_cast<DbId>(db)});
+    ShardCalls calls(attempt(), context_.client.clients().commands(),
+                     {.db = static_cast<DbId>(db)});
     if (calls.check_watch(queue_->watcher, keys) == false) return true;
   }
   return false;
@@ -213,10 +214,11 @@ CrossShardRequest::Reply CrossShardRequest::run_one(CommandContext& c, const Com
   if (name == "unwatch" || name == "atomic") return "+OK\r\n";
   if (command.has(kNoMandatoryKeys)) return run_script(command, args);
   if (name == "select" || name == "ssubscribe") return run_at_home(c, command, args, protocol);
-  if (const std::string reason = refusal_over_shards(c, command, args); !reason.empty()) {
+  if (const std::string reason = refusal_over_shards(c, host_.node, command, args);
+      !reason.empty()) {
     return "-" + reason + "\r\n";
   }
-  ShardCalls calls(attempt(), c.server.commands(),
+  ShardCalls calls(attempt(), c.client.clients().commands(),
                    {.db = static_cast<DbId>(c.client.settings.db),
                     .resp3 = protocol == 3,
                     .in_script = &c != &context_});
@@ -231,7 +233,7 @@ CrossShardRequest::Reply CrossShardRequest::run_script(const Command& command,
                                                        std::span<const std::string_view> args) {
   constexpr size_t kMostScripts = 1024;  // of a node
   if (script_ == nullptr) {
-    if (context_.server.scripting().over_shards.size() >= kMostScripts) {
+    if (host_.scripting.over_shards.size() >= kMostScripts) {
       fail("TRYAGAIN Too many scripts over several shards are under way at this node");
     }
     stuck_ = !attempt().knows_all() || stops_script();
@@ -239,7 +241,8 @@ CrossShardRequest::Reply CrossShardRequest::run_script(const Command& command,
     attempt().forget_calls();
     context_.origin.replays = done_ < scripts_shown_;
     scripts_shown_ = std::max(scripts_shown_, done_ + 1);
-    script_ = std::make_unique<SuspendedScript>(context_, command, args, context_.reply.protocol());
+    script_ = std::make_unique<SuspendedScript>(host_.scripting, context_, command, args,
+                                                context_.reply.protocol());
   }
   stuck_ = !script_->resume();
   if (stuck_) return {};

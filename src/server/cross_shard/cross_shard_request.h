@@ -17,19 +17,27 @@
 #include "server/context.h"
 #include "server/cross_shard/request_group.h"
 #include "server/cross_shard/suspended_script.h"
+#include "server/server_hooks.h"
 #include "server/transaction.h"
 
 namespace holdfast {
 
 // Whether a transaction or script over several shards may have this command.
-bool can_run_over_shards(Server& server, const Command& command);
+bool can_run_over_shards(const Command& command, const ServerHooks& node);
 
-class CrossShardRequest {
+class CrossShardRequest final : public RequestGroup::Request {
  public:
-  // `queue`: of EXEC, else null. `line`: null if the request must not share its attempt. `wake` is
-  // called when the request waits no longer.
-  CrossShardRequest(Home& home, RequestGroup::Line* line, const CommandContext& c,
-                    const Transaction* queue, bool rolls_back, std::function<void()> wake);
+  // All outlive the request.
+  struct Host {
+    Home& home;
+    RequestGroup::Line* line;  // null: the request must not share its attempt
+    Scripting& scripting;
+    const ServerHooks& node;
+  };
+
+  // `queue`: of EXEC, else null. `wake` is called when the request waits no longer.
+  CrossShardRequest(const Host& host, const CommandContext& c, const Transaction* queue,
+                    bool rolls_back, std::function<void()> wake);
   ~CrossShardRequest();
   CrossShardRequest(const CrossShardRequest&) = delete;
   CrossShardRequest& operator=(const CrossShardRequest&) = delete;
@@ -45,17 +53,6 @@ class CrossShardRequest {
   const std::string& error() const { return attempt().error(); }
   void write_reply();  // REQUIRES: its group is decided.
 
-  // --- for its group ---
-  enum class Progress : uint8_t {
-    kStuck,  // Nothing behind it may run before the next round.
-    kKeeps,
-    kDrops,  // If all its calls are known, its effects must not happen.
-  };
-  Progress run();
-  void begin_anew();
-  void join(std::shared_ptr<RequestGroup> group) { group_ = std::move(group); }
-  void wake() const { wake_(); }
-
   // --- for its script ---
   // Replies, or returns why the script cannot go on.
   std::string call(CommandContext& script, const Command& command,
@@ -65,6 +62,11 @@ class CrossShardRequest {
 
  private:
   using Reply = std::optional<std::string>;
+
+  Progress run() override;
+  void begin_anew() override;
+  void join(std::shared_ptr<RequestGroup> group) override { group_ = std::move(group); }
+  void wake() const override { wake_(); }
 
   Attempt& attempt() const { return group_->attempt(); }
   bool has_failed() const { return attempt().state() == Attempt::State::kFailed; }
@@ -76,6 +78,7 @@ class CrossShardRequest {
   Reply run_script(const Command& command, std::span<const std::string_view> args);
   void end_script();
 
+  const Host host_;
   const std::vector<std::string> words_;  // The client's buffer may move.
   const std::vector<std::string_view> args_{words_.begin(), words_.end()};
   CommandContext context_;

@@ -7,12 +7,10 @@
 
 #include "base/assert.h"
 #include "resp/protocol/errors.h"
-#include "server/cross_shard/cross_shard_request.h"
 
 namespace holdfast {
 
-RequestGroup::RequestGroup(Home& home, Line* line, CrossShardRequest& first,
-                           std::vector<LockedKey> declared)
+RequestGroup::RequestGroup(Home& home, Line* line, Request& first, std::vector<LockedKey> declared)
     : line_(line), attempt_(home, std::move(declared), [this] { go_on(); }), requests_{&first} {}
 
 void RequestGroup::leave_line() {
@@ -21,7 +19,7 @@ void RequestGroup::leave_line() {
 
 void RequestGroup::go_on() {
   if (std::exchange(begun_, attempt_.id()) != attempt_.id()) {
-    for (CrossShardRequest* request : requests_) request->begin_anew();
+    for (Request* request : requests_) request->begin_anew();
     done_ = 0;
     if (line_ != nullptr && !place_) place_ = line_->insert(line_->end(), this);
   }
@@ -29,7 +27,7 @@ void RequestGroup::go_on() {
   const bool has_waited = place_.has_value();
   leave_line();
   if (attempt_.state() == Attempt::State::kFailed) {
-    for (const CrossShardRequest* request : requests_) request->wake();
+    for (const Request* request : requests_) request->wake();
     return;
   }
   if (attempt_.state() == Attempt::State::kRunning) {
@@ -52,7 +50,7 @@ void RequestGroup::take_in_waiting() {
     if (requests_.size() + other->requests_.size() > kMostRequests) continue;
     requests_.reserve(kMostRequests);
     if (!attempt_.take_over(other->attempt_)) continue;
-    for (CrossShardRequest* request : std::exchange(other->requests_, {})) {
+    for (Request* request : std::exchange(other->requests_, {})) {
       requests_.push_back(request);
       request->join(shared_from_this());
     }
@@ -64,12 +62,12 @@ void RequestGroup::take_in_waiting() {
 bool RequestGroup::run() {
   attempt_.rewind();
   for (size_t i = done_; i < requests_.size(); ++i) {
-    const CrossShardRequest::Progress progress = requests_[i]->run();
-    if (progress == CrossShardRequest::Progress::kStuck) break;
+    const Request::Progress progress = requests_[i]->run();
+    if (progress == Request::Progress::kStuck) break;
     if (!attempt_.knows_all()) continue;
     HF_ASSERT(i == done_++);
     attempt_.mark();
-    if (progress == CrossShardRequest::Progress::kKeeps) continue;
+    if (progress == Request::Progress::kKeeps) continue;
     if (is_shared_) attempt_.fail(kShardChanges);  // T11
     return false;
   }
@@ -81,7 +79,7 @@ bool RequestGroup::decide() {
   return is_decided_;
 }
 
-void RequestGroup::remove(CrossShardRequest& request) {
+void RequestGroup::remove(Request& request) {
   HF_ASSERT(std::erase(requests_, &request) == 1);
   if (!is_decided_ && !requests_.empty()) attempt_.fail(kShardChanges);  // T11
 }

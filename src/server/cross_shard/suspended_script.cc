@@ -4,13 +4,14 @@
 #include <new>
 #include <utility>
 
-#include "server/server.h"
-
 namespace holdfast {
 
-SuspendedScript::SuspendedScript(CommandContext& outer, const Command& command,
-                                 std::span<const std::string_view> args, int protocol)
-    : context_(outer, writer_, command, args, false), db_(outer.client.settings.db) {
+SuspendedScript::SuspendedScript(Scripting& scripting, CommandContext& outer,
+                                 const Command& command, std::span<const std::string_view> args,
+                                 int protocol)
+    : scripting_(scripting),
+      context_(outer, writer_, command, args, false),
+      db_(outer.client.settings.db) {
   writer_.set_protocol(protocol);
 }
 
@@ -22,7 +23,7 @@ SuspendedScript::~SuspendedScript() {
 }
 
 void SuspendedScript::exchange() {
-  std::swap(running_, context_.server.scripting().running);
+  std::swap(running_, scripting_.running);
   std::swap(db_, context_.client.settings.db);
 }
 

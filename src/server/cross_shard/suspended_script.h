@@ -11,16 +11,15 @@
 #include <string_view>
 
 #include "base/fiber.h"
+#include "script/scripting.h"
 #include "server/context.h"
 
 namespace holdfast {
 
-class ScriptRun;
-
 class SuspendedScript {
  public:
-  // `outer` and the arguments outlive the object. Throws std::bad_alloc.
-  SuspendedScript(CommandContext& outer, const Command& command,
+  // All references and the arguments outlive the object. Throws std::bad_alloc.
+  SuspendedScript(Scripting& scripting, CommandContext& outer, const Command& command,
                   std::span<const std::string_view> args, int protocol);
   // Lets the script end. REQUIRES: it has been told to stop, so it is not suspended again.
   ~SuspendedScript();
@@ -37,6 +36,7 @@ class SuspendedScript {
  private:
   void exchange();
 
+  Scripting& scripting_;
   Output output_;
   ReplyWriter writer_{&output_};
   CommandContext context_;

@@ -54,6 +54,9 @@ void health_section(const FigureSource& s, MetricSheet& t) {
   if (s.server != nullptr) {
     for (const std::string& text : s.server->source().notes()) notes.push_back(text);
     for (const std::string& text : s.server->followers().notes()) notes.push_back(text);
+    const CrossShard* cross_shard = s.server->cross_shard();
+    if (cross_shard != nullptr && !cross_shard->note().empty())
+      notes.push_back(cross_shard->note());
   }
   for (size_t i = 0; const std::string& text : notes) {
     t.line("note" + std::to_string(i++), text);
@@ -360,6 +363,10 @@ void own_stats(const FigureSource& s, MetricSheet& t) {
             "Commands, transactions and scripts over several shards that this node has led.");
   t.counter("cross_shard_conflicts", "holdfast_cross_shard_conflicts_total", open.conflicts,
             "Times that one of them found a key locked, and began again by waiting for its keys.");
+  t.counter(
+      "cross_shard_shared_requests", "holdfast_cross_shard_shared_requests_total",
+      s.stats.cross_shard_shared_requests,
+      "Those that have shared the commits of another, because they waited for the same keys.");
   t.gauge("cross_shard_locked_keys", "holdfast_cross_shard_locked_keys", open.locked_keys,
           "Keys here that such requests have locked or wait for.");
   t.gauge("cross_shard_pledges", "holdfast_cross_shard_pledges", open.pledges,

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/text/escape.h"
+#include "server/cross_shard/cross_shard.h"
 #include "server/metrics/health.h"
 #include "server/metrics/memory_report.h"
 #include "server/server.h"
@@ -99,6 +100,7 @@ UsageFigures ServerFigures::take_usage() {
   usage.memory_counted = used - std::min(used, work_memory(server_).work());
   if (const auto& process = server_.hooks().process_usage)
     usage.resident_bytes = process().resident_bytes;
+  if (const CrossShard* cross_shard = server_.cross_shard()) usage.note = cross_shard->note();
   for (const Shard* shard : server_.shards().all()) {
     const int64_t ms = server_.followers().backed_up_ms(shard->id());
     if (ms != 0) usage.backups.emplace_back(shard->id(), ms);

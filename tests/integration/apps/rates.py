@@ -1,7 +1,7 @@
 """Compares each application's rate of jobs on a cluster of three shards with that on a group, both
 through a lone gateway. It needs a quiet machine, and takes about 100 s.
 
-Usage, in tests/integration: /usr/bin/python3 -m apps.rates [--turns N] [--seconds S] [NAME ...]
+Usage, in tests/integration: /usr/bin/python3 -m apps.rates [OPTION]... [NAME]...
 """
 import argparse
 import statistics
@@ -38,12 +38,14 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--turns", type=int, default=7)
     parser.add_argument("--seconds", type=float, default=0.5, help="of one run")
+    parser.add_argument("--database", type=int, help="of all; by default each has its own")
     parser.add_argument("names", nargs="*", default=APPLICATIONS, help=", ".join(APPLICATIONS))
     args = parser.parse_args()
     need_packages()
     with doors_of(GroupDoors) as group, doors_of(ClusterDoors) as cluster:
         print("medians     group/s cluster/s  ratio (least, most)")
-        for db, name in enumerate(args.names, 1):
+        for own, name in enumerate(args.names, 1):
+            db = own if args.database is None else args.database
             with Application(name, group.ports["lone"], db, 0) as on_group, \
                     Application(name, cluster.ports["lone"], db, 0) as on_cluster:
                 turns = list(compare([on_group, on_cluster], args.turns, args.seconds))

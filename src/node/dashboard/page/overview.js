@@ -177,6 +177,7 @@ function render(told) {
   fill('told', [...isOneServer(told) ? [] : [`${role} ${told.told_by}`, revision],
     `version ${told.version}`, clock(told.time_ms)].filter(Boolean).join(' · '));
   fill('problems', told.problems.map((problem, i) => el('li', {}, el('b', {}, problem), told.remedies?.[i])));
+  fill('notes', told.nodes.filter((node) => node.note).map((node) => el('li', {}, `Node ${node.node}: ${node.note}.`)));
   sums(told);
   moves(told);
   shards(told);
