@@ -258,8 +258,10 @@ std::string ScriptRun::call(std::span<const std::string_view> args, ReplyWriter&
       command == nullptr ? "Unknown Redis command called from script" : refusal(*command, args);
   if (suspends() && reason.empty()) {
     if (command->has(kWrite)) wrote = true;
+    const int64_t called_ns = server_.clock().mono_ns();
     reason = request_->call(context, *command, args, reply);
     runs_since_ns_ = server_.clock().mono_ns();
+    if (ends_ns_ != 0) ends_ns_ += runs_since_ns_ - called_ns;
     busy_ = false;
     return reason;
   }

@@ -7,8 +7,8 @@
 // get BUSY for all but what may end it. One that would outlast cluster.busy_timeout_ms, and so
 // cause a failover, is ended and undone.
 //
-// A script over several shards is suspended in each call (cross_shard/suspended_script.h). Nobody
-// gets BUSY for that, but it has locks, so the same time ends it.
+// A script over several shards is suspended in each call (cross_shard/suspended_script.h). That
+// time does not count, and nobody gets BUSY for it.
 //
 // Threads: the reactor's only.
 #pragma once

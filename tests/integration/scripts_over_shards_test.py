@@ -181,18 +181,21 @@ def test_long_random_scripts_do_what_they_do_on_a_single_server(c):
 
 
 def test_an_endless_script_is_killed_and_leaves_nothing(connect, c):
-    with setting(c, "busy-reply-threshold", 50), connect() as other:
+    with connect() as other:
         c.send("EVAL", ENDLESS, 2, "a", "b")
+        wait_for("the problem", lambda: b'keeps "b" locked while it runs' in other("INFO", "health"))
         wait_for("SCRIPT KILL", lambda: other.pipeline([("SCRIPT", "KILL")]) == ["OK"])
         check("killed" in str(c.read()), "the script's reply")
     check_equal(c("EXISTS", "a", "b"), 0)
 
 
-def test_an_endless_script_is_ended_although_no_failover_is_due():
+def test_only_a_scripts_own_time_counts_towards_its_limit():
+    computes = "while true do redis.call('incr', KEYS[2]) for _ = 1, 1e6 do end end"
+    waits = "for _ = 1, 20000 do redis.call('get', KEYS[2]) end return 1"
     with Server("machine.processes=2", "engine.wal_bytes=16mb",
-                "cluster.busy_timeout_ms=1000") as server, server.client() as c:
-        check("has changed nothing" in c.error("EVAL", ENDLESS, 2, "a", "b"), "its error")
-        check_equal(c("EXISTS", "a", "b"), 0)
+                "cluster.busy_timeout_ms=500") as server, server.client() as c:
+        check("has changed nothing" in c.error("EVAL", computes, 2, "a", "b"), "its error")
+        check_equal([c("EXISTS", "a", "b"), c("EVAL", waits, 2, "a", "b")], [0, 1])
 
 
 def test_a_command_runs_where_its_largest_value_is(c):

@@ -199,8 +199,11 @@ bool Attempt::take_over(const Attempt& other) {
 }
 
 void Attempt::want_called_keys() {
+  constexpr size_t kLockBytes = 200;
   for (const Recorded& recorded : calls_) {
-    wanted_.insert(recorded.call.keys.begin(), recorded.call.keys.end());
+    for (const LockedKey& key : recorded.call.keys) {
+      if (wanted_.insert(key).second) lock_bytes_ += kLockBytes + key.name.size();
+    }
   }
 }
 

@@ -108,6 +108,7 @@ class Attempt {
   bool knows_all() const { return place_ <= sent_; }  // results of the calls so far
   // No run will make the calls so far again, so places count from 0. REQUIRES: knows_all().
   void forget_calls();
+  size_t lock_bytes() const { return lock_bytes_; }  // roughly, for the keys of those calls
   // `keeps`: whether the effects are to happen, if this was the last run.
   void end_run(bool keeps);
   void fail(std::string_view error);
@@ -160,6 +161,7 @@ class Attempt {
   std::map<ShardId, Branch> branches_;
   std::deque<Recorded> calls_;
   size_t place_ = 0, mark_ = 0, sent_ = 0;  // in calls_
+  size_t lock_bytes_ = 0;
   uint32_t conflicts_ = 0;
   bool pledging_ = false;
 };

@@ -11,7 +11,7 @@
 namespace holdfast {
 namespace {
 
-constexpr int64_t kLongWaitNs = kNsPerSecond;
+constexpr int64_t kLongWaitNs = kNsPerSecond, kLongRunNs = 5 * kNsPerSecond;
 
 std::string lock_problem(const KeyLocks::Owner& owner) {
   constexpr size_t kShownKeys = 3, kShownBytes = 64;
@@ -22,7 +22,8 @@ std::string lock_problem(const KeyLocks::Owner& owner) {
   if (owner.keys.size() > kShownKeys) {
     text += " and " + std::to_string(owner.keys.size() - kShownKeys) + " more";
   }
-  return text + " locked while it waits for shard " + std::to_string(owner.attempt.home);
+  text += owner.pledged ? " locked while it waits for shard " : " locked while it runs at shard ";
+  return text + std::to_string(owner.attempt.home);
 }
 
 }  // namespace
@@ -194,7 +195,7 @@ std::vector<Problem> CrossShard::problems() const {
     const std::string of = "shard " + std::to_string(shard->id()) + ": ";
     size_t count = 0;
     for (const KeyLocks::Owner* owner : shard->locks().holders()) {
-      if (!owner->pledged || now_ns - owner->since_ns < kLongWaitNs) continue;
+      if (now_ns - owner->since_ns < (owner->pledged ? kLongWaitNs : kLongRunNs)) continue;
       if (++count > kMostOfShard) continue;
       found.push_back({of + "transaction " + owner->attempt.text(), of + lock_problem(*owner)});
     }

@@ -252,12 +252,19 @@ CrossShardRequest::Reply CrossShardRequest::run_script(const Command& command,
 // Each command of the script is run like a request of its own, once for each of its rounds.
 std::string CrossShardRequest::call(CommandContext& script, const Command& command,
                                     std::span<const std::string_view> args, ReplyWriter& reply) {
+  constexpr size_t kMostLockBytes = 256 << 20;
   SuspendedScript& own = *script_;
   while (!stops_script()) {
     const Reply answer = run_one(script, command, args, reply.protocol());
     if (stops_script()) break;
     if (answer && attempt().knows_all()) {
       attempt().forget_calls();
+      if (attempt().lock_bytes() > kMostLockBytes) {
+        fail(
+            "ERR a script over several shards has used too many keys: give it less to do at a "
+            "time");
+        break;
+      }
       reply.output().append(*answer);
       return {};
     }

@@ -40,6 +40,9 @@ constexpr Remedy kRemedies[] = {
     {"damaged-records", "are damaged: ENGINE SCRUB",
      "Do not stop a single server. ENGINE CHECKPOINT NOW rewrites the records from memory; then "
      "scrub again (docs/RECOVERY.md, \"Damaged records\")."},
+    {"transaction*", " locked while it runs at shard ",
+     "Wait until it ends. If it is a script that does not, end it with SCRIPT KILL or FUNCTION "
+     "KILL, which leaves nothing of it."},
     {"transaction*", " locked",
      "Bring back a majority of the shard that it waits for, and the transaction ends by itself. "
      "If that shard is lost for good, see docs/RECOVERY.md."},
