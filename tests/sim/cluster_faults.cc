@@ -79,8 +79,7 @@ void ClusterWorld::process_fault(int kind) {
       break;
     }
     case 6:
-      node.disk().power_off_after(1 + random_.below(20));
-      power_off_soon(node);
+      lose_power_in_write(node, 1 + random_.below(20));
       break;
     default:
       if (!random_.one_in(3)) break;
@@ -99,16 +98,16 @@ void ClusterWorld::tell_busy(ClusterNode& node, int64_t until_ns) {
   });
 }
 
-// The disk stops at a write; that the machine is gone shows a moment later.
-void ClusterWorld::power_off_soon(ClusterNode& node) {
-  after(1, [this, &node, life = node.life()] {
-    if (calm_ || !node.running() || node.life() != life) return;
-    if (node.disk().powered()) {
-      power_off_soon(node);
-      return;
-    }
-    mark("power lost in a write");
-    lose_power(node);
+// The machine falls silent together with its disk, or it could tell others of errors that no real
+// one lives to see. Its process goes a moment later, because it cannot end within its own event.
+void ClusterWorld::lose_power_in_write(ClusterNode& node, uint64_t changes) {
+  node.disk().power_off_after(changes, [this, &node] {
+    net_.power_off(node.host());
+    reactor_.run_after_ns(0, [this, &node] {
+      if (!node.running() || node.disk().powered()) return;
+      mark("power lost in a write");
+      lose_power(node);
+    });
   });
 }
 
@@ -251,7 +250,6 @@ void ClusterWorld::heal() {
     node->disk().stall_until(0);
     node->disk().fail_sync(0);
     node->disk().set_capacity(UINT64_MAX);
-    if (!node->disk().powered()) lose_power(*node);
     node->disk().power_off_after(UINT64_MAX);
   }
 }

@@ -114,7 +114,7 @@ const ClusterCore* ClusterWorld::leading_coordinator() {
 void ClusterWorld::start(ClusterNode& node) {
   if (node.running()) return;
   if (!calm_ && rare_recovery_faults_ && random_.one_in(4)) {
-    node.disk().power_off_after(1 + random_.below(12));
+    lose_power_in_write(node, 1 + random_.below(12));
   }
   // A snapshot that it got may show what its sender had committed by then, or in an earlier life.
   for (const auto& other : nodes_) {
@@ -133,9 +133,6 @@ void ClusterWorld::start(ClusterNode& node) {
       seen.told.starts(*core,
                        elected || (view != seen.views.end() && view->second.has(core->self())));
     }
-    if (!node.disk().powered()) return;
-    if (calm_) return;
-    power_off_soon(node);
     return;
   }
   if (started == ClusterNode::Start::kNoRoom) {

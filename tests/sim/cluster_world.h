@@ -169,7 +169,7 @@ class ClusterWorld {
   void process_fault(int kind);
   void disk_fault(int kind);
   void network_fault(int kind);
-  void power_off_soon(ClusterNode& node);
+  void lose_power_in_write(ClusterNode& node, uint64_t changes);
   void tell_busy(ClusterNode& node, int64_t until_ns);
   void partition();
   void cut_pair();

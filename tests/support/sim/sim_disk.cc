@@ -374,12 +374,14 @@ Status SimDisk::spend_change(bool& last) {
   if (--*changes_left_ > 0) return {};
   last = true;
   powered_ = false;
+  if (at_loss_) at_loss_();
   return {};
 }
 
-void SimDisk::power_off_after(uint64_t changes) {
+void SimDisk::power_off_after(uint64_t changes, std::function<void()> at_loss) {
   HF_ASSERT(changes > 0);
   changes_left_ = changes;
+  at_loss_ = std::move(at_loss);
 }
 
 std::unique_ptr<SimDisk> SimDisk::fork(uint64_t seed) const {

@@ -32,6 +32,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -75,7 +76,8 @@ class SimDisk final : public Disk {
   uint64_t refused_reserves() const { return refused_reserves_; }
 
   void crash();
-  void power_off_after(uint64_t changes);
+  // `at_loss` is called within that change, and must not use the disk.
+  void power_off_after(uint64_t changes, std::function<void()> at_loss = {});
   bool powered() const { return powered_; }
 
   // REQUIRES: the file exists and the range has a durable byte. Returns the offset of the byte.
@@ -149,6 +151,7 @@ class SimDisk final : public Disk {
   std::atomic<uint64_t> reads_ = 0, waited_reads_ = 0;
   std::atomic<uint64_t> refused_reserves_ = 0;
   std::optional<uint64_t> changes_left_;
+  std::function<void()> at_loss_;
   bool powered_ = true;
   uint64_t delays_ = 4;  // of asynchronous calls: 0 to 3 ms
   uint64_t speed_ = 0;
