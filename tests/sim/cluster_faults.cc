@@ -71,10 +71,11 @@ void ClusterWorld::process_fault(int kind) {
       const int64_t ms = 1 + up_to(random_.one_in(4) ? 5000 : 1200);
       note(node.host() + " stands still for " + std::to_string(ms) + " ms");
       mark("pauses");
-      node.pause_for(ms * kNsPerMs);
       if (ms % 2 == 0) {
         mark("long tasks");
-        tell_busy(node, reactor_.clock().mono_ns() + ms * kNsPerMs);
+        keep_busy(node, ms * kNsPerMs);
+      } else {
+        node.pause_for(ms * kNsPerMs);
       }
       break;
     }
@@ -88,7 +89,13 @@ void ClusterWorld::process_fault(int kind) {
   }
 }
 
-// The node stands still because it computes, and tells others so.
+// The node stands still because it is at one task, and tells others so for as long as Beacon would.
+void ClusterWorld::keep_busy(ClusterNode& node, int64_t ns) {
+  const int64_t told_ns = std::min(ns, node.options().cluster_busy_timeout_ms * kNsPerMs);
+  node.pause_for(ns);
+  tell_busy(node, reactor_.clock().mono_ns() + told_ns);
+}
+
 void ClusterWorld::tell_busy(ClusterNode& node, int64_t until_ns) {
   after(50, [this, &node, until_ns, life = node.life()] {
     if (!node.running() || node.life() != life) return;

@@ -34,6 +34,7 @@ ClusterNode::Knobs ClusterWorld::draw_knobs() {
   if (random_.one_in(4)) options.memory_limit = 64ULL << 20;
   knobs.grow_bytes = (16ULL << 10) << random_.below(5);
   knobs.network_threads = story_.threads;
+  options.cluster_busy_timeout_ms = 3000;  // Stories are short, and some tasks are to outlast it.
   if (!random_.one_in(3)) options.gateway_port = kGatewayPort;
   if (story_.small_queues) {
     knobs.link_queue_bytes = (16ULL << 10) << random_.below(4);

@@ -180,6 +180,7 @@ void ClusterNode::pause_for(int64_t ns) {
   // When it goes on, it may see its sockets before its timers.
   process_->reactor.pause_for(ns + static_cast<int64_t>(random_.below(2'000'000)));
   net_.pause(host_, ns);
+  process_->reactor.post([] {});  // The pause may have cut a turn short, which must end then.
 }
 
 void ClusterNode::say_busy() {

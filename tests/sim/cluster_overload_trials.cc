@@ -1,6 +1,7 @@
 // The trials of ClusterWorld in which nothing is wrong but that clients ask too much (C32). See
 // cluster_trials.cc.
 #include <algorithm>
+#include <utility>
 
 #include "replica/replica.h"
 #include "tests/sim/cluster_world.h"
@@ -51,7 +52,8 @@ void ClusterWorld::try_burst() {
 }
 
 // The job lies in the middle of a backlog whose pages are on the devices only. Another client works
-// at both ends meanwhile.
+// at both ends meanwhile. Reads on the spot are so slow that a node which made them for half of the
+// pages would outlast cluster.busy_timeout_ms, as it would in a real backlog of some GB.
 void ClusterWorld::try_long_search() {
   constexpr int64_t kJobs = 160, kWanted = kJobs / 2, kTurns = 5;
   constexpr uint64_t kMostWaitedReads = 12;  // The ends, and the neighbours of the job's page.
@@ -83,8 +85,14 @@ void ClusterWorld::try_long_search() {
   note("a trial runs " + search[0] + " in a backlog at " + client->door());
   const std::vector<Epoch> before = epochs();
   const std::vector<uint64_t> reads_before = waited_reads();
+  const int64_t usual_read_ns = std::exchange(read_ns_, 150 * kNsPerMs);
   client->send(search);
-  for (int64_t i = 0; i < kTurns; ++i) call(*other, {"LMOVE", queue, queue, "LEFT", "RIGHT"});
+  for (int64_t i = 0; i < kTurns; ++i) {
+    other->send({"LMOVE", queue, queue, "LEFT", "RIGHT"});
+    const std::optional<Reply> moved = other->next(kPatienceMs);
+    if (epochs() != before) throw Violation("C32: an epoch changes in a long search");
+    if (!moved || moved->error()) throw Violation("C32: a long search holds up LMOVE");
+  }
   const Reply reply = expect(*client, "C32: a long search", kPatienceMs);
   const bool found = search[0] == "LPOS"
                          ? reply.number >= kWanted - kTurns && reply.number <= kWanted
@@ -93,14 +101,15 @@ void ClusterWorld::try_long_search() {
     throw Violation("C32: " + search[0] + " in a backlog returns " + reply.text);
   }
   reactor_.run_for(500);
+  read_ns_ = usual_read_ns;
   const std::vector<uint64_t> reads = waited_reads();  // before the oracles read the list
   settle("a long search");
+  if (epochs() != before) throw Violation("C32: an epoch changes after a long search");
   for (size_t i = 0; i < reads.size(); ++i) {
     if (reads[i] - reads_before[i] <= kMostWaitedReads) continue;
     throw Violation("C32: " + search[0] + " makes " + nodes_[i]->host() + " wait for " +
                     std::to_string(reads[i] - reads_before[i]) + " reads");
   }
-  if (epochs() != before) throw Violation("C32: an epoch changes in a long search");
   call(*client, {"DEL", queue});
   if (cooled) mark("trials: long searches");
 }

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <utility>
 
 namespace holdfast {
 namespace {
@@ -121,6 +122,7 @@ void ClusterWorld::start(ClusterNode& node) {
     for (const auto& [shard, seq] : other->known_before()) node.may_show(shard, seq);
     for (const Shard* shard : other->shards()) node.may_show(shard->id(), shard->commit_seq());
   }
+  node.disk().on_waited_read([this, &node](size_t) { charge_read(node); });
   const auto started = node.start();
   note(node.host() + " starts");
   if (started == ClusterNode::Start::kOk) {
@@ -166,6 +168,17 @@ void ClusterWorld::lose_power(ClusterNode& node) {
   mark("power lost");
   node.lose_power();
   start_after(node, downtime());
+}
+
+// No time passes within an event, so a node pays for its reads on the spot right after it. What the
+// oracles read is free.
+void ClusterWorld::charge_read(ClusterNode& node) {
+  if (reactor_.running() != node.host() || !node.running()) return;
+  if (unpaid_reads_[node.number()]++ > 0) return;
+  reactor_.run_after_ns(0, [this, &node] {
+    mark("turns that waited for reads");
+    keep_busy(node, std::exchange(unpaid_reads_[node.number()], 0) * read_ns_);
+  });
 }
 
 // By itself, or as it was told: what follows is not within its own event.

@@ -157,6 +157,7 @@ class ClusterWorld {
   void start_after(ClusterNode& node, int64_t ms);
   void kill(ClusterNode& node);
   void lose_power(ClusterNode& node);
+  void charge_read(ClusterNode& node);
   void ended(ClusterNode& node, ExitCode code, const std::string& why);
   int64_t downtime() { return 1 + up_to(random_.one_in(4) ? 4000 : 300); }
 
@@ -170,6 +171,7 @@ class ClusterWorld {
   void disk_fault(int kind);
   void network_fault(int kind);
   void lose_power_in_write(ClusterNode& node, uint64_t changes);
+  void keep_busy(ClusterNode& node, int64_t ns);
   void tell_busy(ClusterNode& node, int64_t until_ns);
   void partition();
   void cut_pair();
@@ -297,8 +299,10 @@ class ClusterWorld {
   std::set<size_t> aims_;                      // the kinds of steps that get the next blows
   std::map<ShardId, Sent> first_tries_;        // the newest of each participant
   std::map<NodeId, int64_t> lonely_until_ms_;  // Only steps reach these nodes.
+  std::map<NodeId, int64_t> unpaid_reads_;     // on the spot, in the present turn
 
   // Knobs.
+  int64_t read_ns_ = 100'000;    // what a read on the spot takes
   uint64_t mishap_percent_ = 0;  // of the steps
   std::vector<int> enabled_;     // faults
   int64_t fault_every_ms_ = 1;

@@ -136,6 +136,7 @@ const std::vector<std::string> kMarks = {
     "stopped in order",
     "suffixes truncated",
     "transactions and scripts undone",
+    "turns that waited for reads",
     "unknown outcomes",
     "views",
     "wall clock steps",

@@ -221,7 +221,8 @@ void PartStore::load(Part& part) {
 
 std::string PartStore::read(const Part& part) const {
   if (!device_.on_device(part.ref)) throw ValueUnreadable("a snapshot is being installed");  // V4
-  if (defers_reads_ && is_page(part) && part.died == Part::kAlive) throw PageIsCold{&part};
+  const bool defers = defers_reads_ && !mutant(Mutant::kSearchOnTheSpot);
+  if (defers && is_page(part) && part.died == Part::kAlive) throw PageIsCold{&part};
   Result<std::string> bytes = bytes_read(device_.read(record_of(part)), home_of(part).type, part);
   if (bytes.ok()) return std::move(bytes.value());
   device_.damaged(home_of(part).key, bytes.status());

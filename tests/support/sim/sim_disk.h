@@ -39,6 +39,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/io/disk.h"
@@ -72,6 +73,8 @@ class SimDisk final : public Disk {
   // Reads so far, and those whose caller waited for them.
   uint64_t reads() const { return reads_; }
   uint64_t waited_reads() const { return waited_reads_; }
+  // `hook` gets the size of each read whose caller waits for it.
+  void on_waited_read(std::function<void(size_t bytes)> hook) { on_waited_read_ = std::move(hook); }
   // reserve() was refused for want of room so often.
   uint64_t refused_reserves() const { return refused_reserves_; }
 
@@ -149,6 +152,7 @@ class SimDisk final : public Disk {
   bool sync_lies_ = false;
   uint64_t changes_ = 0;
   std::atomic<uint64_t> reads_ = 0, waited_reads_ = 0;
+  std::function<void(size_t)> on_waited_read_;
   std::atomic<uint64_t> refused_reserves_ = 0;
   std::optional<uint64_t> changes_left_;
   std::function<void()> at_loss_;

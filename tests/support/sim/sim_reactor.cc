@@ -65,6 +65,7 @@ void SimReactor::turn() {
     if (turn_window_ns_ == 0) break;
   }
   run_hooks();
+  running_.clear();
   ++turn_;
 }
 
