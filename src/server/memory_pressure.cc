@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text/parse_number.h"
+#include "base/text/plain_text.h"
 #include "replica/devices/volume.h"
 #include "server/metrics/memory_report.h"
 #include "server/server.h"
@@ -24,6 +25,16 @@ void cool_volumes(const Volumes& volumes, uint64_t bytes) {
   });
 }
 
+// SET and the deletions need no value, unless they are to return it or to compare it.
+bool asks_for_string(const Command& command, std::span<const std::string_view> args) {
+  const std::string_view name = command.full_name;
+  if (name != "set") return name == "delifeq" || (name == "delex" && args.size() > 2);
+  return args.size() > 3 && std::ranges::any_of(args.subspan(3), [](std::string_view option) {
+           return equals_ignoring_case(option, "get") ||
+                  equals_ignoring_case(option.substr(0, 2), "if");
+         });
+}
+
 }  // namespace
 
 size_t Server::fetch_values(Session& session, const Command* command,
@@ -34,7 +45,7 @@ size_t Server::fetch_values(Session& session, const Command* command,
   }
   if (command == nullptr) return 0;
   const bool of_collections = !command->reads_values && command->full_name == "object|encoding";
-  if (!command->reads_values && !of_collections) return 0;
+  if (!command->reads_values && !of_collections && !asks_for_string(*command, args)) return 0;
   std::vector<FoundKey> keys;
   if (!command->arity_ok(args.size()) || !find_keys(command->spec, args, &keys)) return 0;
   const DbId db = shards_.physical(session.settings.db);
