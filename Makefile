@@ -123,7 +123,7 @@ LIB_OBJ := $(call objects,$(LIB_SRC)) $(B)/dashboard_page.o $(B)/command_texts.o
 TEST_OBJ := $(call objects,$(TEST_SRC))
 
 .PHONY: all build build-all help deps run demo cluster test ci test-all check unit integration clients crash failover moves upgrade \
-	mutants sim sim-protocol museum fuzz fuzz-corpus coverage compile-commands guided bench soak wal-bench lint tidy format reference \
+	mutants cost sim sim-protocol museum fuzz fuzz-corpus coverage compile-commands guided bench soak wal-bench lint tidy format reference \
 	dashboard-picture asan asan-unit asan-unit-build tsan tsan-network tsan-network-build arm64-tools arm64-build arm64-test docs-check clean \
 	install static static-program toolchain deb packages apt-repository image packages-test chart-test
 
@@ -231,6 +231,12 @@ $(B)/sim_protocol: $(LIB_OBJ) $(patsubst %,$(T)/tests/sim/%.o,protocol_main prot
 $(B)/power_cut: $(LIB_OBJ) $(SIMULATED) $(T)/tests/crash/power_cut.o
 	$(link)
 
+# The cost test alone, with a server whose basic blocks and copies report to tests/cost/count_steps.cc.
+COUNTED := $(addprefix src/,base engine json options replica resp script search server server/commands store)
+$(B)/cost_test: $(COUNTED:%=$(B)/counted/%/all.o) $(B)/command_texts.o $(SIMULATED) \
+  $(patsubst %,$(T)/tests/%.o,cost/count_steps unit/server/command_cost_test support/command_fixture support/main)
+	$(link) -Wl,--wrap=memcpy,--wrap=memmove,--wrap=memset
+
 $(B)/fuzz_%: $(LIB_OBJ) $(SIMULATED) $(B)/tests/fuzz/fuzz_%.o
 	$(link) -fsanitize=fuzzer
 
@@ -274,6 +280,8 @@ $(T)/%.o: %.cc | $(PREPARED)
 	$(call compile,$(CCACHE) $(PLAIN))
 endif
 
+$(B)/counted/%/all.o: $(B)/%/all.cc | $(PREPARED) $(PRECOMPILED)
+	$(call compile,$(FLAVORED) -fsanitize-coverage=trace-pc)
 $(B)/training/%/all.o: $(B)/%/all.cc | $(PREPARED)
 	$(call compile,$(CXX) $(CXXFLAGS) -fprofile-generate)
 # gcc finds the counts, and knows a private function in them, by the name of the training's output.
@@ -355,6 +363,10 @@ upgrade: build ## a cluster goes from each released version (built from git), or
 
 mutants: ## each forbidden mistake, made alone: a test must fail
 	@scripts/mutants.sh $(ONLY)
+
+cost: ## the cost test, with a count of the steps that each command takes in a turn
+	@$(MAKE) --no-print-directory -j$(JOBS) FLAVOR=quick build/quick/cost_test
+	@build/quick/cost_test $(TEST_ARGS)
 
 sim: ## whole nodes on simulated disks, network and clocks, SEEDS seeds (or the one SEED)
 	@$(MAKE) --no-print-directory -j$(JOBS) $(B)/sim

@@ -57,6 +57,7 @@ for_a_change() {
   step upgrade upgrade
   finish
   step asan-unit asan_unit_tests
+  step cost "${make[@]}" cost
 }
 
 analyses() {

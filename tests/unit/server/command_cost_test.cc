@@ -1,154 +1,305 @@
 // What a command costs the other clients must not grow with data that it neither takes nor returns.
 //
-// Every command with keys gets the same random calls on a value of two sizes, for each type, in
-// memory and on the device. Two things are counted: the reads for which the thread waits, and the
-// bytes that are logged.
+// Each call is made on data of two sizes, which is hot, paged or cold. Three things are counted:
+// the steps of the longest turn (tests/support/counted_steps.h), the most bytes that a turn waits
+// for, and the bytes that are logged.
 #include <doctest/doctest.h>
 #include <fmt/format.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <fstream>
+#include <regex>
 #include <set>
 
+#include "tests/support/counted_steps.h"
 #include "tests/support/disk_server.h"
-#include "tests/support/random_commands.h"
+#include "tests/unit/server/command_cost_cases.h"
 
 namespace holdfast::command_cost_test {
 namespace {
 
 using Words = std::vector<std::string>;
 
-constexpr int64_t kSmall = 40, kLarge = 200;  // elements
-constexpr int64_t kElementBytes = 100, kPageBytes = 512;
+// Even the small data has more elements and pages than any of the slices in which the server frees
+// or reads ahead.
+constexpr int64_t kSmall = 1500, kLarge = 4500;  // elements
+constexpr int64_t kElementBytes = 100, kElementsInPage = 2, kPageBytes = 512;
+constexpr int64_t kRestMs = 200;
+constexpr char kLibrary[] =
+    "#!lua name=library\n redis.register_function{function_name = 'one', "
+    "callback = function() return 1 end, flags = {'no-writes'}}";
 
-// The table in LIMITS, "What makes other clients wait", has these.
-const std::set<std::string> kInOneStep = {"copy", "move", "rename", "renamenx"};
-// These log their result, or what they remove. Redis needs as long to make it.
-const std::set<std::string> kLinearInRedis = {"bitop",       "sdiffstore",     "sinterstore",
-                                              "sunionstore", "zdiffstore",     "zinterstore",
-                                              "zunionstore", "zremrangebyrank"};
+// A hot value is whole, a paged one is in parts, and a cold one has those on the device only.
+enum class State : uint8_t { kHot, kPaged, kCold };
+constexpr std::string_view kStateNames[] = {"hot", "paged", "cold"};
 
 struct Cost {
-  int64_t reads, logged_bytes, reply_bytes;
-  bool refused;
+  int64_t steps = 0, waited_bytes = 0, logged_bytes = 0, reply_bytes = 0;
+  bool refused = false, cooled = false;
 };
+
+Words split(std::string_view text, std::string_view separator) {
+  Words parts;
+  while (!text.empty()) {
+    const size_t end = std::min(text.find(separator), text.size());
+    parts.emplace_back(text.substr(0, end));
+    text.remove_prefix(std::min(end + separator.size(), text.size()));
+  }
+  return parts;
+}
+
+std::string content_of(const std::string& bulk) {
+  const size_t begin = bulk.find('\n') + 1;
+  return begin == bulk.size() ? "" : bulk.substr(begin, bulk.size() - begin - 2);
+}
 
 class Subject {
  public:
-  Subject(const std::string& type, int64_t elements) : server_(options()) {
-    server_.keyspace().set_limits(options().collections);
-    SeededRandom random(1);
-    Words all = {type, "big"};
-    if (type == "SET") all.emplace_back();
-    for (int64_t i = 1; i <= elements; ++i) {
-      std::string element(kElementBytes, 0);
-      for (char& c : element) c = static_cast<char>('!' + random.below(90));
-      if (type == "HSET" || type == "ZADD") all.push_back(std::to_string(i));
-      if (type == "SET") {
-        all.back() += element;
-      } else if (type == "XADD") {
-        server_.run({type, "big", std::to_string(i) + "-1", "field", element});
-      } else {
-        all.push_back(element);
-      }
-    }
-    server_.run(type == "XADD" ? Words{"XGROUP", "CREATE", "big", "a", "0"} : all);
-    const std::string dump = server_.run({"DUMP", "big"});
-    image_ = dump.substr(dump.find('\n') + 1);
-    image_.resize(image_.size() - 2);
+  Subject(const Data& data, int64_t elements, State state)
+      : elements_(elements), state_(state), server_(options(state)) {
+    server_.keyspace().set_limits(options(state).collections);
+    // The cycle of expiry has turns of its own, which would hide those of a command.
+    REQUIRE(server_.run({"DEBUG", "SET-ACTIVE-EXPIRE", "0"}) == "+OK\r\n");
+    REQUIRE(server_.run({"FUNCTION", "LOAD", kLibrary})[0] == '$');
+    server_.run({"SET", "big", "v"});
+    payload_ = content_of(server_.run({"DUMP", "big"}));
+    server_.run({"BF.ADD", "other", "v"});  // The first such value changes the store's format.
+    server_.run({"DEL", "big", "other"});
+    middle_ = content_of(run_script("return e(n / 2)"));
+    run_script(data.script);
+    server_.save();
+    server_.advance_ms(kRestMs);
   }
 
-  Cost measure(const Words& call, bool cold) {
-    if (server_.shard().last_seq() != restored_at_) {
-      server_.run({"DEL", "big", "other"});
-      REQUIRE(server_.run({"RESTORE", "big", "0", image_}) == "+OK\r\n");
-      server_.save();
-      restored_at_ = server_.shard().last_seq();
-    }
-    if (cold) {
-      server_.keyspace().parts().cool(UINT64_MAX, true);
-      server_.keyspace().parts().cool_recent(UINT64_MAX);
-      server_.shard().cold_values().cool(UINT64_MAX, 1'000'000);
-    }
-    const auto reads = [this] { return static_cast<int64_t>(server_.disk().waited_reads()); };
-    const auto logged = [this] {
-      return static_cast<int64_t>(server_.shard().engine().log_bytes());
-    };
-    const int64_t reads_before = reads(), logged_before = logged();
-    const std::string reply = server_.run(call);
-    return {reads() - reads_before, logged() - logged_before, std::ssize(reply), reply[0] == '-'};
-  }
+  bool has_value() { return server_.run({"EXISTS", "big"}) == ":1\r\n"; }
 
-  Server& server() { return server_.server(); }
+  // Each case runs in a copy of this process, so all of them begin with the same state.
+  Cost measure(const std::string& calls) {
+    void* shared =
+        mmap(nullptr, sizeof(Cost), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    REQUIRE(shared != MAP_FAILED);
+    Cost& cost = *new (shared) Cost;
+    const pid_t child = fork();
+    if (child == 0) {
+      play(split(calls, "; "), cost);
+      _exit(0);
+    }
+    int status = -1;
+    REQUIRE(waitpid(child, &status, 0) == child);
+    REQUIRE(status == 0);
+    const Cost result = cost;
+    munmap(shared, sizeof(Cost));
+    return result;
+  }
 
  private:
-  static Options options() {
+  void play(const Words& calls, Cost& cost) noexcept {
+    for (size_t i = 0; i + 1 < calls.size(); ++i) {
+      cost.refused |= server_.run(words_of(calls[i]))[0] == '-';
+    }
+    server_.advance_ms(kRestMs);
+    if (state_ == State::kCold) {
+      cost.cooled |= server_.keyspace().parts().cool(UINT64_MAX, true) > 0;
+      cost.cooled |= server_.keyspace().parts().cool_recent(UINT64_MAX) > 0;
+      cost.cooled |= server_.shard().cold_values().cool(UINT64_MAX, 1'000'000) > 0;
+      server_.advance_ms(kRestMs);
+    }
+    // The window of reading ahead follows this share, and must be smaller than the data.
+    server_.keyspace().parts().set_memory(0, 4 << 20);
+    int64_t waited_bytes = 0;
+    server_.disk().on_waited_read(
+        [&](size_t bytes) { waited_bytes += static_cast<int64_t>(bytes); });
+    server_.reactor().add_hook([&] {
+      cost.steps = std::max(cost.steps, std::exchange(counted_steps, 0));
+      cost.waited_bytes = std::max(cost.waited_bytes, std::exchange(waited_bytes, 0));
+    });
+    const uint64_t logged = server_.shard().engine().log_bytes();
+    const Words words = words_of(calls.back());
+    counted_steps = 0;
+    const std::string reply = server_.run(words);
+    server_.advance_ms(kRestMs);  // What a command leaves to later turns counts too.
+    cost.logged_bytes = static_cast<int64_t>(server_.shard().engine().log_bytes() - logged);
+    cost.reply_bytes = std::ssize(reply);
+    cost.refused |= reply.empty() || reply[0] == '-';
+  }
+
+  static Options options(State state) {
     Options options;
-    options.resp_max_bulk_bytes = 1 << 20;
+    options.collections.list_max_listpack_size = kElementsInPage;
+    options.collections.stream_node_max_entries = kElementsInPage;
+    options.collections.document_bytes = options.collections.segment_rows = kPageBytes;
+    if (state == State::kHot) return options;
     options.collections.large_bytes = 2 * kPageBytes;
     options.collections.part_bytes = kPageBytes;
-    options.collections.stream_node_max_entries = kPageBytes / kElementBytes;
     return options;
   }
 
+  // The elements are in the order of their numbers, and hardly compress.
+  std::string run_script(std::string_view script) {
+    const std::string prelude =
+        "local n, call = tonumber(ARGV[1]), redis.call local function e(i) return "
+        "(10000 + i) .. redis.sha1hex(i) .. redis.sha1hex(-i) .. redis.sha1hex(i .. 'e'):sub(26) "
+        "end ";
+    std::string reply =
+        server_.run({"EVAL", prelude + std::string(script), "0", std::to_string(elements_)});
+    REQUIRE_MESSAGE(reply[0] != '-', reply);
+    return reply;
+  }
+
+  Words words_of(const std::string& call) const {
+    Words words;
+    for (const std::string& pattern : split(call, " ")) {
+      std::string& word = words.emplace_back();
+      for (const char c : pattern) {
+        if (c == '#') {
+          word += std::to_string(elements_ / 2);
+        } else if (c == '@' && pattern.ends_with('@')) {
+          word += middle_;
+        } else if (c == '%') {
+          word += payload_;
+        } else {
+          word += c == '~' ? ' ' : c;
+        }
+      }
+    }
+    return words;
+  }
+
+  const int64_t elements_;
+  const State state_;
   DiskServer server_;
-  std::string image_;
-  Seq restored_at_ = 0;
+  std::string middle_, payload_;
 };
 
-bool grows(const Cost& small, const Cost& large) {
-  constexpr int64_t kSlackBytes = (kLarge - kSmall) * kElementBytes / 3;
-  const int64_t allowed = kSlackBytes + 2 * (large.reply_bytes - small.reply_bytes);
-  return (large.reads - small.reads) * kPageBytes > allowed ||
-         large.logged_bytes - small.logged_bytes > allowed;
+// The allowance is for deeper trees and the like. A walk exceeds it, because it takes several steps
+// for each element.
+bool takes_more_steps(const Cost& small, const Cost& large) {
+  return large.steps > small.steps + small.steps / 8 + (kLarge - kSmall);
 }
 
-// Those that block do the same work as their plain forms, and the others leave the client in a
-// state of its own, or name another server.
-std::vector<const Command*> commands_with_keys(Server& server) {
-  std::vector<const Command*> found;
-  const auto add = [&found](const Command& command) {
-    const std::string& name = command.full_name;
-    const bool waits = command.has(kBlocking) && !name.starts_with("xread");
-    if (waits || command.has(kPubSub) || name == "watch" || name == "migrate") return;
-    if (command.spec.handler && command.spec.keys[0].has_keys()) found.push_back(&command);
-  };
-  for (const auto& command : server.commands().commands()) {
-    add(*command);
-    for (const auto& sub : command->subcommands) add(*sub);
+// A reply's bytes may have to be read, and the device reads whole blocks for small pages.
+bool waits_longer(const Cost& small, const Cost& large) {
+  constexpr int64_t kBlockBytes = 4096;
+  const int64_t pages =
+      4 + (large.reply_bytes - small.reply_bytes) / (kElementsInPage * kElementBytes);
+  return large.waited_bytes > small.waited_bytes + pages * kBlockBytes;
+}
+
+bool logs_more(const Cost& small, const Cost& large) {
+  return large.logged_bytes > small.logged_bytes + (kLarge - kSmall);
+}
+
+std::string describe(const Cost& cost) {
+  return fmt::format("{} steps, {} bytes waited for, {} logged", cost.steps, cost.waited_bytes,
+                     cost.logged_bytes);
+}
+
+Words measured_call(const std::string& calls) { return split(split(calls, "; ").back(), " "); }
+
+// Returns the pattern of kFaults that matches, or nothing.
+std::string known_fault(const std::string& title) {
+  for (const std::string_view fault : kFaults) {
+    if (std::regex_match(title, std::regex(fault.begin(), fault.end()))) return std::string(fault);
   }
-  return found;
+  return {};
+}
+
+// `needed` gets the listed cases and the faults that have shown themselves.
+void check_cases(const Data& cases, const std::string& title, Subject& small, Subject& large,
+                 std::set<std::string>& needed) {
+  for (const auto list : {&Data::flat, &Data::linear, &Data::listed}) {
+    for (const std::string& calls : split(cases.*list, ", ")) {
+      INFO(title << calls);
+      const Cost on_small = small.measure(calls), on_large = large.measure(calls);
+      INFO(describe(on_small) << "; on more data, " << describe(on_large));
+      CHECK_FALSE((on_small.refused || on_large.refused));
+      if (list != &Data::listed) CHECK_FALSE(waits_longer(on_small, on_large));
+      if (list == &Data::flat) CHECK_FALSE(logs_more(on_small, on_large));
+      if (list == &Data::linear || !takes_more_steps(on_small, on_large)) continue;
+      const std::string excuse = list == &Data::listed ? calls : known_fault(title + calls);
+      CHECK_MESSAGE(!excuse.empty(), "its longest turn grows");
+      needed.insert(excuse);
+    }
+  }
+}
+
+Words all_cases(std::string_view Data::* list) {
+  Words all = split(kAnyValue.*list, ", ");
+  for (const Data& data : kData)
+    std::ranges::copy(split(data.*list, ", "), std::back_inserter(all));
+  return all;
+}
+
+// Devices, libraries of functions and shared settings are not in the keyspace.
+bool works_on_data(const Command& command) {
+  if (command.on_device() || command.has(kOnShared)) return false;
+  if (command.full_name.starts_with("function|")) return false;
+  return command.spec.keys[0].has_keys() || command.has(kWrite) || command.has(kReadonly);
 }
 
 }  // namespace
 
-TEST_CASE("command cost: only the commands that LIMITS names take longer turns on larger values" *
-          doctest::test_suite("slow")) {
-  constexpr int kTries = 40, kCalls = 6;
-  std::set<std::string> found;
-  int measured = 0;
-  for (const std::string type : {"SET", "RPUSH", "XADD", "HSET", "SADD", "ZADD"}) {
-    Subject small(type, kSmall), large(type, kLarge);
-    SeededRandom random(1);
-    RandomCommands calls(random, {"big", "big", "other"});
-    for (const Command* command : commands_with_keys(small.server())) {
-      for (int tries = 0, taken = 0; tries < kTries && taken < kCalls; ++tries) {
-        const Words call = calls.call(*command);
-        if (std::ranges::count(call, "big") == 0 || std::ranges::count(call, "BLOCK") > 0) continue;
-        const bool cold = taken % 3 != 2;
-        const Cost on_small = small.measure(call, cold);
-        if (on_small.refused) continue;
-        ++taken;
-        ++measured;
-        if (!grows(on_small, large.measure(call, cold))) continue;
-        found.insert(command->full_name);
-        if (kLinearInRedis.contains(command->full_name)) continue;
-        INFO(type << ": " << fmt::format("{}", fmt::join(call, " ")));
-        CHECK(kInOneStep.contains(command->full_name));
-      }
+TEST_CASE("command cost: each command on data has a case") {
+  CommandFixture f;
+  const CommandTable& table = f.server().commands();
+  std::set<const Command*> called;
+  for (const auto list : {&Data::flat, &Data::linear, &Data::listed}) {
+    for (const std::string& calls : all_cases(list)) {
+      const Words words = measured_call(calls);
+      const Command* command = table.find(words[0]);
+      REQUIRE_MESSAGE(command != nullptr, calls);
+      called.insert(command->called(std::vector<std::string_view>(words.begin(), words.end())));
     }
   }
-  CHECK(measured > 1000);
-  CHECK(std::ranges::includes(found, kInOneStep));
+  const auto check = [&called](const Command& command) {
+    if (works_on_data(command)) CHECK_MESSAGE(called.contains(&command), command.full_name);
+  };
+  for (const auto& command : table.commands()) {
+    check(*command);
+    for (const auto& subcommand : command->subcommands) check(*subcommand);
+  }
+}
+
+TEST_CASE("command cost: LIMITS names each command that is listed here") {
+  std::ifstream page("docs/LIMITS.md");
+  std::string names, heading;
+  for (std::string line; std::getline(page, line);) {
+    if (line.starts_with("## ")) heading = line;
+    if (heading != "## What makes other clients wait" || !line.starts_with("| ")) continue;
+    names += split(line, "|")[1];
+  }
+  for (const std::string& calls : all_cases(&Data::listed)) {
+    const std::regex name("`" + measured_call(calls)[0] + "[` ]");
+    CHECK_MESSAGE(std::regex_search(names, name), calls);
+  }
+}
+
+TEST_CASE("command cost: only the listed commands take longer turns on more data" *
+          doctest::test_suite("slow")) {
+  counted_steps = 0;
+  CommandFixture().run({"PING"});
+  const bool counts_steps = counted_steps > 0;
+  std::set<std::string> needed;
+  for (const Data& data : kData) {
+    for (const State state : {State::kHot, State::kPaged, State::kCold}) {
+      if (!counts_steps && state != State::kCold) continue;  // Only cold data is read.
+      const std::string title =
+          fmt::format("{}, {}: ", data.name, kStateNames[static_cast<size_t>(state)]);
+      Subject small(data, kSmall, state), large(data, kLarge, state);
+      CHECK_MESSAGE(large.measure("PING").cooled == (state == State::kCold && data.cools), title);
+      check_cases(data, title, small, large, needed);
+      if (small.has_value()) check_cases(kAnyValue, title, small, large, needed);
+    }
+  }
+  if (!counts_steps) return;
+  Words excuses = all_cases(&Data::listed);
+  excuses.insert(excuses.end(), std::begin(kFaults), std::end(kFaults));
+  for (const std::string& excuse : excuses) {
+    CHECK_MESSAGE(needed.contains(excuse), excuse << " does not grow any more");
+  }
 }
 
 }  // namespace holdfast::command_cost_test
