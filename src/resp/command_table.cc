@@ -104,7 +104,7 @@ Command::Command(const CommandSpec& s, const Command* container)
     : spec(s),
       full_name(container == nullptr ? std::string(s.name)
                                      : container->full_name + "|" + std::string(s.name)),
-      reads_values(s.name != "set" &&
+      reads_values(!is_one_of(s.name, {"set", "ttl", "pttl", "expiretime", "pexpiretime"}) &&
                    std::any_of(s.keys.begin(), s.keys.end(),
                                [&s](const KeySpec& key) { return needs_value(s, key); })),
       reads_length(is_one_of(s.name, {"llen", "hlen", "scard", "zcard", "xlen"})),

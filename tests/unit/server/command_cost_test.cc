@@ -302,4 +302,17 @@ TEST_CASE("command cost: only the listed commands take longer turns on more data
   }
 }
 
+TEST_CASE("command cost: the time to live of a cold value is told without reading it") {
+  DiskServer server;
+  server.run({"SET", "k", std::string(5000, 'v'), "PXAT", "4000000000000"});
+  server.save();
+  REQUIRE(server.shard().cold_values().cool(UINT64_MAX, 1'000'000) > 0);
+  const uint64_t reads = server.disk().reads();
+  CHECK(server.run({"PEXPIRETIME", "k"}) == ":4000000000000\r\n");
+  CHECK(server.run({"EXPIRETIME", "k"}) == ":4000000000\r\n");
+  CHECK(server.run({"TTL", "k"}).starts_with(":2232"));
+  CHECK(server.run({"PTTL", "k"}).starts_with(":2232"));
+  CHECK(server.disk().reads() == reads);
+}
+
 }  // namespace holdfast::command_cost_test
