@@ -197,7 +197,7 @@ TEST_CASE("parts: a low limit neither refuses a settlement nor lets in what an o
       return std::string();
     };
     Participant participant(store.reactor, shard, sender,
-                            {run, [](SlotId) { return true; }, [](BranchWork&) {}, [] {}});
+                            {run, [](SlotId) { return true; }, [](BranchWork&) {}, [] {}, {}});
     const AttemptId attempt{7, {1, 1}};
     const auto receive = [&](ShardStep::Body body) {
       ShardStep step{attempt, shard.id(), std::move(body)};
