@@ -182,6 +182,10 @@ CommandPlan plan_by_row(const Command& command) {
   if (is_one_of(command, {"eval", "eval_ro"})) plan.script = ScriptUse::kText;
   if (is_one_of(command, {"evalsha", "evalsha_ro"})) plan.script = ScriptUse::kBySha;
   if (is_one_of(command, {"fcall", "fcall_ro"})) plan.script = ScriptUse::kFunction;
+  if (plan.script != ScriptUse::kNone) {
+    plan.here = send_gathered;
+    plan.applies = may_gather;
+  }
   plan_pop(command, plan);
   return plan;
 }
@@ -224,7 +228,7 @@ void complete(const Command& command, CommandPlan& plan) {
                           (plan.needs_permission || command.has(kAdmin) || command.has(kPubSub) ||
                            (command.spec.categories & kCatDangerous) != 0);
   plan.is_unusual = command.has(kBlocking) || command.has(kPubSub) || plan.describes_cluster ||
-                    plan.here != nullptr;
+                    (is_here && plan.here != nullptr);
 }
 
 }  // namespace

@@ -29,9 +29,13 @@ bool can_be_undone(const Command& command) {
   return std::ranges::find(kHarmless, command.full_name) != std::end(kHarmless);
 }
 
+std::string blame_on(size_t number, std::string_view name) {
+  return "command " + std::to_string(number) + " (" + std::string(name) + "): ";
+}
+
 std::string undone_because(size_t number, const Command& command, std::string_view error) {
-  return std::string(errors::kUndone) + " because of command " + std::to_string(number) + " (" +
-         command.full_name + "): " + std::string(error);
+  return std::string(errors::kUndone) + " because of " + blame_on(number, command.full_name) +
+         std::string(error);
 }
 
 void Rollback::begin(std::span<Shard* const> shards, uint64_t most_bytes, bool as_precaution) {

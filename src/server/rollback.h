@@ -25,7 +25,9 @@
 namespace holdfast {
 
 bool can_be_undone(const Command& command);
-// The error of a transaction that is undone. `number`: of its failed command, from 1.
+// How the error of a transaction names its failed command. `number`: its place, from 1.
+std::string blame_on(size_t number, std::string_view name);
+// The error of a transaction that is undone.
 std::string undone_because(size_t number, const Command& command, std::string_view error);
 
 class Rollback {

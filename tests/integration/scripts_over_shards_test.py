@@ -1,5 +1,6 @@
 """Scripts over several shards, on a cluster and on a server of several processes. A single server
 says what is right."""
+import concurrent.futures
 import contextlib
 import itertools
 import json
@@ -187,6 +188,29 @@ def test_an_endless_script_is_killed_and_leaves_nothing(connect, c):
         wait_for("SCRIPT KILL", lambda: other.pipeline([("SCRIPT", "KILL")]) == ["OK"])
         check("killed" in str(c.read()), "the script's reply")
     check_equal(c("EXISTS", "a", "b"), 0)
+
+
+def test_the_scripts_of_a_pipeline_are_gathered_and_keep_their_own_answers(c):
+    counts = ("EVAL", "redis.call('incr', KEYS[1]) return redis.call('incr', KEYS[2])", 2, "a", "b")
+    fails = ("EVAL", "redis.call('incr', KEYS[2]) return {err = 'TRYAGAIN no'}", 2, "a", "b")
+    unknown = ("EVALSHA", "0" * 40, 2, "a", "b")
+    commands = [*[counts] * 50, fails, counts, ("MULTI",), ("INCR", "b"), ("EXEC",), counts, unknown,
+                counts]
+    with Server() as server, server.client() as single:
+        for rollback in "no", "yes":
+            with setting(c, "transaction-rollback", rollback):
+                single("CONFIG", "SET", "transaction-rollback", rollback)
+                check_equal(str(c.pipeline(commands)), str(single.pipeline(commands)))
+
+
+def test_a_gathered_script_that_is_killed_is_not_sent_again(connect, c):
+    counts = ("EVAL", "return redis.call('incr', KEYS[2])", 2, "a", "b")
+    with setting(c, "busy-reply-threshold", 200), connect() as other, \
+            concurrent.futures.ThreadPoolExecutor() as pool:
+        replies = pool.submit(c.pipeline, [counts, ("EVAL", ENDLESS, 2, "a", "b"), counts])
+        wait_for("SCRIPT KILL", lambda: other.pipeline([("SCRIPT", "KILL")]) == ["OK"])
+        first, killed, last = replies.result()
+    check_equal([first, str(killed)[:39], last], [1, "ERR Error running script: Script killed", 2])
 
 
 def test_only_a_scripts_own_time_counts_towards_its_limit():

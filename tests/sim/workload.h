@@ -153,7 +153,7 @@ class Workload {
   Asked lone_step(uint32_t client, const history::Step& step);
   Asked read_strings(uint32_t client);
   Asked run_as_multi(uint32_t client, const Plan& plan);
-  Asked run_two_multis(uint32_t client);
+  Asked run_two(uint32_t client);
   Asked run_as_script(uint32_t client, const Plan& plan);
   Asked watch_and_run(uint32_t client, const Plan& plan);
   Asked stir_shards();

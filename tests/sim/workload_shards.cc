@@ -116,7 +116,7 @@ Asked Workload::ask_over_shards(uint32_t client) {
     case 7:
       return run_as_script(client, draw_plan());
     case 8:
-      return run_two_multis(client);
+      return run_two(client);
     default:
       return run_as_multi(client, draw_plan());
   }
@@ -176,10 +176,14 @@ Asked Workload::run_as_multi(uint32_t client, const Plan& plan) {
   return asked;
 }
 
-// A gateway gathers them, if they reach it together.
-Asked Workload::run_two_multis(uint32_t client) {
-  Asked both = run_as_multi(client, draw_plan());
-  const Asked second = run_as_multi(client, draw_plan());
+// A gateway gathers the two requests, if they reach it together.
+Asked Workload::run_two(uint32_t client) {
+  const auto one = [&] {
+    return random_.one_in(3) ? run_as_script(client, draw_plan())
+                             : run_as_multi(client, draw_plan());
+  };
+  Asked both = one();
+  const Asked second = one();
   both.answered = [first = both, second](std::span<const Reply> got) {
     first.answered(got.first(first.requests.size()));
     second.answered(got.last(second.requests.size()));

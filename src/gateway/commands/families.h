@@ -60,9 +60,9 @@ CommandPlan no_cluster_plan();
 // Adds a handler to the plan of a pop, or of a read of streams.
 void plan_pop(const Command& command, CommandPlan& plan);
 
-// EXEC of a transaction over several shards, together with those that follow it in a pipeline.
-bool may_gather_exec(GatewaySession& session, const ClientRequest& request);
-Async<> gathered_exec(GatewaySession& session, ClientRequest& request);
+// Sends an EXEC or a script over several shards together with those that follow it in a pipeline.
+bool may_gather(GatewaySession& session, const ClientRequest& request);
+Async<> send_gathered(GatewaySession& session, ClientRequest& request);
 
 // Notes the script that the request names, so that its node gets it. False: it is not known here.
 bool note_script(GatewaySession& session, ClientRequest& request);

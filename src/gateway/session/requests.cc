@@ -274,6 +274,8 @@ Async<std::string> GatewaySession::ask(std::string question, Question how) {
   call.fails_fast = how.fails_fast;
   call.selects = how.selects;
   call.preludes = how.preludes;
+  call.runs_scripts = how.runs_scripts;
+  call.scripts = std::move(how.scripts);
   if (how.writes) delivery.number_write(call);
   forwarder.send(call, how.slot.value_or(nodes.topology.any_slot()), question, how.writes);
   co_await all_answered();

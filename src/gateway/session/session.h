@@ -44,6 +44,8 @@ struct Question {
   bool fails_fast = false;
   int selects = -1;
   uint32_t preludes = 0;
+  bool runs_scripts = false;
+  std::vector<std::shared_ptr<KnownScript>> scripts = {};
 };
 
 class GatewaySession final : public FrontClient, private Delivery::Owner, private OwnLinks::Owner {
@@ -100,8 +102,7 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   // The user "default" has to pass the nodes' check too, and its commands go with its own password
   // instead of the gateway's login.
   bool default_is_named = false;
-  uint64_t redirects_to = 0;  // a client of another gateway that is known to exist
-  size_t ungathered = 0;      // so many transactions go alone; see commands/gathered_exec.cc
+  uint64_t redirects_to = 0;              // a client of another gateway that is known to exist
   bool hears_other_gateways = false;      // It may be sent invalidations from there.
   std::set<uint64_t> named_scripts;       // the serials of all that it has named
   std::shared_ptr<WholeCopy> whole_copy;  // null before REPLCONF or SYNC

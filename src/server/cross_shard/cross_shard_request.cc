@@ -105,8 +105,14 @@ void CrossShardRequest::write_reply() {
 }
 
 void CrossShardRequest::fail(std::string_view error) {
+  constexpr std::string_view kCode = "ERR ";
   is_to_blame_ = !has_failed();
-  attempt().fail(error);
+  if (queue_ == nullptr || script_ == nullptr || !error.starts_with(kCode))
+    return attempt().fail(error);
+  const size_t number = done_ + (queue_->checks_watch() ? 0 : 1);
+  attempt().fail(std::string(kCode) +
+                 blame_on(number, queue_->commands()[done_].command->full_name) +
+                 std::string(error.substr(kCode.size())));
 }
 
 void CrossShardRequest::end_script() {
