@@ -180,7 +180,7 @@ Functions::Functions(const ScriptLimits& limits, const Keyspace& keyspace)
 }
 
 void Functions::make_machine() {
-  machine_ = std::make_shared<LuaMachine>(limits_);
+  machine_ = std::make_unique<LuaMachine>(limits_);
   machine_->lock();
   lua_State* lua = machine_->lua();
   lua_newtable(lua);
@@ -309,8 +309,19 @@ void Functions::sync() {
 }
 
 void Functions::run(const Function& function, const ScriptCall& call) {
+  if (!call.host.suspends()) return run_here(function, call);
+  const auto make = [this] { return std::make_unique<Functions>(limits_, keyspace_); };
+  spares_.lend(make, [&](Functions& spare) {
+    spare.sync();
+    const Function* own = spare.find(function.name);
+    if (own == nullptr) return call.reply.error("ERR Function not found");
+    spare.run_here(*own, call);
+  });
+}
+
+void Functions::run_here(const Function& function, const ScriptCall& call) {
   lua_rawgeti(machine_->lua(), LUA_REGISTRYINDEX, function.function);
-  machine_->run(call, false);
+  machine_->run(call, false, function.name);
 }
 
 }  // namespace holdfast

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "script/lua_machine.h"
+#include "script/spares.h"
 #include "store/keyspace.h"
 
 namespace holdfast {
@@ -45,7 +46,7 @@ class Functions {
   // Null when there is none.
   const Function* find(std::string_view name) const;
   size_t count() const { return by_name_.size(); }
-  size_t lua_bytes() const { return machine_->memory(); }
+  size_t lua_bytes() const { return machine_->memory() + spares_.lua_bytes(); }
   size_t code_bytes() const;
 
   // Compiles a library; false with the reason, an error line. It is not in use before adopt().
@@ -71,17 +72,19 @@ class Functions {
 
  private:
   void make_machine();
+  void run_here(const Function& function, const ScriptCall& call);
   void index(const Library& library);
 
   const ScriptLimits& limits_;
   const Keyspace& keyspace_;
-  std::shared_ptr<LuaMachine> machine_;
+  std::unique_ptr<LuaMachine> machine_;
   std::map<std::string, Library> libraries_;
   struct Place {
     const Library* library;
     const Function* function;
   };
   std::map<std::string, Place> by_name_;  // by lower-case name
+  Spares<Functions> spares_;
   Library* loading_ = nullptr;
   uint64_t version_ = 0;  // of the keyspace's libraries that are compiled
 };

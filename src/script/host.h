@@ -35,14 +35,13 @@ class ScriptHost {
   virtual std::string_view interrupt() = 0;
   // Whether call() may suspend the script, so that others run before it returns.
   virtual bool suspends() const { return false; }
-  // Such a script has a generator of its own for math.random, which begins with this.
-  virtual uint64_t random_seed() const { return 0; }
+  // For math.random, if the machine's own numbers will not do.
+  virtual std::optional<int32_t> random_seed() const { return {}; }
 };
 
 // One run of a script or function.
 struct ScriptCall {
   ScriptHost& host;
-  std::string_view name;  // for errors
   std::span<const std::string_view> keys, args;
   ReplyWriter& reply;
 };

@@ -1,14 +1,10 @@
-// LuaMachine: a sandboxed Lua state with the `redis` library, and the runs of scripts in it.
-//
-// One script runs at a time, but any number may be suspended in a call. Each of those has a Lua
-// thread of its own, and keeps the machine alive.
+// LuaMachine: a sandboxed Lua state with the `redis` library, and the run of one script in it.
 //
 // Threads: the reactor's only.
 #pragma once
 
 #include <cstdint>
 #include <functional>
-#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -42,7 +38,7 @@ std::vector<std::string_view> script_flag_names(uint32_t flags);
 // For the first line of a script or library: cuts off and gives what is before the next separator.
 std::string_view next_word(std::string_view* text, char separator);
 
-class LuaMachine : public std::enable_shared_from_this<LuaMachine> {
+class LuaMachine {
  public:
   explicit LuaMachine(const ScriptLimits& limits);
   ~LuaMachine();
@@ -62,7 +58,7 @@ class LuaMachine : public std::enable_shared_from_this<LuaMachine> {
 
   // Runs the function on top of the stack, which is taken, and writes its reply or its error.
   // EVAL's get keys and arguments as globals, others as parameters.
-  void run(const ScriptCall& call, bool eval);
+  void run(const ScriptCall& call, bool eval, std::string_view name);
   // Runs it with no command around it and a limit on its time (a library that is loaded); false
   // with the error, a table, left on the stack.
   bool run_alone(int64_t limit_ms);
@@ -70,32 +66,26 @@ class LuaMachine : public std::enable_shared_from_this<LuaMachine> {
  private:
   friend struct RedisLibrary;
 
-  // What redis.call needs. Its buffers are kept from call to call.
-  struct Run {
-    ScriptHost* host = nullptr;  // null: no script runs
-    std::vector<std::string_view> args;
-    std::vector<char> numbers;
-    Output output;
-    ReplyWriter reply{&output};
-    std::string joined;  // a reply of more than one chunk
-  };
-  class Thread;
-
-  void run_in(lua_State* lua, const ScriptCall& call, bool eval);
   int call_command(lua_State* lua, bool raise);
   bool take_arguments(lua_State* lua);
+  void push_strings(std::span<const std::string_view> strings);
   // lua_pcall with a limit of what the script may take.
-  int protected_call(lua_State* lua, int arguments, int results, int error_function);
+  int protected_call(int arguments, int results, int error_function);
   void interrupt(lua_State* lua);
   static void hook(lua_State* lua, lua_Debug*);
 
   const ScriptLimits& limits_;
   LuaBudget budget_;
   lua_State* lua_;
-  Run plain_run_;  // of all scripts that are never suspended
-  Run* run_ = &plain_run_;
-  Thread* thread_ = nullptr;    // of the script that runs, if it can be suspended
+  ScriptHost* host_ = nullptr;  // while a script runs
   int64_t alone_until_ns_ = 0;  // 0: not run_alone
+
+  // Of redis.call, kept from call to call.
+  std::vector<std::string_view> args_;
+  std::vector<char> numbers_;
+  Output output_;
+  ReplyWriter reply_{&output_};
+  std::string joined_;  // a reply of more than one chunk
   uint32_t runs_ = 0;
 };
 

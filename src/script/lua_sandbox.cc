@@ -441,13 +441,6 @@ void set_script_global(lua_State* lua, const char* name) {
   lua_pop(lua, 1);
 }
 
-void push_script_global(lua_State* lua, const char* name) {
-  push_registered(lua, &g_table_key);
-  lua_pushstring(lua, name);
-  lua_rawget(lua, -2);
-  lua_remove(lua, -2);
-}
-
 void lock_globals(lua_State* lua) {
   for (const char* name :
        {"string", "table", "math", "coroutine", "os", "cjson", "cmsgpack", "struct", "bit"}) {
@@ -488,7 +481,7 @@ void lock_globals(lua_State* lua) {
   lua_pop(lua, 1);
 }
 
-uint64_t& random_state(lua_State* lua) { return generator(lua).state; }
+void seed_random(lua_State* lua, int32_t seed) { generator(lua).seed(seed); }
 
 void reset_environment(lua_State* lua) {
   push_registered(lua, &g_globals_key);

@@ -57,8 +57,6 @@ bool load_text(lua_State* lua, std::string_view text, const char* name);
 void set_server_globals(lua_State* lua);
 // A changeable global of the script's (KEYS, ARGV): the value on top of the stack, which is taken.
 void set_script_global(lua_State* lua, const char* name);
-// Pushes such a global, or nil.
-void push_script_global(lua_State* lua, const char* name);
 
 // Ends the setting up: all that is global now can be read only, and reading what is not there is an
 // error.
@@ -66,8 +64,8 @@ void lock_globals(lua_State* lua);
 // Puts the read-only globals in place for code compiled from now on, and for the function on top of
 // the stack. A script that ran before may have changed both.
 void reset_environment(lua_State* lua);
-// The state of math.random. Any number will do.
-uint64_t& random_state(lua_State* lua);
+// As math.randomseed does.
+void seed_random(lua_State* lua, int32_t seed);
 
 // While a library is loaded scripts see only `redis` or `server`: the table on top of the stack,
 // which is taken.

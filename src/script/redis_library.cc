@@ -117,18 +117,18 @@ int RedisLibrary::pcall(lua_State* lua) { return machine_of(lua).call_command(lu
 
 int RedisLibrary::set_protocol(lua_State* lua) {
   LuaMachine& machine = machine_of(lua);
-  if (machine.run_->host == nullptr) {
+  if (machine.host_ == nullptr) {
     return raise_error(lua, "redis.setresp can only be called inside a script invocation");
   }
   if (lua_gettop(lua) != 1) return raise_error(lua, "redis.setresp() requires one argument.");
   const auto protocol = static_cast<int>(lua_tonumber(lua, 1));
   if (protocol != 2 && protocol != 3) return raise_error(lua, "RESP version must be 2 or 3.");
-  machine.run_->reply.set_protocol(protocol);
+  machine.reply_.set_protocol(protocol);
   return 0;
 }
 
 int RedisLibrary::set_replication(lua_State* lua) {
-  if (machine_of(lua).run_->host == nullptr) {
+  if (machine_of(lua).host_ == nullptr) {
     return raise_error(lua, "redis.set_repl can only be called inside a script invocation");
   }
   if (lua_gettop(lua) != 1) return raise_error(lua, "redis.set_repl() requires one argument.");
@@ -143,11 +143,11 @@ int RedisLibrary::set_replication(lua_State* lua) {
 
 int RedisLibrary::acl_check_command(lua_State* lua) {
   LuaMachine& machine = machine_of(lua);
-  if (machine.run_->host == nullptr) {
+  if (machine.host_ == nullptr) {
     return raise_error(lua, "redis.acl_check_cmd can only be called inside a script invocation");
   }
   if (!machine.take_arguments(lua)) return lua_error(lua);
-  const std::optional<bool> allowed = machine.run_->host->permits(machine.run_->args);
+  const std::optional<bool> allowed = machine.host_->permits(machine.args_);
   if (!allowed) return raise_error(lua, "Invalid command passed to redis.acl_check_cmd()");
   lua_pushboolean(lua, *allowed ? 1 : 0);
   return 1;

@@ -9,8 +9,8 @@
 namespace holdfast {
 namespace {
 
-std::shared_ptr<LuaMachine> make_machine(const ScriptLimits& limits) {
-  auto machine = std::make_shared<LuaMachine>(limits);
+std::unique_ptr<LuaMachine> make_machine(const ScriptLimits& limits) {
+  auto machine = std::make_unique<LuaMachine>(limits);
   RedisLibrary::add_eval_functions(*machine);
   machine->lock();
   return machine;
@@ -97,11 +97,25 @@ void Scripts::flush() {
   scripts_.clear();
   script_bytes_ = 0;
   machine_ = make_machine(limits_);
+  spares_.clear();
+  ++flushes_;
 }
 
 void Scripts::run(const Script& script, const ScriptCall& call) {
+  if (!call.host.suspends()) return run_here(script, call);
+  const auto make = [this] { return std::make_unique<Scripts>(limits_); };
+  spares_.lend(make, [&](Scripts& spare) {
+    std::string error;
+    const Script* own = spare.find(script.sha);
+    if (own == nullptr) own = spare.load(script.text, &error);
+    if (own == nullptr) return call.reply.error(error);
+    spare.run_here(*own, call);
+  });
+}
+
+void Scripts::run_here(const Script& script, const ScriptCall& call) {
   lua_rawgeti(machine_->lua(), LUA_REGISTRYINDEX, script.function);
-  machine_->run(call, true);
+  machine_->run(call, true, script.sha);
 }
 
 }  // namespace holdfast

@@ -13,6 +13,7 @@
 
 #include "base/sha.h"
 #include "script/lua_machine.h"
+#include "script/spares.h"
 
 namespace holdfast {
 
@@ -48,7 +49,8 @@ class Scripts {
 
   size_t count() const { return scripts_.size(); }
   size_t script_bytes() const { return script_bytes_; }
-  size_t lua_bytes() const { return machine_->memory(); }
+  size_t lua_bytes() const { return machine_->memory() + spares_.lua_bytes(); }
+  uint64_t flushes() const { return flushes_; }
 
  private:
   struct Hash {
@@ -59,10 +61,14 @@ class Scripts {
     }
   };
 
+  void run_here(const Script& script, const ScriptCall& call);
+
   const ScriptLimits& limits_;
-  std::shared_ptr<LuaMachine> machine_;
+  std::unique_ptr<LuaMachine> machine_;
   std::unordered_map<Sha1, Script, Hash> scripts_;
   size_t script_bytes_ = 0;
+  Spares<Scripts> spares_;
+  uint64_t flushes_ = 0;
 };
 
 }  // namespace holdfast

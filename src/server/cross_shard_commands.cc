@@ -60,7 +60,7 @@ Route Session::widen(Route route, const Command& named, std::span<const std::str
     route = {.shard = shards.of_slot(home), .slot = home, .everywhere = true, .keyless = true};
   }
   route.spans = reaches_out_ || cross_shard_request_ != nullptr ||
-                (queue != nullptr && queue->checks_watch());
+                (queue != nullptr && (queue->checks_watch() || queue->is_gathered()));
   visit_commands(queue, *command, args, settings.db, [&](const Command& each, auto words, int db) {
     if (route.spans || !each.arity_ok(words.size())) return;
     if (each.has(kNoMandatoryKeys)) {
@@ -130,7 +130,8 @@ void Session::run_over_shards(CommandContext& context, const Route& route, const
     const auto wake = [this] {
       if (block_reason_ == BlockReason::kShards) unblock();
     };
-    const bool shares = !starts_over && !traced && !tag_guards_ && tracking == nullptr;
+    const bool shares = !starts_over && !traced && !tag_guards_ && tracking == nullptr &&
+                        server_.hooks().cluster_map()->allows(StoreFormat::kOf02);
     CrossShard& all = *server_.cross_shard();
     const CrossShardRequest::Host host{all.home(*route.shard), shares ? &all.line() : nullptr,
                                        server_.scripting(), server_.hooks()};

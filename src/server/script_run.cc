@@ -125,6 +125,12 @@ bool ScriptRun::stopped() const {
   return suspends() ? request_->stops_script() : context.reaches_out();
 }
 
+// All spare machines would otherwise draw the same numbers.
+std::optional<int32_t> ScriptRun::random_seed() const {
+  if (!suspends()) return std::nullopt;
+  return static_cast<int32_t>(context.random().next());
+}
+
 bool ScriptRun::is_overdue() const {
   return ends_ns_ != 0 && server_.clock().mono_ns() >= ends_ns_;
 }

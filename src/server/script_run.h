@@ -42,7 +42,7 @@ class ScriptRun final : public ScriptHost {
   std::optional<bool> permits(std::span<const std::string_view> args) const override;
   std::string_view interrupt() override;
   bool suspends() const override { return request_ != nullptr; }
-  uint64_t random_seed() const override { return context.random().next(); }
+  std::optional<int32_t> random_seed() const override;
   void kill();
 
   // What other clients are answered meanwhile.

@@ -68,6 +68,11 @@ class Transaction {
     return !commands_.empty() && commands_[0].command->spec.name == "watch";
   }
 
+  // A gateway has made it of several requests, and ends it with GATEWAY GATHERED.
+  bool is_gathered() const {
+    return !commands_.empty() && commands_.back().command->full_name == "gateway|gathered";
+  }
+
   WatchList watches;    // the registry's
   std::string watcher;  // names the gateway's client that this session is for, if it is known
 

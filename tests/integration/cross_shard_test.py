@@ -323,6 +323,11 @@ def test_the_transactions_of_a_pipeline_are_gathered():
         before = figure(three_shards(), "requests")
         check_equal(c.pipeline(pipeline(*plain)), single.pipeline(pipeline(*plain)))
         check(figure(three_shards(), "requests") - before < 50, "each has gone by itself")
+        c("SET", "c", "x" * 600_000)
+        before = figure(three_shards(), "requests")
+        check_equal(len(c.pipeline(pipeline(*[[("MGET", "a", "c")]] * 5))[-1][0][1]), 600_000)
+        check_equal(figure(three_shards(), "requests") - before, 5, "long replies go one by one")
+        c("DEL", "c")
         try:
             for rollback, body in itertools.product(("no", "yes"), odd):
                 commands = [("CONFIG", "SET", "transaction-rollback", rollback),

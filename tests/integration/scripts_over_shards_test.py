@@ -94,6 +94,64 @@ def test_suspended_scripts_keep_their_keys_and_arguments(connect, c):
     check_equal(len({drawn for _, drawn in replies}), 10, "different random numbers")
 
 
+def test_suspended_functions_keep_the_variables_of_their_library(connect, c):
+    c("FUNCTION", "LOAD", "REPLACE", "#!lua name=l\nlocal K\nredis.register_function('f', "
+      "function(keys) K = keys for i = 1, 200 do redis.call('incr', K[i % 2 + 1]) end end)")
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(connect()) for _ in range(5)]
+        for n, client in enumerate(clients):
+            client.send("FCALL", "f", 2, f"{{a}}{n}", f"{{b}}{n}")
+        check_equal([client.read() for client in clients], [None] * 5)
+    check_equal(c("MGET", *(f"{{b}}{n}" for n in range(5))), [b"100"] * 5)
+
+
+def until_locked(c, key):
+    wait_for("the lock", lambda: "lock" in str(c("WHY", key)))
+
+
+SLOW = ("redis.call('incr', KEYS[1]) for _ = 1, 10000 do redis.call('get', KEYS[2]) end "
+        "return redis.call('incr', KEYS[2])")
+
+
+def test_a_change_of_rights_does_not_cut_a_script_in_half(connect, c):
+    c("ACL", "SETUSER", "ann", "reset", "on", ">secret", "~*", "+@all")
+    with connect() as ann:
+        ann("AUTH", "ann", "secret")
+        ann.send("EVAL", SLOW, 2, "a", "b")
+        until_locked(c, "a")
+        c("ACL", "SETUSER", "ann", "-incr")
+        check_equal(ann.read(), 1)
+
+
+def test_a_new_library_does_not_cut_a_transaction_in_half(connect, c):
+    def load(factor):
+        c("FUNCTION", "LOAD", "REPLACE", "#!lua name=l\nredis.register_function('f', "
+          f"function(KEYS) local _ = (function() {SLOW} end)() return {factor} end)")
+
+    load(1)
+    call = ("FCALL", "f", 2, "a", "b")
+    with connect() as other, concurrent.futures.ThreadPoolExecutor() as pool:
+        replies = pool.submit(other.pipeline, [("MULTI",), call, call, ("EXEC",)])
+        until_locked(c, "a")
+        load(2)
+        check(replies.result()[-1] in ([1, 1], [2, 2]), replies.result())
+
+
+def test_a_request_that_shares_a_commit_runs_after_it_came(connect, c):
+    with connect() as slow, connect() as early:
+        slow.send("EVAL", SLOW, 2, "c", "a")
+        until_locked(c, "a")
+        early.send("MSET", "b", 1, "a", 1)
+        until_locked(c, "b")
+        c("SET", "{b}session", 1, "PX", 50)
+        wait_for("the expiry", lambda: c("PTTL", "{b}session") < 0)
+        seconds, micros = map(int, c("TIME"))
+        replies = c.pipeline([("MULTI",), ("SET", "{b}lock", 1, "PX", 1000),
+                              ("PEXPIRETIME", "{b}lock"), ("INCR", "a"), ("EXEC",)])
+        check(replies[-1][1] >= seconds * 1000 + micros // 1000 + 1000, "the lock expires early")
+        check_equal([early.read(), isinstance(slow.read(), int)], ["OK", True])
+
+
 @pytest.mark.parametrize("declared", [[], ["q"]])
 def test_a_script_that_has_written_needs_no_flag(connect, c, declared):
     script = ("local job = redis.call('lpop', 'q') redis.call('publish', 'news', job) "
@@ -184,7 +242,8 @@ def test_long_random_scripts_do_what_they_do_on_a_single_server(c):
 def test_an_endless_script_is_killed_and_leaves_nothing(connect, c):
     with connect() as other:
         c.send("EVAL", ENDLESS, 2, "a", "b")
-        wait_for("the problem", lambda: b'keeps "b" locked while it runs' in other("INFO", "health"))
+        problem = b'keeps "b" locked while it runs'
+        wait_for("the problem", lambda: problem in other("INFO", "health"))
         wait_for("SCRIPT KILL", lambda: other.pipeline([("SCRIPT", "KILL")]) == ["OK"])
         check("killed" in str(c.read()), "the script's reply")
     check_equal(c("EXISTS", "a", "b"), 0)
@@ -194,8 +253,8 @@ def test_the_scripts_of_a_pipeline_are_gathered_and_keep_their_own_answers(c):
     counts = ("EVAL", "redis.call('incr', KEYS[1]) return redis.call('incr', KEYS[2])", 2, "a", "b")
     fails = ("EVAL", "redis.call('incr', KEYS[2]) return {err = 'TRYAGAIN no'}", 2, "a", "b")
     unknown = ("EVALSHA", "0" * 40, 2, "a", "b")
-    commands = [*[counts] * 50, fails, counts, ("MULTI",), ("INCR", "b"), ("EXEC",), counts, unknown,
-                counts]
+    commands = [*[counts] * 50, fails, counts, ("MULTI",), ("INCR", "b"), ("EXEC",), counts,
+                unknown, counts]
     with Server() as server, server.client() as single:
         for rollback in "no", "yes":
             with setting(c, "transaction-rollback", rollback):
@@ -211,6 +270,17 @@ def test_a_gathered_script_that_is_killed_is_not_sent_again(connect, c):
         wait_for("SCRIPT KILL", lambda: other.pipeline([("SCRIPT", "KILL")]) == ["OK"])
         first, killed, last = replies.result()
     check_equal([first, str(killed)[:39], last], [1, "ERR Error running script: Script killed", 2])
+
+
+def test_a_script_that_has_written_goes_on_when_memory_is_full():
+    """The reads of the cold values fill it."""
+    fills = "for i = 1, 60 do redis.call('append', '{b}' .. i, 'x') end"
+    with Server("machine.processes=2", "engine.wal_bytes=512mb") as server, \
+            server.client(timeout=60) as c:
+        c("CONFIG", "SET", "maxmemory", "64mb")
+        for n in range(1, 61):
+            c("SET", f"{{b}}{n}", "x" * 900_000)
+        check_equal(c("EVAL", fills, 2, "a", "b"), None)
 
 
 def test_only_a_scripts_own_time_counts_towards_its_limit():

@@ -26,12 +26,10 @@ struct GatheredRequest {
   bool is_script() const { return command->has(kNoMandatoryKeys); }
 };
 
-// A function is left out, because its variables would show how often it has started over. Older
-// nodes would take long over many scripts on the same keys.
+// A function is left out, because its variables would show how often it has started over.
 bool is_script_to_gather(GatewaySession& session, const ClientRequest& request) {
   const ScriptUse use = request.plan->script;
   return (use == ScriptUse::kText || use == ScriptUse::kBySha) &&
-         session.nodes.topology.map().allows(StoreFormat::kOf02) &&
          session.forwarder.slots_of(0, *request.command, request.args).several;
 }
 
@@ -114,6 +112,10 @@ Async<std::string> ask_home(GatewaySession& session, std::span<const GatheredReq
     how.runs_scripts = how.runs_scripts || each.is_script();
     how.scripts.insert(how.scripts.end(), each.scripts.begin(), each.scripts.end());
   }
+  if (requests.size() > 1) {
+    bytes += encode_command({"GATEWAY", "GATHERED"});
+    ++how.preludes;
+  }
   const bool is_lone_script = requests.size() == 1 && requests[0].is_script();
   how.preludes = is_lone_script ? 0 : how.preludes + 1;
   if (!is_lone_script) bytes = encode_command({"MULTI"}) + bytes + encode_command({"EXEC"});
@@ -160,7 +162,8 @@ Async<> send_one_by_one(GatewaySession& session, std::span<const GatheredRequest
 // Whatever the gateway would have to check for each command keeps a client's requests apart.
 bool may_gather(GatewaySession& session, const ClientRequest& request) {
   if (request.last || request.traced || session.settings.db != 0 ||
-      !session.nodes.topology.spans_shards()) {
+      !session.nodes.topology.spans_shards() ||
+      !session.nodes.topology.map().allows(StoreFormat::kOf02)) {
     return false;
   }
   const QueuedTransaction::Queue& queue = session.transaction.queue();

@@ -11,10 +11,6 @@
 namespace holdfast {
 namespace {
 
-// Only a change of rights between two runs of a transaction makes their calls differ.
-constexpr std::string_view kOtherCalls =
-    "TRYAGAIN The rights of the user have changed while this transaction was under way";
-
 std::string shard_is_silent(ShardId shard) {
   return "TRYAGAIN Shard " + std::to_string(shard) +
          ", which this transaction needs, does not answer";
@@ -139,6 +135,7 @@ void Attempt::begin() {
   id_ = {home_.shard_.id(), {home_.shard_.epoch(), ++home_.last_serial_}};
   home_.attempts_.emplace(id_, this);
   shards_.clear();
+  all_slots_.clear();
   calls_.clear();
   place_ = mark_ = sent_ = 0;
 }
@@ -170,6 +167,14 @@ ShardId Attempt::shard_of(SlotId slot) {
   return at->second;
 }
 
+const std::map<ShardId, std::string>& Attempt::all_slots() {
+  if (!all_slots_.empty()) return all_slots_;
+  std::map<ShardId, std::vector<SlotRange>> ranges;
+  for (SlotId slot = 0; slot < kSlotCount; ++slot) add_slot(&ranges[shard_of(slot)], slot);
+  for (const auto& [shard, slots] : ranges) all_slots_[shard] = slots_text(slots);
+  return all_slots_;
+}
+
 const CallResult* Attempt::call(ShardId at, ShardCall call) {
   if (state_ != State::kRunning) return nullptr;
   const size_t place = place_++;
@@ -179,7 +184,7 @@ const CallResult* Attempt::call(ShardId at, ShardCall call) {
   }
   const Recorded& recorded = calls_[place];
   if (recorded.at == at && recorded.call == call) return &recorded.result;
-  fail(kOtherCalls);
+  fail(kShardChanges);
   return nullptr;
 }
 
@@ -232,7 +237,7 @@ void Attempt::end_run(bool keeps) {
   if (state_ != State::kRunning) return;
   if (calls_.size() == sent_) {
     for (auto& [shard, branch] : branches_) branch.wrote = branch.wrote && keeps;
-    return place_ == sent_ || !keeps ? pledge() : fail(kOtherCalls);
+    return place_ == sent_ || !keeps ? pledge() : fail(kShardChanges);
   }
   std::map<ShardId, Try> tries;
   for (; sent_ < calls_.size(); ++sent_) {

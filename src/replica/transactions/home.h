@@ -100,6 +100,8 @@ class Attempt {
 
   // --- while it is running ---
   ShardId shard_of(SlotId slot);  // the same throughout the attempt
+  // The slots of each shard by that, as slots_text() gives them.
+  const std::map<ShardId, std::string>& all_slots();
   // The result, if the call was made at this place of an earlier run; otherwise null.
   const CallResult* call(ShardId at, ShardCall call);
   // Later runs begin at this place, to which rewind() goes back. REQUIRES: knows_all().
@@ -158,6 +160,7 @@ class Attempt {
   std::set<LockedKey> wanted_;      // after a conflict, before the first run
   std::map<ShardId, Try> to_lock_;  // those of them that are not asked for yet
   std::unordered_map<SlotId, ShardId> shards_;
+  std::map<ShardId, std::string> all_slots_;
   std::map<ShardId, Branch> branches_;
   std::deque<Recorded> calls_;
   size_t place_ = 0, mark_ = 0, sent_ = 0;  // in calls_

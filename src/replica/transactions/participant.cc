@@ -122,7 +122,10 @@ bool Participant::waits_for_pledges(Branch& branch) {
 void Participant::run(Branch& branch) {
   if (waits_for_pledges(branch)) return;
   Tried tried{.round = branch.round, .branch = branch.serial};
-  if (branch.round == 0) branch.work.now_ms = reactor_.clock().wall_ms();
+  // Requests may join an attempt until its first calls, and none may run at a time before it came.
+  if (branch.work.now_ms == 0 && !branch.calls.empty()) {
+    branch.work.now_ms = reactor_.clock().wall_ms();
+  }
   const size_t before = branch.work.effects.size();
   const std::string error =
       hooks_.run(std::exchange(branch.calls, {}), branch.work, &tried.results);

@@ -32,7 +32,7 @@ void step_fields(Fields& io, std::vector<Item>& items) {
 void step_fields(Fields& io, ShardCall& call) {
   io.fixed(call.kind, ShardCall::kReadAll);
   io.fixed(call.db, DbId{kDbCount - 1});
-  io.flags({&call.resp3, &call.in_script});
+  io.flags({&call.resp3, &call.in_script, &call.brief});
   step_fields(io, call.keys);
   step_fields(io, call.words);
   step_fields(io, call.effects);

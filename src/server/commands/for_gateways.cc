@@ -80,6 +80,10 @@ void gateway_ready(CommandContext& c) {
   c.reply.ok();
 }
 
+void gateway_gathered(CommandContext& c) {
+  if (!lacks_login(c)) c.reply.ok();
+}
+
 void ask_a_gateway(CommandContext& c) {
   c.fail("ERR SENTINEL is answered by gateways: connect to a gateway.port, or to a lone gateway");
 }
@@ -130,6 +134,9 @@ constexpr CommandSpec kGatewaySubcommands[] = {
         "Tells those who listen that a publisher has come over from another node.", "microseconds"),
     kClusterRows.row("ready", 2, kOfLink, {}, gateway_ready, "0.2.0", "O(1)",
                      "Says whether the node leads a shard that can commit."),
+    kClusterRows.row("gathered", 2, kOfLink & ~uint32_t{kNoMulti}, {}, gateway_gathered, "0.2.0",
+                     "O(1)",
+                     "Says that this transaction stands for several requests of a pipeline."),
     kClusterRows.row("join", 4, kBetweenGateways, {}, gateway_join, "0.5.0", "O(1)",
                      "Makes this connection the one by which a gateway hears of the others.",
                      "number proof"),

@@ -39,7 +39,7 @@ void call(CommandContext& c, bool read_only) {
   if (!script_arguments(c, &keys, &args, "ERR Bad number of keys provided")) return;
   if (!ScriptRun::admit(c, function->flags, read_only)) return;
   ScriptRun run(c, function->flags, read_only, false, function->name);
-  functions.run(*function, {run, run.name, keys, args, c.reply});
+  functions.run(*function, {run, keys, args, c.reply});
 }
 
 void fcall(CommandContext& c) { call(c, false); }

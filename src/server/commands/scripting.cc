@@ -51,7 +51,7 @@ void run_script(CommandContext& c, const Script& script, bool read_only,
                 std::span<const std::string_view> keys, std::span<const std::string_view> args) {
   if (!ScriptRun::admit(c, script.flags, read_only)) return;
   ScriptRun run(c, script.flags, read_only, true, script.sha);
-  c.server.scripting().scripts().run(script, {run, run.name, keys, args, c.reply});
+  c.server.scripting().scripts().run(script, {run, keys, args, c.reply});
 }
 
 void eval_text(CommandContext& c, bool read_only) {

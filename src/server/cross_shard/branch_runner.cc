@@ -17,10 +17,6 @@
 namespace holdfast {
 namespace {
 
-constexpr std::string_view kTooLargeForShards =
-    "ERR a request over several shards may write or copy at most 64 MiB at each: split it, or give "
-    "its keys a common hash tag";
-
 using KeyNames = std::set<std::pair<DbId, std::string_view>>;
 
 void add_names(const ShardCall& call, KeyNames* names) {
@@ -78,7 +74,8 @@ const Command* BranchRunner::command_of(const ShardCall& call) const {
 }
 
 // A settlement cannot be refused, so everything that could hold a write up is checked here.
-std::string BranchRunner::refusal(Shard& shard, const ShardCall& call) const {
+// As on a single server, a script that has begun to write is not stopped for want of memory.
+std::string BranchRunner::refusal(Shard& shard, const ShardCall& call, bool has_written) const {
   const Command* command = command_of(call);
   if (command == nullptr && has_command(call)) {
     return "ERR a shard of this transaction does not know one of its commands: upgrade all nodes";
@@ -90,11 +87,13 @@ std::string BranchRunner::refusal(Shard& shard, const ShardCall& call) const {
   if (!applies && (command == nullptr || !command->has(kWrite))) return {};
   if (shard.engine().removed()) return std::string(errors::kStoreRemoved);
   const bool grows = applies || command->has(kDenyOom);
-  if (grows && host_.memory.out_of_memory()) return std::string(errors::kOutOfMemory);
+  if (grows && !has_written && host_.memory.out_of_memory())
+    return std::string(errors::kOutOfMemory);
   if (grows && shard.engine().out_of_space()) return std::string(errors::kDeviceFull);
+  const bool is_short = (shard.wants_pause() && !shard.engine().out_of_space()) ||
+                        (grows && host_.memory.holds_up_writes());
   if (host_.client.front.paused(host_.client.clients().clock().wall_ms()) ||
-      (shard.wants_pause() && !shard.engine().out_of_space()) ||
-      (grows && host_.memory.holds_up_writes())) {
+      (is_short && !has_written)) {
     return "TRYAGAIN A shard of this transaction takes no writes at the moment";
   }
   for (const LockedKey& key : call.keys) {
@@ -110,7 +109,8 @@ std::string BranchRunner::run(Shard& shard, std::span<const ShardCall> calls, Br
   if (calls.empty()) return {};
   std::string error;
   for (const ShardCall& call : calls) {
-    if (error = refusal(shard, call); !error.empty()) return error;
+    if (error = refusal(shard, call, call.in_script && !work.effects.empty()); !error.empty())
+      return error;
   }
   Front& front = host_.client.front;
   shard.begin_command(work.now_ms);
@@ -143,6 +143,7 @@ std::string BranchRunner::try_calls(Shard& shard, std::span<const ShardCall> cal
   for (const ShardCall& call : calls) {
     for (const LockedKey& key : call.keys) work.drafts.restore(shard, key.db, key.name);
   }
+  size_t brief_bytes = 0;
   for (const ShardCall& call : calls) {
     front.pubsub().hold();
     results->push_back(try_call(shard, call, work));
@@ -154,7 +155,9 @@ std::string BranchRunner::try_calls(Shard& shard, std::span<const ShardCall> cal
       work.messages += messages;
       std::ranges::move(relayed, std::back_inserter(work.relayed));
     }
-    if (work.effects.size() + results->back().effects.size() > Drafts::kMaxBytes) {
+    if (call.brief) brief_bytes += results->back().reply.size() + results->back().effects.size();
+    if (work.effects.size() + results->back().effects.size() > Drafts::kMaxBytes ||
+        brief_bytes > kMostBriefBytes) {
       return std::string(kTooLargeForShards);
     }
   }

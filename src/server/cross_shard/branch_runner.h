@@ -16,6 +16,10 @@
 
 namespace holdfast {
 
+inline constexpr std::string_view kTooLargeForShards =
+    "ERR a request over several shards may write or copy at most 64 MiB at each: split it, or give "
+    "its keys a common hash tag";
+
 class BranchRunner {
  public:
   struct Host {
@@ -37,7 +41,7 @@ class BranchRunner {
   void publish(BranchWork& work) const;
 
  private:
-  std::string refusal(Shard& shard, const ShardCall& call) const;
+  std::string refusal(Shard& shard, const ShardCall& call, bool has_written) const;
   std::string try_calls(Shard& shard, std::span<const ShardCall> calls, BranchWork& work,
                         std::vector<CallResult>* results);
   CallResult try_call(Shard& shard, const ShardCall& call, BranchWork& work);

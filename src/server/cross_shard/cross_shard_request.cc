@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "resp/acl/acl_user.h"
 #include "resp/front.h"
+#include "server/cross_shard/branch_runner.h"
 #include "server/cross_shard/obstacles.h"
 #include "server/cross_shard/shard_calls.h"
 #include "server/rollback.h"
@@ -78,6 +78,7 @@ CrossShardRequest::CrossShardRequest(const Host& host, const CommandContext& c,
       context_({c.client, c.command, args_, c.reply, c.now_ms}, c.origin, c.server, c.executor,
                {.shard = &c.shard(), .slot = c.slot()}),
       queue_(queue),
+      user_(*c.client.user),
       rolls_back_(rolls_back),
       first_db_(c.client.settings.db),
       wake_(std::move(wake)),
@@ -126,6 +127,7 @@ void CrossShardRequest::begin_anew() {
   done_ = 0;
   db_ = first_db_;
   reply_.clear();
+  code_version_.reset();
 }
 
 // A round does not go through the session, which would parse and check the whole request again.
@@ -133,12 +135,15 @@ CrossShardRequest::Progress CrossShardRequest::run() {
   stuck_ = false;
   context_.client.settings.db = db_;
   context_.origin.cross_shard = this;
+  auto* const user = std::exchange(context_.client.user, &user_);
   bool keeps = false;
   try {
     keeps = queue_ != nullptr ? run_queue() : run_alone();
   } catch (const std::bad_alloc&) {
     fail(errors::kTooMuchMemory);
   }
+  if (is_gathered() && reply_.size() > kMostBriefBytes) attempt().fail(kTooLargeForShards);
+  context_.client.user = user;
   context_.origin.cross_shard = nullptr;
   context_.origin.replays = false;
   context_.client.settings.db = first_db_;
@@ -217,7 +222,7 @@ CrossShardRequest::Reply CrossShardRequest::run_one(CommandContext& c, const Com
                                                     std::span<const std::string_view> args,
                                                     int protocol) {
   const std::string& name = command.full_name;
-  if (name == "unwatch" || name == "atomic") return "+OK\r\n";
+  if (name == "unwatch" || name == "atomic" || name == "gateway|gathered") return "+OK\r\n";
   if (command.has(kNoMandatoryKeys)) return run_script(command, args);
   if (name == "select" || name == "ssubscribe") return run_at_home(c, command, args, protocol);
   if (const std::string reason = refusal_over_shards(c, host_.node, command, args);
@@ -227,7 +232,8 @@ CrossShardRequest::Reply CrossShardRequest::run_one(CommandContext& c, const Com
   ShardCalls calls(attempt(), c.client.clients().commands(),
                    {.db = static_cast<DbId>(c.client.settings.db),
                     .resp3 = protocol == 3,
-                    .in_script = &c != &context_});
+                    .in_script = &c != &context_,
+                    .brief = is_gathered() || group_->is_shared()});
   Reply reply = command.on_all_keys() ? calls.read_all_keys(command, args, c.random())
                                       : calls.run(command, args);
   stuck_ = stuck_ || calls.stuck();
@@ -241,6 +247,11 @@ CrossShardRequest::Reply CrossShardRequest::run_script(const Command& command,
   if (script_ == nullptr) {
     if (host_.scripting.over_shards.size() >= kMostScripts) {
       fail("TRYAGAIN Too many scripts over several shards are under way at this node");
+    }
+    const uint64_t version =
+        host_.scripting.scripts().flushes() + context_.keyspace().catalog().libraries_version();
+    if (std::exchange(code_version_, version).value_or(version) != version) {
+      fail("TRYAGAIN Scripts or functions have changed while this transaction was under way");
     }
     stuck_ = !attempt().knows_all() || stops_script();
     if (stuck_) return {};

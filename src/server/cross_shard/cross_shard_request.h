@@ -14,6 +14,7 @@
 #include <string_view>
 #include <vector>
 
+#include "resp/acl/acl_user.h"
 #include "server/context.h"
 #include "server/cross_shard/request_group.h"
 #include "server/cross_shard/suspended_script.h"
@@ -70,6 +71,7 @@ class CrossShardRequest final : public RequestGroup::Request {
 
   Attempt& attempt() const { return group_->attempt(); }
   bool has_failed() const { return attempt().state() == Attempt::State::kFailed; }
+  bool is_gathered() const { return queue_ != nullptr && queue_->is_gathered(); }
   bool run_alone();
   bool run_queue();
   bool watch_is_broken();
@@ -83,6 +85,7 @@ class CrossShardRequest final : public RequestGroup::Request {
   const std::vector<std::string_view> args_{words_.begin(), words_.end()};
   CommandContext context_;
   const Transaction* const queue_;
+  AclUser user_;  // A change of its rights must not take effect half way.
   const bool rolls_back_;
   const int first_db_;
   const std::function<void()> wake_;
@@ -94,6 +97,7 @@ class CrossShardRequest final : public RequestGroup::Request {
   int db_;
 
   std::unique_ptr<SuspendedScript> script_;
+  std::optional<uint64_t> code_version_;  // of all scripts and functions, when its first began
   bool abandons_script_ = false;
   bool is_to_blame_ = false;  // for the failure of its attempt
   size_t scripts_shown_ = 0;  // to monitors, counted by their places in the queue

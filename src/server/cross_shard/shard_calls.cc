@@ -71,9 +71,9 @@ ShardCalls::KeysByShard ShardCalls::by_shard(const auto& keys) {
 
 const CallResult* ShardCalls::call(ShardId at, ShardCall::Kind kind, std::vector<LockedKey> keys,
                                    Words words, std::string effects) {
-  return attempt_.call(at,
-                       {kind, how_.db, how_.resp3, how_.in_script, std::move(keys),
-                        std::vector<std::string>(words.begin(), words.end()), std::move(effects)});
+  return attempt_.call(
+      at, {kind, how_.db, how_.resp3, how_.in_script, std::move(keys),
+           std::vector<std::string>(words.begin(), words.end()), std::move(effects), how_.brief});
 }
 
 ShardCalls::Reply ShardCalls::ask(const std::vector<std::string_view>& words) {
@@ -144,14 +144,13 @@ ShardCalls::Reply ShardCalls::read_all_keys(const Command& command, Words args, 
   std::vector<std::string_view> words(args.begin(), args.end());
   words[0] = command.spec.name;
   if (words[0] == "scan") return scan(words);
-  std::map<ShardId, std::vector<SlotRange>> slots;
-  for (SlotId slot = 0; slot < kSlotCount; ++slot) {
-    if (how_.db == 0 || slot == database_slot(how_.db))
-      add_slot(&slots[attempt_.shard_of(slot)], slot);
-  }
+  const SlotId own = database_slot(how_.db);
+  const std::map<ShardId, std::string> slots =
+      how_.db == 0 ? attempt_.all_slots()
+                   : std::map{std::pair(attempt_.shard_of(own), slots_text({{own, own}}))};
   std::vector<std::string_view> replies;
-  for (const auto& [shard, ranges] : slots) {
-    const CallResult* result = call(shard, ShardCall::kReadAll, {}, words, slots_text(ranges));
+  for (const auto& [shard, text] : slots) {
+    const CallResult* result = call(shard, ShardCall::kReadAll, {}, words, text);
     if (result != nullptr) replies.push_back(result->reply);
   }
   if (replies.size() < slots.size()) return {};
