@@ -5,6 +5,7 @@
 #include <cstdlib>
 
 #include "base/assert.h"
+#include "script/lua_sandbox.h"
 #include "script/lua_stack.h"
 
 namespace holdfast {
@@ -47,6 +48,7 @@ class ReplyReader {
 
   lua_State* lua_;
   std::string_view left_;
+  uint32_t elements_ = 0;
 };
 
 void ReplyReader::push_array(int64_t count) {
@@ -94,7 +96,10 @@ void ReplyReader::push_double(std::string_view text) {
   lua_setfield(lua_, -2, "double");
 }
 
+// Lua 5.1 hashes only a few bytes of a long string, so many similar ones take quadratic time.
 void ReplyReader::push() {
+  constexpr uint32_t kElementsPerPause = 256;
+  if (++elements_ % kElementsPerPause == 0) pause_script(lua_);
   luaL_checkstack(lua_, 5, "the reply is nested too deep");
   const char kind = left_.front();
   left_.remove_prefix(1);

@@ -258,12 +258,13 @@ def test_bullmq_with_many_delayed_jobs_in_database_0():
     jobs = 10_000 if ROUNDS else 1200
     with doors_of(ClusterDoors) as doors, concurrent.futures.ThreadPoolExecutor() as pool:
         port = doors.ports["lone"]
-        done = pool.submit(node_at, port, "bullmq_delayed.mjs", jobs)
+        done = pool.submit(node_at, port, "bullmq_delayed.mjs", jobs, timeout=500)
         wait_for("the first jobs", lambda: done.done() or doors.cluster.ask(
             "g1", "ZCARD", "bull:delayed:completed") > 0, 300)
         kill_node(doors, doors.cluster.primary(1))
         move_ranges(doors.cluster)
         done.result()
+        check_equal(doors.cluster.ask("g1", "KEYS", "*"), [], "keys after obliterate")
 
 
 def kill_process(server, name):

@@ -349,12 +349,12 @@ def test_scripts_with_undeclared_keys():
         check_equal(c("FCALL", "pay", 2, "c", "d"), 1)
 
 
-def test_a_script_that_runs_again_costs_no_collection_of_garbage():
+def test_a_suspended_script_costs_no_collection_of_garbage():
     """A collection takes the longer, the more scripts are loaded."""
     litter = "collectgarbage('stop') string.rep('x', 1e6) return redis.call('incr', KEYS[1])"
     look = "redis.call('incr', KEYS[1]) redis.call('incr', KEYS[2]) return collectgarbage('count')"
     with Server("machine.processes=2", "engine.wal_bytes=16mb") as server, server.client() as c:
-        c("EVAL", litter, 1, "a")
+        c("EVAL", litter, 2, "a", "b")
         check(c("EVAL", look, 2, "a", "b") > 1000, "the garbage of the first script is gone")
 
 

@@ -60,6 +60,11 @@ def test_ten_thousand_calls(c):
     check_equal(c("LRANGE", "a", 0, -1), [b"%d" % n for n in range(1, 3001)])
 
 
+def test_a_script_may_write_more_at_its_home(c):
+    script = "for i = 1, 70 do redis.call('set', KEYS[1], string.rep('x', 1e6)) end return 1"
+    check_equal(c("EVAL", script, 2, "a", "b"), 1)
+
+
 def test_a_function_runs_once(c):
     c("FUNCTION", "LOAD", "REPLACE", "#!lua name=l\nlocal runs = 0\nredis.register_function('f', "
       "function(keys) runs = runs + 1 redis.call('incr', keys[1]) redis.call('incr', keys[2]) "

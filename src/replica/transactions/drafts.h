@@ -28,7 +28,7 @@ uint64_t bytes_of_value(const Object& object);
 
 class Drafts {
  public:
-  // The most that a transaction may write at one shard, and the largest value that it may copy.
+  // The most that a transaction may pledge at one shard, and the largest value that it may copy.
   static constexpr size_t kMaxBytes = 64 << 20;
 
   // All of these are called within a trial. `effects`: all that the branch has had so far.

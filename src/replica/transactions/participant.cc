@@ -76,6 +76,8 @@ void Participant::take(NodeId from, const AttemptId& attempt, Try& step) {
     branch.attempt = attempt;
     branch.serial = {shard_.epoch(), ++last_serial_};
     branch.leader = from;
+    // The home's own effects need no pledge, which every checkpoint would have to hold.
+    if (attempt.home == shard_.id()) branch.work.most_bytes = Shard::kMaxEntryBytes / 2;
     branch.round = step.round;
     branch.came_ns = now_ns() - step.age_ms * kNsPerMs;
   } else if (!branch.holds || branch.pledged || step.round != branch.round) {

@@ -35,6 +35,7 @@ inline constexpr std::string_view kShardChanges =
 struct BranchWork {
   int64_t now_ms = 0;  // for all its commands
   std::string effects = {};
+  size_t most_bytes = Drafts::kMaxBytes;  // of those
   Drafts drafts = {};
   Seq seen = 0;  // the newest entry that its replies show
   // The messages for this node's subscribers, as PubSub holds them, and for the other nodes. They

@@ -156,8 +156,8 @@ std::string BranchRunner::try_calls(Shard& shard, std::span<const ShardCall> cal
       std::ranges::move(relayed, std::back_inserter(work.relayed));
     }
     if (call.brief) brief_bytes += results->back().reply.size() + results->back().effects.size();
-    if (work.effects.size() + results->back().effects.size() > Drafts::kMaxBytes ||
-        brief_bytes > kMostBriefBytes) {
+    if (work.effects.size() > work.most_bytes ||
+        results->back().effects.size() > Drafts::kMaxBytes || brief_bytes > kMostBriefBytes) {
       return std::string(kTooLargeForShards);
     }
   }

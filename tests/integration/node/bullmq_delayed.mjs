@@ -25,6 +25,5 @@ await queue.drain(true);
 assert.equal(await queue.getJobCountByTypes("delayed", "completed"), 0);
 await addAll(0);
 await queue.obliterate();
-assert.deepEqual(await (await queue.client).keys("bull:delayed:*"), []);
 await queue.close();
 console.log("bullmq_delayed.mjs: ok");
