@@ -133,10 +133,11 @@ void ClusterNode::count_process() {
     may_show(shard->id(), shard->commit_seq());
     marks_["checkpoints"] += shard->checkpoint().finished_count();
   }
-  if (keeps_data())
+  if (keeps_data()) {
     marks_["over shards: shared commits"] +=
         process_->keeper->server().stats().cross_shard_shared_requests;
-  marks_["replies held for a commit"] += process_->keeper->server().stats().replies_held;
+    marks_["replies held for a commit"] += process_->keeper->server().stats().replies_held;
+  }
 }
 
 // A server that is being destroyed may still send a step, and no longer counts as running then.
