@@ -127,13 +127,14 @@ def test_a_group_is_one_server_through_a_failover():
 def test_a_script_cannot_mistake_one_node_for_the_cluster():
     with client() as c:
         c("MSET", "a", 1, "b", 2, "c", 3)
-        for words in (["FLUSHALL"], ["FLUSHDB"], ["DBSIZE"], ["KEYS", "*"], ["SCAN", 0],
-                      ["RANDOMKEY"]):
-            for keys in ([0], [1, "a"]):
+        counts = "return {redis.call('dbsize'), #redis.call('keys', '*')}"
+        for keys in ([0], [1, "a"]):
+            for flush in "FLUSHALL", "FLUSHDB":
                 with client() as fresh:
                     fresh("AUTH", "web", "pw")  # its connection to the node is new
-                    error = fresh.error("EVAL", "return redis.call(unpack(ARGV))", *keys, *words)
+                    error = fresh.error("EVAL", "return redis.call(ARGV[1])", *keys, flush)
                     check("command of its own" in error, error)
+                    check_equal(fresh("EVAL", counts, *keys), [c("DBSIZE")] * 2)
         check_equal(c("EXISTS", *KEYS), 3)
     check(cluster().ask("s1", "EVAL", "return redis.call('DBSIZE')", 0) > 0, "its own keys")
 

@@ -265,9 +265,10 @@ def test_a_script_is_killed_through_the_gateway_of_its_own_node():
             # Some of so many clients are at the process that is busy.
             c, *others = (stack.enter_context(server.client(timeout=10)) for _ in range(16))
             c("FUNCTION", "LOAD", library)
-            for other in others:
+            for turn, other in enumerate(others):
                 c.send("FCALL", "spin", 1, "a")
-                wait_for("FUNCTION STATS to show it", lambda o=other: o("FUNCTION", "STATS")[1])
+                wait_for("BUSY", lambda n=turn: server.log().count("a script runs for long") > n)
+                check_equal(other("FUNCTION", "STATS")[1][1], b"spin")
                 check_equal(other("FUNCTION", "KILL"), "OK")
                 check("killed" in str(c.read()), "the function's reply")
 

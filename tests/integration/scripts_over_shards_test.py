@@ -184,11 +184,11 @@ def test_a_transaction_that_starts_over_keeps_its_watch(connect, c):
     check_equal([c.pipeline(commands)[-1], c("MGET", "a", "b")], [None, [b"2", b"1"]])
 
 
-def test_past_the_limits_of_undo_a_script_fails_only_if_it_leaves(c):
-    script = ("for i = 1, 20 do redis.call('setrange', KEYS[1], 0, string.rep('x', 1e6)) end "
+def test_past_the_limits_of_undo_a_script_fails_only_if_it_leaves():
+    script = ("for i = 1, 40 do redis.call('setrange', KEYS[1], 0, string.rep('x', 1e6)) end "
               "return redis.call('incr', ARGV[1])")
-    c("SETRANGE", "a", 1_000_000, "x")
-    with setting(c, "maxmemory", "64mb"):
+    with Server("machine.processes=2", "memory.limit=256mb") as server, server.client() as c:
+        c("SETRANGE", "a", 1_000_000, "x")
         check_equal(c("EVAL", script, 1, "a", "{a}n"), 1)
         check("too much to start over" in c.error("EVAL", script, 1, "a", "b"), "its error")
 

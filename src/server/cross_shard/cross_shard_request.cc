@@ -107,9 +107,11 @@ void CrossShardRequest::write_reply() {
 
 void CrossShardRequest::fail(std::string_view error) {
   constexpr std::string_view kCode = "ERR ";
-  is_to_blame_ = !has_failed();
-  if (queue_ == nullptr || script_ == nullptr || !error.starts_with(kCode))
+  if (has_failed()) return;
+  is_to_blame_ = true;
+  if (queue_ == nullptr || script_ == nullptr || !error.starts_with(kCode)) {
     return attempt().fail(error);
+  }
   const size_t number = done_ + (queue_->checks_watch() ? 0 : 1);
   attempt().fail(std::string(kCode) +
                  blame_on(number, queue_->commands()[done_].command->full_name) +
