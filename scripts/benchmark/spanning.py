@@ -50,7 +50,7 @@ def seconds_for(gateway: Rival, request: bytes) -> float:
         reply = bytearray()
         while not reply.endswith(b"the end\r\n"):
             reply += server.recv(1 << 16) or fail("the gateway has closed the connection")
-        if b"-" in reply:
+        if reply.startswith(b"-") or b"\n-" in reply:
             fail(f"a long request has failed: {bytes(reply[-200:])!r}")
         return time.monotonic() - began
 
