@@ -1,6 +1,7 @@
 // The faults of ClusterWorld, and their end.
 #include <algorithm>
 
+#include "base/reactor/beacon.h"
 #include "tests/sim/cluster_world.h"
 
 namespace holdfast {
@@ -97,7 +98,7 @@ void ClusterWorld::keep_busy(ClusterNode& node, int64_t ns) {
 }
 
 void ClusterWorld::tell_busy(ClusterNode& node, int64_t until_ns) {
-  after(50, [this, &node, until_ns, life = node.life()] {
+  after(Beacon::kPeriodMs, [this, &node, until_ns, life = node.life()] {
     if (!node.running() || node.life() != life) return;
     if (reactor_.clock().mono_ns() >= until_ns) return;
     node.say_busy();

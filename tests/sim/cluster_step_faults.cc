@@ -21,9 +21,12 @@ static_assert(kAtDecision == std::variant_size_v<ShardStep::Body>);
 
 constexpr int64_t kHopUs = 300;
 
-bool has_overdue_lock(ClusterNode& node, ShardId shard) {
+// A long script keeps its locks for long too, but it gets one answer after another.
+bool has_overdue_lock(ClusterNode& node, ShardId shard, std::map<AttemptId, int64_t>& tried_ns,
+                      int64_t now_ns) {
   const KeyLocks::Owner* oldest = node.server().shards().find(shard)->locks().holder(kAllSlots);
-  return oldest != nullptr && oldest->overdue(node.server().clock().mono_ns());
+  return oldest != nullptr && oldest->overdue(node.server().clock().mono_ns()) &&
+         now_ns - tried_ns[oldest->attempt] > KeyLocks::kOverdueNs;
 }
 
 }  // namespace
@@ -44,8 +47,10 @@ void ClusterWorld::aim_at_step() { aims_.insert(random_.below(std::size(kAims)))
 bool ClusterWorld::takes_step(ClusterNode& from, NodeId to, const ShardStep& step) {
   const auto* tried = std::get_if<Tried>(&step.body);
   if (tried != nullptr && tried->outcome == Tried::kLocked) mark("conflicts of locks");
+  const int64_t now_ns = reactor_.clock().mono_ns();
+  if (tried != nullptr && tried->round > 0) tried_ns_[step.attempt] = now_ns;
   if (conflicts_on_trial_ && step.body == ShardStep::Body(Ask{.busy = true}) &&
-      has_overdue_lock(from, step.participant)) {
+      has_overdue_lock(from, step.participant, tried_ns_, now_ns)) {
     throw Violation("C28: transactions wait for each other in vain");
   }
   if (decisions_late_ms_ > 0 && to != 0 && std::holds_alternative<Decided>(step.body)) {

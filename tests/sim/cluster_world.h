@@ -56,7 +56,7 @@
 //   C20 `status` and CAN-STOP agree with what the simulator knows
 //   C23 nodes that meet another cluster keep their data
 //   C24 the balancer spreads large slots, unnoticed by clients, and then rests
-//   C28 transactions that want the same keys wait for each other, but not for long
+//   C28 transactions that want the same keys wait for each other, but not long for an idle one
 //   C29 a script runs once and to its end, whatever it calls and whichever error it returns
 //   C30 a write that was acknowledged before EXEC spoils a WATCH of its key
 //   C31 however short memory is, a transaction does what its reply says, and frees its keys
@@ -298,6 +298,7 @@ class ClusterWorld {
   int64_t decisions_late_ms_ = 0;              // A trial keeps pledges open for so long.
   std::set<size_t> aims_;                      // the kinds of steps that get the next blows
   std::map<ShardId, Sent> first_tries_;        // the newest of each participant
+  std::map<AttemptId, int64_t> tried_ns_;      // when each last had a round other than its first
   std::map<NodeId, int64_t> lonely_until_ms_;  // Only steps reach these nodes.
   std::map<NodeId, int64_t> unpaid_reads_;     // on the spot, in the present turn
 

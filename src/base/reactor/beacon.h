@@ -63,7 +63,9 @@ class BusyWatch {
 
 class Beacon {
  public:
-  static constexpr int64_t kPeriodMs = 50;
+  // The first word comes up to two periods into a task, and the last report may be 50 ms older than
+  // that task. Together they must stay below ClusterCore::Options::unreached_ns.
+  static constexpr int64_t kPeriodMs = 25;
 
   // `say` is called by the beacon's thread, once each period while this thread, which must be the
   // reactor's, is at one task, for `limit_ms` at most. Both outlive the beacon.
