@@ -112,13 +112,23 @@ def restart(server, keys, when):
         keys.verify(client, when)
 
 
+def fill_until_it_stays_full(keys, client):
+    """A checkpoint that is under way at a refusal makes room when it ends."""
+    def is_full():
+        fill_until_refused(keys, client)
+        wait_for("the end of the checkpoint", lambda: info(client)["rdb_bgsave_in_progress"] == "0")
+        return info(client)["aof_last_write_status"] == "err"
+
+    wait_for("a device that stays full", is_full)
+
+
 def test_full_device():
     with small_file_system(200) as mounted, \
             Server("engine.wal_bytes=16mb", f"data.dir={mounted / 'data'}") as server:
         keys = Keys()
         for round_name in ("first fill", "second fill"):
             with server.client() as client:
-                fill_until_refused(keys, client)
+                fill_until_it_stays_full(keys, client)
                 check_equal(info(client)["aof_last_write_status"], "err")
                 told = run(BINARY, "status", "--port", server.port, expect=1)
                 check("is full" in told, told)
