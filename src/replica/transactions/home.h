@@ -85,8 +85,8 @@ class Attempt {
     kFailed,   // Nothing has happened, and error() says why.
   };
 
-  // It begins as kRunning. `declared`: keys that it waits for after a conflict, although no call
-  // has named them yet. REQUIRES: the home's shard serves.
+  // An attempt begins as kRunning. `declared`: keys that it waits for after a conflict, although no
+  // call has named them yet. REQUIRES: the home's shard serves.
   Attempt(Home& home, std::vector<LockedKey> declared, std::function<void()> wake);
   ~Attempt();
   Attempt(const Attempt&) = delete;

@@ -57,7 +57,7 @@ struct ShardCall {
   std::vector<LockedKey> keys = {};
   std::vector<std::string> words = {};
   std::string effects = {};
-  // It is made for one of several requests, which go alone if their replies are long. Needs
+  // The call is made for one of several requests, which go alone if their replies are long. Needs
   // StoreFormat::kOf02.
   bool brief = false;
   bool operator==(const ShardCall&) const = default;

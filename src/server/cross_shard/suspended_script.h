@@ -1,7 +1,7 @@
 // SuspendedScript: an EVAL or FCALL over several shards, from its beginning to its reply.
 //
-// It runs on a fiber, because Lua 5.1 cannot yield across pcall. While it is suspended, the server
-// looks as if no script ran.
+// The script runs on a fiber, because Lua 5.1 cannot yield across pcall. While it is suspended, the
+// server looks as if no script ran.
 //
 // Threads: the reactor's only. Owned by its CrossShardRequest.
 #pragma once
@@ -40,7 +40,7 @@ class SuspendedScript {
   Output output_;
   ReplyWriter writer_{&output_};
   CommandContext context_;
-  // These belong to the script while it is suspended, and otherwise to whoever has resumed it.
+  // The run and the database are the script's while it is suspended, and otherwise its resumer's.
   ScriptRun* running_ = nullptr;
   int db_;
   Fiber fiber_{[this] { context_.command.spec.handler.run(context_); }};
