@@ -2,13 +2,12 @@
 #include "cli/grammar.h"
 
 #include <algorithm>
-#include <map>
 #include <memory>
 
 #include "base/net/net.h"
 #include "base/version.h"
+#include "cli/arguments.h"
 #include "cli/cluster/local_layout.h"
-#include "node/config/typed.h"
 
 namespace holdfast {
 namespace {
@@ -53,25 +52,6 @@ class PlainHelp : public CLI::Formatter {
   }
 };
 
-// Where no shell has replaced them: in a unit of systemd, in quotes, behind "=".
-const CLI::Validator& is_path() {
-  static const CLI::Validator path(
-      [](std::string& text) {
-        Result<std::string> typed = typed_path(text);
-        if (typed.ok()) text = std::move(typed.value());
-        return typed.status().message();
-      },
-      "");
-  return path;
-}
-
-// An empty argument usually comes from a shell variable that is not set.
-std::string is_given(const std::string& text) { return text.empty() ? "it is empty" : ""; }
-
-void add_path(CLI::App& app, const char* name, std::string& out, const char* about) {
-  app.add_option(name, out, about)->required()->transform(is_path())->check(is_given);
-}
-
 void add_configuration(CLI::App& app, RunCommand& out) {
   app.add_option("CONFIG", out.config_path, "Configuration file: YAML or redis.conf")
       ->transform(is_path())
@@ -89,41 +69,6 @@ void add_configuration(CLI::App& app, RunCommand& out) {
   add_short_form("--port", "PORT", "Port for clients (default: 6380)");
   add_short_form("--dir", "DIR", "Data directory (default: ./data)");
   add_short_form("--password", "PASSWORD", "Password that clients must give (default: none)");
-}
-
-// As people copy it from elsewhere: "redis://HOST", "HOST:PORT", "HOST/0".
-std::string host_mistake(const std::string& text) {
-  const Address address = Address::tcp(std::string(without_brackets(text)), 1);
-  const bool is_host = text.find('/') == text.npos && Address::parse(address.to_string()).ok();
-  return is_host ? "" : "\"" + text + "\" is not a host name or address; give the port with --port";
-}
-
-void add_access(CLI::App& app, ServerChoice& out) {
-  const std::string prefix = out.source ? "--source-" : "--";
-  const std::string there = out.source ? " to the other server" : "";
-  app.add_option(prefix + "user", out.user, "Log in" + there + " as this user")->type_name("NAME");
-  app.add_flag(prefix + "tls", out.tls, "Connect" + there + " with TLS");
-  app.add_option(prefix + "cacert", out.ca_file, "Use TLS, and trust the authorities in this file")
-      ->type_name("FILE")
-      ->transform(is_path());
-  app.add_option(prefix + "cert", out.cert_file, "Use TLS, and present this client certificate")
-      ->type_name("FILE")
-      ->transform(is_path());
-  app.add_option(prefix + "key", out.key_file, "The certificate's key, if it is in a separate file")
-      ->type_name("FILE")
-      ->transform(is_path());
-}
-
-void add_server(CLI::App& app, const std::string& about, ServerChoice& out) {
-  const bool has_letters = app.get_name() == "cli";  // elsewhere, -h asks for help
-  app.add_option(has_letters ? "-h,--host" : "--host", out.host, about)
-      ->type_name("HOST")
-      ->capture_default_str()
-      ->check(host_mistake);
-  app.add_option(has_letters ? "-p,--port" : "--port", out.port, "The server's port")
-      ->type_name("PORT")
-      ->capture_default_str();
-  add_access(app, out);
 }
 
 void describe_client(CLI::App& app, ClientCommand& out) {
@@ -248,72 +193,6 @@ void describe_following(CLI::App& app, Parsed& out) {
                   kPassword);
 }
 
-void describe_backup(CLI::App& app, Parsed& out) {
-  // Not M, which may be months.
-  const std::map<std::string, int64_t> units = {
-      {"s", 1},      {"S", 1},      {"m", 60},         {"h", 3600},      {"H", 3600},
-      {"d", 86'400}, {"D", 86'400}, {"w", 7 * 86'400}, {"W", 7 * 86'400}};
-  const auto duration = CLI::AsNumberWithUnit(units, CLI::AsNumberWithUnit::CASE_SENSITIVE);
-  constexpr int64_t kLongest = 100 * 366 * int64_t{86'400};
-  const auto has_unit = [](const std::string& bytes) {
-    return bytes.size() < 4 && bytes != "0" ? "less than 1 kb per second; add a unit, as in 64mb"
-                                            : "";
-  };
-  CLI::App* backup = app.add_subcommand("backup", "Back up a running server, group or cluster");
-  add_path(*backup, "DIR", out.backup.directory, "The backup directory");
-  add_server(*backup, "Host of the server, or of any node", out.backup.server);
-  backup->add_flag("--follow", out.backup.follow, "Keep recording writes until stopped");
-  backup
-      ->add_option("--rate", out.backup.bytes_per_second,
-                   "Read at most this much per shard and second, such as 64mb")
-      ->transform(CLI::AsSizeValue(false))
-      ->type_name("SIZE")
-      ->check(has_unit);
-  backup
-      ->add_option("--renew", out.backup.renew_s, "With --follow: start a new full copy this often")
-      ->type_name("DURATION")
-      ->transform(duration)
-      ->check(CLI::Range(int64_t{1}, kLongest))
-      ->default_str("1d");
-  backup
-      ->add_option("--prune", out.backup.keep_s,
-                   "Delete what is needed only to restore moments older than this, such as 7d")
-      ->type_name("DURATION")
-      ->transform(duration)
-      ->check(CLI::Range(int64_t{0}, kLongest));
-  backup->footer(
-      "An interrupted backup resumes where it stopped. 'holdfast verify DIR' checks a backup.\n");
-  CLI::App* restore =
-      app.add_subcommand("restore", "Load a backup into a running server, group or cluster");
-  CLI::App* to_file = app.add_subcommand("export", "Convert a backup to an RDB file");
-  for (CLI::App* command : {restore, to_file}) {
-    add_path(*command, "DIR", out.restore.directory, "The backup directory");
-    command
-        ->add_option("--to", out.restore.moment,
-                     "Use the data as of this time, such as \"2026-12-20 07:30:00\"")
-        ->type_name("TIME");
-    command
-        ->add_option("--entry", out.restore.entry,
-                     "Use the data up to and including this log entry (see OPLOG, WHY)")
-        ->type_name("N");
-  }
-  add_server(*restore, "The server's host", out.restore.server);
-  restore->add_flag("--replace", out.restore.replace,
-                    "Replace existing keys instead of keeping them");
-  restore->add_flag("--exact", out.restore.exact,
-                    "Replace all keys, libraries and indexes by those of the backup");
-  restore->add_flag("--shared", out.restore.shared,
-                    "Also restore the users and settings that were set through a gateway");
-  add_path(*to_file, "FILE", out.restore.export_path, "The file to write");
-  CLI::Option* no_expiry = to_file->add_flag(
-      "--no-field-expiry", out.restore.no_field_expiry,
-      "Omit the expiry times of hash fields, for Redis before 7.4 and Valkey before 9");
-  to_file
-      ->add_flag("--for-valkey", out.restore.for_valkey,
-                 "Write the format of Valkey 9, which Redis cannot read")
-      ->excludes(no_expiry);
-}
-
 }  // namespace
 
 std::string version_text() {
@@ -365,25 +244,10 @@ void describe_command_line(CLI::App& app, Parsed& out) {
                       "Wait until the work is done or stops making progress");
     command->footer("Exit code 1: the work is not finished; what remains is printed.\n");
   }
-  CLI::App* import = app.add_subcommand(
-      "import", "Load data saved by Redis or Valkey into a running server or cluster");
-  add_path(*import, "FILE", out.import.path,
-           "A dump.rdb, appendonlydir or appendonly.aof, or - for standard input");
-  add_server(*import, "The server's host", out.import.server);
-  import->add_flag("--check", out.import.check, "Only read the file");
-  import->add_flag("--replace", out.import.replace,
-                   "Replace existing keys instead of keeping them");
-  import->add_flag("--json-as-strings", out.import.json_as_strings,
-                   "Store the JSON documents of an RDB file as strings");
-  import->add_option("--to", out.import.moment, "Load an append-only file up to this time")
-      ->type_name("TIME");
-  import->add_option("--db", out.import.db, "Load only this database, into database 0")
-      ->type_name("N")
-      ->check(CLI::NonNegativeNumber);
-  import->footer("Exit code 1: some keys were skipped; they are listed.\n");
+  describe_import(app, out.import);
   describe_upgrade(app, out.upgrade);
   describe_following(app, out);
-  describe_backup(app, out);
+  describe_backup(app, out.backup, out.restore);
   CLI::App* demo =
       app.add_subcommand("demo", "Start a small cluster, kill its primary, and count lost writes");
   demo->add_option("--seconds", out.demo.seconds, "How long the clients write")

@@ -35,6 +35,9 @@ struct Parsed {
 
 // Makes `app` parse into `out`, which outlives it.
 void describe_command_line(CLI::App& app, Parsed& out);
+// The parts of the command line that are described in the folders of their commands.
+void describe_import(CLI::App& app, ImportCommand& out);
+void describe_backup(CLI::App& app, BackupCommand& saving, RestoreCommand& loading);
 std::string version_text();
 
 }  // namespace holdfast

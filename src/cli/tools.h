@@ -3,11 +3,11 @@
 #pragma once
 
 #include <cstdint>
-#include <set>
 #include <string>
-#include <utility>
 #include <vector>
 
+#include "cli/backup/backup_commands.h"
+#include "cli/import/import_command.h"
 #include "node/config/config.h"
 #include "node/exit_codes.h"
 #include "resp/protocol/resp_client.h"
@@ -97,28 +97,6 @@ struct ReshapeCommand {
 // kUnhealthy: not done yet; kUnavailable: no coordinator answers; kUsage: it is refused.
 ExitCode run_reshape(const ReshapeCommand& command);
 
-// `holdfast import`: puts what a Redis or Valkey has saved into a running server or cluster.
-struct ImportCommand {
-  ServerChoice server;
-  std::string path;      // "-": standard input
-  bool quiet = false;    // tells only what goes wrong
-  bool check = false;    // only read it
-  bool replace = false;  // what is there already
-  bool json_as_strings = false;
-  bool replace_libraries = false;  // of functions only
-  bool indexes = true;             // false: those of the file are passed over
-  std::set<std::pair<uint64_t, std::string>> passed_over;  // keys, with their databases
-  // Of an append-only log only what there was at that time, by its notes; only up to that entry;
-  // and so much of its last file.
-  int64_t to_ms = INT64_MAX;
-  uint64_t to_entry = UINT64_MAX, log_bytes = UINT64_MAX;
-  std::string moment;  // of --to, as it was given
-  std::string then;    // commands that follow the log
-  int64_t db = -1;     // only this one, into database 0; -1: all, each into its own
-};
-// kUnhealthy: something was left out.
-ExitCode run_import(const ImportCommand& command);
-
 // `holdfast cut-over`: lets a server that follows a Redis (REPLICAOF) take its place, with all that
 // was written there.
 struct CutOverCommand {
@@ -139,34 +117,5 @@ struct CompareCommand {
 };
 // kUnhealthy: they differ.
 ExitCode run_compare(const CompareCommand& command);
-
-// `holdfast backup`: copies what a running server, group or cluster has into a directory
-// (backup_files.h), and with --follow all that is written from then on.
-struct BackupCommand {
-  ServerChoice server;
-  std::string directory;
-  bool follow = false;
-  uint64_t bytes_per_second = 0;  // of each shard; 0: as fast as it goes
-  int64_t renew_s = 86'400;       // with `follow`: a new copy as often
-  int64_t keep_s = 0;             // older moments may go; 0: nothing is removed
-};
-ExitCode run_backup(const BackupCommand& command);
-
-// `holdfast restore`, `export` and `verify` of what `holdfast backup` has made (backup_files.h).
-struct RestoreCommand {
-  std::string directory;
-  std::string moment;  // as people write it; empty: the newest that there is
-  uint64_t entry = 0;  // of the one shard's log, in place of that; 0: not given
-  ServerChoice server;
-  bool replace = false;          // keys that the server has already
-  bool exact = false;            // and delete all that it has besides
-  bool shared = false;           // also the shared users and settings
-  std::string export_path;       // an RDB file, and no server; empty: a server
-  bool no_field_expiry = false;  // the file leaves out when hash fields expire
-  bool for_valkey = false;       // the file has the format of Valkey 9
-};
-ExitCode run_restore(const RestoreCommand& command);
-ExitCode verify_backup(const std::string& directory);
-bool is_backup(const std::string& directory);
 
 }  // namespace holdfast

@@ -1,5 +1,5 @@
 // See bulk_sender.h.
-#include "cli/backup/bulk_sender.h"
+#include "cli/import/bulk_sender.h"
 
 #include <poll.h>
 

@@ -1,0 +1,64 @@
+// See arguments.h.
+#include "cli/arguments.h"
+
+#include "base/net/net.h"
+#include "node/config/typed.h"
+
+namespace holdfast {
+namespace {
+
+// As people copy it from elsewhere: "redis://HOST", "HOST:PORT", "HOST/0".
+std::string host_mistake(const std::string& text) {
+  const Address address = Address::tcp(std::string(without_brackets(text)), 1);
+  const bool is_host = text.find('/') == text.npos && Address::parse(address.to_string()).ok();
+  return is_host ? "" : "\"" + text + "\" is not a host name or address; give the port with --port";
+}
+
+}  // namespace
+
+const CLI::Validator& is_path() {
+  static const CLI::Validator path(
+      [](std::string& text) {
+        Result<std::string> typed = typed_path(text);
+        if (typed.ok()) text = std::move(typed.value());
+        return typed.status().message();
+      },
+      "");
+  return path;
+}
+
+std::string is_given(const std::string& text) { return text.empty() ? "it is empty" : ""; }
+
+void add_path(CLI::App& app, const char* name, std::string& out, const char* about) {
+  app.add_option(name, out, about)->required()->transform(is_path())->check(is_given);
+}
+
+void add_access(CLI::App& app, ServerChoice& out) {
+  const std::string prefix = out.source ? "--source-" : "--";
+  const std::string there = out.source ? " to the other server" : "";
+  app.add_option(prefix + "user", out.user, "Log in" + there + " as this user")->type_name("NAME");
+  app.add_flag(prefix + "tls", out.tls, "Connect" + there + " with TLS");
+  app.add_option(prefix + "cacert", out.ca_file, "Use TLS, and trust the authorities in this file")
+      ->type_name("FILE")
+      ->transform(is_path());
+  app.add_option(prefix + "cert", out.cert_file, "Use TLS, and present this client certificate")
+      ->type_name("FILE")
+      ->transform(is_path());
+  app.add_option(prefix + "key", out.key_file, "The certificate's key, if it is in a separate file")
+      ->type_name("FILE")
+      ->transform(is_path());
+}
+
+void add_server(CLI::App& app, const std::string& about, ServerChoice& out) {
+  const bool has_letters = app.get_name() == "cli";  // elsewhere, -h asks for help
+  app.add_option(has_letters ? "-h,--host" : "--host", out.host, about)
+      ->type_name("HOST")
+      ->capture_default_str()
+      ->check(host_mistake);
+  app.add_option(has_letters ? "-p,--port" : "--port", out.port, "The server's port")
+      ->type_name("PORT")
+      ->capture_default_str();
+  add_access(app, out);
+}
+
+}  // namespace holdfast

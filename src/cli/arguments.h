@@ -1,0 +1,22 @@
+// The arguments that several commands of the command line share.
+#pragma once
+
+#include <CLI/CLI.hpp>
+#include <string>
+
+#include "resp/protocol/resp_client.h"
+
+namespace holdfast {
+
+// Expands a path where no shell has done so: in a unit of systemd, in quotes, behind "=".
+const CLI::Validator& is_path();
+// Refuses an empty argument, which usually comes from a shell variable that is not set.
+std::string is_given(const std::string& text);
+// Adds a required path.
+void add_path(CLI::App& app, const char* name, std::string& out, const char* about);
+// Adds the options for the user and for TLS.
+void add_access(CLI::App& app, ServerChoice& out);
+// Adds the options for the host and the port, and those of add_access().
+void add_server(CLI::App& app, const std::string& about, ServerChoice& out);
+
+}  // namespace holdfast
