@@ -32,12 +32,14 @@ void ThreadWriter::begin(Transfer transfer) {
   changed_.notify_all();
 }
 
+// A completion may issue the next write.
 void ThreadWriter::drain() {
-  {
+  const auto any_completed = [this] {
     std::unique_lock lock(mutex_);
     changed_.wait(lock, [this] { return queue_.empty() && !working_; });
-  }
-  run_completed();
+    return !completed_.empty();
+  };
+  while (any_completed()) run_completed();
 }
 
 void ThreadWriter::run_completed() {

@@ -458,34 +458,6 @@ void DataStore::free_unnamed() {
   }
 }
 
-namespace {
-
-constexpr size_t kMaxWriteBytes = 8 << 20;
-
-void write_rest(BlockWriter& writer, uint64_t offset, std::shared_ptr<const AlignedBuffer> data,
-                size_t at, BlockWriter::Done done) {
-  AlignedBuffer piece = AlignedBuffer::uninitialized(std::min(data->size() - at, kMaxWriteBytes));
-  std::memcpy(piece.data(), data->data() + at, piece.size());
-  const size_t next = at + piece.size();
-  writer.write(offset + at, std::move(piece),
-               [&writer, offset, next, data = std::move(data),
-                done = std::move(done)](const Status& status) {
-                 if (!status.ok() || next == data->size()) return done(status);
-                 write_rest(writer, offset, data, next, done);
-               });
-}
-
-// Every log on the device would wait behind one huge write, for so long that its node counts as
-// stalled. So such a write goes piece by piece, and other writes get their turns in between.
-void write_in_pieces(BlockWriter& writer, uint64_t offset, AlignedBuffer data,
-                     BlockWriter::Done done) {
-  if (data.size() <= kMaxWriteBytes) return writer.write(offset, std::move(data), std::move(done));
-  write_rest(writer, offset, std::make_shared<const AlignedBuffer>(std::move(data)), 0,
-             std::move(done));
-}
-
-}  // namespace
-
 void DataStore::write_blocks(const Extent& extent, AlignedBuffer data) {
   const uint64_t bytes = data.size();
   if (!cleans_) {
@@ -494,7 +466,7 @@ void DataStore::write_blocks(const Extent& extent, AlignedBuffer data) {
   }
   ++in_flight_;
   in_flight_bytes_ += bytes;
-  write_in_pieces(*writer_, extent.offset(), std::move(data), [this, bytes](const Status& status) {
+  writer_->write(extent.offset(), std::move(data), [this, bytes](const Status& status) {
     --in_flight_;
     in_flight_bytes_ -= bytes;
     written(status);
@@ -503,11 +475,11 @@ void DataStore::write_blocks(const Extent& extent, AlignedBuffer data) {
 
 // A checkpoint neither waits for what is logged beside it nor is slowed by it.
 void DataStore::write_for_log(const Extent& extent, AlignedBuffer data, Done done) {
-  write_in_pieces(*writer_, extent.offset(), std::move(data),
-                  [this, done = std::move(done)](const Status& status) {
-                    if (!status.ok()) written(status);
-                    done(status);
-                  });
+  writer_->write(extent.offset(), std::move(data),
+                 [this, done = std::move(done)](const Status& status) {
+                   if (!status.ok()) written(status);
+                   done(status);
+                 });
 }
 
 void DataStore::written(const Status& status) {

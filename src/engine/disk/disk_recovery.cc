@@ -356,11 +356,15 @@ Status DiskEngine::start_writing(const WalScan& scan) {
   if (!data.ok()) return data.status();
   Clock& clock = reactor_.clock();
   wal_writer_ = std::make_unique<TimedWriter>(std::move(wal.value()), clock, &last_write_ns_);
-  data_writer_ = std::make_unique<TimedWriter>(std::move(data.value()), clock, &last_write_ns_);
+  const WalIdentity& identity = reader_->identity();
+  // While the log is full, only the checkpoint's writes show that the device works. So they are no
+  // longer than the log's own.
+  const uint64_t piece_blocks = std::min(Wal::kBatchBytes / kBlock, identity.ring_blocks / 16);
+  data_writer_ =
+      std::make_unique<TimedWriter>(std::move(data.value()), clock, &last_write_ns_, piece_blocks);
   const uint64_t generation = store_.hard_states.generation;
   data_->start(*data_writer_, generation);
   data_->owes(log_bytes());
-  const WalIdentity& identity = reader_->identity();
   const bool ends = store_.older && store_.older->wal_blocks != identity.ring_blocks;
   const uint64_t ring = identity.ring_blocks;
   const uint64_t room = placed_blocks(*store_.wal, identity, scan.next.block);

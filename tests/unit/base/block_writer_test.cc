@@ -10,6 +10,7 @@
 
 #include "base/io/real_disk.h"
 #include "base/io/thread_writer.h"
+#include "base/io/timed_writer.h"
 #include "tests/support/scratch_directory.h"
 #include "tests/support/sim/sim_disk.h"
 #include "tests/support/worlds.h"
@@ -111,6 +112,20 @@ TEST_CASE_TEMPLATE("block writer: drain runs every completion, the end runs none
   f.world.run_for(10);
   CHECK(done == 90);
   CHECK(f.disk.read_file(f.path).value()[99 * kBlock] == 'y');
+}
+
+TEST_CASE_TEMPLATE("block writer: a long write goes in pieces, and drain waits for them all" *
+                       doctest::test_suite("slow"),
+                   F, UringFixture, ThreadFixture, SimFixture) {
+  F f;
+  int64_t written_ns = 0;
+  TimedWriter writer(open_new(f, 10), f.world.reactor.clock(), &written_ns, 3);
+  int done = 0;
+  writer.write(0, filled(8, 'x'), [&](const Status& status) { done += status.ok() ? 1 : 0; });
+  writer.drain();
+  CHECK(done == 1);
+  CHECK(f.disk.read_file(f.path).value().substr(0, 9 * kBlock) ==
+        std::string(8 * kBlock, 'x') + std::string(kBlock, 0));
 }
 
 TEST_CASE("block writer: a write that fails says so") {
