@@ -2,6 +2,7 @@
 import contextlib
 import pathlib
 import random
+import re
 import resource
 import select
 import signal
@@ -69,6 +70,22 @@ def test_large_requests_wait_in_their_sockets():
             writes.result()
         most_mb = peak_mb(group.servers[primary])
         check(most_mb <= 1.2 * 128 + 50, f"{most_mb} MB were resident")
+
+
+def test_requests_that_wait_for_a_node_stay_in_their_sockets():
+    with Cluster("gateway.retry_ms=60000", coordinators=1, gateways=1, shards=1) as cluster:
+        cluster.healthy()
+        for name in cluster.storage():
+            cluster.servers[name].kill()
+        with cluster.client("g1") as writer, cluster.client("g1") as watcher:
+            writer.send("GET", "k")
+            wait_for("a retry", lambda: int(info(watcher)["gateway_retries"]) > 0)
+            for _ in range(100):
+                if select.select([], [writer.socket], [], 0)[1]:
+                    writer.send("SET", "k", NOISE[:5000])
+                watcher("PING")
+            read = re.findall(rb" qbuf=(\d+)", watcher("CLIENT", "LIST"))
+            check(0 < max(map(int, read)) <= 128 << 10, f"the gateway has read {read} bytes")
 
 
 def test_clients_that_stop_within_a_large_request_hold_up_nobody():

@@ -61,7 +61,6 @@ class Delivery final : public ReplySink {
   // `slot` is -1 for several. `roams`: the command may use the keys of any slot.
   bool keeps_order(int slot, bool roams) { return !(roams || roams_) || keeps_slot(slot, roams); }
   bool has_room(GatewayNode* node, size_t bytes);
-  bool is_throttled() const { return throttled_; }
   void relieve() {
     throttled_ = false;
     client_.resume_soon();

@@ -35,11 +35,13 @@ size_t GatewaySession::state_memory() const {
 
 // --- input ---
 
+// Input is read ahead only if the wait may have no end: to notice that the client has left, or
+// because it sends all before it reads. Otherwise it stays in the socket.
 bool GatewaySession::has_room() const {
-  constexpr size_t kMostStalledBytes = 1 << 20;  // are read ahead while nothing may run
+  constexpr size_t kMostAheadBytes = 1 << 20;
   if (closing() || may_run()) return true;
-  const bool is_throttled = held_ || delivery.is_throttled();
-  return query_buffer_bytes() < (is_throttled ? Clients::kReadBufferBytes : kMostStalledBytes);
+  const bool reads_ahead = waits_for_readers() || waits_for_others();
+  return query_buffer_bytes() < (reads_ahead ? kMostAheadBytes : Clients::kReadBufferBytes);
 }
 
 bool GatewaySession::is_idle() const {
