@@ -35,6 +35,8 @@ class ScriptHost {
   virtual std::string_view interrupt() = 0;
   // Whether call() may suspend the script, so that others run before it returns.
   virtual bool suspends() const { return false; }
+  // Before each call(): the script's machine has so many bytes.
+  virtual void note_memory(size_t /*bytes*/) {}
   // For math.random, if the machine's own numbers will not do.
   virtual std::optional<int32_t> random_seed() const { return {}; }
 };

@@ -256,6 +256,7 @@ int LuaMachine::call_command(lua_State* lua, bool raise) {
   }
   if (!take_arguments(lua)) return raise ? lua_error(lua) : 1;
   const ReplyTaken taken(output_);
+  host_->note_memory(budget_.used);
   if (const std::string reason = host_->call(args_, reply_); !reason.empty()) {
     interrupt(lua);  // The host may have refused because it wants the script to end.
     push_error(lua, reason, true);

@@ -35,6 +35,7 @@ class Scripting {
   // The runs themselves keep these up to date.
   ScriptRun* running = nullptr;
   std::list<ScriptRun*> over_shards;  // suspended or running, the oldest first
+  uint64_t over_shards_bytes = 0;     // of their machines, as of their last calls
 
  private:
   const ScriptLimits limits_;

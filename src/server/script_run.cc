@@ -12,8 +12,21 @@
 #include "server/sync/redis_source.h"
 
 namespace holdfast {
+namespace {
+
+// Suspended scripts keep their memory, and this is for all but the oldest, which always goes on.
+constexpr uint64_t kMaxSuspendedBytes = 256 << 20;
+
+}  // namespace
 
 bool ScriptRun::admit(CommandContext& c, uint32_t flags, bool read_only_command) {
+  const Scripting& all = c.server.scripting();
+  if (c.origin.cross_shard != nullptr && !all.over_shards.empty() &&
+      all.over_shards_bytes - all.over_shards.front()->noted_bytes_ > kMaxSuspendedBytes) {
+    c.origin.cross_shard->fail(kTooManyScripts);
+    c.fail(kTooManyScripts);
+    return false;
+  }
   if ((flags & kScriptCompat) != 0) return true;
   if ((flags & kScriptNoCluster) != 0 && c.server.shards().spreads(c.client.settings.db)) {
     c.fail("ERR Can not run script on cluster, 'no-cluster' flag is set.");
@@ -87,6 +100,7 @@ ScriptRun::ScriptRun(CommandContext& c, uint32_t flags, bool read_only_command, 
 
 ScriptRun::~ScriptRun() {
   if (suspends()) server_.scripting().over_shards.erase(place_);
+  server_.scripting().over_shards_bytes -= noted_bytes_;
   context.client.settings.db = db_;
   server_.scripting().running = nullptr;
 }
@@ -254,6 +268,20 @@ bool ScriptRun::reaches_out(const Command& command, std::span<const std::string_
     return false;
   return context.executor.rollback().insist() ||
          (!context.origin.nesting.changed && context.outer() == nullptr);
+}
+
+// Scripts may outgrow the bound together after they were admitted. One is ended only if admit()
+// would refuse it now, so that it does not do the same work again and again.
+void ScriptRun::note_memory(size_t bytes) {
+  if (!suspends()) return;
+  Scripting& all = server_.scripting();
+  const uint64_t others = all.over_shards_bytes - noted_bytes_;
+  const bool grows = bytes > std::exchange(noted_bytes_, bytes);
+  all.over_shards_bytes = others + bytes;
+  const ScriptRun* oldest = all.over_shards.front();
+  if (grows && oldest != this && others - oldest->noted_bytes_ > kMaxSuspendedBytes) {
+    request_->fail(kTooManyScripts);
+  }
 }
 
 std::string ScriptRun::call(std::span<const std::string_view> args, ReplyWriter& reply) {

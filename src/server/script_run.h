@@ -42,6 +42,7 @@ class ScriptRun final : public ScriptHost {
   std::optional<bool> permits(std::span<const std::string_view> args) const override;
   std::string_view interrupt() override;
   bool suspends() const override { return request_ != nullptr; }
+  void note_memory(size_t bytes) override;
   std::optional<int32_t> random_seed() const override;
   void kill();
 
@@ -75,6 +76,7 @@ class ScriptRun final : public ScriptHost {
   CrossShardRequest* const request_;       // null: the script is at one shard
   std::string kept_name_;                  // The script may be flushed while it is suspended.
   std::list<ScriptRun*>::iterator place_;  // in Scripting::over_shards
+  size_t noted_bytes_ = 0;                 // in Scripting::over_shards_bytes
   int64_t ends_ns_;                        // 0: never
   int64_t runs_since_ns_ = start_ns;       // without being suspended
   const int db_;                           // of the caller: a SELECT holds until the script ends

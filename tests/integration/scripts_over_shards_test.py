@@ -8,7 +8,7 @@ import json
 import pytest
 from fixtures import chance
 from fixtures.cluster import STEADY, Cluster
-from fixtures.harness import Server, check, check_equal, main, wait_for
+from fixtures.harness import Server, check, check_equal, info, main, wait_for
 
 ENDLESS = "while true do pcall(redis.call, 'incr', KEYS[2]) end"
 # This script runs the commands in its first argument, and returns their replies.
@@ -286,6 +286,30 @@ def test_a_script_that_has_written_goes_on_when_memory_is_full():
         for n in range(1, 61):
             c("SET", f"{{b}}{n}", "x" * 900_000)
         check_equal(c("EVAL", fills, 2, "a", "b"), None)
+
+
+def test_suspended_scripts_share_a_bound_of_memory():
+    """Each keeps 100 MB until the test makes a key that KEYS can see."""
+    holds = """local part, kept = string.rep('x', 1e6), {}
+        for i = 1, 100 do kept[i] = part .. i end
+        while #redis.call('keys', 'go') == 0 do end
+        return redis.call('incr', KEYS[2])"""
+    counts = ("EVAL", "return redis.call('incr', KEYS[2])", 2, "a", "b")
+    with Cluster(STEADY, "gateway.retry_ms=200", coordinators=1, gateways=1, shards=3) as cluster, \
+            contextlib.ExitStack() as stack:
+        cluster.healthy()
+        c, *clients = [stack.enter_context(cluster.client("g1", timeout=60)) for _ in range(5)]
+        nodes = [stack.enter_context(cluster.client(s, timeout=60)) for s in cluster.storage()]
+        wait_for("the map", lambda: c("MGET", "a", "b"))
+        for n, client in enumerate(clients, 1):
+            check_equal(c(*counts), n)
+            client.send("EVAL", holds, 2, f"{{a}}{n}", f"{{b}}{n}")
+            wait_for("its memory", lambda least=n * 1e8: any(
+                int(info(node)["used_memory_lua"]) > least for node in nodes))
+        check("Too many scripts" in c.error(*counts), "the error of a further script")
+        c("SET", "go", 1)
+        check_equal([client.read() for client in clients], [1] * 4)
+        check_equal(c(*counts), 5)
 
 
 def test_only_a_scripts_own_time_counts_towards_its_limit():

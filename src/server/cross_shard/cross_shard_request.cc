@@ -247,9 +247,7 @@ CrossShardRequest::Reply CrossShardRequest::run_script(const Command& command,
                                                        std::span<const std::string_view> args) {
   constexpr size_t kMostScripts = 1024;  // of a node
   if (script_ == nullptr) {
-    if (host_.scripting.over_shards.size() >= kMostScripts) {
-      fail("TRYAGAIN Too many scripts over several shards are under way at this node");
-    }
+    if (host_.scripting.over_shards.size() >= kMostScripts) fail(kTooManyScripts);
     const uint64_t version =
         host_.scripting.scripts().flushes() + context_.keyspace().catalog().libraries_version();
     if (std::exchange(code_version_, version).value_or(version) != version) {

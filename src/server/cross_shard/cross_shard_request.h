@@ -23,6 +23,9 @@
 
 namespace holdfast {
 
+inline constexpr std::string_view kTooManyScripts =
+    "TRYAGAIN Too many scripts over several shards are under way at this node";
+
 // Whether a transaction or script over several shards may have this command.
 bool can_run_over_shards(const Command& command, const ServerHooks& node);
 

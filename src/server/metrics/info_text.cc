@@ -87,7 +87,8 @@ void script_figures(const FigureSource& s, MetricSheet& t) {
       scripting.functions(shard->keyspace()).sync();
     functions = scripting.known_functions(shard->keyspace());
   }
-  const uint64_t eval = scripts == nullptr ? 0 : scripts->lua_bytes();
+  const uint64_t eval =
+      scripts == nullptr ? 0 : scripts->lua_bytes() + s.server->scripting().over_shards_bytes;
   const uint64_t function = functions == nullptr ? 0 : functions->lua_bytes();
   const uint64_t eval_code = scripts == nullptr ? 0 : scripts->script_bytes();
   const uint64_t function_code = functions == nullptr ? 0 : functions->code_bytes();

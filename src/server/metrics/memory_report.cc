@@ -50,6 +50,7 @@ WorkMemory work_memory(Server& server) {
   }
   if (server.scripting().known_scripts() != nullptr)
     work.scripts += server.scripting().known_scripts()->lua_bytes();
+  work.scripts += server.scripting().over_shards_bytes;
   const auto add = [&work](const std::string&, const Device& device) {
     const Shard& shard = device.shard();
     work.devices += shard.replica()->core().tail().memory() + shard.checkpoint().memory();
