@@ -93,6 +93,7 @@ bool take_term(CommandContext& c, size_t i, FollowerTerms* terms) {
     terms->wants_whole = terms->wants_whole || c.is(i + 1, "whole");
     terms->notes = terms->notes || c.is(i + 1, "notes");
     terms->continuous = terms->continuous || c.is(i + 1, "continuous");
+    terms->moves = terms->moves || c.is(i + 1, "moves");
   } else if (c.is(i, "rdb-only")) {
     terms->copy_only = value == "1";
   } else if (c.is(i, "rdb-filter-only")) {
@@ -100,7 +101,7 @@ bool take_term(CommandContext& c, size_t i, FollowerTerms* terms) {
   } else if (c.is(i, "shard")) {
     is_number = parse_number(value, &terms->shard.emplace()) == std::errc();
   } else if (c.is(i, "behind")) {
-    if (parse_position(value, &terms->behind)) return true;
+    if (parse_position(value, &terms->behind.emplace())) return true;
     c.fail("ERR an entry is EPOCH:SEQ:CRC");
     return false;
   } else if (c.is(i, "version")) {  // Only Valkey sends it, as in "9.1.0".
@@ -197,7 +198,7 @@ void psync(CommandContext& c) {
   if (!may_be_followed(c)) return;
   if (c.argc() > 3 && c.is(3, "FAILOVER")) return take_over(c);
   Follower& follower = follower_of(session_of(c));
-  if (follower.terms.behind.seq != 0) {
+  if (follower.terms.behind) {
     const std::string id = new_stream_id(c.server.random());
     if (!follower.go_on_behind(*wanted_shards(c).front(), id)) return copy_to(c);
     c.server.followers().add(session_of(c).follower, c.client.id());

@@ -61,6 +61,7 @@ void CommittedCommands::set_copy(std::shared_ptr<const RdbExport> copy) {
   copied_at_ = shard_.last_seq();
   completes_copy_ = copy_ != nullptr && wanted_.libraries;  // once, of several shards
   whole_ = false;
+  note_holdings(shard_.keyspace().catalog().holdings());
   for (const auto& [attempt, record] : shard_.keyspace().catalog().transactions()) {
     note_transaction(attempt, record);
   }
@@ -75,11 +76,12 @@ void CommittedCommands::note_place(int64_t now_ms, std::string* out) const {
 
 std::string_view CommittedCommands::lost() const {
   if (!log_.lost().ok()) return "the log does not reach back to what it has";
-  return shard_.keyspace().catalog().shaped_at() != shaped_at_ ? "slots have changed hands" : "";
+  const bool reshaped = shard_.keyspace().catalog().shaped_at() != shaped_at_;
+  return reshaped && !wanted_.moves ? "slots have changed hands" : "";
 }
 
 void CommittedCommands::take(size_t most, int* db, std::string* out) {
-  if (completes_copy_ && wanted_.notes) note_slots(shard_.keyspace(), out);
+  if (completes_copy_ && wanted_.notes && !wanted_.moves) note_slots(shard_.keyspace(), out);
   if (std::exchange(completes_copy_, false) && !copy_->expiries().empty()) {
     warn_of_expiry(out);
     out->append(copy_->expiries());
@@ -92,6 +94,7 @@ void CommittedCommands::take(size_t most, int* db, std::string* out) {
   });
   if (whole_ || at() < copied_at_) return;
   copy_ = nullptr;
+  emptied_.clear();
   whole_ = true;
   if (wanted_.notes) out->append("#WHOLE\r\n");
 }
@@ -114,12 +117,18 @@ void CommittedCommands::take_entry(const EntryHeader& header, std::string_view e
 int CommittedCommands::put(const Effect& effect, Seq seq, int* db) {
   switch (effect.type) {
     case EffectType::kRemember:
-    case EffectType::kHold:
     case EffectType::kFeeds:
     case EffectType::kShare:
-    case EffectType::kEmptyDb:
-    case EffectType::kEmpty:  // slots that moved away, or a flush that no follower reads
       return 0;
+    case EffectType::kHold: {
+      Holdings holdings;
+      HF_ASSERT(Holdings::decode(effect.value, &holdings));
+      if (seq > copied_at_) note_holdings(holdings);
+      return 0;
+    }
+    case EffectType::kEmptyDb:
+    case EffectType::kEmpty:  // slots that move, or a flush that no other follower reads
+      return wanted_.moves ? empty_slots(effect, seq, db) : 0;
     case EffectType::kPutTransaction: {
       std::string_view attempt, record;
       HF_ASSERT(parse_library_image(effect.value, &attempt, &record));
@@ -182,6 +191,33 @@ void CommittedCommands::note_transaction(std::string_view attempt, std::string_v
   }
 }
 
+// Each range has a line of its own, and an empty line ends them.
+void CommittedCommands::note_holdings(const Holdings& holdings) {
+  if (!wanted_.moves || !holdings.known) return;
+  SlotSet served;
+  for (const HeldSlots& held : holdings.slots) served |= slot_set({held.slots});
+  std::string notes;
+  if (const MovePart& part = holdings.part; part.role == MovePart::kGives) {
+    served &= ~slot_set({part.slots});
+    notes = "#HOLDS:" + slots_text({part.slots}) + ">" + std::to_string(part.other) + "\r\n";
+  }
+  for (const SlotRange& range : ranges_of(served))
+    notes += "#HOLDS:" + slots_text({range}) + "\r\n";
+  notes += "#HOLDS:\r\n";
+  if (std::exchange(noted_holdings_, notes) != notes) notes_ += notes;
+}
+
+// Redis has no command that empties slots. Any database but the first is emptied as a whole.
+int CommittedCommands::empty_slots(const Effect& effect, Seq seq, int* db) {
+  const std::optional<SlotRange> slots = emptied_slots(effect, effect.db);
+  const Effect flush = Effect::flush_db(effect.db);
+  if (!slots || has(flush, seq)) return 0;
+  if (copy_ != nullptr) emptied_.emplace_back(effect.db, *slots);
+  if (effect.db != 0) return put(flush, seq, db);
+  commands_.append("#EMPTY:").append(slots_text({*slots})).append("\r\n");
+  return 0;
+}
+
 // Appends the warning, unless this follower has had it.
 bool CommittedCommands::warn_of_expiry(std::string* out) {
   if (std::exchange(warned_, true)) return false;
@@ -189,10 +225,14 @@ bool CommittedCommands::warn_of_expiry(std::string* out) {
   return true;
 }
 
-// What is on its way from or to another shard is nobody's business, either.
+// Keys on their way from or to another shard concern only a reader that follows moves.
 bool CommittedCommands::has(const Effect& effect, Seq seq) const {
-  if (effect.type != EffectType::kFlushDb && shard_.keyspace().hides(effect.db, effect.key.slot))
-    return true;
+  if (effect.type != EffectType::kFlushDb) {
+    if (!wanted_.moves && shard_.keyspace().hides(effect.db, effect.key.slot)) return true;
+    for (const auto& [db, slots] : emptied_) {
+      if (db == effect.db && slots.has(effect.key.slot)) return false;
+    }
+  }
   return copy_ != nullptr && copy_->shows(shard_, effect, seq);
 }
 

@@ -5,13 +5,15 @@
 //   #AT:EPOCH:SEQ:CRC:CLOCK     what follows is of this entry
 //   #UPTO:EPOCH:SEQ:CRC:CLOCK   all up to this entry has come, which is what there was at that time
 //   #WHOLE                      so it is from here on: a copy's keys are of several moments
-// Further notes tell of transactions over several shards (docs/internals/ONDISK.md).
+// Further notes tell of moves, and of transactions over several shards (docs/internals/ONDISK.md).
 //
 // Threads: the reactor's.
 #pragma once
 
 #include <memory>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "replica/log_reader.h"
 #include "server/sync/effect_commands.h"
@@ -24,6 +26,7 @@ struct CommandsWanted {
   bool libraries = true;       // and indexes, which all shards of a server have alike
   bool notes = false;
   FollowerModules* modules = nullptr;  // see EffectCommands
+  bool moves = false;  // The keys of moving slots come too, and notes say which slots count.
 };
 
 class CommittedCommands {
@@ -55,6 +58,8 @@ class CommittedCommands {
   void take_entry(const EntryHeader& header, std::string_view entry, int* db, std::string* out);
   int put(const Effect& effect, Seq seq, int* db);
   void note_transaction(std::string_view attempt, std::string_view record);
+  void note_holdings(const Holdings& holdings);
+  int empty_slots(const Effect& effect, Seq seq, int* db);
   int map_databases(std::string_view map);
   bool warn_of_expiry(std::string* out);
   bool has(const Effect& effect, Seq seq) const;
@@ -72,8 +77,11 @@ class CommittedCommands {
   bool completes_copy_ = false;
   bool whole_ = true;
   Seq begun_at_;
+  // Slots that were emptied while the copy was made. What the copy has of them does not count.
+  std::vector<std::pair<DbId, SlotRange>> emptied_;
+  std::string noted_holdings_;
   std::string commands_;  // of one entry
-  std::string notes_;     // on transactions: those of one entry, or those that a copy found open
+  std::string notes_;     // those of one entry, or those on what a copy found
 };
 
 }  // namespace holdfast

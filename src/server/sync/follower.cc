@@ -30,17 +30,21 @@ void Follower::go_on(std::vector<Shard*> shards, std::string id, uint64_t offset
 }
 
 bool Follower::go_on_behind(Shard& shard, std::string id) {
-  const Seq seq = terms.behind.seq;
-  const LogTail& tail = shard.replica()->core().tail();
-  const Keyspace& keyspace = shard.keyspace();
-  const bool kept = seq != 0 && seq >= tail.base().seq && seq <= shard.commit_seq() &&
-                    seq >= keyspace.catalog().mapped_at() && seq >= keyspace.catalog().shaped_at();
-  if (!kept) return false;
-  const Result<LogPosition> at = tail.position(seq);
-  if (!at.ok() || at.value() != terms.behind) return false;
   shards_ = {&shard};
+  if (!terms.behind) return false;
+  const LogPosition behind = *terms.behind;
+  const LogTail& tail = shard.replica()->core().tail();
+  const Catalog& catalog = shard.keyspace().catalog();
+  // A shard that has joined a cluster begins empty, so a backup can follow it without a copy.
+  const bool kept = behind.seq >= tail.base().seq && behind.seq <= shard.commit_seq() &&
+                    behind.seq >= catalog.mapped_at() &&
+                    (follows_moves() || (behind.seq != 0 && behind.seq >= catalog.shaped_at()));
+  // A reader that follows moves must not be left without the keys that are on their way.
+  if (!kept || (terms.moves && !follows_moves() && catalog.holdings().known)) return false;
+  const Result<LogPosition> at = tail.position(behind.seq);
+  if (!at.ok() || at.value() != behind) return false;
   id_ = std::move(id);
-  follow_log(shard, terms.behind);
+  follow_log(shard, behind);
   state_ = State::kStreams;
   return true;
 }
@@ -48,7 +52,13 @@ bool Follower::go_on_behind(Shard& shard, std::string id) {
 void Follower::follow_log(Shard& shard, const LogPosition& behind) {
   logs_.push_back(std::make_unique<CommittedCommands>(
       shard, behind,
-      CommandsWanted{knows_expiries(), &shard == shards_.front(), terms.notes, &modules}));
+      CommandsWanted{knows_expiries(), &shard == shards_.front(), terms.notes, &modules,
+                     follows_moves()}));
+}
+
+// Older releases cannot restore such a backup, so it waits until the upgrade is finished.
+bool Follower::follows_moves() const {
+  return terms.moves && terms.notes && shards_.front()->engine().info().allows(StoreFormat::kOf02);
 }
 
 bool Follower::work(ClientConn& client, int64_t now_ms) {
@@ -109,6 +119,7 @@ bool Follower::begin_copy(ClientConn& client) {
   copy_ = std::make_shared<RdbExport>(terms.keys ? shards_ : std::vector<Shard*>(), libraries,
                                       dialect());
   copy_->suit(modules);
+  if (follows_moves()) copy_->include_moving_keys();
   if (!terms.copy_only) copy_->brake_writers();
   if (terms.reads_to_mark) {
     client.output.append("$EOF:" + id_ + "\r\n");

@@ -30,20 +30,21 @@ namespace holdfast {
 
 // What it says of itself before it asks for anything (REPLCONF).
 struct FollowerTerms {
-  std::string host;                   // empty: where it comes from
-  uint16_t port = 0;                  // where it listens
-  bool copy_only = false;             // it goes when it has the copy
-  bool keys = true;                   // the copy has them
-  bool functions = true;              // likewise
-  bool reads_to_mark = false;         // it needs no length of the copy
-  bool fields_expire = false;         // it surely knows hashes whose fields do
-  bool valkey_9 = false;              // it reads the files of Valkey 9
-  bool wants_whole = false;           // its copy is to end at one moment (State::kCompletes)
-  bool silent = false;                // it never says how far it is
-  bool notes = false;                 // it keeps what it is sent (CommittedCommands)
-  bool continuous = false;            // it is `holdfast backup --follow`
-  std::optional<ShardId> shard = {};  // it wants that one only, of several
-  LogPosition behind;                 // it has all up to this entry of that
+  std::string host;                        // empty: where it comes from
+  uint16_t port = 0;                       // where it listens
+  bool copy_only = false;                  // it goes when it has the copy
+  bool keys = true;                        // the copy has them
+  bool functions = true;                   // likewise
+  bool reads_to_mark = false;              // it needs no length of the copy
+  bool fields_expire = false;              // it surely knows hashes whose fields do
+  bool valkey_9 = false;                   // it reads the files of Valkey 9
+  bool wants_whole = false;                // its copy is to end at one moment (State::kCompletes)
+  bool silent = false;                     // it never says how far it is
+  bool notes = false;                      // it keeps what it is sent (CommittedCommands)
+  bool continuous = false;                 // it is `holdfast backup --follow`
+  bool moves = false;                      // it understands the notes on slots that move
+  std::optional<ShardId> shard = {};       // it wants that one only, of several
+  std::optional<LogPosition> behind = {};  // it has all up to this entry of that
 };
 
 class Follower {
@@ -123,6 +124,7 @@ class Follower {
   // Of fields of hashes, surely. What is kept may be read by a Redis 7.0 one day.
   bool knows_expiries() const { return terms.fields_expire && !terms.notes; }
   RdbDialect dialect() const;
+  bool follows_moves() const;
   bool more_to_send() const;
   uint64_t log_bytes() const;
   bool begin_copy(ClientConn& client);

@@ -132,8 +132,7 @@ bool RdbExport::shows(const Shard& shard, const Effect& effect, Seq seq) const {
 
 ShardReader::Verdict RdbExport::put(Shard& shard, DbId db, const Object& object) {
   using enum ShardReader::Verdict;
-  // A hidden key is on its way from or to another shard.
-  if (shard.keyspace().hides(db, slot_of(object.key()))) return kTaken;
+  if (!includes_moving_ && shard.keyspace().hides(db, slot_of(object.key()))) return kTaken;
   if (modules_ != nullptr && modules_->need(object.type()) == FollowerModules::Support::kMissing) {
     return kTaken;
   }

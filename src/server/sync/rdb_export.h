@@ -38,6 +38,8 @@ class RdbExport {
   void brake_writers();
   // Leaves out the values whose module the reader lacks, because one would make it reject the file.
   void suit(FollowerModules& modules) { modules_ = &modules; }
+  // Includes the keys that are on their way from or to another shard.
+  void include_moving_keys() { includes_moving_ = true; }
   // Appends the next part, of up to about kPartBytes; false: that was the last. Throws
   // ValueUnreadable.
   bool take(std::string* out);
@@ -87,6 +89,7 @@ class RdbExport {
   size_t shard_ = 0;
   std::optional<Large> large_;  // the key that was read last
   FollowerModules* modules_ = nullptr;
+  bool includes_moving_ = false;
   bool waits_ = false;
   bool spoilt_ = false;
   std::string part_, expiries_;
