@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "cli/backup/backup_files.h"
+#include "cli/backup/backup_writer.h"
 #include "tests/support/sim/sim_disk.h"
 
 namespace {
@@ -15,7 +15,7 @@ using namespace holdfast;
 
 std::string written(std::string_view stream, size_t part) {
   SimDisk disk(1);
-  BackupWriter writer(disk);
+  BackupWriter writer(std::make_unique<PartFiles>(disk));
   if (!disk.make_directory("b").ok() || !save_shards(disk, "b", {{0, {0}}}).ok() ||
       !writer.begin("b/shard-0/1").ok())
     std::abort();
@@ -28,7 +28,7 @@ std::string written(std::string_view stream, size_t part) {
   std::string text = disk.read_file("b/shard-0/1/appendonly.aof.1.incr.aof").value();
   // A whole part is no backup yet if its log says that it lacks some of the slots.
   const bool found = find_backup(disk, "b").ok();
-  const bool names_slots = text.find("#SLOTS:") != std::string::npos;
+  const bool names_slots = text.find("#SLOTS:") != text.npos || text.find("#HOLDS:") != text.npos;
   if (found ? !writer.whole() : writer.whole() && !names_slots) std::abort();
   return text + (status.ok() ? "" : status.message());
 }

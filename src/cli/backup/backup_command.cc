@@ -1,9 +1,10 @@
-// `holdfast backup`: see tools.h.
+// `holdfast backup`: see backup_commands.h.
 
 #include <poll.h>
 
 #include <algorithm>
 #include <csignal>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <set>
@@ -11,7 +12,10 @@
 
 #include "base/clock.h"
 #include "base/io/real_disk.h"
-#include "cli/backup/backup_files.h"
+#include "cli/backup/archive_reader.h"
+#include "cli/backup/archive_writer.h"
+#include "cli/backup/backup_commands.h"
+#include "cli/backup/backup_destination.h"
 #include "cli/backup/backup_origin.h"
 #include "cli/backup/backup_shared.h"
 #include "cli/backup/moment.h"
@@ -21,7 +25,6 @@
 #include "cli/shard_finder.h"
 #include "cli/shared_copy.h"
 #include "cli/tool_output.h"
-#include "cli/tools.h"
 
 namespace holdfast {
 namespace {
@@ -33,8 +36,9 @@ constexpr int64_t kLookForShardsNs = 5 * kNsPerSecond;
 
 class Backup {
  public:
-  explicit Backup(const BackupCommand& command, Credentials credentials)
+  Backup(const BackupCommand& command, Credentials credentials, BackupDestination& destination)
       : command_(command),
+        destination_(destination),
         credentials_(credentials),
         finder_(command.server, std::move(credentials)) {}
 
@@ -47,18 +51,20 @@ class Backup {
     int64_t begun_ms = 0;  // the newer one
   };
 
+  Status until_it_works(const std::function<Status()>& attempt);
   Status begin();
+  Status record();
   Result<std::vector<ShardFinder::Found>> find();
   Status save_shared(const Address& primary);
   Result<Address> primary(ShardId shard);
   Status list_shards();
   Status look_for_shards();
-  std::unique_ptr<ShardBackup> start(ShardId shard, std::optional<BackupPart> part);
+  std::unique_ptr<ShardBackup> start(ShardId shard, std::optional<BackupPart> part,
+                                     int64_t absent_ms = 0);
   Status look();
   Status look_at(Pulled& shard);
   Status end_at_one_moment();
   bool done();
-  Status check_complete();
   Status what_lacks(const ShardBackup& shard) const;
   std::string worst_problem() const;
   Status wait_out(const std::string& problem);
@@ -66,31 +72,66 @@ class Backup {
   void prune();
 
   const BackupCommand command_;
+  BackupDestination& destination_;
   const Credentials credentials_;
   ShardFinder finder_;
   RealDisk disk_;
   RealClock clock_;
-  std::unique_ptr<File> lock_;
   std::vector<Pulled> shards_;
   std::vector<BackupShards> listed_;
   int64_t as_of_ms_ = 0;  // what there was when shards were looked for last
   int64_t looked_ns_ = 0;
+  int64_t found_ms_ = 0;  // when there were no other shards than those that were found last
   int64_t begun_ns_ = 0;
   std::string problem_;  // that was told
   int64_t told_ns_ = 0;
-  int64_t denied_ns_ = 0;     // since when the server denies access; 0: it does not
-  std::string look_problem_;  // why the last look for shards failed
-  uint64_t size_ = 0;         // of the copies, estimated; 0: not known
-  int64_t ends_ms_ = 0;       // all shards are whole: there is a backup of that moment
+  int64_t denied_ns_ = 0;           // since when the server denies access; 0: it does not
+  std::string look_problem_;        // why the last look for shards failed
+  uint64_t size_ = 0;               // of the copies, estimated; 0: not known
+  int64_t ends_ms_ = 0;             // all shards are whole: there is a backup of that moment
+  bool resumes_ = command_.follow;  // It goes on with the parts that are there.
   int64_t pruned_ns_ = 0;
   bool warned_of_shared_ = false;
   ProgressLine progress_{.shown_ns = 0};
 };
 
+// Each shard's part can be whole while slots that were just changing hands are in none of them. A
+// single backup then goes on to a later moment.
 Status Backup::run() {
+  constexpr int kAttempts = 5;
+  Status status = until_it_works([this] { return destination_.open(); });
+  for (int attempt = 0; attempt < kAttempts; ++attempt) {
+    if (status.ok()) status = begin();
+    if (status.ok()) status = record();
+    if (status.ok() && !command_.follow) status = destination_.flush();
+    if (!status.ok() || command_.follow) return status;
+    const Result<FoundBackup> found = destination_.find();
+    if (!found.ok() && found.status().code() != Code::kInvalid) return found.status();
+    if (found.ok() && parts_at(found.value(), ends_ms_).ok()) return {};
+    shards_.clear();
+    ends_ms_ = 0;
+    resumes_ = true;
+  }
+  return Status::unavailable("slots moved during the backup, so it lacks some; run it again");
+}
+
+// A continuous backup waits for a server or a store that is away. A single one waits only for a
+// primary, which a shard lacks while it joins or fails over.
+Status Backup::until_it_works(const std::function<Status()>& attempt) {
+  const int64_t gives_up_ns = clock_.mono_ns() + 10 * kNsPerSecond;
+  for (;; ::poll(nullptr, 0, kServerAgainMs)) {
+    const Status status = attempt();
+    const bool is_brief = status.message().find("no primary") != std::string::npos;
+    const bool waits = command_.follow || (is_brief && clock_.mono_ns() < gives_up_ns);
+    if (status.code() != Code::kUnavailable || !waits || interrupted != 0) return status;
+    if (const Status goes_on = wait_out(status.message()); !goes_on.ok()) return goes_on;
+  }
+}
+
+Status Backup::record() {
   constexpr int kLookMs = 50;
-  if (const Status begun = begin(); !begun.ok()) return begun;
   while (interrupted == 0) {
+    if (const Status worked = destination_.work(); !worked.ok()) return worked;
     if (const Status looked = look(); !looked.ok()) return looked;
     if (done()) break;
     if (const Status waits = wait_out(worst_problem()); !waits.ok()) return waits;
@@ -103,15 +144,7 @@ Status Backup::run() {
     const Status written = shard.now->end();  // what it has
     if (ended.ok()) ended = written.ok() ? lacks : written;
   }
-  return ended.ok() && !command_.follow ? check_complete() : ended;
-}
-
-// Each shard's part can be whole while slots that moved are in none of them.
-Status Backup::check_complete() {
-  const Result<FoundBackup> found = find_backup(disk_, command_.directory);
-  if (!found.ok() && found.status().code() != Code::kInvalid) return found.status();
-  if (found.ok() && parts_at(found.value(), ends_ms_).ok()) return {};
-  return Status::unavailable("slots moved during the backup, so it lacks some; run it again");
+  return ended;
 }
 
 // Of one that is ended by a signal, or has done all.
@@ -129,46 +162,47 @@ Status Backup::what_lacks(const ShardBackup& shard) const {
 }
 
 Status Backup::begin() {
-  if (const Status made = disk_.make_directory(command_.directory); !made.ok()) return made;
-  auto lock = disk_.open(command_.directory + "/lock", {.create = true, .exclusive = true});
-  if (!lock.ok()) return lock.status();
-  lock_ = std::move(lock.value());
-  auto found = find();
-  for (; !found.ok() && command_.follow && interrupted == 0; found = find()) {
-    if (found.status().code() == Code::kInvalid) break;
-    if (const Status waits = wait_out(found.status().message()); !waits.ok()) return waits;
-    ::poll(nullptr, 0, kServerAgainMs);
-  }
-  if (!found.ok()) return found.status();
-  begun_ns_ = clock_.mono_ns();
-  size_ = finder_.data_bytes(found.value());
-  remove_unfinished(disk_, command_.directory);
-  const Result<FoundBackup> before = find_backup(disk_, command_.directory);
+  std::vector<ShardFinder::Found> shards;
+  const Status reached = until_it_works([&] {
+    const auto found = find();
+    if (found.ok()) shards = found.value();
+    const bool lasts = found.ok() || found.status().code() == Code::kInvalid;
+    return lasts ? found.status() : Status::unavailable(found.status().message());
+  });
+  if (!reached.ok()) return reached;
+  begun_ns_ = looked_ns_ = clock_.mono_ns();
+  size_ = finder_.data_bytes(shards);
+  const Result<FoundBackup> before = destination_.find();
   if (!before.ok() && before.status().code() == Code::kCorrupt) return before.status();
   if (before.ok()) {
     listed_ = before.value().shards;
     as_of_ms_ = newest_moment(before.value());
   }
-  for (const ShardFinder::Found& one : found.value()) {
+  for (const ShardFinder::Found& one : shards) {
     std::optional<BackupPart> last;
     for (const BackupPart& part : before.ok() ? before.value().parts : std::vector<BackupPart>()) {
-      if (command_.follow && part.shard == one.shard) last = part;
+      if (resumes_ && part.shard == one.shard) last = part;
     }
     const int64_t begun_ms = last ? last->points.front().clock_ms : clock_.wall_ms();
-    shards_.push_back({start(one.shard, std::move(last)), nullptr, begun_ms});
+    shards_.push_back({start(one.shard, std::move(last), as_of_ms_), nullptr, begun_ms});
   }
   return list_shards();
 }
 
 // The shards. kInvalid: the directory belongs to another server.
 Result<std::vector<ShardFinder::Found>> Backup::find() {
+  const int64_t asked_ms = clock_.wall_ms();
   auto found = finder_.find();
   if (!found.ok()) return found;
   const Result<BackupOrigin> origin = ask_origin(found.value(), credentials_);
   if (!origin.ok()) return Status::unavailable(origin.status().message());
-  Status noted = note_origin(disk_, command_.directory, origin.value(), clock_.wall_ms());
+  const std::string& directory = destination_.directory();
+  Status noted = check_origin(disk_, directory, origin.value(), command_.directory);
+  if (noted.ok()) noted = note_origin(disk_, directory, origin.value(), clock_.wall_ms());
   if (noted.ok()) noted = save_shared(found.value().front().primary);
-  return noted.ok() ? found : noted;
+  if (!noted.ok()) return noted;
+  found_ms_ = asked_ms;
+  return found;
 }
 
 // An older server shares nothing, so its backup lacks nothing.
@@ -177,7 +211,8 @@ Status Backup::save_shared(const Address& primary) {
   const Status connected = client.connect(primary.host, primary.port);
   if (!connected.ok()) return Status::unavailable(connected.message());
   const Result<SharedState> state = ask_shared(client);
-  if (state.ok()) return note_shared(disk_, command_.directory, state.value(), clock_.wall_ms());
+  if (state.ok())
+    return note_shared(disk_, destination_.directory(), state.value(), clock_.wall_ms());
   if (state.status().code() == Code::kUnavailable) return state.status();
   if (state.status().code() == Code::kInvalid && !std::exchange(warned_of_shared_, true)) {
     std::fputs("shared users and settings are left out: the user needs +share|list +acl|list\n",
@@ -194,7 +229,8 @@ Result<Address> Backup::primary(ShardId shard) {
   if (!address.ok() || !command_.follow) return address;
   const Result<BackupOrigin> origin = ask_origin({{shard, address.value()}}, credentials_);
   if (!origin.ok()) return origin.status();
-  const Status same = check_origin(disk_, command_.directory, origin.value());
+  const Status same =
+      check_origin(disk_, destination_.directory(), origin.value(), command_.directory);
   return same.ok() ? address : same;
 }
 
@@ -205,12 +241,13 @@ Status Backup::list_shards() {
   std::ranges::sort(now.shards);
   if (!listed_.empty() && listed_.back().shards == now.shards) return {};
   listed_.push_back(std::move(now));
-  return save_shards(disk_, command_.directory, listed_);
+  return save_shards(disk_, destination_.directory(), listed_);
 }
 
 // Shards come and go while a cluster grows and shrinks.
 Status Backup::look_for_shards() {
   looked_ns_ = clock_.mono_ns();
+  const int64_t absent_ms = found_ms_;
   const auto found = find();
   look_problem_ = found.status().message();
   if (!found.ok()) return found.status().code() == Code::kInvalid ? found.status() : Status();
@@ -219,7 +256,7 @@ Status Backup::look_for_shards() {
   std::erase_if(shards_, [&](const Pulled& shard) { return !there.contains(shard.now->shard()); });
   for (const Pulled& shard : shards_) there.erase(shard.now->shard());
   for (const ShardId shard : there)
-    shards_.push_back({start(shard, {}), nullptr, clock_.wall_ms()});
+    shards_.push_back({start(shard, {}, absent_ms), nullptr, clock_.wall_ms()});
   const Status listed = list_shards();
   int64_t oldest_ms = INT64_MAX;  // 0 while a shard's first copy is under way
   for (const Pulled& shard : shards_) oldest_ms = std::min(oldest_ms, shard.now->clock_ms());
@@ -227,13 +264,16 @@ Status Backup::look_for_shards() {
   return listed;
 }
 
-std::unique_ptr<ShardBackup> Backup::start(ShardId shard, std::optional<BackupPart> part) {
+// `absent_ms`: a time before the shard began, if this is its first part; 0: none is known.
+std::unique_ptr<ShardBackup> Backup::start(ShardId shard, std::optional<BackupPart> part,
+                                           int64_t absent_ms) {
+  const bool is_new = command_.follow && shard != 0 && !part;
   const std::string directory =
       shard_directory(command_.directory, shard) + "/" + moment_as_name(clock_.wall_ms());
   return std::make_unique<ShardBackup>(
-      disk_,
-      ShardBackup::Work{shard, [this, shard] { return primary(shard); }, credentials_,
-                        command_.bytes_per_second, command_.follow, directory, std::move(part)});
+      destination_, ShardBackup::Work{shard, [this, shard] { return primary(shard); }, credentials_,
+                                      command_.bytes_per_second, command_.follow, directory,
+                                      std::move(part), is_new ? absent_ms : 0});
 }
 
 Status Backup::look() {
@@ -244,13 +284,15 @@ Status Backup::look() {
       std::ranges::all_of(shards_, [](const Pulled& shard) { return shard.now->whole(); })) {
     for (const Pulled& shard : shards_) ends_ms_ = std::max(ends_ms_, shard.now->clock_ms());
     const Status exact = command_.follow || shards_.size() == 1 ? Status() : end_at_one_moment();
-    if (!exact.ok()) {
+    if (exact.code() == Code::kStale) {
+      ends_ms_ = looked_ns_ = 0;
+    } else if (!exact.ok()) {
       ends_ms_ += kYoungPartMs;
       std::fprintf(stderr, "the shards may be a few milliseconds apart in this backup: %s\n",
                    exact.message().c_str());
     }
   }
-  if (command_.follow && clock_.mono_ns() - looked_ns_ > kLookForShardsNs) {
+  if (clock_.mono_ns() - looked_ns_ > kLookForShardsNs) {
     if (const Status looked = look_for_shards(); !looked.ok()) return looked;
   }
   // Which reads the points of all parts.
@@ -279,19 +321,20 @@ Status Backup::look_at(Pulled& shard) {
 }
 
 // Clocks cannot tell the order of writes that follow each other closely, but a pause can.
+// kStale: the cluster has other shards by now.
 Status Backup::end_at_one_moment() {
   const auto found = finder_.find();
   if (!found.ok()) return found.status();
+  const auto is_there = [&](const Pulled& shard) {
+    return std::ranges::count(found.value(), shard.now->shard(), &ShardFinder::Found::shard) > 0;
+  };
+  if (found.value().size() != shards_.size() || !std::ranges::all_of(shards_, is_there)) {
+    return Status::stale("the cluster's shards have changed during the backup");
+  }
   std::vector<ShardBackup::Hold> held;
   for (Pulled& shard : shards_) held.push_back(shard.now->hold());
   const auto commits = commits_at_one_moment(found.value(), credentials_);
   if (!commits.ok()) return commits.status();
-  const auto has_commit = [&](const Pulled& shard) {
-    return commits.value().contains(shard.now->shard());
-  };
-  if (commits.value().size() != shards_.size() || !std::ranges::all_of(shards_, has_commit)) {
-    return Status::unavailable("the cluster's shards have changed during the backup");
-  }
   ends_ms_ = std::max(ends_ms_, clock_.wall_ms()) + 1;
   for (Pulled& shard : shards_) {
     shard.now->end_at({commits.value().at(shard.now->shard()), ends_ms_});
@@ -358,38 +401,50 @@ void Backup::tell_progress() {
   ProgressLine::show(line);
 }
 
-// A part may go when the next one of its shard reaches back far enough. The newest moment that
-// can be restored is kept, however old it is.
+// A part may go when the next one of its shard reaches back far enough, or when the shard has gone
+// long enough ago. The newest moment that can be restored is kept, however old it is.
 void Backup::prune() {
   pruned_ns_ = clock_.mono_ns();
-  const Result<FoundBackup> found = find_backup(disk_, command_.directory);
+  const Result<FoundBackup> found = destination_.find();
   if (!found.ok()) return;
   const int64_t oldest_ms =
       std::min(clock_.wall_ms() - command_.keep_s * 1000, newest_moment(found.value()));
-  prune_shared(disk_, command_.directory, oldest_ms);
+  prune_shared(disk_, destination_.directory(), oldest_ms);
   const std::vector<BackupPart>& parts = found.value().parts;
-  for (size_t i = 0; i + 1 < parts.size(); ++i) {
-    const BackupPart &part = parts[i], &next = parts[i + 1];
-    if (next.shard != part.shard || next.points.front().clock_ms > oldest_ms) continue;
-    remove_part(disk_, part);
+  const std::vector<ShardId>& shards = listed_.back().shards;
+  for (size_t i = 0; i < parts.size(); ++i) {
+    const BackupPart& part = parts[i];
+    const bool replaced = i + 1 < parts.size() && parts[i + 1].shard == part.shard &&
+                          parts[i + 1].points.front().clock_ms <= oldest_ms;
+    const bool gone =
+        std::ranges::count(shards, part.shard) == 0 && part.points.back().clock_ms < oldest_ms;
+    if (!replaced && !gone) continue;
+    destination_.remove(part);
     say("removed {}", part.directory);
   }
+}
+
+std::unique_ptr<BackupDestination> destination_of(Disk& disk, const std::string& place) {
+  if (!is_archive(disk, place)) return std::make_unique<BackupDirectory>(disk, place);
+  return std::make_unique<ArchiveWriter>(disk, open_object_store(disk, place), place);
 }
 
 }  // namespace
 
 ExitCode run_backup(const BackupCommand& command) {
+  RealDisk disk;
+  const std::unique_ptr<BackupDestination> destination = destination_of(disk, command.directory);
   const Result<Credentials> credentials = command.server.credentials();
   Status status = credentials.status();
   if (status.ok()) {
     for (const int signal : {SIGINT, SIGTERM}) std::signal(signal, [](int) { interrupted = 1; });
-    status = Backup(command, credentials.value()).run();
+    status = Backup(command, credentials.value(), *destination).run();
   }
+  if (const Status closed = destination->close(); status.ok()) status = closed;
   ProgressLine::clear();
-  RealDisk disk;
-  const Result<FoundBackup> found = find_backup(disk, command.directory);
+  const Result<FoundBackup> found = destination->find();
   if (found.ok() && status.code() != Code::kInvalid) {
-    for (const std::string& line : besides_at(disk, command.directory, INT64_MAX)) {
+    for (const std::string& line : besides_at(disk, destination->directory(), INT64_MAX)) {
       if (!line.starts_with("feed")) say("not included in the backup: {}", line);
     }
     say("{}: can be restored as of {}", command.directory,

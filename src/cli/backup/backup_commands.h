@@ -10,7 +10,8 @@
 namespace holdfast {
 
 // `holdfast backup`: copies what a running server, group or cluster has into a directory
-// (backup_files.h), and with --follow all that is written from then on.
+// (backup_files.h) or an archive (archive_format.h), and with --follow all that is written from
+// then on.
 struct BackupCommand {
   ServerChoice server;
   std::string directory;

@@ -17,41 +17,14 @@
 #include "base/text/parse_number.h"
 #include "cli/backup/aof_files.h"
 #include "cli/backup/moment.h"
+#include "options/option_lists.h"
 #include "store/effects/entry_text.h"
 #include "store/rdb/rdb_value.h"
 
 namespace holdfast {
 namespace {
 
-constexpr std::string_view kManifestText =
-    "file appendonly.aof.1.base.rdb seq 1 type b\n"
-    "file appendonly.aof.1.incr.aof seq 1 type i\n";
 constexpr const char* kShards = "/shards";
-
-std::string point_line(const BackupPoint& point) {
-  return fmt::format("{} {:016x} {} {}\n", point.bytes, point.crc, position_text(point.at),
-                     point.clock_ms);
-}
-
-// The last line may be torn; what follows a damaged one is of no use.
-std::vector<BackupPoint> read_points(std::string_view text) {
-  constexpr int kHex = 16;
-  std::vector<BackupPoint> points;
-  while (text.find('\n') != std::string_view::npos) {
-    std::istringstream words{std::string(text.substr(0, text.find('\n')))};
-    std::string bytes, crc, at, clock, more;
-    words >> bytes >> crc >> at >> clock;
-    BackupPoint point;
-    const bool whole = parse_number(std::string_view(bytes), &point.bytes) == std::errc() &&
-                       parse_number(std::string_view(crc), &point.crc, kHex) == std::errc() &&
-                       parse_position(at, &point.at) &&
-                       parse_number(std::string_view(clock), &point.clock_ms) == std::errc();
-    if (!whole || words >> more) break;
-    points.push_back(point);
-    text.remove_prefix(text.find('\n') + 1);
-  }
-  return points;
-}
 
 // Paths of what is there; none, if it is no directory.
 std::vector<std::string> list_in(Disk& disk, const std::string& directory) {
@@ -61,20 +34,6 @@ std::vector<std::string> list_in(Disk& disk, const std::string& directory) {
     paths.push_back((std::filesystem::path(directory) / name).string());
   }
   return paths;
-}
-
-std::vector<BackupShards> read_shards(std::string_view text) {
-  std::vector<BackupShards> found;
-  while (text.find('\n') != std::string_view::npos) {
-    std::istringstream words{std::string(text.substr(0, text.find('\n')))};
-    text.remove_prefix(text.find('\n') + 1);
-    BackupShards line;
-    if (!(words >> line.since_ms)) return {};
-    for (ShardId shard = 0; words >> shard;) line.shards.push_back(shard);
-    if (line.shards.empty() || !words.eof()) return {};
-    found.push_back(std::move(line));
-  }
-  return found;
 }
 
 std::set<ShardId> all_shards(const std::vector<BackupShards>& lines) {
@@ -132,7 +91,132 @@ Status verify_manifest(Disk& disk, const BackupPart& part) {
              : Status::corrupt(part.manifest() + " does not name the files of a backup");
 }
 
-// Reads the notes with which a log begins. If they are damaged, verify_part() says so.
+Status not_covered(const std::string& what) {
+  return Status::not_found("the backup" + what + " does not cover that time");
+}
+
+Status shard_not_covered(ShardId shard) {
+  return not_covered(shard == 0 ? "" : " of shard " + std::to_string(shard));
+}
+
+// Before a shard first says what it holds, no slot has moved, so the first change holds from the
+// start. REQUIRES: the part follows moves.
+template <typename IsReached>
+const BackupHolding& holding_of(const BackupPart& part, const IsReached& is_reached) {
+  const auto later = std::partition_point(part.changes.begin() + 1, part.changes.end(), is_reached);
+  return (later - 1)->holds.value();  // NOLINT(bugprone-unchecked-optional-access): see add()
+}
+
+bool knows_slots(const BackupPart& part) { return part.slots || part.follows_moves(); }
+
+// The part in that directory. None: it is not whole, or is being removed.
+Result<std::optional<BackupPart>> read_part(Disk& disk, ShardId shard,
+                                            const std::string& directory) {
+  BackupPart part{.shard = shard, .directory = directory};
+  const std::string points = part.points_file();
+  for (const std::string& file : {part.manifest(), points, part.copy(), part.log()}) {
+    if (!disk.exists(file)) return std::optional<BackupPart>();
+  }
+  const Result<std::string> text = disk.read_file(points);
+  if (!text.ok()) return text.status();
+  std::string_view lines = text.value();
+  if (lines.starts_with(kPointsWithHoldings)) lines.remove_prefix(kPointsWithHoldings.size());
+  if (lines.starts_with("version ")) {
+    return Status::corrupt(points + " was written by a newer holdfast: use that one");
+  }
+  const std::vector<BackupPoint> all = read_points(lines);
+  if (all.empty()) return Status::corrupt(points + " is damaged");
+  // Of a directory that was copied while a backup ran, the log may be older than the points.
+  const Result<std::unique_ptr<File>> log = disk.open(part.log(), {.read_only = true});
+  if (!log.ok()) return log.status();
+  const Result<uint64_t> size = log.value()->size();
+  if (!size.ok()) return size.status();
+  for (const BackupPoint& point : all) {
+    if (point.bytes <= size.value()) part.add(point);
+  }
+  if (part.points.empty()) return Status::corrupt(part.log() + " ends too early");
+  constexpr uint64_t kMaxSlotNotesBytes = 11 * kSlotCount;  // 20 for every other slot
+  std::string head(std::min(part.points.front().bytes, kMaxSlotNotesBytes), '\0');
+  if (const Status read = log.value()->read_at(0, head); !read.ok()) return read;
+  part.slots = read_slots(head);
+  return std::optional(std::move(part));
+}
+
+}  // namespace
+
+std::optional<BackupHolding> parse_holding(std::string_view text) {
+  BackupHolding holding;
+  for (const std::string_view word : kinds::split_words(text)) {
+    const size_t arrow = word.find('>');
+    const std::optional<SlotRange> range = parse_slots(word.substr(0, arrow));
+    if (!range) return std::nullopt;
+    (arrow == word.npos ? holding.served : holding.given).push_back(*range);
+    if (arrow != word.npos && parse_number(word.substr(arrow + 1), &holding.to) != std::errc()) {
+      return std::nullopt;
+    }
+  }
+  return holding;
+}
+
+void BackupPart::add(const BackupPoint& point) {
+  points.push_back(point);
+  if (point.holds && (changes.empty() || changes.back().holds != point.holds)) {
+    changes.push_back(point);
+  }
+}
+
+std::string points_text(std::span<const BackupPoint> points) {
+  std::string text;
+  for (const BackupPoint& point : points) {
+    text += fmt::format("{} {:016x} {} {}", point.bytes, point.crc, position_text(point.at),
+                        point.clock_ms);
+    if (point.holds) {
+      text += " holds";
+      for (const SlotRange& range : point.holds->given) {
+        text += fmt::format(" {}>{}", slots_text({range}), point.holds->to);
+      }
+      for (const SlotRange& range : point.holds->served) text += " " + slots_text({range});
+    }
+    text += '\n';
+  }
+  return text;
+}
+
+std::vector<BackupPoint> read_points(std::string_view text) {
+  constexpr int kHex = 16;
+  std::vector<BackupPoint> points;
+  while (text.find('\n') != std::string_view::npos) {
+    std::istringstream words{std::string(text.substr(0, text.find('\n')))};
+    std::string bytes, crc, at, clock, more, holding;
+    words >> bytes >> crc >> at >> clock >> more;
+    std::getline(words, holding);
+    BackupPoint point;
+    if (more == "holds") point.holds = parse_holding(holding);
+    const bool whole = parse_number(std::string_view(bytes), &point.bytes) == std::errc() &&
+                       parse_number(std::string_view(crc), &point.crc, kHex) == std::errc() &&
+                       parse_position(at, &point.at) &&
+                       parse_number(std::string_view(clock), &point.clock_ms) == std::errc();
+    if (!whole || (!more.empty() && !point.holds)) break;
+    points.push_back(std::move(point));
+    text.remove_prefix(text.find('\n') + 1);
+  }
+  return points;
+}
+
+std::vector<BackupShards> read_shards(std::string_view text) {
+  std::vector<BackupShards> found;
+  while (text.find('\n') != std::string_view::npos) {
+    std::istringstream words{std::string(text.substr(0, text.find('\n')))};
+    text.remove_prefix(text.find('\n') + 1);
+    BackupShards line;
+    if (!(words >> line.since_ms)) return {};
+    for (ShardId shard = 0; words >> shard;) line.shards.push_back(shard);
+    if (line.shards.empty() || !words.eof()) return {};
+    found.push_back(std::move(line));
+  }
+  return found;
+}
+
 std::optional<SlotSet> read_slots(std::string_view log) {
   constexpr std::string_view kName = "#SLOTS:";
   if (!log.starts_with(kName)) return std::nullopt;
@@ -146,54 +230,6 @@ std::optional<SlotSet> read_slots(std::string_view log) {
   return slot_set(ranges);
 }
 
-Status not_covered(const std::string& what) {
-  return Status::not_found("the backup" + what + " does not cover that time");
-}
-
-Status shard_not_covered(ShardId shard) {
-  return not_covered(shard == 0 ? "" : " of shard " + std::to_string(shard));
-}
-
-Status check_each_slot_once(const std::vector<BackupPart>& parts) {
-  SlotSet seen, twice;
-  for (const BackupPart& part : parts) {
-    twice |= seen & *part.slots;
-    seen |= *part.slots;
-  }
-  const SlotSet wrong = ~seen | twice;
-  return wrong.none() ? Status() : not_covered(" of slots " + slots_text(ranges_of(wrong)));
-}
-
-// The part in that directory. None: it is not whole, or is being removed.
-Result<std::optional<BackupPart>> read_part(Disk& disk, ShardId shard,
-                                            const std::string& directory) {
-  BackupPart part{.shard = shard, .directory = directory};
-  const std::string points = part.points_file();
-  for (const std::string& file : {part.manifest(), points, part.copy(), part.log()}) {
-    if (!disk.exists(file)) return std::optional<BackupPart>();
-  }
-  const Result<std::string> text = disk.read_file(points);
-  if (!text.ok()) return text.status();
-  part.points = read_points(text.value());
-  if (part.points.empty()) return Status::corrupt(points + " is damaged");
-  // Of a directory that was copied while a backup ran, the log may be older than the points.
-  const Result<std::unique_ptr<File>> log = disk.open(part.log(), {.read_only = true});
-  if (!log.ok()) return log.status();
-  const Result<uint64_t> size = log.value()->size();
-  if (!size.ok()) return size.status();
-  std::erase_if(part.points, [&](const BackupPoint& point) { return point.bytes > size.value(); });
-  if (part.points.empty()) return Status::corrupt(part.log() + " ends too early");
-  constexpr uint64_t kMaxSlotNotesBytes = 11 * kSlotCount;  // 20 for every other slot
-  std::string head(std::min(part.points.front().bytes, kMaxSlotNotesBytes), '\0');
-  if (const Status read = log.value()->read_at(0, head); !read.ok()) return read;
-  part.slots = read_slots(head);
-  return std::optional(std::move(part));
-}
-
-}  // namespace
-
-// --- reading ---
-
 Result<FoundBackup> find_backup(Disk& disk, const std::string& directory) {
   FoundBackup found;
   if (disk.exists(directory + kShards)) {
@@ -201,7 +237,6 @@ Result<FoundBackup> find_backup(Disk& disk, const std::string& directory) {
     if (!text.ok()) return text.status();
     found.shards = read_shards(text.value());
   }
-  if (found.shards.empty()) return Status::invalid("there is no backup in " + directory);
   for (const ShardId shard : all_shards(found.shards)) {
     for (const std::string& each : list_in(disk, shard_directory(directory, shard))) {
       Result<std::optional<BackupPart>> part = read_part(disk, shard, each);
@@ -209,8 +244,14 @@ Result<FoundBackup> find_backup(Disk& disk, const std::string& directory) {
       if (part.value()) found.parts.push_back(std::move(*part.value()));
     }
   }
-  if (newest_moment(found) == 0)
-    return Status::invalid("the backup in " + directory + " is not complete yet");
+  return if_restorable(std::move(found), directory);
+}
+
+Result<FoundBackup> if_restorable(FoundBackup found, const std::string& place) {
+  if (found.shards.empty()) return Status::invalid("there is no backup in " + place);
+  if (newest_moment(found) == 0) {
+    return Status::invalid("the backup in " + place + " is not complete yet");
+  }
   return found;
 }
 
@@ -248,7 +289,11 @@ void remove_part(Disk& disk, const BackupPart& part) {
 
 int64_t newest_moment(const FoundBackup& backup) {
   std::vector<int64_t> ends;
-  for (const BackupPart& part : backup.parts) ends.push_back(part.points.back().clock_ms);
+  for (const BackupPart& part : backup.parts) {
+    ends.push_back(part.points.back().clock_ms);
+    // Or right before slots went to a shard of which there is nothing yet.
+    for (const BackupPoint& change : part.changes) ends.push_back(change.clock_ms - 1);
+  }
   // Or right before other shards came, which are not whole yet.
   for (const BackupShards& line : backup.shards) ends.push_back(line.since_ms - 1);
   std::ranges::sort(ends, std::greater());
@@ -276,21 +321,51 @@ Result<std::vector<BackupPart>> parts_at(const FoundBackup& backup, int64_t mome
   }
   std::vector<BackupPart> found;
   for (const auto& [shard, part] : chosen) found.push_back(*part);
-  const auto has_slots = [](const BackupPart& part) { return part.slots.has_value(); };
-  const bool by_slots = !found.empty() && std::ranges::all_of(found, has_slots);
-  for (const ShardId shard : shards->shards) {
-    const bool comes_later = by_slots && !ended_ms.contains(shard);
-    if (!chosen.contains(shard) && !comes_later) return shard_not_covered(shard);
+  const auto reached = [=](size_t, const BackupPoint& at) { return at.clock_ms <= moment_ms; };
+  const Status whole = assign_slots(found, reached);
+  if (!found.empty() && std::ranges::all_of(found, knows_slots)) {
+    return whole.ok() ? Result(std::move(found)) : whole;
   }
-  if (by_slots) {
-    if (const Status whole = check_each_slot_once(found); !whole.ok()) return whole;
-  } else if (!chosen.contains(0)) {
+  for (const ShardId shard : shards->shards) {
+    if (!chosen.contains(shard)) return shard_not_covered(shard);
+  }
+  const auto has_moved = [&](const BackupPart& part) {
+    return part.changes.size() > 1 && reached(0, part.changes[1]);
+  };
+  if (std::ranges::any_of(found, has_moved)) return not_covered("");
+  if (!chosen.contains(0)) {
     for (const auto& [shard, end_ms] : ended_ms) {
       const bool has_gone = shard != 0 && !chosen.contains(shard);
       if (has_gone && moment_ms - kHandOverMs < end_ms) return shard_not_covered(shard);
     }
   }
   return found;
+}
+
+Status assign_slots(std::vector<BackupPart>& parts, const Reached& reached) {
+  SlotSet seen, twice;
+  const auto count = [&](const SlotSet& slots) {
+    twice |= seen & slots;
+    seen |= slots;
+  };
+  std::vector<BackupHolding> holdings(parts.size());
+  for (size_t i = 0; i < parts.size(); ++i) {
+    if (parts[i].follows_moves()) {
+      holdings[i] = holding_of(parts[i], [&](const BackupPoint& at) { return reached(i, at); });
+      parts[i].slots = slot_set(holdings[i].served);
+    }
+    count(parts[i].slots.value_or(SlotSet()));
+  }
+  // Only the log of the other shard can show that it has not taken the slots and changed them.
+  const SlotSet served = seen;
+  for (size_t i = 0; i < parts.size(); ++i) {
+    if (std::ranges::count(parts, holdings[i].to, &BackupPart::shard) == 0) continue;
+    const SlotSet waiting = slot_set(holdings[i].given) & ~served;
+    if (std::optional<SlotSet>& slots = parts[i].slots) *slots |= waiting;
+    count(waiting);
+  }
+  const SlotSet wrong = ~seen | twice;
+  return wrong.none() ? Status() : not_covered(" of slots " + slots_text(ranges_of(wrong)));
 }
 
 Result<BackupPart> part_with_entry(const FoundBackup& backup, Seq entry) {
@@ -303,10 +378,12 @@ Result<BackupPart> part_with_entry(const FoundBackup& backup, Seq entry) {
   if (found.empty()) {
     return Status::not_found(fmt::format("--entry: the backup does not include entry {}", entry));
   }
-  const BackupPart& part = *found.back();
-  const bool has_all =
-      part.slots ? part.slots->all() : part.shard == 0 || all_shards(backup.shards).size() == 1;
-  if (has_all && found.front()->shard == part.shard) return part;
+  std::vector<BackupPart> alone = {*found.back()};
+  const auto reached = [entry](size_t, const BackupPoint& point) { return point.at.seq <= entry; };
+  const bool has_all = knows_slots(alone[0])
+                           ? assign_slots(alone, reached).ok()
+                           : alone[0].shard == 0 || all_shards(backup.shards).size() == 1;
+  if (has_all && found.front()->shard == alone[0].shard) return alone[0];
   return Status::invalid(
       "--entry: the backup has several shards, which number their entries separately; use --to");
 }
@@ -327,168 +404,14 @@ Status verify_part(Disk& disk, const BackupPart& part) {
   };
   const Status read = sum(*log.value(), part.points.back().bytes, compare);
   if (wrong == nullptr) return read;
-  const std::string lost = part.log() + " is damaged before byte " + std::to_string(wrong->bytes);
-  if (wrong == part.points.data()) return Status::corrupt(lost);
-  return Status::corrupt(lost + ": you can restore the data from before the damage with --to \"" +
-                         moment_text((wrong - 1)->clock_ms) + "\"");
+  return damaged_after(wrong == part.points.data() ? 0 : (wrong - 1)->clock_ms,
+                       part.log() + " is damaged before byte " + std::to_string(wrong->bytes));
 }
 
-// --- writing ---
-
-Status BackupWriter::open(const std::string& directory) {
-  names_.directory = directory;
-  if (const Status made = disk_.make_directory(directory); !made.ok()) return made;
-  for (auto& [path, file] : {std::pair{names_.copy(), &copy_}, std::pair{names_.log(), &log_},
-                             std::pair{names_.points_file(), &points_}}) {
-    auto opened = disk_.open(path, {.create = true});
-    if (!opened.ok()) return opened.status();
-    *file = std::move(opened.value());
-  }
-  return {};
-}
-
-Status BackupWriter::begin(const std::string& directory) {
-  Status status = open(directory);
-  for (File* file : {copy_.get(), log_.get(), points_.get()}) {
-    if (status.ok()) status = file->truncate(0);
-  }
-  return status;
-}
-
-Status BackupWriter::go_on(const BackupPart& part) {
-  if (const Status opened = open(part.directory); !opened.ok()) return opened;
-  const BackupPoint& last = part.points.back();
-  logged_ = noted_ = last.bytes;
-  crc_ = last.crc;
-  written_ = ended_ = next_ = {.at = last.at, .clock_ms = last.clock_ms, .whole = true};
-  has_manifest_ = true;
-  for (const BackupPoint& point : part.points) points_end_ += point_line(point).size();
-  // Else what was there may be back after a power cut, behind what is written from now on.
-  for (const auto& [file, size] : {std::pair{log_.get(), logged_}, {points_.get(), points_end_}}) {
-    Status cut = file->truncate(size);
-    if (cut.ok()) cut = file->sync();
-    if (!cut.ok()) return cut;
-  }
-  return {};
-}
-
-Status write_and_pace(File& file, uint64_t offset, std::string_view bytes) {
-  constexpr uint64_t kFlushBytes = 8 << 20;
-  const Status written = file.write_at(offset, bytes);
-  const bool due = (offset + bytes.size()) / kFlushBytes != offset / kFlushBytes;
-  return written.ok() && due ? file.sync() : written;
-}
-
-Status BackupWriter::add_copy(std::string_view bytes) {
-  const Status written = write_and_pace(*copy_, copied_, bytes);
-  copied_ += bytes.size();
-  return written;
-}
-
-Status BackupWriter::add_log(std::string_view bytes) {
-  constexpr ParserLimits kNone{.max_bulk_bytes = UINT32_MAX};
-  if (end_ && written_.clock_ms == end_->clock_ms) return {};
-  pending_.append(bytes);
-  std::vector<std::string_view> words;
-  while (looked_ < pending_.size()) {
-    const std::string_view input = std::string_view(pending_).substr(looked_);
-    if (input[0] == '#') {
-      const size_t end = input.find('\n');
-      if (end == std::string_view::npos) break;
-      if (const Status taken = take_note(input.substr(0, end), end + 1); !taken.ok()) return taken;
-      continue;
-    }
-    size_t end = 0;
-    words.clear();
-    const auto outcome = parser_.parse(input, &end, &words, kNone);
-    if (outcome == RequestParser::Outcome::kError) return Status::corrupt(parser_.error());
-    if (outcome == RequestParser::Outcome::kIncomplete) break;
-    looked_ += end;
-  }
-  return write_entries();
-}
-
-// `size`: of the line with its end, behind what was looked at.
-Status BackupWriter::take_note(std::string_view line, size_t size) {
-  bool ends = line.starts_with("#UPTO:");
-  if (!ends && !line.starts_with("#AT:")) {
-    looked_ += size;
-    if (line.starts_with("#WHOLE")) next_.whole = true;
-    return {};
-  }
-  line.remove_suffix(line.ends_with('\r') ? 1 : 0);
-  const size_t clock = line.rfind(':');
-  Place noted{.at = {}, .clock_ms = 0, .whole = next_.whole, .newest = ends};
-  if (!parse_position(line.substr(line.find(':') + 1, clock - line.find(':') - 1), &noted.at) ||
-      parse_number(line.substr(clock + 1), &noted.clock_ms) != std::errc()) {
-    return Status::corrupt("the backup's log has an annotation that cannot be read: " +
-                           std::string(line));
-  }
-  if (convert_ms_) noted.clock_ms = convert_ms_(noted.clock_ms);
-  // The server's clock may have been set back.
-  noted.clock_ms = std::max(noted.clock_ms, next_.clock_ms);
-  std::string note;
-  if (end_ && (ends ? noted.at.seq >= end_->seq : noted.at.seq > end_->seq)) {
-    if (noted.at.seq > end_->seq) noted.at = next_.at;
-    noted.clock_ms = end_->clock_ms;
-    ends = true;
-    note = fmt::format("#QUIET:{}\r\n", noted.clock_ms);
-    pending_.resize(looked_ + size);
-  } else if (end_) {
-    noted.clock_ms = std::min(noted.clock_ms, end_->clock_ms - 1);
-  }
-  note +=
-      fmt::format("#{}:{}:{}\r\n", ends ? "UPTO" : "AT", position_text(noted.at), noted.clock_ms);
-  pending_.replace(looked_, size, note);
-  size = note.size();
-  ended_ = ends ? noted : next_;
-  ended_size_ = looked_ + (ends ? size : 0);
-  next_ = noted;
-  looked_ += size;
-  return {};
-}
-
-Status BackupWriter::write_entries() {
-  constexpr size_t kKept = 4 << 20;  // of the room that a large value took
-  if (ended_size_ == 0) return {};
-  const std::string_view entries = std::string_view(pending_).substr(0, ended_size_);
-  if (const Status written = log_->write_at(logged_, entries); !written.ok()) {
-    return written;
-  }
-  crc_ = crc64(entries, crc_);
-  logged_ += ended_size_;
-  looked_ -= ended_size_;
-  pending_.erase(0, std::exchange(ended_size_, 0));
-  if (pending_.capacity() > kKept && pending_.size() < kKept) pending_.shrink_to_fit();
-  written_ = ended_;
-  return {};
-}
-
-Status BackupWriter::sync() {
-  if (!whole() || (has_manifest_ && !has_news())) return {};
-  Status synced = log_->sync();
-  const std::string line = point_line({logged_, crc_, written_.at, written_.clock_ms});
-  if (synced.ok()) synced = points_->write_at(points_end_, line);
-  points_end_ += line.size();
-  noted_ = logged_;
-  if (!synced.ok() || has_manifest_) return synced;
-  has_manifest_ = true;
-  synced = copy_->sync();
-  if (synced.ok()) synced = points_->sync();
-  if (!synced.ok()) return synced;
-  return disk_.replace_file(names_.manifest(), kManifestText);
-}
-
-Status BackupWriter::finish() {
-  const Status synced = sync();
-  return synced.ok() && has_manifest_ ? points_->sync() : synced;
-}
-
-void BackupWriter::begin_anew() {
-  pending_.clear();
-  looked_ = ended_size_ = 0;
-  parser_.reset();
-  ended_ = next_ = written_;
+Status damaged_after(int64_t moment_ms, const std::string& what) {
+  if (moment_ms == 0) return Status::corrupt(what);
+  return Status::corrupt(what + ": you can restore the data from before the damage with --to \"" +
+                         moment_text(moment_ms) + "\"");
 }
 
 }  // namespace holdfast

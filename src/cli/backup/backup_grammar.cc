@@ -2,6 +2,7 @@
 #include <map>
 
 #include "cli/arguments.h"
+#include "cli/backup/place_argument.h"
 #include "cli/grammar.h"
 
 namespace holdfast {
@@ -18,7 +19,7 @@ void describe_backup(CLI::App& app, BackupCommand& saving, RestoreCommand& loadi
                                             : "";
   };
   CLI::App* backup = app.add_subcommand("backup", "Back up a running server, group or cluster");
-  add_path(*backup, "DIR", saving.directory, "The backup directory");
+  add_backup_place(*backup, saving.directory, "The backup directory");
   add_server(*backup, "Host of the server, or of any node", saving.server);
   backup->add_flag("--follow", saving.follow, "Keep recording writes until stopped");
   backup
@@ -39,12 +40,13 @@ void describe_backup(CLI::App& app, BackupCommand& saving, RestoreCommand& loadi
       ->transform(duration)
       ->check(CLI::Range(int64_t{0}, kLongest));
   backup->footer(
-      "An interrupted backup resumes where it stopped. 'holdfast verify DIR' checks a backup.\n");
+      "An interrupted backup resumes where it stopped. 'holdfast verify DIR' checks a backup.\n"
+      "s3:// needs rclone, and takes its keys and endpoint from the AWS_* variables.\n");
   CLI::App* restore =
       app.add_subcommand("restore", "Load a backup into a running server, group or cluster");
   CLI::App* to_file = app.add_subcommand("export", "Convert a backup to an RDB file");
   for (CLI::App* command : {restore, to_file}) {
-    add_path(*command, "DIR", loading.directory, "The backup directory");
+    add_backup_place(*command, loading.directory, "The backup directory");
     command
         ->add_option("--to", loading.moment,
                      "Use the data as of this time, such as \"2026-12-20 07:30:00\"")

@@ -60,7 +60,7 @@ std::vector<std::string> newest_lines(std::string_view text, int64_t moment_ms) 
 }
 
 Status note_server(Disk& disk, const std::string& directory, const BackupOrigin& origin) {
-  if (const Status same = check_origin(disk, directory, origin); !same.ok()) return same;
+  if (const Status same = check_origin(disk, directory, origin, directory); !same.ok()) return same;
   const std::string path = directory + std::string(kServerFile);
   const Result<std::string> text = read_if_there(disk, path);
   if (!text.ok()) return text.status();
@@ -110,7 +110,8 @@ Result<BackupOrigin> ask_origin(const std::vector<ShardFinder::Found>& shards,
   return origin;
 }
 
-Status check_origin(Disk& disk, const std::string& directory, const BackupOrigin& origin) {
+Status check_origin(Disk& disk, const std::string& directory, const BackupOrigin& origin,
+                    const std::string& place) {
   if (origin.stores.empty()) return {};
   const std::string path = directory + std::string(kServerFile);
   const Result<std::string> text = read_if_there(disk, path);
@@ -120,10 +121,13 @@ Status check_origin(Disk& disk, const std::string& directory, const BackupOrigin
                        return std::find(words.begin() + 1, words.end(), store) != words.end();
                      });
   if (known) return {};
+  const std::string advice =
+      place == directory
+          ? "directory. If the new server has replaced the old one, remove " + path + " first"
+          : "path";
   return Status::invalid(
-      fmt::format("{} has the backup of {}, and {} is another server: name another directory. If "
-                  "the new server has replaced the old one, remove {} first",
-                  directory, words[0], origin.address, path));
+      fmt::format("{} has the backup of {}, and {} is another server: name another {}", place,
+                  words[0], origin.address, advice));
 }
 
 Status note_origin(Disk& disk, const std::string& directory, const BackupOrigin& origin,

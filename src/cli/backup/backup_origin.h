@@ -30,7 +30,9 @@ struct BackupOrigin {
 Result<BackupOrigin> ask_origin(const std::vector<ShardFinder::Found>& shards,
                                 const Credentials& credentials);
 // kInvalid: the directory belongs to another one. It only reads, so any thread may call it.
-Status check_origin(Disk& disk, const std::string& directory, const BackupOrigin& origin);
+// `place` is what the user has named: the directory, or the archive whose small files it has.
+Status check_origin(Disk& disk, const std::string& directory, const BackupOrigin& origin,
+                    const std::string& place);
 // Writes down what was told, as of that time. kInvalid: the directory belongs to another one.
 Status note_origin(Disk& disk, const std::string& directory, const BackupOrigin& origin,
                    int64_t now_ms);

@@ -1,18 +1,20 @@
-// `holdfast restore`: see tools.h.
+// `holdfast restore`: see backup_commands.h.
 
 #include <algorithm>
 #include <filesystem>
 
 #include "base/io/real_disk.h"
-#include "cli/backup/backup_files.h"
+#include "cli/backup/backup_commands.h"
 #include "cli/backup/backup_origin.h"
 #include "cli/backup/backup_shared.h"
+#include "cli/backup/backup_source.h"
 #include "cli/backup/moment.h"
 #include "cli/backup/restore_target.h"
 #include "cli/backup/scratch_server.h"
+#include "cli/backup/slot_filter.h"
 #include "cli/backup/whole_transactions.h"
+#include "cli/import/import_command.h"
 #include "cli/tool_output.h"
-#include "cli/tools.h"
 
 namespace holdfast {
 namespace {
@@ -55,7 +57,8 @@ class Restore {
   Result<ExitCode> finish(RestoreTarget& target, ExitCode worst);
 
   const RestoreCommand command_;
-  RealDisk disk_;
+  mutable RealDisk disk_;
+  BackupSource source_{disk_, command_.directory};
   std::vector<BackupPart> parts_;
   std::vector<LogCut> cuts_;  // one for each part, if there are several
   int64_t moment_ms_ = 0;
@@ -66,8 +69,11 @@ class Restore {
 
 // Of each shard the part that has the moment, and no more of its log than that needs.
 Status Restore::choose() {
-  Result<FoundBackup> all = find_backup(disk_, command_.directory);
+  Result<FoundBackup> all = source_.find();
   if (!all.ok()) return all.status();
+  if (command_.moment.empty() && command_.entry == 0 && !source_.damage().ok()) {
+    return source_.damage();
+  }
   moment_ms_ = newest_moment(all.value());
   if (!command_.moment.empty() && !parse_moment(command_.moment, &moment_ms_)) {
     return Status::invalid(not_a_time(command_.moment));
@@ -86,24 +92,28 @@ Status Restore::choose() {
     }
     parts_ = std::move(found.value());
   }
-  for (BackupPart& part : parts_) {
-    const auto enough = std::ranges::find_if(part.points, [this](const BackupPoint& point) {
-      return command_.entry != 0 ? point.at.seq >= command_.entry : point.clock_ms >= moment_ms_;
-    });
-    part.points.erase(enough + 1, part.points.end());
-    if (const Status whole = verify_part(disk_, part); !whole.ok()) return whole;
-  }
+  const Status fetched = source_.fetch(parts_, [this](const BackupPoint& point) {
+    return command_.entry != 0 ? point.at.seq >= command_.entry : point.clock_ms >= moment_ms_;
+  });
+  if (!fetched.ok()) return fetched;
   if (parts_.size() > 1) {
     Result<std::vector<LogCut>> cuts = cut_logs(disk_, parts_, moment_ms_);
     if (!cuts.ok()) return cuts.status();
     cuts_ = std::move(cuts.value());
+  }
+  // A log that was cut short for a transaction may have lost a change of its slots.
+  if (!cuts_.empty() && std::ranges::all_of(parts_, &BackupPart::follows_moves)) {
+    const Status assigned = assign_slots(parts_, [this](size_t part, const BackupPoint& point) {
+      return point.at.seq <= cuts_[part].last;
+    });
+    if (!assigned.ok()) return assigned;
   }
   return choose_shared();
 }
 
 // Without --shared, the keys can be restored whatever has become of that file.
 Status Restore::choose_shared() {
-  const auto found = shared_at(disk_, command_.directory, restored_ms());
+  const auto found = shared_at(disk_, source_.directory(), restored_ms());
   if (found.ok() && found.value()) shared_ = *found.value();
   if (!command_.shared) return {};
   if (!found.ok() || found.value()) return found.status();
@@ -145,7 +155,7 @@ Result<ExitCode> Restore::restore(const ServerChoice& into) {
   }
   const bool empty =
       before.value().keys == 0 && target.streams().empty() && !target.has_definitions();
-  const Result<ExitCode> done = alone && empty
+  const Result<ExitCode> done = alone && empty && !parts_.front().follows_moves()
                                     ? Result<ExitCode>(run_import(import_of(parts_.front(), into)))
                                     : restore_keys(into, target);
   if (has_failed(done)) return done;
@@ -181,6 +191,13 @@ Result<ExitCode> Restore::replay(const BackupPart& part, ScratchServer& scratch)
   if (const Status started = scratch.start(bytes_of(part)); !started.ok()) return started;
   ImportCommand import = import_of(part, scratch.choice());
   import.quiet = true;
+  if (part.follows_moves()) {
+    const BackupPart filtered{.directory = scratch.directory()};
+    const Status made = filter_part(disk_, part, import.to_entry, import.to_ms, filtered);
+    if (!made.ok()) return made;
+    import.path = filtered.directory;
+    import.log_bytes = UINT64_MAX;
+  }
   const ExitCode done = run_import(import);
   if (has_failed(done)) return done;
   const Status saved = scratch.save(scratch.directory() + kReplayed);
@@ -249,7 +266,7 @@ Result<ExitCode> Restore::finish(RestoreTarget& target, ExitCode worst) {
   for (const auto& [db, stream] : target.streams()) {
     if (!merges()) say("not restored, because a feed writes to this stream: {}", stream);
   }
-  for (const std::string& line : besides_at(disk_, command_.directory, moment_ms)) {
+  for (const std::string& line : besides_at(disk_, source_.directory(), moment_ms)) {
     const Status made = target.make(line);
     if (made.ok()) continue;
     say("left out: {}: {}", line, made.message());
@@ -311,15 +328,21 @@ ExitCode run_restore(const RestoreCommand& command) {
   return done.ok() ? done.value() : give_up(done.status());
 }
 
-bool is_backup(const std::string& directory) { return RealDisk().exists(directory + "/shards"); }
+bool is_backup(const std::string& directory) {
+  RealDisk disk;
+  return is_archive(disk, directory) || disk.exists(directory + "/shards");
+}
 
 ExitCode verify_backup(const std::string& directory) {
   RealDisk disk;
-  const Result<FoundBackup> found = find_backup(disk, directory);
+  BackupSource source(disk, directory);
+  const Result<FoundBackup> found = source.find();
   if (!found.ok()) return give_up(found.status());
-  Status worst = verify_shared(disk, directory);
+  Status worst = verify_shared(disk, source.directory());
+  if (worst.ok()) worst = source.damage();
   for (const BackupPart& part : found.value().parts) {
-    const Status whole = verify_part(disk, part);
+    const Status whole = source.verify(part);
+    if (!whole.ok() && whole.code() != Code::kCorrupt) return give_up(whole);
     say("{}: {} to {}{}", part.directory, moment_text(part.points.front().clock_ms),
         moment_text(part.points.back().clock_ms), whole.ok() ? "" : ", damaged");
     if (!whole.ok()) worst = whole;

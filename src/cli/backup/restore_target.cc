@@ -9,6 +9,7 @@
 #include "base/io/real_disk.h"
 #include "base/text/parse_number.h"
 #include "base/text/plain_text.h"
+#include "cli/backup/file_visitors.h"
 #include "cli/shard_finder.h"
 #include "node/dashboard/cluster_status.h"
 #include "node/info_reply.h"
@@ -181,38 +182,17 @@ Status RestoreTarget::check_room() {
 }
 
 Status RestoreTarget::check_takes(const std::string& path) {
-  constexpr size_t kChunkBytes = 1 << 20;
   checked_ = false;
   allows_any_key_ = check_allows(trial_writes("")).ok();  // Only the pattern * matches that name.
   const Result<RespValue> known = primaries_.front()->ask({"COMMAND", "INFO", "JSON.SET"});
   if (!known.ok()) return known.status();
   knows_documents_ = known.value().elements.empty() || known.value().elements[0].number >= 0;
   RealDisk disk;
-  const auto opened = disk.open(path, {.read_only = true});
-  const Result<uint64_t> size = opened.ok() ? opened.value()->size() : opened.status();
-  if (!size.ok()) return size.status();
-  RdbFile file;
-  std::string buffer;
-  std::string_view input;
-  for (uint64_t read = 0;;) {
-    const size_t kept = input.size();
-    const Result<RdbFile::Found> found = file.next(&input);
-    if (!found.ok()) return found.status();
-    if (found.value() == RdbFile::Found::kEnd) break;
-    file.want(RdbPiece::Wanted::kNothing);
-    if (found.value() != RdbFile::Found::kKey) value_bytes_ += kept - input.size();
-    if (const Status taken = check_item(file, found.value()); !taken.ok()) return taken;
-    if (found.value() != RdbFile::Found::kNothing) continue;
-    const size_t rest = input.size();
-    const size_t more = std::min<uint64_t>(size.value() - read, std::max(kChunkBytes, rest));
-    if (more == 0) return Status::corrupt(path + " ends too early");
-    buffer.erase(0, buffer.size() - rest).resize(rest + more);
-    const Status got = opened.value()->read_at(read, std::span(buffer).subspan(rest));
-    if (!got.ok()) return got;
-    read += more;
-    input = buffer;
-  }
-  Status status = needs_select_ ? check_allows({{"SELECT", ""}}) : Status();
+  Status status = visit_rdb(disk, path, [this](const RdbFile& file, auto found, size_t bytes) {
+    if (found != RdbFile::Found::kKey) value_bytes_ += bytes;
+    return check_item(file, found);
+  });
+  if (status.ok() && needs_select_) status = check_allows({{"SELECT", ""}});
   if (status.ok()) status = check_room();
   checked_ = status.ok();
   return status;

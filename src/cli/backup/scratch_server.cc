@@ -3,7 +3,7 @@
 
 #include "base/io/real_disk.h"
 #include "base/process.h"
-#include "cli/backup/backup_files.h"
+#include "cli/backup/part_sink.h"
 #include "cli/shard_finder.h"
 
 namespace holdfast {

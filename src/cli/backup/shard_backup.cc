@@ -23,8 +23,8 @@ Status later(const Status& of_connection) { return Status::unavailable(of_connec
 
 }  // namespace
 
-ShardBackup::ShardBackup(Disk& disk, Work work)
-    : disk_(disk),
+ShardBackup::ShardBackup(BackupDestination& destination, Work work)
+    : destination_(destination),
       work_(std::move(work)),
       heard_ns_(RealClock().mono_ns()),
       caught_up_ns_(heard_ns_),
@@ -77,6 +77,7 @@ Status ShardBackup::end() {
 }
 
 Status ShardBackup::follow() {
+  if (const Status problem = destination_.problem(); !problem.ok()) return problem;
   const Result<Address> primary = work_.primary();
   if (!primary.ok()) return later(primary.status());
   RespClient client(work_.credentials);
@@ -93,9 +94,10 @@ Status ShardBackup::follow() {
 
 // The shards of a cluster need one clock for all. Outside of a cluster, the server's clock counts.
 void ShardBackup::make_writer() {
+  writer_.reset();  // Its sink gives up an unfinished part, whose name the next one takes.
   std::function<int64_t(int64_t)> convert_ms;
   if (work_.shard != 0) convert_ms = [this](int64_t ms) { return remote_clock_.to_local_ms(ms); };
-  writer_.emplace(disk_, std::move(convert_ms));
+  writer_.emplace(destination_.new_sink(), std::move(convert_ms));
 }
 
 void ShardBackup::measure_clock(const Address& primary) {
@@ -131,7 +133,12 @@ Status ShardBackup::greet(RespClient& client) {
                                     "field-expiry", "capa", "notes"};
   if (work_.patient) terms.insert(terms.end(), {"capa", "continuous"});
   if (work_.shard != 0) terms.insert(terms.end(), {"shard", std::to_string(work_.shard)});
-  if (has_part) terms.insert(terms.end(), {"behind", position_text(writer_->at())});
+  if (work_.shard != 0 && !(has_part && writer_->has_fixed_slots())) {
+    terms.insert(terms.end(), {"capa", "moves"});
+  }
+  if (has_part || work_.absent_ms != 0) {
+    terms.insert(terms.end(), {"behind", position_text(has_part ? writer_->at() : LogPosition())});
+  }
   for (const std::vector<std::string>& words : {terms, {"PSYNC", "?", "-1"}}) {
     const Result<RespValue> answer = client.ask(words);
     if (!answer.ok()) return later(answer.status());
@@ -140,7 +147,11 @@ Status ShardBackup::greet(RespClient& client) {
       const bool may_pass = invites_retry(text) || text.starts_with("NOMASTERLINK");
       return may_pass ? Status::unavailable(text) : Status::invalid(text);
     }
-    if (text.starts_with("CONTINUE")) return {};
+    if (text.starts_with("CONTINUE")) {
+      if (has_part) return {};
+      make_writer();
+      return writer_->begin_empty(work_.directory, work_.absent_ms);
+    }
     if (text.starts_with("FULLRESYNC")) {
       if (has_part)
         return Status::not_found(
@@ -158,8 +169,8 @@ Status ShardBackup::take_copy(RespClient& client) {
   if (const Status begun = writer_->begin(work_.directory); !begun.ok()) return begun;
   tell({});
   const Status copied = client.receive_copy([this](std::string_view part) {
-    pace(part.size());
-    return stops_ ? Status::unavailable("ended") : writer_->add_copy(part);
+    const Status paced = stops_ ? Status::unavailable("ended") : pace(part.size());
+    return paced.ok() ? writer_->add_copy(part) : paced;
   });
   if (!copied.ok()) return copied;
   return client.send("*3\r\n$8\r\nREPLCONF\r\n$3\r\nACK\r\n$1\r\n0\r\n");  // the rest may come
@@ -181,7 +192,7 @@ Status ShardBackup::take_log(RespClient& client, const Address& primary) {
     if (!writer_->has_news() || client.has_more_within(left_ms)) {
       const Result<std::string> part = client.receive_some();
       if (!part.ok()) return later(part.status());
-      pace(part.value().size());
+      if (const Status paced = pace(part.value().size()); !paced.ok()) return paced;
       measure_clock(primary);
       if (const Status added = add_log(part.value()); !added.ok()) return added;
     }
@@ -198,13 +209,20 @@ Status ShardBackup::take_log(RespClient& client, const Address& primary) {
   return {};
 }
 
-void ShardBackup::pace(uint64_t bytes) {
+// Waits until these bytes may be written. An error: they may not, so the connection is to end.
+Status ShardBackup::pace(uint64_t bytes) {
+  constexpr int kFullMs = 10;
+  while (destination_.is_full() && destination_.problem().ok() && !stops_) {
+    ::poll(nullptr, 0, kFullMs);
+  }
+  if (const Status problem = destination_.problem(); !problem.ok()) return problem;
   bytes_ += bytes;
   heard_ns_ = RealClock().mono_ns();
-  if (work_.bytes_per_second == 0) return;
+  if (work_.bytes_per_second == 0) return {};
   const double due_s = static_cast<double>(bytes_) / static_cast<double>(work_.bytes_per_second);
   const double took_s = static_cast<double>(RealClock().mono_ns() - begun_ns_) / kNsPerSecond;
   if (due_s > took_s) ::poll(nullptr, 0, static_cast<int>((due_s - took_s) * 1000));
+  return {};
 }
 
 }  // namespace holdfast

@@ -13,9 +13,9 @@
 #include <string>
 #include <thread>
 
-#include "base/io/disk.h"
 #include "base/net/net.h"
-#include "cli/backup/backup_files.h"
+#include "cli/backup/backup_destination.h"
+#include "cli/backup/backup_writer.h"
 #include "cli/backup/one_moment.h"
 #include "resp/protocol/resp_client.h"
 
@@ -31,9 +31,10 @@ class ShardBackup {
     bool patient = false;            // as long as it takes, until the shard is there again
     std::string directory;           // of a new part
     std::optional<BackupPart> part;  // to go on with, if that can be
+    int64_t absent_ms = 0;           // a time at which the shard did not exist yet; 0: not known
   };
 
-  ShardBackup(Disk& disk, Work work);
+  ShardBackup(BackupDestination& destination, Work work);
   ~ShardBackup();
   ShardBackup(const ShardBackup&) = delete;
   ShardBackup& operator=(const ShardBackup&) = delete;
@@ -68,10 +69,10 @@ class ShardBackup {
   Status add_log(std::string_view part);
   void make_writer();
   void measure_clock(const Address& primary);
-  void pace(uint64_t bytes);
+  Status pace(uint64_t bytes);
   void tell(const Status& status);
 
-  Disk& disk_;
+  BackupDestination& destination_;
   const Work work_;
   std::optional<BackupWriter> writer_;
   std::mutex adding_;
@@ -84,7 +85,7 @@ class ShardBackup {
   int64_t heard_ns_ = 0;  // anything of the shard's
   int copies_ = 0;        // that were begun
   std::atomic<bool> stops_ = false, whole_ = false, ended_ = false;
-  std::atomic<bool> failed_ = false;  // the disk has
+  std::atomic<bool> failed_ = false;  // the destination has
   std::atomic<int64_t> clock_ms_ = 0;
   std::atomic<int64_t> caught_up_ns_ = 0;  // all that there was, was on disk
   std::atomic<uint64_t> bytes_ = 0;

@@ -12,50 +12,16 @@
 #include <unordered_map>
 #include <utility>
 
-#include "base/text/parse_number.h"
 #include "base/text/plain_text.h"
+#include "cli/backup/file_visitors.h"
 #include "cli/backup/moment.h"
 #include "replica/transactions/steps.h"
-#include "store/effects/entry_text.h"
+#include "resp/protocol/parser.h"
 
 namespace holdfast {
 namespace {
 
 constexpr Seq kAfterTheLog = UINT64_MAX;  // An entry 0 is before the log.
-
-// Calls `take` with each note and the offset behind it, until it returns false.
-template <typename Take>
-Status visit_notes(File& log, uint64_t size, const Take& take) {
-  constexpr size_t kChunk = 1 << 20;
-  RequestParser parser;
-  std::vector<std::string_view> words;
-  std::string buffer;
-  for (uint64_t read = 0; read < size;) {
-    const size_t kept = buffer.size();
-    buffer.resize(kept + std::min<uint64_t>(size - read, std::max(kChunk, kept)));
-    const Status status = log.read_at(read, std::span(buffer).subspan(kept));
-    if (!status.ok()) return status;
-    read += buffer.size() - kept;
-    std::string_view input = buffer;
-    while (!input.empty()) {
-      size_t end = 0;
-      if (input[0] == '#') {
-        end = input.find("\r\n");
-        if (end == std::string_view::npos) break;
-        if (!take(input.substr(0, end), read - input.size() + end + 2)) return {};
-        end += 2;
-      } else {
-        words.clear();
-        const auto outcome = parser.parse(input, &end, &words, {.max_bulk_bytes = UINT32_MAX});
-        if (outcome == RequestParser::Outcome::kError) return Status::corrupt(parser.error());
-        if (outcome == RequestParser::Outcome::kIncomplete) break;
-      }
-      input.remove_prefix(end);
-    }
-    buffer.erase(0, buffer.size() - input.size());
-  }
-  return {};
-}
 
 // What one shard's log says of the transactions that were open in the last seconds before a moment.
 class NotedLog {
@@ -98,7 +64,7 @@ class NotedLog {
   static constexpr int64_t kRememberedMs = 30'000, kBusyMs = 1000;
 
   bool take(std::string_view note, uint64_t behind);
-  bool take_place(std::string_view place);
+  bool take_place(std::string_view note);
   void take_step(std::string_view name, std::string_view rest, uint64_t behind);
   Status unreadable() const {
     return Status::corrupt(part_.log() + " has an annotation that cannot be read");
@@ -117,9 +83,9 @@ Status NotedLog::read(Disk& disk) {
   auto opened = disk.open(part_.log(), {.read_only = true});
   if (!opened.ok()) return opened.status();
   file_ = std::move(opened.value());
-  const Status visited =
-      visit_notes(*file_, part_.points.back().bytes,
-                  [this](std::string_view note, uint64_t behind) { return take(note, behind); });
+  const Status visited = visit_log(*file_, part_.points.back().bytes, [this](const LogItem& item) {
+    return item.note.empty() || take(item.note, item.end);
+  });
   return damaged_ ? unreadable() : visited;
 }
 
@@ -131,7 +97,7 @@ bool NotedLog::take(std::string_view note, uint64_t behind) {
     return true;
   }
   newest_ = nullptr;
-  if (name == "#AT" || name == "#UPTO") return take_place(rest);
+  if (name == "#AT" || name == "#UPTO") return take_place(note);
   if (name == "#QUIET") {
     quiet = rest == std::to_string(moment_ms_);
     return !quiet;
@@ -142,13 +108,12 @@ bool NotedLog::take(std::string_view note, uint64_t behind) {
   return !damaged_;
 }
 
-bool NotedLog::take_place(std::string_view place) {
-  const size_t colon = place.rfind(':');
-  LogPosition at;
-  damaged_ = !parse_position(place.substr(0, colon), &at) ||
-             parse_number(place.substr(colon + 1), &clock_ms_) != std::errc();
-  if (damaged_ || clock_ms_ > moment_ms_) return false;
-  last = at.seq;
+bool NotedLog::take_place(std::string_view note) {
+  const std::optional<LogPlace> place = place_in(note);
+  damaged_ = !place;
+  if (!place || place->clock_ms > moment_ms_) return false;
+  clock_ms_ = place->clock_ms;
+  last = place->position.seq;
   if (clock_ms_ < since_ms_) least_ = std::max(least_, last);
   return true;
 }

@@ -5,9 +5,11 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <map>
 
 #include "base/codec.h"
 #include "base/random.h"
+#include "cli/backup/backup_writer.h"
 #include "cli/backup/moment.h"
 #include "resp/protocol/append_command.h"
 #include "server/gateways/shared_keeper.h"
@@ -43,7 +45,7 @@ std::string note(Seq seq) {
 }
 
 void write_new(SimDisk& disk, std::optional<BackupWriter>& writer) {
-  writer.emplace(disk);
+  writer.emplace(std::make_unique<PartFiles>(disk));
   REQUIRE(writer->begin(std::string(kPart)).ok());
   REQUIRE(writer->add_copy(copy_of_nothing()).ok());
 }
@@ -66,7 +68,7 @@ FoundBackup found(SimDisk& disk) {
 
 TEST_CASE("backup files: a long copy is flushed while it comes") {
   SimDisk disk(1);
-  BackupWriter writer(disk);
+  BackupWriter writer(std::make_unique<PartFiles>(disk));
   REQUIRE(writer.begin(std::string(kPart)).ok());
   disk.fail_sync(1);
   const std::string megabyte(1 << 20, 'x');
@@ -79,7 +81,7 @@ TEST_CASE("backup files: times are converted, and a part ends at the entry that 
   const int64_t end_ms = clock_ms(2) - 1000;  // The server's clock says that entry 3 came later.
   for (const std::string& rest : {entry(4) + note(4), note(3) + entry(4) + note(4)}) {
     SimDisk disk(1);
-    BackupWriter writer(disk, [](int64_t ms) { return ms - 1000; });
+    BackupWriter writer(std::make_unique<PartFiles>(disk), [](int64_t ms) { return ms - 1000; });
     REQUIRE(writer.begin(std::string(kPart)).ok());
     REQUIRE(writer.add_log("#WHOLE\r\n" + entry(1) + note(1)).ok());
     CHECK(writer.clock_ms() == clock_ms(1) + 5 - 1000);
@@ -123,7 +125,7 @@ TEST_CASE("backup files: through power cuts, what is named is there, and it goes
       }
       REQUIRE(parts.size() == 1);
       REQUIRE(verify_part(disk, parts[0]).ok());
-      writer.emplace(disk);
+      writer.emplace(std::make_unique<PartFiles>(disk));
       REQUIRE(writer->go_on(parts[0]).ok());
       REQUIRE(writer->at() == position(writer->at().seq));
       sent = writer->at().seq;  // the server sends what follows
@@ -226,7 +228,7 @@ TEST_CASE("backup files: of a directory that was copied meanwhile, all that the 
   CHECK(part.points.back().at == position(2));
   CHECK(verify_part(disk, part).ok());
   // A backup goes on behind that, and leaves no gap.
-  writer.emplace(disk);
+  writer.emplace(std::make_unique<PartFiles>(disk));
   REQUIRE(writer->go_on(part).ok());
   REQUIRE(writer->add_log(entry(3) + note(3)).ok());
   REQUIRE(writer->sync().ok());
@@ -296,6 +298,57 @@ TEST_CASE("backup files: a moment needs each slot once, whatever the list of sha
   CHECK(parts_at(backup, 21'000).status().code() == Code::kNotFound);
   CHECK(parts_at(backup, 40'000).value().size() == 1);
   CHECK(part_with_entry(backup, 2).status().code() == Code::kInvalid);
+}
+
+TEST_CASE("backup files: each change of slots has a point, which older programs cannot read") {
+  const auto with = [](Seq seq, const std::string& notes) {
+    return entry(seq) + notes + "#HOLDS:\r\n";
+  };
+  const std::string stream = with(2, "#HOLDS:0-16383\r\n") + entry(3) +
+                             with(4, "#HOLDS:0-99>2\r\n#HOLDS:100-16383\r\n") + note(4);
+  for (const size_t size : {size_t{1}, stream.size()}) {
+    SimDisk disk(1);
+    std::optional<BackupWriter> writer;
+    write_one_entry(disk, writer);
+    const std::string points = found(disk).parts.at(0).points_file();
+    CHECK_FALSE(disk.read_file(points).value().starts_with("version"));
+    for (size_t at = 0; at < stream.size(); at += size) {
+      REQUIRE(writer->add_log(std::string_view(stream).substr(at, size)).ok());
+    }
+    REQUIRE(writer->finish().ok());
+    writer.emplace(std::make_unique<PartFiles>(disk));
+    REQUIRE(writer->go_on(found(disk).parts.at(0)).ok());
+    CHECK(disk.read_file(points).value().starts_with("version 2\n"));
+    const BackupPart part = found(disk).parts.at(0);
+    CHECK(verify_part(disk, part).ok());
+    REQUIRE(part.changes.size() == 2);
+    CHECK(part.changes[1].clock_ms == clock_ms(4));
+    CHECK(part.changes[1].holds == BackupHolding{{{100, kAllSlots.last}}, {{0, 99}}, 2});
+    CHECK(newest_moment(found(disk)) == clock_ms(4) - 1);  // There is nothing of shard 2.
+  }
+}
+
+TEST_CASE("backup files: slots that are handed over belong to one part at each moment") {
+  const auto part = [](ShardId shard, const std::map<int64_t, std::string>& holdings) {
+    BackupPart made{shard, ""};
+    for (const auto& [ms, text] : holdings) made.add({0, 0, {}, ms, parse_holding(text)});
+    made.add({0, 0, {}, 90});
+    return made;
+  };
+  FoundBackup backup{{part(1, {{10, "0-16383"}, {20, "0-99>2 100-16383"}, {40, "100-16383"}}),
+                      part(2, {{10, ""}, {30, "0-99"}})},
+                     {{0, {1}}}};
+  const auto owner_at = [&backup](int64_t ms) -> ShardId {
+    const Result<std::vector<BackupPart>> parts = parts_at(backup, ms);
+    if (!parts.ok()) return 0;
+    const auto has = [](const BackupPart& each) { return each.slots.value_or(SlotSet()).test(0); };
+    REQUIRE(std::ranges::count_if(parts.value(), has) == 1);
+    return std::ranges::find_if(parts.value(), has)->shard;
+  };
+  CHECK(std::vector{owner_at(15), owner_at(25), owner_at(35), owner_at(45)} ==
+        std::vector<ShardId>{1, 1, 2, 2});
+  backup.parts.pop_back();
+  CHECK(std::vector{owner_at(15), owner_at(25), owner_at(45)} == std::vector<ShardId>{1, 0, 0});
 }
 
 TEST_CASE("backup files: shared users that a newer program wrote are not called damaged") {

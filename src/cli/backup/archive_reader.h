@@ -1,0 +1,63 @@
+// ArchiveReader: finds out what an archive (archive_format.h) has, and unpacks parts of it.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <set>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/io/disk.h"
+#include "cli/backup/archive_format.h"
+#include "cli/backup/object_store.h"
+
+namespace holdfast {
+
+// Whether a backup at that place is an archive. A copy of one in a plain directory is one too.
+bool is_archive(Disk& disk, const std::string& place);
+
+class ArchiveReader {
+ public:
+  // The store outlives the reader. `place` is its name for people.
+  ArchiveReader(ObjectStore& store, std::string place) : store_(store), place_(std::move(place)) {}
+
+  // Reads the newest outline that is whole. An empty store has an empty one.
+  Status open();
+  const ArchiveOutline& outline() const { return outline_; }
+  uint64_t last_pack() const { return last_pack_; }
+  const std::vector<ObjectName>& manifests() const { return manifests_; }
+  const std::vector<ObjectName>& packs() const { return packs_; }
+  // Not ok: the archive once had newer moments than the outline, or may have had.
+  Status damage() const { return damage_.empty() ? Status() : damaged_after(newest_ms(), damage_); }
+
+  // Writes the small files into a directory, which then reads like that of a plain backup.
+  Status unpack_files(Disk& disk, const std::string& directory) const;
+  // Does so for these parts of outline().backup(), each up to its first point that is `enough`.
+  // They get their new directories, and all of those points.
+  Status unpack_parts(Disk& disk, const std::string& directory, std::vector<BackupPart>& parts,
+                      const std::function<bool(const BackupPoint&)>& enough);
+  // Reads every pack that the part needs. Packs that an earlier call has checked are passed over.
+  Status verify(const BackupPart& part);
+
+ private:
+  using Records = std::vector<ArchiveRecord>;
+  // Stops at the first object that cannot be used, and when `take` returns false.
+  Status visit(std::string_view folder, std::span<const ObjectName> objects,
+               const std::function<bool(const ObjectName&, const Records&)>& take);
+  Status read_manifest();
+  Status read_newer_packs(const ArchiveWriterId& writer);
+  const ArchiveOutline::Part& outline_of(const BackupPart& part) const;
+  int64_t newest_ms() const;
+
+  ObjectStore& store_;
+  const std::string place_;
+  std::vector<ObjectName> manifests_, packs_;
+  ArchiveOutline outline_;
+  uint64_t last_pack_ = 0;
+  std::string damage_;
+  std::set<uint64_t> verified_;  // numbers of packs
+};
+
+}  // namespace holdfast

@@ -1,0 +1,308 @@
+// See archive_writer.h.
+#include "cli/backup/archive_writer.h"
+
+#include <fmt/format.h>
+#include <poll.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <filesystem>
+#include <set>
+#include <utility>
+
+#include "base/random.h"
+#include "cli/backup/archive_reader.h"
+
+namespace holdfast {
+namespace {
+
+// Each pack is a request that costs money, and the writes since the last one can be lost.
+constexpr int64_t kPackEveryNs = 2 * kNsPerSecond;
+constexpr size_t kFullPackBytes = 32 << 20;
+// Every reader needs the packs behind the newest manifest.
+constexpr uint64_t kManifestEveryPacks = 150, kManifestEveryBytes = 64 << 20;
+constexpr int64_t kCheckEveryNs = 10 * kNsPerSecond;
+constexpr int64_t kSilentWriterNs =
+    3 * kPackEveryNs;                            // A writer that is silent for longer has ended.
+constexpr int64_t kOutageNs = 5 * kNsPerSecond;  // Shorter failures disturb nobody.
+constexpr int kRetryMs = 1000;
+
+}  // namespace
+
+class ArchiveWriter::Sink final : public PartSink {
+ public:
+  explicit Sink(ArchiveWriter& archive) : archive_(archive) {}
+  ~Sink() override {
+    if (unfinished_) archive_.add(Type::kRemove, directory_);
+  }
+  Sink(const Sink&) = delete;
+  Sink& operator=(const Sink&) = delete;
+
+  Status begin(const std::string& directory) override {
+    directory_ = directory;
+    unfinished_ = true;
+    return add(Type::kBegin, 0, {});
+  }
+  Status go_on(const BackupPart& part) override {
+    directory_ = part.directory;
+    return {};
+  }
+  Status write_copy(uint64_t at, std::string_view bytes) override {
+    return add(Type::kCopy, at, bytes);
+  }
+  Status write_log(uint64_t at, std::string_view bytes) override {
+    return add(Type::kLog, at, bytes);
+  }
+  Status add_points(std::span<const BackupPoint> points) override {
+    unfinished_ = false;
+    return add(Type::kPoints, 0, points_text(points));
+  }
+
+ private:
+  Status add(Type type, uint64_t number, std::string_view bytes) {
+    archive_.add(type, directory_, number, bytes);
+    return {};
+  }
+
+  ArchiveWriter& archive_;
+  std::string directory_;
+  bool unfinished_ = false;
+};
+
+// --- becoming the writer ---
+
+Status ArchiveWriter::open() {
+  ArchiveReader reader(*store_, place_);
+  Status status = reader.open();
+  if (status.ok()) status = wait_for_silence(reader);
+  if (status.ok() && directory().empty()) status = small_files_.create();
+  if (status.ok()) status = reader.unpack_files(disk_, directory());
+  if (status.ok()) status = claim(reader);
+  if (status.ok() && !reader.damage().ok()) {
+    std::fprintf(stderr, "going on from before this damage: %s\n",
+                 reader.damage().message().c_str());
+  }
+  return status;
+}
+
+Status ArchiveWriter::another_writer() const {
+  return {Code::kExists, "another holdfast backup is writing to " + place_ +
+                             ": stop one of them, or give each a path of its own"};
+}
+
+// Clocks of two machines cannot be compared, so a running writer is known by its next pack.
+Status ArchiveWriter::wait_for_silence(const ArchiveReader& reader) {
+  if (reader.outline().writers.empty() || reader.outline().closed) return {};
+  ObjectName next = reader.outline().pack(reader.last_pack() + 1);
+  if (next.writer == tried_) return {};
+  for (const ObjectName& pack : reader.packs()) {
+    if (pack.writer == next.writer) next.number = std::max(next.number, pack.number + 1);
+  }
+  // The last upload of a writer that was killed may still arrive, so it takes two.
+  int arrived = 0;
+  for (int64_t heard_ns = clock_.mono_ns(); clock_.mono_ns() - heard_ns < kSilentWriterNs;) {
+    ::poll(nullptr, 0, kRetryMs);
+    const Status read = store_->read(std::vector{next.in(kPacks)}, [&](size_t, auto bytes) {
+      if (!bytes) return false;
+      heard_ns = clock_.mono_ns();
+      ++next.number;
+      ++arrived;
+      return true;
+    });
+    if (!read.ok() || arrived == 2) return read.ok() ? another_writer() : read;
+  }
+  return {};
+}
+
+// Of two writers that begin at once, at least one sees the other's manifest, and withdraws.
+Status ArchiveWriter::claim(const ArchiveReader& reader) {
+  uint64_t generation = 0;
+  for (const auto* objects : {&reader.manifests(), &reader.packs()}) {
+    if (!objects->empty()) generation = std::max(generation, objects->back().writer.generation);
+  }
+  tried_ = {.generation = generation + 1};
+  secure_bytes(&tried_.random, sizeof tried_.random);
+  outline_ = reader.outline();
+  std::erase_if(outline_.parts, [](const auto& each) { return each.second.part.points.empty(); });
+  last_pack_ = reader.last_pack();
+  filling_ = last_pack_ + 1;
+  outline_.writers[filling_] = tried_;
+  outline_.closed = false;
+  if (const Status sent = send_manifest(tried_); !sent.ok()) return sent;
+  const Result<std::vector<std::string>> names = store_->list(std::string(kManifests));
+  if (!names.ok()) return names.status();
+  for (const ObjectName& manifest : objects_in(kManifests, names.value())) {
+    if (manifest.writer == tried_ || std::ranges::binary_search(reader.manifests(), manifest)) {
+      continue;
+    }
+    (void)store_->remove(std::vector{ObjectName{tried_, last_pack_}.in(kManifests)});
+    return another_writer();
+  }
+  id_ = tried_;
+  sent_ns_ = checked_ns_ = clock_.mono_ns();
+  return {};
+}
+
+Status ArchiveWriter::check_still_newest() {
+  const Result<std::vector<std::string>> names = store_->list(std::string(kManifests));
+  if (!names.ok()) return names.status();
+  checked_ns_ = clock_.mono_ns();
+  const std::vector<ObjectName> manifests = objects_in(kManifests, names.value());
+  if (!manifests.empty() && manifests.back().writer == id_) return {};
+  const bool replaced = !manifests.empty() && manifests.back().writer > id_;
+  id_ = {};
+  outline_ = {};  // It is no longer true of the store.
+  if (replaced) return another_writer();
+  return Status::corrupt("the manifests of " + place_ +
+                         " were deleted while the backup ran; start it again, on an empty path");
+}
+
+// --- filling a pack ---
+
+std::unique_ptr<PartSink> ArchiveWriter::new_sink() { return std::make_unique<Sink>(*this); }
+
+void ArchiveWriter::add(Type type, std::string_view directory, uint64_t number,
+                        std::string_view bytes) {
+  HF_ASSERT(directory.empty() || directory.starts_with(place_));
+  directory.remove_prefix(std::min(directory.size(), place_.size() + 1));
+  const std::lock_guard lock(mutex_);
+  if (type == Type::kBegin || type == Type::kPoints) number = filling_;
+  ArchiveRecord{type, directory, number, bytes}.append_to(&records_);
+}
+
+void ArchiveWriter::remove(const BackupPart& part) {
+  add(Type::kRemove, part.directory);
+  removed_in_ = filling_;  // Only this thread changes it.
+}
+
+// The main thread writes these files too, so none changes meanwhile.
+Status ArchiveWriter::add_small_files() {
+  namespace fs = std::filesystem;
+  std::set<std::string> there;
+  std::error_code error;
+  for (const auto& entry : fs::recursive_directory_iterator(directory(), error)) {
+    if (entry.is_directory(error)) continue;
+    const Result<std::string> bytes = disk_.read_file(entry.path());
+    if (!bytes.ok()) return bytes.status();
+    const std::string& name = *there.insert(entry.path().lexically_relative(directory())).first;
+    const auto known = outline_.files.find(name);
+    if (known != outline_.files.end() && known->second == bytes.value()) continue;
+    add(Type::kFile, fmt::format("{}/{}", place_, name), 0, bytes.value());
+  }
+  for (const auto& [name, bytes] : outline_.files) {
+    if (there.contains(name)) continue;
+    // Only pruning removes a file. Anything else is the work of a program that cleans /tmp.
+    if (!name.starts_with("shared/"))
+      return Status::io(
+          fmt::format("{}/{} has vanished; start the backup again", directory(), name));
+    add(Type::kRemove, fmt::format("{}/{}", place_, name));
+  }
+  return {};
+}
+
+bool ArchiveWriter::is_full() const {
+  const std::lock_guard lock(mutex_);
+  return records_.size() >= kFullPackBytes;
+}
+
+Status ArchiveWriter::problem() const {
+  const std::lock_guard lock(mutex_);
+  return problem_;
+}
+
+// --- sending ---
+
+Status ArchiveWriter::send_pack() {
+  const std::string name = ObjectName{id_, last_pack_ + 1}.in(kPacks);
+  if (sealed_.empty()) {
+    if (const Status added = add_small_files(); !added.ok()) return added;
+    const std::lock_guard lock(mutex_);
+    if (records_.empty()) return {};
+    HF_ASSERT(filling_ == last_pack_ + 1);
+    sealed_ = seal_object(name, records_);
+    records_.clear();
+    ++filling_;
+  }
+  if (const Status put = store_->put(name, sealed_); !put.ok()) return put;
+  const Result<std::vector<ArchiveRecord>> records = open_object(name, sealed_);
+  const bool applied = outline_.apply(records.value());
+  HF_ASSERT(applied);
+  ++last_pack_;
+  bytes_since_manifest_ += std::exchange(sealed_, {}).size();
+  return {};
+}
+
+Status ArchiveWriter::send_manifest(const ArchiveWriterId& writer) {
+  const std::string name = ObjectName{writer, last_pack_}.in(kManifests);
+  const Status put = store_->put(name, seal_object(name, outline_.encode()));
+  if (!put.ok()) return put;
+  manifest_at_ = last_pack_;
+  bytes_since_manifest_ = 0;
+  return {};
+}
+
+// REQUIRES: the newest manifest lacks the parts that were removed.
+Status ArchiveWriter::remove_unneeded() {
+  uint64_t needed = manifest_at_;
+  for (const auto& [path, part] : outline_.parts) needed = std::min(needed, part.first_pack);
+  const Result<std::vector<std::string>> names = store_->list("");
+  if (!names.ok()) return names.status();
+  std::vector<std::string> unneeded;
+  for (const std::string_view folder : {kManifests, kPacks}) {
+    for (const ObjectName& object : objects_in(folder, names.value())) {
+      if (object.number < needed && object.writer <= id_) unneeded.push_back(object.in(folder));
+    }
+  }
+  const Status removed = store_->remove(unneeded);
+  if (removed.ok()) return {};
+  // A bucket may forbid deletions, which must not end the backup.
+  std::fprintf(stderr, "old objects stay for now: %s\n", removed.message().c_str());
+  return {};
+}
+
+Status ArchiveWriter::send() {
+  sent_ns_ = clock_.mono_ns();
+  Status status = send_pack();
+  const bool prunes = removed_in_ != 0 && removed_in_ <= last_pack_;
+  const bool due = prunes || outline_.closed || last_pack_ - manifest_at_ >= kManifestEveryPacks ||
+                   bytes_since_manifest_ >= kManifestEveryBytes;
+  if (status.ok() && due && manifest_at_ != last_pack_) status = send_manifest(id_);
+  if (status.ok() && (due || sent_ns_ - checked_ns_ > kCheckEveryNs)) status = check_still_newest();
+  if (status.ok() && prunes) status = remove_unneeded();
+  if (status.ok() && prunes) removed_in_ = 0;
+  return status;
+}
+
+Status ArchiveWriter::work() {
+  const bool hurries = failing_since_ns_ == 0 && is_full();
+  if (!hurries && clock_.mono_ns() - sent_ns_ < kPackEveryNs) return {};
+  const Status sent = send();
+  if (id_.generation == 0) return sent;
+  if (sent.ok() || failing_since_ns_ == 0) failing_since_ns_ = sent.ok() ? 0 : sent_ns_;
+  const bool lasts = !sent.ok() && clock_.mono_ns() - failing_since_ns_ > kOutageNs;
+  if (lasts && sent.code() != Code::kUnavailable) return sent;
+  const std::lock_guard lock(mutex_);
+  if (sent.ok() || (lasts && problem_.ok())) problem_ = sent;
+  return {};
+}
+
+// A pack that has failed before goes first.
+Status ArchiveWriter::flush() {
+  constexpr int kAttempts = 3;
+  for (int failures = 0;;) {
+    const bool is_last = sealed_.empty();
+    const Status sent = send();
+    if (sent.ok() && is_last) return {};
+    if (sent.ok()) continue;
+    if (sent.code() != Code::kUnavailable || ++failures == kAttempts) return sent;
+    ::poll(nullptr, 0, kRetryMs);
+  }
+}
+
+Status ArchiveWriter::close() {
+  if (id_.generation == 0) return {};
+  add(Type::kClosed, {});
+  return flush();
+}
+
+}  // namespace holdfast

@@ -1,0 +1,68 @@
+// BackupDestination: where `holdfast backup` writes. It is a plain directory (backup_files.h), or
+// an archive (archive_writer.h).
+//
+// Threads: the main one calls everything but new_sink(), problem() and is_full(), which are for
+// any.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "base/io/disk.h"
+#include "base/status.h"
+#include "cli/backup/backup_files.h"
+#include "cli/backup/part_sink.h"
+
+namespace holdfast {
+
+class BackupDestination {
+ public:
+  virtual ~BackupDestination() = default;
+
+  // Becomes its only writer, and removes unfinished parts. kUnavailable: that may work later.
+  virtual Status open() = 0;
+  // The directory for the small files: the list of shards, the origin, and the shared state.
+  virtual const std::string& directory() const = 0;
+  // What can be restored from it now. kInvalid: nothing.
+  virtual Result<FoundBackup> find() = 0;
+  virtual std::unique_ptr<PartSink> new_sink() = 0;
+  virtual void remove(const BackupPart& part) = 0;
+
+  // Is called several times a second. An error ends the backup.
+  virtual Status work() { return {}; }
+  // Says why it has taken nothing for a while. Then nothing is to be read from the server either,
+  // whose alerts would otherwise take the backup for up to date.
+  virtual Status problem() const { return {}; }
+  // Whether the sinks have to wait.
+  virtual bool is_full() const { return false; }
+  // Afterwards, find() shows all that the sinks were given.
+  virtual Status flush() { return {}; }
+  // Flushes for the last time.
+  virtual Status close() { return {}; }
+};
+
+class BackupDirectory final : public BackupDestination {
+ public:
+  BackupDirectory(Disk& disk, std::string path) : disk_(disk), path_(std::move(path)) {}
+
+  Status open() override {
+    if (const Status made = disk_.make_directory(path_); !made.ok()) return made;
+    auto lock = disk_.open(path_ + "/lock", {.create = true, .exclusive = true});
+    if (!lock.ok()) return Status::io(lock.status().message());
+    lock_ = std::move(lock.value());
+    remove_unfinished(disk_, path_);
+    return {};
+  }
+  const std::string& directory() const override { return path_; }
+  Result<FoundBackup> find() override { return find_backup(disk_, path_); }
+  std::unique_ptr<PartSink> new_sink() override { return std::make_unique<PartFiles>(disk_); }
+  void remove(const BackupPart& part) override { remove_part(disk_, part); }
+
+ private:
+  Disk& disk_;
+  const std::string path_;
+  std::unique_ptr<File> lock_;
+};
+
+}  // namespace holdfast

@@ -1,0 +1,78 @@
+// See part_sink.h.
+#include "cli/backup/part_sink.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace holdfast {
+
+Status PartFiles::open(const std::string& directory) {
+  names_.directory = directory;
+  if (const Status made = disk_.make_directory(directory); !made.ok()) return made;
+  for (auto& [path, file] : {std::pair{names_.copy(), &copy_}, std::pair{names_.log(), &log_},
+                             std::pair{names_.points_file(), &points_}}) {
+    auto opened = disk_.open(path, {.create = true});
+    if (!opened.ok()) return opened.status();
+    *file = std::move(opened.value());
+  }
+  return {};
+}
+
+Status PartFiles::begin(const std::string& directory) {
+  Status status = open(directory);
+  for (File* file : {copy_.get(), log_.get(), points_.get()}) {
+    if (status.ok()) status = file->truncate(0);
+  }
+  return status;
+}
+
+// What lay behind the last point must not come back after a power cut.
+Status PartFiles::go_on(const BackupPart& part) {
+  has_manifest_ = true;
+  has_holdings_ = part.follows_moves();
+  Status status = open(part.directory);
+  if (status.ok()) status = replace_points(points_text(part.points));
+  if (status.ok()) status = log_->truncate(part.points.back().bytes);
+  return status.ok() ? log_->sync() : status;
+}
+
+Status PartFiles::replace_points(std::string_view lines) {
+  const std::string text = std::string(has_holdings_ ? kPointsWithHoldings : "").append(lines);
+  points_end_ = text.size();
+  const Status replaced = disk_.replace_file(names_.points_file(), text);
+  return replaced.ok() ? open(names_.directory) : replaced;
+}
+
+Status PartFiles::write_copy(uint64_t offset, std::string_view bytes) {
+  return write_and_pace(*copy_, offset, bytes);
+}
+
+Status PartFiles::write_log(uint64_t offset, std::string_view bytes) {
+  return log_->write_at(offset, bytes);
+}
+
+Status PartFiles::add_points(std::span<const BackupPoint> points) {
+  Status status = log_->sync();
+  if (status.ok() && !has_manifest_) status = copy_->sync();
+  const auto holds = [](const BackupPoint& point) { return point.holds.has_value(); };
+  if (status.ok() && !has_holdings_ && std::ranges::any_of(points, holds)) {
+    has_holdings_ = true;
+    const Result<std::string> lines = disk_.read_file(names_.points_file());
+    status = lines.ok() ? replace_points(lines.value()) : lines.status();
+  }
+  const std::string lines = points_text(points);
+  if (status.ok()) status = points_->write_at(points_end_, lines);
+  points_end_ += lines.size();
+  if (!status.ok() || std::exchange(has_manifest_, true)) return status;
+  status = points_->sync();
+  return status.ok() ? disk_.replace_file(names_.manifest(), kPartManifest) : status;
+}
+
+Status write_and_pace(File& file, uint64_t offset, std::string_view bytes) {
+  constexpr uint64_t kFlushBytes = 8 << 20;
+  const Status written = file.write_at(offset, bytes);
+  const bool due = (offset + bytes.size()) / kFlushBytes != offset / kFlushBytes;
+  return written.ok() && due ? file.sync() : written;
+}
+
+}  // namespace holdfast
