@@ -32,7 +32,7 @@ for_all_tests=(
   git clang-format-22 clang-tidy-22 flake8 mypy shellcheck  # lint
   clang-22 libclang-rt-22-dev llvm-22                       # sanitizers and fuzzing
   btrfs-progs e2fsprogs xfsprogs iproute2 mount openssl     # disks, networks and keys
-  libhiredis-dev nodejs npm chromium prometheus curl        # clients
+  libhiredis-dev nodejs npm chromium prometheus curl rclone # clients
   python3-rq python3-celery ruby-sidekiq libnbd-bin qemu-utils sqlite3 sudo  # applications
   python3-django-redis
 )

@@ -3,9 +3,8 @@ what will never come."""
 import contextlib
 import re
 import subprocess
-import urllib.request
 
-from fixtures.backups import Following, holdfast, newest_ms, now_ms
+from fixtures.backups import Following, backup_ages, holdfast, newest_ms, now_ms
 from fixtures.cluster import STEADY, Cluster
 from fixtures.harness import BINARY, Server, check, check_equal, free_ports, main, wait_for
 from fixtures.moves import ordered
@@ -175,22 +174,15 @@ def test_a_target_that_would_refuse_keeps_its_data():
 
 def test_a_new_password_ends_the_backup_and_its_age_grows():
     http, = free_ports(1)
-
-    def ages():
-        with urllib.request.urlopen(f"http://127.0.0.1:{http}/metrics", timeout=60) as page:
-            found = re.findall(r'backup_age_seconds{shard="0",kind="(\w+)"} (.+)',
-                               page.read().decode())
-        return {kind: float(age) for kind, age in found}
-
     with Server(f"http.port={http}") as server, server.client(timeout=60) as c:
-        check_equal(ages(), {})
+        check_equal(backup_ages(http), {})
         with followed(server.directory / "backup", server.port) as process:
             c("CONFIG", "SET", "requirepass", "new")
             c("CLIENT", "KILL", "USER", "default")
             check_equal(process.wait(40), 69)
         c("CONFIG", "SET", "requirepass", "")
         holdfast("backup", server.directory / "backup", "--port", server.port)
-        found = ages()
+        found = backup_ages(http)
         check(found["continuous"] > found["single"] + 5, found)
 
 

@@ -136,7 +136,8 @@ def test_a_path_on_another_host_is_refused():
             return subprocess.run([BINARY, "backup", path, "--port", str(server.port)], cwd=home,
                                   capture_output=True, text=True, timeout=60, check=False)
 
-        for path in ("me@host:/dir", "me@host:dir", "host:/dir", "host:~/dir", "host:", "[::1]:/d"):
+        for path in ("me@host:/dir", "me@host:dir", "host:/dir", "host:~/dir", "host:", "[::1]:/d",
+                     "host:dir", "s3:bucket/dir"):
             check("names another host" in back_up(path).stderr, path)
         check_equal(os.listdir(home), [])
         check_equal(back_up("2026-12-20T07:30:00").returncode, 0)

@@ -1,30 +1,14 @@
 """Servers whose addresses are host names. Each test runs in network and mount namespaces of its
 own, with its own /etc/hosts and name server, and without /etc/host.conf, as in a container."""
 import contextlib
-import functools
 import os
 import socket
-import subprocess
-import sys
 import tempfile
 import threading
 import time
 
-from fixtures.harness import Server, Skipped, check, check_equal, main, run, wait_for
-
-UNSHARE = ["unshare", "--map-root-user", "--net", "--mount"]
-
-
-def in_namespaces(test):
-    """The test runs in a process of its own, which has the namespaces."""
-    @functools.wraps(test)
-    def outside():
-        if subprocess.run([*UNSHARE, "true"], capture_output=True).returncode != 0:
-            raise Skipped("namespaces cannot be made here")
-        program = f"import host_names_test; host_names_test.{test.__name__}.__wrapped__()"
-        run(*UNSHARE, "sh", "-c", 'ip link set lo up && exec "$0" -c "$1"', sys.executable, program,
-            cwd=os.path.dirname(__file__), timeout=300)
-    return outside
+from fixtures.harness import Server, check, check_equal, main, run, wait_for
+from fixtures.namespaces import in_namespaces
 
 
 @contextlib.contextmanager

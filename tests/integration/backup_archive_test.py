@@ -1,0 +1,87 @@
+"""A backup whose files never change. These tests keep it in a directory, which needs no rclone."""
+import random
+import re
+import shutil
+import subprocess
+
+from fixtures.backups import Following, holdfast, wait_until_backed_up
+from fixtures.harness import BINARY, Server, check, check_equal, main
+
+
+def contents(directory):
+    return {path: path.read_bytes() for path in directory.glob("*/*") if path.suffix != ".tmp"}
+
+
+def test_it_resumes_after_a_kill_and_changes_no_file():
+    with Server() as server, server.client() as c, Server() as target, target.client() as theirs:
+        directory = server.directory / "archive"
+        place, moments = f"file://{directory}", {}
+        for value, kill in ((b"1", True), (b"2", False), (b"3", False)):
+            before = contents(directory)
+            with Following(place, server.port) as following:
+                c("RPUSH", "list", value)
+                moments[value] = wait_until_backed_up(place, c)
+                told = following.end(kill)
+                check(kill or following.process.returncode == 0, told)
+            check(before.items() <= contents(directory).items(), "a file has changed")
+        check_equal(len(holdfast("verify", directory).splitlines()), 1, "full copies")
+        for count, moment in enumerate(moments.values(), 1):
+            holdfast("restore", place, "--exact", "--to", moment, "--port", target.port)
+            check_equal(theirs("LRANGE", "list", 0, -1), list(moments)[:count])
+        told = holdfast("backup", place, "--port", target.port, status=69)
+        check(f"{place} has the backup of" in told and "name another path" in told, told)
+
+
+def test_a_copy_can_be_larger_than_a_pack():
+    with Server() as server, server.client() as c, Server() as target, target.client() as theirs:
+        values = {f"k{i}": random.randbytes(1 << 19) for i in range(70)}
+        c.pipeline([("SET", *pair) for pair in values.items()])
+        holdfast("backup", f"file://{server.directory}/archive", "--port", server.port)
+        sizes = [pack.stat().st_size for pack in server.directory.glob("archive/packs/*")]
+        check(max(sizes) < 34 << 20 < sum(sizes), sizes)
+        holdfast("restore", server.directory / "archive", "--port", target.port)
+        check(all(theirs("GET", key) == value for key, value in values.items()), "the values")
+
+
+def test_no_missing_or_damaged_file_gives_a_wrong_restore():
+    with Server() as server, server.client() as c, Server() as target, target.client() as theirs:
+        whole, broken = server.directory / "whole", server.directory / "broken"
+        with Following(f"file://{whole}", server.port) as following:
+            for value in (1, 2):
+                c("SET", "k", value)
+                wait_until_backed_up(whole, c)
+            following.end()
+
+        def restore(*flags):
+            theirs("FLUSHALL")
+            done = subprocess.run([BINARY, "restore", broken, "--port", str(target.port), *flags],
+                                  capture_output=True, text=True, timeout=60, check=False)
+            return done.returncode, theirs("GET", "k"), done.stderr
+
+        def turn_a_bit(path):
+            data = bytearray(path.read_bytes())
+            data[len(data) // 2] ^= 1
+            path.write_bytes(data)
+
+        advised = set()
+        for name in sorted(path.relative_to(whole) for path in contents(whole)):
+            for harm in (turn_a_bit, lambda path: path.unlink(),
+                         lambda path: path.write_bytes(path.read_bytes()[:-1])):
+                shutil.rmtree(broken, ignore_errors=True)
+                shutil.copytree(whole, broken)
+                harm(broken / name)
+                status, value, told = restore()
+                if status == 0:  # The other manifest and the packs behind it say the same.
+                    check_equal((name.parent.name, value), ("manifests", b"2"))
+                    continue
+                check(status == 65 and value is None and str(name) in told, told)
+                check(str(name) in holdfast("verify", broken, status=65), name)
+                if advice := re.search('--to "(.*)"', told):
+                    status, value, told = restore("--to", advice[1])
+                    check_equal(status, 0, told)
+                    advised.add(value)
+        check(b"1" in advised, advised)
+
+
+if __name__ == "__main__":
+    main(globals())

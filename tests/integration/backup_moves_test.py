@@ -1,0 +1,161 @@
+"""A backup goes on through moves of slots, and every moment of them can be restored."""
+import contextlib
+import itertools
+import random
+import threading
+import time
+
+from fixtures.backups import Following, holdfast, now_ms, wait_until_backed_up
+from fixtures.cluster import STEADY, Cluster
+from fixtures.harness import Server, check, check_equal, main, wait_for
+from fixtures.moves import ended, moves, ordered
+
+KEYS = 200
+LARGE = 500  # elements of 1 kB, so that such a value moves in pieces
+
+
+def first_writes():
+    yield from (("SET", f"k{i}", 1000 * "v") for i in range(KEYS))
+    yield "XGROUP", "CREATE", "stream", "group", 0, "MKSTREAM"
+    for i in range(LARGE):
+        yield "RPUSH", "list", f"{i:1000}"
+        yield "HSET", "hash", i, 1000 * "v"
+        yield "XADD", "stream", f"{i + 1}-0", "field", 1000 * "v"
+
+
+def later_writes(step):
+    keys = [f"k{i}" for i in random.sample(range(KEYS), 4)]
+    return [("APPEND", keys[0], step), ("DEL", keys[1]), ("MSET", keys[2], step, keys[3], step),
+            ("LSET", "list", random.randrange(LARGE), step), ("RPUSH", "list", step),
+            ("HDEL", "hash", step), ("XADD", "stream", f"{LARGE + step + 1}-0", "field", step),
+            ("XREADGROUP", "GROUP", "group", "reader", "COUNT", 1, "STREAMS", "stream", ">"),
+            *(each for db in (1, 2) for each in (("SELECT", db), ("INCR", keys[0]))), ("SELECT", 0)]
+
+
+@contextlib.contextmanager
+def filled_cluster():
+    with Cluster(STEADY, "engine.wal_bytes=32mb", "cluster.move_rate=1mb", coordinators=1,
+                 storage=2, shards=2, replicas=1, gateways=1) as cluster, \
+            Server() as model, Server() as target:
+        cluster.whole()
+        with cluster.client("g1", timeout=60) as c, model.client() as same:
+            for client in (c, same):
+                client.pipeline(list(first_writes()))
+            yield cluster, c, same, target
+
+
+def reshape(cluster):
+    """A shard joins, slots go there and back, and the other shards end."""
+    for order in (("JOIN",), ("MOVE", 3, "0-8191"), ("MOVE", 1, "0-8191"), ("MERGE", 2, 3),
+                  ("MERGE", 1, 3)):
+        wait_for(f"the order {order}", lambda: (ordered(cluster, *order),))
+        ended(cluster)
+
+
+@contextlib.contextmanager
+def reshaping(cluster):
+    finished = []
+    thread = threading.Thread(target=lambda: finished.append(reshape(cluster)), daemon=True)
+    thread.start()
+    yield thread.is_alive
+    thread.join()
+    check(finished, "the cluster was not reshaped")
+
+
+def check_restores(place, target, model, *flags):
+    with target.client() as theirs:
+        theirs("FLUSHALL")
+    holdfast("restore", place, "--port", target.port, *flags)
+    holdfast("compare", f"127.0.0.1:{model.port}", "--port", target.port)
+
+
+def test_twenty_moments_of_a_rebalance_restore_exactly():
+    with filled_cluster() as (cluster, c, model, target):
+        plain, archive = cluster.directory / "plain", f"file://{cluster.directory}/archive"
+        history = []  # writes, a moment before the next ones, and whether slots were moving
+        with contextlib.ExitStack() as stack:
+            first, second = (stack.enter_context(Following(to, c.port)) for to in (plain, archive))
+            for place in (plain, archive):
+                wait_until_backed_up(place, c)
+            with reshaping(cluster) as goes_on:
+                while goes_on():
+                    if len(history) == 5:
+                        first.end(kill=True)
+                        first = stack.enter_context(Following(plain, c.port))
+                    writes = later_writes(len(history))
+                    c.pipeline(writes)
+                    time.sleep(0.03)  # The clocks of the shards are measured, and so are inexact.
+                    history.append((writes, now_ms(c), bool(moves(cluster))))
+                    time.sleep(0.03)
+            wait_for("the last shard", lambda: (plain / "shards").read_text().endswith(" 3\n"))
+            for place in (plain, archive):
+                wait_for("the last moment", lambda: holdfast(
+                    "export", place, cluster.directory / "last.rdb", "--to", history[-1][1]))
+            told = first.end() + second.end()
+        check("full copy" not in told, told)
+        check_equal(len(list(plain.glob("shard-*/*"))), 3, "parts")
+        check(next(plain.glob("shard-1/*/points")).read_text().startswith("version 2\n"), "")
+        chosen = random.sample([moment for _, moment, moving in history if moving], 20)
+        for writes, moment, _ in history:
+            model.pipeline(writes)
+            if moment in chosen:
+                check_restores((plain, archive)[chosen.index(moment) % 2], target, model,
+                               "--to", moment)
+        check_restores(archive, target, model)
+
+
+def test_single_backups_amid_moves_have_all_keys():
+    with filled_cluster() as (cluster, c, model, target):
+        places = []
+        with reshaping(cluster) as goes_on:
+            while goes_on():
+                places.append(cluster.directory / f"backup-{len(places)}")
+                holdfast("backup", places[-1], "--port", c.port)
+                time.sleep(0.3)
+        for place in random.sample(places, min(5, len(places))):
+            check_restores(place, target, model)
+
+
+def test_slots_can_leave_and_return_during_a_copy():
+    with filled_cluster() as (cluster, c, model, target):
+        # The copy has to be larger than the buffers between the server and the backup.
+        ballast = [("SET", f"{{b}}{i}", random.randbytes(1 << 16)) for i in range(300)]
+        for client in (c, model):
+            client.pipeline(ballast)
+        place = cluster.directory / "backup"
+        with Following(place, c.port, "--rate", "3mb") as following:
+            wait_for("the copy", lambda: next(place.glob("shard-1/*/*.rdb"), None))
+            for step, (shard, slots) in enumerate(
+                    itertools.product((2, 1), ("0-2000", "6000-8191"))):
+                ordered(cluster, "MOVE", shard, slots)
+                ended(cluster)
+                writes = [("DEL", f"k{i}") if i % 7 == step else ("APPEND", f"k{i}", step)
+                          for i in range(KEYS)]
+                for client in (c, model):
+                    client.pipeline(writes)
+            wait_until_backed_up(place, c)
+            following.end()
+        check_restores(place, target, model)
+
+
+def test_a_flush_amid_a_move_is_restored():
+    with filled_cluster() as (cluster, c, model, target):
+        place = cluster.directory / "backup"
+        with Following(place, c.port) as following:
+            wait_until_backed_up(place, c)
+            cluster.ask(cluster.primary(2), "CONFIG", "SET", "cluster.move_rate", "100kb")
+            ordered(cluster, "MOVE", 1, "8192-16383")
+            wait_for("moved keys", lambda: b"SET" in next(
+                place.glob("shard-1/*/*.incr.aof")).read_bytes())
+            for client in (c, model):
+                client.pipeline([("FLUSHALL",), *(("SET", f"k{i}", "new") for i in range(20))])
+            during = wait_until_backed_up(place, c)
+            ended(cluster)
+            wait_until_backed_up(place, c)
+            following.end()
+        check_restores(place, target, model, "--to", during)
+        check_restores(place, target, model)
+
+
+if __name__ == "__main__":
+    main(globals())
