@@ -5,9 +5,9 @@ cd "$(dirname "$0")/.."
 prefix=$1$2 etc=$1$3 units=$1$4
 
 put() { install -D -m "$1" "$2" "$3"; }  # put MODE FILE PLACE
-unit() {  # unit NAME SED-COMMAND...
+unit() {  # unit NAME PREFIX ETC SED-ARGUMENT... FILE
   install -d "$units"
-  sed -E -e "s|@bin@|$2/bin|; s|@etc@|$3/holdfast|" "${@:4}" packaging/holdfast.service >"$units/$1"
+  sed -E -e "s|@bin@|$2/bin|; s|@etc@|$3/holdfast|" "${@:4}" >"$units/$1"
 }
 
 put 755 build/holdfast "$prefix/bin/holdfast"
@@ -17,10 +17,11 @@ put 644 packaging/holdfast.sysusers "$prefix/lib/sysusers.d/holdfast.conf"
 put 644 packaging/holdfast.logrotate "$etc/logrotate.d/holdfast"
 [ -e "$etc/holdfast/holdfast.yaml" ] || put 644 packaging/holdfast.yaml "$etc/holdfast/holdfast.yaml"
 
-unit holdfast.service "$2" "$3"
+unit holdfast.service "$2" "$3" packaging/holdfast.service
 # One of several nodes on a machine: its name is that of its configuration and of its data.
 unit holdfast@.service "$2" "$3" -e 's|^Description=.*|Description=Holdfast node %i|' \
-  -e 's|/holdfast.yaml$|/%i.yaml|; s#^(State|Runtime|Working)Directory=(%S/)?holdfast$#&/%i#'
+  -e 's|/holdfast.yaml$|/%i.yaml|; s#^(State|Runtime|Working)Directory=(%S/)?holdfast$#&/%i#' packaging/holdfast.service
+unit holdfast-backup@.service "$2" "$3" packaging/holdfast-backup@.service
 
 for page in packaging/*.1; do put 644 "$page" "$prefix/share/man/man1/$(basename "$page")"; done
 install -d "$prefix/share/man/man5"

@@ -45,6 +45,9 @@ def test_installed_into_an_empty_root():
         check("StateDirectory=holdfast/%i\n" in unit and "@bin@" not in unit, unit)
         check("ExecReload=/bin/sh " in unit and "LogsDirectory=holdfast\n" in unit, unit)
         check("\nOOMPolicy=continue\n" in unit, unit)
+        unit = pathlib.Path(root, "usr/lib/systemd/system/holdfast-backup@.service").read_text()
+        check("EnvironmentFile=/etc/holdfast/backup-%i.env\nExecStart=/usr/bin/holdfast " in unit,
+              unit)
         check("/var/log/holdfast/" in pathlib.Path(root, "etc/logrotate.d/holdfast").read_text(),
               "its log is rotated")
         config.write_text("resp: {port: 7000}\n")

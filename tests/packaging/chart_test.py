@@ -26,7 +26,8 @@ def test_lint_and_types():
                      "imagePullSecrets[0].name=pull", "nodeSelector.disk=ssd",
                      "extraEnv[0].name=A,extraEnv[0].value=b", "tolerations[0].operator=Exists",
                      "priorityClassName=high", "podAnnotations.a=b", "service.type=LoadBalancer"],
-                ["mode=cluster", "replicas=4", "tlsSecret=tls"]]
+                ["mode=cluster", "replicas=4", "tlsSecret=tls", "backup.to=s3://b/live",
+                 "backup.secret=keys", "backup.serviceAccountName=backup"]]
     objects = []
     for sets in variants:
         run("helm", "lint", "--strict", CHART, *(f"--set={each}" for each in sets))
@@ -45,7 +46,8 @@ def test_lint_and_types():
 def test_wrong_values_are_refused():
     for wrong in ("replicas=4", "replicas=1", "replica=3", "mode=sentinel", "storage.size=8GB",
                   "resources.limits.memory=512m", "service.port=0", "tlsSecret=My_Secret",
-                  "settings.resp.port=1", "settings.resp.password=x", "settings.requirepass=x"):
+                  "settings.resp.port=1", "settings.resp.password=x", "settings.requirepass=x",
+                  "backup.to=/backup", "backup.keep=1y"):
         done = subprocess.run(["helm", "template", CHART, "--set", wrong], capture_output=True,
                               text=True)
         name = wrong.split("=")[0].split(".")[-1]
@@ -63,6 +65,18 @@ def test_settings_reach_the_server_as_they_were_written():
     arguments = [expand(each, {"POD": "expanded", "ORDINAL": "1"}) for each in container["args"]]
     for wanted in "--set=gateway.seeds=$(POD):1 a$$b:2 7", "--set=cluster.zone=$(POD)":
         check(wanted in arguments, f"{wanted} is not in {arguments}")
+
+
+def test_a_backup_has_a_pod_that_no_service_selects():
+    check(all(o["kind"] != "Deployment" for o in render("db")[0]), "a backup that nobody asked for")
+    objects, _ = render("db", "backup.to=s3://b/$(POD)", "backup.secret=keys")
+    pod, = (o["spec"]["template"] for o in objects if o["kind"] == "Deployment")
+    container, = pod["spec"]["containers"]
+    check_equal([expand(each, {}) for each in container["args"][:4]],
+                ["backup", "s3://b/$(POD)", "--follow", "--prune=7d"])
+    check_equal(container["envFrom"], [{"secretRef": {"name": "keys"}}])
+    for service in (o for o in objects if o["kind"] == "Service"):
+        check(not service["spec"]["selector"].items() <= pod["metadata"]["labels"].items(), service)
 
 
 def test_any_release_name_gives_valid_service_names():

@@ -67,6 +67,11 @@ is 'another node beside it' "$(port=6390 ask set greeting two)" OK
 logrotate -f /etc/logrotate.d/holdfast
 wait_for 'its log is a new file after rotation' 2 sh -c 'ls /var/log/holdfast | wc -l'
 
+install -d -o holdfast /srv/backups
+printf '%s\n' 'BACKUP_TO=file:///srv/backups/live' 'BACKUP_OPTIONS=--prune 7d' >/etc/holdfast/backup-live.env
+systemctl enable -q --now holdfast-backup@live
+wait_for 'a backup as a service' 1 sh -c 'holdfast verify /srv/backups/live 2>/dev/null | wc -l'
+
 apt-get install -y -qq --reinstall "$package" >/dev/null
 wait_for 'an upgrade keeps data' hello ask get greeting
 is 'and settings' "$(ask config get slowlog-log-slower-than | tail -n 1)" 77

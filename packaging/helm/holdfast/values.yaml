@@ -46,6 +46,16 @@ coordinators:  # only in a cluster
     requests: {cpu: 50m, memory: 128Mi}
     limits: {memory: 256Mi}
 
+# A continuous backup, made by one more pod.
+backup:
+  to: ""                  # s3://BUCKET/PATH or rclone:REMOTE:PATH; empty: no backup
+  keep: 7d                # how far back a restore can go
+  secret: ""              # a secret whose keys are variables, such as AWS_ACCESS_KEY_ID
+  serviceAccountName: ""  # for a cloud that gives its keys to service accounts
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+    limits: {memory: 1Gi}
+
 service:
   type: ClusterIP
   port: 6379
