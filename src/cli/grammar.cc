@@ -7,6 +7,7 @@
 #include "base/net/net.h"
 #include "base/version.h"
 #include "cli/arguments.h"
+#include "cli/backup/place_argument.h"
 #include "cli/cluster/local_layout.h"
 
 namespace holdfast {
@@ -267,8 +268,9 @@ void describe_command_line(CLI::App& app, Parsed& out) {
   CLI::App* inspect = app.add_subcommand("inspect", "Describe a stopped server's data directory");
   CLI::App* verify =
       app.add_subcommand("verify", "Check every byte of a stopped server's data, or of a backup");
+  add_path(*inspect, "DIR", out.inspect.directory, "The directory (engine.type disk only)");
+  add_backup_place(*verify, out.inspect.directory, "The directory (engine.type disk only)");
   for (CLI::App* command : {inspect, verify}) {
-    add_path(*command, "DIR", out.inspect.directory, "The directory (engine.type disk only)");
     command->footer("Nothing is written. Exit code 65: something is damaged.\n");
   }
   CLI::App* rescue = app.add_subcommand(
