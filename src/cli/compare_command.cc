@@ -14,6 +14,7 @@
 
 #include "base/text/parse_number.h"
 #include "base/text/quoted.h"
+#include "cli/key_scan.h"
 #include "cli/shard_finder.h"
 #include "cli/tool_output.h"
 #include "cli/tools.h"
@@ -68,8 +69,6 @@ Result<std::vector<std::string>> find_redirections(RespClient& server) {
       fmt::format("the cluster serves only {} of {} slots: compare again when it serves all",
                   covered, kSlotCount));
 }
-
-constexpr size_t kLargestElement = 512 << 20;
 
 class Comparison {
  public:
@@ -191,13 +190,7 @@ class Comparison {
     for (RespClient* server : servers_) {
       const Result<RespValue> info = server->ask_ok({"INFO", "keyspace"});
       if (!info.ok()) return info.status();
-      std::string_view text = info.value().text;
-      for (size_t at = 0; (at = text.find("\ndb", at)) != std::string_view::npos;) {
-        at += 3;
-        int db = 0;
-        const std::string_view digits = text.substr(at, text.find(':', at) - at);
-        if (parse_number(digits, &db) == std::errc()) found.insert(db);
-      }
+      for (const auto& [db, keys] : keys_by_database(info.value().text)) found.insert(db);
     }
     return found;
   }
@@ -205,34 +198,24 @@ class Comparison {
   Status select(int db) {
     db_ = db;
     for (RespClient* server : servers_) {
-      const Result<RespValue> answer = server->ask({"SELECT", std::to_string(db)});
-      if (!answer.ok()) return answer.status();
-      if (answer.value().error()) {
-        return Status::unavailable("database " + std::to_string(db) + ": " + answer.value().text);
-      }
+      if (const Status selected = select_database(*server, db); !selected.ok()) return selected;
     }
     return {};
   }
 
   Status compare_keys_of(RespClient& server) {
-    constexpr const char* kCount = "256";
+    constexpr size_t kCount = 256;
     const bool first = &server != &here_;
-    std::string cursor = "0";
-    do {
-      const Result<RespValue> part = server.ask_ok({"SCAN", cursor, "COUNT", kCount});
-      if (!part.ok()) return part.status();
-      cursor = part.value().elements[0].text;
-      std::vector<std::string> keys;
-      for (const RespValue& key : part.value().elements[1].elements) keys.push_back(key.text);
+    const Status scanned = scan_keys(server, kCount, [&](const std::vector<std::string>& keys) {
+      if (full()) return Status::stale({});  // This only ends the scan.
       const auto found = find(&Source::both, keys, first);
       if (!found.ok()) return found.status();
       for (const ValueComparison::Difference& one : found.value()) doubts_.push_back(one.key);
       if (first) keys_ += keys.size();
       if (progress_.due()) ProgressLine::show(fmt::format("{} keys", keys_));
-      if (doubts_.size() < kMostDoubts) continue;
-      if (const Status settled = settle(); !settled.ok()) return settled;
-    } while (cursor != "0" && !full());
-    return {};
+      return doubts_.size() < kMostDoubts ? Status() : settle();
+    });
+    return full() ? Status() : scanned;
   }
 
   // Until they are equal, or are known to differ.

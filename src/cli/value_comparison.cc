@@ -18,19 +18,14 @@
 namespace holdfast {
 namespace {
 
-constexpr uint64_t kFirstPart = 256, kNextPart = 4096;  // elements
-constexpr uint64_t kBytesOfElement = 64;                // a string's part, in place of one element
+constexpr uint64_t kFirstPart = 16, kLargestPart = 8192;  // elements
+constexpr uint64_t kScanPart = 256;                       // of a set or hash, or pending entries
+constexpr uint64_t kPartsBytes = 4 << 20;                 // that are asked for at once
 constexpr int64_t kTtlSlackMs = 5000;  // between two questions, and of keys that came by MIGRATE
 
 bool same(const RespValue& a, const RespValue& b) {
   return a.type == b.type && a.text == b.text && a.number == b.number &&
          std::ranges::equal(a.elements, b.elements, same);
-}
-
-// Of a value that has changed its type, or has gone, since it was looked at.
-bool has_changed(const RespValue& answer) {
-  return answer.text.starts_with("WRONGTYPE") || answer.text.starts_with("ERR no such key") ||
-         answer.text.starts_with("NOGROUP");
 }
 
 // What SSCAN or HSCAN gave, in an order, each once.
@@ -77,14 +72,6 @@ bool same_filter(std::string_view a, std::string_view b) {
   return a == b || (decode(a, &x) && decode(b, &y) && x.same_as(y));
 }
 
-// Behind "MS-SEQ".
-std::string next_id(const std::string& id) {
-  uint64_t seq = 0;
-  const size_t dash = id.find('-');
-  (void)parse_number(std::string_view(id).substr(dash + 1), &seq);
-  return id.substr(0, dash + 1) + std::to_string(seq + 1);
-}
-
 // The elements of that place, or the fields of those names, of each element, as text.
 std::vector<std::string> texts(const RespValue& list, std::initializer_list<const char*> fields) {
   std::vector<std::string> all;
@@ -99,16 +86,52 @@ std::vector<std::string> texts(const RespValue& list, std::initializer_list<cons
 
 }  // namespace
 
+bool has_changed(const RespValue& answer) {
+  return answer.text.starts_with("WRONGTYPE") || answer.text.starts_with("ERR no such key") ||
+         answer.text.starts_with("NOGROUP");
+}
+
+std::string next_stream_id(const std::string& id) {
+  uint64_t seq = 0;
+  const size_t dash = id.find('-');
+  (void)parse_number(std::string_view(id).substr(dash + 1), &seq);
+  return id.substr(0, dash + 1) + std::to_string(seq + 1);
+}
+
+uint64_t bytes_of_reply(const RespValue& reply) {
+  uint64_t bytes = kBytesOfElement + reply.text.size();
+  for (const RespValue& element : reply.elements) bytes += bytes_of_reply(element);
+  return bytes;
+}
+
+// The size grows by steps, because a few small elements say little about the next ones.
+uint64_t next_part_size(uint64_t size, uint64_t bytes, uint64_t wanted_bytes, uint64_t max_size) {
+  constexpr uint64_t kMaxGrowth = 16;
+  return std::clamp<uint64_t>(size * wanted_bytes / (bytes + 1), 1,
+                              std::min(max_size, size * kMaxGrowth));
+}
+
 // --- asking ---
 
-Result<ValueComparison::Answers> ValueComparison::ask(RespClient& server,
-                                                      const std::vector<Words>& questions) {
+std::string ValueComparison::encode(const std::vector<Words>& questions) {
   std::string request;
   for (const Words& words : questions) {
     append_command(&request, std::vector<std::string_view>(words.begin(), words.end()));
   }
-  if (const Status sent = server.send(request); !sent.ok()) return sent;
+  return request;
+}
+
+Result<ValueComparison::Answers> ValueComparison::ask(RespClient& server,
+                                                      const std::vector<Words>& questions) {
+  Status status = between_reads_ ? between_reads_() : Status();
+  if (status.ok()) status = server.send(encode(questions));
+  return status.ok() ? receive(server, questions) : status;
+}
+
+Result<ValueComparison::Answers> ValueComparison::receive(RespClient& server,
+                                                          const std::vector<Words>& questions) {
   Answers answers;
+  answers.reserve(questions.size());
   for (size_t i = 0; i < questions.size(); ++i) {
     Result<RespValue> answer = server.receive_reply();
     if (!answer.ok()) return answer.status();
@@ -118,14 +141,21 @@ Result<ValueComparison::Answers> ValueComparison::ask(RespClient& server,
       return Status::unavailable(questions[i].front() + ": " + error +
                                  (moves ? "; compare again when no slots are moving" : ""));
     }
+    received_bytes_ += bytes_of_reply(answer.value());
     answers.push_back(std::move(answer.value()));
   }
   return answers;
 }
 
+// Both servers work at the same time.
 Status ValueComparison::ask_both(const std::vector<Words>& questions, Answers* a, Answers* b) {
+  const std::string request = encode(questions);
+  Status status = between_reads_ ? between_reads_() : Status();
+  if (status.ok()) status = a_.send(request);
+  if (status.ok()) status = b_.send(request);
+  if (!status.ok()) return status;
   for (const auto& [server, into] : {std::pair(&a_, a), std::pair(&b_, b)}) {
-    Result<Answers> answers = ask(*server, questions);
+    Result<Answers> answers = receive(*server, questions);
     if (!answers.ok()) return answers.status();
     *into = std::move(answers.value());
   }
@@ -140,7 +170,8 @@ Result<bool> ValueComparison::knows(RespClient& server, const Words& question) {
   return Status::unavailable(question.front() + ": " + answer.value().text);
 }
 
-Status ValueComparison::begin() {
+Status ValueComparison::begin(std::function<Status()> between_reads) {
+  between_reads_ = std::move(between_reads);
   const Words field_time = {"HPEXPIRETIME", "no such key", "FIELDS", "1", "f"};
   const Result<bool> a = knows(a_, field_time), b = knows(b_, field_time);
   if (!a.ok() || !b.ok()) return a.ok() ? b.status() : a.status();
@@ -159,12 +190,18 @@ Result<std::vector<ValueComparison::Difference>> ValueComparison::find(
   for (Reading& one : readings.value()) {
     if (values && !one.settled()) all.push_back(&one);
   }
-  Status status = compare_parts(all, kFirstPart);
+  Status status;
+  std::vector<Reading*> open = all;
+  for (uint64_t size = kFirstPart; status.ok() && !open.empty();) {
+    received_bytes_ = 0;
+    status = compare_parts(open, size);
+    size = next_part_size(size, received_bytes_, kPartsBytes, kLargestPart);
+    std::erase_if(open, [](const Reading* one) {
+      return one->settled() || one->type == "set" || one->type == "hash";
+    });
+  }
   for (Reading* one : all) {
-    while (status.ok() && !one->settled()) {
-      const bool unordered = one->type == "set" || one->type == "hash";
-      status = unordered ? compare_members(*one) : compare_parts({one}, kNextPart);
-    }
+    if (status.ok() && !one->settled()) status = compare_members(*one);
     if (one->differs.empty() && !one->fields.empty()) hashes.push_back(one);
     if (status.ok() && one->differs.empty() && one->type == "stream") status = compare_groups(*one);
   }
@@ -205,7 +242,7 @@ Result<std::vector<ValueComparison::Reading>> ValueComparison::compare_types(
 
 // The next part of each. Of sets and hashes, which have no order, only one that is all.
 Status ValueComparison::compare_parts(const std::vector<Reading*>& readings, uint64_t size) {
-  const std::string count = std::to_string(size);
+  const std::string count = std::to_string(size), scanned = std::to_string(kScanPart);
   const uint64_t bytes = size * kBytesOfElement;
   std::vector<Words> questions;
   for (const Reading* one : readings) {
@@ -215,8 +252,8 @@ Status ValueComparison::compare_parts(const std::vector<Reading*>& readings, uin
                         : type == "list"      ? Words{"LRANGE", key, from, last}
                         : type == "zset"      ? Words{"ZRANGE", key, from, last, "WITHSCORES"}
                         : type == "stream"    ? Words{"XRANGE", key, one->id, "+", "COUNT", count}
-                        : type == "set"       ? Words{"SSCAN", key, "0", "COUNT", count}
-                        : type == "hash"      ? Words{"HSCAN", key, "0", "COUNT", count}
+                        : type == "set"       ? Words{"SSCAN", key, "0", "COUNT", scanned}
+                        : type == "hash"      ? Words{"HSCAN", key, "0", "COUNT", scanned}
                         : type == "ReJSON-RL" ? Words{"JSON.GET", key}
                                               : Words{"DUMP", key});
   }
@@ -242,7 +279,8 @@ Status ValueComparison::compare_parts(const std::vector<Reading*>& readings, uin
           one.type == "string" ? a[i].text.size() / kBytesOfElement : a[i].elements.size();
       one.whole = got < (one.type == "zset" ? 2 * size : size);
       one.at += one.type == "string" ? bytes : size;
-      if (one.type == "stream" && got > 0) one.id = next_id(a[i].elements.back().elements[0].text);
+      if (one.type == "stream" && got > 0)
+        one.id = next_stream_id(a[i].elements.back().elements[0].text);
     }
     if (!equal) one.differs = "value";
   }
@@ -260,7 +298,7 @@ Status ValueComparison::compare_members(Reading& reading) {
   std::string cursor = "0";
   do {
     const Result<Answers> part =
-        ask(a_, {{hash ? "HSCAN" : "SSCAN", key, cursor, "COUNT", std::to_string(kFirstPart)}});
+        ask(a_, {{hash ? "HSCAN" : "SSCAN", key, cursor, "COUNT", std::to_string(kScanPart)}});
     if (!part.ok()) return part.status();
     if (part.value()[0].error()) break;
     cursor = part.value()[0].elements[0].text;
@@ -297,7 +335,7 @@ Status ValueComparison::compare_field_times(const std::vector<Reading*>& hashes)
     questions.push_back({"HPEXPIRETIME", one->key, "FIELDS", std::to_string(one->fields.size())});
     questions.back().insert(questions.back().end(), one->fields.begin(), one->fields.end());
   }
-  const auto times = [&questions](RespClient& server, bool known) -> Result<Answers> {
+  const auto times = [&](RespClient& server, bool known) -> Result<Answers> {
     return known ? ask(server, questions) : Answers(questions.size());
   };
   const Result<Answers> a = times(a_, a_fields_), b = times(b_, b_fields_);
@@ -336,11 +374,11 @@ Status ValueComparison::compare_groups(Reading& stream) {
 }
 
 Status ValueComparison::compare_pending(Reading& stream, const std::string& group) {
-  size_t got = kFirstPart;
-  for (std::string id = "-"; got == kFirstPart && stream.differs.empty();) {
+  size_t got = kScanPart;
+  for (std::string id = "-"; got == kScanPart && stream.differs.empty();) {
     Answers a, b;
     const Status asked =
-        ask_both({{"XPENDING", stream.key, group, id, "+", std::to_string(kFirstPart)}}, &a, &b);
+        ask_both({{"XPENDING", stream.key, group, id, "+", std::to_string(kScanPart)}}, &a, &b);
     if (!asked.ok()) return asked;
     for (RespValue* list : {&a[0], &b[0]}) {
       for (RespValue& entry : list->elements) {
@@ -351,7 +389,7 @@ Status ValueComparison::compare_pending(Reading& stream, const std::string& grou
     }
     if (!same(a[0], b[0])) stream.differs = "pending entries";
     got = a[0].elements.size();
-    if (got > 0) id = next_id(a[0].elements.back().elements[0].text);
+    if (got > 0) id = next_stream_id(a[0].elements.back().elements[0].text);
   }
   return {};
 }

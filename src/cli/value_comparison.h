@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -12,14 +13,27 @@
 
 namespace holdfast {
 
+inline constexpr size_t kLargestElement = 512 << 20;
+// What an element of a reply costs beside its bytes. A string is read in units of this size.
+inline constexpr uint64_t kBytesOfElement = 64;
+
+// Whether the answer is about a value that has changed its type, or has gone, since it was seen.
+bool has_changed(const RespValue& answer);
+// The stream ID that follows "MS-SEQ".
+std::string next_stream_id(const std::string& id);
+uint64_t bytes_of_reply(const RespValue& reply);
+// How many elements to read next, if `size` of them had `bytes`.
+uint64_t next_part_size(uint64_t size, uint64_t bytes, uint64_t wanted_bytes, uint64_t max_size);
+
 class ValueComparison {
  public:
   // `a` is there, and `b` is here. Both are connected and outlive it. They may be one and the same,
   // which shows what changes.
   ValueComparison(RespClient& a, RespClient& b) : a_(a), b_(b) {}
 
-  // Finds out what they know. Before all else.
-  Status begin();
+  // Finds out what they know. Before all else. `between_reads` may use both connections, and its
+  // error ends a comparison.
+  Status begin(std::function<Status()> between_reads = {});
 
   struct Difference {
     std::string key;
@@ -44,7 +58,9 @@ class ValueComparison {
     bool settled() const { return whole || !differs.empty(); }
   };
 
-  static Result<Answers> ask(RespClient& server, const std::vector<Words>& questions);
+  static std::string encode(const std::vector<Words>& questions);
+  Result<Answers> receive(RespClient& server, const std::vector<Words>& questions);
+  Result<Answers> ask(RespClient& server, const std::vector<Words>& questions);
   Status ask_both(const std::vector<Words>& questions, Answers* a, Answers* b);
   static Result<bool> knows(RespClient& server, const Words& question);
   Result<std::vector<Reading>> compare_types(const std::vector<std::string>& keys);
@@ -56,6 +72,8 @@ class ValueComparison {
 
   RespClient& a_;
   RespClient& b_;
+  std::function<Status()> between_reads_;
+  uint64_t received_bytes_ = 0;
   bool a_fields_ = true, b_fields_ = true;  // of hashes expire there
 };
 

@@ -1,0 +1,25 @@
+// How a tool lists the keys of a running server.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "resp/protocol/resp_client.h"
+
+namespace holdfast {
+
+// The number of keys in each database that a text of INFO lists.
+std::map<int, uint64_t> keys_by_database(std::string_view info);
+
+Status select_database(RespClient& server, int db);
+
+// Gives `take` the keys of the selected database, about `count` at a time, until it fails. A key
+// may come twice. `take` may use the connection.
+using TakeKeys = std::function<Status(std::vector<std::string> keys)>;
+Status scan_keys(RespClient& server, size_t count, const TakeKeys& take);
+
+}  // namespace holdfast
