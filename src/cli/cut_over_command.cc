@@ -205,7 +205,8 @@ class CutOver {
     if (masters == "1") return {};
     return Status::unavailable(where_ + " is one of " + masters +
                                " masters of a Redis Cluster, and has only a part of the data: "
-                               "use `holdfast import` with the RDB file of each master");
+                               "use `holdfast import redis://" +
+                               where_ + " --follow`");
   }
 
   // Lists what `server` lacks, under a heading. What cannot be compared is only mentioned.

@@ -13,6 +13,7 @@ import time
 from fixtures import harness
 from fixtures.cluster import PATIENT, Cluster
 from fixtures.harness import Client, Server, check, check_equal, main, wait_for
+from fixtures.importing import LIBRARY
 from fixtures.machines import machine
 from fixtures.reference import Redis, digest
 from generators import like_redis
@@ -227,9 +228,28 @@ def test_what_it_says():
             theirs("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', "
                                        "function() return 1 end)")
             saved(redis)
-            for code, left in (0, ""), (1, "1 left out, already on the server"):
+            for code, left in (0, ""), (0, ""), (1, "1 left out, already on the server"):
+                if code:
+                    c("FUNCTION", "LOAD", "REPLACE", LIBRARY.format(2))
                 got, said = imported(server.port, path)
                 check(got == code and "imported 0 keys" in said and left in said, said)
+
+
+def test_the_files_of_several_primaries():
+    with Redis() as first, Redis() as second, Server() as server, server.client() as ours:
+        for redis, key in ((first, "a"), (second, "b")):
+            with redis.client() as c:
+                c("SET", key, 1), c("FUNCTION", "LOAD", LIBRARY.format(1))
+        paths = saved(first), saved(second)
+        code, said = imported(server.port, paths[0], "missing.rdb")
+        check(code == 69 and "missing.rdb" in said and ours("DBSIZE") == 0, said)
+        code, said = imported(server.port, *paths)
+        check(code == 0 and "imported 2 keys" in said and "libraries: 1" in said, said)
+        check_equal((ours("MGET", "a", "b"), ours("FCALL", "f", 0)), ([b"1", b"1"], 1))
+        log = paths[0].with_name("appendonly.aof")
+        log.write_bytes(Client.encode("FLUSHALL"))
+        code, said = imported(server.port, log, paths[1])
+        check(code == 65 and "with other files" in said and ours("DBSIZE") == 2, said)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,6 @@
-// `holdfast import`: see tools.h.
+// `holdfast import` from files: see import_command.h.
+
+#include <unistd.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -17,6 +19,7 @@
 #include "cli/backup/moment.h"
 #include "cli/import/bulk_sender.h"
 #include "cli/import/import_command.h"
+#include "cli/import/source_url.h"
 #include "cli/tool_output.h"
 #include "resp/protocol/parser.h"
 #include "script/functions.h"
@@ -55,6 +58,7 @@ class Import {
   bool left_something_out() const { return !left_out_.empty(); }
   // Says which key the server has only a part of; empty if there is none.
   std::string incomplete() const;
+  const std::string& path() const { return path_; }
 
  private:
   // Keys that stay behind for one reason.
@@ -90,6 +94,7 @@ class Import {
   }
 
   const ImportCommand command_;
+  std::string path_;  // that is being read
   BulkSender sender_;
   mutable RealClock clock_;
   const int64_t begun_ns_ = clock_.mono_ns();
@@ -112,14 +117,17 @@ class Import {
   std::vector<std::string> library_codes_;                          // of the current file
   std::map<std::string, std::vector<std::string>> index_commands_;  // likewise, by name
   std::vector<std::string> kept_indexes_;
+  std::set<std::string> seen_;  // Each primary of a cluster saves the same libraries and indexes.
   bool foreign_indexes_ = false;
   size_t cut_off_ = 0;  // bytes at the end that are no whole command
   std::map<std::string, LeftOut, std::less<>> left_out_;
 };
 
 Status Import::open(const std::string& path, bool last) {
+  path_ = path;
   buffer_.clear();
   taken_ = 0;
+  in_ = &std::cin;
   if (path == "-") return {};
   opened_ = std::ifstream(path, std::ios::binary);
   if (!opened_) return Status::from_errno("open " + path, errno);
@@ -156,18 +164,23 @@ Status what_else(std::string_view begin) {
 }
 
 Status Import::run() {
-  const Result<std::vector<std::string>> files = files_of_redis(command_.path);
-  if (!files.ok()) return files.status();
+  std::vector<std::string> paths = command_.more_paths, files;
+  paths.insert(paths.begin(), command_.path);
+  for (const std::string& path : paths) {
+    path_ = path;
+    const auto found = files_of_redis(path);
+    if (!found.ok()) return found.status();
+    if (path != "-" && ::access(path.c_str(), R_OK) != 0) return Status::from_errno("open", errno);
+    files.insert(files.end(), found.value().begin(), found.value().end());
+  }
   if (!command_.check) {
     if (const Status connected = sender_.connect(); !connected.ok()) return connected;
   }
-  for (const std::string& file : files.value()) {
-    const bool last = &file == &files.value().back();
+  for (const std::string& file : files) {
+    const bool last = paths.size() > 1 || &file == &files.back();
     Status taken = open(file, last);
     if (taken.ok()) taken = take_file(last);
-    if (!taken.ok())
-      return files.value().size() == 1 ? taken
-                                       : Status(taken.code(), file + ": " + taken.message());
+    if (!taken.ok()) return taken;
   }
   if (!command_.then.empty()) {
     buffer_ = command_.then;
@@ -215,6 +228,9 @@ Status Import::take_keys(bool last) {
 
 // Commands follow, or have come: they are about what the file says, and nothing else.
 Status Import::keep_order() {
+  if (!command_.more_paths.empty()) {
+    return Status::invalid("an append-only file cannot go with other files; name only RDB files");
+  }
   if (std::exchange(in_order_, true) || command_.check) return {};
   if (command_.db >= 0)
     return Status::invalid("--db works only with an RDB file, not with an append-only file");
@@ -277,10 +293,10 @@ Status Import::take(RdbFile::Found found) {
   using Found = RdbFile::Found;
   if (found == Found::kKey || found == Found::kLargeKey) return take_key(found == Found::kLargeKey);
   if (found == Found::kFunctions) {
-    library_codes_.push_back(file_.value().payload);
+    if (seen_.insert(file_.value().payload).second) library_codes_.push_back(file_.value().payload);
   } else if (found != Found::kIndex) {
     return put_piece(found == Found::kLastPiece);
-  } else if (command_.indexes && command_.db <= 0) {
+  } else if (command_.indexes && command_.db <= 0 && seen_.insert(file_.value().payload).second) {
     const std::vector<std::string_view> words = index_command(file_);
     index_commands_.try_emplace(std::string(words[1]), words.begin(), words.end());
   }
@@ -316,7 +332,10 @@ Status Import::put_library(const std::string& code) {
   if (!text.ends_with("already exists")) {
     leave_out("refused with " + text, name);
   } else if (text.starts_with("ERR Library ")) {
-    leave_out(kAlreadyThere, name);
+    const Result<RespValue> there = sender_.run_everywhere({"FUNCTION", "LIST", "WITHCODE"});
+    if (!there.ok()) return there.status();
+    const auto is_same = [&](const auto& one) { return one.field("library_code").text == code; };
+    if (std::ranges::none_of(there.value().elements, is_same)) leave_out(kAlreadyThere, name);
   } else {
     leave_out("a library that clashes with one on the server (" + text +
                   "; FUNCTION DELETE removes the other)",
@@ -553,6 +572,9 @@ void Import::print() const {
 }  // namespace
 
 ExitCode run_import(const ImportCommand& given) {
+  if (SourceUrl::is_meant(given.path)) {
+    return run_live_import(given.path, static_cast<int>(given.db), given.server, given.live);
+  }
   ImportCommand command = given;
   if (!command.moment.empty() && !parse_moment(command.moment, &command.to_ms)) {
     return fail(ExitCode::kUsage, not_a_time(command.moment));
@@ -565,8 +587,9 @@ ExitCode run_import(const ImportCommand& given) {
   if (done.ok()) return import.left_something_out() ? ExitCode::kUnhealthy : ExitCode::kOk;
   const bool of_file = done.code() == Code::kCorrupt || done.code() == Code::kInvalid;
   const std::string incomplete = import.incomplete();
-  return fail(of_file ? ExitCode::kDataError : ExitCode::kUnavailable,
-              command.path + ": " + done.message() + (incomplete.empty() ? "" : "; " + incomplete));
+  return fail(
+      of_file ? ExitCode::kDataError : ExitCode::kUnavailable,
+      import.path() + ": " + done.message() + (incomplete.empty() ? "" : "; " + incomplete));
 }
 
 }  // namespace holdfast

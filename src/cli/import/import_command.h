@@ -5,16 +5,20 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
+#include "cli/import/live_import.h"
 #include "node/exit_codes.h"
 #include "resp/protocol/resp_client.h"
 
 namespace holdfast {
 
-// `holdfast import`: puts what a Redis or Valkey has saved into a running server or cluster.
+// `holdfast import`: puts the data of a Redis or Valkey into a running server or cluster.
 struct ImportCommand {
   ServerChoice server;
-  std::string path;      // "-": standard input
+  std::string path;                     // "-": standard input; or the URL of a running server
+  std::vector<std::string> more_paths;  // of RDB files
+  LiveImportOptions live;
   bool quiet = false;    // tells only what goes wrong
   bool check = false;    // only read it
   bool replace = false;  // what is there already

@@ -1,0 +1,63 @@
+// ChangeFeed: a connection on which one primary of the source tells what changes there. It is that
+// of a replica, or else that of a subscriber to keyspace events. An error means a gap.
+//
+// As a replica it acknowledges offset 0, so that WAIT does not count it and FAILOVER does not
+// choose it.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "cli/import/changes.h"
+#include "resp/protocol/parser.h"
+#include "resp/protocol/resp_client.h"
+#include "store/rdb/rdb_file.h"
+
+namespace holdfast {
+
+class ChangeFeed {
+ public:
+  // Returns whether it wants more.
+  using TakeChange = std::function<bool(Change change, std::span<const std::string_view> words)>;
+
+  explicit ChangeFeed(const Credentials& credentials) : client_(credentials) {}
+
+  // One of these comes first. kNotFound: the source does not allow it.
+  Status replicate(const Address& primary);
+  Status subscribe(const Address& primary);
+
+  // A replica gets a snapshot before any change. This gives its next item, or kNothing after a
+  // short wait for more bytes.
+  Result<RdbFile::Found> read_snapshot(RdbFile& file);
+  // Gives `take` the changes that have arrived, if the snapshot has ended. It does not wait.
+  Status read_changes(const TakeChange& take);
+  // Keeps the source from closing the connection. To be called about once a second.
+  Status keep_alive();
+
+  bool replicates() const { return stage_ != Stage::kEvents; }
+  uint64_t received_bytes() const { return received_bytes_; }
+  // All changes that had arrived by this time have been given.
+  int64_t drained_ns() const { return drained_ns_; }
+
+ private:
+  enum class Stage : uint8_t { kEvents, kAnswer, kLength, kSnapshot, kCommands };
+
+  Status receive(int wait_ms);
+  Status take_line(std::string* line);
+  std::string_view unread() const { return std::string_view(buffer_).substr(taken_); }
+
+  RespClient client_;
+  Stage stage_ = Stage::kEvents;
+  std::string buffer_;
+  size_t taken_ = 0;       // of the buffer
+  size_t mark_bytes_ = 0;  // that follow the snapshot
+  RequestParser parser_;   // Events are arrays of strings, as commands are.
+  int db_ = 0;
+  uint64_t received_bytes_ = 0;
+  int64_t heard_ns_ = 0, drained_ns_ = 0;
+};
+
+}  // namespace holdfast

@@ -1,0 +1,303 @@
+// See live_import.h.
+#include "cli/import/live_import.h"
+
+#include <poll.h>
+
+#include <algorithm>
+#include <csignal>
+#include <cstdio>
+#include <functional>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/text/quoted.h"
+#include "cli/import/definitions.h"
+#include "cli/import/mirror.h"
+#include "cli/import/source_url.h"
+#include "cli/tool_output.h"
+#include "options/option_lists.h"
+
+namespace holdfast {
+namespace {
+
+void tell_line(const std::string& line) {
+  ProgressLine::clear();
+  say("{}", line);
+  std::fflush(stdout);
+}
+
+// Takes one SIGINT as a request. A second one ends the process, as usual. The signal is blocked and
+// asked for, so that it interrupts no read.
+class FinishRequest {
+ public:
+  void listen() {
+    if (std::exchange(listens_, true)) return;
+    ::sigemptyset(&signals_);
+    ::sigaddset(&signals_, SIGINT);
+    ::sigprocmask(SIG_BLOCK, &signals_, nullptr);
+    std::signal(SIGINT, SIG_DFL);   // A shell ignores it for a command in the background.
+    std::signal(SIGPIPE, SIG_IGN);  // Ctrl-C also ends a `tee` that reads the output.
+  }
+  bool has_come() {
+    const timespec at_once{};
+    if (!listens_ || has_come_ || ::sigtimedwait(&signals_, nullptr, &at_once) < 0)
+      return has_come_;
+    ::sigprocmask(SIG_UNBLOCK, &signals_, nullptr);
+    tell_line("finishing; another Ctrl-C would interrupt the import");
+    return has_come_ = true;
+  }
+
+ private:
+  sigset_t signals_{};
+  bool listens_ = false, has_come_ = false;
+};
+
+// Whether waiting cannot cure it: a command, a right or memory is missing.
+bool is_lasting(const Status& failure) {
+  const std::string& text = failure.message();
+  return failure.code() == Code::kInvalid || is_access_denied(text) ||
+         text.find(": ERR ") != text.npos || text.find(": OOM ") != text.npos;
+}
+
+class LiveImport {
+ public:
+  LiveImport(const LiveImportOptions& options, const Address& source, const Credentials& there,
+             const ServerChoice& target, const Credentials& here, DatabaseChoice databases)
+      : options_(options),
+        given_(source),
+        databases_(databases),
+        source_(source, there, options_.master),
+        target_(target, here, databases_),
+        definitions_(databases_.has(0), options_.exact && databases_.only < 0) {}
+
+  ExitCode run();
+
+ private:
+  Status connect();
+  Status claim_target();
+  Result<Mirror::Comparison> attempt();
+  Status keep_up_until(const std::function<bool()>& is_done);
+  Status update_definitions();
+  void each_second();
+  ExitCode report(const Mirror::Comparison& result);
+
+  const LiveImportOptions options_;
+  const Address given_;
+  const DatabaseChoice databases_;
+  SourceNodes source_;
+  ImportTarget target_;
+  Definitions definitions_;
+  std::optional<Mirror> mirror_;
+  FinishRequest finish_;
+  RealClock clock_;
+  bool claimed_ = false;  // What the target has may be overwritten.
+  int failures_since_copy_ = 0;
+  bool told_of_events_ = false;
+  std::vector<std::string> told_missing_;
+  int64_t defined_ns_ = 0, logged_ns_ = clock_.mono_ns();
+};
+
+ExitCode LiveImport::run() {
+  constexpr int kMaxFailures = 30;  // without --follow
+  constexpr int kFirstPauseMs = 125, kMaxDoublings = 6;
+  std::string told;
+  for (int failures = 1;; ++failures) {
+    Status status = connect();
+    if (status.ok()) status = claim_target();
+    const Result<Mirror::Comparison> result = status.ok() ? attempt() : status;
+    ProgressLine::clear();
+    if (result.ok()) return report(result.value());
+    const std::string why = result.status().message();
+    if (!claimed_) return fail(ExitCode::kUnavailable, why);
+    if (is_lasting(result.status()) || (!options_.follow && failures == kMaxFailures)) {
+      return fail(ExitCode::kUnavailable,
+                  why + ". The import is incomplete; the same command resumes it");
+    }
+    if (std::exchange(told, why) != why || mirror_) tell_line("starting over: " + why);
+    mirror_.reset();
+    // Each attempt may cost the source a snapshot, so they get rarer.
+    ::poll(nullptr, 0, kFirstPauseMs << std::min(++failures_since_copy_, kMaxDoublings));
+    (void)finish_.has_come();
+  }
+}
+
+Status LiveImport::connect() {
+  if (const Status there = source_.connect(); !there.ok()) {
+    const std::string& why = there.message();
+    const bool needs_login = why.find("NOAUTH") != why.npos || why.find("WRONGPASS") != why.npos;
+    return {there.code(),
+            fmt::format("the source {}: {}{}", given_.to_string(), why,
+                        needs_login ? " Give its password in the URL or in REDISCLI_AUTH, and "
+                                      "that of a Sentinel in SENTINEL_PASSWORD"
+                                    : "")};
+  }
+  const Status here = target_.connect();
+  return here.ok() ? here : Status(here.code(), "the target: " + here.message());
+}
+
+// The marker has the time, and several names of the source. Any of them lets an import resume,
+// because the node that was given at first may have failed since.
+Status LiveImport::claim_target() {
+  const std::string db = databases_.only < 0 ? "" : "/" + std::to_string(databases_.only);
+  const std::string master = source_.master().empty() ? "" : "#" + source_.master();
+  std::vector<std::string> names = {given_.to_string() + master + db};
+  for (const SourceNodes::Node* node : source_.primaries()) {
+    names.push_back(node->address.to_string() + db);
+  }
+  const Result<std::string> marker = target_.marker();
+  const auto counts = marker.ok() ? target_.count_keys() : marker.status();
+  if (!counts.ok()) return counts.status();
+  const auto earlier = kinds::split_words(marker.value());
+  const bool resumes = std::ranges::find_first_of(names, earlier) != names.end();
+  uint64_t keys = 0;
+  for (const auto& [number, count] : counts.value()) keys += count;
+  // Between two attempts, the target's address may have passed to another server.
+  if (keys > 0 && !resumes && !options_.exact) {
+    return Status::invalid(fmt::format(
+        "the target has {} keys{}. Add --exact to make it equal to the source, which "
+        "overwrites or deletes them",
+        keys, earlier.size() > 1 ? fmt::format(" of an import from {}", earlier[1]) : ""));
+  }
+  const std::string value = fmt::format("{} {}", clock_.wall_ms(), fmt::join(names, " "));
+  if (const Status set = target_.set_marker(value); !set.ok()) return set;
+  // Copying a large key onto itself would delete it, and addresses do not show who is who.
+  const SourceNodes::Words read = {"GET", std::string(kImportMarker)};
+  const auto echo = source_.read(databases_.first(), {&read, 1});
+  if (echo.ok() && echo.value().front().text == value) {
+    const Status undone = target_.set_marker(marker.value());
+    return undone.ok() ? Status::invalid(
+                             "the source and the target are the same server; name the "
+                             "target with --host and --port")
+                       : undone;
+  }
+  if (!echo.ok()) return echo.status();
+  if (std::exchange(claimed_, true)) return {};
+  if (resumes) tell_line("resuming an earlier import");
+  if (databases_.only >= 0) tell_line(fmt::format("importing only database {}", databases_.only));
+  return {};
+}
+
+Result<Mirror::Comparison> LiveImport::attempt() {
+  mirror_.emplace(source_, target_,
+                  Mirror::Terms{.databases = databases_,
+                                .replicates = !options_.scan,
+                                .needs_changes = options_.follow,
+                                .bytes_per_second = options_.bytes_per_second,
+                                .tell = tell_line,
+                                .each_second = [this] { each_second(); }});
+  Status status = update_definitions();
+  if (status.ok()) status = mirror_->copy_all();
+  if (status.ok()) failures_since_copy_ = 0;
+  if (status.ok() && options_.follow && !finish_.has_come()) {
+    finish_.listen();
+    tell_line(
+        "all keys are copied; following the source. To finish, stop its writers and press Ctrl-C");
+    status = keep_up_until([this] { return finish_.has_come(); });
+  }
+  while (status.ok()) {
+    tell_line("waiting until nothing is written to the source");
+    status = keep_up_until([this] { return mirror_->is_quiet(); });
+    if (status.ok()) status = update_definitions();
+    if (!status.ok()) break;
+    tell_line("comparing all keys");
+    Result<Mirror::Comparison> result = mirror_->compare_all();
+    if (!result.ok() || !result.value().outdated) return result;
+    tell_line("a client has written to the source meanwhile; stop all of its writers");
+  }
+  return status;
+}
+
+Status LiveImport::keep_up_until(const std::function<bool()>& is_done) {
+  constexpr int64_t kDefineEveryNs = 5 * kNsPerSecond;
+  Status status;
+  do {
+    status = mirror_->keep_up(!options_.follow || finish_.has_come());
+    if (status.ok() && clock_.mono_ns() - defined_ns_ > kDefineEveryNs) {
+      status = update_definitions();
+    }
+  } while (status.ok() && !is_done());
+  return status;
+}
+
+Status LiveImport::update_definitions() {
+  defined_ns_ = clock_.mono_ns();
+  const Result<RespClient*> client = target_.client(0);
+  if (!client.ok()) return client.status();
+  if (const Status done = definitions_.update(source_, *client.value()); !done.ok()) return done;
+  for (const std::string& line : definitions_.missing()) {
+    if (std::ranges::count(told_missing_, line) == 0) tell_line("left out " + line);
+  }
+  told_missing_ = definitions_.missing();
+  return {};
+}
+
+void LiveImport::each_second() {
+  constexpr int64_t kLogEveryNs = 10 * kNsPerSecond;
+  (void)finish_.has_come();
+  const Address* mute = mirror_->mute_primary();
+  if (mute != nullptr && !told_of_events_) {
+    tell_line(mute->to_string() +
+              " is written to, but sends no keyspace events: set its notify-keyspace-events to EA");
+  }
+  told_of_events_ = mute != nullptr;
+  if (::isatty(STDERR_FILENO) != 0) return ProgressLine::show(mirror_->progress());
+  if (clock_.mono_ns() - logged_ns_ < kLogEveryNs) return;
+  logged_ns_ = clock_.mono_ns();
+  tell_line(mirror_->progress());
+}
+
+ExitCode LiveImport::report(const Mirror::Comparison& result) {
+  constexpr size_t kShownKeys = 20;
+  size_t shown = 0;
+  for (const auto& [key, what] : result.different) {
+    if (++shown > kShownKeys) break;
+    const std::string refusal = target_.refusal_of(key.name);
+    say("db{} {}: {}", key.db, quoted(key.name, kQuotedBytes),
+        refusal.empty() ? what : "refused with " + refusal);
+  }
+  if (definitions_.libraries() > 0) say("function libraries: {}", definitions_.libraries());
+  if (definitions_.indexes() > 0) say("search indexes: {}", definitions_.indexes());
+  if (result.different.size() >= Mirror::kMaxDifferent) {
+    say("{} keys differ; the remaining keys were not compared", result.different.size());
+  } else if (!result.different.empty()) {
+    say("{} of {} keys differ", result.different.size(), result.keys);
+  } else {
+    say("{} keys are equal", result.keys);
+  }
+  if (!result.different.empty() || !definitions_.missing().empty()) {
+    say("the import is incomplete, as listed above. Mend that and run this command again, or "
+        "accept it and delete the key {} at the target",
+        kImportMarker);
+    return ExitCode::kUnhealthy;
+  }
+  if (const Status unmarked = target_.set_marker({}); !unmarked.ok()) {
+    return fail(ExitCode::kUnavailable, unmarked.message() + "; run this command again");
+  }
+  say("the import is complete: point the clients at the target");
+  return ExitCode::kOk;
+}
+
+}  // namespace
+
+ExitCode run_live_import(const std::string& source_url, int db, const ServerChoice& target,
+                         const LiveImportOptions& options) {
+  const Result<SourceUrl> parsed = SourceUrl::parse(source_url);
+  if (!parsed.ok()) return fail(ExitCode::kUsage, parsed.status().message());
+  const SourceUrl& url = parsed.value();
+  if (db >= 0 && url.db >= 0 && db != url.db) {
+    return fail(ExitCode::kUsage, "the URL and --db name different databases; leave out one");
+  }
+  ServerChoice source = options.source;
+  source.tls = source.tls || url.tls;
+  source.password = url.password;
+  if (!url.user.empty()) source.user = url.user;
+  const Result<Credentials> there = source.credentials();
+  const Result<Credentials> here = there.ok() ? target.credentials() : there;
+  if (!here.ok()) return fail(ExitCode::kUsage, here.status().message());
+  const DatabaseChoice databases{.only = std::max(db, url.db), .into_zero = db >= 0};
+  return LiveImport(options, url.address, there.value(), target, here.value(), databases).run();
+}
+
+}  // namespace holdfast

@@ -1,0 +1,89 @@
+// Mirror: one attempt to make the target equal to a running source, and to keep it so. It copies
+// all keys, and then those that change. Any error ends it, and a new Mirror starts over; as each
+// key is overwritten or deleted, it does not matter what an earlier one has left.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "base/clock.h"
+#include "cli/import/backlog.h"
+#include "cli/import/import_target.h"
+#include "cli/import/key_copier.h"
+#include "cli/import/source_changes.h"
+#include "cli/import/source_nodes.h"
+#include "cli/value_comparison.h"
+#include "store/rdb/rdb_key_command.h"
+
+namespace holdfast {
+
+class Mirror {
+ public:
+  struct Terms {
+    DatabaseChoice databases;
+    bool replicates = true;         // if the source allows it
+    bool needs_changes = false;     // A primary that allows no feed is an error.
+    uint64_t bytes_per_second = 0;  // 0: no limit
+    std::function<void(const std::string& line)> tell;
+    std::function<void()> each_second;
+  };
+  struct Comparison {
+    bool outdated = false;  // A client has written meanwhile, so the rest means nothing.
+    uint64_t keys = 0;
+    std::map<DbKey, std::string> different;  // with what differs; at most about kMaxDifferent
+  };
+  static constexpr size_t kMaxDifferent = 1000;
+
+  // Both are connected, and outlive it.
+  Mirror(SourceNodes& source, ImportTarget& target, Terms terms);
+
+  // Copies all keys, and deletes those that the source lacks. It comes first.
+  Status copy_all();
+  // Copies some of what has changed, or waits for a moment. With `writers_wait`, it hurries once
+  // they have stopped.
+  Status keep_up(bool writers_wait);
+  // Compares all keys, and copies those again that differ.
+  Result<Comparison> compare_all();
+
+  // By how much the target is behind, as far as the source tells of its changes.
+  int64_t lag_ns() const;
+  // No client has written for a while, and all changes are copied.
+  bool is_quiet() const;
+  const Address* mute_primary() const { return changes_.mute(); }
+  std::string progress() const;
+
+ private:
+  using Keys = std::vector<std::string>;
+  using TakeKeysOf = std::function<Status(int db, const Keys& keys)>;
+
+  Status attend(uint64_t bytes_read);
+  Status copy_changes();
+  Status load_snapshot(ChangeFeed& feed);
+  Status load_item(RdbFile& file, RdbFile::Found found);
+  Status scan_source(size_t primary, size_t count, const TakeKeysOf& take);
+  Status scan_surplus(const TakeKeysOf& take);
+  Result<std::vector<ValueComparison::Difference>> find_differences(int db, const Keys& keys);
+  Status compare_and_mend(int db, Keys keys, Comparison* result);
+
+  SourceNodes& source_;
+  ImportTarget& target_;
+  const Terms terms_;
+  mutable RealClock clock_;
+  Backlog backlog_;
+  SourceChanges changes_;
+  KeyCopier copier_;
+  std::map<const SourceNodes::Node*, ValueComparison> comparisons_;
+  RdbKeyCommand key_command_;
+  const char* doing_ = "copying";  // with all keys; null between such passes
+  uint64_t done_ = 0;              // keys of that pass
+  uint64_t copied_changes_ = 0;
+  bool hurries_ = false;    // Writers have stopped and wait, so the source's load does not matter.
+  bool in_pieces_ = false;  // The target has only a part of the snapshot's current key.
+  int64_t paid_until_ns_ = 0;  // The limit of the rate allows the next read then.
+  int64_t checked_ns_ = 0;
+};
+
+}  // namespace holdfast

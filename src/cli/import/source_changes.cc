@@ -1,0 +1,151 @@
+// See source_changes.h.
+#include "cli/import/source_changes.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/clock.h"
+#include "cli/key_scan.h"
+#include "node/info_reply.h"
+
+namespace holdfast {
+namespace {
+
+constexpr int kChecksUntilMute = 3;
+constexpr const char* kFlushed = "a database was flushed or swapped";
+
+}  // namespace
+
+SourceChanges::SourceChanges(SourceNodes& source, DatabaseChoice databases, Backlog& backlog)
+    : source_(source),
+      databases_(databases),
+      backlog_(backlog),
+      watched_(source.primaries().size()),
+      written_ns_(RealClock().mono_ns()) {}
+
+Status SourceChanges::at(size_t primary, const Status& status) const {
+  return {status.code(),
+          source_.primaries()[primary]->address.to_string() + ": " + status.message()};
+}
+
+Result<ChangeFeed*> SourceChanges::replicate(size_t primary) {
+  HF_ASSERT(watched_[primary].feed == nullptr);
+  auto feed = std::make_unique<ChangeFeed>(source_.credentials());
+  const Status begun = feed->replicate(source_.primaries()[primary]->address);
+  if (!begun.ok()) return at(primary, begun);
+  watched_[primary].feed = std::move(feed);
+  return watched_[primary].feed.get();
+}
+
+Status SourceChanges::subscribe(size_t primary) {
+  HF_ASSERT(watched_[primary].feed == nullptr);
+  auto feed = std::make_unique<ChangeFeed>(source_.credentials());
+  const Status begun = feed->subscribe(source_.primaries()[primary]->address);
+  if (!begun.ok()) return at(primary, begun);
+  watched_[primary].feed = std::move(feed);
+  return {};
+}
+
+Status SourceChanges::read() {
+  const int64_t now_ns = RealClock().mono_ns();
+  // The feed that is furthest behind goes first, or a busy one could keep the backlog to itself.
+  std::multimap<int64_t, size_t> by_age;
+  for (size_t i = 0; i < watched_.size(); ++i) {
+    if (watched_[i].feed != nullptr) by_age.emplace(watched_[i].feed->drained_ns(), i);
+  }
+  for (const auto& [drained_ns, primary] : by_age) {
+    if (backlog_.full()) break;
+    Watched& watched = watched_[primary];
+    Status gap;
+    const auto take = [&](Change change, std::span<const std::string_view> words) {
+      if (change.flushes) gap = Status::stale(kFlushed);
+      if (!change.keys.empty() && !change.maybe_expiry) {
+        written_ns_ = now_ns;
+        watched.heard = true;
+        if (watched.unheard_checks >= kChecksUntilMute) gap = Status::stale("it now sends events");
+      }
+      for (DbKey& key : change.keys) {
+        if (!databases_.wants(key.db, key.name)) continue;
+        change.replayable ? backlog_.add(std::move(key), words, now_ns)
+                          : backlog_.add(std::move(key), now_ns);
+      }
+      return gap.ok() && !backlog_.full();
+    };
+    const Status status = watched.feed->read_changes(take);
+    if (!status.ok() || !gap.ok()) return at(primary, status.ok() ? gap : status);
+  }
+  return {};
+}
+
+Status SourceChanges::check() {
+  for (size_t i = 0; i < watched_.size(); ++i) {
+    const Result<RespValue> info = source_.primaries()[i]->client.ask_ok({"INFO", "all"});
+    Status status = info.ok() ? check(watched_[i], info.value().text) : info.status();
+    if (status.ok() && watched_[i].feed != nullptr) status = watched_[i].feed->keep_alive();
+    if (!status.ok()) return at(i, status);
+  }
+  return source_.check_primaries();
+}
+
+// Keys that expire do not count among the changes since the last save. A save sets the count to 0.
+Status SourceChanges::check(Watched& watched, const std::string& info) {
+  std::string writes, flushes;
+  for (const auto& [name, value] : info_fields(info)) {
+    if (name == "master_link_status" && value != "up") {
+      return Status::unavailable(
+          "it is a replica that has lost its master; import from the master");
+    }
+    if (name == "rdb_changes_since_last_save") writes = value;
+    if (name == "cmdstat_flushall" || name == "cmdstat_flushdb" || name == "cmdstat_swapdb") {
+      const std::string_view calls = value.substr(0, value.find(','));
+      if (calls != "calls=0") flushes.append(name).append(calls);
+    }
+  }
+  watched.keys = keys_by_database(info);
+  std::erase_if(watched.keys, [this](const auto& each) { return !databases_.has(each.first); });
+  if (!watched.keys.empty() && databases_.at_target(watched.keys.rbegin()->first) >= kDbCount) {
+    return Status::invalid(fmt::format(
+        "it has keys in database {}, and Holdfast has only {}; import one database at a time, and "
+        "that one with --db",
+        watched.keys.rbegin()->first, kDbCount));
+  }
+  const bool is_first = !std::exchange(watched.checked, true);
+  if (std::exchange(watched.flushes, flushes) != flushes && !is_first) {
+    return Status::stale(kFlushed);
+  }
+  const bool differs = std::exchange(watched.writes, writes) != writes && !is_first;
+  if (differs) written_ns_ = RealClock().mono_ns();
+  const bool awaits_events =
+      watched.feed != nullptr && !watched.feed->replicates() && !watched.heard;
+  if (awaits_events && (watched.unheard_checks > 0 || (differs && writes != "0"))) {
+    ++watched.unheard_checks;
+  }
+  return {};
+}
+
+uint64_t SourceChanges::keys() const {
+  uint64_t sum = 0;
+  for (const Watched& watched : watched_) {
+    for (const auto& [db, count] : watched.keys) sum += count;
+  }
+  return sum;
+}
+
+int64_t SourceChanges::drained_ns() const {
+  int64_t oldest_ns = RealClock().mono_ns();
+  for (const Watched& watched : watched_) {
+    if (watched.feed != nullptr) oldest_ns = std::min(oldest_ns, watched.feed->drained_ns());
+  }
+  return oldest_ns;
+}
+
+const Address* SourceChanges::mute() const {
+  for (size_t i = 0; i < watched_.size(); ++i) {
+    if (watched_[i].unheard_checks >= kChecksUntilMute) return &source_.primaries()[i]->address;
+  }
+  return nullptr;
+}
+
+}  // namespace holdfast

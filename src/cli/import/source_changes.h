@@ -1,0 +1,64 @@
+// SourceChanges: hears what changes at all primaries of the source, and puts it into a backlog. It
+// also asks them for their counters, which tell what no feed does: a flush without events, events
+// that are switched off, and whether anything is still written.
+//
+// An error means a gap: some changes may never be named.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "cli/import/backlog.h"
+#include "cli/import/change_feed.h"
+#include "cli/import/import_target.h"
+#include "cli/import/source_nodes.h"
+
+namespace holdfast {
+
+class SourceChanges {
+ public:
+  SourceChanges(SourceNodes& source, DatabaseChoice databases, Backlog& backlog);
+
+  // Each primary gets one feed. kNotFound: it does not allow this kind.
+  Result<ChangeFeed*> replicate(size_t primary);
+  Status subscribe(size_t primary);
+
+  // Takes the changes that have arrived, as far as the backlog has room.
+  Status read();
+  // Asks for the counters, and keeps the feeds alive. To be called about once a second.
+  Status check();
+
+  // The number of keys in each database that is imported, as of the last check.
+  const std::map<int, uint64_t>& keys_at(size_t primary) const { return watched_[primary].keys; }
+  uint64_t keys() const;
+  // When a client's write was last noticed.
+  int64_t written_ns() const { return written_ns_; }
+  // All changes that had arrived by this time are in the backlog.
+  int64_t drained_ns() const;
+  // A primary that is written to but sends no events; null if there is none.
+  const Address* mute() const;
+
+ private:
+  struct Watched {
+    std::unique_ptr<ChangeFeed> feed;
+    std::map<int, uint64_t> keys;
+    bool checked = false;
+    std::string writes, flushes;  // its counters
+    bool heard = false;           // Its feed has named a client's write.
+    int unheard_checks = 0;       // since its counter first showed one
+  };
+
+  Status check(Watched& watched, const std::string& info);
+  Status at(size_t primary, const Status& status) const;
+
+  SourceNodes& source_;
+  const DatabaseChoice databases_;
+  Backlog& backlog_;
+  std::vector<Watched> watched_;  // in the order of the source's primaries
+  int64_t written_ns_;
+};
+
+}  // namespace holdfast

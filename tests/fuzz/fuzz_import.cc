@@ -1,0 +1,62 @@
+// libFuzzer target: what `holdfast import` makes of any URL, and of any commands, events and index
+// descriptions from a running source.
+#include <algorithm>
+#include <cstdint>
+#include <cstdlib>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cli/import/changes.h"
+#include "cli/import/definitions.h"
+#include "cli/import/source_url.h"
+#include "cli/key_scan.h"
+#include "resp/protocol/parser.h"
+
+namespace holdfast {
+namespace {
+
+// Brackets make arrays, and commas separate their strings.
+RespValue reply_of(std::string_view* text, int depth) {
+  RespValue array{.type = '*', .text = {}, .elements = {}};
+  while (!text->empty()) {
+    const size_t end = std::min(text->find_first_of("[],"), text->size() - 1);
+    const char mark = (*text)[end];
+    if (end > 0) {
+      array.elements.push_back({'$', std::string(text->substr(0, end)), 0, {}});
+    }
+    text->remove_prefix(end + 1);
+    if (mark == ']') break;
+    if (mark == '[' && depth < 8) array.elements.push_back(reply_of(text, depth + 1));
+  }
+  return array;
+}
+
+void read_changes(std::string_view input) {
+  RequestParser parser;
+  Backlog backlog;
+  std::vector<std::string_view> words;
+  int db = 0;
+  for (size_t at = 0; parser.parse(input, &at, &words, {}) == RequestParser::Outcome::kCommand;) {
+    const Change change = Change::of_command(words, &db);
+    if (change.replayable && change.keys.size() > 1) std::abort();
+    for (const DbKey& key : change.keys) backlog.add(key, words, 0);
+    for (const DbKey& key : Change::of_event(words).keys) backlog.replaced(key, true);
+    words.clear();
+  }
+  backlog.take(SIZE_MAX, 0);
+  if (backlog.keys() != 0) std::abort();
+}
+
+}  // namespace
+}  // namespace holdfast
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  std::string_view input(reinterpret_cast<const char*>(data), size);
+  const auto url = holdfast::SourceUrl::parse(input);
+  if (url.ok() && (url.value().address.host.empty() || url.value().address.port == 0)) std::abort();
+  holdfast::keys_by_database(input);
+  holdfast::read_changes(input);
+  holdfast::index_arguments(holdfast::reply_of(&input, 0));
+  return 0;
+}

@@ -1,0 +1,269 @@
+"""`holdfast import URL`: from a running Redis, Valkey, Sentinel or Redis Cluster."""
+import contextlib
+import os
+
+import pytest
+
+from fixtures.certificates import authority
+from fixtures.cluster import PATIENT, Cluster
+from fixtures.group import Group
+from fixtures.harness import Client, Server, check, check_equal, free_ports, main, wait_for
+from fixtures.importing import (EVENTS, FOLLOWS, LIBRARY, MANAGED, QUICK_SYNC, Import, Nodes,
+                                catches_up, contents, differences, imported, moving_slot,
+                                redis_cluster, small_value, url_of, writing)
+from fixtures.partners import PARTNERS
+from fixtures.reference import Redis
+
+KEYS = 700
+WAYS = pytest.mark.parametrize("way", [QUICK_SYNC, MANAGED + EVENTS], ids=["replica", "managed"])
+
+
+def fill(*ports):
+    with contextlib.closing(Nodes(ports)) as nodes:
+        for number in range(KEYS):
+            nodes(*small_value(number))
+        nodes("RPUSH", "large", *(os.urandom(1000) for _ in range(2000)))
+
+
+@pytest.mark.parametrize("flags", [(), ("--scan",)], ids=["replica", "scan"])
+def test_a_cluster_that_reshards_and_fails_over(flags):
+    with redis_cluster(*EVENTS) as nodes, \
+            Cluster(PATIENT, coordinators=1, storage=2, shards=2, replicas=1, gateways=1) as ours:
+        ports, gateway = [node.port for node in nodes], ours.ports["g1"]
+        node = ours.ports[ours.whole()]
+        check("port of a gateway" in imported(url_of(nodes[0]), node, code=69), "no advice")
+        fill(*ports)
+        for primary in nodes[:3]:
+            with primary.client() as c:
+                c("FUNCTION", "LOAD", LIBRARY.format(1))
+        with Import(url_of(nodes[0]), gateway, "--follow", *flags) as tool:
+            with writing(ports, KEYS):
+                tool.says(FOLLOWS)
+                with moving_slot("a", nodes[2], nodes[1], nodes[:1]):
+                    with contextlib.closing(Nodes(ports)) as c, Client(gateway) as target:
+                        c("SET", "{a}moving", "asked")
+                        wait_for("a key in a moving slot", lambda: target("GET", "{a}moving"))
+            catches_up(gateway, *ports[:3])
+            check("starting over" not in tool.said, tool.said)
+            with writing(ports, KEYS):
+                nodes[0].process.kill()
+                with nodes[3].client() as c:
+                    c("CLUSTER", "FAILOVER", "TAKEOVER")
+                tool.says("starting over")
+                tool.says(FOLLOWS)
+            catches_up(gateway, *ports[1:])
+        with writing(ports[1:], KEYS), Import(url_of(nodes[1]), gateway, "--follow",
+                                              *flags) as tool:
+            tool.says("resuming")
+            tool.says(FOLLOWS)
+        check("is complete" in imported(url_of(nodes[3]), gateway, *flags), "no success")
+        check_equal(differences(gateway, *ports[1:]), [])
+        with Client(gateway) as c:
+            check_equal((c("FCALL", "f", 0), c("EXISTS", "holdfast:import")), (1, 0))
+
+
+@WAYS
+def test_writes_flushes_gaps_and_a_kill(way):
+    with Redis(*way) as redis, Server() as server, redis.client() as c, server.client() as ours:
+        fill(redis.port)
+        with writing([redis.port], KEYS), Import(url_of(redis), server.port, "--follow") as tool:
+            tool.says("replicating" if way is QUICK_SYNC else "scanning")
+            tool.says(FOLLOWS)
+        c("DEL", "k0", "k1", "k2", "counter")
+        with Import(url_of(redis), server.port, "--follow") as tool:
+            with writing([redis.port], KEYS):
+                tool.says(FOLLOWS)
+                c("FUNCTION", "LOAD", LIBRARY.format(2))
+                c.pipeline([("MSET", "a", 1, "b", 2, "c", 3), ("RENAME", "a", "d"),
+                            ("MOVE", "b", 1), ("COPY", "c", "e", "DB", 2),
+                            ("BITOP", "NOT", "f", "c"),
+                            ("EVAL", "redis.call('rpush', 'g', 2, 1)", 0), ("PEXPIRE", "c", 1),
+                            ("SORT", "g", "STORE", "h"), ("LMOVE", "g", "i", "LEFT", "LEFT"),
+                            ("XGROUP", "CREATE", "s", "g", 0, "MKSTREAM"),
+                            ("XADD", "s", 1, "f", 1)])
+                wait_for("the function", lambda: ours("FCALL", "f", 0) == 2)
+            catches_up(server.port, redis.port)
+            check("starting over" not in tool.said, tool.said)
+            for cause in (("SWAPDB", 1, 2), ("FLUSHDB",),
+                          ("CLIENT", "KILL", "TYPE", "replica" if way is QUICK_SYNC else "pubsub")):
+                c.pipeline([("MULTI",), cause, ("SET", cause[0], 1), ("EXEC",)])
+                tool.says("starting over")
+                tool.says(FOLLOWS)
+                catches_up(server.port, redis.port)
+            c.pipeline([("XADD", "s", 1, "f", 1), ("XGROUP", "CREATE", "s", "g", 0)])
+            catches_up(server.port, redis.port)
+            c("XREADGROUP", "GROUP", "g", "me", "STREAMS", "s", ">")
+            catches_up(server.port, redis.port)
+            c("XACK", "s", "g", 1)  # which sends no event
+            c("FUNCTION", "DELETE", "l")
+            before = contents(redis.port)
+            check(f"{len(before)} keys are equal" in tool.finish(), tool.said)
+        check_equal((contents(server.port), contents(redis.port)), (before, before))
+        check_equal(ours("FUNCTION", "LIST"), [])
+
+
+def test_no_success_while_clients_write():
+    with Redis(*QUICK_SYNC) as redis, Server() as server, redis.client() as c:
+        fill(redis.port)
+        with contextlib.ExitStack() as stack:
+            with writing([redis.port], KEYS):
+                tool = stack.enter_context(Import(url_of(redis), server.port))
+                tool.says("waiting until nothing is written")
+                check_equal(c("SET", "k", 1), "OK")
+                check_equal(c("WAIT", 1, 2500), 0, "replicas that count")
+                check_equal(tool.process.poll(), None, tool.said)
+            tool.ends()
+        check_equal(differences(server.port, redis.port), [])
+        check(b"cmdstat_lrange" in c("INFO", "commandstats"), "nothing was compared")
+        with server.client() as ours:
+            check(b"cmdstat_lpop" in ours("INFO", "commandstats"), "the list was not replayed")
+
+
+def test_events_that_are_off_are_named():
+    with Redis() as redis, Server() as server, redis.client() as c:
+        with Import(url_of(redis), server.port, "--follow", "--scan") as tool:
+            tool.says(FOLLOWS)
+            c("SET", "missed", 1)
+            tool.says("notify-keyspace-events to EA")
+            c("CONFIG", "SET", "notify-keyspace-events", "EA")
+            c("SET", "heard", 1)
+            tool.says(FOLLOWS)
+            catches_up(server.port, redis.port)
+            tool.finish()
+
+
+@pytest.mark.parametrize("partner", PARTNERS, ids=str)
+@pytest.mark.parametrize("rules", [(), ("-psync",), ("-psync", "-memory")], ids=" ".join)
+def test_large_values_of_newer_servers(partner, rules):
+    with partner.server(*QUICK_SYNC) as redis, Server() as server, redis.client() as c:
+        words = [os.urandom(500) for _ in range(3000)]
+        pairs = [word for pair in enumerate(words) for word in pair]
+        c.pipeline([("RPUSH", "list", *words), ("SADD", "set", *words), ("HSET", "hash", *pairs),
+                    ("ZADD", "zset", "-inf", "low", *pairs), ("SET", "string", b"".join(words)),
+                    ("PEXPIREAT", "list", 4 * 10**12), ("HSET", "small", 7, 1),
+                    *(("XADD", "stream", "*", "f", os.urandom(100_000)) for _ in range(180)),
+                    ("XGROUP", "CREATE", "stream", "g", 0),
+                    ("XREADGROUP", "GROUP", "g", "me", "COUNT", 3, "STREAMS", "stream", ">"),
+                    *map(small_value, range(7)),
+                    *[("XTRIM", "stream", "MAXLEN", 179)] * ("-memory" not in rules),
+                    *(("HPEXPIREAT", key, 4 * 10**12, "FIELDS", 1, 7)
+                      for key in ("hash", "small"))])
+        c("ACL", "SETUSER", "mover", "on", ">p@ss/word", "~*", "&__keyevent@*__:*", "+@read",
+          "+info", "+select", "+function|list", "+psubscribe", "+replconf", "+psync", *rules)
+        said = imported(f"REDIS://mover:p%40ss%2Fword@127.0.0.1:{redis.port}/", server.port)
+        check(("scanning" if rules else "replicating") in said and "starting" not in said, said)
+        check_equal(differences(server.port, redis.port), [])
+        with server.client() as ours:
+            for key in ("hash", "small"):
+                check_equal(ours("HPEXPIRETIME", key, "FIELDS", 1, 7), [4 * 10**12])
+            check(b"cmdstat_hset" in ours("INFO", "commandstats"), "the hash came whole")
+
+
+def test_a_value_that_holdfast_lacks_is_no_success():
+    with PARTNERS[0].server(*QUICK_SYNC) as redis, Server() as server, redis.client() as c:
+        c("ARSET", "array", 0, "x"), c("SET", "k", 1)
+        said = imported(url_of(redis), server.port, code=1)
+        check('db0 "array": refused with' in said and "1 of 2 keys differ" in said, said)
+        c("DEL", "array")
+        check("resuming" in imported(url_of(redis), server.port), "it began anew")
+
+
+def test_sentinels_and_a_group_that_both_fail_over():
+    with Redis(*QUICK_SYNC) as master, \
+            Redis(*QUICK_SYNC, "--replicaof", "127.0.0.1", master.port) as replica, \
+            Group() as group, master.client() as c:
+        fill(master.port)
+        check_equal(c("WAIT", 1, 60_000), 1)
+        for redis in (master, replica):
+            with redis.client() as admin:
+                admin("ACL", "SETUSER", "mover", "on", ">secret", "~*", "+@all")
+        with Redis("--sentinel") as sentinel, sentinel.client() as s:
+            s("SENTINEL", "MONITOR", "shop", "127.0.0.1", master.port, 1)
+            s("SENTINEL", "MONITOR", "other", "127.0.0.1", *free_ports(1), 1)
+            primary = wait_for("a primary", group.find_primary)
+            port = group.ports[primary]
+            check("--master: " in imported(url_of(sentinel), port, code=69), "no advice")
+            url = f"redis://mover:secret@127.0.0.1:{sentinel.port}"
+            with Import(url, port, "--follow", "--master", "shop") as tool:
+                tool.says(FOLLOWS)
+                group.servers[primary].kill()
+                wait_for("a failover", lambda: s("SENTINEL", "FAILOVER", "shop"))
+                tool.says(f"replicating 127.0.0.1:{replica.port}")
+                tool.says(FOLLOWS)
+                with replica.client() as promoted:
+                    wait_for("a write", lambda: promoted("SET", "after", 1))
+                tool.finish()
+        primary = wait_for("a primary", group.find_primary)
+        check_equal(differences(group.ports[primary], replica.port), [])
+
+
+def test_indexes_and_documents():
+    """Holdfast is the source, because no Redis of the tests has the modules."""
+    with Server() as source, Server() as server, source.client() as c, server.client() as ours:
+        c("FT.CREATE", "books", "PREFIX", 1, "b:", "LANGUAGE", "german", "STOPWORDS", 1, "zeit",
+          "SCHEMA", "title", "AS", "t", "TEXT", "WEIGHT", 2, "SORTABLE", "tags", "TAG", "SEPARATOR",
+          ";", "v", "VECTOR", "HNSW", 6, "TYPE", "FLOAT32", "DIM", 2, "DISTANCE_METRIC", "L2")
+        c("FT.CREATE", "docs", "ON", "JSON", "SCHEMA", "$.tag", "AS", "tag", "TAG")
+        c("HSET", "b:1", "title", "Die Zeit", "tags", "a;b")
+        c("JSON.SET", "d", "$", '{"tag":"x,y"}')
+        c("BF.ADD", "filter", "x")
+        for flags in ((), ("--scan", "--exact")):
+            check("search indexes: 2" in imported(url_of(source), server.port, *flags), "indexes")
+            check_equal(sorted(ours("FT._LIST")), [b"books", b"docs"])
+            for name, query in (("books", "@tags:{b} -zeit die"), ("docs", r"@tag:{x\,y}")):
+                check_equal(ours("FT.INFO", name)[:8], c("FT.INFO", name)[:8])
+                check_equal(ours("FT.SEARCH", name, query), c("FT.SEARCH", name, query))
+            check_equal(ours("BF.EXISTS", "filter", "x"), 1)
+            ours("FT.CREATE", "surplus", "SCHEMA", "f", "TEXT")
+
+
+def test_targets_that_have_keys_and_single_databases():
+    with Redis(*QUICK_SYNC) as redis, Server() as server, redis.client() as c, \
+            server.client() as ours:
+        c.pipeline([("SET", "zero", 0), ("SELECT", 2), ("SET", "two", 2)])
+        ours("SET", "own", 1)
+        check("Add --exact" in imported(url_of(redis), server.port, code=69), "no advice")
+        check("same server" in imported(url_of(server), server.port, "--exact", code=69), "itself")
+        imported(url_of(redis) + "/2", server.port)
+        check_equal(sorted(contents(server.port)), [(0, b"own"), (2, b"two")])
+        imported(url_of(redis), server.port, "--db", 2, "--exact")
+        check_equal(sorted(contents(server.port)), [(0, b"two"), (2, b"two")])
+        ours("SET", "holdfast:import", "1 192.0.2.1:6379")
+        check("import from 192.0.2.1" in imported(url_of(redis), server.port, code=69), "another")
+        imported(url_of(redis), server.port, "--exact")
+        check_equal(differences(server.port, redis.port), [])
+
+
+def test_tls_passwords_and_mistakes():
+    port, = free_ports(1)
+    with authority() as ca, Server() as server, \
+            Redis(*QUICK_SYNC, "--requirepass", "s3cret", "--tls-port", port, "--tls-cert-file",
+                  ca.file("server"), "--tls-key-file", ca.key("server"), "--tls-auth-clients",
+                  "no") as redis, redis.client() as c:
+        c("AUTH", "s3cret"), c("SET", "k", 1)
+        c("ACL", "SETUSER", "deaf", "on", ">s3cret", "~*", "+@all", "-psync", "resetchannels")
+        plain, secure = f"127.0.0.1:{redis.port}", f"rediss://127.0.0.1:{port}"
+        for code, advice, *words in (
+                (69, "REDISCLI_AUTH", f"redis://{plain}"),
+                (69, "WRONGPASS", f"redis://:s3cret1@{plain}"),
+                (69, "--source-cacert", secure),
+                (69, "leave out --master", f"redis://s3cret@{plain}", "--master", "m"),
+                (64, "%25", f"redis://:s3cret%@{plain}"),
+                (64, "redis://", f"https://:s3cret@{plain}"),
+                (64, "write redis://", f"me:s3cret@{plain}"),
+                (64, "write redis://", plain),
+                (64, "in brackets", "redis://:s3cret@::1"),
+                (64, "one URL", f"redis://:s3cret@{plain}", "dump.rdb"),
+                (64, "only with files", f"redis://:s3cret@{plain}", "--replace"),
+                (64, "only with a URL", "dump.rdb", "--follow"),
+                (69, "PSUBSCRIBE", f"redis://deaf:s3cret@{plain}", "--follow")):
+            said = imported(words[0], server.port, *words[1:], code=code)
+            check(advice in said and "s3cret" not in said, said)
+        imported(f"redis://deaf:s3cret@{plain}", server.port)
+        said = imported(secure, server.port, "--exact", "--source-cacert", ca.file("ca"),
+                        env={"REDISCLI_AUTH": "s3cret"})
+        check("1 keys are equal" in said, said)
+
+
+if __name__ == "__main__":
+    main(globals())

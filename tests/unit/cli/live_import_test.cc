@@ -1,0 +1,83 @@
+// The parts of `holdfast import URL` that need no server.
+#include <doctest/doctest.h>
+#include <fmt/format.h>
+
+#include <string>
+#include <vector>
+
+#include "cli/import/backlog.h"
+#include "cli/import/definitions.h"
+#include "cli/import/source_url.h"
+
+namespace holdfast {
+namespace {
+
+RespValue info_text(const char* text) { return {'$', text, 0, {}}; }
+RespValue info_array(std::vector<RespValue> elements) { return {'*', {}, 0, std::move(elements)}; }
+RespValue info_texts(std::initializer_list<const char*> texts) {
+  RespValue array = info_array({});
+  for (const char* text : texts) array.elements.push_back(info_text(text));
+  return array;
+}
+
+TEST_CASE("import: URLs as people write them") {
+  const auto read = [](const char* text) -> std::string {
+    const Result<SourceUrl> parsed = SourceUrl::parse(text);
+    if (!parsed.ok()) return "refused";
+    const SourceUrl& url = parsed.value();
+    return fmt::format("{} {}|{} {} {}", url.address.to_string(), url.user, url.password, url.db,
+                       url.tls);
+  };
+  CHECK(read("redis://host") == "host:6379 | -1 false");
+  CHECK(read("REDISS://Host:1/") == "Host:1 | -1 true");
+  CHECK(read("valkey://[::1]/3") == "[::1]:6379 | 3 false");
+  CHECK(read("redis://u%3A:a%2fb+c@[::1]:7/0") == "[::1]:7 u:|a/b+c 0 false");
+  CHECK(read("redis://:a@b:c/d#?@host") == "host:6379 |a@b:c/d#? -1 false");
+  CHECK(read("redis://secret@host") == "host:6379 |secret -1 false");
+  for (const char* wrong :
+       {"redis://", "redis://u:secret", "redis://host:0", "redis://host:65536", "redis://::1",
+        "redis://a,b", "redis://host/x", "redis://host/-1", "redis://host?db=1", "redis://:%4@host",
+        "redis://:%zz@host", "s3://bucket", "redis"}) {
+    CHECK_MESSAGE(read(wrong) == "refused", wrong);
+  }
+}
+
+TEST_CASE("import: a large key is replayed until a change needs a copy") {
+  const DbKey key{0, "list"};
+  const std::vector<std::string_view> push = {"RPUSH", "list", "x"};
+  Backlog backlog;
+  backlog.replaced(key, true);
+  backlog.add(key, push, 1);
+  CHECK(backlog.take(10, 2).replays.at(key).size() == 1);
+  backlog.add(key, push, 3);
+  backlog.add(key, 4);
+  backlog.add(key, push, 5);
+  const Backlog::Work work = backlog.take(10, 6);
+  CHECK(work.replays.empty());
+  CHECK(work.copies.at(0) == std::vector<std::string>{"list"});
+}
+
+TEST_CASE("import: a key that rests counts as lag, and is copied afterwards") {
+  const DbKey key{1, "list"};
+  Backlog backlog;
+  backlog.rest(key, 100);
+  backlog.add(key, 10);
+  CHECK(backlog.take(10, 20).copies.empty());
+  CHECK(backlog.oldest_ns() == 10);
+  CHECK(backlog.take(10, 100).copies.at(1).size() == 1);
+  CHECK(!backlog.oldest_ns());
+}
+
+TEST_CASE("import: an index keeps what Holdfast lacks, so that it is refused") {
+  const RespValue info = info_array(
+      {info_text("index_options"), info_texts({"NOFREQS"}), info_text("index_definition"),
+       info_texts({"key_type", "JSON", "filter", "@n>0", "score_field", "__score"}),
+       info_text("attributes"),
+       info_array({info_texts({"identifier", "$.a", "attribute", "type", "type", "TAG", "SEPARATOR",
+                               "", "SORTABLE"})})});
+  CHECK(fmt::format("{}", fmt::join(index_arguments(info), " ")) ==
+        "ON JSON FILTER @n>0 NOFREQS SCHEMA $.a AS type TAG SORTABLE");
+}
+
+}  // namespace
+}  // namespace holdfast
