@@ -186,7 +186,7 @@ Result<std::vector<ValueComparison::Difference>> ValueComparison::find(
     const std::vector<std::string>& keys, bool values) {
   Result<std::vector<Reading>> readings = compare_types(keys);
   if (!readings.ok()) return readings.status();
-  std::vector<Reading*> all, hashes;
+  std::vector<Reading*> all, hashes, streams;
   for (Reading& one : readings.value()) {
     if (values && !one.settled()) all.push_back(&one);
   }
@@ -203,9 +203,10 @@ Result<std::vector<ValueComparison::Difference>> ValueComparison::find(
   for (Reading* one : all) {
     if (status.ok() && !one->settled()) status = compare_members(*one);
     if (one->differs.empty() && !one->fields.empty()) hashes.push_back(one);
-    if (status.ok() && one->differs.empty() && one->type == "stream") status = compare_groups(*one);
+    if (one->differs.empty() && one->type == "stream") streams.push_back(one);
   }
   if (status.ok()) status = compare_field_times(hashes);
+  if (status.ok()) status = compare_groups(streams);
   if (!status.ok()) return status;
   std::vector<Difference> found;
   for (const Reading& one : readings.value()) {
@@ -352,23 +353,31 @@ Status ValueComparison::compare_field_times(const std::vector<Reading*>& hashes)
 
 // How far groups have read a stream, and what they have not confirmed. Versions differ in which
 // consumers they keep that have nothing.
-Status ValueComparison::compare_groups(Reading& stream) {
+Status ValueComparison::compare_groups(const std::vector<Reading*>& streams) {
+  if (streams.empty()) return {};
+  std::vector<Words> questions;
+  for (const Reading* one : streams) {
+    questions.push_back({"XINFO", "STREAM", one->key});
+    questions.push_back({"XINFO", "GROUPS", one->key});
+  }
   Answers a, b;
-  const Status asked =
-      ask_both({{"XINFO", "STREAM", stream.key}, {"XINFO", "GROUPS", stream.key}}, &a, &b);
-  if (!asked.ok()) return asked;
+  if (const Status asked = ask_both(questions, &a, &b); !asked.ok()) return asked;
   const auto groups = [](const RespValue& list) {
     return texts(list, {"name", "pending", "last-delivered-id"});
   };
-  if (a[0].field("last-generated-id").text != b[0].field("last-generated-id").text) {
-    stream.differs = "last ID";
-  } else if (groups(a[1]) != groups(b[1])) {
-    stream.differs = "groups";
-  }
-  for (const RespValue& group : a[1].elements) {
-    if (!stream.differs.empty()) break;
-    const Status compared = compare_pending(stream, group.field("name").text);
-    if (!compared.ok()) return compared;
+  for (size_t i = 0; i < streams.size(); ++i) {
+    Reading& stream = *streams[i];
+    const size_t about = 2 * i, list = about + 1;
+    if (a[about].field("last-generated-id").text != b[about].field("last-generated-id").text) {
+      stream.differs = "last ID";
+    } else if (groups(a[list]) != groups(b[list])) {
+      stream.differs = "groups";
+    }
+    for (const RespValue& group : a[list].elements) {
+      if (!stream.differs.empty() || group.field("pending").number == 0) continue;
+      const Status compared = compare_pending(stream, group.field("name").text);
+      if (!compared.ok()) return compared;
+    }
   }
   return {};
 }

@@ -67,7 +67,7 @@ class ValueComparison {
   Status compare_parts(const std::vector<Reading*>& readings, uint64_t size);
   Status compare_members(Reading& reading);
   Status compare_field_times(const std::vector<Reading*>& hashes);
-  Status compare_groups(Reading& stream);
+  Status compare_groups(const std::vector<Reading*>& streams);
   Status compare_pending(Reading& stream, const std::string& group);
 
   RespClient& a_;
