@@ -204,6 +204,10 @@ void hide_secrets(int argc, char** argv) {
   };
   for (int i = 1; i < argc; ++i) {
     std::string_view value = argv[i];
+    if (const size_t scheme = value.find("://"), at = value.rfind('@');
+        scheme < at && at != value.npos) {
+      std::fill(argv[i] + scheme + std::strlen("://"), argv[i] + at, '*');  // a URL's login
+    }
     if (!takes_password(argv[i - 1])) {
       if (value.starts_with("--set=")) value.remove_prefix(std::strlen("--set="));
       const size_t equals = value.find('=');
