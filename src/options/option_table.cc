@@ -356,6 +356,9 @@ const OptionSpec kTable[] = {
      "A secret that all nodes share, and with which they authenticate each other. Use at least 32 "
      "random bytes, written as text. Empty: anyone who can reach the port is accepted as a node. "
      "Make the configuration file readable only by its owner."},
+    {secret(&O::cluster_previous_secret), "cluster.previous_secret", "", "", kAtStart,
+     "A second secret that other nodes may have, for changing cluster.secret one node at a time. "
+     "Empty: none."},
 
     {any_text(balance(&BalanceOptions::primary_zone)), "balance.primary_zone", "", "", kRuntime,
      "The cluster.zone in which primaries should be. Set it on all storage nodes, or on all "

@@ -11,9 +11,9 @@ import redis
 
 from fixtures import load
 from fixtures.certificates import Authority, authority
-from fixtures.cluster import Cluster
-from fixtures.harness import (BINARY, Client, Server, check, check_equal, free_ports, main, run,
-                              wait_for)
+from fixtures.cluster import STEADY, Cluster
+from fixtures.harness import (BINARY, Client, Server, check, check_equal, free_ports, info, main,
+                              run, wait_for)
 from fixtures.node_packages import node_at
 
 
@@ -221,6 +221,20 @@ def test_a_cluster_goes_over_node_by_node():
         with Client(cluster.links["s1"]) as c:
             c.send_raw(b"x" * 100)
             check(c.at_end(), "a node took plain text")
+
+
+def test_the_secret_changes_node_by_node():
+    with Cluster("cluster.secret=old", STEADY, coordinators=1, gateways=1) as cluster:
+        for previous in "old", "":
+            for name, server in cluster.servers.items():
+                server.stop()
+                server.sets += ["cluster.secret=new", f"cluster.previous_secret={previous}"]
+                server.start()
+                cluster.healthy()
+                with cluster.client("g1") as c:
+                    check_equal(c("SET", name, previous), "OK")
+        for server in cluster.servers.values():
+            check("wrong secret" not in server.log(), server.log())
 
 
 if __name__ == "__main__":

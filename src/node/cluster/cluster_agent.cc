@@ -111,6 +111,7 @@ Status ClusterAgent::start(StoreId store, const std::string& resp_address, bool 
   identity.cluster = options_.cluster_id;
   identity.self = self_;
   identity.secret = options_.cluster_secret;
+  identity.previous_secret = options_.cluster_previous_secret;
   if (takes_parts) identity.features = kFeatureParts;
   PeerHooks hooks;
   hooks.on_message = [this](const Message& message) { on_message(message); };

@@ -109,6 +109,7 @@ Status Group::listen(Shard& shard, const GroupMember& own) {
   identity.cluster = options_.cluster_id;
   identity.self = shard.replica()->core().self();
   identity.secret = options_.cluster_secret;
+  identity.previous_secret = options_.cluster_previous_secret;
   if (shard.engine().info().parts) identity.features = kFeatureParts;
   PeerHooks hooks;
   hooks.on_message = [this](const Message& message) { on_message(message); };

@@ -127,6 +127,10 @@ void check_together(ConfigDraft* draft) {
                   "resp.port: 0 is any free port here, for plain text too; for TLS alone write "
                   "resp.plain: no");
   }
+  if (options.cluster_secret.empty() && !options.cluster_previous_secret.empty()) {
+    draft->refuse({"cluster.previous_secret"},
+                  "cluster.previous_secret: it needs a new secret in cluster.secret");
+  }
   if (options.http_bind.empty() && options.http_port != 0) {
     draft->refuse({"http.bind"}, "http.bind: empty, so there is nowhere to listen on http.port");
   }

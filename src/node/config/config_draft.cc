@@ -13,8 +13,11 @@ namespace holdfast {
 namespace {
 
 constexpr int kAfterFile = std::numeric_limits<int>::max();
-// It exists only while a password is being changed, so its file may be empty or missing.
-constexpr std::string_view kPreviousPassword = "resp.previous_password";
+
+// Such a value exists only while a secret is being changed, so its file may be empty or missing.
+bool is_previous_secret(const OptionSpec& option) {
+  return option.name == "resp.previous_password" || option.name == "cluster.previous_secret";
+}
 
 std::string_view section_of(std::string_view name) {
   const size_t dot = name.find('.');
@@ -74,7 +77,7 @@ std::string_view without_line_ends(std::string_view value) {
 }
 
 bool must_not_be_empty(const OptionSpec& option) {
-  return option.type == "secret" && option.name != kPreviousPassword;
+  return option.type == "secret" && !is_previous_secret(option);
 }
 
 void ConfigDraft::add(int line, std::string text) {
@@ -125,7 +128,7 @@ Status ConfigDraft::set_from_file(const OptionSpec& option, std::string_view pat
   const Result<std::string> file = typed_path(path);
   if (!file.ok()) return file.status();
   Result<std::string> bytes = read_config_file(file.value());
-  if (bytes.status().code() == Code::kNotFound && option.name == kPreviousPassword) {
+  if (bytes.status().code() == Code::kNotFound && is_previous_secret(option)) {
     bytes = std::string();
   }
   if (!bytes.ok()) return bytes.status();

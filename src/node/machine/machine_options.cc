@@ -112,6 +112,7 @@ Options options_of_any_process(Options options) {
   options.config_file.clear();  // CONFIG REWRITE would save the options of one process
   options.cluster_announce = options.cluster_announce_links = "";
   options.cluster_secret = random_secret();
+  options.cluster_previous_secret.clear();
   options.tls.port = 0;  // resp.port takes TLS as well
   options.tls.links = Demand::kNo;
   options.resp_unix_socket.clear();

@@ -13,6 +13,7 @@ namespace {
 // The parts of Hello and Welcome. Later versions may add to Hello, behind these; Welcome and Proof
 // are of the chosen version.
 constexpr size_t kHelloBytes = 64;
+constexpr size_t kNonceAt = 32;  // in Hello
 constexpr size_t kProofBytes = 32;
 constexpr size_t kWelcomeBytes = 52 + kProofBytes;
 constexpr uint8_t kHasSecret = 1;
@@ -22,6 +23,7 @@ constexpr std::string_view kWelcomeLabel = "holdfast welcome";
 constexpr std::string_view kProofLabel = "holdfast proof";
 constexpr std::string_view kDialledKeyLabel = "holdfast key of who was dialled";
 constexpr std::string_view kDiallerKeyLabel = "holdfast key of who dialled";
+constexpr std::string_view kMarkLabel = "holdfast mark";
 
 struct Hello {
   uint8_t min_version = 0, max_version = 0, role = 0, flags = 0;
@@ -51,6 +53,16 @@ Hello parse_hello(std::string_view payload) {
 }
 
 std::string_view view_of(const Handshake::Nonce& nonce) { return {nonce.data(), nonce.size()}; }
+
+// The side that is dialled proves its secret first, so it must know which one the dialler has. The
+// end of the dialler's nonce tells it, in a way that earlier releases take for random bytes.
+std::string marked(std::string_view nonce, const std::string& secret) {
+  constexpr size_t kMarkBytes = 8;
+  if (secret.empty()) return std::string(nonce);
+  std::string made(nonce.substr(0, nonce.size() - kMarkBytes));
+  const Sha256 mark = HmacSha256(secret).of({kMarkLabel, made});
+  return made.append(reinterpret_cast<const char*>(mark.data()), kMarkBytes);
+}
 
 }  // namespace
 
@@ -106,7 +118,8 @@ Handshake Handshake::dial(const LinkIdentity& identity, Member wanted, const Non
   put_fixed(hello, identity.self.store);
   put_fixed(hello, wanted.node);
   put_fixed(hello, wanted.store);
-  hello += view_of(nonce);
+  HF_ASSERT(hello.size() == kNonceAt);
+  hello += marked(view_of(nonce), identity.secret);
   HF_ASSERT(hello.size() == kHelloBytes);
   if (identity.cluster_identity != 0) put_fixed(hello, identity.cluster_identity);
   made.said_ = hello;
@@ -193,6 +206,11 @@ void Handshake::take_hello(const FrameHeader& header, std::string_view payload) 
   if (payload.size() < kHelloBytes) return refuse(Refusal::kMalformed);
   if (auto why = judge_hello(payload)) return refuse(std::move(*why));
   session_.authenticated = !identity_.secret.empty();
+  const std::string_view nonce = payload.substr(kNonceAt, nonce_.size());
+  if (!identity_.previous_secret.empty() &&
+      !equal_in_constant_time(nonce, marked(nonce, identity_.secret))) {
+    identity_.secret = identity_.previous_secret;
+  }
 
   said_ = payload;
   std::string welcome;
@@ -248,9 +266,14 @@ void Handshake::take_welcome(const FrameHeader& header, std::string_view payload
   if (const auto why = judge_welcome(payload)) return refuse(*why);
   session_.authenticated = !identity_.secret.empty();
   said_ += payload.substr(0, kWelcomeBytes - kProofBytes);
-  if (!equal_in_constant_time(payload.substr(kWelcomeBytes - kProofBytes), proof(kWelcomeLabel))) {
-    return refuse(Refusal::kWrongSecret);
+  const auto is_proven = [&] {
+    return equal_in_constant_time(payload.substr(kWelcomeBytes - kProofBytes),
+                                  proof(kWelcomeLabel));
+  };
+  if (!identity_.previous_secret.empty() && !is_proven()) {
+    identity_.secret = identity_.previous_secret;
   }
+  if (!is_proven()) return refuse(Refusal::kWrongSecret);
   send(FrameType::kProof, proof(kProofLabel));
   finish();
 }

@@ -7,9 +7,9 @@
 //  - they do not know their cluster by different identities (ClusterMap::identity);
 //  - each is the node that the other wanted, with the store that the other expects, if it expects
 //    one; a node does not talk to itself;
-//  - if one side has a secret, both have the same: each has proven it over both nonces and all that
-//    was said, so neither an old conversation nor one with other versions can be passed off as this
-//    one. Without secrets anybody who reaches the port is believed.
+//  - if one side has a secret, they have one in common: each has proven it over both nonces and all
+//    that was said, so neither an old conversation nor one with other versions can be passed off as
+//    this one. Without secrets anybody who reaches the port is believed.
 // A side that refuses tells why in a code (never in words: what is logged is our own), if the other
 // one has at least sent a whole frame.
 //
@@ -62,9 +62,10 @@ struct LinkIdentity {
   uint64_t cluster = 0;
   Member self;
   LinkRole role = LinkRole::kReplica;
-  uint32_t features = 0;          // offered
-  std::string secret;             // empty: none. As good as it is random: 32 random bytes
-  uint64_t cluster_identity = 0;  // ClusterMap::identity; 0: not known
+  uint32_t features = 0;             // offered
+  std::string secret;                // empty: none. As good as it is random: 32 random bytes
+  uint64_t cluster_identity = 0;     // ClusterMap::identity; 0: not known
+  std::string previous_secret = {};  // for nodes that do not have `secret`; empty: none
 };
 
 class Handshake {
@@ -114,7 +115,7 @@ class Handshake {
   std::string proof(std::string_view label) const;
   void finish();
 
-  LinkIdentity identity_;
+  LinkIdentity identity_;  // its `secret` becomes the one that this conversation uses
   const bool dials_;
   Nonce nonce_;
   Member wanted_;  // by who dials

@@ -13,9 +13,12 @@ std::string GatewayHub::proof_of(std::string_view secret, uint64_t number) {
 }
 
 void GatewayHub::join(ClientConn& client, uint64_t number, std::string_view proof) {
-  const std::string& secret = front_.clients().options().cluster_secret;
+  const Options& options = front_.clients().options();
+  const auto proves = [&](const std::string& secret) {
+    return !secret.empty() && equal_in_constant_time(proof, proof_of(secret, number));
+  };
   trusted_.erase(number);
-  if (!secret.empty() && equal_in_constant_time(proof, proof_of(secret, number))) {
+  if (proves(options.cluster_secret) || proves(options.cluster_previous_secret)) {
     trusted_.insert(number);
   }
   ClientConn* before = front_.clients().find(std::exchange(clients_[number], client.id()));

@@ -247,6 +247,7 @@ TEST_CASE("redis.conf rewrite: every option survives it") {
       if (each.name.starts_with("tls.") || each.name == "resp.plain") {
         o.tls.cert_file = o.tls.ca_file = "/etc/x.crt";  // without them it means nothing
       }
+      if (each.name == "cluster.previous_secret") o.cluster_secret = "new";
       for (const char* value : {"5000000", "error", "json", "no", "yes", "640", "a \"'#: b",
                                 "pubsub 1 2 3", "localhost", "h:1", "7=h:1/2"}) {
         const std::string before = each.get(o);

@@ -142,6 +142,7 @@ TEST_CASE("options: a value other than the default round-trips") {
       {"cluster.busy_timeout_ms", "60000"},
       {"cluster.lease_reads", "no"},
       {"cluster.secret", "a \"b\""},
+      {"cluster.previous_secret", "old"},
       {"source.user", "replica"},
       {"source.password", "a \"b\""},
       {"gateway.port", "7380"},

@@ -94,7 +94,24 @@ TEST_CASE("handshake: two nodes with one secret, in any pieces") {
     CHECK(a.send_key == b.receive_key);
     CHECK(a.receive_key == b.send_key);
     CHECK(a.send_key != a.receive_key);
-    CHECK(to_hex(a.send_key).substr(0, 16) == "403455a13b2849d8");
+    CHECK(to_hex(a.send_key).substr(0, 16) == "aca48cc43c0b9148");
+  }
+}
+
+TEST_CASE("handshake: a node with two secrets meets those that have either") {
+  for (const bool changing_dials : {true, false}) {
+    for (const std::string secret : {"old", "new", "both", "other"}) {
+      CAPTURE(secret);
+      LinkIdentity changing = node(changing_dials ? 1 : 2, "new");
+      LinkIdentity peer = node(changing_dials ? 2 : 1, secret == "both" ? "new" : secret);
+      changing.previous_secret = "old";
+      if (secret == "both") peer.previous_secret = "old";
+      Meeting meeting(changing_dials ? changing : peer, changing_dials ? peer : changing);
+      meeting.run();
+      REQUIRE(meeting.both_done() == (secret != "other"));
+      if (!meeting.both_done()) continue;
+      CHECK(meeting.dialler.session().send_key == meeting.dialled.session().receive_key);
+    }
   }
 }
 
@@ -276,21 +293,21 @@ TEST_CASE("handshake: the bytes of Hello") {
   Meeting meeting(node(1, "s3cret", 1), node(2), {2, 0x52});
   const std::string bytes = meeting.dialler.take_output();
   CHECK(to_hex({reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size()}) ==
-        "4801010040000000c100000000000000000000000000000000000000e207eaf4"
+        "4801010040000000c1000000000000000000000000000000000000008c40cdb3"
         "0101010101000000010000005100000000000000020000005200000000000000"
-        "6161616161616161616161616161616161616161616161616161616161616161");
+        "616161616161616161616161616161616161616161616161c60e68584b73bd0e");
   meeting.dialled.feed(bytes);
   const std::string welcome = meeting.dialled.take_output();
   CHECK(to_hex({reinterpret_cast<const uint8_t*>(welcome.data()), welcome.size()}) ==
-        "4801020054000000c100000000000000000000000000000000000000960da787"
+        "4801020054000000c1000000000000000000000000000000000000000b50b8ba"
         "0101010000000000020000005200000000000000626262626262626262626262"
-        "6262626262626262626262626262626262626262597e506a0343e2aa93445b3f"
-        "5b8497d4f3eeadd95692b148028839628f782000");
+        "62626262626262626262626262626262626262620b97230de33211bf97c37101"
+        "8783e5d11f16b67cc6c9fb51b021345e8cc2c21b");
   meeting.dialler.feed(welcome);
   const std::string proof = meeting.dialler.take_output();
   CHECK(to_hex({reinterpret_cast<const uint8_t*>(proof.data()), proof.size()}) ==
-        "4801030020000000c100000000000000000000000000000000000000d874c53d"
-        "669b782743736494df9154c951e2272417710c94c82973dde7958f3568861aa8");
+        "4801030020000000c10000000000000000000000000000000000000058f0a126"
+        "0c09b50fdb56e5ff7517e187b67ca33f95e3000ab38b8b0ec9b0ccf09370c237");
 }
 
 }  // namespace holdfast::handshake_test
