@@ -14,10 +14,10 @@ _holdfast() {
     mapfile -t COMPREPLY < <(compgen -W "$(_holdfast_options)" -- "$word")
     return
   fi
-  local access='--host --port --user --tls --cacert --cert --key'
+  local access='--host --port --user --tls --cacert --check-names --cert --key'
   local settings='--port --dir --password --set'
-  local source='--source-user --source-tls --source-cacert --source-cert --source-key'
-  local commands='cli cluster demo check health status reference version help inspect verify rescue rebalance remove upgrade import cut-over compare backup restore export'
+  local source='--source-user --source-tls --source-cacert --source-check-names --source-cert --source-key'
+  local commands='cli cluster init demo check health status reference version help inspect verify rescue rebalance remove upgrade import cut-over compare backup restore export'
   case $command in
     cli) words="$access --socket --pass --askpass --db --resp3 --stdin --fail --raw --no-raw --help" ;;
     cluster)

@@ -129,7 +129,7 @@ inline OptionKind memory_share(MemoryShare Options::* field) {
               "a size (units k, kb, m, mb, g, gb, t, tb), or 0% to 100%", print, parse);
 }
 
-inline OptionKind yes_no(bool Options::* field) {
+OptionKind yes_no(auto field) {
   const auto parse = [](std::string_view text) -> Result<bool> {
     const auto is = [text](std::string_view word) { return equals_ignoring_case(text, word); };
     if (is("yes") || is("true") || is("on") || is("1")) return true;

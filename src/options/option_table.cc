@@ -59,6 +59,12 @@ const WordSet<Demand> kDemandWords{"no, yes, optional",
                                     {"yes", Demand::kYes},
                                     {"optional", Demand::kOptional},
                                     {"required", Demand::kYes}}};
+const WordSet<std::optional<Demand>> kForeignWords{"auto, no, yes, optional",
+                                                   {{"auto", std::nullopt},
+                                                    {"no", Demand::kNo},
+                                                    {"yes", Demand::kYes},
+                                                    {"optional", Demand::kOptional},
+                                                    {"required", Demand::kYes}}};
 const WordSet<ConsoleAccess> kConsoleWords{"no, local, remote",
                                            {{"no", ConsoleAccess::kNo},
                                             {"local", ConsoleAccess::kLocal},
@@ -83,6 +89,9 @@ std::string redis_port(const Options& o) {
 }
 // Redis knows only whether.
 std::string redis_links(const Options& o) { return o.tls.links == Demand::kNo ? "no" : "yes"; }
+std::string redis_replication(const Options& o) {
+  return o.tls.for_foreign() == Demand::kNo ? "no" : "yes";
+}
 std::string redis_output_limits(const Options& o) { return output_limits_text(o, "slave"); }
 
 constexpr bool kRuntime = true;
@@ -188,7 +197,16 @@ const OptionSpec kTable[] = {
      "Whether nodes, coordinators and gateways use TLS with each other; each side then presents "
      "its certificate. optional: use TLS with those that support it. To convert a running cluster, "
      "restart the nodes one at a time with optional, and then again with yes.",
-     "tls-replication", redis_links},
+     "", redis_links},
+    {choice(tls(&TlsOptions::replication), kForeignWords), "tls.replication", "tls-replication", "",
+     kRuntime,
+     "Whether this server uses TLS with the source of REPLICAOF and the target of MIGRATE. auto: "
+     "as tls.links says. optional: use TLS with those that support it.",
+     "", redis_replication},
+    {yes_no(tls(&TlsOptions::check_names)), "tls.check_names", "", "", kRuntime,
+     "Whether the certificate of a node or server to which this one connects must contain the host "
+     "name or IP address that was used. no: any certificate from tls.ca_file's authorities will "
+     "do."},
     {protocols(tls(&TlsOptions::protocols)), "tls.protocols", "tls-protocols", "", kRuntime,
      "The TLS versions to accept."},
     {any_text(tls(&TlsOptions::ciphers)), "tls.ciphers", "tls-ciphers", "", kRuntime,

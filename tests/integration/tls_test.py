@@ -139,6 +139,31 @@ def test_tools():
         check("Only TLS is taken" in answer(*status), "plain text")
 
 
+def test_names_are_checked_only_on_request():
+    with authority() as ca, Server(*ca.options()) as source, \
+            Server(*ca.options(), "tls.links=yes", "tls.check_names=yes") as server, \
+            server.client() as c:
+        said = answer(BINARY, "cli", "-p", source.port, *ca.flags(), "--check-names", "ping")
+        check("IP address mismatch" in said, said)
+        c("REPLICAOF", "127.0.0.1", source.port)
+        wait_for("it says why", lambda: "IP address mismatch" in server.log())
+        c("CONFIG", "SET", "tls.check_names", "no")
+        wait_for("it follows", lambda: info(c)["master_link_status"] == "up")
+
+
+def test_a_plain_source_beside_encrypted_links():
+    with authority() as ca, Server() as source, source.client() as there, \
+            Server(*ca.options(), "tls.links=yes") as server, server.client() as c:
+        there("SET", "k", "v")
+        check_equal(c("CONFIG", "GET", "tls-replication")[1], b"yes")
+        c("CONFIG", "SET", "tls-replication", "no")
+        check_equal(c("CONFIG", "GET", "tls-cluster")[1], b"yes")
+        c("REPLICAOF", "127.0.0.1", source.port)
+        wait_for("it follows", lambda: c("GET", "k") == b"v")
+        check("tls.replication needs a certificate"
+              in there.error("CONFIG", "SET", "tls-replication", "yes"), "without a certificate")
+
+
 def test_new_certificates_under_load():
     with authority() as ca, Server(*ca.options(), "tls.reload_s=1") as server:
         context = ca.context()

@@ -146,6 +146,10 @@ class Net {
                                                    OnAccept on_accept) = 0;
   // Starts to connect; on_writable tells that it succeeded, a read of kClosed that it failed.
   virtual Result<std::unique_ptr<Conn>> connect(const Address& address) = 0;
+  // As connect(), for a server that is not one of our nodes, such as the source of REPLICAOF.
+  virtual Result<std::unique_ptr<Conn>> connect_foreign(const Address& address) {
+    return connect(address);
+  }
   virtual size_t threads_in_use() const { return 0; }  // network threads
 };
 

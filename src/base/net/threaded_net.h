@@ -23,6 +23,9 @@ class ThreadedNet final : public Net {
   Result<std::unique_ptr<Conn>> connect(const Address& address) override {
     return inner_.connect(address);
   }
+  Result<std::unique_ptr<Conn>> connect_foreign(const Address& address) override {
+    return inner_.connect_foreign(address);
+  }
   size_t threads_in_use() const override { return threads_.in_use(); }
 
  private:

@@ -24,10 +24,6 @@ thread_local std::array<char, 64 << 10> socket_buffer;
 thread_local std::array<char, SSL3_RT_MAX_PLAIN_LENGTH> record_buffer;
 thread_local std::string sealed;
 
-bool is_name(const std::string& host) {
-  return host.find_first_not_of("0123456789.") != std::string::npos && !is_ipv6(host);
-}
-
 }  // namespace
 
 TlsConn::TlsConn(TlsShared& shared, std::unique_ptr<Conn> inner, TlsTerms terms)
@@ -145,8 +141,7 @@ void TlsConn::begin() {
     return;
   }
   SSL_set_connect_state(ssl_.get());
-  const std::string& host = peer().host;
-  if (is_name(host)) SSL_set_tlsext_host_name(ssl_.get(), host.c_str());
+  set_dialled_host(ssl_.get(), peer().host, terms_.check_name);
   // A server that does without TLS waits for the end of a line before it answers: here is one.
   constexpr unsigned char kLine[] = {2, '\r', '\n'};
   if (terms_.tls == Demand::kOptional) SSL_set_alpn_protos(ssl_.get(), kLine, sizeof kLine);

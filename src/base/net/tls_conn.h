@@ -44,8 +44,9 @@ struct TlsShared {
 
 struct TlsTerms {
   std::shared_ptr<const TlsContext> context;
-  bool dialled = false;  // by us
-  bool is_node = false;  // whose handshake goes before those of clients
+  bool dialled = false;     // by us
+  bool is_node = false;     // whose handshake goes before those of clients
+  bool check_name = false;  // the other side's certificate must name the host that was dialled
   Demand tls = Demand::kYes;
   Demand certificate = Demand::kYes;  // of the other side
   std::string_view plain_refusal;     // what is said to who does without TLS, if it must not

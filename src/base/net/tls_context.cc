@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/net/net.h"
 #include "base/text/plain_text.h"
 
 namespace holdfast {
@@ -171,13 +172,15 @@ Status TlsContext::take_ciphers(const TlsOptions& options) {
 
 Status check_tls(const TlsOptions& options) {
   const bool has_links = options.links != Demand::kNo;
+  const bool dials = has_links || options.for_foreign() != Demand::kNo;
   if (options.cert_file.empty()) {
-    if (options.port == 0 && !has_links) return {};
-    return Status::invalid(std::string("tls.cert_file: empty, and ") +
-                           (has_links ? "tls.links" : "tls.port") + " needs a certificate");
+    if (options.port == 0 && !dials) return {};
+    const char* user = has_links ? "tls.links" : dials ? "tls.replication" : "tls.port";
+    return Status::invalid(std::string("tls.cert_file: empty, and ") + user +
+                           " needs a certificate");
   }
   if (!options.ca_file.empty()) return {};
-  if (has_links) {
+  if (dials) {
     return Status::invalid(
         "tls.ca_file: empty, but nodes need it to check each other's certificates; allowed: the "
         "file of the authority (CA) that signed them");
@@ -186,6 +189,19 @@ Status check_tls(const TlsOptions& options) {
   return Status::invalid(
       "tls.ca_file: empty, and clients are asked for certificates; name the file of the authority "
       "(CA) that signed them, or write tls.clients: no");
+}
+
+void set_dialled_host(SSL* ssl, const std::string& host, bool check) {
+  const bool is_name = host.find_first_not_of("0123456789.") != std::string::npos && !is_ipv6(host);
+  if (is_name) SSL_set_tlsext_host_name(ssl, host.c_str());
+  if (!check) return;
+  // Certificates have neither the final dot of a name nor the interface of an IPv6 address.
+  const std::string bare = host.substr(0, host.ends_with('.') ? host.size() - 1 : host.find('%'));
+  X509_VERIFY_PARAM* const wanted = SSL_get0_param(ssl);
+  if (X509_VERIFY_PARAM_set1_ip_asc(wanted, bare.c_str()) == 1) return;
+  // An empty name would switch the check off.
+  const bool set = X509_VERIFY_PARAM_set1_host(wanted, bare.empty() ? "?" : bare.c_str(), 0) == 1;
+  HF_ASSERT(set);
 }
 
 std::string tls_failure(const SSL* ssl) {

@@ -56,6 +56,10 @@ Status check_tls(const TlsOptions& options);
 // why they would not.
 Status check_for_links(const TlsContext& context, const TlsOptions& options);
 
+// Tells a connection which host it dials, by name or address. With `check`, the handshake fails
+// unless the other side's certificate names that host.
+void set_dialled_host(SSL* ssl, const std::string& host, bool check);
+
 // Why a handshake or what came after it failed, for people. Takes OpenSSL's errors of this thread.
 std::string tls_failure(const SSL* ssl);
 

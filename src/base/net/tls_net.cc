@@ -116,12 +116,22 @@ std::unique_ptr<Conn> TlsNet::accepted(std::unique_ptr<Conn> conn, const ListenO
 }
 
 Result<std::unique_ptr<Conn>> TlsNet::connect(const Address& address) {
+  return dial(address, options_.links);
+}
+
+Result<std::unique_ptr<Conn>> TlsNet::connect_foreign(const Address& address) {
+  return dial(address, options_.for_foreign());
+}
+
+Result<std::unique_ptr<Conn>> TlsNet::dial(const Address& address, Demand tls) {
   auto conn = shared_.sockets.connect(address);
-  if (options_.links == Demand::kNo || !conn.ok()) return conn;
+  if (tls == Demand::kNo || !conn.ok()) return conn;
+  HF_ASSERT(context_ != nullptr);
   TlsTerms terms;
   terms.context = context_;
   terms.dialled = true;
-  terms.tls = options_.links;
+  terms.tls = tls;
+  terms.check_name = options_.check_names;
   return std::unique_ptr<Conn>(
       std::make_unique<TlsConn>(shared_, std::move(conn.value()), std::move(terms)));
 }

@@ -2,7 +2,7 @@
 //
 // Clients: once there is a certificate, every port takes TLS and plain text, but for those that are
 // for TLS only (ListenOptions::tls_only). Nodes: who connects to them, or is dialled, is another
-// node or a gateway; tls.links decides.
+// node or a gateway; tls.links decides. For foreign servers, tls.replication does.
 //
 // Files that have changed are loaded every reload_s seconds, and on request. They replace a
 // certificate only if they fit together, are valid now, and would be accepted by other nodes.
@@ -37,11 +37,13 @@ class TlsNet final : public Net {
   Result<std::unique_ptr<Listener>> listen(const Address& address, const ListenOptions& options,
                                            OnAccept on_accept) override;
   Result<std::unique_ptr<Conn>> connect(const Address& address) override;
+  Result<std::unique_ptr<Conn>> connect_foreign(const Address& address) override;
 
  private:
   static constexpr int64_t kAgainMs = 5000;
 
   std::unique_ptr<Conn> accepted(std::unique_ptr<Conn> conn, const ListenOptions& options);
+  Result<std::unique_ptr<Conn>> dial(const Address& address, Demand tls);
   Status load(const TlsOptions& options, std::shared_ptr<const TlsContext>* context);
   void look_later(int64_t ms);
 

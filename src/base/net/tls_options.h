@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 namespace holdfast {
@@ -16,13 +17,16 @@ struct TlsOptions {
   std::string cert_file;
   std::string key_file;  // empty: the key is in cert_file
   std::string ca_file;
-  Demand clients = Demand::kYes;  // that they show a certificate
-  Demand links = Demand::kNo;     // that nodes speak TLS with each other
+  Demand clients = Demand::kYes;      // that they show a certificate
+  Demand links = Demand::kNo;         // that nodes speak TLS with each other
+  std::optional<Demand> replication;  // that servers which are not nodes do; empty: as `links`
+  bool check_names = false;           // the certificate of a dialled server must name its host
   TlsProtocols protocols = TlsProtocols::kBoth;
   std::string ciphers;       // of TLS 1.2; empty: OpenSSL's
   std::string ciphersuites;  // of TLS 1.3; empty: OpenSSL's
   int64_t reload_s = 60;     // 0: only when asked to
 
+  Demand for_foreign() const { return replication.value_or(links); }
   bool operator==(const TlsOptions&) const = default;
 };
 

@@ -115,9 +115,9 @@ void check_together(ConfigDraft* draft) {
   }
   const std::string tls = check_tls(options.tls).message();
   if (!tls.empty()) {
-    draft->refuse(
-        {std::string_view(tls).substr(0, tls.find(':')), "tls.cert_file", "tls.links", "tls.port"},
-        tls);
+    draft->refuse({std::string_view(tls).substr(0, tls.find(':')), "tls.cert_file", "tls.links",
+                   "tls.replication", "tls.port"},
+                  tls);
   }
   if (!options.resp_plain && options.tls.cert_file.empty()) {
     draft->refuse({"resp.plain"}, "resp.plain: no, and there is no certificate; set tls.cert_file");

@@ -157,6 +157,13 @@ class RedisReader {
       const bool has_tls = draft_.options().tls.port != 0;
       (void)draft_.set(has_tls ? *find_option("resp.plain") : bind, has_tls ? "no" : "", closed_);
     }
+    // Nodes whose files have only tls-replication must keep speaking TLS with each other.
+    Options& options = draft_.options();
+    const bool is_node =
+        options.mode != Mode::kStandalone || options.replication != Replication::kNone;
+    if (is_node && replication_said_ && !draft_.is_set("tls.links")) {
+      options.tls.links = options.tls.for_foreign();
+    }
     if (directory_.empty()) relative_.clear();
     for (const auto& [option, said] : relative_) {
       const Status status = draft_.set(*option, directory_ + "/" + said.value, said.place);
@@ -213,6 +220,7 @@ class RedisReader {
     const std::string value = joined(values);
     port_said_ |= option.name == "resp.port";
     bind_said_ |= option.name == "resp.bind";
+    replication_said_ |= name == "tls-replication";
     if (option.name == "resp.port" && !own) {
       closed_ = value == "0" ? place_ : "";  // no TCP at all, where our own 0 is any port
       if (value == "0") return;
@@ -287,7 +295,8 @@ class RedisReader {
   };
 
   ConfigDraft& draft_;
-  std::string place_;      // of the line that is read
+  std::string place_;  // of the line that is read
+  bool replication_said_ = false;
   std::string directory_;  // the last `dir`
   std::map<const OptionSpec*, Said> relative_;
   std::string closed_;  // who said that there is no TCP port

@@ -116,7 +116,8 @@ Result<Credentials> ServerChoice::credentials() const {
   options.ca_file = ca_file;
   options.cert_file = cert_file;
   options.key_file = key_file;
-  if (!tls && options == TlsOptions()) return credentials;
+  if (!tls && !check_names && options == TlsOptions()) return credentials;
+  credentials.check_names = check_names;
   if (cert_file.empty() && !key_file.empty()) {
     return Status::invalid(prefix + "key: needs " + prefix + "cert, too");
   }
@@ -146,7 +147,7 @@ Status RespClient::connect(const Address& address) {
   fd_ = connect_to_first(found.value(), seconds_);
   if (fd_ < 0) return Status::from_errno("connect to " + where, errno);
   limit_steps(fd_, seconds_);
-  if (credentials_.tls != nullptr) {
+  if (credentials_.tls != nullptr && !address.is_unix()) {
     const Status secured = begin_tls(address.host);
     if (!secured.ok()) return {secured.code(), "TLS with " + where + ": " + secured.message()};
   }
@@ -222,12 +223,16 @@ Status RespClient::begin_tls(const std::string& host) {
   std::signal(SIGPIPE, SIG_IGN);  // which OpenSSL causes when the server has gone
   ssl_.reset(SSL_new(credentials_.tls->get()));
   SSL_set_verify(ssl_.get(), SSL_VERIFY_PEER, nullptr);
-  SSL_set_tlsext_host_name(ssl_.get(), host.c_str());
+  set_dialled_host(ssl_.get(), host, credentials_.check_names);
   SSL_set_fd(ssl_.get(), fd_);
   ERR_clear_error();
   if (SSL_connect(ssl_.get()) == 1) return {};
   const std::string why = tls_failure(ssl_.get());
+  const long verdict = SSL_get_verify_result(ssl_.get());
   ssl_.reset();
+  if (verdict == X509_V_ERR_HOSTNAME_MISMATCH || verdict == X509_V_ERR_IP_ADDRESS_MISMATCH) {
+    return Status::unavailable(why + "; connect by a name or address that the certificate lists");
+  }
   const bool unknown = credentials_.tls->files().ca.empty();
   return Status::unavailable(
       why +

@@ -34,6 +34,7 @@ struct Credentials {
   std::string password;                   // empty, and no user: none is sent
   std::shared_ptr<const TlsContext> tls;  // null: plain text
   std::string options = "--";             // what they begin with on the command line
+  bool check_names = false;  // a server's certificate must name the host that was dialled
 };
 
 // Which server a subcommand asks, and how.
@@ -46,6 +47,7 @@ struct ServerChoice {
   // The other server of a command: its options begin with "--source-", and the environment has its
   // password under Redis's name.
   bool source = false;
+  bool check_names = false;  // this means TLS too
 
   // With the password of the environment.
   Result<Credentials> credentials() const;

@@ -69,7 +69,7 @@ std::optional<std::string> RespConn::take_line() {
 }
 
 std::unique_ptr<RespConn> Target::connect(Net& net, Clock& clock) const {
-  Result<std::unique_ptr<Conn>> conn = net.connect(Address::tcp(host, port));
+  Result<std::unique_ptr<Conn>> conn = net.connect_foreign(Address::tcp(host, port));
   return conn.ok() ? std::make_unique<RespConn>(std::move(conn.value()), clock) : nullptr;
 }
 

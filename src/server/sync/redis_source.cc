@@ -113,7 +113,7 @@ void RedisSource::connect() {
   std::unique_ptr<Conn> conn;  // A load that was interrupted needs none.
   if (!at.partial() || !incoming_.whole()) {
     if (refuse_circle()) return;
-    Result<std::unique_ptr<Conn>> made = host_.net.connect(Address::tcp(at.host, at.port));
+    Result<std::unique_ptr<Conn>> made = host_.net.connect_foreign(Address::tcp(at.host, at.port));
     if (!made.ok()) {
       stream_->problem = made.status().message();
       return;  // tick() tries again

@@ -102,6 +102,8 @@ TEST_CASE("options: a value other than the default round-trips") {
       {"tls.ca_file", "ca.crt"},
       {"tls.clients", "optional"},
       {"tls.links", "yes"},
+      {"tls.replication", "no"},
+      {"tls.check_names", "yes"},
       {"tls.protocols", "TLSv1.3"},
       {"tls.ciphers", "HIGH:!aNULL"},
       {"tls.ciphersuites", "TLS_AES_128_GCM_SHA256"},
