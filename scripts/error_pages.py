@@ -43,7 +43,7 @@ NOT_MESSAGES = re.compile("|".join([
     r"^src/node/dashboard/(?!console)"
     r"(?!.* (problems emplace_back|add_problem|ask_health|unavailable)\b)",
     # Texts that nobody reads, and results that the caller handles.
-    r" (starts_with|find|fscanf|set_text|set|places|k\w+Label|about)$",
+    r" (starts_with|find|fscanf|set_text|set|places|k\w+Label|kAbsent|about)$",
     r"^src/store/parts/parts\.cc store_with\b",
     r" (guard_stores kText|tell_invalid|static_assert|socket_method|ports_of)\b",
     r" is_refusal_of_redis\b",

@@ -141,6 +141,11 @@ Status ConfigDraft::set_from_file(const OptionSpec& option, std::string_view pat
   if (value.empty() && must_not_be_empty(option)) {
     return Status::invalid(file.value() + " is empty; write the secret into it");
   }
+  // Clients may be sending the space already, so to drop it could lock them out.
+  if (option.type == "secret" && trimmed(value) != value) {
+    warn(file.value() + " begins or ends with a space or tab, which counts as part of " +
+         std::string(option.name) + "; remove it unless that is intended");
+  }
   return set_external(option, value, place + " (" + shown_key(file.value()) + ")");
 }
 

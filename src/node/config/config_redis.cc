@@ -57,7 +57,9 @@ constexpr Promise kPromises[] = {
      "docs/ACL.md"},
     {"lua-enable-deprecated-api", "no", "scripts cannot use getfenv, setfenv or newproxy"},
     {"lua-enable-insecure-api", "no", "scripts cannot use getfenv, setfenv or newproxy"},
-    {"loadmodule", "", "there is nothing to load modules into"},
+    {"loadmodule", "",
+     "JSON, search and Bloom filters are built in, and other modules cannot be loaded; remove this "
+     "line"},
     {"sentinel", "",
      "this file is for Redis Sentinel; here the nodes replace a primary themselves"},
 };

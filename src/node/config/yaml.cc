@@ -57,6 +57,15 @@ std::string mistake_in(std::span<const std::string_view> lines, size_t number) {
     return "the line has an invisible character, " + name;
   }
   if (line.starts_with("```")) return "``` belongs to the text around the file, not to the file";
+  const auto some_indent_with = [lines](char c) {
+    return std::ranges::any_of(lines, [c](std::string_view each) {
+      const size_t text = each.find_first_not_of(" \t");
+      return text != each.npos && each[text] != '#' && each.find(c) < text;
+    });
+  };
+  if (some_indent_with(' ') && some_indent_with('\t')) {
+    return "some lines begin with a tab and others with spaces";
+  }
   const std::string_view value = value_of(line);
   if (value.starts_with('"') || value.starts_with('\'')) {
     return "quotes must be around all of a value, and closed";
@@ -66,13 +75,6 @@ std::string mistake_in(std::span<const std::string_view> lines, size_t number) {
   }
   if (value.find(": ") != std::string_view::npos || value.ends_with(':')) {
     return "a value with a colon in it must be in quotes";
-  }
-  const auto some_begin_with = [lines](char c) {
-    return std::ranges::any_of(lines, [c](std::string_view each) { return each.starts_with(c); });
-  };
-  const bool tab = lines[number].substr(0, lines[number].find(line)).find('\t') != line.npos;
-  if (tab || (some_begin_with(' ') && some_begin_with('\t'))) {
-    return "some lines begin with a tab and others with spaces";
   }
   return {};
 }

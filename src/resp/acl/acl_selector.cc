@@ -14,48 +14,34 @@ constexpr std::array<std::string_view, 24> kCategories = {
     "pubsub",     "admin",       "fast",      "slow",        "blocking",  "dangerous",
     "connection", "transaction", "scripting", "json",        "search",    "bloom"};
 
-// Categories and commands that Redis 8.8 or Valkey 9.1 has and Holdfast lacks. Rules may name them,
-// so that the ACL files of those servers load. Such a rule is kept, but allows and forbids nothing.
-constexpr std::string_view kAbsent[] = {"@array",
-                                        "arcount",
-                                        "ardel",
-                                        "ardelrange",
-                                        "arget",
-                                        "argetrange",
-                                        "argrep",
-                                        "arinfo",
-                                        "arinsert",
-                                        "arlastitems",
-                                        "arlen",
-                                        "armget",
-                                        "armset",
-                                        "arnext",
-                                        "arop",
-                                        "arring",
-                                        "arscan",
-                                        "arseek",
-                                        "arset",
-                                        "cluster|cancelslotmigrations",
-                                        "cluster|flushslot",
-                                        "cluster|getslotmigrations",
-                                        "cluster|migrateslots",
-                                        "cluster|migration",
-                                        "cluster|syncslots",
-                                        "clusterscan",
-                                        "trimslots",
-                                        "vadd",
-                                        "vcard",
-                                        "vdim",
-                                        "vemb",
-                                        "vgetattr",
-                                        "vinfo",
-                                        "vismember",
-                                        "vlinks",
-                                        "vrandmember",
-                                        "vrange",
-                                        "vrem",
-                                        "vsetattr",
-                                        "vsim"};
+// Categories and commands that Holdfast lacks, of Redis 8.8, Valkey 9.1 and their modules. Rules
+// may name them, so that the ACL files of those servers load. Such a rule is kept, but allows and
+// forbids nothing.
+constexpr std::string_view kAbsent =
+    " @array @cms @cuckoo @tdigest @timeseries @topk arcount ardel ardelrange arget argetrange "
+    "argrep arinfo arinsert arlastitems arlen armget armset arnext arop arring arscan arseek "
+    "arset bf.debug bf.load bf.loadchunk bf.scandump clusterscan cluster|cancelslotmigrations "
+    "cluster|flushslot cluster|getslotmigrations cluster|migrateslots cluster|migration "
+    "cluster|syncslots ft._aliasaddifnx ft._aliasdelifx ft._alterifnx ft._dropifx ft.add "
+    "ft.aliasadd ft.aliasdel ft.aliaslist ft.aliasupdate ft.alter ft.config ft.cursor ft.del "
+    "ft.dictadd ft.dictdel ft.dictdump ft.drop ft.explain ft.explaincli ft.get ft.hybrid ft.mget "
+    "ft.profile ft.spellcheck ft.sugadd ft.sugdel ft.sugget ft.suglen ft.synadd ft.syndump "
+    "ft.synupdate ft.tagvals json.debug json.numpowby json.resp trimslots vadd vcard vdim vemb "
+    "vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim ";
+// Of these families Holdfast has no command, so a mistyped name cannot leave one allowed.
+constexpr std::string_view kAbsentFamilies[] = {"_ft.",     "cf.",         "cms.",  "search.",
+                                                "tdigest.", "timeseries.", "topk.", "ts."};
+
+bool is_absent(std::string_view rule) {
+  if (acl_has_spaces(rule)) return false;
+  const std::string name = lower_case(rule);
+  const auto is_of = [&name](std::string_view family) { return name.starts_with(family); };
+  const auto is_listed = [](const std::string& word) {
+    return kAbsent.find(" " + word + " ") != kAbsent.npos;
+  };
+  return is_listed(name) || is_listed(name.substr(0, name.find('|'))) ||
+         std::ranges::any_of(kAbsentFamilies, is_of);
+}
 
 // Which arguments of a command are channels that need permission. (Nobody needs one to leave.)
 struct Channels {
@@ -139,9 +125,7 @@ AclError AclSelector::apply(std::string_view rule) {
     const AclError error = name.starts_with('@') ? change_category(name.substr(1), allow)
                            : allow               ? add_command(name)
                                                  : remove_command(name);
-    if (error != AclError::kUnknownCommand || std::ranges::count(kAbsent, lower_case(name)) == 0) {
-      return error;
-    }
+    if (error != AclError::kUnknownCommand || !is_absent(name)) return error;
     note_rule(name, allow);
   } else if (is("resetdbs") || equals_ignoring_case(rule.substr(0, 3), "db=")) {
     return AclError::kDatabases;

@@ -89,6 +89,16 @@ TEST_CASE("environment: a likely mistake gets a warning") {
   CHECK(config.warnings == Strings{"HOLDFAST_RESP_PASSWORD is empty and is ignored"});
 }
 
+TEST_CASE("secret files: a space at the end stays, with a warning") {
+  const ScratchDirectory scratch;
+  const std::string path = scratch.path() + "/secret";
+  REQUIRE(RealDisk().replace_file(path, std::string_view("word \r\n")).ok());
+  const Config config = good({{"HOLDFAST_RESP_PASSWORD_FILE", path}}, {}, "http.port: 0\n");
+  CHECK(config.options.resp_password == "word ");
+  REQUIRE(config.warnings.size() == 1);
+  CHECK(config.warnings[0].starts_with(path + " begins or ends with a space"));
+}
+
 TEST_CASE("secret files: line ends are dropped, and an empty one is never no password") {
   const ScratchDirectory scratch;
   RealDisk disk;

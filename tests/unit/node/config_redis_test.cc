@@ -140,7 +140,7 @@ TEST_CASE("redis.conf: promises that nobody would keep are refused, with what to
       {"cluster-enabled yes", "docs/CLUSTER.md"},
       {"min-slaves-to-write 1", "cluster.replication"},
       {"rename-command FLUSHALL \"\"", "-command"},
-      {"loadmodule /x.so", "modules"},
+      {"loadmodule rejson.so", "JSON, search and Bloom filters are built in"},
       {"sentinel monitor m 127.0.0.1 6379 2", "Sentinel"}};
   for (const auto& [line, advice] : cases) {
     const std::string told = errors("port 1\n" + line + "\n");
@@ -255,6 +255,23 @@ TEST_CASE("redis.conf rewrite: every option survives it") {
       }
     });
   }
+}
+
+TEST_CASE("redis.conf: tls-replication also encrypts a node's links, unless tls-cluster is there") {
+  const std::string tls = "tls-cert-file a\ntls-ca-cert-file b\ntls-replication yes\n";
+  const std::string member =
+      tls + "cluster.replication raft\ncluster.node 1\ncluster.members 1=h:1/2\n";
+  CHECK(good(tls).options.tls.for_foreign() == Demand::kYes);
+  CHECK(good(member).options.tls.links == Demand::kYes);
+  CHECK(good("tls-cluster no\n" + member).options.tls.links == Demand::kNo);
+  for (const std::string& text : {tls, member}) {
+    rewritten(text, [](Options& options) { options.tls.replication = Demand::kNo; });
+  }
+}
+
+TEST_CASE("redis.conf: rules may name what only Redis's modules have") {
+  good("user a -@cuckoo -@timeseries +ft.alter +TS.ADD -ft.config|set +cf.add\n");
+  CHECK(errors("user a -json.sett\n") != "");
 }
 
 }  // namespace holdfast::config_redis_test

@@ -322,6 +322,8 @@ TEST_CASE("config: as editors save it") {
   CHECK(same(wanted, good("\xff\xfe" + utf16)));
   CHECK(errors("resp:\n  port: 1\n  \tbind: x\n") ==
         "conf/x.yaml:3: not valid YAML: some lines begin with a tab and others with spaces");
+  CHECK(errors("resp:\n  port: 1\n\tpassword: \"x\"\n") ==
+        "conf/x.yaml:3: not valid YAML: some lines begin with a tab and others with spaces");
   CHECK(errors("resp:\n  bind: [h]\n\tport: 1\n") ==
         "conf/x.yaml:3: not valid YAML: some lines begin with a tab and others with spaces");
   CHECK(
