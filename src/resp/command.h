@@ -195,6 +195,7 @@ struct Command {
   // The command moves an element between lists. A full device allows that, so that workers can
   // drain a queue.
   const bool only_moves;
+  const bool audited;  // each call goes to the log (audit.h)
   std::vector<std::unique_ptr<Command>> subcommands;
 
   const Command* subcommand(std::string_view name) const;  // case-insensitive; null if none

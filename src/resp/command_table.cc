@@ -11,6 +11,19 @@
 namespace holdfast {
 namespace {
 
+constexpr std::string_view kAudited[] = {
+    // Users and settings.
+    "acl|setuser", "acl|deluser", "acl|load", "acl|save", "config|set", "config|rewrite",
+    "share|acl", "share|config", "share|drop",
+    // Flushes.
+    "flushall", "flushdb", "swapdb", "function|flush", "script|flush",
+    // The shape.
+    "replicaof", "slaveof", "failover", "coordinator|add", "coordinator|remove", "node|drain",
+    "node|forget", "node|leave", "shard|addmember", "shard|balance", "shard|cancel", "shard|copies",
+    "shard|failover", "shard|handover", "shard|join", "shard|leave", "shard|merge", "shard|move",
+    "shard|removemember", "shard|rescue", "shard|split", "shard|upgrade", "view|cas",
+    "view|recover"};
+
 struct Named {
   uint32_t bit;
   std::string_view name;
@@ -111,7 +124,8 @@ Command::Command(const CommandSpec& s, const Command* container)
       walks_pages(
           is_one_of(s.name, {"lrange", "lrem", "lpos", "linsert", "xrange", "xrevrange", "sort",
                              "sort_ro", "dump", "copy", "move", "rename", "renamenx"})),
-      only_moves(is_one_of(s.name, {"lmove", "blmove", "rpoplpush", "brpoplpush"})) {
+      only_moves(is_one_of(s.name, {"lmove", "blmove", "rpoplpush", "brpoplpush"})),
+      audited(std::ranges::count(kAudited, full_name) > 0) {
   for (const CommandSpec& sub : s.subcommands) {
     subcommands.push_back(std::make_unique<Command>(sub, this));
   }

@@ -10,8 +10,6 @@
 namespace holdfast {
 namespace {
 
-constexpr std::string_view kRedacted = "(redacted)";
-
 bool is_secret(std::string_view setting) {
   const OptionSpec* option = find_option(setting);
   if (option != nullptr) return option->type == "secret";

@@ -7,6 +7,8 @@
 
 namespace holdfast {
 
+inline constexpr std::string_view kRedacted = "(redacted)";
+
 // The arguments, "(redacted)" standing for those of AUTH, of HELLO's AUTH, of ACL SETUSER, DELUSER
 // and GETUSER, and for a password given to CONFIG SET.
 std::vector<std::string_view> redact(std::span<const std::string_view> args);

@@ -9,6 +9,7 @@
 #include "base/mutant.h"
 #include "base/reactor/beacon.h"
 #include "replica/replica.h"
+#include "resp/audit.h"
 #include "resp/protocol/refusals.h"
 #include "server/cross_shard/obstacles.h"
 #include "server/sync/redis_source.h"
@@ -60,6 +61,7 @@ void Executor::run(CommandContext& context, int64_t* clock_ns) {
   // A command that waits for keys is shown when it comes and counted when it goes.
   const bool runs_again =
       context.origin.key_wait() != nullptr || context.origin.progress != nullptr;
+  if (command.audited && !runs_again) audit_request(context.client, context.args);
   Output& output = context.reply.output();
   const uint64_t start = output.position();
   const bool bounds = !output.bounded();  // the commands of EXEC share its reply and its bound
@@ -72,6 +74,9 @@ void Executor::run(CommandContext& context, int64_t* clock_ns) {
     answer_thrown(context, start);
   }
   FrontClient& client = context.client;
+  if (command.audited && context.reply.error_count() != errors_before) {
+    audit_failure(client, context.args, context.reply.last_error_code());
+  }
   if (client.tracking != nullptr) front_.tracking().remember(client, command, context.args);
   *clock_ns = clock_.mono_ns();
   if (!context.waits()) {

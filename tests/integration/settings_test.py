@@ -34,7 +34,7 @@ def test_every_setting_of_redis_is_answered_as_redis_answers_it():
         check(not different, "\n".join(different))
         for _ in range(2):
             here("CONFIG", "SET", "stop-writes-on-bgsave-error", "no")
-        told = [line for line in server.log().splitlines() if "stop-writes-on-bgsave-error" in line]
+        told = [line for line in server.log().splitlines() if "setting=stop-writes-on" in line]
         check_equal(len(told), 1, f"lines in the log about it: {told}")
 
 

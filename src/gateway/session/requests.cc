@@ -8,6 +8,7 @@
 #include "gateway/commands/families.h"
 #include "gateway/gateway.h"
 #include "gateway/session/waits.h"
+#include "resp/audit.h"
 #include "resp/call.h"
 #include "resp/protocol/append_command.h"
 #include "resp/protocol/errors.h"
@@ -159,7 +160,10 @@ bool GatewaySession::execute(CommandArgs words, std::string_view raw) {
   if (verdict != Verdict::kGoes) return verdict == Verdict::kAnswered;
   const bool lacks_script =
       request.plan->script != ScriptUse::kNone && !note_script(*this, request);
-  if (lacks_script || has_handler(request) || needs_permission(request)) {
+  // An audited command goes in steps, because hand_on() may have it come here again.
+  const bool audited = request.command->audited;
+  if (audited) audit_request(*this, request.args);
+  if (audited || lacks_script || has_handler(request) || needs_permission(request)) {
     return steps.begin(run_in_steps(std::move(request)));
   }
   if (!hand_on(request)) return false;
