@@ -176,6 +176,17 @@ def test_beyond_loopback():
         check_equal(page.log_in("reader", "r-secret")("GET app:1"), "$-1\r\n")
 
 
+def test_behind_a_proxy_on_this_machine():
+    """The headers are those of Debian's proxy_params for nginx, at port 8080."""
+    with served("http.console=remote", "http.hosts=db.example", "resp.password=word") as (_, port):
+        headers = PROXY | {"Host": "db.example", "Cookie": "a=" + "b" * 30000}
+        page = Page(port, **headers, Origin="https://db.example:8080")
+        check_equal(page.log_in("default", "word")("PING"), "+PONG\r\n")
+        refused(Page(port, **headers, Origin="https://other.example").try_login(), 403, "Origin")
+        refused(Page(port, Host="db.example", Origin="http://db.example:8080").try_login(), 403,
+                "Origin")
+
+
 def test_tls_only_and_client_certificates():
     with tempfile.TemporaryDirectory() as directory:
         ca = Authority(directory).sign("server").sign("client")

@@ -1,5 +1,9 @@
 """The dashboard, as people see it: in a browser, while nodes are killed."""
+import contextlib
+import http.client
+import http.server
 import json
+import threading
 import time
 import urllib.error
 import urllib.request
@@ -160,6 +164,49 @@ def test_keys_and_console():
         submit(browser, "prompt", line="DEL k1")
         sees(browser, "#output", "NOPERM User reader has no permissions to run the 'del' command")
         quiet(browser)
+
+
+@contextlib.contextmanager
+def under_a_path(port):
+    """Gives the URL at which a proxy serves that port."""
+    class Proxy(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            if not self.path.startswith("/db/"):
+                return self.send_error(404)
+            body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port)) as behind:
+                behind.request(self.command, self.path[3:], body or None, dict(self.headers))
+                answer = behind.getresponse()
+                self.send_response(answer.status)
+                self.send_header("Content-Type", answer.getheader("Content-Type"))
+                self.end_headers()
+                self.wfile.write(answer.read())
+        do_POST = do_GET
+
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Proxy) as proxy:
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        try:
+            yield f"http://127.0.0.1:{proxy.server_port}/db/"
+        finally:
+            proxy.shutdown()
+
+
+def test_the_console_under_a_path_asks_before_a_flush():
+    with Browser() as browser, served() as (server, port), under_a_path(port) as url, \
+            server.client() as c:
+        c("SET", "k", "v")
+        browser.open(url + "#console")
+        submit(browser, "login")
+        browser.wait("the overview has figures", "latest !== null")
+        browser.value("confirm = (question) => { window.asked = question; return false; }")
+        submit(browser, "prompt", line="MULTI\nflushdb\nEXEC")
+        check("database 0" in browser.value("asked"), "the question")
+        submit(browser, "prompt", line="DBSIZE")
+        sees(browser, "#output", "(integer) 1")
+        browser.value("confirm = () => true")
+        submit(browser, "prompt", line="FLUSHALL")
+        wait_for("it is empty", lambda: c("DBSIZE") == 0)
+        check("command=FLUSHALL user=default address=127.0.0.1:" in server.log(), server.log())
 
 
 def test_documents_and_bloom_filters():

@@ -100,7 +100,7 @@ class HttpServer::Connection final : public ConnHandler {
   void answer_next() {
     if (acting_ || !output_.empty()) return;
     conn_->want_write(false);
-    const ParsedHttp parsed = parse_http(input_, kMostRequestBytes, [this](std::string_view path) {
+    ParsedHttp parsed = parse_http(input_, kMostRequestBytes, [this](std::string_view path) {
       return server_.actions_.contains(path);
     });
     if (parsed.status == ParsedHttp::kPartial) {
@@ -108,6 +108,7 @@ class HttpServer::Connection final : public ConnHandler {
       return;
     }
     if (parsed.status != 200) return refuse(parsed.status, parsed.why);
+    parsed.request.encrypted = conn_->encrypted();
     if (parsed.request.post) return act(parsed);
     const HttpAnswer answer = server_.answer(parsed.request);
     write(answer, parsed.request.head, parsed.keep_alive);
@@ -235,9 +236,10 @@ HttpAnswer HttpServer::answer(const HttpRequest& request) {
   }
   const int64_t now_ns = reactor_.clock().mono_ns();
   const bool fresh = found.last_ns != 0 && now_ns - found.last_ns < kKeptMs * kNsPerMs;
-  if (!fresh || found.last_query != request.query) {
+  if (!fresh || found.last_query != request.query || found.last_encrypted != request.encrypted) {
     found.last = found.answer(request);
     found.last_query = request.query;
+    found.last_encrypted = request.encrypted;
     found.last_ns = now_ns;
   }
   return found.last;

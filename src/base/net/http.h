@@ -35,6 +35,7 @@ struct HttpRequest {
   bool forwarded = false;                   // a proxy says that it has passed the request on
   std::string_view host = {}, origin = {};  // those headers
   std::string_view body = {};
+  bool encrypted = false;  // it came over TLS
 };
 
 struct HttpAnswer {
@@ -54,7 +55,7 @@ class HttpServer {
   using Action = std::function<void(const HttpRequest&, const Conn&, Reply)>;
 
   static constexpr size_t kMostConnections = 64;
-  static constexpr size_t kMostRequestBytes = 8192;
+  static constexpr size_t kMostRequestBytes = 64 << 10;  // a proxy passes its site's cookies on
   static constexpr size_t kMaxBodyBytes = 256 << 10;
   static constexpr int64_t kRequestMs = 10'000;
   static constexpr int64_t kKeptMs = 100;
@@ -81,6 +82,7 @@ class HttpServer {
     HttpAccess access;
     HttpAnswer last = {};
     std::string last_query = {};
+    bool last_encrypted = false;
     int64_t last_ns = 0;  // 0: there was none yet
   };
 

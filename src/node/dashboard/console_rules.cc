@@ -32,7 +32,17 @@ bool is_fixed_name(const std::string& name) {
   return name == "localhost" || is_ipv6(name) || inet_pton(AF_INET, name.c_str(), &v4) == 1;
 }
 
-// Whether a client could connect from where the visitor is. A proxy on this machine hides that
+// A proxy often passes the host on without its port, as nginx's $host does.
+bool is_own_origin(const HttpRequest& request) {
+  std::string_view origin = request.origin;
+  if (!origin.starts_with("http://") && !origin.starts_with("https://")) return false;
+  origin.remove_prefix(origin.find('/') + 2);
+  if (origin == request.host) return true;
+  const bool lacks_port = request.forwarded && !Address::parse(request.host).ok();
+  return lacks_port && name_in_host(origin) == name_in_host(request.host);
+}
+
+// Whether a client could connect from where the visitor is. A tunnel to this machine hides that
 // place, so then any address beyond loopback will do.
 bool listens_for(std::string host, const Visitor& visitor, bool local) {
   if (host.starts_with('-')) host.erase(0, 1);
@@ -101,11 +111,10 @@ std::string why_closed(const HttpRequest& request, const Visitor& visitor, const
   if (options.http_console == ConsoleAccess::kNo) {
     return "keys and console are turned off: http.console is no";
   }
-  const std::string host(request.host);
-  if (request.origin != "http://" + host && request.origin != "https://" + host) {
+  if (!is_own_origin(request)) {
     return "keys and console answer only their own page: Origin does not match Host";
   }
-  const std::string name = name_in_host(host);
+  const std::string name = name_in_host(request.host);
   const auto is_name = [&name](const std::string& one) { return equals_ignoring_case(one, name); };
   if (!is_fixed_name(name) && std::ranges::none_of(options.http_hosts, is_name)) {
     return "keys and console do not answer to this host name: use an IP address, or add the name "
@@ -118,8 +127,10 @@ std::string why_closed(const HttpRequest& request, const Visitor& visitor, const
   }
   const bool listens = std::ranges::any_of(
       door.hosts, [&](const std::string& one) { return listens_for(one, visitor, local); });
-  // A client on this machine can connect to each of its addresses, though not as a local one.
-  if (local ? door.hosts.empty() : !listens) {
+  // A client on this machine can connect to each of its addresses, though not as a local one. A
+  // proxy that runs here is such a client.
+  const bool is_here = local || (request.forwarded && visitor.peer.is_loopback());
+  if (is_here ? door.hosts.empty() : !listens) {
     return "keys and console are closed at this address, because resp.bind admits no clients there";
   }
   if (options.resp_protected_mode && !door.default_has_password && !(local && listens)) {

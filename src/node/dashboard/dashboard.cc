@@ -33,7 +33,8 @@ HttpAnswer page() {
           .body = std::move(body),
           .headers = "Content-Security-Policy: default-src 'none'; script-src 'nonce-" + nonce +
                      "'; style-src 'nonce-" + nonce +
-                     "'; img-src data:; connect-src 'self' http://*:*/live; base-uri 'none'; "
+                     "'; img-src data:; connect-src 'self' http://*:*/live https://*:*/live; "
+                     "base-uri 'none'; "
                      "form-action 'none'; frame-ancestors 'none'; "
                      "require-trusted-types-for 'script'; trusted-types 'none'\r\n"
                      "Referrer-Policy: no-referrer\r\n"};
@@ -128,7 +129,9 @@ void Dashboard::open(HttpServer& http) {
 // A storage node shows what it knows itself only while it reaches no coordinator.
 HttpAnswer Dashboard::answer(const HttpRequest& request) {
   if (!hooks_.status || reaches_coordinator()) {
-    if (const std::string url = elsewhere(); !url.empty()) {
+    if (std::string url = elsewhere(); !url.empty()) {
+      // The same port takes TLS, and the browser is about to send a password there.
+      if (request.encrypted && url.starts_with("http:")) url.insert(url.find(':'), "s");
       const std::string there = url + std::string(request.path) +
                                 (request.query.empty() ? "" : "?") + std::string(request.query);
       return {.status = 302,

@@ -57,6 +57,9 @@ async function repliesTo(text) {
 async function runTyped() {
   const text = byId('line').value.trim();
   if (!text) return;
+  const [, flushed] = /^\s*(?:trace\s+)?["']?flush(all|db)\b/im.exec(text) ?? [];
+  const where = flushed?.toLowerCase() === 'all' ? 'all databases' : `database ${database}`;
+  if (flushed && !confirm(`Delete every key in ${where}? This cannot be undone.`)) return;
   setLine('');
   if (typed.at(-1) !== text) typed.push(text);
   recalled = typed.length;

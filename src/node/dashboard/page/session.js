@@ -67,12 +67,16 @@ function decode(data) {
   return replies;
 }
 
+// A proxy may serve the page under a path. The address is a whole one, because the page's own may
+// have a password in it, which fetch() refuses.
+const BASE = location.origin + location.pathname.replace(/\/[^/]*$/, '');
+
 let session = JSON.parse(sessionStorage.getItem('session'));  // {user, token}
 let database = 0;
 let queue = Promise.resolve();
 
 async function post(path, parts) {
-  const answer = await fetch(`${location.origin}/api/${path}`,
+  const answer = await fetch(`${BASE}/api/${path}`,
     {method: 'POST', body: new Blob(parts), referrerPolicy: 'same-origin'})
     .catch(() => { throw new Error(`${location.host} does not answer; a command may or may not have run`); });
   if (answer.ok) return new Uint8Array(await answer.arrayBuffer());

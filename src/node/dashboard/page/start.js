@@ -41,7 +41,8 @@ function others() {
   const all = latest ? [...latest.coordinators, ...(latest.kind === 'group' ? latest.nodes : [])] : [];
   return all.filter((node) => node.node !== latest.told_by && node.state !== 'down' &&
       /^https?:\/\//.test(node.url || ''))
-    .sort((a, b) => (b.state === 'leads') - (a.state === 'leads')).map((node) => node.url);
+    .sort((a, b) => (b.state === 'leads') - (a.state === 'leads'))
+    .map((node) => node.url.replace(/^http:/, location.protocol));
 }
 
 // Goes to another one that answers, as if its address had been typed: so a password is asked for
@@ -57,8 +58,7 @@ async function leave() {
 }
 
 async function getJson(path) {
-  // The whole address: the page's own may have a password in it, which fetch() refuses.
-  const answer = await fetch(`${location.origin}${path}`, {cache: 'no-store', signal: AbortSignal.timeout(PATIENCE_MS)});
+  const answer = await fetch(`${BASE}${path}`, {cache: 'no-store', signal: AbortSignal.timeout(PATIENCE_MS)});
   if (!answer.ok) throw new Error(`answers ${answer.status} ${answer.statusText}`);
   return answer.json();
 }
