@@ -19,7 +19,7 @@ _holdfast() {
   local source='--source-user --source-tls --source-cacert --source-check-names --source-cert --source-key'
   local commands='cli cluster init demo check health status reference version help inspect verify rescue rebalance remove upgrade import cut-over compare backup restore export'
   case $command in
-    cli) words="$access --socket --pass --askpass --db --resp3 --stdin --fail --raw --no-raw --help" ;;
+    cli) words="$access --uri --scan --pattern --count --socket --pass --askpass --db --resp3 --stdin --fail --raw --no-raw --help" ;;
     cluster)
       words='--dir --base-port --coordinators --storage --gateways --shards --replicas --set --program --help'
       [ "$COMP_CWORD" -gt 2 ] || words+=' start stop status kill restart grow logs' ;;

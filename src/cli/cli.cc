@@ -72,6 +72,10 @@ CliCommand decide(const CLI::App& app, Parsed& parsed) {
   if (name == "cli" && parsed.client.last_from_input && parsed.client.words.empty()) {
     return usage(app, "-x needs a command, as in: holdfast cli -x set KEY");
   }
+  if (name == "cli" && parsed.client.scan && !parsed.client.words.empty()) {
+    return usage(app, "--scan takes no command; choose keys with --pattern");
+  }
+  if (name == "init") return parsed.init;
   if (name == "cli") return parsed.client;
   if (name == "cluster") return parsed.cluster;
   if (name == "check") return parsed.check;
@@ -200,7 +204,8 @@ CliCommand parse_command_line(int argc, const char* const* argv) {
 
 void hide_secrets(int argc, char** argv) {
   const auto takes_password = [](std::string_view flag) {
-    return flag == "--password" || flag == "--pass" || flag == "-a";
+    return flag == "--password" || flag == "--pass" || flag == "-a" || flag == "-u" ||
+           flag == "--uri";
   };
   for (int i = 1; i < argc; ++i) {
     std::string_view value = argv[i];

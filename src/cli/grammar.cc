@@ -8,6 +8,7 @@
 #include "base/version.h"
 #include "cli/arguments.h"
 #include "cli/backup/place_argument.h"
+#include "cli/client/server_url.h"
 #include "cli/cluster/local_layout.h"
 
 namespace holdfast {
@@ -77,6 +78,14 @@ void describe_client(CLI::App& app, ClientCommand& out) {
   cli->set_help_flag("--help", "Print this help");
   // This is only for the help. The words themselves bypass the parser: see own_arguments().
   cli->add_option("WORDS", out.words, "A command and its arguments, after all options");
+  // Added first, so that the options below override its parts.
+  const auto take_url = [&out](const std::string& url) {
+    const Status status = apply_server_url(url, &out.server, &out.db);
+    if (!status.ok()) throw CLI::ValidationError("--uri", status.message());
+  };
+  cli->add_option_function<std::string>("-u,--uri", take_url,
+                                        "The server, as redis[s]://USER:PASSWORD@HOST:PORT/DB")
+      ->type_name("URL");
   add_server(*cli, "The server's host", out.server);
   cli->add_option("-s,--socket", out.socket, "Connect to this unix socket instead")
       ->type_name("PATH")
@@ -88,6 +97,15 @@ void describe_client(CLI::App& app, ClientCommand& out) {
   cli->add_flag("-3,--resp3", out.resp3, "Speak RESP3");
   cli->add_flag("-x,--stdin", out.last_from_input, "Read the last argument from standard input");
   cli->add_flag("-e,--fail", out.stop_at_error, "Stop at an error reply, with exit code 1");
+  CLI::Option* scan = cli->add_flag("--scan", out.scan, "List the keys, with SCAN");
+  cli->add_option("--pattern", out.pattern, "List only the keys that match")
+      ->type_name("GLOB")
+      ->needs(scan);
+  cli->add_option("--count", out.count, "How many keys each SCAN looks at")
+      ->type_name("N")
+      ->capture_default_str()
+      ->check(CLI::PositiveNumber)
+      ->needs(scan);
   CLI::Option* raw = cli->add_flag("--raw", out.raw, "Print bare replies, as in a pipe");
   cli->add_flag("--no-raw", out.formatted, "Print types and quotes, as at a terminal")
       ->excludes(raw);

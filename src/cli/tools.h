@@ -33,6 +33,9 @@ struct ClientCommand {
   bool last_from_input = false;         // standard input is one more word
   bool raw = false, formatted = false;  // neither: formatted at a terminal
   bool stop_at_error = false;
+  bool scan = false;  // list the keys instead
+  std::string pattern = "*";
+  uint32_t count = 1000;  // of each SCAN
 };
 // kUnhealthy, as with redis-cli: there is no connection, or `stop_at_error` has met an error reply.
 ExitCode run_client(const ClientCommand& command);

@@ -6,11 +6,12 @@ import select
 import signal
 import subprocess
 import tempfile
+import termios
 
 from fixtures.certificates import Authority
 from fixtures.cluster import STEADY
-from fixtures.harness import (BINARY, Client, Server, check, check_equal, main, promise, run,
-                              wait_for)
+from fixtures.harness import (BINARY, Client, Server, check, check_equal, info, main, promise,
+                              run, wait_for)
 from fixtures.local_cluster import LocalCluster
 
 
@@ -157,9 +158,12 @@ def test_the_prompt_edits_completes_and_remembers():
     with memory_server() as server, tempfile.TemporaryDirectory() as home:
         history = pathlib.Path(home, ".holdfast_history")
         with Prompt(server.port, home, LC_ALL="C") as p:
-            check_equal(p.enter("set k caf\u00e9 keept\t"), "OK\n")
-            check_equal(p.enter("getr\tk 3 4"), '"\\xc3\\xa9"\n')
-            check_equal(p.enter("CONFIG RESETS\t"), "OK\n")
+            p.type("set k caf\u00e9 keept\t", "tl ")
+            check_equal(p.enter(""), "OK\n")
+            p.type("getr\t", "ange ")
+            check_equal(p.enter("k 3 4"), '"\\xc3\\xa9"\n')
+            p.type("CONFIG RESETS\t", "TAT ")
+            check_equal(p.enter(""), "OK\n")
             check("hgetall" in p.type("hget\t", p.prompt), "no list of commands")
             p.type("\x03", "\n" + p.prompt)
             check(p.enter("help getrange").startswith("GETRANGE key start end\n"), "no syntax")
@@ -176,6 +180,41 @@ def test_the_prompt_edits_completes_and_remembers():
             check_equal(p.greeting, "")
             check_equal(p.enter("\x1b[A"), "(integer) 2\n")
             check_equal(p.enter("ech hi\x1b[D\x1b[D\x1b[Do"), '"hi"\n')
+
+
+def test_the_prompt_keeps_all_that_is_pasted():
+    with memory_server() as server, server.client() as c, tempfile.TemporaryDirectory() as home:
+        with Prompt(server.port, home) as p:
+            modes = termios.tcgetattr(p.terminal)
+            check_equal(p.enter('set\ttabs "a\tb"'), "OK\n")
+            check_equal(c("GET", "tabs"), b"a\tb")
+            p.type("blpop gate 0\r", "\n")
+            wait_for("it waits", lambda: info(c)["blocked_clients"] == "1")
+            p.type("set long " + "x" * 6000 + "\r", "xxx")
+            c("RPUSH", "gate", "open")
+            p.expect("OK\n")
+            check_equal(c("STRLEN", "long"), 6000)
+            p.expect(p.prompt)
+            os.write(p.terminal, b"\x04")
+            check_equal(p.process.wait(30), 0)
+            lines_are_back = termios.tcgetattr(p.terminal)[3] & ~modes[3] & termios.ICANON
+            check(lines_are_back, "the terminal is left as it was found")
+
+
+def test_a_url_and_scan():
+    with memory_server("resp.password=p@ss:/") as server, server.client() as c:
+        keys = sorted(f"user:{i}" for i in range(300))
+        c.pipeline([["AUTH", "p@ss:/"], ["SELECT", 3], *[["SET", key, 1] for key in [*keys, "x"]]])
+        for login in "default:p%40ss%3a%2F", ":p@ss:/":
+            url = f"REDIS://{login}@127.0.0.1:{server.port}/3"
+            found = run(BINARY, "cli", "-u", url, "--scan", "--pattern", "user:*", "--count", 7)
+            check_equal(sorted(found.split()), keys)
+        check_equal(run(BINARY, "cli", "-n", 0, "-u", url, "dbsize"), "0\n")
+        for url in "http://:hunter2@h", "redis://:hunter2@h/x", "redis://:hunter2@h:99999":
+            code, _, error = cli(server.port, "-u", url, "ping")
+            check(code == 64 and "hunter2" not in error, error)
+        code, _, error = cli(server.port, "--scan")
+        check(code == 1 and "NOAUTH" in error, error)
 
 
 def test_the_prompt_outlives_waits_and_connections():

@@ -62,6 +62,7 @@ class ClientTool {
                      .interrupted = is_prompt_interrupted}) {}
 
   Status run_arguments();
+  Status run_scan();
   Status run_input();
   Status run_prompt();
 
@@ -127,6 +128,22 @@ Status ClientTool::run_arguments() {
     words.emplace_back(std::istreambuf_iterator<char>(std::cin), std::istreambuf_iterator<char>());
   }
   return execute(words);
+}
+
+Status ClientTool::run_scan() {
+  const std::string count = std::to_string(command_.count);
+  std::string cursor = "0";
+  do {
+    const Result<RespValue> reply =
+        connection_.ask({"SCAN", cursor, "MATCH", command_.pattern, "COUNT", count});
+    if (!reply.ok()) return reply.status();
+    const std::vector<RespValue>& parts = reply.value().elements;
+    if (parts.size() != 2) return Status::invalid("SCAN: " + reply.value().text);
+    for (const RespValue& key : parts[1].elements) print(key, raw_);
+    if (std::ferror(stdout) != 0) return Status::io("the keys could not be written");
+    cursor = parts[0].text;
+  } while (cursor != "0");
+  return {};
 }
 
 // Stops at the first line that cannot be run, because the lines after it may depend on it.
@@ -221,6 +238,7 @@ Status talk_to_server(const ClientCommand& command) {
                              : Address::unix_socket(command.socket);
   ClientTool tool(command,
                   {address, credentials.value(), std::to_string(command.db), command.resp3});
+  if (command.scan) return tool.run_scan();
   if (!command.words.empty()) return tool.run_arguments();
   const bool terminal = ::isatty(STDIN_FILENO) != 0 && ::isatty(STDOUT_FILENO) != 0;
   return terminal ? tool.run_prompt() : tool.run_input();

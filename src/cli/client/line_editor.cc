@@ -11,10 +11,24 @@
 #include <clocale>
 #include <cstdlib>
 #include <cwchar>
+#include <deque>
 #include <utility>
+
+#include "resp/protocol/parser.h"
 
 namespace holdfast {
 namespace {
+
+bool input_comes_within(int ms) {
+  pollfd input{STDIN_FILENO, POLLIN, 0};
+  return ::poll(&input, 1, ms) > 0;
+}
+
+bool ends_within_quotes(std::string_view line) {
+  std::vector<std::string_view> words;
+  std::deque<std::string> storage;
+  return !split_inline(line, &words, &storage);
+}
 
 void print_in_columns(const std::vector<std::string>& words) {
   winsize window{};
@@ -64,6 +78,8 @@ LineEditor::LineEditor(std::string history_file, Hooks hooks)
                                     {"\\e[4~", "ed-move-to-end"}}) {
     el_set(editor_, EL_BIND, key, action, nullptr);
   }
+  // While a command runs, the kernel must not collect lines, because it cuts them at 4,095 bytes.
+  el_set(editor_, EL_SETTY, "-x", "-icanon", nullptr);
   el_source(editor_, nullptr);  // ~/.editrc
 }
 
@@ -105,8 +121,7 @@ int LineEditor::read_character(wchar_t* character) {
   constexpr int kLookMs = 200, kLastAscii = 0x7f;
   std::mbstate_t state{};
   while (!hooks_.interrupted()) {
-    pollfd input{STDIN_FILENO, POLLIN, 0};
-    if (::poll(&input, 1, kLookMs) <= 0) continue;
+    if (!input_comes_within(kLookMs)) continue;
     const int next = std::fgetc(stdin);
     if (next == EOF) return 0;
     const char byte = static_cast<char>(next);
@@ -123,6 +138,11 @@ int LineEditor::read_character(wchar_t* character) {
 unsigned char LineEditor::complete() {
   const LineInfo* info = el_line(editor_);
   const std::string line(info->buffer, info->cursor);
+  // A tab that has more input right behind it was pasted, and is a part of the text.
+  if (input_comes_within(0) || ends_within_quotes(line)) {
+    el_insertstr(editor_, "\t");
+    return CC_REFRESH;
+  }
   const std::vector<std::string> words = hooks_.complete(line);
   if (words.empty()) return CC_ERROR;
   std::string common = words.front();
