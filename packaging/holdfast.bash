@@ -23,6 +23,9 @@ _holdfast() {
     cluster)
       words='--dir --base-port --coordinators --storage --gateways --shards --replicas --set --program --help'
       [ "$COMP_CWORD" -gt 2 ] || words+=' start stop status kill restart grow logs' ;;
+    init)
+      words='--dir --name --days --no-tls --help'
+      [ "$COMP_CWORD" -gt 2 ] || words+=' group cluster add renew' ;;
     help) words="$commands --help" ;;
     status) words="$access --json --help" ;;
     rebalance) words="--dry-run --plan --wait $access --help" ;;

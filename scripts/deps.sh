@@ -33,6 +33,7 @@ for_all_tests=(
   clang-22 libclang-rt-22-dev llvm-22                       # sanitizers and fuzzing
   btrfs-progs e2fsprogs xfsprogs iproute2 mount openssl     # disks, networks and keys
   libhiredis-dev nodejs npm chromium prometheus curl rclone # clients
+  golang-go golang-github-gomodule-redigo-dev
   python3-rq python3-celery ruby-sidekiq libnbd-bin qemu-utils sqlite3 sudo  # applications
   python3-django-redis
 )

@@ -112,6 +112,9 @@ define_commands() {
       fi
     done
   }
+  # All machines are this one.
+  scp() { cp -rp "$2" "$HOME/"; }
+  ssh() { (cd && eval "$3"); }
   sudo() { $as_root env PATH="$PATH" bash -c "$(declare -f); set -eEuo pipefail; \"\$@\"" sudo "$@"; }
 }
 
@@ -121,6 +124,8 @@ run_page() {  # run_page PAGE
     return 1
   fi
   define_commands
+  { echo '#!/bin/bash -eu'; declare -f; echo 'systemctl "$@"'; } >bin/systemctl  # for scripts
+  chmod +x bin/systemctl
   page=$1 block=0
   set -E
   trap 'echo "FAILED  $page, block at line $block: $BASH_COMMAND" >&2' ERR

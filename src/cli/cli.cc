@@ -154,6 +154,7 @@ ExitCode run_tool(const CliCommand& command) {
   if (const auto* client = std::get_if<ClientCommand>(&command)) return run_client(*client);
   if (const auto* local = std::get_if<LocalClusterCommand>(&command))
     return run_local_cluster(*local);
+  if (const auto* init = std::get_if<InitCommand>(&command)) return run_init(*init);
   unset_option_variables();  // some tools start servers of their own
   if (const auto* inspect = std::get_if<InspectCommand>(&command)) {
     const bool backup = inspect->quiet && is_backup(inspect->directory);

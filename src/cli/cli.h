@@ -25,7 +25,7 @@ using CliCommand =
     std::variant<RunCommand, CheckCommand, HealthCommand, StatusCommand, InspectCommand,
                  RescueCommand, ReshapeCommand, ImportCommand, CutOverCommand, CompareCommand,
                  BackupCommand, RestoreCommand, DemoCommand, ClientCommand, LocalClusterCommand,
-                 UpgradeCommand, PrintCommand, RefuseCommand>;
+                 UpgradeCommand, InitCommand, PrintCommand, RefuseCommand>;
 
 CliCommand parse_command_line(int argc, const char* const* argv);
 

@@ -29,6 +29,7 @@ struct Parsed {
   DemoCommand demo;
   ClientCommand client;
   LocalClusterCommand cluster;
+  InitCommand init;
   std::string topic;  // of `help`
   bool man = false, metrics = false, commands = false;
 };

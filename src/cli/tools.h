@@ -8,6 +8,7 @@
 
 #include "cli/backup/backup_commands.h"
 #include "cli/import/import_command.h"
+#include "cli/init/init_command.h"
 #include "node/config/config.h"
 #include "node/exit_codes.h"
 #include "resp/protocol/resp_client.h"

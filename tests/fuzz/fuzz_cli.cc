@@ -1,5 +1,5 @@
-// libFuzzer target: what `holdfast cli` does with any bytes from a server, and `holdfast cluster`
-// with any file of a layout.
+// libFuzzer target: what `holdfast cli` does with any bytes from a server or any URL, `holdfast
+// cluster` with any file of a layout, and `holdfast init` with any host.
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -9,8 +9,11 @@
 #include <string_view>
 
 #include "cli/client/known_commands.h"
+#include "cli/client/server_url.h"
 #include "cli/client/shown_reply.h"
 #include "cli/cluster/local_layout.h"
+#include "cli/init/deployment.h"
+#include "node/config/config.h"
 
 namespace holdfast {
 namespace {
@@ -51,6 +54,25 @@ void read_layout(std::string_view input) {
   if (!again.apply(layout.text()).ok() || again.text() != layout.text()) std::abort();
 }
 
+void read_url(std::string_view input) {
+  ServerChoice server;
+  uint32_t db = 0;
+  if (apply_server_url(input, &server, &db).ok() && server.host.empty()) std::abort();
+}
+
+// Whatever is taken for a host must come back from the file that is written for it.
+void read_host(std::string_view input) {
+  const Result<std::string> host = plain_host(input);
+  if (!host.ok()) return;
+  Deployment written, read;
+  written.found({host.value()});
+  const Result<Config> config =
+      read_config_values(written.files_of(written.sites[0]).at("member1.yaml"), "");
+  if (!config.ok() || !read.recall(config.value().options).ok() ||
+      read.sites[0].host != host.value())
+    std::abort();
+}
+
 }  // namespace
 }  // namespace holdfast
 
@@ -58,5 +80,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   holdfast::read_replies(input);
   holdfast::read_layout(input);
+  holdfast::read_url(input);
+  holdfast::read_host(input);
   return 0;
 }

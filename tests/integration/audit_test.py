@@ -27,7 +27,8 @@ def test_changes_are_logged_without_secrets():
         c.error("CONFIG", "SET", "requirpass", "hunter2")
         c.error("ACL", "SETUSER", "bob", "hunter2")
         c("CONFIG", "SET", "loglevel", "nothing")
-        check_equal([(line["user"], line["command"], line.get("error")) for line in trail(server)], [
+        logged = [(line["user"], line["command"], line.get("error")) for line in trail(server)]
+        check_equal(logged, [
             ("default", "ACL SETUSER ann on (redacted) (redacted) ~* +@all", None),
             ("ann", "CONFIG SET maxmemory 1gb masterauth (redacted)", None),
             ("ann", "FLUSHDB", None), ("ann", "flushall", None),
