@@ -8,8 +8,8 @@
 #include "base/version.h"
 #include "cli/arguments.h"
 #include "cli/backup/place_argument.h"
-#include "cli/client/server_url.h"
 #include "cli/cluster/local_layout.h"
+#include "cli/server_url.h"
 
 namespace holdfast {
 namespace {
@@ -79,9 +79,16 @@ void describe_client(CLI::App& app, ClientCommand& out) {
   // This is only for the help. The words themselves bypass the parser: see own_arguments().
   cli->add_option("WORDS", out.words, "A command and its arguments, after all options");
   // Added first, so that the options below override its parts.
-  const auto take_url = [&out](const std::string& url) {
-    const Status status = apply_server_url(url, &out.server, &out.db);
-    if (!status.ok()) throw CLI::ValidationError("--uri", status.message());
+  const auto take_url = [&out](const std::string& text) {
+    const Result<ServerUrl> parsed = ServerUrl::parse(text);
+    if (!parsed.ok()) throw CLI::ValidationError("--uri", parsed.status().message());
+    const ServerUrl& url = parsed.value();
+    out.server.host = url.address.host;
+    out.server.port = url.address.port;
+    out.server.user = url.user;
+    out.server.password = url.password;
+    out.server.check_names = url.tls;
+    out.db = static_cast<uint32_t>(std::max(url.db, 0));
   };
   cli->add_option_function<std::string>("-u,--uri", take_url,
                                         "The server, as redis[s]://USER:PASSWORD@HOST:PORT/DB")

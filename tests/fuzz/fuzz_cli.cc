@@ -9,7 +9,6 @@
 #include <string_view>
 
 #include "cli/client/known_commands.h"
-#include "cli/client/server_url.h"
 #include "cli/client/shown_reply.h"
 #include "cli/cluster/local_layout.h"
 #include "cli/init/deployment.h"
@@ -54,12 +53,6 @@ void read_layout(std::string_view input) {
   if (!again.apply(layout.text()).ok() || again.text() != layout.text()) std::abort();
 }
 
-void read_url(std::string_view input) {
-  ServerChoice server;
-  uint32_t db = 0;
-  if (apply_server_url(input, &server, &db).ok() && server.host.empty()) std::abort();
-}
-
 // Whatever is taken for a host must come back from the file that is written for it.
 void read_host(std::string_view input) {
   const Result<std::string> host = plain_host(input);
@@ -80,7 +73,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   holdfast::read_replies(input);
   holdfast::read_layout(input);
-  holdfast::read_url(input);
   holdfast::read_host(input);
   return 0;
 }

@@ -9,8 +9,8 @@
 
 #include "cli/import/changes.h"
 #include "cli/import/definitions.h"
-#include "cli/import/source_url.h"
 #include "cli/key_scan.h"
+#include "cli/server_url.h"
 #include "resp/protocol/parser.h"
 
 namespace holdfast {
@@ -53,7 +53,7 @@ void read_changes(std::string_view input) {
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   std::string_view input(reinterpret_cast<const char*>(data), size);
-  const auto url = holdfast::SourceUrl::parse(input);
+  const auto url = holdfast::ServerUrl::parse(input);
   if (url.ok() && (url.value().address.host.empty() || url.value().address.port == 0)) std::abort();
   holdfast::keys_by_database(input);
   holdfast::read_changes(input);

@@ -238,8 +238,8 @@ def test_tls_passwords_and_mistakes():
     port, = free_ports(1)
     with authority() as ca, Server() as server, \
             Redis(*QUICK_SYNC, "--requirepass", "s3cret", "--tls-port", port, "--tls-cert-file",
-                  ca.file("server"), "--tls-key-file", ca.key("server"), "--tls-auth-clients",
-                  "no") as redis, redis.client() as c:
+                  ca.sign("server", address="127.0.0.1").file("server"), "--tls-key-file",
+                  ca.key("server"), "--tls-auth-clients", "no") as redis, redis.client() as c:
         c("AUTH", "s3cret"), c("SET", "k", 1)
         c("ACL", "SETUSER", "deaf", "on", ">s3cret", "~*", "+@all", "-psync", "resetchannels")
         plain, secure = f"127.0.0.1:{redis.port}", f"rediss://127.0.0.1:{port}"

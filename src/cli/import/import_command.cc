@@ -19,7 +19,7 @@
 #include "cli/backup/moment.h"
 #include "cli/import/bulk_sender.h"
 #include "cli/import/import_command.h"
-#include "cli/import/source_url.h"
+#include "cli/server_url.h"
 #include "cli/tool_output.h"
 #include "resp/protocol/parser.h"
 #include "script/functions.h"
@@ -572,7 +572,7 @@ void Import::print() const {
 }  // namespace
 
 ExitCode run_import(const ImportCommand& given) {
-  if (SourceUrl::is_meant(given.path)) {
+  if (ServerUrl::is_meant(given.path)) {
     return run_live_import(given.path, static_cast<int>(given.db), given.server, given.live);
   }
   ImportCommand command = given;

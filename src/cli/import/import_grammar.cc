@@ -4,7 +4,7 @@
 
 #include "cli/arguments.h"
 #include "cli/grammar.h"
-#include "cli/import/source_url.h"
+#include "cli/server_url.h"
 
 namespace holdfast {
 namespace {
@@ -14,17 +14,17 @@ constexpr const char* kOfUrl = "Options for a URL";
 
 void add_import_sources(CLI::App& import, ImportCommand& out) {
   const auto keep = [&out](const std::vector<std::string>& sources) {
-    if (sources.size() > 1 && std::ranges::any_of(sources, SourceUrl::is_meant)) {
+    if (sources.size() > 1 && std::ranges::any_of(sources, ServerUrl::is_meant)) {
       throw CLI::ValidationError("give one URL and nothing else; any node stands for its cluster");
     }
     out.path = sources.front();
     out.more_paths.assign(sources.begin() + 1, sources.end());
   };
   const auto expand = [](std::string& text) {
-    if (SourceUrl::is_meant(text)) return SourceUrl::parse(text).status().message();
+    if (ServerUrl::is_meant(text)) return ServerUrl::parse(text).status().message();
     std::error_code ignored;
     const bool is_address = text.find(':') != text.npos &&
-                            SourceUrl::parse("redis://" + text).ok() &&
+                            ServerUrl::parse("redis://" + text).ok() &&
                             !std::filesystem::exists(text, ignored);
     return is_address ? "write redis:// before the address of a running server" : is_path()(text);
   };
@@ -76,7 +76,7 @@ void describe_import(CLI::App& app, ImportCommand& out) {
   import->add_option("--to", out.moment, "Load an append-only file up to this time")
       ->type_name("TIME");
   import->callback([import, &out] {
-    const bool is_url = SourceUrl::is_meant(out.path);
+    const bool is_url = ServerUrl::is_meant(out.path);
     for (const CLI::Option* option : import->get_options()) {
       if (option->count() == 0 || option->get_group() != (is_url ? kOfFiles : kOfUrl)) continue;
       throw CLI::ValidationError(option->get_name() + " works only with " +

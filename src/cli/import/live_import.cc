@@ -15,7 +15,7 @@
 #include "base/text/quoted.h"
 #include "cli/import/definitions.h"
 #include "cli/import/mirror.h"
-#include "cli/import/source_url.h"
+#include "cli/server_url.h"
 #include "cli/tool_output.h"
 #include "options/option_lists.h"
 
@@ -283,14 +283,14 @@ ExitCode LiveImport::report(const Mirror::Comparison& result) {
 
 ExitCode run_live_import(const std::string& source_url, int db, const ServerChoice& target,
                          const LiveImportOptions& options) {
-  const Result<SourceUrl> parsed = SourceUrl::parse(source_url);
+  const Result<ServerUrl> parsed = ServerUrl::parse(source_url);
   if (!parsed.ok()) return fail(ExitCode::kUsage, parsed.status().message());
-  const SourceUrl& url = parsed.value();
+  const ServerUrl& url = parsed.value();
   if (db >= 0 && url.db >= 0 && db != url.db) {
     return fail(ExitCode::kUsage, "the URL and --db name different databases; leave out one");
   }
   ServerChoice source = options.source;
-  source.tls = source.tls || url.tls;
+  source.check_names = source.check_names || url.tls;
   source.password = url.password;
   if (!url.user.empty()) source.user = url.user;
   const Result<Credentials> there = source.credentials();

@@ -92,7 +92,7 @@ void replica_of(CommandContext& c) {
   }
   const Shard* only = c.server.shards().only();
   if (only == nullptr) {
-    return c.fail("ERR a cluster cannot follow another server: `holdfast import` takes its file");
+    return c.fail("ERR a cluster cannot follow another server: use `holdfast import --follow`");
   }
   if (!only->serves() || !only->accepts_writes()) {
     return c.fail("ERR only the primary of a group can follow another server");

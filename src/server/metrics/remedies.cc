@@ -161,7 +161,8 @@ constexpr Remedy kRemedies[] = {
 
     {"source", "is not complete yet",
      "Wait for the copy before you move clients here. If the message gives a reason, check the "
-     "source's address and password."},
+     "source's address and password. If the source refuses PSYNC, as managed services do, use "
+     "holdfast import --follow."},
     {"source", "which this server follows",
      "Check the source and the network; the server reconnects by itself. If the source is gone for "
      "good, REPLICAOF NO ONE makes this server take writes."},

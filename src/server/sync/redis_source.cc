@@ -355,7 +355,7 @@ std::vector<Problem> RedisSource::problems() const {
     found.push_back({"source-cluster",
                      whom + " is one node of a cluster, so the keys of its other nodes are missing "
                             "here. Use `holdfast backup` for a Holdfast cluster, or `holdfast "
-                            "import` with each master's file for a Redis Cluster"});
+                            "import --follow` for a Redis Cluster"});
   }
   return found;
 }

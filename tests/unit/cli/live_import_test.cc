@@ -7,7 +7,7 @@
 
 #include "cli/import/backlog.h"
 #include "cli/import/definitions.h"
-#include "cli/import/source_url.h"
+#include "cli/server_url.h"
 
 namespace holdfast {
 namespace {
@@ -22,9 +22,9 @@ RespValue info_texts(std::initializer_list<const char*> texts) {
 
 TEST_CASE("import: URLs as people write them") {
   const auto read = [](const char* text) -> std::string {
-    const Result<SourceUrl> parsed = SourceUrl::parse(text);
+    const Result<ServerUrl> parsed = ServerUrl::parse(text);
     if (!parsed.ok()) return "refused";
-    const SourceUrl& url = parsed.value();
+    const ServerUrl& url = parsed.value();
     return fmt::format("{} {}|{} {} {}", url.address.to_string(), url.user, url.password, url.db,
                        url.tls);
   };

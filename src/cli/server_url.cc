@@ -1,5 +1,5 @@
-// See source_url.h.
-#include "cli/import/source_url.h"
+// See server_url.h.
+#include "cli/server_url.h"
 
 #include <algorithm>
 #include <cctype>
@@ -25,7 +25,7 @@ bool decode_url_part(std::string_view text, std::string* out) {
 }
 
 // As with redis-cli, a login without a colon is a password.
-bool read_url_login(std::string_view login, SourceUrl* url) {
+bool read_url_login(std::string_view login, ServerUrl* url) {
   const size_t colon = login.find(':');
   if (colon == login.npos) return decode_url_part(login, &url->password);
   return decode_url_part(login.substr(0, colon), &url->user) &&
@@ -47,28 +47,25 @@ bool read_url_address(std::string text, Address* address) {
 
 }  // namespace
 
-Result<SourceUrl> SourceUrl::parse(std::string_view text) {
+Result<ServerUrl> ServerUrl::parse(std::string_view text) {
   constexpr std::string_view kSlashes = "://";
+  text = trimmed(text.substr(0, text.find_last_not_of("\r\n") + 1));
   const std::string_view scheme = text.substr(0, text.find(kSlashes));
   const auto is = [scheme](std::string_view name) { return equals_ignoring_case(scheme, name); };
-  SourceUrl url;
+  ServerUrl url;
   url.tls = is("rediss") || is("valkeys");
   if (!is_meant(text) || !(url.tls || is("redis") || is("valkey"))) {
-    return Status::invalid(
-        "the URL must begin with redis://, or with rediss:// for TLS; a file must be on this "
-        "machine");
+    return Status::invalid("the URL must begin with redis://, or with rediss:// for TLS");
   }
   text.remove_prefix(scheme.size() + kSlashes.size());
   if (const size_t at = text.rfind('@'); at != text.npos) {
     if (!read_url_login(text.substr(0, at), &url)) {
-      return Status::invalid(
-          "the URL's login has a % without two hex digits; write it as %25, or put the password "
-          "into REDISCLI_AUTH");
+      return Status::invalid("the URL's login has a % without two hex digits; write it as %25");
     }
     text.remove_prefix(at + 1);
   }
   if (text.find_first_of("?#") != text.npos) {
-    return Status::invalid("the URL takes nothing after ? or #; see 'holdfast help import'");
+    return Status::invalid("the URL takes nothing after ? or #; use options instead");
   }
   const size_t slash = std::min(text.find('/'), text.size());
   if (!read_url_address(std::string(text.substr(0, slash)), &url.address)) {

@@ -1,4 +1,4 @@
-// SourceUrl: the address of a running Redis, as its client libraries take it.
+// ServerUrl: the address of a server, as redis-cli and client libraries take it.
 //
 //   redis[s]://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]
 //
@@ -13,10 +13,10 @@
 
 namespace holdfast {
 
-struct SourceUrl {
+struct ServerUrl {
   // Whether the text is meant as a URL, and not as a path.
   static bool is_meant(std::string_view text) { return text.find("://") != text.npos; }
-  static Result<SourceUrl> parse(std::string_view text);
+  static Result<ServerUrl> parse(std::string_view text);
 
   Address address;
   std::string user, password;
