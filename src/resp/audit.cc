@@ -21,7 +21,7 @@ bool is_rule_without_password(std::string_view rule) {
       "on",        "off",         "nopass",        "resetpass",   "reset",      "allkeys",
       "resetkeys", "allchannels", "resetchannels", "allcommands", "nocommands", "clearselectors"};
   const auto is = [rule](std::string_view word) { return equals_ignoring_case(rule, word); };
-  const bool grants = rule.find_first_of("+-~%&(") == 0 && rule.find_first_of("<>") == rule.npos;
+  const bool grants = rule.find_first_of("+-~%&(") == 0 && rule.find_first_of("<>#!") == rule.npos;
   return grants || std::ranges::any_of(kKeywords, is);
 }
 
@@ -39,8 +39,9 @@ std::vector<std::string_view> audited_words(std::span<const std::string_view> ar
   for (size_t i = 2; i < args.size(); ++i) {
     if (is(0, "ACL")) {
       const bool is_name = i == 2 || is(1, "DELUSER");
-      const bool shown =
-          is_name ? args[i].find_first_of("<>#!") != 0 : is_rule_without_password(args[i]);
+      const bool follows_sign = args[i - 1] == ">" || args[i - 1] == "<";
+      const bool shown = is_name ? args[i].find_first_of("<>#! ") == args[i].npos
+                                 : !follows_sign && is_rule_without_password(args[i]);
       words[i] = shown ? args[i] : kRedacted;
     } else if (is(0, "CONFIG")) {
       const std::string_view name = args[i - i % 2];

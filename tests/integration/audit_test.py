@@ -38,6 +38,13 @@ def test_changes_are_logged_without_secrets():
         check_equal({line["address"] for line in trail(server)}, {address_of(c)})
 
 
+def test_passwords_in_malformed_rules_stay_out_of_the_log():
+    with Server() as server, server.client() as c:
+        c.pipeline([["ACL", "SETUSER", *words] for words in (
+            ["bob >hunter2", "on"], ["bob", "~* #hunter2"], ["bob", ">", "-hunter2"])])
+        check("change failed" in server.log() and "hunter2" not in server.log(), server.log())
+
+
 def test_a_gateway_names_its_client():
     with Group("log.format=json", "engine.wal_bytes=8mb", gateway_ports=True) as group:
         other = group.primary() % 3 + 1

@@ -29,8 +29,8 @@ cd "$(dirname "$0")"
 fail() {{ echo "install: $*" >&2; exit 1; }}
 put() {{
   install -m 600 "$1" "/etc/holdfast/$1.new"
-  chown --reference=/etc/holdfast "/etc/holdfast/$1.new"
-  mv "/etc/holdfast/$1.new" "/etc/holdfast/$1"
+  chown -h --reference=/etc/holdfast "/etc/holdfast/$1.new"
+  mv -T "/etc/holdfast/$1.new" "/etc/holdfast/$1"
 }}
 [ "$(id -u)" -eq 0 ] || fail "run it as root"
 [ -d /etc/holdfast ] || fail "there is no /etc/holdfast; install the package holdfast first"

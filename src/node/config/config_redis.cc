@@ -161,9 +161,7 @@ class RedisReader {
     }
     // Nodes whose files have only tls-replication must keep speaking TLS with each other.
     Options& options = draft_.options();
-    const bool is_node =
-        options.mode != Mode::kStandalone || options.replication != Replication::kNone;
-    if (is_node && replication_said_ && !draft_.is_set("tls.links")) {
+    if (replication_said_ && !draft_.is_set("tls.links")) {
       options.tls.links = options.tls.for_foreign();
     }
     if (directory_.empty()) relative_.clear();

@@ -262,6 +262,7 @@ TEST_CASE("redis.conf: tls-replication also encrypts a node's links, unless tls-
   const std::string member =
       tls + "cluster.replication raft\ncluster.node 1\ncluster.members 1=h:1/2\n";
   CHECK(good(tls).options.tls.for_foreign() == Demand::kYes);
+  CHECK(good(tls).options.tls.links == Demand::kYes);  // The command line may make it a node.
   CHECK(good(member).options.tls.links == Demand::kYes);
   CHECK(good("tls-cluster no\n" + member).options.tls.links == Demand::kNo);
   for (const std::string& text : {tls, member}) {
