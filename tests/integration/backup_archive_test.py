@@ -3,9 +3,10 @@ import random
 import re
 import shutil
 import subprocess
+import time
 
 from fixtures.backups import Following, holdfast, wait_until_backed_up
-from fixtures.harness import BINARY, Server, check, check_equal, main
+from fixtures.harness import BINARY, Server, check, check_equal, free_ports, main, wait_for
 
 
 def contents(directory):
@@ -81,6 +82,40 @@ def test_no_missing_or_damaged_file_gives_a_wrong_restore():
                     check_equal(status, 0, told)
                     advised.add(value)
         check(b"1" in advised, advised)
+
+
+def test_a_backup_of_the_wrong_server_leaves_the_archive_alone():
+    with Server() as server, server.client() as c, Server() as other:
+        directory = server.directory / "archive"
+        c("SET", "k", "v")
+        holdfast("backup", f"file://{directory}", "--port", server.port)
+        before = contents(directory)
+        for port in (other.port, *free_ports(1)):
+            holdfast("backup", f"file://{directory}", "--port", port, status=69)
+            check_equal(sorted(contents(directory)), sorted(before))
+
+
+def test_a_copy_that_lacks_a_pack_is_neither_resumed_nor_relied_on():
+    with Server() as server, server.client() as c, Server() as target, target.client() as theirs:
+        directory = server.directory / "archive"
+        place = f"file://{directory}"
+        c("SET", "k", "first")
+        first = re.search("as of (.*)", holdfast("backup", place, "--port", server.port))[1]
+        before = contents(directory)
+        c("SET", "k", "second")
+        holdfast("backup", place, "--port", server.port)
+        lost = min(set(directory.glob("packs/*")) - set(before))
+        lost.unlink()
+        time.sleep(1.1)  # Both copies are now old enough for --prune.
+        before = contents(directory)
+        with Following(place, server.port, "--prune", "1s") as following:
+            wait_for("packs", lambda: len(set(directory.glob("packs/*[0-9]")) - set(before)) > 1)
+            told = following.end()
+        check_equal(following.process.returncode, 0, told)
+        for flags, value in (((), b"second"), (("--to", first), b"first")):
+            holdfast("restore", place, "--exact", "--port", target.port, *flags)
+            check_equal(theirs("GET", "k"), value)
+        check(f"{lost.name} is missing" in told, told)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 """Backups in a bucket, through rclone. Each test has a MinIO of its own and no other network."""
 import os
 import re
+import shutil
 import signal
 import time
 
@@ -148,6 +149,33 @@ def test_rclone_copies_a_backup_that_is_running():
         check(re.search("plain directory: copy them", told), told)
         run("rclone", "sync", "store:backups/plain", server.directory / "fetched")
         check_equal(restored(server.directory / "fetched", "k"), b"2")
+
+
+@beside_a_store
+def test_uploads_go_on_while_old_objects_are_deleted():
+    with Store() as store, Server() as server, server.client() as c:
+        for _ in range(2):
+            holdfast("backup", PLACE, "--port", server.port)
+        oldest = store.objects("live/packs")[0]
+        deleting, slow = server.directory / "deleting", server.directory / "slow/rclone"
+        slow.parent.mkdir()
+        slow.write_text(f"""#!/bin/sh
+            if [ "$2" = delete ]; then touch {deleting}; fi
+            while [ "$2" = delete ] && [ -e {deleting} ]; do sleep 0.1; done
+            exec {shutil.which("rclone")} "$@"
+            """)
+        slow.chmod(0o755)
+        os.environ["PATH"] = f"{slow.parent}:{os.environ['PATH']}"
+        time.sleep(1)  # The first copy is now old enough.
+        with Following(PLACE, server.port, "--prune", "1s") as following:
+            wait_for("the deletion", deleting.exists)
+            c("SET", "k", "meanwhile")
+            packs = len(store.objects("live/packs"))
+            wait_for("more packs", lambda: len(store.objects("live/packs")) > packs + 1, 30)
+            check_equal(restored(PLACE, "k"), b"meanwhile")
+            deleting.unlink()
+            following.end()
+        check(oldest not in store.objects("live/packs"), "the first copy is still there")
 
 
 if __name__ == "__main__":

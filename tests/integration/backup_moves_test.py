@@ -157,5 +157,24 @@ def test_a_flush_amid_a_move_is_restored():
         check_restores(place, target, model)
 
 
+def test_the_time_before_a_new_cluster_is_not_restored_as_empty():
+    with Server() as old, old.client() as c:
+        place = old.directory / "backup"
+        c("SET", "k", "v")
+        holdfast("backup", place, "--port", old.port)
+        time.sleep(0.05)
+        between = now_ms(c)
+        (place / "server").unlink()  # as `backup` advises if the server was replaced
+        with Cluster(STEADY, coordinators=1, storage=1, replicas=1, gateways=1) as cluster:
+            cluster.whole()
+            with cluster.client("g1") as new, Following(place, new.port) as following:
+                wait_for("a copy", lambda: next(place.glob("shard-1/*/*.manifest"), None))
+                wait_for("its end", lambda: int(next(place.glob(
+                    "shard-1/*/points")).read_text().splitlines()[-1].split()[3]) > between)
+                following.end()
+        told = holdfast("restore", place, "--exact", "--to", between, "--port", old.port, status=69)
+        check("does not cover that time" in told and c("GET", "k") == b"v", told)
+
+
 if __name__ == "__main__":
     main(globals())

@@ -27,6 +27,19 @@ constexpr int64_t kSilentWriterNs =
 constexpr int64_t kOutageNs = 5 * kNsPerSecond;  // Shorter failures disturb nobody.
 constexpr int kRetryMs = 1000;
 
+// Removes the objects with lower numbers, except those of writers after `writer`.
+Status remove_before(ObjectStore& store, uint64_t number, const ArchiveWriterId& writer) {
+  const Result<std::vector<std::string>> names = store.list("");
+  if (!names.ok()) return names.status();
+  std::vector<std::string> unneeded;
+  for (const std::string_view folder : {kManifests, kPacks}) {
+    for (const ObjectName& object : objects_in(folder, names.value())) {
+      if (object.number < number && object.writer <= writer) unneeded.push_back(object.in(folder));
+    }
+  }
+  return store.remove(unneeded);
+}
+
 }  // namespace
 
 class ArchiveWriter::Sink final : public PartSink {
@@ -71,13 +84,19 @@ class ArchiveWriter::Sink final : public PartSink {
 
 // --- becoming the writer ---
 
-Status ArchiveWriter::open() {
+// A claim displaces the writer before, and cuts off its packs behind a gap (A3). So only a backup
+// that has reached the right server makes one.
+Status ArchiveWriter::open(const AskOrigin& ask_origin) {
+  const Result<BackupOrigin> origin = ask_origin();
+  if (!origin.ok()) return origin.status();
   ArchiveReader reader(*store_, place_);
   Status status = reader.open();
-  if (status.ok()) status = wait_for_silence(reader);
   if (status.ok() && directory().empty()) status = small_files_.create();
   if (status.ok()) status = reader.unpack_files(disk_, directory());
+  if (status.ok()) status = check_origin(disk_, directory(), origin.value(), place_);
+  if (status.ok()) status = wait_for_silence(reader);
   if (status.ok()) status = claim(reader);
+  if (status.ok()) note_gaps(reader);
   if (status.ok() && !reader.damage().ok()) {
     std::fprintf(stderr, "going on from before this damage: %s\n",
                  reader.damage().message().c_str());
@@ -141,6 +160,23 @@ Status ArchiveWriter::claim(const ArchiveReader& reader) {
   id_ = tried_;
   sent_ns_ = checked_ns_ = clock_.mono_ns();
   return {};
+}
+
+void ArchiveWriter::note_gaps(const ArchiveReader& reader) {
+  for (const auto& [path, part] : outline_.parts) {
+    for (uint64_t number = part.first_pack; number <= part.last_pack; ++number) {
+      const ObjectName pack = outline_.pack(number);
+      if (std::ranges::binary_search(reader.packs(), pack)) continue;
+      const std::string& directory = *with_gaps_.insert(place_ + "/" + path).first;
+      std::fprintf(stderr, "%s cannot be restored in full, because %s is missing\n",
+                   directory.c_str(), pack.in(kPacks).c_str());
+      break;
+    }
+  }
+}
+
+bool ArchiveWriter::has_gaps(const BackupPart& part) const {
+  return with_gaps_.contains(part.directory);
 }
 
 Status ArchiveWriter::check_still_newest() {
@@ -241,23 +277,19 @@ Status ArchiveWriter::send_manifest(const ArchiveWriterId& writer) {
   return {};
 }
 
+// A day has 43,200 packs, and the uploads cannot wait until those are deleted.
 // REQUIRES: the newest manifest lacks the parts that were removed.
-Status ArchiveWriter::remove_unneeded() {
+void ArchiveWriter::begin_removal() {
   uint64_t needed = manifest_at_;
   for (const auto& [path, part] : outline_.parts) needed = std::min(needed, part.first_pack);
-  const Result<std::vector<std::string>> names = store_->list("");
-  if (!names.ok()) return names.status();
-  std::vector<std::string> unneeded;
-  for (const std::string_view folder : {kManifests, kPacks}) {
-    for (const ObjectName& object : objects_in(folder, names.value())) {
-      if (object.number < needed && object.writer <= id_) unneeded.push_back(object.in(folder));
-    }
-  }
-  const Status removed = store_->remove(unneeded);
-  if (removed.ok()) return {};
-  // A bucket may forbid deletions, which must not end the backup.
-  std::fprintf(stderr, "old objects stay for now: %s\n", removed.message().c_str());
-  return {};
+  removed_in_ = 0;
+  removal_ = std::jthread([this, needed, id = id_, earlier = std::move(removal_)]() mutable {
+    if (earlier.joinable()) earlier.join();
+    const Status removed = remove_before(*store_, needed, id);
+    // A bucket may forbid deletions, which must not end the backup.
+    if (removed.ok()) return;
+    std::fprintf(stderr, "old objects stay for now: %s\n", removed.message().c_str());
+  });
 }
 
 Status ArchiveWriter::send() {
@@ -268,8 +300,7 @@ Status ArchiveWriter::send() {
                    bytes_since_manifest_ >= kManifestEveryBytes;
   if (status.ok() && due && manifest_at_ != last_pack_) status = send_manifest(id_);
   if (status.ok() && (due || sent_ns_ - checked_ns_ > kCheckEveryNs)) status = check_still_newest();
-  if (status.ok() && prunes) status = remove_unneeded();
-  if (status.ok() && prunes) removed_in_ = 0;
+  if (status.ok() && prunes) begin_removal();
   return status;
 }
 
@@ -302,7 +333,9 @@ Status ArchiveWriter::flush() {
 Status ArchiveWriter::close() {
   if (id_.generation == 0) return {};
   add(Type::kClosed, {});
-  return flush();
+  const Status flushed = flush();
+  if (removal_.joinable()) removal_.join();
+  return flushed;
 }
 
 }  // namespace holdfast

@@ -9,8 +9,10 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <utility>
 
 #include "base/clock.h"
@@ -28,9 +30,10 @@ class ArchiveWriter final : public BackupDestination {
   ArchiveWriter(Disk& disk, std::unique_ptr<ObjectStore> store, std::string place)
       : disk_(disk), store_(std::move(store)), place_(std::move(place)) {}
 
-  Status open() override;
+  Status open(const AskOrigin& ask_origin) override;
   const std::string& directory() const override { return small_files_.path(); }
   Result<FoundBackup> find() override { return outline_.backup(place_); }
+  bool has_gaps(const BackupPart& part) const override;
   std::unique_ptr<PartSink> new_sink() override;
   void remove(const BackupPart& part) override;
   Status work() override;
@@ -45,6 +48,7 @@ class ArchiveWriter final : public BackupDestination {
 
   Status wait_for_silence(const ArchiveReader& reader);
   Status claim(const ArchiveReader& reader);
+  void note_gaps(const ArchiveReader& reader);
   Status check_still_newest();
   Status another_writer() const;
   // `directory`: that of a part, or empty. kBegin and kPoints get their numbers here.
@@ -53,13 +57,15 @@ class ArchiveWriter final : public BackupDestination {
   Status send();
   Status send_pack();
   Status send_manifest(const ArchiveWriterId& writer);
-  Status remove_unneeded();
+  void begin_removal();
 
   Disk& disk_;
   const std::unique_ptr<ObjectStore> store_;
   const std::string place_;
   RealClock clock_;
   TemporaryDirectory small_files_;
+  std::set<std::string> with_gaps_;  // directories of parts
+
   ArchiveWriterId id_;        // of generation 0 unless this is the archive's writer
   ArchiveWriterId tried_;     // in the last attempt to become that
   ArchiveOutline outline_;    // of what the store has
@@ -75,6 +81,8 @@ class ArchiveWriter final : public BackupDestination {
   std::string records_;       // of the pack that is being filled
   uint64_t filling_ = 0;      // its number
   Status problem_;
+
+  std::jthread removal_;  // of pruned objects; last, because it uses the store
 };
 
 }  // namespace holdfast

@@ -52,6 +52,7 @@ class Backup {
   };
 
   Status until_it_works(const std::function<Status()>& attempt);
+  Status open();
   Status begin();
   Status record();
   Result<std::vector<ShardFinder::Found>> find();
@@ -99,7 +100,7 @@ class Backup {
 // single backup then goes on to a later moment.
 Status Backup::run() {
   constexpr int kAttempts = 5;
-  Status status = until_it_works([this] { return destination_.open(); });
+  Status status = until_it_works([this] { return open(); });
   for (int attempt = 0; attempt < kAttempts; ++attempt) {
     if (status.ok()) status = begin();
     if (status.ok()) status = record();
@@ -126,6 +127,15 @@ Status Backup::until_it_works(const std::function<Status()>& attempt) {
     if (status.code() != Code::kUnavailable || !waits || interrupted != 0) return status;
     if (const Status goes_on = wait_out(status.message()); !goes_on.ok()) return goes_on;
   }
+}
+
+Status Backup::open() {
+  return destination_.open([this]() -> Result<BackupOrigin> {
+    const auto shards = finder_.find();
+    if (shards.status().code() == Code::kInvalid) return shards.status();
+    auto origin = shards.ok() ? ask_origin(shards.value(), credentials_) : shards.status();
+    return origin.ok() ? origin : Status::unavailable(origin.status().message());
+  });
 }
 
 Status Backup::record() {
@@ -178,13 +188,18 @@ Status Backup::begin() {
     listed_ = before.value().shards;
     as_of_ms_ = newest_moment(before.value());
   }
+  const bool is_same_cluster = std::ranges::any_of(shards, [this](const ShardFinder::Found& one) {
+    return !listed_.empty() && std::ranges::count(listed_.back().shards, one.shard) > 0;
+  });
   for (const ShardFinder::Found& one : shards) {
     std::optional<BackupPart> last;
     for (const BackupPart& part : before.ok() ? before.value().parts : std::vector<BackupPart>()) {
       if (resumes_ && part.shard == one.shard) last = part;
     }
+    const int64_t absent_ms = last || !is_same_cluster ? 0 : as_of_ms_;
+    if (last && destination_.has_gaps(*last)) last.reset();
     const int64_t begun_ms = last ? last->points.front().clock_ms : clock_.wall_ms();
-    shards_.push_back({start(one.shard, std::move(last), as_of_ms_), nullptr, begun_ms});
+    shards_.push_back({start(one.shard, std::move(last), absent_ms), nullptr, begun_ms});
   }
   return list_shards();
 }
@@ -247,7 +262,7 @@ Status Backup::list_shards() {
 // Shards come and go while a cluster grows and shrinks.
 Status Backup::look_for_shards() {
   looked_ns_ = clock_.mono_ns();
-  const int64_t absent_ms = found_ms_;
+  const int64_t found_before_ms = found_ms_;
   const auto found = find();
   look_problem_ = found.status().message();
   if (!found.ok()) return found.status().code() == Code::kInvalid ? found.status() : Status();
@@ -255,6 +270,7 @@ Status Backup::look_for_shards() {
   for (const ShardFinder::Found& one : found.value()) there.insert(one.shard);
   std::erase_if(shards_, [&](const Pulled& shard) { return !there.contains(shard.now->shard()); });
   for (const Pulled& shard : shards_) there.erase(shard.now->shard());
+  const int64_t absent_ms = shards_.empty() ? 0 : found_before_ms;
   for (const ShardId shard : there)
     shards_.push_back({start(shard, {}, absent_ms), nullptr, clock_.wall_ms()});
   const Status listed = list_shards();
@@ -264,7 +280,9 @@ Status Backup::look_for_shards() {
   return listed;
 }
 
-// `absent_ms`: a time before the shard began, if this is its first part; 0: none is known.
+// `absent_ms`: a time before the shard began, if this is its first part; 0: none is known. The
+// part then says that the shard was empty, which is only safe beside shards that the backup had
+// before. Otherwise the keys of that time were on a single server or in another cluster.
 std::unique_ptr<ShardBackup> Backup::start(ShardId shard, std::optional<BackupPart> part,
                                            int64_t absent_ms) {
   const bool is_new = command_.follow && shard != 0 && !part;
@@ -415,7 +433,8 @@ void Backup::prune() {
   for (size_t i = 0; i < parts.size(); ++i) {
     const BackupPart& part = parts[i];
     const bool replaced = i + 1 < parts.size() && parts[i + 1].shard == part.shard &&
-                          parts[i + 1].points.front().clock_ms <= oldest_ms;
+                          parts[i + 1].points.front().clock_ms <= oldest_ms &&
+                          !destination_.has_gaps(parts[i + 1]);
     const bool gone =
         std::ranges::count(shards, part.shard) == 0 && part.points.back().clock_ms < oldest_ms;
     if (!replaced && !gone) continue;

@@ -5,6 +5,7 @@
 // any.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -12,6 +13,7 @@
 #include "base/io/disk.h"
 #include "base/status.h"
 #include "cli/backup/backup_files.h"
+#include "cli/backup/backup_origin.h"
 #include "cli/backup/part_sink.h"
 
 namespace holdfast {
@@ -21,11 +23,15 @@ class BackupDestination {
   virtual ~BackupDestination() = default;
 
   // Becomes its only writer, and removes unfinished parts. kUnavailable: that may work later.
-  virtual Status open() = 0;
+  // A destination that this would change for good first asks whose backup it is to take.
+  using AskOrigin = std::function<Result<BackupOrigin>()>;
+  virtual Status open(const AskOrigin& ask_origin) = 0;
   // The directory for the small files: the list of shards, the origin, and the shared state.
   virtual const std::string& directory() const = 0;
   // What can be restored from it now. kInvalid: nothing.
   virtual Result<FoundBackup> find() = 0;
+  // Whether find() names the part although some of its files were missing at open().
+  virtual bool has_gaps(const BackupPart&) const { return false; }
   virtual std::unique_ptr<PartSink> new_sink() = 0;
   virtual void remove(const BackupPart& part) = 0;
 
@@ -46,7 +52,7 @@ class BackupDirectory final : public BackupDestination {
  public:
   BackupDirectory(Disk& disk, std::string path) : disk_(disk), path_(std::move(path)) {}
 
-  Status open() override {
+  Status open(const AskOrigin&) override {
     if (const Status made = disk_.make_directory(path_); !made.ok()) return made;
     auto lock = disk_.open(path_ + "/lock", {.create = true, .exclusive = true});
     if (!lock.ok()) return Status::io(lock.status().message());

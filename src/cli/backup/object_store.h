@@ -6,7 +6,7 @@
 //   file:///PATH          which needs no rclone
 //
 // Errors: kUnavailable may pass. Any other code needs a person.
-// Threads: an object is used by one at a time.
+// Threads: any, also several at once.
 #pragma once
 
 #include <functional>
