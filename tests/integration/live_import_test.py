@@ -10,7 +10,7 @@ from fixtures.group import Group
 from fixtures.harness import Client, Server, check, check_equal, free_ports, main, wait_for
 from fixtures.importing import (EVENTS, FOLLOWS, LIBRARY, MANAGED, QUICK_SYNC, Import, Nodes,
                                 catches_up, contents, differences, imported, moving_slot,
-                                redis_cluster, small_value, url_of, writing)
+                                redis_cluster, small_value, terse_proxy, url_of, writing)
 from fixtures.partners import PARTNERS
 from fixtures.reference import Redis
 
@@ -232,6 +232,107 @@ def test_targets_that_have_keys_and_single_databases():
         check("import from 192.0.2.1" in imported(url_of(redis), server.port, code=69), "another")
         imported(url_of(redis), server.port, "--exact")
         check_equal(differences(server.port, redis.port), [])
+
+
+def test_a_target_that_evicts_is_no_success():
+    with Redis(*QUICK_SYNC) as redis, Server() as server, redis.client() as c, \
+            server.client() as ours:
+        c.pipeline([("SET", f"k{i}", os.urandom(10_000), "EX", 9999) for i in range(2000)])
+        used = int(ours("INFO", "memory").split(b"used_memory:")[1].split()[0])
+        ours("CONFIG", "SET", "maxmemory-policy", "volatile-lru", "maxmemory", used + 15_000_000)
+        said = imported(url_of(redis), server.port, code=1)
+        check("raise its maxmemory" in said and "keys are equal" not in said, said)
+        ours("CONFIG", "SET", "maxmemory", used + 200_000_000)
+        check("2000 keys are equal" in imported(url_of(redis), server.port), "it did not resume")
+
+
+def test_a_source_that_lists_no_databases_is_not_empty():
+    with Redis(*MANAGED) as redis, Server() as server, redis.client() as c, \
+            terse_proxy(redis.port) as port:
+        c("SET", "k", 1)
+        check("as in /0" in imported(f"redis://127.0.0.1:{port}", server.port, code=69), "advice")
+        imported(f"redis://127.0.0.1:{port}/0", server.port, "--exact")
+        check_equal(differences(server.port, redis.port), [])
+
+
+def test_a_slot_that_is_stuck_on_its_way_to_a_new_node():
+    with redis_cluster() as nodes, Server() as server, nodes[2].client() as old, \
+            nodes[3].client() as new:
+        new("CLUSTER", "RESET", "HARD")
+        old("CLUSTER", "MEET", "127.0.0.1", nodes[3].port, new("CONFIG", "GET", "cluster-port")[1])
+        for node in nodes[:3]:
+            with node.client() as c:
+                wait_for("the new node", lambda: new("CLUSTER", "MYID") in c("CLUSTER", "NODES"))
+        wait_for("its view", lambda: b"cluster_state:ok" in new("CLUSTER", "INFO"))
+        old("SET", "a", 1)
+        with contextlib.ExitStack() as stack:
+            with moving_slot("a", nodes[2], nodes[3], nodes[:2]):
+                tool = stack.enter_context(Import(url_of(nodes[0]), server.port))
+                tool.says("no slot is moving")
+            tool.ends()
+        check_equal(list(contents(server.port)), [(0, b"a")])
+
+
+def test_a_server_is_not_its_own_source_under_another_database():
+    with Server() as server, server.client() as ours:
+        ours.pipeline([("SET", "zero", 0), ("SELECT", 2), ("SET", "two", 2)])
+        said = imported(url_of(server), server.port, "--db", 2, "--exact", code=69)
+        check("same server" in said, said)
+        check_equal(sorted(contents(server.port)), [(0, b"zero"), (2, b"two")])
+
+
+def test_a_replica_of_the_target_is_no_source():
+    with Server() as server, Redis("--replicaof", "127.0.0.1", server.port) as redis, \
+            server.client() as ours, redis.client() as c:
+        ours("RPUSH", "large", *(os.urandom(1000) for _ in range(4000)))
+        wait_for("the copy", lambda: c("LLEN", "large") == 4000)
+        c("CLIENT", "PAUSE", 300, "WRITE")  # which makes the replica lag
+        with Import(url_of(redis), server.port, "--exact", "--scan", "--rate", "2mb") as tool:
+            tool.reader.join(60)
+            check_equal(ours("LLEN", "large"), 4000, tool.said)
+            check("replica of the target" in tool.ends(69), tool.said)
+
+
+@pytest.mark.parametrize("cause", ["Ctrl-C", "gap"])
+def test_a_target_that_was_put_to_use_is_left_alone(cause):
+    with Redis(*QUICK_SYNC) as redis, Server() as server, redis.client() as c, \
+            server.client() as ours, \
+            Import(url_of(redis), server.port, "--follow", "--exact") as tool:
+        tool.says(FOLLOWS)
+        ours.pipeline([("DEL", "holdfast:import"), ("SET", "order", 1)])
+        if cause == "gap":
+            c("CLIENT", "KILL", "TYPE", "replica")
+            tool.says("starting over")
+        check("no longer has" in tool.finish(69), tool.said)
+        check_equal(ours("KEYS", "*"), [b"order"])
+
+
+def test_no_marker_stays_that_would_let_a_later_import_delete_keys():
+    with Redis(*QUICK_SYNC) as redis, Server() as server, redis.client() as c, \
+            server.client() as ours:
+        c("ACL", "SETUSER", "narrow", "on", ">p", "~app:*", "+@all")
+        ours("SET", "own", 1)
+        imported(f"redis://narrow:p@127.0.0.1:{redis.port}", server.port, "--exact", code=69)
+        check_equal(ours("KEYS", "*"), [b"own"])
+        with Import(url_of(redis) + "/2", server.port, "--follow") as tool:
+            tool.says(FOLLOWS)
+        imported(url_of(redis), server.port, "--exact")
+        check_equal(contents(server.port), {})
+
+
+def test_a_cluster_with_a_node_down_is_not_empty():
+    with Redis(*QUICK_SYNC) as redis, \
+            Cluster(PATIENT, coordinators=1, storage=2, shards=2, replicas=1, gateways=1) as ours:
+        ours.whole()
+        holders = {ours.primary(1), ours.primary(2)}
+        with Client(ours.ports["g1"], timeout=60) as c:
+            c("SET", "holdfast:import", 1)
+            other, = (name for name in holders if ours.ask(name, "DBSIZE") == 0)
+            c("DEL", "holdfast:import")
+        ours.servers[other].kill()
+        with Import(url_of(redis), ours.ports["g1"]) as tool:
+            tool.says("not all nodes", 20)
+            check("replicating" not in tool.ends(69), tool.said)
 
 
 def test_tls_passwords_and_mistakes():

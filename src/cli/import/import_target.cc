@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/text/parse_number.h"
 #include "base/text/quoted.h"
 #include "cli/key_scan.h"
 #include "cli/value_comparison.h"
@@ -11,6 +12,16 @@
 #include "resp/protocol/refusals.h"
 
 namespace holdfast {
+namespace {
+
+// 0 if INFO lacks it.
+uint64_t figure_of_info(std::string_view info, std::string_view name) {
+  uint64_t figure = 0;
+  (void)parse_number(info_field(info, name), &figure);
+  return figure;
+}
+
+}  // namespace
 
 Status ImportTarget::connect() {
   constexpr int kLongestWriteS = 60;  // A server may have to wait for its device.
@@ -37,11 +48,29 @@ Status ImportTarget::connect() {
   return sender_->connect();
 }
 
-Result<std::map<int, uint64_t>> ImportTarget::count_keys() {
+// A gateway's totals leave out the nodes that are down, so a full cluster may look empty.
+Result<std::string> ImportTarget::read_info() {
   const Status flushed = flush();
-  const Result<RespValue> info = flushed.ok() ? client_->ask_ok({"INFO", "keyspace"}) : flushed;
+  const Result<RespValue> info = flushed.ok() ? client_->ask_ok({"INFO"}) : flushed;
   if (!info.ok()) return info.status();
-  std::map<int, uint64_t> counts = keys_by_database(info.value().text);
+  const std::string& text = info.value().text;
+  if (info_field(text, "gateway_all_slots") == "0" ||
+      figure_of_info(text, "gateway_nodes_answering") < figure_of_info(text, "gateway_nodes")) {
+    return Status::unavailable("not all nodes of the target answer; see 'holdfast status'");
+  }
+  return text;
+}
+
+Result<uint64_t> ImportTarget::count_evicted() {
+  const Result<std::string> info = read_info();
+  if (!info.ok()) return info.status();
+  return figure_of_info(info.value(), "evicted_keys");
+}
+
+Result<std::map<int, uint64_t>> ImportTarget::count_keys() {
+  const Result<std::string> info = read_info();
+  if (!info.ok()) return info.status();
+  std::map<int, uint64_t> counts = keys_by_database(info.value());
   if (databases_.only < 0) return counts;
   return std::map<int, uint64_t>{{databases_.only, counts[databases_.at_target(databases_.only)]}};
 }
@@ -60,6 +89,20 @@ Status ImportTarget::set_marker(const std::string& value) {
   std::vector<std::string> words = {value.empty() ? "DEL" : "SET", std::string(kImportMarker)};
   if (!value.empty()) words.push_back(value);
   return target.value()->ask_ok(words).status();
+}
+
+// This import's marker goes last, so that it can resume until then.
+Status ImportTarget::delete_markers() {
+  const auto counts = count_keys();
+  if (!counts.ok()) return counts.status();
+  for (const auto& [db, count] : counts.value()) {
+    if (db == databases_.first()) continue;
+    const Result<RespClient*> target = client(db);
+    if (!target.ok()) return target.status();
+    const Result<RespValue> deleted = target.value()->ask_ok({"DEL", std::string(kImportMarker)});
+    if (!deleted.ok()) return deleted.status();
+  }
+  return set_marker({});
 }
 
 Status ImportTarget::put(int db, std::span<const std::string_view> words) {

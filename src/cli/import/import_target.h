@@ -44,10 +44,14 @@ class ImportTarget {
 
   // The number of keys in each database that is imported.
   Result<std::map<int, uint64_t>> count_keys();
+  // The number of keys that it has evicted since it started.
+  Result<uint64_t> count_evicted();
   // The marker's value, which is empty if there is none.
   Result<std::string> marker();
   // An empty value deletes the marker.
   Status set_marker(const std::string& value);
+  // Deletes the marker, and those that imports of single databases have left.
+  Status delete_markers();
 
   // Sends a command whose second word is its key. Until flush(), such commands have no order.
   Status put(int db, std::span<const std::string_view> words);
@@ -60,6 +64,7 @@ class ImportTarget {
   std::string refusal_of(const std::string& key) const;
 
  private:
+  Result<std::string> read_info();
   Status note_answer(std::string_view key, const RespValue& answer);
 
   const ServerChoice server_;

@@ -77,6 +77,10 @@ class LiveImport {
  private:
   Status connect();
   Status claim_target();
+  Status check_apart();
+  Status check_claim();
+  Status give_up_claim();
+  Status wait_until_settled();
   Result<Mirror::Comparison> attempt();
   Status keep_up_until(const std::function<bool()>& is_done);
   Status update_definitions();
@@ -93,6 +97,7 @@ class LiveImport {
   FinishRequest finish_;
   RealClock clock_;
   bool claimed_ = false;  // What the target has may be overwritten.
+  std::string marker_;    // as this import has set it
   int failures_since_copy_ = 0;
   bool told_of_events_ = false;
   std::vector<std::string> told_missing_;
@@ -154,29 +159,59 @@ Status LiveImport::claim_target() {
   uint64_t keys = 0;
   for (const auto& [number, count] : counts.value()) keys += count;
   // Between two attempts, the target's address may have passed to another server.
+  if (keys > 0 && !resumes && claimed_) return give_up_claim();
   if (keys > 0 && !resumes && !options_.exact) {
     return Status::invalid(fmt::format(
         "the target has {} keys{}. Add --exact to make it equal to the source, which "
         "overwrites or deletes them",
         keys, earlier.size() > 1 ? fmt::format(" of an import from {}", earlier[1]) : ""));
   }
-  const std::string value = fmt::format("{} {}", clock_.wall_ms(), fmt::join(names, " "));
-  if (const Status set = target_.set_marker(value); !set.ok()) return set;
-  // Copying a large key onto itself would delete it, and addresses do not show who is who.
-  const SourceNodes::Words read = {"GET", std::string(kImportMarker)};
-  const auto echo = source_.read(databases_.first(), {&read, 1});
-  if (echo.ok() && echo.value().front().text == value) {
+  marker_ = fmt::format("{} {}", clock_.wall_ms(), fmt::join(names, " "));
+  if (const Status set = target_.set_marker(marker_); !set.ok()) return set;
+  if (const Status apart = check_apart(); !apart.ok()) {
     const Status undone = target_.set_marker(marker.value());
-    return undone.ok() ? Status::invalid(
-                             "the source and the target are the same server; name the "
-                             "target with --host and --port")
-                       : undone;
+    return undone.ok() ? apart : undone;
   }
-  if (!echo.ok()) return echo.status();
   if (std::exchange(claimed_, true)) return {};
   if (resumes) tell_line("resuming an earlier import");
   if (databases_.only >= 0) tell_line(fmt::format("importing only database {}", databases_.only));
   return {};
+}
+
+// Copying a large key onto itself would delete it, and addresses do not show who is who. So the new
+// marker must not appear at the source, nor a little later if that is a replica.
+Status LiveImport::check_apart() {
+  constexpr int kLooksAtReplica = 30, kLookEveryMs = 100;
+  const Result<bool> is_replica = source_.has_master();
+  if (!is_replica.ok()) return is_replica.status();
+  const SourceNodes::Words read = {"GET", std::string(kImportMarker)};
+  for (int looks = 1;; ++looks) {
+    const auto echo = source_.read(databases_.at_target(databases_.first()), {&read, 1});
+    if (!echo.ok()) return echo.status();
+    if (echo.value().front().text == marker_) {
+      return Status::invalid(fmt::format("the source {}; name the target with --host and --port",
+                                         is_replica.value()
+                                             ? "is a replica of the target"
+                                             : "and the target are the same server"));
+    }
+    if (!is_replica.value() || looks == kLooksAtReplica) return {};
+    ::poll(nullptr, 0, kLookEveryMs);
+  }
+}
+
+// The operator deletes the marker to put the target to use, maybe while this import still runs.
+Status LiveImport::check_claim() {
+  const Result<std::string> marker = target_.marker();
+  if (!marker.ok()) return marker.status();
+  return marker.value().empty() ? give_up_claim() : Status();
+}
+
+Status LiveImport::give_up_claim() {
+  claimed_ = false;
+  return Status::invalid(fmt::format(
+      "the target no longer has this import's key {}, so it may be in use, or evict keys. The "
+      "import is incomplete; --exact starts it again, and overwrites the target",
+      kImportMarker));
 }
 
 Result<Mirror::Comparison> LiveImport::attempt() {
@@ -197,8 +232,8 @@ Result<Mirror::Comparison> LiveImport::attempt() {
     status = keep_up_until([this] { return finish_.has_come(); });
   }
   while (status.ok()) {
-    tell_line("waiting until nothing is written to the source");
-    status = keep_up_until([this] { return mirror_->is_quiet(); });
+    status = wait_until_settled();
+    if (status.ok()) status = check_claim();
     if (status.ok()) status = update_definitions();
     if (!status.ok()) break;
     tell_line("comparing all keys");
@@ -209,13 +244,30 @@ Result<Mirror::Comparison> LiveImport::attempt() {
   return status;
 }
 
+// The keys of a moving slot may be at a node that has no slots yet, where no scan finds them.
+Status LiveImport::wait_until_settled() {
+  tell_line("waiting until nothing is written to the source");
+  int64_t not_before_ns = 0;
+  while (true) {
+    const Status quiet =
+        keep_up_until([&] { return mirror_->is_quiet() && clock_.mono_ns() > not_before_ns; });
+    const Result<bool> moves = quiet.ok() ? source_.has_moving_slot() : quiet;
+    if (!moves.ok() || !moves.value()) return moves.status();
+    if (not_before_ns == 0) {
+      tell_line("waiting until no slot is moving; 'redis-cli --cluster fix' ends a stuck move");
+    }
+    not_before_ns = clock_.mono_ns() + kNsPerSecond;
+  }
+}
+
 Status LiveImport::keep_up_until(const std::function<bool()>& is_done) {
   constexpr int64_t kDefineEveryNs = 5 * kNsPerSecond;
   Status status;
   do {
     status = mirror_->keep_up(!options_.follow || finish_.has_come());
     if (status.ok() && clock_.mono_ns() - defined_ns_ > kDefineEveryNs) {
-      status = update_definitions();
+      status = check_claim();
+      if (status.ok()) status = update_definitions();
     }
   } while (status.ok() && !is_done());
   return status;
@@ -263,16 +315,19 @@ ExitCode LiveImport::report(const Mirror::Comparison& result) {
     say("{} keys differ; the remaining keys were not compared", result.different.size());
   } else if (!result.different.empty()) {
     say("{} of {} keys differ", result.different.size(), result.keys);
-  } else {
+  } else if (result.evicted == 0) {
     say("{} keys are equal", result.keys);
   }
-  if (!result.different.empty() || !definitions_.missing().empty()) {
+  if (result.evicted > 0) {
+    say("the target evicted {} keys during the comparison: raise its maxmemory", result.evicted);
+  }
+  if (!result.different.empty() || result.evicted > 0 || !definitions_.missing().empty()) {
     say("the import is incomplete, as listed above. Mend that and run this command again, or "
         "accept it and delete the key {} at the target",
         kImportMarker);
     return ExitCode::kUnhealthy;
   }
-  if (const Status unmarked = target_.set_marker({}); !unmarked.ok()) {
+  if (const Status unmarked = target_.delete_markers(); !unmarked.ok()) {
     return fail(ExitCode::kUnavailable, unmarked.message() + "; run this command again");
   }
   say("the import is complete: point the clients at the target");

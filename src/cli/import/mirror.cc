@@ -247,6 +247,8 @@ Result<Mirror::Comparison> Mirror::compare_all() {
     const Status compared = compare_and_mend(db, keys, &result);
     return compared.ok() && must_end() ? Status(Code::kExists, {}) : compared;
   };
+  const Result<uint64_t> evicted_before = target_.count_evicted();
+  if (!evicted_before.ok()) return evicted_before.status();
   hurries_ = true;
   doing_ = "comparing";
   done_ = 0;
@@ -260,7 +262,12 @@ Result<Mirror::Comparison> Mirror::compare_all() {
   doing_ = nullptr;
   checked_ns_ = 0;  // The counters must be read after the last key.
   if (status.ok() || status.code() == Code::kExists) status = attend(0);
-  if (!status.ok()) return status;
+  const Result<uint64_t> evicted = status.ok() ? target_.count_evicted() : status;
+  if (!evicted.ok()) return evicted.status();
+  if (evicted.value() < evicted_before.value()) {
+    return Status::stale("a node of the target has restarted");
+  }
+  result.evicted = evicted.value() - evicted_before.value();
   must_end();
   return result;
 }

@@ -104,6 +104,14 @@ Status SourceChanges::check(Watched& watched, const std::string& info) {
     }
   }
   watched.keys = keys_by_database(info);
+  // A proxy may leave this section out, which must not pass for a source without keys.
+  if (watched.keys.empty() && info.find("# Keyspace") == info.npos) {
+    if (databases_.only < 0) {
+      return Status::invalid(
+          "its INFO does not list its databases; name one at the end of the URL, as in /0");
+    }
+    watched.keys[databases_.only] = 0;
+  }
   std::erase_if(watched.keys, [this](const auto& each) { return !databases_.has(each.first); });
   if (!watched.keys.empty() && databases_.at_target(watched.keys.rbegin()->first) >= kDbCount) {
     return Status::invalid(fmt::format(

@@ -60,6 +60,26 @@ Status SourceNodes::check_primaries() {
   return Status::unavailable(fmt::format("its primaries are now {}", fmt::join(now, " ")));
 }
 
+// Only the node that gives a slot away shows it, as "[SLOT->-ID]".
+Result<bool> SourceNodes::has_moving_slot() {
+  if (mode_ != "cluster") return false;
+  for (Node* node : primaries_) {
+    const Result<RespValue> nodes = node->client.ask({"CLUSTER", "NODES"});
+    if (!nodes.ok()) return nodes.status();
+    if (nodes.value().text.find("->-") != std::string::npos) return true;
+  }
+  return false;
+}
+
+Result<bool> SourceNodes::has_master() {
+  for (Node* node : primaries_) {
+    const Result<RespValue> info = node->client.ask_ok({"INFO", "replication"});
+    if (!info.ok()) return info.status();
+    if (info_field(info.value().text, "role") == "slave") return true;
+  }
+  return false;
+}
+
 Status SourceNodes::assign_slots(const Layout& layout) {
   for (const SlotRange& range : layout) {
     const Result<Node*> node = node_at(range.primary);

@@ -36,6 +36,10 @@ class SourceNodes {
   Status connect();
   // Fails if other servers have become the primaries.
   Status check_primaries();
+  // Whether a slot's keys are spread over two nodes. False if the user may not ask.
+  Result<bool> has_moving_slot();
+  // Whether a primary is itself the replica of some server.
+  Result<bool> has_master();
 
   const Credentials& credentials() const { return credentials_; }
   const std::string& master() const { return master_; }
