@@ -255,6 +255,16 @@ def test_a_source_that_lists_no_databases_is_not_empty():
         check_equal(differences(server.port, redis.port), [])
 
 
+def test_writes_that_nothing_tells_of_are_no_success():
+    with Redis(*MANAGED) as redis, Server() as server, redis.client() as c, \
+            terse_proxy(redis.port) as port, \
+            Import(f"redis://127.0.0.1:{port}/0", server.port, "--follow") as tool:
+        tool.says(FOLLOWS)
+        c("SET", "unheard", 1)
+        check("stop all of its writers" in tool.finish(), tool.said)
+        check_equal(differences(server.port, redis.port), [])
+
+
 def test_a_slot_that_is_stuck_on_its_way_to_a_new_node():
     with redis_cluster() as nodes, Server() as server, nodes[2].client() as old, \
             nodes[3].client() as new:

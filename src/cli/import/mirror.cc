@@ -268,6 +268,8 @@ Result<Mirror::Comparison> Mirror::compare_all() {
     return Status::stale("a node of the target has restarted");
   }
   result.evicted = evicted.value() - evicted_before.value();
+  // Where nothing else tells of writes, only a comparison without differences rules them out.
+  if (result.mended > 0 && changes_.may_miss_writes()) changes_.note_write();
   must_end();
   return result;
 }
@@ -276,8 +278,10 @@ Result<Mirror::Comparison> Mirror::compare_all() {
 Status Mirror::compare_and_mend(int db, Keys keys, Comparison* result) {
   constexpr int kMaxCopies = 2;
   for (int copies = 0; !keys.empty(); ++copies) {
+    const size_t copied_before = copies == 0 ? 0 : keys.size();
     const auto found = find_differences(db, std::exchange(keys, {}));
     if (!found.ok()) return found.status();
+    if (copied_before > 0) result->mended += copied_before - found.value().size();
     for (const ValueComparison::Difference& one : found.value()) {
       if (copies == kMaxCopies) {
         result->different[{db, one.key}] = one.what;

@@ -33,6 +33,7 @@ class Mirror {
   struct Comparison {
     bool outdated = false;  // A client has written meanwhile, so the rest means nothing.
     uint64_t keys = 0;
+    uint64_t mended = 0;   // keys that differed, until they were copied again
     uint64_t evicted = 0;  // by the target meanwhile, maybe after they were found equal
     std::map<DbKey, std::string> different;  // with what differs; at most about kMaxDifferent
   };

@@ -133,6 +133,15 @@ Status SourceChanges::check(Watched& watched, const std::string& info) {
   return {};
 }
 
+bool SourceChanges::may_miss_writes() const {
+  return std::ranges::any_of(watched_, [](const Watched& watched) {
+    const bool is_told = watched.feed != nullptr && (watched.feed->replicates() || watched.heard);
+    return watched.writes.empty() && !is_told;
+  });
+}
+
+void SourceChanges::note_write() { written_ns_ = RealClock().mono_ns(); }
+
 uint64_t SourceChanges::keys() const {
   uint64_t sum = 0;
   for (const Watched& watched : watched_) {

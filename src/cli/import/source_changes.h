@@ -36,6 +36,9 @@ class SourceChanges {
   uint64_t keys() const;
   // When a client's write was last noticed.
   int64_t written_ns() const { return written_ns_; }
+  // Whether writes to some primary would go unnoticed, for lack of both a counter and a feed.
+  bool may_miss_writes() const;
+  void note_write();
   // All changes that had arrived by this time are in the backlog.
   int64_t drained_ns() const;
   // A primary that is written to but sends no events; null if there is none.
