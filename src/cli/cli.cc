@@ -174,6 +174,14 @@ ExitCode run_tool(const CliCommand& command) {
   return ExitCode::kOk;
 }
 
+// Overwrites the user and password of a URL in the text.
+void hide_login(char* text) {
+  constexpr std::string_view kSlashes = "://";
+  const std::string_view view = text;
+  const size_t scheme = view.find(kSlashes), at = view.rfind('@');
+  if (scheme < at && at != view.npos) std::fill(text + scheme + kSlashes.size(), text + at, '*');
+}
+
 }  // namespace
 
 CliCommand parse_command_line(int argc, const char* const* argv) {
@@ -198,7 +206,9 @@ CliCommand parse_command_line(int argc, const char* const* argv) {
   } catch (const CLI::Error& error) {
     const std::string unknown = unknown_flag(app);
     if (!unknown.empty()) return RefuseCommand{static_cast<int>(ExitCode::kUsage), unknown};
-    return usage(app, error.what());
+    std::string text = error.what();  // The parser quotes what it could not take.
+    hide_login(text.data());
+    return usage(app, text);
   }
   return decide(app, parsed);
 }
@@ -210,10 +220,7 @@ void hide_secrets(int argc, char** argv) {
   };
   for (int i = 1; i < argc; ++i) {
     std::string_view value = argv[i];
-    if (const size_t scheme = value.find("://"), at = value.rfind('@');
-        scheme < at && at != value.npos) {
-      std::fill(argv[i] + scheme + std::strlen("://"), argv[i] + at, '*');  // a URL's login
-    }
+    hide_login(argv[i]);
     if (!takes_password(argv[i - 1])) {
       if (value.starts_with("--set=")) value.remove_prefix(std::strlen("--set="));
       const size_t equals = value.find('=');

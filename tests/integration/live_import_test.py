@@ -366,6 +366,7 @@ def test_tls_passwords_and_mistakes():
                 (64, "in brackets", "redis://:s3cret@::1"),
                 (64, "one URL", f"redis://:s3cret@{plain}", "dump.rdb"),
                 (64, "only with files", f"redis://:s3cret@{plain}", "--replace"),
+                (64, "--db", "dump.rdb", "--db", f"redis://:s3cret@{plain}"),
                 (64, "only with a URL", "dump.rdb", "--follow"),
                 (69, "PSUBSCRIBE", f"redis://deaf:s3cret@{plain}", "--follow")):
             said = imported(words[0], server.port, *words[1:], code=code)

@@ -37,9 +37,10 @@ class DirectoryStore final : public ObjectStore {
     if (!names.ok()) return names.status();
     for (const std::string& name : names.value()) {
       found.push_back(folder.empty() ? name : fmt::format("{}/{}", folder, name));
-      if (!folder.empty()) continue;
-      const Result<std::vector<std::string>> within = list(name);  // It fails for a file.
-      if (within.ok()) found.insert(found.end(), within.value().begin(), within.value().end());
+      if (!folder.empty() || !disk_.exists(root_ + name + "/")) continue;
+      const Result<std::vector<std::string>> within = list(name);
+      if (!within.ok()) return within.status();
+      found.insert(found.end(), within.value().begin(), within.value().end());
     }
     std::ranges::sort(found);
     return found;
