@@ -302,7 +302,7 @@ TEST_CASE("disk engine: a ring that others have filled has room for the shard th
   // The device has no room for a copy of this entry, so it is not carried forward.
   store.engine->append(kOldest, group_of(1, 1, make_entry(std::string(6 << 20, 'v'))),
                        [&oldest](const Status&) { ++oldest; });
-  store.reactor.run_for(50);
+  REQUIRE(store.reactor.run_until([&oldest] { return oldest == 1; }, 5000));
   fill(disk);
   Seq next = 1;
   for (; others + 10 > static_cast<int>(next); ++next) append(kShard, next, &others);
