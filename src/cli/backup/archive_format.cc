@@ -136,7 +136,7 @@ bool ArchiveOutline::apply(const ArchiveRecord& record) {
       }
       return true;
     case RecordType::kPoints:
-      if (found == parts.end()) return true;  // It was pruned just before its writer ended.
+      if (found == parts.end()) return true;  // The part was pruned before its writer ended.
       if (record.number < found->second.last_pack) return false;
       found->second.last_pack = record.number;
       for (const BackupPoint& point : read_points(record.bytes)) {

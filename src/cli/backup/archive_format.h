@@ -48,11 +48,11 @@ struct ArchiveRecord {
     kFile = 1,    // The small file `path` has these bytes.
     kRemove = 2,  // The small file or part is gone.
     kBegin = 3,   // The part begins in the pack `number`.
-    kCopy = 4,    // Its copy has these bytes at the offset `number`.
+    kCopy = 4,    // The part's copy has these bytes at the offset `number`.
     kLog = 5,     // So has its log.
-    kPoints = 6,  // It has these lines of points, and so reaches up to the pack `number`.
+    kPoints = 6,  // The part has these points, and so reaches up to the pack `number`.
     kWriter = 7,  // The packs from `number` on are those of the writer in these bytes.
-    kClosed = 8,  // That writer has stopped.
+    kClosed = 8,  // The last writer has stopped.
   };
   Type type;
   std::string_view path = {};  // within the backup

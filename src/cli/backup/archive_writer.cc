@@ -187,7 +187,7 @@ Status ArchiveWriter::check_still_newest() {
   if (!manifests.empty() && manifests.back().writer == id_) return {};
   const bool replaced = !manifests.empty() && manifests.back().writer > id_;
   id_ = {};
-  outline_ = {};  // It is no longer true of the store.
+  outline_ = {};  // The store differs from the outline.
   if (replaced) return another_writer();
   return Status::corrupt("the manifests of " + place_ +
                          " were deleted while the backup ran; start it again, on an empty path");

@@ -90,7 +90,7 @@ class Backup {
   std::string look_problem_;        // why the last look for shards failed
   uint64_t size_ = 0;               // of the copies, estimated; 0: not known
   int64_t ends_ms_ = 0;             // all shards are whole: there is a backup of that moment
-  bool resumes_ = command_.follow;  // It goes on with the parts that are there.
+  bool resumes_ = command_.follow;  // The backup goes on with the parts that are there.
   int64_t pruned_ns_ = 0;
   bool warned_of_shared_ = false;
   ProgressLine progress_{.shown_ns = 0};

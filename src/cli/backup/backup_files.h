@@ -40,7 +40,7 @@ inline constexpr std::string_view kPointsWithHoldings = "version 2\n";
 // The slots of a shard from some entry on.
 struct BackupHolding {
   std::vector<SlotRange> served;
-  std::vector<SlotRange> given;  // They change no more, and count until the shard `to` serves them.
+  std::vector<SlotRange> given;  // These slots count until the shard `to` serves them.
   ShardId to = 0;
 
   bool operator==(const BackupHolding&) const = default;

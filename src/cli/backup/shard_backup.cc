@@ -94,7 +94,7 @@ Status ShardBackup::follow() {
 
 // The shards of a cluster need one clock for all. Outside of a cluster, the server's clock counts.
 void ShardBackup::make_writer() {
-  writer_.reset();  // Its sink gives up an unfinished part, whose name the next one takes.
+  writer_.reset();  // An unfinished part is given up, and the next one takes its name.
   std::function<int64_t(int64_t)> convert_ms;
   if (work_.shard != 0) convert_ms = [this](int64_t ms) { return remote_clock_.to_local_ms(ms); };
   writer_.emplace(destination_.new_sink(), std::move(convert_ms));

@@ -29,7 +29,7 @@ struct DatabaseChoice {
   int only = -1;  // -1: all
   bool into_zero = false;
 
-  int first() const { return std::max(only, 0); }  // It gets the marker.
+  int first() const { return std::max(only, 0); }  // This database gets the marker.
   bool has(int db) const { return only < 0 || db == only; }
   bool wants(int db, std::string_view key) const { return has(db) && key != kImportMarker; }
   int at_target(int db) const { return into_zero ? 0 : db; }
@@ -68,7 +68,7 @@ class ImportTarget {
   Status note_answer(std::string_view key, const RespValue& answer);
 
   const ServerChoice server_;
-  ShardFinder finder_;  // It remembers the members of a group, in case the given one fails.
+  ShardFinder finder_;  // The finder remembers a group's members, in case the given one fails.
   const DatabaseChoice databases_;
   std::optional<BulkSender> sender_;
   std::unique_ptr<RespClient> client_;

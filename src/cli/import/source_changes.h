@@ -50,7 +50,7 @@ class SourceChanges {
     std::map<int, uint64_t> keys;
     bool checked = false;
     std::string writes, flushes;  // its counters
-    bool heard = false;           // Its feed has named a client's write.
+    bool heard = false;           // The node's feed has named a client's write.
     int unheard_checks = 0;       // since its counter first showed one
   };
 

@@ -33,7 +33,7 @@ OwnedCertificate new_certificate(const std::string& title, EVP_PKEY* key, int da
   HF_ASSERT(made != nullptr);
   must(X509_set_version(made.get(), X509_VERSION_3));
   must(ASN1_INTEGER_set_uint64(X509_get_serialNumber(made.get()), secure_seed() | 1));
-  // It begins an hour ago, because a machine's clock may be behind this one.
+  // A certificate begins an hour ago, because a machine's clock may be behind this one.
   constexpr long kEarlyS = -3600;
   const bool timed =
       X509_time_adj_ex(X509_getm_notBefore(made.get()), 0, kEarlyS, nullptr) != nullptr &&

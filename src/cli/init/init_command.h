@@ -1,7 +1,7 @@
 // `holdfast init`: writes what several machines need to run a group or cluster.
 //
-// It keeps no state but the machines' folders. To add a machine or renew the certificates, it reads
-// the settings in those again. It never changes or replaces a file.
+// The tool keeps no state but the machines' folders. To add a machine or renew the certificates,
+// it reads the settings in those again. It never changes or replaces a file.
 #pragma once
 
 #include <string>
