@@ -40,6 +40,9 @@ struct SimStore {
       replica.shard.submit();
       reactor.run_for(5);
     } while (replica.shard.wants_pause());
+    // A large value goes to the device in several writes.
+    reactor.run_until([this] { return replica.shard.commit_seq() == replica.shard.last_seq(); },
+                      100);
   }
   void checkpoint() {
     turn();

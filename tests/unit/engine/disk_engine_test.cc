@@ -46,6 +46,8 @@ struct Store {
     auto result = std::make_shared<Status>(Status::unavailable("no completion"));
     call([result](const Status& status) { *result = status; });
     reactor.run_for(50);
+    // A large record goes to the device in several writes.
+    reactor.run_until([&result] { return result->message() != "no completion"; }, 200);
     return *result;
   }
 
