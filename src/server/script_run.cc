@@ -14,7 +14,7 @@
 namespace holdfast {
 namespace {
 
-// Suspended scripts keep their memory, and this is for all but the oldest, which always goes on.
+// Suspended scripts share this much memory. The oldest does not count, and always goes on.
 constexpr uint64_t kMaxSuspendedBytes = 256 << 20;
 
 }  // namespace

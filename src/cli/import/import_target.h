@@ -24,7 +24,7 @@ namespace holdfast {
 
 inline constexpr std::string_view kImportMarker = "holdfast:import";
 
-// Which databases are imported, and where they go.
+// An import's choice of databases at the source, and their numbers at the target.
 struct DatabaseChoice {
   int only = -1;  // -1: all
   bool into_zero = false;

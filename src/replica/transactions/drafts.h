@@ -1,7 +1,7 @@
 // Drafts: gives a trial the keys as its branch's earlier rounds have left them.
 //
 // Each trial is undone (T2), so the next one has to emit the earlier effects on its keys again.
-// Those repetitions would make n calls on one key cost n * n. So once they have cost as much as a
+// Repeated effects would make n calls on one key cost n * n. So once they have cost as much as a
 // copy of the value, the branch takes a copy, the key's *draft*. From then on, each trial puts the
 // draft into the keyspace, edits it there, and takes it out again.
 //
