@@ -284,6 +284,15 @@ def test_short_requests_cannot_multiply_what_they_cost():
             check("Syntax error" in c.error("FT.SEARCH", "i", query, "DIALECT", 2), query)
 
 
+def test_steps_can_use_a_value_of_any_size():
+    with Server() as server, server.client() as c:
+        c("FT.CREATE", "i", "SCHEMA", "n", "NUMERIC")
+        for key in "a", "b":
+            c("HSET", key, "x", "x" * 40_000_000)
+        steps = "LOAD 1 @x APPLY @x AS y GROUPBY 1 @y REDUCE COUNT 0 AS n GROUPBY 1 @n"
+        check_equal(c("FT.AGGREGATE", "i", "*", *steps.split()), [1, [b"n", b"2"]])
+
+
 def test_rows_that_are_sent_for_a_cursor_take_only_their_own_memory():
     empty_texts = b"\x83\x80\x80\x01" + bytes(1 << 21)
     with Server() as server, server.client() as c:

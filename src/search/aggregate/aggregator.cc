@@ -158,7 +158,7 @@ void Aggregator::copy_inputs(Part& part, size_t at, const Object& object) {
     part.copy_ids.resize(part.rows.size() * inputs_.size());
   }
   json::Budget budget;
-  RowBudget copied;
+  RowBudget copied(*room_);
   for (size_t i = 0; i < inputs_.size(); ++i) {
     const Input& input = inputs_[i];
     if (!needs_copy(input, *part.segment, part.rows[at])) continue;
@@ -172,7 +172,7 @@ void Aggregator::copy_inputs(Part& part, size_t at, const Object& object) {
     }
     std::string bytes;
     put_datum(bytes, value);
-    copied.spend(bytes.size());
+    copied.spend_on_input(bytes.size());
     const size_t before = part.copies.size();
     part.copy_ids[at * inputs_.size() + i] = part.copies.insert(part.segment->term(bytes));
     if (part.copies.size() > before) room_->take(2 * (Terms::kBytesOfTerm + bytes.size()));
@@ -212,7 +212,7 @@ Content Aggregator::content_of(const Part& part, size_t at, const Object* object
   Content content =
       scan_.content_of(object, distance, [this](size_t bytes) { room_->take(bytes); });
   room_->give_back(bytes_of(content));
-  add_key_and_score(plan_.request, key_of(part, at), score_of(part, at), &content);
+  add_key_and_score(plan_.request, key_of(part, at), score_of(part, at), *room_, &content);
   room_->take(bytes_of(content));
   return content;
 }
@@ -234,11 +234,11 @@ void Aggregator::add_rows() {
     if (part.gone[at]) continue;
     ++matches_;
     row.values.resize(pipeline_->width());
-    RowBudget budget;
+    RowBudget budget(*room_);
     for (size_t i = 0; i < inputs_.size(); ++i) {
       Datum& value = row.values[inputs_[i].slot];
       read_input(part, at, i, &value);
-      budget.spend(bytes_of(value));
+      budget.spend_on_input(bytes_of(value));
     }
     const float distance = part.distances.empty() ? NAN : part.distances[at];
     row.origin.order = order_of_match(nearest, distance, score_of(part, at));

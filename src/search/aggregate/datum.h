@@ -2,7 +2,6 @@
 #pragma once
 
 #include <optional>
-#include <stdexcept>
 #include <string>
 #include <variant>
 #include <vector>
@@ -31,22 +30,6 @@ int compare(const Datum& a, const Datum& b, bool descending = false);
 
 size_t bytes_of(const Datum& datum);  // in memory
 size_t bytes_of(const Values& values);
-
-// A row is handled in one step. So this bounds both the values that the steps use of one key, and
-// what one stage computes for one row.
-class RowBudget {
- public:
-  // Throws std::length_error if that is too much.
-  void spend(size_t bytes) {
-    spent_ += bytes;
-    if (spent_ > kMostBytes) throw std::length_error("row");
-  }
-  size_t spent() const { return spent_; }
-
- private:
-  static constexpr size_t kMostBytes = 32 << 20;
-  size_t spent_ = 0;
-};
 
 void put_datum(std::string& out, const Datum& datum);
 Datum read_datum(Reader& in);

@@ -9,6 +9,7 @@
 
 #include "base/status.h"
 #include "search/aggregate/functions.h"
+#include "search/aggregate/room.h"
 
 namespace holdfast::search {
 

@@ -24,14 +24,14 @@ Datum typed(std::string text, json::Kind kind, const Field* field) {
   return is_number || kind == json::Kind::kBoolean ? as_datum(*number) : value;
 }
 
-void add_key_and_score(const Request& request, std::string_view key, double score,
+void add_key_and_score(const Request& request, std::string_view key, double score, Room& room,
                        Content* content) {
   Content first;
-  RowBudget budget;
+  RowBudget budget(room);
   if (request.with_scores) first.emplace_back(Aggregation::kScoreProperty, text_of(score));
   for (const Returned& field : request.returned) {
     if (field.identifier != Aggregation::kKeyProperty) continue;
-    budget.spend(key.size());
+    budget.spend_on_input(key.size());
     first.emplace_back(field.name, key);
   }
   content->insert(content->begin(), first.begin(), first.end());
@@ -61,7 +61,7 @@ void Merger::add_hit(Hit hit) {
   TableRow row;
   row.origin.order = order_of_match(results_.order.nearest, hit.rank.distance, hit.rank.score);
   is_sound_ = !std::isnan(row.origin.order);
-  add_key_and_score(plan_.request, hit.key, hit.rank.score, &hit.content);
+  add_key_and_score(plan_.request, hit.key, hit.rank.score, *room_, &hit.content);
   row.values.resize(pipeline_.width());
   for (size_t i = 0; i < plan_.inputs.size(); ++i) {
     const auto& [field, slot, is_declared] = plan_.inputs[i];

@@ -47,7 +47,7 @@ std::optional<size_t> place_of_field(const Definition& index, std::string_view i
 // The value of a key, which was `kind` there. `field` is null if the index does not have it.
 Datum typed(std::string text, json::Kind kind, const Field* field);
 // Throws std::length_error if the key is asked for so often that this would be huge.
-void add_key_and_score(const Request& request, std::string_view key, double score,
+void add_key_and_score(const Request& request, std::string_view key, double score, Room& room,
                        Content* content);
 // A step may name a field that is neither loaded nor indexed, but not one that all matches lack.
 Status check_properties(const Aggregation& plan, const std::vector<bool>& found, uint64_t matches);

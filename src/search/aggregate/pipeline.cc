@@ -150,8 +150,12 @@ bool Pipeline::ends_step() {
 // --- into a stage ---
 
 void Pipeline::add(size_t at, TableRow& row, const KeyOf& key) {
-  RowBudget budget;
-  work_ += bytes_of(row.values);
+  RowBudget budget(room_);
+  for (const Datum& value : row.values) {
+    const size_t bytes = bytes_of(value);
+    budget.allow_for(bytes);
+    work_ += bytes;
+  }
   if (run_steps(stages_[at], row.values, budget)) {
     ++kept_[at].arrived;
     stages_[at].groups ? add_to_group(at, row, key, budget) : keep(at, row, key);

@@ -46,4 +46,36 @@ class Room {
   std::optional<HeldMemory> held_;
 };
 
+// A row is handled in one step. So what is copied or computed for it may only be some tens of times
+// its largest value, and a short request cannot multiply a long value without end.
+class RowBudget {
+ public:
+  explicit RowBudget(Room& room) : room_(room) {}
+  ~RowBudget() { room_.give_back(taken_); }
+  RowBudget(const RowBudget&) = delete;
+  RowBudget& operator=(const RowBudget&) = delete;
+
+  // The row came with a value of this size.
+  void allow_for(size_t bytes) { most_ = std::max(most_, kUses * bytes); }
+  // Throws std::length_error if that is too much.
+  void spend(size_t bytes) {
+    spent_ += bytes;
+    if (spent_ <= kLeastBytes) return;
+    if (spent_ > most_) throw std::length_error("row");
+    taken_ += bytes;
+    room_.take(bytes);
+  }
+  void spend_on_input(size_t bytes) {
+    allow_for(bytes);
+    spend(bytes);
+  }
+  size_t spent() const { return spent_; }
+
+ private:
+  static constexpr size_t kLeastBytes = 32 << 20, kUses = 32;
+
+  Room& room_;
+  size_t most_ = 0, spent_ = 0, taken_ = 0;
+};
+
 }  // namespace holdfast::search
