@@ -11,6 +11,8 @@ Sections, all of them by default, in this order:
 volatile  engine mem beside Redis and Valkey without persistence
 durable   engine disk beside both with appendfsync always, Redis without persistence, engine rocks
 suite     all tests of redis-benchmark: engine disk beside both without persistence
+commands  the processor time of every command on data: engine mem beside both without persistence
+applications  BullMQ, Sidekiq, a session store, a rate limiter and a broadcast, beside both
 threads   processor time a command of the data thread and of the process, by threads.network
 gateway   a server asked through a gateway beside the same server asked directly
 spanning  requests over several shards beside their like on one slot
@@ -60,6 +62,8 @@ import tempfile
 
 from benchmark import rivals
 from benchmark.against import against, rollback
+from benchmark.applications import applications
+from benchmark.commands import commands
 from benchmark.copies import copies
 from benchmark.documents import add_document_options, documents
 from benchmark.few import few
@@ -81,10 +85,10 @@ from benchmark.threads import threads
 from benchmark.tls import tls
 from benchmark.wal import wal
 
-SECTIONS = {s.__name__: s for s in (volatile, durable, suite, threads, gateway, spanning,
-                                    replicated, restart, latency, memory, large, scrape, tls,
-                                    copies, wal, few, documents, queues, overload, rollback,
-                                    against, instructions)}
+SECTIONS = {s.__name__: s for s in (volatile, durable, suite, commands, applications, threads,
+                                    gateway, spanning, replicated, restart, latency, memory, large,
+                                    scrape, tls, copies, wal, few, documents, queues, overload,
+                                    rollback, against, instructions)}
 RUNS = {"large": 3, "few": 9, "queues": 1, "rollback": 11, "against": 11}  # of the others: 5
 
 

@@ -8,8 +8,9 @@
 //        [--wait REPLICAS]     each batch ends with WAIT, whose answer has to be at least that
 //        [--waitaof REPLICAS]  the same with WAITAOF, for the server's own file, too
 //        [--tls]               over TLS, whatever the server's certificate
-//   load [OPTION]... WORD...   sends this command instead of a test; see kRandom. With -t multi, it
-//                              is sent between MULTI and EXEC.
+//   load [OPTION]... WORD...   sends this command instead of a test, or several with a word ";"
+//                              between them; see kRandom, kClient and kHex. With -t multi, they are
+//                              sent between MULTI and EXEC.
 //
 // Prints a line of CSV under a head: requests per second, percentiles of the time that a batch
 // takes in milliseconds, and the share of one processor that this program used.
@@ -53,6 +54,10 @@ struct Options {
 
 // Stands for a number below -r, another one each time.
 constexpr std::string_view kRandom = "__rand_int__";
+// Stands for the number of the connection.
+constexpr std::string_view kClient = "__client__";
+// Begins a word that is given in hexadecimal, because an argument cannot have a zero byte.
+constexpr std::string_view kHex = "__hex__";
 
 Words command(const Options& options, const std::string& name) {
   const std::string any(kRandom), value(options.bytes, 'x');
@@ -94,20 +99,34 @@ std::string encoded(const Words& words) {
   return out;
 }
 
-// One request of the test. That of "multi" is a transaction of three writes, with five answers.
-std::string request_of(const Options& options) {
-  if (options.test == "ping_inline") return "PING\r\n";
-  std::string body = options.words.empty() ? "" : encoded(options.words);
-  if (options.test != "multi") return body.empty() ? encoded(command(options, options.test)) : body;
-  for (const char* name : {"set", "incr", "hset"}) {
-    if (options.words.empty()) body += encoded(command(options, name));
+std::string word_for(std::string word, int client) {
+  if (const size_t at = word.find(kClient); at != std::string::npos) {
+    word.replace(at, kClient.size(), std::to_string(client));
   }
-  return encoded({"MULTI"}) + body + encoded({"EXEC"});
+  if (!word.starts_with(kHex)) return word;
+  std::string bytes;
+  for (size_t at = kHex.size(); at < word.size(); at += 2) {
+    bytes += static_cast<char>(std::stoi(word.substr(at, 2), nullptr, 16));
+  }
+  return bytes;
 }
 
-int answers_of(const Options& options) {
-  if (options.test != "multi") return 1;
-  return options.words.empty() ? 5 : 3;
+// The commands of one request. That of the test "multi" is a transaction of three writes.
+std::vector<Words> commands_of(const Options& options, int client) {
+  std::vector<Words> commands(1);
+  for (const std::string& word : options.words) {
+    word == ";" ? (void)commands.emplace_back() : commands.back().push_back(word_for(word, client));
+  }
+  if (options.test != "multi") {
+    if (options.words.empty()) commands[0] = command(options, options.test);
+    return commands;
+  }
+  if (options.words.empty()) {
+    commands = {command(options, "set"), command(options, "incr"), command(options, "hset")};
+  }
+  commands.insert(commands.begin(), {"MULTI"});
+  commands.push_back({"EXEC"});
+  return commands;
 }
 
 // Counts whole answers in a stream that comes in pieces.
@@ -181,8 +200,13 @@ class Client {
 
   int fd() const { return fd_; }
 
-  void make_batch(const std::string& request, const Options& options) {
+  void make_batch(const std::vector<Words>& commands, const Options& options) {
+    std::string request;
+    for (const Words& words : commands) {
+      request += options.test == "ping_inline" ? "PING\r\n" : encoded(words);
+    }
     for (int i = 0; i < options.pipeline; ++i) batch_ += request;
+    answers_of_batch_ = options.pipeline * static_cast<int>(commands.size()) + (options.wait > 0);
     for (size_t at = 0; (at = batch_.find(kRandom, at)) != std::string::npos; ++at) {
       places_.push_back(at);
     }
@@ -199,7 +223,7 @@ class Client {
         batch_[place + digit] = static_cast<char>('0' + number % 10);
       }
     }
-    awaited_ = options.pipeline * answers_of(options) + (options.wait > 0);
+    awaited_ = answers_of_batch_;
     sent_ = Clock::now();
     for (std::string_view left = batch_; !left.empty();) {
       const ssize_t wrote = ssl_ == nullptr
@@ -234,7 +258,7 @@ class Client {
   std::string batch_;
   std::vector<size_t> places_;  // of random numbers in it
   Answers answers_;
-  int awaited_ = 0;
+  int answers_of_batch_ = 0, awaited_ = 0;
   Clock::time_point sent_;
 };
 
@@ -246,13 +270,12 @@ struct Outcome {
 
 Outcome run(const Options& options) {
   const int epoll = epoll_create1(0);
-  const std::string request = request_of(options);
   SSL_CTX* const tls = options.tls ? SSL_CTX_new(TLS_client_method()) : nullptr;
   std::vector<Client> clients;
   clients.reserve(static_cast<size_t>(options.clients));
   for (int i = 0; i < options.clients; ++i) {
     Client& client = clients.emplace_back(options.port, tls);
-    client.make_batch(request, options);
+    client.make_batch(commands_of(options, i), options);
     epoll_event event{};
     event.events = EPOLLIN;
     event.data.ptr = &client;

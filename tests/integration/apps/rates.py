@@ -1,9 +1,11 @@
 """Compares each application's rate of jobs on a cluster of three shards with that on a group, both
-through a lone gateway. It needs a quiet machine, and takes about 100 s.
+through a lone gateway. It needs a quiet machine, and takes about 100 s. With --port, it prints the
+rates at those servers instead.
 
 Usage, in tests/integration: /usr/bin/python3 -m apps.rates [OPTION]... [NAME]...
 """
 import argparse
+import contextlib
 import statistics
 import time
 
@@ -20,7 +22,7 @@ def rate(application, jobs):
 
 
 def compare(pair, turns, seconds):
-    """Gives the two rates of each turn. The shapes take turns at going first."""
+    """Gives the rates of each turn. The shapes take turns at going first."""
     do_new_jobs(pair, "the first jobs")
     finish(pair)
     jobs = 10
@@ -34,14 +36,25 @@ def compare(pair, turns, seconds):
         check_equal(each.errors, [], f"errors of {each.name}")
 
 
+def compare_servers(args):
+    for name in args.names:
+        with contextlib.ExitStack() as stack:
+            each = [stack.enter_context(Application(name, port, 0, 0)) for port in args.port]
+            turns = list(compare(each, args.turns, args.seconds))
+        print(name, *(f"{statistics.median(rates):.0f}" for rates in zip(*turns)))
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--turns", type=int, default=7)
     parser.add_argument("--seconds", type=float, default=0.5, help="of one run")
     parser.add_argument("--database", type=int, help="of all; by default each has its own")
+    parser.add_argument("--port", type=int, action="append", help="of a server that is running")
     parser.add_argument("names", nargs="*", default=APPLICATIONS, help=", ".join(APPLICATIONS))
     args = parser.parse_args()
     need_packages()
+    if args.port:
+        return compare_servers(args)
     with doors_of(GroupDoors) as group, doors_of(ClusterDoors) as cluster:
         print("medians     group/s cluster/s  ratio (least, most)")
         for own, name in enumerate(args.names, 1):
