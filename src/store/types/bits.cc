@@ -6,6 +6,7 @@
 #include <cstring>
 
 #include "base/assert.h"
+#include "base/wide_registers.h"
 
 namespace holdfast {
 namespace {
@@ -26,17 +27,75 @@ uint8_t mask_of(uint64_t byte, uint64_t from, uint64_t to) {
   return mask;
 }
 
-// out[i] = op(out[i], operand[i]), 8 bytes a step.
+// The compiler makes two narrower vectors of this where the processor needs that. It is passed
+// only by reference, because the calling convention would differ.
+using Block = uint64_t __attribute__((vector_size(32), aligned(1), may_alias));
+
+const Block& block_at(const char* bytes) { return *reinterpret_cast<const Block*>(bytes); }
+
+// Calls op(out[i], operand[i]), which changes the first, for blocks and then for single bytes.
 template <typename Op>
 void combine_into(std::string* out, std::string_view operand, Op op) {
-  size_t i = 0;
-  for (; i + 8 <= operand.size(); i += 8) {
-    const uint64_t word = op(word_at(out->data() + i), word_at(operand.data() + i));
-    std::memcpy(out->data() + i, &word, sizeof word);
+  with_wide_registers([to = out->data(), operand, op] {
+    size_t i = 0;
+    for (; i + sizeof(Block) <= operand.size(); i += sizeof(Block)) {
+      Block a = block_at(to + i), b = block_at(&operand[i]);
+      op(a, b);
+      std::memcpy(to + i, &a, sizeof a);
+    }
+    for (; i < operand.size(); ++i) op(to[i], operand[i]);
+  });
+}
+
+constexpr auto kAndBits = [](auto& a, const auto& b) { a &= b; };
+constexpr auto kOrBits = [](auto& a, const auto& b) { a |= b; };
+constexpr auto kXorBits = [](auto& a, const auto& b) { a ^= b; };
+constexpr auto kClearBits = [](auto& a, const auto& b) { a &= a ^ b; };
+
+uint64_t ones_in(const Block& block) {
+  return std::popcount(block[0]) + std::popcount(block[1]) + std::popcount(block[2]) +
+         std::popcount(block[3]);
+}
+
+// Adds two bits to each bit of `sum`.
+void add_bits(Block& sum, const Block& a, const Block& b, Block& carry) {
+  const Block odd = sum ^ a;
+  carry = (sum & a) | (odd & b);
+  sum = odd ^ b;
+}
+
+// Harley and Seal's method, as in Mula, Kurz and Lemire, "Faster population counts", 2018: eight
+// blocks are added bit by bit, and only the last carry is counted.
+constexpr size_t kCountedAtOnce = 8 * sizeof(Block);
+
+uint64_t count_in_blocks(const char* at, const char* end) {
+  Block ones = {}, twos = {}, fours = {};
+  uint64_t eights = 0;
+  for (; at != end; at += kCountedAtOnce) {
+    Block two[2], four[2], eight;
+#pragma GCC unroll 2
+    for (size_t half = 0; half < 2; ++half) {
+      const char* from = at + half * 4 * sizeof(Block);
+      add_bits(ones, block_at(from), block_at(from + sizeof(Block)), two[0]);
+      add_bits(ones, block_at(from + 2 * sizeof(Block)), block_at(from + 3 * sizeof(Block)),
+               two[1]);
+      add_bits(twos, two[0], two[1], four[half]);
+    }
+    add_bits(fours, four[0], four[1], eight);
+    eights += ones_in(eight);
   }
-  for (; i < operand.size(); ++i) {
-    (*out)[i] = static_cast<char>(op(byte_of(*out, i), byte_of(operand, i)));
+  return 8 * eights + 4 * ones_in(fours) + 2 * ones_in(twos) + ones_in(ones);
+}
+
+// The first place from `at` on, in steps of four blocks, where not all words are `word`.
+uint64_t skip_blocks(std::string_view bytes, uint64_t at, uint64_t word) {
+  for (; at + 4 * sizeof(Block) <= bytes.size(); at += 4 * sizeof(Block)) {
+    Block other = {};
+#pragma GCC unroll 4
+    for (size_t i = 0; i < 4; ++i) other |= block_at(&bytes[at + i * sizeof(Block)]) ^ word;
+    if ((other[0] | other[1] | other[2] | other[3]) != 0) break;
   }
+  return at;
 }
 
 using Wide = __int128;
@@ -81,8 +140,9 @@ bool fit(Wide value, BitField field, Overflow policy, int64_t* out) {
 }  // namespace
 
 uint64_t count_ones(std::string_view bytes) {
-  uint64_t ones = 0;
-  size_t i = 0;
+  size_t i = bytes.size() - bytes.size() % kCountedAtOnce;
+  uint64_t ones =
+      with_wide_registers([&] { return count_in_blocks(bytes.data(), bytes.data() + i); });
   for (; i + 8 <= bytes.size(); i += 8) {
     ones += static_cast<uint64_t>(std::popcount(word_at(bytes.data() + i)));
   }
@@ -110,6 +170,10 @@ int64_t find_bit(std::string_view bytes, bool value, uint64_t from, uint64_t to)
   uint8_t mask = mask_of(byte, from, to);
   while (((byte_of(bytes, byte) ^ without) & mask) == 0) {
     if (++byte > last) return -1;
+    if (byte == (from >> 3) + 1) {
+      byte = with_wide_registers(
+          [&] { return skip_blocks(bytes.substr(0, last), byte, word_without); });
+    }
     while (byte + 8 <= last && word_at(bytes.data() + byte) == word_without) byte += 8;
     mask = mask_of(byte, from, to);
   }
@@ -126,11 +190,12 @@ std::string combine_with_others(BitOp op, std::span<const std::string_view> oper
   out.resize(std::max(out.size(), others.size()));
   others.resize(out.size());
   if (op == BitOp::kDiff) {
-    combine_into(&out, others, [](uint64_t a, uint64_t b) { return a & ~b; });
+    combine_into(&out, others, kClearBits);
   } else if (op == BitOp::kDiff1) {
-    combine_into(&out, others, [](uint64_t a, uint64_t b) { return ~a & b; });
+    combine_into(&others, out, kClearBits);
+    return others;
   } else {
-    combine_into(&out, others, [](uint64_t a, uint64_t b) { return a & b; });
+    combine_into(&out, others, kAndBits);
   }
   return out;
 }
@@ -141,11 +206,11 @@ std::string in_exactly_one(std::span<const std::string_view> operands) {
   for (const std::string_view operand : operands) {
     std::string again = once;
     again.resize(operand.size());
-    combine_into(&again, operand, [](uint64_t a, uint64_t b) { return a & b; });
-    combine_into(&more, again, [](uint64_t a, uint64_t b) { return a | b; });
-    combine_into(&once, operand, [](uint64_t a, uint64_t b) { return a | b; });
+    combine_into(&again, operand, kAndBits);
+    combine_into(&more, again, kOrBits);
+    combine_into(&once, operand, kOrBits);
   }
-  combine_into(&any, more, [](uint64_t a, uint64_t b) { return a & ~b; });
+  combine_into(&any, more, kClearBits);
   return any;
 }
 
@@ -157,22 +222,22 @@ std::string combine_bits(BitOp op, std::span<const std::string_view> operands) {
   std::string out(operands[0]);
   if (op == BitOp::kNot) {
     HF_ASSERT(operands.size() == 1);
-    combine_into(&out, operands[0], [](uint64_t a, uint64_t) { return ~a; });
+    combine_into(&out, operands[0], [](auto& a, const auto&) { a ^= -1; });
     return out;
   }
   for (const std::string_view operand : operands.subspan(1)) {
     if (operand.size() > out.size()) out.resize(operand.size(), '\0');
     switch (op) {
       case BitOp::kAnd:
-        combine_into(&out, operand, [](uint64_t a, uint64_t b) { return a & b; });
+        combine_into(&out, operand, kAndBits);
         // The rest meets zeros; to OR and XOR those change nothing.
         std::fill(out.begin() + static_cast<ptrdiff_t>(operand.size()), out.end(), '\0');
         break;
       case BitOp::kOr:
-        combine_into(&out, operand, [](uint64_t a, uint64_t b) { return a | b; });
+        combine_into(&out, operand, kOrBits);
         break;
       default:
-        combine_into(&out, operand, [](uint64_t a, uint64_t b) { return a ^ b; });
+        combine_into(&out, operand, kXorBits);
         break;
     }
   }

@@ -3,7 +3,9 @@
 
 #include <bit>
 #include <cmath>
+#include <cstring>
 #include <limits>
+#include <numeric>
 
 #include "base/assert.h"
 #include "base/codec.h"
@@ -79,6 +81,89 @@ void set_dense_register(std::string* value, uint32_t index, uint8_t rank) {
   if (shift <= 2) return;
   at[1] = static_cast<char>((static_cast<unsigned char>(at[1]) & ~(0x3fU >> (8 - shift))) |
                             rank >> (8 - shift));
+}
+
+// The vectors have 16 bytes, which every processor that Holdfast runs on can shuffle and compare.
+using Ranks = uint8_t __attribute__((vector_size(16)));
+using Quads = uint32_t __attribute__((vector_size(16)));  // four registers in each word
+constexpr size_t kPackedRanks = 12;                       // bytes of a dense value
+
+Ranks ranks_at(const void* bytes) {
+  Ranks ranks;
+  std::memcpy(&ranks, bytes, sizeof ranks);
+  return ranks;
+}
+
+// Each load begins four bytes early, in the header if need be, so that none goes beyond the end.
+void merge_dense(std::string_view value, Registers* registers) {
+  const char* from = &value[kHeaderBytes - (sizeof(Ranks) - kPackedRanks)];
+  for (size_t i = 0; i < kRegisters; i += sizeof(Ranks), from += kPackedRanks) {
+    const Ranks in = ranks_at(from);
+    const auto bits = std::bit_cast<Quads>(
+        __builtin_shufflevector(in, in, 4, 5, 6, 6, 7, 8, 9, 9, 10, 11, 12, 12, 13, 14, 15, 15));
+    const auto ranks = std::bit_cast<Ranks>((bits & 0x3f) | (bits << 2 & 0x3f00) |
+                                            (bits << 4 & 0x3f0000) | (bits << 6 & 0x3f000000));
+    const Ranks before = ranks_at(&(*registers)[i]);
+    const Ranks higher = ranks > before ? ranks : before;
+    std::memcpy(&(*registers)[i], &higher, sizeof higher);
+  }
+}
+
+// The header stays, but for its encoding.
+void write_dense(const Registers& registers, std::string* value) {
+  (*value)[kEncodingAt] = kDense;
+  value->resize(kDenseBytes);
+  char* to = &(*value)[kHeaderBytes];
+  for (size_t i = 0; i < kRegisters; i += sizeof(Ranks), to += kPackedRanks) {
+    const auto ranks = std::bit_cast<Quads>(ranks_at(&registers[i]));
+    const auto bits = std::bit_cast<Ranks>((ranks & 0x3f) | (ranks >> 2 & 0xfc0) |
+                                           (ranks >> 4 & 0x3f000) | (ranks >> 6 & 0xfc0000));
+    const Ranks out =
+        __builtin_shufflevector(bits, bits, 0, 1, 2, 4, 5, 6, 8, 9, 10, 12, 13, 14, 3, 3, 3, 3);
+    std::memcpy(to, &out, kPackedRanks);
+  }
+}
+
+// Calls visit(first register, run) for each run. False when they are damaged.
+template <typename Visit>
+bool visit_runs(std::string_view value, const Visit& visit) {
+  uint32_t index = 0;
+  for (size_t at = kHeaderBytes; at < value.size();) {
+    const Run run = run_at(value, at);
+    if (run.length > kRegisters - index) return false;
+    visit(index, run);
+    index += run.length;
+    at += run.size;
+  }
+  return index == kRegisters;
+}
+
+using RankCounts = std::array<uint32_t, 64>;  // how many registers have each rank
+
+// Ranks above 20 are rare, so a pass of vector comparisons for each rank is faster than counting
+// the registers one by one.
+RankCounts count_ranks(const Registers& registers) {
+  constexpr size_t kRanksInPass = 4, kSummed = 128 * sizeof(Ranks);  // A byte holds each sum.
+  RankCounts counts{};
+  for (size_t part = 0; part < kRegisters; part += kSummed) {
+    size_t left = kSummed;
+    for (uint8_t rank = 0; left > 0; rank += kRanksInPass) {
+      HF_ASSERT(rank < counts.size());
+      Ranks sums[kRanksInPass] = {};
+      for (size_t i = part; i < part + kSummed; i += sizeof(Ranks)) {
+        const Ranks above = ranks_at(&registers[i]) - rank;
+#pragma GCC unroll 4
+        for (uint8_t j = 0; j < kRanksInPass; ++j) sums[j] -= std::bit_cast<Ranks>(above == j);
+      }
+      for (size_t j = 0; j < kRanksInPass; ++j) {
+        const auto lanes = std::bit_cast<std::array<uint8_t, sizeof(Ranks)>>(sums[j]);
+        const uint32_t found = std::accumulate(lanes.begin(), lanes.end(), 0U);
+        counts[rank + j] += found;
+        left -= found;
+      }
+    }
+  }
+  return counts;
 }
 
 // Joins neighbouring runs of the same value around `from`, as far as Redis looks.
@@ -157,6 +242,16 @@ double tau(double x) {
   return z / 3;
 }
 
+uint64_t estimate_from(const RankCounts& counts) {
+  constexpr double kAlphaInfinity = 0.721347520444481703680;
+  constexpr double kCount = kRegisters;
+  double z = kCount * tau((kCount - counts[kRankBits + 1]) / kCount);
+  for (size_t j = kRankBits; j >= 1; --j) z = (z + counts[j]) * 0.5;
+  z += kCount * sigma(counts[0] / kCount);
+  return static_cast<uint64_t>(
+      std::llroundl(static_cast<long double>(kAlphaInfinity * kCount * kCount / z)));
+}
+
 }  // namespace
 
 std::string empty() {
@@ -207,33 +302,34 @@ bool make_dense(std::string* value) {
   if (dense(*value)) return true;
   Registers registers{};
   if (!merge(*value, &registers)) return false;
-  value->resize(kHeaderBytes);
-  (*value)[kEncodingAt] = kDense;
-  value->resize(kDenseBytes);
-  for (uint32_t i = 0; i < kRegisters; ++i) {
-    if (registers[i] > 0) set_dense_register(value, i, registers[i]);
-  }
+  write_dense(registers, value);
   return true;
 }
 
 bool merge(std::string_view value, Registers* registers) {
   if (dense(value)) {
-    for (uint32_t i = 0; i < kRegisters; ++i) {
-      (*registers)[i] = std::max((*registers)[i], dense_register(value, i));
-    }
+    merge_dense(value, registers);
     return true;
   }
-  uint32_t index = 0;
-  for (size_t at = kHeaderBytes; at < value.size();) {
-    const Run run = run_at(value, at);
-    if (run.length > kRegisters - index) return false;
-    for (uint32_t i = 0; i < run.length && !run.zeros(); ++i) {
-      (*registers)[index + i] = std::max((*registers)[index + i], run.rank);
+  return visit_runs(value, [registers](uint32_t first, const Run& run) {
+    for (uint32_t i = first; i < first + run.length && !run.zeros(); ++i) {
+      (*registers)[i] = std::max((*registers)[i], run.rank);
     }
-    index += run.length;
-    at += run.size;
+  });
+}
+
+bool raise_all(std::string* value, const Registers& registers, uint64_t sparse_max_bytes) {
+  for (uint32_t word = 0; word < kRegisters && !dense(*value); word += sizeof(uint64_t)) {
+    if (load_fixed<uint64_t>(reinterpret_cast<const char*>(&registers[word])) == 0) continue;
+    for (uint32_t i = word; i < word + sizeof(uint64_t); ++i) {
+      bool changed = false;
+      if (registers[i] != 0 && !raise(value, {i, registers[i]}, sparse_max_bytes, &changed)) {
+        return false;
+      }
+    }
   }
-  return index == kRegisters;
+  if (dense(*value)) write_dense(registers, value);
+  return true;
 }
 
 std::string decode_runs(std::string_view value) {
@@ -252,16 +348,20 @@ std::string decode_runs(std::string_view value) {
   return out;
 }
 
-uint64_t estimate(const Registers& registers) {
-  constexpr double kAlphaInfinity = 0.721347520444481703680;
-  constexpr double kCount = kRegisters;
-  std::array<int, 64> histogram{};
-  for (const uint8_t rank : registers) ++histogram[rank];
-  double z = kCount * tau((kCount - histogram[kRankBits + 1]) / kCount);
-  for (size_t j = kRankBits; j >= 1; --j) z = (z + histogram[j]) * 0.5;
-  z += kCount * sigma(histogram[0] / kCount);
-  return static_cast<uint64_t>(
-      std::llroundl(static_cast<long double>(kAlphaInfinity * kCount * kCount / z)));
+uint64_t estimate(const Registers& registers) { return estimate_from(count_ranks(registers)); }
+
+bool estimate(std::string_view value, uint64_t* count) {
+  RankCounts counts{};
+  if (dense(value)) {
+    Registers registers{};
+    merge_dense(value, &registers);
+    counts = count_ranks(registers);
+  } else if (!visit_runs(value,
+                         [&](uint32_t, const Run& run) { counts[run.rank] += run.length; })) {
+    return false;
+  }
+  *count = estimate_from(counts);
+  return true;
 }
 
 bool stored_count(std::string_view value, uint64_t* count) {

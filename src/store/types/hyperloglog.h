@@ -59,10 +59,15 @@ Patch raised_dense(std::string_view value, Place place);
 bool make_dense(std::string* value);
 // Raises `registers` to those of the value.
 bool merge(std::string_view value, Registers* registers);
+// Raises the value to the registers, as raise() would one by one. REQUIRES: none of its own is
+// higher.
+bool raise_all(std::string* value, const Registers& registers, uint64_t sparse_max_bytes);
 // The runs of a sparse one as "z:12 Z:1000 v:3,1", as PFDEBUG DECODE shows them.
 std::string decode_runs(std::string_view value);
 
 uint64_t estimate(const Registers& registers);
+// The same of a value's registers. False when its runs are damaged.
+bool estimate(std::string_view value, uint64_t* count);
 // The stored estimate; false when it is out of date.
 bool stored_count(std::string_view value, uint64_t* count);
 // The eight bytes of `count`.

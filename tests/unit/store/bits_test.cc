@@ -126,13 +126,27 @@ TEST_CASE("bits: finding, in random strings and in long runs") {
   }
 }
 
+TEST_CASE("bits: counting and finding in strings of many vectors") {
+  SeededRandom random(5);
+  for (int i = 0; i < 400; ++i) {
+    const size_t size = 100 + random.below(1500);
+    const bool value = i % 2 == 0;
+    const std::string mixed = random_bytes(random, size);
+    const std::string run = sparse_bytes(random, size, value ? '\0' : '\xff');
+    const uint64_t from = random.below(300), to = size * 8 - 1 - random.below(300);
+    REQUIRE(count_ones(mixed, from, to) == slow_count(mixed, from, to));
+    REQUIRE(count_ones(run, from, to) == slow_count(run, from, to));
+    REQUIRE(find_bit(run, value, from, to) == slow_find(run, value, from, to));
+  }
+}
+
 TEST_CASE("bits: combining operands of different lengths") {
   SeededRandom random(3);
   for (int i = 0; i < 2000; ++i) {
     const auto op = static_cast<BitOp>(random.next() % 8);
     const size_t least = needs_others(op) ? 2 : 1;
     std::vector<std::string> operands(op == BitOp::kNot ? 1 : least + random.next() % 4);
-    for (std::string& operand : operands) operand = random_bytes(random, random.next() % 30);
+    for (std::string& operand : operands) operand = random_bytes(random, random.next() % 100);
     const std::vector<std::string_view> views(operands.begin(), operands.end());
     REQUIRE(combine_bits(op, views) == slow_combine(op, operands));
   }

@@ -47,6 +47,31 @@ TEST_CASE("hyperloglog: sparse and dense hold the same registers, and estimate w
   CHECK(hll::dense(sparse));
 }
 
+TEST_CASE("hyperloglog: all registers at once are as those that are raised one by one") {
+  SeededRandom random(2);
+  for (const uint64_t raises : {0, 30, 900, 40'000}) {
+    for (const uint64_t most_rank : {20, 51}) {
+      std::string slow = hll::empty(), fast = hll::empty();
+      hll::Registers registers{}, read{};
+      for (uint64_t i = 0; i < raises; ++i) {
+        registers[random.below(hll::kRegisters)] =
+            static_cast<uint8_t>(1 + random.below(most_rank));
+      }
+      for (uint32_t i = 0; i < hll::kRegisters; ++i) {
+        bool raised = false;
+        if (registers[i] != 0) REQUIRE(hll::raise(&slow, {i, registers[i]}, 3000, &raised));
+      }
+      REQUIRE(hll::raise_all(&fast, registers, 3000));
+      REQUIRE(fast == slow);
+      REQUIRE(hll::merge(fast, &read));
+      CHECK((read == registers));
+      uint64_t count = 0;
+      REQUIRE(hll::estimate(fast, &count));
+      CHECK(count == hll::estimate(registers));
+    }
+  }
+}
+
 TEST_CASE("hyperloglog: damaged runs are told and never followed") {
   SeededRandom random(1);
   int damaged = 0;

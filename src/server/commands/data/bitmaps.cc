@@ -206,6 +206,7 @@ bool read_overflow(CommandContext& c, size_t i, Overflow* overflow) {
 // GET type offset | SET type offset value | INCRBY type offset by | OVERFLOW policy ...
 bool read_field_ops(CommandContext& c, std::vector<FieldOp>* ops) {
   Overflow overflow = Overflow::kWrap;
+  ops->reserve(c.argc() / 3);
   for (size_t i = 2; i < c.argc();) {
     const size_t left = c.argc() - i - 1;
     if (c.is(i, "OVERFLOW") && left >= 1) {
@@ -233,9 +234,8 @@ bool read_field_ops(CommandContext& c, std::vector<FieldOp>* ops) {
 
 // Runs one write; the reply is the old value (SET), the new one (INCRBY), or nil on overflow.
 enum class FieldWrite : uint8_t { kRefused, kSame, kChanged };
-FieldWrite run_field_write(CommandContext& c, const KeyRef& key, const FieldOp& op) {
-  IntScratch scratch;
-  const std::string_view value = string_of(c.find_write(key), scratch);
+FieldWrite run_field_write(CommandContext& c, const KeyRef& key, std::string_view value,
+                           const FieldOp& op) {
   const int64_t old = read_field(value, op.offset, op.field);
   int64_t fresh;
   const bool fits = op.kind == FieldOp::kSet
@@ -257,12 +257,14 @@ void run_field_ops(CommandContext& c, const KeyRef& key, const std::vector<Field
                    bool grown) {
   bool changed = false;
   c.reply.array(ops.size());
+  IntScratch scratch;
+  std::string_view value = string_of(c.find_write(key), scratch);
   for (const FieldOp& op : ops) {
     if (op.kind == FieldOp::kGet) {
-      IntScratch scratch;
-      c.reply.integer(read_field(string_of(c.find_write(key), scratch), op.offset, op.field));
+      c.reply.integer(read_field(value, op.offset, op.field));
     } else {
-      const FieldWrite result = run_field_write(c, key, op);
+      const FieldWrite result = run_field_write(c, key, value, op);
+      if (result == FieldWrite::kChanged) value = string_of(c.find_write(key), scratch);
       changed |= result == FieldWrite::kChanged || (grown && result == FieldWrite::kSame);
     }
   }

@@ -99,9 +99,9 @@ bool merge_keys(CommandContext& c, size_t from, hll::Registers* registers, bool*
 }
 
 void pfcount_command(CommandContext& c) {
-  hll::Registers registers{};
-  bool any_dense = false;
   if (c.argc() > 2) {
+    hll::Registers registers{};
+    bool any_dense = false;
     if (!merge_keys(c, 1, &registers, &any_dense)) return;
     c.reply.integer(static_cast<int64_t>(hll::estimate(registers)));
     return;
@@ -113,8 +113,7 @@ void pfcount_command(CommandContext& c) {
   if (!value_of(c, object, scratch, &value)) return;
   uint64_t count = 0;
   if (object != nullptr && !hll::stored_count(value, &count)) {
-    if (!hll::merge(value, &registers)) return c.fail(kDamaged);
-    count = hll::estimate(registers);
+    if (!hll::estimate(value, &count)) return c.fail(kDamaged);
     const bool may_write = !c.shard().failed() && c.shard().serves();
     if (may_write) c.write_range(key, hll::kCountAt, hll::count_bytes(count));
   }
@@ -129,13 +128,10 @@ void pfmerge_command(CommandContext& c) {
   const Object* object = c.find_write(key);
   IntScratch scratch;
   std::string value = object == nullptr ? hll::empty() : std::string(object->string(scratch));
-  bool ok = !dense || hll::make_dense(&value);
-  for (uint32_t i = 0; i < hll::kRegisters && ok; ++i) {
-    bool raised = false;
-    if (registers[i] == 0) continue;
-    ok = hll::raise(&value, {i, registers[i]}, c.options().hll_sparse_max_bytes, &raised);
+  if ((dense && !hll::make_dense(&value)) ||
+      !hll::raise_all(&value, registers, c.options().hll_sparse_max_bytes)) {
+    return c.fail(kDamaged);
   }
-  if (!ok) return c.fail(kDamaged);
   hll::mark_outdated(&value);
   hll_put(c, key, value);
   c.notify(NotifyClass::kString, "pfadd", key);
