@@ -3,6 +3,7 @@
 
 #include <cctype>
 #include <cerrno>
+#include <charconv>
 #include <cmath>
 #include <cstdio>
 #include <cstdlib>
@@ -30,7 +31,12 @@ bool parse_long_double(std::string_view text, long double* out) {
 
 std::string format_long_double(long double value) {
   char text[kMaxFloatText + 32];
-  int size = std::snprintf(text, sizeof text, "%.17Lf", value);
+  // A value that a double holds has the same digits there, which are found much sooner.
+  const auto narrow = static_cast<double>(value);
+  ptrdiff_t size =
+      narrow == value
+          ? std::to_chars(text, std::end(text), narrow, std::chars_format::fixed, 17).ptr - text
+          : std::snprintf(text, sizeof text, "%.17Lf", value);
   while (text[size - 1] == '0') --size;
   if (text[size - 1] == '.') --size;
   const std::string_view trimmed(text, static_cast<size_t>(size));

@@ -5,7 +5,7 @@
 
 namespace holdfast {
 
-bool parse_int64(std::string_view text, int64_t* out) {
+bool parse_int64_digits(std::string_view text, int64_t* out) {
   if (text.empty() || text.size() > 20) return false;
   const size_t digits = text[0] == '-' ? 1 : 0;
   if (text.size() == digits) return false;

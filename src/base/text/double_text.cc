@@ -1,6 +1,7 @@
 // See double_text.h.
 #include "base/text/double_text.h"
 
+#include <algorithm>
 #include <cctype>
 #include <cerrno>
 #include <charconv>
@@ -9,6 +10,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <string>
+#include <utility>
 
 namespace holdfast {
 namespace {
@@ -23,10 +25,42 @@ struct Decimal {
   int exponent = 0;
 };
 
+// A double tells apart all decimals of so many digits, and holds each power of ten up to 10^22.
+constexpr size_t kExactDigits = 15;
+
+// Most numbers that people store have few digits, and integers are enough for those.
+bool find_short_decimal(double value, Decimal* d) {
+  constexpr double kScale = 1e6, kBelow = 1e9;
+  if (value >= kBelow) return false;
+  auto scaled = static_cast<int64_t>(std::nearbyint(value * kScale));
+  if (static_cast<double>(scaled) / kScale != value) return false;
+  for (d->exponent = -6; scaled % 10 == 0; scaled /= 10) ++d->exponent;
+  const char* end = std::to_chars(d->digits, std::end(d->digits), scaled).ptr;
+  d->count = static_cast<int>(end - d->digits);
+  return true;
+}
+
+// Digits with at most one point among them. One division of exact numbers rounds correctly.
+bool parse_short_decimal(std::string_view text, double* out) {
+  if (text.size() > kExactDigits || text == ".") return false;
+  int64_t digits = 0, scale = 0;
+  for (const char c : text) {
+    if (c >= '0' && c <= '9') {
+      digits = digits * 10 + (c - '0');
+      scale *= 10;
+    } else if (c != '.' || std::exchange(scale, 1) != 0) {
+      return false;
+    }
+  }
+  *out = static_cast<double>(digits) / static_cast<double>(std::max<int64_t>(scale, 1));
+  return true;
+}
+
 Decimal decimal_of(double value) {
+  Decimal d;
+  if (find_short_decimal(value, &d)) return d;
   char text[kMaxDoubleText];
   const auto end = std::to_chars(text, text + sizeof text, value, std::chars_format::scientific);
-  Decimal d;
   const char* p = text;
   for (; *p != 'e'; ++p) {
     if (*p != '.') d.digits[d.count++] = *p;
@@ -89,7 +123,9 @@ std::string_view format_double(double value, char* out) {
 }
 
 bool parse_double(std::string_view text, double* out) {
-  if (text.empty() || std::isspace(static_cast<unsigned char>(text[0])) != 0) return false;
+  if (text.empty()) return false;
+  if (parse_short_decimal(text, out)) return true;
+  if (std::isspace(static_cast<unsigned char>(text[0])) != 0) return false;
   // The common case needs no terminator behind the text and no locale.
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), *out);
   if (error == std::errc() && end == text.data() + text.size()) return !std::isnan(*out);

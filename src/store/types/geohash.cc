@@ -55,10 +55,10 @@ Cell cell_of(const GeoPoint& point, int step, double max_latitude = kGeoMaxLatit
 }
 
 Area area_of(const Cell& cell) {
-  const double cells = std::ldexp(1.0, cell.step);
+  const double share = 1 / static_cast<double>(uint64_t{1} << cell.step);  // exact
   const double y = gather(cell.bits);
   const double x = gather(cell.bits >> 1);
-  const auto place = [cells](double max, double i) { return -max + i / cells * (2 * max); };
+  const auto place = [share](double max, double i) { return -max + i * share * (2 * max); };
   return {{place(kGeoMaxLongitude, x), place(kGeoMaxLatitude, y)},
           {place(kGeoMaxLongitude, x + 1), place(kGeoMaxLatitude, y + 1)}};
 }
@@ -234,6 +234,8 @@ bool GeoShape::contains(const GeoPoint& point, double* distance) const {
     return is_within(polygon, point);
   }
   if (!is_box) {
+    // The latitude alone rules out many points, without trigonometry. A meter allows for rounding.
+    if (latitude_distance(point.latitude, center.latitude) > radius * unit + 1) return false;
     *distance = geo_distance(center, point);
     return *distance <= radius * unit;
   }

@@ -4,6 +4,7 @@
 #include <doctest/doctest.h>
 
 #include <cmath>
+#include <cstdlib>
 #include <cstring>
 #include <limits>
 #include <string>
@@ -59,10 +60,25 @@ TEST_CASE("double text: every number reads back as itself") {
   }
 }
 
+TEST_CASE("double text: a short decimal is read as the C library reads it, and keeps its digits") {
+  SeededRandom random(2);
+  for (int i = 0; i < 20000; ++i) {
+    std::string text = std::to_string(random.below(uint64_t{1} << random.below(30))) + ".";
+    for (uint64_t digits = random.below(6); digits > 0; --digits) {
+      text += std::to_string(random.below(10));
+    }
+    text += std::to_string(1 + random.below(9));
+    double value = 0;
+    REQUIRE(parse_double(text, &value));
+    REQUIRE(value == std::strtod(text.c_str(), nullptr));
+    REQUIRE(text_of(value) == text);
+  }
+}
+
 TEST_CASE("double text: what is taken") {
   double value = 0;
   for (const char* bad : {"", " 1", "1 ", "x", "1x", "nan", "-nan", "1e", "--1", "\t1", "1e400",
-                          "-1e400", "1e-400"}) {
+                          "-1e400", "1e-400", ".", "1.2.3"}) {
     CAPTURE(bad);
     CHECK(!parse_double(bad, &value));
   }
