@@ -7,47 +7,15 @@
 
 namespace holdfast::search {
 
-std::string_view Terms::text(Id id) const {
-  const uint32_t begin = id == 0 ? 0 : terms_[id - 1].text_end;
-  return std::string_view(texts_).substr(begin, terms_[id].text_end - begin);
-}
-
-// Where the term is, or would be. REQUIRES: the table has a free place.
-size_t Terms::place_of(const Key& key) const {
-  const auto hash = static_cast<uint32_t>(key.hash);
-  for (size_t place = hash;; ++place) {
-    place &= table_.size() - 1;
-    const Id taken = table_[place];
-    if (taken == 0 || (terms_[taken - 1].hash == hash && text(taken - 1) == key.text)) return place;
-  }
-}
-
-std::optional<Terms::Id> Terms::find(const Key& key) const {
-  const Id taken = table_.empty() ? 0 : table_[place_of(key)];
-  return taken == 0 ? std::nullopt : std::optional(taken - 1);
-}
-
 Terms::Id Terms::insert(const Key& key) {
-  if (2 * terms_.size() >= table_.size()) {
-    table_.assign(std::max<size_t>(8, 2 * table_.size()), 0);
-    for (Id id = 0; id < terms_.size(); ++id) {
-      size_t place = terms_[id].hash;  // All terms differ, so none is compared.
-      while (table_[place &= table_.size() - 1] != 0) ++place;
-      table_[place] = id + 1;
-    }
-  }
-  Id& taken = table_[place_of(key)];
-  if (taken == 0) {
-    texts_.append(key.text);
-    terms_.push_back({{}, static_cast<uint32_t>(texts_.size()), static_cast<uint32_t>(key.hash)});
-    taken = static_cast<Id>(terms_.size());
-  }
-  return taken - 1;
+  const Id id = names_.insert(key);
+  if (id == rows_.size()) rows_.emplace_back();
+  return id;
 }
 
 void Terms::shrink() {
-  if (terms_.capacity() > terms_.size() + terms_.size() / 16) terms_.shrink_to_fit();
-  texts_.shrink_to_fit();
+  names_.shrink();
+  if (rows_.capacity() > rows_.size() + rows_.size() / 16) rows_.shrink_to_fit();
 }
 
 size_t Spellings::add(const Terms::Key& value) {

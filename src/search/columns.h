@@ -9,6 +9,8 @@
 #include <string_view>
 #include <vector>
 
+#include "store/distinct_names.h"
+
 namespace holdfast::search {
 
 using Row = char16_t;
@@ -43,39 +45,26 @@ class Column {
 // The tags or words of a field, each with the rows that have it.
 class Terms {
  public:
-  using Id = uint32_t;
-  // `hash`: of the text, by a seed that clients do not know.
-  struct Key {
-    std::string_view text;
-    uint64_t hash;
-  };
+  using Id = DistinctNames::Id;
+  using Key = DistinctNames::Key;
 
-  size_t size() const { return terms_.size(); }
-  std::optional<Id> find(const Key& key) const;
+  size_t size() const { return names_.size(); }
+  std::optional<Id> find(const Key& key) const { return names_.find(key); }
   // Finds the term, or adds it with the next ID.
   Id insert(const Key& key);
-  std::string_view text(Id id) const;
-  Key key(Id id) const { return {text(id), terms_[id].hash}; }
+  std::string_view text(Id id) const { return names_.text(id); }
+  Key key(Id id) const { return names_.key(id); }
 
   // A row is there as often as it has the term.
-  Rows& rows(Id id) { return terms_[id].rows; }
-  const Rows& rows(Id id) const { return terms_[id].rows; }
+  Rows& rows(Id id) { return rows_[id]; }
+  const Rows& rows(Id id) const { return rows_[id]; }
   void shrink();
 
   static constexpr size_t kBytesOfTerm = 48;  // beside its text
 
  private:
-  struct Term {
-    Rows rows;
-    uint32_t text_end;
-    uint32_t hash;
-  };
-
-  size_t place_of(const Key& key) const;
-
-  std::vector<Term> terms_;
-  std::string texts_;
-  std::vector<Id> table_;  // by hash, with linear probing: an ID plus one, or 0
+  DistinctNames names_;
+  std::vector<Rows> rows_;
 };
 
 // The value of a field as it was written, for each row. Only short values are kept, and only so

@@ -50,6 +50,7 @@ KeySlot& Keyspace::slot(DbId db, SlotId slot) {
   Database& database = databases_[db];
   if (database.slots == nullptr) {
     database.used = std::make_unique<uint64_t[]>(kSlotCount / 64);
+    database.keys_of_group = std::make_unique<uint64_t[]>(kSlotCount / 64);
     database.slots = std::make_unique<KeySlot[]>(kSlotCount);
   }
   return database.slots[slot];
@@ -132,6 +133,10 @@ uint64_t Keyspace::scan(DbId db, uint64_t cursor, const std::function<void(Objec
   for (; slot < kSlotCount; slot = next_used_slot(database.used.get(), slot + 1), place = 0) {
     const SlotTable& table = database.slots[static_cast<size_t>(slot)].table;
     if (table.size() == 0) continue;
+    if (place == 0 && slot + 2 < kSlotCount) {
+      database.slots[slot + 2].table.prefetch_bucket(0);
+      database.slots[slot + 1].table.prefetch_first_entries();
+    }
     do place = table.scan(place, visit);
     while (place % kScanStep != 0);
     if (place == 0) return ScanCursor::at_slot(slot + 1);
@@ -159,7 +164,12 @@ Object* Keyspace::random_object(DbId db, Random& random) const {
   const uint64_t shown = shown_size(db);
   if (shown == 0) return nullptr;
   uint64_t skip = random.below(shown);
-  for (int s = 0; s < kSlotCount; ++s) {
+  int s = 0;
+  const int shown_end = shown == database.size ? kSlotCount : hidden_.first;
+  for (; s + 64 <= shown_end && skip >= database.keys_of_group[s / 64]; s += 64) {
+    skip -= database.keys_of_group[s / 64];
+  }
+  for (; s < kSlotCount; ++s) {
     if (hides(db, static_cast<SlotId>(s))) continue;
     const SlotTable& table = database.slots[static_cast<size_t>(s)].table;
     if (skip < table.size()) {
@@ -208,6 +218,7 @@ void Keyspace::insert(DbId db, const KeyRef& key, Object* object) {
   slot(db, key.slot).table.insert(key, object, seed_);
   databases_[db].used[key.slot / 64] |= uint64_t{1} << (key.slot % 64);
   ++databases_[db].size;
+  ++databases_[db].keys_of_group[key.slot / 64];
   if (object->expire_at_ms() != 0) enter_heap(db, key.slot, object);
 }
 
@@ -269,6 +280,7 @@ void Keyspace::unlink(DbId db, const KeyRef& key, ObjectPlace* place) {
   if (may_track_fields(*object)) forget_fields(db, key.slot, object);
   databases_[db].slots[key.slot].table.erase(key, place);
   --databases_[db].size;
+  --databases_[db].keys_of_group[key.slot / 64];
 }
 
 Object* Keyspace::exchange(DbId db, const KeyRef& key, Object* object, Seq last) noexcept {
@@ -445,6 +457,7 @@ void Keyspace::empty_slots(DbId db, const SlotRange& slots, Seq seq) {
     KeySlot& slot = database.slots[s];
     if (slot.table.size() == 0) continue;
     database.size -= slot.table.size();
+    database.keys_of_group[s / 64] -= slot.table.size();
     database.last_change = std::max(database.last_change, seq);
     if (slot.heap != nullptr) database.with_expiry -= slot.heap->size();
     database.keys.set(static_cast<SlotId>(s), ExpiryHeap::kNever);

@@ -204,6 +204,7 @@ class Keyspace {
   struct Database {
     std::unique_ptr<KeySlot[]> slots;  // null while the database was never used
     std::unique_ptr<uint64_t[]> used;  // A bit for each slot that has had a key; null likewise.
+    std::unique_ptr<uint64_t[]> keys_of_group;  // of each 64 slots; null likewise
     Due keys, fields;
     uint64_t size = 0;
     uint64_t with_expiry = 0;

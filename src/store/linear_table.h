@@ -80,6 +80,11 @@ class LinearTable {
   // Cache hints for pipelines, in this order with other work in between.
   void prefetch_bucket(uint64_t hash) const;
   void prefetch_entry(uint64_t hash) const;
+  // The same for those with which a scan begins.
+  void prefetch_first_entries() const {
+    if (count_ == 0) return;
+    for (const Entry* entry : bucket_at(0).entries()) prefetch_line(entry);
+  }
 
   // Calls visit(Entry*) for all entries of the bucket at `position` and returns the next position;
   // 0 when the scan is complete. Positions are below 2^kScanBits.
@@ -375,6 +380,7 @@ uint64_t LinearTable<Entry, Traits>::scan(uint64_t position, Visit&& visit) cons
   const uint64_t hash = reverse_bits(position) >> (64 - kScanBits);
   const uint32_t a = address(hash);
   for (Bucket* b = &bucket_at(a); b != nullptr; b = b->next()) {
+    for (const Entry* entry : b->entries()) prefetch_line(entry);
     for (Entry* entry : b->entries()) visit(entry);
   }
   // The bucket is addressed by one bit more if it, or its upper buddy, exists at that level.

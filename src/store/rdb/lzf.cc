@@ -3,7 +3,9 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <cstdint>
+#include <cstring>
 
 namespace holdfast {
 namespace {
@@ -24,7 +26,12 @@ unsigned char byte_at(std::string_view bytes, size_t i) {
 // Where three bytes were seen last, by their hash.
 class SeenTable {
  public:
-  explicit SeenTable(std::string_view in) : in_(in) {}
+  // A short input gets only a part of the table, because clearing all of it would take longer than
+  // the work.
+  explicit SeenTable(std::string_view in)
+      : in_(in), bits_(std::min(kHashBits, static_cast<int>(std::bit_width(in.size())) + 1)) {
+    std::fill_n(places_.begin(), size_t{1} << bits_, 0);
+  }
 
   // Takes note of the three bytes at `at`, if there are three.
   void add(size_t at) {
@@ -38,6 +45,10 @@ class SeenTable {
     *distance = at - (seen - 1);
     const size_t longest = std::min(in_.size() - at, kMaxCopy);
     size_t length = 0;
+    while (length + 8 <= longest &&
+           std::memcmp(&in_[at + length], &in_[seen - 1 + length], 8) == 0) {
+      length += 8;
+    }
     while (length < longest && in_[at + length] == in_[seen - 1 + length]) ++length;
     return length >= kMinCopy ? length : 0;
   }
@@ -46,11 +57,12 @@ class SeenTable {
   size_t hash(size_t at) const {
     const uint32_t three = byte_at(in_, at) | static_cast<uint32_t>(byte_at(in_, at + 1)) << 8 |
                            static_cast<uint32_t>(byte_at(in_, at + 2)) << 16;
-    return three * 2654435761U >> (32 - kHashBits);
+    return three * 2654435761U >> (32 - bits_);
   }
 
   std::string_view in_;
-  std::array<uint32_t, 1 << kHashBits> places_{};  // place + 1
+  const int bits_;
+  std::array<uint32_t, 1 << kHashBits> places_;  // place + 1
 };
 
 void put_literals(std::string_view bytes, std::string* out) {
@@ -87,7 +99,10 @@ bool lzf_compress(std::string_view in, size_t limit, std::string* out) {
     }
     put_literals(in.substr(literals, at - literals), out);
     put_copy(length, distance, out);
-    for (const size_t end = at + length; at < end; ++at) seen.add(at);
+    seen.add(at);
+    at += length;
+    seen.add(at - 2);
+    seen.add(at - 1);
     literals = at;
     if (out->size() - start > limit) break;
   }
@@ -100,19 +115,21 @@ bool lzf_compress(std::string_view in, size_t limit, std::string* out) {
 bool lzf_decompress(std::string_view block, uint64_t size, std::string* out) {
   if (size > block.size() * kLzfMaxExpansion) return false;
   const size_t start = out->size();
-  out->reserve(start + size);
+  out->resize(start + size);
+  char* const text = out->data() + start;
+  size_t done = 0;
   const auto damaged = [&] {
     out->resize(start);
     return false;
   };
   for (size_t at = 0; at < block.size();) {
     const unsigned control = byte_at(block, at++);
-    const uint64_t room = start + size - out->size();
     if (control < kMaxLiterals) {
       const size_t run = control + 1;
-      if (run > block.size() - at || run > room) return damaged();
-      out->append(block.substr(at, run));
+      if (run > block.size() - at || run > size - done) return damaged();
+      std::memcpy(text + done, &block[at], run);
       at += run;
+      done += run;
       continue;
     }
     size_t length = (control >> 5) + 2;
@@ -121,12 +138,16 @@ bool lzf_decompress(std::string_view block, uint64_t size, std::string* out) {
       length += byte_at(block, at++);
     }
     if (at == block.size()) return damaged();
-    const size_t distance = (control & 31) << 8 | byte_at(block, at++);
-    if (length > room || distance >= out->size() - start) return damaged();
-    // Byte by byte: the copy may overlap what it writes.
-    for (size_t i = 0; i < length; ++i) out->push_back((*out)[out->size() - 1 - distance]);
+    const size_t distance = ((control & 31) << 8 | byte_at(block, at++)) + 1;
+    if (length > size - done || distance > done) return damaged();
+    // A copy may overlap what it writes. It then repeats a pattern, which doubles with each step.
+    for (const size_t from = done - distance, end = done + length; done < end;) {
+      const size_t step = std::min(done - from, end - done);
+      std::memcpy(text + done, text + from, step);
+      done += step;
+    }
   }
-  return out->size() - start == size || damaged();
+  return done == size || damaged();
 }
 
 }  // namespace holdfast

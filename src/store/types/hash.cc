@@ -42,11 +42,13 @@ void set_block(Collection* hash, char* block) {
   }
 }
 
-// The position of the field, or end().
-Listpack::Pos find_in_pack(const Collection& hash, std::string_view field) {
-  const Listpack pack = hash_pack(hash);
-  return pack.find(pack.first(), field, hash_pack_step(hash) - 1);
+// The position of the field, or end(). As in FieldFinder, the search begins at `*from`, which is
+// then set to what was found.
+Listpack::Pos find_field(const Collection& hash, std::string_view field, Listpack::Pos* from) {
+  return *from = hash_pack(hash).find_around(*from, field, hash_pack_step(hash) - 1);
 }
+
+constexpr Listpack::Pos kFirstField = Listpack::kHeaderBytes;
 
 void refresh_next_expiry(const Collection& hash) {
   ExpiringListpack& ex = expiring(hash);
@@ -102,17 +104,18 @@ void into_expiring(Collection* hash) {
 
 // --- changing ---
 
-void set_in_pack(Collection* hash, std::string_view field, std::string_view value,
-                 bool keep_expiry) {
+// True if the field has lost its expiry.
+bool set_in_pack(Collection* hash, std::string_view field, std::string_view value, bool keep_expiry,
+                 Listpack::Pos* from) {
   Listpack pack = hash_pack(*hash);
-  Listpack::Pos at = find_in_pack(*hash, field);
+  Listpack::Pos at = find_field(*hash, field, from);
   const bool ex = hash->encoding == Encoding::kListpackEx;
   if (at == pack.end()) {
     pack.append(field);
     pack.append(value);
     if (ex) pack.append_integer(0);
     set_block(hash, pack.block());
-    return;
+    return false;
   }
   at = pack.replace(pack.next(at), value);
   int64_t expires = 0;
@@ -120,15 +123,17 @@ void set_in_pack(Collection* hash, std::string_view field, std::string_view valu
   const bool persist = expires != 0 && !keep_expiry;
   if (persist) pack.replace_integer(pack.next(at), 0);
   set_block(hash, pack.block());
-  if (persist) refresh_next_expiry(*hash);
+  return persist;
 }
 
 void hash_put(Reader& in, bool keep_expiry, const CollectionLimits& limits, Collection* hash) {
   if (hash->data == nullptr) hash->data = Listpack::create(in.left());
+  Listpack::Pos from = kFirstField;
+  bool persisted = false;
   while (in.ok() && !in.at_end()) {
     const std::string_view field = in.sized_bytes();
     const std::string_view value = in.sized_bytes();
-    if (!in.ok()) return;
+    if (!in.ok()) break;
     if (is_hash_pack(*hash)) {
       const uint64_t longest = std::max(field.size(), value.size());
       if (longest > limits.hash_max_listpack_value ||
@@ -140,14 +145,16 @@ void hash_put(Reader& in, bool keep_expiry, const CollectionLimits& limits, Coll
       hash_table_of(*hash).set(field, value, keep_expiry);
       continue;
     }
-    set_in_pack(hash, field, value, keep_expiry);
+    persisted |= set_in_pack(hash, field, value, keep_expiry, &from);
     if (hash_size(*hash) > limits.hash_max_listpack_entries) {
       hash_into_table(hash, 0, limits.hash_seed);
     }
   }
+  if (persisted && is_hash_pack(*hash)) refresh_next_expiry(*hash);
 }
 
 void erase(Reader& in, Collection* hash) {
+  Listpack::Pos from = kFirstField;
   while (in.ok() && !in.at_end()) {
     const std::string_view field = in.sized_bytes();
     if (!in.ok() || hash->data == nullptr) return;
@@ -156,7 +163,7 @@ void erase(Reader& in, Collection* hash) {
       continue;
     }
     Listpack pack = hash_pack(*hash);
-    const Listpack::Pos at = find_in_pack(*hash, field);
+    const Listpack::Pos at = find_field(*hash, field, &from);
     if (at == pack.end()) continue;
     pack.erase(at, hash_pack_step(*hash));
     set_block(hash, pack.block());
@@ -167,6 +174,7 @@ void erase(Reader& in, Collection* hash) {
 constexpr uint64_t kHashExpiryBytes = 10;  // of a time in a listpack, at most
 
 void expire(Reader& in, const CollectionLimits& limits, Collection* hash) {
+  Listpack::Pos at = kFirstField;
   while (in.ok() && !in.at_end()) {
     const auto at_ms = static_cast<int64_t>(in.varint());
     const std::string_view field = in.sized_bytes();
@@ -179,13 +187,15 @@ void expire(Reader& in, const CollectionLimits& limits, Collection* hash) {
       hash_table_of(*hash).set_expiry(field, at_ms);
       continue;
     }
-    if (find_in_pack(*hash, field) == hash_pack(*hash).end()) continue;
+    if (find_field(*hash, field, &at) == hash_pack(*hash).end()) continue;
     if (hash->encoding != Encoding::kListpackEx) {
       if (at_ms == 0) continue;
       into_expiring(hash);
+      at = kFirstField;
+      find_field(*hash, field, &at);
     }
     Listpack pack = hash_pack(*hash);
-    pack.replace_integer(pack.next(pack.next(find_in_pack(*hash, field))), at_ms);
+    pack.replace_integer(pack.next(pack.next(at)), at_ms);
     set_block(hash, pack.block());
   }
   if (hash->encoding == Encoding::kListpackEx) refresh_next_expiry(*hash);
@@ -262,31 +272,37 @@ const HashTable* hash_table(const Collection& hash) {
   return is_hash_pack(hash) ? nullptr : &hash_table_of(hash);
 }
 
-std::optional<std::string_view> hash_get(const Collection& hash, std::string_view field,
-                                         IntScratch& scratch) {
-  if (!is_hash_pack(hash)) {
-    const HashEntry* entry = hash_table_of(hash).find(field);
+FieldFinder::FieldFinder(const Collection& hash) : table_(hash_table(hash)) {
+  if (table_ != nullptr) return;
+  pack_ = hash_pack(hash);
+  at_ = pack_.first();
+  step_ = hash_pack_step(hash);
+}
+
+bool FieldFinder::find_in_pack(std::string_view field) {
+  if (step_ == 0) return false;
+  at_ = pack_.find_around(at_, field, step_ - 1);
+  return at_ != pack_.end();
+}
+
+std::optional<std::string_view> FieldFinder::value(std::string_view field, IntScratch& scratch) {
+  if (table_ != nullptr) {
+    const HashEntry* entry = table_->find(field);
     if (entry == nullptr) return std::nullopt;
     return entry->value();
   }
-  const Listpack pack = hash_pack(hash);
-  const Listpack::Pos at = find_in_pack(hash, field);
-  if (at == pack.end()) return std::nullopt;
-  return pack.text(pack.next(at), scratch);
+  if (!find_in_pack(field)) return std::nullopt;
+  return pack_.text(pack_.next(at_), scratch);
 }
 
-std::optional<int64_t> hash_expiry(const Collection& hash, std::string_view field) {
-  if (!is_hash_pack(hash)) {
-    const HashEntry* entry = hash_table_of(hash).find(field);
+std::optional<int64_t> FieldFinder::expiry(std::string_view field) {
+  if (table_ != nullptr) {
+    const HashEntry* entry = table_->find(field);
     if (entry == nullptr) return std::nullopt;
     return entry->expire_at_ms();
   }
-  const Listpack pack = hash_pack(hash);
-  const Listpack::Pos at = find_in_pack(hash, field);
-  if (at == pack.end()) return std::nullopt;
-  int64_t expires = 0;
-  if (hash.encoding == Encoding::kListpackEx) pack.integer(pack.next(pack.next(at)), &expires);
-  return expires;
+  if (!find_in_pack(field)) return std::nullopt;
+  return step_ == 3 ? pack_.get(pack_.next(pack_.next(at_))).number : 0;
 }
 
 HashCursor::HashCursor(const Collection& hash) {

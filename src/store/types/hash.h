@@ -18,11 +18,36 @@ namespace holdfast {
 extern const CollectionType kHashType;
 
 uint64_t hash_size(const Collection& hash);
-// The value; an integer is printed into `scratch`. Nothing when there is no such field.
-std::optional<std::string_view> hash_get(const Collection& hash, std::string_view field,
-                                         IntScratch& scratch);
-// Nothing when there is no such field; 0: it never expires.
-std::optional<int64_t> hash_expiry(const Collection& hash, std::string_view field);
+
+// Finds fields one after the other. Clients mostly name fields in the order in which they have set
+// them, so in a small hash each search begins where the last one ended. The hash must not change
+// meanwhile.
+class FieldFinder {
+ public:
+  FieldFinder() = default;  // of no hash
+  explicit FieldFinder(const Collection& hash);
+
+  // The value; an integer is printed into `scratch`. Nothing when there is no such field.
+  std::optional<std::string_view> value(std::string_view field, IntScratch& scratch);
+  // Nothing when there is no such field; 0: it never expires.
+  std::optional<int64_t> expiry(std::string_view field);
+
+ private:
+  bool find_in_pack(std::string_view field);
+
+  const HashTable* table_ = nullptr;
+  Listpack pack_{nullptr};
+  Listpack::Pos at_ = 0;
+  uint32_t step_ = 0;  // 0: there is no listpack
+};
+
+inline std::optional<std::string_view> hash_get(const Collection& hash, std::string_view field,
+                                                IntScratch& scratch) {
+  return FieldFinder(hash).value(field, scratch);
+}
+inline std::optional<int64_t> hash_expiry(const Collection& hash, std::string_view field) {
+  return FieldFinder(hash).expiry(field);
+}
 
 // Goes through all fields. The hash must not change meanwhile; views live until next().
 class HashCursor {

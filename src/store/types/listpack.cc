@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/slabs.h"
+#include "store/key.h"
 
 namespace holdfast {
 namespace {
@@ -206,14 +207,10 @@ uint32_t Listpack::count() const {
 
 size_t Listpack::memory() const { return slabs::size_of(block_); }
 
-uint32_t Listpack::size_at(Pos at) const {
+Listpack::Pos Listpack::next_of_long(Pos at) const {
   const Shape shape = shape_at(block_ + at, kMaxHead);
-  return static_cast<uint32_t>(shape.head + shape.content);
-}
-
-Listpack::Pos Listpack::next(Pos at) const {
-  const uint32_t size = size_at(at);
-  return at + size + static_cast<uint32_t>(backlen_size(size));
+  const size_t size = shape.head + shape.content;
+  return at + static_cast<Pos>(size + backlen_size(size));
 }
 
 Listpack::Pos Listpack::prev(Pos at) const {
@@ -242,11 +239,9 @@ Listpack::Pos Listpack::seek(int64_t index) const {
   return at;
 }
 
-Listpack::Element Listpack::get(Pos at) const {
+Listpack::Element Listpack::get_long(Pos at) const {
   const char* p = block_ + at;
   const unsigned char first = pack_byte(p);
-  if (first < 0x80) return {{}, first, true};
-  if (first < 0xc0) return {{p + 1, first & 0x3fU}, 0, false};
   if (first < 0xe0) {
     const int64_t bits = (first & 0x1f) << 8 | pack_byte(p + 1);
     return {{}, bits >= 4096 ? bits - 8192 : bits, true};
@@ -269,11 +264,6 @@ Listpack::Element Listpack::get(Pos at) const {
   }
 }
 
-std::string_view Listpack::text(Pos at, IntScratch& scratch) const {
-  const Element element = get(at);
-  return element.is_number ? format_int64(element.number, scratch.bytes) : element.text;
-}
-
 bool Listpack::integer(Pos at, int64_t* out) const {
   const Element element = get(at);
   if (element.is_number) *out = element.number;
@@ -287,27 +277,36 @@ bool Listpack::equals(Pos at, std::string_view text) const {
   return parse_int64(text, &number) && number == element.number;
 }
 
-Listpack::Pos Listpack::find(Pos from, std::string_view text, uint32_t skip) const {
-  // Compared as it would be stored: the bytes of head and content decide.
-  const Encoded wanted = Encoded::of(text);
-  const Pos stop = end();
-  uint32_t skipped = 0;
+// Elements are compared as they are stored. Names tend to differ in their last byte, so that is
+// looked at first. Returns `stop` if none is equal.
+Listpack::Pos Listpack::find_before(Pos from, Pos stop, const Encoded& wanted,
+                                    uint32_t skip) const {
+  const std::string_view head(wanted.head, wanted.head_size);
+  const size_t stored = wanted.size_with_backlen(), last = wanted.size() - 1;
+  const char last_byte = wanted.content.empty() ? head.back() : wanted.content.back();
   for (Pos at = from; at != stop;) {
-    const uint32_t size = size_at(at);
-    if (skipped > 0) {
-      --skipped;
-    } else {
-      if (size == wanted.size() && std::memcmp(block_ + at, wanted.head, wanted.head_size) == 0 &&
-          (wanted.content.empty() ||
-           std::memcmp(block_ + at + wanted.head_size, wanted.content.data(),
-                       wanted.content.size()) == 0)) {
-        return at;
-      }
-      skipped = skip;
+    const char* element = block_ + at;
+    const Pos behind = next(at);
+    if (behind - at == stored && element[last] == last_byte &&
+        same_text({element, head.size()}, head) &&
+        same_text({element + head.size(), wanted.content.size()}, wanted.content)) {
+      return at;
     }
-    at += size + static_cast<uint32_t>(backlen_size(size));
+    at = behind;
+    for (uint32_t i = 0; i < skip && at != stop; ++i) at = next(at);
   }
   return stop;
+}
+
+Listpack::Pos Listpack::find(Pos from, std::string_view text, uint32_t skip) const {
+  return find_before(from, end(), Encoded::of(text), skip);
+}
+
+Listpack::Pos Listpack::find_around(Pos from, std::string_view text, uint32_t skip) const {
+  const Encoded wanted = Encoded::of(text);
+  if (const Pos at = find_before(from, end(), wanted, skip); at != end()) return at;
+  const Pos at = find_before(first(), from, wanted, skip);
+  return at == from ? end() : at;
 }
 
 void Listpack::grow(size_t total) {
@@ -344,7 +343,9 @@ Listpack::Pos Listpack::put(Pos at, uint32_t old_size, const Encoded& element) {
   // The content may be a view into this very block.
   HF_ASSERT(element.content.data() < block_ || element.content.data() >= block_ + old_total);
   if (new_total > old_total) grow(new_total);
-  std::memmove(block_ + at + size, block_ + at + old_size, old_total - at - old_size);
+  if (size != old_size) {
+    std::memmove(block_ + at + size, block_ + at + old_size, old_total - at - old_size);
+  }
   element.write(block_ + at);
   store_fixed(block_, static_cast<uint32_t>(new_total));
   if (new_total < old_total) shrink();

@@ -73,19 +73,32 @@ class Listpack {
   Pos first() const { return kHeaderBytes; }  // end() when it is empty
   Pos last() const { return prev(end()); }    // REQUIRES: !empty()
   Pos end() const { return total() - 1; }
-  Pos next(Pos at) const;
+  Pos next(Pos at) const {
+    const auto head = static_cast<unsigned char>(block_[at]);
+    if (head >= 0xc0) return next_of_long(at);
+    return at + 2 + (head < 0x80 ? 0 : head & 0x3fU);
+  }
   Pos prev(Pos at) const;  // REQUIRES: at != first()
   // The element at `index`, from the end when negative (-1 is the last); end() when there is none.
   Pos seek(int64_t index) const;
 
-  Element get(Pos at) const;
+  Element get(Pos at) const {
+    const auto head = static_cast<unsigned char>(block_[at]);
+    if (head >= 0xc0) return get_long(at);
+    return head < 0x80 ? Element{{}, head, true} : Element{{block_ + at + 1, head & 0x3fU}};
+  }
   // As a string; an integer is printed into `scratch`.
-  std::string_view text(Pos at, IntScratch& scratch) const;
+  std::string_view text(Pos at, IntScratch& scratch) const {
+    const Element element = get(at);
+    return element.is_number ? format_int64(element.number, scratch.bytes) : element.text;
+  }
   // False when it is no integer.
   bool integer(Pos at, int64_t* out) const;
   bool equals(Pos at, std::string_view text) const;
   // The first equal element of those at `from`, and then every (skip + 1)th; end() when none is.
   Pos find(Pos from, std::string_view text, uint32_t skip = 0) const;
+  // The same, but from the end it goes on at the first element, until it is back at `from`.
+  Pos find_around(Pos from, std::string_view text, uint32_t skip) const;
   // Whether the first element and every (skip + 1)th all differ. REQUIRES: skip + 1 divides
   // count().
   bool distinct(uint32_t skip = 0) const;
@@ -116,7 +129,10 @@ class Listpack {
  private:
   struct Encoded;
 
-  uint32_t size_at(Pos at) const;  // of encoding and content
+  // A long element is one whose head takes several bytes.
+  Pos next_of_long(Pos at) const;
+  Element get_long(Pos at) const;
+  Pos find_before(Pos from, Pos stop, const Encoded& wanted, uint32_t skip) const;
   Pos put(Pos at, uint32_t old_size, const Encoded& element);
   void grow(size_t total);
   void shrink();

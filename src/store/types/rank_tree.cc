@@ -118,7 +118,14 @@ void RankTree::insert(ScoredMember* entry) {
 void RankTree::append(ScoredMember* entry) {
   if (root_ == nullptr) return insert(entry);
   Path path;
-  descend([](double, const ScoredMember*) { return true; }, &path);
+  void* node = root_;
+  for (int level = 0; level < height_; ++level) {
+    Inner* inner = path.node[level] = static_cast<Inner*>(node);
+    path.index[level] = inner->used - 1;
+    node = inner->children[inner->used - 1];
+  }
+  path.leaf = static_cast<Leaf*>(node);
+  path.at = path.leaf->used;
   insert_at(path, entry);
 }
 

@@ -77,9 +77,9 @@ void expect_members(Collection* set, uint64_t members, const CollectionLimits& l
   }
 }
 
-bool add_to_pack(Collection* set, std::string_view member, const CollectionLimits& limits) {
+// REQUIRES: the member is new.
+bool append_to_pack(Collection* set, std::string_view member, const CollectionLimits& limits) {
   Listpack pack(set->data);
-  if (pack.find(pack.first(), member) != pack.end()) return false;
   if (pack.count() < limits.set_max_listpack_entries &&
       member.size() <= limits.set_max_listpack_value && pack.fits(member.size())) {
     pack.append(member);
@@ -104,7 +104,7 @@ bool add_to_ints(Collection* set, std::string_view member, const CollectionLimit
   if (count < limits.set_max_listpack_entries && member.size() <= limits.set_max_listpack_value &&
       longest <= limits.set_max_listpack_value) {
     into_listpack(set);
-    return add_to_pack(set, member, limits);
+    return append_to_pack(set, member, limits);
   }
   into_table(set, 0, limits.hash_seed);
   return set_table_of(*set).add(member);
@@ -112,8 +112,8 @@ bool add_to_ints(Collection* set, std::string_view member, const CollectionLimit
 
 bool set_add(Collection* set, std::string_view member, const CollectionLimits& limits) {
   if (set->encoding == Encoding::kHashtable) return set_table_of(*set).add(member);
-  if (set->encoding == Encoding::kListpack) return add_to_pack(set, member, limits);
-  return add_to_ints(set, member, limits);
+  if (set->encoding == Encoding::kIntset) return add_to_ints(set, member, limits);
+  return !set_contains(*set, member) && append_to_pack(set, member, limits);
 }
 
 bool set_remove(Collection* set, std::string_view member) {
@@ -222,6 +222,9 @@ bool decode_set_members(Reader& in, const CollectionLimits& limits, Collection* 
   std::string member;
   for (uint64_t i = 0; i < count; ++i) {
     if (!take_rdb_string(in, kMaxSetString, &member) || !builder.add(member)) return false;
+    if (count > limits.set_max_listpack_entries && builder.set().encoding == Encoding::kListpack) {
+      builder.expect(std::min<uint64_t>(count, in.left()));
+    }
   }
   *out = builder.take();
   return true;
@@ -337,12 +340,26 @@ SetBuilder::SetBuilder(const CollectionLimits& limits)
     : limits_(limits), set_({Encoding::kIntset, Intset::create()}) {}
 SetBuilder::~SetBuilder() { kSetType.destroy(set_); }
 void SetBuilder::expect(uint64_t members) { into_table(&set_, members, limits_.hash_seed); }
-bool SetBuilder::add(std::string_view member) { return set_add(&set_, member, limits_); }
-bool SetBuilder::remove(std::string_view member) { return set_remove(&set_, member); }
+
+bool SetBuilder::add(std::string_view member) {
+  if (set_.encoding == Encoding::kHashtable) return set_table_of(set_).add(member);
+  auto seen = seen_[hash_of(member, limits_.hash_seed) % seen_.size()];
+  const bool is_new = !seen;
+  seen = true;
+  return is_new && set_.encoding == Encoding::kListpack ? append_to_pack(&set_, member, limits_)
+                                                        : set_add(&set_, member, limits_);
+}
+
 Collection SetBuilder::take() {
   const Collection made = set_;
   set_ = {Encoding::kIntset, nullptr};
   return made;
+}
+
+void encode_set_of(std::string_view members, uint64_t count, std::string* out) {
+  out->push_back(kRdbSet);
+  put_rdb_length(count, out);
+  for (Reader in(members); !in.at_end();) put_rdb_string(in.sized_bytes(), out);
 }
 
 }  // namespace holdfast

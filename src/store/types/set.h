@@ -2,7 +2,9 @@
 // SetTable.
 #pragma once
 
+#include <bitset>
 #include <cstdint>
+#include <string>
 #include <string_view>
 
 #include "base/random.h"
@@ -50,14 +52,18 @@ class SetBuilder {
 
   // Room for so many, if that is more than a small one has.
   void expect(uint64_t members);
-  bool add(std::string_view member);     // false when it is there already
-  bool remove(std::string_view member);  // false when it is not there
+  bool add(std::string_view member);  // false when it is there already
   const Collection& set() const { return set_; }
   Collection take();
 
  private:
   const CollectionLimits& limits_;
   Collection set_;
+  std::bitset<2048> seen_;  // by the hashes of members; most new ones then need no search
 };
+
+// Appends a set as CollectionType::encode does. `members` has `count` different ones, each from
+// put_bytes().
+void encode_set_of(std::string_view members, uint64_t count, std::string* out);
 
 }  // namespace holdfast

@@ -5,6 +5,8 @@
 #include <charconv>
 #include <cmath>
 #include <memory>
+#include <optional>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -82,33 +84,38 @@ void insert_pair(Listpack& pack, std::string_view member, double score) {
 Collection to_index(const Listpack& pack, uint64_t seed) {
   auto* index = new ZsetIndex(seed);
   IntScratch scratch;
-  for (Pos at = pack.first(); at != pack.end();) {
-    const Pos score = pack.next(at);
-    index->set(pack.text(at, scratch), score_at(pack, score));
-    at = pack.next(score);
-  }
+  Pos at = pack.first();
+  HF_ASSERT(index->fill(pack.count() / 2, [&](std::string_view* member, double* score) {
+    *member = pack.text(at, scratch);
+    *score = score_at(pack, pack.next(at));
+    at = pack.next(pack.next(at));
+    return true;
+  }));
   return {Encoding::kSkiplist, index};
 }
 
-Collection to_pack(const ZsetIndex& index) {
-  Listpack pack(Listpack::create());
-  for (RankTree::Cursor c = index.order().at(0); c.valid(); c.next()) {
-    pack.append(c.get()->member());
-    insert_score(pack, pack.end(), c.get()->score);
+// Nothing if the limits do not allow it. The items are in order.
+std::optional<Listpack> to_pack(std::span<const ZsetItem> items, const CollectionLimits& limits) {
+  if (items.size() > limits.zset_max_listpack_entries) return std::nullopt;
+  size_t bytes = 0;
+  for (const ZsetItem& item : items) {
+    bytes += item.member.size() + kMaxDoubleText;
+    if (item.member.size() > limits.zset_max_listpack_value || bytes >= Listpack::kFullBytes) {
+      return std::nullopt;
+    }
   }
-  return {Encoding::kListpack, pack.block()};
+  Listpack pack(Listpack::create());
+  for (const ZsetItem& item : items) {
+    pack.append(item.member);
+    insert_score(pack, pack.end(), item.score);
+  }
+  return pack;
 }
 
-bool fits_pack(const ZsetIndex& index, const CollectionLimits& limits) {
-  if (index.size() > limits.zset_max_listpack_entries) return false;
-  size_t bytes = 0;
-  for (RankTree::Cursor c = index.order().at(0); c.valid(); c.next()) {
-    const size_t size = c.get()->size;
-    if (size > limits.zset_max_listpack_value) return false;
-    bytes += size + kMaxDoubleText;
-    if (bytes >= Listpack::kFullBytes) return false;
-  }
-  return true;
+void into_index(Collection& value, uint64_t seed) {
+  const Listpack pack(value.data);
+  value = to_index(pack, seed);
+  Listpack::destroy(pack.block());
 }
 
 void zset_add(Collection& value, std::string_view member, double score,
@@ -130,8 +137,7 @@ void zset_add(Collection& value, std::string_view member, double score,
       value.data = pack.block();
       return;
     }
-    value = to_index(pack, limits.hash_seed);
-    Listpack::destroy(pack.block());
+    into_index(value, limits.hash_seed);
   }
   index_of(value).set(member, score);
 }
@@ -173,9 +179,9 @@ size_t zset_memory(const Collection& value) {
   return is_listpack(value) ? Listpack(value.data).memory() : index_of(value).memory();
 }
 
-void encode_zset_head(const ZsetIndex& index, std::string* out) {
+void encode_zset_head(uint64_t members, std::string* out) {
   out->push_back(static_cast<char>(kRdbBinary));
-  put_rdb_length(index.size(), out);
+  put_rdb_length(members, out);
 }
 
 void encode_member(const ScoredMember& entry, std::string* out) {
@@ -184,7 +190,7 @@ void encode_member(const ScoredMember& entry, std::string* out) {
 }
 
 void encode_index(const ZsetIndex& index, std::string* out) {
-  encode_zset_head(index, out);
+  encode_zset_head(index.size(), out);
   if (index.size() == 0) return;
   // The greatest first, as Redis writes them. Each lies elsewhere in memory, and is asked for
   // early.
@@ -203,27 +209,24 @@ void encode_index(const ZsetIndex& index, std::string* out) {
 std::unique_ptr<CollectionImage> begin_zset_image(const Collection& value) {
   if (is_listpack(value)) return nullptr;
   std::string head;
-  encode_zset_head(index_of(value), &head);
+  encode_zset_head(index_of(value).size(), &head);
   return index_of(value).begin_image(std::move(head), encode_member);
-}
-
-void encode_pack(const Listpack& pack, std::string* out) {
-  out->push_back(static_cast<char>(kRdbListpack));
-  put_rdb_compressed(pack.bytes(), out);
 }
 
 void zset_encode(const Collection& value, std::string* out) {
   if (is_listpack(value)) {
-    encode_pack(Listpack(value.data), out);
+    out->push_back(static_cast<char>(kRdbListpack));
+    put_rdb_compressed(Listpack(value.data).bytes(), out);
   } else {
     encode_index(index_of(value), out);
   }
 }
 
 // Pairs in order, with scores, no member twice. Bytes that are Listpack::valid().
-bool is_zset(const Listpack& pack) {
+bool is_zset(const Listpack& pack, uint64_t seed) {
   if (pack.empty()) return false;
-  std::vector<std::string> members;
+  DistinctNames members(seed);
+  members.reserve(pack.count() / 2);
   double before = -HUGE_VAL;
   for (Pos at = pack.first(); at != pack.end();) {
     const Pos score_place = pack.next(at);
@@ -231,15 +234,14 @@ bool is_zset(const Listpack& pack) {
     if (score_place == pack.end() || !parse_score(pack.get(score_place), &score)) return false;
     IntScratch scratch;
     const std::string_view text = pack.text(at, scratch);
+    const auto count = static_cast<DistinctNames::Id>(members.size());
     const bool in_order =
-        members.empty() || before < score || (before == score && members.back() < text);
-    if (!in_order) return false;
-    members.emplace_back(text);
+        count == 0 || before < score || (before == score && members.text(count - 1) < text);
+    if (!in_order || !members.add(text)) return false;
     before = score;
     at = pack.next(score_place);
   }
-  std::sort(members.begin(), members.end());
-  return std::adjacent_find(members.begin(), members.end()) == members.end();
+  return true;
 }
 
 // The longest member, in bytes.
@@ -256,7 +258,7 @@ bool decode_pack(Reader& in, const CollectionLimits& limits, Collection* out) {
   std::string bytes;
   if (!take_rdb_string(in, Listpack::kMaxBytes, &bytes) || !Listpack::valid(bytes)) return false;
   const Listpack read(bytes.data());
-  if (!is_zset(read)) return false;
+  if (!is_zset(read, limits.hash_seed)) return false;
   if (!read.fits(0) || read.count() / 2 > limits.zset_max_listpack_entries ||
       longest_member(read) > limits.zset_max_listpack_value) {
     *out = to_index(read, limits.hash_seed);
@@ -268,7 +270,13 @@ bool decode_pack(Reader& in, const CollectionLimits& limits, Collection* out) {
 
 // Compact where the limits allow.
 Collection settled(std::unique_ptr<ZsetIndex> index, const CollectionLimits& limits) {
-  if (fits_pack(*index, limits)) return to_pack(*index);
+  if (index->size() <= limits.zset_max_listpack_entries) {
+    std::vector<ZsetItem> items;
+    for (RankTree::Cursor c = index->order().at(0); c.valid(); c.next()) {
+      items.push_back({c.get()->member(), c.get()->score});
+    }
+    if (const auto pack = to_pack(items, limits)) return {Encoding::kListpack, pack->block()};
+  }
   return {Encoding::kSkiplist, index.release()};
 }
 
@@ -304,15 +312,15 @@ bool decode_zset_members(uint8_t rdb_type, Reader& in, const CollectionLimits& l
   uint64_t count = 0;
   if (!take_rdb_length(in, &count) || count == 0 || count > in.left()) return false;
   auto index = std::make_unique<ZsetIndex>(limits.hash_seed);
-  index->reserve(count);  // they may come in an order that a growing table does not like
-  std::string member;
-  for (uint64_t i = 0; i < count; ++i) {
-    double score = 0;
-    if (!take_rdb_string(in, UINT32_MAX, &member)) return false;
-    if (rdb_type == kRdbText && !take_text_score(in, &score)) return false;
-    if (rdb_type == kRdbBinary) score = in.fixed<double>();
-    if (!in.ok() || std::isnan(score) || !index->set(member, score)) return false;
-  }
+  std::string bytes;
+  const auto take = [&](std::string_view* member, double* score) {
+    if (!take_rdb_string(in, UINT32_MAX, &bytes)) return false;
+    *member = bytes;
+    if (rdb_type == kRdbText && !take_text_score(in, score)) return false;
+    if (rdb_type == kRdbBinary) *score = in.fixed<double>();
+    return in.ok() && !std::isnan(*score);
+  };
+  if (!index->fill(count, take)) return false;
   *out = settled(std::move(index), limits);
   return true;
 }
@@ -333,11 +341,23 @@ void prefetch_added(Reader operands, const ZsetIndex& index) {
   }
 }
 
+uint64_t count_added(Reader operands) {
+  uint64_t count = 0;
+  for (; operands.ok() && !operands.at_end(); ++count) {
+    operands.fixed<double>();
+    operands.sized_bytes();
+  }
+  return count;
+}
+
 void zset_apply(EffectType type, Reader& operands, const CollectionLimits& limits,
                 Collection* value) {
   constexpr size_t kManyBytes = 1024;
-  if (type == EffectType::kZsetAdd && operands.left() > kManyBytes && !is_listpack(*value)) {
-    prefetch_added(operands, index_of(*value));
+  if (type == EffectType::kZsetAdd && operands.left() > kManyBytes) {
+    if (is_listpack(*value) && count_added(operands) > limits.zset_max_listpack_entries) {
+      into_index(*value, limits.hash_seed);
+    }
+    if (!is_listpack(*value)) prefetch_added(operands, index_of(*value));
   }
   while (operands.ok() && !operands.at_end()) {
     switch (type) {
@@ -475,9 +495,8 @@ Zset::Cursor::Cursor(const Zset& owner, uint64_t rank)
   at_ = pack_.seek(static_cast<int64_t>(rank) * 2);
 }
 
-ZsetItem Zset::Cursor::item() {
-  if (!compact_) return {place_.get()->member(), place_.get()->score};
-  return {pack_.text(at_, scratch_), score_at(pack_, pack_.next(at_))};
+double Zset::Cursor::score() const {
+  return compact_ ? score_at(pack_, pack_.next(at_)) : place_.get()->score;
 }
 
 void Zset::Cursor::next() {
@@ -497,14 +516,29 @@ void Zset::Cursor::prev() {
   at_ = at_ == pack_.first() ? 0 : pack_.prev(pack_.prev(at_));
 }
 
+std::vector<ZsetItem> ZsetBuilder::in_order() const {
+  std::vector<ZsetItem> items(size());
+  for (DistinctNames::Id id = 0; id < size(); ++id) items[id] = {members_.text(id), scores_[id]};
+  const auto before = [](const ZsetItem& a, const ZsetItem& b) {
+    return a.score != b.score ? a.score < b.score : a.member < b.member;
+  };
+  if (!std::ranges::is_sorted(items, before)) std::ranges::sort(items, before);
+  return items;
+}
+
+// The bytes are decoded again at once, so compressing them would not pay.
 void ZsetBuilder::encode(const CollectionLimits& limits, std::string* out) const {
-  if (!fits_pack(index_, limits)) {
-    encode_index(index_, out);
-    return;
+  const std::vector<ZsetItem> items = in_order();
+  if (const std::optional<Listpack> pack = to_pack(items, limits)) {
+    out->push_back(static_cast<char>(kRdbListpack));
+    put_rdb_string(pack->bytes(), out);
+    return Listpack::destroy(pack->block());
   }
-  const Collection compact = to_pack(index_);
-  encode_pack(Listpack(compact.data), out);
-  Listpack::destroy(static_cast<char*>(compact.data));
+  encode_zset_head(items.size(), out);
+  for (auto item = items.rbegin(); item != items.rend(); ++item) {
+    put_rdb_string(item->member, out);
+    put_fixed(*out, item->score);
+  }
 }
 
 }  // namespace holdfast

@@ -5,11 +5,14 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/text/double_text.h"
 #include "store/collection_type.h"
+#include "store/distinct_names.h"
 #include "store/types/listpack.h"
 #include "store/types/zset_index.h"
 
@@ -75,8 +78,12 @@ class Zset {
   class Cursor {
    public:
     bool valid() const { return compact_ ? at_ != 0 : place_.valid(); }
-    // Valid until the cursor is asked again.
-    ZsetItem item();
+    // The member is valid until the cursor is asked again.
+    std::string_view member() {
+      return compact_ ? pack_.text(at_, scratch_) : place_.get()->member();
+    }
+    double score() const;
+    ZsetItem item() { return {member(), score()}; }
     void next();
     void prev();
 
@@ -104,21 +111,33 @@ class Zset {
   void* data_;
 };
 
-// A sorted set in the making, to be written as a whole: members in any order, the last score of
-// each counts.
+// Members with their scores, which come in any order.
 class ZsetBuilder {
  public:
-  explicit ZsetBuilder(uint64_t hash_seed) : index_(hash_seed) {}
-  uint64_t size() const { return index_.size(); }
-  const ScoredMember* find(std::string_view member) const { return index_.find(member); }
-  void set(std::string_view member, double score) { index_.set(member, score); }
-  void erase(std::string_view member) { index_.erase(member); }
-  const ZsetIndex& index() const { return index_; }
+  explicit ZsetBuilder(uint64_t hash_seed) : members_(hash_seed) {}
+
+  uint64_t size() const { return scores_.size(); }
+  void reserve(uint64_t members) {
+    members_.reserve(members);
+    scores_.reserve(members);
+  }
+  // The member's score, or null. It is valid until the next set().
+  double* find(std::string_view member) {
+    const std::optional<DistinctNames::Id> id = members_.find(member);
+    return id ? &scores_[*id] : nullptr;
+  }
+  void set(std::string_view member, double score) {
+    const DistinctNames::Id id = members_.insert(member);
+    (id == scores_.size() ? scores_.emplace_back() : scores_[id]) = score;
+  }
+  // The views are valid until the next set().
+  std::vector<ZsetItem> in_order() const;
   // As CollectionType::encode gives it, compact where the limits allow. REQUIRES: size() > 0.
   void encode(const CollectionLimits& limits, std::string* out) const;
 
  private:
-  ZsetIndex index_;
+  DistinctNames members_;
+  std::vector<double> scores_;  // by the members' IDs
 };
 
 // Operands of the effects.

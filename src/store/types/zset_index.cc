@@ -41,12 +41,17 @@ bool ZsetIndex::erase(std::string_view member) {
 }
 
 // Members that come in order need no search for their place.
+void ZsetIndex::put_in_order(std::vector<Scored>& all) {
+  const auto before = [](const Scored& a, const Scored& b) {
+    return a.score != b.score ? a.score < b.score : a.entry->member() < b.entry->member();
+  };
+  if (all.size() > 1 && before(all[1], all[0])) std::ranges::reverse(all);
+  if (!std::ranges::is_sorted(all, before)) std::ranges::sort(all, before);
+  for (const Scored& one : all) order_.append(one.entry);
+}
+
 void ZsetIndex::order_now() {
   if (std::exchange(ordered_, true)) return;
-  struct Scored {
-    double score;
-    ScoredMember* entry;
-  };
   std::vector<Scored> all;
   all.reserve(size());
   uint64_t place = 0;
@@ -54,10 +59,7 @@ void ZsetIndex::order_now() {
     place = table_.scan(place, [&all](ScoredMember* entry) { all.push_back({0, entry}); });
   } while (place != 0);
   for (Scored& one : all) one.score = one.entry->score;
-  std::ranges::sort(all, [](const Scored& a, const Scored& b) {
-    return a.score != b.score ? a.score < b.score : a.entry->member() < b.entry->member();
-  });
-  for (const Scored& one : all) order_.append(one.entry);
+  put_in_order(all);
 }
 
 bool ZsetIndex::drain(uint32_t limit, uint32_t* freed) {

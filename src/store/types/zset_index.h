@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string_view>
+#include <vector>
 
 #include "store/types/member_table.h"
 #include "store/types/rank_tree.h"
@@ -20,6 +21,25 @@ class ZsetIndex : public MemberTable<ScoredMember, &ScoredMember::member> {
   // True when the member is new. REQUIRES: the score is no NaN.
   bool set(std::string_view member, double score);
   bool erase(std::string_view member);
+  // Gives an empty set `count` members, each from next(&member, &score). That is fastest if they
+  // come in order, or against it. False if next() fails or a member comes twice; the set can then
+  // only be destroyed.
+  template <typename Next>
+  bool fill(uint64_t count, const Next& next) {
+    reserve(count);
+    std::vector<Scored> all;
+    for (uint64_t i = 0; i < count; ++i) {
+      std::string_view member;
+      double score = 0;
+      if (!next(&member, &score)) return false;
+      const MemberRef key(member, seed_);
+      if (table_.find(key) != nullptr) return false;
+      all.push_back({score, ScoredMember::create(member, score)});
+      insert(key, all.back().entry);
+    }
+    put_in_order(all);
+    return true;
+  }
   // Between these two only set() and erase() may be called, which are much faster then.
   // REQUIRES: order_later() is called while the set is empty.
   void order_later() { ordered_ = false; }
@@ -34,6 +54,13 @@ class ZsetIndex : public MemberTable<ScoredMember, &ScoredMember::member> {
   size_t memory() const;
 
  private:
+  struct Scored {
+    double score;
+    ScoredMember* entry;
+  };
+
+  void put_in_order(std::vector<Scored>& all);
+
   RankTree order_;
   bool ordered_ = true;
 };

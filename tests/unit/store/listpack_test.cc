@@ -166,6 +166,11 @@ TEST_CASE("listpack: find skips") {
   CHECK(owned.pack.find(owned.pack.next(first), "f", 1) == owned.pack.seek(3));
   CHECK(owned.pack.find(first, "7", 1) == owned.pack.seek(4));
   CHECK(owned.pack.find(first, "7", 2) == owned.pack.end());
+  for (const auto from : {first, owned.pack.seek(2), owned.pack.seek(4), owned.pack.end()}) {
+    CHECK(owned.pack.find_around(from, "f", 1) == first);
+    CHECK(owned.pack.find_around(from, "7", 1) == owned.pack.seek(4));
+    CHECK(owned.pack.find_around(from, "x", 1) == owned.pack.end());
+  }
 }
 
 TEST_CASE("listpack: bytes from outside are safe") {

@@ -1,5 +1,6 @@
 // Geo commands: places as sorted sets of members whose scores are geohashes.
 #include <algorithm>
+#include <charconv>
 #include <cstdio>
 #include <string>
 #include <string_view>
@@ -32,8 +33,8 @@ bool geo_unit_argument(CommandContext& c, size_t i, double* meters) {
 
 void reply_geo_distance(CommandContext& c, double distance) {
   char text[kMaxDigits];
-  const int size = std::snprintf(text, sizeof text, "%.4f", distance);
-  c.reply.bulk({text, static_cast<size_t>(size)});
+  char* end = std::to_chars(text, std::end(text), distance, std::chars_format::fixed, 4).ptr;
+  c.reply.bulk({text, end});
 }
 
 void reply_geo_point(CommandContext& c, const GeoPoint& point) {
@@ -330,11 +331,10 @@ void choose(const SearchCall& call, std::vector<Found>* found) {
   const size_t taken = call.count == 0 ? found->size() : std::min(found->size(), call.count);
   if (order != Order::kNone) {
     const bool nearest = order == Order::kNearest;
-    std::partial_sort(found->begin(), found->begin() + static_cast<ptrdiff_t>(taken), found->end(),
-                      [nearest](const Found& a, const Found& b) {
-                        if (a.distance == b.distance) return a.place < b.place;
-                        return nearest ? a.distance < b.distance : a.distance > b.distance;
-                      });
+    sort_first(*found, taken, [nearest](const Found& a, const Found& b) {
+      if (a.distance == b.distance) return a.place < b.place;
+      return nearest ? a.distance < b.distance : a.distance > b.distance;
+    });
   }
   found->resize(taken);
 }

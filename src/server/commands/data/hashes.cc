@@ -46,7 +46,7 @@ void put_field(CommandContext& c, EffectType type, const KeyRef& key, std::strin
 void hsetnx_command(CommandContext& c) {
   const Lookup hash = find_to_change(c, 1, ObjectType::kHash);
   if (hash.answered) return;
-  if (field_expiry(hash, c.args[2])) return c.reply.integer(0);
+  if (fields_of(hash).expiry(c.args[2])) return c.reply.integer(0);
   put_field(c, EffectType::kHashSet, hash.key, c.args[3]);
   c.reply.integer(1);
   c.notify(NotifyClass::kHash, "hset", hash.key);
@@ -71,7 +71,7 @@ void hincrby_command(CommandContext& c) {
   if (hash.answered) return;
   int64_t value = 0;
   IntScratch scratch;
-  const auto old = field_value(hash, c.args[2], scratch);
+  const auto old = fields_of(hash).value(c.args[2], scratch);
   if (old && !parse_int64(*old, &value)) return c.fail("ERR hash value is not an integer");
   if (__builtin_add_overflow(value, by, &value)) return c.fail(errors::kOverflow);
   put_field(c, update_of(hash), hash.key, format_int64(value, scratch.bytes));
@@ -86,7 +86,7 @@ void hincrbyfloat_command(CommandContext& c) {
   const Lookup hash = find_to_change(c, 1, ObjectType::kHash);
   if (hash.answered) return;
   IntScratch scratch;
-  const auto old = field_value(hash, c.args[2], scratch);
+  const auto old = fields_of(hash).value(c.args[2], scratch);
   if (old && !parse_long_double(*old, &value)) return c.fail("ERR hash value is not a float");
   value += by;
   if (std::isnan(value) || std::isinf(value)) {
@@ -100,23 +100,26 @@ void hincrbyfloat_command(CommandContext& c) {
 
 // --- reading ---
 
-void reply_hash_value(CommandContext& c, const Lookup& hash, std::string_view field) {
+void reply_hash_value(CommandContext& c, FieldFinder& fields, std::string_view field) {
   IntScratch scratch;
-  const auto value = field_value(hash, field, scratch);
+  const auto value = fields.value(field, scratch);
   if (!value) return c.reply.null();
   c.reply.bulk(*value);
 }
 
 void hget_command(CommandContext& c) {
   const Lookup hash = find_to_read(c, 1, ObjectType::kHash);
-  if (!hash.answered) reply_hash_value(c, hash, c.args[2]);
+  if (hash.answered) return;
+  FieldFinder fields = fields_of(hash);
+  reply_hash_value(c, fields, c.args[2]);
 }
 
 void hmget_command(CommandContext& c) {
   const Lookup hash = find_to_read(c, 1, ObjectType::kHash);
   if (hash.answered) return;
   c.reply.array(c.argc() - 2);
-  for (size_t i = 2; i < c.argc(); ++i) reply_hash_value(c, hash, c.args[i]);
+  FieldFinder fields = fields_of(hash);
+  for (size_t i = 2; i < c.argc(); ++i) reply_hash_value(c, fields, c.args[i]);
 }
 
 void hlen_command(CommandContext& c) {
@@ -128,14 +131,14 @@ void hstrlen_command(CommandContext& c) {
   const Lookup hash = find_to_read(c, 1, ObjectType::kHash);
   if (hash.answered) return;
   IntScratch scratch;
-  const auto value = field_value(hash, c.args[2], scratch);
+  const auto value = fields_of(hash).value(c.args[2], scratch);
   c.reply.integer(value ? static_cast<int64_t>(value->size()) : 0);
 }
 
 void hexists_command(CommandContext& c) {
   const Lookup hash = find_to_read(c, 1, ObjectType::kHash);
   if (hash.answered) return;
-  c.reply.integer(field_expiry(hash, c.args[2]) ? 1 : 0);
+  c.reply.integer(fields_of(hash).expiry(c.args[2]) ? 1 : 0);
 }
 
 void reply_all(CommandContext& c, bool fields, bool values) {

@@ -2,11 +2,11 @@
 //
 // As with keys, effects carry points in time, and a point that has passed deletes at once.
 #include <string>
-#include <unordered_set>
 
 #include "base/clock.h"
 #include "server/commands/data/hashes.h"
 #include "server/commands/rows.h"
+#include "store/distinct_names.h"
 #include "store/types/hash.h"
 
 namespace holdfast {
@@ -90,12 +90,14 @@ void field_expire(CommandContext& c, int64_t base_ms, int64_t unit_ms) {
   const uint64_t size = hash.size();
   uint64_t deleted = 0;
   std::string& operands = c.operands();
-  std::unordered_set<std::string_view> done;  // a field that is named again is found as it is then
+  FieldFinder fields = fields_of(hash);
+  DistinctNames done = no_names(c);  // a field that is named again is found as it is then
+  const bool remembers = c.argc() - first > 1 && (passed || condition != FieldCondition::kNone);
   c.reply.array(c.argc() - first);
   for (size_t i = first; i < c.argc(); ++i) {
     const std::string_view field = c.args[i];
-    auto current = field_expiry(hash, field);
-    if (done.contains(field)) current = passed ? std::nullopt : std::optional(at_ms);
+    auto current = fields.expiry(field);
+    if (remembers && done.find(field)) current = passed ? std::nullopt : std::optional(at_ms);
     if (!current) {
       c.reply.integer(kNoField);
     } else if (!allows(condition, *current, at_ms)) {
@@ -104,7 +106,7 @@ void field_expire(CommandContext& c, int64_t base_ms, int64_t unit_ms) {
       if (!passed) put_varint(operands, static_cast<uint64_t>(at_ms));
       put_bytes(operands, field);
       if (passed) ++deleted;
-      if (c.argc() - first > 1) done.insert(field);
+      if (remembers) done.insert(field);
       c.reply.integer(passed ? kFieldDeleted : kDone);
     }
   }
@@ -118,9 +120,10 @@ void tell(CommandContext& c, int64_t base_ms, int64_t unit_ms) {
   const Lookup hash = find_to_read(c, 1, ObjectType::kHash);
   if (hash.answered || !parse_last_fields(c, 2)) return;
   constexpr size_t kFirst = 4;
+  FieldFinder fields = fields_of(hash);
   c.reply.array(c.argc() - kFirst);
   for (size_t i = kFirst; i < c.argc(); ++i) {
-    const auto at_ms = field_expiry(hash, c.args[i]);
+    const auto at_ms = fields.expiry(c.args[i]);
     if (!at_ms) {
       c.reply.integer(kNoField);
     } else {
@@ -144,11 +147,12 @@ void hpersist_command(CommandContext& c) {
   if (hash.answered || !parse_last_fields(c, 2)) return;
   constexpr size_t kFirst = 4;
   std::string& operands = c.operands();
-  std::unordered_set<std::string_view> done;
+  DistinctNames done = no_names(c);
+  FieldFinder fields = fields_of(hash);
   c.reply.array(c.argc() - kFirst);
   for (size_t i = kFirst; i < c.argc(); ++i) {
-    const auto at_ms = field_expiry(hash, c.args[i]);
-    if (!at_ms || *at_ms == 0 || done.contains(c.args[i])) {
+    const auto at_ms = fields.expiry(c.args[i]);
+    if (!at_ms || *at_ms == 0 || done.find(c.args[i])) {
       c.reply.integer(at_ms ? kNoExpiry : kNoField);
       continue;
     }
@@ -242,13 +246,14 @@ bool parse_field_options(CommandContext& c, size_t width, FieldOptions* options)
 void erase_fields(CommandContext& c, const Lookup& hash, const FieldOptions& options,
                   size_t width) {
   const uint64_t size = hash.size();
-  std::unordered_set<std::string_view> gone;
+  FieldFinder fields = fields_of(hash);
+  DistinctNames gone = no_names(c);
   std::string& operands = c.operands();
   for (size_t i = 0; i < options.count; ++i) {
     const std::string_view field = c.args[options.first + i * width];
-    if (field_expiry(hash, field) && gone.insert(field).second) put_bytes(operands, field);
+    if (fields.expiry(field) && gone.add(field)) put_bytes(operands, field);
   }
-  if (gone.empty()) return;
+  if (operands.empty()) return;
   c.edit(EffectType::kHashDelete, hash.key, operands);
   c.notify(NotifyClass::kHash, "hdel", hash.key);
   if (gone.size() == size) c.notify_generic("del", hash.key);
@@ -256,10 +261,11 @@ void erase_fields(CommandContext& c, const Lookup& hash, const FieldOptions& opt
 
 void expire_fields(CommandContext& c, const Lookup& hash, const FieldOptions& options) {
   const bool persists = options.expiry == FieldOptions::Expiry::kPersist;
+  FieldFinder fields = fields_of(hash);
   std::string& operands = c.operands();
   for (size_t i = 0; i < options.count; ++i) {
     const std::string_view field = c.args[options.first + i];
-    const auto current = field_expiry(hash, field);
+    const auto current = fields.expiry(field);
     if (!current || (persists && *current == 0)) continue;
     put_varint(operands, persists ? 0 : static_cast<uint64_t>(options.at_ms));
     put_bytes(operands, field);
@@ -270,13 +276,14 @@ void expire_fields(CommandContext& c, const Lookup& hash, const FieldOptions& op
 }
 
 void reply_values(CommandContext& c, const Lookup& hash, const FieldOptions& options, bool once) {
-  std::unordered_set<std::string_view> seen;
+  FieldFinder fields = fields_of(hash);
+  DistinctNames seen = no_names(c);
   c.reply.array(options.count);
   for (size_t i = 0; i < options.count; ++i) {
     const std::string_view field = c.args[options.first + i];
     IntScratch scratch;
-    const auto value = field_value(hash, field, scratch);
-    if (value && (!once || seen.insert(field).second)) {
+    const auto value = fields.value(field, scratch);
+    if (value && (!once || seen.add(field))) {
       c.reply.bulk(*value);
     } else {
       c.reply.null();
@@ -287,8 +294,9 @@ void reply_values(CommandContext& c, const Lookup& hash, const FieldOptions& opt
 bool condition_holds(CommandContext& c, const Lookup& hash, const FieldOptions& options) {
   if (hash ? options.if_absent : options.if_there) return false;
   if (!options.if_none && !options.if_all) return true;
+  FieldFinder fields = fields_of(hash);
   for (size_t i = 0; i < options.count; ++i) {
-    const bool there = field_expiry(hash, c.args[options.first + 2 * i]).has_value();
+    const bool there = fields.expiry(c.args[options.first + 2 * i]).has_value();
     if (there != options.if_all) return false;
   }
   return true;
@@ -327,12 +335,13 @@ void hsetex_command(CommandContext& c) {
   if (options.expiry == Expiry::kAt && c.has_passed(options.at_ms)) {
     return erase_fields(c, hash, options, 2);
   }
+  FieldFinder fields = fields_of(hash);
   std::string expiries;  // setting a field ends its own
   std::string& operands = c.operands();
   for (size_t i = 0; i < options.count; ++i) {
     const std::string_view field = c.args[options.first + 2 * i];
     int64_t at_ms = options.at_ms;
-    if (options.expiry == Expiry::kKeep) at_ms = field_expiry(hash, field).value_or(0);
+    if (options.expiry == Expiry::kKeep) at_ms = fields.expiry(field).value_or(0);
     if (at_ms != 0) {
       put_varint(expiries, static_cast<uint64_t>(at_ms));
       put_bytes(expiries, field);

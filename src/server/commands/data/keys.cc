@@ -73,12 +73,11 @@ void put_copy(CommandContext& c, const Object& source, DbId db, const KeyRef& ke
 
 void del_command(CommandContext& c) {
   int64_t erased = 0;
-  for (size_t i = 1; i < c.argc(); ++i) {
-    const KeyRef key = c.key(i);
-    if (c.find_write(key) == nullptr) continue;
+  visit_keys(c, 1, c.argc(), 1, [&](size_t, const KeyRef& key) {
+    if (c.find_write(key) == nullptr) return;
     delete_key(c, key);
     ++erased;
-  }
+  });
   c.reply.integer(erased);
 }
 

@@ -2,6 +2,8 @@
 // together.
 #include <algorithm>
 #include <cstdint>
+#include <functional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -172,20 +174,55 @@ bool read_sets(CommandContext& c, size_t first, size_t last, Sets* sets) {
   return true;
 }
 
+// The different members of a result, in the form that reply_packed() takes.
+struct Members {
+  std::string& packed;
+  uint64_t count = 0;
+
+  void add(std::string_view member) {
+    put_bytes(packed, member);
+    ++count;
+  }
+};
+
 // Stores the set at argument 1 and replies its size; an empty one erases the key.
-void set_store(CommandContext& c, const Collection& result) {
+void set_store(CommandContext& c, const Members& result) {
   const KeyRef key = c.key(1);
-  const uint64_t size = set_size(result);
-  if (size == 0) {
+  if (result.count == 0) {
     if (c.find_write(key) != nullptr) delete_key(c, key);
     return c.reply.integer(0);
   }
-  std::string& bytes = c.operands();
-  kSetType.encode(result, &bytes);
+  std::string bytes;
+  bytes.reserve(result.packed.size() + kMaxVarintBytes);
+  encode_set_of(result.packed, result.count, &bytes);
   if (c.notifies()) c.find_write(key);  // that it has expired is told before
   c.put_value(c.db(), key, ObjectType::kSet, bytes, 0);
-  c.reply.integer(static_cast<int64_t>(size));
+  c.reply.integer(static_cast<int64_t>(result.count));
   c.notify(NotifyClass::kSet, c.command.spec.name, key);
+}
+
+template <typename Visit>
+void visit_members(std::span<const Lookup> sets, const Visit& visit) {
+  for (const Lookup& set : sets) {
+    if (!set) continue;
+    for (SetCursor cursor(set.collection()); cursor.next();) visit(cursor.member());
+  }
+}
+
+// An intset gives its members in ascending order, and so does a small result that is all integers.
+void order_integers(const CollectionLimits& limits, Members* result) {
+  if (result->count > limits.set_max_intset_entries) return;
+  std::vector<int64_t> numbers;
+  for (Reader in(result->packed); !in.at_end();) {
+    int64_t number;
+    if (!parse_int64(in.sized_bytes(), &number)) return;
+    numbers.push_back(number);
+  }
+  if (std::ranges::is_sorted(numbers)) return;
+  std::ranges::sort(numbers);
+  result->packed.clear();
+  IntScratch text;
+  for (const int64_t number : numbers) put_bytes(result->packed, format_int64(number, text.bytes));
 }
 
 // Calls visit(member) for each that is in all sets, until it returns false. The smallest set is
@@ -204,40 +241,35 @@ void set_intersect(Sets& sets, Visit&& visit) {
   }
 }
 
-void set_unite(Sets& sets, SetBuilder* result) {
-  for (const auto& set : sets) {
-    if (!set) continue;
-    SetCursor cursor(set.collection());
-    while (cursor.next()) result->add(cursor.member());
-  }
+void set_unite(CommandContext& c, Sets& sets, Members* result) {
+  DistinctNames seen = no_names(c);
+  seen.reserve(std::ranges::max(sets, {}, &Lookup::size).size());
+  visit_members(sets, [&](std::string_view member) {
+    if (seen.add(member)) result->add(member);
+  });
+  order_integers(c.keyspace().limits(), result);
 }
 
-// Whichever is cheaper: to ask for each member of the first set in the others, or to take the
-// members of the others out of the first.
-void set_subtract(Sets& sets, SetBuilder* result) {
+// Whichever is cheaper: to ask for each member of the first set in the others, or to collect the
+// members of the others first.
+void set_subtract(CommandContext& c, Sets& sets, Members* result) {
   if (sets[0].size() == 0) return;
   uint64_t all = 0;
   for (const auto& set : sets) all += set.size();
   const bool ask = sets[0].size() * sets.size() / 2 <= all;
+  const std::span<Lookup> others = std::span(sets).subspan(1);
   // The largest others are likeliest to have a member.
-  std::sort(sets.begin() + 1, sets.end(),
-            [](const auto& a, const auto& b) { return a.size() > b.size(); });
-  SetCursor cursor(sets[0].collection());
-  while (cursor.next()) {
-    const std::string_view member = cursor.member();
-    const bool elsewhere = ask && std::any_of(sets.begin() + 1, sets.end(),
-                                              [&](const auto& set) { return has(set, member); });
-    if (!elsewhere) result->add(member);
-  }
-  if (ask) return;
-  for (size_t i = 1; i < sets.size(); ++i) {
-    if (!sets[i]) continue;
-    SetCursor other(sets[i].collection());
-    while (other.next()) result->remove(other.member());
-  }
+  std::ranges::sort(others, std::greater(), &Lookup::size);
+  DistinctNames taken = no_names(c);
+  if (!ask) visit_members(others, [&](std::string_view member) { taken.insert(member); });
+  visit_members(std::span(sets).first(1), [&](std::string_view member) {
+    const auto has_it = [member](const Lookup& set) { return has(set, member); };
+    if (ask ? std::ranges::none_of(others, has_it) : !taken.find(member)) result->add(member);
+  });
+  order_integers(c.keyspace().limits(), result);
 }
 
-void keep_common(Sets& sets, SetBuilder* result) {
+void keep_common(CommandContext&, Sets& sets, Members* result) {
   set_intersect(sets, [&](std::string_view member) {
     result->add(member);
     return true;
@@ -245,28 +277,15 @@ void keep_common(Sets& sets, SetBuilder* result) {
 }
 
 // Replies with what `operation` makes of the sets; a command that writes stores it instead.
-void set_combine(CommandContext& c, void (*operation)(Sets&, SetBuilder*)) {
+void set_combine(CommandContext& c, void (*operation)(CommandContext&, Sets&, Members*)) {
   const bool stores = c.command.has(kWrite);
   Sets sets;
   if (!read_sets(c, stores ? 2 : 1, c.argc(), &sets)) return;
-  SetBuilder result(c.keyspace().limits());
-  operation(sets, &result);
-  if (stores) return set_store(c, result.set());
-  reply_set(c, result.set());
-}
-
-void sinter_command(CommandContext& c) {
-  Sets sets;
-  if (!read_sets(c, 1, c.argc(), &sets)) return;
-  std::string& members = c.operands();
-  uint64_t count = 0;
-  set_intersect(sets, [&](std::string_view member) {
-    put_bytes(members, member);
-    ++count;
-    return true;
-  });
-  c.reply.set(count);
-  reply_packed(c, members);
+  Members result{c.operands()};
+  operation(c, sets, &result);
+  if (stores) return set_store(c, result);
+  c.reply.set(result.count);
+  reply_packed(c, result.packed);
 }
 
 void sintercard_command(CommandContext& c) {
@@ -286,7 +305,7 @@ void sintercard_command(CommandContext& c) {
   c.reply.integer(static_cast<int64_t>(count));
 }
 
-void sinterstore_command(CommandContext& c) { set_combine(c, keep_common); }
+void sinter_command(CommandContext& c) { set_combine(c, keep_common); }
 void sunion_command(CommandContext& c) { set_combine(c, set_unite); }
 void sdiff_command(CommandContext& c) { set_combine(c, set_subtract); }
 
@@ -318,9 +337,8 @@ constexpr CommandSpec kSetCommands[] = {
                  kIntersectionCost,
                  "Returns the number of members of the intersect of multiple sets.",
                  "numkeys key [key ...] [LIMIT limit:integer]"),
-    kSetRows.row("sinterstore", -3, kWrite | kDenyOom, {kUpdatesKey, kReadRest},
-                 sinterstore_command, "1.0.0", kIntersectionCost,
-                 "Stores the intersect of multiple sets in a key.",
+    kSetRows.row("sinterstore", -3, kWrite | kDenyOom, {kUpdatesKey, kReadRest}, sinter_command,
+                 "1.0.0", kIntersectionCost, "Stores the intersect of multiple sets in a key.",
                  "destination:key key [key ...]"),
     kSetRows.row("sismember", 3, kReadonly | kFast, {kLooksAtKey}, sismember_command, "1.0.0",
                  "O(1)", "Determines whether a member belongs to a set.", "key member"),

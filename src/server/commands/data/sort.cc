@@ -10,10 +10,12 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
 #include "server/commands/data/sort_reads.h"
+#include "server/commands/data/values.h"
 #include "server/commands/families.h"
 #include "server/context.h"
 #include "server/server.h"
@@ -184,13 +186,14 @@ std::vector<Item> elements(const SortPass& pass, const Object* object) {
     while (cursor.next()) items.push_back({std::string(cursor.member()), 0, {}});
   } else {
     for (Zset::Cursor i = Zset(value).at(0); i.valid(); i.next()) {
-      items.push_back({std::string(i.item().member), 0, {}});
+      items.push_back({std::string(i.member()), 0, {}});
     }
   }
   return items;
 }
 
 bool to_score(const std::string& text, double* score) {
+  if (parse_double(text, score) && std::isnormal(*score)) return true;
   char* end = nullptr;
   errno = 0;
   *score = std::strtod(text.c_str(), &end);
@@ -218,19 +221,11 @@ bool weigh(const SortPass& pass, std::vector<Item>* items) {
   return numbers;
 }
 
-bool before(const SortOptions& options, const Item& a, const Item& b) {
-  int order;
-  if (!options.alphabetic) {
-    if (a.score != b.score) {
-      order = a.score < b.score ? -1 : 1;
-    } else {
-      order = a.text.compare(b.text);  // so that the result does not depend on chance
-    }
-  } else if (!options.by.empty()) {
-    order = a.by && b.by ? a.by->compare(*b.by) : int{a.by.has_value()} - int{b.by.has_value()};
-  } else {
-    order = a.text.compare(b.text);
-  }
+// Of items with the same score, which all have in an alphabetic sort. The text decides in the end,
+// so that the result does not depend on chance.
+bool before_in_tie(const SortOptions& options, const Item& a, const Item& b) {
+  int order = a.by && b.by ? a.by->compare(*b.by) : int{a.by.has_value()} - int{b.by.has_value()};
+  if (order == 0) order = a.text.compare(b.text);
   return options.descending ? order > 0 : order < 0;
 }
 
@@ -239,16 +234,28 @@ void arrange(const SortOptions& options, std::vector<Item>* items) {
   const auto size = static_cast<int64_t>(items->size());
   const int64_t from = std::clamp<int64_t>(options.offset, 0, size);
   const int64_t most = options.count < 0 ? size - from : std::min(options.count, size - from);
-  const auto first = items->begin() + from;
-  const auto last = first + most;
+  // Items are large, so only their places are sorted. Most comparisons need only the score.
+  struct Place {
+    double score;
+    Item* item;
+  };
+  std::vector<Place> places;
+  places.reserve(items->size());
+  for (Item& item : *items)
+    places.push_back({options.descending ? -item.score : item.score, &item});
   if (options.sorts) {
-    const auto less = [&options](const Item& a, const Item& b) { return before(options, a, b); };
-    std::partial_sort(items->begin(), last, items->end(), less);
+    sort_first(places, from + most, [&options](const Place& a, const Place& b) {
+      return a.score != b.score ? a.score < b.score : before_in_tie(options, *a.item, *b.item);
+    });
   } else if (options.descending) {
-    std::reverse(items->begin(), items->end());
+    std::ranges::reverse(places);
   }
-  items->erase(last, items->end());
-  items->erase(items->begin(), first);
+  std::vector<Item> chosen;
+  chosen.reserve(most);
+  for (const Place& place : std::span(places).subspan(from, most)) {
+    chosen.push_back(std::move(*place.item));
+  }
+  *items = std::move(chosen);
 }
 
 // --- the result ---

@@ -172,7 +172,8 @@ void set_with_time(CommandContext& c, unsigned option) {
 }
 
 void put_pairs(CommandContext& c) {
-  for (size_t i = 1; i < c.argc(); i += 2) string_put(c, c.key(i), c.args[i + 1]);
+  visit_keys(c, 1, c.argc(), 2,
+             [&c](size_t i, const KeyRef& key) { string_put(c, key, c.args[i + 1]); });
 }
 
 void set_command(CommandContext& c) {
@@ -234,11 +235,11 @@ void getex_command(CommandContext& c) {
 
 void mget_command(CommandContext& c) {
   c.reply.array(c.argc() - 1);
-  for (size_t i = 1; i < c.argc(); ++i) {
-    const Object* object = c.find_read(c.key(i));
+  visit_keys(c, 1, c.argc(), 1, [&c](size_t, const KeyRef& key) {
+    const Object* object = c.find_read(key);
     reply_string_value(
         c, object != nullptr && object->type() == ObjectType::kString ? object : nullptr);
-  }
+  });
 }
 
 void mset_command(CommandContext& c) {
@@ -269,12 +270,11 @@ void msetex_command(CommandContext& c) {
   for (size_t i = 2; i < end && options.has(kNx | kXx); i += 2) {
     if (options.has(c.find_write(c.key(i)) != nullptr ? kNx : kXx)) return c.reply.integer(0);
   }
-  for (size_t i = 2; i < end; i += 2) {
-    const KeyRef key = c.key(i);
+  visit_keys(c, 2, end, 2, [&](size_t i, const KeyRef& key) {
     const Object* old = c.find_write(key);
     if (options.has(kKeepTtl)) expire_at_ms = old == nullptr ? 0 : old->expire_at_ms();
     string_store(c, key, c.args[i + 1], expire_at_ms, options, old != nullptr);
-  }
+  });
   c.reply.integer(1);
 }
 

@@ -3,13 +3,18 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "server/commands/arguments.h"
 #include "server/context.h"
 #include "store/collection_type.h"
+#include "store/distinct_names.h"
 #include "store/types/zset.h"
 
 namespace holdfast {
@@ -81,6 +86,30 @@ inline RankRange rank_range(int64_t start, int64_t stop, uint64_t size) {
   return {static_cast<uint64_t>(start), static_cast<uint64_t>(std::min(stop, count - 1)) + 1};
 }
 
+// Calls visit(i, key) for every `step`th argument from `first` on, before `end`. The keys are asked
+// for in groups, so that their cache misses overlap.
+template <typename Visit>
+void visit_keys(CommandContext& c, size_t first, size_t end, size_t step, const Visit& visit) {
+  constexpr size_t kGroup = 16;
+  if (end - first <= step) return visit(first, c.key(first));
+  std::array<KeyRef, kGroup> group;
+  for (size_t at = first; at < end;) {
+    const auto keys = std::span(group).first(std::min(kGroup, (end - at + step - 1) / step));
+    for (size_t i = 0; i < keys.size(); ++i) {
+      keys[i] = c.key(at + i * step);
+      c.keyspace().prefetch_slot(c.db(), keys[i].slot);
+    }
+    for (const KeyRef& key : keys) c.keyspace().prefetch_bucket(c.db(), key);
+    for (const KeyRef& key : keys) c.keyspace().prefetch_object(c.db(), key);
+    for (const KeyRef& key : keys) visit(std::exchange(at, at + step), key);
+  }
+}
+
+// For the members that one call has met.
+inline DistinctNames no_names(const CommandContext& c) {
+  return DistinctNames(c.keyspace().limits().hash_seed);
+}
+
 // --- changing ---
 
 // Erases a key that is there, and tells subscribers.
@@ -121,6 +150,14 @@ void remove_members(CommandContext& c, ObjectType type, EffectType effect, Notif
 // pairs and RESP2 does not.
 inline void begin_items(CommandContext& c, uint64_t count, bool paired) {
   c.reply.array(paired && !c.reply.resp3() ? count * 2 : count);
+}
+
+// Puts the first `count` items in order. The others are left in any order.
+template <typename Item, typename Less>
+void sort_first(std::vector<Item>& items, size_t count, const Less& less) {
+  const auto end = items.begin() + static_cast<ptrdiff_t>(count);
+  std::nth_element(items.begin(), end, items.end(), less);
+  std::sort(items.begin(), end, less);
 }
 
 // Replies with each string that put_bytes() has put into `packed`.

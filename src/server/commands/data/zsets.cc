@@ -6,7 +6,6 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <unordered_set>
 
 #include "server/commands/data/collection_scan.h"
@@ -67,33 +66,33 @@ bool check_zadd_options(CommandContext& c, const ZaddOptions& options, size_t pa
 // The scores of members as they are and as one command has changed them so far.
 class Scores {
  public:
-  Scores(const Object* object, size_t pairs) : object_(object), one_(pairs == 1) {}
+  Scores(const Object* object, size_t pairs, uint64_t seed)
+      : object_(object), one_(pairs == 1), changed_(seed) {
+    if (!one_) changed_.reserve(pairs);
+  }
 
-  bool find(std::string_view member, double* score) const {
-    if (!one_) {
-      const auto changed = changed_.find(member);
-      if (changed != changed_.end()) {
-        *score = changed->second;
-        return true;
-      }
+  bool find(std::string_view member, double* score) {
+    if (const double* changed = one_ ? nullptr : changed_.find(member)) {
+      *score = *changed;
+      return true;
     }
     return object_ != nullptr && Zset(object_->collection()).score(member, score);
   }
 
   void set(std::string_view member, double score) {
-    if (!one_) changed_[member] = score;
+    if (!one_) changed_.set(member, score);
   }
 
  private:
   const Object* object_;
   const bool one_;  // nothing will be asked for after set()
-  std::unordered_map<std::string_view, double> changed_;
+  ZsetBuilder changed_;
 };
 
 enum class Outcome : uint8_t { kNothing, kAdded, kUpdated, kUnchanged, kNotANumber };
 
 // What becomes of a member. `*score`: what was given; then what it has.
-Outcome resolve(const ZaddOptions& options, const Scores& scores, std::string_view member,
+Outcome resolve(const ZaddOptions& options, Scores& scores, std::string_view member,
                 double* score) {
   double now;
   if (!scores.find(member, &now)) return options.xx ? Outcome::kNothing : Outcome::kAdded;
@@ -109,7 +108,7 @@ template <typename Item>
 void zset_add(CommandContext& c, const ZaddOptions& options, size_t items, Item item) {
   const Lookup zset = find_to_change(c, 1, ObjectType::kZset);
   if (zset.answered) return;
-  Scores scores(zset.object, items);
+  Scores scores(zset.object, items, c.keyspace().limits().hash_seed);
   std::string& operands = c.operands();
   int64_t added = 0;
   int64_t updated = 0;

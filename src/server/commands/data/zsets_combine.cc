@@ -132,12 +132,15 @@ double combined(Aggregate how, double so_far, double score) {
 }
 
 void zset_unite(const Combination& call, const std::vector<Input>& inputs, ZsetBuilder* result) {
+  result->reserve(inputs.back().size());
   for (const Input& input : inputs) {
     input.visit([&](std::string_view member, double given) {
-      double score = or_zero(weighed(call.aggregate, input, given));
-      const ScoredMember* before = result->find(member);
-      if (before != nullptr) score = combined(call.aggregate, before->score, score);
-      result->set(member, score);
+      const double score = or_zero(weighed(call.aggregate, input, given));
+      if (double* before = result->find(member)) {
+        *before = combined(call.aggregate, *before, score);
+      } else {
+        result->set(member, score);
+      }
       return true;
     });
   }
@@ -210,9 +213,7 @@ void zset_combine(CommandContext& c, Operation operation, bool count_only = fals
     return;
   }
   begin_items(c, result.size(), call.with_scores);
-  for (RankTree::Cursor i = result.index().order().at(0); i.valid(); i.next()) {
-    reply_item(c, {i.get()->member(), i.get()->score}, call.with_scores);
-  }
+  for (const ZsetItem& item : result.in_order()) reply_item(c, item, call.with_scores);
 }
 
 void zunion_command(CommandContext& c) { zset_combine(c, Operation::kUnion); }

@@ -62,7 +62,7 @@ void remove_ranks(CommandContext& c, const Lookup& found, const RankRange& ranks
   std::string& operands = c.operands();
   Zset::Cursor cursor = zset.at(ranks.first);
   for (uint64_t i = ranks.first; i < ranks.end; ++i, cursor.next()) {
-    put_bytes(operands, cursor.item().member);
+    put_bytes(operands, cursor.member());
   }
   c.edit(EffectType::kZsetRemove, found.key, operands);
   c.notify(NotifyClass::kZset, event, found.key);
@@ -151,13 +151,13 @@ RankRange ranks_of(const Zset& zset, const RangeCall& call, const WantedRange& w
   return {ranks.first + skipped, ranks.first + skipped + taken};
 }
 
-// Calls visit(item) for what is at the ranks, in the call's direction.
+// Calls visit(cursor) for what is at the ranks, in the call's direction.
 template <typename Visit>
 void visit_ranks(const Zset& zset, const RankRange& ranks, bool reverse, Visit visit) {
   if (ranks.size() == 0) return;
   Zset::Cursor cursor = zset.at(reverse ? ranks.end - 1 : ranks.first);
   for (uint64_t left = ranks.size(); left > 0; --left) {
-    visit(cursor.item());
+    visit(cursor);
     if (reverse) {
       cursor.prev();
     } else {
@@ -176,8 +176,10 @@ void zset_range(CommandContext& c, By by, Direction direction) {
     ZsetBuilder result(c.keyspace().limits().hash_seed);
     if (object != nullptr) {
       const Zset zset(object->collection());
-      visit_ranks(zset, ranks_of(zset, call, wanted), call.reverse(),
-                  [&result](const ZsetItem& item) { result.set(item.member, item.score); });
+      const RankRange ranks = ranks_of(zset, call, wanted);
+      result.reserve(ranks.size());
+      visit_ranks(zset, ranks, false,
+                  [&result](Zset::Cursor& at) { result.set(at.member(), at.score()); });
     }
     store_zset(c, c.key(1), result, "zrangestore");
     return;
@@ -186,8 +188,9 @@ void zset_range(CommandContext& c, By by, Direction direction) {
   const Zset zset(object->collection());
   const RankRange ranks = ranks_of(zset, call, wanted);
   begin_items(c, ranks.size(), call.with_scores);
-  visit_ranks(zset, ranks, call.reverse(),
-              [&](const ZsetItem& item) { reply_item(c, item, call.with_scores); });
+  visit_ranks(zset, ranks, call.reverse(), [&](Zset::Cursor& at) {
+    call.with_scores ? reply_item(c, at.item(), true) : c.reply.bulk(at.member());
+  });
 }
 
 void zrange_command(CommandContext& c) { zset_range(c, By::kOptions, Direction::kOptions); }
@@ -222,10 +225,10 @@ void count_by_lex(CommandContext& c) { count_range(c, By::kLex); }
 void zset_pop(CommandContext& c, const Lookup& found, bool max, uint64_t count, bool nested) {
   const Zset zset(found.collection());
   const RankRange ranks = max ? RankRange{zset.size() - count, zset.size()} : RankRange{0, count};
-  visit_ranks(zset, ranks, max, [&](const ZsetItem& item) {
+  visit_ranks(zset, ranks, max, [&](Zset::Cursor& at) {
     if (nested) c.reply.array(2);
-    c.reply.bulk(item.member);
-    c.reply.real(item.score);
+    c.reply.bulk(at.member());
+    c.reply.real(at.score());
   });
   remove_ranks(c, found, ranks, max ? "zpopmax" : "zpopmin");
 }
