@@ -1,6 +1,7 @@
 // See client_conn.h.
 #include "resp/client_conn.h"
 
+#include <algorithm>
 #include <cstring>
 #include <new>
 #include <utility>
@@ -243,8 +244,8 @@ bool ClientConn::close_if_gone() {
 
 // --- output ---
 
-void ClientConn::flush_soon() {
-  if (std::exchange(flush_pending_, true)) return;
+void ClientConn::join_flushes() {
+  flush_pending_ = true;
   clients_.to_flush.push_back(this);
 }
 
@@ -280,6 +281,18 @@ void ClientConn::flush() {
     sends_first_ = false;
     read_ms_ = clients_.clock().wall_ms();
     conn_->want_write(full);
+  }
+}
+
+// Most outputs are below every limit, and then the client's class need not be asked for.
+void ClientConn::check_output_limit(uint64_t before_reply) {
+  const uint64_t unsent = output.unsent_bytes();
+  const auto may_exceed = [unsent](const OutputLimit& limit) {
+    return limit.hard_bytes != 0 && unsent > limit.hard_bytes;
+  };
+  if (2 * unsent >= ClientMemory::kBehindBytes || write_wanted_ ||
+      std::ranges::any_of(clients_.options().resp_output_limits, may_exceed)) {
+    check_piled_up(unsent - (output.position() - before_reply));
   }
 }
 

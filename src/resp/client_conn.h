@@ -104,7 +104,9 @@ class ClientConn : public ConnHandler, public ClientMemory::Client, public Intak
   void resume_soon();
   void process_buffered();
   // Writes what may leave at the end of this turn.
-  void flush_soon();
+  void flush_soon() {
+    if (!flush_pending_) join_flushes();
+  }
   void flush();
   // All replies are with the kernel.
   bool sent_all() const { return output.empty() && !conn_->unsent(); }
@@ -116,9 +118,7 @@ class ClientConn : public ConnHandler, public ClientMemory::Client, public Intak
   void check_limits(int64_t now_ms);
   // After a reply was appended: closes on the hard output limit. The reply in the making may be
   // larger than that by itself (a large value); what had piled up before it may not.
-  void check_output_limit(uint64_t before_reply) {
-    check_piled_up(output.unsent_bytes() - (output.position() - before_reply));
-  }
+  void check_output_limit(uint64_t before_reply);
   // Closes on the hard output limit after a message that is no reply was appended.
   void check_push_limit(uint64_t before_push) {
     const uint64_t bytes = output.position() - before_push;
@@ -191,6 +191,7 @@ class ClientConn : public ConnHandler, public ClientMemory::Client, public Intak
   IoResult read_more(std::string_view* input);
   void claim_room(size_t used);
   void refuse_tls();
+  void join_flushes();
   void end_input();
   void note_backlog();
   void note_reading(int64_t now_ms);

@@ -34,12 +34,4 @@ void CommandLog::trim(uint64_t max_len) {
   while (entries_.size() > max_len) entries_.pop_back();
 }
 
-int64_t request_bytes(std::span<const std::string_view> args, int64_t threshold) {
-  constexpr size_t kMostFraming = 32;  // of one argument, or of the request
-  size_t bytes = 0;
-  for (const std::string_view arg : args) bytes += arg.size();
-  if (threshold < 0 || std::cmp_less(bytes + (args.size() + 1) * kMostFraming, threshold)) return 0;
-  return static_cast<int64_t>(encoded_bytes(args));
-}
-
 }  // namespace holdfast

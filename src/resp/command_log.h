@@ -42,9 +42,6 @@ struct CommandLogs {
   CommandLog slow, large_requests, large_replies;
 };
 
-// The bytes of these arguments as a request, if that may reach `threshold`; otherwise 0.
-int64_t request_bytes(std::span<const std::string_view> args, int64_t threshold);
-
 // The size of a request as a client library sends it.
 inline uint64_t encoded_bytes(std::span<const std::string_view> args) {
   const auto count_line = [](size_t count) {
@@ -55,6 +52,15 @@ inline uint64_t encoded_bytes(std::span<const std::string_view> args) {
   uint64_t bytes = count_line(args.size());
   for (const std::string_view arg : args) bytes += count_line(arg.size()) + arg.size() + 2;
   return bytes;
+}
+
+// The size of the request, if that may reach `threshold`; otherwise 0.
+inline int64_t request_bytes(std::span<const std::string_view> args, int64_t threshold) {
+  constexpr size_t kMostFraming = 32;  // of one argument, or of the request
+  size_t bytes = kMostFraming;
+  for (const std::string_view arg : args) bytes += arg.size() + kMostFraming;
+  if (threshold < 0 || bytes < static_cast<size_t>(threshold)) return 0;
+  return static_cast<int64_t>(encoded_bytes(args));
 }
 
 }  // namespace holdfast

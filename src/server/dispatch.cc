@@ -259,6 +259,32 @@ void Session::execute(const ParsedRequest& request, std::span<const std::string_
   if (server_.after_command()) *clock_ns = server_.clock().mono_ns();
 }
 
+void Session::execute_plain(const ParsedRequest& request, std::span<const std::string_view> args,
+                            const Route& route, int64_t now_ms, int64_t* clock_ns) {
+  uint64_t& run = server_.batch().run;
+  if (!request.same_command) ++run;
+  const uint64_t start = output.position();
+  last_command = request.command;
+  server_.memory().want(*request.command, args, settings.db);
+  Executor& executor = server_.executor();
+  CommandContext context({*this, *request.command, args, reply, now_ms}, *this, server_, executor,
+                         route);
+  context.set_first_key(request.key, request.key_index);
+  executor.begin(context, route, run);
+  CallTimes times{received_ns_, *clock_ns};
+  executor.run(context, clock_ns);
+  times.applied_ns = *clock_ns;
+  executor.end(context, route, times);
+  depends_on.add(context.observed());
+  if (block_reason_ == BlockReason::kRepeat) {
+    output.rewind(start);
+  } else {
+    finish_reply(request.command, start, context.observed());
+  }
+  settle_pushes();
+  if (server_.after_command()) *clock_ns = server_.clock().mono_ns();
+}
+
 // A command that meets a cold page before it has changed anything is run again when the page has
 // come. Each wait brings four times as many pages as the last. A command that needs still more, or
 // whose pages do not stay in memory, reads the rest on the spot.

@@ -15,6 +15,15 @@
 #include "server/sync/redis_source.h"
 
 namespace holdfast {
+namespace {
+
+[[gnu::cold]] void add_to_log(const CommandContext& context, CommandLog& log, int64_t amount,
+                              int64_t threshold, uint64_t max_len) {
+  log.record(context.args, context.now_ms / 1000, amount, threshold, max_len,
+             context.client.conn().peer().to_string(), context.client.settings.name);
+}
+
+}  // namespace
 
 // A command with keys has one shard; others may have any of them.
 void Executor::begin(const CommandContext& context, const Route& route, uint64_t run) {
@@ -53,6 +62,34 @@ uint64_t Executor::spare_memory() const {
   return (usable - std::min(usable, hooks_.used_bytes())) / 2;
 }
 
+inline void Executor::record_call(CommandContext& context, uint64_t errors_before,
+                                  int64_t took_ns) {
+  const Command& command = context.command;
+  // TAG and WITHIN belong to the command behind them.
+  const bool is_prefix = command.has(kSkipMonitor) && command.has(kSkipSlowlog);
+  if (!is_prefix) ++stats_.commands_processed;
+  stats_.calls.ran(command, static_cast<uint64_t>(took_ns));
+  // Errors of nested commands are theirs.
+  if (context.reply.error_count() - errors_before > context.nested_errors()) count_failure(context);
+  if (options_.latency_threshold_ms > 0) {
+    latency_.record(command.has(kFast) ? "fast-command" : "command", context.now_ms / 1000,
+                    took_ns / 1'000'000, options_.latency_threshold_ms);
+  }
+}
+
+inline void Executor::log_call(const CommandContext& context, int64_t took_us,
+                               uint64_t reply_bytes) {
+  if (context.command.has(kSkipSlowlog)) return;
+  const auto log = [&context](CommandLog& to, int64_t amount, int64_t threshold, uint64_t max_len) {
+    if (threshold >= 0 && amount >= threshold) add_to_log(context, to, amount, threshold, max_len);
+  };
+  log(logs_.slow, took_us, options_.slowlog_slower_than_us, options_.slowlog_max_len);
+  log(logs_.large_requests, request_bytes(context.args, options_.commandlog_request_bytes),
+      options_.commandlog_request_bytes, options_.commandlog_max_requests);
+  log(logs_.large_replies, static_cast<int64_t>(reply_bytes), options_.commandlog_reply_bytes,
+      options_.commandlog_max_replies);
+}
+
 void Executor::run(CommandContext& context, int64_t* clock_ns) {
   const Command& command = context.command;
   const bool shown = !command.has(kSkipMonitor) && !command.has(kAdmin);
@@ -82,7 +119,7 @@ void Executor::run(CommandContext& context, int64_t* clock_ns) {
   if (!context.waits()) {
     const int64_t took_ns = *clock_ns - start_ns;
     record_call(context, errors_before, took_ns);
-    if (!command.has(kSkipSlowlog)) log_call(context, took_ns / 1000, output.position() - start);
+    log_call(context, took_ns / 1000, output.position() - start);
     if (context.slot() != Route::kNoSlot || hot_keys != nullptr) {
       count_cost(context, took_ns, output.position() - start);
     }
@@ -217,26 +254,12 @@ void Executor::count_over_shards(CommandContext& context) {
   record_call(context, context.reply.error_count(), 0);
 }
 
-void Executor::record_call(CommandContext& context, uint64_t errors_before, int64_t took_ns) {
-  const Command& command = context.command;
-  // TAG and WITHIN belong to the command behind them.
-  const bool is_prefix = command.has(kSkipMonitor) && command.has(kSkipSlowlog);
-  if (!is_prefix) ++stats_.commands_processed;
-  stats_.calls.ran(command, static_cast<uint64_t>(took_ns));
-  // Errors of nested commands are theirs.
-  if (context.reply.error_count() - errors_before > context.nested_errors()) {
-    ++stats_.calls.of(command).failed;
-    source_.failed(context.origin.source.get(), &command, context.reply.last_error_code(),
-                   context.args);
-    // Empty: what a command of a script answered is counted already.
-    if (!context.reply.last_error_code().empty()) {
-      stats_.calls.count_error(context.reply.last_error_code());
-    }
-  }
-  if (options_.latency_threshold_ms > 0) {
-    latency_.record(command.has(kFast) ? "fast-command" : "command", context.now_ms / 1000,
-                    took_ns / 1'000'000, options_.latency_threshold_ms);
-  }
+void Executor::count_failure(CommandContext& context) {
+  ++stats_.calls.of(context.command).failed;
+  const std::string& code = context.reply.last_error_code();
+  source_.failed(context.origin.source.get(), &context.command, code, context.args);
+  // Empty: what a command of a script answered is counted already.
+  if (!code.empty()) stats_.calls.count_error(code);
 }
 
 void Executor::count_cost(const CommandContext& context, int64_t took_ns, uint64_t reply_bytes) {
@@ -253,19 +276,6 @@ void Executor::every_100ms(int64_t now_ms) {
   if (!tracks_hot_keys() || hot_keys->seconds == 0) return;
   if (std::cmp_less(now_ms - hot_keys->started_ms, hot_keys->seconds * 1000)) return;
   hot_keys->stop(now_ms, hooks_.process_usage ? hooks_.process_usage() : ProcessUsage());
-}
-
-void Executor::log_call(const CommandContext& context, int64_t took_us, uint64_t reply_bytes) {
-  const auto log = [&context](CommandLog& to, int64_t amount, int64_t threshold, uint64_t max_len) {
-    if (threshold < 0 || amount < threshold) return;  // before the address is made
-    to.record(context.args, context.now_ms / 1000, amount, threshold, max_len,
-              context.client.conn().peer().to_string(), context.client.settings.name);
-  };
-  log(logs_.slow, took_us, options_.slowlog_slower_than_us, options_.slowlog_max_len);
-  log(logs_.large_requests, request_bytes(context.args, options_.commandlog_request_bytes),
-      options_.commandlog_request_bytes, options_.commandlog_max_requests);
-  log(logs_.large_replies, static_cast<int64_t>(reply_bytes), options_.commandlog_reply_bytes,
-      options_.commandlog_max_replies);
 }
 
 void Executor::trim_logs() {

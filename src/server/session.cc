@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/prefetch.h"
 #include "resp/protocol/errors.h"
 #include "resp/protocol/refusals.h"
 #include "server/cross_shard/cross_shard_request.h"
@@ -31,6 +32,13 @@ constexpr int64_t kMoveMs = 20;
 constexpr int kMostLooks = 10;
 // With these flags, a command may use several shards although the keys that it names do not.
 constexpr uint32_t kMaySpan = kRunsQueue | kNoMandatoryKeys | kReachesOut;
+
+// Builds without optimisation check that is_plain() overlooks no reason to wait or to refuse.
+#ifdef __OPTIMIZE__
+constexpr bool kChecksPlain = false;
+#else
+constexpr bool kChecksPlain = true;
+#endif
 
 // By Admission::Wait.
 constexpr BlockReason kAdmitted[] = {BlockReason::kTurn, BlockReason::kLog, BlockReason::kMemory,
@@ -146,10 +154,10 @@ void Session::resolve(ParsedRequest& parsed, const ParsedRequest* before) {
     return resolve(parsed, nullptr);
   }
   const KeySpec& spec = parsed.command->spec.keys[0];
-  if (spec.find != KeySpec::kRange || !spec.has_keys() ||
-      static_cast<size_t>(spec.first) >= parsed.argc)
-    return;
-  parsed.key_index = static_cast<uint32_t>(spec.first);
+  const size_t at = spec.first + (spec.find == KeySpec::kCounted ? 1 : 0);
+  if (spec.find == KeySpec::kKeyword || !spec.has_keys() || at >= parsed.argc) return;
+  if (spec.find == KeySpec::kCounted && args[parsed.first_arg + spec.first] == "0") return;
+  parsed.key_index = static_cast<uint32_t>(at);
   const std::string_view key = args[parsed.first_arg + parsed.key_index];
   parsed.same_key =
       before != nullptr && before->key_index != 0 && same_text(before->key.bytes, key);
@@ -220,25 +228,35 @@ void Session::prefetch_keys(const KeyspaceOf& keyspace_of) {
 }
 
 // In a large hash, set or sorted set, finding a member misses the cache as finding a key does.
-// Nearly all commands name one right behind the key, but those of sorted sets name it last.
+// Nearly all commands name one right behind the key, but those of sorted sets name it last. A small
+// collection is one block, which misses the cache too.
 template <typename KeyspaceOf>
 void Session::prefetch_members(const KeyspaceOf& keyspace_of) {
+  constexpr size_t kBytesOfBlock = 256;
   const DbId db = server_.shards().physical(settings.db);
   std::array<std::pair<const Object*, std::string_view>, kBatch> members;
   size_t count = 0;
+  const Object* object = nullptr;
   for (const ParsedRequest& parsed : server_.batch().requests) {
-    if (parsed.key_index == 0 || parsed.key_index + 1 == parsed.argc) continue;
+    if (!parsed.same_key) object = nullptr;
+    if (parsed.key_index == 0) continue;
     const auto categories = parsed.command->spec.categories;
-    if ((categories & (kCatHash | kCatSet | kCatSortedSet)) == 0) continue;
-    auto* keyspace = keyspace_of(parsed.key.slot);
-    const Object* object = keyspace == nullptr ? nullptr : keyspace->find(db, parsed.key);
-    if (object == nullptr || object->cold() || !object->is_collection()) continue;
+    if ((categories & (kCatHash | kCatSet | kCatSortedSet | kCatList)) == 0) continue;
+    if (object == nullptr) {
+      auto* keyspace = keyspace_of(parsed.key.slot);
+      object = keyspace == nullptr ? nullptr : keyspace->find(db, parsed.key);
+      if (object == nullptr || object->cold() || !object->is_collection()) continue;
+      prefetch_lines(object->collection().data, kBytesOfBlock);
+    }
+    const bool is_table =
+        object->encoding() == Encoding::kHashtable || object->encoding() == Encoding::kSkiplist;
+    if (!is_table || parsed.key_index + 1 == parsed.argc) continue;
     const size_t at = (categories & kCatSortedSet) != 0 ? parsed.argc - 1 : parsed.key_index + 1;
     members[count++] = {object, args_of(parsed)[at]};
   }
   for (const bool entry : {false, true}) {
-    for (const auto& [object, member] : std::span(members).first(count)) {
-      prefetch_member(object->type(), object->collection(), member, entry);
+    for (const auto& [large, member] : std::span(members).first(count)) {
+      prefetch_member(large->type(), large->collection(), member, entry);
     }
   }
 }
@@ -258,6 +276,34 @@ void Session::prefetch(int pass, std::string_view input) {
   if (pass == 0) return shard->keyspace().prefetch_slot(db, expected_key_.slot);
   if (pass == 1) return shard->keyspace().prefetch_bucket(db, expected_key_);
   shard->keyspace().prefetch_object(db, expected_key_);
+}
+
+// Whether none of the features is in use that could make the request wait, refuse it, or change how
+// it runs. Nearly all requests at a single server are such, and skip the checks one by one.
+inline bool Session::is_plain(const ParsedRequest& request, const Route& route, int64_t now_ms) {
+  constexpr uint32_t kSpecial = kRunsQueue | kNoMandatoryKeys | kOnWal | kOnVolume;
+  constexpr uint32_t kMayGrow = kWrite | kDenyOom | kMayReplicate;
+  const Command* command = request.command;
+  Shard* shard = server_.shards().only();
+  if (shard == nullptr || !shard->replica()->core().alone() || of_gateway() || in_multi ||
+      command == nullptr || (command->spec.flags & kSpecial) != 0 || request.traced ||
+      !command->subcommands.empty() || !command->spec.handler || !command->arity_ok(request.argc)) {
+    return false;
+  }
+  if (source != nullptr || subscribed() || within != nullptr || !refused_slots_.empty() ||
+      moves_awaited_ != 0 || !user->unrestricted() || front.access().needs_auth(*this) ||
+      front.paused(now_ms)) {
+    return false;
+  }
+  if (!shard->serves() || shard->failed() || may_be_cold(server_.shards(), route) ||
+      server_.loading() != nullptr || server_.follows() || server_.scripting().running != nullptr) {
+    return false;
+  }
+  if ((command->spec.flags & kMayGrow) == 0) return true;
+  const Admission& admission = server_.admission();
+  return admission.full_log(id(), route, command->has(kDenyOom)) == nullptr &&
+         !admission.lacks_memory(id()) && !server_.memory().out_of_memory() &&
+         !shard->engine().out_of_space() && !shard->engine().removed();
 }
 
 // Runs all complete requests of `input`; returns how many bytes they took.
@@ -328,16 +374,21 @@ size_t Session::run_requests(std::string_view input, int64_t* clock_ns) {
       const bool leaves = may_leave && (shared_link->turns_away() || route.spans) &&
                           !is_prefix(parsed.command, request_args);
       BlockReason reason = BlockReason::kNone;
-      if (!leaves) reason = yields ? BlockReason::kTurn : reason_to_wait(i, route, now_ms);
-      if (reason == BlockReason::kNone && !leaves) {
+      if (!leaves && yields) {
+        reason = BlockReason::kTurn;
+      } else if (!leaves && is_plain(parsed, route, now_ms)) {
+        HF_ASSERT(!kChecksPlain || (reason_to_wait(i, route, now_ms) == BlockReason::kNone &&
+                                    refusal(*parsed.command, request_args, route, tag).empty()));
+        execute_plain(parsed, request_args, route, now_ms, clock_ns);
+      } else if (!leaves && (reason = reason_to_wait(i, route, now_ms)) == BlockReason::kNone) {
         if (source != nullptr) {
           source->note_request(parsed.command, parsed.end - used);
           parsed.same_command = used > 0;  // Commands that came together share entries.
         }
         execute(parsed, request_args, route, now_ms, clock_ns);
-        if (block_reason_ == BlockReason::kRepeat || block_reason_ == BlockReason::kShards) {
-          reason = block_reason_;
-        }
+      }
+      if (block_reason_ == BlockReason::kRepeat || block_reason_ == BlockReason::kShards) {
+        reason = block_reason_;
       }
       if (leaves || (may_leave && is_own_wait(reason))) {
         turn_away();

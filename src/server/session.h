@@ -212,6 +212,7 @@ class Session final : public FrontClient, public CallOrigin {
   bool is_idle() const override;
   // session.cc
   size_t run_requests(std::string_view input, int64_t* clock_ns);
+  bool is_plain(const ParsedRequest& request, const Route& route, int64_t now_ms);
   BlockReason reason_to_wait(size_t request, const Route& route, int64_t now_ms);
   void wait_for(BlockReason reason);
   void turn_away();
@@ -235,6 +236,9 @@ class Session final : public FrontClient, public CallOrigin {
   // `clock_ns`: monotonic time of the call's start, set to its end.
   void execute(const ParsedRequest& request, std::span<const std::string_view> args,
                const Route& route, int64_t now_ms, int64_t* clock_ns);
+  // The same of a request for which is_plain() holds.
+  void execute_plain(const ParsedRequest& request, std::span<const std::string_view> args,
+                     const Route& route, int64_t now_ms, int64_t* clock_ns);
   void run_or_await_pages(CommandContext& context, int64_t* clock_ns);
   bool is_paused(const Command& command, std::span<const std::string_view> args);
   std::string refusal(const Command& command, std::span<const std::string_view> args,

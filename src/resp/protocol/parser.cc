@@ -129,11 +129,10 @@ RequestParser::Outcome RequestParser::fail(const std::string& error) {
   return Outcome::kError;
 }
 
-RequestParser::Outcome RequestParser::parse(std::string_view input, size_t* offset,
-                                            std::vector<std::string_view>* args,
-                                            const ParserLimits& limits) {
+RequestParser::Outcome RequestParser::parse_any(std::string_view input, size_t* offset,
+                                                std::vector<std::string_view>* args,
+                                                const ParserLimits& limits) {
   error_.clear();
-  wanted_ = 0;
   while (*offset < input.size()) {
     const std::string_view command = input.substr(*offset);
     const size_t before = args->size();
@@ -210,7 +209,6 @@ bool RequestParser::parse_whole(std::string_view command, size_t* used,
 RequestParser::Outcome RequestParser::parse_multibulk(std::string_view command, size_t* used,
                                                       std::vector<std::string_view>* args,
                                                       const ParserLimits& limits) {
-  if (resume_ == 0 && parse_whole(command, used, args, limits)) return Outcome::kCommand;
   if (resume_ == 0) {
     int64_t count = 0;
     if (!read_count(command, "too big mbulk count string", "invalid multibulk length", &count)) {

@@ -30,7 +30,15 @@ class RequestParser {
   // more bytes behind it. An inline argument with quotes lives in the parser until
   // forget_inline(); all other views are of `input`.
   Outcome parse(std::string_view input, size_t* offset, std::vector<std::string_view>* args,
-                const ParserLimits& limits);
+                const ParserLimits& limits) {
+    size_t used = 0;
+    wanted_ = 0;
+    if (resume_ != 0 || !parse_whole(input.substr(*offset), &used, args, limits)) {
+      return parse_any(input, offset, args, limits);
+    }
+    *offset += used;
+    return Outcome::kCommand;
+  }
 
   // The common case, which needs no state: false unless `command` begins with a whole multibulk.
   static bool parse_whole(std::string_view command, size_t* used,
@@ -58,6 +66,8 @@ class RequestParser {
     size_t size;
   };
 
+  Outcome parse_any(std::string_view input, size_t* offset, std::vector<std::string_view>* args,
+                    const ParserLimits& limits);
   Outcome parse_inline(std::string_view command, size_t* used, std::vector<std::string_view>* args);
   Outcome parse_multibulk(std::string_view command, size_t* used,
                           std::vector<std::string_view>* args, const ParserLimits& limits);

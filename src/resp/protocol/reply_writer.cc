@@ -8,16 +8,42 @@ namespace {
 
 constexpr size_t kNumberLine = 24;  // kind, 20 digits, CR LF
 
-char* write_number(char* out, char kind, int64_t value) {
+inline char* write_number(char* out, char kind, int64_t value) {
   *out++ = kind;
   if (value >= 0 && value < 10) {
     *out++ = static_cast<char>('0' + value);
+  } else if (value >= 0 && value < 100) {
+    *out++ = static_cast<char>('0' + value / 10);
+    *out++ = static_cast<char>('0' + value % 10);
   } else {
     out += format_int64(value, out).size();
   }
   *out++ = '\r';
   *out++ = '\n';
   return out;
+}
+
+// Most elements are so short that calling memcpy() would cost more than the copy. Two moves that
+// overlap cover every size between one and two words.
+template <size_t kWord>
+void copy_ends(char* out, std::string_view bytes) {
+  std::memcpy(out, bytes.data(), kWord);
+  std::memcpy(out + bytes.size() - kWord, &bytes[bytes.size() - kWord], kWord);
+}
+
+inline void copy_element(char* out, std::string_view bytes) {
+  if (bytes.size() > 32) {
+    std::memcpy(out, bytes.data(), bytes.size());
+  } else if (bytes.size() >= 16) {
+    copy_ends<16>(out, bytes);
+  } else if (bytes.size() >= 8) {
+    copy_ends<8>(out, bytes);
+  } else if (bytes.size() >= 4) {
+    copy_ends<4>(out, bytes);
+  } else if (!bytes.empty()) {
+    copy_ends<1>(out, bytes);
+    out[bytes.size() / 2] = bytes[bytes.size() / 2];
+  }
 }
 
 }  // namespace
@@ -73,8 +99,7 @@ void ReplyWriter::bulk(std::string_view bytes) {
   }
   char* start = out_->reserve(bytes.size() + kNumberLine + 2);
   char* out = write_number(start, '$', static_cast<int64_t>(bytes.size()));
-  // An empty view may have no address.
-  if (!bytes.empty()) std::memcpy(out, bytes.data(), bytes.size());
+  copy_element(out, bytes);
   out += bytes.size();
   *out++ = '\r';
   *out++ = '\n';
