@@ -68,20 +68,19 @@ Outcomes::Outcome stored_outcome(const CommandContext& c, Shard& shard, const Wr
 }
 
 // That the write was carried out, and what it answered: the output from `reply_start` on.
-void remember(Shard& shard, WriteTag tag, const Output& output, uint64_t reply_start) {
+// `value` is an empty string to work in.
+void remember(Shard& shard, WriteTag tag, const Output& output, uint64_t reply_start,
+              std::string& value) {
   HF_ASSERT(tag.user != WriteTag::kNoLogin && tag.gateway != WriteTag::kFollower);
   if (!stores_users(shard)) tag.user = WriteTag::kNoUser;
   // A change is never logged without its number, whatever has happened since it was admitted.
   const bool changed = shard.has_emitted() && !mutant(Mutant::kScriptUnnumbered);
   if (shard.failed() || !(changed || shard.accepts_writes())) return;
   const uint64_t size = output.position() - reply_start;
-  std::string reply;
-  Remembered remembered{tag, size <= Remembered::most_reply_bytes(tag), {}};
-  if (remembered.has_reply) {
-    output.copy_from(reply_start, &reply);
-    remembered.reply = reply;
-  }
-  shard.emit(Effect::remember(remembered.encode()));
+  const Remembered remembered{tag, size <= Remembered::most_reply_bytes(tag), {}};
+  remembered.encode(&value);
+  if (remembered.has_reply) output.copy_from(reply_start, &value);  // The reply is its last part.
+  shard.emit(Effect::remember(value));
 }
 
 // Whether this write of the client, or a later one, may have run.
@@ -182,7 +181,7 @@ void Session::remember_outcome(CommandContext& context, const Route& route, cons
   } else if (route.shard != nullptr) {
     WriteTag stored = number;
     if (is_gateways_business(context)) stored.user = WriteTag::kNoUser;
-    remember(*route.shard, stored, output, reply_start);
+    remember(*route.shard, stored, output, reply_start, context.operands());
   }
 }
 
@@ -192,7 +191,8 @@ void Session::remember_timeout(uint64_t reply_start) {
   const KeyWait& wait = *key_wait_;
   const bool own = !wait.shard.has_emitted();
   if (own) wait.shard.begin_command(server_.clock().wall_ms());
-  remember(wait.shard, wait.tag, output, reply_start);
+  std::string value;  // The command that has ended the wait may be using the executor's.
+  remember(wait.shard, wait.tag, output, reply_start, value);
   if (own) wait.shard.end_own_command(wait.command.spec.name);
 }
 

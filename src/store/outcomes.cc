@@ -16,18 +16,15 @@ constexpr size_t kOutcomesStepBytes = Outcomes::kMaxBytes / 32;
 
 }  // namespace
 
-std::string Remembered::encode() const {
-  std::string bytes;
-  bytes.reserve(sizeof tag.gateway + 3 * kMaxVarintBytes + 1 + sizeof tag.user + reply.size());
-  put_fixed(bytes, tag.gateway);
-  put_varint(bytes, tag.session);
-  put_varint(bytes, tag.number);
-  put_varint(bytes, tag.number - tag.first);
+void Remembered::encode(std::string* out) const {
+  char head[sizeof tag.gateway + 3 * kMaxVarintBytes + 1 + sizeof tag.user];
+  store_fixed(head, tag.gateway);
+  char* end = store_varint(head + sizeof tag.gateway, tag.session);
+  end = store_varint(store_varint(end, tag.number), tag.number - tag.first);
   const bool has_user = tag.user != WriteTag::kNoUser;
-  put_fixed(bytes, static_cast<uint8_t>((has_reply ? kOutcomeHasReply : 0) |
-                                        (has_user ? kOutcomeHasUser : 0)));
-  if (has_user) put_fixed(bytes, tag.user);
-  return bytes.append(reply);
+  *end++ = static_cast<char>((has_reply ? kOutcomeHasReply : 0) | (has_user ? kOutcomeHasUser : 0));
+  store_fixed(end, tag.user);
+  out->append(head, end - head + (has_user ? sizeof tag.user : 0)).append(reply);
 }
 
 bool Remembered::decode(std::string_view bytes, Remembered* into) {
@@ -58,11 +55,18 @@ Outcomes::Outcome Outcomes::outcome_of(const Client& client, uint64_t number) {
           client.key.user};
 }
 
+// In a pipeline, the client is the one that wrote last.
+const Outcomes::Client* Outcomes::client_of(const Key& key) const {
+  if (!clients_.empty() && clients_.back().key == key) return &clients_.back();
+  const auto found = by_key_.find(key);
+  return found == by_key_.end() ? nullptr : &*found->second;
+}
+
 Outcomes::Outcome Outcomes::find(const WriteTag& tag) const {
   for (const uint64_t user : {tag.user, WriteTag::kNoUser}) {
-    const auto found = by_key_.find({tag.gateway, tag.session, user});
-    if (found == by_key_.end()) continue;
-    const Outcome outcome = outcome_of(*found->second, tag.number);
+    const Client* client = client_of({tag.gateway, tag.session, user});
+    if (client == nullptr) continue;
+    const Outcome outcome = outcome_of(*client, tag.number);
     if (outcome.found != Found::kNothing) return outcome;
   }
   return {};
@@ -81,9 +85,9 @@ std::vector<Outcomes::Outcome> Outcomes::find_of_all_users(const WriteTag& tag) 
 Outcomes::Newest Outcomes::newest(const WriteTag& tag) const {
   Newest write;
   for (const uint64_t user : {tag.user, WriteTag::kNoUser}) {
-    const auto found = by_key_.find({tag.gateway, tag.session, user});
-    if (found == by_key_.end() || found->second->done.empty()) continue;
-    const Done& last = found->second->done.back();
+    const Client* client = client_of({tag.gateway, tag.session, user});
+    if (client == nullptr || client->done.empty()) continue;
+    const Done& last = client->done.back();
     if (last.number > write.number) write = {last.number, last.reply};
   }
   return write;
@@ -94,14 +98,16 @@ void Outcomes::note(const Remembered& remembered, Seq seq) {
   newest_ = std::max(newest_, seq);
   const size_t steps = bytes_ / kOutcomesStepBytes;
   const Key key{tag.gateway, tag.session, tag.user};
-  auto [at, is_new] = by_key_.try_emplace(key);
-  if (is_new) {
-    at->second = clients_.insert(clients_.end(), {key, 0, {}});
-    bytes_ += kClientBytes;
-  } else {
-    clients_.splice(clients_.end(), clients_, at->second);
+  if (clients_.empty() || clients_.back().key != key) {
+    auto [at, is_new] = by_key_.try_emplace(key);
+    if (is_new) {
+      at->second = clients_.insert(clients_.end(), {key, 0, {}});
+      bytes_ += kClientBytes;
+    } else {
+      clients_.splice(clients_.end(), clients_, at->second);
+    }
   }
-  Client& client = *at->second;
+  Client& client = clients_.back();
   forget_below(client, tag.first);
   auto place = client.done.end();
   while (place != client.done.begin() && std::prev(place)->number >= tag.number) --place;

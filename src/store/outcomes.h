@@ -66,7 +66,12 @@ struct Remembered {
   bool has_reply = false;
   std::string_view reply;  // as it was sent
 
-  std::string encode() const;
+  void encode(std::string* out) const;
+  std::string encode() const {
+    std::string bytes;
+    encode(&bytes);
+    return bytes;
+  }
   // False when it is none. The view lives as long as the bytes.
   static bool decode(std::string_view bytes, Remembered* into);
 };
@@ -140,6 +145,7 @@ class Outcomes {
   static constexpr size_t kDoneBytes = 64;
 
   static Outcome outcome_of(const Client& client, uint64_t number);
+  const Client* client_of(const Key& key) const;
   bool is_kept(const Key& key) const;
   void forget_below(Client& client, uint64_t first);
   void keep_within_bounds();
