@@ -14,7 +14,7 @@ class HeldMemory {
   enum Use : uint8_t {
     kImage,    // of a large value, for a checkpoint or a copy
     kMessage,  // that clients share
-    kRead,     // that a paused command has got from the device
+    kRead,     // that a paused command or a cursor keeps for its client
     kUses,
   };
 

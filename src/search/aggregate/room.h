@@ -24,7 +24,7 @@ class Room {
     if (used_ <= announced_) return;
     if (used_ > most_ || !is_affordable()) throw std::length_error("aggregation");
     announced_ = used_ + kStepBytes;
-    held_.emplace(used_);
+    held_.emplace(used_, HeldMemory::kRead);
   }
   void give_back(uint64_t bytes) { used_ -= std::min(used_, bytes); }
 

@@ -59,7 +59,8 @@ class Cursors {
 
  private:
   struct Held {
-    explicit Held(Cursor given) : cursor(std::move(given)), memory(cursor.table.rows.size()) {}
+    explicit Held(Cursor given)
+        : cursor(std::move(given)), memory(cursor.table.rows.size(), HeldMemory::kRead) {}
 
     Cursor cursor;
     HeldMemory memory;
