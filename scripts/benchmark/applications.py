@@ -60,7 +60,8 @@ def broadcast(server: Rival) -> float:
         for _ in range(MESSAGES // 10):
             publisher.sendall(encoded(b"PUBLISH", b"news", b"x" * 64) * 10)
             receive(len(encoded(b"message", b"news", b"x" * 64)) * 10)
-        return MESSAGES / (time.monotonic() - start)
+        seconds = time.monotonic() - start
+    return MESSAGES / seconds
 
 
 def own_rates(application: Callable[[Rival], float], servers: list[Rival],

@@ -63,9 +63,9 @@ def measure(servers: list[Rival], row: str, runs: int) -> Measured | None:
     for run in range(runs):
         for server in reversed(first) if run % 2 else first:
             used[server.name].append(us_a_request(server, row, requests // pipeline, pipeline) or 0)
-    us = {name: statistics.median(times) for name, times in used.items()}
-    ours, *theirs = us.values()
-    return Measured(min(theirs) / ours, row, us)
+    medians = {name: statistics.median(times) for name, times in used.items()}
+    ours, *theirs = medians.values()
+    return Measured(min(theirs) / ours, row, medians)
 
 
 def report(servers: list[Rival], rows: list[Measured]) -> None:
