@@ -274,7 +274,9 @@ def test_short_requests_cannot_multiply_what_they_cost():
         sorts = " ".join(f"SORTBY 2 @a{i} @a{i + 1} " for i in range(0, 60, 2))
         for steps in (f"{loads} {sorts} LIMIT 0 0",
                       "APPLY format('%s%s%s%s%s%s%s%s',@x,@x,@x,@x,@x,@x,@x,@x) AS x "
-                      "GROUPBY 8 @x @x @x @x @x @x @x @x LIMIT 0 0"):
+                      "GROUPBY 8 @x @x @x @x @x @x @x @x LIMIT 0 0",
+                      "APPLY format('%s%s%s%s',@x,@x,@x,@x) AS x LIMIT 0 1 " * 4 + "GROUPBY 0",
+                      "APPLY format('é%s',@x) AS x " + "APPLY lower(@x) AS x " * 10 + "GROUPBY 0"):
             refusal = c.error("FT.AGGREGATE", "i", "*", *steps.split())
             check(refusal.startswith("OOM"), refusal)
         uses = "FILTER", "+".join(["$p"] * 300), "PARAMS", 2, "p", "1" * 4000
@@ -284,13 +286,18 @@ def test_short_requests_cannot_multiply_what_they_cost():
             check("Syntax error" in c.error("FT.SEARCH", "i", query, "DIALECT", 2), query)
 
 
-def test_steps_can_use_a_value_of_any_size():
+def test_steps_can_use_large_values():
     with Server() as server, server.client() as c:
         c("FT.CREATE", "i", "SCHEMA", "n", "NUMERIC")
         for key in "a", "b":
             c("HSET", key, "x", "x" * 40_000_000)
         steps = "LOAD 1 @x APPLY @x AS y GROUPBY 1 @y REDUCE COUNT 0 AS n GROUPBY 1 @n"
         check_equal(c("FT.AGGREGATE", "i", "*", *steps.split()), [1, [b"n", b"2"]])
+        c("DEL", "a", "b")
+        c("HSET", "c", *(word for i in range(80) for word in (f"f{i}", "x" * 1_000_000)))
+        lengths = "+".join(f"strlen(@f{i})" for i in range(80))
+        check_equal(c("FT.AGGREGATE", "i", "*", "APPLY", lengths, "AS", "n", "GROUPBY", 1, "@n"),
+                    [1, [b"n", b"80000000"]])
 
 
 def test_rows_that_are_sent_for_a_cursor_take_only_their_own_memory():

@@ -2,6 +2,7 @@
 #include "search/aggregate/aggregator.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "search/aggregate/merger.h"
@@ -33,6 +34,7 @@ Result<std::unique_ptr<Aggregator>> Aggregator::begin(Aggregation plan, std::vec
 
 Status Aggregator::resolve_inputs() {
   const Definition& index = scan_.definition();
+  std::set<std::string_view> identifiers;
   for (const Aggregation::Input& planned : plan_.inputs) {
     const std::string& identifier = planned.field.identifier;
     Input input{Input::kValue, planned.field, place_of_field(index, identifier), planned.slot};
@@ -47,6 +49,7 @@ Status Aggregator::resolve_inputs() {
     } else if (input.place && index.fields[*input.place].type == Field::kTag) {
       input.from = Input::kSpellings;
     }
+    input.is_repeated = !identifiers.insert(identifier).second;
     if (Status status = scan_.resolve(&input.field); !status.ok()) return status;
     found_.push_back(planned.is_declared || input.place ||
                      scan_.find_distance(identifier) != nullptr || input.from != Input::kValue);
@@ -172,7 +175,8 @@ void Aggregator::copy_inputs(Part& part, size_t at, const Object& object) {
     }
     std::string bytes;
     put_datum(bytes, value);
-    copied.spend_on_input(bytes.size());
+    if (!input.is_repeated) copied.allow_for(bytes.size());
+    copied.spend(bytes.size());
     const size_t before = part.copies.size();
     part.copy_ids[at * inputs_.size() + i] = part.copies.insert(part.segment->term(bytes));
     if (part.copies.size() > before) room_->take(2 * (Terms::kBytesOfTerm + bytes.size()));
@@ -238,7 +242,9 @@ void Aggregator::add_rows() {
     for (size_t i = 0; i < inputs_.size(); ++i) {
       Datum& value = row.values[inputs_[i].slot];
       read_input(part, at, i, &value);
-      budget.spend_on_input(bytes_of(value));
+      const size_t bytes = bytes_of(value);
+      if (!inputs_[i].is_repeated) budget.allow_for(bytes);
+      budget.spend(bytes);
     }
     const float distance = part.distances.empty() ? NAN : part.distances[at];
     row.origin.order = order_of_match(nearest, distance, score_of(part, at));

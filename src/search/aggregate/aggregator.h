@@ -62,6 +62,7 @@ class Aggregator {
     Returned field;
     std::optional<size_t> place;  // among the index's fields
     size_t slot;
+    bool is_repeated = false;  // An earlier input has the same identifier.
   };
   // The matches of one window.
   struct Part {

@@ -210,6 +210,7 @@ Datum Expression::evaluate(const Values& row, RowBudget& budget) const {
     const std::span<Datum> values(many.empty() ? few : many.data(), operands.size());
     for (size_t i = 0; i < values.size(); ++i) values[i] = operands[i].evaluate(row, budget);
     if (function->takes_nothing || std::ranges::none_of(values, is_nothing)) {
+      if (function->extra_work != nullptr) budget.spend(function->extra_work(values));
       result = function->compute(values);
     }
   } else {

@@ -28,11 +28,24 @@ Datum of_number(Operands x) {
 
 // --- texts ---
 
+size_t work_of_case(Operands x) {
+  constexpr size_t kWorkOfUnicode = 12;
+  const std::string* text = std::get_if<std::string>(&x[0]);
+  const bool is_ascii =
+      text != nullptr && std::ranges::none_of(*text, [](char c) { return c < 0; });
+  return is_ascii ? 0 : kWorkOfUnicode * bytes_of(x[0]);
+}
+
 // Bytes that are not UTF-8 stay as they are.
 Datum upper_case(Operands x) {
   const std::string text = text_of(x[0]);
   std::string result;
   for (size_t at = 0; at < text.size();) {
+    if (const char c = text[at]; c >= 0) {
+      result += c >= 'a' && c <= 'z' ? static_cast<char>(c - 0x20) : c;
+      ++at;
+      continue;
+    }
     utf8proc_int32_t code = 0;
     const utf8proc_ssize_t size =
         utf8proc_iterate(reinterpret_cast<const uint8_t*>(&text[at]),
@@ -42,7 +55,8 @@ Datum upper_case(Operands x) {
       continue;
     }
     uint8_t bytes[4];
-    result.append(bytes, bytes + utf8proc_encode_char(utf8proc_toupper(code), bytes));
+    const utf8proc_ssize_t encoded = utf8proc_encode_char(utf8proc_toupper(code), bytes);
+    result.append(reinterpret_cast<const char*>(bytes), encoded);
     at += size;
   }
   return result;
@@ -207,8 +221,8 @@ constexpr Function kFunctions[] = {
     {"log", 1, 1, of_number<std::log>},
     {"log2", 1, 1, of_number<std::log2>},
     {"exp", 1, 1, of_number<std::exp>},
-    {"lower", 1, 1, [](Operands x) { return Datum(folded(text_of(x[0]))); }},
-    {"upper", 1, 1, upper_case},
+    {"lower", 1, 1, [](Operands x) { return Datum(folded(text_of(x[0]))); }, false, work_of_case},
+    {"upper", 1, 1, upper_case, false, work_of_case},
     {"strlen", 1, 1, [](Operands x) { return Datum(static_cast<double>(text_of(x[0]).size())); }},
     {"startswith", 2, 2,
      [](Operands x) { return Datum(text_of(x[0]).starts_with(text_of(x[1])) ? 1.0 : 0.0); }},

@@ -16,6 +16,8 @@ struct Function {
   // What cannot be computed is nothing. Throws std::length_error rather than make a huge result.
   Datum (*compute)(Operands);
   bool takes_nothing = false;  // Otherwise an operand that is nothing makes the result nothing.
+  // Work beyond one pass over the operands, in bytes that could be copied in that time.
+  size_t (*extra_work)(Operands) = nullptr;
 };
 
 // Null if there is none of that name, in any letter case.

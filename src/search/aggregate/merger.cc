@@ -27,11 +27,11 @@ Datum typed(std::string text, json::Kind kind, const Field* field) {
 void add_key_and_score(const Request& request, std::string_view key, double score, Room& room,
                        Content* content) {
   Content first;
-  RowBudget budget(room);
+  RowBudget budget(room, key.size());
   if (request.with_scores) first.emplace_back(Aggregation::kScoreProperty, text_of(score));
   for (const Returned& field : request.returned) {
     if (field.identifier != Aggregation::kKeyProperty) continue;
-    budget.spend_on_input(key.size());
+    budget.spend(key.size());
     first.emplace_back(field.name, key);
   }
   content->insert(content->begin(), first.begin(), first.end());

@@ -2,6 +2,7 @@
 #include "search/aggregate/pipeline.h"
 
 #include <algorithm>
+#include <functional>
 #include <iterator>
 #include <set>
 #include <utility>
@@ -150,12 +151,10 @@ bool Pipeline::ends_step() {
 // --- into a stage ---
 
 void Pipeline::add(size_t at, TableRow& row, const KeyOf& key) {
-  RowBudget budget(room_);
-  for (const Datum& value : row.values) {
-    const size_t bytes = bytes_of(value);
-    budget.allow_for(bytes);
-    work_ += bytes;
-  }
+  const size_t bytes = bytes_of(row.values);
+  work_ += bytes;
+  if (at == 0) data_bytes_ = std::max(data_bytes_, bytes);
+  RowBudget budget(room_, data_bytes_);
   if (run_steps(stages_[at], row.values, budget)) {
     ++kept_[at].arrived;
     stages_[at].groups ? add_to_group(at, row, key, budget) : keep(at, row, key);
@@ -262,6 +261,9 @@ std::optional<TableRow> Pipeline::take_group(size_t at) {
   auto first = kept.groups.extract(kept.groups.begin());
   const size_t bytes = bytes_of_group(first.key(), tallies.size());
   work_ += bytes;
+  if (std::none_of(&stages_[0], &stages_[at], std::mem_fn(&Stage::groups))) {
+    data_bytes_ = std::max(data_bytes_, bytes + kept.bytes_of_results);
+  }
   room_.give_back(bytes + std::exchange(kept.bytes_of_results, 0));
   TableRow row;
   row.values = std::move(first.key());
@@ -376,6 +378,7 @@ void Pipeline::merge_next(Reader& in) {
     in.varint();
   } else {
     TableRow row = read_table_row(in, stage.width);
+    data_bytes_ = std::max(data_bytes_, bytes_of(row.values));
     keep(0, row, [&row] { return std::string_view(row.origin.key); });
   }
   work_ += kWorkOfByte * (before - in.left());

@@ -110,6 +110,9 @@ class Pipeline {
   std::optional<TableRow> start_;
   uint64_t skipped_ = 0;
   std::string mark_;
+  // The size of the largest row that has come in, or out of the first GROUPBY. Later rows do not
+  // count, or each stage could multiply the budget of the next.
+  size_t data_bytes_ = 0;
   size_t work_ = 0;  // in bytes that were handled
 };
 

@@ -46,17 +46,16 @@ class Room {
   std::optional<HeldMemory> held_;
 };
 
-// A row is handled in one step. So what is copied or computed for it may only be some tens of times
-// its largest value, and a short request cannot multiply a long value without end.
+// A row is handled in one step. So the bytes that are copied or computed for it are bounded: by a
+// fixed amount, and a few passes over the data that it came with.
 class RowBudget {
  public:
-  explicit RowBudget(Room& room) : room_(room) {}
+  explicit RowBudget(Room& room, size_t data_bytes = 0) : room_(room) { allow_for(data_bytes); }
   ~RowBudget() { room_.give_back(taken_); }
   RowBudget(const RowBudget&) = delete;
   RowBudget& operator=(const RowBudget&) = delete;
 
-  // The row came with a value of this size.
-  void allow_for(size_t bytes) { most_ = std::max(most_, kUses * bytes); }
+  void allow_for(size_t data_bytes) { most_ += kPasses * data_bytes; }
   // Throws std::length_error if that is too much.
   void spend(size_t bytes) {
     spent_ += bytes;
@@ -65,17 +64,13 @@ class RowBudget {
     taken_ += bytes;
     room_.take(bytes);
   }
-  void spend_on_input(size_t bytes) {
-    allow_for(bytes);
-    spend(bytes);
-  }
   size_t spent() const { return spent_; }
 
  private:
-  static constexpr size_t kLeastBytes = 32 << 20, kUses = 32;
+  static constexpr size_t kLeastBytes = 48 << 20, kPasses = 4;
 
   Room& room_;
-  size_t most_ = 0, spent_ = 0, taken_ = 0;
+  size_t most_ = kLeastBytes, spent_ = 0, taken_ = 0;
 };
 
 }  // namespace holdfast::search
