@@ -75,16 +75,26 @@ std::optional<Window> Index::next_window(RowPlace* place, size_t most) const {
 
 // --- one key ---
 
-// A key that was noted many times is indexed once.
-void Index::catch_up() {
+// A key that was noted many times is indexed once. It then has a fresh row, unless its row was
+// amended.
+size_t Index::catch_up() {
   const RowPlace fresh = end();
+  const auto has_old_row = [this, fresh](const KeyRef& key, bool if_none) {
+    const IndexedKey* entry = std::as_const(keys_).find(key);
+    return entry == nullptr ? if_none : RowPlace{entry->segment->number(), entry->row} < fresh;
+  };
+  DistinctNames amended;
+  size_t updates = 0;
   for (Reader in(noted_); !in.at_end();) {
     const KeyRef key = keyspace_.key(in.sized_bytes());
-    const IndexedKey* entry = std::as_const(keys_).find(key);
-    if (entry == nullptr || RowPlace{entry->segment->number(), entry->row} < fresh) update(key);
+    if (amended.find({key.bytes, key.hash}) || !has_old_row(key, true)) continue;
+    update(key);
+    ++updates;
+    if (has_old_row(key, false)) amended.insert({key.bytes, key.hash});
   }
   noted_.clear();
   if (noted_.capacity() > kKeptBytes) noted_.shrink_to_fit();
+  return updates;
 }
 
 // `key` may lie in the index's own entry.

@@ -71,8 +71,8 @@ class Index {
   void note_changed(std::string_view key);
   void note_emptied(const SlotRange& slots);
 
-  // Indexes the keys that were noted.
-  void catch_up();
+  // Indexes the keys that were noted, and returns how many it has read.
+  size_t catch_up();
   // Takes one short step of building or sweeping. False: there is none to take now.
   bool work();
   // Reads the values that could not be fetched, or with `all` any that are awaited, and waits for

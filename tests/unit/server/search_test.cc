@@ -182,6 +182,15 @@ TEST_CASE("search: a long text that has not changed is taken from the last row")
   CHECK(f.search("box @n:{7}") == "[1 k]");
 }
 
+TEST_CASE("search: a key that changes often in one turn is read once") {
+  Fixture f;
+  f("FT.CREATE i SCHEMA t TEXT n NUMERIC");
+  f.run({"HSET", "k", "t", std::string(600, 'w'), "n", "1"});
+  REQUIRE(f.search("@n:[1 1]") == "[1 k]");
+  for (int i = 0; i < 100; ++i) f.index().note_changed("k");
+  CHECK(f.index().catch_up() == 1);
+}
+
 TEST_CASE("search: numbers and expiry change without a new row beside a long text") {
   constexpr size_t kKeys = 4200;  // Most are in a sorted block of numbers.
   Fixture f(false, kKeys + 100);
