@@ -265,7 +265,6 @@ void Session::execute_plain(const ParsedRequest& request, std::span<const std::s
   if (!request.same_command) ++run;
   const uint64_t start = output.position();
   last_command = request.command;
-  server_.memory().want(*request.command, args, settings.db);
   Executor& executor = server_.executor();
   CommandContext context({*this, *request.command, args, reply, now_ms}, *this, server_, executor,
                          route);

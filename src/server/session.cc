@@ -244,8 +244,9 @@ void Session::prefetch_members(const KeyspaceOf& keyspace_of) {
     if ((categories & (kCatHash | kCatSet | kCatSortedSet | kCatList)) == 0) continue;
     if (object == nullptr) {
       auto* keyspace = keyspace_of(parsed.key.slot);
-      object = keyspace == nullptr ? nullptr : keyspace->find(db, parsed.key);
-      if (object == nullptr || object->cold() || !object->is_collection()) continue;
+      const Object* found = keyspace == nullptr ? nullptr : keyspace->find(db, parsed.key);
+      if (found == nullptr || found->cold() || !found->is_collection()) continue;
+      object = found;
       prefetch_lines(object->collection().data, kBytesOfBlock);
     }
     const bool is_table =
@@ -296,7 +297,8 @@ inline bool Session::is_plain(const ParsedRequest& request, const Route& route, 
     return false;
   }
   if (!shard->serves() || shard->failed() || may_be_cold(server_.shards(), route) ||
-      server_.loading() != nullptr || server_.follows() || server_.scripting().running != nullptr) {
+      server_.loading() != nullptr || server_.follows() || server_.scripting().running != nullptr ||
+      server_.memory().is_over()) {
     return false;
   }
   if ((command->spec.flags & kMayGrow) == 0) return true;

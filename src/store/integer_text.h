@@ -11,8 +11,8 @@ struct IntScratch {
   char bytes[24];
 };
 
+bool parse_int64_digits(std::string_view text, int64_t* out);  // for parse_int64()
 // Redis's rule for a string that is an integer: no sign but '-', no leading zero or space, fits.
-bool parse_int64_digits(std::string_view text, int64_t* out);
 inline bool parse_int64(std::string_view text, int64_t* out) {
   return !text.empty() && text[0] <= '9' && parse_int64_digits(text, out);  // Most are words.
 }

@@ -115,7 +115,7 @@ bool lzf_compress(std::string_view in, size_t limit, std::string* out) {
 bool lzf_decompress(std::string_view block, uint64_t size, std::string* out) {
   if (size > block.size() * kLzfMaxExpansion) return false;
   const size_t start = out->size();
-  out->resize(start + size);
+  out->reserve(start + size);
   char* const text = out->data() + start;
   size_t done = 0;
   const auto damaged = [&] {
@@ -123,6 +123,11 @@ bool lzf_decompress(std::string_view block, uint64_t size, std::string* out) {
     return false;
   };
   for (size_t at = 0; at < block.size();) {
+    // The string grows in steps, so that a false size touches no memory.
+    constexpr size_t kStepBytes = 64 << 10;
+    if (out->size() < start + std::min<uint64_t>(size, done + kMaxCopy)) {
+      out->resize(start + std::min<uint64_t>(size, done + kStepBytes));
+    }
     const unsigned control = byte_at(block, at++);
     if (control < kMaxLiterals) {
       const size_t run = control + 1;

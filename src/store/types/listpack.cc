@@ -207,7 +207,7 @@ uint32_t Listpack::count() const {
 
 size_t Listpack::memory() const { return slabs::size_of(block_); }
 
-Listpack::Pos Listpack::next_of_long(Pos at) const {
+Listpack::Pos Listpack::next_of_wide(Pos at) const {
   const Shape shape = shape_at(block_ + at, kMaxHead);
   const size_t size = shape.head + shape.content;
   return at + static_cast<Pos>(size + backlen_size(size));
@@ -239,7 +239,7 @@ Listpack::Pos Listpack::seek(int64_t index) const {
   return at;
 }
 
-Listpack::Element Listpack::get_long(Pos at) const {
+Listpack::Element Listpack::get_wide(Pos at) const {
   const char* p = block_ + at;
   const unsigned char first = pack_byte(p);
   if (first < 0xe0) {

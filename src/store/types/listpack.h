@@ -75,7 +75,7 @@ class Listpack {
   Pos end() const { return total() - 1; }
   Pos next(Pos at) const {
     const auto head = static_cast<unsigned char>(block_[at]);
-    if (head >= 0xc0) return next_of_long(at);
+    if (head >= 0xc0) return next_of_wide(at);
     return at + 2 + (head < 0x80 ? 0 : head & 0x3fU);
   }
   Pos prev(Pos at) const;  // REQUIRES: at != first()
@@ -84,7 +84,7 @@ class Listpack {
 
   Element get(Pos at) const {
     const auto head = static_cast<unsigned char>(block_[at]);
-    if (head >= 0xc0) return get_long(at);
+    if (head >= 0xc0) return get_wide(at);
     return head < 0x80 ? Element{{}, head, true} : Element{{block_ + at + 1, head & 0x3fU}};
   }
   // As a string; an integer is printed into `scratch`.
@@ -129,9 +129,9 @@ class Listpack {
  private:
   struct Encoded;
 
-  // A long element is one whose head takes several bytes.
-  Pos next_of_long(Pos at) const;
-  Element get_long(Pos at) const;
+  // The head of a wide element takes several bytes.
+  Pos next_of_wide(Pos at) const;
+  Element get_wide(Pos at) const;
   Pos find_before(Pos from, Pos stop, const Encoded& wanted, uint32_t skip) const;
   Pos put(Pos at, uint32_t old_size, const Encoded& element);
   void grow(size_t total);

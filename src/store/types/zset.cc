@@ -85,12 +85,13 @@ Collection to_index(const Listpack& pack, uint64_t seed) {
   auto* index = new ZsetIndex(seed);
   IntScratch scratch;
   Pos at = pack.first();
-  HF_ASSERT(index->fill(pack.count() / 2, [&](std::string_view* member, double* score) {
+  const bool ok = index->fill(pack.count() / 2, [&](std::string_view* member, double* score) {
     *member = pack.text(at, scratch);
     *score = score_at(pack, pack.next(at));
     at = pack.next(pack.next(at));
     return true;
-  }));
+  });
+  HF_ASSERT(ok);
   return {Encoding::kSkiplist, index};
 }
 
@@ -341,23 +342,25 @@ void prefetch_added(Reader operands, const ZsetIndex& index) {
   }
 }
 
-uint64_t count_added(Reader operands) {
+bool adds_more_than(Reader operands, uint64_t members) {
+  if (operands.left() / sizeof(double) <= members) return false;
   uint64_t count = 0;
   for (; operands.ok() && !operands.at_end(); ++count) {
     operands.fixed<double>();
     operands.sized_bytes();
   }
-  return count;
+  return count > members;
 }
 
 void zset_apply(EffectType type, Reader& operands, const CollectionLimits& limits,
                 Collection* value) {
   constexpr size_t kManyBytes = 1024;
-  if (type == EffectType::kZsetAdd && operands.left() > kManyBytes) {
-    if (is_listpack(*value) && count_added(operands) > limits.zset_max_listpack_entries) {
-      into_index(*value, limits.hash_seed);
-    }
-    if (!is_listpack(*value)) prefetch_added(operands, index_of(*value));
+  const bool adds = type == EffectType::kZsetAdd;
+  if (adds && is_listpack(*value) && adds_more_than(operands, limits.zset_max_listpack_entries)) {
+    into_index(*value, limits.hash_seed);  // As in Redis, the number of arguments decides.
+  }
+  if (adds && operands.left() > kManyBytes && !is_listpack(*value)) {
+    prefetch_added(operands, index_of(*value));
   }
   while (operands.ok() && !operands.at_end()) {
     switch (type) {
@@ -526,17 +529,16 @@ std::vector<ZsetItem> ZsetBuilder::in_order() const {
   return items;
 }
 
-// The bytes are decoded again at once, so compressing them would not pay.
 void ZsetBuilder::encode(const CollectionLimits& limits, std::string* out) const {
   const std::vector<ZsetItem> items = in_order();
   if (const std::optional<Listpack> pack = to_pack(items, limits)) {
     out->push_back(static_cast<char>(kRdbListpack));
-    put_rdb_string(pack->bytes(), out);
+    put_rdb_compressed(pack->bytes(), out);
     return Listpack::destroy(pack->block());
   }
   encode_zset_head(items.size(), out);
   for (auto item = items.rbegin(); item != items.rend(); ++item) {
-    put_rdb_string(item->member, out);
+    put_rdb_compressed(item->member, out);
     put_fixed(*out, item->score);
   }
 }

@@ -101,6 +101,24 @@ TEST_CASE("sets: draws are different members, all of them likely") {
   }
 }
 
+TEST_CASE("sets: unions and differences of integers are in order") {
+  CommandFixture f;
+  f.run({"SADD", "a", "9", "5", "7", "3", "11"});
+  f.run({"SADD", "b", "5", "1"});
+  CHECK(f.run({"SUNION", "a", "b"}) == bulks('*', {"1", "3", "5", "7", "9", "11"}));
+  // With many other sets, their members are taken out instead of being asked for.
+  CHECK(f.run({"SDIFF", "a", "b", "x", "x", "x"}) == bulks('*', {"3", "7", "9", "11"}));
+  CHECK(f.run({"SUNIONSTORE", "c", "a", "b"}) == ":6\r\n");
+  CHECK(f.run({"OBJECT", "ENCODING", "c"}) == "$6\r\nintset\r\n");
+}
+
+TEST_CASE("sets: a sort keeps the order of members whose weights are equal texts") {
+  CommandFixture f;
+  f.run({"SADD", "s", "c", "a", "d", "b"});
+  CHECK(f.run({"SORT", "s", "BY", "absent*", "ALPHA"}) == bulks('*', {"c", "a", "d", "b"}));
+  CHECK(f.run({"SORT", "s", "BY", "absent*"}) == bulks('*', {"a", "b", "c", "d"}));
+}
+
 TEST_CASE("sets: what changes nothing is not logged") {
   CommandFixture f;
   f.run({"SADD", "s", "a", "b"});

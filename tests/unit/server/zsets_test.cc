@@ -178,6 +178,16 @@ TEST_CASE("zset: combining") {
                  {"ZUNION 2 a", "-ERR syntax error\r\n"}});
 }
 
+TEST_CASE("zadd: more arguments than a listpack holds make a large sorted set, as in Redis") {
+  CommandFixture f;
+  f.run(words("CONFIG SET zset-max-listpack-entries 2"));
+  check_rows(f, {{"ZADD a 1 x 2 x", ":1\r\n"},
+                 {"OBJECT ENCODING a", bulk("listpack")},
+                 {"ZADD b 1 x 2 x 3 x", ":1\r\n"},
+                 {"OBJECT ENCODING b", bulk("skiplist")},
+                 {"ZRANGE b 0 -1 WITHSCORES", list("x 3")}});
+}
+
 TEST_CASE("zset: the wrong type") {
   CommandFixture f;
   f.run({"SET", "s", "v"});

@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "resp/long_double.h"
@@ -374,7 +375,7 @@ void run(CommandContext& c, bool by_options, bool by_member) {
   for (const Found& one : found) {
     result.set(one.member, call.store_distance ? one.distance / call.shape.unit : one.score);
   }
-  store_zset(c, c.key(call.store_at), result,
+  store_zset(c, c.key(call.store_at), std::move(result),
              call.by_options ? "geosearchstore" : "georadiusstore");
 }
 

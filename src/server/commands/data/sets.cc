@@ -176,7 +176,7 @@ bool read_sets(CommandContext& c, size_t first, size_t last, Sets* sets) {
 
 // The different members of a result, in the form that reply_packed() takes.
 struct Members {
-  std::string& packed;
+  std::string packed;
   uint64_t count = 0;
 
   void add(std::string_view member) {
@@ -209,7 +209,7 @@ void visit_members(std::span<const Lookup> sets, const Visit& visit) {
   }
 }
 
-// An intset gives its members in ascending order, and so does a small result that is all integers.
+// Programs may rely on a small set of integers being in ascending order, as an intset is.
 void order_integers(const CollectionLimits& limits, Members* result) {
   if (result->count > limits.set_max_intset_entries) return;
   std::vector<int64_t> numbers;
@@ -250,22 +250,31 @@ void set_unite(CommandContext& c, Sets& sets, Members* result) {
   order_integers(c.keyspace().limits(), result);
 }
 
-// Whichever is cheaper: to ask for each member of the first set in the others, or to collect the
-// members of the others first.
+// Whichever is cheaper: to ask for each member of the first set in the others, or to take the
+// members of the others out of the first.
 void set_subtract(CommandContext& c, Sets& sets, Members* result) {
   if (sets[0].size() == 0) return;
   uint64_t all = 0;
   for (const auto& set : sets) all += set.size();
-  const bool ask = sets[0].size() * sets.size() / 2 <= all;
-  const std::span<Lookup> others = std::span(sets).subspan(1);
-  // The largest others are likeliest to have a member.
-  std::ranges::sort(others, std::greater(), &Lookup::size);
-  DistinctNames taken = no_names(c);
-  if (!ask) visit_members(others, [&](std::string_view member) { taken.insert(member); });
-  visit_members(std::span(sets).first(1), [&](std::string_view member) {
-    const auto has_it = [member](const Lookup& set) { return has(set, member); };
-    if (ask ? std::ranges::none_of(others, has_it) : !taken.find(member)) result->add(member);
-  });
+  const std::span<Lookup> first = std::span(sets).first(1), others = std::span(sets).subspan(1);
+  if (sets[0].size() * sets.size() / 2 <= all) {
+    // The largest others are likeliest to have a member.
+    std::ranges::sort(others, std::greater(), &Lookup::size);
+    visit_members(first, [&](std::string_view member) {
+      const auto has_it = [member](const Lookup& set) { return has(set, member); };
+      if (std::ranges::none_of(others, has_it)) result->add(member);
+    });
+  } else {
+    DistinctNames members = no_names(c);
+    visit_members(first, [&](std::string_view member) { members.insert(member); });
+    std::vector<bool> taken(members.size());
+    visit_members(others, [&](std::string_view member) {
+      if (const auto id = members.find(member)) taken[*id] = true;
+    });
+    for (DistinctNames::Id id = 0; id < taken.size(); ++id) {
+      if (!taken[id]) result->add(members.text(id));
+    }
+  }
   order_integers(c.keyspace().limits(), result);
 }
 
@@ -281,7 +290,7 @@ void set_combine(CommandContext& c, void (*operation)(CommandContext&, Sets&, Me
   const bool stores = c.command.has(kWrite);
   Sets sets;
   if (!read_sets(c, stores ? 2 : 1, c.argc(), &sets)) return;
-  Members result{c.operands()};
+  Members result;
   operation(c, sets, &result);
   if (stores) return set_store(c, result);
   c.reply.set(result.count);

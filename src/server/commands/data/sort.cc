@@ -221,11 +221,16 @@ bool weigh(const SortPass& pass, std::vector<Item>* items) {
   return numbers;
 }
 
-// Of items with the same score, which all have in an alphabetic sort. The text decides in the end,
-// so that the result does not depend on chance.
+// In an alphabetic sort all scores are equal, so this decides. Items that BY gives equal texts stay
+// in the order that they had.
 bool before_in_tie(const SortOptions& options, const Item& a, const Item& b) {
-  int order = a.by && b.by ? a.by->compare(*b.by) : int{a.by.has_value()} - int{b.by.has_value()};
-  if (order == 0) order = a.text.compare(b.text);
+  int order = 0;
+  if (options.alphabetic && !options.by.empty()) {
+    order = a.by && b.by ? a.by->compare(*b.by) : int{a.by.has_value()} - int{b.by.has_value()};
+  } else {
+    order = a.text.compare(b.text);
+  }
+  if (order == 0) return &a < &b;
   return options.descending ? order > 0 : order < 0;
 }
 

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_set>
+#include <utility>
 
 #include "server/commands/data/collection_scan.h"
 #include "server/commands/data/random_members.h"
@@ -322,17 +323,17 @@ void zadd_items(CommandContext& c, std::span<const ZsetItem> items) {
   zset_add(c, options, items.size(), [items](size_t i) { return items[i]; });
 }
 
-void store_zset(CommandContext& c, const KeyRef& key, const ZsetBuilder& zset,
-                std::string_view event) {
-  if (zset.size() == 0) {
+void store_zset(CommandContext& c, const KeyRef& key, ZsetBuilder&& zset, std::string_view event) {
+  const uint64_t size = zset.size();
+  if (size == 0) {
     if (c.find_write(key) != nullptr) delete_key(c, key);
   } else {
     std::string encoded;
-    zset.encode(c.keyspace().limits(), &encoded);
+    ZsetBuilder(std::move(zset)).encode(c.keyspace().limits(), &encoded);  // This frees it.
     c.put_value(c.db(), key, ObjectType::kZset, encoded, 0);
     c.notify(NotifyClass::kZset, event, key);
   }
-  c.reply.integer(static_cast<int64_t>(zset.size()));
+  c.reply.integer(static_cast<int64_t>(size));
 }
 
 std::span<const CommandSpec> zset_commands() {

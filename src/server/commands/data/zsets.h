@@ -30,7 +30,6 @@ void zadd_items(CommandContext& c, std::span<const ZsetItem> items);
 
 // Puts the sorted set in the place of whatever is at the key, or erases that if it is empty, tells
 // of it and replies the size.
-void store_zset(CommandContext& c, const KeyRef& key, const ZsetBuilder& zset,
-                std::string_view event);
+void store_zset(CommandContext& c, const KeyRef& key, ZsetBuilder&& zset, std::string_view event);
 
 }  // namespace holdfast

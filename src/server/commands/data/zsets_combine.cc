@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "server/commands/data/zsets.h"
@@ -209,7 +210,7 @@ void zset_combine(CommandContext& c, Operation operation, bool count_only = fals
       break;
   }
   if (call.store) {
-    store_zset(c, c.key(1), result, c.command.spec.name);
+    store_zset(c, c.key(1), std::move(result), c.command.spec.name);
     return;
   }
   begin_items(c, result.size(), call.with_scores);

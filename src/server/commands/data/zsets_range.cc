@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "server/commands/data/pops.h"
 #include "server/commands/data/zsets.h"
@@ -181,7 +182,7 @@ void zset_range(CommandContext& c, By by, Direction direction) {
       visit_ranks(zset, ranks, false,
                   [&result](Zset::Cursor& at) { result.set(at.member(), at.score()); });
     }
-    store_zset(c, c.key(1), result, "zrangestore");
+    store_zset(c, c.key(1), std::move(result), "zrangestore");
     return;
   }
   if (object == nullptr) return c.reply.array(0);
