@@ -102,12 +102,17 @@ for_a_release() {
   step long-docs scripts/docs_check.sh --long README.md
   step all-upgrades in_memory "${make[@]}" upgrade
   step soak "${make[@]}" soak SOAK_ARGS="--minutes 3 --seed $seed"
+  step instructions instruction_counts
   step tsan "${make[@]}" tsan-network
   [ "$(uname -m)" != x86_64 ] || step arm64 emulate_arm64  # On ARM64, the other steps cover it.
   step mutants "${make[@]}" mutants
   step museum "${make[@]}" museum
   step chart in_memory "${make[@]}" chart-test
   step packages "${make[@]}" packages-test
+}
+
+instruction_counts() {
+  scripts/deps.sh valgrind && "${make[@]}" build/tests/load && scripts/instruction_counts.py
 }
 
 # Unoptimised code is slow under qemu, so only short tests of sums, numbers and formats run there.
