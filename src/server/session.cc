@@ -375,14 +375,15 @@ size_t Session::run_requests(std::string_view input, int64_t* clock_ns) {
       const bool may_leave = shared_link != nullptr && !is_queued(*this, parsed.command);
       const bool leaves = may_leave && (shared_link->turns_away() || route.spans) &&
                           !is_prefix(parsed.command, request_args);
+      const bool plain = !leaves && !yields && is_plain(parsed, route, now_ms);
       BlockReason reason = BlockReason::kNone;
-      if (!leaves && yields) {
-        reason = BlockReason::kTurn;
-      } else if (!leaves && is_plain(parsed, route, now_ms)) {
+      if (!leaves && !plain)
+        reason = yields ? BlockReason::kTurn : reason_to_wait(i, route, now_ms);
+      if (plain) {
         HF_ASSERT(!kChecksPlain || (reason_to_wait(i, route, now_ms) == BlockReason::kNone &&
                                     refusal(*parsed.command, request_args, route, tag).empty()));
         execute_plain(parsed, request_args, route, now_ms, clock_ns);
-      } else if (!leaves && (reason = reason_to_wait(i, route, now_ms)) == BlockReason::kNone) {
+      } else if (reason == BlockReason::kNone && !leaves) {
         if (source != nullptr) {
           source->note_request(parsed.command, parsed.end - used);
           parsed.same_command = used > 0;  // Commands that came together share entries.
