@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/prefetch.h"
+#include "replica/replica.h"
 #include "resp/protocol/errors.h"
 #include "resp/protocol/refusals.h"
 #include "server/cross_shard/cross_shard_request.h"
