@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <charconv>
 #include <cmath>
+#include <cstddef>
 #include <cstdio>
 #include <cstdlib>
 
@@ -33,7 +34,7 @@ std::string format_long_double(long double value) {
   char text[kMaxFloatText + 32];
   // A value that a double holds has the same digits there, which are found much sooner.
   const auto narrow = static_cast<double>(value);
-  ptrdiff_t size =
+  std::ptrdiff_t size =
       narrow == value
           ? std::to_chars(text, std::end(text), narrow, std::chars_format::fixed, 17).ptr - text
           : std::snprintf(text, sizeof text, "%.17Lf", value);
