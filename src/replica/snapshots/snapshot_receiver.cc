@@ -35,6 +35,9 @@ bool SnapshotReceiver::may_begin(const SnapshotHost& host, const Message& messag
   const bool leads = message.epoch == core.epoch() && message.from == core.leader();
   if (!leads || core.role() != Role::kBackup) return false;
   if (!core.wants_snapshot(begin.base.last)) return false;  // its log has the base already
+  // Writes that wait for room in the log need checkpoints, which a snapshot would stop for good.
+  // The leader begins again when it has heard nothing.
+  if (!core.log_idle() && host.engine.wants_pause()) return false;
   if (!host.engine.info().wants_checkpoints) {
     log_error("this engine keeps no records: it cannot take a snapshot", {});
     return false;
