@@ -76,6 +76,7 @@ RdbFile::Found RdbFile::take_header(RdbWalk& in) {
 
 RdbFile::Found RdbFile::take_section(RdbWalk& in) {
   const auto opcode = in.fixed<uint8_t>();
+  if (!in.ok()) return Found::kNothing;
   switch (opcode) {
     case kTemplate:
       if (!of_valkey_) take_template(in);
