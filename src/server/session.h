@@ -220,7 +220,6 @@ class Session final : public FrontClient, public CallOrigin {
   bool is_listening(const Command* command) const {
     return listens_everywhere && command != nullptr && command->has(kWhileSubscribed);
   }
-  void end_waiting();
   size_t fetch_values(size_t request);
   std::span<const std::string_view> args_of(const ParsedRequest& parsed) const;
   bool parse_batch(std::string_view input, size_t* offset);
@@ -231,6 +230,8 @@ class Session final : public FrontClient, public CallOrigin {
   void prefetch_members(const KeyspaceOf& keyspace_of);
   void resolve(ParsedRequest& parsed, const ParsedRequest* before);
   void protocol_error();
+  // session_blocking.cc
+  void end_waiting();
   void forget_key_wait();
   // dispatch.cc
   // `clock_ns`: monotonic time of the call's start, set to its end.

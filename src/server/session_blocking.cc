@@ -1,0 +1,95 @@
+// Session: a command that is answered later, when a key is ready, a condition holds or time is up.
+#include <utility>
+
+#include "base/assert.h"
+#include "server/server.h"
+#include "server/session.h"
+
+namespace holdfast {
+
+void Session::block(BlockReason reason, int64_t timeout_ms, Answer on_timeout) {
+  block_reason_ = reason;
+  wants_late_reply_ = wants_reply();
+  answered_ = nullptr;
+  on_block_timeout_ = std::move(on_timeout);
+  update_reading();
+  if (timeout_ms <= 0) return;
+  block_timer_ = server_.reactor().run_after(timeout_ms, [this] {
+    block_timer_ = 0;
+    end_block({});
+  });
+}
+
+void Session::wait_until(BlockReason reason, Answered answered, int64_t timeout_ms,
+                         Answer on_timeout) {
+  block(reason, timeout_ms, std::move(on_timeout));
+  answered_ = std::move(answered);
+  server_.look_each_turn(*this);
+}
+
+bool Session::look() {
+  if (closing() || !blocked()) answered_ = nullptr;
+  if (!answered_) return true;
+  const uint64_t start = output.position();
+  if (!answered_(reply)) return false;
+  answered_ = nullptr;
+  if (!wants_late_reply_) output.rewind(start);
+  flush_soon();
+  check_output_limit(start);
+  unblock();
+  return true;
+}
+
+void Session::wait_for_keys(std::unique_ptr<KeyWait> wait, std::span<const std::string_view> keys,
+                            int64_t timeout_ms) {
+  HF_ASSERT(key_wait_ == nullptr);
+  key_wait_ = std::move(wait);
+  server_.blocked_keys().add(*this, *key_wait_, settings.db, keys);
+  block(BlockReason::kKeys, timeout_ms);
+}
+
+void Session::repeat_call(int64_t after_ms) {
+  if (after_ms > 0) return block(BlockReason::kRepeat, after_ms);
+  wait_until(BlockReason::kRepeat, [](ReplyWriter&) { return true; });
+}
+
+void Session::forget_key_wait() {
+  server_.awaiters().remove(id());
+  if (key_wait_ == nullptr) return;
+  server_.blocked_keys().remove(*key_wait_);
+  key_wait_.reset();
+}
+
+bool Session::end_block(std::string_view error) {
+  if (!blocked()) return false;
+  const uint64_t start = output.position();
+  if (key_wait_ != nullptr) {
+    key_wait_ends(error);
+  } else if (!error.empty()) {
+    reply.error(error);
+  } else if (on_block_timeout_) {
+    on_block_timeout_(reply);
+  }
+  if (!wants_late_reply_) output.rewind(start);
+  flush_soon();
+  unblock();
+  return true;
+}
+
+void Session::unblock() {
+  end_waiting();
+  update_reading();
+  resume_soon();
+}
+
+void Session::end_waiting() {
+  if (blocked_slot_ && query_buffer_bytes() > 0) slot_refused(*blocked_slot_);
+  blocked_slot_.reset();
+  server_.reactor().cancel(block_timer_);
+  block_timer_ = 0;
+  block_reason_ = BlockReason::kNone;
+  on_block_timeout_ = nullptr;
+  forget_key_wait();
+}
+
+}  // namespace holdfast
