@@ -23,7 +23,7 @@ ROWS = ["PING", "SET str:# @", "GET str:#", "MGET str:#*10", "INCR num:#", "EXPI
         "HSET hash:# f%+@*5", "HGETALL hash:#", "LPUSH list @; RPOP list", "SADD set m#",
         "ZADD zset # m#", "ZRANGE zset 0 9 WITHSCORES", "MULTI; INCR num:#; EXEC",
         "EVAL return~redis.call('GET',KEYS[1]) 1 str:#"]
-REQUESTS, KEYS, RUNS, TOLERANCE = 8000, 1000, 3, 0.03
+REQUESTS, KEYS, RUNS, TOLERANCE = 8000, 1000, 5, 0.03
 
 
 def toolchain() -> str:
@@ -32,21 +32,25 @@ def toolchain() -> str:
 
 
 def count(server: Rival, row: str) -> int:
-    """Timers only add to a count, so the lowest is taken. The first run makes the keys."""
-    counts = []
-    for _ in range(1 + RUNS):
+    for _ in range(2):  # The first round makes the keys.
         benchmark(server, ["-c", "8", "-P", "32", "--", *words_of(row)], REQUESTS, KEYS)
-        counts.append(since_last_count(server) // REQUESTS)
-    return min(counts[1:])
+        instructions = since_last_count(server)
+    return instructions // REQUESTS
 
 
-def measure() -> dict[str, int]:
+def counts_of_new_server() -> dict[str, int]:
     with tempfile.TemporaryDirectory(prefix="holdfast-counts-") as directory:
         try:
             server = start(pathlib.Path(directory), HOLDFAST, "server", "memory.yaml", [])
             return {row: count(server, row) for row in ROWS}
         finally:
             stop_all()
+
+
+def measure() -> dict[str, int]:
+    """Timers and an unlucky seed of the hash tables only add to a count, so the lowest is taken."""
+    runs = [counts_of_new_server() for _ in range(RUNS)]
+    return {row: min(run[row] for run in runs) for row in ROWS}
 
 
 def main() -> None:
