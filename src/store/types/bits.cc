@@ -29,9 +29,10 @@ uint8_t mask_of(uint64_t byte, uint64_t from, uint64_t to) {
 
 // The compiler makes two narrower vectors of this where the processor needs that. It is passed
 // only by reference, because the calling convention would differ.
-using Block = uint64_t __attribute__((vector_size(32), aligned(1), may_alias));
+using Block = uint64_t __attribute__((vector_size(32)));
 
-const Block& block_at(const char* bytes) { return *reinterpret_cast<const Block*>(bytes); }
+// The bytes need not be aligned.
+void load_block(const char* bytes, Block& block) { std::memcpy(&block, bytes, sizeof block); }
 
 // Calls op(out[i], operand[i]), which changes the first, for blocks and then for single bytes.
 template <typename Op>
@@ -39,7 +40,9 @@ void combine_into(std::string* out, std::string_view operand, Op op) {
   with_wide_registers([to = out->data(), operand, op] {
     size_t i = 0;
     for (; i + sizeof(Block) <= operand.size(); i += sizeof(Block)) {
-      Block a = block_at(to + i), b = block_at(&operand[i]);
+      Block a, b;
+      load_block(to + i, a);
+      load_block(&operand[i], b);
       op(a, b);
       std::memcpy(to + i, &a, sizeof a);
     }
@@ -64,6 +67,14 @@ void add_bits(Block& sum, const Block& a, const Block& b, Block& carry) {
   sum = odd ^ b;
 }
 
+// Does the same with the two blocks that begin at `bytes`.
+void add_blocks(Block& sum, const char* bytes, Block& carry) {
+  Block a, b;
+  load_block(bytes, a);
+  load_block(bytes + sizeof(Block), b);
+  add_bits(sum, a, b, carry);
+}
+
 // Harley and Seal's method, as in Mula, Kurz and Lemire, "Faster population counts", 2018: eight
 // blocks are added bit by bit, and only the last carry is counted.
 constexpr size_t kCountedAtOnce = 8 * sizeof(Block);
@@ -75,10 +86,8 @@ uint64_t count_in_blocks(const char* at, const char* end) {
     Block two[2], four[2], eight;
 #pragma GCC unroll 2
     for (size_t half = 0; half < 2; ++half) {
-      const char* from = at + half * 4 * sizeof(Block);
-      add_bits(ones, block_at(from), block_at(from + sizeof(Block)), two[0]);
-      add_bits(ones, block_at(from + 2 * sizeof(Block)), block_at(from + 3 * sizeof(Block)),
-               two[1]);
+      add_blocks(ones, at + 4 * half * sizeof(Block), two[0]);
+      add_blocks(ones, at + (4 * half + 2) * sizeof(Block), two[1]);
       add_bits(twos, two[0], two[1], four[half]);
     }
     add_bits(fours, four[0], four[1], eight);
@@ -92,7 +101,11 @@ uint64_t skip_blocks(std::string_view bytes, uint64_t at, uint64_t word) {
   for (; at + 4 * sizeof(Block) <= bytes.size(); at += 4 * sizeof(Block)) {
     Block other = {};
 #pragma GCC unroll 4
-    for (size_t i = 0; i < 4; ++i) other |= block_at(&bytes[at + i * sizeof(Block)]) ^ word;
+    for (size_t i = 0; i < 4; ++i) {
+      Block block;
+      load_block(&bytes[at + i * sizeof(Block)], block);
+      other |= block ^ word;
+    }
     if ((other[0] | other[1] | other[2] | other[3]) != 0) break;
   }
   return at;
