@@ -5,7 +5,7 @@
 #include <cmath>
 
 #include "replica/replica.h"
-#include "server/feed_trim.h"
+#include "server/feed/feed_trim.h"
 #include "store/parts/in_parts.h"
 
 namespace holdfast {

@@ -32,7 +32,7 @@
 #include "server/all_commands.h"
 #include "server/compaction.h"
 #include "server/executor.h"
-#include "server/feed_writer.h"
+#include "server/feed/feed_writer.h"
 #include "server/gateways/awaiters.h"
 #include "server/gateways/gateway_hub.h"
 #include "server/gateways/subscriber_links.h"

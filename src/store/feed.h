@@ -1,5 +1,5 @@
-// Feed: keys whose changes are told in a stream (server/feed_writer.h). All feeds are a part of the
-// keyspace that changes as a whole, by effects of type kFeeds.
+// Feed: keys whose changes are told in a stream (server/feed/feed_writer.h). All feeds are a part
+// of the keyspace that changes as a whole, by effects of type kFeeds.
 //
 // In a cluster each shard tells its own changes, in a stream "name:{tag}" in a slot that it has.
 #pragma once

@@ -1,4 +1,4 @@
-// FEED: changes of keys, told in a stream that any client reads (server/feed_writer.h).
+// FEED: changes of keys, told in a stream that any client reads (server/feed/feed_writer.h).
 #include <algorithm>
 #include <string>
 #include <utility>

@@ -12,7 +12,7 @@
 #include "replica/replica.h"
 #include "script/functions.h"
 #include "script/scripts.h"
-#include "server/feed_trim.h"
+#include "server/feed/feed_trim.h"
 #include "server/server.h"
 
 namespace holdfast {

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "server/feed_trim.h"
+#include "server/feed/feed_trim.h"
 #include "tests/support/after_restart.h"
 #include "tests/support/cluster_fixture.h"
 #include "tests/support/play.h"

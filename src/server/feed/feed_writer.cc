@@ -1,5 +1,5 @@
 // See feed_writer.h.
-#include "server/feed_writer.h"
+#include "server/feed/feed_writer.h"
 
 #include <algorithm>
 #include <set>

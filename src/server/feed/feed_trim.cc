@@ -1,5 +1,5 @@
 // See feed_trim.h.
-#include "server/feed_trim.h"
+#include "server/feed/feed_trim.h"
 
 #include <algorithm>
 #include <string>
