@@ -237,7 +237,7 @@ class Session final : public FrontClient, public CallOrigin {
   // `clock_ns`: monotonic time of the call's start, set to its end.
   void execute(const ParsedRequest& request, std::span<const std::string_view> args,
                const Route& route, int64_t now_ms, int64_t* clock_ns);
-  // The same of a request for which is_plain() holds.
+  // Does what execute() does, for a request for which is_plain() holds.
   void execute_plain(const ParsedRequest& request, std::span<const std::string_view> args,
                      const Route& route, int64_t now_ms, int64_t* clock_ns);
   void run_or_await_pages(CommandContext& context, int64_t* clock_ns);

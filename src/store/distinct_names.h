@@ -36,7 +36,7 @@ class DistinctNames {
   // Finds the name, or adds it with the next ID. Throws std::length_error beyond 4 GiB of text.
   Id insert(const Key& key);
   Id insert(std::string_view text) { return insert({text, hash_of(text, seed_)}); }
-  // The same, but it tells only whether the name is new.
+  // Inserts the name, and returns whether it is new.
   bool add(std::string_view text) {
     const size_t before = size();
     return insert(text) == before;

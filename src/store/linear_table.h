@@ -80,7 +80,7 @@ class LinearTable {
   // Cache hints for pipelines, in this order with other work in between.
   void prefetch_bucket(uint64_t hash) const;
   void prefetch_entry(uint64_t hash) const;
-  // The same for those with which a scan begins.
+  // Prefetches the entries with which a scan begins.
   void prefetch_first_entries() const {
     if (count_ == 0) return;
     for (const Entry* entry : bucket_at(0).entries()) prefetch_line(entry);

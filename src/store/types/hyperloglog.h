@@ -66,7 +66,7 @@ bool raise_all(std::string* value, const Registers& registers, uint64_t sparse_m
 std::string decode_runs(std::string_view value);
 
 uint64_t estimate(const Registers& registers);
-// The same of a value's registers. False when its runs are damaged.
+// Estimates the count from a value's registers. Returns false if its runs are damaged.
 bool estimate(std::string_view value, uint64_t* count);
 // The stored estimate; false when it is out of date.
 bool stored_count(std::string_view value, uint64_t* count);

@@ -97,7 +97,7 @@ class Listpack {
   bool equals(Pos at, std::string_view text) const;
   // The first equal element of those at `from`, and then every (skip + 1)th; end() when none is.
   Pos find(Pos from, std::string_view text, uint32_t skip = 0) const;
-  // The same, but from the end it goes on at the first element, until it is back at `from`.
+  // Searches as find() does, but wraps around at the end and stops when it is back at `from`.
   Pos find_around(Pos from, std::string_view text, uint32_t skip) const;
   // Whether the first element and every (skip + 1)th all differ. REQUIRES: skip + 1 divides
   // count().
