@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cctype>
 
+#include "base/assert.h"
 #include "base/log.h"
 #include "resp/command_table.h"
 #include "script/lua_reply.h"
@@ -290,6 +291,15 @@ void Functions::forget_all() {
   by_name_.clear();
   libraries_.clear();
   make_machine();
+  version_ = keyspace_.catalog().libraries_version();
+}
+
+void Functions::forget_adopted() {
+  HF_ASSERT(keyspace_.catalog().libraries().empty());
+  for (auto& [name, library] : libraries_) drop(library);
+  by_name_.clear();
+  libraries_.clear();
+  lua_gc(machine_->lua(), LUA_GCCOLLECT, 0);
   version_ = keyspace_.catalog().libraries_version();
 }
 

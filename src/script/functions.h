@@ -60,6 +60,8 @@ class Functions {
   // The keyspace has forgotten it.
   void forget(const std::string& name);
   void forget_all();
+  // Unlike forget_all(), this keeps the machine, and so what is compiled and not adopted yet.
+  void forget_adopted();
 
   // Runs it as FCALL does.
   void run(const Function& function, const ScriptCall& call);

@@ -6,7 +6,6 @@
 #include <string>
 #include <vector>
 
-#include "base/assert.h"
 #include "resp/help.h"
 #include "script/functions.h"
 #include "server/commands/families.h"
@@ -67,11 +66,9 @@ void adopt(Compiled& compiled) {
   }
 }
 
-void flush_libraries(Shard& shard, Functions& functions) {
-  if (!functions.libraries().empty()) {
-    CommandContext::emit_on(shard, Effect::erase_library({}));
-  }
-  functions.forget_all();
+void erase_libraries(Shard& shard) {
+  if (shard.keyspace().catalog().libraries().empty()) return;
+  CommandContext::emit_on(shard, Effect::erase_library({}));
 }
 
 bool compile_new(Functions& functions, std::string_view code, bool replace, Compiled* compiled,
@@ -137,7 +134,9 @@ void function_flush(CommandContext& c) {
   const std::optional<Within> within = begin_within(c);
   if (!within) return;
   for (Shard* shard : within->shards) {
-    flush_libraries(*shard, functions_of(c, *shard));
+    Functions& functions = functions_of(c, *shard);
+    erase_libraries(*shard);
+    functions.forget_all();
   }
   c.reply.ok();
 }
@@ -290,9 +289,8 @@ void restore(CommandContext& c) {
   }
   for (Compiled& compiled : all) {
     if (policy == Policy::kFlush) {
-      compiled.drop();  // their machine goes
-      flush_libraries(*compiled.shard, *compiled.functions);
-      HF_ASSERT(compile_all(*compiled.functions, codes, policy, &compiled.libraries, &error));
+      erase_libraries(*compiled.shard);
+      compiled.functions->forget_adopted();
     }
     adopt(compiled);
   }

@@ -1,0 +1,76 @@
+// What scripts and libraries may take and leave behind, and what becomes of them on a slow machine.
+#include <doctest/doctest.h>
+
+#include <lua.hpp>
+#include <string>
+
+#include "script/functions.h"
+#include "script/scripts.h"
+#include "store/rdb/rdb_value.h"
+#include "tests/support/command_fixture.h"
+
+namespace holdfast::script_bounds_test {
+
+namespace {
+
+bool has(const std::string& text, const std::string& part) {
+  return text.find(part) != std::string::npos;
+}
+
+// The surroundings of a Lua machine. The clock goes on by `step_ns` at each look.
+struct Surroundings final : Clock {
+  int64_t mono_ns() override { return now_ns += step_ns; }
+  int64_t boot_ns() override { return now_ns; }
+  int64_t machine_us() override { return 0; }
+
+  int64_t now_ns = 1, step_ns = 0;
+  uint64_t spare = 0;
+  Options options;
+  ScriptLimits limits{*this, options, 1 << 30, [this] { return spare; }};
+  Keyspace keyspace{1};
+};
+
+// A server whose scripts and replies may take no more than Allowance::kUnasked.
+struct FullServer {
+  static ServerHooks hooks() {
+    ServerHooks made;
+    made.process.usable_memory_bytes = 1 << 30;
+    made.memory_used = [] { return uint64_t{1} << 30; };
+    return made;
+  }
+  std::string eval(const std::string& script) { return f.run({"EVAL", script, "0"}); }
+  size_t lua_bytes() { return f.server().scripting().known_scripts()->lua_bytes(); }
+
+  CommandFixture f{{}, nullptr, 1, hooks()};
+};
+
+// A library with one function of its own name.
+std::string library(const std::string& name, const std::string& top_level = "") {
+  return "#!lua name=" + name + "\n" + top_level + "\nredis.register_function('" + name +
+         "', function() return 1 end)";
+}
+
+}  // namespace
+
+TEST_CASE("functions: RESTORE with FLUSH runs each library once, and frees the old ones") {
+  // Only the first run of the library finds the memory that it needs.
+  ServerHooks hooks = FullServer::hooks();
+  int asked = 0;
+  bool counts = false;
+  hooks.memory_used = [&] { return counts && ++asked > 1 ? uint64_t{1} << 30 : 0; };
+  CommandFixture f({}, nullptr, 1, hooks);
+  const std::string large = "local s = ('x'):rep(2^20) s = s .. s .. s .. s s = s .. s .. s ";
+  CHECK(f.run({"FUNCTION", "LOAD",
+               library("old", large + "redis.register_function('s', function() return s end)")}) ==
+        "$3\r\nold\r\n");
+  counts = true;
+  CHECK(f.run({"FUNCTION", "RESTORE", dump_functions({library("new", large + "s = s .. s .. s")}),
+               "FLUSH"}) == "+OK\r\n");
+  CHECK(asked == 1);
+  CHECK(f.run({"FCALL", "new", "0"}) == ":1\r\n");
+  CHECK(f.run({"FCALL", "old", "0"}) == "-ERR Function not found\r\n");
+  CHECK(f.keyspace().catalog().libraries().size() == 1);
+  CHECK(f.server().scripting().known_functions(f.keyspace())->lua_bytes() < 8 << 20);
+}
+
+}  // namespace holdfast::script_bounds_test
