@@ -220,18 +220,23 @@ bool Functions::add(Function function, std::string* error) {
 }
 
 bool Functions::compile(std::string_view code, Library* library, std::string* error) {
+  return compile_as(LuaMachine::Code::kNew, code, library, error);
+}
+
+bool Functions::compile_as(LuaMachine::Code kind, std::string_view code, Library* library,
+                           std::string* error) {
   std::string_view body;
   if (!read_library_header(code, &library->name, &body, error)) return false;
   library->code = code;
   lua_State* lua = machine_->lua();
-  if (!machine_->compile(body, "@user_function")) {
+  if (!machine_->compile(body, "@user_function", kind)) {
     *error = "ERR Error compiling function: " + std::string(lua_tostring(lua, -1));
     lua_pop(lua, 1);
     return false;
   }
   loading_ = library;
   use_load_globals(lua, true);
-  const bool loaded = machine_->run_alone(kLoadLimitMs);
+  const bool loaded = machine_->run_alone(kLoadLimitMs, kind);
   use_load_globals(lua, false);
   loading_ = nullptr;
   if (!loaded) {
@@ -306,16 +311,36 @@ void Functions::forget_adopted() {
 void Functions::sync() {
   if (version_ == keyspace_.catalog().libraries_version()) return;
   forget_all();
+  compile_missing();
+}
+
+std::string Functions::compile_missing() {
+  HF_ASSERT(version_ == keyspace_.catalog().libraries_version());
+  std::string missing;
   for (const auto& [name, code] : keyspace_.catalog().libraries()) {
+    if (libraries_.contains(name)) continue;
     Library library;
     std::string error;
-    if (compile(code, &library, &error)) {
+    if (compile_as(LuaMachine::Code::kAccepted, code, &library, &error)) {
       adopt(std::move(library));
-    } else {
-      log_error("a library that was loaded before cannot be compiled",
-                {{"library", name}, {"reason", error}});
+      continue;
     }
+    log_error("a library that was loaded before cannot be compiled",
+              {{"library", name}, {"reason", error}});
+    missing = "ERR the library '" + name +
+              "' cannot be compiled now: try again if memory was short, or else replace or delete "
+              "it (" +
+              error + ")";
   }
+  return missing;
+}
+
+const Function* Functions::find_to_call(std::string_view name, ReplyWriter& reply) {
+  if (const Function* function = find(name)) return function;
+  const std::string missing = compile_missing();
+  const Function* function = find(name);
+  if (function == nullptr) reply.error(missing.empty() ? "ERR Function not found" : missing);
+  return function;
 }
 
 void Functions::run(const Function& function, const ScriptCall& call) {
@@ -323,9 +348,8 @@ void Functions::run(const Function& function, const ScriptCall& call) {
   const auto make = [this] { return std::make_unique<Functions>(limits_, keyspace_); };
   spares_.lend(make, [&](Functions& spare) {
     spare.sync();
-    const Function* own = spare.find(function.name);
-    if (own == nullptr) return call.reply.error("ERR Function not found");
-    spare.run_here(*own, call);
+    const Function* own = spare.find_to_call(function.name, call.reply);
+    if (own != nullptr) spare.run_here(*own, call);
   });
 }
 

@@ -41,10 +41,15 @@ class Functions {
 
   // Compiles what the keyspace has and this has not. Called before anything else is asked.
   void sync();
+  // Tries again what sync() could not compile, for lack of memory perhaps. Returns an error line
+  // if a library is still missing. REQUIRES: none of these functions runs.
+  std::string compile_missing();
 
   const std::map<std::string, Library>& libraries() const { return libraries_; }
   // Null when there is none.
   const Function* find(std::string_view name) const;
+  // As find(), after compile_missing() if need be. Null: the reason was replied.
+  const Function* find_to_call(std::string_view name, ReplyWriter& reply);
   size_t count() const { return by_name_.size(); }
   size_t lua_bytes() const { return machine_->memory() + spares_.lua_bytes(); }
   size_t code_bytes() const;
@@ -74,6 +79,8 @@ class Functions {
 
  private:
   void make_machine();
+  bool compile_as(LuaMachine::Code kind, std::string_view code, Library* library,
+                  std::string* error);
   void run_here(const Function& function, const ScriptCall& call);
   void index(const Library& library);
 

@@ -115,13 +115,11 @@ void LuaMachine::lock() {
   lock_globals(lua_);
 }
 
-bool LuaMachine::compile(std::string_view text, const char* chunk_name) {
+bool LuaMachine::compile(std::string_view text, const char* chunk_name, Code code) {
   reset_environment(lua_);
-  alone_until_ns_ = limits_.clock.mono_ns() + 5 * kNsPerSecond;
-  lua_sethook(lua_, hook, LUA_MASKCOUNT, kHookInstructions);
+  begin_alone(5000, code);
   const bool compiled = load_text(lua_, text, chunk_name);
-  lua_sethook(lua_, nullptr, 0, 0);
-  alone_until_ns_ = 0;
+  end_alone();
   if (std::exchange(budget_.ended, false)) {
     HF_ASSERT(!compiled);
     lua_pop(lua_, 1);
@@ -197,20 +195,32 @@ int LuaMachine::protected_call(int arguments, int results, int error_function) {
   return status;
 }
 
-bool LuaMachine::run_alone(int64_t limit_ms) {
-  alone_until_ns_ = limits_.clock.mono_ns() + limit_ms * 1'000'000;
-  lua_sethook(lua_, hook, LUA_MASKCOUNT, kHookInstructions);
+bool LuaMachine::run_alone(int64_t limit_ms, Code code) {
+  begin_alone(limit_ms, code);
   lua_pushcfunction(lua_, describe_error);
   lua_insert(lua_, -2);
   const int error_function = lua_gettop(lua_) - 1;
   const int status = protected_call(0, 0, error_function);
   lua_remove(lua_, error_function);
-  lua_sethook(lua_, nullptr, 0, 0);
-  alone_until_ns_ = 0;
+  end_alone();
   return status == 0;
 }
 
 // --- the time a script may take ---
+
+void LuaMachine::begin_alone(int64_t limit_ms, Code code) {
+  constexpr int64_t kMostInstructionsPerMs = 2'000'000;
+  HF_ASSERT(limit_ms > 0);
+  alone_until_ns_ = code == Code::kNew ? limits_.clock.mono_ns() + limit_ms * kNsPerMs : 0;
+  alone_hooks_left_ =
+      code == Code::kNew ? 0 : limit_ms * kMostInstructionsPerMs / kHookInstructions;
+  lua_sethook(lua_, hook, LUA_MASKCOUNT, kHookInstructions);
+}
+
+void LuaMachine::end_alone() {
+  lua_sethook(lua_, nullptr, 0, 0);
+  alone_until_ns_ = alone_hooks_left_ = 0;
+}
 
 void LuaMachine::hook(lua_State* lua, lua_Debug*) {
   push_registered(lua, &g_machine_key);
@@ -221,7 +231,9 @@ void LuaMachine::hook(lua_State* lua, lua_Debug*) {
 
 void LuaMachine::interrupt(lua_State* lua) {
   std::string_view error = host_ == nullptr ? "" : host_->interrupt();
-  if (alone_until_ns_ != 0 && limits_.clock.mono_ns() >= alone_until_ns_) {
+  if (alone_hooks_left_ > 1) --alone_hooks_left_;
+  if (alone_hooks_left_ == 1 ||
+      (alone_until_ns_ != 0 && limits_.clock.mono_ns() >= alone_until_ns_)) {
     error = "FUNCTION LOAD timeout";
   }
   if (error.empty()) return;

@@ -53,16 +53,20 @@ class LuaMachine {
   void add_function(const char* name, int (*function)(lua_State*));
   void lock();
 
+  // Code that was accepted before must not fail because the machine is slower now. So the clock
+  // ends only new code, and a number of steps that no machine takes in that time ends the rest.
+  enum class Code : uint8_t { kNew, kAccepted };
+
   // Compiles and leaves the function on the stack; false with the message left there. It gives up
   // after some seconds.
-  bool compile(std::string_view text, const char* chunk_name);
+  bool compile(std::string_view text, const char* chunk_name, Code code = Code::kNew);
 
   // Runs the function on top of the stack, which is taken, and writes its reply or its error.
   // EVAL's get keys and arguments as globals, others as parameters.
   void run(const ScriptCall& call, bool eval, std::string_view name);
   // Runs it with no command around it and a limit on its time (a library that is loaded); false
   // with the error, a table, left on the stack.
-  bool run_alone(int64_t limit_ms);
+  bool run_alone(int64_t limit_ms, Code code = Code::kNew);
 
  private:
   friend struct RedisLibrary;
@@ -72,6 +76,8 @@ class LuaMachine {
   void push_strings(std::span<const std::string_view> strings);
   // lua_pcall with a limit of what the script may take.
   int protected_call(int arguments, int results, int error_function);
+  void begin_alone(int64_t limit_ms, Code code);
+  void end_alone();
   void interrupt(lua_State* lua);
   static void hook(lua_State* lua, lua_Debug*);
 
@@ -80,7 +86,9 @@ class LuaMachine {
   lua_State* lua_;
   ScriptHost* host_ = nullptr;        // while a script runs
   const CallSites* sites_ = nullptr;  // of that script
-  int64_t alone_until_ns_ = 0;        // 0: neither compile() nor run_alone()
+  // In compile() and run_alone(), one of these is the limit, and the other is 0.
+  int64_t alone_until_ns_ = 0;
+  int64_t alone_hooks_left_ = 0;
 
   // Of redis.call, kept from call to call.
   std::vector<std::string_view> args_;

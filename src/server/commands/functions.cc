@@ -32,8 +32,8 @@ Functions& functions_of(CommandContext& c) { return functions_of(c, c.shard()); 
 void call(CommandContext& c, bool read_only) {
   c.show_to_monitors();
   Functions& functions = functions_of(c);
-  const Function* function = functions.find(c.args[1]);
-  if (function == nullptr) return c.fail("ERR Function not found");
+  const Function* function = functions.find_to_call(c.args[1], c.reply);
+  if (function == nullptr) return;
   std::span<const std::string_view> keys, args;
   if (!script_arguments(c, &keys, &args, "ERR Bad number of keys provided")) return;
   if (!ScriptRun::admit(c, function->flags, read_only)) return;
@@ -52,6 +52,9 @@ struct Compiled {
   Functions* functions;
   std::vector<Library> libraries = {};
 
+  bool is_stored(std::string_view name) const {
+    return shard->keyspace().catalog().libraries().contains(name);
+  }
   void drop() {
     for (Library& library : libraries) functions->drop(library);
     libraries.clear();
@@ -76,7 +79,8 @@ bool compile_new(Functions& functions, std::string_view code, bool replace, Comp
   std::string name;
   std::string_view body;
   if (!read_library_header(code, &name, &body, error)) return false;
-  if (!replace && functions.libraries().contains(name)) {
+  functions.compile_missing();  // Only a compiled library shows which names it has taken.
+  if (!replace && compiled->is_stored(name)) {
     *error = "ERR Library '" + name + "' already exists";
     return false;
   }
@@ -119,7 +123,7 @@ void delete_library(CommandContext& c) {
   if (!within) return;
   for (Shard* shard : within->shards) {
     Functions& functions = functions_of(c, *shard);
-    if (!functions.libraries().contains(name)) continue;
+    if (!shard->keyspace().catalog().libraries().contains(name)) continue;
     CommandContext::emit_on(*shard, Effect::erase_library(name));
     functions.forget(name);
     found = true;
@@ -187,8 +191,10 @@ void function_list(CommandContext& c) {
       return c.fail("ERR Unknown argument " + std::string(c.args[i]));
     }
   }
+  Functions& functions = functions_of(c);
+  if (const std::string error = functions.compile_missing(); !error.empty()) return c.fail(error);
   std::vector<const Library*> shown;
-  for (const auto& [name, library] : functions_of(c).libraries()) {
+  for (const auto& [name, library] : functions.libraries()) {
     if (!has_pattern || glob_match(pattern, name, GlobCase::kIgnore)) shown.push_back(&library);
   }
   c.reply.array(shown.size());
@@ -230,26 +236,30 @@ void function_kill(CommandContext& c) { kill_script(c, false); }
 // --- DUMP, RESTORE: Redis's own form ---
 
 void dump(CommandContext& c) {
+  const Catalog& catalog = c.shard().keyspace().catalog();
+  c.observe(c.shard(), catalog.libraries_at());
   std::vector<std::string_view> codes;
-  for (const auto& [name, library] : functions_of(c).libraries()) codes.push_back(library.code);
+  for (const auto& [name, code] : catalog.libraries()) codes.push_back(code);
   c.reply.bulk(dump_functions(codes));
 }
 
 enum class Policy : uint8_t { kAppend, kReplace, kFlush };
 
 // Compiles all; on an error nothing is changed.
-bool compile_all(Functions& functions, const std::vector<std::string>& codes, Policy policy,
-                 std::vector<Library>* libraries, std::string* error) {
+bool compile_all(const std::vector<std::string>& codes, Policy policy, Compiled* compiled,
+                 std::string* error) {
+  Functions& functions = *compiled->functions;
+  if (policy != Policy::kFlush) functions.compile_missing();
   for (const std::string& code : codes) {
     Library library;
     if (!functions.compile(code, &library, error)) return false;
     const Function* clash = policy == Policy::kFlush ? nullptr : functions.clash(library);
-    if (policy == Policy::kAppend && functions.libraries().contains(library.name)) {
+    if (policy == Policy::kAppend && compiled->is_stored(library.name)) {
       *error = "ERR Library " + library.name + " already exists";
     } else if (clash != nullptr) {
       *error = "ERR Function " + clash->name + " already exists";
     }
-    libraries->push_back(std::move(library));
+    compiled->libraries.push_back(std::move(library));
     if (!error->empty()) return false;
   }
   return true;
@@ -282,8 +292,7 @@ void restore(CommandContext& c) {
   if (!within) return;
   for (Shard* shard : within->shards) {
     all.push_back({shard, &functions_of(c, *shard)});
-    Compiled& last = all.back();
-    if (compile_all(*last.functions, codes, policy, &last.libraries, &error)) continue;
+    if (compile_all(codes, policy, &all.back(), &error)) continue;
     for (Compiled& compiled : all) compiled.drop();
     return c.fail(error);
   }

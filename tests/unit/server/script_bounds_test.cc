@@ -73,4 +73,47 @@ TEST_CASE("functions: RESTORE with FLUSH runs each library once, and frees the o
   CHECK(f.server().scripting().known_functions(f.keyspace())->lua_bytes() < 8 << 20);
 }
 
+TEST_CASE("functions: a stored library is compiled however slow the machine is") {
+  Surroundings slow;
+  slow.step_ns = 10 * kNsPerSecond;
+  const std::string code = library("l", "for i = 1, 5000 do end" + std::string(10'000, ' '));
+  Functions functions(slow.limits, slow.keyspace);
+  Library refused;
+  std::string error;
+  CHECK(!functions.compile(code, &refused, &error));
+  slow.keyspace.catalog().put_library("l", code, 1);
+  functions.sync();
+  CHECK(functions.find("l") != nullptr);
+}
+
+TEST_CASE("functions: accepted code that never ends is ended by its steps") {
+  Surroundings around;
+  LuaMachine machine(around.limits);
+  machine.lock();
+  REQUIRE(machine.compile("while true do end", kScriptChunk));
+  CHECK(!machine.run_alone(1, LuaMachine::Code::kAccepted));
+}
+
+TEST_CASE("functions: a stored library that finds no memory is kept, and is tried again") {
+  ServerHooks hooks = FullServer::hooks();
+  uint64_t used = 1 << 30;
+  hooks.memory_used = [&used] { return used; };
+  CommandFixture f({}, nullptr, 1, hooks);
+  const std::string code = library("l", "local s = ('x'):rep(2^16) for i = 1, 8 do s = s .. s end");
+  const auto store = [&] { f.keyspace().catalog().put_library("l", code, 0); };
+  store();
+  CHECK(has(f.run({"FCALL", "l", "0"}), "'l' cannot be compiled now"));
+  CHECK(has(f.run({"FUNCTION", "LIST"}), "not enough memory"));
+  CHECK(has(f.run({"FUNCTION", "DUMP"}), dump_functions({code})));
+  CHECK(has(f.run({"FUNCTION", "LOAD", library("l")}), "already exists"));
+  CHECK(f.run({"FUNCTION", "DELETE", "l"}) == "+OK\r\n");
+  store();
+  CHECK(f.run({"FUNCTION", "FLUSH"}) == "+OK\r\n");
+  CHECK(f.keyspace().catalog().libraries().empty());
+  store();
+  CHECK(f.run({"FCALL", "l", "0"}).starts_with("-ERR"));
+  used = 0;
+  CHECK(f.run({"FCALL", "l", "0"}) == ":1\r\n");
+}
+
 }  // namespace holdfast::script_bounds_test
