@@ -253,6 +253,12 @@ int guarded_new_json(lua_State* lua) {
 
 }  // namespace
 
+void forget_json_arrays(lua_State* lua) {
+  lua_pushlightuserdata(lua, &g_array_key);
+  lua_pushnil(lua);
+  lua_rawset(lua, LUA_REGISTRYINDEX);
+}
+
 void extend_cjson(lua_State* lua) {
   lua_getglobal(lua, "cjson");
   extend_instance(lua);

@@ -16,5 +16,7 @@ int open_struct(lua_State* lua);
 void guard_libraries(lua_State* lua);
 // Does the same for the packaged cjson, and adds what Redis's has beyond it.
 void extend_cjson(lua_State* lua);
+// Lets go of the metatable of the last decoded arrays, which a script may have filled.
+void forget_json_arrays(lua_State* lua);
 
 }  // namespace holdfast

@@ -10,6 +10,7 @@
 #include "base/text/double_text.h"
 #include "resp/front_client.h"
 #include "script/call_sites.h"
+#include "script/lua_libraries.h"
 #include "script/lua_reply.h"
 #include "script/lua_stack.h"
 #include "script/redis_library.h"
@@ -140,6 +141,16 @@ void LuaMachine::push_strings(std::span<const std::string_view> strings) {
 void LuaMachine::run(const ScriptCall& call, bool eval, std::string_view name) {
   HF_ASSERT(host_ == nullptr);
   const size_t before = budget_.used;
+  try {
+    run_and_reply(call, eval, name);
+  } catch (const ReplyTooLong&) {
+    clean_up(before, eval);
+    throw;
+  }
+  clean_up(before, eval);
+}
+
+void LuaMachine::run_and_reply(const ScriptCall& call, bool eval, std::string_view name) {
   reply_.set_protocol(2);
   reset_environment(lua_);
   const std::optional<int32_t> seed = call.host.random_seed();
@@ -164,20 +175,28 @@ void LuaMachine::run(const ScriptCall& call, bool eval, std::string_view name) {
   } else {
     write_value(lua_, reply_.protocol(), &call.reply);
   }
+}
+
+// Lua by itself would keep a script's garbage until others have made as much, or for ever if the
+// script has told the collector so.
+void LuaMachine::clean_up(size_t before, bool eval) {
+  lua_gc(lua_, LUA_GCSETPAUSE, LUAI_GCPAUSE);
+  lua_gc(lua_, LUA_GCSETSTEPMUL, LUAI_GCMUL);
   constexpr size_t kMuch = 4 << 20;
-  if (budget_.used < before + kMuch) return;
-  // Lua by itself would keep as much until scripts have made more.
-  lua_settop(lua_, error_function - 1);
+  constexpr size_t kMostGrowth = 4;  // A collector that runs stays below this.
+  const size_t most = std::min(before, kMostGrowth * collected_bytes_) + kMuch;
+  if (budget_.used < most) return;
+  forget_json_arrays(lua_);
   for (const char* strings : {"KEYS", "ARGV"}) {
     if (!eval) break;
     lua_pushnil(lua_);
     set_script_global(lua_, strings);
   }
-  size_t last = 0;
   do {  // each time it halves the buffer in which it joins strings
-    last = budget_.used;
+    collected_bytes_ = budget_.used;
     lua_gc(lua_, LUA_GCCOLLECT, 0);
-  } while (budget_.used < last && budget_.used > before + kMuch);
+  } while (budget_.used < collected_bytes_ && budget_.used > most);
+  collected_bytes_ = budget_.used;
 }
 
 int LuaMachine::protected_call(int arguments, int results, int error_function) {
@@ -290,6 +309,7 @@ int LuaMachine::call_command(lua_State* lua, bool raise) {
   }
   iovec parts[2];
   std::string_view reply;
+  std::string joined;  // a reply of more than one chunk
   const size_t count = output_.gather(parts);
   if (count == 1) {
     reply = {static_cast<const char*>(parts[0].iov_base), parts[0].iov_len};
@@ -298,14 +318,13 @@ int LuaMachine::call_command(lua_State* lua, bool raise) {
     if (!budget_.grants(budget_.used + output_.unsent_bytes())) {
       return raise_error(lua, "not enough memory");
     }
-    joined_.clear();
-    output_.copy_to(&joined_);
-    reply = joined_;
+    joined.reserve(output_.unsent_bytes());
+    output_.copy_to(&joined);
+    reply = joined;
   }
   lua_settop(lua, 0);
   const bool failed = reply.starts_with('-');
   push_reply(lua, reply);
-  if (joined_.capacity() > kKeptReplyBytes) std::string().swap(joined_);
   return failed && raise ? lua_error(lua) : 1;
 }
 

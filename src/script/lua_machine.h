@@ -71,6 +71,9 @@ class LuaMachine {
  private:
   friend struct RedisLibrary;
 
+  void run_and_reply(const ScriptCall& call, bool eval, std::string_view name);
+  // `before`: the bytes that the state took before the script.
+  void clean_up(size_t before, bool eval);
   int call_command(lua_State* lua, bool raise);
   bool take_arguments(lua_State* lua);
   void push_strings(std::span<const std::string_view> strings);
@@ -95,8 +98,9 @@ class LuaMachine {
   std::vector<char> numbers_;
   Output output_;
   ReplyWriter reply_{&output_};
-  std::string joined_;  // a reply of more than one chunk
+
   uint32_t runs_ = 0;
+  size_t collected_bytes_ = 0;  // what the last collection of clean_up() has left
 };
 
 }  // namespace holdfast

@@ -72,8 +72,11 @@ void check_changeable(lua_State* lua, int index) {
 // Pushes an empty table that cannot be changed.
 void push_sealed(lua_State* lua) {
   lua_newtable(lua);
-  lua_createtable(lua, 0, 2);
+  lua_createtable(lua, 0, 3);
   set_function(lua, "__newindex", refuse_change);
+  lua_pushlightuserdata(lua, &g_real_key);  // By this, rawset and its like know the table.
+  lua_newtable(lua);
+  lua_rawset(lua, -3);
   lua_pushboolean(lua, 0);
   lua_setfield(lua, -2, "__metatable");
   lua_setmetatable(lua, -2);

@@ -116,4 +116,51 @@ TEST_CASE("functions: a stored library that finds no memory is kept, and is trie
   CHECK(f.run({"FCALL", "l", "0"}) == ":1\r\n");
 }
 
+TEST_CASE("eval: no table that scripts share can be changed, in any way") {
+  const std::string walk = R"(
+    local seen, count = {[KEYS or 1] = true, [ARGV or 1] = true}, 0
+    local function visit(t)
+      if type(t) ~= 'table' then
+        if getmetatable(t) then visit(getmetatable(t)) end
+      elseif not seen[t] then
+        seen[t], count = true, count + 1
+        assert(not pcall(function() t.added = 1 end))
+        assert(not pcall(rawset, t, 'added', 1))
+        assert(not pcall(table.insert, t, 1))
+        assert(not pcall(table.insert, t, 1, 1))
+        assert(not pcall(setmetatable, t, nil))
+        assert(rawget(t, 'source') == nil and rawget(t, 'added') == nil and #t == 0)
+        visit(getmetatable(t))
+        for key, value in pairs(t) do visit(key) visit(value) end
+      end
+    end
+    visit(_G)
+    return count > 20)";
+  CommandFixture f;
+  CHECK(f.run({"EVAL", "error(getmetatable(_G))", "0"}).starts_with("-ERR"));
+  CHECK(f.run({"EVAL", walk, "0"}) == ":1\r\n");
+  f.run({"FUNCTION", "LOAD",
+         "#!lua name=l\nredis.register_function('walk', function(KEYS, ARGV) " + walk + " end)"});
+  CHECK(f.run({"FCALL", "walk", "0"}) == ":1\r\n");
+}
+
+TEST_CASE("eval: a script has no place in which to keep much memory") {
+  FullServer server;
+  const std::string fill = " local s = string.rep('x', 2^18) for i = 1, 40 do t[i] = i .. s end ";
+  CHECK(server.eval("cjson.decode_array_with_array_mt(true) "
+                    "local t = getmetatable(cjson.decode('[]'))" +
+                    fill) == "$-1\r\n");
+  CHECK(server.lua_bytes() < 5 << 20);
+  CHECK(server.eval("local t = KEYS" + fill + "return {t, t, t}").starts_with("-OOM"));
+  CHECK(server.lua_bytes() < 5 << 20);
+  for (int i = 0; i < 20; ++i) {
+    server.eval(
+        "collectgarbage('stop') collectgarbage('setpause', 1e6) "
+        "local s = string.rep('x', 2^16) "
+        "for i = 1, 30 do local t = tostring({}) .. s end");
+    CHECK(server.lua_bytes() < 6 << 20);
+  }
+  CHECK(server.eval("return collectgarbage('setpause', 200)") == ":200\r\n");
+}
+
 }  // namespace holdfast::script_bounds_test
