@@ -16,6 +16,7 @@ namespace holdfast {
 namespace {
 
 constexpr int64_t kLoadLimitMs = 500;
+constexpr size_t kCopiesOfName = 3;  // in the function, and as a key of two maps
 
 bool is_name(std::string_view text) {
   return !text.empty() && std::all_of(text.begin(), text.end(), [](char c) {
@@ -38,13 +39,23 @@ bool read_flags(lua_State* lua, uint32_t* flags) {
   return true;
 }
 
+// A copy of the text on top, which counts as the library's memory until it is loaded.
+std::string kept_text(lua_State* lua, size_t copies) {
+  constexpr size_t kBytesAround = 256;  // the function's places in the maps
+  const std::string_view text = text_at(lua, -1);
+  const size_t bytes = copies * text.size() + kBytesAround;
+  check_memory(lua, bytes);
+  LuaBudget::of(lua).outside += bytes;
+  return std::string(text);
+}
+
 // The named argument on top, which must be a string or a number.
-std::string named_text(lua_State* lua, const std::string& name) {
+std::string named_text(lua_State* lua, const std::string& name, size_t copies) {
   if (lua_isstring(lua, -1) == 0) {
     raise_error(lua, name + " argument given to redis.register_function must be a string");
   }
   lua_pushvalue(lua, -1);  // turning a number into text must not disturb lua_next
-  std::string text(text_at(lua, -1));
+  std::string text = kept_text(lua, copies);
   lua_pop(lua, 1);
   return text;
 }
@@ -69,10 +80,10 @@ Function described_function(lua_State* lua) {
     // A number is no argument; turning it into text would disturb lua_next.
     const std::string_view key = lua_type(lua, -2) == LUA_TSTRING ? lua_tostring(lua, -2) : "";
     if (equals_ignoring_case(key, "function_name")) {
-      described.name = named_text(lua, "function_name");
+      described.name = named_text(lua, "function_name", kCopiesOfName);
       has_name = true;
     } else if (equals_ignoring_case(key, "description")) {
-      described.description = named_text(lua, "description");
+      described.description = named_text(lua, "description", 1);
     } else if (equals_ignoring_case(key, "callback")) {
       if (!lua_isfunction(lua, -1)) {
         raise_error(lua, "callback argument given to redis.register_function must be a function");
@@ -117,7 +128,8 @@ int register_function(lua_State* lua) {
     if (lua_isstring(lua, 1) == 0) {
       return raise_error(lua, "first argument to redis.register_function must be a string");
     }
-    made.name = text_at(lua, 1);
+    lua_pushvalue(lua, 1);
+    made.name = kept_text(lua, kCopiesOfName);
     if (!lua_isfunction(lua, 2)) {
       return raise_error(lua, "second argument to redis.register_function must be a function");
     }
@@ -240,10 +252,10 @@ bool Functions::compile_as(LuaMachine::Code kind, std::string_view code, Library
   use_load_globals(lua, false);
   loading_ = nullptr;
   if (!loaded) {
-    std::string why = "execution failure";
+    std::string_view why = "execution failure";
     if (lua_istable(lua, -1)) lua_getfield(lua, -1, "err");
     if (lua_isstring(lua, -1) != 0) why = lua_tostring(lua, -1);
-    *error = "ERR Error registering functions: " + why;
+    *error = "ERR Error registering functions: " + std::string(why.substr(0, kMostErrorBytes));
     lua_settop(lua, 0);
   } else if (library->functions.empty()) {
     *error = "ERR No functions registered";

@@ -124,6 +124,7 @@ class JsonCall {
   // [] for those that are marked. Each table begins with the next bracket outside of strings.
   void mend_empty_arrays() {
     if (empty_arrays_.empty()) return;
+    check_memory(lua_, 3 * lua_objlen(lua_, -1));  // cjson's buffer, this copy, and Lua's new one
     std::string text(text_at(lua_, -1));
     auto next = empty_arrays_.begin();
     uint64_t tables = 0;
@@ -160,7 +161,10 @@ class JsonCall {
   // object.
   void keep_only_elements() {
     const int count = static_cast<int>(lua_objlen(lua_, -1));
-    if (count == 0) empty_arrays_.push_back(tables_);
+    if (count == 0) {
+      check_memory(lua_, 2 * sizeof(uint64_t) * empty_arrays_.size());
+      empty_arrays_.push_back(tables_);
+    }
     lua_newtable(lua_);
     for (int i = 1; i <= count; ++i) {
       lua_rawgeti(lua_, -2, i);

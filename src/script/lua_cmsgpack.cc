@@ -37,6 +37,7 @@ class Packer {
     byte(tag);
     big_endian(v, size);
   }
+  void make_room(size_t more);
   void string(std::string_view s);
   void number(lua_Number n);
   void integer(int64_t n);
@@ -50,7 +51,14 @@ class Packer {
   std::string out_;
 };
 
+// The bytes are there twice whenever their buffer grows, and when Lua takes them.
+void Packer::make_room(size_t more) {
+  const size_t bytes = 2 * (out_.size() + more);
+  if (bytes > Allowance::kUnasked) check_memory(lua_, bytes);
+}
+
 void Packer::string(std::string_view s) {
+  make_room(s.size());
   if (s.size() < 32) {
     byte(0xa0 | static_cast<int>(s.size()));
   } else if (s.size() <= 0xff) {
@@ -136,7 +144,7 @@ void Packer::value(int level) {
   luaL_checkstack(lua_, 5, "in function mp_encode_lua_type");
   if (++values_ % kValuesAtOnce == 0) pause_script(lua_);
   if (out_.size() > longest_) luaL_error(lua_, "the packed value becomes too long");
-  if (out_.size() > Allowance::kUnasked) check_memory(lua_, out_.size());
+  make_room(0);
   switch (lua_type(lua_, -1)) {
     case LUA_TSTRING:
       string(text_at(lua_, -1));

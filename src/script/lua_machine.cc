@@ -206,6 +206,7 @@ int LuaMachine::protected_call(int arguments, int results, int error_function) {
   const int status = lua_pcall(lua_, arguments, results, error_function);
   budget_.most = SIZE_MAX;
   budget_.allowance = {};
+  budget_.outside = 0;
   budget_.ended = false;
   // What the script has left behind may take all the memory there is.
   if (std::exchange(budget_.exhausted, false) || status == LUA_ERRMEM) {

@@ -157,12 +157,13 @@ bool push_field(lua_State* lua, const char* name, int type) {
   return false;
 }
 
-std::string one_line(std::string_view text) {
-  std::string line(text);
+void write_big_number(std::string_view text, ReplyWriter& reply) {
+  if (text.find_first_of("\r\n") == std::string_view::npos) return reply.big_number(text);
+  std::string line(text.substr(0, kMostErrorBytes));  // This is no number, so it may be cut.
   for (char& c : line) {
     if (c == '\r' || c == '\n') c = ' ';
   }
-  return line;
+  reply.big_number(line);
 }
 
 class ValueWriter {
@@ -190,7 +191,7 @@ class ValueWriter {
 
 bool ValueWriter::error_or_status() {
   if (push_field(lua_, "err", LUA_TSTRING)) {
-    const std::string text(text_at(lua_, -1));
+    const std::string_view text = text_at(lua_, -1);  // The table keeps it.
     lua_pop(lua_, 1);
     const bool counted = push_field(lua_, "ignore_error_stats_update", LUA_TBOOLEAN);
     if (counted) lua_pop(lua_, 1);
@@ -207,7 +208,7 @@ bool ValueWriter::scalar() {
   if (push_field(lua_, "double", LUA_TNUMBER)) {
     reply_.real(lua_tonumber(lua_, -1));
   } else if (push_field(lua_, "big_number", LUA_TSTRING)) {
-    reply_.big_number(one_line(text_at(lua_, -1)));
+    write_big_number(text_at(lua_, -1), reply_);
   } else {
     return false;
   }
@@ -219,7 +220,7 @@ bool ValueWriter::verbatim() {
   if (!push_field(lua_, "verbatim_string", LUA_TTABLE)) return false;
   bool written = false;
   if (push_field(lua_, "format", LUA_TSTRING)) {
-    std::string format(text_at(lua_, -1));
+    std::string format(text_at(lua_, -1).substr(0, 3));
     lua_pop(lua_, 1);
     format.resize(3, ' ');
     if (push_field(lua_, "string", LUA_TSTRING)) {
@@ -345,9 +346,12 @@ void push_error(lua_State* lua, std::string_view text, bool counted) {
   const auto is_line_end = [](char c) { return c == '\r' || c == '\n'; };
   while (!text.empty() && is_line_end(text.front())) text.remove_prefix(1);
   while (!text.empty() && is_line_end(text.back())) text.remove_suffix(1);
-  const std::string whole = std::string(code).append(" ").append(text);
   lua_createtable(lua, 0, 2);
-  set_text(lua, "err", whole);
+  push_text(lua, code);  // Lua joins the parts, so that each copy counts as the script's memory.
+  lua_pushliteral(lua, " ");
+  push_text(lua, text);
+  lua_concat(lua, 3);
+  lua_setfield(lua, -2, "err");
   if (!counted) return;
   lua_pushboolean(lua, 1);
   lua_setfield(lua, -2, "ignore_error_stats_update");
@@ -369,7 +373,7 @@ void write_error(lua_State* lua, std::string_view name, ReplyWriter* reply) {
     const auto field = [lua](const char* key) {
       lua_pushstring(lua, key);
       lua_rawget(lua, -2);
-      std::string value(lua_isstring(lua, -1) != 0 ? text_at(lua, -1) : std::string_view());
+      std::string value(text_at(lua, -1).substr(0, kMostErrorBytes));
       lua_pop(lua, 1);
       return value;
     };

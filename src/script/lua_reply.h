@@ -12,6 +12,9 @@ struct lua_State;
 
 namespace holdfast {
 
+// The text of an error that ends a script is cut here, because it is copied after the script's end.
+inline constexpr size_t kMostErrorBytes = 1 << 20;
+
 // Pushes the value of one whole reply. REQUIRES: it was written by a ReplyWriter.
 void push_reply(lua_State* lua, std::string_view reply);
 

@@ -24,6 +24,7 @@ inline constexpr const char* kScriptChunk = "@user_script";  // the name of EVAL
 // What a state takes, in bytes, and how far the script that runs in it may go.
 struct LuaBudget {
   size_t used = 0;
+  size_t outside = 0;  // copies of its texts that are kept for the script that runs
   // It gets no more than both of these allow: only where errors are caught (lua_pcall).
   size_t most = SIZE_MAX;
   Allowance allowance;
@@ -34,7 +35,7 @@ struct LuaBudget {
   bool ended = false;
   bool exhausted = false;  // It has ended for lack of memory.
 
-  bool covers(size_t bytes) { return bytes <= most && allowance.covers(bytes); }
+  bool covers(size_t bytes) { return bytes + outside <= most && allowance.covers(bytes + outside); }
   // Ends the script if the state may not grow to so many bytes.
   bool grants(size_t bytes) {
     if (covers(bytes)) return true;

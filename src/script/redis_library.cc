@@ -31,8 +31,12 @@ bool is_one_string(lua_State* lua) {
 
 int error_reply(lua_State* lua) {
   if (!is_one_string(lua)) return 1;
-  const std::string_view text = lua_tostring(lua, 1);
-  push_error(lua, text.starts_with('-') ? std::string(text) : std::string("-").append(text));
+  if (*lua_tostring(lua, 1) != '-') {
+    lua_pushliteral(lua, "-");
+    lua_insert(lua, 1);
+    lua_concat(lua, 2);
+  }
+  push_error(lua, lua_tostring(lua, 1));
   return 1;
 }
 
@@ -52,12 +56,13 @@ int log(lua_State* lua) {
   }
   const auto level = static_cast<int>(lua_tonumber(lua, 1));
   if (level < kDebug || level > kWarning) return raise_error(lua, "Invalid debug level.");
+  constexpr size_t kMostLineBytes = 4096;
   std::string text;
-  for (int i = 2; i <= count; ++i) {
+  for (int i = 2; i <= count && text.size() < kMostLineBytes; ++i) {
     const std::string_view part = text_at(lua, i);
     if (part.data() == nullptr) continue;
     if (i > 2) text.push_back(' ');
-    text.append(part);
+    text.append(part.substr(0, kMostLineBytes - text.size()));
   }
   switch (level) {
     case kDebug:

@@ -1,9 +1,12 @@
 // What scripts and libraries may take and leave behind, and what becomes of them on a slow machine.
 #include <doctest/doctest.h>
+#include <unistd.h>
 
+#include <filesystem>
 #include <lua.hpp>
 #include <string>
 
+#include "base/log.h"
 #include "script/functions.h"
 #include "script/scripts.h"
 #include "store/rdb/rdb_value.h"
@@ -161,6 +164,54 @@ TEST_CASE("eval: a script has no place in which to keep much memory") {
     CHECK(server.lua_bytes() < 6 << 20);
   }
   CHECK(server.eval("return collectgarbage('setpause', 200)") == ":200\r\n");
+}
+
+TEST_CASE("eval: redis.log and errors copy only the start of a long text") {
+  FullServer server;
+  const std::string text = "local s = string.rep('x', 2^21) ";
+  const std::string error = server.eval(text + "error({err = s})");
+  CHECK(error.size() > 1 << 20);
+  CHECK(error.size() < (1 << 20) + 200);
+  const std::string load =
+      server.f.run({"FUNCTION", "LOAD", library("l", "return redis[('x'):rep(2^21)]")});
+  CHECK(load.size() < (1 << 20) + 200);
+
+  const auto file =
+      std::filesystem::temp_directory_path() / ("script-log-" + std::to_string(getpid()));
+  const LogLevel level = log_level();
+  REQUIRE(configure_log({.level = LogLevel::kWarning, .json = false, .file = file}).ok());
+  server.eval(text + "redis.log(redis.LOG_WARNING, 'a', s, s)");
+  REQUIRE(configure_log({.level = level, .json = false, .file = {}}).ok());
+  CHECK(std::filesystem::file_size(file) > 4096);
+  CHECK(std::filesystem::file_size(file) < 5000);
+  std::filesystem::remove(file);
+}
+
+TEST_CASE("eval: the copies of cmsgpack and cjson count as the script's memory") {
+  FullServer server;
+  const std::string text =
+      "local s = string.rep('x', 2^16) for i = 1, 6 do s = s .. s end collectgarbage() "
+      "collectgarbage() ";
+  CHECK(server.eval(text + "return #cmsgpack.pack(s)") == ":4194309\r\n");
+  CHECK(has(server.eval(text + "return #cmsgpack.pack(s, s)"), "not enough memory"));
+  CHECK(has(
+      server.eval(text + "return #cjson.encode({s, setmetatable({}, {__is_cjson_array = true})})"),
+      "not enough memory"));
+}
+
+TEST_CASE("functions: names and descriptions count as the library's memory") {
+  FullServer server;
+  const auto load = [&server](const std::string& count, const std::string& arguments) {
+    return server.f.run(
+        {"FUNCTION", "LOAD", "REPLACE",
+         library("l", "local s, f = ('x'):rep(2^18), function() end for i = 1, " + count +
+                          " do redis.register_function(" + arguments + ") end")});
+  };
+  for (const char* arguments : {"{function_name = i, callback = f, description = s}",
+                                "{function_name = s .. i, callback = f}", "s .. i, f"}) {
+    CHECK(has(load("100", arguments), "not enough memory"));
+    CHECK(load("10", arguments) == "$1\r\nl\r\n");
+  }
 }
 
 }  // namespace holdfast::script_bounds_test
