@@ -41,6 +41,8 @@ class ScriptHost {
   virtual void note_memory(size_t /*bytes*/) {}
   // For math.random, if the machine's own numbers will not do.
   virtual std::optional<int32_t> random_seed() const { return {}; }
+  // How many copies of its arguments the command may make.
+  virtual size_t copies_of(std::span<const std::string_view> /*args*/) const { return 1; }
 
   // Set before each call(): the script takes no notice of its reply, unless that is an error.
   bool drops_reply = false;

@@ -291,7 +291,20 @@ bool LuaMachine::take_arguments(lua_State* lua) {
         return false;
     }
   }
+  check_copies_of_arguments(lua);
   return true;
+}
+
+// A script can pass one string thousands of times. The largest is free once, because a script may
+// take only half of the memory that is left.
+void LuaMachine::check_copies_of_arguments(lua_State* lua) {
+  constexpr size_t kFewBytes = 64 << 10;
+  size_t bytes = 0, largest = 0;
+  for (const std::string_view arg : args_) {
+    bytes += arg.size();
+    largest = std::max(largest, arg.size());
+  }
+  if (bytes > kFewBytes) check_memory(lua, host_->copies_of(args_) * bytes - largest);
 }
 
 int LuaMachine::call_command(lua_State* lua, bool raise) {

@@ -76,6 +76,7 @@ class LuaMachine {
   void clean_up(size_t before, bool eval);
   int call_command(lua_State* lua, bool raise);
   bool take_arguments(lua_State* lua);
+  void check_copies_of_arguments(lua_State* lua);
   void push_strings(std::span<const std::string_view> strings);
   // lua_pcall with a limit of what the script may take.
   int protected_call(int arguments, int results, int error_function);

@@ -221,6 +221,15 @@ std::optional<bool> ScriptRun::permits(std::span<const std::string_view> args) c
   return server_.front().access().check(context.client, *command, args).allowed();
 }
 
+// A value that is stored or published is copied once. A search copies each name that it is to
+// return several times.
+size_t ScriptRun::copies_of(std::span<const std::string_view> args) const {
+  constexpr size_t kMostCopies = 6;
+  const Command* command = find_command(args);
+  return command == nullptr || command->has(kWrite) || command->has(kMayReplicate) ? 1
+                                                                                   : kMostCopies;
+}
+
 std::string ScriptRun::refusal(const Command& command,
                                std::span<const std::string_view> args) const {
   if (!command.arity_ok(args.size()) || !command.spec.handler) {

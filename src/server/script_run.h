@@ -53,6 +53,7 @@ class ScriptRun final : public ScriptHost {
   bool suspends() const override { return request_ != nullptr; }
   void note_memory(size_t bytes) override;
   std::optional<int32_t> random_seed() const override;
+  size_t copies_of(std::span<const std::string_view> args) const override;
   void kill();
 
   // What other clients are answered meanwhile.

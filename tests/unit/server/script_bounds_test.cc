@@ -214,4 +214,18 @@ TEST_CASE("functions: names and descriptions count as the library's memory") {
   }
 }
 
+TEST_CASE("eval: the arguments of a call count as the script's memory") {
+  FullServer server;
+  const auto call = [&server](const std::string& words, int megabytes) {
+    return server.eval("local s, t = string.rep('x', 2^20), {" + words + "} for i = 1, " +
+                       std::to_string(megabytes) +
+                       " do t[#t + 1] = s end return type(redis.pcall(unpack(t)))");
+  };
+  CHECK(call("'rpush', 'l'", 10) == "$6\r\nnumber\r\n");
+  CHECK(has(call("'rpush', 'l'", 20), "not enough memory"));
+  CHECK(server.f.run({"LLEN", "l"}) == ":10\r\n");
+  CHECK(call("'pubsub', 'numsub'", 1) == "$5\r\ntable\r\n");
+  CHECK(has(call("'ft.search', 'i', '*', 'return', 10", 10), "not enough memory"));
+}
+
 }  // namespace holdfast::script_bounds_test
