@@ -173,7 +173,7 @@ void LuaMachine::run_and_reply(const ScriptCall& call, bool eval, std::string_vi
   if (status != 0) {
     write_error(lua_, name, &call.reply);
   } else {
-    write_value(lua_, reply_.protocol(), &call.reply);
+    write_value(lua_, reply_.protocol(), call.host, &call.reply);
   }
 }
 

@@ -168,11 +168,13 @@ void write_big_number(std::string_view text, ReplyWriter& reply) {
 
 class ValueWriter {
  public:
-  ValueWriter(lua_State* lua, int script_protocol, ReplyWriter* reply)
-      : lua_(lua), script_protocol_(script_protocol), reply_(*reply) {}
+  ValueWriter(lua_State* lua, int script_protocol, ScriptHost& host, ReplyWriter* reply)
+      : lua_(lua), script_protocol_(script_protocol), host_(host), reply_(*reply) {}
 
   // Takes the value on top.
   void write();
+  // Why the host has ended the script, so that the reply is incomplete; or nothing.
+  std::string_view ended() const { return ended_; }
 
  private:
   // Each writes the table on top if it is of that kind, and leaves it there.
@@ -183,10 +185,16 @@ class ValueWriter {
   void array();
   void table();
   size_t pairs_on_top();
+  void pause() {
+    if (ended_.empty()) ended_ = host_.interrupt();
+  }
 
   lua_State* lua_;
   const int script_protocol_;
+  ScriptHost& host_;
   ReplyWriter& reply_;
+  uint32_t values_ = 0;
+  std::string_view ended_;
 };
 
 bool ValueWriter::error_or_status() {
@@ -246,6 +254,7 @@ size_t ValueWriter::pairs_on_top() {
 bool ValueWriter::collection() {
   const bool map = push_field(lua_, "map", LUA_TTABLE);
   if (!map && !push_field(lua_, "set", LUA_TTABLE)) return false;
+  pause();  // A table that was large takes long to walk through, even if it is empty now.
   const size_t count = pairs_on_top();
   if (map) {
     reply_.map(count);
@@ -288,6 +297,12 @@ void ValueWriter::table() {
 }
 
 void ValueWriter::write() {
+  constexpr uint32_t kValuesPerPause = 1000;
+  if (++values_ % kValuesPerPause == 0) pause();
+  if (!ended_.empty()) {
+    lua_pop(lua_, 1);
+    return;
+  }
   if (lua_checkstack(lua_, 5) == 0) {
     reply_.error("ERR reached lua stack limit");
     lua_pop(lua_, 1);
@@ -357,8 +372,14 @@ void push_error(lua_State* lua, std::string_view text, bool counted) {
   lua_setfield(lua, -2, "ignore_error_stats_update");
 }
 
-void write_value(lua_State* lua, int script_protocol, ReplyWriter* reply) {
-  ValueWriter(lua, script_protocol, reply).write();
+void write_value(lua_State* lua, int script_protocol, ScriptHost& host, ReplyWriter* reply) {
+  const uint64_t start = reply->output().position();
+  ValueWriter writer(lua, script_protocol, host, reply);
+  writer.write();
+  if (writer.ended().empty()) return;
+  reply->output().rewind(start);
+  push_error(lua, writer.ended());
+  write_error(lua, {}, reply);
 }
 
 void write_error(lua_State* lua, std::string_view name, ReplyWriter* reply) {

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "resp/protocol/reply_writer.h"
+#include "script/host.h"
 
 struct lua_State;
 
@@ -26,7 +27,8 @@ void push_error(lua_State* lua, std::string_view text, bool counted = false);
 int raise_error(lua_State* lua, std::string_view text);
 
 // Writes the value on top of the stack and takes it. `script_protocol`: what the script has set.
-void write_value(lua_State* lua, int script_protocol, ReplyWriter* reply);
+// Tables that share others can take any time, so the host may end this with an error as the reply.
+void write_value(lua_State* lua, int script_protocol, ScriptHost& host, ReplyWriter* reply);
 
 // Writes the error that lua_pcall left, and takes it. `name`: the script's or function's.
 void write_error(lua_State* lua, std::string_view name, ReplyWriter* reply);

@@ -228,4 +228,27 @@ TEST_CASE("eval: the arguments of a call count as the script's memory") {
   CHECK(has(call("'ft.search', 'i', '*', 'return', 10", 10), "not enough memory"));
 }
 
+TEST_CASE("eval: a script can be ended while its result is written") {
+  struct Killer final : ScriptHost {
+    std::string call(std::span<const std::string_view>, ReplyWriter&) override { return {}; }
+    std::optional<bool> permits(std::span<const std::string_view>) const override { return {}; }
+    std::string_view interrupt() override { return ++looks < 5 ? "" : "killed"; }
+    int looks = 0;
+  };
+  Surroundings around;
+  Scripts scripts(around.limits);
+  for (const char* text : {"local t = {set = {}} for i = 1, 4 do t = {t, t} end return t",
+                           "local t = {} for i = 1, 14 do t = {t, t} end return t"}) {
+    Killer killer;
+    Output output;
+    ReplyWriter reply(&output);
+    reply.ok();
+    std::string error, written;
+    scripts.run(*scripts.load(text, &error), {killer, {}, {}, reply});
+    output.copy_to(&written);
+    CHECK(written.substr(0, 30) == "+OK\r\n-ERR killed\r\n");
+    CHECK(killer.looks == 5);
+  }
+}
+
 }  // namespace holdfast::script_bounds_test
