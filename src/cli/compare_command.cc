@@ -188,9 +188,9 @@ class Comparison {
   Result<std::set<int>> find_databases() {
     std::set<int> found;
     for (RespClient* server : servers_) {
-      const Result<RespValue> info = server->ask_ok({"INFO", "keyspace"});
-      if (!info.ok()) return info.status();
-      for (const auto& [db, keys] : keys_by_database(info.value().text)) found.insert(db);
+      const auto counts = ask_databases(*server, db_);
+      if (!counts.ok()) return counts.status();
+      for (const auto& [db, keys] : counts.value()) found.insert(db);
     }
     return found;
   }

@@ -25,9 +25,9 @@ Status DocumentComparison::find_doubts(const ServerChoice& source, const ServerC
   std::set<int> databases;
   for (RespClient* server : {source_.get(), replica_.get()}) {
     server->expect_replies_of(kLargestElement);
-    const Result<RespValue> info = server->ask_ok({"INFO", "keyspace"});
-    if (!info.ok()) return info.status();
-    for (const auto& [db, keys] : keys_by_database(info.value().text)) databases.insert(db);
+    const auto counts = ask_databases(*server, 0);
+    if (!counts.ok()) return counts.status();
+    for (const auto& [db, keys] : counts.value()) databases.insert(db);
   }
   Status status = values_->begin();
   for (const int db : databases) {

@@ -67,17 +67,9 @@ Status ImportTarget::connect() {
   return sender_->connect();
 }
 
-// A gateway's totals leave out the nodes that are down, so a full cluster may look empty.
 Result<std::string> ImportTarget::read_info() {
   const Status flushed = flush();
-  const Result<RespValue> info = flushed.ok() ? client_->ask_ok({"INFO"}) : flushed;
-  if (!info.ok()) return info.status();
-  const std::string& text = info.value().text;
-  if (info_field(text, "gateway_all_slots") == "0" ||
-      figure_of_info(text, "gateway_nodes_answering") < figure_of_info(text, "gateway_nodes")) {
-    return Status::unavailable("not all nodes of the target answer; see 'holdfast status'");
-  }
-  return text;
+  return flushed.ok() ? ask_whole_info(*client_) : flushed;
 }
 
 Result<uint64_t> ImportTarget::count_evicted() {
@@ -87,11 +79,11 @@ Result<uint64_t> ImportTarget::count_evicted() {
 }
 
 Result<std::map<int, uint64_t>> ImportTarget::count_keys() {
-  const Result<std::string> info = read_info();
-  if (!info.ok()) return info.status();
-  std::map<int, uint64_t> counts = keys_by_database(info.value());
-  if (databases_.only < 0) return counts;
-  return std::map<int, uint64_t>{{databases_.only, counts[databases_.at_target(databases_.only)]}};
+  const Status flushed = flush();
+  auto counts = flushed.ok() ? ask_databases(*client_, selected_) : flushed;
+  if (!counts.ok() || databases_.only < 0) return counts;
+  const uint64_t keys = counts.value()[databases_.at_target(databases_.only)];
+  return std::map<int, uint64_t>{{databases_.only, keys}};
 }
 
 Result<KeyTotals> ImportTarget::count_totals() {

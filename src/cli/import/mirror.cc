@@ -172,7 +172,9 @@ Status Mirror::load_item(RdbFile& file, RdbFile::Found found) {
 
 Status Mirror::scan_source(size_t primary, size_t count, const TakeKeysOf& take) {
   SourceNodes::Node& node = *source_.primaries()[primary];
-  for (const auto& each : std::map(changes_.keys_at(primary))) {
+  const auto databases = changes_.databases_to_scan(primary);
+  if (!databases.ok()) return databases.status();
+  for (const auto& each : databases.value()) {
     const int db = each.first;
     Status status = SourceNodes::select(node, db);
     if (!status.ok()) return status;

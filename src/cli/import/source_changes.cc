@@ -109,6 +109,7 @@ Status SourceChanges::check(Watched& watched, const std::string& info) {
       if (calls != "0") flushes.append(name).append(calls);
     }
   }
+  watched.is_gateway = info_field(info, "holdfast_role") == "gateway";
   watched.keys = keys_by_database(info);
   // A proxy may leave this section out, which must not pass for a source without keys.
   if (watched.keys.empty() && info.find("# Keyspace") == info.npos) {
@@ -141,6 +142,16 @@ Status SourceChanges::check(Watched& watched, const std::string& info) {
     ++watched.unheard_checks;
   }
   return {};
+}
+
+Result<std::map<int, uint64_t>> SourceChanges::databases_to_scan(size_t primary) {
+  HF_ASSERT(watched_[primary].checked);
+  if (!watched_[primary].is_gateway) return keys_at(primary);
+  SourceNodes::Node& node = *source_.primaries()[primary];
+  auto counts = ask_databases(node.client, node.db);
+  if (!counts.ok()) return at(primary, counts.status());
+  std::erase_if(counts.value(), [this](const auto& each) { return !databases_.has(each.first); });
+  return counts;
 }
 
 bool SourceChanges::may_miss_writes() const {

@@ -33,6 +33,8 @@ class SourceChanges {
 
   // The number of keys in each database that is imported, as of the last check.
   const std::map<int, uint64_t>& keys_at(size_t primary) const { return watched_[primary].keys; }
+  // Like keys_at(), but sure to lack no database. A gateway is asked anew.
+  Result<std::map<int, uint64_t>> databases_to_scan(size_t primary);
   KeyTotals totals() const;
   // When a client's write was last noticed.
   int64_t written_ns() const { return written_ns_; }
@@ -54,6 +56,7 @@ class SourceChanges {
     std::map<int, uint64_t> keys;
     KeyTotals totals;
     bool checked = false;
+    bool is_gateway = false;
     std::string writes, flushes;  // its counters
     uint64_t infos = 0;           // its count of INFO commands
     bool heard = false;           // The node's feed has named a client's write.

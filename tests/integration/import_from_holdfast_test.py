@@ -1,0 +1,45 @@
+"""`holdfast import URL` and `compare` with a Holdfast as the source, above all a gateway."""
+from fixtures.backups import holdfast
+from fixtures.cluster import PATIENT, Cluster
+from fixtures.harness import Server, check, check_equal, main, wait_for
+from fixtures.importing import forwarding, imported
+
+
+def small_cluster(*sets):
+    return Cluster(PATIENT, *sets, coordinators=1, storage=2, shards=2, replicas=1, gateways=1)
+
+
+def url(port):
+    return f"redis://127.0.0.1:{port}"
+
+
+def test_a_database_whose_node_is_down_is_not_empty():
+    with small_cluster("gateway.standalone=yes") as cluster, Server() as target:
+        with cluster.client("g1") as c:
+            wait_for("a write", lambda: c.pipeline([("SELECT", 3), ("SET", "k", 3)]) == ["OK"] * 2)
+        holder, = (n for n in ("s1", "s2") if b"db3:" in cluster.ask(n, "INFO", "keyspace"))
+        cluster.servers[holder].kill()
+        said = holdfast("compare", f"127.0.0.1:{cluster.ports['g1']}", "--port", target.port,
+                        status=69)
+        check("not all nodes" in said, said)
+
+
+def test_a_database_that_a_gateway_does_not_list_is_not_empty():
+    """So it is while a node answers, but does not serve the shard."""
+    def hide(data):
+        return data.replace(b"db3:keys", b"xx3:keys")
+
+    with small_cluster() as cluster, Server() as target, target.client() as theirs:
+        cluster.whole()
+        with cluster.client("g1") as c, forwarding(c.port, hide) as (port, _):
+            c.pipeline([("SELECT", 3), ("SET", "k", 3)])
+            holdfast("compare", f"127.0.0.1:{port}", "--port", target.port, status=1)
+            holdfast("compare", f"127.0.0.1:{target.port}", "--port", port, status=1)
+            imported(url(port), target.port)
+            check_equal(theirs.pipeline([("SELECT", 3), ("GETDEL", "k")]), ["OK", b"3"])
+            imported(url(target.port), port, "--exact")
+            check_equal(c("GET", "k"), None)
+
+
+if __name__ == "__main__":
+    main(globals())
