@@ -1,8 +1,9 @@
 """`holdfast import URL` and `compare` with a Holdfast as the source, above all a gateway."""
 from fixtures.backups import holdfast
 from fixtures.cluster import PATIENT, Cluster
-from fixtures.harness import Server, check, check_equal, main, wait_for
-from fixtures.importing import forwarding, imported
+from fixtures.group import Group
+from fixtures.harness import Client, Server, check, check_equal, main, wait_for
+from fixtures.importing import FOLLOWS, Import, differences, forwarding, imported
 
 
 def small_cluster(*sets):
@@ -39,6 +40,36 @@ def test_a_database_that_a_gateway_does_not_list_is_not_empty():
             check_equal(theirs.pipeline([("SELECT", 3), ("GETDEL", "k")]), ["OK", b"3"])
             imported(url(target.port), port, "--exact")
             check_equal(c("GET", "k"), None)
+
+
+def test_a_swap_through_another_gateway_is_not_missed():
+    with Group(gateway_ports=True) as group, Server() as target:
+        group.primary()
+        with Client(group.gateways[1]) as c, Client(group.gateways[2]) as other:
+            c("CONFIG", "SET", "notify-keyspace-events", "EA")
+            c.pipeline([("SELECT", 1), ("SET", "k", 1), ("SELECT", 2), ("SET", "k", 2)])
+            with Import(url(c.port), target.port, "--follow", "--trust-events") as tool:
+                tool.says(FOLLOWS)
+                c("SET", "heard", 1)
+                with target.client() as theirs:
+                    theirs("SELECT", 2)
+                    wait_for("an event", lambda: theirs("EXISTS", "heard"))
+                check_equal(other("SWAPDB", 1, 2), "OK")
+                tool.finish()
+        with target.client() as theirs:
+            check_equal(theirs.pipeline([("SELECT", 1), ("GET", "k")]), ["OK", b"2"])
+
+
+def test_the_messages_of_a_feed_are_not_missed():
+    with Server() as source, Server() as target, source.client() as c:
+        c("CONFIG", "SET", "notify-keyspace-events", "EA")
+        c("FEED", "CREATE", "f", "MATCH", "k*")
+        c("SET", "k", 0)
+        with Import(url(source.port), target.port, "--scan", "--follow", "--trust-events") as tool:
+            tool.says(FOLLOWS)
+            c("SET", "k", 1)
+            tool.finish()
+        check_equal(differences(target.port, source.port), [])
 
 
 if __name__ == "__main__":

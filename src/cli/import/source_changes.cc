@@ -136,6 +136,9 @@ Status SourceChanges::check(Watched& watched, const std::string& info) {
   // that count has not grown, then the counts are missing, or were reset.
   const bool has_events = watched.feed != nullptr && !watched.feed->replicates();
   if (std::exchange(watched.infos, infos) >= infos && has_events) may_have_missed_ = true;
+  // A Holdfast sends no event for the messages of a feed, and a gateway does not count the flushes
+  // and swaps that came through another.
+  if (has_events && !info_field(info, "holdfast_version").empty()) may_have_missed_ = true;
   const bool differs = std::exchange(watched.writes, writes) != writes && !is_first;
   if (differs) written_ns_ = RealClock().mono_ns();
   if (has_events && !watched.heard && (watched.unheard_checks > 0 || (differs && writes != "0"))) {
