@@ -82,8 +82,9 @@ void add_node(const std::string& node, std::string_view text, Totals* totals) {
     const bool of_redis =
         name.starts_with("rdb_") || name.starts_with("aof_") || name.ends_with("loading");
     if (!of_redis && name != "engine" && name != "durability") continue;
-    add_field(name, value, name.ends_with("_size") || name.find("_keys_") != name.npos,
-              &totals->persistence);
+    const bool is_flag = name.ends_with("loading") || name.ends_with("_in_progress") ||
+                         name.ends_with("_scheduled") || name.ends_with("_enabled");
+    add_field(name, value, !is_flag && name.find("_time") == name.npos, &totals->persistence);
   }
   for (const auto& [name, value] : info_fields(text)) {
     if (name.starts_with("db")) add_keyspace(name.substr(2), value, totals);
@@ -109,6 +110,8 @@ constexpr std::string_view kOfNodes[] = {"expired_keys",
                                          "keyspace_hits",
                                          "keyspace_misses",
                                          "migrate_cached_sockets",
+                                         "active_defrag_hits",
+                                         "active_defrag_misses",
                                          "tracking_total_keys",
                                          "tracking_total_items",
                                          "acl_access_denied_auth",
@@ -116,15 +119,24 @@ constexpr std::string_view kOfNodes[] = {"expired_keys",
                                          "acl_access_denied_key",
                                          "acl_access_denied_channel"};
 // and these by those of the other gateways.
-constexpr std::string_view kOfGateways[] = {
-    "connected_clients",          "blocked_clients",
-    "tracking_clients",           "pubsub_clients",
-    "total_connections_received", "total_commands_processed",
-    "instantaneous_ops_per_sec",  "total_net_input_bytes",
-    "total_net_output_bytes",     "rejected_connections",
-    "total_error_replies",        "acl_access_denied_auth",
-    "acl_access_denied_cmd",      "acl_access_denied_key",
-    "acl_access_denied_channel"};
+constexpr std::string_view kOfGateways[] = {"evicted_clients",
+                                            "client_query_buffer_limit_disconnections",
+                                            "client_output_buffer_limit_disconnections",
+                                            "connected_clients",
+                                            "blocked_clients",
+                                            "tracking_clients",
+                                            "pubsub_clients",
+                                            "total_connections_received",
+                                            "total_commands_processed",
+                                            "instantaneous_ops_per_sec",
+                                            "total_net_input_bytes",
+                                            "total_net_output_bytes",
+                                            "rejected_connections",
+                                            "total_error_replies",
+                                            "acl_access_denied_auth",
+                                            "acl_access_denied_cmd",
+                                            "acl_access_denied_key",
+                                            "acl_access_denied_channel"};
 
 void add_figures(std::string_view other, std::span<const std::string_view> names,
                  std::string* info) {

@@ -1,4 +1,6 @@
 """`holdfast import URL` and `compare` with a Holdfast as the source, above all a gateway."""
+import re
+
 from fixtures.backups import holdfast
 from fixtures.cluster import PATIENT, Cluster
 from fixtures.group import Group
@@ -70,6 +72,19 @@ def test_the_messages_of_a_feed_are_not_missed():
             c("SET", "k", 1)
             tool.finish()
         check_equal(differences(target.port, source.port), [])
+
+
+def test_a_gateway_counts_the_writes_of_all_nodes():
+    def changes(info):
+        return int(re.search(rb"rdb_changes_since_last_save:(\d+)", info)[1])
+
+    with small_cluster() as cluster:
+        cluster.whole()
+        with cluster.client("g1") as c:
+            for number in range(50):
+                c("SET", number, 1)
+            wait_for("the sum", lambda: changes(c("INFO")) == sum(
+                changes(cluster.ask(name, "INFO")) for name in ("s1", "s2")), 10)
 
 
 if __name__ == "__main__":

@@ -157,10 +157,11 @@ Result<std::map<int, uint64_t>> SourceChanges::databases_to_scan(size_t primary)
   return counts;
 }
 
+// The count of an older gateway is only that of its busiest node.
 bool SourceChanges::may_miss_writes() const {
   return std::ranges::any_of(watched_, [](const Watched& watched) {
     const bool is_told = watched.feed != nullptr && (watched.feed->replicates() || watched.heard);
-    return watched.writes.empty() && !is_told;
+    return (watched.writes.empty() || watched.is_gateway) && !is_told;
   });
 }
 
