@@ -14,6 +14,13 @@ namespace {
 constexpr char kTlsHandshake = 0x16;  // no request begins so
 constexpr std::string_view kClosedByClient = "the client closed the connection";
 
+// A source may send a whole collection as one argument of up to 1 GiB, whatever its clients may
+// send. A gateway has applied the limit to each of its clients already.
+size_t query_buffer_limit(const ClientMemory::Client& client, const Options& options) {
+  constexpr size_t kLargestArgument = size_t{1} << 30;
+  return options.resp_query_buffer_bytes + (client.carries_others() ? kLargestArgument : 0);
+}
+
 }  // namespace
 
 ClientConn::ClientConn(Clients& clients, uint64_t id, std::unique_ptr<Conn> conn)
@@ -114,7 +121,7 @@ IoResult ClientConn::read_more(std::string_view* input) {
   // Address space for further arguments spares a copy, but `ulimit -v` may make it scarce.
   constexpr size_t kArguments = 16;
   const size_t reserved =
-      std::min(kArguments * std::max(had, wanted), clients_.options().resp_query_buffer_bytes);
+      std::min(kArguments * std::max(had, wanted), query_buffer_limit(*this, clients_.options()));
   char* place = nullptr;
   try {
     place = buffer_.room(room, reserved);
@@ -193,7 +200,7 @@ void ClientConn::end_input() {
 
 bool ClientConn::query_buffer_over_limit() {
   const size_t bytes = buffer_.size() + parser_.partial_arguments() * sizeof(std::string_view);
-  if (bytes <= clients_.options().resp_query_buffer_bytes) return false;
+  if (bytes <= query_buffer_limit(*this, clients_.options())) return false;
   ++clients_.stats.query_buffer_closed;
   log_warning("client closed: its query buffer is over resp.query_buffer_bytes",
               {{"client", id_}, {"address", conn_->peer().to_string()}});

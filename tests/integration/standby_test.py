@@ -432,5 +432,18 @@ def test_cut_over_names_the_users_and_settings_that_are_missing():
                 check_equal(c("AUTH", "app", "secret"), "OK")
 
 
+def test_a_copied_key_may_be_larger_than_the_query_buffer():
+    limit = "resp.query_buffer_bytes=1mb"
+    with Server(limit) as source, Server(limit) as standby, source.client() as theirs:
+        for _ in range(30):
+            theirs("RPUSH", "list", *(random.randbytes(1000) for _ in range(100)))
+        follow(standby, source)
+        with standby.client() as ours:
+            wait_for("the first copy", lambda: holds(ours, 1))
+            theirs("COPY", "list", "other")
+            wait_for("the copied key", lambda: holds(ours, 2), 20)
+            check(b"query_buffer_limit_disconnections:0" in ours("INFO"), "the link was closed")
+
+
 if __name__ == "__main__":
     main(globals())
