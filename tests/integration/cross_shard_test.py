@@ -514,13 +514,18 @@ def test_a_trim_that_is_too_large_to_undo_leaves_nothing():
 
 
 def test_replies_are_bounded_before_they_are_copied():
-    with client() as c:
+    """The machine's memory sets the bound, so the refused requests want more than any allows.
+    On a busy machine, large copies take longer than a gateway usually waits."""
+    patient = "cluster.failure_timeout_ms=60000", "gateway.retry_ms=120000"
+    with Cluster(*patient, coordinators=1, gateways=1, shards=3, replicas=1) as cluster, \
+            cluster.client("g1", 150) as c:
+        wait_for("transactions", lambda: c("MSET", "a", "", "b", "", "c", "") == "OK")
         c("SETRANGE", "a", (5 << 20) - 1, "x")
-        check("64 MiB" in c.error("MGET", "b", *["a"] * 13), "one command")
-        check("64 MiB" in str(transaction(c, ("GET", "b"), *[("GET", "a")] * 13)), "many")
-        check("64 MiB" in c.error("MGET", *["a"] * 103, "b"), "at the home")
-        check_equal(len(c("MGET", *["a"] * 13, "b")), 14, "the home may have more")
-    nothing_is_left(three_shards())
+        for keys in ("b", *["a"] * 500), (*["a"] * 500, "b"):
+            check("OOM" in str(c.pipeline([["MGET", *keys]])), "one command")
+        check_equal([len(value) for value in c("MGET", "b", *["a"] * 13)],
+                    [0, *[5 << 20] * 13], "more than a shard may write")
+        nothing_is_left(cluster)
 
 
 def test_the_reply_of_a_script_is_bounded():

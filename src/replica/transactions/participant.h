@@ -32,14 +32,14 @@ namespace holdfast {
 inline constexpr std::string_view kShardChanges =
     "TRYAGAIN A shard of this transaction is changing its primary or its slots";
 inline constexpr std::string_view kTooLargeForShards =
-    "ERR a request over several shards may read, write or copy at most 64 MiB at each: split it, "
-    "or give its keys a common hash tag";
+    "ERR a request over several shards may write or copy at most 64 MiB at each: split it, or give "
+    "its keys a common hash tag";
 
 // What a branch has done so far. None of it has happened until the branch is settled.
 struct BranchWork {
   int64_t now_ms = 0;  // for all its commands
   std::string effects = {};
-  size_t most_bytes = Drafts::kMaxBytes;  // of those, and of the results of one round
+  size_t most_bytes = Drafts::kMaxBytes;  // of those
   Drafts drafts = {};
   Seq seen = 0;  // the newest entry that its replies show
   // The messages for this node's subscribers, as PubSub holds them, and for the other nodes. They

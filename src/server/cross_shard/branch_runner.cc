@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/mutant.h"
+#include "replica/transport/message_codec.h"
 #include "resp/protocol/reply_framer.h"
 #include "server/commands/data/collection_scan.h"
 #include "store/scan_cursor.h"
@@ -198,7 +199,7 @@ std::string BranchRunner::try_calls(Shard& shard, std::span<const ShardCall> cal
     for (const LockedKey& key : call.keys) work.drafts.restore(shard, key.db, key.name);
   }
   size_t brief_bytes = 0;
-  results_ = {0, work.most_bytes, {0, spare_}};
+  results_ = {0, {0, spare_}};
   for (const ShardCall& call : calls) {
     if (copies_too_much(shard.keyspace(), call, command_of(call), work.most_bytes)) {
       return std::string(kTooLargeForShards);
@@ -322,11 +323,12 @@ void BranchRunner::run_command(CommandContext& outer, const ShardCall& call, Cal
 }
 
 // A reply shares large values with the keyspace, but a result does not. So it is counted before it
-// is made.
+// is made. The results of a trial also have to fit into one message.
 void BranchRunner::count_result(size_t bytes) {
   results_.bytes += bytes;
-  if (results_.bytes > results_.most_bytes) throw std::length_error("results");
-  if (!results_.allowance.covers(results_.bytes)) throw std::bad_alloc();
+  if (results_.bytes > kMaxBulkBytes / 2 || !results_.allowance.covers(results_.bytes)) {
+    throw std::bad_alloc();
+  }
 }
 
 void BranchRunner::publish(BranchWork& work) const {

@@ -67,7 +67,7 @@ class BranchRunner {
   std::string tried_;  // the effects of the call that is being tried
   const Allowance::Spare spare_ = spare_for_replies(host_.executor, host_.node);
   struct Results {
-    size_t bytes = 0, most_bytes = 0;
+    size_t bytes = 0;
     Allowance allowance;
   } results_;  // of the trial
 };
