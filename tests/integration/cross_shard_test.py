@@ -471,6 +471,14 @@ def test_a_script_gets_no_cursor_of_a_forbidden_index():
         c("FT.DROPINDEX", "secret")
 
 
+def test_a_script_over_shards_lists_the_indexes():
+    lists = "redis.call('mset', KEYS[1], 1, KEYS[2], 2) return redis.call('ft._list')"
+    with client() as c:
+        c("FT.CREATE", "listed", "PREFIX", 1, "s:", "SCHEMA", "t", "TAG")
+        check_equal(c("EVAL", lists, 2, "b", "a"), [b"listed"])
+        c("FT.DROPINDEX", "listed")
+
+
 def test_a_suspended_script_costs_no_collection_of_garbage():
     """A collection takes the longer, the more scripts are loaded."""
     litter = "collectgarbage('stop') string.rep('x', 1e6) return redis.call('incr', KEYS[1])"

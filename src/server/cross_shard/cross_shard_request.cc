@@ -63,10 +63,10 @@ std::string error_text(const std::string& reply) { return reply.substr(1, reply.
 
 }  // namespace
 
-// Older versions do not know the call that reads all keys of a shard. The commands of indexes check
-// the rights of their client themselves, and the client of a branch has all rights.
+// Older versions do not know the call that reads all keys of a shard. A command that names an index
+// checks the rights of its client itself, and the client of a branch has all rights.
 bool can_run_over_shards(const Command& command, const ServerHooks& node) {
-  if ((command.spec.categories & kCatSearch) != 0) return false;
+  if ((command.spec.categories & kCatSearch) != 0) return command.full_name == "ft._list";
   if (!command.on_all_keys()) return can_be_undone(command) && command.full_name != "migrate";
   return command.has(kReadonly) && node.cluster_map()->allows(StoreFormat::kOf02);
 }
