@@ -5,7 +5,7 @@ import threading
 import pytest
 from fixtures.cluster import STEADY, Cluster
 from fixtures.doors import ClusterDoors, GroupDoors, connect, doors_of
-from fixtures.harness import check, check_equal, main, wait_for
+from fixtures.harness import Server, check, check_equal, main, wait_for
 
 
 @pytest.fixture(scope="module", params=[GroupDoors, ClusterDoors])
@@ -166,6 +166,22 @@ def test_a_subscriber_counts_once_wherever_the_message_is_published(doors):
             check_equal(subscriber.read()[-1], tag.encode())
         check_equal(c("PUBSUB", "NUMSUB", "counted"), [b"counted", 1])
         check_equal(subscriber("PING"), [b"pong", b""], "what follows the messages")
+
+
+def test_a_flooded_subscriber_slows_only_its_own_publishers():
+    """Publishers that are slowed take turns, so the one with less to send would end first."""
+    with Server() as node, Server("mode=gateway", "memory.limit=128mb",
+                                  f"gateway.seeds=127.0.0.1:{node.port}") as gateway, \
+            connect(gateway.port) as slow, connect(gateway.port) as healthy, \
+            connect(gateway.port) as first, connect(gateway.port) as second:
+        slow("PSUBSCRIBE", "flood*")
+        for channel in "other", "flood-too":
+            healthy("SUBSCRIBE", channel)
+        for _ in range(24):
+            first("PUBLISH", "flood", "x" * 1_000_000)
+        first.send_raw(first.encode("PUBLISH", "other", "m") * 200)
+        second.send_raw(second.encode("PUBLISH", "flood-too", "m") * 40)
+        check_equal([healthy.read()[1] for _ in range(240)][-1], b"flood-too")
 
 
 def test_many_fences_cost_a_subscriber_one_question():

@@ -75,6 +75,11 @@ inline GatewaySession::Verdict GatewaySession::admit(CommandArgs words, ClientRe
   }
   last_command = command;
   blocks_ = request.blocks;
+  if (clients().memory().slows_publishers() && command->has(kPubSub) &&
+      command->has(kMayReplicate)) {
+    adds_to_flood_ =
+        front.pubsub().reaches_flooded(request.args[1], command->spec.name == "spublish");
+  }
   return Verdict::kGoes;
 }
 

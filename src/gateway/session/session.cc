@@ -98,10 +98,7 @@ inline void GatewaySession::end_request(size_t bytes) {
   end_command(last_command);
   delivery.count_request(bytes);
   if (output.unsent_bytes() >= ClientMemory::kBehindBytes) wait_for_itself();
-  if (clients().memory().slows_publishers() && last_command != nullptr &&
-      last_command->has(kPubSub) && last_command->has(kMayReplicate)) {
-    wait_for_subscribers();
-  }
+  if (std::exchange(adds_to_flood_, false)) wait_for_subscribers();
 }
 
 void GatewaySession::on_landed() {

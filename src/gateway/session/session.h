@@ -176,6 +176,7 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   int64_t unheard_since_ns_ = 0;  // The next request has waited for subscribers; 0: it has not.
   bool held_ = false;             // It waits for release().
   bool blocks_ = false;           // The last request may wait for others.
+  bool adds_to_flood_ = false;    // The request at hand publishes to a flooded subscriber.
   bool ends_ = false;             // see close_when_answered()
 };
 

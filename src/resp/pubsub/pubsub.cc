@@ -140,6 +140,20 @@ uint64_t PubSub::publish(std::string_view channel, std::string_view message, boo
   return sent;
 }
 
+bool PubSub::reaches_flooded(std::string_view channel, bool of_shard) const {
+  const auto has_flooded = [](const Channel& to) {
+    return std::ranges::any_of(to.subscribers,
+                               [](const Subscriptions* one) { return one->client.flooded(); });
+  };
+  const Table& named = channels(of_shard ? SubscriptionKind::kShard : SubscriptionKind::kChannel);
+  const auto found = named.find(channel);
+  if (found != named.end() && has_flooded(found->second)) return true;
+  return !of_shard &&
+         std::ranges::any_of(channels(SubscriptionKind::kPattern), [&](const auto& each) {
+           return glob_match(each.first, channel) && has_flooded(each.second);
+         });
+}
+
 uint64_t PubSub::publish_to_shard_channel(std::string_view channel, std::string_view message) {
   const Table& channels = table(SubscriptionKind::kShard);
   const auto found = channels.find(channel);

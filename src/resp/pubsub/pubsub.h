@@ -109,6 +109,8 @@ class PubSub {
   const Table& channels(SubscriptionKind kind) const { return tables_[static_cast<size_t>(kind)]; }
   // `all`: with those who listen everywhere.
   size_t subscribers(SubscriptionKind kind, std::string_view name, bool all = true) const;
+  // Whether a message on that channel would go to a subscriber that is flooded.
+  bool reaches_flooded(std::string_view channel, bool of_shard) const;
 
  private:
   Table& table(SubscriptionKind kind) { return tables_[static_cast<size_t>(kind)]; }
