@@ -18,6 +18,10 @@ namespace holdfast {
 
 struct SharedState {
   static constexpr size_t kMaxBytes = 1 << 20;  // encoded
+  // A user's *birth* is the revision that created it. By that, a process that has missed revisions
+  // tells a user that was deleted and made again. It is kept among the settings, under this prefix
+  // and the user's name, because older versions pass on the settings that they do not know.
+  static constexpr std::string_view kBirthOf = "birth of ";
   using Entries = std::map<std::string, std::string, std::less<>>;
 
   uint64_t revision = 0;  // 0: nothing was ever shared

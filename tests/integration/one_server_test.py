@@ -314,6 +314,26 @@ def test_a_user_that_was_made_again_unseen_loses_its_clients():
             check_equal(kept("PING"), "PONG")
 
 
+def test_a_user_that_was_made_again_loses_its_clients_whatever_its_password():
+    """The node cannot tell by the rules, as when it hears of them from a node that was away too."""
+    with Cluster(coordinators=1, gateways=1, relay=True, gateway_ports=True) as cluster:
+        cluster.whole()
+        cluster.hand_over("s1")
+        with connect(cluster.ports["g1"]) as admin, connect(cluster.ports["s3"]) as at_node, \
+                connect(cluster.ports["g@s3"]) as at_gateway:
+            admin("ACL", "SETUSER", "app", "on", ">same", "+ping")
+            for client in at_node, at_gateway:
+                wait_for("the user", lambda: client.pipeline([["AUTH", "app", "same"]]) == ["OK"])
+            cluster.relay("cut", cluster.id("s3"))
+            wait_for("the link's end", lambda: "peer down" in cluster.servers["s3"].log(), 60)
+            admin("ACL", "DELUSER", "app")
+            admin("ACL", "SETUSER", "app", "on", ">same", "+ping")
+            cluster.relay("heal", cluster.id("s3"))
+            check(at_node.at_end() and at_gateway.at_end(), "a client of the old user is there")
+            check("birth" not in str(admin("SHARE", "LIST")), "a birth is shown as a setting")
+            check("birth" not in str(admin("CONFIG", "GET", "shared-settings")), "CONFIG GET")
+
+
 def test_a_node_does_not_save_what_the_shared_state_would_undo():
     with tempfile.TemporaryDirectory() as home:
         users, config = pathlib.Path(home, "users.acl"), pathlib.Path(home, "holdfast.yaml")

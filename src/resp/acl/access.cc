@@ -46,6 +46,12 @@ bool lost_a_login(const AclUser& user, const AclUser& was) {
          (was.no_password() || std::ranges::any_of(was.passwords(), is_gone));
 }
 
+bool was_made_again(const std::string& name, const SharedState& before, const SharedState& now) {
+  const std::string key = std::string(SharedState::kBirthOf) + name;
+  const auto birth = now.settings.find(key), earlier = before.settings.find(key);
+  return birth != now.settings.end() && (earlier == before.settings.end() || *earlier != *birth);
+}
+
 }  // namespace
 
 Access::Access(const Clients& clients, ServerStats& stats, Disk* disk)
@@ -86,6 +92,11 @@ void Access::adopt(const SharedState& state, bool catching_up) {
   }
   for (const auto& [name, rules] : users) {
     const auto old = before.users.find(name);
+    const bool was_here = old != before.users.end() || acl_.was_loaded(name);
+    if (AclUser* user = acl_.find(name);
+        user != nullptr && was_here && was_made_again(name, before, state)) {
+      close_clients_of(*user, nullptr);
+    }
     if (old != before.users.end() && old->second == rules) continue;
     if (rules.empty()) {
       remove(name);

@@ -281,7 +281,9 @@ std::map<std::string, std::string, std::less<>> config_values(
   }
   offer("shared-settings", [&shared] {
     std::string names;
-    for (const auto& [name, value] : shared.settings) names += (names.empty() ? "" : " ") + name;
+    for (const auto& [name, value] : shared.settings) {
+      if (!name.starts_with(SharedState::kBirthOf)) names += (names.empty() ? "" : " ") + name;
+    }
     return names;
   });
   return found;

@@ -34,20 +34,6 @@ std::optional<SharedState> state_to_change(CommandContext& c) {
   return state;
 }
 
-// The clock keeps a revision from being given out again after a shard was lost with its log.
-bool log_change(CommandContext& c, const SharedState& before, SharedState state) {
-  if (state == before) return true;
-  state.revision = std::max(state.revision + 1, static_cast<uint64_t>(c.now_ms));
-  if (state.key.empty()) state.key = c.server.hooks().shared->new_key();
-  const std::string encoded = state.encode();
-  if (encoded.size() > SharedState::kMaxBytes) {
-    c.fail("ERR shared users and settings would take more than 1 MiB: delete some users");
-    return false;
-  }
-  c.emit(Effect::share(encoded));
-  return true;
-}
-
 // The user that this node has by itself, if nothing is shared under that name.
 const AclUser* unshared_user(CommandContext& c, const SharedState& state, std::string_view name) {
   const Access& access = c.server.front().access();
@@ -59,6 +45,38 @@ const AclUser* unshared_user(CommandContext& c, const SharedState& state, std::s
 std::string_view shared_rules(const SharedState& state, std::string_view name) {
   const auto shared = state.users.find(name);
   return shared == state.users.end() ? std::string_view() : shared->second;
+}
+
+// A user that was in this node's files or memory before it was shared is not new. An older release
+// would show births among the settings, so they begin when the upgrade is finished.
+void note_births(CommandContext& c, const SharedState& before, SharedState* state) {
+  std::erase_if(state->settings, [state](const auto& each) {
+    return each.first.starts_with(SharedState::kBirthOf) &&
+           shared_rules(*state, each.first.substr(SharedState::kBirthOf.size())).empty();
+  });
+  if (!c.shard().engine().info().allows(StoreFormat::kOf02)) return;
+  for (const auto& [name, rules] : state->users) {
+    const bool existed =
+        !shared_rules(before, name).empty() || unshared_user(c, before, name) != nullptr;
+    if (!rules.empty() && !existed && name != "default") {
+      state->settings[std::string(SharedState::kBirthOf) + name] = std::to_string(state->revision);
+    }
+  }
+}
+
+// The clock keeps a revision from being given out again after a shard was lost with its log.
+bool log_change(CommandContext& c, const SharedState& before, SharedState state) {
+  if (state == before) return true;
+  state.revision = std::max(state.revision + 1, static_cast<uint64_t>(c.now_ms));
+  note_births(c, before, &state);
+  if (state.key.empty()) state.key = c.server.hooks().shared->new_key();
+  const std::string encoded = state.encode();
+  if (encoded.size() > SharedState::kMaxBytes) {
+    c.fail("ERR shared users and settings would take more than 1 MiB: delete some users");
+    return false;
+  }
+  c.emit(Effect::share(encoded));
+  return true;
 }
 
 // Each process makes the user of this text, so it must give all of them these very rights.
@@ -194,7 +212,9 @@ void share_drop(CommandContext& c) {
 
 void share_list(CommandContext& c) {
   if (!may_run(c, {"ACL", "LIST"})) return;
-  const SharedState& state = c.server.front().access().shared();
+  SharedState state = c.server.front().access().shared();
+  std::erase_if(state.settings,
+                [](const auto& each) { return each.first.starts_with(SharedState::kBirthOf); });
   c.reply.map(3);
   c.reply.bulk("revision");
   c.reply.integer(static_cast<int64_t>(state.revision));
