@@ -70,6 +70,7 @@ Nodes::Hooks Gateway::node_hooks() {
           .on_change =
               [this] {
                 for (GatewaySession& session : sessions()) session.topology_changed();
+                post([this] { pause_keeper_.look(); });
               },
           .on_map =
               [this] {
@@ -235,6 +236,7 @@ void Gateway::every_100ms() {
   front_.every_100ms(clock().wall_ms());
   for (GatewaySession& session : sessions()) session.every_100ms();
   nodes_.every_100ms();
+  pause_keeper_.look();
   look_for_others();
   release_held();
 }

@@ -25,6 +25,7 @@
 #include "gateway/known_scripts.h"
 #include "gateway/nodes/nodes.h"
 #include "gateway/other_gateways.h"
+#include "gateway/pause_keeper.h"
 #include "gateway/sentinel.h"
 #include "gateway/session/session.h"
 #include "options/options.h"
@@ -95,6 +96,7 @@ class Gateway {
   const Options& shown_options() const { return whole_server_ ? *whole_server_ : options_; }
   OtherGateways& others() { return others_; }
   Sentinel& sentinel() { return sentinel_; }
+  PauseKeeper& pause_keeper() { return pause_keeper_; }
   KnownScripts& scripts() { return scripts_; }
   const GatewayHooks& hooks() const { return hooks_; }
   Random& random() { return random_; }
@@ -169,6 +171,7 @@ class Gateway {
   Nodes nodes_;
   Front front_;
   OtherGateways others_;
+  PauseKeeper pause_keeper_{front_, nodes_, others_};
   Sentinel sentinel_;
   KnownScripts scripts_;
   std::optional<Options> whole_server_;

@@ -334,6 +334,41 @@ def test_a_user_that_was_made_again_loses_its_clients_whatever_its_password():
             check("birth" not in str(admin("CONFIG", "GET", "shared-settings")), "CONFIG GET")
 
 
+def test_a_pause_reaches_the_primaries_and_gateways_that_come_later():
+    def holds_writes(port):
+        with Client(port, timeout=1) as c:
+            try:
+                c.pipeline([["PUBLISH", "channel", "m"]])
+            except TimeoutError:
+                return True
+        return False
+
+    def holds_by_itself(port):
+        """A gateway answers a queued write without a node."""
+        with Client(port, timeout=1) as c:
+            c("MULTI")
+            try:
+                c("SET", "k", 1)
+            except TimeoutError:
+                return True
+        return False
+
+    with Cluster(*PATIENT, coordinators=1, gateways=2) as cluster:
+        cluster.whole()
+        cluster.hand_over("s1")
+        cluster.servers["g2"].kill()
+        with connect(cluster.ports["g1"]) as admin:
+            admin("SET", "k", 0)
+            admin("CLIENT", "PAUSE", 600_000, "WRITE")
+            cluster.hand_over("s2")
+            wait_for("the new primary's pause", lambda: holds_writes(cluster.ports["s2"]))
+            cluster.servers["g2"].start()
+            wait_for("the new gateway's pause", lambda: holds_by_itself(cluster.ports["g2"]))
+            admin("CLIENT", "UNPAUSE")
+            for name in "s1", "s2", "g2":
+                wait_for(name, lambda: not holds_writes(cluster.ports[name]))
+
+
 def test_a_node_does_not_save_what_the_shared_state_would_undo():
     with tempfile.TemporaryDirectory() as home:
         users, config = pathlib.Path(home, "users.acl"), pathlib.Path(home, "holdfast.yaml")

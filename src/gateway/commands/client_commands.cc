@@ -64,8 +64,12 @@ std::string answer_about_clients(Gateway& gateway, CommandArgs words) {
   if (what == "client|pause" && words.size() > 2) {
     const bool writes_only = words.size() > 3 && equals_ignoring_case(words[3], "write");
     gateway.front().begin_pause(now_ms, integer_in(words[2]), writes_only);
+    gateway.pause_keeper().begun();
   }
-  if (what == "client|unpause") gateway.front().end_pause();
+  if (what == "client|unpause") {
+    gateway.front().end_pause();
+    gateway.pause_keeper().take_back();
+  }
   if (what == "acl|log" && words.size() == 3) {
     return denials_of(gateway, words[1], words[2] == "3" ? 3 : 2);
   }
@@ -92,10 +96,11 @@ void Gateway::answer_question(CommandArgs words, const OtherGateways::Reply& rep
     client(1)->tell_invalid(words[2]);
   }
   if (what == "script-load" && words.size() == 2) scripts_.add(words[1])->named = true;
-  if (what == "scripts-wanted" && words.size() == 2) {
+  if (what == "scripts-wanted" && words.size() == 2) {  // Each gateway asks this when it starts.
+    const auto asker = static_cast<uint64_t>(integer_in(words[1]));
+    pause_keeper_.hand_to(asker);
     for (const std::string_view text : scripts_.to_hand_on()) {
-      others_.tell(static_cast<uint64_t>(integer_in(words[1])),
-                   std::array<std::string_view, 2>{"script-load", text});
+      others_.tell(asker, std::array<std::string_view, 2>{"script-load", text});
     }
   }
   if (what == "sentinel") sentinel_.heard(words.subspan(1));
@@ -163,6 +168,7 @@ Async<> client_unblock(GatewaySession& session, ClientRequest& request) {
 Async<> client_pause(GatewaySession& session, ClientRequest& request) {
   const bool permitted = co_await session.permitted(request);
   if (!permitted || !session.apply_here(request)) co_return;
+  session.gateway.pause_keeper().begun();
   co_await ask_the_same(session, request);
   session.forwarder.send_to_all(request.raw,
                                 {.merge = Merge::kOk, .writes = false, .repeatable = true});
@@ -173,7 +179,10 @@ Async<> client_unpause(GatewaySession& session, ClientRequest& request) {
   const CommandPlan plan{.merge = Merge::kOk, .waits = true, .urgent = true, .writes = false};
   const std::string ended = co_await session.ask_primaries(std::string(request.raw), plan);
   const std::vector<std::string> news = {"client|unpause"};
-  if (!ended.starts_with('-')) co_await session.ask_gateways(news);
+  if (!ended.starts_with('-')) {
+    session.gateway.pause_keeper().take_back();
+    co_await session.ask_gateways(news);
+  }
   session.replies.as_told(ended);
 }
 
