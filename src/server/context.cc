@@ -117,7 +117,8 @@ void CommandContext::block_on(std::span<const std::string_view> keys, int64_t ti
                               const AwaitedKeys& awaited,
                               std::span<const std::string_view> args_then) {
   HF_ASSERT(may_block());
-  if (!shard_->serves()) throw AskPrimary{};  // nobody is told here what comes
+  // Only a wait with a slot is ended when its copy of the shard goes (Server::slots_changed).
+  if (!shard_->serves() && (slot_ == Route::kNoSlot || command.has(kWrite))) throw AskPrimary{};
   waits_ = true;
   if (KeyWait* wait = origin.key_wait()) {
     wait->found_nothing = true;  // its time runs on

@@ -131,7 +131,7 @@ void Executor::run(CommandContext& context, int64_t* clock_ns) {
 
 int64_t Executor::end_of_scripts(int64_t now_ns) const {
   const auto can_be_replaced = [](const Shard& shard) {
-    return shard.serves() && shard.replica()->core().members().size() > 1;
+    return shard.replica()->core().members().size() > 1;
   };
   if (options_.cluster_busy_timeout_ms == 0 || !shards_.any(can_be_replaced)) return 0;
   begin_long_task();
@@ -189,6 +189,8 @@ void Executor::answer_thrown(CommandContext& context, uint64_t start) {
   } catch (const AskPrimary&) {
     const Route route{.shard = &context.shard(), .slot = context.slot()};
     error = router_.moved(route, context.command, context.args);
+    // A script could catch the error. So it starts over, and the router then redirects it.
+    if (context.in_script() && shards_.in_cluster()) context.reach_out();
   } catch (const ReplyTooLong&) {
     error = errors::kTooMuchMemory;
   } catch (const std::bad_alloc&) {

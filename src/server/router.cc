@@ -12,10 +12,13 @@
 namespace holdfast {
 namespace {
 
-// A backup shows what it has applied, all of which is committed. Scripts run at the primary.
-bool backup_answers(bool reads_backups, Shard& shard, uint32_t flags) {
-  const bool reads = (flags & kReadonly) != 0 && (flags & (kWrite | kNoMandatoryKeys)) == 0;
-  return reads_backups && reads && shard.shows_committed();
+// A backup shows what it has applied, all of which is committed. Only in a cluster does it run
+// the scripts of EVAL_RO and its like.
+bool backup_answers(bool reads_backups, const Route& route, uint32_t flags) {
+  const bool reads = (flags & kReadonly) != 0 && (flags & kWrite) == 0;
+  const bool script_stays_out = (flags & kNoMandatoryKeys) != 0 &&
+                                ((flags & kMayReplicate) != 0 || route.slot == Route::kNoSlot);
+  return reads_backups && reads && !script_stays_out && route.shard->shows_committed();
 }
 
 // Whom the map names for the slot; empty: nobody, or this node, which has it no more, or not yet.
@@ -181,7 +184,7 @@ std::string Router::not_served(bool reads_backups, const Route& route, uint32_t 
   };
   if (route.shard != nullptr || route.slot != Route::kNoSlot) {
     const bool may_be_backup = reads_backups && !route.spans;  // Only a primary can be a home.
-    if (route.shard != nullptr && backup_answers(may_be_backup, *route.shard, flags)) return {};
+    if (route.shard != nullptr && backup_answers(may_be_backup, route, flags)) return {};
     if (route.shard == nullptr || !route.shard->serves()) return moved(route, command, args);
     if (!writes || !cannot_write(*route.shard)) return {};
     const bool goes = route.shard->replica()->core().hands_over();
@@ -252,7 +255,7 @@ bool Router::awaits_primary(bool reads_backups, uint32_t flags, const Command& c
   if (goes) return may_write(flags);
   const ReplicaCore& core = shard->replica()->core();
   const bool known = core.leader().valid() && core.leader() != core.self();
-  return !known && !backup_answers(reads_backups, *shard, flags);
+  return !known && !backup_answers(reads_backups, route, flags);
 }
 
 bool Router::waits_for_move(uint32_t flags, const Command& command, const Route& route) const {

@@ -278,7 +278,11 @@ std::string ScriptRun::refusal_of_keys(const Command& command,
       "Script attempted to access keys that do not hash to the same slot";
   if (route.crosses_slots) return advised(kOtherSlot);
   const Shard* home = context.origin.nesting.home;
-  if (!is_at_node(route) || (home != nullptr && home != route.shard)) {
+  // The router has let the script begin at this copy, even if that is a replica.
+  const bool at_replica = !suspends() && context.slot() != Route::kNoSlot &&
+                          route.shard == &context.shard() && !route.shard->serves() &&
+                          !route.shard->keyspace().hides(static_cast<SlotId>(route.slot));
+  if (!(at_replica || is_at_node(route)) || (home != nullptr && home != route.shard)) {
     return advised("Script attempted to access a non local key in a cluster node");
   }
   if (suspends()) return {};

@@ -6,6 +6,21 @@
 #include "server/session.h"
 
 namespace holdfast {
+namespace {
+
+// Changes whenever one of the keys does.
+uint64_t version_of_keys(const KeyWait& wait) {
+  Keyspace& keyspace = wait.shard.keyspace();
+  uint64_t version = 0;
+  for (const auto& [entry, place] : wait.places) {
+    const Object* object =
+        keyspace.find(keyspace.physical(entry->first.db), keyspace.key(entry->first.bytes));
+    if (object != nullptr) version += object->mod_seq() + 1;
+  }
+  return version;
+}
+
+}  // namespace
 
 void Session::block(BlockReason reason, int64_t timeout_ms, Answer on_timeout) {
   block_reason_ = reason;
@@ -46,6 +61,16 @@ void Session::wait_for_keys(std::unique_ptr<KeyWait> wait, std::span<const std::
   key_wait_ = std::move(wait);
   server_.blocked_keys().add(*this, *key_wait_, settings.db, keys);
   block(BlockReason::kKeys, timeout_ms);
+  if (key_wait_->shard.serves()) return;
+  // A replica tells nobody of its changes, so the session looks at its keys in each turn.
+  HF_ASSERT(!key_wait_->command.has(kWrite));
+  answered_ = [this, seen = uint64_t{0}](ReplyWriter&) mutable {
+    const int64_t now_ms = server_.clock().wall_ms();
+    const uint64_t version = version_of_keys(*key_wait_);
+    if (!front.paused(now_ms) && std::exchange(seen, version) != version) run_again(now_ms);
+    return false;  // run_again() has ended the wait if there was an answer.
+  };
+  server_.look_each_turn(*this);
 }
 
 void Session::repeat_call(int64_t after_ms) {

@@ -1,4 +1,5 @@
 """What an operator can ask of a cluster of real processes, and what the answers promise."""
+import concurrent.futures
 import json
 import re
 import shutil
@@ -125,15 +126,14 @@ def read_from_backups(cluster):
             check_equal(c("HGET", "h{k}", "g"), b"2")
             check_equal(c("PFCOUNT", "p{k}"), 2)
             check_equal(len(c("XREAD", "BLOCK", 5000, "STREAMS", "s{k}", "0")), 1)
-            check_equal(c.error("XREAD", "BLOCK", 5000, "STREAMS", "s{k}", "9-9").split()[0],
-                        "MOVED")
+            check_equal(c("XREAD", "BLOCK", 50, "STREAMS", "s{k}", "9-9"), None)
             time.sleep(0.35)
             check_equal(c("GET", "gone{k}"), None)
             check_equal(c("MULTI"), "OK")
             check_equal(c("GET", "k"), "QUEUED")
             check_equal(c("STRLEN", "k"), "QUEUED")
             check_equal(c("EXEC"), [b"v1", 2])
-            for write in (("SET", "k", "no"), ("DEL", "k"), ("EVAL_RO", "return 1", 1, "k"),
+            for write in (("SET", "k", "no"), ("DEL", "k"), ("EVAL", "return 1", 1, "k"),
                           ("WATCH", "k"), ("GETDEL", "k")):
                 check_equal(c.error(*write), moved, write[0])
             check("flags=r" in c("CLIENT", "INFO").decode(), "no flag")
@@ -166,6 +166,41 @@ def test_backups_answer_reads_after_readonly_and_nothing_else():
             "CLUSTER", "COUNT-FAILURE-REPORTS", victim) == 1)
         wait_for("the verdict", lambda: cluster.ask(
             primary, "CLUSTER", "COUNT-FAILURE-REPORTS", victim) == 1)
+
+
+def test_a_replica_runs_reading_scripts_and_waits_for_entries():
+    library = ("#!lua name=lib\nredis.register_function{function_name='get', flags={'no-writes'}, "
+               "callback=function(keys) return redis.call('get', keys[1]) end}")
+    catches = "redis.pcall('hget', KEYS[1], 'f') return 'caught'"
+    with Cluster(STEADY) as cluster:
+        primary = cluster.whole()
+        replica = next(name for name in cluster.storage() if name != primary)
+        with cluster.client(primary) as p, cluster.client(replica) as c, \
+                concurrent.futures.ThreadPoolExecutor() as pool:
+            p("FUNCTION", "LOAD", library)
+            p("SET", "k", "v")
+            c("READONLY")
+            wait_for("the key", lambda: c.pipeline([["GET", "k"]]) == [b"v"])
+            check_equal(c("EVAL_RO", "return redis.call('get', KEYS[1])", 1, "k"), b"v")
+            check_equal(c.pipeline([["MULTI"], ["FCALL_RO", "get", 1, "k"], ["EXEC"]])[-1], [b"v"])
+            check("read-only" in c.error("EVAL_RO", "redis.call('del', KEYS[1])", 1, "k"), "DEL")
+
+            for entry in b"1-1", b"2-1":  # The stream does not exist at first.
+                read = pool.submit(c, "XREAD", "BLOCK", 0, "STREAMS", "s", "$")
+                wait_for("the wait",
+                         lambda: b"blocked_clients:1" in cluster.ask(replica, "INFO", "clients"))
+                p("XADD", "s", entry, "f", "v")
+                check_equal(read.result(30), [[b"s", [[entry, [b"f", b"v"]]]]])
+
+            p("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+            p("HSET", "h", "f", 1, "g", 2)
+            p("HPEXPIRE", "h", 100, "FIELDS", 1, "f")
+            wait_for("the expiry", lambda: "MOVED" in str(c.pipeline([["HGET", "h", "f"]])))
+            moved = c.error("HGET", "h", "f")
+            check_equal(c.error("EVAL_RO", catches, 1, "h"), moved)
+            check(moved in str(c.pipeline([["MULTI"], ["EVAL_RO", catches, 1, "h"], ["EXEC"]])[-1]),
+                  "a transaction")
+            check_equal(c("GET", "k"), b"v")
 
 
 def test_nodes_show_the_keys_that_clients_expect_of_their_role():
