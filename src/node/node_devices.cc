@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/reactor/beacon.h"
 #include "engine/disk/disk_engine.h"
+#include "engine/disk/new_store.h"
 #include "replica/devices/volume_size.h"
 #include "replica/replica.h"
 
@@ -40,9 +41,12 @@ std::unique_ptr<DevicesOf<Kind>> NodeDevices::make(const char* directory, Device
     };
     return device;
   };
+  const auto plan = [this](const std::string& path, uint64_t bytes) {
+    return disk::filled_store_steps(system_.disk, path, Kind::ring_bytes(bytes), system_.random);
+  };
   return std::make_unique<DevicesOf<Kind>>(system_.reactor, system_.disk,
                                            options_.data_dir + directory,
-                                           std::string(device_kind_name(kind)), make_one);
+                                           std::string(device_kind_name(kind)), make_one, plan);
 }
 
 // A copy of a cluster's is this node's, though its engine is another.
@@ -84,18 +88,43 @@ void NodeDevices::close() {
   for (Devices* of_kind : all()) of_kind->close();
 }
 
-Status NodeDevices::host(const ClusterShard& shard) {
+Status NodeDevices::host(const ClusterShard& shard, const Task& ask_again) {
   const DeviceRecord& device = shard.device;
   Devices& of_kind = *all()[device.kind == DeviceRecord::kWal ? 0 : 1];
   const Device* before = of_kind.find_any(device.name);
   if (before != nullptr) {  // it was dropped while this node was away
     if (Status dropped = drop(of_kind, device.name); !dropped.ok()) return dropped;
   }
-  const bool first = shard.record.active.epoch == 0;  // nobody has acknowledged anything
+  const auto [copy, begins] =
+      new_copies_.try_emplace(shard.id, NewCopy{.is_first = shard.record.active.epoch == 0});
+  if (begins) {
+    of_kind.prepare(device.name, device.bytes, shard.id,
+                    [this, id = shard.id, ask_again](const Status& status) {
+                      prepared(id, status, ask_again);
+                    });
+  }
+  const std::optional<Status>& files = copy->second.prepared;
+  if (!files || !files->ok()) return files.value_or(Status());
   const FileWork work;
-  const Status made = of_kind.create(device.name, device.bytes, shard.id, first);
-  if (made.ok()) agent_->add_device(of_kind.find_any(device.name)->shard());
+  const Status made = of_kind.create(device.name, device.bytes, shard.id, copy->second.is_first);
+  if (made.ok()) {
+    agent_->add_device(of_kind.find_any(device.name)->shard());
+  } else {
+    copy->second.prepared = made;
+  }
   return made;
+}
+
+// A failure stands for a while. Otherwise two copies that fail would start each other again and
+// again, because `ask_again` is about all missing copies.
+void NodeDevices::prepared(ShardId shard, const Status& status, const Task& ask_again) {
+  constexpr int64_t kFailureMs = 5000;
+  std::optional<Status>& outcome = new_copies_.at(shard).prepared;
+  outcome = status;
+  ask_again();
+  const auto forget = [this, shard] { new_copies_.erase(shard); };
+  if (outcome->ok()) return forget();
+  system_.reactor.run_after(kFailureMs, lifetime_.guard(forget));
 }
 
 // Who waits for it hears that nobody will answer. What is not committed does not matter.

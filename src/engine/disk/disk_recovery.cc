@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/mutant.h"
 #include "engine/disk/disk_engine.h"
+#include "engine/disk/new_store.h"
 
 namespace holdfast {
 
@@ -76,18 +77,9 @@ Result<std::vector<RecoveredShard>> DiskEngine::open() {
 
 Status DiskEngine::load() {
   const uint64_t wal_blocks = std::max(options_.wal_bytes, kMinWalBytes) / kBlock;
-  constexpr uint64_t kFirstBytes = 4 << 20;  // of a log that is filled by and by
-  const uint64_t first = options_.fills_wal ? blocks_for(kFirstBytes)
+  const uint64_t first = options_.fills_wal ? blocks_for(kFirstFilledBytes)
                          : options_.alone   ? blocks_for(options_.wal_step_bytes)
                                             : wal_blocks;
-  if (options_.fills_wal && !disk_.exists(directory_ + "/wal")) {
-    const DiskRoom room = disk_.room(directory_);
-    if (room.bytes > 0 && room.free_bytes < wal_blocks * kBlock) {
-      return {Code::kNoSpace, "its log takes " + std::to_string(wal_blocks * kBlock >> 20) +
-                                  " MB, and " + std::to_string(room.free_bytes >> 20) +
-                                  " MB are free"};
-    }
-  }
   Result<DiskStore> store = open_disk_store(disk_, directory_, wal_blocks, random_, first);
   if (!store.ok()) return store.status();
   store_ = std::move(store.value());

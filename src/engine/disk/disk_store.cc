@@ -3,86 +3,11 @@
 
 #include <algorithm>
 
-#include "base/log.h"
 #include "base/mutant.h"
+#include "engine/disk/new_store.h"
 
 namespace holdfast::disk {
 namespace {
-
-constexpr uint64_t kZeroBytes = 4 << 20;
-
-Status write_zeros(File& file, uint64_t offset, uint64_t size) {
-  const AlignedBuffer zeros(kZeroBytes);
-  while (size > 0) {
-    const uint64_t part = std::min(size, kZeroBytes);
-    if (Status status = file.write_at(offset, zeros.span().first(part)); !status.ok()) {
-      return status;
-    }
-    offset += part;
-    size -= part;
-  }
-  return {};
-}
-
-Status write_copy(File& file, const Superblock& superblock, int copy) {
-  AlignedBuffer block(kBlock);
-  encode_superblock(superblock, copy, block.span());
-  return file.write_at(superblock_offset(superblock.slot()), block.span());
-}
-
-// Zeros are written, not left out: the first write to a hole would make the file system change its
-// own metadata while a reply waits.
-Status make_file(Disk& disk, const std::string& path, uint64_t size, uint64_t written,
-                 const Superblock& superblock, int copy) {
-  if (disk.exists(path)) (void)disk.remove(path);  // of an attempt that a crash ended
-  Result<std::unique_ptr<File>> file =
-      disk.open(path, {.create = true, .direct = true, .exclusive = true});
-  if (!file.ok()) return file.status();
-  Status status = file.value()->reserve(written);  // a device that is too small says so at once
-  if (status.ok()) status = write_zeros(*file.value(), 0, written);
-  if (status.ok() && size > written) status = file.value()->truncate(size);
-  if (status.ok()) status = write_copy(*file.value(), superblock, copy);
-  if (status.ok()) status = file.value()->sync();
-  return status;
-}
-
-// What was written goes, and the option that helps is named.
-Status not_made(Disk& disk, const DiskStore& store, const Status& status, uint64_t bytes) {
-  for (const std::string& path : {store.wal_path() + ".new", store.data_path() + ".new"}) {
-    if (disk.exists(path)) (void)disk.remove(path);
-  }
-  if (status.code() != Code::kNoSpace) return status;
-  return {Code::kNoSpace, "no room for a new store in " + store.directory +
-                              ": its log begins with " + std::to_string(bytes >> 20) +
-                              " MB. Give it a larger device, or set engine.wal_bytes lower (" +
-                              status.message() + ")"};
-}
-
-Status format(Disk& disk, const DiskStore& store, uint64_t wal_blocks, uint64_t first_blocks,
-              Random& random) {
-  log_info("making a new store",
-           {{"directory", store.directory}, {"wal_mb", wal_blocks * kBlock >> 20}});
-  Superblock superblock;
-  superblock.uuid = {random.next(), random.next()};
-  superblock.sequence = 1;
-  superblock.wal_blocks = wal_blocks;
-  superblock.allows_parts = true;  // no older version has used it
-  superblock.checkpoint.wal.chain = superblock.uuid.low;
-  const std::string new_wal = store.wal_path() + ".new", new_data = store.data_path() + ".new";
-  const uint64_t size = kRegionOffset + wal_blocks * kBlock;
-  const uint64_t written = kRegionOffset + std::min(first_blocks, wal_blocks) * kBlock;
-  Status status = make_file(disk, new_wal, size, written, superblock, 0);
-  if (status.ok()) {
-    status = make_file(disk, new_data, kRegionOffset, kRegionOffset, superblock, 1);
-  }
-  if (!status.ok()) return not_made(disk, store, status, written);
-  status = disk.sync_directory(store.directory);
-  if (status.ok()) status = disk.rename(new_data, store.data_path());
-  if (status.ok()) status = disk.sync_directory(store.directory);
-  if (status.ok()) status = disk.rename(new_wal, store.wal_path());
-  if (status.ok()) status = disk.sync_directory(store.directory);
-  return status;
-}
 
 // A format that was interrupted between its two renames is finished: the store never was in use.
 // Whether that is so, the new WAL file tells: it has the data file's identity.
@@ -106,7 +31,11 @@ Status prepare(Disk& disk, const DiskStore& store, uint64_t wal_blocks, uint64_t
     return Status::corrupt(store.wal_path() + " is there, but " + store.data_path() +
                            " is not: bring it back. A store is never formatted over another");
   }
-  return format(disk, store, wal_blocks, first_blocks, random);
+  for (const auto& step :
+       new_store_steps(disk, store.directory, wal_blocks, first_blocks, random)) {
+    if (Status status = step(); !status.ok()) return status;
+  }
+  return {};
 }
 
 // Reads one copy; nothing when it is not a valid superblock. An unreadable block counts as that.

@@ -179,8 +179,11 @@ Status StorageRole::host(const RecoveredShard& found) {
 
 void StorageRole::host(const ClusterShard& shard) {
   if (left_copies_.on_device(shard.id)) return;  // then this is asked again
+  const auto ask_again = [this] {
+    if (!hooks_.stopping()) agent_.host_missing();
+  };
   const Status hosted =
-      shard.is_device() ? devices_.host(shard) : host(recovered_shard({}, shard.id));
+      shard.is_device() ? devices_.host(shard, ask_again) : host(recovered_shard({}, shard.id));
   // There is no room, or the files of a copy that this node had before are still being removed.
   const bool later = hosted.code() == Code::kNoSpace || hosted.code() == Code::kUnavailable;
   if (shard.is_device() && later) {

@@ -3,7 +3,9 @@
 
 #include <algorithm>
 
+#include "base/assert.h"
 #include "base/log.h"
+#include "base/reactor/beacon.h"
 #include "base/text/parse_number.h"
 
 namespace holdfast {
@@ -70,6 +72,8 @@ Status Devices::open_one(const std::string& name, ShardId shard, uint64_t bytes,
 }
 
 void Devices::close() {
+  preparations_.clear();  // The next open() removes what they leave.
+  unfinished_.clear();
   for (const auto& [name, device] : devices_) device->close();
 }
 
@@ -98,18 +102,70 @@ Device* Devices::find_any(std::string_view name) const {
   return found == devices_.end() ? nullptr : found->second.get();
 }
 
-Status Devices::create(const std::string& name, uint64_t bytes, ShardId shard, bool whole) {
+Status Devices::check_new(const std::string& name, const std::string& directory) const {
   if (Status status = check_device_name(name); !status.ok()) return status;
   if (devices_.contains(name)) return Status::invalid("there is a " + kind_ + " of that name");
   if (count() >= kMost) {
     return Status::invalid("there are " + std::to_string(kMost) + " " + kind_ +
                            "s, which is the most");
   }
-  const std::string directory = path(name, shard);
-  if (disk_.exists(directory)) {
+  if (directory != unfinished_ && disk_.exists(directory)) {
     return Status::unavailable("the files of the device that had this name are being removed");
   }
-  Status status = disk_.make_directory(directory);
+  return {};
+}
+
+void Devices::prepare(std::string name, uint64_t bytes, ShardId shard, Prepared prepared) {
+  if (preparations_.empty()) step_soon();
+  preparations_.push_back({std::move(name), bytes, shard, std::move(prepared)});
+}
+
+void Devices::step_soon() {
+  reactor_.run_after(1, lifetime_.guard([this] { step(); }));
+}
+
+void Devices::step() {
+  if (preparations_.empty()) return;  // They were closed.
+  Preparation& first = preparations_.front();
+  const std::string directory = path(first.name, first.shard);
+  if (unfinished_.empty()) {
+    const Status checked = check_new(first.name, directory);
+    if (!checked.ok()) return end_preparation(checked);
+    unfinished_ = directory;
+    if (plan_) first.steps = plan_(directory, first.bytes);
+    first.steps.emplace_front([this] { return disk_.make_directory(unfinished_); });
+  }
+  HF_ASSERT(unfinished_ == directory);
+  if (first.steps.empty()) return end_preparation({});
+  const Status status = [&first] {
+    const FileWork work;
+    return first.steps.front()();
+  }();
+  first.steps.pop_front();
+  if (!status.ok())
+    return end_preparation({status.code(), kind_ + " " + first.name + ": " + status.message()});
+  step_soon();
+}
+
+void Devices::end_preparation(const Status& status) {
+  const Prepared prepared = std::move(preparations_.front().prepared);
+  preparations_.pop_front();
+  if (!preparations_.empty()) step_soon();
+  prepared(status);
+  if (unfinished_.empty()) return;
+  const FileWork work;
+  (void)remove(std::exchange(unfinished_, {}));
+}
+
+Status Devices::create(const std::string& name, uint64_t bytes, ShardId shard, bool whole) {
+  const std::string directory = path(name, shard);
+  if (Status checked = check_new(name, directory); !checked.ok()) return checked;
+  Status status;
+  if (directory == unfinished_) {
+    unfinished_.clear();
+  } else {
+    status = disk_.make_directory(directory);
+  }
   if (status.ok()) status = open_one(name, shard, bytes, whole);
   if (status.ok()) status = save_size(directory, bytes);
   if (status.ok()) return {};

@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -63,14 +64,20 @@ class Devices {
   // `shard` 0: it is the only copy.
   using Make = std::function<std::unique_ptr<Device>(const std::string& directory, ShardId shard,
                                                      uint64_t bytes)>;
+  // Gives the steps that make a new device's store, which opening it would otherwise make at once.
+  using Steps = std::deque<std::function<Status()>>;
+  using Plan = std::function<Steps(const std::string& directory, uint64_t bytes)>;
+  using Prepared = std::function<void(const Status&)>;
 
   // The references outlive this. `directory`: where all of them are. `kind`: what people call one.
-  Devices(Reactor& reactor, Disk& disk, std::string directory, std::string kind, Make make)
+  Devices(Reactor& reactor, Disk& disk, std::string directory, std::string kind, Make make,
+          Plan plan = {})
       : reactor_(reactor),
         disk_(disk),
         directory_(std::move(directory)),
         kind_(std::move(kind)),
-        make_(std::move(make)) {}
+        make_(std::move(make)),
+        plan_(std::move(plan)) {}
 
   // Those that are there.
   Status open();
@@ -89,6 +96,10 @@ class Devices {
   void visit_any(const Visit& visit) const {
     for (const auto& [name, device] : devices_) visit(name, *device);
   }
+  // Makes a device's files, one step in each turn and one device after the other, and then calls
+  // `prepared`. The files are removed unless that calls create(), which then has little left to do.
+  void prepare(std::string name, uint64_t bytes, ShardId shard, Prepared prepared);
+  bool prepares() const { return !preparations_.empty(); }
   // An error says what is wrong: with the name, or that there are too many. `whole`: see
   // Device::open().
   Status create(const std::string& name, uint64_t bytes, ShardId shard = 0, bool whole = true);
@@ -98,10 +109,22 @@ class Devices {
   Status drop(std::string_view name);
 
  private:
+  struct Preparation {
+    std::string name;
+    uint64_t bytes;
+    ShardId shard;
+    Prepared prepared;
+    Steps steps = {};  // that are left, once it has begun
+  };
+
   std::string path(std::string_view name, ShardId shard) const;
   std::string path(const std::string& name, const Device& device) const {
     return path(name, device.shard().id());
   }
+  Status check_new(const std::string& name, const std::string& directory) const;
+  void step_soon();
+  void step();
+  void end_preparation(const Status& status);
   Status open_one(const std::string& name, ShardId shard, uint64_t bytes, bool whole);
   Status save_size(const std::string& directory, uint64_t bytes);
   Status remove(const std::string& directory);
@@ -112,6 +135,9 @@ class Devices {
   const std::string directory_;
   const std::string kind_;
   const Make make_;
+  const Plan plan_;
+  std::deque<Preparation> preparations_;
+  std::string unfinished_;  // the directory of the first of them, once it has begun
   std::function<void(Shard&)> opened_;
   std::map<std::string, std::unique_ptr<Device>, std::less<>> devices_;
   // Replies that were sent may name their shards still (H3).

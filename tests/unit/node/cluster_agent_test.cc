@@ -334,7 +334,10 @@ TEST_CASE("node devices: a larger volume loses only what its own primary had cut
   disk.id = 5;
   disk.device = {DeviceRecord::kVolume, "disk", kMiB};
   disk.record.active = {0, ViewPhase::kActive, {}, {self}, 1};
-  REQUIRE(devices.host(disk).ok());
+  REQUIRE(devices.host(disk, [&] { REQUIRE(devices.host(disk, {}).ok()); }).ok());
+  CHECK(devices.volumes().count() == 0);  // Its files are made in later turns.
+  a.world.reactor.run_for(100);
+  REQUIRE(devices.volumes().count() == 1);
   Volume& volume = *devices.volumes().find("disk");
   const View first{1, ViewPhase::kForming, self, {self}, 1};
   for (const MessageBody& body : std::vector<MessageBody>{Fence{}, Form{first}, Activate{first}}) {

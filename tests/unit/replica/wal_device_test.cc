@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "engine/disk/disk_engine.h"
+#include "engine/disk/new_store.h"
 #include "replica/devices/wal_device.h"
 #include "tests/support/sim/sim_disk.h"
 #include "tests/support/sim/sim_reactor.h"
@@ -21,15 +22,19 @@ const std::string kLarge(200'000, 'r');
 struct Process {
   Process(SimDisk& disk, uint64_t seed)
       : random(seed),
-        devices(reactor, disk, "devices", "WAL device",
-                [this, &disk](const std::string& directory, ShardId, uint64_t bytes) {
-                  const DiskEngineOptions options{.wal_bytes = WalDevice::ring_bytes(bytes),
-                                                  .grow_bytes = 1 << 20};
-                  return std::make_unique<WalDevice>(
-                      reactor,
-                      std::make_unique<DiskEngine>(reactor, disk, random, directory, options),
-                      bytes, ShardOptions{.single = true});
-                }) {}
+        devices(
+            reactor, disk, "devices", "WAL device",
+            [this, &disk](const std::string& directory, ShardId, uint64_t bytes) {
+              const DiskEngineOptions options{.wal_bytes = WalDevice::ring_bytes(bytes),
+                                              .grow_bytes = 1 << 20};
+              return std::make_unique<WalDevice>(
+                  reactor, std::make_unique<DiskEngine>(reactor, disk, random, directory, options),
+                  bytes, ShardOptions{.single = true});
+            },
+            [this, &disk](const std::string& directory, uint64_t bytes) {
+              return disk::filled_store_steps(disk, directory, WalDevice::ring_bytes(bytes),
+                                              random);
+            }) {}
 
   void turn() {
     devices.submit();
@@ -60,6 +65,47 @@ struct Process {
 };
 
 }  // namespace
+
+TEST_CASE("wal device: the files of new devices are made a little in each turn") {
+  SimDisk disk(1);
+  Process process(disk, 1);
+  std::string outcomes;
+  uint64_t opening = 0;  // changes of the disk in this turn
+  for (const std::string name : {"a", "a", "unwanted", "b"}) {
+    process.devices.prepare(name, WalDevice::kLeastBytes, 0, [&, name](const Status& prepared) {
+      outcomes += prepared.ok() ? name + " " : "taken ";
+      if (!prepared.ok() || name == "unwanted") return;
+      const uint64_t before = disk.changes();
+      REQUIRE(process.devices.create(name, WalDevice::kLeastBytes).ok());
+      opening = disk.changes() - before;
+    });
+  }
+  CHECK(disk.changes() == 0);
+  while (process.devices.prepares()) {
+    const uint64_t before = disk.changes();
+    opening = 0;
+    process.reactor.run_for(1);
+    CHECK(opening <= 12);
+    CHECK(disk.changes() - before - opening <= 6);
+  }
+  CHECK(outcomes == "a taken unwanted b ");
+  CHECK(disk.list("devices").value() == std::vector<std::string>{"a", "b"});
+}
+
+TEST_CASE("wal device: one whose files were not finished is gone after a restart") {
+  SimDisk disk(1);
+  {
+    Process process(disk, 1);
+    process.devices.prepare("a", WalDevice::kLeastBytes, 0, [](const Status&) { FAIL("closed"); });
+    process.reactor.run_for(5);
+    REQUIRE(disk.exists("devices/a"));
+    process.devices.close();
+    process.reactor.run_for(100);
+  }
+  Process process(disk, 2);
+  REQUIRE(process.devices.open().ok());
+  CHECK(!disk.exists("devices/a"));
+}
 
 TEST_CASE("wal device: what was committed outlives cuts of power, and what was trimmed does not" *
           doctest::test_suite("slow")) {

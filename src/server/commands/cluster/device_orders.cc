@@ -2,6 +2,8 @@
 #include "server/commands/cluster/device_orders.h"
 
 #include <algorithm>
+#include <memory>
+#include <optional>
 
 #include "resp/protocol/errors.h"
 #include "server/commands/cluster/known_map.h"
@@ -33,6 +35,24 @@ Devices* own_devices(CommandContext& c, DeviceRecord::Kind kind) {
 void reply(CommandContext& c, const Status& done) {
   if (!done.ok()) return c.fail("ERR " + done.message());
   c.reply.ok();
+}
+
+// The device is made even if its client goes away meanwhile.
+void make_own_device(CommandContext& c, Devices& own, const DeviceRecord& device) {
+  const auto made = std::make_shared<std::optional<Status>>();
+  own.prepare(device.name, device.bytes, 0, [&own, device, made](const Status& prepared) {
+    *made = prepared.ok() ? own.create(device.name, device.bytes) : prepared;
+  });
+  session_of(c).wait_until(BlockReason::kSave, [made](ReplyWriter& reply) {
+    const std::optional<Status>& status = *made;
+    if (!status) return false;
+    if (status->ok()) {
+      reply.ok();
+    } else {
+      reply.error("ERR " + status->message());
+    }
+    return true;
+  });
 }
 
 // Who is asked next, whichever node it is, knows the device and who serves it.
@@ -95,7 +115,7 @@ Device* named_device(CommandContext& c, DeviceRecord::Kind kind) {
 void make_device(CommandContext& c, const DeviceRecord& device) {
   if (c.server.hooks().admin == nullptr) {
     Devices* own = own_devices(c, device.kind);
-    if (own != nullptr) reply(c, own->create(device.name, device.bytes));
+    if (own != nullptr) make_own_device(c, *own, device);
     return;
   }
   ClusterAdmin* admin = leading_admin(c);
