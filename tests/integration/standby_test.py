@@ -2,6 +2,7 @@
 copy, it finds its source's group again, and it says what it lacks."""
 import contextlib
 import random
+import re
 import signal
 import subprocess
 import tempfile
@@ -337,6 +338,27 @@ def test_a_command_that_finds_no_memory_brings_a_new_copy():
                      replication(again)["master_link_status"] == "up", 60)
             check_equal(again("EXISTS", "q"), 0)
             check("is missing" not in again("INFO", "health").decode(), "a failure still counts")
+
+
+def test_a_standby_that_keeps_lacking_memory_spares_its_source():
+    with redis() as first, Client(first.port, timeout=60) as source, \
+            Server("memory.limit=16mb") as second, second.client(timeout=60) as standby:
+        def has(key):
+            with contextlib.suppress(ReplyError):  # It may be loading.
+                return standby("EXISTS", key) and replication(standby)["master_link_status"] == "up"
+            return False
+
+        follow(second, first)
+        fill_a_queue(source, standby)
+        source.pipeline([("MULTI",), ("COPY", "q", "work"), ("DEL", "q"), ("EXEC",)])
+        wait_for("the new copy", lambda: has("work"), 60)
+        source("COPY", "work", "again")
+        complains(second, "have failed here 2 times for lack of memory")
+        wait_for("some of the wait", lambda: re.search(rb"in 2[0-6] s", standby("INFO", "health")))
+        check_equal(int(info(source)["sync_full"]), 2)
+        standby("CONFIG", "SET", "maxmemory", "256mb")
+        wait_for("the third copy", lambda: has("again"), 60)
+        check_equal(status(second)[0], 0)
 
 
 def test_changes_of_indexes_leave_a_standby_fit_for_a_failover():

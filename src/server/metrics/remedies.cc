@@ -163,6 +163,9 @@ constexpr Remedy kRemedies[] = {
      "Wait for the copy before you move clients here. If the message gives a reason, check the "
      "source's address and password. If the source refuses PSYNC, as managed services do, use "
      "holdfast import --follow."},
+    {"source", "each failure takes a full copy",
+     "Raise memory.limit, which also ends the wait. If a value cannot be read, check the disk, and "
+     "restart this server to get the copy at once."},
     {"source", "which this server follows",
      "Check the source and the network; the server reconnects by itself. If the source is gone for "
      "good, REPLICAOF NO ONE makes this server take writes. If it refuses PSYNC, as managed "

@@ -50,7 +50,10 @@ void RedisSource::look(std::string behind) {
   Followed wanted;
   if (shard != nullptr && shard->serves())
     wanted = Followed::read(shard->keyspace().catalog().outcomes());
-  if (!wanted.any()) return stop();
+  if (!wanted.any()) {
+    failures_ = {};
+    return stop();
+  }
   if (follows() && stream_->at.decision == wanted.decision) return;
   stop();
   stream_ = std::make_shared<SourceStream>();
@@ -75,6 +78,7 @@ void RedisSource::stop() {
   primary_.reset();
   tells_ = tells_again_ = false;
   asks_behind_ = 0;
+  failures_.wait_s = 0;
 }
 
 ClientConn* RedisSource::client() const {
@@ -189,7 +193,7 @@ void RedisSource::tick() {
   ClientConn* source = client();
   if (source == nullptr) {
     setting_aside_ = nullptr;
-    if (++waited_s_ >= waits_s_) go_on();
+    if (!waits_for_copy() && ++waited_s_ >= waits_s_) go_on();
     return;
   }
   const bool is_read = source->reads() && !(syncs() && incoming_.whole());
@@ -200,12 +204,19 @@ void RedisSource::tick() {
     source->close_now("its server is silent");
   } else if (connected()) {
     waits_s_ = 0;
+    if (++failures_.quiet_s >= kLongestCopyWaitS) failures_ = {};
     tell_soon();
   } else if (stream_->state != State::kGreets) {
     send("\n");  // it is alive
     stream_->looks_again = true;
     source->on_readable();
   }
+}
+
+// Counts a second of the wait. Another memory.limit ends it, because that may be the remedy.
+bool RedisSource::waits_for_copy() {
+  if (failures_.memory_limit != host_.options.memory_limit) failures_.wait_s = 0;
+  return failures_.wait_s > 0 && --failures_.wait_s > 0;
 }
 
 // From what was taken over, which is in the log.
@@ -333,12 +344,22 @@ std::string RedisSource::link_problem() const {
   return fmt::format("this server is {} s behind{}", lag_s(), stream_->awaits_copies ? why : "");
 }
 
+std::string RedisSource::failures_text() const {
+  return fmt::format(
+      "commands of {} have failed here {} times {}, and each failure takes a full copy",
+      Address::tcp(stream_->at.host, stream_->at.port).to_string(), failures_.count,
+      failures_.of_memory ? "for lack of memory" : "on a value that cannot be read");
+}
+
 std::vector<Problem> RedisSource::problems() const {
   std::vector<Problem> found;
   if (!follows()) return found;
   const Followed& at = stream_->at;
   const std::string whom = Address::tcp(at.host, at.port).to_string();
-  if (syncs()) {
+  if (failures_.wait_s > 0) {
+    found.push_back({"source", fmt::format("{}: no changes arrive until the next one, in {} s",
+                                           failures_text(), failures_.wait_s)});
+  } else if (syncs()) {
     const bool arrives = client() != nullptr && stream_->state != State::kGreets;
     found.push_back({"source", "the copy of " + whom + " is not complete yet" +
                                    (copies() ? "" : "; the old data is served until it is") +
@@ -368,6 +389,7 @@ std::vector<std::string> RedisSource::notes() const {
   const std::string note = "users and settings are not replicated from " +
                            Address::tcp(stream_->at.host, stream_->at.port).to_string() +
                            ": set them up here before clients move over";
+  if (failures_.count > 1 && failures_.wait_s == 0) return {note, failures_text()};
   return {note};
 }
 
@@ -436,8 +458,16 @@ void RedisSource::copy_anew(Shard& shard) {
   stream_->problem = "one of its commands has failed here, so a new copy is needed (see the log)";
   log_warning("asking the followed server for a new copy, in place of a command that has failed");
   if (ClientConn* source = client()) source->close_now("a new copy is needed");
+  const bool may_decide = !shard.failed() && shard.accepts_writes();
+  if (!may_decide && !stream_->at.partial()) return read_log();
+  constexpr uint64_t kMaxDoublings = 16;
+  if (++failures_.count > 1) {
+    failures_.wait_s = std::min(kFirstCopyWaitS << std::min(failures_.count - 2, kMaxDoublings),
+                                kLongestCopyWaitS);
+  }
+  failures_.memory_limit = host_.options.memory_limit;
+  failures_.quiet_s = 0;
   if (stream_->at.partial()) return incoming_.remove();
-  if (shard.failed() || !shard.accepts_writes()) return read_log();
   stream_->behind.clear();
   stream_->at.master_id.clear();
   stream_->at.offset = stream_->changed_offset = 0;
@@ -512,8 +542,10 @@ void RedisSource::failed(SourceStream* from, const Command* command, std::string
   if (from == nullptr) return;
   if (command != nullptr && command->full_name == "select") from->no_such_db = true;
   if (!is_stream(from)) return;
-  const bool is_own = error.starts_with("OOM") || error.starts_with("IOERR") ||
-                      error.starts_with("ERR not enough memory");  // as Lua says it
+  const bool lacks_memory =
+      error.starts_with("OOM") || error.starts_with("ERR not enough memory");  // as Lua says it
+  const bool is_own = lacks_memory || error.starts_with("IOERR");
+  if (is_own) failures_.of_memory = lacks_memory;
   from->needs_copy = from->needs_copy || is_own;
   if (++from->at.failed > kTold && !is_own) return;
   size_t key = 1;

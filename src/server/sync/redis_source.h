@@ -110,7 +110,22 @@ class RedisSource {
   static constexpr int64_t kLostS = 5;      // before another member is looked for
   static constexpr int64_t kMostLagS = 10;  // before that is a problem
 
+  // After the second failure that needs a new copy, the wait begins at the first of these and
+  // doubles. A stream that lasts as long as the second one makes the failures forgotten.
+  static constexpr int64_t kFirstCopyWaitS = 30, kLongestCopyWaitS = 3600;
+
+  // The commands that have failed lately, each of which has cost the source a full copy.
+  struct Failures {
+    uint64_t count = 0;
+    bool of_memory = false;     // the newest; otherwise a value could not be read
+    uint64_t memory_limit = 0;  // at that time
+    int64_t wait_s = 0;         // that is left before the source is asked again
+    int64_t quiet_s = 0;        // for which the stream has been carried out since
+  };
+
   void tick();
+  bool waits_for_copy();
+  std::string failures_text() const;
   void go_on();
   void copy_anew(Shard& shard);
   void lead_again();
@@ -142,6 +157,7 @@ class RedisSource {
   Seq asks_behind_ = 0;
   int64_t silent_s_ = 0;
   int64_t waits_s_ = 0, waited_s_ = 0;  // before it is asked again: longer each time that it fails
+  Failures failures_;
   bool tells_ = false, tells_again_ = false, tells_later_ = false;
   uint64_t told_offset_ = 0;
   Seq told_behind_ = 0;
