@@ -146,6 +146,69 @@ def test_a_group_does_not_go_on_with_half_a_load():
         takes_over_with(group.servers[first], KEYS + 1)
 
 
+def test_no_member_gives_a_copy_of_half_a_load():
+    with redis() as old, Client(old.port) as theirs, Group() as group:
+        first = group.primary()
+        fill_and_follow(group.servers[first], theirs)
+        hold_up_a_load(group.servers[first], old, theirs)
+        other = min(set(group.servers) - {first})
+        complains(group.servers[other], "is not complete yet")
+        with group.client(other) as c:
+            check("NOMASTERLINK" in c.error("PSYNC", "?", "-1"), "it gives a copy")
+
+
+def test_a_group_that_a_load_has_emptied_does_not_pass_for_empty():
+    """The next primary flushes the data for a copy whose keys never come."""
+    with redis() as old, Client(old.port) as theirs, Group() as group:
+        first = group.primary()
+        fill_and_follow(group.servers[first], theirs)
+        with group.client(first) as ours:
+            ours("CLIENT", "PAUSE", 600000, "WRITE")
+            force_a_copy(theirs)
+            wait_for("the load", lambda: "LOADING" in ours.error("GET", "k1"))
+            wait_for("its entry", lambda: info(ours)["commit_seq"] == info(ours)["last_seq"])
+            theirs("CONFIG", "SET", "rdb-key-save-delay", 1000000)
+            group.kill(first)
+        with group.client(group.primary()) as c:
+            wait_for("the flush", lambda: b"db0" not in c("INFO", "keyspace"), 60)
+            old.stop()
+            check("SHARD HANDOVER" in c.error("REPLICAOF", "NO", "ONE"), "no advice")
+            wait_for("the link to end", lambda: b"is not complete yet: " in c("INFO", "health"))
+            check_equal((c("FLUSHALL"), c("REPLICAOF", "NO", "ONE"), c("DBSIZE")), ("OK", "OK", 0))
+
+
+def test_a_load_is_not_finished_with_an_earlier_copy():
+    """A member that was away still has the file of a load that the group has long finished."""
+    with redis() as old, Client(old.port) as theirs, Group() as group:
+        first = group.primary()
+        server = group.servers[first]
+        fill_and_follow(server, theirs)
+        with server.client() as ours:
+            ours("CLIENT", "PAUSE", 600000, "WRITE")
+            force_a_copy(theirs)
+            wait_for("the load", lambda: "LOADING" in ours.error("GET", "k1"))
+            earlier = (server.directory / "data/incoming-copy").read_bytes()
+            ours("CLIENT", "UNPAUSE")
+        theirs("SET", "later", 1)
+        caught_up(server, theirs)
+        hold_up_a_load(server, old, theirs)
+        group.kill(first)
+        group.primary()
+        (server.directory / "data/incoming-copy").write_bytes(earlier)
+        group.start(first)
+
+        def leads():  # A member that has just started may lose its election.
+            primary = group.primary()
+            if primary != first:
+                group.ask(primary, "SHARD", "HANDOVER", first)
+            return primary == first
+
+        wait_for("a handover", leads, 60)
+        wait_for("the file to go", lambda: not list(server.directory.glob("data/incoming-copy*")))
+        with server.client() as ours:
+            check("LOADING" in ours.error("GET", "later"), "the earlier copy is served")
+
+
 def test_what_an_empty_source_replaces_is_set_aside():
     with redis() as old, Server() as server, server.client() as ours, \
             tempfile.TemporaryDirectory() as home:

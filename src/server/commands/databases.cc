@@ -19,6 +19,7 @@
 #include "server/server.h"
 #include "server/session.h"
 #include "server/sync/followers.h"
+#include "server/sync/redis_source.h"
 #include "store/glob.h"
 #include "store/scan_cursor.h"
 
@@ -266,6 +267,7 @@ void flushall_command(CommandContext& c) {
       if (has_feed[db] == last) database_flush(c, *within, db);
     }
   }
+  if (!c.from_source() && c.server.source().copies()) c.server.source().give_up_part(c.shard());
   c.server.front().tracking().flushed();
   c.reply.ok();
 }

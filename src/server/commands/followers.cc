@@ -50,7 +50,7 @@ bool may_be_followed(CommandContext& c) {
     return false;  // as Redis does
   if (!c.may_block()) {
     c.fail("ERR " + c.command.full_name + " is not allowed here");
-  } else if (wanted_shards(c).empty() || c.server.source().copies()) {
+  } else if (wanted_shards(c).empty() || c.server.source().has_part_of_copy()) {
     c.fail("NOMASTERLINK this server has no data to send now: replicate the primary");
   } else {
     return true;

@@ -51,9 +51,10 @@ void follow(CommandContext& c, Followed whom) {
   if (before.partial() && whom.any()) {
     whom.master_id = before.master_id;
     whom.replaces_data = before.replaces_data;
+    whom.first_copy = before.first_copy;
   } else if (before.partial() && c.server.source().has_whole_copy()) {
     return c.fail("LOADING a whole copy of the followed server is being loaded: try again soon");
-  } else if (before.partial() && before.replaces_data && count_all_keys(c) > 0) {
+  } else if (before.partial() && before.replaces_data) {
     return c.fail(
         "ERR only a part of the new copy is here. The member that was primary has all of it, so "
         "SHARD HANDOVER to it; or FLUSHALL first, to go on without data");

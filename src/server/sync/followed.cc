@@ -32,6 +32,7 @@ Followed Followed::read(const Outcomes& outcomes) {
     followed.replaces_data = in.fixed<uint8_t>() != 0;
     followed.members = in.sized_bytes();
   }
+  if (in.ok() && in.left() > 0) followed.first_copy = in.varint();
   if (!in.ok()) {
     followed = {};
     followed.decision = decided.number;
@@ -65,6 +66,7 @@ std::string Followed::decide() {
   put_fixed(text, static_cast<uint8_t>(takes_over ? 1 : 0));
   put_fixed(text, static_cast<uint8_t>(replaces_data ? 1 : 0));
   put_bytes(text, members);
+  if (first_copy != 0) put_varint(text, first_copy);
   return remembered(kDecisions, ++decision, text);
 }
 

@@ -27,7 +27,10 @@ struct Followed {
   bool takes_over = false;
   bool replaces_data = false;  // The partial copy has taken the place of data that was here.
   std::string members;         // The source's group, as INFO's field group_members names it.
-  uint64_t decision = 0;       // its number
+  // While it is partial: IncomingCopy::name_of() the copy that made it so; 0: not known. Any other
+  // copy that a member still has is of an earlier time, or of another source.
+  uint64_t first_copy = 0;
+  uint64_t decision = 0;  // its number
 
   static constexpr std::string_view kPartial = "?";
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/crc32c.h"
 
 namespace holdfast {
 
@@ -62,6 +63,17 @@ void IncomingCopy::remove() {
   file_ = nullptr;
   size_ = synced_ = 0;
   std::string().swap(memory_);
+}
+
+uint64_t IncomingCopy::name_of(std::string_view bytes) {
+  const std::string_view line = bytes.substr(0, bytes.find('\r'));
+  return uint64_t{crc32c(line.data(), line.size())} + 1;
+}
+
+bool IncomingCopy::has_name(uint64_t name) {
+  constexpr size_t kLineBytes = 4096;
+  std::string begin;
+  return read(0, kLineBytes, &begin).ok() && name_of(begin) == name;
 }
 
 Status IncomingCopy::read(uint64_t offset, size_t most, std::string* out) {

@@ -31,6 +31,9 @@ class IncomingCopy {
   bool whole() const { return state_ == State::kWhole; }
   // Appends up to `most` bytes from `offset` on, and none at the end. REQUIRES: whole()
   Status read(uint64_t offset, size_t most, std::string* out);
+  // Tells copies apart by the line "+FULLRESYNC ID OFFSET" with which `bytes` begin. Never 0.
+  static uint64_t name_of(std::string_view bytes);
+  bool has_name(uint64_t name);  // REQUIRES: whole()
 
  private:
   enum class State : uint8_t { kAbsent, kUnfinished, kWhole };

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/log.h"
 #include "base/text/parse_number.h"
 #include "base/text/quoted.h"
@@ -90,6 +91,11 @@ bool RedisSource::connected() const {
   return client() != nullptr && stream_->state == State::kFollows;
 }
 
+bool RedisSource::has_part_of_copy() const {
+  Shard* shard = host_.shards.only();
+  return shard != nullptr && Followed::read(shard->keyspace().catalog().outcomes()).partial();
+}
+
 bool RedisSource::syncs() const {
   return copies() || (client() != nullptr && stream_->state != State::kGreets && !connected());
 }
@@ -114,6 +120,11 @@ void RedisSource::connect() {
   const Followed& at = stream_->at;
   stream_->state = State::kGreets;
   silent_s_ = waited_s_ = 0;
+  if (at.partial() && at.first_copy != 0 && incoming_.whole() &&
+      !incoming_.has_name(at.first_copy)) {
+    log_warning("removing a copy of a followed server that is left from an earlier load");
+    incoming_.remove();
+  }
   std::unique_ptr<Conn> conn;  // A load that was interrupted needs none.
   if (!at.partial() || !incoming_.whole()) {
     if (refuse_circle()) return;
@@ -353,7 +364,12 @@ std::string RedisSource::failures_text() const {
 
 std::vector<Problem> RedisSource::problems() const {
   std::vector<Problem> found;
-  if (!follows()) return found;
+  if (!follows()) {
+    if (has_part_of_copy()) {
+      found.push_back({"source", "the copy of this group's source is not complete yet"});
+    }
+    return found;
+  }
   const Followed& at = stream_->at;
   const std::string whom = Address::tcp(at.host, at.port).to_string();
   if (failures_.wait_s > 0) {
@@ -399,16 +415,26 @@ std::vector<std::string> RedisSource::notes() const {
 void RedisSource::copy_begins(Shard& shard) {
   stream_->state = State::kCopies;
   stream_->at.failed = 0;
-  if (!stream_->at.partial()) stream_->at.replaces_data = has_data(shard.keyspace());
+  if (!stream_->at.partial()) {
+    stream_->at.replaces_data = has_data(shard.keyspace());
+    stream_->at.first_copy = stream_->copy_name;
+  }
   stream_->at.master_id = Followed::kPartial;
   shard.emit(Effect::remember(stream_->at.decide()));
   log_info("copying a server that is followed", {{"host", stream_->at.host}});
+}
+
+void RedisSource::give_up_part(Shard& shard) {
+  HF_ASSERT(copies());
+  stream_->at.replaces_data = false;
+  shard.emit(Effect::remember(stream_->at.decide()));
 }
 
 void RedisSource::copy_ends(Shard& shard, std::string_view master_id, uint64_t offset) {
   stream_->at.offset = stream_->changed_offset = offset;
   stream_->at.db = 0;
   stream_->at.replaces_data = false;
+  stream_->at.first_copy = 0;
   log_info("copied a server that is followed",
            {{"keys", stream_->copied}, {"left_out", stream_->at.left_out}});
   continues(shard, master_id);

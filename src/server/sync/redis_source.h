@@ -60,6 +60,8 @@ class RedisSource {
   bool follows() const { return stream_ != nullptr; }
   // What is here is a part of a copy.
   bool copies() const { return follows() && stream_->at.partial(); }
+  // The log says so, also at a member of the group that is not its primary.
+  bool has_part_of_copy() const;
   // A copy is on its way, whether or not the old data is still here.
   bool syncs() const;
   // The whole of that copy is on this server's disk, and needs only to be loaded.
@@ -90,6 +92,9 @@ class RedisSource {
               std::span<const std::string_view> args);
   // A command cannot be carried out now: it comes again, with a new connection.
   void go_back();
+
+  // An operator's FLUSHALL has given up the part of a copy, and with it the data that it replaced.
+  void give_up_part(Shard& shard);
 
   // What the stream says of itself (REPLCONF), and its newest command, whose entry this goes into.
   void copy_begins(Shard& shard);

@@ -301,6 +301,7 @@ void SourceConn::begin_copy(std::string_view reply) {
   }
   // The counts start here, because take_key() may see keys before COPY-BEGINS has run.
   stream_->copied = stream_->at.left_out = 0;
+  stream_->copy_name = IncomingCopy::name_of(line);
   append_command(&made_, {"REPLCONF", "COPY-BEGINS"});
   append_command(&made_, {"FLUSHALL"});
   append_command(&made_, {"FUNCTION", "FLUSH"});
