@@ -206,6 +206,28 @@ def test_damage_does_not_pass_for_an_older_backup():
         holdfast("verify", directory, status=65)
 
 
+def test_prune_removes_parts_that_damage_has_left_without_a_moment():
+    with Server() as server, server.client() as c:
+        directory = server.directory / "backup"
+        backup = ["backup", directory, "--port", server.port]
+        fill(c)
+        for _ in range(4):
+            holdfast(*backup)
+        no_copy, no_points, whole, newest = sorted(directory.glob("shard-0/*"))
+        next(no_copy.glob("*.rdb")).unlink()
+        for part in no_points, newest:
+            (part / "points").write_text("damage\n")
+        check("removed" not in holdfast(*backup, "--prune", "1h"), "pruned too early")
+        for later in directory.glob("shard-0/*"):
+            if later > newest:
+                shutil.rmtree(later)
+        made = now_ms(c)
+        wait_for("a second", lambda: now_ms(c) > made + 1100)
+        holdfast(*backup, "--prune", "1s")
+        check_equal([part.exists() for part in (no_copy, no_points, whole, newest)],
+                    [False, False, True, True])
+
+
 def test_a_group_is_found_through_its_gateway():
     with Group() as group, Server() as target, target.client() as theirs:
         group.ask(group.primary(), "SET", "k", 1)

@@ -446,12 +446,18 @@ void Backup::tell_progress() {
 void Backup::prune() {
   pruned_ns_ = clock_.mono_ns();
   const Result<FoundBackup> found = destination_.find();
-  if (!found.ok()) return;
+  if (!found.ok()) {
+    if (found.status().code() != Code::kInvalid) {
+      std::fprintf(stderr, "nothing is pruned: %s\n", found.status().message().c_str());
+    }
+    return;
+  }
   const int64_t oldest_ms =
       std::min(clock_.wall_ms() - command_.keep_s * 1000, newest_moment(found.value()));
   prune_shared(disk_, destination_.directory(), oldest_ms);
   const std::vector<BackupPart>& parts = found.value().parts;
   const std::vector<ShardId>& shards = listed_.back().shards;
+  std::vector<BackupPart> outdated = outdated_ruins(found.value(), oldest_ms);
   for (size_t i = 0; i < parts.size(); ++i) {
     const BackupPart& part = parts[i];
     const bool replaced = i + 1 < parts.size() && parts[i + 1].shard == part.shard &&
@@ -459,7 +465,9 @@ void Backup::prune() {
                           !destination_.has_gaps(parts[i + 1].directory);
     const bool gone =
         std::ranges::count(shards, part.shard) == 0 && part.points.back().clock_ms < oldest_ms;
-    if (!replaced && !gone) continue;
+    if (replaced || gone) outdated.push_back(part);
+  }
+  for (const BackupPart& part : outdated) {
     destination_.remove(part);
     say("removed {}", part.directory);
   }

@@ -184,6 +184,7 @@ Status read_part(Disk& disk, ShardId shard, const std::string& directory, FoundB
   }
   if (!missing.empty()) {
     found->flaws.push_back({shard, missing + " is missing"});
+    found->ruins.push_back(std::move(part));
     return {};
   }
   const Result<std::unique_ptr<File>> log = disk.open(part.log(), {.read_only = true});
@@ -194,7 +195,10 @@ Status read_part(Disk& disk, ShardId shard, const std::string& directory, FoundB
     if (earlier.shard == shard && !part.points.empty()) earlier.is_at_end = false;
   }
   if (!flaw.value().what.empty()) found->flaws.push_back(flaw.value());
-  if (part.points.empty()) return {};
+  if (part.points.empty()) {
+    found->ruins.push_back(std::move(part));
+    return {};
+  }
   constexpr uint64_t kMaxSlotNotesBytes = 11 * kSlotCount;  // 20 for every other slot
   std::string head(std::min(part.points.front().bytes, kMaxSlotNotesBytes), '\0');
   if (const Status read = log.value()->read_at(0, head); !read.ok()) return read;
@@ -390,6 +394,24 @@ void remove_part(Disk& disk, const BackupPart& part) {
     (void)disk.remove(file);
   }
   (void)disk.remove(part.directory);
+}
+
+// A ruin has no times of its own, but the names of a shard's parts are in the order of time.
+std::vector<BackupPart> outdated_ruins(const FoundBackup& backup, int64_t oldest_ms) {
+  auto since = backup.shards.begin();
+  for (auto line = since; line != backup.shards.end(); ++line) {
+    if (line->since_ms <= oldest_ms) since = line;
+  }
+  const std::set<ShardId> needed = all_shards({since, backup.shards.end()});
+  std::vector<BackupPart> outdated;
+  for (const BackupPart& ruin : backup.ruins) {
+    const bool replaced = std::ranges::any_of(backup.parts, [&](const BackupPart& part) {
+      return part.shard == ruin.shard && part.directory > ruin.directory &&
+             part.points.front().clock_ms <= oldest_ms;
+    });
+    if (replaced || !needed.contains(ruin.shard)) outdated.push_back(ruin);
+  }
+  return outdated;
 }
 
 int64_t newest_moment(const FoundBackup& backup) {

@@ -94,6 +94,7 @@ struct FoundBackup {
   std::vector<BackupPart> parts;     // that are whole, by shard, the oldest first
   std::vector<BackupShards> shards;  // the oldest first
   std::vector<BackupFlaw> flaws = {};
+  std::vector<BackupPart> ruins = {};  // Damage has left these parts without any moment.
 };
 
 std::string points_text(std::span<const BackupPoint> points);
@@ -121,6 +122,8 @@ std::string shard_directory(const std::string& directory, ShardId shard);
 void remove_part(Disk& disk, const BackupPart& part);
 // Removes parts that were never whole. REQUIRES: nobody writes them.
 void remove_unfinished(Disk& disk, const std::string& directory);
+// The ruins that cannot have had a moment which is needed from `oldest_ms` on.
+std::vector<BackupPart> outdated_ruins(const FoundBackup& backup, int64_t oldest_ms);
 // The newest moment that all shards have; 0: none.
 int64_t newest_moment(const FoundBackup& backup);
 // Of each shard the newest part that has that moment. kNotFound: some shard has none, or the parts
