@@ -228,6 +228,27 @@ def test_prune_removes_parts_that_damage_has_left_without_a_moment():
                     [False, False, True, True])
 
 
+def test_each_moment_has_the_feeds_that_there_were():
+    def feeds(client):
+        return [(feed[1], *feed[6:]) for feed in client("FEED", "LIST")]
+
+    with Server() as server, server.client() as c:
+        directory = server.directory / "backup"
+        c("SWAPDB", 0, 3)
+        c("FEED", "CREATE", "first", "MATCH", "a*")
+        moments = []
+        with followed(directory, server.port):
+            for change in (("FEED", "CREATE", "second", "MATCH", b'\xff"\n' * 100, "MAXLEN", 50),
+                           ("FEED", "DROP", "first"), ("FEED", "DROP", "second")):
+                c(*change)
+                moments.append((now_ms(c) + 1, feeds(c)))
+                wait_for("its backup", lambda: newest_ms(directory) > moments[-1][0])
+        for moment, expected in moments:
+            with Server() as target, target.client() as theirs:
+                holdfast("restore", directory, "--port", target.port, "--to", moment)
+                check_equal(feeds(theirs), expected)
+
+
 def test_a_group_is_found_through_its_gateway():
     with Group() as group, Server() as target, target.client() as theirs:
         group.ask(group.primary(), "SET", "k", 1)

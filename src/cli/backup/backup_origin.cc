@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <deque>
 #include <set>
 #include <string_view>
 
@@ -11,7 +12,10 @@
 #include "base/text/parse_number.h"
 #include "base/text/plain_text.h"
 #include "base/text/quoted.h"
+#include "cli/backup/file_visitors.h"
 #include "options/option_lists.h"
+#include "resp/protocol/parser.h"
+#include "store/feed.h"
 
 namespace holdfast {
 namespace {
@@ -24,6 +28,12 @@ Result<std::string> read_if_there(Disk& disk, const std::string& path) {
 
 std::string in_quotes(const RespValue& name) { return quoted(name.text, SIZE_MAX); }
 
+std::string feed_line(const Feed& feed) {
+  return fmt::format(
+      "feed {} {} {} {} {}", int{feed.db}, quoted(std::string_view(feed.name), SIZE_MAX),
+      quoted(std::string_view(feed.pattern), SIZE_MAX), feed.max_length, feed.value_bytes);
+}
+
 bool is_forbidden(const RespValue& answer) { return answer.text.starts_with("NOPERM"); }
 
 // What one primary tells. An older version may know nothing of it.
@@ -34,9 +44,12 @@ Status ask_besides(RespClient& client, std::set<std::string>* lines, bool* told)
   if (!volumes.ok()) return volumes.status();
   for (const auto& answer : {feeds, logs, volumes}) *told &= !is_forbidden(answer.value());
   for (const RespValue& feed : feeds.value().elements) {
-    lines->insert(fmt::format("feed {} {} {} {} {}", feed.field("db").number,
-                              in_quotes(feed.field("name")), in_quotes(feed.field("match")),
-                              feed.field("maxlen").number, feed.field("values").number));
+    lines->insert(feed_line({.name = feed.field("name").text,
+                             .stream = {},
+                             .db = static_cast<DbId>(feed.field("db").number),
+                             .pattern = feed.field("match").text,
+                             .max_length = static_cast<uint64_t>(feed.field("maxlen").number),
+                             .value_bytes = static_cast<uint64_t>(feed.field("values").number)}));
   }
   for (const RespValue& log : logs.value().elements) lines->insert("wal " + in_quotes(log));
   for (const RespValue& volume : volumes.value().elements) {
@@ -50,7 +63,11 @@ std::string sum_line(std::string_view before) {
 }
 
 // The lines of the newest time that is not later; else those of the first.
-std::vector<std::string> newest_lines(std::string_view text, int64_t moment_ms) {
+struct BesidesLines {
+  std::vector<std::string> lines;
+  int64_t since_ms = -1;
+};
+BesidesLines newest_lines(std::string_view text, int64_t moment_ms) {
   std::vector<std::string> found;
   int64_t of_ms = -1;
   for (const std::string_view line : lines_of(text)) {
@@ -61,7 +78,7 @@ std::vector<std::string> newest_lines(std::string_view text, int64_t moment_ms) 
     if (std::exchange(of_ms, since_ms) != since_ms) found.clear();
     if (end < line.size()) found.emplace_back(line.substr(end + 1));
   }
-  return found;
+  return {std::move(found), of_ms};
 }
 
 Status note_server(Disk& disk, const std::string& directory, const BackupOrigin& origin) {
@@ -79,7 +96,7 @@ Status note_besides(Disk& disk, const std::string& directory, const BackupOrigin
   const Result<std::string> text = read_if_there(disk, path);
   if (!text.ok()) return text.status();
   const bool noted = !text.value().empty();
-  if (noted && newest_lines(text.value(), INT64_MAX) == origin.besides) return {};
+  if (noted && newest_lines(text.value(), INT64_MAX).lines == origin.besides) return {};
   std::string lines = text.value();
   if (origin.besides.empty()) lines += std::to_string(now_ms) + "\n";
   for (const std::string& each : origin.besides) lines += fmt::format("{} {}\n", now_ms, each);
@@ -152,9 +169,47 @@ Status verify_besides(Disk& disk, const std::string& directory) {
   return matches ? Status() : Status::corrupt(path + " is damaged");
 }
 
-std::vector<std::string> besides_at(Disk& disk, const std::string& directory, int64_t moment_ms) {
+Status add_logged_feeds(Disk& disk, const BackupPart& part, Seq last, int64_t last_ms,
+                        LoggedFeeds* feeds) {
+  constexpr std::string_view kName = "#FEEDS:";
+  const Result<std::unique_ptr<File>> log = disk.open(part.log(), {.read_only = true});
+  if (!log.ok()) return log.status();
+  Feeds newest;
+  std::string bytes;  // of notes that have not ended yet
+  int64_t clock_ms = part.points.front().clock_ms;
+  bool is_readable = true;
+  const Status visited =
+      visit_log(*log.value(), part.points.back().bytes, [&](const LogItem& item) {
+        if (item.note.starts_with("#AT:")) {
+          const LogPlace place = place_in(item.note).value_or(LogPlace());
+          clock_ms = std::max(clock_ms, place.clock_ms);
+          return place.position.seq <= last && place.clock_ms <= last_ms;
+        }
+        if (item.note == kName) {
+          is_readable = decode_feeds(std::exchange(bytes, {}), &newest);
+          feeds->since_ms = std::max(feeds->since_ms, clock_ms);
+        } else if (item.note.starts_with(kName)) {
+          std::vector<std::string_view> words;
+          std::deque<std::string> storage;
+          is_readable =
+              split_inline(item.note.substr(kName.size()), &words, &storage) && words.size() == 1;
+          if (is_readable) bytes += words[0];
+        }
+        return is_readable;
+      });
+  if (!is_readable) return Status::corrupt(part.log() + " names feeds that cannot be read");
+  for (const Feed& feed : newest) feeds->lines.insert(feed_line(feed));
+  return visited;
+}
+
+std::vector<std::string> besides_at(Disk& disk, const std::string& directory, int64_t moment_ms,
+                                    const LoggedFeeds& logged) {
   const Result<std::string> text = read_if_there(disk, directory + std::string(kBesidesFile));
-  return text.ok() ? newest_lines(text.value(), moment_ms) : std::vector<std::string>();
+  auto [lines, since_ms] = text.ok() ? newest_lines(text.value(), moment_ms) : BesidesLines();
+  if (logged.since_ms == 0 || (logged.since_ms < since_ms && since_ms <= moment_ms)) return lines;
+  std::erase_if(lines, [](const std::string& line) { return line.starts_with("feed "); });
+  lines.insert(lines.begin(), logged.lines.begin(), logged.lines.end());
+  return lines;
 }
 
 }  // namespace holdfast

@@ -10,11 +10,13 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "base/io/disk.h"
 #include "base/status.h"
+#include "cli/backup/backup_files.h"
 #include "cli/shard_finder.h"
 #include "resp/protocol/resp_client.h"
 
@@ -39,7 +41,18 @@ Status note_origin(Disk& disk, const std::string& directory, const BackupOrigin&
                    int64_t now_ms);
 // kCorrupt: the file of what there is besides keys is damaged.
 Status verify_besides(Disk& disk, const std::string& directory);
-// What there was besides keys at that moment, one line each.
-std::vector<std::string> besides_at(Disk& disk, const std::string& directory, int64_t moment_ms);
+
+// The feeds that the logs of a backup's parts name at some moment.
+struct LoggedFeeds {
+  std::set<std::string> lines;
+  int64_t since_ms = 0;  // of the newest note; 0: there is none, as from an older server
+};
+// Adds those of one part, up to that entry and that time.
+Status add_logged_feeds(Disk& disk, const BackupPart& part, Seq last, int64_t last_ms,
+                        LoggedFeeds* feeds);
+// What there was besides keys at that moment, one line each. The file hears of a change only some
+// seconds later, so the logs' feeds count unless the file is newer.
+std::vector<std::string> besides_at(Disk& disk, const std::string& directory, int64_t moment_ms,
+                                    const LoggedFeeds& logged = {});
 
 }  // namespace holdfast

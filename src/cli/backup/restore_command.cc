@@ -340,7 +340,13 @@ Result<ExitCode> Restore::finish(RestoreTarget& target, ExitCode worst) {
     say("{}: check the feeds with FEED LIST", intact.message());
     worst = std::max(worst, ExitCode::kUnhealthy);
   }
-  for (const std::string& line : besides_at(disk_, source_.directory(), moment_ms)) {
+  LoggedFeeds feeds;
+  for (const BackupPart& part : parts_) {
+    const ImportCommand cut = import_of(part, {});
+    const Status read = add_logged_feeds(disk_, part, cut.to_entry, cut.to_ms, &feeds);
+    if (!read.ok()) return read;
+  }
+  for (const std::string& line : besides_at(disk_, source_.directory(), moment_ms, feeds)) {
     const Status made = target.make(line);
     if (made.ok()) continue;
     say("left out: {}: {}", line, made.message());

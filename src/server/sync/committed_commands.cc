@@ -44,6 +44,16 @@ void note_slots(const Keyspace& keyspace, std::string* out) {
   }
 }
 
+// Redis reads 1,024 bytes of a note, and an escape has 4.
+void note_bytes(std::string_view name, std::string_view bytes, std::string* out) {
+  constexpr size_t kBytesInLine = 240;
+  for (size_t at = 0; at < bytes.size(); at += kBytesInLine) {
+    out->append(name);
+    append_quoted(bytes.substr(at, kBytesInLine), out);
+    out->append("\r\n");
+  }
+}
+
 constexpr std::string_view kLoadNote = "#LOAD\r\n";
 
 // Whether the effect says that this server is loading a full copy of the one that it follows.
@@ -77,8 +87,10 @@ void CommittedCommands::set_copy(std::shared_ptr<const RdbExport> copy) {
   if (wanted_.notes && Followed::read(shard_.keyspace().catalog().outcomes()).partial()) {
     notes_ += kLoadNote;
   }
-  note_holdings(shard_.keyspace().catalog().holdings());
-  for (const auto& [attempt, record] : shard_.keyspace().catalog().transactions()) {
+  const Catalog& catalog = shard_.keyspace().catalog();
+  note_holdings(catalog.holdings());
+  if (!catalog.feeds().empty() || catalog.feeds_at() != 0) note_feeds(catalog.feeds());
+  for (const auto& [attempt, record] : catalog.transactions()) {
     note_transaction(attempt, record);
   }
 }
@@ -135,7 +147,12 @@ int CommittedCommands::put(const Effect& effect, Seq seq, int* db) {
     case EffectType::kRemember:
       if (wanted_.notes && tells_of_load(effect)) notes_ += kLoadNote;
       return 0;
-    case EffectType::kFeeds:
+    case EffectType::kFeeds: {
+      Feeds feeds;
+      HF_ASSERT(decode_feeds(effect.value, &feeds));
+      if (seq > copied_at_) note_feeds(std::move(feeds));
+      return 0;
+    }
     case EffectType::kShare:
       return 0;
     case EffectType::kHold: {
@@ -179,7 +196,6 @@ int CommittedCommands::put(const Effect& effect, Seq seq, int* db) {
 
 // A pledge comes with its commands, because a backup may end before the settlement.
 void CommittedCommands::note_transaction(std::string_view attempt, std::string_view record) {
-  constexpr size_t kBytesInLine = 240;  // Redis reads 1,024 bytes of a note, and an escape has 4.
   // Outside of a cluster, such a record is left over from a rescue, and means nothing.
   if (!wanted_.notes || shard_.id() == 0) return;
   if (AttemptId::parse(attempt).value_or(AttemptId()).home == shard_.id()) {
@@ -203,11 +219,15 @@ void CommittedCommands::note_transaction(std::string_view attempt, std::string_v
     translator.append(effect, &commands);
   });
   notes_.append("#PLEDGE:").append(attempt).append("\r\n");
-  for (size_t at = 0; at < commands.size(); at += kBytesInLine) {
-    notes_.append("#DO:");
-    append_quoted(std::string_view(commands).substr(at, kBytesInLine), &notes_);
-    notes_.append("\r\n");
-  }
+  note_bytes("#DO:", commands, &notes_);
+}
+
+// An empty line ends them.
+void CommittedCommands::note_feeds(Feeds feeds) {
+  if (!wanted_.notes) return;
+  for (Feed& feed : feeds) feed.db = static_cast<DbId>(logical(feed.db));
+  note_bytes("#FEEDS:", encode_feeds(feeds), &notes_);
+  notes_.append("#FEEDS:\r\n");
 }
 
 // Each range has a line of its own, and an empty line ends them.

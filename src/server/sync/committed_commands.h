@@ -5,7 +5,8 @@
 //   #AT:EPOCH:SEQ:CRC:CLOCK     what follows is of this entry
 //   #UPTO:EPOCH:SEQ:CRC:CLOCK   all up to this entry has come, which is what there was at that time
 //   #WHOLE                      so it is from here on: a copy's keys are of several moments
-// Further notes tell of moves, and of transactions over several shards (docs/internals/ONDISK.md).
+// Further notes tell of moves, of feeds, and of transactions over several shards
+// (docs/internals/ONDISK.md).
 //
 // Threads: the reactor's.
 #pragma once
@@ -18,6 +19,7 @@
 #include "replica/log_reader.h"
 #include "server/sync/effect_commands.h"
 #include "server/sync/rdb_export.h"
+#include "store/feed.h"
 
 namespace holdfast {
 
@@ -59,6 +61,7 @@ class CommittedCommands {
   int put(const Effect& effect, Seq seq, int* db);
   void note_transaction(std::string_view attempt, std::string_view record);
   void note_holdings(const Holdings& holdings);
+  void note_feeds(Feeds feeds);
   int empty_slots(const Effect& effect, Seq seq, int* db);
   int map_databases(std::string_view map);
   bool warn_of_expiry(std::string* out);
