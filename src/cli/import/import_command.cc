@@ -19,6 +19,7 @@
 #include "cli/backup/moment.h"
 #include "cli/import/bulk_sender.h"
 #include "cli/import/import_command.h"
+#include "cli/import/import_report.h"
 #include "cli/server_url.h"
 #include "cli/tool_output.h"
 #include "resp/protocol/parser.h"
@@ -32,7 +33,6 @@ namespace {
 
 constexpr size_t kReadBytes = 1 << 20;
 constexpr size_t kMostCommandBytes = 512 << 20;  // what servers take by default
-constexpr std::string_view kAlreadyThere = "already on the server (--replace overwrites)";
 
 Status refusal_of(std::string_view key, const RespValue& answer) {
   return Status::unavailable("the server refused " + quoted(key, kQuotedBytes) + ": " +
@@ -53,20 +53,15 @@ class Import {
         }) {}
 
   Status run();
-  void print() const;
-  bool took_something() const { return keys_ + libraries_ + commands_ > 0; }
-  bool left_something_out() const { return !left_out_.empty() || evicted_ > 0; }
+  const ImportReport& report() const { return report_; }
   // Says which key the server has only a part of; empty if there is none.
   std::string incomplete() const;
   const std::string& path() const { return path_; }
+  double seconds() const {
+    return static_cast<double>(clock_.mono_ns() - begun_ns_) / kNsPerSecond;
+  }
 
  private:
-  // Keys that stay behind for one reason.
-  struct LeftOut {
-    uint64_t count = 0;
-    std::vector<std::string> some;
-  };
-
   Status open(const std::string& path, bool last);
   bool read_more();
   Status take_file(bool last);
@@ -87,11 +82,7 @@ class Import {
   Result<RespValue> run_on_key(const std::vector<RdbPiece::Command>& commands);
   uint64_t target_db() const { return command_.db >= 0 ? 0 : file_.key().db; }
   Status answered(std::string_view key, const RespValue& answer);
-  void leave_out(std::string_view why, std::string_view key);
   void tell_progress();
-  double seconds() const {
-    return static_cast<double>(clock_.mono_ns() - begun_ns_) / kNsPerSecond;
-  }
 
   const ImportCommand command_;
   std::string path_;  // that is being read
@@ -110,17 +101,11 @@ class Import {
   RdbKeyCommand key_;
   std::optional<bool> takes_pieces_;
   std::optional<LastWords> in_pieces_;  // while the server has only a part of the current key
-  uint64_t inexact_ = 0;                // streams whose groups went by XCLAIM
   bool in_order_ = false;
-  uint64_t keys_ = 0, libraries_ = 0, expired_ = 0, commands_ = 0;
-  uint64_t indexes_ = 0, evicted_ = 0;
   std::vector<std::string> library_codes_;                          // of the current file
   std::map<std::string, std::vector<std::string>> index_commands_;  // likewise, by name
-  std::vector<std::string> kept_indexes_;
   std::set<std::string> seen_;  // Each primary of a cluster saves the same libraries and indexes.
-  bool foreign_indexes_ = false;
-  size_t cut_off_ = 0;  // bytes at the end that are no whole command
-  std::map<std::string, LeftOut, std::less<>> left_out_;
+  ImportReport report_;
 };
 
 Status Import::open(const std::string& path, bool last) {
@@ -188,7 +173,7 @@ Status Import::run() {
     if (const Status taken = take_commands(false); !taken.ok()) return taken;
   }
   const Result<uint64_t> evicted = sender_.count_evicted();
-  if (evicted.ok()) evicted_ = evicted.value();
+  if (evicted.ok()) report_.evicted = evicted.value();
   return evicted.status();
 }
 
@@ -215,7 +200,7 @@ Status Import::take_keys(bool last) {
     const Result<RdbFile::Found> found = file_.next(&input);
     taken_ = buffer_.size() - input.size();
     if (!found.ok()) return found.status();
-    foreign_indexes_ = foreign_indexes_ || file_.has_foreign_indexes();
+    report_.foreign_indexes = report_.foreign_indexes || file_.has_foreign_indexes();
     if (found.value() == RdbFile::Found::kEnd) return put_definitions();
     if (found.value() == RdbFile::Found::kNothing) {
       if (!read_more()) return Status::corrupt("the file ends too early: a part of it is missing");
@@ -252,7 +237,7 @@ Status Import::take_commands(bool last) {
       continue;
     }
     if (!input.empty() && !input.starts_with('*') && !input.starts_with('#')) {
-      return Status::corrupt("after its first " + std::to_string(commands_) +
+      return Status::corrupt("after its first " + std::to_string(report_.commands) +
                              " commands, the file has something that is not a command");
     }
     size_t end = 0;
@@ -262,12 +247,13 @@ Status Import::take_commands(bool last) {
     if (outcome == RequestParser::Outcome::kIncomplete) {
       parser.reset();
       if (read_more()) continue;
-      cut_off_ = buffer_.size();
-      return last || cut_off_ == 0 ? Status()
-                                   : Status::corrupt("the file ends in the middle of a command");
+      report_.cut_off = buffer_.size();
+      return last || report_.cut_off == 0
+                 ? Status()
+                 : Status::corrupt("the file ends in the middle of a command");
     }
     taken_ += end;
-    if (++commands_ % 1024 == 0) tell_progress();
+    if (++report_.commands % 1024 == 0) tell_progress();
     if (command_.check) continue;
     const std::string_view key = words[words.size() > 1 ? 1 : 0];
     if (const Status sent = sender_.add_as_it_is(input.substr(0, end), key); !sent.ok())
@@ -307,8 +293,8 @@ Status Import::take(RdbFile::Found found) {
 
 // Libraries and indexes go before the commands of an append-only log, which may change them.
 Status Import::put_definitions() {
-  libraries_ += library_codes_.size();
-  indexes_ += index_commands_.size();
+  report_.libraries += library_codes_.size();
+  report_.indexes += index_commands_.size();
   Status status;
   for (const std::string& code : std::exchange(library_codes_, {})) {
     if (status.ok() && !command_.check) status = put_library(code);
@@ -325,23 +311,24 @@ Status Import::put_library(const std::string& code) {
   words.push_back(code);
   const Result<RespValue> answer = sender_.run_everywhere(words);
   if (!answer.ok() || !answer.value().error()) return answer.status();
-  --libraries_;
+  --report_.libraries;
   std::string name, error;
   std::string_view body;
   if (!read_library_header(code, &name, &body, &error)) name = words[0];
   const std::string& text = answer.value().text;
   if (!text.starts_with("ERR ")) return refusal_of(name, answer.value());
   if (!text.ends_with("already exists")) {
-    leave_out("refused with " + text, name);
+    report_.leave_out("refused with " + text, name);
   } else if (text.starts_with("ERR Library ")) {
     const Result<RespValue> there = sender_.run_everywhere({"FUNCTION", "LIST", "WITHCODE"});
     if (!there.ok()) return there.status();
     const auto is_same = [&](const auto& one) { return one.field("library_code").text == code; };
-    if (std::ranges::none_of(there.value().elements, is_same)) leave_out(kAlreadyThere, name);
+    if (std::ranges::none_of(there.value().elements, is_same))
+      report_.leave_out(kAlreadyThere, name);
   } else {
-    leave_out("a library that clashes with one on the server (" + text +
-                  "; FUNCTION DELETE removes the other)",
-              name);
+    report_.leave_out("a library that clashes with one on the server (" + text +
+                          "; FUNCTION DELETE removes the other)",
+                      name);
   }
   return {};
 }
@@ -360,17 +347,18 @@ Status Import::put_index(const std::vector<std::string>& create) {
     steps.push_back({"FT._DROPINDEXIFX", name});
     steps.push_back(create);
   } else if (exists) {
-    kept_indexes_.push_back(quoted(name, kQuotedBytes));
+    report_.kept_indexes.push_back(quoted(name, kQuotedBytes));
   }
   for (const std::vector<std::string>& words : steps) {
     const Result<RespValue> answer = sender_.run_everywhere(words);
     if (!answer.ok()) return answer.status();
     if (!answer.value().error()) continue;
     const std::string& text = answer.value().text;
-    leave_out(text.starts_with("ERR unknown command") ? "an index, which this server cannot have"
-                                                      : "an index, refused with " + text,
-              name);
-    --indexes_;
+    report_.leave_out(text.starts_with("ERR unknown command")
+                          ? "an index, which this server cannot have"
+                          : "an index, refused with " + text,
+                      name);
+    --report_.indexes;
     break;
   }
   return {};
@@ -383,15 +371,15 @@ Status Import::take_key(bool large) {
   if (command_.passed_over.contains({key.db, key.name})) return {};
   const std::string& payload = file_.value().payload;
   if (payload.empty() && !large) {
-    leave_out(file_.value().foreign, key.name);
+    report_.leave_out(file_.value().foreign, key.name);
   } else if (!in_order_ && key.expire_at_ms != 0 && key.expire_at_ms <= clock_.wall_ms()) {
-    ++expired_;
+    ++report_.expired;
   } else if (payload.size() > kMostCommandBytes) {
-    leave_out("too large to send in one command", key.name);
+    report_.leave_out("too large to send in one command", key.name);
   } else if (large && !command_.check) {
     return begin_large_key();
   } else {
-    if (++keys_ % 1024 == 0) tell_progress();
+    if (++report_.keys % 1024 == 0) tell_progress();
     if (!command_.check) return put_key();
   }
   return {};
@@ -455,9 +443,9 @@ Status Import::begin_large_key() {
   const Result<RespValue> there = run_on_key({{command_.replace ? "UNLINK" : "EXISTS", key}});
   if (!there.ok()) return there.status();
   if (there.value().error()) {
-    leave_out("refused with " + there.value().text, key);
+    report_.leave_out("refused with " + there.value().text, key);
   } else if (there.value().number != 0 && !command_.replace) {
-    leave_out(kAlreadyThere, key);
+    report_.leave_out(kAlreadyThere, key);
   } else {
     file_.want(*takes_pieces_ ? RdbPiece::Wanted::kExact : RdbPiece::Wanted::kStandard);
     in_pieces_.emplace("\n" + incomplete_key(key) + "\n");
@@ -477,8 +465,8 @@ Status Import::put_piece(bool last) {
   tell_progress();
   if (!last) return {};
   in_pieces_.reset();
-  ++keys_;
-  if (piece.inexact) ++inexact_;
+  ++report_.keys;
+  if (piece.inexact) ++report_.inexact;
   return {};
 }
 
@@ -489,7 +477,7 @@ Status Import::give_up_large_key(const std::string& why) {
   if (deleted.value().error()) return refusal_of(key, deleted.value());
   in_pieces_.reset();
   file_.want(RdbPiece::Wanted::kNothing);
-  leave_out(why, key);
+  report_.leave_out(why, key);
   return {};
 }
 
@@ -497,7 +485,7 @@ std::string Import::incomplete() const {
   return in_pieces_ ? incomplete_key(file_.key().name) : std::string();
 }
 
-// --- answers and reports ---
+// --- answers and progress ---
 
 Status Import::answered(std::string_view key, const RespValue& answer) {
   const std::string& text = answer.text;
@@ -509,14 +497,14 @@ Status Import::answered(std::string_view key, const RespValue& answer) {
     }
     if (!answer.error()) return {};
     if (!final) return refusal_of(key, answer);
-    leave_out("refused with " + text, key);
+    report_.leave_out("refused with " + text, key);
     return {};
   }
   const bool not_set = answer.type == '$' && answer.number < 0;
   if (not_set || text.starts_with("BUSYKEY")) {
-    leave_out(kAlreadyThere, key);
+    report_.leave_out(kAlreadyThere, key);
   } else if (text.starts_with("ERR Bad data format")) {
-    leave_out(
+    report_.leave_out(
         "damaged, or in a form that this server does not read (for Valkey, see export "
         "--for-valkey)",
         key);
@@ -525,58 +513,19 @@ Status Import::answered(std::string_view key, const RespValue& answer) {
   } else {
     return {};
   }
-  --keys_;
+  --report_.keys;
   return {};
-}
-
-void Import::leave_out(std::string_view why, std::string_view key) {
-  constexpr size_t kSome = 10;
-  LeftOut& left_out = left_out_[std::string(why)];
-  ++left_out.count;
-  if (left_out.some.size() < kSome) left_out.some.push_back(quoted(key, kQuotedBytes));
 }
 
 void Import::tell_progress() {
   if (!progress_.due()) return;
   std::string line =
-      fmt::format("{} keys, {:.0f}/s", keys_, static_cast<double>(keys_) / seconds());
+      fmt::format("{} keys, {:.0f}/s", report_.keys, static_cast<double>(report_.keys) / seconds());
   if (size_ != 0 && read_ != 0) {
     const double part = static_cast<double>(read_) / static_cast<double>(size_);
     line += fmt::format(", {:.0f} %, {:.0f} s left ", 100 * part, seconds() * (1 - part) / part);
   }
   ProgressLine::show(line);
-}
-
-void Import::print() const {
-  if (command_.check) say("{} keys can be imported", keys_);
-  if (!command_.check) say("imported {} keys in {:.1f} s", keys_, seconds());
-  if (libraries_ > 0) say("function libraries: {}", libraries_);
-  if (indexes_ > 0) say("search indexes: {}", indexes_);
-  if (!kept_indexes_.empty()) {
-    say("indexes that keep their definitions, {}: {}", kAlreadyThere,
-        fmt::join(kept_indexes_, " "));
-  }
-  if (foreign_indexes_) {
-    say("the search indexes of Redis are not imported: create them again with FT.CREATE");
-  }
-  if (commands_ > 0)
-    say("{} {} commands of the append-only log", command_.check ? "read" : "replayed", commands_);
-  if (cut_off_ > 0) say("left out {} bytes at the end: they are an incomplete command", cut_off_);
-  if (expired_ > 0) say("skipped {} keys that had expired", expired_);
-  if (evicted_ > 0) {
-    say("the server evicted {} keys meanwhile: raise memory.limit, and run this command again with "
-        "--replace",
-        evicted_);
-  }
-  if (inexact_ > 0) {
-    say("{} large streams lack the idle times of their consumers, and any pending entries that "
-        "were deleted: this server cannot take those in pieces",
-        inexact_);
-  }
-  for (const auto& [why, keys] : left_out_) {
-    say("{} left out, {}: {}{}", keys.count, why, fmt::join(keys.some, " "),
-        keys.count > keys.some.size() ? " ..." : "");
-  }
 }
 
 }  // namespace
@@ -592,9 +541,11 @@ ExitCode run_import(const ImportCommand& given) {
   Import import(command);
   const Status done = import.run();
   ProgressLine::clear();
-  const bool has_result = done.ok() || import.took_something();
-  if ((has_result && !command.quiet) || import.left_something_out()) import.print();
-  if (done.ok()) return import.left_something_out() ? ExitCode::kUnhealthy : ExitCode::kOk;
+  const ImportReport& report = import.report();
+  const bool has_result = done.ok() || report.took_something();
+  if ((has_result && !command.quiet) || report.left_something_out())
+    report.print(command.check, import.seconds());
+  if (done.ok()) return report.left_something_out() ? ExitCode::kUnhealthy : ExitCode::kOk;
   const bool of_file = done.code() == Code::kCorrupt || done.code() == Code::kInvalid;
   const std::string incomplete = import.incomplete();
   return fail(
