@@ -202,6 +202,22 @@ void Gateway::adopt(const SharedState& state, bool catching_up) {
   for (GatewaySession& session : sessions()) session.users_changed();
 }
 
+void Gateway::learn_password(std::string_view user, std::string_view password) {
+  const std::string& own = options_.gateway_user;
+  if (user != (own.empty() ? "default" : own) || !front_.access().shared().key.empty() ||
+      options_.mode != Mode::kGateway || password == context().learned_password) {
+    return;
+  }
+  context().learned_password = password;
+  // A connection that was made without a login knows no features, and would get NOAUTH for ever.
+  const std::vector<Backend*> backends(context().backends.begin(), context().backends.end());
+  for (Backend* backend : backends) {
+    if (backend->connected() && !backend->has_features() && backend->unanswered() == 0) {
+      backend->close("it has no login");
+    }
+  }
+}
+
 void Gateway::look_for_others() {
   const GatewayNode* hub = nodes_.are_holdfast() ? topology().hub() : nullptr;
   others_.look(hub == nullptr ? std::string() : hub->address);

@@ -122,6 +122,9 @@ class Gateway {
   bool has_own_password = false;        // CONFIG SET has changed resp.password.
   int highest_database = 0;             // that a node has let the gateway's own user select
 
+  // Without cluster.secret, a gateway is not told the shared key, and its own login ends when that
+  // user's password is changed. So it goes on with a password that a client has shown to be valid.
+  void learn_password(std::string_view user, std::string_view password);
   void retry_later(GatewaySession& session);
   // When a map, the users or a subscription has come, and within 100 ms in any case.
   void release_later(const GatewaySession& session) { held_.push_back(session.id()); }

@@ -12,6 +12,7 @@ import time
 
 from fixtures.cluster import Cluster
 from fixtures.doors import PATIENT, SECRET, ClusterDoors, GroupDoors, connect, doors_of
+from fixtures.group import Group
 from fixtures.harness import (BINARY, Client, Server, check, check_equal, free_ports, info, main,
                               run, wait_for)
 
@@ -367,6 +368,24 @@ def test_a_pause_reaches_the_primaries_and_gateways_that_come_later():
             admin("CLIENT", "UNPAUSE")
             for name in "s1", "s2", "g2":
                 wait_for(name, lambda: not holds_writes(cluster.ports[name]))
+
+
+def test_a_lone_gateway_without_the_secret_follows_a_change_of_the_password():
+    with Group(*PATIENT) as group:
+        seeds = "gateway.seeds=" + " ".join(f"127.0.0.1:{port}" for port in group.ports.values())
+        group.primary()
+        with Server("mode=gateway", *PATIENT, seeds) as first, \
+                Server("mode=gateway", *PATIENT, seeds) as second, \
+                connect(first.port) as setter, connect(second.port) as earlier:
+            check_equal([setter("SET", "k", 1), earlier("GET", "k")], ["OK", b"1"])
+            for password in "one", "two":
+                setter("ACL", "SETUSER", "default", "resetpass", f">{password}")
+                setter("SHARD", "INFO")
+                with connect(second.port) as c:
+                    wait_for("the login", lambda: c.pipeline([["AUTH", password]]) == ["OK"])
+                    c("SHARD", "INFO")
+                    c("SELECT", len(password) + (password == "two"))  # needs new connections
+                    check_equal(c("SET", "k", 2), "OK")
 
 
 def test_a_node_does_not_save_what_the_shared_state_would_undo():

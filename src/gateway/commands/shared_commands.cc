@@ -73,6 +73,14 @@ void take_nodes_values(std::string_view reply, const Options& options,
   }
 }
 
+// `change` begins with SHARE, and has been carried out.
+void learn_new_password(Gateway& gateway, CommandArgs change) {
+  if (change.size() < 5 || !equals_ignoring_case(change[2], "setuser")) return;
+  for (const std::string_view rule : change.subspan(4)) {
+    if (rule.starts_with('>')) gateway.learn_password(change[3], rule.substr(1));
+  }
+}
+
 // The reply waits until the other nodes have the change. The hub is one of them, and sends it to a
 // gateway before any question that comes later.
 Async<> share(GatewaySession& session, ClientRequest& request) {
@@ -93,6 +101,7 @@ Async<> share(GatewaySession& session, ClientRequest& request) {
                                     "Holdfast: upgrade all nodes, or ask each node");
   }
   if (!changed.starts_with('-')) {
+    learn_new_password(session.gateway, words);
     const std::string wait = encode_command({"SHARE", "WAIT"});
     co_await session.ask(wait, {.slot = kSharedSlot, .use = LinkUse::kItself});
     const std::vector<std::string> ping = {"ping"};

@@ -87,6 +87,9 @@ std::vector<std::pair<std::string_view, std::string_view>> Backend::logins() con
       all.emplace_back(name, shared->key);
     }
   }
+  if (!of_client && !context_.learned_password.empty()) {
+    all.emplace_back(name, context_.learned_password);
+  }
   all.emplace_back(user, of_client ? options_.password : password_at_nodes(own));
   if (!of_client && name == "default" && !own.resp_previous_password.empty()) {
     all.emplace_back(user, own.resp_previous_password);

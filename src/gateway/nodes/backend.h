@@ -79,9 +79,10 @@ struct BackendContext {
   std::function<void(const std::string& address)> on_trouble;
   // What is queued for a backend is little again, and these clients have waited for that.
   std::function<void(const std::vector<uint64_t>& clients)> on_relief;
-  bool holdfast = false;     // Only such nodes know TAG, WITHIN and GATEWAY.
-  uint64_t queue_limit = 0;  // bytes that may wait for one backend
-  int64_t silence_ns = 0;    // a node that answers nothing for so long is suspected
+  bool holdfast = false;         // Only such nodes know TAG, WITHIN and GATEWAY.
+  uint64_t queue_limit = 0;      // bytes that may wait for one backend
+  int64_t silence_ns = 0;        // a node that answers nothing for so long is suspected
+  std::string learned_password;  // see Gateway::learn_password()
 };
 
 struct BackendOptions {

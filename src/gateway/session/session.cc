@@ -156,6 +156,10 @@ void GatewaySession::unblock(bool with_error, const std::function<void(bool)>& d
 bool GatewaySession::log_in(Call& call, std::string_view name, std::string_view password) {
   const bool known = front.access().acl().find(name) != nullptr;
   if (known && !front.log_in(call, name, password)) return false;
+  if (known && nodes.options().resp_shared_users && front.access().shared().users.contains(name) &&
+      !user->no_password() && user->accepts(password)) {
+    gateway.learn_password(name, password);
+  }
   if (known && !(default_is_named && name == "default")) {
     if (name == "default") name = password = {};
   } else if (!login) {
