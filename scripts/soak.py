@@ -1,13 +1,16 @@
 #!/usr/bin/env python3
-"""Uses a server, a group and Redis as one cache each, for a long time and with the same commands.
+"""Uses a server, a group, a cluster and Redis as one cache each, for a long time and with the same
+commands. Twice a minute, it kills a node of the cluster amid writes, and starts it again.
 
 It charts resident memory, disk and latency in build/soak. It fails if Holdfast refuses a command or
 gives a wrong reply, if one of its processes ever holds more than 1.2 times the limit plus 50 MB, or
-if it keeps fewer than 0.9 of the keys that Redis does.
+if it keeps fewer than 0.9 of the keys that Redis does. For the cluster that is 15/16 as many,
+because its nodes begin to evict so much earlier.
 """
 import argparse
 import contextlib
 import pathlib
+import random
 import shutil
 import signal
 import socket
@@ -21,7 +24,7 @@ from typing import NamedTuple
 
 from benchmark import rivals
 from benchmark.plot import save_plot
-from benchmark.replicated import Group
+from benchmark.replicated import Cluster, Group
 from benchmark.servers import (HOLDFAST, ROOT, Rival, encoded, fail, start_holdfast, start_redis,
                                stop_all)
 from benchmark.soak_mix import CHANNEL, INDEX, Command, Mix
@@ -30,11 +33,13 @@ MB = 1 << 20
 TICK_S = 0.05
 SAMPLES = 180
 ROUNDS = 6  # Each has a burst, a backup and a flood of messages.
+KILL_EVERY_S = 30
+SHAPES = ("server", "group", "cluster")
 # By default, Redis starts only at 100 MB of waste, and takes a quarter of a core at most.
 DEFRAG = ["--activedefrag", "yes", "--active-defrag-ignore-bytes", "1mb",
           "--active-defrag-threshold-lower", "5", "--active-defrag-cycle-min", "10",
           "--active-defrag-cycle-max", "50"]
-COLOURS = {"server": "#1f77b4", "group": "#2ca02c", "redis": "#d62728"}
+COLOURS = {"server": "#1f77b4", "group": "#2ca02c", "cluster": "#9467bd", "redis": "#d62728"}
 
 
 class Sample(NamedTuple):
@@ -77,6 +82,7 @@ class Connection:
 
 class Target:
     """The processes behind one port, and what was seen of them."""
+    least_share = 0.9  # of Redis's keys
 
     def __init__(self, name: str, port: int, nodes: Sequence[Rival]) -> None:
         self.name, self.port, self.nodes = name, port, nodes
@@ -86,18 +92,22 @@ class Target:
         self.stalled: list[Connection] = []
         self.backup: subprocess.Popen[str] | None = None
         self.refusals = 0
+        self.peak_bytes = 0
         self.latencies: list[float] = []
         self.samples: list[Sample] = []
         if self.is_ours:
             self.client.socket.sendall(encoded(*INDEX.encode().split()))
             self.client.expect(b"FT.CREATE", [b"+OK\r\n"])
 
+    def send(self, requests: bytes) -> None:
+        self.client.socket.sendall(requests)
+
     def run(self, commands: Sequence[Command], messages: Sequence[bytes]) -> float:
         """Returns how many seconds the pipeline took."""
         requests = b"".join(c.request if self.is_ours else c.without_json or c.request
                             for c in commands)
         start = time.monotonic()
-        self.client.socket.sendall(requests)
+        self.send(requests)
         for command in commands:
             if self.is_ours:
                 self.client.expect(command.request, command.replies)
@@ -130,6 +140,9 @@ class Target:
             if backup.returncode != 0:
                 fail(f"the backup of the {self.name} failed: {said}")
 
+    def note_peak(self) -> None:
+        self.peak_bytes = max(self.peak_bytes, *(n.resident_bytes("VmHWM") for n in self.nodes))
+
     def sample(self, at_s: float) -> None:
         self.client.socket.sendall(encoded(b"DBSIZE"))
         keys = int(self.client.file.readline()[1:])
@@ -138,6 +151,44 @@ class Target:
         self.samples.append(Sample(at_s, max(node.resident_bytes() for node in self.nodes) / MB,
                                    max(map(disk_bytes, self.nodes)) / MB,
                                    1000 * ordered[len(ordered) * 99 // 100], keys))
+
+
+class ClusterTarget(Target):
+    """A cluster behind its gateway, which must hide the deaths of all other nodes."""
+    least_share = Target.least_share * 15 / 16
+
+    def __init__(self, cluster: Cluster, seed: int) -> None:
+        super().__init__("cluster", cluster.port, cluster.nodes)
+        self.cluster = cluster
+        self.random = random.Random(seed)
+        self.victim: Rival | None = None
+        self.kills = 0
+
+    def choose_victim(self) -> None:
+        """The victim dies when the next requests have been sent."""
+        self.end_backup()
+        self.cluster.await_health()
+        self.note_peak()
+        coordinators, storage = self.nodes[:3], self.nodes[3:6]
+        self.victim = self.random.choice([*coordinators, *storage * 3])
+
+    def send(self, requests: bytes) -> None:
+        super().send(requests)
+        if self.victim:
+            time.sleep(self.random.uniform(0, 0.005))
+            self.victim.stop(kill=True)
+            self.kills += 1
+
+    def restart_victim(self) -> None:
+        assert self.victim
+        self.victim.start()
+        self.victim = None
+        self.subscriber.close()  # A gateway closes its subscribers when a primary fails.
+        self.subscriber = Connection(self.name, self.port, subscribes=True)
+
+    def begin_backup(self) -> None:
+        self.cluster.await_health()
+        super().begin_backup()
 
 
 def disk_bytes(node: Rival) -> int:
@@ -158,6 +209,8 @@ def start(options: argparse.Namespace, directory: pathlib.Path) -> list[Target]:
     if "group" in options.shapes:
         group = Group(directory, sets, gateways=True)
         targets.append(Target("group", group.gateways[group.port], group.nodes))
+    if "cluster" in options.shapes:
+        targets.append(ClusterTarget(Cluster(directory, sets), options.seed))
     redis = start_redis(directory, more=["--maxmemory", limit, "--maxmemory-policy", "allkeys-lru",
                                          *DEFRAG])
     return [*targets, Target("redis", redis.port, [redis])]
@@ -191,6 +244,11 @@ class Soak:
         for _ in range(200):
             self.send([command for _ in range(10) for command in self.mix.message(10_000)])
 
+    def kill(self, cluster: ClusterTarget) -> None:
+        cluster.choose_victim()
+        self.send(self.mix.writes(1000))
+        cluster.restart_victim()
+
     def run(self) -> None:
         events: list[Callable[[], None]] = [self.burst, self.backup, self.flood] * ROUNDS
         every_s = self.seconds / (len(events) + 1)
@@ -200,6 +258,9 @@ class Soak:
             if now > (happened + 1) * every_s and happened < len(events):
                 events[happened]()
                 happened += 1
+            for target in self.targets:
+                if isinstance(target, ClusterTarget) and now > (target.kills + 1) * KILL_EVERY_S:
+                    self.kill(target)
             if now > (sampled + 1) * self.seconds / SAMPLES:
                 sampled = int(now * SAMPLES / self.seconds)
                 for target in self.targets:
@@ -207,6 +268,10 @@ class Soak:
             time.sleep(max(0, began + now + TICK_S - time.monotonic()))
         for target in self.targets:
             target.end_backup()
+            if isinstance(target, ClusterTarget):
+                target.cluster.await_health()
+                print(f"the cluster is healthy after {target.kills} kills")
+            target.note_peak()
 
 
 def report(targets: Sequence[Target], limit_mb: int) -> list[str]:
@@ -224,7 +289,7 @@ def report(targets: Sequence[Target], limit_mb: int) -> list[str]:
                   [(name, COLOURS[name], "", points, []) for name, points in lines.items()], unit)
     faults, most_mb = [], 1.2 * limit_mb + 50
     for target in targets:
-        peak_mb = max(node.resident_bytes("VmHWM") for node in target.nodes) / MB
+        peak_mb = target.peak_bytes / MB
         pairs = list(zip(target.samples, targets[-1].samples))
         shares = [ours.keys / theirs.keys for ours, theirs in pairs[len(pairs) // 4:]]
         share = statistics.median(shares)
@@ -233,7 +298,7 @@ def report(targets: Sequence[Target], limit_mb: int) -> list[str]:
               f"{target.refusals} commands refused")
         if target.is_ours and peak_mb > most_mb:
             faults.append(f"the {target.name} held more than {most_mb:.0f} MB")
-        if share < 0.9:
+        if share < target.least_share:
             faults.append(f"the {target.name} kept too few keys")
     return faults
 
@@ -244,8 +309,7 @@ def main() -> None:
     parser.add_argument("--limit-mb", type=int, default=128, help="memory.limit")
     parser.add_argument("--rate-mb", type=float, default=4,
                         help="the most new data in a second, apart from bursts")
-    parser.add_argument("--shapes", nargs="+", choices=("server", "group"),
-                        default=("server", "group"))
+    parser.add_argument("--shapes", nargs="+", choices=SHAPES, default=SHAPES)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--dir", help="where the stores go; by default in $TMPDIR")
     options = parser.parse_args()

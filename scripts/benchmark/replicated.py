@@ -71,6 +71,36 @@ class Group(Nodes):
             time.sleep(0.1)
 
 
+class Cluster(Nodes):
+    """Three coordinators, three storage nodes that each have a copy of all shards, a gateway."""
+
+    def __init__(self, directory: pathlib.Path, sets: Sequence[str]) -> None:
+        super().__init__(directory)
+        # A node that restarts needs its ports again, and the kernel gives those from 32768 on to
+        # connections.
+        base = 20000 + free_port() % 12000
+        common = ["cluster.shards=3", "cluster.replicas=3", "cluster.first_nodes=3",
+                  "cluster.coordinators=" + " ".join(
+                      f"{n}=127.0.0.1:{base + 100 + n}/{base + n}" for n in (1, 2, 3))]
+        for n in (1, 2, 3):
+            self.add(f"c{n}", base + n, "mode=coordinator", f"cluster.node={n}", *common)
+        for n in (11, 12, 13):
+            self.add(f"s{n}", base + n, "mode=storage", f"cluster.node={n}", *common, *sets,
+                     f"cluster.listen=127.0.0.1:{base + 100 + n}")
+        self.port = base + 21
+        self.add("g21", self.port, "mode=gateway", "cluster.node=21", *common, *sets)
+        self.await_health()
+
+    def await_health(self) -> None:
+        deadline = time.monotonic() + 120
+        while (status := subprocess.run([HOLDFAST, "status", "--port", str(self.port)],
+                                        capture_output=True, text=True)).returncode != 0:
+            self.check_alive()
+            if time.monotonic() > deadline:
+                fail(f"the cluster does not become healthy:\n{status.stdout}{status.stderr}")
+            time.sleep(0.2)
+
+
 class Etcd:
     """Three etcd processes."""
 

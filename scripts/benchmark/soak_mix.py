@@ -57,6 +57,11 @@ class Mix:
             commands += self.cache_write() if only_writes else self.random.choice(self.kinds)()
         return commands
 
+    def writes(self, count: int) -> list[Command]:
+        """Those of queues and the stream show in later replies if they run twice, or never."""
+        kinds = self.random.choices((self.cache_write, self.job, self.event), k=count)
+        return [command for kind in kinds for command in kind()]
+
     def value(self, number: int, size: int) -> bytes:
         at = number * 7919 % (len(self.noise) - size)
         return self.noise[at:at + size]
