@@ -2,13 +2,11 @@
 #include "server/session.h"
 
 #include <algorithm>
-#include <array>
 #include <cstring>
 #include <utility>
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "base/prefetch.h"
 #include "replica/replica.h"
 #include "resp/protocol/errors.h"
 #include "resp/protocol/refusals.h"
@@ -17,21 +15,15 @@
 #include "server/sync/follower.h"
 #include "server/sync/source_conn.h"
 #include "server/sync/source_pauses.h"
-#include "store/collection.h"
 
 namespace holdfast {
 namespace {
 
-constexpr size_t kBatch = 64;                 // commands parsed ahead, for the cache hints
 constexpr uint64_t kMostGuessedBytes = 4096;  // beside a longer argument, a cache miss is nothing
 // So much is sent within the turn: what many clients are told at its end had left the caches, and
 // took memory for all of them at once.
 constexpr uint64_t kSendAtOnceBytes = 64 * 1024;
 
-// The command may have keys that resolve() does not find, and that it does not prefetch itself.
-bool hides_keys(const Command* command) {
-  return command != nullptr && (command->spec.keys[1].has_keys() || !command->subcommands.empty());
-}
 // A request for slots that are being handed over looks again after so long, a few times. The
 // clients of a gateway share a connection and wait with it, so a gateway waits once, and not at all
 // while it is retrying what was refused.
@@ -152,8 +144,7 @@ Seq Session::rests_on(const Shard& shard) const {
 }
 
 inline std::span<const std::string_view> Session::args_of(const ParsedRequest& parsed) const {
-  return std::span<const std::string_view>(server_.batch().args)
-      .subspan(parsed.first_arg, parsed.argc);
+  return server_.batch().args_of(parsed);
 }
 
 // `before`: the request before it, or null. In a pipeline its command is often the same.
@@ -194,7 +185,7 @@ bool Session::parse_batch(std::string_view input, size_t* offset) {
   const ParserLimits limits{
       source != nullptr ? SourceStream::kMaxBulkBytes : server_.options().resp_max_bulk_bytes,
       trusted};
-  const size_t most = trusted ? kBatch : 1;
+  const size_t most = trusted ? Batch::kMaxRequests : 1;
   while (batch.size() < most) {
     const size_t first = args.size();
     switch (parser_.parse(input, offset, &args, limits)) {
@@ -210,108 +201,11 @@ bool Session::parse_batch(std::string_view input, size_t* offset) {
   return true;
 }
 
-// Each pass asks for the line that the next pass needs, for all keys of the batch, so that the
-// fetches overlap instead of following one another.
-void Session::prefetch_batch() {
-  if (Shard* only = server_.shards().only()) {
-    prefetch_keys([&keyspace = only->keyspace()](SlotId) { return &keyspace; });
-  } else {
-    prefetch_keys([&shards = server_.shards(), db = settings.db](SlotId slot) {
-      Shard* shard = shards.of_slot(owning_slot(db, slot));
-      return shard == nullptr ? nullptr : &shard->keyspace();
-    });
-  }
-}
-
-template <typename KeyspaceOf>
-void Session::prefetch_keys(const KeyspaceOf& keyspace_of) {
-  auto& batch = server_.batch().requests;
-  const DbId db = server_.shards().physical(settings.db);
+void Session::resolve_batch() {
   const ParsedRequest *before = nullptr, *tag_before = nullptr;
-  bool has_other_keys = false;
-  for (ParsedRequest& parsed : batch) {
+  for (ParsedRequest& parsed : server_.batch().requests) {
     parsed.is_tag = parsed.argc == 5 && args_of(parsed)[0] == "TAG";
     resolve(parsed, std::exchange(parsed.is_tag ? tag_before : before, &parsed));
-    if (!parsed.same_command && hides_keys(parsed.command)) has_other_keys = true;
-    if (parsed.key_index == 0 || parsed.same_key) continue;
-    if (auto* keyspace = keyspace_of(parsed.key.slot)) {
-      keyspace->prefetch_slot(db, parsed.key.slot);
-    }
-  }
-  if (batch.size() <= 1) return;
-  for (const ParsedRequest& parsed : batch) {
-    if (parsed.key_index == 0 || parsed.same_key) continue;
-    if (auto* keyspace = keyspace_of(parsed.key.slot)) keyspace->prefetch_bucket(db, parsed.key);
-  }
-  for (const ParsedRequest& parsed : batch) {
-    if (parsed.key_index == 0 || parsed.same_key) continue;
-    if (auto* keyspace = keyspace_of(parsed.key.slot)) keyspace->prefetch_object(db, parsed.key);
-  }
-  prefetch_members(keyspace_of);
-  if (has_other_keys) prefetch_other_keys(keyspace_of);
-}
-
-// These are the key of a subcommand, and the sources of a command that has a destination.
-template <typename KeyspaceOf>
-void Session::prefetch_other_keys(const KeyspaceOf& keyspace_of) {
-  constexpr size_t kMostWords = 8;
-  const DbId db = server_.shards().physical(settings.db);
-  std::array<std::pair<const Keyspace*, KeyRef>, kBatch> others;
-  size_t count = 0;
-  std::vector<FoundKey> found;
-  for (const ParsedRequest& parsed : server_.batch().requests) {
-    if (!hides_keys(parsed.command) || parsed.argc > kMostWords) continue;
-    const auto args = args_of(parsed);
-    const Command* command = parsed.command->called(args);
-    found.clear();
-    if (command == nullptr || !command->arity_ok(args.size())) continue;
-    if (!find_keys(command->spec, args, &found)) continue;
-    for (const FoundKey& each : found) {
-      if (each.index == parsed.key_index || count == others.size()) continue;
-      const KeyRef key = server_.shards().key(args[each.index]);
-      const Keyspace* keyspace = keyspace_of(key.slot);
-      if (keyspace == nullptr) continue;
-      keyspace->prefetch_slot(db, key.slot);
-      others[count++] = {keyspace, key};
-    }
-  }
-  const auto keys = std::span(others).first(count);
-  for (const auto& [keyspace, key] : keys) keyspace->prefetch_bucket(db, key);
-  for (const auto& [keyspace, key] : keys) keyspace->prefetch_object(db, key);
-}
-
-// In a large hash, set or sorted set, finding a member misses the cache as finding a key does.
-// Nearly all commands name one right behind the key, but those of sorted sets name it last. A small
-// collection is one block, which misses the cache too.
-template <typename KeyspaceOf>
-void Session::prefetch_members(const KeyspaceOf& keyspace_of) {
-  constexpr size_t kBytesOfBlock = 256;
-  const DbId db = server_.shards().physical(settings.db);
-  std::array<std::pair<const Object*, std::string_view>, kBatch> members;
-  size_t count = 0;
-  const Object* object = nullptr;
-  for (const ParsedRequest& parsed : server_.batch().requests) {
-    if (!parsed.same_key) object = nullptr;
-    if (parsed.key_index == 0) continue;
-    const auto categories = parsed.command->spec.categories;
-    if ((categories & (kCatHash | kCatSet | kCatSortedSet | kCatList)) == 0) continue;
-    if (object == nullptr) {
-      auto* keyspace = keyspace_of(parsed.key.slot);
-      const Object* found = keyspace == nullptr ? nullptr : keyspace->find(db, parsed.key);
-      if (found == nullptr || found->cold() || !found->is_collection()) continue;
-      object = found;
-      prefetch_lines(object->collection().data, kBytesOfBlock);
-    }
-    const bool is_table =
-        object->encoding() == Encoding::kHashtable || object->encoding() == Encoding::kSkiplist;
-    if (!is_table || parsed.key_index + 1 == parsed.argc) continue;
-    const size_t at = (categories & kCatSortedSet) != 0 ? parsed.argc - 1 : parsed.key_index + 1;
-    members[count++] = {object, args_of(parsed)[at]};
-  }
-  for (const bool entry : {false, true}) {
-    for (const auto& [large, member] : std::span(members).first(count)) {
-      prefetch_member(large->type(), large->collection(), member, entry);
-    }
   }
 }
 
@@ -400,8 +294,9 @@ size_t Session::run_requests(std::string_view input, int64_t* clock_ns) {
   while (may_run()) {
     size_t parsed_to = used;
     const bool well_formed = parse_batch(input, &parsed_to);
-    prefetch_batch();
+    resolve_batch();
     const size_t count = batch.size();
+    if (count > 1) prefetch_batch(server_.batch(), server_.shards(), settings.db);
     for (size_t i = 0; i < count && may_run(); ++i) {
       ParsedRequest parsed = batch[i];
       const auto request_args = args_of(parsed);

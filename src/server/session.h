@@ -22,6 +22,7 @@
 #include "resp/commit_point.h"
 #include "resp/front_client.h"
 #include "server/admission.h"
+#include "server/batch.h"
 #include "server/cross_shard/obstacles.h"
 #include "server/executor.h"
 #include "server/gateways/shared_link.h"
@@ -67,27 +68,6 @@ enum class BlockReason : uint8_t {
   kLock,
   kShards,
   kTurn
-};
-
-// One request of a batch, its arguments being in Batch::args.
-struct ParsedRequest {
-  const Command* command = nullptr;  // null: unknown
-  size_t first_arg = 0;
-  size_t argc = 0;
-  size_t end = 0;  // offset behind the request
-  KeyRef key;
-  uint32_t key_index = 0;     // 0: no key was hashed ahead
-  bool traced = false;        // TRACE was in front of it
-  bool is_tag = false;        // the request is a TAG, as gateways write it
-  bool same_command = false;  // as the request before it, not counting TAGs
-  bool same_key = false;      // likewise
-};
-
-// Requests parsed ahead. One for the whole server: a batch is parsed and run without a break.
-struct Batch {
-  std::vector<std::string_view> args;
-  std::vector<ParsedRequest> requests;
-  uint64_t run = 0;  // numbers like requests that follow one another; see Shard::begin_command
 };
 
 class Session final : public FrontClient, public CallOrigin {
@@ -224,13 +204,7 @@ class Session final : public FrontClient, public CallOrigin {
   size_t fetch_values(size_t request);
   std::span<const std::string_view> args_of(const ParsedRequest& parsed) const;
   bool parse_batch(std::string_view input, size_t* offset);
-  void prefetch_batch();
-  template <typename KeyspaceOf>
-  void prefetch_keys(const KeyspaceOf& keyspace_of);
-  template <typename KeyspaceOf>
-  void prefetch_members(const KeyspaceOf& keyspace_of);
-  template <typename KeyspaceOf>
-  void prefetch_other_keys(const KeyspaceOf& keyspace_of);
+  void resolve_batch();
   void resolve(ParsedRequest& parsed, const ParsedRequest* before);
   void protocol_error();
   // session_blocking.cc
