@@ -258,6 +258,7 @@ void Server::every_100ms() {
   if (shards_.only() != nullptr) drop_stray_transactions(*shards_.only(), now_ms);
   release_gateways();
   hub_.look();
+  old_replies_.drop(shards_, clock());
   subscriber_links_.look();
   const auto upgrades = [](Shard& shard) {
     return !shard.engine().info().allows(StoreFormat::kOf02);

@@ -35,6 +35,7 @@
 #include "server/feed/feed_writer.h"
 #include "server/gateways/awaiters.h"
 #include "server/gateways/gateway_hub.h"
+#include "server/gateways/old_replies.h"
 #include "server/gateways/subscriber_links.h"
 #include "server/memory_limit.h"
 #include "server/router.h"
@@ -239,6 +240,7 @@ class Server {
   BlockedKeys blocked_keys_{shards_};  // outlives the sessions
   Awaiters awaiters_{reactor_, shards_, [this](uint64_t id) { session(id)->end_block({}); }};
   GatewayHub hub_{front_};
+  OldReplies old_replies_;
   SubscriberLinks subscriber_links_{front_.clients(), [this] { return as_source(); }};
   FeedWriter feeds_{shards_};
   Indexing indexing_{reactor_, [this] { return !memory_.makes_room(); }};

@@ -46,10 +46,22 @@ bool Remembered::decode(std::string_view bytes, Remembered* into) {
          into->reply.size() <= most_reply_bytes(into->tag);
 }
 
+void Outcomes::DoneQueue::insert(size_t at, Done done) {
+  slots_.insert(slots_.begin() + static_cast<ptrdiff_t>(popped_ + at), std::move(done));
+}
+
+void Outcomes::DoneQueue::pop_front() {
+  constexpr size_t kSpareSlots = 2;
+  if (2 * ++popped_ < slots_.size()) return;
+  slots_.erase(slots_.begin(), slots_.begin() + static_cast<ptrdiff_t>(std::exchange(popped_, 0)));
+  if (slots_.capacity() > 8 * slots_.size() + kSpareSlots) slots_.shrink_to_fit();
+}
+
 Outcomes::Outcome Outcomes::outcome_of(const Client& client, uint64_t number) {
   if (number < client.first) return {Found::kForgotten, 0, {}, client.key.user};
-  if (client.done.empty() || client.done.back().number < number) return {};
-  const auto done = std::ranges::lower_bound(client.done, number, {}, &Done::number);
+  const auto all = client.done.all();
+  if (all.empty() || all.back().number < number) return {};
+  const auto done = std::ranges::lower_bound(all, number, {}, &Done::number);
   if (done->number != number) return {};
   return {done->has_reply ? Found::kReply : Found::kForgotten, done->seq, done->reply,
           client.key.user};
@@ -86,11 +98,23 @@ Outcomes::Newest Outcomes::newest(const WriteTag& tag) const {
   Newest write;
   for (const uint64_t user : {tag.user, WriteTag::kNoUser}) {
     const Client* client = client_of({tag.gateway, tag.sender(), user});
-    if (client == nullptr || client->done.empty()) continue;
-    const Done& last = client->done.back();
+    if (client == nullptr || client->done.all().empty()) continue;
+    const Done& last = client->done.all().back();
     if (last.number > write.number) write = {last.number, last.reply};
   }
   return write;
+}
+
+std::vector<WriteTag> Outcomes::replies_up_to(Seq seq) const {
+  constexpr size_t kLeastBytes = 256;  // A shorter reply takes less than its client does.
+  std::vector<WriteTag> tags;
+  for (const Client& client : clients_) {
+    if (client.key.user == WriteTag::kNoUser) continue;
+    for (const Done& done : client.done.all()) {
+      if (done.seq <= seq && done.reply.size() >= kLeastBytes) tags.push_back(client.tag(done));
+    }
+  }
+  return tags;
 }
 
 void Outcomes::note(const Remembered& remembered, Seq seq) {
@@ -98,6 +122,7 @@ void Outcomes::note(const Remembered& remembered, Seq seq) {
   newest_ = std::max(newest_, seq);
   const size_t steps = bytes_ / kOutcomesStepBytes;
   const Key key{tag.gateway, tag.sender(), tag.user};
+  if (!remembered.has_reply && drop_reply(key, tag.number)) return;  // O5
   if (clients_.empty() || clients_.back().key != key) {
     auto [at, is_new] = by_key_.try_emplace(key);
     if (is_new) {
@@ -109,9 +134,10 @@ void Outcomes::note(const Remembered& remembered, Seq seq) {
   }
   Client& client = clients_.back();
   forget_below(client, tag.first);
-  auto place = client.done.end();
-  while (place != client.done.begin() && std::prev(place)->number >= tag.number) --place;
-  const bool known = place != client.done.end() && place->number == tag.number;
+  const auto all = client.done.all();
+  size_t place = all.size();
+  while (place > 0 && all[place - 1].number >= tag.number) --place;
+  const bool known = place < all.size() && all[place].number == tag.number;
   if (!known && tag.number >= client.first) {
     const bool keeps = remembered.has_reply && client.bytes < kMaxClientBytes;
     Done done{tag.number, seq, keeps, keeps ? std::string(remembered.reply) : std::string()};
@@ -120,34 +146,54 @@ void Outcomes::note(const Remembered& remembered, Seq seq) {
       long_.emplace(done.long_place, std::pair(key, tag.number));
       long_bytes_ += done.reply.size();
     }
-    if (place == client.done.end()) client.session = tag.session;
+    if (place == all.size()) client.session = tag.session;
     bytes_ += done.short_bytes();
     client.bytes += done.short_bytes();
     client.done.insert(place, std::move(done));
   }
-  if (client.done.size() > kMaxWrites) forget_below(client, client.done[1].number);
-  while (long_bytes_ > kMaxLongBytes) {  // O5
-    const auto [whose, number] = long_.begin()->second;
-    drop_long_reply(*std::ranges::lower_bound(by_key_.at(whose)->done, number, {}, &Done::number));
-  }
+  if (client.done.all().size() > kMaxWrites) forget_below(client, client.done.all()[1].number);
+  keep_long_within(kMaxLongBytes);
   if (bytes_ >= kMaxBytes && bytes_ / kOutcomesStepBytes > steps) {
     keep_within(kMaxBytes - kOutcomesStepBytes);
   }
 }
 
-void Outcomes::drop_long_reply(Done& done) {
-  HF_ASSERT(long_.erase(std::exchange(done.long_place, 0)) == 1);
-  long_bytes_ -= done.reply.size();
+void Outcomes::keep_long_within(size_t bytes) {
+  while (long_bytes_ > bytes) {  // O5
+    const auto [whose, number] = long_.begin()->second;
+    HF_ASSERT(drop_reply(whose, number));
+  }
+}
+
+// Returns whether the write is known.
+bool Outcomes::drop_reply(const Key& key, uint64_t number) {
+  const auto found = by_key_.find(key);
+  if (found == by_key_.end()) return false;
+  const auto all = found->second->done.all();
+  const auto done = std::ranges::lower_bound(all, number, {}, &Done::number);
+  if (done == all.end() || done->number != number) return false;
+  drop_reply(*found->second, *done);
+  return true;
+}
+
+void Outcomes::drop_reply(Client& client, Done& done) {
+  if (done.long_place != 0) {
+    HF_ASSERT(long_.erase(std::exchange(done.long_place, 0)) == 1);
+    long_bytes_ -= done.reply.size();
+  } else {
+    bytes_ -= done.reply.size();
+    client.bytes -= done.reply.size();
+  }
   done.has_reply = false;
   std::string().swap(done.reply);
 }
 
 void Outcomes::forget_below(Client& client, uint64_t first) {
   client.first = std::max(client.first, first);
-  while (!client.done.empty() && client.done.front().number < client.first) {
-    if (client.done.front().long_place != 0) drop_long_reply(client.done.front());
-    bytes_ -= client.done.front().short_bytes();
-    client.bytes -= client.done.front().short_bytes();
+  while (!client.done.all().empty() && client.done.all().front().number < client.first) {
+    drop_reply(client, client.done.all().front());
+    bytes_ -= kDoneBytes;
+    client.bytes -= kDoneBytes;
     client.done.pop_front();
   }
 }
@@ -158,24 +204,25 @@ bool Outcomes::is_kept(const Key& key) const {
          (key.sender == 0 || key.sender == newest({.gateway = key.gateway}).number);
 }
 
-// Only users that have more than an equal share lose clients (O4).
+// A user that has more than half loses clients first, so that it cannot push out the newest of the
+// others (O4). A smaller share protects nobody, or users of long ago would fill the table.
 void Outcomes::keep_within(size_t bytes) {
   std::unordered_map<uint64_t, size_t> of_users;
   for (const Client& client : clients_) of_users[client.key.user] += kClientBytes + client.bytes;
-  auto oldest = clients_.begin();
-  while (bytes_ > bytes && std::next(oldest) != clients_.end()) {
-    size_t& of_user = of_users[oldest->key.user];
-    if (is_kept(oldest->key) || of_user <= bytes / of_users.size()) {
-      ++oldest;
-      continue;
+  for (const size_t spared : {bytes / 2, size_t{0}}) {
+    auto oldest = clients_.begin();
+    while (bytes_ > bytes && std::next(oldest) != clients_.end()) {
+      size_t& of_user = of_users[oldest->key.user];
+      if (is_kept(oldest->key) || of_user <= spared) {
+        ++oldest;
+        continue;
+      }
+      of_user -= kClientBytes + oldest->bytes;
+      for (Done& done : oldest->done.all()) drop_reply(*oldest, done);
+      bytes_ -= kClientBytes + oldest->bytes;
+      by_key_.erase(oldest->key);
+      oldest = clients_.erase(oldest);
     }
-    of_user -= kClientBytes + oldest->bytes;
-    bytes_ -= kClientBytes + oldest->bytes;
-    for (Done& done : oldest->done) {
-      if (done.long_place != 0) drop_long_reply(done);
-    }
-    by_key_.erase(oldest->key);
-    oldest = clients_.erase(oldest);
   }
 }
 

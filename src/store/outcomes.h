@@ -15,6 +15,7 @@
 // O4  Each user has numbers of its own: what one user has stored never affects another's write.
 // O5  Long replies have a bound of their own, kMaxLongBytes. Beyond it the oldest of them is
 //     dropped, but never the fact that its write was done.
+//     Any reply is dropped in that way when its outcome is noted again without it.
 // O6  The clients of one series count as one, so that short connections leave nothing behind.
 //
 // Threads: the keyspace's.
@@ -23,9 +24,9 @@
 #include <bit>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <list>
 #include <map>
+#include <span>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -113,6 +114,9 @@ class Outcomes {
   std::vector<Outcome> find_of_all_users(const WriteTag& tag) const;
   // Applying the same twice, or an older one again, changes nothing.
   void note(const Remembered& remembered, Seq seq);
+  // Returns the writes up to that entry whose replies are worth dropping. They all have a user,
+  // because older versions do not drop replies.
+  std::vector<WriteTag> replies_up_to(Seq seq) const;
 
   struct Newest {
     uint64_t number = 0;  // 0: the client is not known
@@ -124,12 +128,13 @@ class Outcomes {
   // The entry of the newest change.
   Seq newest() const { return newest_; }
   size_t clients() const { return clients_.size(); }
-  size_t bytes() const { return bytes_ + long_bytes_; }
+  size_t bytes() const { return bytes_ + long_bytes_; }  // as the bounds count them
+  size_t memory() const { return bytes() - clients() * (kClientBytes - kClientMemory); }
 
   // In a checkpoint: effects' values, of the client first that wrote longest ago.
   template <typename Visit>
   void visit(const Visit& visit) const;
-  // Visits the newest, up to half of kMaxBytes. More would push out those of a move's target.
+  // Visits the newest, up to half of each bound. More would push out those of a move's target.
   template <typename Visit>
   void visit_for_move(const Visit& visit) const;
 
@@ -152,23 +157,42 @@ class Outcomes {
 
     size_t short_bytes() const { return kDoneBytes + (long_place == 0 ? reply.size() : 0); }
   };
+  // A queue that is sorted by number. Most have one element, for which a deque takes 600 bytes.
+  class DoneQueue {
+   public:
+    std::span<Done> all() { return std::span(slots_).subspan(popped_); }
+    std::span<const Done> all() const { return std::span(slots_).subspan(popped_); }
+    void insert(size_t at, Done done);
+    void pop_front();
+
+   private:
+    std::vector<Done> slots_;
+    size_t popped_ = 0;
+  };
   struct Client {
     Key key;
     uint64_t session = 0;  // of its newest write
     uint64_t first = 0;
-    size_t bytes = 0;            // of `done`, without long replies
-    std::deque<Done> done = {};  // by number
+    size_t bytes = 0;  // of `done`, without long replies
+    DoneQueue done = {};
+
+    WriteTag tag(const Done& of) const {
+      return {key.gateway, session, of.number, first, key.user};
+    }
   };
   using Clients = std::list<Client>;
-  static constexpr size_t kClientBytes = 768;  // about what one costs, without its replies
+  // What a client counts for in the bounds, and about what it takes, without its writes.
+  static constexpr size_t kClientBytes = 768, kClientMemory = 224;
   static constexpr size_t kDoneBytes = 64;
 
   static Outcome outcome_of(const Client& client, uint64_t number);
   const Client* client_of(const Key& key) const;
   bool is_kept(const Key& key) const;
+  bool drop_reply(const Key& key, uint64_t number);
   void forget_below(Client& client, uint64_t first);
   void keep_within(size_t bytes);
-  void drop_long_reply(Done& done);
+  void keep_long_within(size_t bytes);
+  void drop_reply(Client& client, Done& done);
 
   Clients clients_;  // the one that wrote last is the last
   std::unordered_map<Key, Clients::iterator, HashKey> by_key_;
@@ -181,20 +205,19 @@ class Outcomes {
 template <typename Visit>
 void Outcomes::visit(const Visit& visit) const {
   for (const Client& client : clients_) {
-    for (const Done& done : client.done) {
-      const WriteTag tag{client.key.gateway, client.session, done.number, client.first,
-                         client.key.user};
-      visit(Remembered{tag, done.has_reply, done.reply});
+    for (const Done& done : client.done.all()) {
+      visit(Remembered{client.tag(done), done.has_reply, done.reply});
     }
   }
 }
 
 template <typename Visit>
 void Outcomes::visit_for_move(const Visit& visit) const {
-  if (bytes_ <= kMaxBytes / 2) return this->visit(visit);
+  if (bytes_ <= kMaxBytes / 2 && long_bytes_ <= kMaxLongBytes / 2) return this->visit(visit);
   Outcomes newest;
   this->visit([&newest](const Remembered& remembered) { newest.note(remembered, 0); });
   newest.keep_within(kMaxBytes / 2);
+  newest.keep_long_within(kMaxLongBytes / 2);
   newest.visit(visit);
 }
 

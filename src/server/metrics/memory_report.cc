@@ -45,7 +45,7 @@ WorkMemory work_memory(Server& server) {
   for (Shard* shard : server.shards().all()) {
     work.logs += shard->replica()->core().tail().footprint();
     work.checkpoints += shard->checkpoint().memory();
-    work.buffers += shard->keyspace().catalog().outcomes().bytes();  // Eviction cannot free them.
+    work.buffers += shard->keyspace().catalog().outcomes().memory();  // Eviction cannot free them.
     const Functions* functions = server.scripting().known_functions(shard->keyspace());
     if (functions != nullptr) work.scripts += functions->lua_bytes();
   }

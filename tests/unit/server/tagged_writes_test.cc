@@ -52,6 +52,22 @@ TEST_CASE("tag: like writes of a gateway share an entry, and each keeps its own 
   CHECK(gateway->run({"INCR", key}) == ":31\r\n");
 }
 
+TEST_CASE("tag: an old reply is dropped, and its write still does not run again") {
+  ClusterFixture f(1);
+  Shard& shard = *f.server().shards().first();
+  REQUIRE(shard.engine().set_format(kNewestFormat).ok());
+  const std::string key = f.key(0), job(3000, 'x');
+  auto c = f.connect();
+  CHECK(f.run({"RPUSH", key, job, job}) == ":2\r\n");
+  const std::string reply = numbered(*c, 1, 1, 1, {"LPOP", key});
+  f.advance_ms(OldReplies::kKeepMs - 1000);
+  CHECK(numbered(*c, 1, 1, 1, {"LPOP", key}) == reply);
+  f.advance_ms(OldReplies::kKeepMs + 2000);
+  CHECK(shard.keyspace().catalog().outcomes().memory() < 1000);
+  CHECK(numbered(*c, 1, 1, 1, {"LPOP", key}).starts_with("-UNKNOWN"));
+  CHECK(f.run({"LLEN", key}) == ":1\r\n");
+}
+
 TEST_CASE("tag: what did nothing, and errors, are remembered too") {
   ClusterFixture f(1);
   const std::string key = f.key(0);

@@ -157,6 +157,31 @@ TEST_CASE("outcomes: one user cannot push out another's (O4)") {
   CHECK(outcomes.find(mine).reply == ":1\r\n");
 }
 
+TEST_CASE("outcomes: users of long ago leave room for the one that writes now (O3)") {
+  Outcomes outcomes;
+  const std::string reply(3000, 'x');
+  for (uint64_t user = 10; user < 70; ++user) {
+    for (uint64_t client = 1; client <= 150; ++client) {
+      note(outcomes, {1, client, 1, 1, user}, reply, 1);
+    }
+  }
+  for (uint64_t client = 1; client <= 2000; ++client) {
+    note(outcomes, {1, client, 1, 1, 99}, reply, 2);
+  }
+  CHECK(outcomes.bytes() <= Outcomes::kMaxBytes);
+  CHECK(outcomes.find({1, 1, 1, 1, 99}).reply == reply);
+}
+
+TEST_CASE("outcomes: a move leaves its target its newest long replies (O5)") {
+  Outcomes source, target;
+  const std::string reply(100'000, 'x');
+  for (uint64_t client = 1; client <= 100; ++client) note(source, {1, client, 1, 1, 7}, reply, 1);
+  note(target, {2, 1, 1, 1, 7}, reply, 1);
+  source.visit_for_move([&](const Remembered& each) { target.note(each, 2); });
+  CHECK(target.find({2, 1, 1, 1, 7}).reply == reply);
+  CHECK(target.find({1, 100, 1, 1, 7}).reply == reply);
+}
+
 TEST_CASE("outcomes: clients cannot push out what a server follows (O3)") {
   Outcomes outcomes;
   const WriteTag decision{WriteTag::kFollower, 0, 2, 2};

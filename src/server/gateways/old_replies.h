@@ -1,0 +1,33 @@
+// OldReplies: drops the stored replies (store/outcomes.h) that no gateway will ask for any more.
+// Clients that have left would otherwise keep them in memory and in every checkpoint for good.
+// That their writes were done stays known.
+//
+// Threads: the reactor's only.
+#pragma once
+
+#include <cstdint>
+#include <map>
+
+#include "base/clock.h"
+#include "replica/shards.h"
+
+namespace holdfast {
+
+class OldReplies {
+ public:
+  static constexpr int64_t kKeepMs = 3'600'000;  // the most that gateway.retry_ms can be
+
+  // To be called often. A reply goes once this node has served its shard for kKeepMs since.
+  void drop(const Shards& shards, Clock& clock);
+
+ private:
+  struct Mark {
+    Epoch epoch;
+    Seq seq;  // the shard's newest entry at the last look
+  };
+
+  std::map<ShardId, Mark> marks_;
+  int64_t looked_ns_ = 0;
+};
+
+}  // namespace holdfast
