@@ -69,6 +69,7 @@ Status Node::make_engine() {
     disk.wal_bytes = options_.engine_wal_bytes;
     disk.wait_for_media = options_.durability == Durability::kAlways;
     disk.alone = role_->is_single();
+    disk.of_machine = options_.machine_processes > 1;
     if (options_.engine_upgrade_format) disk.allows_parts = true;
     // A member of a group needs nobody's word for that: it goes on, and trusts its log no more.
     disk.accept_uncertain_tail = disk.alone && options_.engine_accept_uncertain_tail;

@@ -319,6 +319,17 @@ def test_data_follows_the_number_of_processes():
                            "previous-2/machine-3", "previous-3/machine-2"])
 
 
+def test_removed_files_stop_only_writes():
+    with machine(2) as server, server.client() as client:
+        client("MSET", "a", 1, "b", 2)
+        shutil.rmtree(client("CONFIG", "GET", "data.dir")[1].decode().split("/machine-2")[0])
+        for key in "ab":  # one of each process
+            wait_for("a refusal", lambda k=key: "were removed" in str(
+                client.pipeline([("INCRBY", k, 0)])[0]))
+        check_equal(client("MGET", "a", "b"), [b"1", b"2"])
+        check(b"Start again" not in client("INFO", "health"), "the advice")
+
+
 def test_a_standby_does_not_become_a_master():
     with Server() as source, machine(1) as server:
         with server.client() as client:

@@ -108,7 +108,8 @@ void DiskEngine::look_around() {
   if (!removed) return log_info("the store's files are there again", {{"directory", directory_}});
   log_error("the store's files were removed or moved while the server uses them",
             {{"directory", directory_}});
-  if (!options_.alone) fail(Status::io("the files of " + directory_ + " were removed"));
+  if (options_.alone || options_.of_machine) return;
+  fail(Status::io("the files of " + directory_ + " were removed"));
 }
 
 // --- the log ---

@@ -48,6 +48,8 @@ struct DiskEngineOptions {
   // used, so much at a time; members of a group have it all at once, as a short log would make
   // snapshots of short absences.
   bool alone = false;
+  // The store is one of those of machine.processes, so it has no copies either.
+  bool of_machine = false;
   uint64_t wal_step_bytes = 64ULL << 20;
   // It takes all of it by and by, while it is used already: who makes the store cannot wait for
   // that.
