@@ -515,6 +515,32 @@ def test_a_cluster_does_not_begin_with_swapped_databases():
         check("databases were swapped" in str(e), str(e))
 
 
+def test_a_cluster_does_not_begin_with_a_standby():
+    def standby(directory):
+        single_server(directory, ("REPLICAOF", "127.0.0.1", *free_ports(1)))
+    try:
+        with Cluster(prepare=standby):
+            check(False, "it has started")
+    except Failed as e:
+        check("cannot be a standby" in str(e), str(e))
+
+
+def test_a_cluster_that_has_begun_leaves_a_single_servers_data_alone():
+    with Cluster(coordinators=1) as cluster:
+        cluster.whole()
+        node = cluster.servers["s1"]
+        node.stop()
+        shutil.rmtree(cluster.directory / "s1")
+        single_server(cluster.directory)
+        node.start()
+        wait_for("the node to say why it stays out",
+                 lambda: b"has begun without it" in cluster.ask("s1", "INFO", "health"))
+        time.sleep(2)  # The shard's primary would send its data now.
+        node.stop()
+        with Server(directory=cluster.directory / "s1") as single, single.client() as client:
+            check_equal(client("DBSIZE"), 5007)
+
+
 def test_a_cluster_does_not_begin_with_a_coordinators_store():
     with Cluster(coordinators=1) as other:
         other.whole()

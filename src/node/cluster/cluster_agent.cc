@@ -29,6 +29,13 @@ Status check_announced(const Options& options) {
                          "\" is not an address that others can use; allowed: HOST:PORT");
 }
 
+// The data is a single server's, and has never been a member of a shard.
+bool is_nobodys_copy(const Shard& copy) {
+  const ReplicaCore& core = copy.replica()->core();
+  const bool was_member = core.epoch() != 0 && core.promised().voted_for == 0;
+  return !was_member && core.last().seq != 0;
+}
+
 // Leaves out what the version at the other end of the link would refuse.
 NodeReport as_known(NodeReport report, const PeerLink& link) {
   if (!link.has(kFeatureMoves)) report.zone.clear();
@@ -207,6 +214,7 @@ void ClusterAgent::on_message(const Message& message) {
   // Older coordinators take a stranger for a new store, and would have its copies overwritten.
   const Member& from = message.from;
   if (refuses_map_ && (from == kCoordinatorMember || !map_.knows_store(from.store))) return;
+  if (comes_late_) return;
   if (const auto* step = std::get_if<TransactionStep>(&message.body)) {
     if (hooks_.step) hooks_.step(from.node, *step->step);
     return;
@@ -249,7 +257,8 @@ void ClusterAgent::take_map(const MapIs& message, bool kept) {
     return;
   }
   decoded.value().identity = message.identity;
-  refuses_map_ = is_foreign(decoded.value());
+  comes_late_ = !kept && has_begun_without_single(decoded.value());
+  refuses_map_ = comes_late_ || is_foreign(decoded.value());
   if (refuses_map_) return;
   for (const NodeRecord& node : map_.nodes) {
     const bool forgotten = decoded.value().node(node.id) == nullptr;
@@ -300,7 +309,23 @@ bool ClusterAgent::is_foreign(const ClusterMap& map) const {
   return std::ranges::any_of(map_.shards, has_view) && std::ranges::none_of(map.shards, is_known);
 }
 
+// A cluster that begins with a single server's data makes it the only member of shard 1, and waits
+// for its promise. Any other shard 1 has another history, which would replace that data.
+bool ClusterAgent::has_begun_without_single(const ClusterMap& map) const {
+  if (map.shards.empty() || !map_.shards.empty() || shards_.size() != 1) return false;
+  const Shard& copy = *shards_.begin()->second.shard;
+  if (copy.id() != 1 || !is_nobodys_copy(copy)) return false;
+  const ClusterShard* first = map.shard(1);
+  return first == nullptr || first->record.active.members != std::vector{self_};
+}
+
 std::vector<Problem> ClusterAgent::problems() const {
+  if (comes_late_) {
+    return {{"late-single",
+             "this node has the data of a single server, but the cluster has begun without it. "
+             "Start it as a single server again and copy its keys with holdfast import, or start "
+             "it with an empty data.dir"}};
+  }
   const auto refuses = [this](const GroupMember& coordinator) {
     const PeerLink* link = peers_->link(coordinator.node);
     return link != nullptr && link->refused_as_stranger();
@@ -333,8 +358,7 @@ void ClusterAgent::host_missing() {
 
 bool ClusterAgent::is_left_out(const Shard& copy) const {
   const ReplicaCore& core = copy.replica()->core();
-  const bool was_member = core.epoch() != 0 && core.promised().voted_for == 0;
-  if (!was_member && core.last().seq != 0) return false;
+  if (is_nobodys_copy(copy)) return false;
   const ClusterShard* shard = map_.shard(copy.id());
   if (shard == nullptr) return copy.id() <= map_.last_shard;
   if (is_of_past_era(copy)) return true;

@@ -101,6 +101,7 @@ class ClusterAgent final : public Peering {
   void take_map(const MapIs& message, bool kept = false);
   bool is_member(const ClusterShard& shard) const;
   bool is_foreign(const ClusterMap& map) const;
+  bool has_begun_without_single(const ClusterMap& map) const;
   bool is_of_past_era(const Shard& copy) const;
   void let_go(bool kept);
   void look_at_devices();
@@ -139,6 +140,7 @@ class ClusterAgent final : public Peering {
   uint64_t commands_ = 0;  // at the last report
   bool serves_clients_ = false;
   bool refuses_map_ = false;  // the newest one that was sent, as foreign
+  bool comes_late_ = false;   // that map would replace the data of a single server here
   Lifetime lifetime_;
 };
 

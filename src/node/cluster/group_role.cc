@@ -31,8 +31,10 @@ std::vector<Shard*> GroupRole::hosted() const {
 Result<std::vector<RecoveredShard>> GroupRole::open(Engine& engine) {
   Result<std::vector<RecoveredShard>> found = open_store(engine, 0, !is_single());
   if (!found.ok()) return found;
-  const bool of_cluster = !coordinates() && has_kept_map();
   for (const RecoveredShard& shard : found.value()) {
+    // A single server's store may have tried in vain to join a cluster, and then has an empty map.
+    const bool of_cluster = !coordinates() && has_kept_map() &&
+                            !(is_of_single(shard.hard_state, engine) && is_kept_map_empty());
     if (!is_used(shard) || (shard.shard == 0 && !of_cluster)) continue;
     return wrong_store(
         "a storage node's; start it with mode: storage and its cluster's coordinators");

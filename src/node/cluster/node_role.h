@@ -91,8 +91,18 @@ class NodeRole {
     return shard.last_seq != 0 || shard.checkpoint.seq != 0;
   }
   // Only a storage node keeps a map beside its store.
-  bool has_kept_map() const {
-    return system_.disk.exists(options_.data_dir + "/" + std::string(KeptMap::kFileName));
+  std::string kept_map_path() const {
+    return options_.data_dir + "/" + std::string(KeptMap::kFileName);
+  }
+  bool has_kept_map() const { return system_.disk.exists(kept_map_path()); }
+  bool is_kept_map_empty() const {
+    const auto file = system_.disk.open(kept_map_path(), {});
+    const Result<uint64_t> size = file.ok() ? file.value()->size() : file.status();
+    return size.ok() && size.value() == 0;
+  }
+  // A single server's store has promised nobody anything, or only itself.
+  static bool is_of_single(const HardState& promise, Engine& engine) {
+    return promise.promised_epoch == 0 || promise.voted_for == engine.identity();
   }
   Status wrong_store(const std::string& whose) const {
     return Status::invalid("data.dir " + options_.data_dir + ": this store is " + whose);

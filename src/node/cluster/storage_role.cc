@@ -10,14 +10,20 @@
 #include "engine/renamed_engine.h"
 #include "gateway/gateway.h"
 #include "server/cross_shard/cross_shard.h"
+#include "server/sync/followed.h"
 
 namespace holdfast {
 namespace {
 
-// What a cluster can begin with. Its databases are never swapped, and its feeds are in database 0.
+// What a cluster can begin with. It follows no other server, its databases are never swapped, and
+// its feeds are in database 0.
 Status check_first_shard(Keyspace& keyspace) {
   if (Coordinator::keeps(keyspace)) {
     return Status::invalid("this store is a coordinator's; start it with mode: coordinator");
+  }
+  if (Followed::read(keyspace.catalog().outcomes()).any()) {
+    return Status::invalid(
+        "a cluster cannot be a standby: as a single server, run REPLICAOF NO ONE first");
   }
   for (DbId db = 0; db < kDbCount; ++db) {
     if (keyspace.logical(db) == db || (db != 0 && keyspace.size(db) == 0)) continue;
@@ -114,7 +120,7 @@ Result<std::vector<RecoveredShard>> StorageRole::open(Engine& engine) {
   if (!found.ok()) return found;
   for (RecoveredShard& shard : found.value()) {
     if (shard.shard != 0 || !is_used(shard)) continue;
-    if (!begins_cluster(shard.hard_state) && !has_kept_map()) {
+    if (!is_of_single(shard.hard_state, engine) && !has_kept_map()) {
       return wrong_store(
           "a coordinator's, or that of a group's member; start it with the mode that it was made "
           "with. A cluster begins with a group's data if you make a single server of it first: "
@@ -127,11 +133,6 @@ Result<std::vector<RecoveredShard>> StorageRole::open(Engine& engine) {
     std::erase_if(found.value(), [](const auto& each) { return each.shard == 0; });
   }
   return found;
-}
-
-// A single server's store has promised nobody anything, or only itself.
-bool StorageRole::begins_cluster(const HardState& promise) const {
-  return promise.promised_epoch == 0 || promise.voted_for == engine_->identity();
 }
 
 Status StorageRole::recover(const std::vector<RecoveredShard>& found) {
@@ -165,7 +166,7 @@ Status StorageRole::host(const RecoveredShard& found) {
   HostedShard& copy = hosted_[found.shard];
   const bool renamed = was_made_single_ && found.shard == 1;
   if (renamed) copy.engine = std::make_unique<RenamedEngine>(*engine_, 0);
-  const bool joins = renamed && begins_cluster(found.hard_state);
+  const bool joins = renamed && is_of_single(found.hard_state, *engine_);
   ShardOptions shard;
   shard.was_single = joins;
   shard.shares_store = true;

@@ -36,7 +36,6 @@ class StorageRole final : public NodeRole {
  private:
   ClusterAgent::Hooks agent_hooks();
   LeftCopies::Hooks left_hooks();
-  bool begins_cluster(const HardState& promise) const;
   Status host(const RecoveredShard& found);
   void host(const ClusterShard& shard);
   void let_go(ShardId id, Epoch epoch, bool may_be_last);

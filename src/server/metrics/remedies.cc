@@ -27,7 +27,7 @@ constexpr Remedy kRemedies[] = {
      "Look for errors of the disk with dmesg, then restart the server, which recovers from its "
      "log. If the write fails again, replace the disk."},
     {"store-removed", "were removed or moved",
-     "Do not stop the server. Move the files back, or copy them out of the running process "
+     "Do not stop the server. Move the files back, or save the data with holdfast backup "
      "(docs/RECOVERY.md, \"Files that were removed\")."},
     {"set-aside *", "cannot be set aside",
      "Free space on the disk of data.dir, and the node goes on by itself. CONFIG SET "
@@ -142,6 +142,9 @@ constexpr Remedy kRemedies[] = {
     {"stranger", "belongs to another cluster",
      "Correct cluster.coordinators and restart the node. Empty its data.dir only if the data is "
      "not needed."},
+    {"late-single", "the cluster has begun without it",
+     "Start the node as a single server again, and copy its keys into the cluster with holdfast "
+     "import. Empty its data.dir only if the data is not needed."},
     {"stranger node ", "copies that this cluster did not give it",
      "Stop that node and check its data.dir and cluster.coordinators. Empty its data.dir only if "
      "the data is not needed."},
