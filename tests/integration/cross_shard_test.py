@@ -638,6 +638,15 @@ def test_a_tracking_clients_mget_is_atomic_and_costs_it_only_those_keys():
                     [[b"invalidate", [key]] for key in (b"a", b"b", b"c")])
 
 
+def test_a_write_over_shards_invalidates_its_clients_cache_with_the_reply():
+    with three_shards().client("g1", 20) as c:
+        c.pipeline([("HELLO", 3), ("CLIENT", "TRACKING", "ON")])
+        check_equal(c("MSET", "a", 1, "b", 2), "OK")
+        c.send("PING")
+        check_equal([c.read() for _ in range(3)],
+                    [[b"invalidate", [b"a"]], [b"invalidate", [b"b"]], "PONG"])
+
+
 def test_a_gateway_with_seeds_is_atomic_unless_it_is_to_split():
     cluster = three_shards()
     seeds = f"gateway.seeds=127.0.0.1:{cluster.ports['s1']}"

@@ -111,9 +111,12 @@ std::span<const FoundKey> Tracking::cached_keys(const FrontClient& client, const
 
 void Tracking::forget_keys_of_caller(const FrontClient& client, const Command& command,
                                      std::span<const std::string_view> args) {
-  for (const FoundKey& found : cached_keys(client, command, args)) {
-    for_caller_.emplace_back(std::string(args[found.index]));
+  std::span<const FoundKey> keys = cached_keys(client, command, args);
+  if (command.has(kWrite) && !client.tracking->no_loop) {
+    found_.clear();
+    if (find_keys(command.spec, args, &found_)) keys = found_;
   }
+  for (const FoundKey& found : keys) for_caller_.emplace_back(std::string(args[found.index]));
 }
 
 void Tracking::remember(FrontClient& client, const Command& command,

@@ -89,7 +89,8 @@ class Tracking final : public ChangeListener {
   void flushed();
   // The client whose command runs forgets all it has, and is told so behind its reply.
   void forget_all_of_caller() { for_caller_.emplace_back(std::nullopt); }
-  // The client's command has read keys that cannot be remembered here, so the client forgets them.
+  // The client forgets the keys of its command over shards. A read cannot be remembered here, and
+  // other shards tell of a write only after its reply.
   void forget_keys_of_caller(const FrontClient& client, const Command& command,
                              std::span<const std::string_view> args);
   // Sends what was gathered. At the end of each turn.
