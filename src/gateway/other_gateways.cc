@@ -44,7 +44,7 @@ void OtherGateways::look(const std::string& hub) {
     options.protocol = 3;
     options.may_be_silent = options.quiet = options.answers_refusal = true;
     options.login = BackendOptions::Login::kItself;
-    options.on_push = [this](std::string_view frame) { on_push(frame); };
+    options.on_push = [this](std::string_view frame, uint64_t) { on_push(frame); };
     options.on_ready = [this] { join(); };
     options.on_break = [this] { settle(State::kAlone); };
     link_ = std::make_unique<Backend>(context_, hub, std::move(options));

@@ -100,7 +100,8 @@ struct BackendOptions {
   // It is one client's own: if the node refuses it, that is the answer to what is sent over it.
   bool answers_refusal = false;
   // RESP3 pushes and the lines of MONITOR; null: they are dropped.
-  std::function<void(std::string_view push)> on_push;
+  // `answered`: the highest NodeCall::sequence whose answer has come before the push.
+  std::function<void(std::string_view push, uint64_t answered)> on_push;
   std::function<void()> on_ready;  // it is connected, perhaps again
   std::function<void()> on_idle;   // Nothing on it is unanswered any more.
   // It broke, with or without commands on it.
@@ -241,6 +242,7 @@ class Backend final : public ConnHandler, private ReplySink {
   NodeCall* first_ = nullptr;
   NodeCall* last_ = nullptr;
   size_t unanswered_ = 0;
+  uint64_t answered_ = 0;  // see BackendOptions::on_push
   uint64_t answered_ = 0;  // position behind the last answered call
   ReplyFramer framer_;
   std::string kept_;  // an error, a greeting or a push in the making

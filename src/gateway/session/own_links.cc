@@ -42,7 +42,9 @@ Backend& OwnLinks::to(GatewayNode& node, LinkUse use) {
     if (link.node == &node && link.use == use) return *link.backend;
   }
   BackendOptions how = options(has_clients_protocol(use) ? client_.reply.protocol() : 2);
-  how.on_push = [this](std::string_view frame) { owner_.on_push(frame); };
+  how.on_push = [this](std::string_view frame, uint64_t answered) {
+    owner_.on_push(frame, answered);
+  };
   how.on_ready = how.on_break = [this] { owner_.on_link_settled(); };
   if (use == LinkUse::kLogin) {
     how.password.clear();
@@ -154,7 +156,7 @@ void OwnLinks::listen_everywhere() {
 }
 
 void OwnLinks::forget_caches() {
-  if (client_.tracking != nullptr) owner_.on_push(kForgetAll);
+  if (client_.tracking != nullptr) owner_.on_push(kForgetAll, UINT64_MAX);
 }
 
 }  // namespace holdfast

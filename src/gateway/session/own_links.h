@@ -34,8 +34,9 @@ class OwnLinks {
  public:
   class Owner {
    public:
-    // A line of MONITOR, or an invalidation in RESP3, has come for the client.
-    virtual void on_push(std::string_view frame) = 0;
+    // A line of MONITOR, or an invalidation in RESP3, has come for the client. It belongs behind
+    // the replies up to the call with that sequence.
+    virtual void on_push(std::string_view frame, uint64_t behind) = 0;
     virtual void on_link_settled() = 0;  // One has connected, or has failed to.
 
    protected:

@@ -96,6 +96,12 @@ void ReplyQueue::advance() {
     nodes_.context.calls.give_back(call);
   }
   if (first_ == nullptr) last_ = nullptr;
+  while (!late_pushes_.empty() &&
+         (first_ == nullptr || late_pushes_.begin()->first < first_->sequence)) {
+    const auto due = late_pushes_.extract(late_pushes_.begin());
+    kept_bytes_ -= due.mapped().size();
+    pushes_.append(due.mapped());
+  }
   if (!pushes_.empty() && holds_pushes_ == 0 && (first_ == nullptr || !first_->streamed)) {
     output.append(std::exchange(pushes_, {}));
   }
@@ -124,10 +130,16 @@ void ReplyQueue::push(std::string_view frame) {
 }
 
 // A command that goes apart is alone, and may wait for ever.
-void ReplyQueue::push_behind_replies(std::string_view frame) {
-  const bool waits = first_ != nullptr && first_ == last_ && first_->apart;
-  if (first_ == nullptr || waits || holds_pushes_ > 0 || client_.closing()) return push(frame);
-  keep(frame);
+void ReplyQueue::push_behind_replies(std::string_view frame, uint64_t behind) {
+  const bool is_due =
+      first_ == nullptr || first_->sequence > behind || (first_ == last_ && first_->apart);
+  if (is_due || holds_pushes_ > 0 || client_.closing()) return push(frame);
+  if (behind == UINT64_MAX) {
+    keep(frame);
+  } else {
+    late_pushes_.emplace(behind, frame);
+    kept_bytes_ += frame.size();
+  }
   check_limit(frame.size(), true);
 }
 

@@ -10,6 +10,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -67,8 +68,10 @@ class ReplyQueue {
 
   // --- pushes ---
   void push(std::string_view frame);
-  // A reply that is kept until its turn may hold the value that this push says is old.
-  void push_behind_replies(std::string_view frame);
+  // A reply that is kept until its turn may hold the value that this push says is old. Only
+  // calls up to the sequence `behind` can have such a reply. To wait for later ones would let the
+  // client read its cache after the reply to its own write.
+  void push_behind_replies(std::string_view frame, uint64_t behind = UINT64_MAX);
   // While this is on, one reply is written in several steps. Calls may nest.
   void hold_pushes(bool on);
 
@@ -84,6 +87,7 @@ class ReplyQueue {
   uint64_t kept_bytes_ = 0;   // of replies that came before their turn
   uint64_t reply_start_ = 0;  // where the one at the head begins in the output
   std::string pushes_;        // that wait for the end of the reply in the making
+  std::multimap<uint64_t, std::string> late_pushes_;  // by the sequence that they wait for
   uint32_t holds_pushes_ = 0;
   uint32_t owed_ = 0;
   Output aside_;  // for an own reply that is not next

@@ -211,13 +211,13 @@ bool GatewaySession::can_redirect_to(uint64_t other) const {
   return gateway.session(other) != nullptr || other == redirects_to;
 }
 
-void GatewaySession::on_push(std::string_view frame) {
+void GatewaySession::on_push(std::string_view frame, uint64_t behind) {
   constexpr uint64_t kGatewayMask = (uint64_t{1} << kGatewayBits) - 1;
   if (frame.starts_with('+') && monitor) replies.push_behind_replies(frame);
   if (!frame.starts_with('>') || tracking == nullptr) return;
   const uint64_t to = tracking->redirect;
   if (to == 0) {
-    if (protocol() == 3) replies.push_behind_replies(frame);
+    if (protocol() == 3) replies.push_behind_replies(frame, behind);
   } else if ((to & kGatewayMask) != (id() & kGatewayMask)) {
     const std::string digits = std::to_string(to);
     const std::string_view words[] = {"invalidate", digits, frame};

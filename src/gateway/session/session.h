@@ -150,7 +150,7 @@ class GatewaySession final : public FrontClient, private Delivery::Owner, privat
   void on_all_parts(Fanout& fanout) override { fanouts.on_all_parts(fanout); }
   void on_landed() override;
   void on_login_refused() override { ends_ = true; }
-  void on_push(std::string_view frame) override;
+  void on_push(std::string_view frame, uint64_t behind) override;
   void on_link_settled() override;
   size_t run_requests(std::string_view input);
   void end_request(size_t bytes);

@@ -210,7 +210,7 @@ void Subscriber::add_link(GatewayNode& node) {
   link->node = &node;
   BackendOptions options = own_links_.options(3);
   options.quiet = options.optional = true;
-  options.on_push = [this, &at = *link](std::string_view frame) { on_push(at, frame); };
+  options.on_push = [this, &at = *link](std::string_view frame, uint64_t) { on_push(at, frame); };
   options.on_ready = [this, &at = *link] { on_ready(at); };
   options.on_break = [this, &at = *link] { on_break(at); };
   link->backend = std::make_unique<Backend>(nodes_.context, node.address, std::move(options));

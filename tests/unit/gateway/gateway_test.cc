@@ -872,6 +872,31 @@ TEST_CASE("gateway: a client that tracks otherwise from now on forgets what it h
   CHECK(client->received.find(forget) != std::string::npos);
 }
 
+TEST_CASE("gateway: an invalidation waits only for the replies that came before it") {
+  World w;
+  auto client = w.client();
+  const std::string ka = key_of('a', 1), kb = key_of('b', 1);
+  const std::string invalid = ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n";
+  const auto ok = [](const std::vector<std::string>&) -> std::string { return "+OK\r\n"; };
+  w.a.set_script([&](const auto& args) { return "+OK\r\n" + (args[0] == "SET" ? invalid : ""); });
+  w.b.set_script(ok);
+  client->send(encoded({"HELLO", "3"}) + encoded({"CLIENT", "TRACKING", "ON"}));
+  REQUIRE(w.sim.run_until([&] { return client->received.ends_with("+OK\r\n"); }));
+  client->received.clear();
+  w.b.set_script([](const std::vector<std::string>&) { return std::string(); });
+  SUBCASE("a later call") {
+    client->send(encoded({"SET", ka, "v"}) + encoded({"SET", kb, "v"}));
+    CHECK(w.gets(*client, "+OK\r\n" + invalid, 100));
+  }
+  SUBCASE("an earlier call") {
+    client->send(encoded({"SET", kb, "v"}) + encoded({"SET", ka, "v"}));
+    w.sim.run_for(100);
+    CHECK(client->received.empty());
+    w.b.set_script(ok);
+    CHECK(w.gets(*client, "+OK\r\n+OK\r\n" + invalid));
+  }
+}
+
 TEST_CASE("gateway: CLIENT TRACKING ON is confirmed only when every primary tracks") {
   World w;
   auto client = w.client();
