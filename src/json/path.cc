@@ -300,4 +300,10 @@ Result<Path> Path::parse_of_command(std::string_view text) { return PathParser(t
 
 bool Path::is_singular() const { return std::ranges::all_of(segments, &Segment::is_singular); }
 
+bool Path::has_filter() const {
+  return std::ranges::any_of(segments, [](const Segment& segment) {
+    return std::ranges::count(segment.selectors, Selector::kFilter, &Selector::kind) > 0;
+  });
+}
+
 }  // namespace holdfast::json

@@ -52,6 +52,7 @@ struct Path {
   bool is_root() const { return segments.empty(); }
   // It has at most one match in any document.
   bool is_singular() const;
+  bool has_filter() const;
 };
 
 // A part of a filter.

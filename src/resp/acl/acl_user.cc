@@ -5,6 +5,7 @@
 
 #include "base/sha.h"
 #include "base/text/quoted.h"
+#include "json/path.h"
 
 namespace holdfast {
 namespace {
@@ -148,12 +149,32 @@ void AclUser::refresh() {
   unrestricted_ = std::ranges::any_of(selectors_, &AclSelector::unrestricted);
 }
 
+namespace {
+
+// A filter compares values, so a JSON command with one reads its key. The path follows the key.
+bool reads_by_filter(const Command& command, std::span<const std::string_view> args, size_t key) {
+  if ((command.spec.categories & kCatJson) == 0 || key + 1 >= args.size()) return false;
+  if (args[key + 1].find('?') == std::string_view::npos) return false;
+  const Result<json::Path> path = json::Path::parse_of_command(args[key + 1]);
+  return path.ok() && path.value().has_filter();
+}
+
+}  // namespace
+
 AclDecision AclUser::check(const Command& command, std::span<const std::string_view> args) const {
   AclDecision decision{AclReason::kCommand, 0};
   forget_keys();
   for (const AclSelector& selector : selectors_) {
     const AclDecision found = selector.check(command, args, &keys_);
-    if (found.allowed()) return found;
+    if (found.allowed()) {
+      for (const FoundKey& key : keys_.found) {
+        if ((key.flags & kKeyAccess) == 0 && reads_by_filter(command, args, key.index) &&
+            !check_key(args[key.index], kKeyAccess)) {
+          return {AclReason::kKey, key.index};
+        }
+      }
+      return found;
+    }
     if (found.reason > decision.reason ||
         (found.reason == decision.reason && found.argument > decision.argument)) {
       decision = found;

@@ -229,6 +229,25 @@ TEST_CASE("json commands: matches cannot multiply a command's work without bound
   CHECK(f("MERGE", {"$" + zeros, large}).starts_with("-ERR this path takes too long"));
 }
 
+TEST_CASE("json commands: a filter needs the right to read the key") {
+  Fixture f(R"({"card":{"pin":4711},"?":1})");
+  f.run({"ACL", "SETUSER", "writer", "on", "nopass", "+@all", "%W~d", "~other"});
+  f.run({"ACL", "SETUSER", "both", "on", "nopass", "+@all", "%W~d", "(%R~*)"});
+  f.run({"AUTH", "writer", "x"});
+  const std::string filter = "$[?@.pin>4000].pin";
+  for (const char* name : {"TYPE", "OBJLEN", "STRLEN", "ARRLEN", "DEL", "FORGET", "CLEAR"})
+    CHECK(f(name, {filter}).starts_with("-NOPERM"));
+  for (const char* name : {"SET", "MSET", "MERGE", "ARRAPPEND", "STRAPPEND"})
+    CHECK(f(name, {filter, "1"}).starts_with("-NOPERM"));
+  for (const char* name : {"ARRINSERT", "ARRTRIM"})
+    CHECK(f(name, {filter, "0", "1"}).starts_with("-NOPERM"));
+  CHECK(f("TYPE", {"..[0,?(@.pin>4000)]"}).starts_with("-NOPERM"));
+  CHECK(f.run({"JSON.MSET", "other", "$", "1", "d", filter, "1"}).starts_with("-NOPERM"));
+  CHECK(f("SET", {R"($["?"])", "2"}) == "OK");
+  f.run({"AUTH", "both", "x"});
+  CHECK(f("SET", {filter, "1"}) == "OK");
+}
+
 TEST_CASE("json commands: golden bytes of the effects of documents, filters and indexes") {
   struct Log : ChangeListener {
     void after(Shard&, const Effect& effect, bool) override {
