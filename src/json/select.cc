@@ -54,8 +54,12 @@ class Selection {
                                       : static_cast<int64_t>(1 + value.bytes() / kBytesPerWork);
     return *work_ > 0;
   }
-  void spend_whole(const Value& value) {
-    *work_ -= static_cast<int64_t>(value.bytes() / kBytesPerWork);
+  bool are_equal(const Value& a, const Value& b) {
+    const int64_t before = *work_ * int64_t{kBytesPerWork};
+    int64_t bytes_left = before;
+    const bool result = equal(a, b, Numbers::kByValue, &bytes_left);
+    *work_ -= (before - bytes_left) / int64_t{kBytesPerWork};
+    return result;
   }
 
   static Step step_to(const Children& child, const Value& parent) {
@@ -125,7 +129,10 @@ class Selection {
   std::optional<Value> value_of(const Expression& operand, const Value& current,
                                 std::string* digits) {
     const auto number = [digits](size_t n) { return Value(*digits = std::to_string(n)); };
-    if (operand.kind == Expression::kLiteral) return Value(operand.literal);
+    if (operand.kind == Expression::kLiteral) {
+      *work_ -= static_cast<int64_t>(operand.literal.size() / kBytesPerWork);
+      return Value(operand.literal);
+    }
     if (operand.kind != Expression::kLength) {
       const Path& path = operand.operands.empty() ? operand.path : operand.operands[0].path;
       const Matches matches = matches_of(path, current);
@@ -152,9 +159,8 @@ class Selection {
     const std::optional<Value> left = value_of(test.operands[0], current, &left_digits);
     const std::optional<Value> right = value_of(test.operands[1], current, &right_digits);
     if (!left || !right) return test.kind != Expression::kLess && !left && !right;
-    spend_whole(left->bytes() < right->bytes() ? *left : *right);
     if (test.kind != Expression::kEqual && less(*left, *right)) return true;
-    return test.kind != Expression::kLess && equal(*left, *right);
+    return test.kind != Expression::kLess && are_equal(*left, *right);
   }
 
   const Value root_;

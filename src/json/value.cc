@@ -69,21 +69,31 @@ std::optional<Value> Value::at(std::span<const Step> place) const {
   return value;
 }
 
-bool equal(const Value& a, const Value& b, Numbers numbers) {
-  if (a.kind() != b.kind()) return false;
+bool equal(const Value& a, const Value& b, Numbers numbers, int64_t* bytes_left) {
+  // A tree is not read as a whole: it finds a child in one run.
+  const auto read = [bytes_left](const Value& value) {
+    constexpr size_t kRunBytes = 4 << 10;
+    *bytes_left -= static_cast<int64_t>(value.tree() != nullptr ? kRunBytes : value.bytes());
+  };
+  if (*bytes_left < 0 || a.kind() != b.kind()) return false;
   if (a.kind() == Kind::kNumber) {
+    read(a);
+    read(b);
     return compare_numbers(a.scalar(), b.scalar()) == 0 &&
            (numbers == Numbers::kByValue || is_integer(a.scalar()) == is_integer(b.scalar()));
   }
   if (!a.is_container()) return a.scalar() == b.scalar();
-  Children of_a(a), of_b(b);
-  while (of_a.next()) {
-    if (!of_b.next()) return false;
-    const std::optional<Value> other =
-        of_a.name() == of_b.name() ? of_b.value() : b.member(of_a.name());
-    if (!other || !equal(of_a.value(), *other, numbers)) return false;
+  for (Children of_a(a), of_b(b);;) {
+    const bool a_goes_on = of_a.next(), b_goes_on = of_b.next();
+    if (a_goes_on) read(of_a.value());
+    if (b_goes_on) read(of_b.value());
+    *bytes_left -= std::ssize(of_a.name()) + std::ssize(of_b.name());
+    if (!a_goes_on || !b_goes_on) return a_goes_on == b_goes_on;
+    const bool is_in_order = of_a.name() == of_b.name();
+    if (!is_in_order) read(b);
+    const std::optional<Value> other = is_in_order ? of_b.value() : b.member(of_a.name());
+    if (!other || !equal(of_a.value(), *other, numbers, bytes_left)) return false;
   }
-  return !of_b.next();
 }
 
 bool less(const Value& a, const Value& b) {

@@ -56,8 +56,13 @@ class Value {
 
 // Whether 3 equals 3.0, or an integer equals only integers.
 enum class Numbers : uint8_t { kByValue, kByTypeAndValue };
-// Objects are equal whatever the order of their members.
-bool equal(const Value& a, const Value& b, Numbers numbers = Numbers::kByValue);
+// Objects are equal whatever the order of their members. The bytes that are read are taken from
+// `bytes_left`, and the result means nothing once that is negative.
+bool equal(const Value& a, const Value& b, Numbers numbers, int64_t* bytes_left);
+inline bool equal(const Value& a, const Value& b) {
+  int64_t unlimited = INT64_MAX;
+  return equal(a, b, Numbers::kByValue, &unlimited);
+}
 // Only two numbers or two strings have an order.
 bool less(const Value& a, const Value& b);
 

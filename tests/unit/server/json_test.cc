@@ -229,6 +229,21 @@ TEST_CASE("json commands: matches cannot multiply a command's work without bound
   CHECK(f("MERGE", {"$" + zeros, large}).starts_with("-ERR this path takes too long"));
 }
 
+TEST_CASE("json commands: comparisons count what they read of an argument") {
+  const auto array_of = [](const std::string& element) {
+    std::string text = '[' + element;
+    for (int i = 0; i < 4000; ++i) text += ',' + element;
+    return text + ']';
+  };
+  const std::string text = '"' + std::string(60'000, 'x') + '"';
+  Fixture objects(array_of(R"({"a":"x"})"));
+  CHECK(objects("ARRINDEX", {"$", R"({"a":)" + text + '}'}).ends_with("a simpler one"));
+  CHECK(objects("ARRINDEX", {"$", text}) == "[-1]");
+  CHECK(objects("GET", {"$[?@.a<" + text + ']'}).ends_with("a simpler one"));
+  CHECK(objects("GET", {"$[?length(" + text + ")==1]"}).ends_with("a simpler one"));
+  CHECK(Fixture(R"([{"a":1},{"a":1,"b":[2]}])")("ARRINDEX", {"$", R"({"b":[2],"a":1})"}) == "[1]");
+}
+
 TEST_CASE("json commands: a filter needs the right to read the key") {
   Fixture f(R"({"card":{"pin":4711},"?":1})");
   f.run({"ACL", "SETUSER", "writer", "on", "nopass", "+@all", "%W~d", "~other"});

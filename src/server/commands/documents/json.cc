@@ -40,6 +40,14 @@ void JsonWork::add(const json::Place& place) {
   for (const json::Step& step : place) add(sizeof(step) + step.name.size());
 }
 
+bool JsonWork::equal(const json::Value& a, const json::Value& b) {
+  const auto before = static_cast<int64_t>(kMaxJsonWorkBytes - bytes_);
+  int64_t left = before;
+  const bool result = json::equal(a, b, json::Numbers::kByTypeAndValue, &left);
+  add(static_cast<size_t>(before - left));
+  return result;
+}
+
 JsonPath::JsonPath(const CommandContext& c, size_t i, json::Budget* shared)
     : text_(i < c.argc() ? c.args[i] : "."), shared_(shared) {
   Result<json::Path> path = json::Path::parse_of_command(text_);

@@ -42,6 +42,8 @@ class JsonWork {
   // add() throws JsonRefusal when the count passes the limit.
   void add(size_t bytes);
   void add(const json::Place& place);
+  // Compares as JSON.ARRINDEX does, and adds what that has read.
+  bool equal(const json::Value& a, const json::Value& b);
 
  private:
   size_t bytes_ = 0;

@@ -61,9 +61,7 @@ void json_arrindex(CommandContext& c) {
     const int64_t length = json_length(array), end = stop == 0 ? length : from_start(stop, length);
     int64_t at = std::max<int64_t>(0, from_start(start, length));
     for (json::Children each(array.value, static_cast<size_t>(at)); at < end && each.next(); ++at) {
-      if (json::equal(each.value(), json::Value(wanted.text), json::Numbers::kByTypeAndValue)) {
-        return c.reply.integer(at);
-      }
+      if (work.equal(each.value(), json::Value(wanted.text))) return c.reply.integer(at);
     }
     c.reply.integer(-1);
   });

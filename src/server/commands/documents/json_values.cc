@@ -10,10 +10,22 @@
 namespace holdfast {
 namespace {
 
+// A number may have any number of digits, so an argument is parsed once for all matches.
+struct JsonNumber {
+  explicit JsonNumber(std::string_view text)
+      : is_integer(json::is_integer(text)),
+        integer(json::to_integer(text)),
+        real(json::to_double(text)) {}
+
+  bool is_integer;
+  std::optional<int64_t> integer;  // nothing if it does not fit
+  double real;
+};
+
 // Two integers give an integer, and are never rounded.
-std::string json_arithmetic(std::string_view a, std::string_view b, bool multiplies) {
-  if (json::is_integer(a) && json::is_integer(b)) {
-    const std::optional<int64_t> x = json::to_integer(a), y = json::to_integer(b);
+std::string json_arithmetic(std::string_view a, const JsonNumber& b, bool multiplies) {
+  if (json::is_integer(a) && b.is_integer) {
+    const std::optional<int64_t> x = json::to_integer(a), y = b.integer;
     int64_t result = 0;
     if (!x || !y ||
         (multiplies ? __builtin_mul_overflow(*x, *y, &result)
@@ -22,7 +34,7 @@ std::string json_arithmetic(std::string_view a, std::string_view b, bool multipl
     }
     return std::to_string(result);
   }
-  const double x = json::to_double(a), y = json::to_double(b);
+  const double x = json::to_double(a), y = b.real;
   const double result = multiplies ? x * y : x + y;
   if (!std::isfinite(result)) throw JsonRefusal{"ERR numeric overflow"};
   std::string digits;
@@ -60,10 +72,11 @@ void json_change_number(CommandContext& c) {
   if (document.answered) return;
   if (!document) throw json_key_missing();
   JsonEdits edits(c, document);
+  const JsonNumber operand(by.text);
   std::vector<std::string_view> results;
   for (const JsonMatch& match : path.matches(document_root(document.collection()))) {
     if (match.value.kind() == json::Kind::kNumber) {
-      results.push_back(edits.keep(json_arithmetic(match.value.scalar(), by.text, kMultiplies)));
+      results.push_back(edits.keep(json_arithmetic(match.value.scalar(), operand, kMultiplies)));
       edits.put(match, results.back());
     } else if (!path.legacy()) {
       results.emplace_back("null");
