@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <cstring>
 
+#include "base/assert.h"
 #include "base/text/parse_number.h"
 
 namespace holdfast::json {
@@ -46,6 +47,30 @@ template <typename Float>
 void append_float(Float value, std::string* out) {
   const std::string digits = fmt::format("{}", value);
   out->append(digits).append(is_integer(digits) ? ".0" : "");
+}
+
+// Calls `put` with each piece of the result, and with how often that piece is repeated.
+void lay_out(std::string_view text, const Layout& layout, const auto& put) {
+  size_t depth = 0;
+  const auto break_line = [&] {
+    put(layout.newline, 1);
+    put(layout.indent, depth);
+  };
+  const char* end = text.data() + text.size();
+  for (const char* at = text.data(); at < end;) {
+    const char c = *at;
+    const bool empty = opens(c) && (at[1] == ']' || at[1] == '}');
+    const char* next = c == '"' || empty ? skip_value(at, end) : at + 1;
+    if (c == ']' || c == '}') {
+      --depth;
+      break_line();
+    }
+    put(std::string_view(at, next), 1);
+    if (c == ':') put(layout.space, 1);
+    if (opens(c) && !empty) ++depth;
+    if (c == ',' || (opens(c) && !empty)) break_line();
+    at = next;
+  }
 }
 
 }  // namespace
@@ -180,29 +205,20 @@ double to_double(std::string_view number) {
 void append_number(double value, std::string* out) { append_float(value, out); }
 void append_number(float value, std::string* out) { append_float(value, out); }
 
+// The size is counted first, so that a refusal costs no more than a pass over the text.
 std::optional<std::string> laid_out(std::string_view text, const Layout& layout, size_t most) {
+  size_t bytes = 0;
+  lay_out(text, layout, [&bytes, most](std::string_view piece, size_t times) {
+    if (bytes <= most) bytes += piece.size() * times;
+  });
+  if (bytes > most) return std::nullopt;
   std::string out;
-  size_t depth = 0;
-  const auto break_line = [&] {
-    out.append(layout.newline);
-    for (size_t i = 0; i < depth && out.size() <= most; ++i) out.append(layout.indent);
-  };
-  const char* end = text.data() + text.size();
-  for (const char* at = text.data(); at < end && out.size() <= most;) {
-    const char c = *at;
-    const bool empty = opens(c) && (at[1] == ']' || at[1] == '}');
-    const char* next = c == '"' || empty ? skip_value(at, end) : at + 1;
-    if (c == ']' || c == '}') {
-      --depth;
-      break_line();
-    }
-    out.append(at, next);
-    if (c == ':') out.append(layout.space);
-    if (opens(c) && !empty) ++depth;
-    if (c == ',' || (opens(c) && !empty)) break_line();
-    at = next;
-  }
-  return out.size() <= most ? std::optional(std::move(out)) : std::nullopt;
+  out.reserve(bytes);
+  lay_out(text, layout, [&out](std::string_view piece, size_t times) {
+    for (size_t i = 0; i < times && !piece.empty(); ++i) out.append(piece);
+  });
+  HF_ASSERT(out.size() == bytes);
+  return out;
 }
 
 }  // namespace holdfast::json

@@ -351,6 +351,14 @@ def test_a_megabyte_of_combining_marks_is_indexed_and_found():
         check_equal(c("FT.SEARCH", "i", "word", "NOCONTENT"), [1, b"k"])
 
 
+def test_a_layout_that_is_too_long_is_refused_before_it_is_made():
+    with Server() as server, server.client() as c:
+        c("JSON.SET", "j", "$", str([1] * 50_000))
+        before = peak_mb(server)
+        c.error("JSON.GET", "j", "INDENT", " " * 20_000)
+        check(peak_mb(server) < before + 100, "the text was made")
+
+
 def processor_s(cluster):
     total = 0
     for name in cluster.storage():

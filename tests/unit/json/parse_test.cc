@@ -86,6 +86,8 @@ TEST_CASE("json: a document that is laid out reads as it was") {
   CHECK(*json::laid_out(R"({"a":[1,{}],"b":":,"})", {"\t", "\n", " "}, 100) ==
         "{\n\t\"a\": [\n\t\t1,\n\t\t{}\n\t],\n\t\"b\": \":,\"\n}");
   CHECK_FALSE(json::laid_out("[[1]]", {"wide", "", ""}, 10));
+  CHECK(json::laid_out("[[1]]", {"wide", "", ""}, 21));
+  CHECK_FALSE(json::laid_out("[[1]]", {"wide", "", ""}, 20));
   SeededRandom random(1);
   for (int i = 0; i < 200; ++i) {
     const std::string text = random_json(random, 3);
