@@ -131,6 +131,16 @@ void read_index_option(Arguments& in, Definition* index) {
   }
 }
 
+std::vector<std::string> shortest_of(const std::vector<std::string>& prefixes) {
+  std::vector<std::string_view> sorted(prefixes.begin(), prefixes.end());
+  std::ranges::sort(sorted);
+  std::vector<std::string> shortest;
+  for (const std::string_view prefix : sorted) {
+    if (shortest.empty() || !prefix.starts_with(shortest.back())) shortest.emplace_back(prefix);
+  }
+  return shortest;
+}
+
 }  // namespace
 
 Result<Definition> Definition::parse(std::string_view name, Words words) {
@@ -152,6 +162,7 @@ Result<Definition> Definition::parse(std::string_view name, Words words) {
   }
   if (!in.status().ok()) return in.status();
   if (index.prefixes.empty()) index.prefixes.emplace_back();
+  index.shortest_prefixes = shortest_of(index.prefixes);
   return index;
 }
 
@@ -175,9 +186,10 @@ bool Definition::needs_new_release() const {
       fields, [](const Field& field) { return field.number_type != NumberType::kFloat32; });
 }
 
+// Whatever sorts between a prefix and a key that has it would begin with that prefix too.
 bool Definition::covers(std::string_view key) const {
-  return std::ranges::any_of(prefixes,
-                             [key](const auto& prefix) { return key.starts_with(prefix); });
+  const auto behind = std::ranges::upper_bound(shortest_prefixes, key, std::less<>());
+  return behind != shortest_prefixes.begin() && key.starts_with(behind[-1]);
 }
 
 bool Definition::is_stop_word(std::string_view word) const {

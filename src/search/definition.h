@@ -63,7 +63,9 @@ struct Definition {
   std::string name;
   std::string words;  // as Catalog::indexes() has them
   ObjectType on = ObjectType::kHash;
-  std::vector<std::string> prefixes;  // never empty
+  std::vector<std::string> prefixes;  // as they were given; never empty
+  // The prefixes that begin with no other, sorted.
+  std::vector<std::string> shortest_prefixes;
   double score = 1;
   std::string language = "english";
   std::optional<std::set<std::string, std::less<>>> stop_words;  // nothing: the usual ones
