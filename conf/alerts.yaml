@@ -126,9 +126,10 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: clients wait because the log or memory is full"
+          summary: "{{ $labels.instance }}: clients wait for the log, for memory or for an index"
           description: >-
-            The device is too slow for the load, or engine.wal_bytes or memory.limit is too small.
+            The device or the indexes are too slow for the load, or engine.wal_bytes or
+            memory.limit is too small.
 
       - alert: HoldfastMemoryAboveLimit
         expr: >-

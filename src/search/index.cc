@@ -9,13 +9,17 @@
 #include "base/mutant.h"
 #include "base/slabs.h"
 #include "store/scan_cursor.h"
+#include "store/types/document.h"
 #include "store/types/hash.h"
 
 namespace holdfast::search {
 namespace {
 
+// A step ends after so many keys, or with the key that takes it beyond so many bytes.
 constexpr size_t kKeysInStep = 32;
-constexpr size_t kKeptBytes = 64 << 10;  // of a buffer, for its next use
+constexpr size_t kBytesInStep = 64 << 10;
+constexpr size_t kMaxWaitingBytes = 64 << 10;  // of the keys that are noted behind a batch
+constexpr size_t kKeptBytes = 64 << 10;        // of a buffer, for its next use
 constexpr size_t kMostFetches = 128;
 // The open segment is left alone until it has so many dead rows, or is full.
 constexpr size_t kLeastDead = 1024;
@@ -75,25 +79,46 @@ std::optional<Window> Index::next_window(RowPlace* place, size_t most) const {
 
 // --- one key ---
 
+// Writers wait for an index that is behind, but a replica's log does not. So a batch is finished
+// whatever the time if many keys wait behind it.
+size_t Index::catch_up(const std::function<bool()>& has_time) {
+  size_t updates = 0;
+  while (is_behind()) {
+    if (batch_.keys.empty()) {
+      batch_.keys.swap(noted_);
+      batch_.fresh = end();
+    }
+    if (noted_.size() <= kMaxWaitingBytes && !has_time()) break;
+    updates += catch_up_some();
+  }
+  return updates;
+}
+
 // A key that was noted many times is indexed once. It then has a fresh row, unless its row was
 // amended.
-size_t Index::catch_up() {
-  const RowPlace fresh = end();
-  const auto has_old_row = [this, fresh](const KeyRef& key, bool if_none) {
+size_t Index::catch_up_some() {
+  HF_ASSERT(batch_.done_bytes < batch_.keys.size());
+  const auto has_old_row = [this](const KeyRef& key, bool if_none) {
     const IndexedKey* entry = std::as_const(keys_).find(key);
-    return entry == nullptr ? if_none : RowPlace{entry->segment->number(), entry->row} < fresh;
+    if (entry == nullptr) return if_none;
+    return RowPlace{entry->segment->number(), entry->row} < batch_.fresh;
   };
-  DistinctNames amended;
   size_t updates = 0;
-  for (Reader in(noted_); !in.at_end();) {
+  step_bytes_ = 0;
+  Reader in(std::string_view(batch_.keys).substr(batch_.done_bytes));
+  for (size_t seen = 0; !in.at_end() && seen < kKeysInStep && step_bytes_ < kBytesInStep; ++seen) {
     const KeyRef key = keyspace_.key(in.sized_bytes());
-    if (amended.find({key.bytes, key.hash}) || !has_old_row(key, true)) continue;
+    if (batch_.amended.find({key.bytes, key.hash}) || !has_old_row(key, true)) continue;
     update(key);
     ++updates;
-    if (has_old_row(key, false)) amended.insert({key.bytes, key.hash});
+    if (has_old_row(key, false)) batch_.amended.insert({key.bytes, key.hash});
   }
-  noted_.clear();
-  if (noted_.capacity() > kKeptBytes) noted_.shrink_to_fit();
+  batch_.done_bytes = batch_.keys.size() - in.left();
+  if (!in.at_end()) return updates;
+  batch_.done_bytes = 0;
+  batch_.amended = DistinctNames();
+  batch_.keys.clear();
+  if (batch_.keys.capacity() > kKeptBytes) batch_.keys.shrink_to_fit();
   return updates;
 }
 
@@ -123,10 +148,19 @@ bool Index::amend_row(const IndexedKey& entry, const Object& object) {
   Segment& segment = *entry.segment;
   const bool is_swept = &segment != open_ && is_mostly_dead(segment);
   if (hold_.use_count() > 1 || is_swept || !segment.has_long_text(entry.row)) return false;
-  const bool amended = read_row(definition_->fields, object, values_).empty() &&
-                       segment.amend(entry.row, expiry_of(object), values_);
+  const bool amended =
+      read_fields(object).empty() && segment.amend(entry.row, expiry_of(object), values_);
   drop_large_values();
   return amended;
+}
+
+// A path may go through a whole document, however little it finds.
+std::string Index::read_fields(const Object& object) {
+  std::string fault = read_row(definition_->fields, object, values_);
+  for (const FieldValues& values : values_) step_bytes_ += values.bytes;
+  if (object.type() == ObjectType::kDocument)
+    step_bytes_ += document_root(object.collection()).bytes();
+  return fault;
 }
 
 void Index::drop_large_values() {
@@ -136,7 +170,7 @@ void Index::drop_large_values() {
 }
 
 void Index::add_row(IndexedKey* entry, const KeyRef& key, const Object& object) {
-  std::string fault = read_row(definition_->fields, object, values_);
+  std::string fault = read_fields(object);
   if (open_ == nullptr) {
     segments_.push_back(
         std::make_shared<Segment>(definition_, next_number_++, keyspace_.limits().hash_seed));
@@ -210,6 +244,7 @@ bool Index::work() {
                          (awaited_.size() < kMostFetches && reader_.has_room()) ||
                          needed_ + fetching_ == 0;
   if (!may_fetch) return false;
+  step_bytes_ = 0;
   if (emptied_.any()) {
     recheck_some();
   } else if (scan_) {
@@ -223,14 +258,17 @@ bool Index::work() {
 }
 
 // A key that has a row already was indexed because it changed, and is noted if it changes again.
+// So a step that ends within a bucket can leave the cursor before that bucket.
 void Index::scan_some() {
   for (size_t seen = 0; scan_ && seen < kKeysInStep; ++seen) {
-    scan_ = keyspace_.scan(db_, *scan_, [&](const Object* object) {
+    const uint64_t next = keyspace_.scan(db_, *scan_, [&](const Object* object) {
       ++seen;
       if (object->type() != definition_->on || !definition_->covers(object->key())) return;
       const KeyRef key = keyspace_.key(object->key());
-      if (keys_.find(key) == nullptr) update(key);
+      if (step_bytes_ < kBytesInStep && keys_.find(key) == nullptr) update(key);
     });
+    if (step_bytes_ >= kBytesInStep) return;
+    scan_ = next;
     if (scan_ == 0) scan_.reset();
   }
 }
@@ -245,6 +283,9 @@ void Index::recheck_some() {
     const IndexedKey* entry = window->segment->key(row);
     if (entry != nullptr && emptied_[window->segment->slot(row)])
       update(keyspace_.key(entry->name()));
+    if (step_bytes_ < kBytesInStep) continue;
+    rechecked_.row = i + 1;
+    return;
   }
 }
 
@@ -260,7 +301,9 @@ void Index::sweep_some() {
     return to_sweep_.pop_front();
   }
   if (swept_.segment != segment->number()) swept_ = {segment->number(), 0};
-  for (size_t moved = 0; swept_.row < segment->size() && moved < kKeysInStep; ++swept_.row) {
+  for (size_t moved = 0;
+       swept_.row < segment->size() && moved < kKeysInStep && step_bytes_ < kBytesInStep;
+       ++swept_.row) {
     const IndexedKey* entry = segment->key(static_cast<Row>(swept_.row));
     if (entry == nullptr) continue;
     update(keyspace_.key(entry->name()), false);

@@ -25,6 +25,7 @@
 
 #include "base/lifetime.h"
 #include "search/segment.h"
+#include "store/distinct_names.h"
 #include "store/keyspace.h"
 #include "store/linear_table.h"
 
@@ -71,14 +72,16 @@ class Index {
   void note_changed(std::string_view key);
   void note_emptied(const SlotRange& slots);
 
-  // Indexes the keys that were noted, and returns how many it has read.
-  size_t catch_up();
+  // Indexes the keys that were noted, and asks `has_time` before each short step. Returns how many
+  // it has read.
+  size_t catch_up(const std::function<bool()>& has_time);
+  bool is_behind() const { return !noted_.empty() || !batch_.keys.empty(); }
   // Takes one short step of building or sweeping. False: there is none to take now.
   bool work();
   // Reads the values that could not be fetched, or with `all` any that are awaited, and waits for
   // the device. Throws ValueUnreadable.
   void read_awaited(bool all);
-  bool complete() const { return noted_.empty() && !builds() && needed_ == 0; }
+  bool complete() const { return !is_behind() && !builds() && needed_ == 0; }
   double built() const;  // from 0 to 1
 
   // Up to `most` rows from that place on, which is moved behind them. Nothing at the present end.
@@ -103,11 +106,20 @@ class Index {
     bool needed = false;  // The key's row is out of date. Otherwise it is only being swept.
     bool fetching = false;
   };
+  // Noted keys that are being indexed, which may take several turns.
+  struct Batch {
+    std::string keys;
+    size_t done_bytes = 0;
+    RowPlace fresh;  // The rows from here on were made after all these keys were noted.
+    DistinctNames amended;
+  };
 
   bool builds() const { return scan_.has_value() || emptied_.any(); }
   RowPlace end() const;
+  size_t catch_up_some();
   void update(const KeyRef& key, bool needed = true);
   bool amend_row(const IndexedKey& entry, const Object& object);
+  std::string read_fields(const Object& object);
   void drop_large_values();
   void add_row(IndexedKey* entry, const KeyRef& key, const Object& object);
   void kill_row(const IndexedKey& entry);
@@ -131,7 +143,9 @@ class Index {
   Failure last_failure_;
   bool is_advised_ = false;
 
-  std::string noted_;                 // keys, as put_bytes() writes them
+  std::string noted_;  // keys, as put_bytes() writes them
+  Batch batch_;
+  size_t step_bytes_ = 0;             // what the step at hand has read of values
   std::optional<uint64_t> scan_ = 0;  // the cursor of the first walk through the keyspace
   SlotSet emptied_;                   // Their rows between the next two places are to be checked.
   RowPlace rechecked_, recheck_end_;

@@ -59,9 +59,14 @@ Index* Indexes::find(std::string_view name) {
   return found == by_name_.end() ? nullptr : found->second.get();
 }
 
-void Indexes::catch_up() {
+bool Indexes::catch_up(const std::function<bool()>& has_time) {
   follow_catalog();
-  for (const auto& [name, index] : by_name_) index->catch_up();
+  bool caught_up = true;
+  for (const auto& [name, index] : by_name_) {
+    index->catch_up(has_time);
+    caught_up = caught_up && !index->is_behind();
+  }
+  return caught_up;
 }
 
 bool Indexes::work() {

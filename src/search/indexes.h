@@ -5,6 +5,7 @@
 // Threads: the keyspace's.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -33,7 +34,8 @@ class Indexes final : private KeyWatcher {
   // Null if there is none of that name or alias. It lives until the next call of this or of
   // catch_up().
   Index* find(std::string_view name);
-  void catch_up();
+  // As Index::catch_up(), for all indexes. False: some are still behind.
+  bool catch_up(const std::function<bool()>& has_time);
   // Takes one short step of work that can wait. False: there is none to take now.
   bool work();
   size_t memory() const;

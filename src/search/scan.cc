@@ -51,10 +51,7 @@ Scan::Scan(Request request, Query query, std::vector<Source> sources, bool of_pa
       of_part_(of_part),
       window_rows_(window_rows(query_)),
       places_(sources_.size()) {
-  for (const Source& source : sources_) {
-    source.index->catch_up();  // Rows can still be amended.
-    holds_.push_back(source.index->hold_rows());
-  }
+  for (const Source& source : sources_) holds_.push_back(source.index->hold_rows());
   if (query_.nearest && definition_->fields[query_.distances.front().field].packed) {
     nearest_.emplace(query_);
   }

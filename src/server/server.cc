@@ -159,8 +159,8 @@ void Server::turn_end() {
   if (!to_confirm_.empty()) confirm_reads();
   front_.flush();
   front_.free_closed();
-  admission_.turn_end();
   indexing_.turn_end();
+  admission_.turn_end();
   bool garbage = false;
   for (Shard* shard : shards_.all()) {
     Keyspace& keyspace = shard->keyspace();
@@ -221,6 +221,7 @@ Admission::Host Server::admission_host() {
     for (const Devices* devices : hooks_.devices()) {
       if (devices != nullptr) devices->add_busy(busy);
     }
+    indexing_.add_busy(busy);
   };
   return {run, add_busy};
 }

@@ -351,6 +351,21 @@ def test_a_megabyte_of_combining_marks_is_indexed_and_found():
         check_equal(c("FT.SEARCH", "i", "word", "NOCONTENT"), [1, b"k"])
 
 
+def test_a_key_in_many_indexes_holds_up_only_writers():
+    with Server() as server, server.client(timeout=120) as c:
+        for number in range(20):
+            c("FT.CREATE", number, "PREFIX", 1, "k", "SCHEMA", "t", "TEXT")
+        c("HSET", "k", "t", " ".join(f"w{i}" for i in range(60_000)))
+        meanwhile = int(info(c)["mem_indexes"])
+        check_equal(c("FT.SEARCH", 9, "w1", "NOCONTENT"), [1, b"k"])
+        c("SET", "other", 1)
+        after_write = int(info(c)["mem_indexes"])
+        for number in range(20):
+            check_equal(c("FT.SEARCH", number, "w1", "NOCONTENT"), [1, b"k"])
+        check(meanwhile < after_write, "a reader waited for all indexes")
+        check_equal(after_write, int(info(c)["mem_indexes"]), "the indexes when a writer went on")
+
+
 def test_a_layout_that_is_too_long_is_refused_before_it_is_made():
     with Server() as server, server.client() as c:
         c("JSON.SET", "j", "$", str([1] * 50_000))

@@ -379,7 +379,7 @@ void own_stats(const FigureSource& s, MetricSheet& t) {
   t.counter("replies_held", "holdfast_replies_held_total", s.stats.replies_held,
             "Replies that waited for a commit.");
   t.counter("writes_paused", "holdfast_writes_paused_total", s.stats.writes_paused,
-            "Times that writes had to wait for room in the log or in memory.");
+            "Times that writes had to wait for an index, or for room in the log or in memory.");
 }
 
 void copy_count_figure(size_t count, MetricSheet& t) {

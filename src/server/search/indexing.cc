@@ -28,6 +28,7 @@ void Indexing::add(Shard& shard, bool packs_vectors) {
 
 void Indexing::remove(const Shard& shard) {
   std::erase_if(hosted_, [&shard](const auto& hosted) { return hosted.first == &shard; });
+  std::erase(behind_, &shard);
 }
 
 search::Index* Indexing::find(const Shard& shard, std::string_view name) {
@@ -49,8 +50,39 @@ size_t Indexing::memory() const {
   return bytes;
 }
 
+std::function<bool()> Indexing::time_to_catch_up() const {
+  constexpr int64_t kCatchUpNs = 25'000'000;
+  Clock& clock = reactor_.clock();
+  const int64_t until_ns = clock.mono_ns() + kCatchUpNs - caught_up_ns_;
+  return [&clock, until_ns] { return clock.mono_ns() < until_ns; };
+}
+
+// Searches share the time with the turn's end. So a search that runs out of it leaves its shard
+// behind, and meets no new writes in the next turn.
+bool Indexing::catch_up(search::Index& index) {
+  if (!index.is_behind()) return true;
+  const int64_t began_ns = reactor_.clock().mono_ns();
+  index.catch_up(time_to_catch_up());
+  caught_up_ns_ += reactor_.clock().mono_ns() - began_ns;
+  return !index.is_behind();
+}
+
+void Indexing::add_busy(std::vector<Shard*>* busy) const {
+  for (Shard* shard : behind_) {
+    if (shard->serves()) busy->push_back(shard);
+  }
+}
+
+// The shards that were behind come first, so that no other can keep them waiting.
 void Indexing::work() {
-  for (const auto& [shard, indexes] : hosted_) indexes->catch_up();
+  const std::function<bool()> has_time = time_to_catch_up();
+  caught_up_ns_ = 0;
+  std::erase_if(behind_, [&](const Shard* shard) { return of(*shard).catch_up(has_time); });
+  for (const auto& [shard, indexes] : hosted_) {
+    if (std::ranges::count(behind_, shard) == 0 && !indexes->catch_up(has_time))
+      behind_.push_back(shard);
+  }
+  if (!behind_.empty()) reactor_.post([] {});
   share_.begin();
   for (size_t idle = 0; idle < hosted_.size();) {
     if (!hosted_[next_++ % hosted_.size()].second->work()) {

@@ -209,7 +209,7 @@ TEST_CASE("search: a key that changes often in one turn is read once") {
   f.run({"HSET", "k", "t", std::string(600, 'w'), "n", "1"});
   REQUIRE(f.search("@n:[1 1]") == "[1 k]");
   for (int i = 0; i < 100; ++i) f.index().note_changed("k");
-  CHECK(f.index().catch_up() == 1);
+  CHECK(f.index().catch_up([] { return true; }) == 1);
 }
 
 TEST_CASE("search: numbers and expiry change without a new row beside a long text") {

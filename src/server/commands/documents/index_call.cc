@@ -34,7 +34,7 @@ std::optional<Within> begin_on_indexes(CommandContext& c, bool directly) {
 
 bool may_use_index(CommandContext& c, const search::Definition& index, uint16_t key_flags) {
   const AclUser& user = *c.client.user;
-  for (const std::string& prefix : index.prefixes) {
+  for (const std::string& prefix : index.shortest_prefixes) {
     if (user.unrestricted() || user.check_with_prefix(c.command, c.args, prefix, key_flags))
       continue;
     return refuse(c, fmt::format("NOPERM User {} may not {} all keys of this index, which match {}",
@@ -111,12 +111,16 @@ bool IndexCall::pauses() {
   const int64_t took_ns = clock_.mono_ns() - began_ns_;
   const bool over = took_ns == 0 ? ++steps_ > progress_->pauses + 1 : took_ns >= kIndexSliceNs;
   if (!over || !may_pause()) return false;
+  pause_in_line(took_ns == 0 ? 1 : 0);
+  return true;
+}
+
+void IndexCall::pause_in_line(int64_t least_ms) {
   std::optional<PlaceInLine>& place = progress_->place;
   if (!place) place.emplace(c_.server.indexing().paused_calls, c_.origin.waker());
   const int64_t left_ms = timeout_ms_ - (clock_.mono_ns() - progress_->began_ns) / kNsPerMs;
   const int64_t rest_ms = 8 * kIndexSliceNs * (place->length() - 1) / kNsPerMs;
-  pause(!place->is_first() ? std::min(rest_ms, left_ms + 1) : took_ns == 0 ? 1 : 0);
-  return true;
+  pause(!place->is_first() ? std::min(rest_ms, left_ms + 1) : least_ms);
 }
 
 void IndexCall::pause_for_device() {
@@ -131,8 +135,21 @@ void IndexCall::pause(int64_t ms) {
 
 // --- the indexes ---
 
+bool IndexCall::catch_up(search::Index& index) {
+  if (!may_pause()) index.catch_up([] { return true; });
+  if (c_.server.indexing().catch_up(index)) return true;
+  check_time();
+  pause_in_line(0);
+  return false;
+}
+
+bool IndexCall::catch_up() {
+  return std::ranges::all_of(
+      sources_, [this](const search::Source& source) { return catch_up(*source.index); });
+}
+
 bool IndexCall::complete(search::Index& index) {
-  index.catch_up();
+  if (!catch_up(index)) return false;
   while (!index.complete() && !mutant(Mutant::kSearchWhileBuilding)) {
     index.read_awaited(!may_pause());
     if (index.complete()) break;

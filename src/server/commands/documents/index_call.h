@@ -68,6 +68,8 @@ class IndexCall {
   Shard& shard_of(const search::Index& index) const;
   IndexProgress& progress() { return *progress_; }
 
+  // Indexes the keys that have changed. False: the call has paused. Throws TimedOut.
+  bool catch_up();
   // Completes the indexes, and erases their keys that have expired. False: the call has paused.
   // Throws TimedOut.
   bool bring_up_to_date();
@@ -81,7 +83,9 @@ class IndexCall {
   void observe();
 
  private:
+  void pause_in_line(int64_t least_ms);
   void pause(int64_t ms);
+  bool catch_up(search::Index& index);
   bool complete(search::Index& index);
   size_t erase_due(const search::Source& source);
 

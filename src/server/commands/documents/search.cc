@@ -32,8 +32,8 @@ void ft_info(CommandContext& c) {
   if (!call.open([] { return std::string(kNoIndexToShow); }, kReadsIndex)) return;
   try {
     if (!call.bring_up_to_date()) return;
-  } catch (const IndexCall::TimedOut&) {
-    for (const search::Source& source : call.sources()) source.index->catch_up();
+  } catch (const IndexCall::TimedOut&) {  // NOLINT(bugprone-empty-catch)
+    // The reply says how much of the index is done.
   }
   call.observe();
   search::IndexFacts facts = search::facts_of(call.sources()[0]);
@@ -84,6 +84,7 @@ std::optional<search::Results> search_steps(CommandContext& c, IndexCall& call,
   std::optional<search::Search>& search = call.progress().search;
   auto& phase = call.progress().phase;
   if (!search || !search->scan().has_sources(call.sources())) {
+    if (!call.catch_up()) return std::nullopt;  // Rows can be amended only until a scan begins.
     Result<search::Search> begun =
         search::Search::begin(request, call.sources(), c.within != nullptr);
     if (!begun.ok()) {
@@ -193,7 +194,7 @@ void ft_tagvals(CommandContext& c) {
 // --- aggregations ---
 
 // An aggregator shows a moment before the turn that replies. A new epoch may have taken back what
-// was there then, so the aggregator begins again. False if the call is answered.
+// was there then, so the aggregator begins again. False if the call is answered, or has paused.
 bool begin_aggregator(CommandContext& c, IndexCall& call, const search::Aggregation& plan) {
   IndexProgress& progress = call.progress();
   std::vector<Epoch> epochs;
@@ -201,6 +202,7 @@ bool begin_aggregator(CommandContext& c, IndexCall& call, const search::Aggregat
   if (progress.epochs == epochs && progress.aggregator->scan().has_sources(call.sources())) {
     return true;
   }
+  if (!call.catch_up()) return false;  // Rows can be amended only until a scan begins.
   auto room = std::make_unique<search::Room>(
       c.server.hooks().memory_for_one(),
       [&executor = c.server.executor()] { return executor.spare_memory(); });
