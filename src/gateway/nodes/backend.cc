@@ -350,7 +350,7 @@ bool Backend::take(std::string_view bytes, int64_t now_ns) {
     if (framer_.kind() == '>' || monitored) {
       if (!options_.on_push) continue;
       kept_.append(piece);
-      if (done) options_.on_push(std::exchange(kept_, {}), answered_);
+      if (done) options_.on_push(std::exchange(kept_, {}), answered_sequence_);
     } else if (state_ == State::kGreeting) {
       if (!take_greeting(piece, done)) return false;
     } else if (first_ == nullptr) {
@@ -461,7 +461,7 @@ void Backend::take_piece(NodeCall& call, std::string_view piece, bool done, int6
   pop();
   if (call.selects >= 0 && !call.failed) options_.database = call.selects;
   call.answered_ns = now_ns;
-  answered_ = std::max(answered_, call.sequence);
+  answered_sequence_ = std::max(answered_sequence_, call.sequence);
   if (call.sink != this)
     context_.stats.answer_us.record(static_cast<uint64_t>((now_ns - call.started_ns) / 1000));
   if (call.sink == nullptr) {

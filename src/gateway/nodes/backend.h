@@ -242,8 +242,8 @@ class Backend final : public ConnHandler, private ReplySink {
   NodeCall* first_ = nullptr;
   NodeCall* last_ = nullptr;
   size_t unanswered_ = 0;
-  uint64_t answered_ = 0;  // see BackendOptions::on_push
-  uint64_t answered_ = 0;  // position behind the last answered call
+  uint64_t answered_sequence_ = 0;  // see BackendOptions::on_push
+  uint64_t answered_ = 0;           // position behind the last answered call
   ReplyFramer framer_;
   std::string kept_;  // an error, a greeting or a push in the making
   bool flush_pending_ = false;
