@@ -1,7 +1,10 @@
 // How a DiskEngine reads its log: see disk_engine.h.
 #include <algorithm>
+#include <deque>
+#include <memory>
 #include <utility>
 
+#include "base/assert.h"
 #include "engine/disk/disk_engine.h"
 #include "engine/log_group.h"
 
@@ -25,6 +28,20 @@ Status append_entries(const LoggedGroup& group, std::string_view bytes, Seq from
     if (seq >= from) out->append(entry);
     return true;
   });
+}
+
+// How much of a group lies in the data file.
+uint64_t bytes_outside(const LoggedGroup& group) {
+  return group.bytes - std::min(group.bytes, group.at.size);
+}
+
+// Joins the pieces before the first one that could not be read. If that leaves none, it says why.
+Result<std::string> join_pieces(std::deque<Result<std::string>> pieces) {
+  Result<std::string> entries = std::move(pieces.front());
+  for (size_t i = 1; entries.ok() && i < pieces.size() && pieces[i].ok(); ++i) {
+    entries.value() += std::exchange(pieces[i].value(), {});
+  }
+  return entries;
 }
 
 }  // namespace
@@ -117,12 +134,16 @@ Seq DiskEngine::fetch_log(ShardId shard, Seq from, Seq to, uint64_t max_bytes,
   const uint64_t most = block + blocks_for(max_bytes);
   uint64_t end = first->at.end_block();
   Seq last = first->last;
+  uint64_t outside = bytes_outside(*first);
   for (auto next = first + 1; next != found->second.groups().end(); ++next) {
-    if (!next->placed() || next->first > to || next->at.end_block() > most) break;
+    if (!next->placed() || next->first > to) break;
+    outside += bytes_outside(*next);
+    if (next->at.end_block() + blocks_for(outside) > most) break;
     end = next->at.end_block();
     last = next->last;
   }
-  LogFetch fetch{shard, from, to, first->at, end, done};
+  last = std::min(last, to);
+  LogFetch fetch{shard, from, last, first->at, end, done};
   wal_->read(block, end - block,
              [this, fetch = std::move(fetch)](const Status& status, AlignedBuffer blocks) {
                if (still_logged(fetch) == nullptr) return fetch_again(fetch);
@@ -130,7 +151,7 @@ Seq DiskEngine::fetch_log(ShardId shard, Seq from, Seq to, uint64_t max_bytes,
                WalReader reader(reader_->identity(), fetch.at.first_block(), std::move(blocks));
                take_fetched(fetch, &reader);
              });
-  return std::min(last, to);
+  return last;
 }
 
 // The entries are not where they were read. They still exist if they were carried forward.
@@ -141,33 +162,69 @@ void DiskEngine::fetch_again(const LogFetch& fetch) {
   fetch_log(fetch.shard, fetch.from, fetch.to, 1, fetch.done);
 }
 
-// Those groups that the reader has in whole.
+// Gives all groups that the reader has in whole, so that no block of the ring is read in vain. What
+// they have in the data file is read side by side.
 void DiskEngine::take_fetched(const LogFetch& fetch, WalReader* reader) {
+  struct Gathered {
+    LogFetch fetch;
+    LogFetch last;  // It names the last entry that was taken, and the place of its group.
+    // A piece is a group from the data file, or a run of groups from the ring.
+    std::deque<Result<std::string>> pieces = {};
+    size_t awaited = 1;
+  };
+  const auto all = std::make_shared<Gathered>(Gathered{fetch, fetch});
+  // The log changes only at its ends, so what lies between two groups that stayed has stayed too.
+  const auto arrived = [this, all] {
+    if (--all->awaited > 0) return;
+    const LogFetch& asked = all->fetch;
+    if (still_logged(asked) == nullptr) return fetch_again(asked);
+    if (still_logged(all->last) == nullptr) {
+      const Seq kept = std::min(asked.to, logs_.at(asked.shard).last());
+      fetch_log(asked.shard, asked.from, kept, 1, asked.done);
+      return;
+    }
+    asked.done(join_pieces(std::move(all->pieces)));
+  };
+  std::string run;
+  run.reserve((fetch.end - fetch.at.first_block()) * kWalPayload);
+  const auto end_run = [&] {
+    if (!run.empty()) all->pieces.emplace_back(std::exchange(run, {}));
+  };
   const ShardLog& log = logs_.at(fetch.shard);
-  std::string entries;
-  entries.reserve((fetch.end - fetch.at.first_block()) * kWalPayload);
   Status status;
   for (auto group = log.at_or_above(fetch.from); group != log.groups().end(); ++group) {
     if (!group->placed() || group->first > fetch.to || group->at.end_block() > fetch.end) break;
     WalRecord record;
     status = reader->read(group->at, &record);
     if (!status.ok()) break;
-    if (record.type != WalRecordType::kGroup) {
-      if (entries.empty()) return fetch_large(fetch, record);
-      break;
+    all->last.from = std::min(group->last, fetch.to);
+    all->last.at = group->at;
+    if (record.type == WalRecordType::kGroup) {
+      status = append_entries(*group, record.payload, fetch.from, fetch.to, &run);
+      if (!status.ok()) break;
+      continue;
     }
-    status = append_entries(*group, record.payload, fetch.from, fetch.to, &entries);
-    if (!status.ok()) break;
+    end_run();
+    const auto keep = [all, arrived, piece = all->pieces.size()](Result<std::string> entries) {
+      all->pieces[piece] = std::move(entries);
+      arrived();
+    };
+    all->pieces.emplace_back(not_kept());
+    ++all->awaited;
+    const Seq from = std::max(fetch.from, group->first);
+    fetch_large({fetch.shard, from, fetch.to, group->at, fetch.end, keep}, record);
   }
-  if (entries.empty()) return fetch.done(with_place(status));
-  fetch.done(std::move(entries));
+  end_run();
+  if (!status.ok()) all->pieces.emplace_back(with_place(status));
+  HF_ASSERT(!all->pieces.empty());
+  arrived();
 }
 
-// A group that is in the data file, or has values there, is given by itself.
+// Fetches one group that is in the data file, or has values there.
 void DiskEngine::fetch_large(const LogFetch& fetch, const WalRecord& record) {
   const LogRead done = [this, fetch](const Result<std::string>& bytes) {
     const LoggedGroup* group = still_logged(fetch);
-    if (group == nullptr) return fetch_again(fetch);
+    if (group == nullptr) return fetch.done(not_kept());
     std::string entries;
     const Status status =
         bytes.ok() ? append_entries(*group, bytes.value(), fetch.from, fetch.to, &entries)

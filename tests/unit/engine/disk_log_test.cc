@@ -136,10 +136,22 @@ TEST_CASE("disk log: large values, and large groups, are fetched from the data f
     store.append(1, 3);
     store.append_value(4, 300'000, large);
     store.append(5, 6);
+    const std::string value = make_entry(noise(4, 300'000));
     store.fetch(3, 6, 1 << 20);
+    CHECK((store.fetched().value() == entry_of(3) + value + entry_of(5) + entry_of(6)));
+    store.fetch(3, 6, 100'000);
     CHECK(store.fetched().value() == entry_of(3));
+    store.fetch(4, 6, 100'000);
+    CHECK((store.fetched().value() == value));
+
+    // What follows the value is replaced while the value is being read.
+    disk.hold_reads(100'000);
     store.fetch(4, 6, 1 << 20);
-    CHECK((store.fetched().value() == make_entry(noise(4, 300'000))));
+    store.reactor.run_for(10);
+    store.truncate(4);
+    store.append(5, 6, "new");
+    disk.hold_reads(UINT64_MAX);
+    CHECK((store.fetched().value() == value));
 
     // Whose blocks are another's by then.
     disk.hold_reads(100'000);
@@ -151,6 +163,39 @@ TEST_CASE("disk log: large values, and large groups, are fetched from the data f
     for (Seq seq = 11; seq < 20; ++seq) store.append_value(seq, 300'000);
     disk.hold_reads(UINT64_MAX);
     CHECK(store.fetched().status().code() == Code::kNotFound);
+  }
+}
+
+// No fetch reads more than it may give, so their number bounds the bytes that are read.
+TEST_CASE("disk log: large values between small ones are fetched together, and only once") {
+  constexpr Seq kEntries = 24;
+  constexpr uint64_t kFetchBytes = 1 << 20;
+  for (const bool large : {false, true}) {
+    CAPTURE(large);
+    SimDisk disk(6);
+    Store store(disk);
+    std::string all;
+    for (Seq seq = 1; seq <= kEntries; ++seq) {
+      const size_t bytes = seq % 2 == 0 ? 200'000 : 100;
+      store.append_value(seq, bytes, large && seq % 2 == 0);
+      all += make_entry(noise(seq, bytes));
+    }
+    const uint64_t reads = disk.reads();
+    std::string got;
+    uint64_t fetches = 0;
+    for (Seq next = 1; next <= kEntries; ++fetches) {
+      const Seq last = store.engine.fetch_log(
+          kShard, next, kEntries, kFetchBytes,
+          [&store](Result<std::string> entries) { store.got = std::move(entries); });
+      REQUIRE(last >= next);
+      const std::string entries = store.fetched().value();
+      CHECK(entries.size() <= kFetchBytes);
+      got += entries;
+      next = last + 1;
+    }
+    CHECK((got == all));
+    CHECK(fetches <= all.size() / kFetchBytes + 1);
+    CHECK(disk.reads() - reads <= fetches + kEntries / 2);
   }
 }
 
