@@ -80,6 +80,7 @@ void Checkpoint::forget_slice() {
 
 size_t Checkpoint::memory() const {
   size_t total = parts_.memory() + (bytes_.empty() ? 0 : bytes_.capacity());
+  total += start_.state.size();
   for (const std::string& part : large_image_) total += part.capacity();
   return total;
 }

@@ -22,9 +22,11 @@ Status decode_root(std::string_view root, ShardMetas* metas, std::vector<Segment
   if (version != kRootVersion) return Status::corrupt("a root of another version");
   const auto shards = in.fixed<uint32_t>();
   for (uint32_t i = 0; i < shards && in.ok(); ++i) {
-    CheckpointMeta& meta = (*metas)[in.fixed<ShardId>()];
+    const auto shard = in.fixed<ShardId>();
+    CheckpointMeta meta;
     meta.seq = in.fixed<Seq>();
     meta.state = in.bytes(in.fixed<uint32_t>());
+    (*metas)[shard] = std::make_shared<const KeptMeta>(std::move(meta));
   }
   Result<std::vector<Segment>> decoded = Segments::decode(in);
   if (!decoded.ok()) return decoded.status();
@@ -66,6 +68,7 @@ struct DataStore::RootWork {
   RootDone done;
   std::vector<uint64_t> changed;  // segments, by block, whose pages are still to be written
   bool issued = false;
+  std::optional<HeldMemory> root_memory;  // while the root is on its way to the device
 };
 
 DataStore::DataStore(Reactor& reactor, File& file, const StoreUuid& uuid, uint64_t grow_bytes)
@@ -569,24 +572,37 @@ bool DataStore::write_pages() {
 
 bool DataStore::write_root_blocks() {
   if (root_work_ == nullptr) return true;
-  std::string root;
-  put_fixed(root, kRootVersion);
-  put_fixed(root, static_cast<uint32_t>(root_work_->metas.size()));
-  for (const auto& [shard, meta] : root_work_->metas) {
-    put_fixed(root, shard);
-    put_fixed(root, meta.seq);
-    put_fixed(root, static_cast<uint32_t>(meta.state.size()));
-    root.append(meta.state);
-  }
-  segments_.encode(&root);
-  const auto extent = allocate(blocks_for(root.size()));
+  const ShardMetas& metas = root_work_->metas;
+  std::string segments;
+  segments_.encode(&segments);
+  // The states may be large, so they go straight into the blocks.
+  const auto encode = [&](const auto& put) {
+    std::string head;
+    put_fixed(head, kRootVersion);
+    put_fixed(head, static_cast<uint32_t>(metas.size()));
+    put(std::exchange(head, {}));
+    for (const auto& [shard, meta] : metas) {
+      put_fixed(head, shard);
+      put_fixed(head, meta->seq);
+      put_fixed(head, static_cast<uint32_t>(meta->state.size()));
+      put(std::exchange(head, {}));
+      put(meta->state);
+    }
+    put(segments);
+  };
+  size_t size = 0;
+  encode([&size](std::string_view bytes) { size += bytes.size(); });
+  const auto extent = allocate(blocks_for(size));
   if (!extent) return false;
   AlignedBuffer blocks(extent->bytes());
-  std::memcpy(blocks.data(), root.data(), root.size());
+  root_work_->root_memory.emplace(blocks.size());
+  char* out = blocks.data();
+  encode([&out](std::string_view bytes) { out = std::ranges::copy(bytes, out).out; });
+  HF_ASSERT(out == blocks.data() + size);
   CheckpointPointer& pointer = root_work_->pointer;
   pointer.root = *extent;
-  pointer.root_bytes = root.size();
-  pointer.root_hash = hash128({root.data(), root.size()});
+  pointer.root_bytes = size;
+  pointer.root_hash = hash128({blocks.data(), size});
   if (root_.count > 0) dropped_.push_back(root_);
   root_ = *extent;
   root_work_->issued = true;

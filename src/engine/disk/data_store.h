@@ -31,6 +31,7 @@
 #include <string>
 #include <vector>
 
+#include "base/held_memory.h"
 #include "base/io/block_writer.h"
 #include "base/io/disk.h"
 #include "base/lifetime.h"
@@ -42,7 +43,17 @@
 
 namespace holdfast::disk {
 
-using ShardMetas = std::map<ShardId, CheckpointMeta>;
+// Every root repeats the state of each shard's last checkpoint, so that stays in memory, once. A
+// large state does not count as data, because no eviction could free it.
+struct KeptMeta : CheckpointMeta {
+  static constexpr size_t kLittleBytes = 4096;
+
+  explicit KeptMeta(CheckpointMeta meta)
+      : CheckpointMeta(std::move(meta)), held(state.size() > kLittleBytes ? state.size() : 0) {}
+
+  HeldMemory held;
+};
+using ShardMetas = std::map<ShardId, std::shared_ptr<const KeptMeta>>;
 
 class DataStore {
  public:

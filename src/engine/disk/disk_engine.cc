@@ -251,7 +251,7 @@ void DiskEngine::truncate_suffix(ShardId shard, Seq last_kept, Done done) {
 void DiskEngine::release_prefix(ShardId shard, Seq seq, Done done) {
   if (refused(done)) return;
   const auto meta = metas_.find(shard);
-  HF_ASSERT(meta != metas_.end() && seq <= meta->second.seq);  // E5
+  HF_ASSERT(meta != metas_.end() && seq <= meta->second->seq);  // E5
   logs_[shard].release(seq);
   note_log_change(shard);
   data_->owes(log_bytes());
@@ -370,13 +370,17 @@ void DiskEngine::erase_database(ShardId shard, DbId db, Done done) {
 void DiskEngine::end_checkpoint(ShardId shard, std::optional<CheckpointMeta> meta, Done done) {
   if (refused(done)) return;
   if (finishing_) {
-    to_finish_.emplace_back([this, shard, meta, done] { end_checkpoint(shard, meta, done); });
+    auto held = std::make_shared<HeldMemory>(meta ? meta->state.size() : 0);
+    to_finish_.emplace_back([this, shard, meta = std::move(meta), held, done]() mutable {
+      held.reset();
+      end_checkpoint(shard, std::move(meta), done);
+    });
     return;
   }
   finishing_ = true;
   ShardMetas metas = metas_;
   metas.erase(shard);
-  if (meta) metas[shard] = std::move(*meta);
+  if (meta) metas[shard] = std::make_shared<const KeptMeta>(std::move(*meta));
   const Done ended = [this, done = std::move(done)](const Status& status) {
     done(status);
     finish_next();
@@ -457,7 +461,7 @@ WalPosition DiskEngine::replay_from() const {
   WalPosition from = wal_->first_in_flight();
   for (const auto& [shard, log] : logs_) {
     const auto meta = metas_.find(shard);
-    const LoggedGroup* group = log.first_above(meta == metas_.end() ? 0 : meta->second.seq);
+    const LoggedGroup* group = log.first_above(meta == metas_.end() ? 0 : meta->second->seq);
     if (group != nullptr && group->placed() && group->at.batch.block < from.block)
       from = group->at.batch;
   }

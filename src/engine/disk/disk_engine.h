@@ -121,7 +121,7 @@ class DiskEngine final : public Engine {
   void fetch_records(ShardId shard, std::string* place, const RecordVisitor& visit,
                      const Done& done) override;
   Result<CheckpointMeta> last_checkpoint(ShardId shard) override {
-    return metas_.contains(shard) ? metas_.at(shard) : CheckpointMeta();
+    return metas_.contains(shard) ? CheckpointMeta(*metas_.at(shard)) : CheckpointMeta();
   }
   void clean(ShardId shard, RecordOwner& owner, const Done& done) override;
   uint64_t log_bytes() const override;

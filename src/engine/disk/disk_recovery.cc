@@ -58,9 +58,9 @@ Result<std::vector<RecoveredShard>> DiskEngine::open() {
   reader_->forget();
   std::map<ShardId, RecoveredShard> shards;
   for (const auto& [shard, state] : store_.hard_states.shards) shards[shard].hard_state = state;
-  for (const auto& [shard, meta] : metas_) shards[shard].checkpoint = meta;
+  for (const auto& [shard, meta] : metas_) shards[shard].checkpoint = *meta;
   for (auto& [shard, log] : logs_) {
-    log.release(metas_.contains(shard) ? metas_[shard].seq : 0);
+    log.release(metas_.contains(shard) ? metas_[shard]->seq : 0);
     shards[shard].first_seq = log.first();
     shards[shard].last_seq = log.last();
   }
@@ -244,7 +244,7 @@ Status DiskEngine::recovered(const WalRecord& record, const WalPlace& at) {
   const std::string name = "log of shard " + std::to_string(record.shard) + ", entries " +
                            std::to_string(record.first) + ".." + std::to_string(record.last);
   const auto meta = metas_.find(record.shard);
-  const Seq covered = meta == metas_.end() ? 0 : meta->second.seq;
+  const Seq covered = meta == metas_.end() ? 0 : meta->second->seq;
   // A checkpoint may be further than the log was: then that ended there, and another one, which
   // began behind it, goes on (a snapshot, and what followed it).
   const bool ended = log.last() <= covered && record.first <= covered + 1;

@@ -106,7 +106,7 @@ class Inspector {
 
   void segments() {
     for (const auto& [shard, meta] : metas_) {
-      print_("shard " + number(shard) + ": checkpoint up to entry " + number(meta.seq));
+      print_("shard " + number(shard) + ": checkpoint up to entry " + number(meta->seq));
     }
     for (const auto& [block, segment] : data_.segments().all()) {
       ++report_.segments;

@@ -3,6 +3,7 @@
 
 #include <optional>
 
+#include "base/held_memory.h"
 #include "tests/support/sim/sim_disk.h"
 #include "tests/support/sim/sim_reactor.h"
 #include "tests/unit/engine/engine_fixtures.h"
@@ -197,6 +198,36 @@ TEST_CASE("disk log: large values between small ones are fetched together, and o
     CHECK(fetches <= all.size() / kFetchBytes + 1);
     CHECK(disk.reads() - reads <= fetches + kEntries / 2);
   }
+}
+
+TEST_CASE("disk log: the states of checkpoints, and their root, count as work and not as data") {
+  constexpr uint64_t kState = 100'000;
+  SimDisk disk(7);
+  const auto held = [before = HeldMemory::total(HeldMemory::kImage)] {
+    return HeldMemory::total(HeldMemory::kImage) - before;
+  };
+  {
+    Store store(disk);
+    int finished = 0;
+    uint64_t most = 0;
+    for (ShardId shard = 0; shard < 4; ++shard) {
+      store.engine.finish_checkpoint(shard, {0, noise(shard, kState)},
+                                     [&](const Status& s) { finished += s.ok() ? 1 : 0; });
+    }
+    CHECK(held() >= 4 * kState);
+    const auto all_finished = [&] {
+      most = std::max(most, held());
+      return finished == 4;
+    };
+    REQUIRE(store.reactor.run_until(all_finished, 1000));
+    CHECK(most <= 8 * kState + kBlock);
+    CHECK(held() == 4 * kState);
+    store.engine.close();
+  }
+  CHECK(held() == 0);
+  Store store(disk);
+  CHECK(held() == 4 * kState);
+  CHECK((store.engine.last_checkpoint(2).value().state == noise(2, kState)));
 }
 
 TEST_CASE("disk log: a damaged block is told, and not what lies before it") {
