@@ -25,6 +25,15 @@ void cool_volumes(const Volumes& volumes, uint64_t bytes) {
   });
 }
 
+// Whether a value may be read before its turn. Too much of that would be forgotten again before it
+// is used. The values on their way are taken to be as large as this one.
+bool fits_ahead(const Shards& shards, const Object& object, uint64_t memory_limit) {
+  constexpr uint64_t kAheadShare = 16;  // of the limit
+  if (memory_limit == 0) return true;
+  const uint64_t values = 1 + shards.sum([](Shard& s) { return s.cold_values().fetching(); });
+  return values * object.cold_size().bytes <= memory_limit / kAheadShare;
+}
+
 // SET and the deletions need no value, unless they are to return it or to compare it.
 bool asks_for_string(const Command& command, std::span<const std::string_view> args) {
   const std::string_view name = command.full_name;
@@ -79,6 +88,7 @@ size_t Server::fetch_values(int db, const Command& command, std::span<const std:
     if (object == nullptr || !object->cold()) continue;
     if (of_collections && !object->is_collection()) continue;
     if (command.reads_length && object->cold_size().length > 0) continue;
+    if (!waits && !fits_ahead(shards_, *object, options_.memory_limit)) continue;
     if (waits) memory_.want(*object);
     ++wanted;
     if (only_counts) continue;

@@ -69,6 +69,24 @@ TEST_CASE("memory pressure: it is read all the same when nothing more can be fre
   CHECK(f.client->received(20) == kReply);
 }
 
+TEST_CASE("memory pressure: a pipeline reads ahead only a share of the limit") {
+  FullServer f;
+  f.used = 0;
+  f.server->advance_ms(20);
+  constexpr uint64_t kSmallLimit = 160'000;
+  REQUIRE(f.server->run({"CONFIG", "SET", "maxmemory", std::to_string(kSmallLimit)}) == "+OK\r\n");
+  f.server->disk().hold_reads(0);
+  for (int i = 0; i < kKeys; ++i) f.client->send({"GET", name_of(i)});
+  CHECK(f.client->received(20).empty());
+  const size_t fetching = f.server->shard().cold_values().fetching();
+  CHECK(fetching > 1);
+  CHECK(fetching * kValue.size() <= kSmallLimit / 16);
+  f.server->disk().hold_reads(UINT64_MAX);
+  CHECK(f.client->received(1000).size() == kKeys * kReply.size());
+  CHECK(f.stats().fetched == kKeys);
+  CHECK(f.stats().waited == 0);
+}
+
 TEST_CASE("memory pressure: who waits for memory sends nothing more meanwhile") {
   FullServer f;
   const std::string large(20'000, 'l');
