@@ -474,6 +474,8 @@ BlockReason Session::reason_to_wait(size_t request, const Route& route, int64_t 
   if (!may_be_cold(server_.shards(), route) || std::exchange(values_arrived_, false)) {
     return BlockReason::kNone;
   }
+  // The branches of a request over shards fetch what they need, so it only waits for room here.
+  if (route.spans && !server_.memory().makes_room()) return BlockReason::kNone;
   values_awaited_ = fetch_values(request);
   if (values_awaited_ == 0) return BlockReason::kNone;
   return server_.memory().makes_room() ? BlockReason::kRoom : BlockReason::kValues;

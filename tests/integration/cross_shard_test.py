@@ -596,6 +596,7 @@ def test_a_branch_does_not_read_cold_values_on_the_spot():
     gets = "local _ = redis.call('get', KEYS[1]) return redis.call('get', KEYS[2])"
     with client() as c:
         for request, reply in ((("MGET", "b", *keys), [None] + [value] * 20),
+                               (("MGET", *keys, "b"), [value] * 20 + [None]),
                                (("EVAL", gets, 2, "b", keys[0]), value),
                                (("BITOP", "AND", "b", *keys), 2000)):
             c.pipeline([("SET", key, value) for key in keys])
