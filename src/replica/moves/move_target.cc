@@ -65,7 +65,10 @@ bool MoveTarget::may_apply() const {
 
 bool MoveTarget::work(bool source_delayed) {
   const int64_t now_ns = reactor_.clock().mono_ns();
-  if (source_delayed) heard_ns_ = now_ns;
+  // A delay only stops the clock. To set it back would let a source that is often busy, and has
+  // missed the request, go unasked for ever.
+  const int64_t passed_ns = now_ns - std::exchange(worked_ns_, now_ns);
+  if (source_delayed) heard_ns_ = std::min(heard_ns_ + passed_ns, now_ns);
   if (stream_ == 0) {
     patience_ns_ = kFirstSilenceNs;
     ask();

@@ -58,6 +58,7 @@ class MoveTarget {
   uint64_t received_ = 0;  // chunks of it
   uint64_t told_ = 0;      // that are committed
   int64_t heard_ns_ = 0;   // of the stream, or when it was asked for
+  int64_t worked_ns_ = 0;  // when work() was last called
   int64_t patience_ns_ = kFirstSilenceNs;
   std::deque<Pulled> chunks_;                     // to be applied
   std::deque<std::pair<Seq, uint64_t>> applied_;  // entries, and how many chunks they complete

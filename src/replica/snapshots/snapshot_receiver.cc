@@ -293,7 +293,8 @@ void SnapshotReceiver::tick() {
     return;
   }
   const bool listens = state_ == State::kReceives && ready_ && !busy_;
-  if (!listens || host_.links.is_delayed(from_)) heard_ns_ = now_ns;
+  if (!listens) heard_ns_ = now_ns;
+  if (host_.links.is_delayed(from_)) heard_ns_ = std::min(heard_ns_ + kTickMs * kNsPerMs, now_ns);
   if (now_ns - heard_ns_ > kSilenceMs * 1'000'000) {
     give_up("no more of it has come");
   } else {

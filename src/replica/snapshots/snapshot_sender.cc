@@ -53,11 +53,10 @@ void SnapshotSender::begin() {
 void SnapshotSender::watch() {
   host_.reactor.run_after(kLookMs, lifetime_.guard([this] {
     if (ended_) return;
-    if (!has_room() || host_.links.is_delayed(to_)) {
-      silent_ = 0;
-      tell_progress();
-    }
-    if (++silent_ > kMostSilent) {
+    const bool is_excused = !has_room() || host_.links.is_delayed(to_);
+    if (!has_room()) silent_ = 0;
+    if (is_excused) tell_progress();
+    if (!is_excused && ++silent_ > kMostSilent) {
       give_up("nothing was heard for too long");
     } else if (stands_still()) {
       host_.start_anew("its writes wait for a member that waits for a snapshot without them");

@@ -110,16 +110,15 @@ void PeerConn::take(std::string_view bytes) {
       case Decoder::Got::kMore:
         if (counted == before) return;
         heard_ns_ = now_ns();
-        if (decoder_.is_within(FrameType::kSnapshotChunk) ||
-            decoder_.is_within(FrameType::kPulled)) {
-          note_delay();
-        }
+        if (is_within_copy()) note_delay();
         return;
       case Decoder::Got::kMessage:
         ++stats_.messages_in;
         if (std::holds_alternative<Busy>(decoder_.message().body)) {
           moved_ns_ = now_ns();  // it takes nothing meanwhile
           note_delay();
+        } else if (!is_within_copy()) {
+          delayed_until_ns_ = 0;  // Whoever sends other messages has ended its long task.
         }
         owner_.on_message(std::move(decoder_.message()));
         break;
@@ -133,6 +132,10 @@ void PeerConn::take(std::string_view bytes) {
         return lost(decoder_.error().message());
     }
   }
+}
+
+bool PeerConn::is_within_copy() const {
+  return decoder_.is_within(FrameType::kSnapshotChunk) || decoder_.is_within(FrameType::kPulled);
 }
 
 void PeerConn::note_delay() { delayed_until_ns_ = now_ns() + options_.silence_ms * kNsPerMs; }

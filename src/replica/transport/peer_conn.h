@@ -132,6 +132,7 @@ class PeerConn final : public ConnHandler, public std::enable_shared_from_this<P
   void tick();
   void lost(const std::string& why);
   void take(std::string_view bytes);
+  bool is_within_copy() const;
   void note_delay();
   void take_pong(uint64_t token);
   bool frame_next();

@@ -35,4 +35,16 @@ TEST_CASE("moves: slots that came are served once committed, also while the next
   CHECK(served() == 1);
 }
 
+TEST_CASE("moves: a source that has missed the request is asked again, although it is often busy") {
+  DiskGroup group(1);
+  int asked = 0;
+  MoveTarget target(group.reactor, group.primary().shard(), group.random,
+                    [&asked](const Pull&) { ++asked; });
+  for (int turn = 0; turn < 10; ++turn) {
+    REQUIRE(target.work(turn % 2 == 1));
+    group.reactor.run_for(5);
+  }
+  CHECK(asked == 2);
+}
+
 }  // namespace holdfast::moves_test

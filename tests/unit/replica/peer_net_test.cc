@@ -277,6 +277,17 @@ TEST_CASE("peer net: a link is delayed while a large part of a copy arrives") {
   CHECK_FALSE(link.is_delayed());
 }
 
+TEST_CASE("peer net: a busy node delays its link only until its next message") {
+  TwoNodes two;
+  REQUIRE(two.meet());
+  const PeerLink& link = *two.b.peers->link(1);
+  two.a.send(2, Busy{1});
+  REQUIRE(two.world.run_until([&] { return link.is_delayed(); }));
+  two.a.send(2, prepare(1));
+  REQUIRE(two.world.run_until([&] { return two.b.heard.size() == 2; }));
+  CHECK_FALSE(link.is_delayed());
+}
+
 TEST_CASE("peer net: one message larger than the queue passes; heartbeats are not behind it") {
   TwoNodes two(1, {.max_queue_bytes = 1 << 20, .log_share_bytes = 0});
   REQUIRE(two.meet());
