@@ -157,6 +157,8 @@ void Session::refuse(const Command* command, std::string_view reason) {
   RedisSource& followed = server_.source();
   // BUSY, NOREPLICAS and their like pass: then the same command can be carried out.
   if (followed.is_stream(source.get()) && !reason.starts_with("ERR ")) return followed.go_back();
+  // A gateway has sent the commands and EXEC already, and they must not run one by one.
+  if (of_gateway() && command != nullptr && command->spec.name == "multi") in_multi = true;
   const uint64_t start = output.position();
   reply.error(front.note_refusal(*this, command, reason));
   front.stats().calls.count_error(reply.last_error_code());

@@ -43,6 +43,12 @@ def setting(client, name):
     client("CONFIG", "SET", name, "no")
 
 
+def at_nodes(cluster, *command):
+    for name in cluster.storage():
+        with cluster.client(name) as node:
+            node(*command)
+
+
 def has_reply(client, seconds=0):
     return bool(select.select([client.socket], [], [], seconds)[0])
 
@@ -129,6 +135,38 @@ def test_a_pop_over_shards_needs_only_its_own_right(cluster):
         admin("ACL", "SETUSER", "worker", "resetkeys")
         admin("RPUSH", keys[1], "secret")
         check_equal([str(worker.read())[:6], admin("LPOP", keys[1])], ["NOPERM", b"secret"])
+
+
+def test_nothing_runs_behind_a_multi_that_a_node_refuses():
+    """The keys b and a are in different shards. The secret gives the gateway a login of its own."""
+    bump = ("EVAL", "redis.call('incr', KEYS[1]) return redis.call('incr', KEYS[2])", 2, "b", "n")
+    with Cluster(STEADY, "cluster.secret=" + "s" * 32, coordinators=1, gateways=1, shards=2,
+                 replicas=1) as own:
+        own.whole()
+        with clients(own, 1) as (c,):
+            c("RPUSH", "a", 1, 2, 3)
+            c.pipeline([("MULTI",), ("EXEC",)])
+            for denied in "-multi", "-@transaction":
+                at_nodes(own, "ACL", "SETUSER", "default", denied)
+                check("NOPERM" in c.error("BLPOP", "b", "a", 1), denied)
+                reply = c.pipeline([("MULTI",), ("LPOP", "a"), ("EXEC",)])[-1]
+                check("NOPERM" in str(reply), reply)
+                check_equal([c.pipeline([bump] * 3), c("LLEN", "a")], [[1, 2, 3], 3])
+                c("DEL", "b", "n")
+            at_nodes(own, "ACL", "SETUSER", "default", "+@all")
+            c("XADD", "s", "1-0", "f", "v")
+            c("ACL", "SETUSER", "default", "-@all", "+blpop", "+xread")
+            check_equal(c("BLPOP", "b", "a", 1), [b"a", b"1"])
+            check_equal(c("XREAD", "BLOCK", 10, "STREAMS", "b", "s", "$", "$"), None)
+
+
+def test_a_client_with_a_cache_pops_over_shards_without_the_right_to_multi(cluster):
+    keys = [tag + "cached-pop" for tag in cluster.tags]
+    with clients(cluster, 2) as (admin, c):
+        admin("ACL", "SETUSER", "caching", "on", ">secret", "~*", "+@all", "-@transaction")
+        admin("RPUSH", keys[1], "job")
+        c.pipeline([("HELLO", 3, "AUTH", "caching", "secret"), ("CLIENT", "TRACKING", "ON")])
+        check_equal(c("BLPOP", *keys, 1), [keys[1].encode(), b"job"])
 
 
 def test_a_named_users_read_over_shards_is_tracked(cluster):

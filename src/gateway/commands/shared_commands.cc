@@ -106,6 +106,8 @@ Async<> share(GatewaySession& session, ClientRequest& request) {
     co_await session.ask(wait, {.slot = kSharedSlot, .use = LinkUse::kItself});
     const std::vector<std::string> ping = {"ping"};
     co_await session.ask_gateways(ping);
+    // The first change makes the key, so this connection may have logged in without it.
+    session.links.drop(LinkUse::kItself);
   }
   session.replies.as_told(changed);
 }

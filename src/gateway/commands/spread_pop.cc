@@ -25,13 +25,13 @@ bool moves_element(const Command& command) {
 
 // If XREAD were sent again with "$", it would skip the entries that were added meanwhile. So each
 // stream's node is asked where it ends. Returns a refusal, or nothing if `words` have such IDs now.
-Async<std::string> fix_ids(GatewaySession& session, const ClientRequest& request,
+Async<std::string> fix_ids(GatewaySession& session, const ClientRequest& request, Question how,
                            std::vector<std::string>& words) {
   for (const RelativeId relative : relative_ids(*request.command, request.args)) {
     const std::string_view key = request.args[relative.key];
     const std::string question = encode_command({"XREVRANGE", key, "+", "-", "COUNT", "1"});
-    const SlotId slot = session.nodes.topology.slot_for(session.settings.db, key);
-    const std::string newest = co_await session.ask(question, {.slot = slot, .of_gateway = true});
+    how.slot = session.nodes.topology.slot_for(session.settings.db, key);
+    const std::string newest = co_await session.ask(question, how);
     if (invites_retry(error_in(newest))) co_return std::string(error_in(newest));
     words[relative.id] = fixed_id(request.args[relative.id], newest);
   }
@@ -164,12 +164,17 @@ Async<> SpreadPop::rest(int64_t ms) {
   co_await session_.steps.until([this] { return has_news_; });
 }
 
-// The client needs no right to the commands that are sent for it, unless they have to be tracked.
+// The client needs no right to the commands that are sent for it, unless a read has to be tracked.
 // The EXEC that is sent would end a watch on its own connection.
 Question SpreadPop::how_to_ask(SlotId slot) const {
   const OwnLinks& links = session_.links;
-  const bool own_will_do = (!links.has_user() || session_.tracking) && !links.watch.is_on();
-  Question how = own_will_do ? Question() : session_.as_gateway();
+  const auto may_run = [this](std::string_view name) {
+    return session_.user->check(*session_.gateway.commands().find(name), {&name, 1}).allowed();
+  };
+  const bool own_will_do = session_.tracking
+                               ? command_.has(kReadonly) || (may_run("multi") && may_run("exec"))
+                               : !links.has_user() && session_.user->unrestricted();
+  Question how = own_will_do && !links.watch.is_on() ? Question() : session_.as_gateway();
   how.slot = slot;
   return how;
 }
@@ -317,7 +322,8 @@ Async<> pop_in_steps(GatewaySession& session, ClientRequest& request) {
     if (!permitted) co_return;
   }
   std::vector<std::string> words(request.args.begin(), request.args.end());
-  const std::string refusal = co_await fix_ids(session, request, words);
+  const Question how = spread ? session.as_gateway() : Question{.of_gateway = true};
+  const std::string refusal = co_await fix_ids(session, request, how, words);
   if (!refusal.empty()) co_return session.refuse(request.command, refusal);
   const std::vector<std::string_view> args(words.begin(), words.end());
   request.args = args;

@@ -350,9 +350,13 @@ Async<bool> GatewaySession::permitted(ClientRequest& request) {
   co_return is_permitted;
 }
 
-// The login for the user "default" may be of no use while there are other users.
+// The login for the user "default" may be of no use while there are other users, or if that user is
+// shared and restricted. The gateway has then checked the client's rights itself.
 Question GatewaySession::as_gateway() const {
-  if (links.has_user() && !front.access().shared().key.empty()) return {.use = LinkUse::kItself};
+  const SharedState& shared = front.access().shared();
+  const bool lacks_rights = !user->unrestricted() && nodes.options().gateway_user.empty() &&
+                            shared.users.contains("default");
+  if ((links.has_user() || lacks_rights) && !shared.key.empty()) return {.use = LinkUse::kItself};
   return {.of_gateway = true};
 }
 
