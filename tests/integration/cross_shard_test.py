@@ -606,6 +606,19 @@ def test_a_branch_does_not_read_cold_values_on_the_spot():
     nothing_is_left(cluster)
 
 
+def test_gathered_commands_do_not_load_all_their_cold_values_at_once():
+    cluster, keys = three_shards(), [f"{{a}}{n}" for n in range(16)]
+    with client() as c:
+        c.pipeline([("SET", key, "x" * 600_000) for key in keys])
+        cool(cluster, 3)
+        before = figure(cluster, "requests")
+        replies = c.pipeline([word for key in keys for word in
+                              [("MULTI",), ("GET", "b"), ("GETRANGE", key, 0, 0), ("EXEC",)]])
+        check_equal(replies[3::4], [[None, b"x"]] * len(keys))
+        check_equal(figure(cluster, "requests") - before, len(keys), "each goes alone")
+    nothing_is_left(cluster)
+
+
 def test_a_command_runs_where_its_largest_value_is_although_that_is_cold():
     cluster = three_shards()
     with client() as c, cluster.client(cluster.primary(3), 20) as node:

@@ -13,6 +13,7 @@
 #include "replica/transport/message_codec.h"
 #include "resp/protocol/reply_framer.h"
 #include "server/commands/data/collection_scan.h"
+#include "store/parts/in_parts.h"
 #include "store/scan_cursor.h"
 
 namespace holdfast {
@@ -40,13 +41,38 @@ void emit_all(Shard& shard, std::string_view effects) {
   visit_effects(effects, shard.keyspace(), [&shard](const Effect& effect) { shard.emit(effect); });
 }
 
+// The call's request is sent again alone if it is refused as too large.
+bool is_one_of_several(const ShardCall& call) { return call.brief && !call.in_script; }
+
+// What the call would read from the device, apart from the keys that are `counted` already.
+uint64_t cold_bytes_of(Keyspace& keyspace, const ShardCall& call, const Command* command,
+                       KeyNames* counted) {
+  const bool copies = call.kind == ShardCall::kLend || call.kind == ShardCall::kRunWithLent;
+  if (!copies && (command == nullptr || !command->reads_values)) return 0;
+  uint64_t bytes = 0;
+  for (const LockedKey& key : call.keys) {
+    const Object* object = keyspace.find(key.db, keyspace.key(key.name));
+    if (object == nullptr) continue;
+    uint64_t own = 0;
+    if (object->cold()) {
+      const Object::ColdSize size = object->cold_size();
+      if (copies || !command->reads_length || size.length == 0) own = size.bytes;
+    } else if (const Parts* pages = pages_of(*object, keyspace.limits());
+               pages != nullptr && (copies || command->walks_pages)) {
+      for (const Part* page : keyspace.parts().cold_pages_if_short(*pages)) own += page->size;
+    }
+    if (own > 0 && counted->emplace(key.db, key.name).second) bytes += own;
+  }
+  return bytes;
+}
+
 // A trial cannot rename a value by its name, as the log can, so RENAME copies it too. A request
 // that is one of several is sent again alone, and then may need no trial.
 bool copies_too_much(Keyspace& keyspace, const ShardCall& call, const Command* command,
                      size_t max_written) {
   constexpr std::string_view kCopying[] = {"rename", "renamenx", "copy", "move"};
   const size_t alone = call.kind == ShardCall::kLend ? Drafts::kMaxBytes : max_written;
-  const size_t most = call.brief && !call.in_script ? kMostBriefBytes : alone;
+  const size_t most = is_one_of_several(call) ? kMostBriefBytes : alone;
   const auto is_too_large = [&](DbId db, std::string_view name) {
     const Object* object = keyspace.find(db, keyspace.key(name));
     return object != nullptr && bytes_of_value(*object) > most;
@@ -134,17 +160,33 @@ std::string BranchRunner::refusal(Shard& shard, const ShardCall& call, bool has_
   return {};
 }
 
+// All values of a round are in memory at once, so several requests may bring in only a few.
+bool BranchRunner::reads_too_much(Keyspace& keyspace, std::span<const ShardCall> calls) const {
+  if (!keyspace.cold().may_exist() && keyspace.parts().cold_count() == 0) return false;
+  KeyNames counted;
+  uint64_t bytes = 0;
+  for (const ShardCall& call : calls) {
+    if (is_one_of_several(call)) bytes += cold_bytes_of(keyspace, call, command_of(call), &counted);
+  }
+  return bytes > kMostBriefBytes;
+}
+
 // The words of a call that borrows also name keys of other shards, so its own are fetched as for
-// DUMP.
+// DUMP. Nothing is fetched beyond a bound, because the trial will probably be refused before that.
 size_t BranchRunner::fetch(Shard& shard, std::span<const ShardCall> calls,
                            const Participant::Waker& waker) const {
   Keyspace& keyspace = shard.keyspace();
   if (!keyspace.cold().may_exist() && keyspace.parts().cold_count() == 0) return 0;
+  if (reads_too_much(keyspace, calls)) return 0;
   const Command& dump = *host_.client.clients().commands().find("dump");
   size_t awaited = 0;
+  KeyNames counted;
+  uint64_t bytes = 0;
   for (const ShardCall& call : calls) {
     const Command* command = command_of(call);
-    if (copies_too_much(keyspace, call, command, Drafts::kMaxBytes)) break;
+    if (bytes > Drafts::kMaxBytes || copies_too_much(keyspace, call, command, Drafts::kMaxBytes))
+      break;
+    bytes += cold_bytes_of(keyspace, call, command, &counted);
     if (call.kind == ShardCall::kRun && command != nullptr) {
       const std::vector<std::string_view> args(call.words.begin(), call.words.end());
       awaited += host_.fetch_values(call.db, *command, args, waker);
@@ -166,6 +208,7 @@ std::string BranchRunner::run(Shard& shard, std::span<const ShardCall> calls, Br
     if (error = refusal(shard, call, call.in_script && !work.effects.empty()); !error.empty())
       return error;
   }
+  if (reads_too_much(shard.keyspace(), calls)) return std::string(kTooLargeForShards);
   Front& front = host_.client.front;
   shard.begin_command(work.now_ms);
   shard.begin_undoable(&tried_);

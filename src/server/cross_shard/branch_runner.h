@@ -55,6 +55,7 @@ class BranchRunner {
 
  private:
   std::string refusal(Shard& shard, const ShardCall& call, bool has_written) const;
+  bool reads_too_much(Keyspace& keyspace, std::span<const ShardCall> calls) const;
   std::string try_calls(Shard& shard, std::span<const ShardCall> calls, BranchWork& work,
                         std::vector<CallResult>* results);
   CallResult try_call(Shard& shard, const ShardCall& call, BranchWork& work);
