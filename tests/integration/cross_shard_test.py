@@ -619,6 +619,20 @@ def test_gathered_commands_do_not_load_all_their_cold_values_at_once():
     nothing_is_left(cluster)
 
 
+def test_a_long_trim_is_not_tried_among_gathered_transactions():
+    """The keys a and d are in two slots of one shard, so alone the trim needs no trial."""
+    cluster = three_shards()
+    with client() as c, cluster.client(cluster.primary(3), 60) as node:
+        c("RPUSH", "a", *["x" * 1000] * 3000)
+        wait_for("a checkpoint", lambda: node.pipeline([("SAVE",)]) == ["OK"])
+        before = calls_of(cluster, "ltrim")
+        replies = c.pipeline([("MULTI",), ("INCR", "b"), ("INCR", "c"), ("EXEC",),
+                              ("MULTI",), ("LTRIM", "a", -10, -1), ("INCR", "d"), ("EXEC",)])
+        check_equal([replies[3::4], c("LLEN", "a")], [[[1, 1], ["OK", 1]], 10])
+        check_equal(calls_of(cluster, "ltrim") - before, 2, "it is refused, and then goes alone")
+    nothing_is_left(cluster)
+
+
 def test_a_command_runs_where_its_largest_value_is_although_that_is_cold():
     cluster = three_shards()
     with client() as c, cluster.client(cluster.primary(3), 20) as node:

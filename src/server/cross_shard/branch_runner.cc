@@ -253,6 +253,8 @@ std::string BranchRunner::try_calls(Shard& shard, std::span<const ShardCall> cal
     const std::string messages = front.pubsub().take_held();
     std::vector<Published> relayed = front.relay().take_pending();
     std::string cut_short = host_.executor.take_cut_short();
+    if (is_one_of_several(call) && cut_short == errors::kValueTooLarge)
+      cut_short = kTooLargeForShards;
     if (!cut_short.empty() && !mutant(Mutant::kRefuseSettlement)) return cut_short;  // T10
     if (results->back().missing.empty()) {  // Otherwise the call will be made again.
       work.messages += messages;
@@ -359,7 +361,13 @@ void BranchRunner::read_all(CommandContext& outer, const ShardCall& call, Drafts
 
 void BranchRunner::run_command(CommandContext& outer, const ShardCall& call, CallResult* result) {
   const std::vector<std::string_view> args(call.words.begin(), call.words.end());
-  host_.executor.run_nested(outer, outer.reply, *command_of(call), args, call.in_script);
+  const Command& command = *command_of(call);
+  // A trial reads and saves all that it removes from a queue. Alone, the request may need no trial.
+  PartStore& parts = outer.shard().keyspace().parts();
+  const bool is_bounded =
+      is_one_of_several(call) && command.has(kWrite) && parts.has_room(kMostBriefBytes);
+  const PartStore::OtherLimit limit(parts, is_bounded ? kMostBriefBytes : parts.limit());
+  host_.executor.run_nested(outer, outer.reply, command, args, call.in_script);
   count_result(outer.reply.output().unsent_bytes());
   outer.reply.output().copy_to(&result->reply);
   outer.reply.output().clear();
