@@ -227,10 +227,15 @@ void complete(const Command& command, CommandPlan& plan) {
   plan.needs_map = plan.needs_map || plan.route == CommandRoute::kKeys ||
                    plan.route == CommandRoute::kSplit ||
                    (plan.route == CommandRoute::kOneKey && command.has(kReachesOut));
+  // No node sees these commands, and they tell of more than the client's own connection.
+  const bool tells_of_server =
+      plan.describes_cluster ||
+      (command.spec.handler.on_client != nullptr && plan.here == nullptr &&
+       (command.spec.categories & (kCatConnection | kCatTransaction)) == 0);
   // Paused nodes would not answer whether a user may end the pause. They check it when they get it.
   plan.needs_permission = is_here && !plan.urgent &&
-                          (plan.needs_permission || command.has(kAdmin) || command.has(kPubSub) ||
-                           (command.spec.categories & kCatDangerous) != 0);
+                          (plan.needs_permission || tells_of_server || command.has(kAdmin) ||
+                           command.has(kPubSub) || (command.spec.categories & kCatDangerous) != 0);
   plan.is_unusual = command.has(kBlocking) || command.has(kPubSub) || plan.describes_cluster ||
                     (is_here && plan.here != nullptr);
 }

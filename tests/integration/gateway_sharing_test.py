@@ -169,6 +169,22 @@ def test_a_client_with_a_cache_pops_over_shards_without_the_right_to_multi(clust
         check_equal(c("BLPOP", *keys, 1), [keys[1].encode(), b"job"])
 
 
+def test_the_rights_of_a_user_of_the_nodes_hold_for_what_a_gateway_runs_itself(cluster):
+    at_nodes(cluster, "ACL", "SETUSER", "local", "on", ">secret", "~*", "+@transaction", "+set",
+             "+dbsize", "+cluster|keyslot")
+    with clients(cluster, 2) as (admin, c):
+        c("AUTH", "local", "secret")
+        replies = c.pipeline([("MULTI",), ("SET", "local", 1), ("FLUSHALL",), ("EXEC",)])
+        check_equal([str(reply).split()[0] for reply in replies],
+                    ["OK", "QUEUED", "NOPERM", "EXECABORT"])
+        check_equal(admin("EXISTS", "local"), 0)
+        replies = c.pipeline([("MULTI",), ("SET", "local", 1), ("DBSIZE",), ("EXEC",)])
+        check_equal(replies, ["OK", "QUEUED", "QUEUED", ["OK", admin("DBSIZE")]])
+        for command in ("CLUSTER", "NODES"), ("CLUSTER", "SLOTS"), ("ACL", "GENPASS"), ("TIME",):
+            check("NOPERM" in c.error(*command), command)
+        check_equal(c("CLUSTER", "KEYSLOT", "a"), 15495)
+
+
 def test_a_named_users_read_over_shards_is_tracked(cluster):
     keys = [tag + "stream" for tag in cluster.tags[:2]]
     with clients(cluster, 2) as (admin, reader):

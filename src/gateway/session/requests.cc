@@ -150,9 +150,11 @@ bool GatewaySession::is_open_to_strangers(const ClientRequest& request) {
 }
 
 // A client that waits for each QUEUED is told of a missing right now, others together with EXEC.
+// That is too late for a command that the gateway runs itself, behind the node's transaction.
 inline bool GatewaySession::needs_permission(const ClientRequest& request) const {
   return links.has_user() && links.has_nodes_user() &&
-         (request.queued ? request.last : request.plan->needs_permission);
+         (request.queued ? request.last || !request.plan->in_multi
+                         : request.plan->needs_permission);
 }
 
 // --- running ---
