@@ -185,6 +185,14 @@ def test_the_rights_of_a_user_of_the_nodes_hold_for_what_a_gateway_runs_itself(c
         check_equal(c("CLUSTER", "KEYSLOT", "a"), 15495)
 
 
+def test_a_wait_over_shards_ends_when_entries_can_be_claimed(cluster):
+    keys = [tag + "claimed" for tag in cluster.tags[:2]]
+    with clients(cluster, 1) as (c,):
+        c.pipeline([("XGROUP", "CREATE", key, "g", "$", "MKSTREAM") for key in keys])
+        check_equal(c("XREADGROUP", "GROUP", "g", "w", "BLOCK", 0, "CLAIM", 200, "STREAMS", *keys,
+                      ">", ">"), None)
+
+
 def test_a_named_users_read_over_shards_is_tracked(cluster):
     keys = [tag + "stream" for tag in cluster.tags[:2]]
     with clients(cluster, 2) as (admin, reader):

@@ -15,6 +15,7 @@
 #include "gateway/session/waits.h"
 #include "resp/protocol/append_command.h"
 #include "resp/protocol/errors.h"
+#include "store/object.h"
 
 namespace holdfast {
 namespace {
@@ -36,6 +37,17 @@ Async<std::string> fix_ids(GatewaySession& session, const ClientRequest& request
     words[relative.id] = fixed_id(request.args[relative.id], newest);
   }
   co_return std::string();
+}
+
+// AWAIT knows only of new entries. So as at a server, a wait with CLAIM ends when pending entries
+// have become idle enough, and the client asks again.
+int64_t time_until_claim(const Command& command, CommandArgs args, int64_t timeout_ms) {
+  constexpr int64_t kLeastMs = 100, kMostMs = 1'000'000'000'000;  // A timer can still count that.
+  const size_t at = argument_of_option(command, args, "claim");
+  int64_t idle_ms = 0;
+  if (at == 0 || !parse_int64(args[at], &idle_ms)) return timeout_ms;
+  idle_ms = std::clamp(idle_ms, kLeastMs, kMostMs);
+  return timeout_ms == 0 ? idle_ms : std::min(timeout_ms, idle_ms);
 }
 
 class SpreadPop {
@@ -105,8 +117,9 @@ SpreadPop::SpreadPop(GatewaySession& session, ClientRequest& request)
   if (!of_streams_) behind_.assign(args.begin() + static_cast<ptrdiff_t>(end), args.end());
   const size_t group_at = of_streams_ ? argument_of_option(command, args, "group") : 0;
   if (group_at != 0) group_ = args[group_at];
-  const int64_t timeout_ms = command.has(kBlocking) ? timeout_of(command, args).value_or(-1) : -1;
+  int64_t timeout_ms = command.has(kBlocking) ? timeout_of(command, args).value_or(-1) : -1;
   blocks_ = timeout_ms >= 0;
+  if (blocks_ && group_) timeout_ms = time_until_claim(command, args, timeout_ms);
   for (size_t i = first; i < end; ++i) {
     const bool tried = of_streams_ || !blocks_ || (counted && i == first) || moves_element(command);
     keys_.push_back({args[i], of_streams_ ? args[i + found.size()] : "", tried});
