@@ -193,6 +193,20 @@ def test_a_wait_over_shards_ends_when_entries_can_be_claimed(cluster):
                       ">", ">"), None)
 
 
+@pytest.mark.parametrize("shared", [True, False])
+def test_a_watch_ends_without_the_right_to_unwatch(cluster, shared):
+    keys, user = [f"{tag}unwatched{shared}" for tag in cluster.tags], f"watcher{shared}"
+    with clients(cluster, 2) as (admin, c):
+        rules = ("ACL", "SETUSER", user, "on", ">secret", "~*", "+@all", "-unwatch")
+        admin(*rules) if shared else at_nodes(cluster, *rules)
+        c("AUTH", user, "secret")
+        for ending in [("DISCARD",)], [("DEL", *keys), ("EXEC",)]:
+            c.pipeline([("WATCH", *keys, "a", "b", "c", "d"), ("MULTI",), *ending])
+            for key in keys:
+                admin("SET", key, 1)
+                check_equal(c.pipeline([("MULTI",), ("INCR", key), ("EXEC",)])[-1], [2])
+
+
 def test_a_named_users_read_over_shards_is_tracked(cluster):
     keys = [tag + "stream" for tag in cluster.tags[:2]]
     with clients(cluster, 2) as (admin, reader):

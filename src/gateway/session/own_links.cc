@@ -120,11 +120,18 @@ void OwnLinks::protocol_changed() {
   }
 }
 
+// A user may lack the right to UNWATCH. An empty transaction ends a watch too, even if it is
+// refused.
 void OwnLinks::unwatch_everywhere() {
   unwatches_ = false;
+  const std::string_view name = "unwatch";
+  const bool may_unwatch =
+      !(has_user() && has_nodes_user()) &&
+      client_.user->check(*client_.clients().commands().find(name), {&name, 1}).allowed();
   for (const Link& link : links_) {
     if (link.use != LinkUse::kCommands || link.backend->closed()) continue;
-    link.backend->ask(encode_command({"UNWATCH"}), {});
+    if (!may_unwatch) link.backend->ask(encode_command({"MULTI"}), {});
+    link.backend->ask(encode_command({may_unwatch ? "UNWATCH" : "EXEC"}), {});
   }
 }
 
