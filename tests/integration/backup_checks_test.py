@@ -300,5 +300,31 @@ def test_the_rights_that_a_backup_needs():
         check("+shard|info" in holdfast(*backup), "no warning")
 
 
+def test_a_part_that_has_lost_its_manifest_is_used_and_kept():
+    with Server() as server, server.client() as c:
+        directory = server.directory / "backup"
+        for value in "old", "new":
+            fill(c, value)
+            holdfast("backup", directory, "--port", server.port)
+        manifest = max(directory.glob("*/*/*.manifest"))
+        manifest.unlink()
+        check(f"{manifest} is missing" in holdfast("verify", directory), "verify")
+        c("FLUSHALL")
+        holdfast("restore", directory, "--port", server.port, "--exact")
+        check_equal((c("DBSIZE"), c("GET", "k0")), (KEYS, b"new"))
+        holdfast("backup", directory, "--port", server.port)
+        check(manifest.exists(), "the next backup has not kept the part")
+
+
+def test_verify_finds_the_loss_of_a_small_file():
+    with Server() as server:
+        directory = server.directory / "backup"
+        holdfast("backup", directory, "--port", server.port)
+        (directory / "besides").unlink()
+        check("besides is missing" in holdfast("verify", directory, status=65), "besides")
+        (directory / "shards").write_text("")
+        check("shards is damaged" in holdfast("verify", directory, status=65), "shards")
+
+
 if __name__ == "__main__":
     main(globals())

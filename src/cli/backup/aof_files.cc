@@ -67,10 +67,14 @@ Result<std::vector<std::string>> read_manifest(std::string_view text) {
 Result<std::vector<std::string>> files_of_redis(const std::string& path) {
   std::error_code error;
   if (path == "-" || !fs::is_directory(path, error)) return std::vector<std::string>{path};
-  const Result<fs::path> manifest = find_manifest(path);
+  // A part of a backup may have lost its manifest.
+  const fs::path of_part = fs::path(path) / "appendonly.aof.manifest";
+  const bool is_lost = !fs::exists(of_part, error) && fs::exists(path + "/points", error);
+  const Result<fs::path> manifest = is_lost ? of_part : find_manifest(path);
   if (!manifest.ok()) return manifest.status();
   std::ifstream in(manifest.value(), std::ios::binary);
-  const std::string text{std::istreambuf_iterator<char>(in), {}};
+  const std::string text =
+      is_lost ? std::string(kPartManifest) : std::string(std::istreambuf_iterator<char>(in), {});
   Result<std::vector<std::string>> names = read_manifest(text);
   if (!names.ok()) return names;
   for (std::string& name : names.value()) {

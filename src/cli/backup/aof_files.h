@@ -10,6 +10,11 @@
 
 namespace holdfast {
 
+// Every part of a backup (backup_files.h) has this manifest.
+inline constexpr std::string_view kPartManifest =
+    "file appendonly.aof.1.base.rdb seq 1 type b\n"
+    "file appendonly.aof.1.incr.aof seq 1 type i\n";
+
 // The names in a manifest; those of older parts are left out, which Redis is about to delete.
 Result<std::vector<std::string>> read_manifest(std::string_view text);
 

@@ -15,7 +15,6 @@
 
 #include "base/codec.h"
 #include "base/text/parse_number.h"
-#include "cli/backup/aof_files.h"
 #include "cli/backup/moment.h"
 #include "options/option_lists.h"
 #include "store/effects/entry_text.h"
@@ -71,9 +70,37 @@ Status verify_copy(Disk& disk, const std::string& path) {
                                                     : Status::corrupt(path + " is damaged");
 }
 
+// Whether a part without a manifest is whole all the same. The first point is written only when the
+// copy and the log are on the device, but a directory may have been copied while the backup ran.
+Result<bool> lacks_only_manifest(Disk& disk, const BackupPart& part) {
+  for (const std::string& file : {part.points_file(), part.copy(), part.log()}) {
+    if (!disk.exists(file)) return false;
+  }
+  std::optional<uint64_t> needed;  // bytes of the log
+  const Result<uint64_t> visited = visit_points(disk, part, [&](const BackupPoint& first) {
+    needed = first.bytes;
+    return false;
+  });
+  if (!visited.ok()) return visited.status();
+  if (!needed) return false;
+  const Result<std::unique_ptr<File>> log = disk.open(part.log(), {.read_only = true});
+  const Result<uint64_t> size = log.ok() ? log.value()->size() : log.status();
+  if (!size.ok()) return size.status();
+  if (size.value() < *needed) return false;
+  const Status copy = verify_copy(disk, part.copy());
+  if (!copy.ok() && copy.code() != Code::kCorrupt) return copy;
+  return copy.ok();
+}
+
+// All manifests name the same files, so one that is missing takes only its seal with it.
+Result<std::string> manifest_of(Disk& disk, const BackupPart& part) {
+  if (!disk.exists(part.manifest())) return std::string(kPartManifest);
+  return disk.read_file(part.manifest());
+}
+
 // A restore goes by it when it may have deleted already what it replaces.
 Status verify_manifest(Disk& disk, const BackupPart& part) {
-  const Result<std::string> text = disk.read_file(part.manifest());
+  const Result<std::string> text = manifest_of(disk, part);
   if (!text.ok()) return text.status();
   Result<std::vector<std::string>> files = read_manifest(text.value());
   if (!files.ok()) return Status::corrupt(part.manifest() + " is damaged");
@@ -132,7 +159,7 @@ Result<bool> has_bad_line(File& points, uint64_t offset) {
 
 // Gives the part the points that its log reaches, and returns its flaw, which may be empty.
 Result<BackupFlaw> read_reached_points(Disk& disk, File& log, BackupPart* part) {
-  const Result<std::string> manifest = disk.read_file(part->manifest());
+  const Result<std::string> manifest = manifest_of(disk, *part);
   if (!manifest.ok()) return manifest.status();
   const auto points = disk.open(part->points_file(), {.read_only = true});
   if (!points.ok()) return points.status();
@@ -177,10 +204,15 @@ Status read_part(Disk& disk, ShardId shard, const std::string& directory, FoundB
     if (!disk.exists(file)) missing = file;
   }
   if (!was_whole || !disk.exists(part.manifest())) {
-    if (missing.empty()) {
+    if (!missing.empty()) return {};
+    const Result<bool> is_whole = lacks_only_manifest(disk, part);
+    if (!is_whole.ok()) return is_whole.status();
+    if (!is_whole.value()) {
       found->flaws.push_back({shard, directory + " is not complete, so it is not used", false});
+      return {};
     }
-    return {};
+    found->flaws.push_back(
+        {shard, part.manifest() + " is missing. The next backup writes it again", false});
   }
   if (!missing.empty()) {
     found->flaws.push_back({shard, missing + " is missing"});
@@ -383,12 +415,19 @@ void remove_unfinished(Disk& disk, const std::string& directory) {
     if (!shard.starts_with(of_a_shard)) continue;
     for (const std::string& each : list_in(disk, shard)) {
       const BackupPart part{.directory = each};
-      if (!disk.exists(part.manifest())) remove_part(disk, part);
+      if (disk.exists(part.manifest())) continue;
+      const Result<bool> is_whole = lacks_only_manifest(disk, part);
+      if (!is_whole.ok()) continue;  // A part that cannot be read now may be whole.
+      if (is_whole.value()) {
+        (void)disk.replace_file(part.manifest(), kPartManifest);
+      } else {
+        remove_part(disk, part);
+      }
     }
   }
 }
 
-// The manifest first: what is left is no part any more.
+// The manifest and the points go first, so that what is left is not taken for a damaged part.
 void remove_part(Disk& disk, const BackupPart& part) {
   for (const std::string& file : {part.manifest(), part.points_file(), part.log(), part.copy()}) {
     (void)disk.remove(file);

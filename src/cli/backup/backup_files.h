@@ -2,8 +2,8 @@
 // that the shard had at some moment, and the log behind it.
 //
 //   shard-0/20261221T173400Z/
-//     appendonly.aof.manifest         written last: without it there is no part. While the part
-//                                     is not written, a comment seals the file of points:
+//     appendonly.aof.manifest         written after the first point. While the part is not
+//                                     written, a comment seals the file of points:
 //                                     # points BYTES CRC64
 //     appendonly.aof.1.base.rdb       the copy
 //     appendonly.aof.1.incr.aof       the log, as commands, with notes (committed_commands.h)
@@ -29,14 +29,12 @@
 
 #include "base/io/disk.h"
 #include "base/status.h"
+#include "cli/backup/aof_files.h"
 #include "store/log_position.h"
 #include "store/slot_set.h"
 
 namespace holdfast {
 
-inline constexpr std::string_view kPartManifest =
-    "file appendonly.aof.1.base.rdb seq 1 type b\n"
-    "file appendonly.aof.1.incr.aof seq 1 type i\n";
 inline constexpr std::string_view kPointsWithHoldings = "version 2\n";
 
 // The slots of a shard from some entry on.
@@ -120,7 +118,8 @@ Status save_shards(Disk& disk, const std::string& directory,
                    const std::vector<BackupShards>& shards);
 std::string shard_directory(const std::string& directory, ShardId shard);
 void remove_part(Disk& disk, const BackupPart& part);
-// Removes parts that were never whole. REQUIRES: nobody writes them.
+// Removes parts that were never whole, and gives each other part a manifest if it has none.
+// REQUIRES: nobody writes them.
 void remove_unfinished(Disk& disk, const std::string& directory);
 // The ruins that cannot have had a moment which is needed from `oldest_ms` on.
 std::vector<BackupPart> outdated_ruins(const FoundBackup& backup, int64_t oldest_ms);

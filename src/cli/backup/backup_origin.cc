@@ -21,6 +21,7 @@ namespace holdfast {
 namespace {
 
 constexpr std::string_view kServerFile = "/server", kBesidesFile = "/besides";
+constexpr std::string_view kHasBesides = "besides\n";
 
 Result<std::string> read_if_there(Disk& disk, const std::string& path) {
   return disk.exists(path) ? disk.read_file(path) : std::string();
@@ -82,12 +83,12 @@ BesidesLines newest_lines(std::string_view text, int64_t moment_ms) {
 }
 
 Status note_server(Disk& disk, const std::string& directory, const BackupOrigin& origin) {
-  if (const Status same = check_origin(disk, directory, origin, directory); !same.ok()) return same;
   const std::string path = directory + std::string(kServerFile);
   const Result<std::string> text = read_if_there(disk, path);
   if (!text.ok()) return text.status();
-  const std::string line = fmt::format("{} {}\n", origin.address, fmt::join(origin.stores, " "));
-  return line == text.value() ? Status() : disk.replace_file(path, line);
+  std::string lines = fmt::format("{} {}\n", origin.address, fmt::join(origin.stores, " "));
+  if (disk.exists(directory + std::string(kBesidesFile))) lines += kHasBesides;
+  return lines == text.value() ? Status() : disk.replace_file(path, lines);
 }
 
 Status note_besides(Disk& disk, const std::string& directory, const BackupOrigin& origin,
@@ -154,13 +155,19 @@ Status check_origin(Disk& disk, const std::string& directory, const BackupOrigin
 
 Status note_origin(Disk& disk, const std::string& directory, const BackupOrigin& origin,
                    int64_t now_ms) {
-  const Status noted = origin.stores.empty() ? Status() : note_server(disk, directory, origin);
-  return noted.ok() && origin.told ? note_besides(disk, directory, origin, now_ms) : noted;
+  Status status = check_origin(disk, directory, origin, directory);
+  if (status.ok() && origin.told) status = note_besides(disk, directory, origin, now_ms);
+  return status.ok() && !origin.stores.empty() ? note_server(disk, directory, origin) : status;
 }
 
 Status verify_besides(Disk& disk, const std::string& directory) {
   const std::string path = directory + std::string(kBesidesFile);
-  const Result<std::string> read = read_if_there(disk, path);
+  if (!disk.exists(path)) {
+    const Result<std::string> server = read_if_there(disk, directory + std::string(kServerFile));
+    if (!server.ok()) return server.status();
+    return server.value().ends_with(kHasBesides) ? Status::corrupt(path + " is missing") : Status();
+  }
+  const Result<std::string> read = disk.read_file(path);
   if (!read.ok()) return read.status();
   const std::string_view text = read.value();
   const size_t found = text.rfind("\nsum ");

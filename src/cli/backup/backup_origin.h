@@ -1,6 +1,7 @@
 // What a backup's directory says of the server, group or cluster that it is of, besides its keys:
 //
 //   server    by which it is known again, in one line: HOST:PORT STORE STORE...
+//             A second line, "besides", says that the next file exists. Older versions write none.
 //   besides   what it has that is no key, each time that this changed, one line each:
 //             MS                               nothing, since then
 //             MS feed DB NAME PATTERN MAXLEN VALUES
@@ -39,7 +40,7 @@ Status check_origin(Disk& disk, const std::string& directory, const BackupOrigin
 // Writes down what was told, as of that time. kInvalid: the directory belongs to another one.
 Status note_origin(Disk& disk, const std::string& directory, const BackupOrigin& origin,
                    int64_t now_ms);
-// kCorrupt: the file of what there is besides keys is damaged.
+// kCorrupt: the file of what there is besides keys is damaged or missing.
 Status verify_besides(Disk& disk, const std::string& directory);
 
 // The feeds that the logs of a backup's parts name at some moment.

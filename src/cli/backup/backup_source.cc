@@ -13,6 +13,10 @@ Result<FoundBackup> BackupSource::find() {
 Result<FoundBackup> BackupSource::find_in_directory() {
   Result<FoundBackup> found = read_backup(disk_, place_);
   if (!found.ok()) return found;
+  if (const std::string list = place_ + "/shards";
+      found.value().shards.empty() && disk_.exists(list)) {
+    return Status::corrupt(list + " is damaged: take that file from a copy of the backup");
+  }
   for (const BackupFlaw& flaw : found.value().flaws) {
     if (flaw.is_damage && flaw.is_at_end) {
       damage_ = damaged_after(newest_moment(found.value()), flaw.what);

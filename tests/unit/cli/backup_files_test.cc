@@ -498,4 +498,27 @@ TEST_CASE("backup files: shared users that a newer program wrote are not called 
         "shared: version 2 was written by a newer holdfast");
 }
 
+TEST_CASE("backup files: a part without a manifest is kept if it is whole, and else removed") {
+  SimDisk disk(1);
+  std::optional<BackupWriter> writer;
+  write_one_entry(disk, writer);
+  writer.reset();
+  const BackupPart part = found(disk).parts.at(0);
+  REQUIRE(disk.remove(part.manifest()).ok());
+  CHECK(verify_part(disk, found(disk).parts.at(0)).ok());
+  remove_unfinished(disk, "backup");
+  CHECK(disk.read_file(part.manifest()).value() == kPartManifest);
+
+  REQUIRE(disk.remove(part.manifest()).ok());
+  for (const std::string& file : {part.points_file(), part.copy(), part.log()}) {
+    const std::string whole = disk.read_file(file).value();
+    REQUIRE(disk.replace_file(file, whole.substr(0, whole.size() - 1)).ok());
+    const FoundBackup backup = read_backup(disk, "backup").value();
+    CHECK((backup.parts.empty() && !backup.flaws.at(0).is_damage));
+    if (file != part.log()) REQUIRE(disk.replace_file(file, whole).ok());
+  }
+  remove_unfinished(disk, "backup");
+  CHECK_FALSE(disk.exists(part.copy()));
+}
+
 }  // namespace holdfast::backup_files_test
