@@ -326,5 +326,18 @@ def test_verify_finds_the_loss_of_a_small_file():
         check("shards is damaged" in holdfast("verify", directory, status=65), "shards")
 
 
+def test_a_single_backup_prunes_however_long_the_machine_has_been_up():
+    with Server() as server:
+        directory = server.directory / "backup"
+        backup = ["backup", directory, "--port", server.port]
+        holdfast(*backup)
+        # Of shared users from 1970 only the newer ones are needed, even for the last 50 years.
+        state = next(directory.glob("shared/*"))
+        for name in "1", "2":
+            shutil.copy(state, state.with_name(name))
+        holdfast(*backup, "--prune", "18000d")
+        check_equal([state.with_name(name).exists() for name in ("1", "2")], [False, True])
+
+
 if __name__ == "__main__":
     main(globals())

@@ -93,7 +93,7 @@ class Backup {
   uint64_t size_ = 0;               // of the copies, estimated; 0: not known
   int64_t ends_ms_ = 0;             // all shards are whole: there is a backup of that moment
   bool resumes_ = command_.follow;  // The backup goes on with the parts that are there.
-  int64_t pruned_ns_ = 0;
+  int64_t prunes_ns_ = INT64_MIN;   // when it is time to prune again
   bool knows_origin_ = false;  // The last look has shown that the stores are those of the backup.
   bool warned_of_shared_ = false, warned_of_origin_ = false;
   ProgressLine progress_{.shown_ns = 0};
@@ -331,9 +331,7 @@ Status Backup::look() {
   if (clock_.mono_ns() - looked_ns_ > kLookForShardsNs) {
     if (const Status looked = look_for_shards(); !looked.ok()) return looked;
   }
-  // Which reads the points of all parts.
-  const int64_t prune_each_s = std::max<int64_t>(60, command_.keep_s / 100);
-  if (command_.keep_s > 0 && clock_.mono_ns() - pruned_ns_ > prune_each_s * kNsPerSecond) prune();
+  if (command_.keep_s > 0 && clock_.mono_ns() > prunes_ns_) prune();
   return {};
 }
 
@@ -444,7 +442,8 @@ void Backup::tell_progress() {
 // A part may go when the next one of its shard reaches back far enough, or when the shard has gone
 // long enough ago. The newest moment that can be restored is kept, however old it is.
 void Backup::prune() {
-  pruned_ns_ = clock_.mono_ns();
+  // Pruning reads the points of all parts, so it is rare.
+  prunes_ns_ = clock_.mono_ns() + std::max<int64_t>(60, command_.keep_s / 100) * kNsPerSecond;
   const Result<FoundBackup> found = destination_.find();
   if (!found.ok()) {
     if (found.status().code() != Code::kInvalid) {
