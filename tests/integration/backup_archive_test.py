@@ -134,5 +134,32 @@ def test_a_running_backup_makes_up_for_lost_objects():
         check(f"{lost.name} is missing" in told and "new full copy" in told, told)
 
 
+def test_old_shared_users_take_little_room_until_they_are_pruned():
+    with Server() as server, server.client() as c:
+        directory = server.directory / "archive"
+        backup = ["backup", f"file://{directory}", "--port", server.port]
+
+        def manifest():
+            return max(directory.glob("manifests/*")).read_bytes()
+
+        patterns = [f"~{random.randbytes(16).hex()}" for _ in range(300)]
+        moments, sizes = {}, []
+        for name in "first", "second", "third", "fourth":
+            c("SHARE", "ACL", "SETUSER", "u", "reset", *patterns, f"~{name}")
+            moments[name] = re.search("as of (.*)", holdfast(*backup))[1]
+            sizes.append(len(manifest()))
+        check(sizes[-1] < 1.5 * sizes[0], sizes)
+        holdfast("verify", directory)
+        with Server() as target, target.client() as theirs:
+            holdfast("restore", directory, "--shared", "--to", moments["second"],
+                     "--port", target.port)
+            check(b"~second" in b"".join(theirs("ACL", "LIST")), "the user of that moment")
+        check(b"first" in manifest(), "the oldest state")
+        time.sleep(1.1)  # All states are now old enough for --prune.
+        holdfast(*backup, "--prune", "1s")
+        check(b"first" not in manifest() and b"fourth" in manifest(), "the pruned states")
+        holdfast("verify", directory)
+
+
 if __name__ == "__main__":
     main(globals())

@@ -114,12 +114,17 @@ bool ArchiveOutline::apply(const std::vector<ArchiveRecord>& records) {
 bool ArchiveOutline::apply(const ArchiveRecord& record) {
   const std::string path(record.path);
   const auto found = parts.find(path);
+  const std::optional<int64_t> shared_ms = SharedHistory::time_of(path);
   switch (record.type) {
     case RecordType::kFile:
       if (!is_inner_path(path)) return false;
+      if (shared_ms) return shared.add(*shared_ms, record.bytes);
       files[path] = record.bytes;
       return true;
+    case RecordType::kOlder:
+      return shared.add_older(static_cast<int64_t>(record.number), record.bytes);
     case RecordType::kRemove:
+      if (shared_ms) shared.remove_upto(*shared_ms);
       files.erase(path);
       parts.erase(path);
       return true;
@@ -164,6 +169,16 @@ std::string ArchiveOutline::encode() const {
   }
   for (const auto& [path, bytes] : files) {
     ArchiveRecord{RecordType::kFile, path, 0, bytes}.append_to(&records);
+  }
+  for (auto each = shared.states.rbegin(); each != shared.states.rend(); ++each) {
+    const auto& [since_ms, bytes] = *each;
+    if (since_ms == shared.newest_ms()) {
+      ArchiveRecord{RecordType::kFile, SharedHistory::path_of(since_ms), 0, bytes}.append_to(
+          &records);
+    } else {
+      ArchiveRecord{RecordType::kOlder, {}, static_cast<uint64_t>(since_ms), bytes}.append_to(
+          &records);
+    }
   }
   for (const auto& [path, each] : parts) {
     ArchiveRecord{RecordType::kBegin, path, each.first_pack}.append_to(&records);

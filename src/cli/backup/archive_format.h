@@ -21,6 +21,7 @@
 
 #include "base/status.h"
 #include "cli/backup/backup_files.h"
+#include "cli/backup/shared_history.h"
 
 namespace holdfast {
 
@@ -53,6 +54,7 @@ struct ArchiveRecord {
     kPoints = 6,  // The part has these points, and so reaches up to the pack `number`.
     kWriter = 7,  // The packs from `number` on are those of the writer in these bytes.
     kClosed = 8,  // The last writer has stopped.
+    kOlder = 9,   // The shared state of the time `number` differs from the next by these bytes.
   };
   Type type;
   std::string_view path = {};  // within the backup
@@ -75,7 +77,8 @@ struct ArchiveOutline {
     uint64_t first_pack = 0, last_pack = 0;
   };
 
-  std::map<std::string, std::string, std::less<>> files;
+  std::map<std::string, std::string, std::less<>> files;  // except those of `shared`
+  SharedHistory shared;
   std::map<std::string, Part, std::less<>> parts;
   std::map<uint64_t, ArchiveWriterId> writers;  // by their first packs
   bool closed = false;

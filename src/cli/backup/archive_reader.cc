@@ -159,14 +159,21 @@ const ArchiveOutline::Part& ArchiveReader::outline_of(const BackupPart& part) co
   return outline_.parts.at(part.directory.substr(place_.size() + 1));
 }
 
-Status ArchiveReader::unpack_files(Disk& disk, const std::string& directory) const {
-  for (const auto& [name, bytes] : outline_.files) {
+Status ArchiveReader::unpack_files(Disk& disk, const std::string& directory, Shared shared) const {
+  Status status;
+  const auto write = [&](std::string_view name, std::string_view bytes) {
     const std::string path = fmt::format("{}/{}", directory, name);
-    Status status = disk.make_directory(path.substr(0, path.rfind('/')));
+    status = disk.make_directory(path.substr(0, path.rfind('/')));
     if (status.ok()) status = disk.replace_file(path, bytes);
-    if (!status.ok()) return status;
+    return status.ok();
+  };
+  for (const auto& [name, bytes] : outline_.files) {
+    if (!write(name, bytes)) return status;
   }
-  return {};
+  const Status visited = outline_.shared.visit([&](int64_t since_ms, std::string_view bytes) {
+    return write(SharedHistory::path_of(since_ms), bytes) && shared == Shared::kAll;
+  });
+  return status.ok() ? visited : status;
 }
 
 Status ArchiveReader::unpack_parts(Disk& disk, const std::string& directory,

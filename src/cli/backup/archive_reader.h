@@ -33,7 +33,8 @@ class ArchiveReader {
   Status damage() const { return damage_.empty() ? Status() : damaged_after(newest_ms(), damage_); }
 
   // Writes the small files into a directory, which then reads like that of a plain backup.
-  Status unpack_files(Disk& disk, const std::string& directory) const;
+  enum class Shared : uint8_t { kAll, kNewest };
+  Status unpack_files(Disk& disk, const std::string& directory, Shared shared) const;
   // Does so for these parts of outline().backup(), each up to its first point that is `enough`.
   // The parts get their new directories.
   Status unpack_parts(Disk& disk, const std::string& directory, std::vector<BackupPart>& parts,

@@ -8,6 +8,9 @@
 #include <chrono>
 #include <cstdio>
 #include <filesystem>
+#include <iterator>
+#include <map>
+#include <optional>
 #include <set>
 #include <utility>
 
@@ -93,7 +96,7 @@ Status ArchiveWriter::open(const AskOrigin& ask_origin) {
   ArchiveReader reader(*store_, place_);
   Status status = reader.open();
   if (status.ok() && directory().empty()) status = small_files_.create();
-  if (status.ok()) status = reader.unpack_files(disk_, directory());
+  if (status.ok()) status = reader.unpack_files(disk_, directory(), ArchiveReader::Shared::kNewest);
   if (status.ok()) status = check_origin(disk_, directory(), origin.value(), place_);
   if (status.ok()) status = wait_for_silence(reader);
   if (status.ok()) status = claim(reader);
@@ -238,27 +241,45 @@ void ArchiveWriter::remove(const BackupPart& part) {
   removed_in_ = filling_;  // Only this thread changes it.
 }
 
+void ArchiveWriter::prune_shared(int64_t oldest_ms) {
+  const auto& states = outline_.shared.states;
+  const auto later = states.upper_bound(oldest_ms);
+  if (std::distance(states.begin(), later) < 2) return;
+  add(Type::kRemove, place_ + "/" + SharedHistory::path_of(std::prev(later, 2)->first));
+}
+
 // The main thread writes these files too, so none changes meanwhile.
 Status ArchiveWriter::add_small_files() {
   namespace fs = std::filesystem;
   std::set<std::string> there;
+  std::map<int64_t, std::string> new_states;
   std::error_code error;
   for (const auto& entry : fs::recursive_directory_iterator(directory(), error)) {
     if (entry.is_directory(error)) continue;
-    const Result<std::string> bytes = disk_.read_file(entry.path());
-    if (!bytes.ok()) return bytes.status();
     const std::string& name = *there.insert(entry.path().lexically_relative(directory())).first;
+    // The file of a shared state never changes, and only the newest is needed here.
+    const std::optional<int64_t> shared_ms = SharedHistory::time_of(name);
+    if (shared_ms && *shared_ms <= outline_.shared.newest_ms()) {
+      if (*shared_ms < outline_.shared.newest_ms()) (void)disk_.remove(entry.path());
+      continue;
+    }
+    Result<std::string> bytes = disk_.read_file(entry.path());
+    if (!bytes.ok()) return bytes.status();
     const auto known = outline_.files.find(name);
-    if (known != outline_.files.end() && known->second == bytes.value()) continue;
-    add(Type::kFile, fmt::format("{}/{}", place_, name), 0, bytes.value());
+    if (shared_ms) {
+      new_states[*shared_ms] = std::move(bytes.value());
+    } else if (known == outline_.files.end() || known->second != bytes.value()) {
+      add(Type::kFile, fmt::format("{}/{}", place_, name), 0, bytes.value());
+    }
   }
   for (const auto& [name, bytes] : outline_.files) {
     if (there.contains(name)) continue;
-    // Only pruning removes a file. Anything else is the work of a program that cleans /tmp.
-    if (!name.starts_with("shared/"))
-      return Status::io(
-          fmt::format("{}/{} has vanished; start the backup again", directory(), name));
-    add(Type::kRemove, fmt::format("{}/{}", place_, name));
+    // That is the work of a program that cleans /tmp.
+    return Status::io(fmt::format("{}/{} has vanished; start the backup again", directory(), name));
+  }
+  // These come in their order, and only when nothing can fail, because none may be added twice.
+  for (const auto& [since_ms, bytes] : new_states) {
+    add(Type::kFile, place_ + "/" + SharedHistory::path_of(since_ms), 0, bytes);
   }
   return {};
 }

@@ -38,6 +38,7 @@ class ArchiveWriter final : public BackupDestination {
   bool has_gaps(const std::string& part) const override { return with_gaps_.contains(part); }
   std::unique_ptr<PartSink> new_sink() override;
   void remove(const BackupPart& part) override;
+  void prune_shared(int64_t oldest_ms) override;
   Status work() override;
   Status problem() const override;
   bool is_full() const override;

@@ -453,8 +453,11 @@ void Backup::prune() {
   }
   const int64_t oldest_ms =
       std::min(clock_.wall_ms() - command_.keep_s * 1000, newest_moment(found.value()));
-  prune_shared(disk_, destination_.directory(), oldest_ms);
+  destination_.prune_shared(oldest_ms);
   const std::vector<BackupPart>& parts = found.value().parts;
+  int64_t first_ms = oldest_ms;  // that can still be restored
+  for (const BackupPart& part : parts) first_ms = std::min(first_ms, part.points.front().clock_ms);
+  prune_besides(disk_, destination_.directory(), first_ms);
   const std::vector<ShardId>& shards = listed_.back().shards;
   std::vector<BackupPart> outdated = outdated_ruins(found.value(), oldest_ms);
   for (size_t i = 0; i < parts.size(); ++i) {

@@ -14,6 +14,7 @@
 #include "base/status.h"
 #include "cli/backup/backup_files.h"
 #include "cli/backup/backup_origin.h"
+#include "cli/backup/backup_shared.h"
 #include "cli/backup/part_sink.h"
 
 namespace holdfast {
@@ -34,6 +35,8 @@ class BackupDestination {
   virtual bool has_gaps(const std::string& /*part*/) const { return false; }
   virtual std::unique_ptr<PartSink> new_sink() = 0;
   virtual void remove(const BackupPart& part) = 0;
+  // Removes the shared states that only moments before `oldest_ms` need.
+  virtual void prune_shared(int64_t oldest_ms) = 0;
 
   // Is called several times a second. An error ends the backup.
   virtual Status work() { return {}; }
@@ -64,6 +67,7 @@ class BackupDirectory final : public BackupDestination {
   Result<FoundBackup> find() override { return find_backup(disk_, path_); }
   std::unique_ptr<PartSink> new_sink() override { return std::make_unique<PartFiles>(disk_); }
   void remove(const BackupPart& part) override { remove_part(disk_, part); }
+  void prune_shared(int64_t oldest_ms) override { holdfast::prune_shared(disk_, path_, oldest_ms); }
 
  private:
   Disk& disk_;

@@ -176,6 +176,25 @@ Status verify_besides(Disk& disk, const std::string& directory) {
   return matches ? Status() : Status::corrupt(path + " is damaged");
 }
 
+void prune_besides(Disk& disk, const std::string& directory, int64_t oldest_ms) {
+  const std::string path = directory + std::string(kBesidesFile);
+  const Result<std::string> text = read_if_there(disk, path);
+  if (!text.ok() || !verify_besides(disk, directory).ok()) return;
+  const std::string needed = std::to_string(newest_lines(text.value(), oldest_ms).since_ms);
+  std::string kept;
+  bool drops = false;
+  for (const std::string_view line : lines_of(text.value())) {
+    const std::string_view first_word = line.substr(0, line.find(' '));
+    if (first_word == "sum" || line.empty()) continue;
+    if (kept.empty() && first_word != needed) {
+      drops = true;
+    } else {
+      kept.append(line).append("\n");
+    }
+  }
+  if (drops && !kept.empty()) (void)disk.replace_file(path, kept + sum_line(kept));
+}
+
 Status add_logged_feeds(Disk& disk, const BackupPart& part, Seq last, int64_t last_ms,
                         LoggedFeeds* feeds) {
   constexpr std::string_view kName = "#FEEDS:";

@@ -42,6 +42,8 @@ Status note_origin(Disk& disk, const std::string& directory, const BackupOrigin&
                    int64_t now_ms);
 // kCorrupt: the file of what there is besides keys is damaged or missing.
 Status verify_besides(Disk& disk, const std::string& directory);
+// Removes the lines that only moments before `oldest_ms` need. A damaged file stays as it is.
+void prune_besides(Disk& disk, const std::string& directory, int64_t oldest_ms);
 
 // The feeds that the logs of a backup's parts name at some moment.
 struct LoggedFeeds {

@@ -30,7 +30,8 @@ Result<FoundBackup> BackupSource::find_in_archive() {
   ArchiveReader& archive = archive_.emplace(*store_, place_);
   Status status = archive.open();
   if (status.ok()) status = unpacked_.create();
-  if (status.ok()) status = archive.unpack_files(disk_, unpacked_.path());
+  if (status.ok())
+    status = archive.unpack_files(disk_, unpacked_.path(), ArchiveReader::Shared::kAll);
   if (!status.ok()) return status;
   damage_ = archive.damage();
   return archive.outline().backup(place_);

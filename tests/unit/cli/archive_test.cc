@@ -56,4 +56,30 @@ TEST_CASE("archive: a place has one spelling, and a refusal shows no secret") {
   }
 }
 
+TEST_CASE("archive: a manifest has one whole shared state, and gives back all of them") {
+  std::string users;
+  for (int i = 0; i < 2000; ++i) users += "user" + std::to_string(i) + " on +@read +@write ~*\n";
+  ArchiveOutline written, read;
+  std::map<int64_t, std::string> states, unpacked;
+  for (size_t ms = 1; ms <= 20; ++ms) {
+    users.insert(ms * 997, "new").erase(users.size() - ms * 991, 5);
+    const std::string path = "shared/" + std::to_string(ms);
+    REQUIRE(written.apply(std::vector{ArchiveRecord{Type::kFile, path, 0, users}}));
+    if (ms > 3) states[static_cast<int64_t>(ms)] = users;
+  }
+  REQUIRE(written.apply(std::vector{ArchiveRecord{Type::kRemove, "shared/3"}}));
+  const std::string manifest = seal_object(kName, written.encode());
+  CHECK(manifest.size() < users.size() + 200 * states.size());
+  REQUIRE(read.apply(open_object(kName, manifest).value()));
+  const auto take = [&](int64_t ms, std::string_view bytes) {
+    return unpacked.emplace(ms, bytes).second;
+  };
+  CHECK(read.shared.visit(take).ok());
+  CHECK(unpacked == states);
+
+  unpacked.clear();
+  REQUIRE(read.apply(std::vector{ArchiveRecord{Type::kOlder, {}, 1, "\1x\1"}}));
+  CHECK(read.shared.visit(take).code() == Code::kCorrupt);
+}
+
 }  // namespace holdfast::archive_test

@@ -43,6 +43,11 @@ TEST_CASE("backup origin: what there was besides keys at each moment") {
   REQUIRE(note_origin(disk, "backup", {"h:2", {}, one, false}, now_ms).ok());
   CHECK(besides_at(disk, "backup", INT64_MAX).empty());
 
+  prune_besides(disk, "backup", 45);
+  CHECK(disk.read_file("backup/besides").value().starts_with("40 feed"));
+  CHECK(besides_at(disk, "backup", 45) == two);
+  CHECK(besides_at(disk, "backup", 50).empty());
+
   CHECK(verify_besides(disk, "backup").ok());
   std::string text = disk.read_file("backup/besides").value();
   text[text.find('*')] = '?';
