@@ -14,10 +14,10 @@ namespace {
 constexpr char kTlsHandshake = 0x16;  // no request begins so
 constexpr std::string_view kClosedByClient = "the client closed the connection";
 
-// A source may send a whole collection as one argument of up to 1 GiB, whatever its clients may
+// A source may send a whole collection as one argument of up to 4 GiB, whatever its clients may
 // send. A gateway has applied the limit to each of its clients already.
 size_t query_buffer_limit(const ClientMemory::Client& client, const Options& options) {
-  constexpr size_t kLargestArgument = size_t{1} << 30;
+  constexpr size_t kLargestArgument = UINT32_MAX;
   return options.resp_query_buffer_bytes + (client.carries_others() ? kLargestArgument : 0);
 }
 

@@ -182,9 +182,9 @@ bool Session::parse_batch(std::string_view input, size_t* offset) {
   batch.clear();
   // Before AUTH each command may change the limits for the next.
   const bool trusted = !front.access().needs_auth(*this);
-  const ParserLimits limits{
-      source != nullptr ? SourceStream::kMaxBulkBytes : server_.options().resp_max_bulk_bytes,
-      trusted};
+  // A source sends all that one command changes as one argument, which can have 4 GiB.
+  const ParserLimits limits{source != nullptr ? UINT32_MAX : server_.options().resp_max_bulk_bytes,
+                            trusted};
   const size_t most = trusted ? Batch::kMaxRequests : 1;
   while (batch.size() < most) {
     const size_t first = args.size();

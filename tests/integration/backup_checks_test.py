@@ -4,6 +4,7 @@ import contextlib
 import os
 import re
 import shutil
+import socket
 import subprocess
 
 from fixtures.backups import Following, backup_ages, holdfast, newest_ms, now_ms
@@ -337,6 +338,25 @@ def test_a_single_backup_prunes_however_long_the_machine_has_been_up():
             shutil.copy(state, state.with_name(name))
         holdfast(*backup, "--prune", "18000d")
         check_equal([state.with_name(name).exists() for name in ("1", "2")], [False, True])
+
+
+def test_a_log_may_have_an_argument_above_512_mb():
+    with Server() as server:
+        log = server.directory / "cut.aof"
+        log.write_bytes(b"*1\r\n$4\r\nPING\r\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$4000000000\r\nbegin")
+        done = subprocess.run([BINARY, "import", log, "--check"], capture_output=True, text=True,
+                              timeout=60, check=False)
+        check("invalid bulk length" not in done.stderr and done.returncode == 0, done)
+
+
+def test_a_source_may_send_an_argument_above_1_gib():
+    with Server() as server, socket.create_connection(("127.0.0.1", server.port), 60) as source:
+        replies = source.makefile("rb")
+        source.sendall(b"CLIENT IMPORT-SOURCE ON\r\n")
+        check_equal(replies.readline(), b"+OK\r\n")
+        source.sendall(b"*4\r\n$7\r\nRESTORE\r\n$1\r\nk\r\n$1\r\n0\r\n$4000000000\r\nbegin")
+        source.shutdown(socket.SHUT_WR)
+        check_equal(replies.read(), b"")
 
 
 if __name__ == "__main__":

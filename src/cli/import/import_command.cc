@@ -242,7 +242,7 @@ Status Import::take_commands(bool last) {
     }
     size_t end = 0;
     words.clear();
-    const auto outcome = parser.parse(input, &end, &words, {});
+    const auto outcome = parser.parse(input, &end, &words, {.max_bulk_bytes = UINT32_MAX});
     if (outcome == RequestParser::Outcome::kError) return Status::corrupt(parser.error());
     if (outcome == RequestParser::Outcome::kIncomplete) {
       parser.reset();
