@@ -8,6 +8,18 @@
 #include "store/types/hash.h"
 
 namespace holdfast {
+namespace {
+
+bool has_live_field(const Collection& hash, int64_t now_ms) {
+  const HashTable* large = hash_table(hash);
+  if (large != nullptr && large->expiring() < large->size()) return true;
+  for (HashCursor at(hash); at.next();) {
+    if (at.expire_at_ms() == 0 || at.expire_at_ms() > now_ms) return true;
+  }
+  return false;
+}
+
+}  // namespace
 
 CommandContext::CommandContext(const Call& call, CallOrigin& from, Server& on, Executor& by,
                                const Route& route)
@@ -65,20 +77,23 @@ Object* CommandContext::find(DbId db, const KeyRef& key, bool with_value) {
   }
   const int64_t expire_at_ms = object->expire_at_ms();
   const auto erases = [&] {
-    return executor.erases_expired() && !from_source() &&
+    // During an import, a write must not build on what has expired. A standby refuses writes.
+    const bool may = executor.erases_expired() || command.has(kWrite);
+    return may && !shard_->failed() && !from_source() &&
            (origin.is_trial || shard_->locks().holder(db, key, true) == nullptr);  // T1
   };
   if (expire_at_ms != 0 && has_passed(expire_at_ms)) {
     // "Gone because expired" is a fact only once the erase is committed, so it is logged first.
-    if (!shard_->failed() && shard_->serves() && erases()) {
+    if (shard_->serves() && erases()) {
       client.front.key_event(NotifyClass::kExpired, "expired", keyspace_->logical(db), key.bytes);
       shard_->emit(Effect::erase(db, key));
       ++client.front.stats().expired_keys;
     }
     return nullptr;
   }
-  if (object->type() == ObjectType::kHash && !object->cold() && !shard_->failed() &&
-      hash_next_expiry_ms(object->collection()) <= now_ms && erases()) {
+  const bool has_due_fields = object->type() == ObjectType::kHash && !object->cold() &&
+                              has_passed(hash_next_expiry_ms(object->collection()));
+  if (has_due_fields && erases()) {
     if (!shard_->serves()) throw AskPrimary{};  // its fields are deleted there first
     const bool emptied = expire_fields(*shard_, db, key, *object, now_ms);
     client.front.fields_expired(keyspace_->logical(db), key.bytes, emptied);
@@ -86,6 +101,11 @@ Object* CommandContext::find(DbId db, const KeyRef& key, bool with_value) {
   }
   if (!mutant(Mutant::kReadUncommitted)) observe(object->mod_seq());
   observe(keyspace_->replaced_at(db));  // SWAPDB shows objects that are older than itself
+  // The commands on hashes skip due fields (LiveFields), so they are spared the search.
+  if (has_due_fields && command.spec.group != "hash" &&
+      !has_live_field(object->collection(), now_ms)) {
+    return nullptr;
+  }
   return object;
 }
 

@@ -110,6 +110,20 @@ def test_an_interrupted_load_needs_no_source():
         takes_over_with(server, KEYS + 1)
 
 
+def test_a_standby_without_its_source_hides_expired_fields():
+    with Server() as source, Server() as server, server.client() as c:
+        with source.client() as theirs:
+            theirs("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+            follow(server, theirs)
+            caught_up(server, theirs)
+            theirs.pipeline([("MULTI",), ("HSET", "h", "token", "secret", "other", 1),
+                             ("HPEXPIRE", "h", 500, "FIELDS", 1, "token"), ("EXEC",)])
+            wait_for("the hash", lambda: c("HGET", "h", "other") == b"1")
+        source.kill()
+        wait_for("the field to expire", lambda: c("HGET", "h", "token") is None)
+        check_equal((c("HKEYS", "h"), c("HTTL", "h", "FIELDS", 1, "token")), ([b"other"], [-2]))
+
+
 def test_a_backup_has_no_moment_within_a_load():
     with redis() as old, Client(old.port) as theirs, Server() as server, Server() as target, \
             target.client() as c:

@@ -5,6 +5,8 @@
 #include <cmath>
 #include <cstdint>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "resp/long_double.h"
 #include "server/commands/data/collection_scan.h"
@@ -13,6 +15,39 @@
 #include "store/types/hash.h"
 
 namespace holdfast {
+
+// A hash with fields that expire is never cold. A borrowed one is judged by the shard that lends
+// it.
+LiveFields::LiveFields(const CommandContext& c, const Object* hash) : hash_(hash) {
+  if (hash == nullptr || hash->cold()) return;
+  HF_ASSERT(hash->type() == ObjectType::kHash);
+  finder_ = FieldFinder(hash->collection());
+  if (c.has_passed(hash_next_expiry_ms(hash->collection())) && !c.borrows()) due_by_ms_ = c.now_ms;
+}
+
+uint64_t LiveFields::size() const {
+  uint64_t live = size_of(hash_);
+  if (!hides_any()) return live;
+  if (const HashTable* large = hash_table(hash_->collection())) {
+    large->visit_due(due_by_ms_, UINT32_MAX, [&live](const HashEntry*) { --live; });
+    return live;
+  }
+  for (HashCursor at(hash_->collection()); at.next();) {
+    if (!shows(at.expire_at_ms())) --live;
+  }
+  return live;
+}
+
+std::optional<std::string_view> LiveFields::value(std::string_view field, IntScratch& scratch) {
+  if (hides_any() && !expiry(field)) return std::nullopt;
+  return finder_.value(field, scratch);
+}
+
+std::optional<int64_t> LiveFields::expiry(std::string_view field) {
+  const std::optional<int64_t> at_ms = finder_.expiry(field);
+  return at_ms && shows(*at_ms) ? at_ms : std::nullopt;
+}
+
 namespace {
 
 // --- HSET, HMSET, HSETNX, HDEL ---
@@ -46,7 +81,7 @@ void put_field(CommandContext& c, EffectType type, const KeyRef& key, std::strin
 void hsetnx_command(CommandContext& c) {
   const Lookup hash = find_to_change(c, 1, ObjectType::kHash);
   if (hash.answered) return;
-  if (fields_of(hash).expiry(c.args[2])) return c.reply.integer(0);
+  if (LiveFields(c, hash.object).expiry(c.args[2])) return c.reply.integer(0);
   put_field(c, EffectType::kHashSet, hash.key, c.args[3]);
   c.reply.integer(1);
   c.notify(NotifyClass::kHash, "hset", hash.key);
@@ -71,7 +106,7 @@ void hincrby_command(CommandContext& c) {
   if (hash.answered) return;
   int64_t value = 0;
   IntScratch scratch;
-  const auto old = fields_of(hash).value(c.args[2], scratch);
+  const auto old = LiveFields(c, hash.object).value(c.args[2], scratch);
   if (old && !parse_int64(*old, &value)) return c.fail("ERR hash value is not an integer");
   if (__builtin_add_overflow(value, by, &value)) return c.fail(errors::kOverflow);
   put_field(c, update_of(hash), hash.key, format_int64(value, scratch.bytes));
@@ -86,7 +121,7 @@ void hincrbyfloat_command(CommandContext& c) {
   const Lookup hash = find_to_change(c, 1, ObjectType::kHash);
   if (hash.answered) return;
   IntScratch scratch;
-  const auto old = fields_of(hash).value(c.args[2], scratch);
+  const auto old = LiveFields(c, hash.object).value(c.args[2], scratch);
   if (old && !parse_long_double(*old, &value)) return c.fail("ERR hash value is not a float");
   value += by;
   if (std::isnan(value) || std::isinf(value)) {
@@ -100,7 +135,7 @@ void hincrbyfloat_command(CommandContext& c) {
 
 // --- reading ---
 
-void reply_hash_value(CommandContext& c, FieldFinder& fields, std::string_view field) {
+void reply_hash_value(CommandContext& c, LiveFields& fields, std::string_view field) {
   IntScratch scratch;
   const auto value = fields.value(field, scratch);
   if (!value) return c.reply.null();
@@ -110,7 +145,7 @@ void reply_hash_value(CommandContext& c, FieldFinder& fields, std::string_view f
 void hget_command(CommandContext& c) {
   const Lookup hash = find_to_read(c, 1, ObjectType::kHash);
   if (hash.answered) return;
-  FieldFinder fields = fields_of(hash);
+  LiveFields fields(c, hash.object);
   reply_hash_value(c, fields, c.args[2]);
 }
 
@@ -118,40 +153,42 @@ void hmget_command(CommandContext& c) {
   const Lookup hash = find_to_read(c, 1, ObjectType::kHash);
   if (hash.answered) return;
   c.reply.array(c.argc() - 2);
-  FieldFinder fields = fields_of(hash);
+  LiveFields fields(c, hash.object);
   for (size_t i = 2; i < c.argc(); ++i) reply_hash_value(c, fields, c.args[i]);
 }
 
 void hlen_command(CommandContext& c) {
   const Lookup hash = find_to_read(c, 1, ObjectType::kHash);
-  if (!hash.answered) c.reply.integer(static_cast<int64_t>(hash.size()));
+  if (!hash.answered) c.reply.integer(static_cast<int64_t>(LiveFields(c, hash.object).size()));
 }
 
 void hstrlen_command(CommandContext& c) {
   const Lookup hash = find_to_read(c, 1, ObjectType::kHash);
   if (hash.answered) return;
   IntScratch scratch;
-  const auto value = fields_of(hash).value(c.args[2], scratch);
+  const auto value = LiveFields(c, hash.object).value(c.args[2], scratch);
   c.reply.integer(value ? static_cast<int64_t>(value->size()) : 0);
 }
 
 void hexists_command(CommandContext& c) {
   const Lookup hash = find_to_read(c, 1, ObjectType::kHash);
   if (hash.answered) return;
-  c.reply.integer(fields_of(hash).expiry(c.args[2]) ? 1 : 0);
+  c.reply.integer(LiveFields(c, hash.object).expiry(c.args[2]) ? 1 : 0);
 }
 
 void reply_all(CommandContext& c, bool fields, bool values) {
   const Lookup hash = find_to_read(c, 1, ObjectType::kHash);
   if (hash.answered) return;
+  const LiveFields live(c, hash.object);
   if (fields && values) {
-    c.reply.map(hash.size());
+    c.reply.map(live.size());
   } else {
-    c.reply.array(hash.size());
+    c.reply.array(live.size());
   }
   if (!hash) return;
   HashCursor cursor(hash.collection());
   while (cursor.next()) {
+    if (!live.shows(cursor.expire_at_ms())) continue;
     if (fields) c.reply.bulk(cursor.field());
     if (values) c.reply.bulk(cursor.value());
   }
@@ -161,15 +198,49 @@ void hgetall_command(CommandContext& c) { reply_all(c, true, true); }
 void hkeys_command(CommandContext& c) { reply_all(c, true, false); }
 void hvals_command(CommandContext& c) { reply_all(c, false, true); }
 
+// Calls visit(field, value) for each draw from a hash that hides some of its fields.
+void draw_live_fields(CommandContext& c, const Lookup& hash, const Draws& draws,
+                      const auto& visit) {
+  LiveFields live(c, hash.object);
+  IntScratch field_scratch, value_scratch;
+  if (draws.count * 3 < draws.size && hash.size() <= draws.size * 2) {
+    // At least every third draw is of use, so the hash need not be gone through.
+    DistinctNames seen = no_names(c);
+    for (uint64_t left = draws.count; left > 0;) {
+      const HashField one =
+          hash_random(hash.collection(), c.random(), field_scratch, value_scratch);
+      if (!live.expiry(one.field) || (!draws.repeats && !seen.add(one.field))) continue;
+      visit(one.field, one.value);
+      --left;
+    }
+    return;
+  }
+  std::vector<std::string> names;
+  for (HashCursor at(hash.collection()); at.next();) {
+    if (live.shows(at.expire_at_ms())) names.emplace_back(at.field());
+  }
+  HF_ASSERT(names.size() == draws.size);
+  for (uint64_t i = 0; i < draws.count; ++i) {
+    std::string& name = names[c.random().below(names.size())];
+    visit(name, live.value(name, value_scratch).value_or(""));
+    if (draws.repeats) continue;
+    name.swap(names.back());
+    names.pop_back();
+  }
+}
+
 void hrandfield_command(CommandContext& c) {
   Draws draws;
-  const Lookup hash = begin_draws(c, ObjectType::kHash, "withvalues", &draws);
+  const Lookup hash =
+      begin_draws(c, ObjectType::kHash, "withvalues", &draws,
+                  [&c](const Object* found) { return LiveFields(c, found).size(); });
   if (hash.answered) return;
   const auto reply = [&](std::string_view field, std::string_view value) {
     if (draws.paired && c.reply.resp3()) c.reply.array(2);
     c.reply.bulk(field);
     if (draws.paired) c.reply.bulk(value);
   };
+  if (draws.size < hash.size()) return draw_live_fields(c, hash, draws, reply);
   Random& random = c.random();
   if (!draws.repeats) {
     return sample<HashCursor>(hash.collection(), hash_table(hash.collection()), hash.size(),
@@ -187,8 +258,9 @@ void hscan_command(CommandContext& c) {
   CollectionScan scan(c);
   const Lookup hash = scan.begin(ObjectType::kHash);
   if (hash.answered) return;
-  const auto visit = [&scan](const auto& each) {
-    if (!scan.wants(each.field())) return;
+  const LiveFields live(c, hash.object);
+  const auto visit = [&](const auto& each) {
+    if (!live.shows(each.expire_at_ms()) || !scan.wants(each.field())) return;
     scan.add(each.field());
     if (!scan.no_values) scan.add(each.value());
   };

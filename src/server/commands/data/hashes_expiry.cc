@@ -90,7 +90,7 @@ void field_expire(CommandContext& c, int64_t base_ms, int64_t unit_ms) {
   const uint64_t size = hash.size();
   uint64_t deleted = 0;
   std::string& operands = c.operands();
-  FieldFinder fields = fields_of(hash);
+  LiveFields fields(c, hash.object);
   DistinctNames done = no_names(c);  // a field that is named again is found as it is then
   const bool remembers = c.argc() - first > 1 && (passed || condition != FieldCondition::kNone);
   c.reply.array(c.argc() - first);
@@ -120,7 +120,7 @@ void tell(CommandContext& c, int64_t base_ms, int64_t unit_ms) {
   const Lookup hash = find_to_read(c, 1, ObjectType::kHash);
   if (hash.answered || !parse_last_fields(c, 2)) return;
   constexpr size_t kFirst = 4;
-  FieldFinder fields = fields_of(hash);
+  LiveFields fields(c, hash.object);
   c.reply.array(c.argc() - kFirst);
   for (size_t i = kFirst; i < c.argc(); ++i) {
     const auto at_ms = fields.expiry(c.args[i]);
@@ -148,7 +148,7 @@ void hpersist_command(CommandContext& c) {
   constexpr size_t kFirst = 4;
   std::string& operands = c.operands();
   DistinctNames done = no_names(c);
-  FieldFinder fields = fields_of(hash);
+  LiveFields fields(c, hash.object);
   c.reply.array(c.argc() - kFirst);
   for (size_t i = kFirst; i < c.argc(); ++i) {
     const auto at_ms = fields.expiry(c.args[i]);
@@ -246,7 +246,7 @@ bool parse_field_options(CommandContext& c, size_t width, FieldOptions* options)
 void erase_fields(CommandContext& c, const Lookup& hash, const FieldOptions& options,
                   size_t width) {
   const uint64_t size = hash.size();
-  FieldFinder fields = fields_of(hash);
+  LiveFields fields(c, hash.object);
   DistinctNames gone = no_names(c);
   std::string& operands = c.operands();
   for (size_t i = 0; i < options.count; ++i) {
@@ -261,7 +261,7 @@ void erase_fields(CommandContext& c, const Lookup& hash, const FieldOptions& opt
 
 void expire_fields(CommandContext& c, const Lookup& hash, const FieldOptions& options) {
   const bool persists = options.expiry == FieldOptions::Expiry::kPersist;
-  FieldFinder fields = fields_of(hash);
+  LiveFields fields(c, hash.object);
   std::string& operands = c.operands();
   for (size_t i = 0; i < options.count; ++i) {
     const std::string_view field = c.args[options.first + i];
@@ -276,7 +276,7 @@ void expire_fields(CommandContext& c, const Lookup& hash, const FieldOptions& op
 }
 
 void reply_values(CommandContext& c, const Lookup& hash, const FieldOptions& options, bool once) {
-  FieldFinder fields = fields_of(hash);
+  LiveFields fields(c, hash.object);
   DistinctNames seen = no_names(c);
   c.reply.array(options.count);
   for (size_t i = 0; i < options.count; ++i) {
@@ -294,7 +294,7 @@ void reply_values(CommandContext& c, const Lookup& hash, const FieldOptions& opt
 bool condition_holds(CommandContext& c, const Lookup& hash, const FieldOptions& options) {
   if (hash ? options.if_absent : options.if_there) return false;
   if (!options.if_none && !options.if_all) return true;
-  FieldFinder fields = fields_of(hash);
+  LiveFields fields(c, hash.object);
   for (size_t i = 0; i < options.count; ++i) {
     const bool there = fields.expiry(c.args[options.first + 2 * i]).has_value();
     if (there != options.if_all) return false;
@@ -335,7 +335,7 @@ void hsetex_command(CommandContext& c) {
   if (options.expiry == Expiry::kAt && c.has_passed(options.at_ms)) {
     return erase_fields(c, hash, options, 2);
   }
-  FieldFinder fields = fields_of(hash);
+  LiveFields fields(c, hash.object);
   std::string expiries;  // setting a field ends its own
   std::string& operands = c.operands();
   for (size_t i = 0; i < options.count; ++i) {

@@ -17,29 +17,38 @@ struct Draws {
   uint64_t count = 1;   // without `repeats`, no more than there are
   bool repeats = true;  // each is drawn by itself, so a member may come again
   bool paired = false;  // each with its value or score
+  uint64_t size = 0;    // how many there are to draw from
 };
 
 // Reads the arguments of HRANDFIELD, SRANDMEMBER or ZRANDMEMBER, whose last word may be `with`, and
-// finds the collection. With a count, begins the reply.
-inline Lookup begin_draws(CommandContext& c, ObjectType type, std::string_view with, Draws* draws) {
+// finds the collection. With a count, begins the reply. `members` counts those that may be drawn.
+template <typename Members = decltype(&size_of)>
+Lookup begin_draws(CommandContext& c, ObjectType type, std::string_view with, Draws* draws,
+                   Members members = size_of) {
   constexpr int64_t kMostRepeated = 1 << 24;  // the reply is built in memory
   constexpr std::string_view kTooMany = "ERR value is out of range";
   const auto failed = [&c](std::string_view error) {
     c.fail(error);
     return Lookup{};
   };
-  if (c.argc() == 2) return find_to_read(c, 1, type, IfAbsent::kNull);
+  const auto find = [&](IfAbsent absent) {
+    const Lookup found = find_to_read(c, 1, type, absent);
+    if (found.answered) return found;
+    draws->size = members(found.object);
+    return draws->size > 0 ? found : checked_lookup(c, found.key, nullptr, type, absent);
+  };
+  if (c.argc() == 2) return find(IfAbsent::kNull);
   int64_t count;
   if (!c.integer_between(2, -INT64_MAX, INT64_MAX, &count)) return {};
   draws->paired = c.argc() > 3;
   if (c.argc() > 4 || (draws->paired && !c.is(3, with))) return failed(errors::kSyntax);
   if (draws->paired && std::abs(count) > INT64_MAX / 2) return failed(kTooMany);
-  const Lookup found = find_to_read(c, 1, type, IfAbsent::kEmptyArray);
+  const Lookup found = find(IfAbsent::kEmptyArray);
   if (found.answered) return found;
   if (count < -kMostRepeated) return failed(kTooMany);
   draws->repeats = count < 0;
   draws->count = static_cast<uint64_t>(std::abs(count));
-  if (!draws->repeats) draws->count = std::min(draws->count, found.size());
+  if (!draws->repeats) draws->count = std::min(draws->count, draws->size);
   begin_items(c, draws->count, draws->paired);
   return found;
 }

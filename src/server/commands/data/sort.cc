@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "base/allowance.h"
+#include "server/commands/data/hashes.h"
 #include "server/commands/data/sort_reads.h"
 #include "server/commands/data/values.h"
 #include "server/commands/families.h"
@@ -115,7 +116,7 @@ std::optional<std::string_view> lookup(const SortPass& pass, std::string_view pa
     return object->string(scratch);
   }
   if (object->type() != ObjectType::kHash) return std::nullopt;
-  return hash_get(object->collection(), field, scratch);
+  return LiveFields(pass.c, object).value(field, scratch);
 }
 
 // --- arguments ---
