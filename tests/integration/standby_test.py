@@ -110,6 +110,16 @@ def test_an_interrupted_load_needs_no_source():
         takes_over_with(server, KEYS + 1)
 
 
+def test_a_standby_is_not_ready_with_a_part_of_a_copy():
+    with redis() as old, Client(old.port) as theirs, Server() as server, server.client() as c:
+        fill_and_follow(server, theirs)
+        check(b"readiness:ready" in c("INFO", "all"), "a whole copy is not ready")
+        hold_up_a_load(server, old, theirs)
+        check(b"readiness:ready" not in c("INFO", "all"), "ready, but it answers LOADING")
+        c("CLIENT", "UNPAUSE")
+        wait_for("readiness", lambda: b"readiness:ready" in c("INFO", "all"))
+
+
 def test_a_standby_without_its_source_hides_expired_fields():
     with Server() as source, Server() as server, server.client() as c:
         with source.client() as theirs:

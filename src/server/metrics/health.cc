@@ -202,6 +202,7 @@ std::string why_not_ready(Server& server) {
   if (!server.shards().in_cluster()) {
     const Shard* only = server.shards().only();
     if (only == nullptr) return "it starts";
+    if (server.source().has_part_of_copy()) return "the copy of its source is not complete yet";
     const std::string_view why = why_not_ready(*only, now_ns);
     // A rolling restart must not take the next member while this one cannot stand in for it.
     const ReplicaCore& core = only->replica()->core();
