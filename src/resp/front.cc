@@ -168,11 +168,13 @@ bool Front::log_in(Call& call, std::string_view name, std::string_view password)
 
 // --- CLIENT PAUSE ---
 
-// What is going to be refused in any case need not wait, and CLIENT UNPAUSE must get through.
+// What is going to be refused in any case need not wait, and CLIENT UNPAUSE must get through. So
+// must the greeting of a new connection, on which a gateway or an operator may be about to send it.
 bool Front::pauses(FrontClient& client, const Command& command,
                    std::span<const std::string_view> args, bool writes) const {
   if (!command.arity_ok(args.size()) || command.full_name.starts_with("client|") ||
-      command.full_name.starts_with("gateway|"))
+      command.full_name.starts_with("gateway|") || command.full_name == "hello" ||
+      command.full_name == "auth")
     return false;
   if (access_.needs_auth(client) && !command.has(kNoAuth)) return false;
   client.paused = (writes || !pause_.writes_only) && access_.check(client, command, args).allowed();

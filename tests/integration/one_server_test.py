@@ -335,6 +335,18 @@ def test_a_user_that_was_made_again_loses_its_clients_whatever_its_password():
             check("birth" not in str(admin("CONFIG", "GET", "shared-settings")), "CONFIG GET")
 
 
+def test_unpause_at_any_gateway_ends_a_pause_of_all_commands():
+    with Cluster(*PATIENT, coordinators=1, gateways=2) as cluster:
+        cluster.whole()
+        with connect(cluster.ports["g1"]) as admin, connect(cluster.ports["g2"]) as other:
+            other("SET", "k", 0)
+            admin("CLIENT", "PAUSE", 600_000, "ALL")
+            with Client(cluster.ports["g2"], timeout=20) as late:
+                late("HELLO", 2)
+                check_equal(late("CLIENT", "UNPAUSE"), "OK")
+            check_equal((admin("INCR", "k"), other("INCR", "k")), (1, 2))
+
+
 def test_a_pause_reaches_the_primaries_and_gateways_that_come_later():
     def holds_writes(port):
         with Client(port, timeout=1) as c:
