@@ -192,7 +192,8 @@ void RdbLargeStream::take_owned(RdbWalk& in, RdbPiece& piece) {
   ++group_.owned;
   claimed_.push_back(*entry);
   constexpr size_t kClaimWords = 12;  // Each entry may take an XCLAIM of its own.
-  piece.bytes += kClaimWords * RdbPiece::kWordBytes;
+  piece.bytes += kClaimWords * RdbPiece::kWordBytes + piece.key.size() + group_.name.size() +
+                 consumer_.name.size();
   if (left_ > 0 && !piece.full()) return;
   put_group(piece, &consumer_);
   claimed_.clear();

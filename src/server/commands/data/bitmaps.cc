@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "server/commands/data/repeated_names.h"
 #include "server/commands/data/values.h"
 #include "server/commands/families.h"
 #include "store/types/bits.h"
@@ -290,6 +291,9 @@ void bitfield_command(CommandContext& c) {
   const KeyRef key = c.key(1);
   const Object* object = needed != 0 ? c.find_write(key) : c.find_read(key);
   if (!c.expect_type(object, ObjectType::kString)) return;
+  const auto writes =
+      std::ranges::count_if(ops, [](const FieldOp& op) { return op.kind != FieldOp::kGet; });
+  if (!may_repeat_names(c, key.bytes.size(), writes)) return;
   // As in Redis the string is made long enough first, also for writes that then fail to fit.
   const uint64_t size = object == nullptr ? 0 : object->string_size();
   const bool grows = needed > size;

@@ -5,8 +5,11 @@
 #include <algorithm>
 #include <memory>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "server/commands/data/hashes.h"
+#include "server/commands/data/repeated_names.h"
 #include "server/commands/data/streams.h"
 #include "server/commands/data/values.h"
 #include "server/commands/documents/upgrades.h"
@@ -149,6 +152,15 @@ void restore_group(CommandContext& c, const KeyRef& key, std::string_view name,
   set_group(c, EffectType::kStreamGroupSet, key, name, group.last_id, group.entries_read);
 }
 
+uint64_t repeated_by_group(const KeyRef& key, std::string_view name, const StreamGroup& group) {
+  const size_t name_bytes = key.bytes.size() + name.size();
+  uint64_t bytes = repeated_bytes(name_bytes, 3);  // the group takes two further effects
+  for (const auto& [consumer, state] : group.consumers) {
+    bytes += repeated_bytes(name_bytes + consumer.size(), state.pending.size() + 3);
+  }
+  return bytes;
+}
+
 void restore_groups(CommandContext& c) {
   RestoredValue value;
   if (!decode(c, c.args[3], &value)) return;
@@ -161,10 +173,13 @@ void restore_groups(CommandContext& c) {
   if (given->length() != 0) return c.fail("ERR Bad data format");
   const Lookup found = find_to_change(c, 1, ObjectType::kStream, IfAbsent::kNoSuchKey);
   if (found.answered) return;
-  for (const auto& [name, group] : given->groups()) restore_group(c, found.key, name, group);
-  if (const StreamGroup* producers = given->producers()) {
-    restore_group(c, found.key, kStreamProducers, *producers);
-  }
+  std::vector<std::pair<std::string_view, const StreamGroup*>> groups;
+  for (const auto& [name, group] : given->groups()) groups.emplace_back(name, &group);
+  if (given->producers() != nullptr) groups.emplace_back(kStreamProducers, given->producers());
+  uint64_t repeated = 0;
+  for (const auto& [name, group] : groups) repeated += repeated_by_group(found.key, name, *group);
+  if (repeats_too_much(c, repeated)) return c.fail(kNamesRepeatTooOften);
+  for (const auto& [name, group] : groups) restore_group(c, found.key, name, *group);
   c.notify_generic("restore", found.key);
   c.reply.ok();
 }

@@ -5,6 +5,7 @@
 #include "store/types/hyperloglog.h"
 
 #include "replica/shard.h"
+#include "server/commands/data/repeated_names.h"
 #include "server/commands/data/values.h"
 #include "server/commands/families.h"
 
@@ -49,9 +50,9 @@ bool add_to_dense(CommandContext& c, const KeyRef& key) {
   return true;
 }
 
-// The same of a sparse or a new one. False when it is damaged (replied).
-bool add_to_sparse(CommandContext& c, const KeyRef& key, std::string value, bool fresh,
-                   bool* changed) {
+// Raises the registers in a copy, and puts that as a whole. False when it is damaged (replied).
+bool add_to_copy(CommandContext& c, const KeyRef& key, std::string value, bool fresh,
+                 bool* changed) {
   *changed = fresh;
   for (size_t i = 2; i < c.argc(); ++i) {
     bool raised = false;
@@ -73,11 +74,13 @@ void pfadd_command(CommandContext& c) {
   std::string_view value;
   if (!value_of(c, object, scratch, &value)) return;
   bool changed = false;
-  if (object != nullptr && hll::dense(value)) {
+  const bool patches_are_smaller =
+      repeated_bytes(key.bytes.size(), c.argc() - 2) <= hll::kDenseBytes;
+  if (object != nullptr && hll::dense(value) && patches_are_smaller) {
     changed = add_to_dense(c, key);
   } else {
     const bool fresh = object == nullptr;
-    if (!add_to_sparse(c, key, fresh ? hll::empty() : std::string(value), fresh, &changed)) return;
+    if (!add_to_copy(c, key, fresh ? hll::empty() : std::string(value), fresh, &changed)) return;
   }
   if (changed) c.notify(NotifyClass::kString, "pfadd", key);
   c.reply.integer(changed ? 1 : 0);

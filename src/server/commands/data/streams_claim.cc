@@ -7,6 +7,7 @@
 #include <map>
 #include <vector>
 
+#include "server/commands/data/repeated_names.h"
 #include "server/commands/data/streams.h"
 #include "server/commands/rows.h"
 
@@ -152,8 +153,12 @@ void xclaim_command(CommandContext& c) {
   FoundGroup found;
   ClaimOptions options;
   if (!find_group(c, &found) || !parse_xclaim_options(c, &options)) return;
-  raise_last_id(c, found, options.last_id);
   const std::string_view consumer = c.args[3];
+  const bool ascend =
+      std::ranges::adjacent_find(options.ids, std::greater_equal()) == options.ids.end();
+  const size_t name_bytes = found.key.bytes.size() + found.name.size() + consumer.size();
+  if (!may_repeat_names(c, name_bytes, ascend ? 1 : options.ids.size())) return;
+  raise_last_id(c, found, options.last_id);
   consumer_asks(c, found, consumer);
 
   Claims claims_made(c, found, consumer, options.delivered_ms);

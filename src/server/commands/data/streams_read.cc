@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "resp/help.h"
+#include "server/commands/data/repeated_names.h"
 #include "server/commands/data/streams.h"
 #include "server/commands/rows.h"
 
@@ -339,6 +340,10 @@ void xread_command(CommandContext& c) {
   options.grouped = grouped;
   std::vector<ReadStream> reads;
   if (!parse_xread_options(c, &options) || !find_streams(c, options, &reads)) return;
+  if (grouped) {
+    const size_t name_bytes = c.args[options.group_at].size() + c.args[options.group_at + 1].size();
+    if (!may_repeat_names(c, name_bytes, reads.size())) return;
+  }
   const uint64_t start = c.reply.output().position();
   const ReplyWriter::Late streams = c.reply.late();
   uint64_t replied = 0;

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "base/probe_room.h"
+#include "server/commands/data/repeated_names.h"
 #include "server/commands/data/values.h"
 #include "server/commands/documents/upgrades.h"
 #include "server/commands/families.h"
@@ -118,6 +119,7 @@ void add_bloom_items(CommandContext& c, size_t first, const BloomOptions& option
   const Lookup found = find_to_change(c, 1, ObjectType::kBloom);
   if (found.answered) return;
   if (!found && !options.creates) return c.fail(kBloomNotFound);
+  if (!may_repeat_names(c, found.key.bytes.size(), c.argc() - first)) return;
   if (!found && !create_bloom(c, found.key, options)) return;
   if (as_array) c.reply.array(c.argc() - first);
   bool added = false;

@@ -9,6 +9,7 @@
 
 #include "json/parse.h"
 #include "json/select.h"
+#include "server/commands/data/repeated_names.h"
 #include "server/commands/families.h"
 #include "store/types/document.h"
 
@@ -119,6 +120,9 @@ void JsonEdits::add(json::Edit edit, size_t depth, size_t replaced) {
   work_.add(edit.place);
   work_.add(edit.text.size());
   edits_.push_back(std::move(edit));
+  if (repeats_too_much(c_, repeated_bytes(key_.bytes.size(), edits_.size()))) {
+    throw JsonRefusal{std::string(kNamesRepeatTooOften)};
+  }
 }
 
 size_t JsonEdits::emit() {

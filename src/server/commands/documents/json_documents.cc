@@ -9,6 +9,7 @@
 
 #include "json/parse.h"
 #include "json/select.h"
+#include "server/commands/data/repeated_names.h"
 #include "server/commands/documents/json.h"
 #include "server/commands/documents/upgrades.h"
 #include "server/commands/families.h"
@@ -193,6 +194,7 @@ void json_mset(CommandContext& c) {
   std::deque<JsonArgument> values;
   std::deque<JsonEdits> all;
   json::Budget budget;
+  uint64_t repeated = 0;
   for (size_t i = 1; i < c.argc(); i += 3) {
     const JsonArgument& value = values.emplace_back(c, i + 2);
     const JsonPath path(c, i + 1, &budget);
@@ -203,6 +205,8 @@ void json_mset(CommandContext& c) {
     if (const JsonEdits* earlier = std::exchange(changed.last, &edits)) edits.follow(*earlier);
     put_json(json_targets(c, document, path), value, edits);
     if (edits.all().empty()) throw path.missing();
+    repeated += repeated_bytes(c.args[i].size(), edits.all().size());
+    if (repeats_too_much(c, repeated)) return c.fail(kNamesRepeatTooOften);
     for (const json::Edit& edit : edits.all()) {
       for (json::Place outer = edit.place; !outer.empty();) {
         outer.pop_back();
