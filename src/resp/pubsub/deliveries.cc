@@ -10,12 +10,24 @@ namespace holdfast {
 
 bool Deliveries::push(ClientConn& to, Push& message) {
   if (to.closing()) return false;
-  const Bytes& bytes = message.bytes(to.reply.protocol());
-  if (&to == caller_) {
-    behind_reply_.push_back(bytes);
-  } else {
-    append(to, bytes);
+  if (&to == caller_) return keep_behind_reply(message);
+  append(to, message.bytes(to.reply.protocol()));
+  return true;
+}
+
+// A caller that is over its hard limit is closed only after its command, which is still writing to
+// the output.
+bool Deliveries::keep_behind_reply(Push& message) {
+  if (!behind_reply_.empty() && behind_reply_.back().bytes == nullptr) return false;
+  const uint64_t total = behind_reply_.empty() ? 0 : behind_reply_.back().total;
+  const OutputLimit& limit =
+      caller_->clients().options().resp_output_limits[static_cast<size_t>(caller_->client_class())];
+  if (limit.hard_bytes != 0 && total > limit.hard_bytes) {
+    behind_reply_.push_back({nullptr, total});
+    return false;
   }
+  const Bytes& bytes = message.bytes(caller_->reply.protocol());
+  behind_reply_.push_back({bytes, total + bytes->size()});
   return true;
 }
 
@@ -42,8 +54,15 @@ void Deliveries::append(ClientConn& to, const Bytes& bytes) {
 
 void Deliveries::push_behind_reply() {
   ClientConn* to = std::exchange(caller_, nullptr);
-  for (const Bytes& bytes : behind_reply_) {
-    if (!to->closing()) append(*to, bytes);
+  for (const auto& [bytes, total] : behind_reply_) {
+    if (to->closing()) break;
+    if (bytes != nullptr) {
+      append(*to, bytes);
+    } else {
+      to->check_piled_up(total);
+      // The command may have lifted the limit since, but the client has missed a push.
+      to->close_now("output limit");
+    }
   }
   behind_reply_.clear();
 }

@@ -52,13 +52,19 @@ class Deliveries {
     uint64_t from;        // position in its output
   };
 
+  struct Kept {
+    Bytes bytes;     // null: too much was kept, and pushes are dropped from here on
+    uint64_t total;  // of the pushes up to this one
+  };
+
+  bool keep_behind_reply(Push& message);
   void append(ClientConn& to, const Bytes& bytes);
   void push_behind_reply();
 
   ClientConn* caller_ = nullptr;
   std::vector<Touched> touched_;
-  uint64_t round_ = 1;               // of settle(): a session is listed once in each
-  std::vector<Bytes> behind_reply_;  // of the caller
+  uint64_t round_ = 1;              // of settle(): a session is listed once in each
+  std::vector<Kept> behind_reply_;  // of the caller
 };
 
 }  // namespace holdfast

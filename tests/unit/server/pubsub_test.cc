@@ -303,6 +303,23 @@ TEST_CASE("publish: to oneself it comes behind the reply, of a transaction too")
   CHECK(client.received() == message);
 }
 
+TEST_CASE("publish: what a client sends to itself counts for its output limit at once") {
+  CommandFixture f([](Options& o) { o.resp_output_limits[2] = {250'000, 0, 0}; });
+  TestClient& client = f.connect();
+  REQUIRE(client.run({"HELLO", "3"})[0] == '%');
+  for (int i = 0; i < 20; ++i) client.run({"PSUBSCRIBE", "[c" + std::to_string(i) + "]"});
+  client.run(
+      {"EVAL", "redis.call('SET', 'copies', redis.call('PUBLISH', 'c', ARGV[1]))", "0", "m"});
+  client.received();
+  CHECK(f.run({"GET", "copies"}) == bulk("20"));
+  client.send({"EVAL", "redis.call('SET', 'copies', redis.call('PUBLISH', 'c', ARGV[1]))", "0",
+               std::string(100'000, 'x')});
+  client.received(50);
+  CHECK(client.closed());
+  CHECK(f.run({"GET", "copies"}) == bulk("3"));
+  CHECK(info_field(f, "client_output_buffer_limit_disconnections") == "1");
+}
+
 TEST_CASE("events: of a write that failed nobody hears") {
   HeldFixture h(tell_all);
   TestClient& listener = subscriber(h.f, "__keyevent@0__:set");
