@@ -5,7 +5,10 @@ HOLDFAST_DEVICE_KILLS: how often a primary is killed (3).
 """
 import os
 import random
+import select
 import shutil
+import signal
+import struct
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -268,6 +271,27 @@ def test_who_uses_a_device_that_is_dropped():
         except (EOFError, OSError):
             pass
         check_equal(new.read(0, 3), bytes(3))
+
+
+def test_a_gateway_stops_reading_trims_that_are_not_answered():
+    with Cluster(STEADY, coordinators=1, storage=1, replicas=1, gateways=1) as cluster:
+        cluster.whole()
+        front = Front(cluster)
+        cluster.admin("VOLUME", "CREATE", "disk", "1mb")
+        client = Nbd(front.port, "disk")
+        check_equal(client.write(0, b"open"), 0)
+        primary = cluster.servers[cluster.primary(shard_of(cluster, "disk"))].process
+        trim = struct.pack(">IHHQQI", 0x25609513, 0, 4, 0, 0, 4096)
+        primary.send_signal(signal.SIGSTOP)
+        try:
+            client.sock.sendall(17_000 * trim)
+            client.ask(3, 0, 0)  # The gateway answers a flush itself, as soon as it reads it.
+            check(not select.select([client.sock], [], [], 3)[0], "it has taken them all")
+        finally:
+            primary.send_signal(signal.SIGCONT)
+        client.sock.settimeout(60)
+        for _ in range(17_001):
+            check_equal(client.answer()[0], 0)
 
 
 def test_a_volume_through_failovers():

@@ -91,7 +91,6 @@ class ClusterDisk final : public NbdDisk, public ReplySink {
   void on_lost(NodeCall& call) override { lose(&call); }
 
  private:
-  static constexpr uint64_t kMostWaiting = 64 << 20;
   static constexpr int64_t kAgainMs = 20;
 
   struct Asked {
@@ -102,7 +101,7 @@ class ClusterDisk final : public NbdDisk, public ReplySink {
 
   static uint64_t cost(const NbdRequest& request) {
     const bool has_bytes = request.type == NbdRequest::kRead || request.type == NbdRequest::kWrite;
-    return has_bytes ? request.size : 0;
+    return kRequestBytes + (has_bytes ? request.size : 0);
   }
 
   // Who only reads needs no fence.

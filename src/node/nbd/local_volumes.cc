@@ -25,7 +25,7 @@ class LocalDisk final : public NbdDisk {
         output_(output) {}
 
   uint64_t bytes() const override { return volume_.bytes(); }
-  bool waits() const override { return fetches_ || volume_.busy(); }
+  bool waits() const override { return fetches_ || volume_.busy() || held_bytes_ > kMostWaiting; }
   bool idle() const override { return held_.empty(); }
   bool ended() const override {
     return volumes_.find(name_) != &volume_ || volume_.shard().failed();
@@ -37,6 +37,7 @@ class LocalDisk final : public NbdDisk {
     while (!held_.empty() && held_.front().seq <= volume_.shard().commit_seq()) {
       NbdSession::answer(held_.front().cookie, NbdError::kNone, output_);
       output_->append(held_.front().bytes);
+      held_bytes_ -= kRequestBytes + held_.front().bytes.size();
       held_.pop_front();
     }
   }
@@ -94,6 +95,7 @@ class LocalDisk final : public NbdDisk {
 
   void hold(Held held) {
     if (!held_.empty()) held.seq = std::max(held.seq, held_.back().seq);
+    held_bytes_ += kRequestBytes + held.bytes.size();
     held_.push_back(std::move(held));
   }
 
@@ -116,8 +118,9 @@ class LocalDisk final : public NbdDisk {
   std::string* const output_;
   uint64_t fence_ = 0;     // 0: it has changed nothing
   std::deque<Held> held_;  // in the order in which they are committed
-  bool fetches_ = false;   // what the next request needs
-  bool fetched_ = false;   // it was
+  uint64_t held_bytes_ = 0;
+  bool fetches_ = false;  // what the next request needs
+  bool fetched_ = false;  // it was
   Lifetime lifetime_;
 };
 

@@ -38,6 +38,12 @@ class NbdDisk {
   virtual bool ended() const = 0;     // the volume is gone
   virtual bool writes() const = 0;    // it has changed the volume; and
   virtual bool replaced() const = 0;  // another client has done so since
+
+ protected:
+  // A disk waits() while its unanswered requests hold more memory than this. Each counts
+  // kRequestBytes beside its data, so that their number is bounded too.
+  static constexpr uint64_t kMostWaiting = 64 << 20;
+  static constexpr uint64_t kRequestBytes = 4 << 10;
 };
 
 // What there is.

@@ -155,6 +155,22 @@ TEST_CASE("nbd: a damaged part is answered once, whatever the answer waits for")
   CHECK(answers.size() == 32);
 }
 
+TEST_CASE("nbd: answers that wait for a commit are bounded") {
+  World world;
+  const auto client = world.client();
+  REQUIRE(World::write(*client, 0, "first") == 0);
+  const Shard& shard = world.volumes.find("disk")->shard();
+  const Seq before = shard.last_seq();
+  world.disk.stall_until(world.reactor.clock().mono_ns() + 1'000'000'000);
+  constexpr size_t kFlushes = 20'000;
+  std::string requests = World::request(1, 0, 1, "a");
+  for (size_t i = 0; i < kFlushes; ++i) requests += World::request(3, 0, 0);
+  client->send_raw(requests + World::request(1, 0, 1, "b"));
+  CHECK(client->received(500).empty());
+  CHECK(shard.last_seq() == before + 1);
+  CHECK(client->received(2000).size() == 16 * (kFlushes + 2));
+}
+
 TEST_CASE("nbd: silent clients give way to new ones, and those who write do not") {
   World world;
   const auto writer = world.client();
