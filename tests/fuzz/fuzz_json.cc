@@ -33,7 +33,8 @@ void read_saved(uint64_t module, std::string_view parts) {
   ObjectType type;
   Collection value;
   if (!decode_collection(saved.append(parts), {}, &type, &value)) return;
-  if (type == ObjectType::kBloom) (void)BloomFilter::of(value).may_have("item");
+  uint64_t probes = 0;
+  if (type == ObjectType::kBloom) (void)BloomFilter::of(value).may_have("item", &probes);
   destroy_collection(type, value);
 }
 

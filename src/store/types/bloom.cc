@@ -77,10 +77,13 @@ BloomShape BloomShape::decode(Reader& in) {
   return s;
 }
 
-bool BloomFilter::may_have(std::string_view item) const {
+bool BloomFilter::may_have(std::string_view item, uint64_t* probes) const {
   const ItemBits bits(item);
-  return std::any_of(layers_.rbegin(), layers_.rend(), [&bits](const Layer& layer) {
-    return bits.all(layer.shape, [&layer](uint64_t bit) { return layer.has(bit); });
+  return std::any_of(layers_.rbegin(), layers_.rend(), [&](const Layer& layer) {
+    return bits.all(layer.shape, [&](uint64_t bit) {
+      ++*probes;
+      return layer.has(bit);
+    });
   });
 }
 

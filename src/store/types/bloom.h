@@ -49,7 +49,8 @@ class BloomFilter {
 
   static BloomFilter& of(const Collection& value) { return *static_cast<BloomFilter*>(value.data); }
 
-  bool may_have(std::string_view item) const;
+  // Adds to `*probes` the number of bits that it has looked at.
+  bool may_have(std::string_view item, uint64_t* probes) const;
   uint64_t items() const;
   uint64_t capacity() const;
   uint64_t bytes() const;

@@ -108,6 +108,23 @@ TEST_CASE("bloom: a restored filter does not grow beyond what can be loaded") {
   CHECK(f.run({"RESTORE", "copy", "0", flat(f.run({"DUMP", "b"}))}) == "+OK\r\n");
 }
 
+TEST_CASE("bloom: the work of one command is bounded" * doctest::test_suite("slow")) {
+  CommandFixture f;
+  f.run({"BF.RESERVE", "b", "1e-300", "1000"});
+  f.run({"BF.ADD", "b", "x"});
+  const auto with_items = [&f](const std::string& command, size_t items) {
+    std::vector<std::string> words = {command, "b"};
+    words.resize(2 + items, "x");
+    return f.run(words);
+  };
+  const std::string error = "-ERR too many items for this Bloom filter: send fewer at a time\r\n";
+  CHECK(with_items("BF.MEXISTS", 1000).starts_with("*1000\r\n:1\r\n"));
+  CHECK(with_items("BF.MEXISTS", 40'000) == error);
+  const std::string reply = with_items("BF.MADD", 40'000);
+  CHECK(reply.starts_with("*40000\r\n:0\r\n"));
+  CHECK(reply.ends_with(error));
+}
+
 TEST_CASE("bloom: rollback takes back items and layers") {
   CommandFixture f;
   ones(f, "BF.MADD", "b", 0, 90);

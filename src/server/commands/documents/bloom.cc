@@ -18,6 +18,31 @@ constexpr std::string_view kBloomTooLarge = "ERR a Bloom filter may take at most
 constexpr std::string_view kBloomHasAllLayers =
     "ERR a Bloom filter may have no more layers: reserve one with a larger capacity or EXPANSION";
 constexpr std::string_view kBloomNotFound = "ERR not found";
+constexpr std::string_view kBloomTooSlow =
+    "ERR too many items for this Bloom filter: send fewer at a time";
+
+// Counts the bits that a command looks at. A filter with very many layers or a tiny error rate
+// needs thousands for each item, and other clients wait meanwhile.
+class BloomWork {
+ public:
+  explicit BloomWork(const CommandContext& c) : bounded_(!c.from_source()) {}
+
+  bool is_spent() const { return bounded_ && probes_ > allowed_; }
+  bool may_have(const BloomFilter& filter, std::string_view item) {
+    allowed_ += kOrdinaryProbes;
+    return filter.may_have(item, &probes_);
+  }
+  // Setting a bit takes about three times as long as looking at one.
+  void count_add(const BloomShape& shape) { probes_ += 3 * shape.hashes; }
+
+ private:
+  // An item of an ordinary filter needs fewer, so a command may have any number of those.
+  static constexpr uint64_t kOrdinaryProbes = 200;
+
+  const bool bounded_;
+  uint64_t probes_ = 0;
+  uint64_t allowed_ = 30'000'000;
+};
 
 // What a command says of a new filter. The server's options give the rest.
 struct BloomOptions {
@@ -94,9 +119,10 @@ void bf_reserve(CommandContext& c) {
 }
 
 // Replies, and returns whether the item was new.
-bool add_bloom_item(CommandContext& c, const KeyRef& key, std::string_view item) {
+bool add_bloom_item(CommandContext& c, const KeyRef& key, std::string_view item, BloomWork& work) {
+  if (work.is_spent()) return refuse(c, kBloomTooSlow);
   const BloomFilter& filter = BloomFilter::of(c.keyspace().find(c.db(), key)->collection());
-  if (filter.may_have(item)) {
+  if (work.may_have(filter, item)) {
     c.reply.boolean(false);
     return false;
   }
@@ -110,6 +136,7 @@ bool add_bloom_item(CommandContext& c, const KeyRef& key, std::string_view item)
     if (!c.may_make_value(filter.bytes() + next->bytes)) return false;
     add_bloom_layer(c, key, *next);
   }
+  work.count_add(filter.last_shape());
   c.edit(EffectType::kBloomAdd, key, item);
   c.reply.boolean(true);
   return true;
@@ -123,8 +150,9 @@ void add_bloom_items(CommandContext& c, size_t first, const BloomOptions& option
   if (!found && !create_bloom(c, found.key, options)) return;
   if (as_array) c.reply.array(c.argc() - first);
   bool added = false;
+  BloomWork work(c);
   for (const std::string_view item : c.args.subspan(first))
-    added |= add_bloom_item(c, found.key, item);
+    added |= add_bloom_item(c, found.key, item, work);
   if (added) c.notify(NotifyClass::kModule, c.command.spec.name, found.key);
 }
 
@@ -145,9 +173,15 @@ template <bool kAsArray>
 void bf_exists(CommandContext& c) {
   const Lookup found = find_to_read(c, 1, ObjectType::kBloom);
   if (found.answered) return;
+  const uint64_t start = c.reply.output().position();
   if (kAsArray) c.reply.array(c.argc() - 2);
+  BloomWork work(c);
   for (const std::string_view item : c.args.subspan(2)) {
-    c.reply.boolean(found && BloomFilter::of(found.collection()).may_have(item));
+    if (work.is_spent()) {
+      c.reply.output().rewind(start);
+      return c.fail(kBloomTooSlow);
+    }
+    c.reply.boolean(found && work.may_have(BloomFilter::of(found.collection()), item));
   }
 }
 
