@@ -62,12 +62,15 @@ void Session::wait_for_keys(std::unique_ptr<KeyWait> wait, std::span<const std::
   server_.blocked_keys().add(*this, *key_wait_, settings.db, keys);
   block(BlockReason::kKeys, timeout_ms);
   if (key_wait_->shard.serves()) return;
-  // A replica tells nobody of its changes, so the session looks at its keys in each turn.
+  // A replica tells nobody of its changes, so the session looks at its keys after each turn in
+  // which the shard has applied entries.
   HF_ASSERT(!key_wait_->command.has(kWrite));
-  answered_ = [this, seen = uint64_t{0}](ReplyWriter&) mutable {
+  answered_ = [this, seen_seq = Seq{0}, seen = uint64_t{0}](ReplyWriter&) mutable {
     const int64_t now_ms = server_.clock().wall_ms();
+    const Seq seq = key_wait_->shard.last_seq();
+    if (front.paused(now_ms) || std::exchange(seen_seq, seq) == seq) return false;
     const uint64_t version = version_of_keys(*key_wait_);
-    if (!front.paused(now_ms) && std::exchange(seen, version) != version) run_again(now_ms);
+    if (std::exchange(seen, version) != version) run_again(now_ms);
     return false;  // run_again() has ended the wait if there was an answer.
   };
   server_.look_each_turn(*this);
