@@ -22,6 +22,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -103,6 +104,7 @@ std::vector<BackupPoint> read_points(std::string_view text);
 Result<uint64_t> visit_points(Disk& disk, const BackupPart& part,
                               const std::function<bool(const BackupPoint&)>& take);
 std::vector<BackupShards> read_shards(std::string_view text);
+std::set<ShardId> all_shards(const std::vector<BackupShards>& lines);
 // Gives the manifest of a part whose file of points ends for now after so many bytes.
 Result<std::string> sealed_manifest(File& points, uint64_t bytes);
 // Reads the notes with which a log begins. If they are damaged, verify_part() says so.
