@@ -50,8 +50,11 @@ class PrivateServer {
   }
   const ServerChoice& choice() const { return choice_; }
 
+  // Leaves out a shard without slots, whose libraries and indexes may be out of date.
   Result<std::vector<ShardFinder::Found>> shards() const {
-    return ShardFinder(choice_, choice_.credentials().value()).find();
+    auto found = ShardFinder(choice_, choice_.credentials().value()).find();
+    if (found.ok()) std::erase_if(found.value(), [](const auto& one) { return !one.has_slots; });
+    return found;
   }
 
  private:

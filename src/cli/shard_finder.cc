@@ -101,7 +101,8 @@ Result<std::vector<ShardFinder::Found>> ShardFinder::ask(const Address& server) 
       if (!view.field("device").text.empty()) continue;  // it has no keys
       const Result<Address> primary = Address::parse(view.field("address").text);
       if (!primary.ok()) return Status::unavailable("a shard has no primary now");
-      found.push_back({static_cast<ShardId>(view.field("shard").number), primary.value()});
+      found.push_back({static_cast<ShardId>(view.field("shard").number), primary.value(),
+                       !view.field("slots").text.empty()});
       for (const RespValue& member : view.field("members").elements) {
         const std::string& other = member.field("address").text;
         if (!other.empty()) remember(other);

@@ -32,6 +32,7 @@ class ShardFinder {
   struct Found {
     ShardId shard = 0;
     Address primary;
+    bool has_slots = true;
   };
   Result<std::vector<Found>> find();
   Result<Address> primary(ShardId shard);

@@ -11,7 +11,7 @@ from fixtures.backups import Following, backup_ages, holdfast, newest_ms, now_ms
 from fixtures.cluster import STEADY, Cluster
 from fixtures.group import Group
 from fixtures.harness import BINARY, ROOT, Server, check, check_equal, free_ports, main, wait_for
-from fixtures.moves import ordered
+from fixtures.moves import ended, ordered
 
 KEYS = 300
 
@@ -248,6 +248,24 @@ def test_each_moment_has_the_feeds_that_there_were():
             with Server() as target, target.client() as theirs:
                 holdfast("restore", directory, "--port", target.port, "--to", moment)
                 check_equal(feeds(theirs), expected)
+
+
+def test_a_shard_without_slots_brings_back_no_feeds():
+    with Cluster(STEADY, coordinators=1, storage=2, shards=2, replicas=1, gateways=1) as cluster, \
+            Server() as target, target.client() as theirs:
+        cluster.whole()
+        with cluster.client("g1", timeout=60) as c:
+            for name in "dropped", "changed":
+                c("FEED", "CREATE", name, "MATCH", "old*")
+            ordered(cluster, "MOVE", 1, "8192-16383")
+            ended(cluster)
+            for name in "dropped", "changed":
+                c("FEED", "DROP", name)
+            c("FEED", "CREATE", "changed", "MATCH", "wanted*")
+            holdfast("backup", target.directory / "backup", "--port", c.port)
+        holdfast("restore", target.directory / "backup", "--port", target.port)
+        check_equal([(feed[1], feed[9]) for feed in theirs("FEED", "LIST")],
+                    [(b"changed", b"wanted*")])
 
 
 def test_a_group_is_found_through_its_gateway():

@@ -319,6 +319,19 @@ def test_data_follows_the_number_of_processes():
                            "previous-2/machine-3", "previous-3/machine-2"])
 
 
+def test_a_shard_without_slots_brings_no_old_definitions_into_the_copy():
+    with machine(2) as first, first.client() as client:
+        client("FUNCTION", "LOAD", "#!lua name=a\nredis.register_function('f', function() end)")
+        client("FT.CREATE", "i", "SCHEMA", "t", "TEXT")
+        client("SHARD", "MOVE", 1, "8192-16383")
+        wait_for("the move", lambda: not client("SHARD", "MOVES"), 60)
+        client("FUNCTION", "DELETE", "a")
+        client("FT.DROPINDEX", "i")
+        first.stop()
+        with machine(1, directory=first.directory) as server:
+            check_equal(server.client().pipeline([("FUNCTION", "LIST"), ("FT._LIST",)]), [[], []])
+
+
 def test_removed_files_stop_only_writes():
     with machine(2) as server, server.client() as client:
         client("MSET", "a", 1, "b", 2)

@@ -104,6 +104,7 @@ class Restore {
   }
   // Keys of the backup with others, streams of feeds included.
   bool merges() const { return command_.replace && !command_.exact; }
+  std::vector<const BackupPart*> parts_with_slots() const;
   ImportCommand import_of(const BackupPart& part, const ServerChoice& into) const;
   Result<ExitCode> restore(const ServerChoice& into);
   Result<ExitCode> replay(const BackupPart& part, ScratchServer& scratch) const;
@@ -194,6 +195,15 @@ Status Restore::choose_shared() {
   return Status::invalid(
       "--shared: this backup has no users and settings: an older version made it, or the user "
       "who made it was not allowed to run SHARE LIST");
+}
+
+// A shard without slots has no keys, and its libraries, indexes and feeds may be out of date.
+std::vector<const BackupPart*> Restore::parts_with_slots() const {
+  std::vector<const BackupPart*> parts;
+  for (const BackupPart& part : parts_) {
+    if (!part.slots || part.slots->any()) parts.push_back(&part);
+  }
+  return parts;
 }
 
 ImportCommand Restore::import_of(const BackupPart& part, const ServerChoice& into) const {
@@ -290,11 +300,7 @@ Result<ExitCode> Restore::rehearse(const BackupPart& part, ScratchServer& scratc
 
 Result<ExitCode> Restore::restore_keys(const ServerChoice& into, RestoreTarget& target) {
   ExitCode worst = ExitCode::kOk;
-  // A shard without slots has no keys, and its libraries and indexes may be out of date.
-  std::vector<const BackupPart*> parts;
-  for (const BackupPart& part : parts_) {
-    if (!part.slots || part.slots->any()) parts.push_back(&part);
-  }
+  const std::vector<const BackupPart*> parts = parts_with_slots();
   // Nothing is deleted before every part has been rehearsed. The first one has its turn below.
   for (size_t i = 1; command_.exact && i < parts.size(); ++i) {
     ScratchServer scratch;
@@ -341,9 +347,9 @@ Result<ExitCode> Restore::finish(RestoreTarget& target, ExitCode worst) {
     worst = std::max(worst, ExitCode::kUnhealthy);
   }
   LoggedFeeds feeds;
-  for (const BackupPart& part : parts_) {
-    const ImportCommand cut = import_of(part, {});
-    const Status read = add_logged_feeds(disk_, part, cut.to_entry, cut.to_ms, &feeds);
+  for (const BackupPart* part : parts_with_slots()) {
+    const ImportCommand cut = import_of(*part, {});
+    const Status read = add_logged_feeds(disk_, *part, cut.to_entry, cut.to_ms, &feeds);
     if (!read.ok()) return read;
   }
   for (const std::string& line : besides_at(disk_, source_.directory(), moment_ms, feeds)) {
