@@ -262,7 +262,8 @@ Result<Address> Backup::primary(ShardId shard) {
   if (!origin.ok()) return origin.status();
   const Status same =
       check_origin(disk_, destination_.directory(), origin.value(), command_.directory);
-  return same.ok() ? address : same;
+  if (same.code() != Code::kInvalid) return same.ok() ? address : same;
+  return Status::invalid(origin.value().address + " has a store that the backup does not know yet");
 }
 
 // Which shards there are belongs to each moment. What was read so far is of those before.

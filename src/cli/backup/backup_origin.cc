@@ -122,6 +122,9 @@ Result<BackupOrigin> ask_origin(const std::vector<ShardFinder::Found>& shards,
     if (!info.ok()) return info.status();
     origin.told &= !is_forbidden(info.value());
     if (info.value().error() && origin.told) return Status::unavailable(info.value().text);
+    // A node that has just started may list no members yet, not even itself.
+    const std::string& own = info.value().field("store").text;
+    if (!own.empty() && own != hex16(0)) stores.insert(own);
     for (const RespValue& member : info.value().field("members").elements) {
       const std::string& store = member.field("store").text;
       stores.insert(store == hex16(0) ? address : store);
