@@ -2,11 +2,13 @@
 //
 // The Redis's writes are paused until the server has them all. Then the Redis is made to refuse
 // writes, which is tried out, and only then the server takes them: there are never two that do, and
-// nothing is lost. If Sentinels watch the Redis, they are the ones that promote the server.
+// nothing is lost. If Sentinels watch the Redis, they are the ones that promote the server. They
+// may promote the Redis again only once it replicates the server.
 
 #include <poll.h>
 
 #include <csignal>
+#include <cstdio>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -45,6 +47,10 @@ uint64_t number(std::string_view info, std::string_view name) {
 Status done(const Result<RespValue>& answer, const std::string& what) {
   if (!answer.ok()) return Status::unavailable(what + ": " + answer.status().message());
   return answer.value().error() ? Status::unavailable(what + ": " + answer.value().text) : Status();
+}
+
+std::string joined(const std::string& first, const std::string& second) {
+  return first + (first.empty() || second.empty() ? "" : ", ") + second;
 }
 
 // A setting of the Redis, which can be put back.
@@ -97,10 +103,7 @@ class WriteBarrier {
     lag_.put_back();
     replicas_.put_back();
   }
-  std::string undo() const {
-    const std::string replicas = replicas_.undo(), lag = lag_.undo();
-    return replicas + (replicas.empty() || lag.empty() ? "" : ", ") + lag;
-  }
+  std::string undo() const { return joined(replicas_.undo(), lag_.undo()); }
   // Versions before 7 ask only for what is no script. REQUIRES: writes are not paused.
   bool scripts_write() {
     const Result<RespValue> answer =
@@ -168,16 +171,24 @@ class CutOver {
     status = sentinels_.wait_until_all_agree();
     if (status.ok() && sentinels_.count() > 0) {
       say("all {} Sentinels name this server as the master", sentinels_.count());
-      if (demote_source()) return takes;
+      status = demote_source();
+    } else {
+      tell_of_source();
     }
-    tell_of_source();
     return takes.ok() ? status : takes;
   }
 
  private:
+  void put_back() {
+    barrier_.lower();
+    priority_.put_back();
+  }
+  // What a person types for put_back().
+  std::string undo_all() const { return joined(barrier_.undo(), priority_.undo()); }
+
   // The Redis was asked to take writes again, and may be out of reach.
   Status with_what_stays(const Status& failure) const {
-    const std::string undo = barrier_.undo();
+    const std::string undo = undo_all();
     return Status::unavailable(
         failure.message() +
         (undo.empty() ? "; nothing has changed"
@@ -330,28 +341,38 @@ class CutOver {
                                  refuses_.message() +
                                  "): stop its clients, then repeat with --accept");
     }
-    if (!refuses_.ok()) status = pause_writes();  // for as long again
+    if (sentinels_.count() > 0) status = bar_promotion();
+    if (status.ok() && !refuses_.ok()) status = pause_writes();  // for as long again
     // A slow Redis may have taken writes again before it refused them.
     if (status.ok()) status = wait_for_all();
     if (!status.ok()) {
-      barrier_.lower();
+      put_back();
       return status;
     }
     ours_.wait_up_to(kCommitS);
     const Result<RespValue> taken = promote();
     gave_ = !taken.ok() || !taken.value().error();
     if (!gave_) {
-      barrier_.lower();
+      put_back();
       return Status::unavailable(
           (sentinels_.count() > 0 ? "SENTINEL FAILOVER: " : "REPLICAOF NO ONE: ") +
           taken.value().text);
     }
     if (taken.ok()) return {};
-    return Status::unavailable("it is not known whether this server has taken over (" +
-                               taken.status().message() + "): check with ROLE" +
-                               (refuses_.ok() ? ". " + where_ + " refuses writes until you run " +
-                                                    barrier_.undo() + " there"
-                                              : ""));
+    return Status::unavailable(
+        "it is not known whether this server has taken over (" + taken.status().message() +
+        "): check with ROLE" +
+        (refuses_.ok() ? ". " + where_ + " refuses writes until you run " + undo_all() + " there"
+                       : ""));
+  }
+
+  // After the switch, the Redis has old data until it replicates this server.
+  Status bar_promotion() {
+    barred_ = priority_.set("0");
+    if (barred_.ok()) return {};
+    return unless_accepted(
+        "the Sentinels could promote " + where_ + " before it has new data: " + barred_.message(),
+        "Allow that command");
   }
 
   // An error reply means that nothing has happened. After any other failure, that is unknown.
@@ -367,18 +388,57 @@ class CutOver {
 
   // Does now what the Sentinels would do in ten seconds, so that clients ask them for the master.
   // The barrier has to go, or the Redis would refuse writes if they ever promoted it again.
-  bool demote_source() {
+  Status demote_source() {
     const Address& master = sentinels_.successor();
     theirs_.wait_up_to(kCommitS);
-    if (!theirs_.ask_ok({"REPLICAOF", master.host, std::to_string(master.port)}).ok()) return false;
+    const Status told =
+        theirs_.ask_ok({"REPLICAOF", master.host, std::to_string(master.port)}).status();
+    if (!told.ok()) {
+      tell_of_source();
+      return not_replicating(told);
+    }
     (void)theirs_.ask({"CLIENT", "KILL", "TYPE", "normal"});
-    barrier_.lower();
-    say("{} is now a replica of this server, and the Sentinels may promote it if this server fails",
-        where_);
-    if (const std::string undo = barrier_.undo(); !undo.empty()) say("run {} there", undo);
     const Status kept = theirs_.ask_ok({"CONFIG", "REWRITE"}).status();
     if (!kept.ok()) say("after a restart it accepts writes until they notice: {}", kept.message());
-    return true;
+    const bool is_promotable = priority_.before() != "0";
+    if (const Status linked = is_promotable ? wait_for_link() : Status(); !linked.ok()) {
+      return not_replicating(linked);
+    }
+    put_back();
+    say("{} is now a replica of this server, and the Sentinels {}", where_,
+        is_promotable ? "may promote it if this server fails" : "never promote it");
+    if (const std::string undo = undo_all(); !undo.empty()) say("run {} there", undo);
+    if (kept.ok() && !theirs_.ask_ok({"CONFIG", "REWRITE"}).ok()) say("run CONFIG REWRITE there");
+    return {};
+  }
+
+  // A copy may take any time, so only the time without one counts, and a signal may end the wait.
+  Status wait_for_link() {
+    constexpr int kPollMs = 20, kMostIdlePolls = 500, kFlushS = 60;
+    for (const int signal : {SIGINT, SIGTERM}) std::signal(signal, SIG_DFL);
+    say("waiting until {} has copied the data", where_);
+    if (barred_.ok()) say("if you interrupt this, run {} there when its link is up", undo_all());
+    std::fflush(stdout);
+    theirs_.wait_up_to(kFlushS);
+    for (int idle = 0; idle < kMostIdlePolls; ::poll(nullptr, 0, kPollMs)) {
+      const Result<std::string> state = info(theirs_, "replication");
+      if (!state.ok()) return state.status();
+      if (info_field(state.value(), "master_link_status") == "up") return {};
+      if (number(state.value(), "master_sync_in_progress") == 0) ++idle;
+    }
+    return Status::unavailable(
+        "its link stays down, and its log says why. Check its masterauth, masteruser and "
+        "tls-replication, and that it reaches " +
+        sentinels_.successor().to_string());
+  }
+
+  Status not_replicating(const Status& why) const {
+    const std::string advice =
+        barred_.ok() ? "The Sentinels do not promote it. When its link is up, run " +
+                           joined(undo_all(), "CONFIG REWRITE") + " there"
+                     : "Mend that or stop it now, because the Sentinels can promote it";
+    return Status::unavailable("this server has taken over, but " + where_ +
+                               " does not replicate it: " + why.message() + ".\n" + advice);
   }
 
   void tell_of_source() {
@@ -387,7 +447,7 @@ class CutOver {
           kWritesPauseMs / 1000, refuses_.message());
       return;
     }
-    const std::string undo = barrier_.undo();
+    const std::string undo = undo_all();
     const Status kept = done(theirs_.ask({"CONFIG", "REWRITE"}), "CONFIG REWRITE");
     if (kept.ok()) {
       say("{} refuses writes, even after a restart (to undo that: {}, CONFIG REWRITE)", where_,
@@ -411,6 +471,8 @@ class CutOver {
   std::optional<DocumentComparison> documents_;  // empty: the survey has failed
   std::unique_ptr<RespClient> promoted_;         // replaces ours_, which a Sentinel has closed
   WriteBarrier barrier_{theirs_, prober_};
+  Setting priority_{theirs_, "replica-priority"};
+  Status barred_;      // ok: no Sentinel promotes the Redis
   Status refuses_;     // ok: the Redis refuses writes
   bool gave_ = false;  // this server takes them, or may do so
   RealClock clock_;
@@ -441,7 +503,9 @@ Status cut_over(CutOverCommand command) {
     return Status::unavailable("this server does not report the port of its source");
   }
   const auto theirs = connect_to(source);
-  if (!theirs.ok()) return theirs.status();
+  // Only the first request can tell that a server wants TLS.
+  const Status answers = theirs.ok() ? theirs.value()->ask({"PING"}).status() : theirs.status();
+  if (!answers.ok()) return {answers.code(), "the source " + where + ": " + answers.message()};
   const auto prober = connect_to(source);
   if (!prober.ok()) return prober.status();
   return CutOver(*ours.value(), *theirs.value(), *prober.value(), where, std::move(command)).run();

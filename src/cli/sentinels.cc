@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <optional>
 #include <sstream>
 #include <vector>
 
@@ -44,6 +45,36 @@ Result<size_t> count_sentinels(RespClient& server) {
   return static_cast<size_t>(counts.value().field(kSentinelChannel).number);
 }
 
+// Empty if the server does not tell, as when it forbids CONFIG.
+std::optional<std::string> setting_of(RespClient& redis, const std::string& name) {
+  const Result<RespValue> found = redis.ask_ok({"CONFIG", "GET", name});
+  return found.ok() ? std::optional(found.value().field(name).text) : std::nullopt;
+}
+
+// Connects to `ours` as the Redis would if it were its replica. An error says what to set there.
+Status try_as_replica(RespClient& redis, const RespClient& ours) {
+  const std::optional<std::string> password = setting_of(redis, "masterauth");
+  if (!password) return {};
+  Credentials credentials = ours.credentials();
+  credentials.password = *password;
+  credentials.user = password->empty() ? "" : setting_of(redis, "masteruser").value_or("");
+  const bool is_plain = setting_of(redis, "tls-replication") != "yes";
+  if (is_plain) credentials.tls = nullptr;
+  RespClient replica(credentials);
+  Status status = replica.connect(ours.address());
+  if (status.ok()) status = replica.ask_ok({"PING"}).status();
+  const auto says = [&status](std::string_view word) {
+    return status.message().find(word) != std::string::npos;
+  };
+  if (status.ok() || says("NOPERM")) return {};  // A replica needs no right to PING.
+  if (is_plain && says("TLS")) {
+    return Status::unavailable("this server takes only TLS. Set tls-replication yes");
+  }
+  return Status::unavailable(
+      fmt::format("it cannot log in ({}). Set masterauth and masteruser to a login of this server",
+                  status.message()));
+}
+
 }  // namespace
 
 Status Sentinels::prepare(const ServerChoice& source, RespClient& ours) {
@@ -55,7 +86,7 @@ Status Sentinels::prepare(const ServerChoice& source, RespClient& ours) {
   if (expected == 0) return {};
   Status status = listen(*redis.value(), expected);
   if (status.ok()) status = check_successor(ours);
-  if (status.ok()) return {};
+  if (status.ok()) return check_way_back(source, ours);
   return Status::unavailable(
       fmt::format("Sentinels watch the source, and would undo the switch: {}.\nTo do without them, "
                   "run SENTINEL REMOVE {} at each one. Then repeat cut-over; nothing has changed",
@@ -121,6 +152,33 @@ Status Sentinels::check_successor(RespClient& ours) {
   return {};
 }
 
+// A Sentinel promotes even a replica whose link was never up. All that was written since the switch
+// would then be lost.
+Status Sentinels::check_way_back(const ServerChoice& source, const RespClient& ours) const {
+  constexpr int kFirstThatReplicates = 7;
+  const auto connected = connect_to(source);
+  if (!connected.ok()) return connected.status();
+  RespClient& redis = *connected.value();
+  const Result<RespValue> about = redis.ask_ok({"INFO", "server"});
+  if (!about.ok()) return about.status();
+  const std::string_view version = info_field(about.value().text, "redis_version");
+  int major = kFirstThatReplicates;
+  (void)parse_number(version.substr(0, version.find('.')), &major);
+  const bool is_promotable = setting_of(redis, "replica-priority").value_or("0") != "0";
+  std::string why;
+  if (major < kFirstThatReplicates && (is_promotable || has_others_)) {
+    why = "that takes Redis 7.0. Set replica-priority 0 there and at its replicas";
+  } else if (const Status tried = is_promotable ? try_as_replica(redis, ours) : Status();
+             !tried.ok()) {
+    why = tried.message() + " there and at its replicas, or else replica-priority 0";
+  }
+  if (why.empty()) return {};
+  return Status::unavailable(
+      fmt::format("the Sentinels could later promote {} with old data, because it cannot "
+                  "replicate this server: {}.\nThen repeat cut-over; nothing has changed",
+                  redis.address().to_string(), why));
+}
+
 // False: it has yet to learn of this server, or of its priority.
 Result<bool> Sentinels::would_promote(RespClient& sentinel, std::string_view run_id,
                                       uint32_t priority) {
@@ -136,8 +194,9 @@ Result<bool> Sentinels::would_promote(RespClient& sentinel, std::string_view run
       (void)parse_number(replica.field("port").text, &port);
       successor_ = Address::tcp(replica.field("ip").text, port);
       ready = its_priority == priority && replica.field("flags").text == "slave";
-    } else if (its_priority != 0 && its_priority <= priority) {
-      rival = replica.field("name").text;
+    } else if (its_priority != 0) {
+      has_others_ = true;
+      if (its_priority <= priority) rival = replica.field("name").text;
     }
   }
   if (!ready || rival.empty()) return ready;

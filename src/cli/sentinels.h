@@ -14,8 +14,8 @@ namespace holdfast {
 
 class Sentinels {
  public:
-  // Finds them and checks that they would promote `ours`. Changes nothing. An error says what to
-  // do.
+  // Finds them, and checks that they would promote `ours` and that the source could replicate it
+  // afterwards. Changes nothing. An error says what to do.
   Status prepare(const ServerChoice& source, RespClient& ours);
   size_t count() const { return all_.size(); }
 
@@ -32,11 +32,13 @@ class Sentinels {
  private:
   Status listen(RespClient& redis, size_t expected);
   Status check_successor(RespClient& ours);
+  Status check_way_back(const ServerChoice& source, const RespClient& ours) const;
   Result<bool> would_promote(RespClient& sentinel, std::string_view run_id, uint32_t priority);
 
   std::map<std::string, std::unique_ptr<RespClient>> all_;  // by HOST:PORT
   std::string name_;                                        // that they have for the master
   Address successor_;
+  bool has_others_ = false;  // The source has other replicas that they may promote.
 };
 
 }  // namespace holdfast

@@ -8,6 +8,7 @@ import contextlib
 import os
 import pathlib
 import shutil
+import subprocess
 import tempfile
 import threading
 import time
@@ -62,6 +63,11 @@ def watched(master, password=""):
         yield sentinels
 
 
+def guards(client):
+    return tuple(client("CONFIG", "GET", name)[1]
+                 for name in ("min-replicas-to-write", "replica-priority"))
+
+
 def write(sentinel, written, ending, rng):
     """Like a client library, it asks for the master again after any error."""
     while not ending.wait(0.01):
@@ -105,7 +111,8 @@ def test_the_sentinels_follow_a_cut_over():
             check_equal([member for member, *_ in written if member not in kept], [])
             check_equal(ours("ROLE")[0], b"master")
             check_equal(replication(demoted)["master_port"], str(server.port))
-            check_equal(demoted("CONFIG", "GET", "min-replicas-to-write")[1], b"0")
+            check_equal(replication(demoted)["master_link_status"], "up")
+            check_equal(guards(demoted), (b"0", b"100"))
         print(f"        all {len(written)} acknowledged writes are there")
 
 
@@ -119,6 +126,29 @@ def test_sentinels_with_a_password():
             said = run(BINARY, "cut-over", "--port", server.port,
                        env={**os.environ, "SENTINEL_PASSWORD": "secret"})
             check("all 3 Sentinels" in said, said)
+
+
+def test_a_redis_that_does_not_replicate_is_never_promoted():
+    with redis() as old, Client(old.port) as theirs, holdfast() as server, server.client() as ours:
+        follow(server, old)
+        caught_up(server, theirs)
+        with watched(old) as sentinels:
+            theirs("CONFIG", "SET", "masteruser", "copier", "masterauth", "word")
+            said = refusal("cut-over", "--port", server.port)
+            check("Set masterauth" in said, said)
+            check_equal(guards(theirs), (b"0", b"100"))
+            # This user can log in, so only the link itself shows that it may not replicate.
+            ours("ACL", "SETUSER", "copier", "on", ">word", "+ping")
+            done = subprocess.run([BINARY, "cut-over", "--port", str(server.port)],
+                                  capture_output=True, text=True, timeout=120)
+            check_equal(done.returncode, 69, done.stdout)
+            check("has taken over" in done.stderr and "replica-priority 100" in done.stderr,
+                  done.stderr)
+            check_equal(sentinels[0].master(), server.port)
+        old.stop()
+        old.start()
+        with Client(old.port) as restarted:
+            check_equal(guards(restarted), (b"1000000", b"0"))
 
 
 def test_a_group_takes_over_only_without_sentinels():
