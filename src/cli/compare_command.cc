@@ -270,7 +270,12 @@ Result<Address> address_of_other(const CompareCommand& command, RespClient& here
 }
 
 Result<bool> compare(const CompareCommand& command) {
-  const auto here = connect_to(at_primary(command.server));
+  const Result<Credentials> credentials = command.server.credentials();
+  if (!credentials.ok()) return credentials.status();
+  ShardFinder finder(command.server, credentials.value());
+  // A gateway does not say whom its group replicates.
+  if (command.other.empty()) finder.look_behind_gateways();
+  const auto here = connect_to(finder.at_primary(command.server));
   if (!here.ok()) return here.status();
   const Result<Address> other = address_of_other(command, *here.value());
   if (!other.ok()) return other.status();

@@ -8,6 +8,7 @@ import subprocess
 import tempfile
 
 from fixtures.backups import Following, holdfast, newest_ms, now_ms
+from fixtures.certificates import authority
 from fixtures.cluster import PATIENT, Cluster
 from fixtures.following import (caught_up, follow, has_all, master_that_sends, redis, refusal,
                                 refuses_writes, replication)
@@ -539,6 +540,29 @@ def test_cut_over_names_the_users_and_settings_that_are_missing():
                 for name in ("maxmemory", "maxmemory-policy", "notify-keyspace-events"):
                     check_equal(c("CONFIG", "GET", name), theirs("CONFIG", "GET", name))
                 check_equal(c("AUTH", "app", "secret"), "OK")
+
+
+def test_cut_over_names_a_source_that_wants_tls():
+    port, = free_ports(1)
+    with authority() as ca, Server(*ca.options(), "tls.replication=yes") as server, \
+            server.client() as ours, \
+            Redis("--tls-port", port, "--tls-cert-file", ca.file("server"), "--tls-key-file",
+                  ca.key("server"), "--tls-ca-cert-file", ca.file("ca"),
+                  "--repl-diskless-sync-delay", 0):
+        ours("REPLICAOF", "127.0.0.1", port)
+        wait_for("its copy", lambda: replication(ours)["master_link_status"] == "up")
+        said = refusal("cut-over", "--port", server.port)
+        check(f"127.0.0.1:{port}" in said and "--source-tls" in said, said)
+
+
+def test_compare_finds_the_source_behind_a_gateway():
+    with redis() as old, Client(old.port) as theirs, Group(PATIENT, gateway_ports=True) as group:
+        theirs("SET", "k", 1)
+        server = group.servers[group.primary()]
+        follow(server, old)
+        caught_up(server, theirs)
+        said = run(BINARY, "compare", "--port", group.gateways[group.primary()])
+        check("1 keys are equal" in said, said)
 
 
 def test_a_copied_key_may_be_larger_than_the_query_buffer():
